@@ -42,8 +42,15 @@ func TestPrometheus(t *testing.T) {
 	})
 	t.Run("a sound cluster has no alert", func(t *testing.T) {
 		p.awaitEvaluations(t, 2)
-		if firing := p.alerts(t)["kraftgo"]; len(firing) > 0 {
-			t.Errorf("alerts fire: %v", firing)
+		firing := p.alerts(t)["kraftgo"]
+		for _, name := range alertsOfThisMachine(t) {
+			delete(firing, name)
+		}
+		if len(firing) > 0 {
+			t.Errorf("alerts fire for the real brokers: %v", firing)
+		}
+		if firing := p.alerts(t)["kraftgo-"+noFault]; len(firing) > 0 {
+			t.Errorf("alerts fire for the metrics without a fault: %v", firing)
 		}
 	})
 	t.Run("each alert fires for its fault", func(t *testing.T) {
@@ -86,6 +93,25 @@ func TestPrometheus(t *testing.T) {
 		dead[1].kill() // the last broker has no majority, and gives up being the controller
 		f.expectAlerts(p, "KraftgoNoController")
 	})
+}
+
+// alertsOfThisMachine returns the alerts that may rightly fire for a sound cluster, because the disk
+// with the temporary directories is almost full. Other programs change its free space meanwhile, so
+// the limits here are a twentieth of the disk above those of the alerts.
+func alertsOfThisMachine(t *testing.T) (names []string) {
+	t.Helper()
+	var s syscall.Statfs_t
+	if err := syscall.Statfs(t.TempDir(), &s); err != nil {
+		t.Fatal(err)
+	}
+	freeShare := float64(s.Bavail) / float64(s.Blocks)
+	if freeShare < 0.2 {
+		names = append(names, "KraftgoDiskFillsUp")
+	}
+	if freeShare < 0.1 {
+		names = append(names, "KraftgoDiskFull")
+	}
+	return names
 }
 
 // generateActivity makes the cluster do a little of everything that the dashboard shows. Each
@@ -159,23 +185,45 @@ var alertFaults = map[string]alertFault{
 	"KraftgoVersionsDiffer":            {`$`, `kraftgo_build_info{version="0.0",commit="0"} 1` + "\n", "2 versions", nil},
 }
 
-// startFaultyBrokers starts an HTTP server for each alert. The server responds with the metrics of
-// a sound broker, into which the alert's fault was put. The result has the address of each server,
-// by the name of the alert.
-func startFaultyBrokers(t *testing.T, sound *process) map[string]string {
+// noFault stands in place of an alert's name for the server whose metrics have no fault.
+const noFault = "NoFault"
+
+// soundMetrics returns the metrics of a broker as they would be on a sound machine: its disk is half
+// empty, and writes are fast. Otherwise the alerts for the machine of the test would fire beside
+// those for the faults.
+func soundMetrics(t *testing.T, broker *process) string {
 	t.Helper()
-	metrics, err := getText(sound.adminAddr, "/metrics")
+	metrics, err := getText(broker.adminAddr, "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
-	addresses := map[string]string{}
+	for pattern, value := range map[string]string{
+		`kraftgo_log_directory_free_bytes{.*}`:                          "5e10",
+		`kraftgo_log_directory_size_bytes{.*}`:                          "1e11",
+		`requestmetrics_totaltimems{quantile="0.99",request="Produce"}`: "5",
+	} {
+		metrics = regexp.MustCompile("("+pattern+") .*").ReplaceAllString(metrics, "$1 "+value)
+	}
+	return metrics
+}
+
+// startFaultyBrokers starts an HTTP server for each alert, and one for noFault. The server responds
+// with the metrics of a sound broker, into which the alert's fault was put. The result has the
+// address of each server, by the name of the alert.
+func startFaultyBrokers(t *testing.T, sound *process) map[string]string {
+	t.Helper()
+	metrics := soundMetrics(t, sound)
+	texts := map[string]string{noFault: metrics} // "": the broker does not answer
 	for name, fault := range alertFaults {
-		text := ""
+		texts[name] = ""
 		if fault.pattern != "" {
-			if text = regexp.MustCompile(fault.pattern).ReplaceAllString(metrics, fault.replacement); text == metrics {
+			if texts[name] = regexp.MustCompile(fault.pattern).ReplaceAllString(metrics, fault.replacement); texts[name] == metrics {
 				t.Fatalf("the metrics have nothing that matches %s, for %s", fault.pattern, name)
 			}
 		}
+	}
+	addresses := map[string]string{}
+	for name, text := range texts {
 		scrapes := atomic.Int64{}
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if text == "" {
