@@ -173,11 +173,27 @@ func (c *Client) DescribeGroups(ctx context.Context, names ...string) ([]GroupDe
 	for _, name := range names {
 		i, found := slices.BinarySearchFunc(groups, name, func(g Group, name string) int { return strings.Compare(g.Group, name) })
 		if !found {
-			return nil, refuse("group %s does not exist", name)
+			return nil, c.refuseUnlistedGroup(ctx, name)
 		}
 		chosen = append(chosen, groups[i])
 	}
 	return c.describeGroups(ctx, chosen)
+}
+
+// refuseUnlistedGroup returns the Error for a group that the brokers do not list. The group does
+// not exist, or this client may not describe it.
+func (c *Client) refuseUnlistedGroup(ctx context.Context, name string) error {
+	// Any broker checks the right, also one that is not the coordinator. A search for the
+	// coordinator would create the topic of the offsets in a cluster that has none.
+	if brokers, err := c.aliveBrokers(ctx); err == nil && len(brokers) > 0 {
+		request := kmsg.NewPtrDescribeGroupsRequest()
+		request.Groups = []string{name}
+		response, err := request.RequestWith(ctx, c.kafka.Broker(int(brokers[0])))
+		if err == nil && len(response.Groups) == 1 && response.Groups[0].ErrorCode == kerr.GroupAuthorizationFailed.Code {
+			return WrapError("describe group "+name, kerr.GroupAuthorizationFailed)
+		}
+	}
+	return refuse("group %s does not exist", name)
 }
 
 // DescribeAllGroups describes all groups, sorted by name.

@@ -109,6 +109,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	}
 	treatHelpAsArgument(app.Commands)
 	useProfiles(app.Commands)
+	explainMissingRights(app.Commands, "")
 	app.OnUsageError = func(_ *cli.Context, err error, _ bool) error { return usageError(app, nil, err) }
 	reportErrorsInOneLine(app, app.Commands, nil)
 	return app

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/urfave/cli/v2"
+)
+
+// neededRight is an ACL that a command needs.
+type neededRight struct {
+	grant string // the arguments of 'kraftgo acl grant' after the user
+	// isNeeded reports whether a command line needs the right. nil: every command line does.
+	isNeeded func(c *cli.Context) bool
+}
+
+func withFlag(name string) func(*cli.Context) bool {
+	return func(c *cli.Context) bool { return c.IsSet(name) }
+}
+
+// withArgument is for commands whose first argument is one of the words.
+func withArgument(words ...string) func(*cli.Context) bool {
+	return func(c *cli.Context) bool { return slices.Contains(words, c.Args().First()) }
+}
+
+func withTopic(c *cli.Context) bool    { return c.Args().Present() }
+func withoutTopic(c *cli.Context) bool { return !c.Args().Present() }
+
+// benchTopicRights is what 'kraftgo bench' needs for a topic of its own.
+var benchTopicRights = neededRight{"create,describe,write,read,delete topic 'kraftgo-bench-*'", withoutTopic}
+
+// settingRights returns the rights of a 'kraftgo config' command, which needs the operations on the
+// resource that its arguments name.
+func settingRights(operations string) []neededRight {
+	return []neededRight{
+		{"describe," + operations + " topic TOPIC", withArgument("topic")},
+		{operations + " group GROUP", withArgument("group")},
+		{operations + " cluster", withArgument("broker", "brokers")},
+	}
+}
+
+// neededRights has the rights that commands need, by the names of the commands. Brokers answer only
+// that a right is missing, and some name another resource than the one that lacks the ACL: a
+// producer that may write to no topic is told that it lacks a right on the cluster.
+var neededRights = map[string][]neededRight{
+	"produce":        {{grant: "produce topic TOPIC"}, {"write transactional-id ID", withFlag("transactional-id")}},
+	"consume":        {{grant: "read topic TOPIC"}, {"read group GROUP", withFlag("group")}},
+	"bench produce":  {benchTopicRights, {"produce topic TOPIC", withTopic}},
+	"bench consume":  {benchTopicRights, {"read topic TOPIC", withTopic}},
+	"bench latency":  {benchTopicRights, {"read,write topic TOPIC", withTopic}},
+	"topic create":   {{grant: "create,describe topic TOPIC"}},
+	"topic describe": {{grant: "describe,describe-configs topic TOPIC"}},
+	"topic alter":    {{grant: "alter,alter-configs topic TOPIC"}},
+	"topic trim":     {{grant: "delete topic TOPIC"}},
+	"topic delete":   {{grant: "delete topic TOPIC"}},
+	"topic elect":    {{grant: "describe topic TOPIC"}, {grant: "alter cluster"}},
+	"topic copy":     {{grant: "read,describe-configs topic SOURCE"}, {grant: "create,write topic TARGET"}, {"read group GROUP", withFlag("group")}},
+	"group describe": {{grant: "describe group GROUP"}, {grant: "describe topic TOPIC"}},
+	"group export":   {{grant: "describe group GROUP"}, {grant: "describe topic TOPIC"}},
+	"group reset":    {{grant: "read group GROUP"}, {grant: "read topic TOPIC"}},
+	"group delete":   {{grant: "delete group GROUP"}},
+	"txn describe":   {{grant: "describe transactional-id ID"}},
+	"config get":     settingRights("describe-configs"),
+	"config diff":    settingRights("describe-configs"),
+	"config set":     settingRights("alter-configs"),
+	"config unset":   settingRights("alter-configs"),
+}
+
+// explainMissingRights makes the commands in neededRights say which rights they need, when a broker
+// has refused a request for lack of one. The parameter prefix has the names of the commands above
+// those in list, each followed by a space.
+func explainMissingRights(list []*cli.Command, prefix string) {
+	for _, command := range list {
+		explainMissingRights(command.Subcommands, prefix+command.Name+" ")
+		rights, action := neededRights[prefix+command.Name], command.Action
+		if rights == nil {
+			continue
+		}
+		command.Action = func(c *cli.Context) error {
+			err := action(c)
+			if !lacksRight(err) || strings.Contains(err.Error(), "kraftgo acl grant") {
+				return err
+			}
+			var grants []string
+			for _, r := range rights {
+				if r.isNeeded == nil || r.isNeeded(c) {
+					grants = append(grants, "kraftgo acl grant USER "+r.grant)
+				}
+			}
+			if len(grants) == 0 {
+				return err
+			}
+			end := "."
+			if strings.HasSuffix(strings.TrimRight(err.Error(), "]"), ".") {
+				end = ""
+			}
+			return fmt.Errorf("%w%s A super user allows this command with: %s", err, end, strings.Join(grants, "; "))
+		}
+	}
+}
+
+// lacksRight reports whether a broker has refused a request because no ACL allows it.
+func lacksRight(err error) bool {
+	return slices.ContainsFunc([]error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed},
+		func(code error) bool { return errors.Is(err, code) })
+}

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+)
+
+// A command that is refused for lack of a right names ACLs. With exactly these, it succeeds.
+func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
+	plain, login := port.Reserve(t), port.Reserve(t)
+	kraftgotest.Start(t, map[string]string{"cluster.acls": "enforced", "super.users": "User:ANONYMOUS"}, func(c *cluster.Config) {
+		c.Settings["listeners"] = "PLAINTEXT://" + plain + ",SASL_PLAINTEXT://" + login
+		c.Settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"
+		c.Settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-256,SCRAM-SHA-512"
+	})
+	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", plain)
+	lines := []string{
+		"produce TOPIC", "produce TOPIC --transactional-id ID",
+		"consume TOPIC --from start --until end", "consume TOPIC --from start --count 1 --group TARGET",
+		"bench produce --records 10", "bench produce TOPIC --records 10",
+		"bench consume --records 10", "bench consume TOPIC --records 1",
+		"bench latency --records 10", "bench latency TOPIC --records 10",
+		"topic create TARGET", "topic describe TOPIC", "topic alter TOPIC --partitions 2 --config retention.ms=100000",
+		"topic trim TOPIC --until end --execute", "topic delete TOPIC --yes", "topic elect TOPIC",
+		"topic copy SOURCE TARGET", "topic copy SOURCE TARGET --group GROUP",
+		"group describe GROUP", "group export GROUP", "group reset GROUP --topic TOPIC --to start --execute", "group delete GROUP",
+		"txn describe ID",
+		"config get topic TOPIC", "config get brokers", "config diff topic TOPIC topic TOPIC",
+		"config set topic TOPIC retention.ms=100000", "config set brokers log.retention.ms=100000000", "config unset topic TOPIC retention.ms",
+	}
+	for name := range neededRights {
+		if !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, name+" ") }) {
+			t.Errorf("no line tests the rights of %q", name)
+		}
+	}
+	for i, line := range lines {
+		t.Run(line, func(t *testing.T) {
+			// The user, a topic, a group and a transactional id have this name, and exist.
+			name := fmt.Sprint("n", i)
+			properties := filepath.Join(t.TempDir(), "client.properties")
+			must(t, "", "user", "add", name, "--generate", "--out", properties)
+			must(t, "", "topic", "create", name, "--partitions", "1")
+			must(t, "a\n", "produce", name, "--transactional-id", name)
+			must(t, "", "group", "reset", name, "--topic", name, "--to", "end", "--execute")
+			names := []string{"USER", name, "TOPIC", name, "SOURCE", name, "GROUP", name, "ID", name, "TARGET", name + "-new", "'", ""}
+			// In these lines, the argument that the grant calls TOPIC or GROUP does not exist yet.
+			if strings.HasPrefix(line, "topic create") {
+				names = append([]string{"TOPIC", name + "-new"}, names...)
+			} else if strings.Contains(line, "--group TARGET") {
+				names = append([]string{"GROUP", name + "-new"}, names...)
+			}
+			words := func(text string) []string { return strings.Fields(strings.NewReplacer(names...).Replace(text)) }
+			args := append(words(line), "-b", login, "--command-config", properties)
+
+			_, stderr, code := command("b\n", args...)
+			_, grants, ok := strings.Cut(stderr, "A super user allows this command with: ")
+			if code != 2 || !ok {
+				t.Fatalf("without rights: exit %d, want 2 and the grants that are needed; got %s", code, stderr)
+			}
+			for grant := range strings.SplitSeq(grants, ";") {
+				must(t, "", words(grant)[1:]...)
+			}
+			if _, stderr, code := command("b\n", args...); code != 0 {
+				t.Errorf("after %sthe exit code is %d, want 0: %s", grants, code, stderr)
+			}
+		})
+	}
+}
