@@ -29,6 +29,7 @@ type Cleaning struct {
 
 // Cleaned is what a call of [Log.Clean] has done.
 type Cleaned struct {
+	// BytesRead and RecordsRead are what the cleaned segments had before.
 	BytesRead, BytesKept     int64
 	RecordsRead, RecordsKept int64
 	KeylessRecords           int64 // removed, because they had no key
@@ -98,7 +99,10 @@ type cleaningWork struct {
 	plan    *cleaningPlan
 	pace    func(read, written int) error
 	unpaced int // bytes that were read since the last call of pace
-	done    Cleaned
+	// outdated has the batches that the second pass removes without reading them. It is empty
+	// during the first pass.
+	outdated batchRuns
+	done     Cleaned
 }
 
 func (w *cleaningWork) run(keys *clean.OffsetMap) error {
@@ -109,9 +113,18 @@ func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 	}
 	scanner := clean.NewScanner(keys, p.firstDirty, maxPlainBatchBytes)
 	scanner.AddAborted(aborted)
-	if err := w.scan(scanner); err != nil {
+	runs, err := w.scan(scanner)
+	if err != nil {
 		return err
 	}
+	lastBatches := l.lastBatches()
+	for o := range keys.Offsets() {
+		runs.keep(o)
+	}
+	for _, b := range lastBatches {
+		runs.keep(b.LastOffset)
+	}
+	w.outdated = runs.outdated()
 	// The write-ahead log must not write old bytes into the new segments after a crash.
 	if l.wal != nil {
 		if err := l.wal.VoidBelow(p.end()); err != nil {
@@ -120,7 +133,11 @@ func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 	}
 	filter := clean.NewFilter(keys, clean.Options{
 		End: scanner.End(), Now: wire.Timestamp(l.config.Now().UnixMilli()), DeleteRetentionMs: p.settings.DeleteRetention.Milliseconds(),
-		HighWatermark: noOffset, LastBatch: l.lastBatches(), MaxPlainBytes: maxPlainBatchBytes,
+		HighWatermark: noOffset, MaxPlainBytes: maxPlainBatchBytes,
+		LastBatch: func(id wire.ProducerID) (clean.ProducerBatch, bool) {
+			b, isActive := lastBatches[id]
+			return b, isActive
+		},
 	})
 	filter.AddAborted(aborted)
 	if err := w.filterSegments(scanner.End(), filter); err != nil {
@@ -130,24 +147,32 @@ func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 }
 
 // scan makes the first pass: it adds the keys of the dirty segments to the offset map, until the
-// map is full.
-func (w *cleaningWork) scan(scanner *clean.Scanner) error {
+// map is full. It returns the batches of which the map has all keys.
+func (w *cleaningWork) scan(scanner *clean.Scanner) (*batchRuns, error) {
+	runs := newBatchRuns(w.plan.dirt.DirtyBytes)
 	for _, s := range w.plan.segments {
 		if s.End() <= w.plan.firstDirty {
 			continue
 		}
 		isFull := false
-		if err := w.eachBatch(s, w.plan.firstDirty, func(h batch.Header, _ bool) (err error) {
-			if isFull, err = scanner.ScanBatch(h); isFull {
-				err = errStop
+		if err := w.eachBatch(s, w.plan.firstDirty, func(h batch.Header, position int64, isLast bool) (err error) {
+			keylessBefore := scanner.KeylessRecords()
+			if isFull, err = scanner.ScanBatch(h); err != nil {
+				return err
+			} else if isFull {
+				return errStop
 			}
-			return err
+			// The second pass always reads the last batch of a segment, which may have to stay.
+			if h.BaseOffset() >= w.plan.firstDirty && !isLast {
+				runs.add(s, position, h, scanner.KeylessRecords()-keylessBefore)
+			}
+			return nil
 		}); err != nil || isFull {
-			return err
+			return runs, err
 		}
 		scanner.SkipTo(s.End())
 	}
-	return nil
+	return runs, nil
 }
 
 // filterSegments makes the second pass over the segments that begin below the offset `end`. It
@@ -184,11 +209,11 @@ func (w *cleaningWork) filterGroup(segments []*logSegment, end wire.Offset, filt
 	// next segment, so both count with their present sizes. Since less may stay, the sum may be an
 	// eighth above the maximum size of other segments.
 	limit := min(int64(l.Options().SegmentBytes)/8*9, math.MaxInt32)
-	hasChanged := false
+	hasChanged, outdatedBefore := false, len(w.outdated.runs)
 	for joinsNext := true; joinsNext; n++ {
 		s := segments[n]
 		joinsNext = false
-		if err := w.eachBatch(s, s.Base, func(h batch.Header, isLast bool) error {
+		if err := w.eachBatch(s, s.Base, func(h batch.Header, _ int64, isLast bool) error {
 			if isLast {
 				joinsNext = n+1 < len(segments) && segments[n+1].Base < end && segments[n+1].End()-segments[0].Base < math.MaxInt32 &&
 					out.Size()+int64(len(h))+segments[n+1].Size() <= limit
@@ -213,7 +238,7 @@ func (w *cleaningWork) filterGroup(segments []*logSegment, end wire.Offset, filt
 	}
 	report := filter.EndSegment()
 	w.done.Add(Cleaned{report.BytesRead, report.BytesKept, report.RecordsRead, report.RecordsKept, report.KeylessRecords})
-	if n == 1 && !hasChanged {
+	if n == 1 && !hasChanged && len(w.outdated.runs) == outdatedBefore {
 		out.Discard()
 		return n, nil
 	}
@@ -227,9 +252,10 @@ func (w *cleaningWork) filterGroup(segments []*logSegment, end wire.Offset, filt
 // returns nil.
 var errStop = errors.New("stop")
 
-// eachBatch calls visit with the batches of a segment that end past the offset `from`. The
-// parameter isLast is true for the last one of the segment.
-func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h batch.Header, isLast bool) error) error {
+// eachBatch calls visit with the batches of a segment that end past the offset `from`, and with
+// their positions. The parameter isLast is true for the last one of the segment. eachBatch skips the
+// batches in w.outdated, and counts them as removed.
+func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h batch.Header, position int64, isLast bool) error) error {
 	position, size := int64(0), s.Size()
 	if from > s.Base {
 		var err error
@@ -244,6 +270,11 @@ func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h b
 	defer f.Release()
 	r := segment.NewScanner(f, size)
 	for position < size {
+		if run, ok := w.outdated.takeAt(s, position); ok {
+			w.done.Add(Cleaned{BytesRead: run.size, RecordsRead: run.records, KeylessRecords: run.keylessRecords})
+			position += run.size
+			continue
+		}
 		h, err := r.WholeBatch(position)
 		if err != nil {
 			return fmt.Errorf("%s at position %d: %w", s.LogName, position, err)
@@ -252,7 +283,7 @@ func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h b
 		if h.NextOffset() <= from {
 			continue
 		}
-		if err := visit(h, position == size); err == errStop {
+		if err := visit(h, position-int64(len(h)), position == size); err == errStop {
 			return nil
 		} else if err != nil {
 			return err
@@ -267,8 +298,8 @@ func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h b
 	return nil
 }
 
-// lastBatches returns a function that finds the last batch of an active producer.
-func (l *Log) lastBatches() func(wire.ProducerID) (clean.ProducerBatch, bool) {
+// lastBatches returns the last batch of each active producer.
+func (l *Log) lastBatches() map[wire.ProducerID]clean.ProducerBatch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last := make(map[wire.ProducerID]clean.ProducerBatch, len(l.mu.producers.states))
@@ -279,10 +310,7 @@ func (l *Log) lastBatches() func(wire.ProducerID) (clean.ProducerBatch, bool) {
 		}
 		last[id] = b
 	}
-	return func(id wire.ProducerID) (clean.ProducerBatch, bool) {
-		b, ok := last[id]
-		return b, ok
-	}
+	return last
 }
 
 // allAborted returns the aborted transactions of the whole log.

@@ -12,7 +12,9 @@
 //     starts there.
 //  2. A [Filter] gets the batches from the start of the log on, and returns for each batch what
 //     stays of it. If the cleaned range ends in the middle of a segment, the Filter also gets the
-//     later batches of that segment, and returns them unchanged.
+//     later batches of that segment, and returns them unchanged. The caller may leave out a
+//     batch of which nothing stays: the Scanner has read all of it, it has none of the offsets in
+//     [OffsetMap.Offsets], it belongs to no transaction, and it need not stay as an empty batch.
 //
 // Both must know an aborted transaction before they get its first batch.
 //

@@ -1,6 +1,7 @@
 package clean
 
 import (
+	"iter"
 	"math/bits"
 
 	"github.com/kraftgo/kraftgo/wire"
@@ -64,6 +65,19 @@ func (m *OffsetMap) Len() int { return m.count }
 
 // Limit returns how many keys there may be.
 func (m *OffsetMap) Limit() int { return m.limit }
+
+// Offsets returns the newest offset of each key, in no particular order.
+func (m *OffsetMap) Offsets() iter.Seq[wire.Offset] {
+	return func(yield func(wire.Offset) bool) {
+		for i := range m.parts {
+			for _, s := range m.parts[i].slots {
+				if s.check != 0 && !yield(s.offset) {
+					return
+				}
+			}
+		}
+	}
+}
 
 // Reset removes all keys. Parts that were nearly empty give up their memory, so that a map that was
 // used for a large log does not keep it while only small logs follow.

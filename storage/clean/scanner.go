@@ -14,6 +14,7 @@ type Scanner struct {
 	maxPlainBytes int
 	order         batchChecker
 	transactions  transactions
+	keyless       int64
 }
 
 // NewScanner returns a scanner that fills the map m, which it resets first. from is the first dirty
@@ -32,6 +33,9 @@ func (s *Scanner) AddAborted(list []AbortedTransaction) { s.transactions.add(lis
 // End returns the offset up to which the map has all keys. The cleaned range ends there. It may be
 // in the middle of a batch.
 func (s *Scanner) End() wire.Offset { return s.end }
+
+// KeylessRecords returns how many records without a key were scanned so far.
+func (s *Scanner) KeylessRecords() int64 { return s.keyless }
 
 // SkipTo says that there are no more batches below the offset o, for example since an earlier
 // cleaning has removed the last ones of a segment. End then returns at least o.
@@ -67,7 +71,11 @@ func (s *Scanner) scanRecords(h batch.Header) (isFull bool, err error) {
 	var r batch.Record
 	it := iterate(h, expanded.Records)
 	for it.Next(&r) {
-		if r.Key == nil || r.Offset < s.from {
+		if r.Offset < s.from {
+			continue
+		}
+		if r.Key == nil {
+			s.keyless++
 			continue
 		}
 		if !s.offsets.put(r.Key, r.Offset) {
