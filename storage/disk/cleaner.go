@@ -261,55 +261,6 @@ func (c *cleaner) limit(r *replica) wire.Offset {
 
 var errCleanerStopped = errors.New("the log directory is being closed")
 
-// maxCleanerPause is the longest pause that the cleaner makes for clients after a portion of a
-// cleaning. The rate limit may require a longer pause.
-const maxCleanerPause = 100 * time.Millisecond
-
-const (
-	// If a portion took 10 ms and was written to the disk, the pause for clients is
-	// writePauseFactor times 10 ms.
-	writePauseFactor = 3
-	// Once clients have written nothing for the time clientIdleTime, the cleaner does not pause for
-	// them any more.
-	clientIdleTime = time.Second
-)
-
-// pacer returns a function that is called after each portion of a cleaning. The function waits for
-// as long as the rate limit requires. While clients write, they should have most of the disk's
-// time. So the function then waits for at least as long as the portion took, or writePauseFactor
-// times as long if the portion was written to the disk. This minimum is never more than
-// maxCleanerPause.
-func (c *cleaner) pacer() func(read, written int) error {
-	begun, appended := time.Now(), c.d.maintainer.appendedBytes.Load()
-	var appendedAt time.Time // about when clients last wrote
-	return func(read, written int) error {
-		wait := c.rate.reserve(read+written, time.Now())
-		if now := c.d.maintainer.appendedBytes.Load(); now != appended {
-			appended, appendedAt = now, time.Now()
-		}
-		if time.Since(appendedAt) < clientIdleTime {
-			took := time.Since(begun)
-			if written > 0 {
-				took *= writePauseFactor
-			}
-			wait = max(wait, min(took, maxCleanerPause))
-		}
-		defer func() { begun = time.Now() }()
-		if wait <= 0 {
-			if isClosed(c.stopped) {
-				return errCleanerStopped
-			}
-			return nil
-		}
-		select {
-		case <-time.After(wait):
-			return nil
-		case <-c.stopped:
-			return errCleanerStopped
-		}
-	}
-}
-
 // Cleaned returns what was cleaned since the directory was opened.
 func (d *Disk) Cleaned() storage.Cleaned {
 	c := d.cleaner
@@ -327,32 +278,4 @@ func (d *Disk) Uncleanable() map[wire.TopicIDPartition]error {
 	c.mu.Unlock()
 	maps.DeleteFunc(all, func(key wire.TopicIDPartition, _ error) bool { return d.Log(key) == nil })
 	return all
-}
-
-// rateLimit spreads bytes over time.
-type rateLimit struct {
-	mu     sync.Mutex
-	rate   float64   // bytes a second
-	freeAt time.Time // until then, the bytes that were counted so far use up the rate
-}
-
-func (l *rateLimit) set(rate float64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.rate = rate
-}
-
-// reserve counts bytes, and returns how long the caller must wait before it goes on. It does not
-// wait itself.
-func (l *rateLimit) reserve(bytes int, now time.Time) time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.rate <= 0 {
-		return 0
-	}
-	if l.freeAt.Before(now) {
-		l.freeAt = now
-	}
-	l.freeAt = l.freeAt.Add(time.Duration(min(float64(bytes)/l.rate, 3600) * float64(time.Second)))
-	return l.freeAt.Sub(now)
 }
