@@ -3,6 +3,7 @@ package disk
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,21 +20,39 @@ type spaceFreer struct {
 	hasRoom func() bool
 	ended   sync.WaitGroup // waits for the goroutine
 	stopped chan struct{}  // closed by stop
+	// waitingBytes is the sum of the sizes that the files had when they were added, for those that
+	// are not closed yet.
+	waitingBytes atomic.Int64
 
 	// No other lock is taken while mu is locked.
 	mu struct {
 		sync.Mutex
-		waiting   []vfs.File
+		waiting   []removedFile
 		isRunning bool // the goroutine runs; it ends when no file waits
 	}
 }
 
-// With these portions and pauses, 200 MB a second are freed. That is more than one thread of the
-// cleaner can compact.
+// removedFile is a file whose space is not freed yet.
+type removedFile struct {
+	vfs.File
+	size int64
+}
+
+// The pause between two portions is chosen so that all space that waits would be free within
+// freeingTime. With the longest pause, 50 MB a second are freed, which producers hardly notice.
+// With the shortest, 200 MB a second are freed.
 const (
 	freedPortionBytes = 1 << 20
-	freedPortionPause = 5 * time.Millisecond
+	freeingTime       = time.Minute
+	minFreeingPause   = 5 * time.Millisecond
+	maxFreeingPause   = 20 * time.Millisecond
 )
+
+// freeingPause returns the pause between two portions while this many bytes wait to be freed.
+func freeingPause(waitingBytes int64) time.Duration {
+	portions := max(waitingBytes/freedPortionBytes, 1)
+	return min(max(freeingTime/time.Duration(portions), minFreeingPause), maxFreeingPause)
+}
 
 // maxWaitingFiles is how many files can wait. There is a limit, because each of them is still open.
 // Files beyond that are closed at once.
@@ -77,18 +96,19 @@ func (r *spaceFreer) close(f vfs.File) {
 	size, err := f.Size()
 	// A file that still has a name must not be truncated. For example, the file of a deleted
 	// segment is renamed, and removed only after a delay, so that an operator can still use it.
-	if err != nil || size <= freedPortionBytes || !vfs.IsRemoved(f) || !r.add(f) {
+	if err != nil || size <= freedPortionBytes || !vfs.IsRemoved(f) || !r.add(removedFile{f, size}) {
 		f.Close()
 	}
 }
 
 // add adds a file to those that wait. It returns false if the caller must close the file.
-func (r *spaceFreer) add(f vfs.File) bool {
+func (r *spaceFreer) add(f removedFile) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.mu.waiting) >= maxWaitingFiles || isClosed(r.stopped) {
 		return false
 	}
+	r.waitingBytes.Add(f.size)
 	if r.mu.waiting = append(r.mu.waiting, f); !r.mu.isRunning {
 		r.mu.isRunning = true
 		r.ended.Go(r.run)
@@ -105,29 +125,29 @@ func (r *spaceFreer) stop() {
 }
 
 func (r *spaceFreer) run() {
-	for f := r.next(); f != nil; f = r.next() {
-		size, err := f.Size()
-		for size -= freedPortionBytes; err == nil && size > 0 && r.pause(); size -= freedPortionBytes {
+	for f, ok := r.next(); ok; f, ok = r.next() {
+		var err error
+		for size := f.size - freedPortionBytes; err == nil && size > 0 && r.pause(); size -= freedPortionBytes {
 			// Without the sync, the file system would free many portions at the same time.
 			if err = f.Truncate(size); err == nil {
 				err = f.Sync()
 			}
 		}
 		f.Close()
+		r.waitingBytes.Add(-f.size)
 	}
 }
 
-// next returns the file that waits longest. nil: none waits, and the goroutine must end.
-func (r *spaceFreer) next() vfs.File {
+// next returns the file that waits longest. If ok is false, none waits, and the goroutine must end.
+func (r *spaceFreer) next() (f removedFile, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.mu.waiting) == 0 {
 		r.mu.waiting, r.mu.isRunning = nil, false
-		return nil
+		return f, false
 	}
-	f := r.mu.waiting[0]
-	r.mu.waiting = r.mu.waiting[1:]
-	return f
+	f, r.mu.waiting = r.mu.waiting[0], r.mu.waiting[1:]
+	return f, true
 }
 
 // pause waits before the next portion. It returns false if the disk is almost full, or if the
@@ -137,7 +157,7 @@ func (r *spaceFreer) pause() bool {
 		return false
 	}
 	select {
-	case <-time.After(freedPortionPause):
+	case <-time.After(freeingPause(r.waitingBytes.Load())):
 		return true
 	case <-r.stopped:
 		return false

@@ -122,3 +122,12 @@ func TestAFullDiskGetsItsSpaceAtOnce(t *testing.T) {
 		t.Errorf("the file has %d bytes; want it closed without a truncation", size)
 	}
 }
+
+// The more space waits, the faster it is freed, within limits.
+func TestFreeingPause(t *testing.T) {
+	for waitingBytes, want := range map[int64]time.Duration{0: maxFreeingPause, 2 << 30: maxFreeingPause, 6000 << 20: 10 * time.Millisecond, 1 << 50: minFreeingPause} {
+		if got := freeingPause(waitingBytes); got != want {
+			t.Errorf("%d bytes wait: the pause is %s, want %s", waitingBytes, got, want)
+		}
+	}
+}
