@@ -72,22 +72,23 @@ func (l *Log) Clean(c Cleaning) (r Cleaned, err error) {
 	if err = w.run(c.Keys); errors.Is(err, errSegmentsChanged) {
 		return w.done, nil
 	}
-	return w.done, l.cleaningError(p.segments, err)
+	return w.done, l.cleaningError(p.segments, p.truncations, err)
 }
 
 // cleaningError returns the error that a cleaning of the given segments reports after err. It is
-// ErrClosed if the log was closed meanwhile, and nil if retention has deleted one of the segments.
-func (l *Log) cleaningError(segments []*logSegment, err error) error {
+// ErrClosed if the log was closed meanwhile. It is nil if retention has deleted one of the segments,
+// or if the log was cut since l.mu.truncations had the value `cuts`.
+func (l *Log) cleaningError(segments []*logSegment, cuts uint64, err error) error {
 	if err == nil {
 		return nil
 	}
 	l.mu.Lock()
-	closedErr := l.checkOpenLocked()
+	closedErr, wasCut := l.checkOpenLocked(), l.mu.truncations != cuts
 	l.mu.Unlock()
 	switch {
 	case closedErr != nil:
 		return closedErr
-	case slices.ContainsFunc(segments, func(s *logSegment) bool { return s.deleted.Load() }):
+	case wasCut || slices.ContainsFunc(segments, func(s *logSegment) bool { return s.deleted.Load() }):
 		return nil
 	}
 	return fmt.Errorf("compact %s: %w", l.config.Dir, err)

@@ -41,3 +41,26 @@ func TestSegmentsAreDeletedWhileTheyAreCleaned(t *testing.T) {
 		})
 	}
 }
+
+// After an unclean election, a follower may cut a segment while it is being cleaned. The read then
+// fails, and Clean must give up without an error.
+func TestASegmentIsCutWhileItIsCleaned(t *testing.T) {
+	var last *logSegment // of those that are cleaned; nil: it is not to be cut
+	var c *compactedLog
+	c = newCompactedLog(t, vfs.Inject(testFS(t), func(op vfs.Op, name string) error {
+		if s := last; s != nil && op == vfs.OpRead && name == s.LogName {
+			last = nil
+			c.truncate(s.End() - 5)
+		}
+		return nil
+	}), 1)
+	for len(c.log.currentSegments()) < 4 {
+		c.append()
+	}
+	c.checkpoint()
+	last = c.log.currentSegments()[2]
+	if _, err := c.log.Clean(Cleaning{Limit: c.log.End(), Keys: clean.NewOffsetMap(1<<20, clean.Seed{})}); err != nil || last != nil {
+		t.Errorf("Clean returned %v, want no error; the segment was cut during the cleaning: %v, want true", err, last == nil)
+	}
+	c.check("after the cleaning")
+}

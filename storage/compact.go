@@ -93,7 +93,7 @@ func (l *Log) planCleaning(limit wire.Offset) (p cleaningPlan, err error) {
 		if s.End() > p.firstDirty {
 			newest, _, err := s.NewestTimestamp()
 			if err != nil {
-				return cleaningPlan{}, l.cleaningError(segments, err)
+				return cleaningPlan{}, l.cleaningError(segments, p.truncations, err)
 			}
 			if p.settings.MinLag > 0 && now.Sub(time.UnixMilli(int64(newest))) < p.settings.MinLag {
 				break
@@ -101,7 +101,7 @@ func (l *Log) planCleaning(limit wire.Offset) (p cleaningPlan, err error) {
 			if p.dirt.DirtyBytes == 0 {
 				oldest, err := s.FirstTimestamp() // about when the oldest record was written
 				if err != nil {
-					return cleaningPlan{}, l.cleaningError(segments, err)
+					return cleaningPlan{}, l.cleaningError(segments, p.truncations, err)
 				}
 				p.dirt.IsOverdue = oldest >= 0 && now.Sub(time.UnixMilli(int64(oldest))) > p.settings.MaxLag
 			}
