@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 
@@ -48,8 +49,10 @@ func (c *Cleaned) Add(d Cleaned) {
 // accept no larger ones.
 const maxPlainBatchBytes = 64 << 20
 
-// paceBytes is how many bytes are read before [Cleaning.Pace] is called.
-const paceBytes = 1 << 20
+// readPortionBytes is how many bytes a cleaning reads at once. A producer's write may have to wait
+// until the disk has finished such a read. The kernel's read-ahead stays on: without it, a log that
+// is not in the page cache took twice as long, and producers gained nothing.
+const readPortionBytes = 256 << 10
 
 // Clean removes the records of a compacted log that have a newer one with the same key, by the
 // rules of package clean. It does nothing if there are no dirty segments below the limit. Offsets
@@ -96,10 +99,9 @@ func (l *Log) cleaningError(segments []*logSegment, cuts uint64, err error) erro
 
 // cleaningWork is one call of Clean.
 type cleaningWork struct {
-	log     *Log
-	plan    *cleaningPlan
-	pace    func(read, written int) error
-	unpaced int // bytes that were read since the last call of pace
+	log  *Log
+	plan *cleaningPlan
+	pace func(read, written int) error
 	// outdated has the batches that the second pass removes without reading them. It is empty
 	// during the first pass.
 	outdated batchRuns
@@ -269,7 +271,7 @@ func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h b
 		return err
 	}
 	defer f.Release()
-	r := segment.NewScanner(f, size)
+	r := segment.NewScanner(pacedReader{f, w.pace}, size)
 	for position < size {
 		if run, ok := w.outdated.takeAt(s, position); ok {
 			w.done.Add(Cleaned{BytesRead: run.size, RecordsRead: run.records, KeylessRecords: run.keylessRecords})
@@ -289,14 +291,29 @@ func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h b
 		} else if err != nil {
 			return err
 		}
-		if w.unpaced += len(h); w.unpaced >= paceBytes {
-			if err := w.pace(w.unpaced, 0); err != nil {
-				return err
-			}
-			w.unpaced = 0
-		}
 	}
 	return nil
+}
+
+// pacedReader reads a file in portions, and calls pace after each.
+type pacedReader struct {
+	file io.ReaderAt
+	pace func(read, written int) error
+}
+
+// ReadAt implements [io.ReaderAt].
+func (r pacedReader) ReadAt(b []byte, position int64) (n int, err error) {
+	for portion := range slices.Chunk(b, readPortionBytes) {
+		got, err := r.file.ReadAt(portion, position+int64(n))
+		if got == len(portion) {
+			err = r.pace(got, 0)
+		}
+		if err != nil {
+			return n, err
+		}
+		n += got
+	}
+	return n, nil
 }
 
 // lastBatches returns the last batch of each active producer.

@@ -201,6 +201,9 @@ func (c *segmentCheck) noteDamage(err error) {
 	c.hasOpenRange = true
 }
 
+// paceBytes is how many bytes a check reads between two calls of pace.
+const paceBytes = 1 << 20
+
 // noteRead calls pace if enough bytes were read since the last call.
 func (c *segmentCheck) noteRead(bytes int) error {
 	c.read += int64(bytes)
