@@ -10,13 +10,19 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/storage/vfs"
 )
+
+// compactedSegmentBytes is the size of the segments of the log that is compacted.
+const compactedSegmentBytes = 100 << 20
 
 // compactionCommand measures how long a broker takes to compact a log. The broker uses one thread
 // for this.
@@ -27,8 +33,13 @@ func compactionCommand(args []string) (err error) {
 	megabytes := flags.Int("mb", 2000, "size of the log")
 	keys := flags.Int("keys", 100_000, "number of different keys; each record has a random one")
 	rate := flags.Int("rate", 2000, "records a second of the latency test beside the compaction")
+	isCold := flags.Bool("cold", false, "remove the log from the page cache before the compaction")
+	runs := flags.Int("runs", 1, "how often each broker is measured, in turn")
 	if err := flags.Parse(args); err != nil {
 		return err
+	}
+	if min(*megabytes, *keys, *rate, *runs) < 1 || *megabytes < 2*compactedSegmentBytes/1_000_000 {
+		return fmt.Errorf("-keys, -rate and -runs must be at least 1, and -mb at least %d: only full segments are compacted", 2*compactedSegmentBytes/1_000_000)
 	}
 	dir, err := os.MkdirTemp("", "compaction-")
 	if err != nil {
@@ -52,14 +63,14 @@ func compactionCommand(args []string) (err error) {
 			return startKafka(*script, dir, 1, -1, "log.cleaner.backoff.ms=100")
 		}})
 	}
-	fmt.Printf("A log of %d MB with %d keys is compacted. Before and during the compaction, %d records/s of 100 bytes are written to another topic. The last column is for these records: the 99th percentile of the time until they were acknowledged.\n\n| broker | seconds | broker CPU | additional memory | MB after compaction | p99 of acks before, during |\n|---|---|---|---|---|---|\n", *megabytes, *keys, *rate)
-	for _, t := range targets {
+	fmt.Printf("A log of %d MB with %d keys is compacted. Before, during and after the compaction, %d records/s of 100 bytes are written to another topic. The last column is for these records: the 99th percentile of the time until they were acknowledged.\n\n| broker | seconds | broker CPU | additional memory | MB after compaction | p99 of acks before, during, after |\n|---|---|---|---|---|---|\n", *megabytes, *keys, *rate)
+	for _, t := range slices.Repeat(targets, *runs) {
 		b, err := t.start()
 		if err != nil {
 			return err
 		}
-		err = measureCompaction(b, filepath.Join(t.logs, "compacted-0"), *megabytes, *keys, *rate)
-		if err := errors.Join(err, b.stop()); err != nil {
+		err = measureCompaction(b, filepath.Join(t.logs, "compacted-0"), *megabytes, *keys, *rate, *isCold)
+		if err := errors.Join(err, b.stop(), os.RemoveAll(filepath.Join(dir, "data"))); err != nil {
 			return err
 		}
 	}
@@ -68,7 +79,7 @@ func compactionCommand(args []string) (err error) {
 
 // measureCompaction fills a topic, lets the broker compact it, and prints a row of the table. The
 // directory dir has the log.
-func measureCompaction(b *broker, dir string, megabytes, keys, rate int) error {
+func measureCompaction(b *broker, dir string, megabytes, keys, rate int, isCold bool) error {
 	ctx := context.Background()
 	c, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.DefaultProduceTopic("compacted"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(20_000))
 	if err != nil {
@@ -77,7 +88,7 @@ func measureCompaction(b *broker, dir string, megabytes, keys, rate int) error {
 	defer c.Close()
 	admin := kadm.NewClient(c)
 	// With a ratio of 1, nothing is compacted yet.
-	settings := map[string]*string{"cleanup.policy": new("compact"), "min.cleanable.dirty.ratio": new("1"), "segment.bytes": new("104857600")}
+	settings := map[string]*string{"cleanup.policy": new("compact"), "min.cleanable.dirty.ratio": new("1"), "segment.bytes": new(fmt.Sprint(compactedSegmentBytes))}
 	if _, err := admin.CreateTopic(ctx, 1, 1, settings, "compacted"); err != nil {
 		return err
 	}
@@ -94,99 +105,144 @@ func measureCompaction(b *broker, dir string, megabytes, keys, rate int) error {
 		return err
 	}
 	pause(5 * time.Second) // until the segments are synced
-	before, err := ackLatency(b, rate, 5*time.Second, nil)
-	if err != nil {
-		return err
-	}
-	cpu, err := b.cpu()
-	if err != nil {
-		return err
-	}
-	memory, err := b.resident()
-	if err != nil {
-		return err
-	}
-	begun := time.Now()
-	if _, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "min.cleanable.dirty.ratio", Value: new("0.01")}}, "compacted"); err != nil {
-		return err
-	}
-	done, peak := make(chan struct{}), memory
-	var took time.Duration
-	var used float64
-	// This goroutine waits until a segment has been written or replaced. Then it ends as soon as
-	// this has not happened for five seconds.
-	go func() {
-		defer close(done)
-		last, lastChange := describeSegments(dir), begun
-		for took == 0 || time.Since(lastChange) < 5*time.Second {
-			pause(20 * time.Millisecond)
-			if now, err := b.resident(); err == nil {
-				peak = max(peak, now)
-			}
-			if unfinished, err := filepath.Glob(dir + "/*.cleaned"); err == nil && len(unfinished) > 0 {
-				lastChange = time.Now()
-			}
-			if now := describeSegments(dir); now != last {
-				lastChange = time.Now()
-				last, took = now, time.Since(begun)
-				if now, err := b.cpu(); err == nil {
-					used = now - cpu
-				}
-			}
+	if isCold {
+		if err := dropFromCache(dir); err != nil {
+			return err
 		}
+	}
+	stopWriting, written := make(chan struct{}), make(chan error, 1)
+	var acks []timedAck
+	go func() {
+		var err error
+		acks, err = writeEvenly(b, rate, stopWriting)
+		written <- err
 	}()
-	during, err := ackLatency(b, rate, 0, done)
-	if err != nil {
+	pause(2*time.Second + compareTime)
+	w, err := watchCompaction(b, dir, func() error {
+		_, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "min.cleanable.dirty.ratio", Value: new("0.01")}}, "compacted")
+		return err
+	})
+	close(stopWriting)
+	if err := errors.Join(err, <-written); err != nil {
 		return err
 	}
-	fmt.Printf("| %s | %.1f | %.1f s | %d MB | %d | %.1f, %.1f ms |\n", b.name, took.Seconds(), used, (peak-memory)/1e6, logBytes(dir)/1e6, before, during)
+	fmt.Printf("| %s | %.1f | %.1f s | %d MB | %d | %.1f, %.1f, %.1f ms |\n", b.name, w.ended.Sub(w.begun).Seconds(), w.cpu, w.memory/1e6, logBytes(dir)/1e6,
+		p99Between(acks, w.begun.Add(-compareTime), w.begun), p99Between(acks, w.begun, w.ended), p99Between(acks, w.ended, w.ended.Add(compareTime)))
 	return nil
 }
 
-// ackLatency writes records at an even rate. It stops when the given length of time has passed (0:
-// no limit), or when the channel is closed. It returns the 99th percentile of the time to the
-// acknowledgement in milliseconds.
-func ackLatency(b *broker, rate int, length time.Duration, until <-chan struct{}) (float64, error) {
+// compareTime is for how long acknowledgements are measured before a compaction, and after it.
+// Afterwards the broker may still free the space of the old segments.
+const compareTime = 10 * time.Second
+
+// watchedCompaction is what a compaction took.
+type watchedCompaction struct {
+	begun, ended time.Time
+	cpu          float64 // seconds, of the whole broker
+	memory       int64   // the most bytes that the broker had more than before
+}
+
+// watchCompaction calls begin, and watches the log in the directory dir. It returns when segments
+// were replaced, and then none was written or replaced for compareTime.
+func watchCompaction(b *broker, dir string, begin func() error) (w watchedCompaction, err error) {
+	cpuBefore, cpuErr := b.cpu()
+	memoryBefore, memoryErr := b.resident()
+	segments := describeSegments(dir)
+	w.begun = time.Now()
+	if err := errors.Join(cpuErr, memoryErr, begin()); err != nil {
+		return w, err
+	}
+	for lastChange, round := w.begun, 0; w.ended.IsZero() || time.Since(lastChange) < compareTime; round++ {
+		pause(50 * time.Millisecond)
+		// To tell the memory, the kernel goes through all pages of the broker, which delays it.
+		if round%10 == 0 {
+			memory, err := b.resident()
+			if err != nil {
+				return w, err
+			}
+			w.memory = max(w.memory, memory-memoryBefore)
+		}
+		if unfinished, err := filepath.Glob(dir + "/*.cleaned"); err == nil && len(unfinished) > 0 {
+			lastChange = time.Now()
+		}
+		if now := describeSegments(dir); now != segments {
+			cpu, err := b.cpu()
+			if err != nil {
+				return w, err
+			}
+			segments, lastChange = now, time.Now()
+			w.ended, w.cpu = lastChange, cpu-cpuBefore
+		}
+	}
+	return w, nil
+}
+
+// timedAck says when a record was due to be sent, and how much later it was acknowledged.
+type timedAck struct {
+	due  time.Time
+	took time.Duration
+}
+
+// p99Between returns the 99th percentile of the time to the acknowledgement in milliseconds, for
+// the records that were due in a range of time.
+func p99Between(acks []timedAck, from, to time.Time) float64 {
+	var times []time.Duration
+	for _, a := range acks {
+		if !a.due.Before(from) && a.due.Before(to) {
+			times = append(times, a.took)
+		}
+	}
+	var r result
+	r.setPercentiles(times)
+	return r.P99
+}
+
+// writeEvenly writes records at an even rate, until the channel is closed.
+func writeEvenly(b *broker, rate int, stop <-chan struct{}) ([]timedAck, error) {
 	c, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.DefaultProduceTopic("latency"), kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer c.Close()
 	ctx := context.Background()
 	if err := c.ProduceSync(ctx, kgo.SliceRecord(make([]byte, 100))).FirstErr(); err != nil {
-		return 0, err
+		return nil, err
 	}
-	var mu sync.Mutex // guards the variables all and failure
-	var all []time.Duration
+	var mu sync.Mutex // guards the variables acks and failure
+	var acks []timedAck
 	var failure error
-	start, sent := time.Now(), 0
-	for ; ; sent++ {
+	for start, sent := time.Now(), 0; ; sent++ {
 		due := start.Add(time.Duration(sent) * time.Second / time.Duration(rate))
 		pause(time.Until(due))
 		select {
-		case <-until:
-			until = nil
-			length = 1 // a nanosecond, which has passed: the loop ends below
+		case <-stop:
+			err = c.Flush(ctx)
+			mu.Lock()
+			defer mu.Unlock()
+			return acks, cmp.Or(err, failure)
 		default:
-		}
-		if length > 0 && time.Since(start) >= length {
-			break
 		}
 		c.Produce(ctx, kgo.SliceRecord(make([]byte, 100)), func(_ *kgo.Record, err error) {
 			mu.Lock()
 			defer mu.Unlock()
-			all, failure = append(all, time.Since(due)), cmp.Or(failure, err)
+			acks, failure = append(acks, timedAck{due, time.Since(due)}), cmp.Or(failure, err)
 		})
 	}
-	err = c.Flush(ctx)
-	mu.Lock()
-	defer mu.Unlock()
-	if err = cmp.Or(err, failure); err != nil {
-		return 0, err
-	}
-	var r result
-	r.setPercentiles(all)
-	return r.P99, nil
+}
+
+// dropFromCache removes a partition's segments from the page cache.
+func dropFromCache(dir string) (err error) {
+	eachSegment(dir, func(i fs.FileInfo) {
+		f, openErr := vfs.OS.Open(filepath.Join(dir, i.Name()))
+		if openErr != nil {
+			err = errors.Join(err, openErr)
+			return
+		}
+		syncErr := f.Sync() // the kernel keeps what it has not written yet
+		vfs.DropCache(f)
+		err = errors.Join(err, syncErr, f.Close())
+	})
+	return err
 }
 
 // logBytes returns the size of a partition's segments.
