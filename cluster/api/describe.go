@@ -45,7 +45,7 @@ var describeLogDirsHandler = handle(message.KeyDescribeLogDirs, func(b *Broker, 
 			dir.TotalBytes, dir.UsableBytes = total, usable
 		}
 	}
-	damages := b.Disk.Damages()
+	damages, uncleanable := b.Disk.Damages(), b.Disk.Uncleanable()
 	all := b.Partitions.All()
 	slices.SortFunc(all, func(x, y *replica.Partition) int {
 		return cmp.Or(cmp.Compare(x.Name.Topic, y.Name.Topic), cmp.Compare(x.Name.Partition, y.Name.Partition))
@@ -63,6 +63,9 @@ var describeLogDirsHandler = handle(message.KeyDescribeLogDirs, func(b *Broker, 
 			PartitionIndex: p.Name.Partition, PartitionSize: p.Log().Size(), OffsetLag: int64(max(0, p.HighWatermark()-p.Log().End())),
 			Fault: cmp.Or(b.Faults.PartitionFault(p), describeDamage(p.Name, damages[p.ID])),
 		})
+		if err := uncleanable[p.ID]; err != nil {
+			t.Partitions[len(t.Partitions)-1].CompactionFault = err.Error()
+		}
 	}
 	for _, m := range b.Disk.Moves() {
 		name := wire.TopicPartition{Topic: m.Replica.Topic, Partition: m.Replica.Partition}

@@ -29,6 +29,7 @@ const (
 	BrokerUnreachable         ProblemKind = "broker-unreachable"
 	LogDirFailed              ProblemKind = "log-dir-failed"
 	PartitionsFaulty          ProblemKind = "partitions-faulty"           // clients cannot write them, or cannot read them; a broker reports the reason
+	PartitionsUncleanable     ProblemKind = "partitions-uncleanable"      // a broker cannot compact them
 	PartitionsLeaderless      ProblemKind = "partitions-leaderless"       // clients can neither write them nor read them
 	PartitionsUnderReplicated ProblemKind = "partitions-under-replicated" // not all replicas are in sync; those that are being added do not count
 	PartitionsUnderMinISR     ProblemKind = "partitions-under-min-isr"    // fewer replicas are in sync than min.insync.replicas
@@ -191,6 +192,9 @@ func (h *Health) assessBroker(s *Survey, b *Broker, dirs []LogDir) {
 			return s.isUnderMinISR(f.TopicPartition) && strings.Contains(f.Reason, minInSyncSetting)
 		})
 		h.Problems = append(h.Problems, d.problems()...)
+		for _, note := range d.compactionNotes() {
+			h.add(note)
+		}
 		if d.isAlmostFull() {
 			h.add(Problem{Kind: DiskAlmostFull, Severity: Note, Broker: b.ID, Next: waysToMakeRoom,
 				Text: fmt.Sprintf("broker %d has %s left of %s on the disk of %s", b.ID, FormatBytes(d.FreeBytes), FormatBytes(d.TotalBytes), d.Path)})

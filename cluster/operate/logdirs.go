@@ -15,10 +15,12 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// faultTag is the number of a tagged field that brokers of kraftgo add to a partition in the
-// response to DescribeLogDirs. The field says why clients cannot write the partition, or cannot
-// read it. Apache Kafka's brokers do not send it.
-const faultTag = 10_000
+// These are the numbers of tagged fields that brokers of kraftgo add to a partition in the response
+// to DescribeLogDirs. Apache Kafka's brokers do not send them.
+const (
+	faultTag           = 10_000 // why clients cannot write the partition, or cannot read it
+	compactionFaultTag = 10_001 // why the broker cannot compact the partition
+)
 
 // LogDir is a log directory, as its broker describes it.
 type LogDir struct {
@@ -28,11 +30,14 @@ type LogDir struct {
 	FreeBytes  int64    // of its disk
 	TotalBytes int64    // of its disk; -1: not known
 	Topics     []string // of the partitions in it, in any order
-	Faults     []PartitionFault
+	// Faults says why clients cannot write partitions, or cannot read them.
+	Faults []PartitionFault
+	// CompactionFaults says why the broker cannot compact partitions. Clients can still use them.
+	CompactionFaults []PartitionFault
 }
 
-// PartitionFault says why clients cannot write a partition, or cannot read it. Only brokers of
-// kraftgo report such faults.
+// PartitionFault says what is wrong with the replica of a partition. Only brokers of kraftgo report
+// such faults.
 type PartitionFault struct {
 	TopicPartition
 	Reason string
@@ -78,12 +83,14 @@ func newLogDirs(broker int32, response *kmsg.DescribeLogDirsResponse) []LogDir {
 			dir.Topics = append(dir.Topics, t.Topic)
 			for _, p := range t.Partitions {
 				p.UnknownTags.Each(func(tag uint32, value []byte) {
-					if tag != faultTag {
-						return
-					}
 					r := wire.NewReader(value)
-					if reason := r.String(true); r.Err() == nil {
-						dir.Faults = append(dir.Faults, PartitionFault{TopicPartition{t.Topic, p.Partition}, reason})
+					fault := PartitionFault{TopicPartition{t.Topic, p.Partition}, r.String(true)}
+					switch {
+					case r.Err() != nil:
+					case tag == faultTag:
+						dir.Faults = append(dir.Faults, fault)
+					case tag == compactionFaultTag:
+						dir.CompactionFaults = append(dir.CompactionFaults, fault)
 					}
 				})
 			}
@@ -112,6 +119,20 @@ func (d LogDir) problems() []Problem {
 			p.Next = fmt.Sprintf("remove other files from the disk of %s, or enlarge it: the broker goes on by itself once 1 GiB of the disk is free, or a twentieth of the disk if that is less", d.Path)
 		}
 		out = append(out, p)
+	}
+	return out
+}
+
+// compactionNotes returns a note for each partition that the broker cannot compact. These are no
+// problems of the cluster's health, so that scripts which wait for a healthy cluster can restart
+// the broker.
+func (d LogDir) compactionNotes() []Problem {
+	var out []Problem
+	for _, f := range d.CompactionFaults {
+		partitions := []TopicPartition{f.TopicPartition}
+		out = append(out, Problem{Kind: PartitionsUncleanable, Severity: Note, Broker: d.Broker, Partitions: partitions,
+			Text: fmt.Sprintf("broker %d cannot compact %s, which grows there: %s", d.Broker, formatPartitions(partitions), f.Reason),
+			Next: "remove the cause, and restart the broker. If records are damaged, the broker goes on by itself once they are repaired"})
 	}
 	return out
 }

@@ -114,7 +114,17 @@ func SumTopicSizes(partitions map[TopicPartition]PartitionSize) map[string]Topic
 }
 
 // TopicProblems returns why clients cannot write to some partitions of a topic. Partitions with too
-// few replicas in sync refuse records of producers that wait for all replicas (acks=all).
+// few replicas in sync refuse records of producers that wait for all replicas (acks=all). The
+// result also has the replicas that their brokers cannot compact.
 func (c *Client) TopicProblems(ctx context.Context, topic string) ([]Problem, error) {
-	return c.WriteProblems(ctx, topic, nil, true)
+	s, partitions, err := c.surveyTopic(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	problems := c.problemsOfWrites(ctx, &s, topic, partitions, true)
+	replicas := func(p kadm.PartitionDetail) []int32 { return p.Replicas }
+	for _, d := range c.logDirsWith(ctx, &s, partitions, replicas) {
+		problems = append(problems, d.compactionNotes()...)
+	}
+	return problems, nil
 }

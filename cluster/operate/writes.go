@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,24 +18,38 @@ import (
 // allInSync says that the producer waits for all replicas in sync (acks=all). The result is empty
 // if the cluster reports no reason.
 func (c *Client) WriteProblems(ctx context.Context, topic string, partitions []int32, allInSync bool) ([]Problem, error) {
-	s, err := c.listBrokers(ctx)
+	s, details, err := c.surveyTopic(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	detail, exists := s.Topics[topic]
-	if !exists || detail.Err != nil {
-		return nil, refuse("topic %s does not exist any more", topic)
-	}
-	details := detail.Partitions.Sorted()
 	if len(partitions) > 0 {
 		details = slices.DeleteFunc(details, func(p kadm.PartitionDetail) bool { return !slices.Contains(partitions, p.Partition) })
 	}
+	return c.problemsOfWrites(ctx, &s, topic, details, allInSync), nil
+}
+
+// surveyTopic returns the brokers, with those marked that cannot be reached, and the partitions of
+// a topic in ascending order.
+func (c *Client) surveyTopic(ctx context.Context, topic string) (Survey, []kadm.PartitionDetail, error) {
+	s, err := c.listBrokers(ctx)
+	if err != nil {
+		return s, nil, err
+	}
+	detail, exists := s.Topics[topic]
+	if !exists || detail.Err != nil {
+		return s, nil, refuse("topic %s does not exist any more", topic)
+	}
 	c.markUnreachable(ctx, s.Brokers)
+	return s, detail.Partitions.Sorted(), nil
+}
+
+// problemsOfWrites is WriteProblems for a caller that has the result of surveyTopic.
+func (c *Client) problemsOfWrites(ctx context.Context, s *Survey, topic string, partitions []kadm.PartitionDetail, allInSync bool) []Problem {
 	minInSync := 0
 	if allInSync {
 		minInSync, _ = strconv.Atoi(c.TopicSetting(ctx, topic, "min.insync.replicas")) // 0 if it is not known
 	}
-	return append(s.writeProblems(details, minInSync), c.leaderFaults(ctx, &s, details)...), nil
+	return append(s.writeProblems(partitions, minInSync), c.leaderFaults(ctx, s, partitions)...)
 }
 
 // writeProblems returns why partitions take no records, as far as the Survey shows it: they have no
@@ -72,26 +87,38 @@ func (s *Survey) formatReplicas(brokers []int32) string {
 // leaderFaults returns the reasons why clients cannot write or read some partitions of one topic.
 // It requests these reasons from the leaders of the partitions.
 func (c *Client) leaderFaults(ctx context.Context, s *Survey, partitions []kadm.PartitionDetail) []Problem {
-	partitionsByLeader := map[int32][]int32{}
+	var out []Problem
+	for _, d := range c.logDirsWith(ctx, s, partitions, func(p kadm.PartitionDetail) []int32 { return []int32{p.Leader} }) {
+		out = append(out, d.problems()...)
+	}
+	sortByText(out)
+	return out
+}
+
+// logDirsWith requests log directories that describe only the given partitions of one topic. For
+// each partition it asks the brokers that brokersOf returns, if they can be reached. The result is
+// ordered by broker.
+func (c *Client) logDirsWith(ctx context.Context, s *Survey, partitions []kadm.PartitionDetail, brokersOf func(kadm.PartitionDetail) []int32) []LogDir {
+	partitionsByBroker := map[int32][]int32{}
 	for _, p := range partitions {
-		partitionsByLeader[p.Leader] = append(partitionsByLeader[p.Leader], p.Partition)
+		for _, id := range brokersOf(p) {
+			partitionsByBroker[id] = append(partitionsByBroker[id], p.Partition)
+		}
 	}
 	var mu sync.Mutex // guards out
-	var out []Problem
-	answersAndLeads := func(b *Broker) bool { return len(partitionsByLeader[b.ID]) > 0 && b.isAlive() && !b.Unreachable }
-	requestEachBroker(ctx, s.Brokers, answersAndLeads, func(ctx context.Context, b *Broker) {
+	var out []LogDir
+	isAsked := func(b *Broker) bool { return len(partitionsByBroker[b.ID]) > 0 && b.isAlive() && !b.Unreachable }
+	requestEachBroker(ctx, s.Brokers, isAsked, func(ctx context.Context, b *Broker) {
 		request := kmsg.NewPtrDescribeLogDirsRequest()
-		request.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: partitions[0].Topic, Partitions: partitionsByLeader[b.ID]}}
+		request.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: partitions[0].Topic, Partitions: partitionsByBroker[b.ID]}}
 		response, err := requestTo[*kmsg.DescribeLogDirsResponse](ctx, c, b.ID, request)
 		if err != nil {
 			return
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		for _, d := range newLogDirs(b.ID, response) {
-			out = append(out, d.problems()...)
-		}
+		out = append(out, newLogDirs(b.ID, response)...)
 	})
-	sortByText(out)
+	slices.SortStableFunc(out, func(a, b LogDir) int { return cmp.Compare(a.Broker, b.Broker) })
 	return out
 }

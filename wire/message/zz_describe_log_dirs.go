@@ -10,7 +10,8 @@ import "github.com/kraftgo/kraftgo/wire"
 // (KIP-113).
 //
 // Fault is a field of kraftgo: the reason why clients cannot write to the partition or read it.
-// Kafka does not use tags as high as that one, and its clients skip tags that they do not know.
+// CompactionFault is another: the reason why the broker cannot compact its replica. Kafka does not
+// use tags as high as these, and its clients skip tags that they do not know.
 //
 // v3: an error for the whole response. v4: the space of the disk (KIP-827). v5: cordoned
 // directories (KIP-1066).
@@ -156,11 +157,12 @@ type DescribeLogDirsResponseTopic struct {
 
 // DescribeLogDirsResponsePartition is a part of [DescribeLogDirsResponse].
 type DescribeLogDirsResponsePartition struct {
-	PartitionIndex wire.Partition
-	PartitionSize  int64
-	OffsetLag      int64
-	IsFutureKey    bool
-	Fault          string // v2+, tag 10000
+	PartitionIndex  wire.Partition
+	PartitionSize   int64
+	OffsetLag       int64
+	IsFutureKey     bool
+	Fault           string // v2+, tag 10000
+	CompactionFault string // v2+, tag 10001
 }
 
 // APIKey returns KeyDescribeLogDirs.
@@ -414,6 +416,8 @@ func (m *DescribeLogDirsResponsePartition) decodeTags(r *wire.Reader, version in
 		switch {
 		case t.Tag == 10000:
 			m.Fault = r.String(true)
+		case t.Tag == 10001:
+			m.CompactionFault = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -429,6 +433,11 @@ func (m *DescribeLogDirsResponsePartition) size(version int16) int {
 			size := 0
 			size += wire.SizeString(m.Fault, true)
 			n += wire.SizeTag(10000, size)
+		}
+		if m.CompactionFault != "" {
+			size := 0
+			size += wire.SizeString(m.CompactionFault, true)
+			n += wire.SizeTag(10001, size)
 		}
 	}
 	return n
@@ -451,12 +460,21 @@ func (m *DescribeLogDirsResponsePartition) appendTags(b []byte, version int16) [
 	if m.Fault != "" {
 		tags++
 	}
+	if m.CompactionFault != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.Fault != "" {
 		size := 0
 		size += wire.SizeString(m.Fault, true)
 		b = wire.AppendTag(b, 10000, size)
 		b = wire.AppendString(b, m.Fault, true)
+	}
+	if m.CompactionFault != "" {
+		size := 0
+		size += wire.SizeString(m.CompactionFault, true)
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendString(b, m.CompactionFault, true)
 	}
 	return b
 }
