@@ -63,7 +63,7 @@ var codecs = []string{"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer
 const (
 	noThreadPools   = "kraftgo has no thread pools to size"
 	noTieredStorage = "there is no tiered storage yet"
-	fixedBuffers    = "the cleaner reads and writes a megabyte at a time, and fills its table of keys to nine tenths"
+	fixedBuffers    = "the cleaner reads and writes 256 KiB at a time, and fills its table of keys to nine tenths"
 	fixedLimit      = "the size of a decompressed batch has a fixed limit"
 	noRoles         = "every kraftgo node is a broker, and the quorum chooses its voters by itself"
 )
