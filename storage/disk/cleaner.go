@@ -17,13 +17,18 @@ import (
 type CleanerOptions struct {
 	Threads        int           // logs cleaned at a time; 0: none
 	MapBytes       int64         // memory for keys, of all threads together
-	BytesPerSecond float64       // read and written, by all threads together
+	BytesPerSecond float64       // read and written, by all threads together; 0 or less: no limit
 	Backoff        time.Duration // how long a thread waits when no log has to be cleaned
 }
 
-// minMapBytes is the least memory for keys that a thread has. It is enough for about a million
-// keys.
-const minMapBytes = 24 << 20
+// These are the limits for [CleanerOptions]. A value beyond a limit counts as the limit, so that no
+// setting can take all memory or a whole processor.
+const (
+	minMapBytes       = 24 << 20      // of a thread; enough for about a million keys
+	maxMapBytes       = math.MaxInt32 // of a thread, as in Kafka
+	maxCleanerThreads = 256
+	minCleanerBackoff = 10 * time.Millisecond
+)
 
 // cleaner has goroutines that clean compacted logs. They run apart from the maintainer, since a
 // cleaning can take minutes.
@@ -56,6 +61,7 @@ func (d *Disk) SetCleaner(o CleanerOptions) {
 	c := d.cleaner
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	o.Threads, o.Backoff = min(o.Threads, maxCleanerThreads), max(o.Backoff, minCleanerBackoff)
 	if o == c.mu.options {
 		return
 	}
@@ -100,7 +106,7 @@ func (c *cleaner) run() {
 			return
 		}
 		c.mu.Unlock()
-		c.cleanDue(max(o.MapBytes/int64(o.Threads), minMapBytes))
+		c.cleanDue(min(max(o.MapBytes/int64(o.Threads), minMapBytes), maxMapBytes))
 		select {
 		case <-time.After(o.Backoff):
 		case <-changed:
@@ -190,7 +196,7 @@ func (c *cleaner) clearFault(key wire.TopicIDPartition) {
 }
 
 func newOffsetMap(bytes int64) *clean.OffsetMap {
-	return clean.NewOffsetMap(int(min(bytes, math.MaxInt)), clean.Seed{rand.Uint64(), rand.Uint64()})
+	return clean.NewOffsetMap(int(bytes), clean.Seed{rand.Uint64(), rand.Uint64()})
 }
 
 // take returns the log of which the largest part is dirty, among those that have to be cleaned and

@@ -1,0 +1,39 @@
+package disk
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// openDirtyLog returns a directory with one log that is due for a cleaning.
+func openDirtyLog(t *testing.T, o Options) (*Disk, *storage.Log) {
+	t.Helper()
+	d, _ := mustOpen(t, o)
+	t.Cleanup(func() {
+		if err := d.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	r := Replica{TopicID: wire.TopicID{1}, Topic: "t"}
+	if err := d.Add(r); err != nil {
+		t.Fatal(err)
+	}
+	appendKeyed(t, d.Log(r.Key()), map[string]string{}, 100)
+	if err := d.CheckpointNow(); err != nil {
+		t.Fatal(err)
+	}
+	return d, d.Log(r.Key())
+}
+
+func TestTheCleanerWorksWithTheHighestSettings(t *testing.T) {
+	for _, threads := range []int{1, math.MaxInt32} {
+		d, l := openDirtyLog(t, compactedOptions(newFS(t)))
+		d.SetCleaner(CleanerOptions{Threads: threads, MapBytes: math.MaxInt64, BytesPerSecond: math.MaxFloat64, Backoff: time.Hour})
+		wait.Until(t, "the log is cleaned", func() bool { return l.CleanedTo() > 0 })
+	}
+}
