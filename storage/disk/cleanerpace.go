@@ -6,15 +6,21 @@ import (
 )
 
 // pacer returns a function that is called after each portion of a cleaning. The function waits for
-// as long as the rate limit requires, or as [clientPauses] says if that is longer.
+// as long as the rate limit requires, or as [clientPauses] says if that is longer. A change of the
+// cleaner's options ends the wait.
 func (c *cleaner) pacer() func(read, written int) error {
 	pauses := clientPauses{appendedBytes: c.d.maintainer.appendedBytes.Load(), resumedAt: time.Now()}
 	return func(read, written int) error {
+		// The channel is taken before the wait is computed, so that it shows every later change.
+		c.mu.Lock()
+		changed := c.mu.changed
+		c.mu.Unlock()
 		now := time.Now()
 		wait := max(c.rate.reserve(read+written, now), pauses.endPortion(now, written > 0, c.d.maintainer.appendedBytes.Load()))
 		if wait > 0 {
 			select {
 			case <-time.After(wait):
+			case <-changed:
 			case <-c.stopped:
 			}
 		}
@@ -83,10 +89,13 @@ type rateLimit struct {
 	freeAt time.Time // until then, the bytes that were counted so far use up the rate
 }
 
+// set changes the rate. The bytes that were counted at another rate delay no later ones.
 func (l *rateLimit) set(rate float64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.rate = rate
+	if rate != l.rate {
+		l.rate, l.freeAt = rate, time.Time{}
+	}
 }
 
 // reserve counts bytes, and returns how long the caller must wait before it goes on. It does not

@@ -37,3 +37,13 @@ func TestTheCleanerWorksWithTheHighestSettings(t *testing.T) {
 		wait.Until(t, "the log is cleaned", func() bool { return l.CleanedTo() > 0 })
 	}
 }
+
+// At a very low rate, the cleaner would wait an hour after its first read. It goes on at once when
+// the rate is raised.
+func TestAHigherRateWakesTheCleaner(t *testing.T) {
+	d, l := openDirtyLog(t, compactedOptions(newFS(t)))
+	d.SetCleaner(CleanerOptions{Threads: 1, BytesPerSecond: 0.1, Backoff: time.Hour})
+	wait.Until(t, "the cleaner waits for its rate", func() bool { return d.cleaner.rate.reserve(0, time.Now()) > time.Minute })
+	d.SetCleaner(CleanerOptions{Threads: 1, BytesPerSecond: 1e9, Backoff: time.Hour})
+	wait.Until(t, "the log is cleaned", func() bool { return l.CleanedTo() > 0 })
+}

@@ -284,16 +284,23 @@ func cutDifferent(source, to *storage.Log) error {
 	}
 }
 
+// rateCheckInterval is how often a move that waits looks whether its rate was changed.
+const rateCheckInterval = time.Second
+
 // pace waits after n bytes were copied in the time `took`.
 func (s *Set) pace(ctx context.Context, n int, took time.Duration) {
-	s.mu.RLock()
-	rate := s.moveRate
-	s.mu.RUnlock()
-	pause := min(took, maxCopyPause)
-	if rate > 0 {
-		pause = max(pause, time.Duration(float64(n)/rate*float64(time.Second))-took)
+	for waited := time.Duration(0); ctx.Err() == nil; waited += rateCheckInterval {
+		s.mu.RLock()
+		rate := s.moveRate
+		s.mu.RUnlock()
+		pause := min(took, maxCopyPause)
+		if rate > 0 {
+			pause = max(pause, time.Duration(float64(n)/rate*float64(time.Second))-took)
+		}
+		if wait(ctx, min(pause-waited, rateCheckInterval)); pause-waited <= rateCheckInterval {
+			return
+		}
 	}
-	wait(ctx, pause)
 }
 
 // SetMoveRate limits how many bytes a second are copied between directories; 0: there is no limit.
