@@ -59,8 +59,8 @@ const readPortionBytes = 256 << 10
 // do not change. Appends, reads and syncs go on meanwhile.
 //
 // A cleaning that fails or is interrupted leaves a log in which some segments are cleaned. If the
-// log is truncated meanwhile, or its oldest segments are deleted, Clean gives up, and returns no
-// error.
+// log is truncated meanwhile, its oldest segments are deleted, or its compaction is switched off,
+// Clean gives up, and returns no error.
 func (l *Log) Clean(c Cleaning) (r Cleaned, err error) {
 	l.cleaning.Lock()
 	defer l.cleaning.Unlock()
@@ -68,11 +68,8 @@ func (l *Log) Clean(c Cleaning) (r Cleaned, err error) {
 	if err != nil || p.dirt.DirtyBytes == 0 {
 		return r, err
 	}
-	w := cleaningWork{log: l, plan: &p, pace: c.Pace}
-	if w.pace == nil {
-		w.pace = func(int, int) error { return nil }
-	}
-	if err = w.run(c.Keys); errors.Is(err, errSegmentsChanged) {
+	w := cleaningWork{log: l, plan: &p, callersPace: c.Pace}
+	if err = w.run(c.Keys); errors.Is(err, errSegmentsChanged) || errors.Is(err, errCompactionOff) {
 		return w.done, nil
 	}
 	return w.done, l.cleaningError(p.segments, p.truncations, err)
@@ -99,13 +96,30 @@ func (l *Log) cleaningError(segments []*logSegment, cuts uint64, err error) erro
 
 // cleaningWork is one call of Clean.
 type cleaningWork struct {
-	log  *Log
-	plan *cleaningPlan
-	pace func(read, written int) error
+	log         *Log
+	plan        *cleaningPlan
+	callersPace func(read, written int) error // Cleaning.Pace
 	// outdated has the batches that the second pass removes without reading them. It is empty
 	// during the first pass.
 	outdated batchRuns
 	done     Cleaned
+}
+
+// errCompactionOff ends a cleaning of a log that is not compacted any more. Its old records are
+// wanted now.
+var errCompactionOff = errors.New("compaction was switched off")
+
+// pace is called after each portion. It returns an error if the cleaning must end.
+func (w *cleaningWork) pace(read, written int) error {
+	if w.callersPace != nil {
+		if err := w.callersPace(read, written); err != nil {
+			return err
+		}
+	}
+	if w.log.Options().Compaction == nil {
+		return errCompactionOff
+	}
+	return nil
 }
 
 func (w *cleaningWork) run(keys *clean.OffsetMap) error {

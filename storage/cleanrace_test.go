@@ -64,3 +64,21 @@ func TestASegmentIsCutWhileItIsCleaned(t *testing.T) {
 	}
 	c.check("after the cleaning")
 }
+
+// When cleanup.policy is changed to delete during a cleaning, no further record is removed.
+func TestACleaningEndsWhenCompactionIsSwitchedOff(t *testing.T) {
+	c := newCompactedLog(t, testFS(t), 1)
+	for len(c.log.currentSegments()) < 4 {
+		c.append()
+	}
+	c.checkpoint()
+	_, err := c.log.Clean(Cleaning{Limit: c.log.End(), Keys: clean.NewOffsetMap(1<<20, clean.Seed{}), Pace: func(_, written int) error {
+		if written == 0 {
+			return nil
+		}
+		return c.log.SetOptions(Options{SegmentBytes: compactedOptions.SegmentBytes})
+	}})
+	if records := c.check("after the cleaning"); err != nil || records != len(c.written) {
+		t.Errorf("Clean returned %v, and left %d records; want no error, and all %d", err, records, len(c.written))
+	}
+}
