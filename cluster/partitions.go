@@ -115,7 +115,7 @@ func (n *Node) diskOptions(dir string, directories int) disk.Options {
 		},
 		CopyRecords: n.copyRecords, OnDamage: n.logDamage,
 		OnUncleanable: func(id wire.TopicIDPartition, err error) {
-			n.log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again after damage in the log was repaired, and at its next start", "topic", n.topicName(id.Topic), "partition", id.Partition, "error", err)
+			n.log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has room, after damage in the log was repaired, and at its next start", "topic", n.topicName(id.Topic), "partition", id.Partition, "error", err)
 		},
 		BeforeClean: func(id wire.TopicIDPartition) (wire.Offset, error) {
 			if c := n.coordinators.coordinatorOf(n.topicName(id.Topic)); c != nil {

@@ -139,6 +139,8 @@ func (c *cleaner) cleanDue(mapBytes int64) {
 		result, err := c.clean(r, keys)
 		if err != nil {
 			c.markUncleanable(r, err)
+		} else {
+			c.clearFullFault(r.Key())
 		}
 		// If the map has no room for all keys of the log, the log needs several cleanings. But if
 		// nothing could be cleaned, only the next call of cleanDue tries the log again.
@@ -170,15 +172,20 @@ func (c *cleaner) clean(r *replica, keys *clean.OffsetMap) (storage.Cleaned, err
 	return result, err
 }
 
-// markUncleanable notes that a log could not be cleaned, unless the reason is a temporary one. The
-// log is not cleaned any more until damage in it was repaired, or the directory is opened again.
+// markUncleanable notes that a log could not be cleaned, unless it is being closed. If the disk is
+// full, the cleaner tries again in each round, since retention may make room. Otherwise the log is
+// not cleaned any more until damage in it was repaired, or the directory is opened again.
 func (c *cleaner) markUncleanable(r *replica, err error) {
-	if errors.Is(err, errCleanerStopped) || errors.Is(err, storage.ErrClosed) || storage.IsFull(err) {
-		return // retention may make room on a full disk
+	if errors.Is(err, errCleanerStopped) || errors.Is(err, storage.ErrClosed) {
+		return
 	}
 	c.mu.Lock()
+	isKnown := storage.IsFull(err) && storage.IsFull(c.mu.faults[r.Key()])
 	c.mu.faults[r.Key()] = err
 	c.mu.Unlock()
+	if isKnown {
+		return
+	}
 	if errors.Is(err, storage.ErrCorrupt) {
 		c.d.checkWholeLog(r.Key())
 	}
@@ -193,6 +200,15 @@ func (c *cleaner) clearFault(key wire.TopicIDPartition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.mu.faults, key)
+}
+
+// clearFullFault forgets that a log could not be cleaned on a full disk.
+func (c *cleaner) clearFullFault(key wire.TopicIDPartition) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if storage.IsFull(c.mu.faults[key]) {
+		delete(c.mu.faults, key)
+	}
 }
 
 func newOffsetMap(bytes int64) *clean.OffsetMap {
@@ -236,6 +252,7 @@ func (c *cleaner) dirtiest(tried map[wire.TopicIDPartition]bool) (best *replica)
 			continue
 		}
 		if !dirt.IsDue(settings) {
+			c.clearFullFault(r.Key())
 			continue
 		}
 		if part := dirt.Ratio(); best == nil || part > ratio {
@@ -249,7 +266,8 @@ func (c *cleaner) dirtiest(tried map[wire.TopicIDPartition]bool) (best *replica)
 func (c *cleaner) mayClean(key wire.TopicIDPartition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.mu.busy[key] && c.mu.faults[key] == nil
+	fault := c.mu.faults[key]
+	return !c.mu.busy[key] && (fault == nil || storage.IsFull(fault))
 }
 
 // limit returns the offset up to which a log may be cleaned: the high watermark, or the recovery
@@ -282,6 +300,9 @@ func (d *Disk) Uncleanable() map[wire.TopicIDPartition]error {
 	c.mu.Lock()
 	all := maps.Clone(c.mu.faults)
 	c.mu.Unlock()
-	maps.DeleteFunc(all, func(key wire.TopicIDPartition, _ error) bool { return d.Log(key) == nil })
+	maps.DeleteFunc(all, func(key wire.TopicIDPartition, _ error) bool {
+		l := d.Log(key)
+		return l == nil || l.Options().Compaction == nil
+	})
 	return all
 }

@@ -2,11 +2,15 @@ package disk
 
 import (
 	"math"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -46,4 +50,27 @@ func TestAHigherRateWakesTheCleaner(t *testing.T) {
 	wait.Until(t, "the cleaner waits for its rate", func() bool { return d.cleaner.rate.reserve(0, time.Now()) > time.Minute })
 	d.SetCleaner(CleanerOptions{Threads: 1, BytesPerSecond: 1e9, Backoff: time.Hour})
 	wait.Until(t, "the log is cleaned", func() bool { return l.CleanedTo() > 0 })
+}
+
+// While the disk is too full for a cleaning, the log counts as one that cannot be cleaned, and is
+// reported once. It is cleaned as soon as there is room.
+func TestAFullDiskDelaysACleaning(t *testing.T) {
+	var hasRoom atomic.Bool
+	var attempts, reports atomic.Int32
+	o := compactedOptions(vfs.Inject(newFS(t), func(op vfs.Op, name string) error {
+		if op == vfs.OpWrite && strings.HasSuffix(name, ".cleaned") && !hasRoom.Load() {
+			attempts.Add(1)
+			return syscall.ENOSPC
+		}
+		return nil
+	}))
+	o.OnUncleanable = func(wire.TopicIDPartition, error) { reports.Add(1) }
+	d, l := openDirtyLog(t, o)
+	d.SetCleaner(CleanerOptions{Threads: 1})
+	wait.Until(t, "the cleaner has tried three times", func() bool { return attempts.Load() >= 3 })
+	if len(d.Uncleanable()) != 1 || reports.Load() != 1 {
+		t.Errorf("Uncleanable returned %v, after %d reports; want the log, and one report", d.Uncleanable(), reports.Load())
+	}
+	hasRoom.Store(true)
+	wait.Until(t, "the log is cleaned, and has no fault", func() bool { return l.CleanedTo() > 0 && len(d.Uncleanable()) == 0 })
 }
