@@ -75,18 +75,26 @@ func TestTransactionsOfStreams(t *testing.T) {
 	for _, n := range want {
 		total += n
 	}
-	eventually(t, "all words are counted", func() error {
-		counts, err := c.committedCounts()
-		if err != nil {
-			return err
-		}
-		for word, n := range want {
-			if last := len(counts[word]); last < n {
-				return fmt.Errorf("%s has %d counts, want %d", word, last, n)
+	// On a busy machine the instances may have much left to count. So the test fails only after two
+	// minutes without progress.
+	for fewestMissing := total + 1; fewestMissing > 0; {
+		eventually(t, "more words are counted", func() error {
+			pauseFor(t, time.Second) // to read all counts takes processor time from the instances
+			counts, err := c.committedCounts()
+			if err != nil {
+				return err
 			}
-		}
-		return nil
-	})
+			missing := 0
+			for word, n := range want {
+				missing += max(n-len(counts[word]), 0)
+			}
+			if missing >= fewestMissing {
+				return fmt.Errorf("%d of %d words are not counted", missing, total)
+			}
+			fewestMissing = missing
+			return nil
+		})
+	}
 	counts, err := c.committedCounts()
 	if err != nil {
 		t.Fatal(err)
