@@ -219,12 +219,18 @@ func (c *Client) fetchTimes(ctx context.Context, leader int32, topics kadm.Topic
 // that their timestamps rise evenly. It returns false if there is no batch, or if its format is
 // older than 2.
 func timeAt(records []byte, offset int64) (int64, bool) {
-	const headSize, magicAt, lastDeltaAt, firstTimeAt, maxTimeAt = 61, 16, 23, 27, 35
+	const headSize, magicAt, attributesAt, lastDeltaAt, firstTimeAt, maxTimeAt = 61, 16, 21, 23, 27, 35
+	const logAppendTime, hasDeleteHorizon = 0x08, 0x40 // bits of the attributes
 	if len(records) < headSize || records[magicAt] != 2 {
 		return 0, false
 	}
 	base, delta := int64(binary.BigEndian.Uint64(records)), int64(binary.BigEndian.Uint32(records[lastDeltaAt:]))
 	first, last := int64(binary.BigEndian.Uint64(records[firstTimeAt:])), int64(binary.BigEndian.Uint64(records[maxTimeAt:]))
+	// With these attributes, the first time is not that of a record. It is what the producer sent,
+	// or when compaction may remove the batch's tombstones.
+	if binary.BigEndian.Uint16(records[attributesAt:])&(logAppendTime|hasDeleteHorizon) != 0 {
+		return last, true
+	}
 	if delta <= 0 || last <= first {
 		return first, true
 	}
