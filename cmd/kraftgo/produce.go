@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
-
-	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 const produceHelp = `Example:
@@ -147,8 +144,8 @@ func produce(c *cli.Context) error {
 	}
 	defer run.client.Close()
 	if run.transaction != nil {
-		if err := run.client.BeginTransaction(); err != nil {
-			return cmp.Or(run.transaction.refusal(err), operate.WrapError("begin a transaction", err))
+		if err := run.beginTransaction(c); err != nil {
+			return err
 		}
 	}
 	if name := c.String("progress-file"); name != "" {

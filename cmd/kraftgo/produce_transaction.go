@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,20 @@ func (t *transaction) options() []kgo.Opt {
 	return []kgo.Opt{kgo.TransactionalID(t.id), kgo.TransactionTimeout(t.timeout)}
 }
 
+// beginTransaction begins the transaction. It gives up after --timeout.
+func (p *produceRun) beginTransaction(c *cli.Context) error {
+	// BeginTransaction has no time limit. It returns at the latest when the client is closed.
+	begun := make(chan error, 1)
+	go func() { begun <- p.client.BeginTransaction() }()
+	select {
+	case err := <-begun:
+		return cmp.Or(p.transaction.refusal(err), operate.WrapError("begin a transaction", err))
+	case <-time.After(p.timeout):
+		why := cmp.Or(explainStall(c.Context, c, p.topic, p.reader.partition, true, true), "'kraftgo cluster health' and the logs of the brokers may show why")
+		return refuse("begin a transaction: no coordinator was ready within %s (--timeout), and nothing was sent: %s", p.timeout, why)
+	}
+}
+
 // endTransaction commits the transaction if the whole input was sent, and aborts it if the run has
 // failed with err or was interrupted. It returns the error of the run.
 func (p *produceRun) endTransaction(c *cli.Context, interrupted bool, err error) error {
@@ -70,7 +85,7 @@ func (p *produceRun) endTransaction(c *cli.Context, interrupted bool, err error)
 			err = errors.New("the coordinator did not answer in time")
 		case isFenced(err) || errors.Is(err, kerr.InvalidTxnState):
 			// It may be committed nevertheless, if the response to the first attempt was lost.
-			return refuse("commit the transaction of %s: another producer with this id has started, or the transaction was open for longer than %s (--transaction-timeout). 'kraftgo consume --isolation read_committed' shows whether its records are there", t.id, t.timeout)
+			return refuse("commit the transaction of %s: another producer with this id has started, 'kraftgo txn abort' was run, or the transaction was open for longer than %s (--transaction-timeout). 'kraftgo consume --isolation read_committed' shows whether its records are there", t.id, t.timeout)
 		}
 		return refuse("it is not known whether the transaction of %s was committed ('kraftgo txn describe %s' shows it): %w", t.id, t.id, operate.WrapError("commit it", err))
 	}
@@ -119,7 +134,7 @@ func (t *transaction) refusal(failure error) error {
 	case t == nil:
 		return nil
 	case isFenced(failure):
-		return refuse("the cluster has aborted the transaction of %s: another producer with this id has started, or the transaction was open for longer than %s (--transaction-timeout)", t.id, t.timeout)
+		return refuse("the cluster has aborted the transaction of %s: another producer with this id has started, 'kraftgo txn abort' was run, or the transaction was open for longer than %s (--transaction-timeout)", t.id, t.timeout)
 	case errors.Is(failure, kerr.InvalidTransactionTimeout):
 		return refuse("--transaction-timeout %s is longer than the brokers allow (transaction.max.timeout.ms)", t.timeout)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -132,4 +133,16 @@ func TestAbortFencesTheProducer(t *testing.T) {
 	} {
 		fails(t, 1, c.text, append([]string{"txn"}, strings.Fields(c.args)...)...)
 	}
+}
+
+// 'produce' gives up after --timeout also if its transaction cannot begin.
+func TestATransactionThatCannotBeginTimesOut(t *testing.T) {
+	controller := startBroker(t, nil)
+	other := controller.Join(nil)
+	must(t, "", "topic", "create", "t", "--replicas", "2")
+	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", other.Client())
+	wait.Until(t, "the other broker has the topic", func() bool { return strings.Contains(must(t, "", "topic", "list"), "\nt ") })
+	controller.Stop() // the topic for the state of transactions cannot be created now
+	fails(t, 2, "no coordinator was ready within 300ms", "produce", "t", "--transactional-id", "loader", "--timeout", "300ms")
+	controller.Start() // otherwise the other broker would wait for it when it stops
 }
