@@ -228,6 +228,9 @@ func connectTo(parent context.Context, s settings, timeout time.Duration) (*sess
 		if errors.Is(err, context.DeadlineExceeded) {
 			return nil, refuse("no broker answered at %s within %s", where, timeout)
 		}
+		if closed := (*kgo.ErrFirstReadEOF)(nil); errors.As(err, &closed) {
+			return nil, refuse("no broker answers at %s: %w Give a client's settings for TLS and login with --command-config FILE; 'kraftgo init --secure' wrote admin.properties for that", where, err)
+		}
 		return nil, refuse("no broker answers at %s: %w", where, err)
 	}
 	out := &session{settings: s, client: client, admin: kadm.NewClient(client), cluster: operate.NewClient(client)}

@@ -97,7 +97,7 @@ func explainMissingRights(list []*cli.Command, prefix string) {
 			if strings.HasSuffix(strings.TrimRight(err.Error(), "]"), ".") {
 				end = ""
 			}
-			return fmt.Errorf("%w%s A super user allows this command with: %s", err, end, strings.Join(grants, "; "))
+			return fmt.Errorf("%w%s A super user allows this command as follows, with names in place of the words in capitals: %s", err, end, strings.Join(grants, "; "))
 		}
 	}
 }

@@ -21,6 +21,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		c.Settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-256,SCRAM-SHA-512"
 	})
 	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", plain)
+	fails(t, 2, "with --command-config FILE", "topic", "list", "-b", login)
 	lines := []string{
 		"produce TOPIC", "produce TOPIC --transactional-id ID",
 		"consume TOPIC --from start --until end", "consume TOPIC --from start --count 1 --group TARGET",
@@ -60,7 +61,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 			args := append(words(line), "-b", login, "--command-config", properties)
 
 			_, stderr, code := command("b\n", args...)
-			_, grants, ok := strings.Cut(stderr, "A super user allows this command with: ")
+			_, grants, ok := strings.Cut(stderr, "in place of the words in capitals: ")
 			if code != 2 || !ok {
 				t.Fatalf("without rights: exit %d, want 2 and the grants that are needed; got %s", code, stderr)
 			}
