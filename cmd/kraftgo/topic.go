@@ -39,7 +39,7 @@ func topicCommand() *cli.Command {
 				Name: "describe", Usage: "show partitions, leaders, replicas and settings", UsageText: "kraftgo topic describe NAME... [flags]",
 				Description: example("  kraftgo topic describe orders\n  kraftgo topic describe orders --details"),
 				Flags: connectionFlags(formatFlag(),
-					detailsFlag("also the size of each partition, where settings come from, and why clients cannot write")),
+					detailsFlag("also the size of each partition, where settings come from, and what cannot be written or compacted")),
 				Action: topicDescribe,
 			},
 			{
