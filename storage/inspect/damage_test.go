@@ -36,7 +36,7 @@ func uniformLog(t testing.TB, batches int, clean bool) (fsys *vfs.Mem, size int6
 		if i == 0 {
 			size = n.log.Size()
 		}
-		n.waitDurable(t)
+		n.waitDurable(t, orders)
 	}
 	if !clean {
 		return n.kill(t, nil), size
@@ -434,7 +434,7 @@ func TestKafkasOwnEntriesAreAccepted(t *testing.T) {
 		{offsets, 3, 5, false},
 		{offsets, 3, 4, true},
 	} {
-		fsys := copyFS(t, n.fs)
+		fsys := n.fs.Copy()
 		if c.file == offsets {
 			resize(t, fsys, offsets, offsetEntrySize)
 		}

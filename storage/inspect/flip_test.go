@@ -39,7 +39,7 @@ func smallLog(t testing.TB) *vfs.Mem {
 // offset and by time, and which transactions the node returns as aborted.
 func answers(t testing.TB, fsys *vfs.Mem) string {
 	t.Helper()
-	n := &node{fs: copyFS(t, fsys)}
+	n := &node{fs: fsys.Copy()}
 	n.now.Store(5000)
 	n.start(t)
 	defer n.stop(t)
@@ -83,7 +83,7 @@ func TestEveryFlippedBitIsFound(t *testing.T) {
 	for _, name := range append(names, "../"+manifestName, "../"+slotsName) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			fsys := copyFS(t, whole)
+			fsys := whole.Copy()
 			path := "/d/orders-0/" + name
 			b, err := vfs.ReadFile(fsys, path, 1<<20)
 			if err != nil {

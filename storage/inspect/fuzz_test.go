@@ -28,7 +28,7 @@ var fuzzedFiles = []struct{ name, example string }{
 
 // Whatever a file contains, Check and Dump end without a panic, and Check finds the same twice.
 func FuzzReaders(f *testing.F) {
-	small := copyFS(f, smallLog(f))
+	small := smallLog(f).Copy()
 	for i, file := range fuzzedFiles {
 		b, err := vfs.ReadFile(small, "/d/"+file.name, 1<<20)
 		if file.example != "" {

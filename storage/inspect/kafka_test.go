@@ -40,7 +40,7 @@ func TestKafkasDirectoriesAreWhole(t *testing.T) {
 // topic. Kafka would delete these files.
 func TestPartitionsOfATopicHaveOneID(t *testing.T) {
 	fsys := loadDirectory(t, kafkaClean)
-	other := copyFS(t, fsys)
+	other := fsys.Copy()
 	if err := other.Rename("/d/table-0", "/d/mixed-1"); err != nil {
 		t.Fatal(err)
 	}

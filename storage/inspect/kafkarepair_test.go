@@ -75,7 +75,7 @@ func TestRepairOfKafkasBatches(t *testing.T) {
 			all, end := kafkaRecords(t, whole, partition)
 			for _, b := range batchesIn(t, whole, "/d/"+partition) {
 				for _, cut := range []bool{false, true} {
-					fsys := copyFS(t, whole)
+					fsys := whole.Copy()
 					overwrite(t, fsys, b.file, b.position+20, 0xee)
 					plans := repairAll(t, fsys, cut)
 					if len(plans) == 0 {
@@ -122,7 +122,7 @@ func TestRepairOfRandomDamageInKafkasDirectory(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for range randomDamages {
 		name := files[random.IntN(len(files))]
-		fsys := copyFS(t, whole)
+		fsys := whole.Copy()
 		b, err := readWhole(fsys, name)
 		if err != nil {
 			t.Fatal(err)
@@ -166,7 +166,7 @@ func TestInterruptedRepairOfKafkasDirectory(t *testing.T) {
 	}
 	for _, cut := range []bool{false, true} {
 		for operations, isDone := 0, false; !isDone; operations++ {
-			fsys := copyFS(t, whole)
+			fsys := whole.Copy()
 			var afterCrash *vfs.Mem
 			r := openTestRepair(t, powerCutAfter(operations, fsys, 1, &afterCrash))
 			plans, _, err := r.Plan(nil, CheckOptions{})

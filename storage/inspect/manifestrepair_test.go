@@ -76,7 +76,7 @@ func TestRepairOfTheManifest(t *testing.T) {
 	}
 	for name, text := range damaged {
 		t.Run(name, func(t *testing.T) {
-			fsys := copyFS(t, whole)
+			fsys := whole.Copy()
 			if err := vfs.WriteFile(fsys, "/d/"+manifestName, []byte(text)); err != nil {
 				t.Fatal(err)
 			}
@@ -103,7 +103,7 @@ func TestManifestWithoutUUIDIsNotReplaced(t *testing.T) {
 	if err != nil || len(plans) != 1 || !strings.Contains(plans[0].Refusal, "'Replace a node'") {
 		t.Fatalf("Plan returned %+v, %v; want one plan, which refers to 'Replace a node'", plans, err)
 	}
-	before := copyFS(t, fsys)
+	before := fsys.Copy()
 	if err := r.Run(plans, false, func(Repaired) {}); err != nil {
 		t.Fatal(err)
 	}

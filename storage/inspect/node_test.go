@@ -2,8 +2,8 @@ package inspect
 
 import (
 	"math/rand/v2"
-	"path"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -30,6 +30,8 @@ type node struct {
 	epoch   wire.LeaderEpoch
 	now     atomic.Int64 // the background work of the directory reads it
 	boots   int
+	// reported maps each partition to the offset that OnDurable was last called with.
+	reported sync.Map
 
 	producers [3]producer // the first is not transactional
 	builder   batch.Builder
@@ -69,6 +71,7 @@ func (n *node) start(t anyTest) disk.Report {
 	d, r, err := disk.Open(disk.Options{
 		Dir: "/d", FS: n.fs, LogOptions: func(disk.Replica) storage.Options { return n.options }, WALBytes: 1 << 20, WALFileBytes: 128 << 10,
 		Now: func() time.Time { return time.UnixMilli(n.now.Load()) }, BootID: func() string { return string(rune('a' + n.boots)) },
+		OnDurable: func(id wire.TopicIDPartition, o wire.Offset) { n.reported.Store(id, o) },
 	})
 	if err == nil && r.New {
 		err = d.Add(orders)
@@ -93,50 +96,13 @@ func (n *node) stop(t anyTest) {
 // the copy.
 func (n *node) kill(t anyTest, random *rand.Rand) *vfs.Mem {
 	t.Helper()
-	left := copyFS(t, n.fs)
+	left := n.fs.Copy()
 	if random != nil {
 		left = n.fs.Crash(random)
 		n.boots++
 	}
 	n.stop(t)
 	return left
-}
-
-// copyFS copies the directory /d with all that it has.
-func copyFS(t anyTest, from vfs.FS) *vfs.Mem {
-	t.Helper()
-	to := vfs.NewMem()
-	var copyDir func(dir string) error
-	copyDir = func(dir string) error {
-		err := to.Mkdir(dir)
-		if err == nil {
-			err = to.SyncDir(path.Dir(dir))
-		}
-		if err != nil {
-			return err
-		}
-		names, err := from.List(dir)
-		for _, name := range names {
-			name = dir + "/" + name
-			info, serr := from.Stat(name)
-			if serr != nil {
-				continue // a background goroutine has removed it
-			}
-			if info.IsDir {
-				err = copyDir(name)
-			} else if b, rerr := vfs.ReadFile(from, name, 1<<30); rerr == nil {
-				err = vfs.WriteFile(to, name, b)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return err
-	}
-	if err := copyDir("/d"); err != nil {
-		t.Fatal(err)
-	}
-	return to
 }
 
 // append appends one batch with the given number of records.
@@ -204,22 +170,25 @@ func (n *node) waitForWAL(t testing.TB) {
 			t.Fatal("after 30 s the write-ahead log has no record, want one")
 		}
 		n.append(t, batch.Template{}, 1, storage.FromClient)
-		n.waitDurable(t)
+		n.waitDurable(t, other)
 		if err := wal.Replay(n.fs, "/d", n.disk.UUID(), func(e []wal.Entry) error { has = has || len(e) > 0; return nil }); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// waitDurable waits until the log's records are durable. It does not sync the log: the write-ahead
-// log would then not get the records, or get them too late.
-func (n *node) waitDurable(t testing.TB) {
+// waitDurable waits until OnDurable was called for all records of a replica. Log.Durable rises
+// earlier than that, before the node has noted the offset on the disk. waitDurable does not sync
+// the log: the write-ahead log would then not get the records, or get them too late.
+func (n *node) waitDurable(t testing.TB, r disk.Replica) {
 	t.Helper()
-	for n.log.Durable() < n.log.End() {
-		if err := n.log.Err(); err != nil {
+	for l := n.disk.Log(r.Key()); ; runtime.Gosched() {
+		if reported, _ := n.reported.Load(r.Key()); reported == l.End() {
+			return
+		}
+		if err := l.Err(); err != nil {
 			t.Fatal(err)
 		}
-		runtime.Gosched()
 	}
 }
 

@@ -56,7 +56,7 @@ func repairAll(t testing.TB, fsys vfs.FS, cut bool) []*Plan {
 // consumer does.
 func consume(t testing.TB, fsys *vfs.Mem, committed bool) map[wire.Offset]string {
 	t.Helper()
-	n := &node{fs: copyFS(t, fsys)}
+	n := &node{fs: fsys.Copy()}
 	n.now.Store(5000)
 	n.start(t)
 	defer n.stop(t)
@@ -136,7 +136,7 @@ func mustBeRepaired(t testing.TB, fsys *vfs.Mem, end wire.Offset) {
 	if damage := damageIn(found); len(damage) > 0 {
 		t.Fatalf("after the repair, the check found %+v; want no damage", damage)
 	}
-	n := &node{fs: copyFS(t, fsys)}
+	n := &node{fs: fsys.Copy()}
 	n.now.Store(5000)
 	r := n.start(t).Replicas[orders.Key()]
 	defer n.stop(t)
@@ -279,7 +279,7 @@ func TestRepairOfUnreadableFiles(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			fsys := copyFS(t, fsys)
+			fsys := fsys.Copy()
 			isReplaced := false // true: the repair has given the name to a new file
 			repairAll(t, vfs.Inject(fsys, func(op vfs.Op, file string) error {
 				file = strings.TrimPrefix(file, "/d/orders-0/")
@@ -406,7 +406,7 @@ func TestRepairCutsTransactions(t *testing.T) {
 	all := consume(t, whole, false)
 	for _, b := range batchesOfOrders(t, whole) {
 		t.Run(fmt.Sprint(b.base), func(t *testing.T) {
-			fsys := copyFS(t, whole)
+			fsys := whole.Copy()
 			overwrite(t, fsys, b.file, b.position+20, 0xee)
 			repairAll(t, fsys, true)
 			mustBeRepaired(t, fsys, b.base)
@@ -467,7 +467,7 @@ func TestRepairKeepsTheEndsOfTransactions(t *testing.T) {
 	whole := smallLog(t)
 	before, all := consume(t, whole, true), consume(t, whole, false)
 	for _, b := range batchesOfOrders(t, whole) {
-		fsys := copyFS(t, whole)
+		fsys := whole.Copy()
 		overwrite(t, fsys, b.file, b.position+20, 0xee)
 		plans := repairAll(t, fsys, false)
 		found, _ := checkPath(t, fsys, "/d")
@@ -511,7 +511,7 @@ func TestRepairOfRandomDamage(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range randomDamages {
 		name := names[random.IntN(len(names))]
-		fsys := copyFS(t, whole)
+		fsys := whole.Copy()
 		b, err := vfs.ReadFile(fsys, "/d/orders-0/"+name, 1<<20)
 		if err != nil {
 			t.Fatal(err)

@@ -49,7 +49,7 @@ func powerCutAfter(operations int, fsys *vfs.Mem, seed uint64, afterCrash **vfs.
 func interruptRepair(t *testing.T, cut bool, seed uint64) {
 	whole, size := uniformLog(t, 15, true)
 	all := consume(t, whole, false)
-	damaged := copyFS(t, whole)
+	damaged := whole.Copy()
 	overwrite(t, damaged, segment0, 3*size+80, 0xee)
 	overwrite(t, damaged, segment1, size+80, 0xee)
 	want := without(all, []LostRange{{From: 3, To: 4}, {From: 12, To: 13}})
@@ -62,7 +62,7 @@ func interruptRepair(t *testing.T, cut bool, seed uint64) {
 		t.Fatal(err)
 	}
 	for operations, isDone := 0, false; !isDone; operations++ {
-		fsys := copyFS(t, damaged)
+		fsys := damaged.Copy()
 		var afterCrash *vfs.Mem
 		r := openTestRepair(t, powerCutAfter(operations, fsys, seed, &afterCrash))
 		plans, _, err := r.Plan(nil, CheckOptions{})
@@ -114,7 +114,7 @@ func hasCopy(t *testing.T, fsys *vfs.Mem, want []byte) bool {
 // mustReadEach starts a node, and reads each of the records by its offset.
 func mustReadEach(t *testing.T, fsys *vfs.Mem, want map[wire.Offset]string, operations int) {
 	t.Helper()
-	n := &node{fs: copyFS(t, fsys)}
+	n := &node{fs: fsys.Copy()}
 	n.now.Store(5000)
 	n.start(t)
 	defer n.stop(t)

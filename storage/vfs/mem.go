@@ -308,6 +308,39 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 	return &memLock{m, name}, nil
 }
 
+// Copy returns a copy of the file system as it is at this moment, which is what a killed process
+// leaves. All content of the copy is durable, and no file in it is locked.
+func (m *Mem) Copy() *Mem {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer readLockAll(m.mu.names)()
+	copied := NewMem()
+	for name, n := range m.mu.names {
+		c := &memNode{isDir: n.isDir}
+		c.mu.data, c.mu.synced, c.mu.modified = slices.Clone(n.mu.data), slices.Clone(n.mu.data), n.mu.modified
+		copied.mu.names[name], copied.mu.durable[name] = c, c
+	}
+	return copied
+}
+
+// readLockAll locks all files for reading, so that a copy of them shows one moment. Otherwise the
+// program could sync file A after A was copied, and then write to file B before B is copied. The
+// copy would have the new data of B without that of A, which no crash can cause.
+func readLockAll(names map[string]*memNode) (unlock func()) {
+	locked := map[*memNode]bool{}
+	for _, n := range names {
+		if !locked[n] {
+			locked[n] = true
+			n.mu.RLock()
+		}
+	}
+	return func() {
+		for n := range locked {
+			n.mu.RUnlock()
+		}
+	}
+}
+
 // Crash returns a copy of the file system as a power cut at this moment could have left it. The
 // parameter random determines which parts are lost. The original file system is unchanged, and
 // shares nothing with the copy.
@@ -331,18 +364,7 @@ func (m *Mem) Crash(random *rand.Rand) *Mem {
 		sorted = append(sorted, name)
 	}
 	slices.Sort(sorted)
-	// All files are locked before the first one is copied, so that the copy shows one moment.
-	// Otherwise the program could sync file A after A was copied, and then write to file B before B
-	// is copied. The copy would have the new data of B without that of A, which no power cut can
-	// cause.
-	locked := map[*memNode]bool{}
-	for _, n := range names {
-		if !locked[n] {
-			locked[n] = true
-			n.mu.RLock()
-			defer n.mu.RUnlock()
-		}
-	}
+	defer readLockAll(names)()
 	crashed := NewMem()
 	for _, name := range sorted {
 		if name == "/" || name == "." {

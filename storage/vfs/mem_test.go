@@ -69,3 +69,34 @@ func TestTheCacheIsDroppedThroughAllWrappers(t *testing.T) {
 		}
 	}
 }
+
+// A writer appends to two files in turn, and always to the first file first. In no copy is the
+// second file ahead of the first, or more than one byte behind it. Nothing is synced.
+func TestCopyShowsOneMoment(t *testing.T) {
+	m := NewMem()
+	var files [2]File
+	for i, name := range []string{"/first", "/second"} {
+		f, err := m.Create(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files[i] = f
+	}
+	const steps = 20_000
+	go func() {
+		for step := range int64(steps) {
+			for _, f := range files {
+				_, _ = f.WriteAt([]byte{1}, step) // a write into memory does not fail
+			}
+		}
+	}()
+	for second := int64(0); second < steps; {
+		copied := m.Copy()
+		a, errA := copied.Stat("/first")
+		b, errB := copied.Stat("/second")
+		if errA != nil || errB != nil || a.Size != b.Size && a.Size != b.Size+1 {
+			t.Fatalf("the copy has files of %d and %d bytes (%v, %v), want the first as long as the second or one byte longer", a.Size, b.Size, errA, errB)
+		}
+		second = b.Size
+	}
+}
