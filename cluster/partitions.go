@@ -103,6 +103,20 @@ func (n *Node) topicName(id wire.TopicID) string {
 	return ""
 }
 
+// allInSync reports whether all replicas of a partition are in sync. It returns false while this
+// broker has no session with the controller, because its metadata may be outdated then.
+func (n *Node) allInSync(id wire.TopicIDPartition) bool {
+	if agent := n.agent.Load(); agent == nil || !agent.Alive() {
+		return false
+	}
+	t := n.metadata.Image().TopicByID(id.Topic)
+	if t == nil || int(id.Partition) >= len(t.Partitions) {
+		return false
+	}
+	p := &t.Partitions[id.Partition]
+	return len(p.ISR) == len(p.Replicas)
+}
+
 // diskOptions returns the options of the log directory dir that are the same for all log
 // directories. Some options of the first log directory differ from those of the others: the callers
 // of diskOptions add them. The parameter directories is the number of log directories that the node
@@ -113,7 +127,7 @@ func (n *Node) diskOptions(dir string, directories int) disk.Options {
 		LogOptions: func(r disk.Replica) storage.Options {
 			return placement.TopicSettings(n.settings.Settings, n.metadata.Image(), r.Topic).Log
 		},
-		CopyRecords: n.copyRecords, OnDamage: n.logDamage,
+		CopyRecords: n.copyRecords, OnDamage: n.logDamage, AllInSync: n.allInSync,
 		OnUncleanable: func(id wire.TopicIDPartition, err error) {
 			n.log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has room, after damage in the log was repaired, and at its next start", "topic", n.topicName(id.Topic), "partition", id.Partition, "error", err)
 		},

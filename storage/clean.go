@@ -21,6 +21,11 @@ type Cleaning struct {
 	// Keys is the memory for keys. If it is too small for all of them, more calls of Clean are
 	// needed.
 	Keys *clean.OffsetMap
+	// KeepExpired makes tombstones and transaction markers stay, even if they are older than
+	// Compaction.DeleteRetention. It must be set while another replica may lack one of them.
+	// Otherwise that replica would keep the deleted key, or take the records of an aborted
+	// transaction for a part of the producer's next one.
+	KeepExpired bool
 	// Pace may wait, to slow down the cleaning. After a portion was read, Pace is called with its
 	// size in bytes as the first argument, and 0 as the second one. After a portion was written to
 	// the disk, Pace is called with 0 and the size of that portion. If Pace returns an error, the
@@ -68,7 +73,7 @@ func (l *Log) Clean(c Cleaning) (r Cleaned, err error) {
 	if err != nil || p.dirt.DirtyBytes == 0 {
 		return r, err
 	}
-	w := cleaningWork{log: l, plan: &p, callersPace: c.Pace}
+	w := cleaningWork{log: l, plan: &p, keepExpired: c.KeepExpired, callersPace: c.Pace}
 	if err = w.run(c.Keys); errors.Is(err, errSegmentsChanged) || errors.Is(err, errCompactionOff) {
 		return w.done, nil
 	}
@@ -98,6 +103,7 @@ func (l *Log) cleaningError(segments []*logSegment, cuts uint64, err error) erro
 type cleaningWork struct {
 	log         *Log
 	plan        *cleaningPlan
+	keepExpired bool                          // Cleaning.KeepExpired
 	callersPace func(read, written int) error // Cleaning.Pace
 	// outdated has the batches that the second pass removes without reading them. It is empty
 	// during the first pass.
@@ -150,7 +156,7 @@ func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 	}
 	filter := clean.NewFilter(keys, clean.Options{
 		End: scanner.End(), Now: wire.Timestamp(l.config.Now().UnixMilli()), DeleteRetentionMs: p.settings.DeleteRetention.Milliseconds(),
-		HighWatermark: noOffset, MaxPlainBytes: maxPlainBatchBytes,
+		KeepExpired: w.keepExpired, HighWatermark: noOffset, MaxPlainBytes: maxPlainBatchBytes,
 		LastBatch: func(id wire.ProducerID) (clean.ProducerBatch, bool) {
 			b, isActive := lastBatches[id]
 			return b, isActive

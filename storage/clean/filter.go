@@ -17,6 +17,8 @@ type Options struct {
 	Now wire.Timestamp
 	// DeleteRetentionMs is the topic's delete.retention.ms.
 	DeleteRetentionMs int64
+	// KeepExpired makes tombstones and markers stay, even if their delete horizon has passed.
+	KeepExpired bool
 	// HighWatermark is that of the partition. A batch that ends there stays, if need be without
 	// records: consumers advance only with the batches that they read, and could not reach the
 	// high watermark without it.
@@ -135,7 +137,7 @@ func (f *Filter) filterControl(h batch.Header) (batch.Header, error) {
 	switch {
 	case isNeeded:
 		return h, nil
-	case hasHorizon && horizon <= f.options.Now:
+	case hasHorizon && f.mayRemove(horizon):
 		return f.removeAll(h)
 	case hasHorizon:
 		f.noteHorizon(horizon)
@@ -171,7 +173,7 @@ func (f *Filter) filterRecords(h batch.Header) (batch.Header, error) {
 	}
 	defer expanded.Release()
 	horizon, hasHorizon := h.DeleteHorizon()
-	kept, hasTombstone, err := f.chooseRecords(h, expanded.Records, hasHorizon && horizon <= f.options.Now)
+	kept, hasTombstone, err := f.chooseRecords(h, expanded.Records, hasHorizon && f.mayRemove(horizon))
 	if err != nil || kept == 0 {
 		return nil, err
 	}
@@ -268,6 +270,11 @@ func (f *Filter) rewrite(h batch.Header, plain []byte, horizon wire.Timestamp, i
 		return nil, err
 	}
 	return f.rewriter.Finish()
+}
+
+// mayRemove reports whether tombstones and markers with this delete horizon are removed.
+func (f *Filter) mayRemove(horizon wire.Timestamp) bool {
+	return horizon <= f.options.Now && !f.options.KeepExpired
 }
 
 // newHorizon returns the delete horizon for tombstones and markers that have none yet. It is

@@ -21,7 +21,7 @@ import (
 //	              append the marker of the producer's transaction
 //	forget producer=1
 //	              the broker forgets the producer
-//	clean [now=100] [retention=1000] [keys=2] [up-to=4] [watermark=5]
+//	clean [now=100] [retention=1000] [keys=2] [up-to=4] [watermark=5] [keep-expired]
 //	              clean the log up to an offset, by default up to the last stable offset. The
 //	              argument keys is the capacity of the offset map. The default of watermark is -1
 //
@@ -89,6 +89,7 @@ func cleanCommand(t *testing.T, l *testLog, d *datadriven.TestData) string {
 	}
 	r := l.clean(m, wire.Offset(upTo), Options{
 		Now: wire.Timestamp(now), DeleteRetentionMs: retention, HighWatermark: wire.Offset(watermark), LastBatch: l.lastBatch,
+		KeepExpired: d.HasArg("keep-expired"),
 	})
 	out := fmt.Sprintf("end=%d records=%d/%d", l.dirty, r.RecordsKept, r.RecordsRead)
 	if r.MaxTimestamp > 0 {

@@ -165,7 +165,10 @@ func (c *cleaner) clean(r *replica, keys *clean.OffsetMap) (storage.Cleaned, err
 		}
 		limit = min(limit, allowed)
 	}
-	result, err := r.log.Clean(storage.Cleaning{Limit: limit, Keys: keys, Pace: c.pacer()})
+	// AllInSync is called after the limit was read. So replicas that are in sync have all records
+	// below the limit, even if they stop during the cleaning.
+	keepExpired := c.d.options.AllInSync != nil && !c.d.options.AllInSync(r.Key())
+	result, err := r.log.Clean(storage.Cleaning{Limit: limit, Keys: keys, KeepExpired: keepExpired, Pace: c.pacer()})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.total.Add(result)

@@ -56,6 +56,9 @@ type Options struct {
 	// leaves all records at or above this offset as they are, because a reader still needs them.
 	// BeforeClean may be nil.
 	BeforeClean func(wire.TopicIDPartition) (wire.Offset, error)
+	// AllInSync reports whether all replicas of a partition are known to be in sync. If it returns
+	// false, the cleaner sets [storage.Cleaning.KeepExpired]. nil: there are no other replicas.
+	AllInSync func(wire.TopicIDPartition) bool
 	// OnSetAside is called if a new replica needs the directory dir, and something else had this
 	// name. This file or directory was renamed to keptAs. OnSetAside may be nil.
 	OnSetAside func(dir, keptAs string, why error)

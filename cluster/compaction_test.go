@@ -1,0 +1,115 @@
+package cluster_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+)
+
+// newestRecords reads the committed records of topic "t" up to the one with the given key, and
+// returns the newest value of each key. That of a tombstone is "deleted".
+func newestRecords(t *testing.T, n *kraftgotest.Node, lastKey string) map[string]string {
+	t.Helper()
+	c := client(t, n, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer c.Close()
+	newest := map[string]string{}
+	for ctx := testContext(t); newest[lastKey] == ""; {
+		fetches := c.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			t.Fatalf("got the records %v, then error %v; want one with the key %q", newest, err, lastKey)
+		}
+		for r := range fetches.RecordsAll() {
+			newest[string(r.Key)] = string(r.Value)
+			if r.Value == nil {
+				newest[string(r.Key)] = "deleted"
+			}
+		}
+	}
+	return newest
+}
+
+// awaitCleanings calls write, which must make a record outdated, until a node has cleaned a log
+// four times. With delete.retention.ms=0, the second cleaning may remove a tombstone, and the third
+// one a marker. The first one may have begun before the call.
+func awaitCleanings(t *testing.T, n *kraftgotest.Node, write func()) {
+	t.Helper()
+	const removed = "kraftgo_log_cleaner_removed_records_total"
+	for range 4 {
+		before := metric(t, n, removed)
+		wait.Until(t, "the log was cleaned again", func() bool { write(); return metric(t, n, removed) > before })
+	}
+}
+
+// A replica has a value and the records of an open transaction. While it is away for longer than
+// delete.retention.ms, the key is deleted, and the transaction aborted. The other replicas must keep
+// the tombstone and the marker for it. Otherwise it would serve the deleted key when it leads again,
+// and the producer's next commit would commit the aborted records too.
+func TestAReplicaThatWasAwayGetsAllTombstonesAndMarkers(t *testing.T) {
+	t.Parallel()
+	first := kraftgotest.Start(t, map[string]string{
+		"log.cleaner.backoff.ms": "20", "log.flush.offset.checkpoint.interval.ms": "100", "transaction.state.log.num.partitions": "1",
+	})
+	nodes := []*kraftgotest.Node{first, first.Join(nil), first.Join(nil)}
+	seeds := []string{nodes[0].Client(), nodes[1].Client(), nodes[2].Client()}
+	createReplicated(t, first, "t", 1, map[string]*string{
+		"cleanup.policy": new("compact"), "segment.ms": new("1"), "delete.retention.ms": new("0"), "min.cleanable.dirty.ratio": new("0"),
+	})
+	plain, transactional := manualClient(t, seeds), manualClient(t, seeds, kgo.TransactionalID("writer"))
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	produce := func(c *kgo.Client, key string, value []byte) {
+		t.Helper()
+		must(c.ProduceSync(testContext(t), &kgo.Record{Topic: "t", Key: []byte(key), Value: value}).FirstErr())
+	}
+	awaitISR := func(size int) {
+		t.Helper()
+		awaitNoProblem(t, fmt.Sprint(size, " replicas are in sync"), func() string { return isrProblem(t, kadm.NewClient(plain), "t", size) })
+	}
+	awaitISR(3)
+	preferred := partitions(t, plain, "t")[0].Replicas[0]
+	away := nodes[slices.IndexFunc(nodes, func(n *kraftgotest.Node) bool { return n.Broker() == preferred })]
+
+	yes := []byte("yes")
+	produce(plain, "gone", yes)
+	must(transactional.BeginTransaction())
+	produce(transactional, "aborted", yes)
+	away.Stop()
+	must(transactional.EndTransaction(testContext(t), kgo.TryAbort))
+	must(transactional.BeginTransaction())
+	produce(transactional, "committed", yes)
+	must(transactional.EndTransaction(testContext(t), kgo.TryCommit))
+	produce(plain, "gone", nil)
+	for _, n := range nodes {
+		if n.Running() {
+			awaitCleanings(t, n, func() { produce(plain, "filler", yes) })
+		}
+	}
+	produce(plain, "last", yes)
+
+	away.Start()
+	awaitISR(3)
+	wait.Until(t, "the replica that was away leads", func() bool {
+		electPreferred(t, plain, kadm.TopicsSet{"t": {0: {}}})
+		return partitions(t, client(t, away), "t")[0].Leader == preferred
+	})
+	got := newestRecords(t, away, "last")
+	maps.DeleteFunc(got, func(_, value string) bool { return value == "deleted" })
+	if want := map[string]string{"committed": "yes", "filler": "yes", "last": "yes"}; !maps.Equal(got, want) {
+		t.Fatalf("the replica that was away has the keys %v, want %v", got, want)
+	}
+	wait.Until(t, "the tombstone is removed, since all replicas are in sync", func() bool {
+		produce(plain, "filler", yes)
+		return newestRecords(t, away, "last")["gone"] == ""
+	})
+}
