@@ -113,3 +113,56 @@ func TestAReplicaThatWasAwayGetsAllTombstonesAndMarkers(t *testing.T) {
 		return newestRecords(t, away, "last")["gone"] == ""
 	})
 }
+
+// A partition of __consumer_offsets moves to another broker, where a group is deleted, and its
+// tombstone removed. When the partition moves back, the first broker must not use what its offset
+// store has from the first time.
+func TestOffsetsOfADeletedGroupStayDeletedWhenTheirPartitionMovesBack(t *testing.T) {
+	t.Parallel()
+	const topic = "__consumer_offsets"
+	first := kraftgotest.Start(t, map[string]string{
+		"log.cleaner.backoff.ms": "20", "log.flush.offset.checkpoint.interval.ms": "100",
+		"offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1",
+	})
+	admin := kadm.NewClient(manualClient(t, []string{first.Client()}))
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, 7, -1)
+	commit := func(group string) {
+		wait.Until(t, "the offset is committed", func() bool { return admin.CommitAllOffsets(t.Context(), group, offsets) == nil })
+	}
+	moveTo := func(n *kraftgotest.Node) {
+		var move kadm.AlterPartitionAssignmentsReq
+		move.Assign(topic, 0, []int32{n.Broker()})
+		if answers, err := admin.AlterPartitionAssignments(t.Context(), move); err != nil || answers.Error() != nil {
+			t.Fatalf("start the move: got errors %v and %v, want none", err, answers.Error())
+		}
+		c := client(t, n)
+		wait.Until(t, "the partition has moved", func() bool { return slices.Equal(partitions(t, c, topic)[0].Replicas, []int32{n.Broker()}) })
+	}
+	commit("deleted")
+	commit("idle") // the store's last record stays in the log, so store and log have the same history
+	var changes []kadm.AlterConfig
+	for name, value := range map[string]string{"segment.ms": "1", "delete.retention.ms": "0", "min.cleanable.dirty.ratio": "0"} {
+		changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
+	}
+	if answers, err := admin.AlterTopicConfigs(t.Context(), changes, topic); err != nil || answers[0].Err != nil {
+		t.Fatalf("change the settings: got %+v, %v; want success", answers, err)
+	}
+
+	second := first.Join(nil)
+	moveTo(second)
+	if answer, err := admin.DeleteGroup(t.Context(), "deleted"); err != nil || answer.Err != nil {
+		t.Fatalf("delete the group: got %+v, %v; want success", answer, err)
+	}
+	awaitCleanings(t, second, func() { commit("busy") })
+	moveTo(first)
+
+	for group, want := range map[string]int{"deleted": 0, "idle": 1, "busy": 1} {
+		if got, err := admin.FetchOffsets(t.Context(), group); err != nil || len(got["t"]) != want {
+			t.Errorf("group %s has the offsets %v (%v), want %d", group, got, err, want)
+		}
+	}
+}

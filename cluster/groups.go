@@ -82,6 +82,13 @@ func (c *coordinators) coordinatorOf(topic string) shard.ReplicaWatcher {
 // of the topic in which the coordinator keeps its state. It implements [replica.Observer].
 type leadershipObserver struct{ coordinators *coordinators }
 
+// Added implements [replica.Observer].
+func (o leadershipObserver) Added(p *replica.Partition) {
+	if c := o.coordinators.coordinatorOf(p.Name.Topic); c != nil {
+		c.LogOpened(p.ID, p.Log().End())
+	}
+}
+
 // Leads implements [replica.Observer]. It is called when this broker leads the partition.
 func (o leadershipObserver) Leads(p *replica.Partition, epoch wire.LeaderEpoch) {
 	if c := o.coordinators.coordinatorOf(p.Name.Topic); c != nil {

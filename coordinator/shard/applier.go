@@ -84,13 +84,22 @@ func (a *applier) findStart() error {
 	return nil
 }
 
+// dropIfAhead removes the partition from the store if that has records at or past the offset end.
+func (a *applier) dropIfAhead(end wire.Offset) error {
+	applied, err := a.store.Applied()
+	if err != nil || applied.Next <= end {
+		return err
+	}
+	a.opts.Log.Info("the offset store is ahead of the log: applying the log from its start", "topic", a.opts.Topic, "partition", a.id.Partition, "applied", applied.Next, "end", end)
+	return a.store.Drop()
+}
+
 // follow applies the log of a follower to the store, up to the high watermark. With
 // durability=fsync, a replica that is in sync has synced these records. In all other cases, the log
-// may lose some of them in a power cut, while the store still has them. The follower then fetches
-// them again. If it gets other records in their place, findStart detects that.
+// may lose some of them in a power cut, while the store still has them. dropIfAhead detects that.
 //
 // The high watermark may be lower than the offset up to which the store has the log: after a start,
-// or while the whole log is fetched anew. Then follow does nothing. Only when the high watermark is
+// or after a truncation. Then follow does nothing. Only when the high watermark is
 // higher can findStart decide whether the log has another history.
 func (a *applier) follow() error {
 	applied, err := a.store.Applied()

@@ -44,6 +44,30 @@ func New(o Options) *Driver {
 	}
 }
 
+// LogOpened must be called when this broker gets a replica of a partition of the topic, with the
+// end of its log, and before the other methods are called for that replica. If the store is ahead
+// of the log, the partition is dropped from the store. The broker may have had an earlier replica,
+// and the store may lack tombstones and markers that the other replicas have removed since then.
+// LogOpened does not wait for that, but later appliers do.
+func (d *Driver) LogOpened(id wire.TopicIDPartition, end wire.Offset) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed {
+		return
+	}
+	a, previousEnded := newApplier(&d.opts, id), d.applierEnded[id.Partition]
+	d.applierEnded[id.Partition] = a.ended
+	d.running.Go(func() {
+		defer close(a.ended)
+		if previousEnded != nil {
+			<-previousEnded
+		}
+		if err := a.dropIfAhead(end); err != nil {
+			d.opts.Log.Error("could not compare the offset store with the log", "topic", d.opts.Topic, "partition", id.Partition, "error", err)
+		}
+	})
+}
+
 // StartLeading must be called when this broker becomes the leader of a partition of the topic, with
 // the leader epoch. It starts a shard, which loads the state of the partition, and does not wait
 // for that. The shard first waits until the partition's last [applier] has ended. This was an

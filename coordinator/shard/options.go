@@ -75,6 +75,7 @@ type Machine interface {
 // topic on this broker. It is implemented by [Driver], which describes the methods. Any goroutine
 // may call them.
 type ReplicaWatcher interface {
+	LogOpened(id wire.TopicIDPartition, end wire.Offset)
 	StartLeading(id wire.TopicIDPartition, epoch wire.LeaderEpoch)
 	StopLeading(id wire.TopicIDPartition)
 	FollowedLogGrew(id wire.TopicIDPartition, bytes int)

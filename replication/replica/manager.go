@@ -43,6 +43,9 @@ type TopicSettings struct {
 // the metadata of a partition was applied, so the role may be the same as before. For each
 // partition the calls are in order. They are made on the goroutine that calls the Manager.
 type Observer interface {
+	// Added is called when this broker gets the partition, also at its start. Nothing was appended
+	// to the log yet since it was opened.
+	Added(p *Partition)
 	// Leads is called if this broker leads the partition, in this leader epoch.
 	Leads(p *Partition, epoch wire.LeaderEpoch)
 	// DoesNotLead is called if this broker does not lead the partition, or does not have it any
@@ -319,6 +322,9 @@ func (m *Manager) assign(a Assignment, settings func(topic string) TopicSettings
 		var err error
 		if p, err = m.addPartition(a.Replica, settings); err != nil {
 			return err
+		}
+		if m.observer != nil {
+			m.observer.Added(p)
 		}
 	}
 	p.rebuilt.Store(a.Rebuilt)
