@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
@@ -52,13 +53,17 @@ var (
 // Repair replaces the segment that starts at the offset `base` by one with the records of another
 // replica. Readers, appends and syncs go on meanwhile. If the segment is the active one, Repair
 // seals it, and returns [ErrNotSealed]. If there is no such segment any more, or if the log is cut
-// meanwhile, Repair changes nothing, and hasReplaced is false.
+// meanwhile, Repair does not replace it, and hasReplaced is false.
+//
+// If the other replica has compacted more of the segment than this log, it may have removed a
+// tombstone or a marker whose records this log still has. Repair then replaces all earlier segments
+// first.
 func (l *Log) Repair(base wire.Offset, r Repair) (hasReplaced bool, err error) {
 	l.cleaning.Lock()
 	defer l.cleaning.Unlock()
 	s, cuts, err := l.segmentToRepair(base, r.Limit)
 	if err == nil && s != nil {
-		err = l.copySegment(s, cuts, r.Copy)
+		err = l.copyWithEarlierSegments(s, cuts, r.Copy)
 	}
 	if errors.Is(err, errSegmentsChanged) {
 		return false, nil
@@ -90,6 +95,45 @@ func (l *Log) segmentToRepair(base, limit wire.Offset) (*logSegment, uint64, err
 		return nil, cuts, ErrNotSealed
 	}
 	return segments[i], cuts, nil
+}
+
+// errCompactedFurther ends the copying of a segment of which the other replica has compacted more
+// than this log.
+var errCompactedFurther = errors.New("the other replica is compacted further")
+
+// copyWithEarlierSegments replaces a segment, and the earlier ones if that is necessary (see
+// [Log.Repair]). It replaces the oldest one first, so that a crash leaves no record without its
+// tombstone.
+func (l *Log) copyWithEarlierSegments(damaged *logSegment, cuts uint64, read func(Wanted) (Copied, error)) error {
+	// The segments before the damaged one are compacted up to this offset, at least. Each round of
+	// the loop raises it, but not above the end of the damaged segment.
+	cleanedTo := l.CleanedTo()
+	readCompacted := func(q Wanted) (Copied, error) {
+		q.CleanedTo = cleanedTo
+		part, err := read(q)
+		if err == nil && part.CleanedTo < cleanedTo {
+			err = fmt.Errorf("%w: it must be compacted up to offset %d, but is only up to %d", ErrUnfit, cleanedTo, part.CleanedTo)
+		}
+		return part, err
+	}
+	for {
+		err := l.copySegment(damaged, cuts, func(q Wanted) (Copied, error) {
+			part, err := readCompacted(q)
+			if to := min(part.CleanedTo, damaged.End()); err == nil && to > max(cleanedTo, damaged.Base) {
+				cleanedTo, err = to, errCompactedFurther
+			}
+			return part, err
+		})
+		if !errors.Is(err, errCompactedFurther) {
+			return err
+		}
+		segments := l.currentSegments()
+		for _, s := range segments[:max(0, slices.Index(segments, damaged))] {
+			if err := l.copySegment(s, cuts, readCompacted); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 // copySegment writes a new segment with the records of another replica, and puts it in the place of
@@ -124,18 +168,15 @@ func (l *Log) copySegment(old *logSegment, cuts uint64, read func(Wanted) (Copie
 // them to w.
 func (l *Log) copyBatches(w *segment.Replacement, old *logSegment, read func(Wanted) (Copied, error)) error {
 	l.mu.Lock()
-	cleanedTo, mayHaveGaps := l.CleanedTo(), l.mu.options.Compaction != nil || l.CleanedTo() > 0
+	mayHaveGaps := l.mu.options.Compaction != nil || l.CleanedTo() > 0
 	l.mu.Unlock()
 	for next := max(old.Base, l.Start()); next < old.End(); {
-		part, err := read(Wanted{next, old.End(), cleanedTo})
+		part, err := read(Wanted{From: next, UpTo: old.End()})
 		if err != nil {
 			return err
 		}
 		if part.Next <= next || part.Next > old.End() {
 			return fmt.Errorf("%w: a part from offset %d ends at %d", ErrUnfit, next, part.Next)
-		}
-		if part.CleanedTo < cleanedTo {
-			return fmt.Errorf("%w: this log was compacted up to offset %d, and the other one only up to %d", ErrUnfit, cleanedTo, part.CleanedTo)
 		}
 		expected := next
 		for rest := part.Batches; len(rest) > 0; {

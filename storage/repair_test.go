@@ -3,11 +3,13 @@ package storage
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/storage/clean"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -243,4 +245,64 @@ func TestRepairBringsNoDeletedRecordsBack(t *testing.T) {
 			t.Fatalf("seed %d: found damage %v, and %d wrong indexes; want none", seed, damages, reindexed)
 		}
 	}
+}
+
+// Another replica that was compacted further may have removed a tombstone, while this log still has
+// the deleted record in an earlier segment. A repair of any segment must leave all keys deleted.
+func TestRepairFromAReplicaThatHasRemovedTombstones(t *testing.T) {
+	for seed := range uint64(20) {
+		other := newCompactedLog(t, testFS(t), seed)
+		for range 60 {
+			other.append()
+		}
+		l, _, k := followerOf(t, other.log, compactedOptions)
+		want := valuesByKey(t, l)
+		if err := other.log.Roll(); err != nil {
+			t.Fatal(err)
+		}
+		other.checkpoint()
+		for range 2 {
+			other.log.cleanedTo.Store(0) // so that the log is cleaned without new records
+			if _, err := other.log.Clean(Cleaning{Limit: other.log.End(), Keys: clean.NewOffsetMap(1<<20, clean.Seed{})}); err != nil {
+				t.Fatal(err)
+			}
+			other.now = other.now.Add(compactedOptions.Compaction.DeleteRetention)
+		}
+		sealed := l.currentSegments()[:len(l.currentSegments())-1]
+		base := sealed[len(sealed)-1-int(seed)%2].Base
+		if replaced, err := l.Repair(base, Repair{Limit: k.kept.RecoveryPoint, Copy: copyFuncFor(t, other.log)}); !replaced || err != nil {
+			t.Fatalf("seed %d: Repair returned %v, %v; want true", seed, replaced, err)
+		}
+		if got := valuesByKey(t, l); !maps.Equal(got, want) {
+			t.Fatalf("seed %d: after the repair the log has the values %v, want %v", seed, got, want)
+		}
+		if damages, reindexed := verifyAll(t, l); len(damages) > 0 || reindexed > 0 {
+			t.Fatalf("seed %d: found damage %v, and %d wrong indexes; want none", seed, damages, reindexed)
+		}
+	}
+}
+
+// valuesByKey returns the newest value of each key in a log, without the deleted keys.
+func valuesByKey(t testing.TB, l *Log) map[string]string {
+	t.Helper()
+	values := map[string]string{}
+	for rest := readAll(t, l, l.Start(), l.End(), 1<<20); len(rest) > 0; {
+		h := batch.Header(rest)
+		h, rest = h[:h.Size()], rest[h.Size():]
+		plain, err := h.Plain(nil, 1<<20)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var r batch.Record
+		it := h.Iterate(plain)
+		for it.Next(&r) {
+			if values[string(r.Key)] = string(r.Value); r.Value == nil {
+				delete(values, string(r.Key))
+			}
+		}
+		if err := it.Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return values
 }
