@@ -45,7 +45,7 @@ func (b *Broker) autoCreate(r *listen.Request, m *message.MetadataRequest) (deni
 		return denied
 	}
 	r.BeginWait()
-	ctx, cancel := context.WithTimeout(r.Context(), boundedTimeout(adminTimeoutMs))
+	ctx, cancel := b.waitContext(r, boundedTimeout(adminTimeoutMs))
 	defer cancel()
 	if err := b.Cluster.CreateTopics(ctx, missing...); err != nil {
 		b.Log.Warn("could not create topics", "topics", missing, "error", err)

@@ -61,6 +61,7 @@ type Broker struct {
 	MayServeReads func() bool
 
 	isStopping   atomic.Bool   // StopWaiting was called
+	grace        lazyContext   // ends stopGrace after StopWaiting
 	liveSettings settings.Live // Settings and the metadata, parsed; see settingsIn
 }
 
@@ -80,13 +81,6 @@ type Cluster interface {
 	AddPartitions(ctx context.Context, r message.AddPartitionsToTxnRequestTransaction) (message.AddPartitionsToTxnResponseTransactionResult, error)
 	// ControllerID returns the id of the controller, or NoBroker if this broker does not know it.
 	ControllerID() wire.BrokerID
-}
-
-// StopWaiting ends the waits of all fetches. From now on fetches are answered at once, with the
-// records that there are.
-func (b *Broker) StopWaiting() {
-	b.isStopping.Store(true)
-	b.Partitions.WakeFetches()
 }
 
 // handler serves one API key.
@@ -201,7 +195,7 @@ const relayTimeout = 30 * time.Second
 // this broker knows.
 func (b *Broker) relay(r *listen.Request, id metadata.RequestID) bool {
 	r.BeginWait()
-	ctx, cancel := context.WithTimeout(r.Context(), relayTimeout)
+	ctx, cancel := b.waitContext(r, relayTimeout)
 	defer cancel()
 	response, err := b.Cluster.Relay(ctx, id, r.Caller(), r.RemoteAddr(), r.Frame())
 	if err != nil {

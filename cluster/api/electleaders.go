@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -34,7 +33,7 @@ var electLeadersHandler = handle(message.KeyElectLeaders, func(b *Broker, r *lis
 		failure = &control.Refusal{Code: wire.ErrInvalidRequest, Message: fmt.Sprintf("Unknown election type %d", m.ElectionType)}
 	} else {
 		r.BeginWait()
-		ctx, cancel := context.WithTimeout(r.Context(), boundedTimeout(m.TimeoutMs))
+		ctx, cancel := b.waitContext(r, boundedTimeout(m.TimeoutMs))
 		defer cancel()
 		var err error
 		results, err = b.Supervisor.ElectLeaders(ctx, m.ElectionType == electUnclean, list)

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
@@ -19,8 +17,10 @@ const (
 )
 
 var findCoordinatorHandler = handle(message.KeyFindCoordinator, func(b *Broker, r *listen.Request, m *message.FindCoordinatorRequest) message.Response {
+	// One attempt is enough for all keys of the request. Without a controller, each takes long.
+	mayCreate := true
 	if r.Header.Version < 4 {
-		c := b.findCoordinator(r, m.KeyType, m.Key)
+		c := b.findCoordinator(r, m.KeyType, m.Key, &mayCreate)
 		if c.ErrorCode == wire.ErrNone {
 			c.ErrorMessage = textOrNil("NONE") // Kafka sends this text too, and only before version 4
 		}
@@ -28,14 +28,15 @@ var findCoordinatorHandler = handle(message.KeyFindCoordinator, func(b *Broker, 
 	}
 	a := &message.FindCoordinatorResponse{}
 	for _, key := range m.CoordinatorKeys {
-		a.Coordinators = append(a.Coordinators, b.findCoordinator(r, m.KeyType, key))
+		a.Coordinators = append(a.Coordinators, b.findCoordinator(r, m.KeyType, key, &mayCreate))
 	}
 	return a
 })
 
 // findCoordinator returns the coordinator for one key, or the error for it. Coordinators keep their
-// state in an internal topic. If this topic does not exist yet, findCoordinator creates it.
-func (b *Broker) findCoordinator(r *listen.Request, keyType int8, key string) message.FindCoordinatorResponseCoordinator {
+// state in an internal topic. If this topic does not exist yet, findCoordinator creates it if
+// *mayCreate is true, and sets that to false.
+func (b *Broker) findCoordinator(r *listen.Request, keyType int8, key string, mayCreate *bool) message.FindCoordinatorResponseCoordinator {
 	c := message.FindCoordinatorResponseCoordinator{Key: key, NodeID: wire.NoBroker, Port: -1}
 	refuse := func(code wire.ErrorCode, why string) message.FindCoordinatorResponseCoordinator {
 		c.ErrorCode, c.ErrorMessage = code, &why
@@ -62,17 +63,19 @@ func (b *Broker) findCoordinator(r *listen.Request, keyType int8, key string) me
 	}
 	image := b.Controller.Image()
 	t := image.Topic(topic)
-	if t == nil {
+	if t == nil && *mayCreate {
+		*mayCreate = false
 		r.BeginWait()
-		ctx, cancel := context.WithTimeout(r.Context(), boundedTimeout(adminTimeoutMs))
+		ctx, cancel := b.waitContext(r, boundedTimeout(adminTimeoutMs))
 		defer cancel()
 		if err := b.Cluster.CreateTopics(ctx, topic); err != nil {
 			b.Log.Warn("could not create the topic of a coordinator", "topic", topic, "error", err)
 		}
 		image = b.Controller.Image()
-		if t = image.Topic(topic); t == nil {
-			return refuse(wire.ErrCoordinatorNotAvailable, "The coordinator is not available.")
-		}
+		t = image.Topic(topic)
+	}
+	if t == nil {
+		return refuse(wire.ErrCoordinatorNotAvailable, "The coordinator is not available.")
 	}
 	p := t.Partitions[shard.PartitionOf(key, len(t.Partitions))]
 	if i := image.Broker(p.Leader); i != nil && !i.Fenced {

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/wire"
@@ -31,7 +29,7 @@ var initProducerIDHandler = handle(message.KeyInitProducerID, func(b *Broker, r 
 		return fail(wire.ErrInvalidRequest)
 	}
 	r.BeginWait()
-	ctx, cancel := context.WithTimeout(r.Context(), boundedTimeout(adminTimeoutMs))
+	ctx, cancel := b.waitContext(r, boundedTimeout(adminTimeoutMs))
 	defer cancel()
 	id, err := b.ProducerIDs.Next(ctx)
 	if err != nil {

@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"compress/flate"
-	"context"
 	"errors"
 	"io"
 	"sync"
@@ -32,7 +31,7 @@ import (
 // time.
 func (b *Broker) changeMetadata(r *listen.Request, timeoutMs int32, plan func(*metadata.Image) []metadata.Record, respond func(failure *control.Refusal) message.Response) message.Response {
 	r.BeginWait()
-	ctx, cancel := context.WithTimeout(r.Context(), boundedTimeout(timeoutMs))
+	ctx, cancel := b.waitContext(r, boundedTimeout(timeoutMs))
 	defer cancel()
 	id := r.RelayID()
 	if id.IsZero() {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -195,7 +194,7 @@ const addToTransactionTimeout = 5 * time.Second
 // not reached, the code is COORDINATOR_NOT_AVAILABLE.
 func (b *Broker) addToTransaction(r *listen.Request, q message.AddPartitionsToTxnRequestTransaction, knowsAbortable bool) map[wire.TopicPartition]wire.ErrorCode {
 	r.BeginWait()
-	ctx, cancel := context.WithTimeout(r.Context(), addToTransactionTimeout)
+	ctx, cancel := b.waitContext(r, addToTransactionTimeout)
 	defer cancel()
 	codes := map[wire.TopicPartition]wire.ErrorCode{}
 	a, err := b.Cluster.AddPartitions(ctx, q)

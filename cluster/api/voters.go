@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -36,7 +35,7 @@ var addRaftVoterHandler = handle(message.KeyAddRaftVoter, func(b *Broker, r *lis
 
 var removeRaftVoterHandler = handle(message.KeyRemoveRaftVoter, func(b *Broker, r *listen.Request, m *message.RemoveRaftVoterRequest) message.Response {
 	r.BeginWait()
-	ctx, cancel := context.WithTimeout(r.Context(), removeVoterTimeout)
+	ctx, cancel := b.waitContext(r, removeVoterTimeout)
 	defer cancel()
 	err := b.Supervisor.RemoveVoter(ctx, m.ClusterID, control.VoterKey{Broker: m.VoterID, Directory: m.VoterDirectoryID})
 	// RemoveVoter returns ErrNotLeader if this node is not the leader. It does so too if this node
