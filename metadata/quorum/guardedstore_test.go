@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -186,15 +187,17 @@ func TestRaftStartsWithoutAWriteOfTheTerm(t *testing.T) {
 // A voter cannot write the term of a new leader. raft would panic. Instead it is stopped, and
 // Options.Fatal is called. The other two voters continue.
 func TestRaftIsStoppedIfTheTermIsNotWritten(t *testing.T) {
-	_, all := startThreeVoters(t)
-	oldLeader := waitForLeader(t, all)
-	failing, next := others(all, oldLeader)[0], others(all, oldLeader)[1]
-	failing.store.termFails.Store(true)
-	if err := oldLeader.TransferTo(Member{ID: next.id, Address: next.addr, Votes: true}); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-failing.fatal; !errors.Is(err, ErrRestartNeeded) || !errors.Is(err, errInjected) {
-		t.Errorf("Options.Fatal was called with %v; want ErrRestartNeeded and errInjected", err)
-	}
-	commitSetting(t, waitForLeader(t, []*voter{next}), 1)
+	synctest.Test(t, func(t *testing.T) {
+		_, all := startThreeVoters(t)
+		oldLeader := waitForLeader(t, all)
+		failing, next := others(all, oldLeader)[0], others(all, oldLeader)[1]
+		failing.store.termFails.Store(true)
+		if err := oldLeader.TransferTo(Member{ID: next.id, Address: next.addr, Votes: true}); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-failing.fatal; !errors.Is(err, ErrRestartNeeded) || !errors.Is(err, errInjected) {
+			t.Errorf("Options.Fatal was called with %v; want ErrRestartNeeded and errInjected", err)
+		}
+		commitSetting(t, waitForLeader(t, []*voter{next}), 1)
+	})
 }

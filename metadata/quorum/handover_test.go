@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // Of three voters, one is suspended. A handover to this voter fails, and the leader continues to
@@ -13,35 +15,33 @@ import (
 // After that, the first leader accepts commands again. With raft's own LeadershipTransfer, it would
 // refuse them for good.
 func TestALeaderAcceptsCommandsAfterAFailedHandover(t *testing.T) {
-	n, all := startThreeVoters(t)
-	oldLeader := waitForLeader(t, all)
-	suspended, running := others(all, oldLeader)[0], others(all, oldLeader)[1]
-	n.hosts[suspended.addr].suspend(t)
-	to := Member{ID: suspended.id, Address: suspended.addr, Votes: true}
-	for i := range 4 {
-		if err := oldLeader.TransferTo(to); err == nil {
-			t.Fatal("a handover to a suspended voter succeeded, want an error")
+	synctest.Test(t, func(t *testing.T) {
+		n, all := startThreeVoters(t)
+		oldLeader := waitForLeader(t, all)
+		suspended, running := others(all, oldLeader)[0], others(all, oldLeader)[1]
+		n.hosts[suspended.addr].suspend(t)
+		to := Member{ID: suspended.id, Address: suspended.addr, Votes: true}
+		for i := range 4 {
+			if err := oldLeader.TransferTo(to); err == nil {
+				t.Fatal("a handover to a suspended voter succeeded, want an error")
+			}
+			commitSetting(t, oldLeader, i)
 		}
-		commitSetting(t, oldLeader, i)
-	}
-	if err := oldLeader.TransferTo(to); !errors.Is(err, ErrCannotTakeOver) {
-		t.Errorf("another handover to the suspended voter: got error %v, want ErrCannotTakeOver", err)
-	}
-	if err := oldLeader.Transfer(); err != nil {
-		t.Fatalf("hand over to the voter that is not suspended: %v", err)
-	}
-	if newLeader := waitForLeader(t, others(all, oldLeader)); newLeader != running {
-		t.Fatalf("%s leads; want %s, the only other voter that is not suspended", newLeader.addr, running.addr)
-	}
-	for deadline := time.Now().Add(20 * time.Second); running.Transfer() != nil; {
-		if time.Now().After(deadline) {
-			t.Fatal("the leadership was not handed back within 20 s")
+		if err := oldLeader.TransferTo(to); !errors.Is(err, ErrCannotTakeOver) {
+			t.Errorf("another handover to the suspended voter: got error %v, want ErrCannotTakeOver", err)
 		}
-	}
-	if newLeader := waitForLeader(t, others(all, running)); newLeader != oldLeader {
-		t.Fatalf("%s leads; want %s", newLeader.addr, oldLeader.addr)
-	}
-	commitSetting(t, oldLeader, 9)
+		if err := oldLeader.Transfer(); err != nil {
+			t.Fatalf("hand over to the voter that is not suspended: %v", err)
+		}
+		if newLeader := waitForLeader(t, others(all, oldLeader)); newLeader != running {
+			t.Fatalf("%s leads; want %s, the only other voter that is not suspended", newLeader.addr, running.addr)
+		}
+		wait.Until(t, "the leadership is handed back", func() bool { return running.Transfer() == nil })
+		if newLeader := waitForLeader(t, others(all, running)); newLeader != oldLeader {
+			t.Fatalf("%s leads; want %s", newLeader.addr, oldLeader.addr)
+		}
+		commitSetting(t, oldLeader, 9)
+	})
 }
 
 // A leader hands over although its disk hangs and its raft waits for the disk. Another voter leads

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -189,8 +190,8 @@ type voter struct {
 }
 
 // startThreeVoters starts a quorum with one voter, and then adds two others. It returns all three
-// voters, which are closed at the end of the test. In a test with simulated time, the first of them
-// leads, since no heartbeat is late there. In other tests, waitForLeader finds the leader.
+// voters, which are closed at the end of the test. The first of them leads. The test must use
+// simulated time: otherwise a busy machine or a slow disk would cause elections.
 func startThreeVoters(t *testing.T) (*network, []*voter) {
 	t.Helper()
 	n := newNetwork()
@@ -201,7 +202,7 @@ func startThreeVoters(t *testing.T) (*network, []*voter) {
 		t.Cleanup(local.Close)
 		q, err := Open(Options{
 			Dir: t.TempDir(), ID: v.id, Address: v.addr, Bootstrap: i == 0, Metadata: local, Streams: n.addHost(v.addr),
-			ElectionTimeout: 200 * time.Millisecond, WriteDeadline: 3 * time.Second, // not shorter, since the disk is real, and other tests use it too
+			ElectionTimeout: 200 * time.Millisecond, WriteDeadline: 3 * time.Second,
 			Fatal:     func(err error) { v.fatal <- err },
 			wrapStore: func(s Store) Store { v.store.Store = s; return v.store },
 		})
@@ -218,22 +219,19 @@ func startThreeVoters(t *testing.T) (*network, []*voter) {
 	}
 	for _, v := range all[1:] {
 		for _, kind := range []ChangeKind{Stage, Promote} {
-			// Retry, since the leader may change meanwhile on a busy machine.
-			for deadline := time.Now().Add(20 * time.Second); ; {
-				l := waitForLeader(t, all)
-				s, err := l.Status()
-				if err == nil {
-					err = l.ChangeMembers(t.Context(), Change{kind, v.id, v.addr}, s.Members)
-				}
-				if err == nil {
-					break
-				}
-				if time.Now().After(deadline) {
-					t.Fatal(err)
-				}
+			l := waitForLeader(t, all)
+			s, err := l.Status()
+			if err == nil {
+				err = l.ChangeMembers(t.Context(), Change{kind, v.id, v.addr}, s.Members)
+			}
+			if err != nil {
+				t.Fatal(err)
 			}
 		}
 	}
+	// Two voters are enough to commit a change, so the third one may not have responded yet.
+	wait.Until(t, "both followers have responded", func() bool { return all[0].CanTakeOver(all[1].id) && all[0].CanTakeOver(all[2].id) })
+	synctest.Wait()
 	return n, all
 }
 
@@ -303,94 +301,94 @@ func checkEqualStates(t *testing.T, index wire.Index, all []*voter) {
 // not lead any more. When the old leader is connected again, it gets the commands that were
 // committed meanwhile.
 func TestAnIsolatedLeaderIsReplaced(t *testing.T) {
-	n, all := startThreeVoters(t)
-	oldLeader := waitForLeader(t, all)
-	checkEqualStates(t, commitSetting(t, oldLeader, 1), all)
-	n.setIsolated(oldLeader.addr, true)
-	newLeader := waitForLeader(t, others(all, oldLeader))
-	index := commitSetting(t, newLeader, 2)
-	for deadline := time.Now().Add(20 * time.Second); oldLeader.LeaderTerm() != 0; {
-		if time.Now().After(deadline) {
-			t.Fatal("the isolated leader still leads after 20 s")
+	synctest.Test(t, func(t *testing.T) {
+		n, all := startThreeVoters(t)
+		oldLeader := waitForLeader(t, all)
+		checkEqualStates(t, commitSetting(t, oldLeader, 1), all)
+		n.setIsolated(oldLeader.addr, true)
+		newLeader := waitForLeader(t, others(all, oldLeader))
+		index := commitSetting(t, newLeader, 2)
+		wait.Until(t, "the isolated leader does not lead any more", func() bool { return oldLeader.LeaderTerm() == 0 })
+		c := retentionCommand(3)
+		c.Term = oldLeader.Term()
+		if _, err := oldLeader.Propose(t.Context(), c); !errors.Is(err, ErrNotLeader) {
+			t.Fatalf("proposal to the isolated leader: got error %v, want ErrNotLeader", err)
 		}
-	}
-	c := retentionCommand(3)
-	c.Term = oldLeader.Term()
-	if _, err := oldLeader.Propose(t.Context(), c); !errors.Is(err, ErrNotLeader) {
-		t.Fatalf("proposal to the isolated leader: got error %v, want ErrNotLeader", err)
-	}
-	n.setIsolated(oldLeader.addr, false)
-	checkEqualStates(t, index, all)
+		n.setIsolated(oldLeader.addr, false)
+		checkEqualStates(t, index, all)
+	})
 }
 
 // Only the leader's disk hangs. Another voter becomes the leader. Without a deadline for the write,
 // the heartbeats of the old leader would prevent an election for ever.
 func TestALeaderWhoseDiskHangsStepsDown(t *testing.T) {
-	_, all := startThreeVoters(t)
-	oldLeader := waitForLeader(t, all)
-	commitSetting(t, oldLeader, 1)
-	hang := make(chan struct{})
-	oldLeader.store.hang.Store(&hang)
-	c := retentionCommand(2)
-	c.Term = oldLeader.LeaderTerm()
-	if _, err := oldLeader.Propose(t.Context(), c); err == nil {
-		t.Error("Propose returned no error on a leader whose disk hangs; want an error")
-	}
-	newLeader := waitForLeader(t, others(all, oldLeader))
-	index := commitSetting(t, newLeader, 3)
-	oldLeader.store.hang.Store(nil)
-	close(hang)
-	checkEqualStates(t, index, all)
-	if got := oldLeader.Image().Config(allBrokers)["log.retention.ms"]; got != "3" {
-		t.Fatalf("log.retention.ms is %q on the old leader, want 3", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		_, all := startThreeVoters(t)
+		oldLeader := waitForLeader(t, all)
+		commitSetting(t, oldLeader, 1)
+		hang := make(chan struct{})
+		oldLeader.store.hang.Store(&hang)
+		c := retentionCommand(2)
+		c.Term = oldLeader.LeaderTerm()
+		if _, err := oldLeader.Propose(t.Context(), c); err == nil {
+			t.Error("Propose returned no error on a leader whose disk hangs; want an error")
+		}
+		newLeader := waitForLeader(t, others(all, oldLeader))
+		index := commitSetting(t, newLeader, 3)
+		oldLeader.store.hang.Store(nil)
+		close(hang)
+		checkEqualStates(t, index, all)
+		if got := oldLeader.Image().Config(allBrokers)["log.retention.ms"]; got != "3" {
+			t.Fatalf("log.retention.ms is %q on the old leader, want 3", got)
+		}
+	})
 }
 
 // A follower gets all commands, although some of its writes to the log fail.
 func TestAFollowerContinuesAfterAFailedWrite(t *testing.T) {
-	_, all := startThreeVoters(t)
-	l := waitForLeader(t, all)
-	for i := range 20 {
-		others(all, l)[i%2].store.failingWrites.Store(1)
-		checkEqualStates(t, commitSetting(t, l, i), all)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		_, all := startThreeVoters(t)
+		l := waitForLeader(t, all)
+		for i := range 20 {
+			others(all, l)[i%2].store.failingWrites.Store(1)
+			checkEqualStates(t, commitSetting(t, l, i), all)
+		}
+	})
 }
 
 // A voter is demoted, and then removed from the quorum. The removed node notices that it does not
 // receive the log any more. The leader can hand over to the remaining voter. A change that is based
 // on an outdated list of members is refused.
 func TestAVoterIsDemotedAndRemoved(t *testing.T) {
-	_, all := startThreeVoters(t)
-	l := waitForLeader(t, all)
-	s, err := l.Status()
-	if err != nil {
-		t.Fatal(err)
-	}
-	removed := others(all, l)[0]
-	for _, kind := range []ChangeKind{Demote, Remove} {
-		if s, err = l.Status(); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		_, all := startThreeVoters(t)
+		l := waitForLeader(t, all)
+		s, err := l.Status()
+		if err != nil {
 			t.Fatal(err)
 		}
-		if err := l.ChangeMembers(t.Context(), Change{kind, removed.id, removed.addr}, s.Members); err != nil {
+		removed := others(all, l)[0]
+		for _, kind := range []ChangeKind{Demote, Remove} {
+			if s, err = l.Status(); err != nil {
+				t.Fatal(err)
+			}
+			if err := l.ChangeMembers(t.Context(), Change{kind, removed.id, removed.addr}, s.Members); err != nil {
+				t.Fatal(err)
+			}
+			if err := l.ChangeMembers(t.Context(), Change{kind, removed.id, removed.addr}, s.Members); err == nil {
+				t.Fatal("ChangeMembers made a change although it was given an outdated list of members; want an error")
+			}
+		}
+		commitSetting(t, l, 1)
+		wait.Until(t, "ReceivesLog is false on the removed member", func() bool { return !removed.ReceivesLog(2 * l.opts.ElectionTimeout) })
+		if err := l.Transfer(); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.ChangeMembers(t.Context(), Change{kind, removed.id, removed.addr}, s.Members); err == nil {
-			t.Fatal("ChangeMembers made a change although it was given an outdated list of members; want an error")
+		next := waitForLeader(t, others(others(all, removed), l))
+		if s, err = next.Status(); err != nil || len(s.Members) != 2 || s.Leader != next.id || s.LeaderAddr != next.addr {
+			t.Fatalf("status after a member was removed: %+v, %v; want two members, and %s as the leader", s, err, next.addr)
 		}
-	}
-	commitSetting(t, l, 1)
-	for deadline := time.Now().Add(20 * time.Second); removed.ReceivesLog(2 * l.opts.ElectionTimeout); {
-		if time.Now().After(deadline) {
-			t.Fatal("ReceivesLog is still true on a removed member after 20 s")
-		}
-	}
-	if err := l.Transfer(); err != nil {
-		t.Fatal(err)
-	}
-	next := waitForLeader(t, others(others(all, removed), l))
-	if s, err = next.Status(); err != nil || len(s.Members) != 2 || s.Leader != next.id || s.LeaderAddr != next.addr {
-		t.Fatalf("status after a member was removed: %+v, %v; want two members, and %s as the leader", s, err, next.addr)
-	}
+	})
 }
 
 // Two requests are based on the same list of three voters, and each demotes a different voter. The

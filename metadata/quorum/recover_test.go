@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -23,63 +24,65 @@ import (
 // new history, whose indexes and terms are higher than all earlier ones. Then another voter is
 // added, and gets the whole state.
 func TestTheLastVoterOfThreeIsRecovered(t *testing.T) {
-	n, all := startThreeVoters(t)
-	l := waitForLeader(t, all)
-	for i := range 20 {
-		commitSetting(t, l, i)
-	}
-	survivor := others(all, l)[0]
-	checkEqualStates(t, commitSetting(t, l, 20), all)
-	if err := survivor.raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
-	index := commitSetting(t, l, 21)
-	checkEqualStates(t, index, all)
-	for _, v := range all {
-		if err := v.Close(); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		n, all := startThreeVoters(t)
+		l := waitForLeader(t, all)
+		for i := range 20 {
+			commitSetting(t, l, i)
+		}
+		survivor := others(all, l)[0]
+		checkEqualStates(t, commitSetting(t, l, 20), all)
+		if err := survivor.raft.Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
-	}
-	written := time.Now().Add(-time.Hour).Truncate(time.Second)
-	for _, name := range []string{"raft.db", "feed.log", "feed.snapshot"} {
-		if err := os.Chtimes(filepath.Join(survivor.opts.Dir, name), written, written); err != nil && !errors.Is(err, os.ErrNotExist) {
+		index := commitSetting(t, l, 21)
+		checkEqualStates(t, index, all)
+		for _, v := range all {
+			if err := v.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		written := time.Now().Add(-time.Hour).Truncate(time.Second)
+		for _, name := range []string{"raft.db", "feed.log", "feed.snapshot"} {
+			if err := os.Chtimes(filepath.Join(survivor.opts.Dir, name), written, written); err != nil && !errors.Is(err, os.ErrNotExist) {
+				t.Fatal(err)
+			}
+		}
+		stored, err := ReadStoredMetadata(survivor.opts.Dir)
+		if err != nil || stored.Damage != nil {
+			t.Fatalf("read the stored metadata: error %v, damage %v; want neither", err, stored.Damage)
+		}
+		// Reading must not change the modification times of the files: an operator compares them to
+		// find the node that ran last.
+		if second, err := ReadStoredMetadata(survivor.opts.Dir); err != nil || !stored.Written.Equal(written) || !second.Written.Equal(written) {
+			t.Errorf("StoredMetadata.Written is %s, and %s when the directory is read again; want %s in both; error %v", stored.Written, second.Written, written, err)
+		}
+		m := stored.State.Image()
+		if m.Index() != index || len(stored.Members) != 3 || stored.Term < m.Term() || m.Config(allBrokers)["log.retention.ms"] != "21" || stored.Written.IsZero() {
+			t.Fatalf("stored metadata has index %d, want %d; members %v, term %d, settings %v; want three members and the last setting", m.Index(), index, stored.Members, stored.Term, m.Config(allBrokers))
+		}
+		term := stored.State.BeginHistory(metadata.HistoryID{Generation: 1, ID: wire.UUID{9}}, stored.Term)
+		dir := filepath.Join(t.TempDir(), "recovered")
+		if err := WriteRecovered(dir, survivor.id, survivor.addr, stored.State); err != nil {
 			t.Fatal(err)
 		}
-	}
-	stored, err := ReadStoredMetadata(survivor.opts.Dir)
-	if err != nil || stored.Damage != nil {
-		t.Fatalf("read the stored metadata: error %v, damage %v; want neither", err, stored.Damage)
-	}
-	// Reading must not change the modification times of the files: an operator compares them to
-	// find the node that ran last.
-	if second, err := ReadStoredMetadata(survivor.opts.Dir); err != nil || !stored.Written.Equal(written) || !second.Written.Equal(written) {
-		t.Errorf("StoredMetadata.Written is %s, and %s when the directory is read again; want %s in both; error %v", stored.Written, second.Written, written, err)
-	}
-	m := stored.State.Image()
-	if m.Index() != index || len(stored.Members) != 3 || stored.Term < m.Term() || m.Config(allBrokers)["log.retention.ms"] != "21" || stored.Written.IsZero() {
-		t.Fatalf("stored metadata has index %d, want %d; members %v, term %d, settings %v; want three members and the last setting", m.Index(), index, stored.Members, stored.Term, m.Config(allBrokers))
-	}
-	term := stored.State.BeginHistory(metadata.HistoryID{Generation: 1, ID: wire.UUID{9}}, stored.Term)
-	dir := filepath.Join(t.TempDir(), "recovered")
-	if err := WriteRecovered(dir, survivor.id, survivor.addr, stored.State); err != nil {
-		t.Fatal(err)
-	}
-	recovered := openIn(t, n, survivor, dir)
-	waitUntilLeader(t, recovered.Quorum)
-	s, err := recovered.Status()
-	if err != nil || len(s.Members) != 1 || s.Term <= term || recovered.Image().Config(allBrokers)["log.retention.ms"] != "21" || recovered.Image().HistoryID().Generation != 1 {
-		t.Fatalf("re-created quorum: %+v, error %v, history %v; want one member, a higher term, the last setting, and generation 1", s, err, recovered.Image().HistoryID())
-	}
-	newVoter := openIn(t, n, others(all, survivor)[0], t.TempDir()) // in an empty directory, as a new node
-	for _, kind := range []ChangeKind{Stage, Promote} {
-		if s, err = recovered.Status(); err != nil {
-			t.Fatal(err)
+		recovered := openIn(t, n, survivor, dir)
+		waitUntilLeader(t, recovered.Quorum)
+		s, err := recovered.Status()
+		if err != nil || len(s.Members) != 1 || s.Term <= term || recovered.Image().Config(allBrokers)["log.retention.ms"] != "21" || recovered.Image().HistoryID().Generation != 1 {
+			t.Fatalf("re-created quorum: %+v, error %v, history %v; want one member, a higher term, the last setting, and generation 1", s, err, recovered.Image().HistoryID())
 		}
-		if err := recovered.ChangeMembers(t.Context(), Change{kind, newVoter.id, newVoter.addr}, s.Members); err != nil {
-			t.Fatal(err)
+		newVoter := openIn(t, n, others(all, survivor)[0], t.TempDir()) // in an empty directory, as a new node
+		for _, kind := range []ChangeKind{Stage, Promote} {
+			if s, err = recovered.Status(); err != nil {
+				t.Fatal(err)
+			}
+			if err := recovered.ChangeMembers(t.Context(), Change{kind, newVoter.id, newVoter.addr}, s.Members); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	checkEqualStates(t, commitSetting(t, recovered, 22), []*voter{recovered, newVoter})
+		checkEqualStates(t, commitSetting(t, recovered, 22), []*voter{recovered, newVoter})
+	})
 }
 
 // openIn opens a Quorum in a directory, with an empty LocalCopy. Its other options are those of the
