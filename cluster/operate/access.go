@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -133,4 +134,21 @@ func newImage(records []metadata.Record) (*metadata.Image, error) {
 		return nil, err
 	}
 	return state.Image(), nil
+}
+
+// IsRestricted reports whether ACLs may hide topics, groups or transactions from this client.
+// Brokers leave those out of lists, and return no error. The result is true if the client may not
+// alter the cluster: a client that may do so can grant itself every right.
+func (c *Client) IsRestricted(ctx context.Context) (bool, error) {
+	request := kmsg.NewPtrDescribeClusterRequest()
+	request.IncludeClusterAuthorizedOperations = true
+	response, err := request.RequestWith(ctx, c.kafka)
+	if err == nil {
+		err = kerr.ErrorForCode(response.ErrorCode)
+	}
+	if err != nil {
+		return false, WrapError("ask for the rights on the cluster", err)
+	}
+	operations := response.ClusterAuthorizedOperations // negative: the broker has not computed them
+	return operations >= 0 && operations&(1<<kmsg.ACLOperationAlter) == 0, nil
 }

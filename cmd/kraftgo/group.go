@@ -82,6 +82,9 @@ func groupList(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
+		if len(groups) == 0 {
+			warnOfHiddenItems(c, s, "describe group GROUP")
+		}
 		if c.Bool("lag") {
 			return printLags(c, s, groups)
 		}

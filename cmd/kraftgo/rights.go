@@ -107,3 +107,12 @@ func lacksRight(err error) bool {
 	return slices.ContainsFunc([]error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed},
 		func(code error) bool { return errors.Is(err, code) })
 }
+
+// warnOfHiddenItems says on standard error that a list may be incomplete, if ACLs restrict the user.
+// The parameter grant has the arguments of 'kraftgo acl grant' after the user.
+func warnOfHiddenItems(c *cli.Context, s *session, grant string) {
+	// An error leaves the list without the hint. Brokers before Kafka 2.8 lack the request.
+	if isRestricted, err := s.cluster.IsRestricted(s.ctx); err == nil && isRestricted {
+		fmt.Fprintf(c.App.ErrWriter, "kraftgo: brokers hide what this user has no right to see. A super user allows more with: kraftgo acl grant USER %s\n", grant)
+	}
+}

@@ -12,8 +12,10 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 )
 
-// A command that is refused for lack of a right names ACLs. With exactly these, it succeeds.
-func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
+// startWithACLs starts a node that enforces ACLs. Commands reach it as a super user, unless they
+// are given the address that it returns, where users log in.
+func startWithACLs(t *testing.T) (login string) {
+	t.Helper()
 	plain, login := port.Reserve(t), port.Reserve(t)
 	kraftgotest.Start(t, map[string]string{"cluster.acls": "enforced", "super.users": "User:ANONYMOUS"}, func(c *cluster.Config) {
 		c.Settings["listeners"] = "PLAINTEXT://" + plain + ",SASL_PLAINTEXT://" + login
@@ -21,6 +23,37 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		c.Settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-256,SCRAM-SHA-512"
 	})
 	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", plain)
+	return login
+}
+
+// An empty list says that ACLs may be the reason, but not to a super user.
+func TestEmptyListsNameTheRightThatMayBeMissing(t *testing.T) {
+	login, properties := startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
+	must(t, "", "user", "add", "u", "--generate", "--out", properties)
+	asUser := func(line string) (stdout, stderr string, code int) {
+		return command("", append(strings.Fields(line), "-b", login, "--command-config", properties)...)
+	}
+	lists := map[string]string{
+		"topic list": "describe topic TOPIC", "group list": "describe group GROUP", "txn list": "describe transactional-id ID", "txn hanging": "read topic TOPIC",
+	}
+	for line, grant := range lists {
+		if _, stderr, code := command("", strings.Fields(line)...); code != 0 || strings.Contains(stderr, "acl grant") {
+			t.Errorf("%s as a super user: got exit %d and %q, want 0 and no hint", line, code, stderr)
+		}
+		if _, stderr, code := asUser(line); code != 0 || !strings.Contains(stderr, "kraftgo acl grant USER "+grant) {
+			t.Errorf("%s without rights: got exit %d and %q, want 0 and the grant %s", line, code, stderr, grant)
+		}
+	}
+	must(t, "", "topic", "create", "orders")
+	must(t, "", "acl", "grant", "u", "describe", "topic", "orders")
+	if stdout, stderr, _ := asUser("topic list"); !strings.Contains(stdout, "orders") || strings.Contains(stderr, "acl grant") {
+		t.Errorf("topic list after the grant: got %q and %q, want the topic and no hint", stdout, stderr)
+	}
+}
+
+// A command that is refused for lack of a right names ACLs. With exactly these, it succeeds.
+func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
+	login := startWithACLs(t)
 	fails(t, 2, "with --command-config FILE", "topic", "list", "-b", login)
 	lines := []string{
 		"produce TOPIC", "produce TOPIC --transactional-id ID",

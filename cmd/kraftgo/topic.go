@@ -121,6 +121,9 @@ func topicList(c *cli.Context) error {
 		if !c.Bool("internal") {
 			topics = slices.DeleteFunc(topics, func(t operate.TopicSummary) bool { return t.Internal })
 		}
+		if len(topics) == 0 {
+			warnOfHiddenItems(c, s, "describe topic TOPIC")
+		}
 		if c.Bool("details") {
 			return printTopicSizes(c, s, topics)
 		}

@@ -109,6 +109,9 @@ func txnList(c *cli.Context) error {
 		if missing, err := s.cluster.LeaderlessTransactionPartitions(s.ctx); err == nil && len(missing) > 0 {
 			fmt.Fprintf(c.App.ErrWriter, "kraftgo: transactional ids are missing in this list. Their state is in partitions without a leader: %s. Start the brokers that are down\n", formatPartitions(missing))
 		}
+		if len(list) == 0 {
+			warnOfHiddenItems(c, s, "describe transactional-id ID")
+		}
 		return printData(c, list, func(t *table) {
 			t.addRow("TRANSACTIONAL ID", "STATE", "OPEN FOR", "PRODUCER", "COORDINATOR")
 			for _, txn := range list {
@@ -208,6 +211,11 @@ func txnHanging(c *cli.Context) error {
 		}
 		if len(found.Unsearched) > 0 {
 			fmt.Fprintf(c.App.ErrWriter, "kraftgo: not searched, for want of a leader that answers: %s\n", formatPartitions(found.Unsearched))
+		}
+		if len(found.Transactions) > 0 { // a transaction whose id is hidden looks like a hanging one
+			warnOfHiddenItems(c, s, "describe transactional-id ID")
+		} else if partitions == nil {
+			warnOfHiddenItems(c, s, "read topic TOPIC")
 		}
 		return printData(c, found.Transactions, func(t *table) {
 			t.addRow("TOPIC", "PARTITION", "START OFFSET", "LAST RECORD", "PRODUCER", "EPOCH")
