@@ -397,9 +397,11 @@ var faults = map[string]func(a *testbed, i int) (undo func()){
 // Random faults occur one after the other, with pauses, while records are written. No acknowledged
 // record is lost, duplicated, moved or out of order. Within half a minute of the last fault, all
 // replicas are in sync and all partitions accept records again, and the replicas are equal at the
-// end. The test needs root, and runs for CHAOS_SECONDS. CHAOS_SEED sets the seed, and CHAOS_FAULTS
-// has the names of the faults, separated by commas. With CHAOS_SECURE=1, the cluster is founded
-// with --secure, and all clients connect over SASL_SSL.
+// end. In compacted topics, no replica has a deleted key or an aborted record.
+//
+// The test needs root, and runs for CHAOS_SECONDS. CHAOS_SEED sets the seed, and CHAOS_FAULTS has
+// the names of the faults, separated by commas. With CHAOS_SECURE=1, the cluster is founded with
+// --secure, and all clients connect over SASL_SSL.
 func TestChaos(t *testing.T) {
 	seconds := envInt("CHAOS_SECONDS", 0)
 	if seconds == 0 || os.Getuid() != 0 {
@@ -420,6 +422,7 @@ func TestChaos(t *testing.T) {
 		waitUntilInSync(t, admin, topic)
 	}
 	compacted := startTable(t, admin, kgoOptions(t, a.clients))
+	deletions := startDeleter(t, admin, kgoOptions(t, a.admin))
 	java := startJavaClient(t, a.clients, "java", 12, 20)
 	w, err := acked.Start(acked.Options{Topic: "t", Partitions: 12, Rate: 50, ValueSize: 100, ClientOptions: kgoOptions(t, a.clients)})
 	if err != nil {
@@ -461,6 +464,7 @@ func TestChaos(t *testing.T) {
 	}
 	checkRecords(t, w)
 	compacted.stopAndCheck()
+	deletions.stopAndCheck()
 	if java != nil {
 		java.stopAndCheck()
 	}
