@@ -60,6 +60,30 @@ func TestAFollowerAppliesTheLogAsItGrows(t *testing.T) {
 	}
 }
 
+// A follower whose log has grown only a little applies it when the log is due for a cleaning. The
+// next cleaning may then go up to the log's end.
+func TestAFollowerAppliesALogThatIsDueForACleaning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		id := wire.TopicIDPartition{Topic: offsetsTopicID}
+		r := &testCoordinator{t: t, log: &shardtest.Log{}}
+		r.leadInEpoch1(openStore(t))
+		r.mustCommit("g", 0, 7)
+		r.c.Close()
+		_, end, _ := r.log.Bounds(id)
+
+		r.start(openStore(t))
+		defer r.c.Close()
+		r.c.FollowedLogGrew(id, 100)
+		if _, err := r.c.BeforeClean(id); err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(time.Minute)
+		if limit, err := r.c.BeforeClean(id); limit != end || err != nil {
+			t.Errorf("the second call of BeforeClean returned %d, %v; want %d, the end of the log", limit, err, end)
+		}
+	})
+}
+
 // The log of a follower is replaced by one with another history. For example, the store has applied
 // 4 batches of the old log, and the new log has 2 batches. Then the store does not change until the
 // new log has more than 4 batches. From then on, the store has only the offsets of the new log.

@@ -24,8 +24,8 @@
 // offset store, although it serves all coordinators (package kv). The store has committed records
 // only, and is a cache of the partition's log. Each write to the store includes the offset up to
 // which the log is applied. Brokers that only follow a partition apply its log too, whenever it has
-// grown by a MiB ([Driver.FollowedLogGrew]). So a broker that becomes the coordinator has little
-// left to read.
+// grown by a MiB ([Driver.FollowedLogGrew]), or is due for a cleaning. So a broker that becomes the
+// coordinator has little left to read.
 //
 // # What if
 //

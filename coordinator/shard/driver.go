@@ -172,7 +172,14 @@ func (d *Driver) Post(f func(m Machine)) {
 // store was synced after that. Otherwise the store could miss a tombstone that the cleaning
 // removes. BeforeClean may be called until the node has stopped. If the store is closed by then,
 // the result is 0, and nothing may be cleaned.
+//
+// If this broker follows the partition, BeforeClean also schedules that the rest of the log is
+// applied. The store of a quiet partition could otherwise stay behind for longer than the other
+// replicas keep their tombstones, and a repair from one of them would not bring these back.
 func (d *Driver) BeforeClean(id wire.TopicIDPartition) (wire.Offset, error) {
+	d.mu.Lock()
+	d.scheduleLocked(id)
+	d.mu.Unlock()
 	applied, err := d.opts.Store.Partition(d.opts.StoreID, id.Partition).SyncApplied()
 	if errors.Is(err, kv.ErrClosed) {
 		return 0, nil
