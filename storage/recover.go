@@ -269,8 +269,9 @@ func (l *Log) checkFollows(v *recovery, s *segment.Segment, h batch.Header) erro
 	case v.isSealed && h.NextOffset() > s.End(): // the batch reaches into the next segment
 	// In a valid log, some batch ends at the noted offset. Here the last valid batch ends below the
 	// noted offset, and this batch begins at or above it. So there is no batch that ends at the
-	// noted offset, and the offset of this batch must be wrong.
-	case v.next < noted && noted <= base && noted > l.config.Kept.LogStart && !v.damaged:
+	// noted offset, and the offset of this batch must be wrong. But the noted offset may be old, and
+	// compaction may have removed its batch.
+	case v.next < noted && noted <= base && noted > max(l.config.Kept.LogStart, l.CleanedTo()) && !v.damaged:
 	default:
 		return nil
 	}

@@ -158,10 +158,15 @@ func (m *maintainer) noteCheckpoints(all []checkpointResult) error {
 	if writeErr != nil && !storage.IsFull(writeErr) {
 		return fmt.Errorf("checkpoint: %w", writeErr)
 	}
+	if writeErr == nil {
+		if err := d.clearLimitsDurably(all); err != nil {
+			return fmt.Errorf("checkpoint: %w", err)
+		}
+	}
 	var err error
 	for _, c := range all {
 		if c.fullErr = cmp.Or(writeErr, c.fullErr); c.fullErr == nil {
-			c.r.keeper.clearLimit(c.timesLowered)
+			c.r.keeper.noteStoredPoint(c.recoveryPoint, c.timesLowered)
 		} else {
 			d.markDirty(c.r)
 			err = fmt.Errorf("checkpoint: %w", c.fullErr)
@@ -169,4 +174,23 @@ func (m *maintainer) noteCheckpoints(all []checkpointResult) error {
 		m.maintainLog(c.r)
 	}
 	return err
+}
+
+// clearLimitsDurably removes the limits on the recovery points of logs whose new points were
+// written. If a limit came back after a power cut, recovery would begin there, among records that
+// may be cleaned by then. A failed sync takes the directory offline, as in keeper.writeDurably.
+func (d *Disk) clearLimitsDurably(all []checkpointResult) error {
+	hasWritten := false
+	for _, c := range all {
+		if c.fullErr == nil && c.r.keeper.clearLimit(c.timesLowered) {
+			hasWritten = true
+		}
+	}
+	if !hasWritten {
+		return nil
+	}
+	if err := d.offsets.sync(); err != nil {
+		d.markFailed(fmt.Errorf("sync %s: %w", offsetsFile, err))
+	}
+	return d.Err()
 }

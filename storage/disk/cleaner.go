@@ -274,16 +274,11 @@ func (c *cleaner) mayClean(key wire.TopicIDPartition) bool {
 }
 
 // limit returns the offset up to which a log may be cleaned: the high watermark, or the recovery
-// point if that is lower. Recovery reads the log from the recovery point on. No records past that
-// point may be cleaned, because a cleaning leaves gaps between batches, and recovery would treat
-// the gaps as lost records.
+// point on the disk if that is lower. Recovery reads the log from the recovery point on. No records
+// past that point may be cleaned, because a cleaning leaves gaps between batches, and recovery
+// would treat the gaps as lost records.
 func (c *cleaner) limit(r *replica) wire.Offset {
-	d := c.d
-	limit := min(r.log.Durable(), d.highWatermark(r))
-	pointLimit := r.keeper.recoveryPointLimit() // recovery uses this limit if r.recoveryPoint is higher
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return min(limit, r.recoveryPoint, pointLimit)
+	return min(r.log.Durable(), c.d.highWatermark(r), r.keeper.storedRecoveryPoint())
 }
 
 var errCleanerStopped = errors.New("the log directory is being closed")

@@ -121,6 +121,8 @@ type keeper struct {
 	data           slotData
 	callsOfLowerTo int  // how often LowerTo was called
 	isRemoved      bool // the replica was removed: the slot may belong to another
+	// storedPoint is the lowest recovery point that the log can have after a power cut.
+	storedPoint wire.Offset
 }
 
 // Note implements [storage.Keeper]. It writes the durable offset and the high watermark, without a
@@ -177,6 +179,7 @@ func (k *keeper) LowerTo(offset wire.Offset) error {
 	defer k.mu.Unlock()
 	k.data.durable, k.data.limit = min(k.data.durable, offset), min(k.data.limit, offset)
 	k.data.watermark = min(k.data.watermark, offset)
+	k.storedPoint = min(k.storedPoint, offset)
 	k.callsOfLowerTo++
 	return k.writeDurably()
 }
@@ -209,23 +212,36 @@ func (k *keeper) watermark() wire.Offset {
 // newer recovery point. But if LowerTo was called after that recovery point was taken, the log was
 // cut meanwhile, and the limit stays. To find that out, the caller calls timesLowered before it
 // takes the recovery point, and passes the result as the parameter callsBefore.
-func (k *keeper) clearLimit(callsBefore int) {
+//
+// clearLimit does not sync the file. It returns true if it has written to it.
+func (k *keeper) clearLimit(callsBefore int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.data.limit == noLimit || k.callsOfLowerTo != callsBefore {
-		return
+		return false
 	}
 	k.data.limit = noLimit
 	if err := k.writeLocked(); err != nil {
 		k.d.markFailed(fmt.Errorf("write the offsets of %s: %w", k.entry.DirName(), err))
 	}
+	return true
 }
 
-// recoveryPointLimit returns the limit on the recovery point; noLimit: there is none.
-func (k *keeper) recoveryPointLimit() wire.Offset {
+// noteStoredPoint is called when a recovery point is durable in the checkpoint file, and so is the
+// removal of the limit. The parameter callsBefore is that of clearLimit.
+func (k *keeper) noteStoredPoint(point wire.Offset, callsBefore int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.data.limit
+	if k.callsOfLowerTo == callsBefore {
+		k.storedPoint = point
+	}
+}
+
+// storedRecoveryPoint returns the lowest recovery point that the log can have after a power cut.
+func (k *keeper) storedRecoveryPoint() wire.Offset {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.storedPoint
 }
 
 // timesLowered returns how often LowerTo was called.

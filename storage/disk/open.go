@@ -122,6 +122,10 @@ func (d *Disk) open() (r Report, err error) {
 		return r, err
 	}
 	if !r.Clean {
+		// A killed process may have removed the limit of a recovery point, and not synced that.
+		if err := d.offsets.sync(); err != nil {
+			return r, fmt.Errorf("sync %s: %w", offsetsFile, err)
+		}
 		if r.Restored, err = d.restore(); err != nil {
 			return r, err
 		}
@@ -296,7 +300,8 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 		slot.start = max(slot.start, d.logStarts[e.DirName()])
 	}
 	point, known := d.recoveryPoints[e.DirName()]
-	r := &replica{entry: e, keeper: &keeper{d: d, entry: e, data: slot}, recoveryPoint: min(point, slot.limit)}
+	first := min(point, slot.limit)
+	r := &replica{entry: e, keeper: &keeper{d: d, entry: e, data: slot, storedPoint: first}, recoveryPoint: first}
 	config := storage.Config{
 		FS: d.logFS, Dir: d.options.Dir + "/" + e.DirName(), TopicID: e.TopicID, Partition: e.Partition, Listed: listed, Files: d.files,
 		Kept: storage.Kept{
