@@ -450,7 +450,9 @@ func TestChaos(t *testing.T) {
 	}
 	ackedUntilLastFault := w.Acked()
 	lastFaultEnd := time.Now()
-	waitUntilInSync(t, admin, "t")
+	for _, topic := range []string{"t", tableTopic, deletionsTopic} {
+		waitUntilInSync(t, admin, topic)
+	}
 	waitForWrites(t, w)
 	a.waitForJavaWrites(java, admin)
 	healTime := time.Since(lastFaultEnd)

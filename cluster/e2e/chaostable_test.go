@@ -49,7 +49,7 @@ func startTable(t *testing.T, admin *kadm.Client, options []kgo.Opt) *tableWrite
 	w := &tableWriter{t: t, client: c, options: options}
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stop = cancel
-	t.Cleanup(func() { cancel(); w.running.Wait(); c.Close() })
+	t.Cleanup(func() { cancel(); c.Close(); w.running.Wait() })
 	for i := range w.keys {
 		w.running.Go(func() { w.write(ctx, i) })
 	}
