@@ -63,7 +63,7 @@ func TestClusterRecover(t *testing.T) {
 // output may be out of date. 'topic create' names the broker that is away.
 func TestALostQuorumIsReported(t *testing.T) {
 	a := startBroker(t, map[string]string{"controlled.shutdown.timeout.ms": "100"}) // broker 2 stops without a controller
-	b := a.Join(nil) // broker 2 does not vote, so the quorum is lost when broker 1 stops
+	b := a.Join(nil)                                                                // broker 2 does not vote, so the quorum is lost when broker 1 stops
 	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", b.Client())
 	voter := a.Client()
 	a.Stop()
