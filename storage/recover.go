@@ -36,7 +36,9 @@ func (l *Log) recoverLocked(report *OpenReport) error {
 	if err != nil {
 		return err
 	}
-	first := max(findSegment(segments, v.point), 0)
+	// A segment that ends at the recovery point is included. It may have been the active one at the
+	// checkpoint, and its time index then lacks the last entry.
+	first := max(findSegment(segments, v.point-1), 0)
 	if lost && v.point > segments[0].Base {
 		if err := l.rebuildEpochs(v.point); err != nil {
 			return err
@@ -61,7 +63,9 @@ func (l *Log) recoverLocked(report *OpenReport) error {
 			cutAt, at = i, segment.Boundary{Offset: v.next, Position: validEnd}
 			break
 		}
-		s.SetEnd(max(v.next, s.Base))
+		if !v.isSealed || s.End() > v.point { // below the recovery point, a segment may end with a gap
+			s.SetEnd(max(v.next, s.Base))
+		}
 	}
 	end := v.next
 	// If the log ends below the recovery point, records are missing, and the log is damaged. But if
