@@ -254,9 +254,17 @@ func (m *Mem) SyncDir(dir string) error {
 	if n := m.mu.names[dir]; n == nil || !n.isDir {
 		return pathError("syncdir", dir, fs.ErrNotExist)
 	}
+	// The removal of an earlier directory with this name becomes durable too. If it were applied
+	// later, it would remove the names that are made durable now.
+	lastRemoval := -1
+	for i, c := range m.mu.pending {
+		if c.name == dir && c.node == nil {
+			lastRemoval = i
+		}
+	}
 	rest := m.mu.pending[:0]
-	for _, c := range m.mu.pending {
-		if c.dir == dir {
+	for i, c := range m.mu.pending {
+		if c.dir == dir || c.name == dir && i <= lastRemoval {
 			applyNameChange(m.mu.durable, c)
 		} else {
 			rest = append(rest, c)

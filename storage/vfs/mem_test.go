@@ -100,3 +100,15 @@ func TestCopyShowsOneMoment(t *testing.T) {
 		second = b.Size
 	}
 }
+
+// A directory is made, removed and made again, and only then its parent is synced. The removal must
+// not take the synced files of the second directory with it.
+func TestCrashKeepsFilesOfADirectoryThatWasMadeAgain(t *testing.T) {
+	m := NewMem()
+	if err := errors.Join(m.Mkdir("/a"), m.Remove("/a"), m.Mkdir("/a"), WriteFile(m, "/a/file", []byte("x")), m.SyncDir("/")); err != nil {
+		t.Fatal(err)
+	}
+	if names, err := m.Crash(rand.New(rand.NewPCG(1, 1))).List("/a"); err != nil || !slices.Equal(names, []string{"file"}) {
+		t.Errorf("after a crash the directory has %v (%v), want its file", names, err)
+	}
+}
