@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -91,6 +92,13 @@ func addFile(t *testing.T, l *Log) {
 	}
 }
 
+// mustAdd calls Add until it succeeds. How many groups a few Adds fill depends on when the writer
+// runs. If the file is full, Add fails, and the log creates another one.
+func mustAdd(t *testing.T, c *Client, base wire.Offset, position int64, text string, end wire.Offset, generation uint64) {
+	t.Helper()
+	wait.Until(t, "the write-ahead log has room", func() bool { return c.Add(base, position, []byte(text), end, generation) })
+}
+
 // replayed returns the entries that Replay passes to apply, as partition:base+position=bytes.
 func replayed(t *testing.T, fs vfs.FS) (list []string) {
 	t.Helper()
@@ -140,14 +148,14 @@ func TestReplayOmitsEntriesBeforeAVoid(t *testing.T) {
 	addFile(t, l)
 	k := newDurableWaiter()
 	a, b := mustClient(t, l, partition0, k), mustClient(t, l, partition1, newDurableWaiter())
-	a.Add(0, 0, []byte("old"), 3, 0)
-	b.Add(0, 0, []byte("other"), 3, 0)
+	mustAdd(t, a, 0, 0, "old", 3, 0)
+	mustAdd(t, b, 0, 0, "other", 3, 0)
 	if err := a.Void(); err != nil {
 		t.Fatal(err)
 	}
-	a.Add(0, 0, []byte("new"), 3, 1)
+	mustAdd(t, a, 0, 0, "new", 3, 1)
 	k.wait(3)
-	a.Add(0, 3, []byte("more"), 4, 1)
+	mustAdd(t, a, 0, 3, "more", 4, 1)
 	k.wait(4)
 	if got, want := replayed(t, fs), []string{"1:0+0=other", "0:0+0=new", "0:0+3=more"}; !slices.Equal(got, want) {
 		t.Fatalf("Replay returned %v, want %v", got, want)
@@ -170,15 +178,15 @@ func TestReplayOmitsEntriesOfCleanedSegments(t *testing.T) {
 	addFile(t, l)
 	k := newDurableWaiter()
 	a := mustClient(t, l, partition0, k)
-	a.Add(0, 0, []byte("a"), 1, 0)
-	a.Add(10, 0, []byte("b"), 11, 0)
-	a.Add(20, 0, []byte("c"), 21, 0)
+	mustAdd(t, a, 0, 0, "a", 1, 0)
+	mustAdd(t, a, 10, 0, "b", 11, 0)
+	mustAdd(t, a, 20, 0, "c", 21, 0)
 	for _, base := range []wire.Offset{20, 10} {
 		if err := a.VoidBelow(base); err != nil {
 			t.Fatal(err)
 		}
 	}
-	a.Add(0, 0, []byte("d"), 22, 0) // as if a new file had replaced that of the segment at 0
+	mustAdd(t, a, 0, 0, "d", 22, 0) // as if a new file had replaced that of the segment at 0
 	k.wait(22)
 	if got, want := replayed(t, fs), []string{"0:20+0=c", "0:0+0=d"}; !slices.Equal(got, want) {
 		t.Fatalf("Replay returned %v, want %v", got, want)
