@@ -8,13 +8,13 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/listen"
 )
 
-// stopGrace is how long a broker that stops lets requests wait for the controller, or for another
-// broker. If there is no controller, they would otherwise delay the stop until their timeouts.
+// stopGrace is how long requests may still wait for the controller when the broker stops. Without a
+// controller, they would otherwise delay the stop until their timeouts.
 const stopGrace = time.Second
 
 // StopWaiting ends the waits of all fetches. From now on fetches are answered at once, with the
-// records that there are. Requests that wait for another node end as after their timeout, if that
-// takes longer than a second.
+// records that there are. Requests that still wait for the controller a second later get the same
+// error as after their timeout.
 func (b *Broker) StopWaiting() {
 	b.isStopping.Store(true)
 	b.Partitions.WakeFetches()
@@ -22,9 +22,8 @@ func (b *Broker) StopWaiting() {
 	time.AfterFunc(stopGrace, end)
 }
 
-// waitContext returns the context in which a request waits for the controller, or for another
-// broker. It ends after the timeout, when the client's connection closes, or soon after
-// [Broker.StopWaiting].
+// waitContext returns the context in which a request waits for the controller. It ends after the
+// timeout, when the client's connection closes, or soon after [Broker.StopWaiting].
 func (b *Broker) waitContext(r *listen.Request, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	grace, _ := b.grace.get()

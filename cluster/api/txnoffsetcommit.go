@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -194,7 +195,7 @@ const addToTransactionTimeout = 5 * time.Second
 // not reached, the code is COORDINATOR_NOT_AVAILABLE.
 func (b *Broker) addToTransaction(r *listen.Request, q message.AddPartitionsToTxnRequestTransaction, knowsAbortable bool) map[wire.TopicPartition]wire.ErrorCode {
 	r.BeginWait()
-	ctx, cancel := b.waitContext(r, addToTransactionTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), addToTransactionTimeout)
 	defer cancel()
 	codes := map[wire.TopicPartition]wire.ErrorCode{}
 	a, err := b.Cluster.AddPartitions(ctx, q)
