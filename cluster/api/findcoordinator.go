@@ -17,7 +17,8 @@ const (
 )
 
 var findCoordinatorHandler = handle(message.KeyFindCoordinator, func(b *Broker, r *listen.Request, m *message.FindCoordinatorRequest) message.Response {
-	// One attempt is enough for all keys of the request. Without a controller, each takes long.
+	// The coordinators' topic is created at most once for all keys of the request. Without a
+	// controller, each attempt waits until its timeout.
 	mayCreate := true
 	if r.Header.Version < 4 {
 		c := b.findCoordinator(r, m.KeyType, m.Key, &mayCreate)
@@ -34,8 +35,8 @@ var findCoordinatorHandler = handle(message.KeyFindCoordinator, func(b *Broker, 
 })
 
 // findCoordinator returns the coordinator for one key, or the error for it. Coordinators keep their
-// state in an internal topic. If this topic does not exist yet, findCoordinator creates it if
-// *mayCreate is true, and sets that to false.
+// state in an internal topic. If this topic is missing and *mayCreate is true, findCoordinator
+// tries to create it, and sets *mayCreate to false.
 func (b *Broker) findCoordinator(r *listen.Request, keyType int8, key string, mayCreate *bool) message.FindCoordinatorResponseCoordinator {
 	c := message.FindCoordinatorResponseCoordinator{Key: key, NodeID: wire.NoBroker, Port: -1}
 	refuse := func(code wire.ErrorCode, why string) message.FindCoordinatorResponseCoordinator {

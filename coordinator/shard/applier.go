@@ -84,7 +84,8 @@ func (a *applier) findStart() error {
 	return nil
 }
 
-// dropIfAhead removes the partition from the store if that has records at or past the offset end.
+// dropIfAhead removes the partition from the store if records at or past the offset `end` were
+// applied to it.
 func (a *applier) dropIfAhead(end wire.Offset) error {
 	applied, err := a.store.Applied()
 	if err != nil || applied.Next <= end {

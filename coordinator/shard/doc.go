@@ -47,9 +47,9 @@
 //     store;
 //   - the store was written by the first release: [kv.Open] empties it, and the log is applied from
 //     its start. The log has all that such a store can have;
-//   - the log is shorter than what the store has when it is opened (the partition moved away and
-//     came back, or its disk was replaced): the partition is dropped from the store. The log that
-//     the broker now fetches may lack tombstones that the store has never seen;
+//   - a log is opened, and the store has records past its end (the partition moved away and came
+//     back, or its disk was replaced): the partition is dropped from the store. Otherwise the store
+//     would keep keys whose tombstones the other replicas have removed meanwhile;
 //   - the log has another history than the store (an unclean election, or a topic that was deleted
 //     and created again): the topic's id and the leader epoch of the last applied record show that.
 //     The partition is dropped from the store, and its log applied from the start.

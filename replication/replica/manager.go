@@ -43,8 +43,8 @@ type TopicSettings struct {
 // the metadata of a partition was applied, so the role may be the same as before. For each
 // partition the calls are in order. They are made on the goroutine that calls the Manager.
 type Observer interface {
-	// Added is called when this broker gets the partition, also at its start. Nothing was appended
-	// to the log yet since it was opened.
+	// Added is called for each partition when the broker starts, and when it gets a new one. The
+	// call comes before the first append to the partition's log.
 	Added(p *Partition)
 	// Leads is called if this broker leads the partition, in this leader epoch.
 	Leads(p *Partition, epoch wire.LeaderEpoch)

@@ -165,8 +165,8 @@ func (c *cleaner) clean(r *replica, keys *clean.OffsetMap) (storage.Cleaned, err
 		}
 		limit = min(limit, allowed)
 	}
-	// AllInSync is called after the limit was read. So replicas that are in sync have all records
-	// below the limit, even if they stop during the cleaning.
+	// AllInSync must be called after the limit was read. If it returns true then, every replica has
+	// the records below the limit, also one that stops during the cleaning.
 	keepExpired := c.d.options.AllInSync != nil && !c.d.options.AllInSync(r.Key())
 	result, err := r.log.Clean(storage.Cleaning{Limit: limit, Keys: keys, KeepExpired: keepExpired, Pace: c.pacer()})
 	c.mu.Lock()
