@@ -65,6 +65,9 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 		t.Fatalf("found %d directories of released versions (%v), want two or more", len(archives), err)
 	}
 	for _, archive := range archives {
+		if strings.HasPrefix(filepath.Base(archive), "secure-") {
+			continue // see TestReleasedSecureDirectoriesOpen
+		}
 		name := filepath.Base(filepath.Dir(archive)) + "/" + strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -22,17 +22,19 @@ import (
 
 func main() {
 	binary := flag.String("binary", "", "the released kraftgo")
-	out := flag.String("out", "", "the folder for clean.tar.gz and killed.tar.gz")
+	out := flag.String("out", "", "the folder for the archives")
+	secure := flag.Bool("secure", false, "write secure-clean.tar.gz and secure-killed.tar.gz; needs a kraftgo of level 2 or higher")
 	flag.Parse()
-	if err := makeAll(*binary, *out); err != nil {
+	if err := makeAll(*binary, *out, *secure); err != nil {
 		fmt.Fprintln(os.Stderr, "make:", err)
 		os.Exit(1)
 	}
 }
 
 // makeAll writes two archives into the folder out: clean.tar.gz has the data directory of a node
-// that was stopped, and killed.tar.gz that of a node that was killed.
-func makeAll(binary, out string) error {
+// that was stopped, and killed.tar.gz that of a node that was killed. If secure is true, the node
+// is the one that secure.go describes, and the names begin with "secure-".
+func makeAll(binary, out string, secure bool) error {
 	if binary == "" || out == "" {
 		return errors.New("-binary and -out are needed: the path of the released kraftgo, and the folder for the archives")
 	}
@@ -45,10 +47,15 @@ func makeAll(binary, out string) error {
 			return err
 		}
 		defer os.RemoveAll(dir)
-		if err := run(binary, filepath.Join(dir, "data"), stopSignal); err != nil {
+		flags, fill, folders := []string{"--set", "cluster.acls=stored"}, store, []string{"data"}
+		if secure {
+			name, flags, folders = "secure-"+name, secureFlags(dir), []string{"data", "second"}
+			fill = func(client string) error { return storeSecure(dir, client) }
+		}
+		if err := run(binary, filepath.Join(dir, "data"), flags, fill, stopSignal); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		tar := exec.Command("tar", "--sparse", "-czf", filepath.Join(out, name+".tar.gz"), "-C", dir, "data")
+		tar := exec.Command("tar", append([]string{"--sparse", "-czf", filepath.Join(out, name+".tar.gz"), "-C", dir}, folders...)...)
 		if b, err := tar.CombinedOutput(); err != nil {
 			return fmt.Errorf("tar: %w: %s", err, b)
 		}
@@ -56,11 +63,12 @@ func makeAll(binary, out string) error {
 	return nil
 }
 
-// run starts a node with a new cluster in dir, and stores records and metadata on it. The parameter
-// stopSignal is the signal with which run then ends the node.
-func run(binary, dir string, stopSignal syscall.Signal) error {
+// run starts a node with a new cluster in dir, and calls fill with the address of its listener for
+// clients. The parameter stopSignal is the signal with which run then ends the node.
+func run(binary, dir string, flags []string, fill func(client string) error, stopSignal syscall.Signal) error {
 	node := exec.Command(binary, "init", "--data", dir, "--client", "127.0.0.1:0", "--internal", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--admin", "127.0.0.1:0",
-		"--set", "offsets.topic.num.partitions=4", "--set", "offsets.retention.minutes=100000000", "--set", "cluster.acls=stored")
+		"--set", "offsets.topic.num.partitions=4", "--set", "offsets.retention.minutes=100000000")
+	node.Args = append(node.Args, flags...)
 	node.Stderr = os.Stderr
 	lines, err := node.StdoutPipe()
 	if err != nil {
@@ -73,7 +81,7 @@ func run(binary, dir string, stopSignal syscall.Signal) error {
 	if err == nil {
 		_, rest, _ := strings.Cut(ready, " client=")
 		client, _, _ := strings.Cut(rest, " ")
-		err = store(client)
+		err = fill(client)
 	}
 	if signalError := node.Process.Signal(stopSignal); signalError != nil {
 		return errors.Join(err, signalError)
