@@ -47,10 +47,24 @@ func TestClientCommandsBuildOnOtherSystems(t *testing.T) {
 
 // listPackages returns the packages that the command kraftgo consists of on an operating system.
 // Each package stands after those that it imports.
-func listPackages(t *testing.T, system string) (out []listedPackage) {
+func listPackages(t *testing.T, system string) []listedPackage {
 	t.Helper()
-	list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap,Standard", "./cmd/kraftgo")
-	list.Dir = root
+	packages := listDependencies(t, root, system, "./cmd/kraftgo")
+	for _, p := range packages {
+		pathInModule, isOwn := strings.CutPrefix(p.ImportPath, module)
+		if isOwn && slices.Contains(nodePackages, strings.TrimSuffix(pathInModule, "/")) {
+			t.Errorf("on %s the command imports %s, which is for nodes: put the file that needs it under '//go:build linux'", system, pathInModule)
+		}
+	}
+	return packages
+}
+
+// listDependencies returns the packages that match the patterns in the tree at dir, and all that
+// they import on an operating system. Each package stands after those that it imports.
+func listDependencies(t *testing.T, dir, system string, patterns ...string) (out []listedPackage) {
+	t.Helper()
+	list := exec.Command("go", append([]string{"list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap,Standard"}, patterns...)...)
+	list.Dir = dir
 	list.Env = append(os.Environ(), "GOOS="+system, "GOARCH=arm64", "CGO_ENABLED=0")
 	var stderr bytes.Buffer
 	list.Stderr = &stderr
@@ -64,10 +78,6 @@ func listPackages(t *testing.T, system string) (out []listedPackage) {
 			return out
 		} else if err != nil {
 			t.Fatal(err)
-		}
-		pathInModule, isOwn := strings.CutPrefix(p.ImportPath, module)
-		if isOwn && slices.Contains(nodePackages, strings.TrimSuffix(pathInModule, "/")) {
-			t.Errorf("on %s the command imports %s, which is for nodes: put the file that needs it under '//go:build linux'", system, pathInModule)
 		}
 		out = append(out, p)
 	}
@@ -93,8 +103,9 @@ func (i importer) Import(name string) (*types.Package, error) {
 	return nil, errors.New("not in the list of packages")
 }
 
-// checkTypes checks the types of packages, and reports errors in those of this module.
-func checkTypes(t *testing.T, system string, packages []listedPackage) {
+// checkTypes checks the types of packages, and reports errors in those of this module. It returns
+// the packages by their import paths.
+func checkTypes(t *testing.T, system string, packages []listedPackage) map[string]*types.Package {
 	checked := map[string]*types.Package{}
 	for _, p := range packages {
 		isOwn := strings.HasPrefix(p.ImportPath, module)
@@ -132,4 +143,5 @@ func checkTypes(t *testing.T, system string, packages []listedPackage) {
 	if len(checked) < 100 {
 		t.Errorf("checked %d packages for %s, want at least 100; if the command consists of more, the test does not find them", len(checked), system)
 	}
+	return checked
 }
