@@ -16,7 +16,7 @@ import (
 
 // clusterView returns what the handlers of client requests need of the cluster.
 func (n *Node) clusterView() clusterView {
-	return clusterView{Client: n.connections.client, self: n.dir.Broker, quorum: n.quorum, image: n.metadata.Image, members: n.members}
+	return clusterView{Client: n.connections.client, self: n.dir.Broker, quorum: n.quorum, image: n.metadata.Image, members: n.members, knownTopics: &n.coordinators.knownTopics}
 }
 
 // clusterView is the cluster as the handlers of client requests see it. It knows which broker is
@@ -29,7 +29,8 @@ type clusterView struct {
 	image  func() *metadata.Image
 	// members returns the nodes that gossip finds alive, this one included; none: gossip has not
 	// started.
-	members func() []gossip.Member
+	members     func() []gossip.Member
+	knownTopics *topicsAtCoordinators
 }
 
 // Relay does what [calls.Client.Relay] does. But if there can be no controller now, it sends

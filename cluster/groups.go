@@ -22,6 +22,7 @@ type coordinators struct {
 	groups       *runtime.Coordinator
 	transactions *transactions.Coordinator
 	producerIDs  *lifecycle.ProducerIDs
+	knownTopics  topicsAtCoordinators // of all brokers to which this one has added partitions of transactions
 }
 
 // openCoordinators opens the coordinators. They serve no group and no transaction until a
@@ -48,6 +49,7 @@ func (n *Node) openCoordinators() (err error) {
 			}
 			return id
 		},
+		CatchUp:  n.catchUpMetadata,
 		MayServe: n.agent.Load().MayServeReads,
 		Config:   groupConfig(&n.settings.atStart.Groups),
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
 // These are the versions of the requests that brokers send to each other for transactions. Every
@@ -60,6 +61,7 @@ func (n *Node) openTransactions() {
 			}
 			return t.Partitions[p.Partition].Leader, true
 		},
+		CatchUp: n.catchUpMetadata,
 		WriteMarkers: func(ctx context.Context, id wire.BrokerID, r *message.WriteTxnMarkersRequest) (*message.WriteTxnMarkersResponse, error) {
 			b := n.metadata.Image().Broker(id)
 			if b == nil {
@@ -86,12 +88,17 @@ func (n *Node) lateTransactionAge() time.Duration {
 }
 
 // AddPartitions implements [api.Cluster]. It asks the coordinator of a transaction to add
-// partitions to this transaction.
+// partitions to this transaction. Before that it waits until the coordinator knows their topics.
 func (c clusterView) AddPartitions(ctx context.Context, r message.AddPartitionsToTxnRequestTransaction) (out message.AddPartitionsToTxnResponseTransactionResult, err error) {
 	image := c.image()
 	b, err := coordinatorOfTransaction(image, r.TransactionalID)
 	if err != nil {
 		return out, err
+	}
+	if b.Broker != c.self && !mutant.SkipUnknownMarker.On() {
+		if err := c.knownTopics.await(ctx, b.Broker, image, r.Topics, func() error { return c.AwaitMetadata(ctx, b, image.Index()) }); err != nil {
+			return out, err
+		}
 	}
 	a, err := c.Send(ctx, b, &message.AddPartitionsToTxnRequest{Transactions: []message.AddPartitionsToTxnRequestTransaction{r}}, addPartitionsVersion)
 	if err != nil {

@@ -119,7 +119,7 @@ func (s *groupShard) startTopicCleanup() {
 		s.nextTopicCleanup = s.now().Now + topicCleanupRetryInterval
 		return
 	}
-	s.topicCleanupRunning = true
+	s.topicCleanupRunning, s.hasDoubtfulOffset = true, false
 	s.topicCleanupStep(nil)
 }
 
@@ -162,6 +162,9 @@ func (s *groupShard) topicCleanupStep(from []byte) {
 		}
 		switch {
 		case stale == 0:
+		case !s.metadataCoversLog:
+			s.hasDoubtfulOffset = true
+			s.startCatchUp()
 		case stale < len(values) || beingWritten[string(key)]:
 			retryLater()
 		default:
@@ -181,6 +184,8 @@ func (s *groupShard) topicCleanupStep(from []byte) {
 	if err != nil {
 		s.c.opts.Log.Error("could not read the offset store", "partition", s.Partition(), "error", err)
 		retryLater()
+	} else if next == nil && !s.hasDoubtfulOffset {
+		s.metadataCoversLog = true // it has the topic of every offset
 	}
 	if s.topicCleanupRunning = next != nil; s.topicCleanupRunning {
 		s.Post(func() { s.topicCleanupStep(next) })

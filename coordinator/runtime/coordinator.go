@@ -1,8 +1,10 @@
 package runtime
 
 import (
+	"context"
 	"log/slog"
 	"math"
+	"sync"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/storage/kv"
@@ -13,8 +15,11 @@ import (
 type Coordinator struct {
 	shard.ReplicaWatcher // of __consumer_offsets
 
-	opts   Options
-	driver *shard.Driver
+	opts    Options
+	driver  *shard.Driver
+	closing context.Context // ends when Close is called
+	cancel  context.CancelFunc
+	running sync.WaitGroup // goroutines that wait for the controller
 }
 
 // New returns a coordinator without partitions.
@@ -26,6 +31,7 @@ func New(o Options) *Coordinator {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	c := &Coordinator{opts: o}
+	c.closing, c.cancel = context.WithCancel(context.Background())
 	c.driver = shard.New(shard.Options{
 		Topic: "__consumer_offsets", StoreID: kv.ConsumerOffsets, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Now: o.Now,
 		NewMachine: func(s *shard.Shard) shard.Machine { return newGroupShard(c, s) },
@@ -49,7 +55,11 @@ func (c *Coordinator) TopicsDeleted() {
 
 // Close stops all shards, which refuse the waiting requests. It returns when no goroutine of the
 // coordinator runs any more.
-func (c *Coordinator) Close() { c.driver.Close() }
+func (c *Coordinator) Close() {
+	c.cancel()
+	c.driver.Close()
+	c.running.Wait()
+}
 
 // runOnShard makes the goroutine of a group's shard call f. If there is no such shard, or if it
 // cannot serve the request, refuse is called with the error code instead. Exactly one of f and

@@ -32,11 +32,17 @@ type groupShard struct {
 	nextTopicCleanup    time.Duration // when to look for offsets of deleted topics
 	topicCleanupRunning bool          // the clean-up of offsets of deleted topics is running
 	cleanupRunning      bool          // the clean-up of expired offsets is running
+
+	// metadataCoversLog is true when this broker's metadata is known to be as new as every offset
+	// in the log. It stays true, since new offsets are checked against this metadata.
+	metadataCoversLog bool
+	hasDoubtfulOffset bool // the running clean-up has kept an offset because metadataCoversLog was false
+	catchUpRunning    bool // a call of Options.CatchUp is running
 }
 
 func newGroupShard(c *Coordinator, s *shard.Shard) *groupShard {
 	return &groupShard{
-		Shard: s, c: c, table: s.Table().(*table), groups: map[string]*group.Group{}, nextGroupDue: never,
+		Shard: s, c: c, table: s.Table().(*table), groups: map[string]*group.Group{}, nextGroupDue: never, metadataCoversLog: c.opts.CatchUp == nil,
 		joins: map[group.Token]func(*message.JoinGroupResponse){}, syncs: map[group.Token]func(*message.SyncGroupResponse){},
 	}
 }

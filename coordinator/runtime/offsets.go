@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"errors"
 	"slices"
 	"unicode/utf16"
 
@@ -271,7 +272,10 @@ func (c *Coordinator) fetchGroup(q *message.OffsetFetchRequestGroup, stable bool
 				return
 			}
 			a := message.OffsetFetchResponseGroup{GroupID: q.GroupID}
-			if err := s.readOffsets(store, q, stable, &a); err != nil {
+			if err := s.readOffsets(store, q, stable, &a); errors.Is(err, errMetadataMayLag) {
+				refuse(wire.ErrCoordinatorLoadInProgress)
+				return
+			} else if err != nil {
 				c.opts.Log.Error("could not read the offset store", "group", q.GroupID, "error", err)
 				refuse(wire.ErrNotCoordinator)
 				return
@@ -338,6 +342,9 @@ func (s *groupShard) fetchedOffset(topic string, partition wire.Partition, value
 		return p, false, err
 	}
 	if present := s.c.opts.Topic(topic); !present.IsZero() && offset.Stale(&v, present) {
+		if !s.metadataCoversLog {
+			return p, false, errMetadataMayLag
+		}
 		return p, false, nil
 	}
 	p.CommittedOffset, p.CommittedLeaderEpoch, p.Metadata = v.Offset, v.LeaderEpoch, &v.Metadata

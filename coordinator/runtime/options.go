@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -39,7 +40,10 @@ type Options struct {
 	Partitions func() int   // the number of partitions of __consumer_offsets; 0 while the topic does not exist
 	// Topic returns the id of a topic in the newest metadata; zero: there is no such topic. It
 	// shows whether an offset was committed for an earlier topic with the same name.
-	Topic    func(name string) wire.TopicID
+	Topic func(name string) wire.TopicID
+	// CatchUp returns when Topic reflects all metadata that was committed before the call. nil: it
+	// always does.
+	CatchUp  func(context.Context) error
 	MayServe func() bool // false: another broker may be the coordinator now. nil: always true
 	Config   Config
 	Now      func() time.Time // nil: time.Now

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
@@ -42,7 +43,8 @@ type testCoordinator struct {
 	c            *Coordinator
 	presentTopic atomic.Pointer[wire.TopicID] // the present id of topic "t"; nil: {3}
 
-	clock func() time.Time // nil: time.Now
+	clock   func() time.Time            // nil: time.Now
+	catchUp func(context.Context) error // see Options.CatchUp
 	// retention is the retention time in commit requests; 0: none. Kafka writes an offset with a
 	// retention time in version 1 of its record, and so does the coordinator. That version has no
 	// topic id.
@@ -76,7 +78,7 @@ func (r *testCoordinator) lead(store *kv.Store, topic wire.TopicID, epoch wire.L
 
 // start starts a coordinator that does not lead the partition.
 func (r *testCoordinator) start(store *kv.Store) {
-	r.c = New(Options{Now: r.clock, Journal: r.log, Store: store, Partitions: func() int { return 1 }, Topic: r.topicID, Config: Config{
+	r.c = New(Options{Now: r.clock, Journal: r.log, Store: store, Partitions: func() int { return 1 }, Topic: r.topicID, CatchUp: r.catchUp, Config: Config{
 		MinSessionTimeout: time.Second, MaxSessionTimeout: time.Minute, MaxSize: 10, MaxMetadataBytes: 100,
 		OffsetsRetention: time.Hour, OffsetsRetentionCheck: time.Hour,
 	}})

@@ -37,8 +37,11 @@ type Options struct {
 	// false: the topic does not exist yet.
 	GroupPartition func(group string) (wire.TopicPartition, bool)
 	// Leader returns the broker that leads a partition, or NoBroker if the partition has no leader.
-	// The result exists is false if there is no such partition.
+	// The result exists is false if this broker's metadata has no such partition.
 	Leader func(p wire.TopicPartition) (leader wire.BrokerID, exists bool)
+	// CatchUp returns when Leader reflects all metadata that was committed before the call. nil: it
+	// always does.
+	CatchUp func(context.Context) error
 	// WriteMarkers sends a request to a broker, which may be this one, and returns the response.
 	WriteMarkers func(context.Context, wire.BrokerID, *message.WriteTxnMarkersRequest) (*message.WriteTxnMarkersResponse, error)
 }

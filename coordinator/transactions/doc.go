@@ -31,5 +31,7 @@
 //     former coordinator;
 //   - a partition has no leader: its marker waits until it has one. Meanwhile, readers of committed
 //     records wait at the beginning of the transaction, and the producer cannot begin its next one;
-//   - a topic was deleted: its partitions get no markers.
+//   - a topic was deleted: its partitions get no markers. A partition that this broker's metadata
+//     lacks may also be new. So it counts as deleted only if it is still missing after the broker
+//     has caught up with the controller ([Options.CatchUp]).
 package transactions

@@ -8,6 +8,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/txn"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
 // markerWriter sends markers to the leaders of partitions, until the partitions have them. For each
@@ -19,7 +20,11 @@ type markerWriter struct {
 	// queues has an element for each broker to which a goroutine sends markers at present: the
 	// markers that it must send next.
 	queues map[wire.BrokerID][]*marker
-	closed bool
+	// unknown has the markers for partitions that the metadata lacks, until the next call of
+	// Options.CatchUp begins.
+	unknown      []*marker
+	isCatchingUp bool // a goroutine runs catchUp
+	closed       bool
 }
 
 // marker is a marker for one partition.
@@ -28,6 +33,7 @@ type marker struct {
 	partition        wire.TopicPartition
 	coordinatorEpoch int32
 	attempts         int
+	hasCaughtUp      bool                        // the metadata is known to be newer than the transaction
 	onWritten        func([]wire.TopicPartition) // is called once for this partition, unless isStopped returns true before
 	isStopped        func() bool                 // returns true when this broker does not coordinate the transaction any more
 }
@@ -58,8 +64,14 @@ func (w *markerWriter) send(list []*marker) {
 		}
 		leader, exists := w.c.opts.Leader(m.partition)
 		switch queue, isSending := w.queues[leader]; {
-		case !exists:
+		case !exists && (m.hasCaughtUp || w.c.opts.CatchUp == nil || mutant.SkipUnknownMarker.On()):
 			gone = append(gone, m)
+		case !exists:
+			w.unknown = append(w.unknown, m)
+			if !w.isCatchingUp {
+				w.isCatchingUp = true
+				w.c.running.Go(w.catchUp)
+			}
 		case leader == wire.NoBroker:
 			later = append(later, m)
 		case isSending:
@@ -74,6 +86,32 @@ func (w *markerWriter) send(list []*marker) {
 		m.onWritten([]wire.TopicPartition{m.partition})
 	}
 	w.sendLater(later)
+}
+
+// catchUp makes this broker catch up with the controller's metadata, and then sends the markers in
+// w.unknown again, until none is left. It has its own goroutine.
+func (w *markerWriter) catchUp() {
+	for {
+		w.mu.Lock()
+		list := w.unknown
+		w.unknown, w.isCatchingUp = nil, len(list) > 0
+		w.mu.Unlock()
+		if len(list) == 0 {
+			return
+		}
+		ctx, cancel := context.WithTimeout(w.c.closing, markerTimeout)
+		err := w.c.opts.CatchUp(ctx)
+		cancel()
+		if err != nil {
+			w.c.opts.Log.Debug("could not catch up with the controller's metadata", "error", err)
+			w.sendLater(list)
+			continue
+		}
+		for _, m := range list {
+			m.hasCaughtUp = true
+		}
+		w.send(list)
+	}
 }
 
 // The pause before a marker is sent again is minRetryPause after the first attempt. It grows with

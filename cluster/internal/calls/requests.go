@@ -99,8 +99,7 @@ func (c *Client) ReplicaStates(ctx context.Context, b *metadata.BrokerInfo, list
 	return states, c.callBroker(ctx, b, callReplicas, replicasRequest{b.Epoch, list}, &states)
 }
 
-// AwaitMetadata returns after the metadata up to an index has taken effect on a broker. The
-// controller calls this method.
+// AwaitMetadata returns after the metadata up to an index has taken effect on a broker.
 func (c *Client) AwaitMetadata(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) error {
 	var applied wire.Index
 	return c.callBroker(ctx, b, callAwaitMetadata, index, &applied)

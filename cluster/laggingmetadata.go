@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/message"
+)
+
+// The metadata of a broker may lag behind that of the others. If the broker got the name of a topic
+// from another broker, or from a log, a topic that its image lacks may be deleted, or new.
+
+// catchUpMetadata returns when this broker has all metadata that was committed before the call.
+//
+// It makes the controller commit a record, and waits for this record. An index from the controller
+// would not do: a controller that was replaced, and has not noticed it yet, returns an old one. The
+// record reserves a block of producer ids that stays unused, because controllers of every level
+// know that call.
+func (n *Node) catchUpMetadata(ctx context.Context) error {
+	first, err := n.connections.client.AllocateProducerIDs(ctx, n.dir.Broker)
+	for err == nil {
+		image := n.metadata.Image()
+		if image.NextProducerID() > first {
+			break
+		}
+		err = n.metadata.WaitPublished(ctx, image.Index()+1)
+	}
+	return err
+}
+
+// topicsAtCoordinators remembers which topics the coordinators of transactions have in their
+// metadata. A transaction names its partitions without topic ids. So a coordinator that still knows
+// a deleted topic would write the marker for a new topic with the same name to the deleted one. The
+// zero value is ready for use, by any goroutine.
+type topicsAtCoordinators struct {
+	mu       sync.Mutex // no other lock is taken while this one is held
+	byBroker map[wire.BrokerID]*knownTopics
+}
+
+// knownTopics has the topics that one broker is known to have in its metadata.
+type knownTopics struct {
+	// waiting has a token while a goroutine waits for the broker. One such call at a time leaves
+	// room on the connection for the reports of followers.
+	waiting    chan struct{}
+	partitions map[wire.TopicID]int // the number of partitions; topicsAtCoordinators.mu protects it
+}
+
+// await returns when a coordinator's metadata has the topics as the image has them. It calls
+// awaitImage, which waits until the coordinator has the image, only for the first transaction with
+// a topic, and after the topic has grown.
+func (c *topicsAtCoordinators) await(ctx context.Context, coordinator wire.BrokerID, image *metadata.Image, topics []message.AddPartitionsToTxnRequestTopic, awaitImage func() error) error {
+	known, hasAll := c.lookup(coordinator, image, topics)
+	if hasAll {
+		return nil
+	}
+	select {
+	case known.waiting <- struct{}{}:
+		defer func() { <-known.waiting }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if _, hasAll = c.lookup(coordinator, image, topics); hasAll {
+		return nil
+	}
+	if err := awaitImage(); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(known.partitions) > 2*image.TopicCount() { // most of them are deleted
+		clear(known.partitions)
+	}
+	for _, q := range topics {
+		if t := image.Topic(q.Name); t != nil {
+			known.partitions[t.ID] = max(known.partitions[t.ID], len(t.Partitions))
+		}
+	}
+	return nil
+}
+
+// lookup returns what a coordinator is known to have, and whether all the topics are among that.
+func (c *topicsAtCoordinators) lookup(coordinator wire.BrokerID, image *metadata.Image, topics []message.AddPartitionsToTxnRequestTopic) (known *knownTopics, hasAll bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if known = c.byBroker[coordinator]; known == nil {
+		if c.byBroker == nil {
+			c.byBroker = map[wire.BrokerID]*knownTopics{}
+		}
+		known = &knownTopics{waiting: make(chan struct{}, 1), partitions: map[wire.TopicID]int{}}
+		c.byBroker[coordinator] = known
+	}
+	return known, !slices.ContainsFunc(topics, func(q message.AddPartitionsToTxnRequestTopic) bool {
+		t := image.Topic(q.Name)
+		return t != nil && known.partitions[t.ID] < len(t.Partitions)
+	})
+}

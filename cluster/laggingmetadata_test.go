@@ -1,0 +1,143 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// laggingCluster has three nodes. Broker 1 is the only voter. Broker 3 fetches the metadata over
+// connections that the test can hold up.
+type laggingCluster struct {
+	t     *testing.T
+	ctx   context.Context
+	nodes []*Node
+	held  sync.RWMutex // locked while broker 3 receives nothing on the connections that it has opened
+}
+
+// heldConn delivers what it has read only while the lock is free.
+type heldConn struct {
+	net.Conn
+	held *sync.RWMutex
+}
+
+func (c heldConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.held.RLock()
+	defer c.held.RUnlock()
+	return n, err
+}
+
+func startLaggingCluster(t *testing.T) *laggingCluster {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	c := &laggingCluster{t: t, ctx: ctx}
+	settings := map[string]string{"cluster.voters": "1"}
+	c.nodes = startNodesWithHooks(t, []testHooks{{settings: settings}, {settings: settings}, {settings: settings, dial: func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return nil, err
+		}
+		return heldConn{conn, &c.held}, nil
+	}}})
+	return c
+}
+
+// hold stops the metadata of broker 3, as soon as that is up to date, until release is called.
+func (c *laggingCluster) hold() (release func()) {
+	c.await(c.nodes[2])
+	c.held.Lock()
+	release = sync.OnceFunc(c.held.Unlock)
+	c.t.Cleanup(release)
+	return release
+}
+
+// await waits until a node has the metadata of the controller.
+func (c *laggingCluster) await(n *Node) {
+	if err := n.metadata.WaitPublished(c.ctx, c.nodes[0].metadata.Image().Index()); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// create creates a topic with one partition, on one broker.
+func (c *laggingCluster) create(name string, id byte, broker wire.BrokerID) {
+	createTopic(c.t, c.ctx, c.nodes[0], control.NewTopic{Name: name, Partitions: -1, Replicas: -1, ID: wire.TopicID{id}, Assignment: []control.ManualPartition{{Brokers: []wire.BrokerID{broker}}}})
+	c.await(c.nodes[1])
+}
+
+func (c *laggingCluster) client(options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.nodes[1].Address().Client), kgo.MetadataMinAge(10*time.Millisecond))...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(client.Close)
+	return client
+}
+
+// catchUpMetadata returns only when the broker has what was committed before.
+func TestCatchUpMetadata(t *testing.T) {
+	t.Parallel()
+	c := startLaggingCluster(t)
+	release := c.hold()
+	c.create("new", 1, 2)
+	short, cancel := context.WithTimeout(c.ctx, 200*time.Millisecond)
+	defer cancel()
+	if err := c.nodes[2].catchUpMetadata(short); err == nil {
+		t.Error("catchUpMetadata returned nil on a broker that gets no metadata, want an error")
+	}
+	release()
+	if err := c.nodes[2].catchUpMetadata(c.ctx); err != nil || c.nodes[2].metadata.Image().Topic("new") == nil {
+		t.Errorf("catchUpMetadata returned %v, and the topic is %v; want nil and the new topic", err, c.nodes[2].metadata.Image().Topic("new"))
+	}
+}
+
+// A producer commits a record to a topic that is newer than the metadata of its coordinator. The
+// partition gets its marker, so the producer's next transaction cannot abort the record.
+func TestTransactionWithATopicThatTheCoordinatorLacks(t *testing.T) {
+	t.Parallel()
+	for name, replacesOld := range map[string]bool{"new": false, "created again": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startLaggingCluster(t)
+			c.create(control.TransactionTopic, 1, 3)
+			if replacesOld {
+				c.create("t", 2, 3)
+			}
+			producer := c.client(kgo.TransactionalID("p"), kgo.DefaultProduceTopic("t"))
+			if _, _, err := producer.ProducerID(c.ctx); err != nil {
+				t.Fatal(err)
+			}
+			transact := func(value string, end kgo.TransactionEndTry) error {
+				return errors.Join(producer.BeginTransaction(), producer.ProduceSync(c.ctx, kgo.StringRecord(value)).FirstErr(), producer.EndTransaction(c.ctx, end))
+			}
+			release := c.hold()
+			if replacesOld {
+				if err := c.nodes[0].controlPlane.controller.Change(c.ctx, func(*metadata.Image) []metadata.Record {
+					return []metadata.Record{&metadata.RemoveTopic{Topic: wire.TopicID{2}}}
+				}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c.create("t", 3, 2)
+			time.AfterFunc(time.Second, release) // until then, the producer may have to wait
+			if err := errors.Join(transact("committed", kgo.TryCommit), transact("aborted", kgo.TryAbort), transact("last", kgo.TryCommit)); err != nil {
+				t.Fatal(err)
+			}
+			fetches := c.client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted())).PollRecords(c.ctx, 1)
+			if records := fetches.Records(); len(records) == 0 {
+				t.Fatalf("got no record (%v), want the committed one", fetches.Err())
+			} else if got := string(records[0].Value); got != "committed" {
+				t.Errorf("the first record is %q, want the committed one", got)
+			}
+		})
+	}
+}
