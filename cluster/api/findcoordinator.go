@@ -66,12 +66,7 @@ func (b *Broker) findCoordinator(r *listen.Request, keyType int8, key string, ma
 	t := image.Topic(topic)
 	if t == nil && *mayCreate {
 		*mayCreate = false
-		r.BeginWait()
-		ctx, cancel := b.waitContext(r, boundedTimeout(adminTimeoutMs))
-		defer cancel()
-		if err := b.Cluster.CreateTopics(ctx, topic); err != nil {
-			b.Log.Warn("could not create the topic of a coordinator", "topic", topic, "error", err)
-		}
+		b.createCoordinatorTopic(r, topic)
 		image = b.Controller.Image()
 		t = image.Topic(topic)
 	}
@@ -87,4 +82,15 @@ func (b *Broker) findCoordinator(r *listen.Request, keyType int8, key string, ma
 		}
 	}
 	return refuse(wire.ErrCoordinatorNotAvailable, "The coordinator is not available.")
+}
+
+// createCoordinatorTopic creates the internal topic of a coordinator for a request, and waits until
+// this broker has it. After a failure, the topic is still missing.
+func (b *Broker) createCoordinatorTopic(r *listen.Request, topic string) {
+	r.BeginWait()
+	ctx, cancel := b.waitContext(r, boundedTimeout(adminTimeoutMs))
+	defer cancel()
+	if err := b.Cluster.CreateTopics(ctx, topic); err != nil {
+		b.Log.Warn("could not create the topic of a coordinator", "topic", topic, "error", err)
+	}
 }

@@ -98,6 +98,11 @@ var addOffsetsToTxnHandler = handleAsync(message.KeyAddOffsetsToTxn, func(b *Bro
 	case !b.may(r, auth.Read, auth.Group, m.GroupID):
 		r.Reply(&message.AddOffsetsToTxnResponse{ErrorCode: wire.ErrGroupAuthorizationFailed})
 	default:
+		// The coordinator needs the number of partitions of this topic. Some clients look for the
+		// coordinator of the group, which creates the topic too, only after this request.
+		if b.Controller.Image().Topic(control.OffsetsTopic) == nil {
+			b.createCoordinatorTopic(r, control.OffsetsTopic)
+		}
 		b.Transactions.AddOffsets(r.Header.Version, m, func(a *message.AddOffsetsToTxnResponse) { r.Reply(a) })
 	}
 })
