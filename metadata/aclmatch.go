@@ -1,6 +1,10 @@
 package metadata
 
-import "math"
+import (
+	"math"
+	"slices"
+	"strings"
+)
 
 // The pattern types of ACLs, as Kafka numbers them.
 const (
@@ -11,17 +15,21 @@ const (
 // WildcardResource is the resource name of a literal ACL that covers every resource of its type.
 const WildcardResource = "*"
 
-// MatchingACLs calls f for every ACL that covers a resource, until f returns false. These are the
-// literal ACLs with the resource's name, the literal ACLs with the name [WildcardResource], and the
-// prefixed ACLs whose name is a prefix of the resource's name. Besides these, MatchingACLs reads at
-// most one ACL for each prefix of the resource's name. So its cost does not depend on the number of
-// ACLs for other resources.
-func (m *Image) MatchingACLs(resourceType int8, name string, f func(*ACL) bool) {
-	if name != WildcardResource && !m.aclsOfPattern(resourceType, WildcardResource, PatternLiteral, f) {
-		return
+// MatchingACLs calls f for every ACL of the given principals that covers a resource, until f returns
+// false. These are the literal ACLs with the resource's name, the literal ACLs with the name
+// [WildcardResource], and the prefixed ACLs whose name is a prefix of the resource's name. It
+// reports whether any ACL covers the resource, of whatever principal. The principals must be sorted.
+//
+// Besides these ACLs, MatchingACLs reads only a few for each prefix of the resource's name. So its
+// cost depends neither on the ACLs for other resources, nor on those of other principals.
+func (m *Image) MatchingACLs(resourceType int8, name string, principals []string, f func(*ACL) bool) (covered bool) {
+	visit := func(name string, pattern int8) (wantsMore bool) {
+		exists, wantsMore := m.aclsOfPattern(resourceType, name, pattern, principals, f)
+		covered = covered || exists
+		return wantsMore
 	}
-	if !m.aclsOfPattern(resourceType, name, PatternLiteral, f) {
-		return
+	if name != WildcardResource && !visit(WildcardResource, PatternLiteral) || !visit(name, PatternLiteral) {
+		return covered
 	}
 	// The ACLs of a resource type are sorted by name, so all prefixes of the resource's name come
 	// before it. The loop goes down through the names in the ACLs. Each round finds the greatest
@@ -44,12 +52,12 @@ func (m *Image) MatchingACLs(resourceType int8, name string, f func(*ACL) bool) 
 			return false
 		})
 		if !found {
-			return
+			return covered
 		}
 		shared := commonPrefixLength(greatest, name)
 		if shared == len(greatest) {
-			if !m.aclsOfPattern(resourceType, greatest, PatternPrefixed, f) || shared == 0 {
-				return
+			if !visit(greatest, PatternPrefixed) || shared == 0 {
+				return covered
 			}
 			shared--
 		}
@@ -57,19 +65,52 @@ func (m *Image) MatchingACLs(resourceType int8, name string, f func(*ACL) bool) 
 	}
 }
 
-// aclsOfPattern calls f for the ACLs with exactly this resource type, name and pattern type, until
-// f returns false. It returns false if f has returned false.
-func (m *Image) aclsOfPattern(resourceType int8, name string, pattern int8, f func(*ACL) bool) bool {
-	wantsMore := true
+// aclsOfPattern calls f for the ACLs of the principals with exactly this resource type, name and
+// pattern type, until f returns false. The result exists says whether any principal has such an
+// ACL, and wantsMore is false if f has returned false.
+func (m *Image) aclsOfPattern(resourceType int8, name string, pattern int8, principals []string, f func(*ACL) bool) (exists, wantsMore bool) {
 	from := &ACL{ResourceType: resourceType, ResourceName: name, PatternType: pattern, Operation: math.MinInt8, Permission: math.MinInt8}
-	m.acls.AscendGreaterOrEqual(from, func(a *ACL) bool {
-		if a.ResourceType != resourceType || a.ResourceName != name || a.PatternType != pattern {
+	// The ACLs of a pattern are sorted by principal. At an ACL of another principal, the search
+	// begins again at the next of the given ones.
+	wantsMore = true
+	for skips := true; skips; {
+		skips = false
+		m.acls.AscendGreaterOrEqual(from, func(a *ACL) bool {
+			if a.ResourceType != resourceType || a.ResourceName != name || a.PatternType != pattern {
+				return false
+			}
+			exists = true
+			next, isWanted := slices.BinarySearch(principals, a.Principal)
+			if isWanted {
+				wantsMore = f(a)
+				return wantsMore
+			}
+			if skips = next < len(principals); skips {
+				from.Principal = principals[next]
+			}
+			return false
+		})
+	}
+	return exists, wantsMore
+}
+
+// lessByPrincipal orders ACLs by their principal, and then as compareACL does.
+func lessByPrincipal(a, b *ACL) bool {
+	if c := strings.Compare(a.Principal, b.Principal); c != 0 {
+		return c < 0
+	}
+	return compareACL(a, b) < 0
+}
+
+// ACLsOfPrincipal calls f for every ACL of a principal and a resource type.
+func (m *Image) ACLsOfPrincipal(principal string, resourceType int8, f func(*ACL)) {
+	m.aclsByPrincipal.AscendGreaterOrEqual(&ACL{Principal: principal, ResourceType: resourceType, PatternType: math.MinInt8}, func(a *ACL) bool {
+		if a.Principal != principal || a.ResourceType != resourceType {
 			return false
 		}
-		wantsMore = f(a)
-		return wantsMore
+		f(a)
+		return true
 	})
-	return wantsMore
 }
 
 // ACLsOfType calls f for every ACL of a resource type, until f returns false.

@@ -23,7 +23,7 @@ func TestMatchingACLs(t *testing.T) {
 		s := NewState()
 		var all []ACL
 		for range random.IntN(12) {
-			a := ACL{ResourceType: int8(2 + random.IntN(2)), ResourceName: randomName(), PatternType: PatternLiteral + int8(random.IntN(2)), Principal: "User:" + randomName(), Host: "*", Operation: 3, Permission: 3}
+			a := ACL{ResourceType: int8(2 + random.IntN(2)), ResourceName: randomName(), PatternType: PatternLiteral + int8(random.IntN(2)), Principal: "User:" + randomName()[:1], Host: "*", Operation: 3, Permission: 3}
 			if !slices.Contains(all, a) {
 				all = append(all, a)
 				s.image.acls.ReplaceOrInsert(&a)
@@ -32,11 +32,15 @@ func TestMatchingACLs(t *testing.T) {
 		for range 5 {
 			resource := randomName()
 			var got, want []ACL
-			s.image.MatchingACLs(2, resource, func(a *ACL) bool { got = append(got, *a); return true })
+			principals := []string{"User:*", "User:" + randomName()[:1], "User:" + randomName()}
+			slices.Sort(principals)
+			covered, wantCovered := s.image.MatchingACLs(2, resource, principals, func(a *ACL) bool { got = append(got, *a); return true }), false
 			for _, a := range all {
 				literal := a.PatternType == PatternLiteral && (a.ResourceName == resource || a.ResourceName == WildcardResource)
 				if a.ResourceType == 2 && (literal || a.PatternType == PatternPrefixed && strings.HasPrefix(resource, a.ResourceName)) {
-					want = append(want, a)
+					if wantCovered = true; slices.Contains(principals, a.Principal) {
+						want = append(want, a)
+					}
 				}
 			}
 			order := func(a, b ACL) int { return compareACL(&a, &b) }
@@ -45,10 +49,29 @@ func TestMatchingACLs(t *testing.T) {
 			if !slices.Equal(got, want) {
 				t.Fatalf("round %d: ACLs that cover %q: got %v, want %v; all ACLs: %v", round, resource, got, want, all)
 			}
+			if covered != wantCovered {
+				t.Fatalf("round %d: %q is covered: %t, want %t; all ACLs: %v", round, resource, covered, wantCovered, all)
+			}
 			found += len(got)
 		}
 	}
 	if found < 1000 {
 		t.Errorf("%d ACLs matched in all rounds; want at least 1000, or else the test checks too little", found)
+	}
+}
+
+// ACLsOfPrincipal follows additions and removals, and an older image keeps its ACLs.
+func TestACLsOfPrincipal(t *testing.T) {
+	acl := func(principal string, resourceType int8, name string) *ACL {
+		return &ACL{ResourceType: resourceType, ResourceName: name, PatternType: PatternLiteral, Principal: principal, Host: "*", Operation: 3, Permission: 3}
+	}
+	before := NewState().image.With(acl("User:a", 2, "x"), acl("User:b", 2, "y"), acl("User:b", 2, "z"), acl("User:b", 3, "g"), acl("User:bb", 2, "x"))
+	after := before.With(&RemoveACL{*acl("User:b", 2, "y")}, acl("User:b", 2, "w"))
+	for want, image := range map[string]*Image{"yz": before, "wz": after} {
+		got := ""
+		image.ACLsOfPrincipal("User:b", 2, func(a *ACL) { got += a.ResourceName })
+		if got != want {
+			t.Errorf("User:b has ACLs for the topics %q, want %q", got, want)
+		}
 	}
 }

@@ -24,10 +24,11 @@ type Image struct {
 	byID    *btree.BTreeG[*Topic]                  // the same topics
 	configs *btree.BTreeG[*resourceConfig]
 
-	acls        *btree.BTreeG[*ACL]
-	credentials *btree.BTreeG[*Credential]
-	quotas      *btree.BTreeG[*Quotas]
-	tokens      *btree.BTreeG[*DelegationToken]
+	acls            *btree.BTreeG[*ACL]
+	aclsByPrincipal *btree.BTreeG[*ACL] // the same ACLs
+	credentials     *btree.BTreeG[*Credential]
+	quotas          *btree.BTreeG[*Quotas]
+	tokens          *btree.BTreeG[*DelegationToken]
 
 	features map[string]int16 // finalised levels; a change replaces the map, and never writes to it
 	// release is the kraftgo release that introduced the finalised level of [VersionFeature], which
@@ -127,10 +128,11 @@ func emptyImage() Image {
 		configs:  btree.NewG(treeDegree, lessResource),
 		features: map[string]int16{},
 
-		acls:        btree.NewG(treeDegree, func(a, b *ACL) bool { return compareACL(a, b) < 0 }),
-		credentials: btree.NewG(treeDegree, func(a, b *Credential) bool { return compareCredential(a, b) < 0 }),
-		quotas:      btree.NewG(treeDegree, func(a, b *Quotas) bool { return compareEntity(a.Entity, b.Entity) < 0 }),
-		tokens:      btree.NewG(treeDegree, func(a, b *DelegationToken) bool { return compareToken(a, b) < 0 }),
+		acls:            btree.NewG(treeDegree, func(a, b *ACL) bool { return compareACL(a, b) < 0 }),
+		aclsByPrincipal: btree.NewG(treeDegree, lessByPrincipal),
+		credentials:     btree.NewG(treeDegree, func(a, b *Credential) bool { return compareCredential(a, b) < 0 }),
+		quotas:          btree.NewG(treeDegree, func(a, b *Quotas) bool { return compareEntity(a.Entity, b.Entity) < 0 }),
+		tokens:          btree.NewG(treeDegree, func(a, b *DelegationToken) bool { return compareToken(a, b) < 0 }),
 	}
 }
 
@@ -138,7 +140,7 @@ func emptyImage() Image {
 func (m *Image) clone() *Image {
 	c := *m
 	c.brokers, c.byName, c.byID, c.configs = m.brokers.Clone(), m.byName.Clone(), m.byID.Clone(), m.configs.Clone()
-	c.removed = m.removed.Clone()
+	c.removed, c.aclsByPrincipal = m.removed.Clone(), m.aclsByPrincipal.Clone()
 	c.acls, c.credentials, c.quotas, c.tokens = m.acls.Clone(), m.credentials.Clone(), m.quotas.Clone(), m.tokens.Clone()
 	return &c
 }
@@ -150,7 +152,7 @@ func (m *Image) clone() *Image {
 func (m *Image) With(records ...Record) *Image {
 	s := State{image: *m, copiedTopics: map[wire.TopicID]struct{}{}}
 	s.image.brokers, s.image.byName, s.image.byID, s.image.configs = copyOf(m.brokers), copyOf(m.byName), copyOf(m.byID), copyOf(m.configs)
-	s.image.removed = copyOf(m.removed)
+	s.image.removed, s.image.aclsByPrincipal = copyOf(m.removed), copyOf(m.aclsByPrincipal)
 	s.image.acls, s.image.credentials, s.image.quotas, s.image.tokens = copyOf(m.acls), copyOf(m.credentials), copyOf(m.quotas), copyOf(m.tokens)
 	for _, r := range records {
 		s.apply(m.index+1, r)

@@ -145,8 +145,10 @@ func (s *State) apply(index wire.Index, r Record) {
 		}
 	case *ACL:
 		m.acls.ReplaceOrInsert(r)
+		m.aclsByPrincipal.ReplaceOrInsert(r)
 	case *RemoveACL:
 		m.acls.Delete(&r.ACL)
+		m.aclsByPrincipal.Delete(&r.ACL)
 	case *Credential:
 		m.credentials.ReplaceOrInsert(r)
 	case *RemoveCredential:

@@ -15,11 +15,11 @@ func (r *Rules) AllowedOnAny(m *metadata.Image, c Caller, op Operation, resource
 	principal := c.Principal.String()
 	var allowed []*metadata.ACL
 	deniedNames, deniedPrefixes := map[string]bool{}, map[string]bool{}
-	m.ACLsOfType(int8(resourceType), func(a *metadata.ACL) bool {
+	note := func(a *metadata.ACL) {
 		// As in Kafka, an ACL counts here only if it is for the operation itself or for all
 		// operations, and not if it is for an operation that implies this one.
 		if !matchesCaller(a, c, principal) || Operation(a.Operation) != op && Operation(a.Operation) != OpAll {
-			return true
+			return
 		}
 		switch {
 		case a.Permission == PermissionAllow:
@@ -29,8 +29,10 @@ func (r *Rules) AllowedOnAny(m *metadata.Image, c Caller, op Operation, resource
 		default:
 			deniedNames[a.ResourceName] = true
 		}
-		return true
-	})
+	}
+	for _, p := range principalsInACLs(principal, c.Principal.Type) {
+		m.ACLsOfPrincipal(p, int8(resourceType), note)
+	}
 	if deniedNames[metadata.WildcardResource] {
 		return false
 	}

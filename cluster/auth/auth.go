@@ -18,6 +18,7 @@ package auth
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -192,10 +193,8 @@ func (r *Rules) Decide(m *metadata.Image, c Caller, op Operation, resource Resou
 		return Decision{Allowed: true, Reason: BySuperUser}
 	}
 	var allow, deny *metadata.ACL
-	covered := false
 	principal := c.Principal.String()
-	m.MatchingACLs(int8(resource.Type), resource.Name, func(a *metadata.ACL) bool {
-		covered = true
+	covered := m.MatchingACLs(int8(resource.Type), resource.Name, principalsInACLs(principal, c.Principal.Type), func(a *metadata.ACL) bool {
 		if !matchesCaller(a, c, principal) || !matchesOperation(a, op) {
 			return true
 		}
@@ -242,6 +241,13 @@ const (
 	PermissionDeny  = 2
 	PermissionAllow = 3
 )
+
+// principalsInACLs returns, sorted, how ACLs can name a principal of a type: as itself, or as all
+// principals of the type.
+func principalsInACLs(principal, kind string) []string {
+	all := kind + ":*"
+	return slices.Compact([]string{min(principal, all), max(principal, all)})
+}
 
 // matchesCaller reports whether an ACL is for the principal and the host of a caller. The parameter
 // principal is the caller's principal as text.
