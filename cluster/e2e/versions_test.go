@@ -18,13 +18,16 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
-// releasedCommit is the commit of the released version. Clusters can be upgraded from this version,
-// and downgraded to it.
-const releasedCommit = "c8718d7"
+// These are the commits of the released versions. Clusters can be upgraded from these versions, and
+// downgraded to them.
+const (
+	releaseOfLevel1 = "c8718d7"
+	releaseOfLevel2 = "8dde799b"
+)
 
-// releasedBinary returns the path of the released kraftgo command. The first call on a machine
+// releasedBinary returns the path of a released kraftgo command. The first call on a machine
 // builds it from the Git history of this checkout.
-func releasedBinary(t *testing.T) string {
+func releasedBinary(t *testing.T, releasedCommit string) string {
 	t.Helper()
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
@@ -63,6 +66,7 @@ type mixedCluster struct {
 	// either the current or the released one.
 	differingNode *process
 	current       string // path of the kraftgo command of this checkout
+	isOfLevel1    bool   // the released version is the first one
 	round         int
 	recordCounts  map[string]int // number of records in each topic
 }
@@ -145,11 +149,11 @@ func (m *mixedCluster) read(ctx context.Context, p *process) error {
 	return c.CommitUncommittedOffsets(ctx)
 }
 
-// configure changes settings that the released version does not know. A controller of the current
-// version must accept them, and a controller of the released version must refuse them. After that,
+// configure changes settings that the first released version does not know. A controller of a later
+// version must accept them, and a controller of the first version must refuse them. After that,
 // brokers of the released version must work with metadata that has these settings.
 func (m *mixedCluster) configure(ctx context.Context, admin *kadm.Client, topic string) error {
-	wantSuccess := m.controller().program == m.current
+	wantSuccess := !m.isOfLevel1 || m.controller().program == m.current
 	ofTopic, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "local.retention.ms", Value: kadm.StringPtr("-2")}}, topic)
 	if err != nil {
 		return err
@@ -218,17 +222,14 @@ func (m *mixedCluster) exercise() {
 	}
 }
 
-// A cluster of the released version is upgraded node by node, and then downgraded again. It works
-// in every state in between. Whenever one node has another version than the two others, the test
-// calls exercise twice: once with this node as the controller, and once with another controller.
-func TestMixedVersions(t *testing.T) {
-	older, newer := releasedBinary(t), binary(t)
+// startMixedCluster starts three nodes of a released version, with further arguments.
+func startMixedCluster(t *testing.T, older string, args ...string) *mixedCluster {
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte("the secret of a cluster of mixed versions"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	settings := []string{"--set", "group.initial.rebalance.delay.ms=0", "--secret-file", secret}
-	m := &mixedCluster{testCluster: &testCluster{t: t}, current: newer, recordCounts: map[string]int{}}
+	settings := append([]string{"--set", "group.initial.rebalance.delay.ms=0", "--secret-file", secret}, args...)
+	m := &mixedCluster{testCluster: &testCluster{t: t}, current: binary(t), recordCounts: map[string]int{}}
 	first := &process{t: t, dir: filepath.Join(t.TempDir(), "n1"), program: older, args: settings}
 	first.startNew("init")
 	m.nodes = append(m.nodes, first)
@@ -238,6 +239,25 @@ func TestMixedVersions(t *testing.T) {
 		m.nodes = append(m.nodes, p)
 	}
 	m.waitUntilHealthy()
+	return m
+}
+
+// A cluster of a released version is upgraded node by node, and then downgraded again. It works
+// in every state in between. Whenever one node has another version than the two others, the test
+// calls exercise twice: once with this node as the controller, and once with another controller.
+func TestMixedVersions(t *testing.T) {
+	for _, release := range []string{releaseOfLevel1, releaseOfLevel2} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			testMixedVersions(t, release)
+		})
+	}
+}
+
+func testMixedVersions(t *testing.T, release string) {
+	older, newer := releasedBinary(t, release), binary(t)
+	m := startMixedCluster(t, older)
+	m.isOfLevel1 = release == releaseOfLevel1
 	start := time.Now()
 	// Each step gives one node another version. Afterwards, the nodes run these versions (old is
 	// the released version, new is the current one):
