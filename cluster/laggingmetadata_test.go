@@ -2,17 +2,20 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 // laggingCluster has three nodes. Broker 1 is the only voter. Broker 3 fetches the metadata over
@@ -100,6 +103,45 @@ func TestCatchUpMetadata(t *testing.T) {
 	}
 }
 
+// directProducer writes to the topic t with the id 3, on broker 2, and has broker 3 as its
+// coordinator. A usual client would also ask broker 3 where the topic is.
+type directProducer struct {
+	c      *laggingCluster
+	client *kgo.Client
+	id     int64
+	epoch  int16
+}
+
+// transact writes a transaction with one record.
+func (p *directProducer) transact(value string, commit bool) {
+	t := p.c.t
+	var b batch.Builder
+	b.Reset(batch.Template{Transactional: true, Idempotent: true, ProducerID: wire.ProducerID(p.id), ProducerEpoch: wire.ProducerEpoch(p.epoch)})
+	if err := b.Append(wire.Timestamp(time.Now().UnixMilli()), nil, []byte(value), nil); err != nil {
+		t.Fatal(err)
+	}
+	records, err := b.Finish()
+	if err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "the record is accepted", func() bool {
+		r, err := (&kmsg.ProduceRequest{TransactionID: new("p"), Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{
+			{Topic: "t", TopicID: [16]byte{3}, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
+		}}).RequestWith(p.c.ctx, p.client.Broker(2))
+		return err == nil && r.Topics[0].Partitions[0].ErrorCode == 0
+	})
+	r, err := (&kmsg.EndTxnRequest{TransactionalID: "p", ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit}).RequestWith(p.c.ctx, p.client.Broker(3))
+	if err != nil || r.ErrorCode != 0 {
+		t.Fatalf("end the transaction: %+v, %v", r, err)
+	}
+	p.id, p.epoch = r.ProducerID, r.ProducerEpoch
+	// A coordinator that acts on old metadata must have done so before the test goes on.
+	wait.Until(t, "the transaction is complete", func() bool {
+		r, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"p"}}).RequestWith(p.c.ctx, p.client.Broker(3))
+		return err == nil && strings.HasPrefix(r.TransactionStates[0].State, "Complete")
+	})
+}
+
 // A producer commits a record to a topic that is newer than the metadata of its coordinator. The
 // partition gets its marker, so the producer's next transaction cannot abort the record.
 func TestTransactionWithATopicThatTheCoordinatorLacks(t *testing.T) {
@@ -112,12 +154,10 @@ func TestTransactionWithATopicThatTheCoordinatorLacks(t *testing.T) {
 			if replacesOld {
 				c.create("t", 2, 3)
 			}
-			producer := c.client(kgo.TransactionalID("p"), kgo.DefaultProduceTopic("t"))
-			if _, _, err := producer.ProducerID(c.ctx); err != nil {
+			p := &directProducer{c: c, client: c.client(kgo.TransactionalID("p"))}
+			var err error
+			if p.id, p.epoch, err = p.client.ProducerID(c.ctx); err != nil {
 				t.Fatal(err)
-			}
-			transact := func(value string, end kgo.TransactionEndTry) error {
-				return errors.Join(producer.BeginTransaction(), producer.ProduceSync(c.ctx, kgo.StringRecord(value)).FirstErr(), producer.EndTransaction(c.ctx, end))
 			}
 			release := c.hold()
 			if replacesOld {
@@ -129,9 +169,11 @@ func TestTransactionWithATopicThatTheCoordinatorLacks(t *testing.T) {
 			}
 			c.create("t", 3, 2)
 			time.AfterFunc(time.Second, release) // until then, the producer may have to wait
-			if err := errors.Join(transact("committed", kgo.TryCommit), transact("aborted", kgo.TryAbort), transact("last", kgo.TryCommit)); err != nil {
-				t.Fatal(err)
-			}
+			p.transact("committed", true)
+			release()
+			c.await(c.nodes[2])
+			p.transact("aborted", false)
+			p.transact("last", true)
 			fetches := c.client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted())).PollRecords(c.ctx, 1)
 			if records := fetches.Records(); len(records) == 0 {
 				t.Fatalf("got no record (%v), want the committed one", fetches.Err())
