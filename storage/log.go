@@ -368,9 +368,10 @@ func (l *Log) StartVerification(id wire.ProducerID, epoch wire.ProducerEpoch, se
 
 // LastStableOffset returns the offset up to which read_committed consumers may read, for the given
 // high watermark. No record below the last stable offset belongs to an open transaction, or to one
-// whose marker is at or above the high watermark.
+// whose marker is at or above the high watermark. If the first records of such a transaction were
+// deleted, the last stable offset is the start of the log, as in Kafka.
 func (l *Log) LastStableOffset(highWatermark wire.Offset) wire.Offset {
-	return l.transactions.lastStable(highWatermark)
+	return max(l.transactions.lastStable(highWatermark), min(l.Start(), highWatermark))
 }
 
 // LatestEpoch returns the latest known leader epoch, or wire.NoLeaderEpoch.
