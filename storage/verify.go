@@ -51,6 +51,12 @@ func (l *Log) VerifySegment(from wire.Offset, pace func(bytes int) error) (v Ver
 		v.Reindexed, err = c.repairIndexes()
 	}
 	v.Bytes = c.read
+	if c.damage != nil || err != nil {
+		// The check opens files by their names. A replacement, truncation or deletion changes these
+		// files before the segment shows it, and holds syncing until it does.
+		l.syncing.Lock()
+		defer l.syncing.Unlock()
+	}
 	switch {
 	case c.paceErr != nil:
 		return v, true, c.paceErr
