@@ -204,7 +204,29 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 	return Slice{}, wire.ErrNone, nil
 }
 
-// AbortedTransactions returns the aborted transactions that have records in [from, upTo).
+// ReadCommitted is [Log.Read] for a read_committed consumer: it also returns the aborted
+// transactions that have records in the slice. upTo must not be above the last stable offset.
+func (l *Log) ReadCommitted(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch bool) (Slice, []AbortedTransaction, wire.ErrorCode, error) {
+	for {
+		segments := l.segments.Load()
+		slice, code, err := l.Read(from, maxBytes, upTo, minOneBatch)
+		if slice.Len() == 0 {
+			return slice, nil, code, err
+		}
+		aborted, err := l.AbortedTransactions(from, slice.End())
+		isCurrent := l.segments.Load() == segments
+		if isCurrent && err == nil {
+			return slice, aborted, wire.ErrNone, nil
+		}
+		if slice.Release(); isCurrent {
+			return Slice{}, nil, wire.ErrNone, err
+		}
+	}
+}
+
+// AbortedTransactions returns the aborted transactions that have records in [from, upTo) now. A
+// cleaning removes these records together with their entries. So the result may not fit a slice
+// that was read earlier, and [Log.ReadCommitted] returns both.
 func (l *Log) AbortedTransactions(from, upTo wire.Offset) ([]AbortedTransaction, error) {
 	segments := l.currentSegments()
 	var list []AbortedTransaction

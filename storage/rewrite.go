@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
 // A segment can be written anew, and then replace one or more successive segments:
@@ -74,7 +75,14 @@ func (l *Log) replaceSegments(old []*logSegment, r *segment.Replacement, cuts ui
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.InheritAborted(replaced)
+	if mutant.KeepAbortedEntries.On() { // a mistake that only tests switch on
+		var all []segment.AbortedEntry
+		for _, o := range old {
+			entries, _ := o.AbortedEntries()
+			all = append(all, entries...)
+		}
+		s.ReplaceAborted(all)
+	}
 	segments := l.currentSegments()
 	at := slices.Index(segments, old[0])
 	l.setSegments(slices.Concat(segments[:at], []*logSegment{{Segment: s, firstBatchMaxTimestamp: unread}}, segments[at+len(old):]))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -45,9 +46,6 @@ type txnIndex struct {
 		entries     []AbortedEntry
 		written     int  // how many of the entries are in the file already
 		fileIsStale bool // the file may also have entries that are not in the list
-		// forReaders is what readers get instead of entries. It also has entries that only the
-		// replaced segments needed: see InheritAborted. If it is nil, readers get entries.
-		forReaders []AbortedEntry
 	}
 }
 
@@ -71,7 +69,6 @@ func (s *Segment) ReplaceAborted(entries []AbortedEntry) {
 	s.txns.mu.Lock()
 	defer s.txns.mu.Unlock()
 	s.txns.mu.loaded, s.txns.mu.entries, s.txns.mu.written, s.txns.mu.fileIsStale = true, entries, 0, true
-	s.txns.mu.forReaders = nil
 }
 
 // loadAbortedLocked reads the entries from the file, unless they are loaded. If the file is damaged
@@ -155,9 +152,6 @@ func (s *Segment) AddAborted(e AbortedEntry) error {
 		return err
 	}
 	s.txns.mu.entries = append(s.txns.mu.entries, e)
-	if s.txns.mu.forReaders != nil {
-		s.txns.mu.forReaders = append(s.txns.mu.forReaders, e)
-	}
 	return nil
 }
 
@@ -166,7 +160,6 @@ func (s *Segment) CutAborted(o wire.Offset) error {
 	s.txns.mu.Lock()
 	defer s.txns.mu.Unlock()
 	isCut := func(e AbortedEntry) bool { return e.Last >= o }
-	s.txns.mu.forReaders = slices.DeleteFunc(s.txns.mu.forReaders, isCut)
 	if o <= s.Base {
 		s.txns.mu.loaded, s.txns.mu.entries, s.txns.mu.written, s.txns.mu.fileIsStale = true, nil, 0, true
 		return nil
@@ -194,12 +187,10 @@ func (s *Segment) CollectAborted(from, upTo wire.Offset, list []AbortedTransacti
 	if err := s.loadAbortedLocked(); err != nil {
 		return list, false, err
 	}
-	entries := s.txns.mu.forReaders
-	if entries == nil {
-		entries = s.txns.mu.entries
-	}
-	for _, e := range entries {
-		if e.Last >= from && e.First < upTo {
+	entries := s.txns.mu.entries
+	first := sort.Search(len(entries), func(i int) bool { return entries[i].Last >= from })
+	for _, e := range entries[first:] {
+		if e.First < upTo {
 			list = append(list, AbortedTransaction{e.ProducerID, e.First})
 		}
 		if e.LastStable >= upTo {

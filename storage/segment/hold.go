@@ -33,21 +33,3 @@ func (s *Segment) Hold() (files []*File, err error) {
 	}
 	return files, nil
 }
-
-// InheritAborted is called when the segment takes the place of old ones. Readers then also get the
-// aborted transactions that only the old segments needed: a reader may have read records from an
-// old segment, and then look for the aborted transactions in the new one. They are not written to
-// the .txnindex file, and the segment that replaces this one does not inherit them again.
-func (s *Segment) InheritAborted(old []*Segment) {
-	var all []AbortedEntry
-	for _, o := range old {
-		o.txns.mu.Lock()
-		all = append(all, o.txns.mu.entries...)
-		o.txns.mu.Unlock()
-	}
-	s.txns.mu.Lock()
-	defer s.txns.mu.Unlock()
-	if len(all) > len(s.txns.mu.entries) {
-		s.txns.mu.forReaders = all
-	}
-}
