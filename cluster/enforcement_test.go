@@ -15,7 +15,7 @@ import (
 // only from level 2 of the feature kraftgo.version on, when no broker runs the first release any
 // more. They are enforced as soon as that level is finalised, without a restart.
 func TestACLsAreEnforcedFromLevel2On(t *testing.T) {
-	archives, err := filepath.Glob("../testdata/released/*/*.tar.gz")
+	archives, err := filepath.Glob("../testdata/released/c8718d7/*.tar.gz")
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("found %d archives with a data directory of a released version (%v), want one or more", len(archives), err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/calls"
 	"github.com/kraftgo/kraftgo/cluster/placement"
 	"github.com/kraftgo/kraftgo/cluster/settings"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
@@ -129,9 +130,14 @@ func (n *Node) diskOptions(dir string, directories int) disk.Options {
 		},
 		CopyRecords: n.copyRecords, OnDamage: n.logDamage, AllInSync: n.allInSync,
 		OnUncleanable: func(id wire.TopicIDPartition, err error) {
-			n.log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has room, after damage in the log was repaired, and at its next start", "topic", n.topicName(id.Topic), "partition", id.Partition, "error", err)
+			n.log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has room, after damage in the log was repaired, and every ten minutes", "topic", n.topicName(id.Topic), "partition", id.Partition, "error", err)
 		},
 		BeforeClean: func(id wire.TopicIDPartition) (wire.Offset, error) {
+			if m := n.partitions.opened(); m != nil {
+				if p := m.Partition(id); p != nil {
+					p.AdvanceRemoval()
+				}
+			}
 			if c := n.coordinators.coordinatorOf(n.topicName(id.Topic)); c != nil {
 				return c.BeforeClean(id)
 			}
@@ -192,8 +198,9 @@ func (n *Node) partitionOptions() replica.Options {
 func (n *Node) partitionEnv() replica.Env {
 	start := time.Now()
 	return replica.Env{
-		OnBadRecords: n.reportBadRecords,
-		Broker:       n.dir.Broker, LagMax: n.settings.atStart.Replication.LagMax,
+		OnBadRecords:  n.reportBadRecords,
+		DescribesLogs: func() bool { return n.metadata.Image().Level() >= metadata.LevelOfLogDescriptions },
+		Broker:        n.dir.Broker, LagMax: n.settings.atStart.Replication.LagMax,
 		Now: func() time.Duration { return time.Since(start) },
 		Eligible: func(id wire.BrokerID, epoch wire.BrokerEpoch) bool {
 			b := n.metadata.Image().Broker(id)

@@ -51,4 +51,6 @@
 //   - Recovery found a follower's log suspect, which means that it may lack acknowledged records
 //     (see package storage): the follower empties the log once a leader has responded, and fetches
 //     everything again.
+//   - The leader has removed tombstones or markers that a follower lacks and needs: the follower
+//     empties its log too. Package logcopy has this rule, and decides where a follower truncates.
 package replication

@@ -65,7 +65,7 @@ func (l *toyLog) latestEpoch() wire.LeaderEpoch {
 	return wire.NoLeaderEpoch
 }
 
-// endOf looks up an epoch in the epoch cache. It is the [EpochEnds] of the log.
+// endOf looks up an epoch in the epoch cache. It is the [logcopy.EpochEnds] of the log.
 func (l *toyLog) endOf(epoch wire.LeaderEpoch) (wire.LeaderEpoch, wire.Offset) {
 	n := len(l.epochs)
 	if epoch == wire.NoLeaderEpoch || n == 0 {
@@ -85,7 +85,7 @@ func (l *toyLog) endOf(epoch wire.LeaderEpoch) (wire.LeaderEpoch, wire.Offset) {
 }
 
 func (l *toyLog) position() Position {
-	p := Position{l.end(), wire.NoLeaderEpoch}
+	p := Position{Offset: l.end(), LastEpoch: wire.NoLeaderEpoch}
 	if len(l.records) > 0 {
 		p.LastEpoch = l.records[len(l.records)-1].epoch
 	}

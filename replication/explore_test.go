@@ -342,6 +342,7 @@ func (x *encoder) broker(b *toyBroker) {
 		x.put(int64(f.epoch), int64(b.leaderID))
 		x.flag(f.validated)
 		x.flag(f.mustRefetch)
+		x.flag(f.beganEmpty)
 	}
 	x.messages(b)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )
@@ -259,7 +260,7 @@ func (w *world) serve(i int, q *toyFetch) (_ *toyResponse, ok bool) {
 		return nil, false // a real broker responds with an error, and the follower fetches again
 	}
 	a := &toyResponse{epoch: q.epoch, fetchedFrom: q.at, response: Response{HighWatermark: b.watermark}}
-	c := Compare(q.at, b.log.endOf)
+	c := logcopy.Compare(q.at, b.log.endOf)
 	switch {
 	case c.Unknown, q.at.Offset > b.log.end():
 		a.response = Response{Code: wire.ErrOffsetOutOfRange, HighWatermark: -1}
@@ -300,7 +301,7 @@ func (w *world) fetchLate(i int, q *toyFetch) bool {
 // handleResponse makes a follower handle a response, and carries out the action.
 func (w *world) handleResponse(i int, a *toyResponse) {
 	b := &w.brokers[i]
-	action := b.follower.HandleResponse(a.epoch, a.fetchedFrom, a.response, 0, b.log.position(), b.log.endOf)
+	action := b.follower.HandleResponse(a.epoch, a.fetchedFrom, a.response, followerLog(0, b.log.position(), b.log.endOf))
 	switch action.Kind {
 	case Append:
 		if !b.log.appendRecords(a.records...) {

@@ -1,16 +1,13 @@
 package replication
 
 import (
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )
 
-// Position is the position from which a follower fetches: the end of its log, and the epoch of the
-// last record.
-type Position struct {
-	Offset    wire.Offset
-	LastEpoch wire.LeaderEpoch // NoLeaderEpoch: the log is empty
-}
+// Position is the position from which a follower fetches.
+type Position = logcopy.Position
 
 // Response is a leader's response to a fetch, for one partition.
 type Response struct {
@@ -28,6 +25,8 @@ type Response struct {
 	// of the whole response. FirstBatchStart lies below the leader's log start if records at the
 	// beginning of this batch were deleted.
 	FirstBatchStart, FirstBatchLast wire.Offset
+	// Source describes the leader's log. nil: the leader has sent no description.
+	Source *logcopy.Description
 }
 
 // ActionKind is what a follower must do with a response.
@@ -63,13 +62,21 @@ type Action struct {
 	Offset        wire.Offset // of Truncate, AppendFrom and ClearLog
 	HighWatermark wire.Offset // of Append and AppendFrom
 	LogStart      wire.Offset // of Append and AppendFrom
+	// Compaction and MustStore are those of the [logcopy.Decision], for Append and AppendFrom.
+	Compaction logcopy.Compaction
+	MustStore  bool
 }
 
-// EpochEnds looks up an epoch in a log. It returns the largest epoch in the log that is not above
-// the given one, and the offset where this epoch ends. If the given epoch is above all epochs in
-// the log, EpochEnds returns NoLeaderEpoch. If it is below all of them, EpochEnds returns either
-// NoLeaderEpoch or the given epoch with the start of the log's first epoch.
-type EpochEnds func(wire.LeaderEpoch) (wire.LeaderEpoch, wire.Offset)
+// Decision returns the part of the action that changes the log.
+func (a Action) Decision() logcopy.Decision {
+	return logcopy.Decision{Kind: decisionKinds[a.Kind], Offset: a.Offset, Compaction: a.Compaction, MustStore: a.MustStore}
+}
+
+// decisionKinds and actionKinds translate between the kinds of the two packages.
+var (
+	decisionKinds = [...]logcopy.Kind{Append: logcopy.Continue, AppendFrom: logcopy.Begin, Truncate: logcopy.Truncate, ClearLog: logcopy.BeginAgain, Fail: logcopy.Fail}
+	actionKinds   = [...]ActionKind{logcopy.Wait: Retry, logcopy.Continue: Append, logcopy.Begin: AppendFrom, logcopy.Truncate: Truncate, logcopy.BeginAgain: ClearLog, logcopy.Fail: Fail}
+)
 
 // Follower is the state of a partition on a follower, in one leader epoch.
 //
@@ -87,6 +94,8 @@ type Follower struct {
 	epoch       wire.LeaderEpoch
 	mustRefetch bool // the log is suspect, and still has to be emptied
 	validated   bool
+	// beganEmpty means that all records of the log are from the leader of this epoch.
+	beganEmpty bool
 }
 
 // NewFollower returns the state at the start of a leader epoch. The parameter suspect says that the
@@ -110,7 +119,7 @@ const noOffset wire.Offset = -1
 // noOffset while the log is suspect.
 func (f *Follower) FetchPosition(p Position) Position {
 	if f.mustRefetch {
-		return Position{noOffset, wire.NoLeaderEpoch}
+		return Position{Offset: noOffset, LastEpoch: wire.NoLeaderEpoch}
 	}
 	return p
 }
@@ -122,9 +131,9 @@ func (f *Follower) FetchPosition(p Position) Position {
 func (f *Follower) RequireRefetch() { f.mustRefetch, f.validated = true, false }
 
 // HandleResponse returns what to do with the response to a fetch. The fetch was sent in the given
-// leader epoch, from the position fetchedFrom. The last three parameters describe the follower's
-// log as it is now: its start, its end, and where its epochs end.
-func (f *Follower) HandleResponse(epoch wire.LeaderEpoch, fetchedFrom Position, r Response, start wire.Offset, current Position, ends EpochEnds) Action {
+// leader epoch, from the position fetchedFrom. The parameter log is the follower's log as it is
+// now. Package logcopy decides what happens to the log.
+func (f *Follower) HandleResponse(epoch wire.LeaderEpoch, fetchedFrom Position, r Response, log logcopy.Receiver) Action {
 	if epoch != f.epoch {
 		return Action{Kind: Ignore}
 	}
@@ -135,39 +144,29 @@ func (f *Follower) HandleResponse(epoch wire.LeaderEpoch, fetchedFrom Position, 
 	// was sent. It may even end at the same offset again, with another last record. If the response
 	// reports a divergence, this is a divergence of the old log. The follower must not truncate its
 	// log for that, since the leader may already count the new records.
-	if fetchedFrom != current && (!mutant.AnswersByOffset.On() || fetchedFrom.Offset != current.Offset) {
+	if fetchedFrom != log.End && (!mutant.AnswersByOffset.On() || fetchedFrom.Offset != log.End.Offset) {
 		return Action{Kind: Ignore}
 	}
-	end := current.Offset
 	switch r.Code {
-	case wire.ErrNone:
-	case wire.ErrOffsetOutOfRange:
-		return f.handleOutOfRange(fetchedFrom, r, end)
+	case wire.ErrNone, wire.ErrOffsetOutOfRange:
 	case wire.ErrNotLeaderOrFollower, wire.ErrFencedLeaderEpoch, wire.ErrUnknownTopicID, wire.ErrUnknownTopicOrPartition:
 		return Action{Kind: Wait}
 	default: // for example ErrUnknownLeaderEpoch, ErrKafkaStorageError or ErrStaleBrokerEpoch
 		return Action{Kind: Retry}
 	}
-	if r.Diverges {
-		return f.handleDivergence(r, start, end, ends)
-	}
-	action := Action{Kind: Append, HighWatermark: r.HighWatermark, LogStart: r.LogStart}
+	log.HasOneSource = f.beganEmpty
+	d := logcopy.Decide(log, logcopy.Offer{
+		IsOutOfRange: r.Code == wire.ErrOffsetOutOfRange, Comparison: logcopy.Comparison{Diverges: r.Diverges, Epoch: r.DivergingEpoch, End: r.DivergingEnd},
+		Start: r.LogStart, HasBatches: r.RecordBytes > 0, FirstBatchStart: r.FirstBatchStart, FirstBatchLast: r.FirstBatchLast, Source: r.Source,
+	})
+	action := Action{Kind: actionKinds[d.Kind], Offset: d.Offset, Compaction: d.Compaction, MustStore: d.MustStore}
 	switch {
-	case r.RecordBytes == 0 || r.FirstBatchStart >= end:
-	// If the follower's log is empty, the leader's log may start in the middle of a batch. The
-	// follower then appends the whole batch, since batches are never split.
-	case start == end && r.FirstBatchLast >= end:
-		action.Kind, action.Offset = AppendFrom, r.FirstBatchStart
-	case r.LogStart == end && r.FirstBatchLast >= end:
-		// The leader's log starts in the middle of a batch here too, but the follower's log has
-		// records and ends within this batch. No log that agrees with the leader's can end there,
-		// so the logs diverge. The leader has not reported the divergence, since it has deleted the
-		// epochs that would show it.
-		return Action{Kind: ClearLog, Offset: r.LogStart}
-	default:
-		return Action{Kind: Fail} // the leader sent records from before the fetched offset
+	case d.Kind == logcopy.Continue, d.Kind == logcopy.Begin:
+		action.HighWatermark, action.LogStart = r.HighWatermark, r.LogStart
+		f.validated, f.beganEmpty = true, f.beganEmpty || d.Kind == logcopy.Begin
+	case d.Kind == logcopy.BeginAgain, r.Diverges:
+		f.validated, f.beganEmpty = false, false
 	}
-	f.validated = true
 	return action
 }
 
@@ -180,52 +179,4 @@ func (f *Follower) handleWhileSuspect(r Response) Action {
 	}
 	f.mustRefetch = false
 	return Action{Kind: ClearLog, Offset: r.LogStart}
-}
-
-// handleOutOfRange handles the refusal of a fetch whose position is outside the leader's log. The
-// position is below the start of the leader's log if retention has deleted records that the
-// follower lacks. It is past the end of the leader's log only if the follower's log is empty: if it
-// had records, the leader would have reported a divergence. In both cases the follower empties its
-// log.
-func (f *Follower) handleOutOfRange(fetchedFrom Position, r Response, end wire.Offset) Action {
-	switch {
-	case r.LogStart < 0:
-		return Action{Kind: Retry}
-	case r.LogStart > end || fetchedFrom.LastEpoch == wire.NoLeaderEpoch:
-		f.validated = false
-		return Action{Kind: ClearLog, Offset: r.LogStart}
-	}
-	return Action{Kind: Retry}
-}
-
-// handleDivergence returns how far to truncate the follower's log (KIP-101, KIP-279). From the
-// offset of the truncation on, the two logs are known to differ. If the follower's log has
-// DivergingEpoch too, this offset is the lower of the two offsets where this epoch ends in the two
-// logs. Otherwise it is the end of the largest epoch below DivergingEpoch in the follower's log,
-// and the next fetch continues the search from there.
-func (f *Follower) handleDivergence(r Response, start, end wire.Offset, ends EpochEnds) Action {
-	f.validated = false
-	truncateTo := r.DivergingEnd
-	epoch, ownEnd := ends(r.DivergingEpoch)
-	switch {
-	case mutant.PlainEpochLookup.On():
-	case epoch == wire.NoLeaderEpoch: // no epoch of the follower's log can agree
-		truncateTo = start
-	case epoch == r.DivergingEpoch:
-		truncateTo = min(truncateTo, ownEnd)
-	default:
-		truncateTo = ownEnd
-	}
-	if truncateTo >= end {
-		// The leader reported that the logs differ before the end of the follower's log. But the
-		// epochs of the logs agree up to this end. So one of the two logs is wrong.
-		return Action{Kind: Fail}
-	}
-	// If the leader has deleted all records that the truncated log would keep, empty the log
-	// instead. The truncated log might end within the batch in which the leader's log starts, and
-	// then this batch could not be appended.
-	if start < r.LogStart && truncateTo <= r.LogStart {
-		return Action{Kind: ClearLog, Offset: r.LogStart}
-	}
-	return Action{Kind: Truncate, Offset: truncateTo}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )
@@ -123,6 +124,8 @@ type progress struct {
 	// start is where the follower's log starts, as last reported. It is 0 if the follower has not
 	// reported this with its present broker epoch.
 	start wire.Offset
+	// compaction is what the follower has last reported with its present broker epoch.
+	compaction logcopy.Compaction
 	// The follower now has all records that the leader had at the time lastCaughtUp (Kafka's
 	// lastCaughtUpTimeMs). This is the latest such time that the leader knows of. If there is none
 	// yet, lastCaughtUp is the time when the leader began to track the follower.
@@ -284,6 +287,7 @@ func (l *Leader) FollowerFetched(now time.Duration, id wire.BrokerID, epoch wire
 	case epoch > f.brokerEpoch:
 		// The broker has registered again. Its log may have lost records meanwhile.
 		f.brokerEpoch, f.marks, f.fetched, f.hasCaughtUp, f.start = epoch, Marks{}, false, false, 0
+		f.compaction = logcopy.Compaction{}
 	}
 	f.fetched = true
 	if offset < f.marks.End { // the follower has truncated its log

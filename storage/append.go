@@ -110,7 +110,7 @@ func (l *Log) appendLeaderLocked(a *Append) (r Appended, code wire.ErrorCode, er
 		return r, wire.ErrInvalidRecord, nil
 	}
 	r.Last, r.Bytes = next-1, len(a.Batches)
-	return r, wire.ErrNone, l.writeLocked(a.Batches, next, a.Held)
+	return r, wire.ErrNone, l.writeLocked(a.Batches, next, a.Held, nil)
 }
 
 // AppendAsFollower appends batches that were copied from the leader, with their offsets and leader
@@ -118,9 +118,17 @@ func (l *Log) appendLeaderLocked(a *Append) (r Appended, code wire.ErrorCode, er
 // of the one before. Gaps between the batches are allowed, since compaction on the leader leaves
 // some. A batch whose leader epoch is below that of an earlier record is refused with
 // FENCED_LEADER_EPOCH. The caller has verified the checksums.
+//
+// A leader epoch whose first batch follows a gap is assumed to start with the gap. [Receiver] takes
+// the start from the other log instead.
 func (l *Log) AppendAsFollower(batches []byte) (Appended, wire.ErrorCode, error) {
+	return l.appendCopied(batches, nil)
+}
+
+// appendCopied is AppendAsFollower. epochs has the starts of the source's leader epochs, or is nil.
+func (l *Log) appendCopied(batches []byte, epochs []wire.EpochStart) (Appended, wire.ErrorCode, error) {
 	l.mu.Lock()
-	r, code, err := l.appendFollowerLocked(batches)
+	r, code, err := l.appendFollowerLocked(batches, epochs)
 	mustSync := l.mustSyncLocked()
 	l.mu.Unlock()
 	// r.Bytes is above 0 even after an error, if some of the batches were written before the error.
@@ -130,7 +138,7 @@ func (l *Log) AppendAsFollower(batches []byte) (Appended, wire.ErrorCode, error)
 	return r, code, err
 }
 
-func (l *Log) appendFollowerLocked(batches []byte) (r Appended, code wire.ErrorCode, err error) {
+func (l *Log) appendFollowerLocked(batches []byte, epochs []wire.EpochStart) (r Appended, code wire.ErrorCode, err error) {
 	if err := l.checkWritableLocked(); err != nil {
 		return r, wire.ErrNone, err
 	}
@@ -163,7 +171,7 @@ func (l *Log) appendFollowerLocked(batches []byte) (r Appended, code wire.ErrorC
 		n, chunkEnd := l.chunkLocked(batches)
 		l.mu.staging.reset()
 		l.stageFollowerLocked(batches[:n])
-		if err := l.writeLocked(batches[:n], chunkEnd, false); err != nil {
+		if err := l.writeLocked(batches[:n], chunkEnd, false, epochs); err != nil {
 			return r, wire.ErrNone, err
 		}
 		r.Bytes += n
@@ -191,6 +199,7 @@ func (l *Log) chunkLocked(batches []byte) (int, wire.Offset) {
 // stageFollowerLocked stages the changes that the leader's batches make to the producers' state.
 func (l *Log) stageFollowerLocked(batches []byte) {
 	replicated := Append{Origin: fromLeader}
+	l.mu.producers.cleanedTo = l.CleanedTo()
 	for rest := batches; len(rest) > 0; {
 		var h batch.Header
 		h, rest, _ = batch.Next(rest)
@@ -215,9 +224,9 @@ func (l *Log) checkWritableLocked() error {
 }
 
 // writeLocked writes batches, whose offsets are already set, to the active segment. Then it applies
-// the changes that were staged for them. The parameter end is the offset past the last batch, and
-// held is [Append.Held].
-func (l *Log) writeLocked(batches []byte, end wire.Offset, held bool) error {
+// the changes that were staged for them. The parameter end is the offset past the last batch,
+// held is [Append.Held], and epochs is that of appendCopied.
+func (l *Log) writeLocked(batches []byte, end wire.Offset, held bool, epochs []wire.EpochStart) error {
 	head := batch.Header(batches)
 	s, err := l.segmentForAppendLocked(head, len(batches), end)
 	if err != nil {
@@ -234,8 +243,10 @@ func (l *Log) writeLocked(batches []byte, end wire.Offset, held bool) error {
 	if position == 0 {
 		s.firstBatchMaxTimestamp, s.begunAt = head.MaxTimestamp(), l.config.Now()
 	}
-	for rest := batches; len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
-		l.epochs.assign(batch.Header(rest).LeaderEpoch(), batch.Header(rest).BaseOffset())
+	for rest, next := batches, l.End(); len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
+		h := batch.Header(rest)
+		l.epochs.assignBatch(h.LeaderEpoch(), next, h.BaseOffset(), epochs)
+		next = h.NextOffset()
 	}
 	l.mu.producers.applyStaged(&l.mu.staging, l.config.Now().UnixMilli())
 	for _, b := range l.mu.staging.begun {

@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
 // Cleaning says how [Log.Clean] may work.
@@ -24,7 +25,8 @@ type Cleaning struct {
 	// KeepExpired makes tombstones and transaction markers stay, even if they are older than
 	// Compaction.DeleteRetention. It must be set while another replica may lack one of them.
 	// Otherwise that replica would keep the deleted key, or take the records of an aborted
-	// transaction for a part of the producer's next one.
+	// transaction for a part of the producer's next one. A log with Options.SharedRemoval ignores
+	// KeepExpired.
 	KeepExpired bool
 	// Pace may wait, to slow down the cleaning. After a portion was read, Pace is called with its
 	// size in bytes as the first argument, and 0 as the second one. After a portion was written to
@@ -66,27 +68,30 @@ const readPortionBytes = 256 << 10
 // A cleaning that fails or is interrupted leaves a log in which some segments are cleaned. If the
 // log is truncated meanwhile, its oldest segments are deleted, or its compaction is switched off,
 // Clean gives up, and returns no error.
-func (l *Log) Clean(c Cleaning) (r Cleaned, err error) {
-	l.cleaning.Lock()
-	defer l.cleaning.Unlock()
-	p, err := l.planCleaning(c.Limit)
+func (l *Log) Clean(c Cleaning) (r Cleaned, err error) { return compactor{l}.clean(c) }
+
+func (c compactor) clean(how Cleaning) (Cleaned, error) {
+	c.log.cleaning.Lock()
+	defer c.log.cleaning.Unlock()
+	p, err := c.plan(how.Limit, false)
 	if err != nil || p.dirt.DirtyBytes == 0 {
-		return r, err
+		return Cleaned{}, err
 	}
-	w := cleaningWork{log: l, plan: &p, keepExpired: c.KeepExpired, callersPace: c.Pace}
-	if err = w.run(c.Keys); errors.Is(err, errSegmentsChanged) || errors.Is(err, errCompactionOff) {
+	w := cleaningWork{compactor: c, plan: &p, keepExpired: how.KeepExpired, callersPace: how.Pace}
+	if err = w.run(how.Keys); errors.Is(err, errSegmentsChanged) || errors.Is(err, errCompactionOff) {
 		return w.done, nil
 	}
-	return w.done, l.cleaningError(p.segments, p.truncations, err)
+	return w.done, c.reportedError(p.segments, p.truncations, err)
 }
 
-// cleaningError returns the error that a cleaning of the given segments reports after err. It is
+// reportedError returns the error that a cleaning of the given segments reports after err. It is
 // ErrClosed if the log was closed meanwhile. It is nil if retention has deleted one of the segments,
 // or if the log was cut since l.mu.truncations had the value `cuts`.
-func (l *Log) cleaningError(segments []*logSegment, cuts uint64, err error) error {
+func (c compactor) reportedError(segments []*logSegment, cuts uint64, err error) error {
 	if err == nil {
 		return nil
 	}
+	l := c.log
 	l.mu.Lock()
 	closedErr, wasCut := l.checkOpenLocked(), l.mu.truncations != cuts
 	l.mu.Unlock()
@@ -101,7 +106,7 @@ func (l *Log) cleaningError(segments []*logSegment, cuts uint64, err error) erro
 
 // cleaningWork is one call of Clean.
 type cleaningWork struct {
-	log         *Log
+	compactor
 	plan        *cleaningPlan
 	keepExpired bool                          // Cleaning.KeepExpired
 	callersPace func(read, written int) error // Cleaning.Pace
@@ -130,7 +135,7 @@ func (w *cleaningWork) pace(read, written int) error {
 
 func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 	l, p := w.log, w.plan
-	aborted, err := l.allAborted()
+	aborted, err := w.allAborted()
 	if err != nil {
 		return err
 	}
@@ -140,7 +145,7 @@ func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 	if err != nil {
 		return err
 	}
-	lastBatches := l.lastBatches()
+	lastBatches := w.lastBatches()
 	for o := range keys.Offsets() {
 		runs.keep(o)
 	}
@@ -154,9 +159,13 @@ func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 			return err
 		}
 	}
+	removeBelow, err := w.storeRemovalOffset()
+	if err != nil {
+		return err
+	}
 	filter := clean.NewFilter(keys, clean.Options{
 		End: scanner.End(), Now: wire.Timestamp(l.config.Now().UnixMilli()), DeleteRetentionMs: p.settings.DeleteRetention.Milliseconds(),
-		KeepExpired: w.keepExpired, HighWatermark: noOffset, MaxPlainBytes: maxPlainBatchBytes,
+		KeepExpired: true, RemoveBelow: removeBelow, HighWatermark: noOffset, MaxPlainBytes: maxPlainBatchBytes,
 		LastBatch: func(id wire.ProducerID) (clean.ProducerBatch, bool) {
 			b, isActive := lastBatches[id]
 			return b, isActive
@@ -166,7 +175,31 @@ func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 	if err := w.filterSegments(scanner.End(), filter); err != nil {
 		return err
 	}
-	return l.setCleanedTo(scanner.End(), p)
+	l.compacted.keptExpired.Store(int64(filter.KeptExpired()))
+	return w.whileUncut(func() error { return l.compacted.storeCleaned(scanner.End()) })
+}
+
+// storeRemovalOffset returns the offset below which this cleaning removes expired tombstones and
+// markers. It first makes sure that the log's description says so, also after a crash.
+//
+// Nothing is removed from the dirty part, even if its delete horizon has passed on the replica from
+// which it was copied. The records that it deletes here are removed by this cleaning.
+func (w *cleaningWork) storeRemovalOffset() (below wire.Offset, err error) {
+	l := w.log
+	err = w.whileUncut(func() error {
+		s := l.Compacted()
+		below = min(s.RemovedBelow, s.CleanedTo)
+		return l.compacted.storeRemoved(s.RemovedBelow, wire.NoLeaderEpoch, l.isRemovalShared.Load())
+	})
+	if w.keepExpired && !l.compacted.isShared.Load() {
+		return 0, err
+	}
+	return below, err
+}
+
+// whileUncut calls f while no truncation runs, unless the log was truncated since the plan was made.
+func (w *cleaningWork) whileUncut(f func() error) error {
+	return w.log.whileUncut(w.plan.truncations, f)
 }
 
 // scan makes the first pass: it adds the keys of the dirty segments to the offset map, until the
@@ -277,7 +310,7 @@ var errStop = errors.New("stop")
 
 // eachBatch calls visit with the batches of a segment that end past the offset `from`, and with
 // their positions. The parameter isLast is true for the last one of the segment. eachBatch skips the
-// batches in w.outdated, and counts them as removed.
+// batches in w.outdated, and counts them as removed. A batch that is out of place is an error.
 func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h batch.Header, position int64, isLast bool) error) error {
 	position, size := int64(0), s.Size()
 	if from > s.Base {
@@ -292,13 +325,17 @@ func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h b
 	}
 	defer f.Release()
 	r := segment.NewScanner(pacedReader{f, w.pace}, size)
-	for position < size {
+	for next := s.Base; position < size; {
 		if run, ok := w.outdated.takeAt(s, position); ok {
 			w.done.Add(Cleaned{BytesRead: run.size, RecordsRead: run.records, KeylessRecords: run.keylessRecords})
-			position += run.size
+			position, next = position+run.size, run.next
 			continue
 		}
 		h, err := r.WholeBatch(position)
+		if err == nil && (!mutant.SkipMisplacedBatch.On() || h.NextOffset() > from) {
+			err = w.log.checkPlace(h, next, s.End())
+			next = h.NextOffset()
+		}
 		if err != nil {
 			return fmt.Errorf("%s at position %d: %w", s.LogName, position, err)
 		}
@@ -337,7 +374,8 @@ func (r pacedReader) ReadAt(b []byte, position int64) (n int, err error) {
 }
 
 // lastBatches returns the last batch of each active producer.
-func (l *Log) lastBatches() map[wire.ProducerID]clean.ProducerBatch {
+func (c compactor) lastBatches() map[wire.ProducerID]clean.ProducerBatch {
+	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last := make(map[wire.ProducerID]clean.ProducerBatch, len(l.mu.producers.states))
@@ -352,8 +390,8 @@ func (l *Log) lastBatches() map[wire.ProducerID]clean.ProducerBatch {
 }
 
 // allAborted returns the aborted transactions of the whole log.
-func (l *Log) allAborted() (all []clean.AbortedTransaction, err error) {
-	for _, s := range l.currentSegments() {
+func (c compactor) allAborted() (all []clean.AbortedTransaction, err error) {
+	for _, s := range c.log.currentSegments() {
 		entries, err := s.AbortedEntries()
 		if err != nil {
 			return nil, err

@@ -1,14 +1,8 @@
 package storage
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -34,7 +28,9 @@ type Compaction struct {
 type Dirt struct {
 	CleanBytes int64 // of segments that were cleaned before
 	DirtyBytes int64 // of segments that were not cleaned before, and may be cleaned now
-	IsOverdue  bool  // a record is older than Compaction.MaxLag
+	// IsOverdue means that a record is older than Compaction.MaxLag, or that the log is cleaned less
+	// far than other replicas remove tombstones.
+	IsOverdue bool
 }
 
 // Ratio returns the dirty part of the log, from 0 to 1.
@@ -52,9 +48,18 @@ func (d Dirt) IsDue(c *Compaction) bool {
 
 // Dirt returns how much of the log [Log.Clean] could clean with the same limit.
 func (l *Log) Dirt(limit wire.Offset) (Dirt, error) {
-	p, err := l.planCleaning(limit)
+	p, err := compactor{l}.plan(limit, false)
 	return p.dirt, err
 }
+
+// DirtAfterCheckpoint returns what [Log.Dirt] would return after a [Log.Checkpoint].
+func (l *Log) DirtAfterCheckpoint(limit wire.Offset) (Dirt, error) {
+	p, err := compactor{l}.plan(limit, true)
+	return p.dirt, err
+}
+
+// compactor plans and runs the cleanings of a log.
+type compactor struct{ log *Log }
 
 // cleaningPlan is what one call of Clean may change.
 type cleaningPlan struct {
@@ -68,10 +73,11 @@ type cleaningPlan struct {
 // end returns the offset past the last segment of the plan.
 func (p *cleaningPlan) end() wire.Offset { return p.segments[len(p.segments)-1].End() }
 
-// planCleaning finds the segments that may be cleaned. They end at or below limit, and their
+// plan finds the segments that may be cleaned. They end at or below limit, and their
 // records are older than Compaction.MinLag. There are none if the log is not compacted, or is
-// damaged.
-func (l *Log) planCleaning(limit wire.Offset) (p cleaningPlan, err error) {
+// damaged. withUnsynced includes the segments that need a sync before they may be cleaned.
+func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, err error) {
+	l := c.log
 	l.mu.Lock()
 	settings, segments := l.mu.options.Compaction, l.currentSegments()
 	if err := l.checkOpenLocked(); err != nil || settings == nil || l.mu.damagedAt != noOffset || len(segments) == 0 {
@@ -81,8 +87,8 @@ func (l *Log) planCleaning(limit wire.Offset) (p cleaningPlan, err error) {
 	p.settings, p.truncations, p.firstDirty = *settings, l.mu.truncations, max(l.CleanedTo(), segments[0].Base)
 	limit = min(limit, l.LastStableOffset(limit))
 	segments = segments[:len(segments)-1] // not the active one
-	for _, s := range l.mu.unsynced {
-		limit = min(limit, s.Base)
+	if len(l.mu.unsynced) > 0 && !withUnsynced {
+		limit = min(limit, l.mu.unsynced[0].Base)
 	}
 	l.mu.Unlock()
 	now := l.config.Now()
@@ -93,7 +99,7 @@ func (l *Log) planCleaning(limit wire.Offset) (p cleaningPlan, err error) {
 		if s.End() > p.firstDirty {
 			newest, _, err := s.NewestTimestamp()
 			if err != nil {
-				return cleaningPlan{}, l.cleaningError(segments, p.truncations, err)
+				return cleaningPlan{}, c.reportedError(segments, p.truncations, err)
 			}
 			if p.settings.MinLag > 0 && now.Sub(time.UnixMilli(int64(newest))) < p.settings.MinLag {
 				break
@@ -101,9 +107,9 @@ func (l *Log) planCleaning(limit wire.Offset) (p cleaningPlan, err error) {
 			if p.dirt.DirtyBytes == 0 {
 				oldest, err := s.FirstTimestamp() // about when the oldest record was written
 				if err != nil {
-					return cleaningPlan{}, l.cleaningError(segments, p.truncations, err)
+					return cleaningPlan{}, c.reportedError(segments, p.truncations, err)
 				}
-				p.dirt.IsOverdue = oldest >= 0 && now.Sub(time.UnixMilli(int64(oldest))) > p.settings.MaxLag
+				p.dirt.IsOverdue = oldest >= 0 && now.Sub(time.UnixMilli(int64(oldest))) > p.settings.MaxLag || l.Compacted().RemovedBelow > p.firstDirty
 			}
 			p.dirt.DirtyBytes += s.Size()
 		} else {
@@ -121,17 +127,22 @@ func (l *Log) planCleaning(limit wire.Offset) (p cleaningPlan, err error) {
 //
 // A segment of less than 8 MiB is sealed only if it is as old as Compaction.RollOutdated says.
 // Otherwise a log to which much is written would be cleaned all the time.
+//
+// RollOutdated also seals an active segment that must be cleaned because other replicas may have
+// removed tombstones of its records.
 func (l *Log) RollOutdated() error {
 	l.mu.Lock()
-	active := l.activeLocked()
-	if c := l.mu.options.Compaction; c == nil || c.RollOutdated == 0 || active == nil || len(l.mu.unsynced) > 0 || l.checkWritableLocked() != nil {
+	active, c := l.activeLocked(), l.mu.options.Compaction
+	if c == nil || active == nil || len(l.mu.unsynced) > 0 || l.checkWritableLocked() != nil {
 		l.mu.Unlock()
 		return nil
 	}
+	s := l.Compacted()
+	isBehind := s.RemovedBelow > max(s.CleanedTo, active.Base, l.Start()) && s.RemovedBelow <= l.End()
 	size := active.Size()
 	isOld := !active.begunAt.IsZero() && l.config.Now().Sub(active.begunAt) >= l.mu.options.Compaction.RollOutdated
 	l.mu.Unlock()
-	if size >= 4*(l.Size()-size) && (size >= minRollBytes || isOld && size >= minRollBytesIfOld) {
+	if isBehind || c.RollOutdated > 0 && size >= 4*(l.Size()-size) && (size >= minRollBytes || isOld && size >= minRollBytesIfOld) {
 		return l.Roll()
 	}
 	return nil
@@ -167,62 +178,6 @@ func (l *Log) Roll() error {
 		if l.config.OnDirty != nil {
 			l.config.OnDirty() // a checkpoint syncs the new names
 		}
-	}
-	return nil
-}
-
-// cleanedFile has the offset below which the log was cleaned. Without the file, the next cleaning
-// reads the whole log.
-const cleanedFile = "cleaned-offset"
-
-// parseCleaned reads the content of cleanedFile. It returns 0 if that is damaged.
-func parseCleaned(b []byte) wire.Offset {
-	o, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
-	if err != nil {
-		return 0
-	}
-	return max(0, wire.Offset(o))
-}
-
-// setCleanedTo notes that the records below an offset were cleaned, unless the log was truncated
-// since the plan was made.
-func (l *Log) setCleanedTo(o wire.Offset, p *cleaningPlan) error {
-	l.syncing.Lock() // no truncation runs meanwhile
-	defer l.syncing.Unlock()
-	l.mu.Lock()
-	isOutdated := l.mu.truncations != p.truncations
-	l.mu.Unlock()
-	if isOutdated {
-		return errSegmentsChanged
-	}
-	if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+cleanedFile, fmt.Appendln(nil, int64(o))); err != nil {
-		return err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.cleanedTo.Store(int64(o))
-	return nil
-}
-
-// lowerCleanedToLocked makes sure that no records from the offset o on count as cleaned. The log
-// ends at o, or will be truncated to it. Records that are appended afterwards get the offsets from
-// o on, and must be cleaned too.
-func (l *Log) lowerCleanedToLocked(o wire.Offset) error {
-	if o >= l.CleanedTo() {
-		return nil
-	}
-	if o > 0 {
-		err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+cleanedFile, fmt.Appendln(nil, int64(o)))
-		if err == nil {
-			l.cleanedTo.Store(int64(o))
-		}
-		if !IsFull(err) { // truncation must also succeed on a full disk
-			return err
-		}
-	}
-	l.cleanedTo.Store(0)
-	if err := l.config.FS.Remove(l.config.Dir + "/" + cleanedFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
 	}
 	return nil
 }

@@ -25,6 +25,7 @@
 //	partition.metadata               the topic's id
 //	suspect                          the reason, if the replica is suspect; otherwise absent
 //	cleaned-offset                   the offset below which the log was compacted
+//	removed-offset                   the offset below which tombstones and markers may be gone
 //
 // # Suspect replicas
 //
@@ -47,6 +48,12 @@
 // [Log.Clean] removes a record from a compacted log if the log has a newer record with the same
 // key. It writes segments anew, and each new segment replaces one or more old ones atomically:
 // readers, and a start after a crash, find either the old segments or the new one.
+//
+// # Copies
+//
+// A follower and a move to another directory read a log through a [Source], and write its copy
+// through a [Receiver]. [Log.Repair] replaces a segment by what the Source of another replica has
+// read. All three follow the rule in package replication/logcopy.
 //
 // # Concurrency
 //

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
 // epochStart is a leader epoch and the offset at which it starts.
@@ -49,6 +50,59 @@ func (c *epochCache) assign(epoch wire.LeaderEpoch, start wire.Offset) {
 	}
 	c.mu.entries = append(c.mu.entries[:n], epochStart{epoch, start})
 	c.mu.changed = true
+}
+
+// assignBatch notes the leader epoch of a batch that starts at base, in a log that ended at next.
+// If compaction has left a gap between the two, epochs may start within the gap. known has the
+// starts in the log from which the batch was copied. Without them, the epoch of the batch starts
+// with the gap. A later start could hide that the log of a former leader has other records there.
+func (c *epochCache) assignBatch(epoch wire.LeaderEpoch, next, base wire.Offset, known []wire.EpochStart) {
+	if base <= next || mutant.LateEpochStart.On() {
+		c.assign(epoch, base)
+		return
+	}
+	if c.latest() == epoch {
+		return
+	}
+	for _, e := range known {
+		if e.Start <= base && e.Epoch <= epoch {
+			c.assign(e.Epoch, max(e.Start, next))
+		}
+	}
+	c.assign(epoch, next) // does nothing if known has the epoch
+}
+
+// correct makes the offsets [base, next) belong to an epoch. It is called for a batch that a repair
+// brings into a gap of the log, where the start of an epoch was only assumed.
+func (c *epochCache) correct(epoch wire.LeaderEpoch, base, next wire.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	own := epochStart{epoch, base}
+	var earlier, later []epochStart
+	for _, e := range c.mu.entries {
+		if e.epoch < epoch {
+			if e.start < base {
+				earlier = append(earlier, e)
+			}
+			continue
+		}
+		own.start = min(own.start, e.start)
+		if e.epoch > epoch {
+			later = append(later, epochStart{e.epoch, max(e.start, next)})
+		}
+	}
+	c.mu.entries, c.mu.changed = append(append(earlier, own), later...), true
+}
+
+// appendFrom appends the starts of the epochs to list, from the epoch at an offset on.
+func (c *epochCache) appendFrom(list []wire.EpochStart, o wire.Offset) []wire.EpochStart {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	first := sort.Search(len(c.mu.entries), func(i int) bool { return c.mu.entries[i].start > o })
+	for _, e := range c.mu.entries[max(first-1, 0):] {
+		list = append(list, wire.EpochStart{Epoch: e.epoch, Start: e.start})
+	}
+	return list
 }
 
 // countStartedBeforeLocked returns the number of epochs that start below offset. Only these epochs

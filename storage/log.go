@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
@@ -48,12 +49,13 @@ type Log struct {
 
 	// segments ascend by base offset. The last one is the active segment. A log without a file has
 	// no segments. The slice is replaced, never changed.
-	segments atomic.Pointer[[]*logSegment]
-	// The records below cleanedTo were cleaned: see Clean. It is changed under mu.
-	cleanedTo    atomic.Int64
-	epochs       epochCache
-	transactions transactionTable
-	fault        atomic.Pointer[faultBox]
+	segments        atomic.Pointer[[]*logSegment]
+	compacted       compactionState
+	isRemovalShared atomic.Bool // Options.SharedRemoval, for goroutines that do not hold mu
+	epochs          epochCache
+	epochEnds       logcopy.EpochEnds // the method EpochEndOffset, made once since a method value allocates
+	transactions    transactionTable
+	fault           atomic.Pointer[faultBox]
 
 	// A replica is suspect if it may lack acknowledged records. suspicion is the reason; nil: the
 	// replica is not suspect. The pointer is changed under mu.
@@ -193,6 +195,7 @@ func (l *Log) SetOptions(o Options) error {
 	previous := l.mu.options
 	mustSync := previous.Replicated && !o.Replicated && l.mu.dirty
 	l.mu.options = o
+	l.isRemovalShared.Store(o.SharedRemoval)
 	l.mu.Unlock()
 	if l.config.OnRetention != nil && l.Size() > 0 && (previous.RetentionAge != o.RetentionAge || previous.RetentionBytes != o.RetentionBytes || previous.KeepOld != o.KeepOld || previous.ProducerIDExpiration != o.ProducerIDExpiration) {
 		l.config.OnRetention()

@@ -48,7 +48,9 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 		return nil, r, fmt.Errorf("options of %s: %w", c.Dir, err)
 	}
 	l := &Log{config: c, parentDir: path.Dir(c.Dir), minWriteback: minWritebackOf(c.Dir)}
-	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, FindAborted: l.abortedIn}
+	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, FindAborted: func(s *segment.Segment) ([]segment.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
+	l.compacted.fs, l.compacted.dir, l.epochEnds = c.FS, c.Dir, l.EpochEndOffset
+	l.isRemovalShared.Store(o.SharedRemoval)
 	l.mu.options, l.mu.damagedAt, l.mu.checkpointSnapshot, l.mu.walEnd, l.mu.durableByDeletion = o, noOffset, noOffset, noOffset, noOffset
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,8 +112,8 @@ func (l *Log) openLocked(r *OpenReport) error {
 	} else {
 		err = l.recoverLocked(r)
 	}
-	if err == nil {
-		err = l.lowerCleanedToLocked(l.End())
+	if err == nil && !l.compacted.isShared.Load() { // otherwise the log may be an incomplete copy
+		err = l.compacted.lowerCleaned(l.End())
 	}
 	if err != nil {
 		return err
@@ -179,6 +181,9 @@ func (l *Log) openEmptyLocked(start wire.Offset) error {
 		if err := l.removeSnapshots(); err != nil {
 			return err
 		}
+		if err := l.compacted.lowerCleaned(start); err != nil {
+			return err
+		}
 	}
 	kept := &l.config.Kept
 	if durableEnd := max(kept.RecoveryPoint, kept.Noted); durableEnd > start {
@@ -237,8 +242,8 @@ func (l *Log) readDirectory(names []string) error {
 	return l.readSmallFiles(names)
 }
 
-// readSmallFiles reads the suspect file and cleanedFile, and checks whether partition.metadata
-// names this partition. Each of the three files may be missing.
+// readSmallFiles reads the suspect file and the compaction state, and checks whether
+// partition.metadata names this partition. Each of the files may be missing.
 func (l *Log) readSmallFiles(names []string) error {
 	if slices.Contains(names, suspectFile) {
 		b, err := vfs.ReadFile(l.config.FS, l.config.Dir+"/"+suspectFile, maxSmallFileBytes)
@@ -249,12 +254,8 @@ func (l *Log) readSmallFiles(names []string) error {
 		reason, l.mu.damagedAt = parseSuspicion(string(b))
 		l.suspicion.Store(&reason)
 	}
-	if slices.Contains(names, cleanedFile) {
-		b, err := vfs.ReadFile(l.config.FS, l.config.Dir+"/"+cleanedFile, maxSmallFileBytes)
-		if err != nil {
-			return err
-		}
-		l.cleanedTo.Store(int64(parseCleaned(b)))
+	if err := l.compacted.load(func(name string) bool { return slices.Contains(names, name) }); err != nil {
+		return err
 	}
 	if slices.Contains(names, metadataFile) {
 		b, err := vfs.ReadFile(l.config.FS, l.config.Dir+"/"+metadataFile, maxSmallFileBytes)
@@ -505,6 +506,7 @@ func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset) error {
 		}
 		break
 	}
+	l.mu.producers.settle(from, l.CleanedTo())
 	l.transactions.restore(&l.mu.producers)
 	indexFrom = max(indexFrom, from)
 	for i, s := range l.currentSegments() {

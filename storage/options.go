@@ -65,6 +65,10 @@ type Options struct {
 	// VerifyTransactions means that the first batch of a transaction is refused unless the
 	// transaction was verified with its coordinator ([Log.StartVerification]).
 	VerifyTransactions bool
+	// SharedRemoval means that the replicas of the partition decide together when tombstones and
+	// markers are removed: [Log.Clean] removes them only below [Log.AllowRemovalBelow]. The log then
+	// stores that offset in a file which kraftgo 0.2 does not keep up to date.
+	SharedRemoval bool
 }
 
 func (o Options) withDefaults() Options {

@@ -76,11 +76,11 @@ func (c *compactedLog) batches(upTo wire.Offset) (all []batch.Header) {
 // cleanEveryBatch returns what stays of the log if the filter gets every batch. It changes nothing.
 func (c *compactedLog) cleanEveryBatch(keys *clean.OffsetMap) (kept []batch.Header, report clean.Report) {
 	c.t.Helper()
-	plan, err := c.log.planCleaning(c.log.End())
+	plan, err := compactor{c.log}.plan(c.log.End(), false)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	aborted, err := c.log.allAborted()
+	aborted, err := compactor{c.log}.allAborted()
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func (c *compactedLog) cleanEveryBatch(keys *clean.OffsetMap) (kept []batch.Head
 			break
 		}
 	}
-	lastBatches := c.log.lastBatches()
+	lastBatches := compactor{c.log}.lastBatches()
 	filter := clean.NewFilter(keys, clean.Options{
 		End: scanner.End(), Now: wire.Timestamp(c.now.UnixMilli()), DeleteRetentionMs: time.Minute.Milliseconds(), HighWatermark: noOffset, MaxPlainBytes: 1 << 20,
 		LastBatch: func(id wire.ProducerID) (clean.ProducerBatch, bool) { b, ok := lastBatches[id]; return b, ok },

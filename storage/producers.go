@@ -182,6 +182,20 @@ type producerTable struct {
 	states    map[wire.ProducerID]*producerState
 	verifying map[wire.ProducerID]*verification
 	lastGuard VerificationGuard
+	// cleanedTo is that of the log, while batches are copied or read again. A batch below it opens
+	// no transaction: it is committed or empty, and compaction may have removed its marker.
+	cleanedTo wire.Offset
+}
+
+// settle prepares the table, which has the state at an offset, for the batches from there on. Below
+// cleanedTo, it forgets the open transactions, whose markers may be gone. If such a transaction has
+// a batch from cleanedTo on, that batch opens it again.
+func (t *producerTable) settle(at, cleanedTo wire.Offset) {
+	if t.cleanedTo = cleanedTo; at < cleanedTo {
+		for _, p := range t.states {
+			p.transactionStart = noOffset
+		}
+	}
 }
 
 func (t *producerTable) reset() {
@@ -241,7 +255,9 @@ func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset
 	p.setEpoch(epoch)
 	p.keepBatch(keptBatch{lastOffset: last, timestamp: h.MaxTimestamp(), lastSequence: h.LastSequence(), delta: h.LastOffsetDelta()})
 	p.lastTimestamp = h.MaxTimestamp()
-	if p.transactionStart == noOffset && h.Transactional() {
+	// Compaction has emptied a batch without records, and may have removed its marker too.
+	isSettled := a.Origin == fromLeader && (first < t.cleanedTo || h.Count() == 0)
+	if p.transactionStart == noOffset && h.Transactional() && !isSettled {
 		p.transactionStart = first
 		s.begun = append(s.begun, openTransaction{first: first, id: p.id})
 	}

@@ -234,7 +234,7 @@ func (l *Log) scan(v *recovery, s *segment.Segment, w *segment.Writer, position,
 			if err = l.checkFollows(v, s, h); err == nil {
 				last = acceptedBatch{append(head[:0], h[:batch.HeaderSize]...), position, v.next, l.epochs.epochBefore(h.BaseOffset()), w.Mark()}
 				w.Adopt(h, position, interval)
-				l.epochs.assign(h.LeaderEpoch(), h.BaseOffset())
+				l.epochs.assignBatch(h.LeaderEpoch(), v.next, h.BaseOffset(), nil)
 				v.next = max(v.next, h.NextOffset())
 				position += int64(len(h))
 				continue
@@ -314,8 +314,10 @@ func isTornHead(h batch.Header, position int64, next wire.Offset) bool {
 // rebuildEpochs rebuilds the epochs of the records below the offset `limit` from the headers of all
 // batches, after the file with the epochs was lost.
 func (l *Log) rebuildEpochs(limit wire.Offset) error {
-	return l.visitHeadersLocked(l.currentSegments()[0].Base, limit, func(_ *logSegment, _ *segment.File, h batch.Header, _ int64) error {
-		l.epochs.assign(h.LeaderEpoch(), h.BaseOffset())
+	next := l.currentSegments()[0].Base
+	return l.visitHeadersLocked(next, limit, func(_ *logSegment, _ *segment.File, h batch.Header, _ int64) error {
+		l.epochs.assignBatch(h.LeaderEpoch(), next, h.BaseOffset(), nil)
+		next = h.NextOffset()
 		return nil
 	})
 }

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage/segment"
+	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -13,11 +15,16 @@ import (
 // Wanted is a range of records that Repair needs from another replica.
 type Wanted struct {
 	From, UpTo wire.Offset
-	// CleanedTo is the offset up to which the other replica must be compacted, because this log was
-	// compacted up to there. Compaction first removes a deleted record, and later also its
-	// tombstone. If the tombstone is gone here, and the other replica still has the record, the
+	// CleanedTo is the offset up to which the other replica must be compacted, because this log may
+	// have removed tombstones below it. Compaction first removes a deleted record, and later also
+	// its tombstone. If the tombstone is gone here, and the other replica still has the record, the
 	// repair would bring the record back.
 	CleanedTo wire.Offset
+	// AbortedBelow is the offset below which the batches of aborted transactions must be left out.
+	// This log may have removed them, together with their entries in the index.
+	AbortedBelow wire.Offset
+	// Described requests Copied.Source.
+	Described bool
 }
 
 // Copied is a part of the log of another replica.
@@ -29,6 +36,17 @@ type Copied struct {
 	// CleanedTo is the offset below which the other log was compacted before these batches were
 	// read.
 	CleanedTo wire.Offset
+	// Source describes the other log. nil: it may have removed tombstones and markers below
+	// CleanedTo, and has not left out aborted transactions.
+	Source *logcopy.Description
+}
+
+// compaction returns what the other log may have removed.
+func (c *Copied) compaction() logcopy.Compaction {
+	if c.Source != nil {
+		return c.Source.Compaction
+	}
+	return logcopy.Compaction{CleanedTo: c.CleanedTo, RemovedBelow: c.CleanedTo}
 }
 
 // Repair is an argument of [Log.Repair]. It says which segments may be replaced, and where their
@@ -55,15 +73,15 @@ var (
 // seals it, and returns [ErrNotSealed]. If there is no such segment any more, or if the log is cut
 // meanwhile, Repair does not replace it, and hasReplaced is false.
 //
-// If the other replica has compacted more of the segment than this log, it may have removed a
-// tombstone or a marker whose records this log still has. Repair then replaces all earlier segments
-// first.
+// If the other replica has removed a tombstone or a marker whose records this log may still have,
+// Repair replaces all earlier segments first ([logcopy.Mending]).
 func (l *Log) Repair(base wire.Offset, r Repair) (hasReplaced bool, err error) {
 	l.cleaning.Lock()
 	defer l.cleaning.Unlock()
-	s, cuts, err := l.segmentToRepair(base, r.Limit)
+	w := repairer{log: l, read: r.Copy}
+	s, err := w.findSegment(base, r.Limit)
 	if err == nil && s != nil {
-		err = l.copyWithEarlierSegments(s, cuts, r.Copy)
+		err = w.copyWithEarlierSegments(s)
 	}
 	if errors.Is(err, errSegmentsChanged) {
 		return false, nil
@@ -74,173 +92,215 @@ func (l *Log) Repair(base wire.Offset, r Repair) (hasReplaced bool, err error) {
 	return s != nil, nil
 }
 
-// segmentToRepair returns the segment that starts at the offset `base`, and the present value of
-// l.mu.truncations. The segment is nil if there is none any more. It returns ErrNotSealed if the
-// segment must not be replaced yet.
-func (l *Log) segmentToRepair(base, limit wire.Offset) (*logSegment, uint64, error) {
+// repairer is one call of Repair.
+type repairer struct {
+	log  *Log
+	read func(Wanted) (Copied, error) // Repair.Copy
+	cuts uint64                       // value of Log.mu.truncations when the repair began
+	// isCompacted means that the log is compacted, or was, so that gaps between batches are right.
+	isCompacted bool
+	// abortedBelow and isDescribed are the fields of Wanted with these names.
+	abortedBelow wire.Offset
+	isDescribed  bool
+}
+
+// findSegment returns the segment that starts at the offset `base`, and notes the state of the log.
+// The segment is nil if there is none any more. It returns ErrNotSealed if the segment must not be
+// replaced yet.
+func (w *repairer) findSegment(base, limit wire.Offset) (*logSegment, error) {
+	l := w.log
 	l.mu.Lock()
-	segments, cuts := l.currentSegments(), l.mu.truncations
+	segments := l.currentSegments()
 	for _, s := range l.mu.unsynced {
 		limit = min(limit, s.Base)
+	}
+	w.cuts, w.isDescribed = l.mu.truncations, l.mu.options.SharedRemoval
+	w.isCompacted = l.mu.options.Compaction != nil || l.CleanedTo() > 0
+	if w.isDescribed {
+		if w.abortedBelow = l.CleanedTo(); l.mu.options.Compaction != nil {
+			w.abortedBelow = limit // a cleaning that was interrupted has gone past CleanedTo
+		}
 	}
 	err := l.checkOpenLocked()
 	l.mu.Unlock()
 	i := findSegment(segments, base)
 	switch {
 	case err != nil || i < 0 || segments[i].Base != base:
-		return nil, cuts, err
+		return nil, err
 	case i == len(segments)-1:
-		return nil, cuts, errors.Join(ErrNotSealed, l.Roll())
+		return nil, errors.Join(ErrNotSealed, l.Roll())
 	case segments[i].End() > limit:
-		return nil, cuts, ErrNotSealed
+		return nil, ErrNotSealed
 	}
-	return segments[i], cuts, nil
+	return segments[i], nil
 }
 
-// errCompactedFurther ends the copying of a segment of which the other replica has compacted more
-// than this log.
-var errCompactedFurther = errors.New("the other replica is compacted further")
+// errSourceIsAhead ends the copying of a segment: see [logcopy.SourceIsAhead].
+var errSourceIsAhead = fmt.Errorf("%w: it has removed tombstones that earlier segments need", ErrUnfit)
 
 // copyWithEarlierSegments replaces a segment, and the earlier ones if that is necessary (see
 // [Log.Repair]). It replaces the oldest one first, so that a crash leaves no record without its
 // tombstone.
-func (l *Log) copyWithEarlierSegments(damaged *logSegment, cuts uint64, read func(Wanted) (Copied, error)) error {
-	// The segments before the damaged one are compacted up to this offset, at least. Each round of
-	// the loop raises it, but not above the end of the damaged segment.
-	cleanedTo := l.CleanedTo()
-	readCompacted := func(q Wanted) (Copied, error) {
-		q.CleanedTo = cleanedTo
-		part, err := read(q)
-		if err == nil && part.CleanedTo < cleanedTo {
-			err = fmt.Errorf("%w: it must be compacted up to offset %d, but is only up to %d", ErrUnfit, cleanedTo, part.CleanedTo)
-		}
-		return part, err
+func (w *repairer) copyWithEarlierSegments(damaged *logSegment) error {
+	segments := w.log.currentSegments()
+	at := slices.Index(segments, damaged)
+	if at < 0 {
+		return errSegmentsChanged
 	}
-	for {
-		err := l.copySegment(damaged, cuts, func(q Wanted) (Copied, error) {
-			part, err := readCompacted(q)
-			if to := min(part.CleanedTo, damaged.End()); err == nil && to > max(cleanedTo, damaged.Base) {
-				cleanedTo, err = to, errCompactedFurther
-			}
-			return part, err
-		})
-		if !errors.Is(err, errCompactedFurther) {
+	m := logcopy.NewMending(w.log.Compacted(), damaged.Base, damaged.End(), at == 0)
+	if err := w.copySegment(damaged, &m); err != errSourceIsAhead {
+		return err
+	}
+	m = logcopy.NewMending(w.log.Compacted(), segments[0].Base, segments[0].End(), true)
+	for i, s := range segments[:at+1] {
+		if i > 0 {
+			m = m.Next(s.Base, s.End())
+		}
+		if err := w.copySegment(s, &m); err != nil {
 			return err
 		}
-		segments := l.currentSegments()
-		for _, s := range segments[:max(0, slices.Index(segments, damaged))] {
-			if err := l.copySegment(s, cuts, readCompacted); err != nil {
-				return err
-			}
-		}
 	}
+	return nil
 }
 
 // copySegment writes a new segment with the records of another replica, and puts it in the place of
 // the old one.
-func (l *Log) copySegment(old *logSegment, cuts uint64, read func(Wanted) (Copied, error)) error {
-	w, err := l.newReplacement(old.Base)
+func (w *repairer) copySegment(old *logSegment, m *logcopy.Mending) error {
+	l := w.log
+	out, err := l.newReplacement(old.Base)
 	if err != nil {
 		return err
 	}
-	err = l.copyBatches(w, old, read)
+	err = w.copyBatches(out, old, m)
+	after := m.Result()
 	var aborted []segment.AbortedEntry
 	if err == nil {
-		aborted, err = l.abortedInNew(w, old)
+		aborted, err = w.abortedInNew(out, old, after.CleanedTo)
 	}
 	if err == nil {
-		err = w.Finish(old.End(), aborted)
+		err = out.Finish(old.End(), aborted)
 	}
 	// The write-ahead log must not write old bytes into the new segment after a crash.
 	if err == nil && l.wal != nil {
 		err = l.wal.VoidBelow(old.End())
 	}
 	if err == nil {
-		err = l.replaceSegments([]*logSegment{old}, w, cuts)
+		err = l.whileUncut(w.cuts, func() error { return w.storeBeforeReplacing(after) })
+	}
+	if err == nil {
+		err = l.replaceSegments([]*logSegment{old}, out, w.cuts)
 	}
 	if err != nil {
-		w.Discard()
+		out.Discard()
+		return err
 	}
-	return err
+	return l.whileUncut(w.cuts, func() error {
+		// If the log is an incomplete copy, its follower may have lowered CleanedTo meanwhile.
+		return l.compacted.storeCleaned(max(l.CleanedTo(), min(after.CleanedTo, old.End())))
+	})
+}
+
+// storeBeforeReplacing stores what must be durable before a segment is replaced: the epochs that
+// were corrected, and the part of the new compaction state that promises less than the old one.
+func (w *repairer) storeBeforeReplacing(after logcopy.Compaction) error {
+	l := w.log
+	if b := l.epochs.encode(); b != nil {
+		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+epochFile, b); err != nil {
+			l.epochs.markChanged()
+			return err
+		}
+	}
+	now := l.Compacted()
+	if max(after.CleanedTo, after.RemovedBelow, now.CleanedTo) == 0 {
+		return nil
+	}
+	if err := l.compacted.storeRemoved(max(now.RemovedBelow, after.RemovedBelow), now.CleanedEpoch, w.isDescribed); err != nil {
+		return err
+	}
+	return l.compacted.storeCleaned(min(now.CleanedTo, after.CleanedTo))
 }
 
 // copyBatches reads the batches for the range of the old segment from another replica, and adds
-// them to w.
-func (l *Log) copyBatches(w *segment.Replacement, old *logSegment, read func(Wanted) (Copied, error)) error {
-	l.mu.Lock()
-	mayHaveGaps := l.mu.options.Compaction != nil || l.CleanedTo() > 0
-	l.mu.Unlock()
+// them to out.
+func (w *repairer) copyBatches(out *segment.Replacement, old *logSegment, m *logcopy.Mending) error {
+	l, written := w.log, old.Base
 	for next := max(old.Base, l.Start()); next < old.End(); {
-		part, err := read(Wanted{From: next, UpTo: old.End()})
+		part, err := w.read(Wanted{From: next, UpTo: old.End(), CleanedTo: m.Needed(), AbortedBelow: w.abortedBelow, Described: w.isDescribed})
 		if err != nil {
 			return err
 		}
-		if part.Next <= next || part.Next > old.End() {
-			return fmt.Errorf("%w: a part from offset %d ends at %d", ErrUnfit, next, part.Next)
+		switch source := part.compaction(); m.Add(source) {
+		case logcopy.SourceIsAhead:
+			return errSourceIsAhead
+		case logcopy.SourceIsBehind:
+			return fmt.Errorf("%w: it must be compacted up to offset %d, but is only up to %d", ErrUnfit, max(m.Needed(), m.Result().RemovedBelow, min(source.RemovedBelow, old.End())), source.CleanedTo)
 		}
-		expected := next
-		for rest := part.Batches; len(rest) > 0; {
-			h, after, err := batch.Next(rest)
-			if err == nil {
-				err = h.CheckCRC()
-			}
-			if err == nil && h.BaseOffset() < old.Base {
-				err = fmt.Errorf("a batch has the offset %d, but the segment starts only at %d", h.BaseOffset(), old.Base)
-			}
-			if err == nil {
-				err = l.checkCopied(h, expected, part.Next, mayHaveGaps)
-			}
-			if err != nil {
-				return fmt.Errorf("%w: after offset %d: %w", ErrUnfit, expected, err)
-			}
-			expected, rest = h.NextOffset(), after
+		end, err := w.checkPart(&part, next, old)
+		if err != nil {
+			return fmt.Errorf("%w: %w", ErrUnfit, err)
 		}
-		if expected < part.Next && !mayHaveGaps {
-			return fmt.Errorf("%w: there are no records from offset %d to %d", ErrUnfit, expected, part.Next)
-		}
-		if err := w.Add(part.Batches); err != nil {
+		if err := out.Add(part.Batches); err != nil {
 			return err
 		}
-		next = part.Next
+		next, written = part.Next, max(written, end)
 	}
-	if w.Size() > 0 {
+	if written == old.End() {
 		return nil
 	}
-	// Compaction has removed all batches of this range from the other replica. But a segment must
-	// have at least one batch. So it gets a batch without records.
-	h, err := batch.Empty(old.Base, old.End(), l.EpochAt(old.Base))
+	// Compaction has removed the last batch of this range from the other replica. But a segment must
+	// end with a batch, or readers may never reach the end of the log. So it gets one without
+	// records. That has a single offset: a follower could not continue within a wider one.
+	h, err := batch.Empty(old.End()-1, old.End(), l.EpochAt(old.End()-1))
 	if err != nil {
 		return err
 	}
-	return w.Add(h)
+	return out.Add(h)
 }
 
-// checkCopied returns an error if a batch of another replica cannot be at this place in the log.
-// The parameter next is the offset past the previous batch. The batch must not reach past the
-// offset `end`.
-func (l *Log) checkCopied(h batch.Header, next, end wire.Offset, mayHaveGaps bool) error {
-	base := h.BaseOffset()
-	containsStart := base < next && next == l.Start() // the log may start within a batch
-	switch {
-	case base < next && !containsStart, h.NextOffset() <= next, h.NextOffset() > end, h.LastOffsetDelta() < 0, base > next && !mayHaveGaps:
-		return fmt.Errorf("a batch has the offsets %d to %d", base, h.LastOffset())
-	case h.LeaderEpoch() != l.EpochAt(max(base, l.Start())) && l.EpochAt(max(base, l.Start())) != wire.NoLeaderEpoch:
-		return fmt.Errorf("the batch at offset %d has leader epoch %d, but this log has epoch %d for that offset", base, h.LeaderEpoch(), l.EpochAt(base))
+// checkPart returns an error if a part that was requested from an offset on cannot be in the
+// segment. Otherwise it returns the offset past the last batch of the part, or 0 if it has none.
+func (w *repairer) checkPart(part *Copied, from wire.Offset, old *logSegment) (end wire.Offset, _ error) {
+	l := w.log
+	if part.Next <= from || part.Next > old.End() {
+		return 0, fmt.Errorf("a part from offset %d ends at %d", from, part.Next)
 	}
-	return nil
+	if err := CheckCopied(part.Batches, from, part.Source); err != nil {
+		return 0, err
+	}
+	mayHaveGaps := w.isCompacted || part.CleanedTo > 0
+	for rest := part.Batches; len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
+		h, next := batch.Header(rest), max(from, end)
+		base := h.BaseOffset()
+		containsStart := base >= old.Base && next <= l.Start() // the log may start within a batch
+		if base < next && !containsStart || h.NextOffset() > part.Next || base > next && !mayHaveGaps {
+			return 0, fmt.Errorf("after offset %d, a batch has the offsets %d to %d", next, base, h.LastOffset())
+		}
+		end, base = h.NextOffset(), max(base, l.Start())
+		switch own := l.EpochAt(base); {
+		case own == wire.NoLeaderEpoch, own == h.LeaderEpoch() && own == l.EpochAt(end-1):
+		case mayHaveGaps && part.Source != nil && h.LeaderEpoch() >= 0: // the other replica has checked the epoch
+			l.epochs.correct(h.LeaderEpoch(), base, end)
+		default:
+			return 0, fmt.Errorf("the batch at offset %d has leader epoch %d, but this log has epoch %d for that offset", base, h.LeaderEpoch(), own)
+		}
+	}
+	if max(from, end) < part.Next && !mayHaveGaps {
+		return 0, fmt.Errorf("there are no records from offset %d to %d", max(from, end), part.Next)
+	}
+	return end, nil
 }
 
 // abortedInNew returns the aborted transactions whose marker is in the new segment. Such a
 // transaction may have begun in an earlier segment, which abortedInNew then must read too. If that
-// segment is damaged, abortedInNew returns the transactions that the index of the old segment has.
-// If that index cannot be read either, it returns an error.
-func (l *Log) abortedInNew(w *segment.Replacement, old *logSegment) ([]segment.AbortedEntry, error) {
-	s, err := w.WrittenSegment(old.End())
+// segment is damaged, abortedInNew returns the transactions that the index of the old segment has
+// from cleanedTo on. If that index cannot be read either, it returns an error.
+func (w *repairer) abortedInNew(out *segment.Replacement, old *logSegment, cleanedTo wire.Offset) ([]segment.AbortedEntry, error) {
+	s, err := out.WrittenSegment(old.End())
 	if err != nil {
 		return nil, err
 	}
 	defer s.RetireFiles()
-	entries, err := l.abortedIn(s)
+	entries, err := w.log.abortedIn(s, cleanedTo)
 	if !IsDamage(err) {
 		return entries, err
 	}
@@ -248,8 +308,5 @@ func (l *Log) abortedInNew(w *segment.Replacement, old *logSegment) ([]segment.A
 	if oldErr != nil {
 		return nil, err
 	}
-	return oldEntries, nil
+	return slices.DeleteFunc(oldEntries, func(e segment.AbortedEntry) bool { return e.Last < cleanedTo }), nil
 }
-
-// CleanedTo returns the offset below which the log was compacted.
-func (l *Log) CleanedTo() wire.Offset { return wire.Offset(l.cleanedTo.Load()) }

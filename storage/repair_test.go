@@ -256,13 +256,17 @@ func TestRepairFromAReplicaThatHasRemovedTombstones(t *testing.T) {
 			other.append()
 		}
 		l, _, k := followerOf(t, other.log, compactedOptions)
-		want := valuesByKey(t, l)
 		if err := other.log.Roll(); err != nil {
 			t.Fatal(err)
 		}
 		other.checkpoint()
+		want := valuesByKey(t, l)
 		for range 2 {
-			other.log.cleanedTo.Store(0) // so that the log is cleaned without new records
+			mustAppend(t, other.log, testBatch{}) // only a log with new records is cleaned
+			if err := other.log.Roll(); err != nil {
+				t.Fatal(err)
+			}
+			other.checkpoint()
 			if _, err := other.log.Clean(Cleaning{Limit: other.log.End(), Keys: clean.NewOffsetMap(1<<20, clean.Seed{})}); err != nil {
 				t.Fatal(err)
 			}

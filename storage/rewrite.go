@@ -32,6 +32,23 @@ func (l *Log) newReplacement(base wire.Offset) (*segment.Replacement, error) {
 // written, the log was cut, or one of the old segments was deleted.
 var errSegmentsChanged = errors.New("the segments have changed meanwhile")
 
+// whileUncut calls f while it holds syncing. It returns errSegmentsChanged instead if the log was
+// cut since l.mu.truncations had the value `cuts`.
+func (l *Log) whileUncut(cuts uint64, f func() error) error {
+	l.syncing.Lock()
+	defer l.syncing.Unlock()
+	l.mu.Lock()
+	err := l.checkOpenLocked()
+	if err == nil && l.mu.truncations != cuts {
+		err = errSegmentsChanged
+	}
+	l.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return f()
+}
+
 // replaceSegments puts a finished segment in the place of successive ones, the first of which
 // starts at the same offset. It returns errSegmentsChanged if these are not all in the log any
 // more, or if the log was cut since l.mu.truncations had the value `cuts`. The caller discards the

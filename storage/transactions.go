@@ -149,28 +149,25 @@ type AbortedTransaction = segment.AbortedTransaction
 // a transaction may have begun in an earlier segment. So abortedIn reads the log from its start on,
 // or only the segment if there is a snapshot of the producers at the segment's start.
 //
-// Earlier segments that were cleaned are left out. They are not needed, because the cleaner has
-// removed the records of aborted transactions from them. And they would mislead abortedIn, because
-// the cleaner may also have removed markers: a transaction without its marker seems to be open. But
-// if s was cleaned too, all earlier segments were cleaned, and abortedIn reads them nevertheless.
-func (l *Log) abortedIn(s *segment.Segment) (entries []segment.AbortedEntry, err error) {
+// The batches below cleanedTo open no transaction (see producerTable.cleanedTo), so the segments
+// that end there are left out.
+func (l *Log) abortedIn(s *segment.Segment, cleanedTo wire.Offset) (entries []segment.AbortedEntry, err error) {
 	p := producerTable{states: map[wire.ProducerID]*producerState{}}
 	var transactions transactionTable
 	var staged staging
 	end := s.End()
 	var earlier []*segment.Segment
 	b, err := vfs.ReadFile(l.config.FS, l.snapshotPath(s.Base), maxSnapshotFileBytes)
-	if err == nil && p.loadSnapshot(b, 0, math.MaxInt64) == nil {
-		transactions.restore(&p)
-	} else {
+	if err != nil || p.loadSnapshot(b, 0, math.MaxInt64) != nil {
 		p.reset()
-		cleanedTo := l.CleanedTo()
 		for _, t := range l.currentSegments() {
-			if t.Base < s.Base && (t.Base >= cleanedTo || s.Base < cleanedTo) {
+			if t.Base < s.Base && t.End() > cleanedTo {
 				earlier = append(earlier, t.Segment)
 			}
 		}
 	}
+	p.settle(s.Base, cleanedTo)
+	transactions.restore(&p)
 	for _, t := range append(earlier, s) {
 		if _, err := t.VisitHeaders(t.Base, end, func(f *segment.File, h batch.Header, position int64) error {
 			if h.ProducerID() == wire.NoProducerID {

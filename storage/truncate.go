@@ -78,7 +78,7 @@ func (l *Log) cutPlaceLocked(s *logSegment, to wire.Offset) (segment.Boundary, e
 // segment. It rebuilds the index of aborted transactions from the offset indexFrom on.
 func (l *Log) cutLocked(i int, at segment.Boundary, indexFrom wire.Offset) error {
 	l.mu.truncations++
-	if err := l.lowerCleanedToLocked(at.Offset); err != nil {
+	if err := l.compacted.lowerCleaned(at.Offset); err != nil {
 		return err
 	}
 	segments := l.currentSegments()
@@ -185,7 +185,7 @@ func (l *Log) truncateFullyLocked(offset wire.Offset) error {
 // The log then starts and ends at the given offset.
 func (l *Log) removeAllRecordsLocked(offset wire.Offset) error {
 	l.mu.truncations++
-	if err := l.lowerCleanedToLocked(0); err != nil {
+	if err := l.compacted.lowerCleaned(0); err != nil {
 		return err
 	}
 	if err := l.forgetDamageLocked(); err != nil {

@@ -126,7 +126,7 @@ func (c *segmentCheck) run() error {
 	for position := int64(0); position < c.extent.Size; {
 		h, err := r.BatchAt(position)
 		if err == nil {
-			if err = c.checkPlace(h); err == nil {
+			if err = l.checkPlace(h, c.next, c.extent.End); err == nil {
 				c.accept(h, position)
 				position += int64(len(h))
 				if err := c.noteRead(len(h)); err != nil {
@@ -172,18 +172,19 @@ func (c *segmentCheck) run() error {
 }
 
 // checkPlace returns an error if a batch with a correct checksum has an offset or a leader epoch
-// that it cannot have. The checksum does not cover these.
+// that it cannot have. The checksum does not cover these. The batch before it ends at the offset
+// next, and its segment at end.
 //
 // A gap between two batches is no damage. Compaction leaves gaps, also in the logs of followers
 // that were never compacted themselves. A wrong offset is found nevertheless where the log has no
 // gap, because the batch then overlaps with one of its neighbours, or reaches past the end of the
 // segment. Next to a gap, a wrong offset may remain unnoticed.
-func (c *segmentCheck) checkPlace(h batch.Header) error {
+func (l *Log) checkPlace(h batch.Header, next, end wire.Offset) error {
 	base, epoch := h.BaseOffset(), h.LeaderEpoch()
-	if base < c.next || h.NextOffset() > c.extent.End {
-		return fmt.Errorf("%w: a batch has the offsets %d to %d, which are not between %d and the end of the segment at %d", ErrCorrupt, base, h.LastOffset(), c.next, c.extent.End)
+	if base < next || base >= end || h.NextOffset() > end {
+		return fmt.Errorf("%w: a batch has the offsets %d to %d, which are not between %d and the end of the segment at %d", ErrCorrupt, base, h.LastOffset(), next, end)
 	}
-	if known := c.log.EpochAt(base); base >= c.log.Start() && known != wire.NoLeaderEpoch && epoch != wire.NoLeaderEpoch && epoch != known {
+	if known := l.EpochAt(base); base >= l.Start() && known != wire.NoLeaderEpoch && epoch != wire.NoLeaderEpoch && epoch != known {
 		return fmt.Errorf("%w: the batch at offset %d has leader epoch %d, but the log has epoch %d for that offset", ErrCorrupt, base, epoch, known)
 	}
 	return nil

@@ -63,7 +63,7 @@ func (c *segmentCheck) checkAborted() (entries []segment.AbortedEntry, isRight b
 	if s.Base < l.CleanedTo() && isValid {
 		return nil, true, nil
 	}
-	entries, err = l.abortedIn(s.Segment)
+	entries, err = l.abortedIn(s.Segment, l.CleanedTo())
 	// The batches of this segment are sound. So an earlier segment is damaged, which abortedIn must
 	// read too. Until that segment is repaired, the file cannot be checked, and counts as right.
 	if IsDamage(err) {

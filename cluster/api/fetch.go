@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/replication"
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
@@ -29,7 +31,7 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 	f := &fetch{broker: b, request: r, version: r.Header.Version, readCommitted: m.IsolationLevel == 1, follower: wire.NoBroker}
 	sessions := b.Sessions
 	if connection, ok := r.Transport().(interface{ PeerBroker() wire.BrokerID }); ok { // from another broker
-		f.follower, f.followerEpoch = connection.PeerBroker(), m.ReplicaState.ReplicaEpoch
+		f.follower, f.followerEpoch, f.describesLogs = connection.PeerBroker(), m.ReplicaState.ReplicaEpoch, m.DescribeLogs
 		sessions = b.Followers.Sessions
 		if m.SessionEpoch == 0 {
 			b.Followers.dropIdleSessions()
@@ -116,6 +118,7 @@ func sessionFetch(m *message.FetchRequest, version int16, follower wire.BrokerID
 			q.Targets = append(q.Targets, replica.FetchTarget{
 				Topic: t.Topic, TopicID: t.TopicID, Partition: p.Partition, Offset: p.FetchOffset, MaxBytes: p.PartitionMaxBytes,
 				LeaderEpoch: max(p.CurrentLeaderEpoch, wire.NoLeaderEpoch), LastEpoch: max(p.LastFetchedEpoch, wire.NoLeaderEpoch), LogStart: p.LogStartOffset,
+				CleanedTo: p.CleanedTo, RemovedBelow: p.RemovedBelow,
 			})
 		}
 	}
@@ -155,6 +158,12 @@ type fetch struct {
 	// for those that the consumer may read; nil: nothing is checked, since there is no authorizer
 	// or a follower fetches.
 	topicCodes map[fetchedTopic]wire.ErrorCode
+
+	// describesLogs is true if a follower wants descriptions of the logs. descriptions has those of
+	// all results, encoded, and description is the one that was read last.
+	describesLogs bool
+	descriptions  []byte
+	description   logcopy.Description
 
 	results        []fetched // by target
 	bytes          int       // of records in results
@@ -198,6 +207,7 @@ type fetched struct {
 	lastStable       wire.Offset
 	logStart         wire.Offset
 	preferredReplica wire.BrokerID // replica that the consumer should fetch from, or NoBroker
+	description      []byte        // of the log, encoded, for a follower; empty: it gets none
 	aborted          []storage.AbortedTransaction
 	isDiverging      bool // the log here differs from what the client fetched before
 	divergingEpoch   wire.LeaderEpoch
@@ -218,6 +228,7 @@ func (f *fetch) read() {
 		f.results = make([]fetched, len(f.targets))
 	}
 	f.bytes, f.available, f.respondNow, f.throttledBytes, f.isHeldBack = 0, 0, false, 0, false
+	f.descriptions = f.descriptions[:0]
 	f.isLeadershipDoubtful = f.follower == wire.NoBroker && !f.broker.MayServeReads()
 	if f.broker.Authorizer != nil && f.follower == wire.NoBroker {
 		f.topicCodes = map[fetchedTopic]wire.ErrorCode{}
@@ -279,6 +290,8 @@ func (f *fetch) noteFollower(o *fetched, t *replica.FetchTarget) {
 				o.slice.Release()
 			}
 			*o = fetched{partition: o.partition, code: code, highWatermark: -1, lastStable: -1, logStart: -1, preferredReplica: wire.NoBroker}
+		} else if f.describesLogs {
+			o.partition.FollowerCompacted(f.follower, f.followerEpoch, t.LeaderEpoch, logcopy.Compaction{CleanedTo: t.CleanedTo, RemovedBelow: t.RemovedBelow})
 		}
 	}
 }
@@ -299,7 +312,7 @@ func (f *fetch) readTarget(o *fetched, t *replica.FetchTarget) {
 	log := p.Log()
 	high := p.HighWatermark()
 	stable := log.LastStableOffset(high)
-	switch c := replication.Compare(replication.Position{Offset: t.Offset, LastEpoch: t.LastEpoch}, log.EpochEndOffset); {
+	switch c := logcopy.Compare(replication.Position{Offset: t.Offset, LastEpoch: t.LastEpoch}, log.EpochEndOffset); {
 	case c.Unknown:
 		o.code = f.outOfRangeCode()
 		return
@@ -328,7 +341,7 @@ func (f *fetch) readTarget(o *fetched, t *replica.FetchTarget) {
 	if f.follower != wire.NoBroker && p.SendingThrottled(f.follower) {
 		maxBytes, minOneBatch = f.limitThrottled(o, maxBytes, minOneBatch)
 	}
-	slice, code, err := log.Read(t.Offset, maxBytes, limit, minOneBatch)
+	slice, code, err := f.readRecords(o, t, maxBytes, limit, minOneBatch)
 	if err != nil {
 		if o.code = f.checkServing(p, t.LeaderEpoch); o.code != wire.ErrNone {
 			return // meanwhile the replica was removed, its disk failed, or it stopped serving this fetch
@@ -349,9 +362,26 @@ func (f *fetch) readTarget(o *fetched, t *replica.FetchTarget) {
 	if o.size > 0 {
 		o.offsetCount = int64(slice.End() - t.Offset)
 	}
-	if f.readCommitted && o.size > 0 {
-		f.findAborted(o, log, t.Offset, limit)
+}
+
+// readRecords reads the batches of a target. It adds to o what must fit these batches: the aborted
+// transactions for a read_committed consumer, and the description of the log for a follower.
+func (f *fetch) readRecords(o *fetched, t *replica.FetchTarget, maxBytes int, limit wire.Offset, minOneBatch bool) (slice storage.Slice, code wire.ErrorCode, err error) {
+	switch log := o.partition.Log(); {
+	case f.describesLogs:
+		slice, code, err = storage.Source{Log: log}.Read(t.Offset, maxBytes, limit, minOneBatch, &f.description)
+		// Without records, a follower needs the description only to learn a higher RemovedBelow.
+		if removed := f.description.RemovedBelow; err == nil && code == wire.ErrNone && (slice.Len() > 0 || removed > t.RemovedBelow && removed <= t.Offset) {
+			start := len(f.descriptions)
+			f.descriptions = f.description.AppendTo(slices.Grow(f.descriptions, 64))
+			o.description = f.descriptions[start:]
+		}
+	case f.readCommitted:
+		slice, o.aborted, code, err = log.ReadCommitted(t.Offset, maxBytes, limit, minOneBatch)
+	default:
+		slice, code, err = log.Read(t.Offset, maxBytes, limit, minOneBatch)
 	}
+	return slice, code, err
 }
 
 // availableOf returns how many bytes of a partition count for minBytes. If maxBytes has kept
@@ -427,19 +457,6 @@ func (f *fetch) nearestReplica(p *replica.Partition, offset wire.Offset) wire.Br
 		}
 	}
 	return found
-}
-
-// findAborted adds the aborted transactions to the result of a target. If that fails, the result
-// becomes an error.
-func (f *fetch) findAborted(o *fetched, log *storage.Log, from, upTo wire.Offset) {
-	aborted, err := log.AbortedTransactions(from, upTo)
-	if err != nil {
-		f.broker.recordReadFailure("read of aborted transactions", o.partition, from, err)
-		o.slice.Release()
-		o.code, o.size = wire.ErrKafkaStorageError, 0
-		return
-	}
-	o.aborted = aborted
 }
 
 // releaseRecords releases the records of all results, which will not be sent.

@@ -71,12 +71,12 @@ func (f *fetch) countResults(reported []int) {
 }
 
 // maxEncodedBytes returns an upper limit for the bytes in fetchWriter.b, which must not grow. A
-// partition takes at most 71 bytes without its aborted transactions, and a topic 30 bytes without
-// its name.
+// partition takes at most 71 bytes without its aborted transactions and the description of its
+// log, and a topic 30 bytes without its name.
 func (f *fetch) maxEncodedBytes(reported []int) int {
 	size := 128
 	for k, i := range reported {
-		size += 80 + 17*len(f.results[i].aborted)
+		size += 80 + 17*len(f.results[i].aborted) + len(f.results[i].description)
 		if k == 0 || !sameTopic(f.targets[reported[k-1]], f.targets[i]) {
 			size += 40 + len(f.targets[i].Topic)
 		}
@@ -91,7 +91,7 @@ func (f *fetch) targetsToReport() []int {
 	reported := make([]int, 0, len(f.targets))
 	for i, t := range f.targets {
 		o := &f.results[i]
-		if f.session.NoteResult(t, o.size, o.code != wire.ErrNone || o.isDiverging || o.preferredReplica != wire.NoBroker, o.highWatermark, o.logStart) || f.isFullFetch {
+		if f.session.NoteResult(t, o.size, o.code != wire.ErrNone || o.isDiverging || o.preferredReplica != wire.NoBroker, o.highWatermark, o.logStart) || f.isFullFetch || len(o.description) > 0 {
 			reported = append(reported, i)
 		}
 	}
@@ -207,8 +207,8 @@ func (w *fetchWriter) appendAborted(o *fetched) {
 	}
 }
 
-// appendTags encodes the tagged fields of a partition: where the logs diverge (tag 0), and the
-// current leader (tag 1).
+// appendTags encodes the tagged fields of a partition: where the logs diverge (tag 0), the
+// current leader (tag 1), and the description of the log (logDescriptionTag).
 func (w *fetchWriter) appendTags(t *replica.SessionTarget, o *fetched) {
 	leader, epoch, hint := w.leaderHint(t, o)
 	count := 0
@@ -216,6 +216,9 @@ func (w *fetchWriter) appendTags(t *replica.SessionTarget, o *fetched) {
 		count++
 	}
 	if hint {
+		count++
+	}
+	if len(o.description) > 0 {
 		count++
 	}
 	w.b = append(w.b, byte(count))
@@ -232,7 +235,16 @@ func (w *fetchWriter) appendTags(t *replica.SessionTarget, o *fetched) {
 		w.b = append(w.b, 0)
 		w.hintedLeaders = append(w.hintedLeaders, leader)
 	}
+	if n := len(o.description); n > 0 {
+		var length [binary.MaxVarintLen32]byte
+		lengthBytes := binary.PutUvarint(length[:], uint64(n+1))
+		w.b = binary.AppendUvarint(binary.AppendUvarint(w.b, logDescriptionTag), uint64(lengthBytes+n))
+		w.b = append(append(w.b, length[:lengthBytes]...), o.description...)
+	}
 }
+
+// logDescriptionTag is the tag of the field LogDescription in the schema of Fetch.
+const logDescriptionTag = 10000
 
 // leaderHint returns the current leader for a client that sent its request to another broker, or
 // with an old leader epoch (KIP-951); false: the response needs no leader, or none is known.

@@ -61,6 +61,7 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 			FlushInterval:        flushInterval(number("flush.ms")),
 			SegmentJitter:        config.Milliseconds(number("segment.jitter.ms")),
 			VerifyTransactions:   s.Bool(m, "transaction.partition.verification.enable"),
+			SharedRemoval:        m.Level() >= metadata.LevelOfLogDescriptions,
 		},
 		Request: replica.Settings{
 			Durability: durability, MinInSync: int(number("min.insync.replicas")), MaxMessageBytes: int(number("max.message.bytes")),

@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -173,7 +174,7 @@ func (h *localReplica) buildResponse(f *fetch) (a fetchResponse) {
 		return a
 	}
 	high := h.partition.HighWatermark()
-	switch c := replication.Compare(f.q.Position, h.log.EpochEndOffset); {
+	switch c := logcopy.Compare(f.q.Position, h.log.EpochEndOffset); {
 	case c.Unknown:
 		a.Code = wire.ErrOffsetOutOfRange
 		return a

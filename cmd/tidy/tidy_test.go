@@ -35,12 +35,13 @@ var allowedImports = map[string][]string{
 	"storage/wal":         {"wire", "storage/vfs"},
 	"storage/clean":       {"wire"},
 	"storage/segment":     {"wire", "storage/vfs"},
-	"storage":             {"wire", "storage/vfs", "storage/wal", "storage/clean", "storage/segment"},
+	"storage":             {"wire", "storage/vfs", "storage/wal", "storage/clean", "storage/segment", "replication/logcopy"},
 	"storage/disk":        {"wire", "storage"},
-	"storage/logdirs":     {"wire", "storage"},
+	"storage/logdirs":     {"wire", "storage", "replication/logcopy"},
 	"storage/kv":          {"wire", "storage/vfs"},
 	"storage/inspect":     {"wire", "storage"},
-	"replication":         {"wire"},
+	"replication":         {"wire", "replication/logcopy"},
+	"replication/logcopy": {"wire"},
 	"replication/burst":   {},
 	"replication/replica": {"wire", "replication", "storage"},
 	"metadata":            {"wire"},
@@ -51,10 +52,10 @@ var allowedImports = map[string][]string{
 	"coordinator/group":   {"wire", "metadata"},
 	"coordinator/offset":  {"wire", "metadata"},
 	"coordinator/runtime": {"wire", "metadata", "coordinator", "storage/kv"},
-	"coordinator/shard":   {"wire", "storage", "storage/kv"},
+	"coordinator/shard":   {"wire", "storage", "storage/kv", "replication/logcopy"},
 	"coordinator/txn":     {"wire"},
 
-	"coordinator/shard/shardtest": {"wire", "coordinator/shard"},
+	"coordinator/shard/shardtest": {"wire", "coordinator/shard", "replication/logcopy"},
 	"coordinator/transactions":    {"wire", "coordinator/shard", "coordinator/txn", "storage/kv"},
 	"cluster/buildinfo":           {},
 	"cluster/datadir":             {"wire", "metadata", "storage/vfs"},
@@ -87,7 +88,7 @@ var allowedImports = map[string][]string{
 
 // purePackages lists the packages that only compute. They start no goroutines, and use no clock,
 // file, socket, lock, logger or random numbers.
-var purePackages = []string{"replication", "replication/burst", "metadata", "metadata/config", "metadata/control", "coordinator/group", "coordinator/offset", "coordinator/txn", "cluster/auth", "wire", "wire/message", "wire/record", "storage/clean"}
+var purePackages = []string{"replication", "replication/burst", "replication/logcopy", "metadata", "metadata/config", "metadata/control", "coordinator/group", "coordinator/offset", "coordinator/txn", "cluster/auth", "wire", "wire/message", "wire/record", "storage/clean"}
 
 // impureImports lists what a pure package must not import.
 var impureImports = []string{"os", "net", "sync", "log", "log/slog", "math/rand", "math/rand/v2", "crypto/rand", "os/exec", "io/fs"}

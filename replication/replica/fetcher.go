@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication"
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -41,8 +42,9 @@ type fetcher struct {
 	backoff         time.Duration
 	lastLogged      time.Time // when an error of the connection was last logged
 	pacing          replication.Pacing
-	pacedPiece      replication.Piece // what was copied with the last response and counts for pacing
-	pacedPartitions []*Partition      // the partitions of pacedPiece
+	pacedPiece      replication.Piece   // what was copied with the last response and counts for pacing
+	source          logcopy.Description // of the partition whose response is being handled
+	pacedPartitions []*Partition        // the partitions of pacedPiece
 }
 
 // maxPieceBytes is the maximum size of a piece of added replicas that is copied at once. Producers
@@ -75,12 +77,16 @@ func (f *fetcher) maxWait() time.Duration {
 
 // fetchState is the state of one partition in the fetcher and its session.
 type fetchState struct {
-	partition       *Partition
-	request         FollowerFetch // the last request
-	maxBytes        int32         // the maximum bytes in the last request
-	inSession       bool          // the leader's fetch session has the values of the last request
-	throttle        *Throttle     // counts the bytes of the response; nil: they are not throttled
-	leaderWatermark wire.Offset   // the leader's high watermark in the last response; -1: there was none
+	partition *Partition
+	request   FollowerFetch // the last request
+	maxBytes  int32         // the maximum bytes in the last request
+	inSession bool          // the leader's fetch session has the values of the last request
+	// mustLeaveSession says that the session has this partition from before it was opened again, as
+	// after a move to another log directory. The leader would not respond for it until something
+	// changes. So one request removes it from the session, and the next one adds it again.
+	mustLeaveSession bool
+	throttle         *Throttle   // counts the bytes of the response; nil: they are not throttled
+	leaderWatermark  wire.Offset // the leader's high watermark in the last response; -1: there was none
 	// caughtUp says that the follower had all acknowledged records at the last response. Such a
 	// follower is not throttled (Kafka does the same with replicas in sync).
 	caughtUp bool
@@ -208,10 +214,7 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 	f.mu.Lock()
 	for key, p := range f.mu.partitions {
 		if s := f.states[key]; s == nil || s.partition != p {
-			if s != nil && s.inSession {
-				f.toForget = append(f.toForget, key)
-			}
-			f.states[key] = &fetchState{partition: p, leaderWatermark: -1}
+			f.states[key] = &fetchState{partition: p, leaderWatermark: -1, mustLeaveSession: s != nil && (s.inSession || s.mustLeaveSession)}
 		}
 	}
 	for key, s := range f.states {
@@ -226,6 +229,7 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 	o, maxWait := &f.owner.opts, f.maxWait()
 	m := &message.FetchRequest{
 		ReplicaID: wire.NoBroker, MaxWaitMs: int32(maxWait.Milliseconds()), MinBytes: 1, MaxBytes: o.MaxBytes, SessionID: session, SessionEpoch: epoch,
+		DescribeLogs: f.owner.env.describesLogs(),
 	}
 	if epoch == 0 {
 		m.MaxWaitMs = 0 // so that the session exists soon: only then can the leader be nudged
@@ -238,6 +242,11 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 	topics := map[wire.TopicID]int{}
 	var budget requestBudget
 	for key, s := range f.states {
+		if s.mustLeaveSession {
+			s.mustLeaveSession, f.toForget, m.MaxWaitMs = false, append(f.toForget, key), 0
+			due++
+			continue
+		}
 		if wait := s.retryAt.Sub(now); wait > 0 {
 			untilDue = min(untilDue, wait)
 			continue
@@ -289,6 +298,7 @@ func addToRequest(m *message.FetchRequest, topics map[wire.TopicID]int, key wire
 	m.Topics[i].Partitions = append(m.Topics[i].Partitions, message.FetchRequestPartition{
 		Partition: key.Partition, CurrentLeaderEpoch: s.request.Epoch, FetchOffset: s.request.Offset, LastFetchedEpoch: s.request.LastEpoch,
 		LogStartOffset: s.request.Start, PartitionMaxBytes: s.maxBytes, HighWatermark: s.partition.HighWatermark(),
+		CleanedTo: s.request.CleanedTo, RemovedBelow: s.request.RemovedBelow,
 	})
 }
 
@@ -364,6 +374,12 @@ func (f *fetcher) handlePartition(now time.Time, key wire.TopicIDPartition, a *m
 		Code: a.ErrorCode, HighWatermark: a.HighWatermark, LogStart: a.LogStartOffset,
 		Diverges: a.DivergingEpoch.EndOffset >= 0, DivergingEpoch: a.DivergingEpoch.Epoch, DivergingEnd: a.DivergingEpoch.EndOffset,
 	}
+	if len(a.LogDescription) > 0 {
+		if err := f.source.Decode(a.LogDescription); err != nil {
+			return fmt.Errorf("broker %d: %w", f.leader, err)
+		}
+		response.Source = &f.source
+	}
 	if s.throttle != nil && len(a.Records) > 0 {
 		s.throttle.Spend(len(a.Records))
 	}
@@ -380,6 +396,11 @@ func (f *fetcher) handlePartition(now time.Time, key wire.TopicIDPartition, a *m
 	case kind == replication.Retry, kind == replication.Wait:
 		f.owner.log.Debug("partition leader refused a fetch; retrying", "partition", s.partition.Name, "leader", f.leader, "code", a.ErrorCode.String())
 		s.backoff = min(max(2*s.backoff, 2*time.Millisecond), f.owner.opts.Backoff)
+	case kind == replication.ClearLog && response.Source != nil:
+		f.owner.log.Info("emptied the log to copy it again: the partition leader has removed tombstones or markers that it lacks", "partition", s.partition.Name, "leader", f.leader,
+			"fetched_from", s.request.Offset, "removed_below", response.Source.RemovedBelow)
+		s.backoff = 0
+		return nil
 	case kind == replication.Truncate, kind == replication.ClearLog:
 		f.owner.log.Info("truncated the log to agree with the partition leader's", "partition", s.partition.Name, "leader", f.leader, "epoch", s.request.Epoch,
 			"fetched_from", s.request.Offset, "diverging_epoch", a.DivergingEpoch.Epoch, "end", s.partition.log.End())

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/replication"
+	"github.com/kraftgo/kraftgo/replication/logcopy"
+	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
@@ -65,22 +67,16 @@ type FollowerFetch struct {
 	Epoch wire.LeaderEpoch
 	replication.Position
 	Start wire.Offset // start of the follower's log
-}
-
-// position returns the end of the log and the epoch of the last record.
-func (p *Partition) position() replication.Position {
-	end := p.log.End()
-	if end <= p.log.Start() {
-		return replication.Position{Offset: end, LastEpoch: wire.NoLeaderEpoch}
-	}
-	return replication.Position{Offset: end, LastEpoch: p.log.EpochAt(end - 1)}
+	// CleanedTo and RemovedBelow say how far the follower's log is compacted (see package logcopy).
+	// They are 0 unless Env.DescribesLogs returns true.
+	CleanedTo, RemovedBelow wire.Offset
 }
 
 // NextFetch returns the next fetch from a leader. The result ok is false if the partition does not
 // follow this leader. If damage was found in the log after it was opened, the fetch begins the
 // replacement of the whole log, unless the cluster relies on this replica.
 func (p *Partition) NextFetch(leader wire.BrokerID) (request FollowerFetch, ok bool) {
-	at := p.position()
+	at := storage.Receiver{Log: p.log}.Position()
 	damaged := p.log.Suspect() != "" && p.log.Intact() < at.Offset
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +86,11 @@ func (p *Partition) NextFetch(leader wire.BrokerID) (request FollowerFetch, ok b
 	if damaged && !p.mu.reliedOn {
 		p.mu.follower.RequireRefetch()
 	}
-	return FollowerFetch{p.mu.follower.Epoch(), p.mu.follower.FetchPosition(at), p.log.Start()}, true
+	request = FollowerFetch{Epoch: p.mu.follower.Epoch(), Position: p.mu.follower.FetchPosition(at), Start: p.log.Start()}
+	if c := p.log.Compacted(); max(c.CleanedTo, c.RemovedBelow) > 0 && p.env.describesLogs() {
+		request.CleanedTo, request.RemovedBelow = c.CleanedTo, c.RemovedBelow
+	}
+	return request, true
 }
 
 // errBadRecords means that a leader has sent damaged records.
@@ -101,7 +101,10 @@ var errBadRecords = errors.New("damaged records from the leader")
 // RecordBytes, FirstBatchStart and FirstBatchLast of the response empty. After an error, the caller
 // may fetch again.
 func (p *Partition) HandleResponse(request FollowerFetch, response replication.Response, records []byte) (replication.ActionKind, error) {
-	records, err := usableBatches(records, request.Epoch)
+	records, err := usableBatches(records, request.Epoch, response.Source)
+	if err == nil {
+		err = storage.CheckPlaces(records, request.Offset, response.Source)
+	}
 	if err != nil {
 		return replication.Fail, fmt.Errorf("%s: %w: %w", p.Name, errBadRecords, err)
 	}
@@ -114,15 +117,13 @@ func (p *Partition) HandleResponse(request FollowerFetch, response replication.R
 	p.responseLock.Lock()
 	defer p.responseLock.Unlock()
 	validatedBefore, action := p.decide(request, response)
+	receiver := storage.Receiver{Log: p.log}
 	switch action.Kind {
 	case replication.Append, replication.AppendFrom:
 		if action.Kind == replication.AppendFrom {
-			if err := p.log.TruncateFullyAndStartAt(action.Offset); err != nil {
-				return replication.Fail, err
-			}
 			p.watermark.Store(int64(action.Offset))
 		}
-		if err := p.appendFromLeader(records, action); err != nil {
+		if err := p.appendFromLeader(records, action, response.Source); err != nil {
 			return replication.Fail, err
 		}
 		// From now on the log agrees with the leader's, so the leader may count what is synced.
@@ -134,24 +135,37 @@ func (p *Partition) HandleResponse(request FollowerFetch, response replication.R
 		if mutant.WatermarkBeforeTruncate.On() {
 			p.watermark.Store(int64(min(response.HighWatermark, p.log.End())))
 		}
-		if _, err := p.log.Truncate(action.Offset); err != nil {
+		if err := receiver.Apply(action.Decision(), nil, nil); err != nil {
+			if storage.IsDamage(err) && !p.isReliedOn() {
+				p.requireRefetch() // damage hides the place of the cut
+			}
 			return replication.Fail, err
 		}
 		p.lowerWatermark()
 	case replication.ClearLog:
-		if err := p.log.TruncateFullyAndStartAt(action.Offset); err != nil {
+		if err := receiver.Apply(action.Decision(), nil, nil); err != nil {
 			p.requireRefetch()
 			return replication.Fail, err
 		}
 		p.watermark.Store(int64(action.Offset))
 	case replication.Fail:
+		if len(records) > 0 {
+			return action.Kind, fmt.Errorf("%s: %w: a batch at offset %d answers a fetch from %d", p.Name, errBadRecords, response.FirstBatchStart, request.Offset)
+		}
 		return action.Kind, fmt.Errorf("%s: the leader's response (%+v) does not fit the fetch (%+v)", p.Name, response, request)
 	}
 	return action.Kind, nil
 }
 
-// requireRefetch makes the follower try again to empty its log, after an attempt has failed. It
-// fetches nothing itself.
+// isReliedOn reports whether this follower may be elected.
+func (p *Partition) isReliedOn() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.reliedOn
+}
+
+// requireRefetch makes the follower empty its log, after an attempt to cut it has failed. It fetches
+// nothing itself.
 func (p *Partition) requireRefetch() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,27 +177,27 @@ func (p *Partition) requireRefetch() {
 // decide returns the action that a response requires. The result validatedBefore says that the log
 // was already known to agree with the leader's before this response.
 func (p *Partition) decide(request FollowerFetch, response replication.Response) (validatedBefore bool, _ replication.Action) {
-	start, at := p.log.Start(), p.position()
+	log := storage.Receiver{Log: p.log}.State()
+	if p.Settings().Compact && !p.env.describesLogs() {
+		log.Committed = p.HighWatermark() // the leader does not say which tombstones it has removed
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f := p.mu.follower
 	if f == nil {
 		return false, replication.Action{Kind: replication.Ignore}
 	}
-	validatedBefore = f.Validated()
-	return validatedBefore, f.HandleResponse(request.Epoch, request.Position, response, start, at, p.log.EpochEndOffset)
+	validatedBefore, log.IsReliedOn = f.Validated(), p.mu.reliedOn
+	return validatedBefore, f.HandleResponse(request.Epoch, request.Position, response, log)
 }
 
 // appendFromLeader appends the leader's records, and adopts its log start and high watermark.
-func (p *Partition) appendFromLeader(records []byte, action replication.Action) error {
-	if len(records) > 0 {
-		_, code, err := p.log.AppendAsFollower(records)
-		if err == nil && code != wire.ErrNone {
-			err = code
+func (p *Partition) appendFromLeader(records []byte, action replication.Action, source *logcopy.Description) error {
+	if err := (storage.Receiver{Log: p.log}).Apply(action.Decision(), records, source); err != nil {
+		if errors.Is(err, storage.ErrCorrupt) {
+			err = fmt.Errorf("%w: %w", errBadRecords, err)
 		}
-		if err != nil {
-			return fmt.Errorf("%s: append as follower: %w", p.Name, err)
-		}
+		return fmt.Errorf("%s: append as follower: %w", p.Name, err)
 	}
 	end := p.log.End()
 	// Set the log start before the high watermark. The first batch can still contain deleted
@@ -226,8 +240,9 @@ func (p *Partition) adoptWatermark(to wire.Offset) {
 // A leader sends records directly from the files of its log. While it sends a response, another
 // leader may be elected, and the old one may truncate its log and fetch from the new leader. Then
 // the rest of the response may have the new leader's records. The response does not report that the
-// logs diverge there, since it was made before the truncation (KAFKA-18723).
-func usableBatches(records []byte, epoch wire.LeaderEpoch) ([]byte, error) {
+// logs diverge there, since it was made before the truncation (KAFKA-18723). If the very first
+// batch has a newer epoch than the description of the leader's log, its epoch is damaged.
+func usableBatches(records []byte, epoch wire.LeaderEpoch, source *logcopy.Description) ([]byte, error) {
 	rest := records
 	for len(rest) > 0 {
 		h, remaining, err := batch.Next(rest)
@@ -241,6 +256,9 @@ func usableBatches(records []byte, epoch wire.LeaderEpoch) ([]byte, error) {
 			return nil, err
 		}
 		if h.LeaderEpoch() > epoch && !mutant.NewerEpochs.On() {
+			if source != nil && len(rest) == len(records) {
+				return nil, source.CheckBatch(h.BaseOffset(), h.NextOffset(), h.LeaderEpoch())
+			}
 			break
 		}
 		rest = remaining

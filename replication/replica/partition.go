@@ -53,6 +53,9 @@ type Env struct {
 	OnBadRecords func(p *Partition, leader wire.BrokerID, from wire.Offset)
 	// OnReplicated is called after a partition has appended records from its leader. It may be nil.
 	OnReplicated func(p *Partition, bytes int)
+	// DescribesLogs reports whether brokers send each other how far their logs are compacted (see
+	// package logcopy). nil: they do not.
+	DescribesLogs func() bool
 
 	// shrinks counts how often an ISR became smaller, and expands how often one became larger.
 	shrinks, expands *atomic.Int64
@@ -157,6 +160,7 @@ func NewPartition(name wire.TopicPartition, id wire.TopicIDPartition, env *Env, 
 	}
 	p := &Partition{Name: name, ID: id, log: log, env: env, traffic: &Traffic{}}
 	p.settings.Store(&s)
+	watermark = max(watermark, log.CleanedTo()) // only committed records are cleaned
 	p.watermark.Store(int64(max(log.Start(), min(watermark, log.End()))))
 	p.mu.watermarkWaits, p.mu.logEndWaits = map[*FetchWait]struct{}{}, map[*FetchWait]struct{}{}
 	p.mu.leaderID = wire.NoBroker
@@ -196,6 +200,7 @@ func (p *Partition) Lead(a replication.Assignment) {
 	}
 	s := p.Settings()
 	p.roleLock.Lock()
+	_ = p.log.BeginLeading() // an error closes the log, which retires the partition
 	if a.Epoch > p.log.LatestEpoch() {
 		p.log.AssignEpoch(a.Epoch)
 	}

@@ -20,6 +20,8 @@ type FetchTarget struct {
 	LeaderEpoch wire.LeaderEpoch // the leader epoch that the client expects, or NoLeaderEpoch
 	LastEpoch   wire.LeaderEpoch // the leader epoch of the record before Offset, or NoLeaderEpoch
 	LogStart    wire.Offset      // start of a follower's log
+	// CleanedTo and RemovedBelow say how far a follower's log is compacted (see package logcopy).
+	CleanedTo, RemovedBelow wire.Offset
 }
 
 type targetKey struct {

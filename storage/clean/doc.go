@@ -26,7 +26,7 @@
 //     see the tombstone. The end of that time, the delete horizon, is in the batch's header.
 //   - Records of aborted transactions are removed. A transaction's marker stays as long as any
 //     batch of its transaction does, and then until a delete horizon.
-//   - Tombstones and markers stay beyond their delete horizon while another replica may lack them
+//   - Tombstones and markers stay beyond their delete horizon while another replica may need them
 //     ([Options.KeepExpired]). Kafka has no such rule.
 //   - The last batch of an active producer stays, if need be without records, since a broker finds
 //     the producer's sequence number in it. So does the batch that ends at the high watermark.

@@ -17,8 +17,10 @@ type Options struct {
 	Now wire.Timestamp
 	// DeleteRetentionMs is the topic's delete.retention.ms.
 	DeleteRetentionMs int64
-	// KeepExpired makes tombstones and markers stay, even if their delete horizon has passed.
+	// KeepExpired makes tombstones and markers stay, even if their delete horizon has passed. It does
+	// not apply to batches that end at or below RemoveBelow.
 	KeepExpired bool
+	RemoveBelow wire.Offset
 	// HighWatermark is that of the partition. A batch that ends there stays, if need be without
 	// records: consumers advance only with the batches that they read, and could not reach the
 	// high watermark without it.
@@ -66,6 +68,7 @@ type Filter struct {
 	isKept       []bool // for each record of the batch; reused
 	keepNext     bool   // see KeepNext
 	report       Report
+	keptExpired  wire.Offset // see KeptExpired
 }
 
 // NewFilter returns a filter that removes the older records of the keys in m.
@@ -137,10 +140,10 @@ func (f *Filter) filterControl(h batch.Header) (batch.Header, error) {
 	switch {
 	case isNeeded:
 		return h, nil
-	case hasHorizon && f.mayRemove(horizon):
+	case hasHorizon && f.mayRemove(h, horizon):
 		return f.removeAll(h)
 	case hasHorizon:
-		f.noteHorizon(horizon)
+		f.noteKept(h, horizon)
 		return h, nil
 	}
 	if horizon = f.newHorizon(); horizon == wire.NoTimestamp {
@@ -173,14 +176,14 @@ func (f *Filter) filterRecords(h batch.Header) (batch.Header, error) {
 	}
 	defer expanded.Release()
 	horizon, hasHorizon := h.DeleteHorizon()
-	kept, hasTombstone, err := f.chooseRecords(h, expanded.Records, hasHorizon && f.mayRemove(horizon))
+	kept, hasTombstone, err := f.chooseRecords(h, expanded.Records, hasHorizon && f.mayRemove(h, horizon))
 	if err != nil || kept == 0 {
 		return nil, err
 	}
 	switch {
 	case !hasTombstone:
 	case hasHorizon:
-		f.noteHorizon(horizon)
+		f.noteKept(h, horizon)
 	case h.LastOffset() < f.options.End:
 		horizon = f.newHorizon()
 	default:
@@ -272,10 +275,22 @@ func (f *Filter) rewrite(h batch.Header, plain []byte, horizon wire.Timestamp, i
 	return f.rewriter.Finish()
 }
 
-// mayRemove reports whether tombstones and markers with this delete horizon are removed.
-func (f *Filter) mayRemove(horizon wire.Timestamp) bool {
-	return horizon <= f.options.Now && !f.options.KeepExpired
+// mayRemove reports whether the tombstones or the marker of a batch with this delete horizon are
+// removed.
+func (f *Filter) mayRemove(h batch.Header, horizon wire.Timestamp) bool {
+	return horizon <= f.options.Now && (!f.options.KeepExpired || h.NextOffset() <= f.options.RemoveBelow)
 }
+
+// noteKept is called for a batch with a delete horizon whose tombstones or marker stay.
+func (f *Filter) noteKept(h batch.Header, horizon wire.Timestamp) {
+	if f.noteHorizon(horizon); horizon <= f.options.Now && f.keptExpired == 0 {
+		f.keptExpired = h.NextOffset()
+	}
+}
+
+// KeptExpired returns the offset past the first batch whose tombstones or marker have stayed only
+// because of Options.KeepExpired. It returns 0 if there is none.
+func (f *Filter) KeptExpired() wire.Offset { return f.keptExpired }
 
 // newHorizon returns the delete horizon for tombstones and markers that have none yet. It is
 // [wire.NoTimestamp] if they must stay for ever.

@@ -113,7 +113,9 @@ func (t *transactions) readControl(h batch.Header) (isNeeded bool, aborted Abort
 			delete(t.aborted, id)
 			return a.hasBatch, a.AbortedTransaction, nil
 		}
-		return false, aborted, nil
+		// A copy of a log has no entry for a transaction whose batches were empty when it got them.
+		// The marker stays with these batches all the same.
+		fallthrough
 	case batch.ControlCommit:
 		_, isNeeded = t.committed[id]
 		delete(t.committed, id)

@@ -110,15 +110,16 @@ func (s *Set) runMove(ctx context.Context, m *move) error {
 	s.mu.Unlock()
 	// The partition is closed while finish runs. So the copy is synced before, and then gets what
 	// was appended during that sync.
-	err := copyLog(ctx, source, m.copy, s.pace)
+	c := &copier{source: source, to: m.copy}
+	err := c.catchUp(ctx, s.pace)
 	if err == nil {
 		err = m.copy.Sync()
 	}
 	if err == nil {
-		err = copyLog(ctx, source, m.copy, s.pace)
+		err = c.catchUp(ctx, s.pace)
 	}
 	if err == nil {
-		err = s.options.Exchange(m.replica, func() error { return s.finish(ctx, m, from, source) })
+		err = s.options.Exchange(m.replica, func() error { return s.finish(ctx, m, from, c) })
 	}
 	if err != nil {
 		return errors.Join(err, to.Delete(key))
@@ -128,15 +129,18 @@ func (s *Set) runMove(ctx context.Context, m *move) error {
 
 // finish copies what was appended to the source since it was last copied, and then deletes the
 // source. The partition is closed meanwhile.
-func (s *Set) finish(ctx context.Context, m *move, from *disk.Disk, source *storage.Log) error {
-	key := m.replica.Key()
+func (s *Set) finish(ctx context.Context, m *move, from *disk.Disk, c *copier) error {
+	key, source := m.replica.Key(), c.source
 	if from.Log(key) != source || from.Err() != nil || s.workingAt(m.path) == nil {
 		return fmt.Errorf("%w: it was deleted, or a directory has failed", ErrCannotMove)
 	}
 	if why := source.Suspect(); why != "" {
 		return fmt.Errorf("%w: damage was found in it: %s", ErrCannotMove, why)
 	}
-	err := copyLog(ctx, source, m.copy, func(context.Context, int, time.Duration) {}) // no pauses, since clients wait
+	err := c.catchUp(ctx, func(context.Context, int, time.Duration) {}) // no pauses, since clients wait
+	if err == nil {
+		err = c.complete()
+	}
 	if err == nil {
 		err = m.copy.Sync()
 	}
@@ -186,103 +190,8 @@ func (s *Set) workingAt(path string) *disk.Disk {
 	return nil
 }
 
-const (
-	// copyBytes is how many bytes are copied at a time.
-	copyBytes = 1 << 20
-	// maxCopyPause bounds the pause after each of these copies.
-	maxCopyPause = 100 * time.Millisecond
-)
-
-// copyLog copies records until the copy has all that the source had when the last portion was read.
-// It calls pause after each portion, with the size of the portion and the time that it took.
-func copyLog(ctx context.Context, source, to *storage.Log, pause func(ctx context.Context, bytes int, took time.Duration)) error {
-	var portion []byte
-	for ctx.Err() == nil {
-		begun, end := time.Now(), source.End()
-		if err := prepareCopy(source, to); err != nil {
-			return err
-		}
-		from := to.End()
-		records, code, err := source.Read(from, copyBytes, end, true)
-		if err != nil {
-			return err
-		}
-		if code != wire.ErrNone { // the source was cut meanwhile
-			continue
-		}
-		portion = slices.Grow(portion[:0], records.Len())[:records.Len()]
-		_, err = records.ReadInto(portion)
-		records.Release()
-		if err != nil {
-			return err
-		}
-		if err := appendPortion(source, to, from, portion); err != nil {
-			return err
-		}
-		// If nothing was read, compaction has removed all records from there to the end of the
-		// source.
-		if to.End() >= end || len(portion) == 0 && to.End() == from {
-			_, err := to.SetLogStart(source.Start())
-			return err
-		}
-		pause(ctx, len(portion), time.Since(begun))
-	}
-	return ctx.Err()
-}
-
-// prepareCopy cuts off the records of the copy that the source does not have any more, so that the
-// copy can continue at its end. In three cases it empties the copy instead, which then begins anew
-// at the source's start: if the copy starts above the source's start, if it ends below the source's
-// start, and if it ends above the source's end.
-func prepareCopy(source, to *storage.Log) error {
-	if err := cutDifferent(source, to); err != nil {
-		return err
-	}
-	if start := source.Start(); to.Start() > start || to.End() < start || to.End() > source.End() {
-		return to.TruncateFullyAndStartAt(start)
-	}
-	return nil
-}
-
-// appendPortion appends records to a copy. The parameter from is the offset at which the copy ended
-// before the records were read from the source. Since then, the source may have been truncated, and
-// may have got other records below `from`. In that case appendPortion cuts off the records of the
-// copy that differ from the source, and does not append the new ones. After an append, cutDifferent
-// could not find the difference any more, since it compares only the latest leader epochs.
-func appendPortion(source, to *storage.Log, from wire.Offset, records []byte) error {
-	if err := cutDifferent(source, to); err != nil || to.End() != from || len(records) == 0 {
-		return err
-	}
-	if _, code, err := to.AppendAsFollower(records); err != nil || code != wire.ErrNone {
-		return cmp.Or(err, fmt.Errorf("copy records from offset %d to %s: error code %v", from, to.Dir(), code))
-	}
-	return nil
-}
-
-// cutDifferent cuts off the records of a copy that the source does not have any more: it was
-// truncated, and may have got other records at the same offsets.
-func cutDifferent(source, to *storage.Log) error {
-	for {
-		last := to.LatestEpoch()
-		if last == wire.NoLeaderEpoch {
-			return nil
-		}
-		epoch, end := source.EpochEndOffset(last)
-		if epoch == last && end >= to.End() {
-			return nil
-		}
-		if epoch != last {
-			// The source has no such epoch. So it has none of the copy's records with that epoch.
-			_, end = to.EpochEndOffset(last - 1)
-		}
-		if _, err := to.Truncate(max(to.Start(), min(end, to.End()))); err != nil {
-			return err
-		}
-		if to.End() == to.Start() {
-			return nil
-		}
-	}
-}
+// maxCopyPause bounds the pause after each portion that is copied.
+const maxCopyPause = 100 * time.Millisecond
 
 // rateCheckInterval is how often a move that waits looks whether its rate was changed.
 const rateCheckInterval = time.Second
@@ -346,7 +255,7 @@ func (s *Set) Moves() []Moving {
 
 // copiedTo returns the offset up to which a replica that moves was copied. Nothing at or above this
 // offset may be cleaned. Otherwise the cleaner could remove a tombstone that was not copied yet,
-// and the copy would keep the older value that this tombstone deletes.
+// and the copy would have to begin again.
 func (s *Set) copiedTo(key wire.TopicIDPartition) wire.Offset {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

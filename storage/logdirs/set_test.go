@@ -498,17 +498,11 @@ func TestACopyHasNoGapAfterATruncation(t *testing.T) {
 	write(t, s, source, 1, "a")
 	write(t, s, source, 3, "d", "e", "f")
 	from, to := s.Log(source.Key()), s.Log(target.Key())
-	slice, code, err := from.Read(3, 1<<20, from.End(), true)
-	if err != nil || code != wire.ErrNone {
-		t.Fatal(err, code)
+	c := copier{source: from, to: to}
+	if isInRange, err := c.read(from.End()); err != nil || !isInRange || len(c.portion) == 0 {
+		t.Fatalf("read returned %v, %v and %d bytes; want records", isInRange, err, len(c.portion))
 	}
-	records := make([]byte, slice.Len())
-	_, err = slice.ReadInto(records)
-	slice.Release()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := appendPortion(from, to, 3, records); err != nil {
+	if _, err := c.write(true); err != nil {
 		t.Fatal(err)
 	}
 	if got := read(t, to); got != "a" {

@@ -98,13 +98,13 @@ func (s *Segment) lastBoundary(f *File, first, want, limit int64, minOne bool, c
 	}
 	stop := first
 	next := noOffset
-	_, err = s.Walk(f, max(first, int64(e.position)), limit, func(h batch.Header, p int64) bool {
+	_, err = s.walkInOrder(f, max(first, int64(e.position)), limit, func(h batch.Header, p int64) bool {
 		if p+int64(h.Size()) > want && !(minOne && p == first) {
 			stop, next = p, h.BaseOffset()
 			return false
 		}
 		stop, next = p+int64(h.Size()), h.NextOffset()
-		return stop < want
+		return true // the next header shows whether this batch is in its place
 	})
 	if err == nil && next != noOffset {
 		s.setCursor(next, stop, cuts)

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -81,14 +82,19 @@ func (s *Segment) StartBeforePosition(position int64) (int64, error) {
 // Seek returns the boundary before the first batch whose last offset is o or higher. If no batch
 // has such an offset, Seek returns the end of the segment. It walks over the batch headers from the
 // last index entry at or before o. The parameter size is how many bytes of the segment may be read.
+//
+// The error wraps ErrCorrupt if one of these batches is out of place. Otherwise a damaged base
+// offset would hide a batch, or show it at another offset.
 func (s *Segment) Seek(f io.ReaderAt, o wire.Offset, size int64) (Boundary, error) {
-	from, err := s.StartBeforeOffset(o)
+	e, err := s.floorOffset(s.relative(o))
 	if err != nil {
 		return Boundary{}, err
 	}
-	found := Boundary{Offset: s.End()}
+	from := int64(e.position)
+	var found Boundary
 	search := func() error {
-		found.Position, err = s.Walk(f, from, size, func(h batch.Header, _ int64) bool {
+		found.Offset = s.End()
+		found.Position, err = s.walkInOrder(f, from, size, func(h batch.Header, _ int64) bool {
 			if h.LastOffset() < o {
 				return true
 			}
@@ -99,13 +105,32 @@ func (s *Segment) Seek(f io.ReaderAt, o wire.Offset, size int64) (Boundary, erro
 	}
 	// An index entry for o points to a batch that begins at or below o. If the batch at that
 	// position begins past o, the entry is wrong, and the batch with the offset o may be before it
-	// in the file. So the search begins again at the start of the segment. Without this check, a
-	// damaged index would hide records.
-	if err = search(); err == nil && from > 0 && found.Position == from && found.Offset > o {
+	// in the file. If the entry has o itself, that batch must not be skipped. In both cases the
+	// search begins again at the start of the segment. Without this check, a damaged index or base
+	// offset would hide records.
+	if err = search(); err == nil && from > 0 && (found.Position == from && found.Offset > o || found.Position > from && s.absolute(e.offset) == o) {
 		from = 0
 		err = search()
 	}
 	return found, err
+}
+
+// walkInOrder is Walk with a check of the offsets, which the checksum of a batch does not cover.
+// The error wraps ErrCorrupt if a batch overlaps with the one before it, or reaches past the end of
+// the segment.
+func (s *Segment) walkInOrder(f io.ReaderAt, position, end int64, visit func(h batch.Header, position int64) bool) (int64, error) {
+	next, limit := s.Base, s.End()
+	var misplaced error
+	position, err := s.Walk(f, position, end, func(h batch.Header, p int64) bool {
+		if h.BaseOffset() < next || h.BaseOffset() >= limit || h.NextOffset() > limit {
+			misplaced = fmt.Errorf("%w: %s%s at position %d: a batch has the offsets %d to %d, which are not between %d and the end of the segment at %d",
+				ErrCorrupt, s.Path, LogSuffix, p, h.BaseOffset(), h.LastOffset(), next, limit)
+			return false
+		}
+		next = h.NextOffset()
+		return visit(h, p)
+	})
+	return position, cmp.Or(err, misplaced)
 }
 
 // VisitHeaders calls visit with the header and the position of each batch that has records in

@@ -10,7 +10,8 @@ import "github.com/kraftgo/kraftgo/wire"
 // (KIP-113).
 //
 // Fault is a field of kraftgo: the reason why clients cannot write to the partition or read it.
-// CompactionFault is another: the reason why the broker cannot compact its replica. Kafka does not
+// CompactionFault is another: the reason why the broker cannot compact its replica. RemovalDelay
+// names the replicas because of which the partition's leader keeps expired tombstones. Kafka does not
 // use tags as high as these, and its clients skip tags that they do not know.
 //
 // v3: an error for the whole response. v4: the space of the disk (KIP-827). v5: cordoned
@@ -163,6 +164,7 @@ type DescribeLogDirsResponsePartition struct {
 	IsFutureKey     bool
 	Fault           string // v2+, tag 10000
 	CompactionFault string // v2+, tag 10001
+	RemovalDelay    string // v2+, tag 10002
 }
 
 // APIKey returns KeyDescribeLogDirs.
@@ -418,6 +420,8 @@ func (m *DescribeLogDirsResponsePartition) decodeTags(r *wire.Reader, version in
 			m.Fault = r.String(true)
 		case t.Tag == 10001:
 			m.CompactionFault = r.String(true)
+		case t.Tag == 10002:
+			m.RemovalDelay = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -438,6 +442,11 @@ func (m *DescribeLogDirsResponsePartition) size(version int16) int {
 			size := 0
 			size += wire.SizeString(m.CompactionFault, true)
 			n += wire.SizeTag(10001, size)
+		}
+		if m.RemovalDelay != "" {
+			size := 0
+			size += wire.SizeString(m.RemovalDelay, true)
+			n += wire.SizeTag(10002, size)
 		}
 	}
 	return n
@@ -463,6 +472,9 @@ func (m *DescribeLogDirsResponsePartition) appendTags(b []byte, version int16) [
 	if m.CompactionFault != "" {
 		tags++
 	}
+	if m.RemovalDelay != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.Fault != "" {
 		size := 0
@@ -475,6 +487,12 @@ func (m *DescribeLogDirsResponsePartition) appendTags(b []byte, version int16) [
 		size += wire.SizeString(m.CompactionFault, true)
 		b = wire.AppendTag(b, 10001, size)
 		b = wire.AppendString(b, m.CompactionFault, true)
+	}
+	if m.RemovalDelay != "" {
+		size := 0
+		size += wire.SizeString(m.RemovalDelay, true)
+		b = wire.AppendTag(b, 10002, size)
+		b = wire.AppendString(b, m.RemovalDelay, true)
 	}
 	return b
 }

@@ -20,6 +20,10 @@ import "github.com/kraftgo/kraftgo/wire"
 // v15: replica id and epoch are in a tagged field (KIP-903).
 // v16: the response has the addresses of the right leaders (KIP-951).
 // v18: the high watermark of the follower (KIP-1166).
+//
+// The fields with tags from 10000 on are kraftgo's own, and only its brokers use them, from level 3
+// of kraftgo.version on. With DescribeLogs, a follower says how far its logs are compacted, and gets
+// a description of the leader's log with the records (package replication/logcopy).
 type FetchRequest struct {
 	ClusterID       *string                  // v12+, tag 0
 	ReplicaID       wire.BrokerID            // v0-14, default -1
@@ -33,6 +37,7 @@ type FetchRequest struct {
 	Topics          []FetchRequestTopic
 	ForgottenTopics []FetchRequestForgottenTopic // v7+
 	RackID          string                       // v11+
+	DescribeLogs    bool                         // v18, tag 10000
 }
 
 // FetchRequestReplicaState is a part of [FetchRequest] in versions 15+.
@@ -58,6 +63,8 @@ type FetchRequestPartition struct {
 	PartitionMaxBytes  int32
 	ReplicaDirectoryID wire.UUID   // v17+, tag 0
 	HighWatermark      wire.Offset // v18, tag 1, default 9223372036854775807
+	CleanedTo          wire.Offset // v18, tag 10000
+	RemovedBelow       wire.Offset // v18, tag 10001
 }
 
 // FetchRequestForgottenTopic is a part of [FetchRequest] in versions 7+.
@@ -164,6 +171,8 @@ func (m *FetchRequest) decodeTags(r *wire.Reader, version int16) {
 			m.ClusterID = r.NullableString(true)
 		case t.Tag == 1 && version >= 15:
 			m.ReplicaState.decode(r, version)
+		case t.Tag == 10000 && version == 18:
+			m.DescribeLogs = r.Bool()
 		default:
 			r.SkipTag()
 		}
@@ -211,6 +220,11 @@ func (m *FetchRequest) Size(version int16) int {
 			size := 0
 			size += m.ReplicaState.size(version)
 			n += wire.SizeTag(1, size)
+		}
+		if version == 18 && (m.DescribeLogs) {
+			size := 0
+			size += 1
+			n += wire.SizeTag(10000, size)
 		}
 	}
 	return n
@@ -261,6 +275,9 @@ func (m *FetchRequest) appendTags(b []byte, version int16) []byte {
 	if version >= 15 && (!m.ReplicaState.isDefault()) {
 		tags++
 	}
+	if version == 18 && (m.DescribeLogs) {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.ClusterID != nil {
 		size := 0
@@ -273,6 +290,12 @@ func (m *FetchRequest) appendTags(b []byte, version int16) []byte {
 		size += m.ReplicaState.size(version)
 		b = wire.AppendTag(b, 1, size)
 		b = m.ReplicaState.appendTo(b, version)
+	}
+	if version == 18 && (m.DescribeLogs) {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendBool(b, m.DescribeLogs)
 	}
 	return b
 }
@@ -421,6 +444,10 @@ func (m *FetchRequestPartition) decodeTags(r *wire.Reader, version int16) {
 			m.ReplicaDirectoryID = r.UUID()
 		case t.Tag == 1 && version == 18:
 			m.HighWatermark = wire.Offset(r.Int64())
+		case t.Tag == 10000 && version == 18:
+			m.CleanedTo = wire.Offset(r.Int64())
+		case t.Tag == 10001 && version == 18:
+			m.RemovedBelow = wire.Offset(r.Int64())
 		default:
 			r.SkipTag()
 		}
@@ -450,6 +477,16 @@ func (m *FetchRequestPartition) size(version int16) int {
 			size := 0
 			size += 8
 			n += wire.SizeTag(1, size)
+		}
+		if version == 18 && (m.CleanedTo != 0) {
+			size := 0
+			size += 8
+			n += wire.SizeTag(10000, size)
+		}
+		if version == 18 && (m.RemovedBelow != 0) {
+			size := 0
+			size += 8
+			n += wire.SizeTag(10001, size)
 		}
 	}
 	return n
@@ -483,6 +520,12 @@ func (m *FetchRequestPartition) appendTags(b []byte, version int16) []byte {
 	if version == 18 && (m.HighWatermark != 9223372036854775807) {
 		tags++
 	}
+	if version == 18 && (m.CleanedTo != 0) {
+		tags++
+	}
+	if version == 18 && (m.RemovedBelow != 0) {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if version >= 17 && (!m.ReplicaDirectoryID.IsZero()) {
 		size := 0
@@ -495,6 +538,18 @@ func (m *FetchRequestPartition) appendTags(b []byte, version int16) []byte {
 		size += 8
 		b = wire.AppendTag(b, 1, size)
 		b = wire.AppendInt64(b, int64(m.HighWatermark))
+	}
+	if version == 18 && (m.CleanedTo != 0) {
+		size := 0
+		size += 8
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendInt64(b, int64(m.CleanedTo))
+	}
+	if version == 18 && (m.RemovedBelow != 0) {
+		size := 0
+		size += 8
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendInt64(b, int64(m.RemovedBelow))
 	}
 	return b
 }
@@ -578,6 +633,7 @@ type FetchResponsePartition struct {
 	AbortedTransactions  []FetchResponseAbortedTransaction // v4+, nil is null
 	PreferredReadReplica wire.BrokerID                     // v11+, default -1
 	Records              []byte                            // nil is null, aliases the decoded buffer
+	LogDescription       []byte                            // v18, tag 10000, aliases the decoded buffer
 }
 
 // FetchResponseDivergingEpoch is a part of [FetchResponse] in versions 12+.
@@ -906,6 +962,8 @@ func (m *FetchResponsePartition) decodeTags(r *wire.Reader, version int16) {
 			m.CurrentLeader.decode(r, version)
 		case t.Tag == 2:
 			m.SnapshotID.decode(r, version)
+		case t.Tag == 10000 && version == 18:
+			m.LogDescription = r.Bytes(true)
 		default:
 			r.SkipTag()
 		}
@@ -947,6 +1005,11 @@ func (m *FetchResponsePartition) size(version int16) int {
 			size := 0
 			size += m.SnapshotID.size(version)
 			n += wire.SizeTag(2, size)
+		}
+		if version == 18 && (len(m.LogDescription) > 0) {
+			size := 0
+			size += wire.SizeBytes(m.LogDescription, true)
+			n += wire.SizeTag(10000, size)
 		}
 	}
 	return n
@@ -990,6 +1053,9 @@ func (m *FetchResponsePartition) appendTags(b []byte, version int16) []byte {
 	if !m.SnapshotID.isDefault() {
 		tags++
 	}
+	if version == 18 && (len(m.LogDescription) > 0) {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if !m.DivergingEpoch.isDefault() {
 		size := 0
@@ -1008,6 +1074,12 @@ func (m *FetchResponsePartition) appendTags(b []byte, version int16) []byte {
 		size += m.SnapshotID.size(version)
 		b = wire.AppendTag(b, 2, size)
 		b = m.SnapshotID.appendTo(b, version)
+	}
+	if version == 18 && (len(m.LogDescription) > 0) {
+		size := 0
+		size += wire.SizeBytes(m.LogDescription, true)
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendBytes(b, m.LogDescription, true)
 	}
 	return b
 }

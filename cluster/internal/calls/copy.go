@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -25,12 +26,22 @@ func (r copyResponse) encode() []byte {
 	b := wire.AppendInt64(make([]byte, 0, 24+len(r.Batches)), int64(r.Next))
 	b = wire.AppendInt64(b, int64(r.CleanedTo))
 	b = wire.AppendInt32(b, int32(r.total))
+	if r.Source != nil {
+		b = wire.AppendBytes(b, r.Source.AppendTo(nil), true)
+	}
 	return append(b, r.Batches...)
 }
 
-func decodeCopyResponse(b []byte) (c copyResponse, err error) {
+// decodeCopyResponse decodes a response. isDescribed is the field Described of the request.
+func decodeCopyResponse(b []byte, isDescribed bool) (c copyResponse, err error) {
 	r := wire.NewReader(b)
 	c.Next, c.CleanedTo, c.total = wire.Offset(r.Int64()), wire.Offset(r.Int64()), int(r.Int32())
+	if isDescribed {
+		c.Source = new(logcopy.Description)
+		if err := c.Source.Decode(r.Bytes(true)); err != nil {
+			return c, err
+		}
+	}
 	c.Batches = r.Raw(r.Remaining())
 	return c, r.Err()
 }
@@ -40,14 +51,14 @@ func decodeCopyResponse(b []byte) (c copyResponse, err error) {
 // the next call has to continue. The call does not count as a fetch of a follower. Every broker
 // knows this call if the level of the metadata is at least [metadata.LevelOfRepairs].
 func (c *Client) CopyRecords(ctx context.Context, b *metadata.BrokerInfo, key wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
-	request := copyRequest{Partition: key, From: q.From, UpTo: q.UpTo, CleanedTo: q.CleanedTo}
+	request := describedCopyRequest{copyRequest{Partition: key, From: q.From, UpTo: q.UpTo, CleanedTo: q.CleanedTo}, q.AbortedBelow, q.Described}
 	var batches []byte
 	for {
 		body, err := c.requestCopy(ctx, b, request)
 		if err != nil {
 			return storage.Copied{}, fmt.Errorf("broker %d at %s: %w", b.Broker, b.Internal, err)
 		}
-		response, err := decodeCopyResponse(body)
+		response, err := decodeCopyResponse(body, q.Described)
 		if err != nil {
 			return storage.Copied{}, fmt.Errorf("broker %d's response: %w", b.Broker, err)
 		}
@@ -65,7 +76,7 @@ func (c *Client) CopyRecords(ctx context.Context, b *metadata.BrokerInfo, key wi
 
 // requestCopy sends a copyRequest over the connection for relayed requests, so that heartbeats do
 // not wait for the response.
-func (c *Client) requestCopy(ctx context.Context, b *metadata.BrokerInfo, request copyRequest) ([]byte, error) {
+func (c *Client) requestCopy(ctx context.Context, b *metadata.BrokerInfo, request describedCopyRequest) ([]byte, error) {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
@@ -91,7 +102,7 @@ func (c *Client) RequestLogCheck(ctx context.Context, b *metadata.BrokerInfo, ke
 // serveCopyRecords returns records of a replica on this broker. If they are damaged, it returns an
 // error, and this broker checks its log.
 func (s *Server) serveCopyRecords(body []byte) ([]byte, error) {
-	var q copyRequest
+	var q describedCopyRequest
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, fmt.Errorf("a request for records: %w", err)
 	}
@@ -103,7 +114,7 @@ func (s *Server) serveCopyRecords(body []byte) ([]byte, error) {
 	if p == nil {
 		return nil, fmt.Errorf("this broker has no replica of partition %d of topic %s", q.Partition.Partition, q.Partition.Topic)
 	}
-	c, err := p.CopyRecords(storage.Wanted{From: q.From, UpTo: q.UpTo, CleanedTo: q.CleanedTo})
+	c, err := p.CopyRecords(storage.Wanted{From: q.From, UpTo: q.UpTo, CleanedTo: q.CleanedTo, AbortedBelow: q.AbortedBelow, Described: q.Described})
 	if storage.IsDamage(err) {
 		s.opts.CheckLog(q.Partition, q.From)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/rpc"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -57,8 +58,24 @@ func TestCopiedRecordsKeepTheirForm(t *testing.T) {
 	if want := "\x00\x00\x00\x00\x00\x00\x01\x02" + "\x00\x00\x00\x00\x00\x00\x00\x03" + "\x00\x00\x00\x07" + "tches"; string(got) != want {
 		t.Errorf("the response is %q, want %q", got, want)
 	}
-	if _, err := decodeCopyResponse(got[:19]); err == nil {
+	if _, err := decodeCopyResponse(got[:19], false); err == nil {
 		t.Error("a response that ends within its head was decoded; want an error")
+	}
+}
+
+// From level 3 on, a request may ask for a description, which comes before the batches.
+func TestDescribedRecordsKeepTheirForm(t *testing.T) {
+	request, err := json.Marshal(describedCopyRequest{copyRequest{UpTo: 9}, 4, true})
+	if want := `"UpTo":9,"CleanedTo":0,"Skip":0,"AbortedBelow":4,"Described":true}`; err != nil || !strings.HasSuffix(string(request), want) {
+		t.Errorf("the request is %s (%v), want it to end with %s", request, err, want)
+	}
+	source := &logcopy.Description{Next: 9, Compaction: logcopy.Compaction{CleanedTo: 3, CleanedEpoch: 1, RemovedBelow: 2}}
+	encoded := partOf(storage.Copied{Batches: []byte("batches"), Source: source}, 0).encode()
+	if want := "\x07\x00\x12\x06\x02\x04\x00" + "batches"; string(encoded[20:]) != want {
+		t.Errorf("after its head, the response has %q, want %q", encoded[20:], want)
+	}
+	if got, err := decodeCopyResponse(encoded, true); err != nil || got.Source.Compaction != source.Compaction || string(got.Batches) != "batches" {
+		t.Errorf("decoded %+v, %v; want the description and the batches", got, err)
 	}
 }
 

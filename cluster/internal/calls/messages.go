@@ -85,6 +85,15 @@ type copyRequest struct {
 	Skip      int                   `json:"Skip"`
 }
 
+// describedCopyRequest is a copyRequest with the other fields of [storage.Wanted]. These are set
+// only from metadata.LevelOfLogDescriptions on. If Described is set, the response has a description
+// of the log before the batches.
+type describedCopyRequest struct {
+	copyRequest
+	AbortedBelow wire.Offset `json:"AbortedBelow,omitempty"`
+	Described    bool        `json:"Described,omitempty"`
+}
+
 // checkRequest is for a broker that has sent damaged records of a partition. These records begin at
 // Offset. The broker then checks its log there.
 type checkRequest struct {

@@ -105,7 +105,7 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 		decode  func([]byte) (any, error) // nil: the server decodes the message while it serves it
 	}{
 		{"sync reports", FollowerLinks{Broker: 2}.encodeReports(3, []replica.Report{{Partition: partition, LeaderEpoch: 5, Durable: 6}}), nil, nil},
-		{"copy records response", copied.encode(), copied, func(b []byte) (any, error) { return decodeCopyResponse(b) }},
+		{"copy records response", copied.encode(), copied, func(b []byte) (any, error) { return decodeCopyResponse(b, false) }},
 		{"relay request", relayed.encode(), relayed, func(b []byte) (any, error) { return decodeRelay(b) }},
 		{"unread request", encodeOffsets(offsets), offsets, func(b []byte) (any, error) { return decodeOffsets(b) }},
 		{"unread response", encodeUnread(unread), unread, func(b []byte) (any, error) { return appendUnread(nil, b, 1) }},

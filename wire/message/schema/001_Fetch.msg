@@ -12,6 +12,10 @@
 # v15: replica id and epoch are in a tagged field (KIP-903).
 # v16: the response has the addresses of the right leaders (KIP-951).
 # v18: the high watermark of the follower (KIP-1166).
+#
+# The fields with tags from 10000 on are kraftgo's own, and only its brokers use them, from level 3
+# of kraftgo.version on. With DescribeLogs, a follower says how far its logs are compacted, and gets
+# a description of the leader's log with the records (package replication/logcopy).
 api 1 Fetch 0-18 flexible 12+
 
 request
@@ -38,11 +42,14 @@ request
       PartitionMaxBytes   int32
       ReplicaDirectoryId  uuid         17+ tag 0
       HighWatermark       offset       18+ tag 1 = 9223372036854775807
+      CleanedTo           offset       18+ tag 10000
+      RemovedBelow        offset       18+ tag 10001
   ForgottenTopics  []ForgottenTopic  7+
     Topic       string       7-12
     TopicId     topicId      13+
     Partitions  []partition  7+
   RackId           string            11+
+  DescribeLogs     bool              18+ tag 10000
 
 response
   ThrottleTimeMs  int32           1+
@@ -71,6 +78,7 @@ response
         FirstOffset  offset      4+
       PreferredReadReplica  broker                 11+ = -1
       Records               records?
+      LogDescription        bytes                  18+ tag 10000
   NodeEndpoints   []NodeEndpoint  16+ tag 0
     NodeId  broker   16+
     Host    string   16+

@@ -2,7 +2,8 @@
 # (KIP-113).
 #
 # Fault is a field of kraftgo: the reason why clients cannot write to the partition or read it.
-# CompactionFault is another: the reason why the broker cannot compact its replica. Kafka does not
+# CompactionFault is another: the reason why the broker cannot compact its replica. RemovalDelay
+# names the replicas because of which the partition's leader keeps expired tombstones. Kafka does not
 # use tags as high as these, and its clients skip tags that they do not know.
 #
 # v3: an error for the whole response. v4: the space of the disk (KIP-827). v5: cordoned
@@ -29,6 +30,7 @@ response
         IsFutureKey     bool
         Fault           string    2+ tag 10000
         CompactionFault string    2+ tag 10001
+        RemovalDelay    string    2+ tag 10002
     TotalBytes   int64    4+ = -1
     UsableBytes  int64    4+ = -1
     IsCordoned   bool     5+

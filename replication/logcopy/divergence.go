@@ -1,9 +1,22 @@
-package replication
+package logcopy
 
 import (
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )
+
+// Position is the position from which a follower fetches: the end of its log, and the epoch of the
+// last record.
+type Position struct {
+	Offset    wire.Offset
+	LastEpoch wire.LeaderEpoch // NoLeaderEpoch: the log is empty
+}
+
+// EpochEnds looks up an epoch in a log. It returns the largest epoch in the log that is not above
+// the given one, and the offset where this epoch ends. If the given epoch is above all epochs in
+// the log, EpochEnds returns NoLeaderEpoch. If it is below all of them, EpochEnds returns either
+// NoLeaderEpoch or the given epoch with the start of the log's first epoch.
+type EpochEnds func(wire.LeaderEpoch) (wire.LeaderEpoch, wire.Offset)
 
 // Comparison is the result of comparing a follower's position with the leader's log. The zero value
 // means that the two logs agree up to the position.
@@ -11,8 +24,7 @@ type Comparison struct {
 	Unknown  bool // LastEpoch of the position is above all epochs in the leader's log
 	Diverges bool // the logs differ before the position
 	// If the logs diverge, Epoch is the largest epoch in the leader's log that is not above
-	// LastEpoch of the position, and End is where this epoch ends in the leader's log. They become
-	// DivergingEpoch and DivergingEnd of the [Response].
+	// LastEpoch of the position, and End is where this epoch ends in the leader's log.
 	Epoch wire.LeaderEpoch
 	End   wire.Offset
 }
