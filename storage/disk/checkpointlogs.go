@@ -147,10 +147,17 @@ func (m *maintainer) checkpointLogs(dirty []*replica, syncers int) error {
 // If the disk was full, the next checkpoint includes the logs again.
 func (m *maintainer) noteCheckpoints(all []checkpointResult) error {
 	d := m.d
+	m.noting.Lock()
+	defer m.noting.Unlock()
 	d.mu.Lock()
+	// The cleaner may have made a later checkpoint of a log meanwhile, and cleaned up to it. So the
+	// recovery point goes back only after a truncation.
+	all = slices.DeleteFunc(all, func(c checkpointResult) bool {
+		return c.fullErr == nil && cmp.Or(cmp.Compare(c.timesLowered, c.r.timesLowered), cmp.Compare(c.recoveryPoint, c.r.recoveryPoint)) < 0
+	})
 	for _, c := range all {
 		if c.fullErr == nil {
-			c.r.recoveryPoint = c.recoveryPoint
+			c.r.recoveryPoint, c.r.timesLowered = c.recoveryPoint, c.timesLowered
 		}
 	}
 	d.mu.Unlock()

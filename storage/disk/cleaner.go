@@ -41,18 +41,20 @@ type cleaner struct {
 	// No other lock is taken while mu is locked.
 	mu struct {
 		sync.Mutex
-		options CleanerOptions
-		running int           // goroutines
-		changed chan struct{} // closed when options have changed
-		busy    map[wire.TopicIDPartition]bool
-		faults  map[wire.TopicIDPartition]error // of logs that cannot be cleaned; see markUncleanable
-		total   storage.Cleaned                 // of all cleanings since the directory was opened
+		options  CleanerOptions
+		running  int           // goroutines
+		changed  chan struct{} // closed when options have changed
+		busy     map[wire.TopicIDPartition]bool
+		faults   map[wire.TopicIDPartition]error     // of logs that cannot be cleaned; see markUncleanable
+		failedAt map[wire.TopicIDPartition]time.Time // when each of faults was last seen
+		total    storage.Cleaned                     // of all cleanings since the directory was opened
 	}
 }
 
 func newCleaner(d *Disk) *cleaner {
 	c := &cleaner{d: d, stopped: make(chan struct{})}
 	c.mu.changed, c.mu.busy, c.mu.faults = make(chan struct{}), map[wire.TopicIDPartition]bool{}, map[wire.TopicIDPartition]error{}
+	c.mu.failedAt = map[wire.TopicIDPartition]time.Time{}
 	return c
 }
 
@@ -123,31 +125,35 @@ func (c *cleaner) hasTooManyThreads() bool {
 	return c.mu.running > c.mu.options.Threads
 }
 
-// cleanDue cleans logs until none is due, the dirtiest first. It uses mapBytes bytes of memory for
-// the keys.
+// cleanDue cleans logs until none is due. It uses mapBytes bytes of memory for the keys. All logs
+// are measured once for each round of cleanings, and not once for each cleaning.
 func (c *cleaner) cleanDue(mapBytes int64) {
 	var keys *clean.OffsetMap
-	tried := map[wire.TopicIDPartition]bool{}
-	for !isClosed(c.stopped) && !c.hasTooManyThreads() {
-		r := c.take(tried)
-		if r == nil {
-			return
+	done := map[wire.TopicIDPartition]bool{}
+	for due := c.dueLogs(done); len(due) > 0; due = c.dueLogs(done) {
+		for _, r := range due {
+			if isClosed(c.stopped) || c.hasTooManyThreads() {
+				return
+			}
+			if !c.take(r.Key()) {
+				continue
+			}
+			if keys == nil {
+				keys = newOffsetMap(mapBytes)
+			}
+			result, err := c.clean(r.replica, keys)
+			if err != nil {
+				c.markUncleanable(r.replica, err)
+			} else {
+				c.clearFault(r.Key())
+			}
+			// If the map has no room for all keys of the log, the log needs several cleanings. But if
+			// nothing could be cleaned, only the next call of cleanDue tries the log again.
+			done[r.Key()] = err != nil || result.BytesRead == 0
+			c.mu.Lock()
+			delete(c.mu.busy, r.Key())
+			c.mu.Unlock()
 		}
-		if keys == nil {
-			keys = newOffsetMap(mapBytes)
-		}
-		result, err := c.clean(r, keys)
-		if err != nil {
-			c.markUncleanable(r, err)
-		} else {
-			c.clearFullFault(r.Key())
-		}
-		// If the map has no room for all keys of the log, the log needs several cleanings. But if
-		// nothing could be cleaned, only the next call of cleanDue tries the log again.
-		tried[r.Key()] = err != nil || result.BytesRead == 0
-		c.mu.Lock()
-		delete(c.mu.busy, r.Key())
-		c.mu.Unlock()
 	}
 }
 
@@ -177,32 +183,34 @@ func (c *cleaner) clean(r *replica, keys *clean.OffsetMap) (storage.Cleaned, err
 
 // markUncleanable notes that a log could not be cleaned, unless it is being closed. If the disk is
 // full, the cleaner tries again in each round, since retention may make room. Otherwise the log is
-// not cleaned any more until damage in it was repaired, or the directory is opened again.
+// checked for damage, and is not cleaned until that was repaired, or faultRetryPause has passed.
 func (c *cleaner) markUncleanable(r *replica, err error) {
 	if errors.Is(err, errCleanerStopped) || errors.Is(err, storage.ErrClosed) {
 		return
 	}
+	now := c.d.options.Now()
 	c.mu.Lock()
 	isKnown := storage.IsFull(err) && storage.IsFull(c.mu.faults[r.Key()])
-	c.mu.faults[r.Key()] = err
+	c.mu.faults[r.Key()], c.mu.failedAt[r.Key()] = err, now
 	c.mu.Unlock()
 	if isKnown {
 		return
 	}
-	if errors.Is(err, storage.ErrCorrupt) {
-		c.d.checkWholeLog(r.Key())
+	if !storage.IsFull(err) {
+		c.d.CheckWholeLog(r.Key())
 	}
 	if c.d.options.OnUncleanable != nil {
 		c.d.options.OnUncleanable(r.Key(), err)
 	}
 }
 
-// clearFault allows the cleaner to clean a log again. It is called after damage in the log was
-// repaired.
+// clearFault allows the cleaner to clean a log again. It is called after a cleaning has succeeded,
+// and after damage in the log was repaired or is gone.
 func (c *cleaner) clearFault(key wire.TopicIDPartition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.mu.faults, key)
+	delete(c.mu.failedAt, key)
 }
 
 // clearFullFault forgets that a log could not be cleaned on a full disk.
@@ -211,66 +219,12 @@ func (c *cleaner) clearFullFault(key wire.TopicIDPartition) {
 	defer c.mu.Unlock()
 	if storage.IsFull(c.mu.faults[key]) {
 		delete(c.mu.faults, key)
+		delete(c.mu.failedAt, key)
 	}
 }
 
 func newOffsetMap(bytes int64) *clean.OffsetMap {
 	return clean.NewOffsetMap(int(bytes), clean.Seed{rand.Uint64(), rand.Uint64()})
-}
-
-// take returns the log of which the largest part is dirty, among those that have to be cleaned and
-// are not marked in `tried`. It marks the log as busy, and the caller removes this mark after the
-// cleaning. If there is no such log, take returns nil.
-func (c *cleaner) take(tried map[wire.TopicIDPartition]bool) *replica {
-	for {
-		best := c.dirtiest(tried)
-		if best == nil {
-			return nil
-		}
-		c.mu.Lock()
-		isBusy := c.mu.busy[best.Key()]
-		c.mu.busy[best.Key()] = true
-		c.mu.Unlock()
-		if !isBusy { // otherwise another thread has just taken it
-			return best
-		}
-	}
-}
-
-// dirtiest finds the log for take, and does not mark it as busy.
-func (c *cleaner) dirtiest(tried map[wire.TopicIDPartition]bool) (best *replica) {
-	ratio := 0.0
-	for _, r := range c.d.replicasByName() {
-		settings := r.log.Options().Compaction
-		if settings == nil || tried[r.Key()] || !c.mayClean(r.Key()) {
-			continue
-		}
-		err := r.log.RollOutdated()
-		var dirt storage.Dirt
-		if err == nil {
-			dirt, err = r.log.Dirt(c.limit(r))
-		}
-		if err != nil {
-			c.markUncleanable(r, err)
-			continue
-		}
-		if !dirt.IsDue(settings) {
-			c.clearFullFault(r.Key())
-			continue
-		}
-		if part := dirt.Ratio(); best == nil || part > ratio {
-			best, ratio = r, part
-		}
-	}
-	return best
-}
-
-// mayClean reports whether a log is not being cleaned, and markUncleanable has not excluded it.
-func (c *cleaner) mayClean(key wire.TopicIDPartition) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	fault := c.mu.faults[key]
-	return !c.mu.busy[key] && (fault == nil || storage.IsFull(fault))
 }
 
 // limit returns the offset up to which a log may be cleaned: the high watermark, or the recovery

@@ -24,6 +24,9 @@ type maintainer struct {
 	appendedBytes atomic.Int64 // to all logs, since the last checkpoint began
 	hastened      atomic.Bool  // the next checkpoint begins early, because of appendedBytes
 
+	// noting is held while the results of checkpoints are written. The cleaner makes checkpoints too.
+	noting sync.Mutex
+
 	// No other lock is taken while mu is locked.
 	mu struct {
 		sync.Mutex

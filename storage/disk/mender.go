@@ -86,8 +86,8 @@ func (d *Disk) CheckLog(key wire.TopicIDPartition, at wire.Offset) {
 	d.mender.add(&suspicion{suspicionKey: suspicionKey{key, at}})
 }
 
-// checkWholeLog is CheckLog for all segments.
-func (d *Disk) checkWholeLog(key wire.TopicIDPartition) {
+// CheckWholeLog is CheckLog for all segments.
+func (d *Disk) CheckWholeLog(key wire.TopicIDPartition) {
 	d.mender.add(&suspicion{suspicionKey: suspicionKey{key, 0}, coversLaterSegments: true})
 }
 
@@ -208,6 +208,9 @@ func (m *mender) mend(s *suspicion, current suspicion) {
 		m.remove(s)
 	case current.damage == nil:
 		m.verify(r, s)
+	case !errors.Is(current.err, storage.ErrNotSealed) && m.isGone(r, s.at):
+		m.remove(s)
+		d.cleaner.clearFault(s.replica)
 	default:
 		hasReplaced, err := m.repair(r, s.at)
 		if err == nil && hasReplaced {
@@ -224,10 +227,23 @@ func (m *mender) mend(s *suspicion, current suspicion) {
 			return
 		}
 		m.remove(s)
-		if hasReplaced {
+		if d.cleaner.clearFault(s.replica); hasReplaced {
 			m.finish(s, current)
 		}
 	}
+}
+
+// isGone checks a damaged segment again before it is repaired or reported. It reports whether the
+// damage is gone, for example because the segment was cut or replaced.
+func (m *mender) isGone(r *replica, base wire.Offset) bool {
+	v, isChecked, err := r.log.VerifySegment(base, func(int) error { return m.ctx.Err() })
+	if !isChecked || err != nil {
+		return false
+	}
+	if v.Base != base {
+		m.noteVerified(r, v) // the damage may be in a segment with another start now
+	}
+	return v.Base != base || v.Damage == nil
 }
 
 // repair replaces the segment that starts at an offset by the records of another replica.
@@ -254,7 +270,6 @@ func (m *mender) finish(s *suspicion, current suspicion) {
 	m.mu.Lock()
 	m.mu.total.Repaired++
 	m.mu.Unlock()
-	m.d.cleaner.clearFault(s.replica)
 	m.report(s.replica, Damage{Damage: *current.damage, IsRepaired: true})
 }
 

@@ -301,7 +301,7 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 	}
 	point, known := d.recoveryPoints[e.DirName()]
 	first := min(point, slot.limit)
-	r := &replica{entry: e, keeper: &keeper{d: d, entry: e, data: slot, storedPoint: first}, recoveryPoint: first}
+	r := &replica{entry: e, keeper: &keeper{d: d, entry: e, data: slot, storedPoint: first}, recoveryPoint: first, timesLowered: -1}
 	config := storage.Config{
 		FS: d.logFS, Dir: d.options.Dir + "/" + e.DirName(), TopicID: e.TopicID, Partition: e.Partition, Listed: listed, Files: d.files,
 		Kept: storage.Kept{
@@ -316,7 +316,7 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 	if d.options.OnDurable != nil {
 		config.OnDurable = func(o wire.Offset) { d.options.OnDurable(key, o) }
 	}
-	config.OnDamage = func(error) { d.checkWholeLog(key) }
+	config.OnDamage = func(error) { d.CheckWholeLog(key) }
 	log, recovery, err := storage.Open(config, d.options.LogOptions(e.Replica))
 	if err != nil {
 		return nil, recovery, err

@@ -49,8 +49,8 @@ type Options struct {
 	// use.
 	OnDamage func(wire.TopicIDPartition, Damage)
 	// OnUncleanable is called when a compacted log could not be cleaned, if it is not nil. That log
-	// is not cleaned any more until damage in it was repaired, or until the next Open. On a full
-	// disk, the log is tried again, and OnUncleanable is called only for the first failure in a row.
+	// is tried again when damage in it was repaired, and otherwise every ten minutes. On a full
+	// disk, it is tried in each round, and OnUncleanable is called only for the first failure in a row.
 	OnUncleanable func(wire.TopicIDPartition, error)
 	// BeforeClean is called before a compacted log is cleaned, and returns an offset. The cleaner
 	// leaves all records at or above this offset as they are, because a reader still needs them.

@@ -121,6 +121,9 @@ func (s *Set) runMove(ctx context.Context, m *move) error {
 	if err == nil {
 		err = s.options.Exchange(m.replica, func() error { return s.finish(ctx, m, from, c) })
 	}
+	if errors.Is(err, storage.ErrCorrupt) {
+		from.CheckWholeLog(key)
+	}
 	if err != nil {
 		return errors.Join(err, to.Delete(key))
 	}
