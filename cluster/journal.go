@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
@@ -96,4 +97,13 @@ func (j *journal) EpochBefore(p wire.TopicIDPartition, o wire.Offset) wire.Leade
 		return wire.NoLeaderEpoch
 	}
 	return partition.Log().EpochAt(o - 1)
+}
+
+// Compacted returns what compaction may have removed from the log of a partition.
+func (j *journal) Compacted(p wire.TopicIDPartition) logcopy.Compaction {
+	partition := j.partition(p)
+	if partition == nil {
+		return logcopy.Compaction{}
+	}
+	return partition.Log().Compacted()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/shard/shardtest"
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -26,6 +27,9 @@ func (l *generatedLog) Read(_ wire.TopicIDPartition, from wire.Offset, maxBytes 
 	return l.raw[at:min(len(l.raw), at+maxBytes/l.batchBytes*l.batchBytes)], nil
 }
 
+func (l *generatedLog) Compacted(wire.TopicIDPartition) logcopy.Compaction {
+	return logcopy.Compaction{}
+}
 func (l *generatedLog) EpochBefore(wire.TopicIDPartition, wire.Offset) wire.LeaderEpoch { return 1 }
 
 // BenchmarkApply measures how fast a log of committed offsets is applied to an empty store.

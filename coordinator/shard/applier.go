@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -28,6 +29,9 @@ type applier struct {
 	// tableBehind is true if the table must be loaded before its next use.
 	tableBehind bool
 	applied     kv.Applied // the position up to which the log was applied to the store; its Topic is zero if nothing was applied
+	// inherited is the state of the log when this applier began with an empty store, or else zero.
+	// The store is a copy of the log, and follows the rule of package logcopy.
+	inherited logcopy.Compaction
 
 	stopped chan struct{} // closed by stop
 	ended   chan struct{} // closed when the applier has ended and does not write any more
@@ -61,7 +65,8 @@ func (a *applier) IsStopped() bool {
 }
 
 // findStart sets a.applied to the position from which the log must be applied. If the store has
-// records of another history of the log, findStart removes the partition from the store.
+// records of another history of the log, or lacks tombstones that the log may have removed,
+// findStart removes the partition from the store.
 func (a *applier) findStart() error {
 	applied, err := a.store.Applied()
 	if err != nil {
@@ -77,11 +82,28 @@ func (a *applier) findStart() error {
 		}
 		applied = kv.Applied{}
 	}
+	if applied != (kv.Applied{}) && !a.mayContinue(applied.Next) {
+		a.opts.Log.Info("the log has removed tombstones that the offset store lacks: applying the log from its start", "topic", a.opts.Topic, "partition", a.id.Partition, "applied", applied.Next)
+		if err := a.store.Drop(); err != nil {
+			return err
+		}
+		applied = kv.Applied{}
+	}
 	if applied == (kv.Applied{}) {
-		applied.Next = start
+		applied.Next, a.inherited = start, a.opts.Journal.Compacted(a.id)
 	}
 	a.applied, a.tableBehind = applied, true
 	return nil
+}
+
+// mayContinue reports whether a store that has the log up to an offset needs none of the tombstones
+// and markers that the log may have removed.
+func (a *applier) mayContinue(next wire.Offset) bool {
+	log := a.opts.Journal.Compacted(a.id)
+	if log.RemovedBelow == a.inherited.RemovedBelow { // the log itself removes only below its CleanedTo
+		log.RemovedBelow = min(log.RemovedBelow, log.CleanedTo)
+	}
+	return logcopy.MayContinue(next, a.inherited.CleanedTo, log.RemovedBelow)
 }
 
 // dropIfAhead removes the partition from the store if records at or past the offset `end` were
@@ -101,14 +123,15 @@ func (a *applier) dropIfAhead(end wire.Offset) error {
 //
 // The high watermark may be lower than the offset up to which the store has the log: after a start,
 // or after a truncation. Then follow does nothing. Only when the high watermark is
-// higher can findStart decide whether the log has another history.
+// higher can findStart decide whether the log has another history. follow also does nothing while
+// the log is an incomplete copy of a compacted one, since the next applier could not continue.
 func (a *applier) follow() error {
 	applied, err := a.store.Applied()
 	if err != nil {
 		return err
 	}
 	_, high, _ := a.opts.Journal.Bounds(a.id)
-	if high == 0 || applied.Topic == a.id.Topic && applied.Next >= high {
+	if high == 0 || applied.Topic == a.id.Topic && applied.Next >= high || high < a.opts.Journal.Compacted(a.id).RemovedBelow {
 		return nil
 	}
 	if err := a.findStart(); err != nil {
@@ -137,6 +160,7 @@ func (a *applier) applyLog() error {
 		if a.IsStopped() {
 			return ErrStopped
 		}
+		cleanedTo := a.opts.Journal.Compacted(a.id).CleanedTo // before the batches, for which it must hold
 		raw, err := a.opts.Journal.Read(a.id, a.applied.Next, maxReadBytes)
 		if err != nil {
 			return fmt.Errorf("read %s-%d at %d: %w", a.opts.Topic, a.id.Partition, a.applied.Next, err)
@@ -144,10 +168,13 @@ func (a *applier) applyLog() error {
 		if !a.applied.Topic.IsZero() && !a.logContains(a.applied) { // the log of a follower may be truncated at any time, and filled again
 			return fmt.Errorf("%s-%d: the records before offset %d are not those that were applied to the store", a.opts.Topic, a.id.Partition, a.applied.Next)
 		}
+		if !a.applied.Topic.IsZero() && !a.mayContinue(a.applied.Next) {
+			return fmt.Errorf("%s-%d: tombstones from offset %d on were removed before they were applied to the store", a.opts.Topic, a.id.Partition, a.applied.Next)
+		}
 		if len(raw) == 0 {
 			return nil
 		}
-		if err := a.applyBatches(raw); err != nil {
+		if err := a.applyBatches(raw, cleanedTo); err != nil {
 			return err
 		}
 	}
@@ -157,7 +184,7 @@ func (a *applier) applyLog() error {
 // the store together. But a compressed batch may be large after decompression. So after each
 // compressed batch, the collected changes are written before the next batch is decoded. They are
 // also written before the marker of a transaction, since the table may read the store then.
-func (a *applier) applyBatches(raw []byte) error {
+func (a *applier) applyBatches(raw []byte, cleanedTo wire.Offset) error {
 	changes, at := a.store.NewBatch(), a.applied // at is the position after the changes
 	for len(raw) > 0 {
 		h, rest, err := batch.Next(raw)
@@ -170,7 +197,7 @@ func (a *applier) applyBatches(raw []byte) error {
 			}
 			err = a.applyControl(changes, h)
 		} else if err == nil {
-			err = a.applyRecords(changes, h)
+			err = a.applyRecords(changes, h, cleanedTo)
 		}
 		if err != nil {
 			a.tableBehind = true
@@ -189,12 +216,16 @@ func (a *applier) applyBatches(raw []byte) error {
 }
 
 // applyRecords adds the changes of one batch of the log. It omits records that are applied already.
-func (a *applier) applyRecords(changes *kv.Batch, h batch.Header) error {
+// A batch below cleanedTo is committed, and does not wait for its marker, which may be gone.
+func (a *applier) applyRecords(changes *kv.Batch, h batch.Header, cleanedTo wire.Offset) error {
 	plain, err := h.Plain(nil, maxPlainBytes)
 	if err != nil {
 		return err
 	}
 	it, producer := h.Iterate(plain), h.ProducerID()
+	if h.BaseOffset() < cleanedTo {
+		producer = wire.NoProducerID
+	}
 	var r batch.Record
 	for it.Next(&r) {
 		if r.Offset >= a.applied.Next {

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
@@ -35,6 +36,8 @@ type Journal interface {
 	// EpochBefore returns the leader epoch of the last record before an offset; NoLeaderEpoch if
 	// the log does not have that record, or does not reach up to the offset.
 	EpochBefore(p wire.TopicIDPartition, o wire.Offset) wire.LeaderEpoch
+	// Compacted returns what compaction may have removed from the log.
+	Compacted(p wire.TopicIDPartition) logcopy.Compaction
 }
 
 // Batch is one batch that a [Journal] appends.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -29,6 +30,7 @@ type Log struct {
 	MaxBatchBytes int           // 0: 1 MiB
 	// BatchesPerRead is how many batches Read returns at most; 0: one.
 	BatchesPerRead int
+	Compaction     logcopy.Compaction // the result of Compacted
 }
 
 // Append implements [shard.Journal]. It adds the batch to the log, unless the append must fail.
@@ -89,6 +91,13 @@ func (l *Log) EpochBefore(_ wire.TopicIDPartition, o wire.Offset) wire.LeaderEpo
 		}
 	}
 	return wire.NoLeaderEpoch
+}
+
+// Compacted implements [shard.Journal].
+func (l *Log) Compacted(wire.TopicIDPartition) logcopy.Compaction {
+	l.Lock()
+	defer l.Unlock()
+	return l.Compaction
 }
 
 // Read implements [shard.Journal]. It returns BatchesPerRead batches.
