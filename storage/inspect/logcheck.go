@@ -147,7 +147,9 @@ func (l *logCheck) recordedEnd() wire.Offset {
 func (l *logCheck) begin(snapshots []wire.Offset) {
 	base := l.segments[0]
 	l.next = base
-	l.transactions = transactions{open: map[wire.ProducerID]wire.Offset{}, isPartial: base > 0 || l.isCompacted, mustBeRight: l.mustBeRight}
+	cleanedTo := readCleanedTo(l.c.fsys, l.dir)
+	l.isCompacted = l.isCompacted || cleanedTo > 0
+	l.transactions = transactions{open: map[wire.ProducerID]wire.Offset{}, isPartial: base > 0 || l.isCompacted, mustBeRight: l.mustBeRight, cleanedTo: cleanedTo}
 	if slices.Contains(snapshots, base) {
 		// A damaged snapshot was reported already.
 		if producers, err := parseSnapshot(l.readFile(fmt.Sprintf("%020d%s", base, snapshotSuffix))); err == nil {

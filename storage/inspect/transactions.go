@@ -3,7 +3,10 @@ package inspect
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -21,6 +24,9 @@ type transactions struct {
 	// were deleted, bytes are damaged, or compaction has removed records.
 	isPartial   bool
 	mustBeRight func(wire.Offset) bool
+	// cleanedTo is the offset below which kraftgo has compacted the log. As in a node, neither a
+	// batch below it nor an empty one opens a transaction, since its marker may be gone.
+	cleanedTo wire.Offset
 
 	// These fields are about the current segment.
 	index *entries[AbortedTransaction] // nil: it has no transaction index
@@ -47,7 +53,7 @@ type awaitedBegin struct {
 // begin sets the open transactions from the snapshot at the start of the log.
 func (t *transactions) begin(producers []Producer) {
 	for _, p := range producers {
-		if p.TransactionStart >= 0 {
+		if p.TransactionStart >= t.cleanedTo {
 			t.open[p.ID] = p.TransactionStart
 		}
 	}
@@ -66,7 +72,7 @@ func (t *transactions) see(r *reader, s *storedBatch) {
 	id := s.header().ProducerID()
 	first, isOpen := t.open[id]
 	if !s.header().Control() {
-		if !isOpen {
+		if !isOpen && s.base >= t.cleanedTo && s.header().Count() > 0 {
 			t.open[id] = s.base
 			t.awaited = slices.DeleteFunc(t.awaited, func(a awaitedBegin) bool { return a.offset == s.base })
 		}
@@ -163,4 +169,18 @@ func (t *transactions) finishSegment() {
 			t.faults.add(a.position, abortedEntrySize, "%s", a.reason)
 		}
 	}
+}
+
+// cleanedName is the file in which kraftgo stores the offset below which it has compacted a log.
+const cleanedName = "cleaned-offset"
+
+// readCleanedTo returns the offset in the file cleanedName of a partition's directory. It returns 0
+// if the file is missing or damaged, as a node does.
+func readCleanedTo(fsys vfs.FS, dir string) wire.Offset {
+	b, _ := vfs.ReadFile(fsys, dir+"/"+cleanedName, 1<<10)
+	o, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
+	if err != nil {
+		return 0
+	}
+	return wire.Offset(max(o, 0))
 }
