@@ -25,6 +25,7 @@ type machine struct {
 	unsent []*entry
 	// lost has the ids whose state must be loaded again, because a record could not be written.
 	lost       map[string]bool
+	nextReload time.Duration // Wake loads no lost id before this time
 	nextExpiry time.Duration // when to look for expired ids
 }
 
@@ -132,10 +133,18 @@ const minDeadlineWait = 100 * time.Millisecond
 // reloadInterval is the pause after a failed attempt to load a state again.
 const reloadInterval = time.Second
 
+// failedWritePause is the pause between a failed write and the loading of the state. The loaded
+// state may need the same write again, which fails at once while too few replicas are in sync.
+const failedWritePause = 100 * time.Millisecond
+
 // Wake implements [shard.Machine].
 func (m *machine) Wake() {
 	now, wall := m.Now()
 	for name := range m.lost {
+		if now < m.nextReload {
+			m.WakeAt(m.nextReload)
+			break
+		}
 		if !m.IsWriting(name) && !m.reload(name) {
 			m.WakeAt(now + reloadInterval)
 		}
@@ -215,8 +224,10 @@ func (m *machine) lose(name string) {
 	delete(m.ids, name)
 	delete(m.ongoing, name)
 	m.lost[name] = true
-	now, _ := m.Now()
-	m.WakeAt(now)
+	if now, _ := m.Now(); m.nextReload <= now {
+		m.nextReload = now + failedWritePause
+	}
+	m.WakeAt(m.nextReload)
 	if e != nil {
 		m.c.counts.count(e.transaction, nil)
 		e.isLost.Store(true)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kraftgo/kraftgo/coordinator/txn"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -97,6 +98,55 @@ func TestTimeoutWithoutController(t *testing.T) {
 		<-time.After(producerIDTimeout)
 		if got := stateOf(c, "a"); got != "CompleteAbort" {
 			t.Errorf("when the controller is back, the state is %q, want CompleteAbort", got)
+		}
+		w.stop(c)
+		if err := store.Close(); err != nil {
+			t.Fatal(err)
+		}
+		w.closeLogs()
+	})
+}
+
+// While the log takes no records, the coordinator pauses between its attempts to abort a
+// transaction that has lasted too long.
+func TestTimeoutWhileWritesFail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 2)
+		w.journal.FailsRandomly = false
+		store, err := kv.OpenFS("store", vfs.NewMem())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := w.start(store)
+		p := &producer{w: w, name: "a"}
+		p.init()
+		if code := p.write(wire.TopicPartition{Topic: "t"}, "value"); code != wire.ErrNone {
+			t.Fatal(code)
+		}
+		setFailing := func(fails bool) {
+			w.journal.Lock()
+			defer w.journal.Unlock()
+			w.journal.AppendsFail = fails
+		}
+		const tooMany = 100
+		c.runOnShard("a", func(*machine) {
+			config := c.opts.Config
+			c.opts.Config = func() txn.Config {
+				if c.counts.timedOut.Load() >= tooMany {
+					setFailing(false) // a busy loop would stop the fake clock for ever
+				}
+				return config()
+			}
+		}, func(code wire.ErrorCode) { t.Error(code) })
+		setFailing(true)
+		<-time.After(time.Minute + 2*time.Second)
+		if attempts := c.counts.timedOut.Load(); attempts < 2 || attempts >= tooMany {
+			t.Errorf("got %d attempts to abort the transaction in two seconds, want 2 to %d", attempts, tooMany-1)
+		}
+		setFailing(false)
+		<-time.After(5 * time.Second)
+		if got := stateOf(c, "a"); got != "CompleteAbort" {
+			t.Errorf("when writes succeed again, the state is %q, want CompleteAbort", got)
 		}
 		w.stop(c)
 		if err := store.Close(); err != nil {
