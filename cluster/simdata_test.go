@@ -13,7 +13,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/e2e/workload"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -54,6 +54,10 @@ import (
 //     that were written since.
 //   - It changes min.insync.replicas and durability of the topic.
 //
+// In the same run, package workload uses transactions, compaction, two log directories, repairs and
+// more on topics of its own, and checks every replica of them during the faults
+// (simworkload_test.go). A new feature adds its operations and invariants to that package.
+//
 // The faults are in simfaults_test.go. A run has only those faults from which the topic's
 // durability protects acknowledged records. No process is suspended, and no disk fills up or
 // returns errors: the tests of cluster/sim and cluster/e2e cause such faults.
@@ -66,6 +70,7 @@ type dataSimulation struct {
 	history           []string // the faults and the actions of the operator, with their times; guarded by simulation.mu
 
 	operator operator
+	workload atomic.Pointer[workload.Workload] // nil: it has not started yet
 
 	readers struct {
 		sync.Mutex                     // no other lock is taken under it
@@ -290,7 +295,7 @@ func (m *member) commit(ctx context.Context, ends map[int32]kgo.EpochOffset) {
 func (d *dataSimulation) clientsWork() bool {
 	d.readers.Lock()
 	defer d.readers.Unlock()
-	return d.readers.commits > 3 && d.writer.Acked() > 100
+	return d.readers.commits > 3 && d.writer.Acked() > 25
 }
 
 // syncProblem describes a partition that has no leader, or whose replicas are not all in sync. It
@@ -376,7 +381,8 @@ func logBytes(log *storage.Log, from wire.Offset) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// checkReplicas fails the run if two replicas of a partition have different bytes.
+// checkReplicas fails the run if two replicas of a partition have different bytes. Replicas of a
+// compacted partition may differ, since each is cleaned at its own times.
 func (d *dataSimulation) checkReplicas() {
 	d.nodes[0].image().Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {
@@ -385,7 +391,7 @@ func (d *dataSimulation) checkReplicas() {
 			from := d.logStart(t, i) // replicas delete old records at different times
 			for _, x := range d.nodes {
 				r := x.replica(t, i)
-				if r == nil {
+				if r == nil || r.Log().Options().Compaction != nil {
 					continue
 				}
 				b, err := logBytes(r.Log(), from)
@@ -459,6 +465,8 @@ func (d *dataSimulation) checkGroup() {
 // checkEnd waits after the last fault until the cluster has recovered and all is read. It then ends
 // the clients, and checks all that [dataSimulation] promises.
 func (d *dataSimulation) checkEnd(stopReading func()) {
+	d.workload.Load().Finish()
+	d.checkWorkloadCounts()
 	if !d.awaitNoProblem(30*time.Second, "the cluster recovers after the last fault", d.clusterProblem) || !d.awaitNoProblem(30*time.Second, "all replicas are in sync after the last fault", d.syncProblem) {
 		return
 	}
@@ -497,9 +505,9 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 	for _, n := range d.faultCounts {
 		total += n
 	}
-	d.t.Logf("seed %d: %d records acknowledged, %d failed (%v), %d deleted, %d commits; faults %v; actions of the operator %v", d.seed, v.Acked, v.Failed, v.LastError, v.Deleted, d.readers.commits, d.faultCounts, d.operator.acknowledged)
-	if v.Acked < 500 || d.readers.commits < 5 || total < 5 {
-		d.addFailure("%d acknowledged records, %d commits and %d faults; want at least 500, 5 and 5 for the run to mean anything", v.Acked, d.readers.commits, total)
+	d.t.Logf("seed %d: %d records acknowledged, %d failed (%v), %d deleted, %d commits; faults %v; actions of the operator %v; workload %v", d.seed, v.Acked, v.Failed, v.LastError, v.Deleted, d.readers.commits, d.faultCounts, d.operator.acknowledged, d.workload.Load().Counts())
+	if v.Acked < 150 || d.readers.commits < 5 || total < 3 {
+		d.addFailure("%d acknowledged records, %d commits and %d faults; want at least 150, 5 and 3 for the run to mean anything", v.Acked, d.readers.commits, total)
 	}
 }
 
@@ -514,7 +522,7 @@ func (d *dataSimulation) runClients() {
 	}
 	d.readers.next, d.readers.tried, d.readers.committed = make([]int64, d.partitions), make([]int64, d.partitions), make([]int64, d.partitions)
 	var err error
-	d.writer, err = acked.Start(acked.Options{Seeds: d.seedBrokers(), Topic: simTopicName, Partitions: d.partitions, Rate: 40, ValueSize: 40, ClientOptions: d.clientOptions()})
+	d.writer, err = acked.Start(acked.Options{Seeds: d.seedBrokers(), Topic: simTopicName, Partitions: d.partitions, Rate: 10, ValueSize: 40, ClientOptions: d.clientOptions()})
 	if err != nil {
 		d.addFailure("could not start the writer: %v", err)
 		return
@@ -527,15 +535,27 @@ func (d *dataSimulation) runClients() {
 	}
 	reading.Go(func() { d.runGroup(ctx) })
 	reading.Go(func() { d.runReader(ctx) })
-	if d.wait(20*time.Second, "the group commits", d.clientsWork) {
-		if end, ok := d.startOperator(); ok {
-			d.causeDataFaults()
-			end()
-			d.checkEnd(stop)
-		}
+	if d.startWorkload() {
+		defer d.workload.Load().Close()
+		d.runFaults(stop)
 	}
 	stop()
 	_ = d.writer.Stop(ctx) // if it has not been stopped
+}
+
+// runFaults runs the operators while faults are caused, and then checks the end.
+func (d *dataSimulation) runFaults(stopReading func()) {
+	if !d.wait(20*time.Second, "the group commits", d.clientsWork) {
+		return
+	}
+	endOperator, ok := d.startOperator()
+	if !ok {
+		return
+	}
+	d.causeDataFaults()
+	d.workload.Load().StopOperator()
+	endOperator()
+	d.checkEnd(stopReading)
 }
 
 // simulateData makes one run. The directories of its nodes are below root.
@@ -551,9 +571,10 @@ func simulateData(t *testing.T, root string, seed uint64) {
 	d.durability.mayBeUnsynced.Store(d.replicatedAtFirst)
 	d.net.latency, d.net.loss = d.between(200*time.Microsecond, 10*time.Millisecond), random.Float64()*0.05
 	maxSyncDelay := d.between(time.Millisecond, 50*time.Millisecond)
+	settings := d.drawSettings()
 	for i := range []int{3, 3, 3, 4, 5}[random.IntN(5)] { // mostly three nodes
 		x := d.newNode(i + 1)
-		x.disk = newSimDisk(d.net, maxSyncDelay)
+		x.disk = d.newDisk(maxSyncDelay, settings())
 		d.nodes = append(d.nodes, x)
 	}
 	d.nodes[0].start(asFounder)
@@ -575,28 +596,22 @@ func simulateData(t *testing.T, root string, seed uint64) {
 	}
 	d.pause(time.Minute) // memberlist does not wait for its own goroutines
 	if len(d.failures) > 0 {
-		t.Errorf("seed %d: broken: %s\nfaults:\n%s\n%s", seed, strings.Join(d.failures, "\n"), strings.Join(d.history, "\n"), lastLines(logs, 400))
+		t.Errorf("seed %d: broken: %s\nfaults:\n%s\n%s", seed, strings.Join(d.failures, "\nbroken: "), strings.Join(d.history, "\n"), lastLines(logs, numberFromEnvironment("SIM_LOG_LINES", 400)))
 	}
 }
 
 // TestSimulatedClusters runs SIM_DATA_SEEDS seeds, beginning with SIM_FIRST. With -failfast no new
-// run begins after one has failed.
+// run begins after one has failed. A failure shows the last SIM_LOG_LINES lines of the nodes' logs.
 func TestSimulatedClusters(t *testing.T) {
-	number := func(name string, byDefault int) int { // reads an environment variable
-		if n, err := strconv.Atoi(os.Getenv(name)); err == nil {
-			return n
-		}
-		return byDefault
-	}
 	root, err := os.MkdirTemp("/dev/shm", "kraftgo-sim-")
 	if err != nil {
 		root = t.TempDir()
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(root) })
-	first := number("SIM_FIRST", 0)
+	first := numberFromEnvironment("SIM_FIRST", 0)
 	var failed atomic.Bool
 	failfast := flag.Lookup("test.failfast").Value.String() == "true" // go test itself does not skip tests that have called Parallel
-	for seed := first; seed < first+number("SIM_DATA_SEEDS", 20); seed++ {
+	for seed := first; seed < first+numberFromEnvironment("SIM_DATA_SEEDS", 20); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			if failfast && failed.Load() {

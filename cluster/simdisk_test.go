@@ -3,8 +3,10 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"path"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // simDisk is a disk in memory, with the partitions of a simulated node. It outlives the processes
@@ -27,14 +30,17 @@ type simDisk struct {
 	net *simNet // for its random numbers
 
 	mu           sync.Mutex       // no other lock is taken under it
-	files        *vfs.Mem         // the log directory
+	files        *vfs.Mem         // the log directories
 	offsets      *pebblevfs.MemFS // the store of committed offsets
 	boots        int              // how often the machine has started
 	maxSyncDelay time.Duration    // the longest delay of a sync
 	hung         chan struct{}    // syncs wait until it is closed; nil: they do not wait
 	ended        *atomic.Bool     // whether the latest process that uses the disk has ended
 
-	maintenance sync.WaitGroup // the goroutine of runMaintenance
+	settings map[string]string                               // of the broker
+	onDamage func(*Node, wire.TopicIDPartition, disk.Damage) // is called when the broker reports damage
+
+	maintenance sync.WaitGroup // the goroutines of runMaintenance and runCleanerAndScrubber
 }
 
 var errProcessEnded = errors.New("the process that writes has ended")
@@ -47,6 +53,8 @@ func (d *simDisk) prepareStart(x *simNode, n *Node) []func() error {
 	d.ended = ended
 	files, offsets := d.files, d.offsets
 	d.mu.Unlock()
+	maps.Copy(n.config.Settings, d.settings)
+	n.config.Settings["log.dirs"] = x.logDirs()[1]
 	n.config.Settings["group.initial.rebalance.delay.ms"] = "0"
 	// With min.insync.replicas=1, a leader that is alone in the ISR would acknowledge records that
 	// no other replica has. If this leader then lost its disk, the partition would stay without a
@@ -62,14 +70,34 @@ func (d *simDisk) prepareStart(x *simNode, n *Node) []func() error {
 			return nil
 		})
 		o.BootID = d.bootID
+		logDamage := o.OnDamage
+		o.OnDamage = func(key wire.TopicIDPartition, damage disk.Damage) {
+			logDamage(key, damage)
+			if !ended.Load() {
+				d.onDamage(n, key, damage)
+			}
+		}
 		o.Schedule, o.RetentionInterval = d.sync, time.Second
 		o.WALBytes, o.WALFileBytes = 256<<10, 16<<10
 	}
 	startMaintenance := func() error {
 		d.maintenance.Go(func() { d.runMaintenance(n) })
+		d.maintenance.Go(func() { d.runCleanerAndScrubber(n) })
 		return nil
 	}
 	return []func() error{n.openDirectory, func() error { return x.openSockets(n) }, n.openMetadata, n.joinGossip, x.createRaftFile, n.openStorage, startMaintenance, n.register, n.openPartitions, n.serve}
+}
+
+// logDirs returns the paths of the two log directories of a node with a simDisk.
+func (x *simNode) logDirs() []string {
+	return []string{filepath.Join(x.dir, "logs"), filepath.Join(filepath.Dir(x.dir), "disk2")}
+}
+
+// currentFiles returns the file system with the log directories. Some faults replace it.
+func (d *simDisk) currentFiles() *vfs.Mem {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.files
 }
 
 // makeDurably makes a directory and those above it, and syncs them.
@@ -110,23 +138,6 @@ func (d *simDisk) hungChannel() chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.hung
-}
-
-// runMaintenance deletes old segments, and does the other periodic work of the disk, as long as the
-// process runs.
-func (d *simDisk) runMaintenance(n *Node) {
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-n.run.ctx.Done():
-			return
-		}
-		if d.hungChannel() == nil {
-			n.partitions.storage.RunMaintenance()
-		}
-	}
 }
 
 // detach takes the disk from its process, whose goroutines may still run. What the process has

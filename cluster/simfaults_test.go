@@ -27,7 +27,13 @@ type dataFault func(d *dataSimulation, x *simNode) (undo func())
 // connections are ordered streams. But clients and brokers repeat their requests when a connection
 // is reset.
 var dataFaults = map[string]dataFault{
-	"kill": func(_ *dataSimulation, x *simNode) func() {
+	// In most cases, the node is first cut off from the other nodes for a moment. So it has
+	// records that no other replica gets.
+	"kill": func(d *dataSimulation, x *simNode) func() {
+		if d.random.IntN(4) > 0 {
+			defer d.cutHosts(x, d.others(x), true, true)()
+			d.pause(d.between(200*time.Millisecond, time.Second))
+		}
 		x.kill()
 		return func() { x.start(asMember) }
 	},
@@ -68,6 +74,9 @@ var dataFaults = map[string]dataFault{
 	},
 	"slow network": func(d *dataSimulation, _ *simNode) func() {
 		return d.net.slower(d.between(20*time.Millisecond, 200*time.Millisecond))
+	},
+	"metadata lag": func(d *dataSimulation, x *simNode) func() {
+		return d.net.delayMetadata(x.host, d.between(300*time.Millisecond, 1500*time.Millisecond))
 	},
 	"hung syncs": func(_ *dataSimulation, x *simNode) func() { return x.disk.hangSyncs() },
 }
@@ -136,9 +145,14 @@ func (d *dataSimulation) awaitAllReplicated() bool {
 	return false
 }
 
-// wipe replaces the log directory of a node by an empty one. Either only that node is down
+// wipe replaces the log directories of a node by empty ones. Either only that node is down
 // meanwhile, or all nodes are.
 func wipe(d *dataSimulation, x *simNode) func() {
+	release, ok := d.workload.Load().HoldFlips()
+	if !ok {
+		return nil
+	}
+	defer release()
 	if !d.awaitAllReplicated() {
 		return nil
 	}
@@ -167,7 +181,8 @@ func flipBit(d *dataSimulation, x *simNode) func() {
 	if partition == nil {
 		return nil
 	}
-	dir, durable := fmt.Sprintf("%s/%s-%d", x.currentProcess().partitions.storage.Dir(), simTopicName, id.Partition), partition.Log().Durable()
+	dir, durable := partition.Log().Dir(), partition.Log().Durable()
+	d.workload.Load().NoteDamage(int32(x.currentProcess().dir.Broker), simTopicName, int32(id.Partition))
 	return d.endAll(false, func() {
 		if file, at, ok := d.syncedByte(x, dir, durable); ok {
 			var one [1]byte
@@ -261,7 +276,10 @@ func (d *dataSimulation) note(format string, args ...any) {
 // exclusiveFaults are the faults during which there must be no other fault.
 var exclusiveFaults = []string{"blackout", "wipe", "rot"}
 
-// causeDataFaults causes at least five faults within about half a minute, at most two at the same
+// outages are the faults during which the other nodes go on without the faulty one.
+var outages = []string{"kill", "stop", "power", "isolate", "apart", "deaf", "mute"}
+
+// causeDataFaults causes at least three faults within a minute or less, at most two at the same
 // time. It returns when all of them have ended.
 func (d *dataSimulation) causeDataFaults() {
 	type fault struct {
@@ -271,12 +289,19 @@ func (d *dataSimulation) causeDataFaults() {
 		until time.Time
 	}
 	var active []fault
+	var calmUntil time.Time // no further fault begins before
 	caused, names := 0, d.drawFaults()
+	longShare := []float64{0, 0.5, 1, 1}[d.random.IntN(4)] // of the outages that are long, and come alone
+	if d.random.IntN(3) == 0 {
+		x := d.nodes[d.random.IntN(len(d.nodes))]
+		d.note("metadata lag during all faults, node %d", x.number)
+		defer dataFaults["metadata lag"](d, x)()
+	}
 	endFault := func(f fault) {
 		d.note("ends: %s, node %d", f.name, f.x.number)
 		f.undo()
 	}
-	for end := time.Now().Add(d.between(20*time.Second, 40*time.Second)); time.Now().Before(end) || caused < 5; d.pause(d.between(100*time.Millisecond, 1500*time.Millisecond)) {
+	for end := time.Now().Add(d.between(20*time.Second, 40*time.Second)); time.Now().Before(end) || caused < 3; d.pause(d.between(100*time.Millisecond, 1500*time.Millisecond)) {
 		active = slices.DeleteFunc(active, func(f fault) bool {
 			if time.Now().Before(f.until) {
 				return false
@@ -284,11 +309,16 @@ func (d *dataSimulation) causeDataFaults() {
 			endFault(f)
 			return true
 		})
-		name, x := names[d.random.IntN(len(names))], d.nodes[d.random.IntN(len(d.nodes))]
-		if len(active) >= 2 || slices.ContainsFunc(active, func(f fault) bool { return f.x == x || slices.Contains(exclusiveFaults, f.name) }) || x.currentProcess() == nil {
+		name, x := names[d.random.IntN(len(names))], d.drawNode()
+		if len(active) >= 2 || time.Now().Before(calmUntil) || slices.ContainsFunc(active, func(f fault) bool { return f.x == x || slices.Contains(exclusiveFaults, f.name) }) || x.currentProcess() == nil {
 			continue
 		}
 		if slices.Contains(exclusiveFaults, name) && len(active) > 0 {
+			continue
+		}
+		isLong := slices.Contains(outages, name) && d.random.Float64() < longShare
+		if isLong && len(active) > 0 {
+			calmUntil = slices.MaxFunc(active, func(a, b fault) int { return a.until.Compare(b.until) }).until
 			continue
 		}
 		d.note("%s, node %d", name, x.number)
@@ -299,7 +329,14 @@ func (d *dataSimulation) causeDataFaults() {
 		}
 		d.faultCounts[name]++
 		caused++
-		active = append(active, fault{name, x, undo, time.Now().Add(d.between(200*time.Millisecond, 8*time.Second))})
+		lasts := d.between(200*time.Millisecond, 8*time.Second)
+		if isLong {
+			// The other nodes have the time to compact what this one misses, and it has the time to
+			// catch up afterwards.
+			lasts = d.between(8*time.Second, 13*time.Second)
+			calmUntil = time.Now().Add(lasts + 2*time.Second)
+		}
+		active = append(active, fault{name, x, undo, time.Now().Add(lasts)})
 	}
 	for _, f := range active {
 		endFault(f)
@@ -308,10 +345,13 @@ func (d *dataSimulation) causeDataFaults() {
 }
 
 // drawFaults draws the names of the faults that a run has: all of them, or only two to four, which
-// then come more often.
+// then come more often. In every run, about a third of the faults are kills.
 func (d *dataSimulation) drawFaults() (names []string) {
 	for name := range dataFaults {
 		names = append(names, name)
+	}
+	if menu := fromMenu(names); len(menu) > 0 {
+		return menu
 	}
 	slices.Sort(names)
 	if d.random.IntN(2) == 0 {
@@ -319,7 +359,7 @@ func (d *dataSimulation) drawFaults() (names []string) {
 		names = names[:2+d.random.IntN(3)]
 		slices.Sort(names)
 	}
-	return names
+	return append(names, slices.Repeat([]string{"kill"}, len(names)/2)...)
 }
 
 // reset resets all connections between two hosts, as a firewall does that has lost its state.
@@ -350,9 +390,13 @@ func (n *simNet) slower(by time.Duration) (undo func()) {
 	}
 }
 
-// newSimDisk returns an empty disk. The parameter maxSyncDelay is the longest delay of a sync.
-func newSimDisk(n *simNet, maxSyncDelay time.Duration) *simDisk {
-	return &simDisk{net: n, files: vfs.NewMem(), offsets: pebblevfs.NewCrashableMem(), maxSyncDelay: maxSyncDelay, ended: &atomic.Bool{}}
+// newDisk returns an empty disk for a broker with the given settings. The parameter maxSyncDelay is
+// the longest delay of a sync.
+func (d *dataSimulation) newDisk(maxSyncDelay time.Duration, settings map[string]string) *simDisk {
+	return &simDisk{
+		net: d.net, files: vfs.NewMem(), offsets: pebblevfs.NewCrashableMem(), maxSyncDelay: maxSyncDelay, ended: &atomic.Bool{},
+		settings: settings, onDamage: d.checkDamageReport,
+	}
 }
 
 // hangSyncs makes syncs wait until the function that it returns is called.

@@ -16,8 +16,8 @@ import (
 )
 
 // simGroupPartition is the partition of __consumer_offsets that has the offsets of the group. It is
-// the hash of simGroup, which is 103, modulo the number of partitions, which is 50.
-const simGroupPartition = 3
+// the hash of simGroup, which is 103, modulo the number of partitions, which is 2.
+const simGroupPartition = 1
 
 // failWithGroup is called when the consumers make no progress. It fails the run with the state of
 // the group, and of the partition that has the group's offsets.

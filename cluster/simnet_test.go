@@ -9,6 +9,7 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -29,12 +30,15 @@ type simNet struct {
 	sockets   map[string]*simSocket
 	streams   map[*simStream]struct{}
 	detached  map[string]bool // the hosts whose process has ended; its goroutines may still run
+
+	metadataLags map[string]time.Duration // by receiving host: see delayMetadata
 }
 
 // newSimNet returns a network without faults and hosts.
 func newSimNet(random *rand.Rand) *simNet {
 	return &simNet{
 		random: random, cuts: map[[2]string]int{}, listeners: map[string]*simListener{}, sockets: map[string]*simSocket{}, streams: map[*simStream]struct{}{}, detached: map[string]bool{},
+		metadataLags: map[string]time.Duration{},
 	}
 }
 
@@ -179,7 +183,7 @@ func (n *simNet) dialer(from string) func(ctx context.Context, address string) (
 			return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 		}
 		toRemote, toLocal := newSimStream(n, from, to), newSimStream(n, to, from)
-		near := &simConn{in: toLocal, out: toRemote, local: tcpAddr(from + ":40000"), remote: tcpAddr(address)}
+		near := &simConn{in: toLocal, out: toRemote, local: tcpAddr(from + ":40000"), remote: tcpAddr(address), hasDialled: true}
 		far := &simConn{in: toRemote, out: toLocal, local: tcpAddr(address), remote: near.local}
 		select {
 		case l.incoming <- far:
@@ -246,6 +250,8 @@ func (l *simListener) Addr() net.Addr { return tcpAddr(l.address) }
 type simStream struct {
 	net      *simNet
 	from, to string
+
+	hasMetadata atomic.Bool // see markMetadata
 
 	mu            sync.Mutex // the lock of the network may be taken under it, and no other
 	cond          *sync.Cond // is woken after each change of the fields below, and of the network's cuts
@@ -350,7 +356,7 @@ func (s *simStream) read(p []byte) (int, error) {
 
 // write writes p, which arrives after the delay of the network. It waits while the buffer is full.
 func (s *simStream) write(p []byte) (int, error) {
-	at := time.Now().Add(s.net.delay())
+	at := time.Now().Add(s.net.delay() + s.metadataLag())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for {
@@ -393,12 +399,20 @@ func (s *simStream) forget() {
 type simConn struct {
 	in, out       *simStream
 	local, remote net.Addr
+	hasDialled    bool // this end has opened the connection
+	hasWritten    atomic.Bool
 }
 
-func (c *simConn) Read(p []byte) (int, error)  { return c.in.read(p) }
-func (c *simConn) Write(p []byte) (int, error) { return c.out.write(p) }
-func (c *simConn) LocalAddr() net.Addr         { return c.local }
-func (c *simConn) RemoteAddr() net.Addr        { return c.remote }
+func (c *simConn) Read(p []byte) (int, error) { return c.in.read(p) }
+func (c *simConn) LocalAddr() net.Addr        { return c.local }
+func (c *simConn) RemoteAddr() net.Addr       { return c.remote }
+
+func (c *simConn) Write(p []byte) (int, error) {
+	if c.hasDialled {
+		c.markMetadata(p)
+	}
+	return c.out.write(p)
+}
 
 func (c *simConn) Close() error {
 	c.out.mu.Lock()

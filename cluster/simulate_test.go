@@ -710,22 +710,24 @@ func lastLines(text string, n int) string {
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }
 
+// numberFromEnvironment returns the number in an environment variable, or byDefault if it has none.
+func numberFromEnvironment(name string, byDefault int) int {
+	if n, err := strconv.Atoi(os.Getenv(name)); err == nil {
+		return n
+	}
+	return byDefault
+}
+
 // TestSimulatedMetadata runs SIM_SEEDS seeds, beginning with SIM_FIRST. By default, these are two
 // of each [simFamily].
 func TestSimulatedMetadata(t *testing.T) {
-	number := func(name string, byDefault int) int { // reads an environment variable
-		if n, err := strconv.Atoi(os.Getenv(name)); err == nil {
-			return n
-		}
-		return byDefault
-	}
 	root, err := os.MkdirTemp("/dev/shm", "kraftgo-sim-")
 	if err != nil {
 		root = t.TempDir()
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(root) })
-	first := number("SIM_FIRST", 0)
-	for seed := first; seed < first+number("SIM_SEEDS", 14); seed++ {
+	first := numberFromEnvironment("SIM_FIRST", 0)
+	for seed := first; seed < first+numberFromEnvironment("SIM_SEEDS", 14); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { simulate(t, root, uint64(seed)) })

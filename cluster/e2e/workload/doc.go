@@ -1,0 +1,30 @@
+// Package workload uses all features of a cluster that change logs, at the same time, and checks
+// every replica against a model while it does. The simulation of real nodes and the chaos test on
+// real processes run it during their faults. It needs only the options of a Kafka client, and
+// access to the brokers' files if it is to flip bits.
+//
+// # What runs
+//
+//   - Idempotent and transactional writers (writers.go) write values and tombstones. Transactions
+//     are committed, aborted or abandoned, and some have the offset of a group.
+//   - Groups commit offsets, and are deleted (groups.go).
+//   - Topics are created, written to at once, grown and deleted (topics.go).
+//   - An operator reassigns partitions, elects leaders, moves replicas between log directories,
+//     deletes records, and changes the speed of cleaners and of replication (operator.go).
+//   - Bits flip in the files of logs (damage.go).
+//
+// # What is checked
+//
+// The model (model.go) has every record that was sent, with what is known of its outcome. A reader
+// for each broker (reader.go) fetches all replicas of that broker again and again, leaders and
+// followers, as a read_committed consumer does. Each result is checked against the rules in
+// rules.go. [Workload.Finish] checks those that hold only after the faults have ended (finish.go).
+//
+// # How to add a feature
+//
+// An operation of an operator is an entry of the table in operator.go. A client with a state of its
+// own gets a file, and a goroutine in [Start]. An invariant is a [rule], and is checked in
+// model.check if it is about one replica, or otherwise in finish.go.
+//
+// No lock is held during a wait, so the package also works with the fake clock of testing/synctest.
+package workload

@@ -1,0 +1,79 @@
+package cluster
+
+import (
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/settings"
+	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/logdirs"
+)
+
+// runMaintenance deletes old segments, and does the other periodic work of the disk, as long as the
+// process runs.
+func (d *simDisk) runMaintenance(n *Node) {
+	d.eachTick(n, 200*time.Millisecond, func(dirs []*disk.Disk) {
+		for _, dir := range dirs {
+			dir.RunMaintenance()
+		}
+	})
+}
+
+// runCleanerAndScrubber cleans, scrubs and repairs logs as often as the settings of the broker say,
+// as long as the process runs. One goroutine does all of that: a repair holds a lock that a
+// cleaning needs while it waits for another broker, and a wait for a lock would stop the clock.
+func (d *simDisk) runCleanerAndScrubber(n *Node) {
+	cleanedAt, scrubbedAt := time.Now(), time.Now()
+	var live settings.Live
+	d.eachTick(n, 100*time.Millisecond, func(dirs []*disk.Disk) {
+		if !n.partitions.placementBegun.Load() {
+			return
+		}
+		s := live.In(n.settings.Settings, n.metadata.Image())
+		if s.Cleaner.Threads > 0 && time.Since(cleanedAt) >= s.Cleaner.Backoff {
+			for _, dir := range dirs {
+				dir.CleanNow()
+			}
+			cleanedAt = time.Now()
+		}
+		if time.Since(scrubbedAt) >= s.Scrubber.Interval {
+			for _, dir := range dirs {
+				dir.ScrubNow()
+			}
+			scrubbedAt = time.Now()
+		}
+	})
+}
+
+// eachTick calls work with the open log directories of a process, until it ends. It skips the calls
+// while syncs hang.
+func (d *simDisk) eachTick(n *Node, interval time.Duration, work func([]*disk.Disk)) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-n.run.ctx.Done():
+			return
+		}
+		if d.hungChannel() == nil {
+			work(openDirectories(n.partitions.storage.Set))
+		}
+	}
+}
+
+// openDirectories returns the open directories of a set, which package logdirs does not export.
+func openDirectories(s *logdirs.Set) []*disk.Disk {
+	set := reflect.ValueOf(s).Elem()
+	mu := (*sync.RWMutex)(set.FieldByName("mu").Addr().UnsafePointer())
+	mu.RLock()
+	defer mu.RUnlock()
+	dirs := []*disk.Disk{(*disk.Disk)(set.FieldByName("first").UnsafePointer())}
+	for _, other := range set.FieldByName("others").Seq2() {
+		if dir := (*disk.Disk)(other.Elem().FieldByName("disk").UnsafePointer()); dir != nil {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
