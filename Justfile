@@ -49,7 +49,7 @@ explore RUN="full":
 sim-metadata SEEDS="2000" FIRST="0":
     GOGC=400 SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} go test ./cluster -run SimulatedMetadata -v -timeout 60m
 
-# whole clusters with real nodes and a real client (franz-go), on networks and disks that fail, in simulated time: SEEDS runs
+# whole clusters with real nodes and real clients (franz-go) that use transactions, compaction, moves and repairs, on networks and disks that fail, in simulated time: SEEDS runs
 sim-nodes SEEDS="1000" FIRST="0":
     GOGC=400 SIM_DATA_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} go test -tags synctests ./cluster -count 1 -run SimulatedClusters -v -timeout 60m
 
@@ -69,11 +69,15 @@ sim-twice N:
 mutants:
     .ci/mutants
 
-# `sim-nodes` with a known mistake (M1 or M7) in the code, until a seed finds it: for M7, after a thousand seeds or so
+# one seed of `sim-nodes` TIMES times, with the whole logs of the nodes if it fails (a seed fixes the faults, not the order of goroutines)
+sim-nodes-seed N TIMES="10":
+    GOGC=400 SIM_DATA_SEEDS=1 SIM_FIRST={{N}} SIM_LOG_LINES=100000 go test -tags synctests ./cluster -count {{TIMES}} -run SimulatedClusters -failfast
+
+# `sim-nodes` with a known mistake (M1, M7, or M31 to M35) in the code, until a seed finds it: for M7, after a thousand seeds or so
 mutant-nodes M="7" SEEDS="8000":
     ! GOGC=400 MUTANT={{M}} SIM_DATA_SEEDS={{SEEDS}} go test -tags synctests,mutant ./cluster -count 1 -run SimulatedClusters -failfast -timeout 60m
 
-# three real brokers with a disk and a network each, under every fault there is, while clients write (as root; needs iptables and ping). CHAOS_SECURE=1: over SASL_SSL
+# three real brokers with a disk and a network each, under every fault there is, with the workload and the checks of `sim-nodes` (as root; needs iptables and ping). CHAOS_SECURE=1: over SASL_SSL
 chaos SECONDS="1200":
     CHAOS_SECONDS={{SECONDS}} go test ./cluster/e2e -count 1 -run 'TestChaos$' -v -timeout 180m
 

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -37,6 +38,8 @@ type testbed struct {
 	// clients has the connection settings of the clients that write and read records. admin has
 	// those of the client that manages the cluster.
 	clients, admin clientConfig
+	// prepareNode is called before the first start of each node, if it is not nil.
+	prepareNode func(a *testbed, p *process, mount string)
 }
 
 // sh runs a system command. Its error includes the output.
@@ -62,6 +65,14 @@ func (a *testbed) mustRun(words ...string) {
 func newTestbed(t *testing.T, seed uint64, isSecure bool, further ...string) *testbed {
 	t.Helper()
 	a, secret := newEmptyTestbed(t, seed)
+	a.startCluster(secret, isSecure, further...)
+	return a
+}
+
+// startCluster starts the three nodes of an empty testbed, as newTestbed says.
+func (a *testbed) startCluster(secret string, isSecure bool, further ...string) {
+	t := a.t
+	t.Helper()
 	settings := []string{"--set", "min.insync.replicas=2", "--set", "cluster.disk.scrub.ms=10000", "--set", "log.cleaner.backoff.ms=1000", "--set", "log.flush.offset.checkpoint.interval.ms=5000"}
 	for _, s := range further {
 		settings = append(settings, "--set", s)
@@ -80,7 +91,6 @@ func newTestbed(t *testing.T, seed uint64, isSecure bool, further ...string) *te
 		a.admin, a.clients = plainConfig(a.nodes), plainConfig(a.nodes)
 	}
 	a.router = newRouter(a)
-	return a
 }
 
 // newEmptyTestbed creates the bridge that connects the networks of the nodes, and a file with the
@@ -130,6 +140,9 @@ func (a *testbed) addNode(settings []string, command string, args ...string) {
 	// Do not use 'ip netns exec' here. It copies all mounts, and so would keep a disk busy after a
 	// power loss.
 	p := &process{t: t, dir: filepath.Join(mount, "data"), commandPrefix: []string{"nsenter", "--net=/run/netns/" + a.namespace(i)}, args: settings}
+	if a.prepareNode != nil {
+		a.prepareNode(a, p, mount)
+	}
 	at := func(port int) string { return fmt.Sprintf("%s:%d", a.address(i), port) }
 	p.start(command, append(args, "--client", at(9092), "--internal", at(9093), "--gossip", at(9094), "--admin", "127.0.0.1:9644")...)
 	t.Cleanup(func() {
@@ -399,6 +412,9 @@ var faults = map[string]func(a *testbed, i int) (undo func()){
 // replicas are in sync and all partitions accept records again, and the replicas are equal at the
 // end. In compacted topics, no replica has a deleted key or an aborted record.
 //
+// Meanwhile package workload runs transactions, compaction, reassignments, moves between log
+// directories and more, flips bits, and checks every replica of its topics all the time.
+//
 // The test needs root, and runs for CHAOS_SECONDS. CHAOS_SEED sets the seed, and CHAOS_FAULTS has
 // the names of the faults, separated by commas. With CHAOS_SECURE=1, the cluster is founded with
 // --secure, and all clients connect over SASL_SSL.
@@ -409,14 +425,18 @@ func TestChaos(t *testing.T) {
 	}
 	seed := uint64(envInt("CHAOS_SEED", int(time.Now().UnixNano()%1_000_000)))
 	t.Logf("seed %d", seed)
-	a := newTestbed(t, seed, os.Getenv("CHAOS_SECURE") == "1")
+	a, secret := newEmptyTestbed(t, seed)
+	var chaos chaosWorkload
+	a.prepareNode = chaos.prepareNode
+	a.startCluster(secret, os.Getenv("CHAOS_SECURE") == "1")
 	names := slices.Sorted(maps.Keys(faults))
 	if s := os.Getenv("CHAOS_FAULTS"); s != "" {
 		names = strings.Split(s, ",")
 	}
 	admin := newAdminClient(t, nil, kgoOptions(t, a.admin)...)
 	for _, topic := range []string{"t", "java"} {
-		if _, err := admin.CreateTopic(t.Context(), 12, 3, nil, topic); err != nil {
+		// By the settings of the brokers, a log would get a new segment every second.
+		if _, err := admin.CreateTopic(t.Context(), 12, 3, map[string]*string{"segment.ms": new("604800000")}, topic); err != nil {
 			t.Fatal(err)
 		}
 		waitUntilInSync(t, admin, topic)
@@ -428,6 +448,7 @@ func TestChaos(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	everything := chaos.start(a, seed)
 	pauseFor(t, 2*time.Second)
 	ackedBefore := w.Acked()
 	start := time.Now()
@@ -437,7 +458,7 @@ func TestChaos(t *testing.T) {
 		duration := time.Duration(500+a.random.IntN(12_000)) * time.Millisecond
 		ackedBeforeFault := w.Acked()
 		t.Logf("%6.1f s: %s, node %d, for %s", time.Since(start).Seconds(), name, i+1, duration)
-		undo := faults[name](a, i)
+		undo := chaos.cause(a, name, i)
 		pauseFor(t, duration)
 		undo()
 		a.faultCounts[name]++
@@ -464,6 +485,9 @@ func TestChaos(t *testing.T) {
 	if ackedBefore == 0 || ackedUntilLastFault-ackedBefore < 10*seconds || w.Acked() == ackedUntilLastFault {
 		t.Errorf("too few records were acknowledged to test anything: %d before the faults, %d during them, %d after them; want at least 1, %d and 1", ackedBefore, ackedUntilLastFault-ackedBefore, w.Acked()-ackedUntilLastFault, 10*seconds)
 	}
+	everything.StopOperator()
+	everything.Finish()
+	t.Logf("the workload has done: %v", everything.Counts())
 	checkRecords(t, w)
 	compacted.stopAndCheck()
 	deletions.stopAndCheck()
@@ -506,7 +530,11 @@ func (a *testbed) checkSameReplicas(topic string, partitions int) {
 	for p := range partitions {
 		var first []byte
 		for i, mount := range a.mounts {
-			content, err := readLog(filepath.Join(mount, "data", "logs", fmt.Sprintf("%s-%d", topic, p)))
+			name, dirs := fmt.Sprintf("%s-%d", topic, p), logDirs(mount)
+			content, err := readLog(filepath.Join(dirs[0], name))
+			if errors.Is(err, fs.ErrNotExist) {
+				content, err = readLog(filepath.Join(dirs[1], name))
+			}
 			if err != nil {
 				a.t.Error(err)
 			}

@@ -75,6 +75,7 @@ type process struct {
 	program       string   // path of the kraftgo command to run; "": start uses the path that binary returns
 	commandPrefix []string // words before the command itself, for example a shell that joins a cgroup
 	stderr        *tail
+	stderrCopy    io.Writer // gets all that the process writes to stderr, also after restarts; may be nil
 	exited        chan struct{}
 	// readyLines is the number of ready lines since start was last called. After a fault such as a
 	// hanging disk, kraftgo can stop its node and start the node again without a new process. Then
@@ -142,6 +143,9 @@ func (p *process) start(command string, args ...string) {
 	}
 	p.stderr = &tail{}
 	p.cmd.Stderr = p.stderr
+	if p.stderrCopy != nil {
+		p.cmd.Stderr = io.MultiWriter(p.stderr, p.stderrCopy)
+	}
 	if err := p.cmd.Start(); err != nil {
 		p.t.Fatal(err)
 	}
