@@ -1,7 +1,7 @@
 // Package operate manages a cluster from outside, through the Kafka protocol: it reports the
-// cluster's health, checks how the cluster is set up, collects what a bug report needs, moves
-// replicas, drains and removes brokers, resets the offsets of groups, aborts transactions, elects
-// leaders and finalizes upgrades. The kraftgo command is one caller.
+// cluster's health, checks how the cluster is set up, collects what a bug report needs, moves and
+// compares replicas, drains and removes brokers, resets the offsets of groups, aborts transactions,
+// elects leaders and finalizes upgrades. The kraftgo command is one caller.
 //
 //	client, err := kgo.NewClient(kgo.SeedBrokers("127.0.0.1:9092"))
 //	...

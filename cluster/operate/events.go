@@ -62,6 +62,18 @@ type MovesDone struct {
 	Elsewhere int
 }
 
+// CopyStarted is reported before [Client.CopyAgain] changes anything.
+type CopyStarted struct {
+	Broker, Source int32
+	// Restore is a command that gives the partition its replicas back, if the copy is interrupted.
+	Restore string
+}
+
+// ReplicaDropped says that a broker has deleted its replica, which is copied next.
+type ReplicaDropped struct{ Broker int32 }
+
+func (CopyStarted) isEvent()          {}
+func (ReplicaDropped) isEvent()       {}
 func (DrainStarted) isEvent()         {}
 func (DrainPlanned) isEvent()         {}
 func (BrokerDrained) isEvent()        {}

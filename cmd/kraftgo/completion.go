@@ -65,7 +65,7 @@ var flagValues = map[string][]string{
 // argumentKinds has, for each command that takes names as arguments, the kind of these names:
 // topics, groups, transactional ids, shells, pages of the manual or profiles.
 var argumentKinds = map[string]string{
-	"topic describe": "topic", "topic alter": "topic", "topic delete": "topic", "topic copy": "topic", "topic trim": "topic", "topic elect": "topic", "produce": "topic", "consume": "topic",
+	"topic describe": "topic", "topic alter": "topic", "topic delete": "topic", "topic copy": "topic", "topic compare": "topic", "topic trim": "topic", "topic elect": "topic", "produce": "topic", "consume": "topic",
 	"group describe": "group", "group reset": "group", "group delete": "group", "group export": "group", "completion": "shell", "manual": "page",
 	"bench produce": "topic", "bench consume": "topic", "bench latency": "topic",
 	"txn describe": "transactional-id", "txn abort": "transactional-id", "txn hanging": "topic",

@@ -8,7 +8,8 @@
 // Exit codes:
 //
 //	0    done
-//	1    the command was used wrongly, a node could not start, or 'storage check' found damage
+//	1    the command was used wrongly, a node could not start, 'storage check' found damage, or
+//	     'topic compare' found replicas that differ or cannot be read
 //	2    a broker answered with an error, or no broker could be reached
 //	130  a signal ended the command before it was done
 package main

@@ -45,7 +45,7 @@ Every command with its flags and an example, made from the program itself.
 | exit code | meaning |
 |---|---|
 | 0 | done |
-| 1 | the command was used wrongly, a node could not start, or 'storage check' found damage |
+| 1 | the command was used wrongly, a node could not start, 'storage check' found damage, or 'topic compare' found replicas that differ or cannot be read |
 | 2 | the broker refused, or could not be reached |
 | 130 | a signal ended the command before it was done |
 

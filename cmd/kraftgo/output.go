@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
 )
@@ -80,3 +81,14 @@ func numberText(n *int64) string {
 func (t *table) startTable() { fmt.Fprintln(t.w) }
 
 func (t *table) flush() error { return t.w.Flush() }
+
+// quote returns bytes as a quoted text, as hexadecimal digits if they are not UTF-8, or as null.
+func quote(b []byte) string {
+	switch {
+	case b == nil:
+		return "null"
+	case !utf8.Valid(b):
+		return fmt.Sprintf("0x%x", b)
+	}
+	return strconv.Quote(string(b))
+}

@@ -58,6 +58,7 @@ var neededRights = map[string][]neededRight{
 	"topic delete":   {{grant: "delete topic TOPIC"}},
 	"topic elect":    {{grant: "describe topic TOPIC"}, {grant: "alter cluster"}},
 	"topic copy":     {{grant: "read,describe-configs topic SOURCE"}, {grant: "create,write topic TARGET"}, {"read group GROUP", withFlag("group")}},
+	"topic compare":  {{grant: "read,describe-configs topic TOPIC"}, {"alter cluster", withFlag("copy-again")}},
 	"group describe": {{grant: "describe group GROUP"}, {grant: "describe topic TOPIC"}},
 	"group export":   {{grant: "describe group GROUP"}, {grant: "describe topic TOPIC"}},
 	"group reset":    {{grant: "read group GROUP"}, {grant: "read topic TOPIC"}},

@@ -63,7 +63,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		"bench latency --records 10", "bench latency TOPIC --records 10",
 		"topic create TARGET", "topic describe TOPIC", "topic alter TOPIC --partitions 2 --config retention.ms=100000",
 		"topic trim TOPIC --until end --execute", "topic delete TOPIC --yes", "topic elect TOPIC",
-		"topic copy SOURCE TARGET", "topic copy SOURCE TARGET --group GROUP",
+		"topic compare TOPIC", "topic copy SOURCE TARGET", "topic copy SOURCE TARGET --group GROUP",
 		"group describe GROUP", "group export GROUP", "group reset GROUP --topic TOPIC --to start --execute", "group delete GROUP",
 		"txn describe ID",
 		"config get topic TOPIC", "config get brokers", "config diff topic TOPIC topic TOPIC",

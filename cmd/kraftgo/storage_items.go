@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/wire"
@@ -135,15 +134,4 @@ func describeRecord(r *inspect.Record) string {
 		fmt.Fprintf(&out, "  %s: %s", quote(h.Key), quote(h.Value))
 	}
 	return out.String()
-}
-
-// quote returns bytes as a quoted text, as hexadecimal digits if they are not UTF-8, or as null.
-func quote(b []byte) string {
-	switch {
-	case b == nil:
-		return "null"
-	case !utf8.Valid(b):
-		return fmt.Sprintf("0x%x", b)
-	}
-	return strconv.Quote(string(b))
 }

@@ -16,7 +16,7 @@ import (
 func topicCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "topic",
-		Usage: "create, list, describe, alter, copy, trim and delete topics, elect their leaders",
+		Usage: "create, list, describe, alter, copy, trim and delete topics, compare their replicas, elect their leaders",
 		Subcommands: []*cli.Command{
 			{
 				Name: "create", Usage: "create topics", UsageText: "kraftgo topic create NAME... [flags]",
@@ -53,6 +53,7 @@ func topicCommand() *cli.Command {
 			},
 			trimCommand(),
 			copyCommand(),
+			compareCommand(),
 			electCommand(),
 			{
 				Name: "delete", Usage: "delete topics with all their records", UsageText: "kraftgo topic delete NAME... [flags]",

@@ -1,0 +1,234 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ReplicaCopy names a replica that [Client.CopyAgain] replaces by a copy of another one.
+type ReplicaCopy struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Broker    int32  `json:"broker"`
+	// Source is the broker whose replica is copied. NoBroker stands for the leader or, if Broker
+	// leads, for the first other replica in sync.
+	Source int32 `json:"source"`
+}
+
+// CopyAgain deletes a replica, and has its broker copy the partition again. It returns the copy with
+// its Source when the new replica is in sync, and the replicas have their old order. The source
+// leads the partition meanwhile. The parameter report may be nil.
+//
+// CopyAgain refuses if the other replicas in sync are fewer than min.insync.replicas, if the
+// partition is being moved, or if the broker is down or cordoned. If it fails later, or ctx ends,
+// the partition may lack the replica. The error then has the command that brings it back.
+func (c *Client) CopyAgain(ctx context.Context, wanted ReplicaCopy, report func(Event)) (ReplicaCopy, error) {
+	if report == nil {
+		report = func(Event) {}
+	}
+	run := copyRun{client: c, at: TopicPartition{wanted.Topic, wanted.Partition}, broker: wanted.Broker, source: wanted.Source, report: report}
+	if err := run.prepare(ctx); err != nil {
+		return wanted, err
+	}
+	wanted.Source = run.source
+	restore := fmt.Sprintf(`echo '{"version":1,"partitions":[{"topic":%q,"partition":%d,"replicas":[%s]}]}' | kraftgo reassign apply - --watch`,
+		wanted.Topic, wanted.Partition, FormatIDs(run.before.Replicas))
+	report(CopyStarted{Broker: run.broker, Source: run.source, Restore: restore})
+	err := run.execute(ctx)
+	if err == nil {
+		return wanted, nil
+	}
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	return wanted, refuse("copy %s to broker %d again: %w. The partition may lack this replica now; this command brings it back: %s", run.at, run.broker, err, restore)
+}
+
+// copyRun is the state of one call of CopyAgain.
+type copyRun struct {
+	client         *Client
+	at             TopicPartition
+	broker, source int32
+	report         func(Event)
+	before         Partition
+}
+
+// prepare checks that the replica can be spared, and chooses the source.
+func (r *copyRun) prepare(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
+	s, err := r.client.Survey(ctx)
+	if err != nil {
+		return err
+	}
+	minInSync, known := r.client.minInSync(ctx, []string{r.at.Topic})[r.at.Topic]
+	if !known {
+		if _, err := r.client.DescribeTopics(ctx, r.at.Topic); err != nil { // for the reason
+			return err
+		}
+		return refuse("no broker reported the %s of topic %s; try again", minInSyncSetting, r.at.Topic)
+	}
+	states, err := r.client.PartitionStates(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.check(&s, states, minInSync); err != nil {
+		return err
+	}
+	// Without an answer to this request, execute could not find out when the replica is deleted.
+	_, err = r.isStored(ctx)
+	return err
+}
+
+// check is the part of prepare that sends no request.
+func (r *copyRun) check(s *Survey, states PartitionStates, minInSync int) error {
+	p, exists := states.Partitions[r.at]
+	_, isMoving := states.Reassignments[r.at]
+	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool {
+		return id == r.broker || !slices.Contains(p.InSync, id) || !s.answers(id)
+	})
+	switch {
+	case !exists:
+		return refuse("partition %s does not exist", r.at)
+	case isMoving:
+		return refuse("partition %s is being moved: wait until 'kraftgo reassign status' does not list it", r.at)
+	case !slices.Contains(p.Replicas, r.broker):
+		return refuse("broker %d has no replica of %s: these are on the brokers %s", r.broker, r.at, FormatIDs(p.Replicas))
+	case !s.answers(r.broker):
+		return refuse("broker %d is down, or does not answer: start it first", r.broker)
+	case s.Broker(r.broker).Cordoned:
+		return refuse("broker %d is cordoned, and would not get the replica back: 'kraftgo node uncordon %d' allows that", r.broker, r.broker)
+	case len(others) == 0:
+		return refuse("no other replica of %s is in sync, so there is none to copy from: 'kraftgo cluster health' says what they lack", r.at)
+	case len(others) < minInSync:
+		return refuse("without broker %d, %s has %d replicas in sync, and its %s is %d. Wait until more are in sync, add a replica with 'kraftgo reassign apply', "+
+			"or accept fewer copies meanwhile: 'kraftgo config set topic %s %s=%d'", r.broker, r.at, len(others), minInSyncSetting, minInSync, r.at.Topic, minInSyncSetting, len(others))
+	case r.source == NoBroker && slices.Contains(others, p.Leader):
+		r.source = p.Leader
+	case r.source == NoBroker:
+		r.source = others[0]
+	case !slices.Contains(others, r.source):
+		return refuse("%s cannot be copied from broker %d: the other replicas in sync are on the brokers %s", r.at, r.source, FormatIDs(others))
+	}
+	r.before = p
+	return nil
+}
+
+// execute makes the changes. The source is the preferred leader until the copy is complete, since a
+// new replica copies from the leader, and the cluster may elect preferred leaders at any time.
+func (r *copyRun) execute(ctx context.Context) error {
+	remaining := append([]int32{r.source}, without(r.before.Replicas, []int32{r.source, r.broker})...)
+	all := append(slices.Clone(remaining), r.broker)
+	if r.before.Leader != r.source {
+		if err := r.assign(ctx, all, nil); err != nil {
+			return err
+		}
+		if err := r.electPreferred(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.assign(ctx, remaining, nil); err != nil {
+		return err
+	}
+	if err := r.awaitDropped(ctx); err != nil {
+		return err
+	}
+	r.report(ReplicaDropped{r.broker})
+	if err := r.assign(ctx, all, r.report); err != nil {
+		return err
+	}
+	if err := r.assign(ctx, r.before.Replicas, nil); err != nil {
+		return err
+	}
+	if r.before.Leader == r.before.Replicas[0] && r.before.Leader != r.source {
+		_ = r.electPreferred(ctx) // the copy is complete, whichever replica leads
+	}
+	return nil
+}
+
+// assign gives the partition the replicas, and waits until new ones are in sync. It passes the
+// progress on to report, unless that is nil.
+func (r *copyRun) assign(ctx context.Context, replicas []int32, report func(Event)) error {
+	elsewhere := false
+	err := r.client.MoveReplicas(ctx, []Assignment{{r.at.Topic, r.at.Partition, replicas}}, MoveOptions{Wait: true}, func(e Event) {
+		switch e := e.(type) {
+		case MoveProgress:
+			if report != nil {
+				report(e)
+			}
+		case MovesDone:
+			elsewhere = e.Elsewhere > 0
+		}
+	})
+	if err == nil && elsewhere {
+		return refuse("a broker was lost, and the cluster has chosen another one")
+	}
+	return err
+}
+
+func (r *copyRun) electPreferred(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
+	set := kadm.TopicsSet{}
+	set.Add(r.at.Topic, r.at.Partition)
+	result, err := r.client.ElectLeaders(ctx, set, false)
+	if err != nil {
+		return err
+	}
+	return result.Err
+}
+
+// awaitDropped waits until the broker has deleted its replica. A broker that got the replica back
+// before it has seen the removal would keep the old log.
+func (r *copyRun) awaitDropped(ctx context.Context) error {
+	for deadline := time.Now().Add(maxOutage); ; {
+		isStored, err := r.isStored(ctx)
+		switch {
+		case err == nil && !isStored:
+			return nil
+		case time.Now().Before(deadline):
+		case err != nil:
+			return err
+		default:
+			return refuse("the broker has not deleted its replica within %s", maxOutage)
+		}
+		if err := pause(ctx, retryPause); err != nil {
+			return err
+		}
+	}
+}
+
+// isStored reports whether a log directory of the broker has the partition.
+func (r *copyRun) isStored(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, slowResponseTimeout)
+	defer cancel()
+	doing := fmt.Sprintf("describe the log directories of broker %d", r.broker)
+	request := kmsg.NewPtrDescribeLogDirsRequest()
+	request.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: r.at.Topic, Partitions: []int32{r.at.Partition}}}
+	response, err := requestTo[*kmsg.DescribeLogDirsResponse](ctx, r.client, r.broker, request)
+	if err == nil {
+		err = kerr.ErrorForCode(response.ErrorCode)
+	}
+	if err != nil {
+		return false, WrapError(doing, err)
+	}
+	isStored := false
+	for _, dir := range response.Dirs {
+		if dir.ErrorCode != 0 {
+			return false, refuse("broker %d cannot use its log directory %s, which may have the replica: 'kraftgo cluster health' names the next step", r.broker, dir.Dir)
+		}
+		for _, t := range dir.Topics {
+			for _, p := range t.Partitions {
+				isStored = isStored || TopicPartition{t.Topic, p.Partition} == r.at
+			}
+		}
+	}
+	return isStored, nil
+}
