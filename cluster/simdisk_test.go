@@ -93,13 +93,6 @@ func (x *simNode) logDirs() []string {
 	return []string{filepath.Join(x.dir, "logs"), filepath.Join(filepath.Dir(x.dir), "disk2")}
 }
 
-// currentFiles returns the file system with the log directories. Some faults replace it.
-func (d *simDisk) currentFiles() *vfs.Mem {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.files
-}
-
 // makeDurably makes a directory and those above it, and syncs them.
 func makeDurably(files *vfs.Mem, dir string) {
 	if dir == "/" {

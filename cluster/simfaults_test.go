@@ -424,3 +424,22 @@ func (d *simDisk) losePower(random *rand.Rand) {
 	d.files = d.files.Crash(random)
 	d.offsets = d.offsets.CrashClone(pebblevfs.CrashCloneCfg{UnsyncedDataPercent: random.IntN(101), RNG: random})
 }
+
+// currentFiles returns the file system with the log directories. Some faults replace it.
+func (d *simDisk) currentFiles() *vfs.Mem {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.files
+}
+
+// delayMetadata makes metadata arrive late at a host, until undo is called. Records and the
+// requests of clients and coordinators arrive as before.
+func (n *simNet) delayMetadata(host string, by time.Duration) (undo func()) {
+	add := func(d time.Duration) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.metadataLags[host] += d
+	}
+	add(by)
+	return func() { add(-by) }
+}

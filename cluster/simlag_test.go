@@ -31,15 +31,3 @@ func (s *simStream) metadataLag() time.Duration {
 	defer s.net.mu.Unlock()
 	return s.net.metadataLags[s.to]
 }
-
-// delayMetadata makes metadata arrive late at a host, until undo is called. Records and the
-// requests of clients and coordinators arrive as before.
-func (n *simNet) delayMetadata(host string, by time.Duration) (undo func()) {
-	add := func(d time.Duration) {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.metadataLags[host] += d
-	}
-	add(by)
-	return func() { add(-by) }
-}
