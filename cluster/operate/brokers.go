@@ -69,6 +69,9 @@ type Survey struct {
 	// MinInSync has min.insync.replicas of the topics that have replicas which are not in sync.
 	// Only [Client.Health] requests it.
 	MinInSync map[string]int
+	// UnprotectedTopics are the compacted topics whose protection a finalize of the upgrade would
+	// complete. Only [Client.Health] looks for them.
+	UnprotectedTopics []string
 	// Features has the features that are supported by the brokers that answered. The other brokers
 	// are in Features.Unresponsive.
 	Features Features

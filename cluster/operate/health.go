@@ -45,6 +45,7 @@ const (
 	BrokerRemoved    ProblemKind = "broker-removed" // and replicas are still assigned to it
 	DiskAlmostFull   ProblemKind = "disk-almost-full"
 	PartitionsMoving ProblemKind = "partitions-moving"
+	RemovalDelayed   ProblemKind = "removal-delayed" // tombstones and markers stay, since a broker has not compacted its replicas
 	SingleVoter      ProblemKind = "single-voter"
 	TopicsHidden     ProblemKind = "topics-hidden" // this client is not allowed to see all topics
 	UpgradePending   ProblemKind = "upgrade-pending"
@@ -65,6 +66,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	s.MinInSync = c.minInSync(ctx, underReplicatedTopics(s.Topics))
 	dirs := c.logDirsOf(ctx, s.Brokers)
 	s.HiddenTopics = c.hiddenTopics(ctx, s.Topics, dirs)
+	s.UnprotectedTopics = c.unprotectedTopics(ctx, &s)
 	return AssessHealth(s, moves, dirs), nil
 }
 
@@ -142,6 +144,7 @@ func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir
 		h.assessBroker(&s, b, dirs)
 	}
 	h.assessPartitions(&s, moves)
+	h.Notes = append(h.Notes, removalNotes(&s, dirs)...)
 	h.assessQuorum(&s)
 	h.assessVersions(&s)
 	if s.ListsFenced { // otherwise a broker that is not listed is perhaps fenced, and not removed
@@ -336,9 +339,15 @@ func (h *Health) assessVersions(s *Survey) {
 		h.add(Problem{Kind: VersionsDiffer, Severity: Note, Broker: NoBroker, Next: "upgrade them; 'kraftgo node list' shows the versions",
 			Text: "these brokers run an older version than others: " + FormatIDs(s.Features.Behind)})
 	} else if level != nil && level.Pending {
-		h.add(Problem{Kind: UpgradePending, Severity: Note, Broker: NoBroker,
+		p := Problem{Kind: UpgradePending, Severity: Note, Broker: NoBroker,
 			Text: fmt.Sprintf("the last upgrade is not finalized: the brokers know level %d of %s, and use level %d", level.Max, level.Name, level.Finalized),
-			Next: "'kraftgo cluster upgrade finalize', once you are sure that you will not go back to the older version"})
+			Next: "'kraftgo cluster upgrade finalize', once you are sure that you will not go back to the older version"}
+		if len(s.UnprotectedTopics) > 0 {
+			p.Topics = s.UnprotectedTopics
+			p.Text += ". The finalize completes the protection of compacted topics against deleted keys and aborted records that come back: " + FormatNames(p.Topics)
+			p.Next += ". Then 'kraftgo topic compare' finds replicas that differ already"
+		}
+		h.add(p)
 	}
 }
 

@@ -104,6 +104,9 @@ func TestHealthNamesEachFault(t *testing.T) {
 		{name: "an upgrade that is not finalized", change: func(s *Survey) {
 			s.Features = Features{Features: []*Feature{{Name: LevelFeature, Finalized: 1, Max: 2, Pending: true}}}
 		}, want: "note upgrade-pending of -1: ...level 2...; ; 'kraftgo cluster upgrade finalize'..."},
+		{name: "compacted topics before level 3", change: func(s *Survey) {
+			s.Features, s.UnprotectedTopics = Features{Features: []*Feature{{Name: LevelFeature, Finalized: 2, Max: 3, Pending: true}}}, []string{"state"}
+		}, want: "note upgrade-pending of -1: ...completes the protection...: state; ; 'kraftgo cluster upgrade finalize'...'kraftgo topic compare'..."},
 		{name: "an upgrade that is under way", change: func(s *Survey) { s.Features.Behind = []int32{3} }, want: "note versions-differ of -1: these brokers run an older version than others: 3; ..."},
 		// Broker 1 gets the id 4. So broker 1 is not listed any more, and still has a replica.
 		{name: "a removed broker with replicas", change: func(s *Survey) { s.Brokers[0].ID, s.Quorum.Replicas[0].Node = 4, 4 }, want: "note broker-removed of 1: ...'kraftgo node drain 1'..."},

@@ -20,6 +20,7 @@ import (
 const (
 	faultTag           = 10_000 // why clients cannot write the partition, or cannot read it
 	compactionFaultTag = 10_001 // why the broker cannot compact the partition
+	removalDelayTag    = 10_002 // why the leader keeps expired tombstones and markers
 )
 
 // LogDir is a log directory, as its broker describes it.
@@ -34,6 +35,9 @@ type LogDir struct {
 	Faults []PartitionFault
 	// CompactionFaults says why the broker cannot compact partitions. Clients can still use them.
 	CompactionFaults []PartitionFault
+	// RemovalDelays names the replicas because of which partitions that the broker leads keep expired
+	// tombstones and transaction markers.
+	RemovalDelays []PartitionFault
 }
 
 // PartitionFault says what is wrong with the replica of a partition. Only brokers of kraftgo report
@@ -91,6 +95,8 @@ func newLogDirs(broker int32, response *kmsg.DescribeLogDirsResponse) []LogDir {
 						dir.Faults = append(dir.Faults, fault)
 					case tag == compactionFaultTag:
 						dir.CompactionFaults = append(dir.CompactionFaults, fault)
+					case tag == removalDelayTag:
+						dir.RemovalDelays = append(dir.RemovalDelays, fault)
 					}
 				})
 			}

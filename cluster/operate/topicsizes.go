@@ -115,7 +115,8 @@ func SumTopicSizes(partitions map[TopicPartition]PartitionSize) map[string]Topic
 
 // TopicProblems returns why clients cannot write to some partitions of a topic. Partitions with too
 // few replicas in sync refuse records of producers that wait for all replicas (acks=all). The
-// result also has the replicas that their brokers cannot compact.
+// result also has the replicas that their brokers cannot compact, and those that hold back the
+// removal of tombstones.
 func (c *Client) TopicProblems(ctx context.Context, topic string) ([]Problem, error) {
 	s, partitions, err := c.surveyTopic(ctx, topic)
 	if err != nil {
@@ -123,8 +124,9 @@ func (c *Client) TopicProblems(ctx context.Context, topic string) ([]Problem, er
 	}
 	problems := c.problemsOfWrites(ctx, &s, topic, partitions, true)
 	replicas := func(p kadm.PartitionDetail) []int32 { return p.Replicas }
-	for _, d := range c.logDirsWith(ctx, &s, partitions, replicas) {
+	dirs := c.logDirsWith(ctx, &s, partitions, replicas)
+	for _, d := range dirs {
 		problems = append(problems, d.compactionNotes()...)
 	}
-	return problems, nil
+	return append(problems, removalNotes(&s, dirs)...), nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,4 +30,23 @@ func TestAPartitionThatCannotBeCompactedIsNamed(t *testing.T) {
 	if out := must(t, "", "cluster", "health"); !strings.Contains(out, want) || !strings.Contains(out, "restart the broker") {
 		t.Errorf("'cluster health' prints\n%swant %q, and the next step", out, want)
 	}
+}
+
+// A replica that is not compacted keeps the others from removing tombstones. Both commands name it.
+func TestAReplicaThatHoldsBackTombstonesIsNamed(t *testing.T) {
+	one := startBroker(t, map[string]string{"log.cleaner.backoff.ms": "10"})
+	two := one.Join(map[string]string{"log.cleaner.threads": "0"})
+	must(t, "", "cluster", "health", "--wait", "1m")
+	must(t, "", "topic", "create", "state", "--partitions", "1", "--replicas", "2", "--config", "cleanup.policy=compact",
+		"--config", "segment.ms=1", "--config", "delete.retention.ms=1", "--config", "min.cleanable.dirty.ratio=0.01")
+	waitForTopic(t, "state")
+	must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"state","partition":0,"replicas":[%d,%d]}]}`, one.Broker(), two.Broker()), "reassign", "apply", "-", "--watch")
+	must(t, "", "topic", "elect", "state")
+	want := fmt.Sprintf("broker %d holds back the removal of tombstones and transaction markers in 1 partitions: state-0", two.Broker())
+	wait.Until(t, "'topic describe' and 'cluster health' name the broker", func() bool {
+		must(t, "gone:-\n", "produce", "state", "--key-separator", ":", "--null-value", "-")
+		must(t, "k:v\n", "produce", "state", "--key-separator", ":")
+		health := must(t, "", "cluster", "health")
+		return strings.Contains(health, want) && strings.Contains(health, "log.cleaner.threads") && strings.Contains(must(t, "", "topic", "describe", "state", "--details"), want)
+	})
 }

@@ -91,6 +91,10 @@ func upgradeFinalize(c *cli.Context) error {
 		case result.DryRun:
 			return printResult(c, result, "%s %d would be finalized; it was %d", result.Feature, result.Level, result.Was)
 		}
-		return printResult(c, result, "%s %d is finalized; it was %d", result.Feature, result.Level, result.Was)
+		err = printResult(c, result, "%s %d is finalized; it was %d", result.Feature, result.Level, result.Was)
+		if result.NeedsComparison() {
+			fmt.Fprintln(c.App.ErrWriter, "next, run 'kraftgo topic compare': at the level before, replicas of compacted topics could come to differ")
+		}
+		return err
 	})
 }

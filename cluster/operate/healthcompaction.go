@@ -1,0 +1,81 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/kraftgo/kraftgo/metadata"
+)
+
+// protectsCompactedTopics reports whether raising [LevelFeature] from one level to another makes the
+// replicas of a partition agree on the removal of tombstones and markers.
+func protectsCompactedTopics(from, to int16) bool {
+	return from < metadata.LevelOfLogDescriptions && to >= metadata.LevelOfLogDescriptions
+}
+
+// NeedsComparison reports whether the replicas of compacted topics should be compared after this
+// finalize: they may have come to differ at the level before it. See [Client.CompareReplicas].
+func (r FinalizeResult) NeedsComparison() bool { return protectsCompactedTopics(r.Was, r.Level) }
+
+// unprotectedTopics returns the compacted topics, if a finalize would complete their protection.
+func (c *Client) unprotectedTopics(ctx context.Context, s *Survey) []string {
+	level := s.Features.Feature(LevelFeature)
+	if level == nil || !protectsCompactedTopics(level.Finalized, level.Max) {
+		return nil
+	}
+	names := slices.Sorted(maps.Keys(s.Topics))
+	compacted := c.findCompacted(ctx, names)
+	// Internal topics are compacted, also if this client may not read their settings.
+	return slices.DeleteFunc(names, func(name string) bool { return !compacted[name] && !s.Topics[name].IsInternal })
+}
+
+// delayingBroker finds the brokers in the Reason of [LogDir.RemovalDelays].
+var delayingBroker = regexp.MustCompile(`\bbroker (\d+)\b`)
+
+// removalNotes returns a note for each broker whose replicas keep others from removing tombstones
+// and markers. Reasons that name no broker share one note.
+func removalNotes(s *Survey, dirs []LogDir) []Problem {
+	byBroker := map[int32][]PartitionFault{}
+	for _, d := range dirs {
+		for _, f := range d.RemovalDelays {
+			matches := delayingBroker.FindAllStringSubmatch(f.Reason, -1)
+			if len(matches) == 0 {
+				byBroker[NoBroker] = append(byBroker[NoBroker], f)
+			}
+			for _, match := range matches {
+				if id, err := strconv.ParseInt(match[1], 10, 32); err == nil {
+					byBroker[int32(id)] = append(byBroker[int32(id)], f)
+				}
+			}
+		}
+	}
+	var out []Problem
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		faults := byBroker[id]
+		slices.SortFunc(faults, func(a, b PartitionFault) int { return a.Compare(b.TopicPartition) })
+		p := Problem{Kind: RemovalDelayed, Severity: Note, Broker: id, Why: "in " + faults[0].logName() + ", " + faults[0].Reason}
+		for _, f := range faults {
+			p.Partitions = append(p.Partitions, f.TopicPartition)
+		}
+		p.Partitions = slices.Compact(p.Partitions) // two brokers report a partition while its leader changes
+		who, step := fmt.Sprintf("broker %d", id), "let its cleaner run: log.cleaner.threads must be above 0, and another note says if it cannot compact a partition"
+		switch b := s.Broker(id); {
+		case id == NoBroker:
+			who = "a replica"
+		case b == nil:
+			step = fmt.Sprintf("it was removed, and 'kraftgo node drain %d' re-creates its replicas on other brokers", id)
+		case !s.answers(id):
+			step = s.howToRestore(b)
+		default:
+			step += fmt.Sprintf(". Or move these replicas away: 'kraftgo reassign plan --drain %d --topic %s'", id, faults[0].Topic)
+		}
+		p.Text = fmt.Sprintf("%s holds back the removal of tombstones and transaction markers in %d partitions: %s", who, len(p.Partitions), formatPartitions(p.Partitions))
+		p.Next = step
+		out = append(out, p)
+	}
+	return out
+}
