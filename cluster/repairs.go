@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -13,7 +15,8 @@ import (
 )
 
 // copyRecords implements [disk.Options.CopyRecords]. It copies the records from another broker
-// whose replica is in sync. It tries the leader first, and then the others.
+// whose replica is in sync. It tries the leader first, and then the others. It reports that the
+// records were deleted only if all of them have said so.
 func (n *Node) copyRecords(ctx context.Context, key wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
 	m := n.metadata.Image()
 	t := m.TopicByID(key.Topic)
@@ -29,16 +32,23 @@ func (n *Node) copyRecords(ctx context.Context, key wire.TopicIDPartition, q sto
 		others[0], others[i] = others[i], others[0]
 	}
 	errs := []error{disk.ErrNoCopy}
+	var deleted []storage.Copied
 	for _, id := range others {
 		b := m.Broker(id)
 		if b == nil {
 			continue
 		}
 		c, err := n.connections.client.CopyRecords(ctx, b, key, q)
+		if err == nil && c.Source != nil && c.Source.Start > q.From {
+			deleted, err = append(deleted, c), fmt.Errorf("broker %d has deleted the records below offset %d", id, c.Source.Start)
+		}
 		if err == nil {
 			return c, nil
 		}
 		errs = append(errs, err)
+	}
+	if len(deleted) > 0 && len(deleted) == len(others) {
+		return slices.MinFunc(deleted, func(a, b storage.Copied) int { return cmp.Compare(a.Source.Start, b.Source.Start) }), nil
 	}
 	if len(errs) > 1 {
 		errs = errs[1:]

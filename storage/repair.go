@@ -37,7 +37,8 @@ type Copied struct {
 	// read.
 	CleanedTo wire.Offset
 	// Source describes the other log. nil: it may have removed tombstones and markers below
-	// CleanedTo, and has not left out aborted transactions.
+	// CleanedTo, and has not left out aborted transactions. If Source.Start is past the start of the
+	// range, the other log has deleted these records, and there are no batches.
 	Source *logcopy.Description
 }
 
@@ -74,7 +75,9 @@ var (
 // meanwhile, Repair does not replace it, and hasReplaced is false.
 //
 // If the other replica has removed a tombstone or a marker whose records this log may still have,
-// Repair replaces all earlier segments first ([logcopy.Mending]).
+// Repair replaces all earlier segments first ([logcopy.Mending]). If retention has deleted the first
+// records of the segment on the other replica, Repair deletes them here too. This log's own
+// retention may never do that, if a timestamp is what is damaged.
 func (l *Log) Repair(base wire.Offset, r Repair) (hasReplaced bool, err error) {
 	l.cleaning.Lock()
 	defer l.cleaning.Unlock()
@@ -229,6 +232,15 @@ func (w *repairer) copyBatches(out *segment.Replacement, old *logSegment, m *log
 		if err != nil {
 			return err
 		}
+		if s := part.Source; s != nil && s.Start > next {
+			if next = min(s.Start, old.End()); written > old.Base {
+				return fmt.Errorf("%w: it has just deleted the records below offset %d", ErrUnfit, s.Start)
+			}
+			if err := w.deleteBelow(next, old); err != nil {
+				return err
+			}
+			continue
+		}
 		switch source := part.compaction(); m.Add(source) {
 		case logcopy.SourceIsAhead:
 			return errSourceIsAhead
@@ -255,6 +267,21 @@ func (w *repairer) copyBatches(out *segment.Replacement, old *logSegment, m *log
 		return err
 	}
 	return out.Add(h)
+}
+
+// deleteBelow raises the start of the log, because the other replica has deleted the records below
+// an offset in the segment old, or at its end.
+func (w *repairer) deleteBelow(start wire.Offset, old *logSegment) error {
+	if w.log.Options().KeepOld {
+		return fmt.Errorf("%w: it has deleted the records below offset %d, and this log has no retention", ErrUnfit, start)
+	}
+	if _, err := w.log.SetLogStart(start); err != nil {
+		return err
+	}
+	if old.deleted.Load() {
+		return errSegmentsChanged
+	}
+	return nil
 }
 
 // checkPart returns an error if a part that was requested from an offset on cannot be in the

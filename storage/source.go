@@ -46,6 +46,9 @@ const maxCopiedBytes = 4 << 20
 // the error wraps [ErrCorrupt] if they are damaged. The parameter highWatermark must not be below
 // q.UpTo.
 func (s Source) Copy(q Wanted, highWatermark wire.Offset) (Copied, error) {
+	if start := s.Log.Start(); q.From < start && q.Described {
+		return Copied{Source: &logcopy.Description{Start: start}}, nil
+	}
 	for {
 		segments := s.Log.segments.Load()
 		c, err := s.copyOnce(q, highWatermark)
