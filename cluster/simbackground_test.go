@@ -1,13 +1,10 @@
 package cluster
 
 import (
-	"reflect"
-	"sync"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/storage/disk"
-	"github.com/kraftgo/kraftgo/storage/logdirs"
 )
 
 // runMaintenance deletes old segments, and does the other periodic work of the disk, as long as the
@@ -58,22 +55,7 @@ func (d *simDisk) eachTick(n *Node, interval time.Duration, work func([]*disk.Di
 			return
 		}
 		if d.hungChannel() == nil {
-			work(openDirectories(n.partitions.storage.Set))
+			work(n.partitions.storage.Disks())
 		}
 	}
-}
-
-// openDirectories returns the open directories of a set, which package logdirs does not export.
-func openDirectories(s *logdirs.Set) []*disk.Disk {
-	set := reflect.ValueOf(s).Elem()
-	mu := (*sync.RWMutex)(set.FieldByName("mu").Addr().UnsafePointer())
-	mu.RLock()
-	defer mu.RUnlock()
-	dirs := []*disk.Disk{(*disk.Disk)(set.FieldByName("first").UnsafePointer())}
-	for _, other := range set.FieldByName("others").Seq2() {
-		if dir := (*disk.Disk)(other.Elem().FieldByName("disk").UnsafePointer()); dir != nil {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs
 }

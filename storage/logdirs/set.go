@@ -269,6 +269,9 @@ func (s *Set) Watermark(key wire.TopicIDPartition) wire.Offset {
 	return 0
 }
 
+// Disks returns the directories that work.
+func (s *Set) Disks() []*disk.Disk { return s.working() }
+
 // Replicas returns the replicas in all directories that work, sorted by name.
 func (s *Set) Replicas() []disk.Replica {
 	var all []disk.Replica
