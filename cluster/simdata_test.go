@@ -465,8 +465,8 @@ func (d *dataSimulation) checkGroup() {
 // checkEnd waits after the last fault until the cluster has recovered and all is read. It then ends
 // the clients, and checks all that [dataSimulation] promises.
 func (d *dataSimulation) checkEnd(stopReading func()) {
+	d.awaitNoProblem(2*time.Minute, "the workload goes on after the last fault", d.workloadProblem)
 	d.workload.Load().Finish()
-	d.checkWorkloadCounts()
 	if !d.awaitNoProblem(30*time.Second, "the cluster recovers after the last fault", d.clusterProblem) || !d.awaitNoProblem(30*time.Second, "all replicas are in sync after the last fault", d.syncProblem) {
 		return
 	}

@@ -101,12 +101,14 @@ func (d *dataSimulation) checkDamageReport(n *Node, key wire.TopicIDPartition, d
 	}
 }
 
-// checkWorkloadCounts fails a run in which the workload has done too little to mean anything.
-func (d *dataSimulation) checkWorkloadCounts() {
+// workloadProblem says what the workload has done too seldom for the run to mean anything, or
+// returns "". Some faults leave it almost no time to work.
+func (d *dataSimulation) workloadProblem() string {
 	counts := d.workload.Load().Counts()
 	for name, least := range map[string]int{"records": 50, "transactions committed": 3, "transactions aborted": 1, "replicas checked": 30, "offsets checked": 3} {
 		if counts[name] < least {
-			d.addFailure("the workload has %d %s; want at least %d for the run to mean anything", counts[name], name, least)
+			return fmt.Sprintf("the workload has %d %s, want at least %d", counts[name], name, least)
 		}
 	}
+	return ""
 }
