@@ -229,11 +229,16 @@ func TestCopyAgainKeepsEnoughReplicas(t *testing.T) {
 		{1, NoBroker, []int32{1, 2, 3}, 2, true, "is being moved"},
 		{1, NoBroker, []int32{1}, 1, false, "no other replica"},
 		{1, NoBroker, []int32{1, 2, 4}, 2, false, "min.insync.replicas=1"},
+		{1, NoBroker, []int32{1, 2}, 1, false, "on broker 3 is down or not in sync"},
 		{3, NoBroker, []int32{1, 2, 3}, 1, false, "cordoned"},
 		{4, NoBroker, []int32{1, 2, 3}, 1, false, "is down"},
 		{5, NoBroker, []int32{1, 2, 3}, 1, false, "has no replica"},
 	} {
-		states := PartitionStates{Partitions: map[TopicPartition]Partition{at: {Leader: 1, Replicas: []int32{1, 2, 3, 4}, InSync: c.inSync}}}
+		replicas := []int32{1, 2, 3}
+		if c.broker == 4 || slices.Contains(c.inSync, 4) {
+			replicas = append(replicas, 4)
+		}
+		states := PartitionStates{Partitions: map[TopicPartition]Partition{at: {Leader: 1, Replicas: replicas, InSync: c.inSync}}}
 		if c.isMoving {
 			states.Reassignments = map[TopicPartition]Reassignment{at: {}}
 		}

@@ -27,8 +27,9 @@ type ReplicaCopy struct {
 // leads the partition meanwhile. The parameter report may be nil.
 //
 // CopyAgain refuses if the other replicas in sync are fewer than min.insync.replicas, if the
-// partition is being moved, or if the broker is down or cordoned. If it fails later, or ctx ends,
-// the partition may lack the replica. The error then has the command that brings it back.
+// partition is being moved, if another replica is not in sync, or if the broker is down or cordoned.
+// If it fails later, or ctx ends, it assigns the former replicas again. If that fails too, the
+// partition may lack the replica. The error has the command that brings it back in any case.
 func (c *Client) CopyAgain(ctx context.Context, wanted ReplicaCopy, report func(Event)) (ReplicaCopy, error) {
 	if report == nil {
 		report = func(Event) {}
@@ -47,6 +48,12 @@ func (c *Client) CopyAgain(ctx context.Context, wanted ReplicaCopy, report func(
 	}
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")
+	}
+	// A removal that is still pending would otherwise be completed later, and cost a replica.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), RequestTimeout)
+	defer cancel()
+	if c.MoveReplicas(ctx, []Assignment{{wanted.Topic, wanted.Partition, run.before.Replicas}}, MoveOptions{}, func(Event) {}) == nil {
+		return wanted, refuse("copy %s to broker %d again: %w. The former replicas are assigned again, and 'kraftgo reassign status' shows what is left to copy. This command waits for that: %s", run.at, run.broker, err, restore)
 	}
 	return wanted, refuse("copy %s to broker %d again: %w. The partition may lack this replica now; this command brings it back: %s", run.at, run.broker, err, restore)
 }
@@ -105,11 +112,16 @@ func (r *copyRun) check(s *Survey, states PartitionStates, minInSync int) error 
 		return refuse("broker %d is down, or does not answer: start it first", r.broker)
 	case s.Broker(r.broker).Cordoned:
 		return refuse("broker %d is cordoned, and would not get the replica back: 'kraftgo node uncordon %d' allows that", r.broker, r.broker)
+	case len(p.Replicas) == 1:
+		return refuse("%s has only this replica, so there is none to copy from", r.at)
 	case len(others) == 0:
 		return refuse("no other replica of %s is in sync, so there is none to copy from: 'kraftgo cluster health' says what they lack", r.at)
 	case len(others) < minInSync:
 		return refuse("without broker %d, %s has %d replicas in sync, and its %s is %d. Wait until more are in sync, add a replica with 'kraftgo reassign apply', "+
 			"or accept fewer copies meanwhile: 'kraftgo config set topic %s %s=%d'", r.broker, r.at, len(others), minInSyncSetting, minInSync, r.at.Topic, minInSyncSetting, len(others))
+	case len(others) < len(p.Replicas)-1: // a reassignment ends only when all replicas that stay are in sync
+		return refuse("the replica of %s on broker %s is down or not in sync, and the copy would wait for it: 'kraftgo cluster health' names the next step",
+			r.at, FormatIDs(without(p.Replicas, append(others, r.broker))))
 	case r.source == NoBroker && slices.Contains(others, p.Leader):
 		r.source = p.Leader
 	case r.source == NoBroker:

@@ -71,7 +71,7 @@ func removalNotes(s *Survey, dirs []LogDir) []Problem {
 		case !s.answers(id):
 			step = s.howToRestore(b)
 		default:
-			step += fmt.Sprintf(". Or move these replicas away: 'kraftgo reassign plan --drain %d --topic %s'", id, faults[0].Topic)
+			step += fmt.Sprintf(". If it runs and this note stays, the replica may be stuck in a transaction: 'kraftgo topic compare %s' finds that", faults[0].TopicPartition)
 		}
 		p.Text = fmt.Sprintf("%s holds back the removal of tombstones and transaction markers in %d partitions: %s", who, len(p.Partitions), formatPartitions(p.Partitions))
 		p.Next = step

@@ -157,7 +157,7 @@ func summarizeComparisons(c *cli.Context, list []operate.ReplicaComparison) erro
 
 func copyAgain(c *cli.Context, words []string) error {
 	if len(words) != 1 || !strings.Contains(words[0], ":") {
-		return errors.New("--copy-again needs one partition, as in 'kraftgo topic compare prices:3 --copy-again 2'")
+		return errors.New("--copy-again needs one partition, named as TOPIC:PARTITION, as in 'kraftgo topic compare prices:3 --copy-again 2'")
 	}
 	for _, name := range []string{"copy-again", "from"} {
 		if id := c.Int(name); id < 0 || id > math.MaxInt32 {

@@ -70,6 +70,8 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 	}
 	fails(t, 2, "broker 3 is down", "topic", "compare", "state:0", "--copy-again", "3")
 	fails(t, 2, "min.insync.replicas=1", "topic", "compare", "state:0", "--copy-again", "2")
+	must(t, "", "config", "set", "topic", "events", "min.insync.replicas=1")
+	fails(t, 2, "on broker 3 is down or not in sync", "topic", "compare", "events:0", "--copy-again", "2")
 	fails(t, 1, "needs one partition", "topic", "compare", "state", "--copy-again", "2")
 	replaceInLog(t, nodes[3], "state-0", "right", "wrong")
 	replaceInLog(t, nodes[3], "events-0", "right", "wrong")
@@ -108,7 +110,7 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 		return strings.Contains(out, "agree: 1,3 | 2")
 	})
 
-	// The error of an interrupted copy has a command that brings the replica back.
+	// An interrupted copy brings the replica back, and its error has a command that does so too.
 	client, err := kgo.NewClient(kgo.SeedBrokers(nodes[1].Client()))
 	if err != nil {
 		t.Fatal(err)
@@ -123,8 +125,8 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 	})
 	_, restore, _ := strings.Cut(fmt.Sprint(err), "echo '")
 	plan, line, ok := strings.Cut(restore, "' | kraftgo ")
-	if !ok {
-		t.Fatalf("got error %v, want one with a command", err)
+	if !ok || !strings.Contains(err.Error(), "assigned again") {
+		t.Fatalf("got error %v, want that the replicas are assigned again, and a command", err)
 	}
 	must(t, plan, strings.Fields(line)...)
 	wait.Until(t, "three replicas agree", func() bool {
