@@ -21,7 +21,8 @@ type Wanted struct {
 	// repair would bring the record back.
 	CleanedTo wire.Offset
 	// AbortedBelow is the offset below which the batches of aborted transactions must be left out.
-	// This log may have removed them, together with their entries in the index.
+	// This log may have removed them, together with their entries in the index. So the other replica
+	// refuses if it has a transaction in this part of the range that is still open.
 	AbortedBelow wire.Offset
 	// Described requests Copied.Source.
 	Described bool
@@ -121,7 +122,8 @@ func (w *repairer) findSegment(base, limit wire.Offset) (*logSegment, error) {
 	w.isCompacted = l.mu.options.Compaction != nil || l.CleanedTo() > 0
 	if w.isDescribed {
 		if w.abortedBelow = l.CleanedTo(); l.mu.options.Compaction != nil {
-			w.abortedBelow = limit // a cleaning that was interrupted has gone past CleanedTo
+			// A cleaning that was interrupted has gone past CleanedTo, but not past an open transaction.
+			w.abortedBelow = max(w.abortedBelow, l.LastStableOffset(limit))
 		}
 	}
 	err := l.checkOpenLocked()
@@ -241,6 +243,9 @@ func (w *repairer) copyBatches(out *segment.Replacement, old *logSegment, m *log
 			}
 			continue
 		}
+		if part.Source == nil && m.MayLackMarkers(part.CleanedTo) {
+			return errSourceIsAhead
+		}
 		switch source := part.compaction(); m.Add(source) {
 		case logcopy.SourceIsAhead:
 			return errSourceIsAhead
@@ -305,7 +310,9 @@ func (w *repairer) checkPart(part *Copied, from wire.Offset, old *logSegment) (e
 		end, base = h.NextOffset(), max(base, l.Start())
 		switch own := l.EpochAt(base); {
 		case own == wire.NoLeaderEpoch, own == h.LeaderEpoch() && own == l.EpochAt(end-1):
-		case mayHaveGaps && part.Source != nil && h.LeaderEpoch() >= 0: // the other replica has checked the epoch
+		// The other replica has checked the epoch. If both logs have the same epoch at the end of the
+		// segment, they have the same history, and this log has only assumed where an epoch starts.
+		case mayHaveGaps && part.Source != nil && h.LeaderEpoch() >= 0 && part.Source.EpochAt(old.End()-1) == l.EpochAt(old.End()-1):
 			l.epochs.correct(h.LeaderEpoch(), base, end)
 		default:
 			return 0, fmt.Errorf("the batch at offset %d has leader epoch %d, but this log has epoch %d for that offset", base, h.LeaderEpoch(), own)

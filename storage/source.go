@@ -80,6 +80,9 @@ func (s Source) copyOnce(q Wanted, highWatermark wire.Offset) (Copied, error) {
 	}
 	var aborted abortedRanges
 	if q.From < q.AbortedBelow {
+		if stable := s.Log.LastStableOffset(highWatermark); stable < min(q.AbortedBelow, q.UpTo) {
+			return Copied{}, fmt.Errorf("the replica does not know yet how the transaction at offset %d has ended", stable)
+		}
 		if aborted, err = s.abortedIn(q.From, q.UpTo); err != nil {
 			return Copied{}, err
 		}
