@@ -199,7 +199,7 @@ func (l *Log) chunkLocked(batches []byte) (int, wire.Offset) {
 // stageFollowerLocked stages the changes that the leader's batches make to the producers' state.
 func (l *Log) stageFollowerLocked(batches []byte) {
 	replicated := Append{Origin: fromLeader}
-	l.mu.producers.cleanedTo = l.CleanedTo()
+	l.mu.producers.cleanedTo = l.CommittedBelow()
 	for rest := batches; len(rest) > 0; {
 		var h batch.Header
 		h, rest, _ = batch.Next(rest)

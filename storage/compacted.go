@@ -1,9 +1,10 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
+	"hash/crc32"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -17,9 +18,9 @@ const (
 	// cleanedFile has the offset below which the log was cleaned. Without the file, the next
 	// cleaning reads the whole log.
 	cleanedFile = "cleaned-offset"
-	// removedFile has the offset below which tombstones and markers may be gone, and the leader
-	// epoch of the record before the cleaned offset. Only a log with Options.SharedRemoval writes
-	// it. Without the file, tombstones and markers may be gone below the cleaned offset.
+	// removedFile has the whole state with a checksum, and counts instead of cleanedFile. Only a log
+	// with Options.SharedRemoval writes it. Without the file, tombstones and markers may be gone
+	// below the cleaned offset.
 	removedFile = "removed-offset"
 )
 
@@ -30,7 +31,7 @@ type compactionState struct {
 	fs  vfs.FS
 	dir string
 
-	cleanedTo    atomic.Int64 // as in cleanedFile
+	cleanedTo    atomic.Int64 // as stored
 	cleanedEpoch atomic.Int32 // as in removedFile; it matters only if cleanedTo is past the log's end
 	removedBelow atomic.Int64 // may be above the value in removedFile
 	isShared     atomic.Bool  // removedFile exists
@@ -58,15 +59,27 @@ func (c *compactionState) load(exists func(name string) bool) error {
 	if err != nil {
 		return err
 	}
-	var removed wire.Offset
-	var epoch wire.LeaderEpoch
-	if n, _ := fmt.Sscan(string(b), &removed, &epoch); n == 2 && removed >= 0 { // a damaged file counts as missing
-		c.storedRemoved = removed
-		c.removedBelow.Store(int64(removed))
-		c.cleanedEpoch.Store(int32(epoch))
-		c.isShared.Store(true)
+	var s logcopy.Compaction
+	_, _ = fmt.Sscan(string(b), &s.RemovedBelow, &s.CleanedEpoch, &s.CleanedTo)
+	if bytes.Equal(b, encodeRemoved(s)) { // a damaged file counts as missing
+		c.noteStored(s)
 	}
 	return nil
+}
+
+// encodeRemoved returns the content of removedFile.
+func encodeRemoved(s logcopy.Compaction) []byte {
+	b := fmt.Appendf(nil, "%d %d %d", s.RemovedBelow, s.CleanedEpoch, s.CleanedTo)
+	return fmt.Appendf(b, " %08x\n", crc32.Checksum(b, castagnoli))
+}
+
+// noteStored notes the content of removedFile.
+func (c *compactionState) noteStored(s logcopy.Compaction) {
+	c.storedRemoved = s.RemovedBelow
+	c.raiseRemovedBelow(s.RemovedBelow)
+	c.cleanedEpoch.Store(int32(s.CleanedEpoch))
+	c.isShared.Store(true)
+	c.cleanedTo.Store(int64(s.CleanedTo))
 }
 
 // parseCleaned reads the content of cleanedFile. It returns 0 if that is damaged.
@@ -95,45 +108,52 @@ func (c *compactionState) raiseRemovedBelow(to wire.Offset) {
 	}
 }
 
-// storeRemoved writes removedFile, unless it has these values. It does nothing if the log is not to
-// have the file.
+// write stores a state. isShared says that the log is to have removedFile, even if it has none yet.
+// Without that file, only CleanedTo is stored.
+func (c *compactionState) write(s logcopy.Compaction, isShared bool) error {
+	old, hasFile := c.get(), c.isShared.Load()
+	old.RemovedBelow = c.storedRemoved
+	if hasFile && s != old || !hasFile && isShared {
+		if err := vfs.WriteFile(c.fs, c.dir+"/"+removedFile, encodeRemoved(s)); err != nil {
+			return err
+		}
+		c.noteStored(s)
+	}
+	if s.CleanedTo == old.CleanedTo {
+		return nil
+	}
+	if err := vfs.WriteFile(c.fs, c.dir+"/"+cleanedFile, fmt.Appendln(nil, int64(s.CleanedTo))); err != nil {
+		return err
+	}
+	c.cleanedTo.Store(int64(s.CleanedTo))
+	return nil
+}
+
+// storeRemoved stores RemovedBelow and CleanedEpoch. isShared is that of write.
 func (c *compactionState) storeRemoved(below wire.Offset, epoch wire.LeaderEpoch, isShared bool) error {
-	hasFile := c.isShared.Load()
-	if !hasFile && !isShared || hasFile && below == c.storedRemoved && int32(epoch) == c.cleanedEpoch.Load() {
-		return nil
-	}
-	if err := vfs.WriteFile(c.fs, c.dir+"/"+removedFile, fmt.Appendln(nil, int64(below), int32(epoch))); err != nil {
-		return err
-	}
-	c.storedRemoved = below
-	c.raiseRemovedBelow(below)
-	c.cleanedEpoch.Store(int32(epoch))
-	c.isShared.Store(true)
-	return nil
+	return c.write(logcopy.Compaction{CleanedTo: c.get().CleanedTo, CleanedEpoch: epoch, RemovedBelow: below}, isShared)
 }
 
-// storeCleaned writes cleanedFile, unless it has this value.
+// storeCleaned stores CleanedTo.
 func (c *compactionState) storeCleaned(to wire.Offset) error {
-	if int64(to) == c.cleanedTo.Load() {
-		return nil
-	}
-	if err := vfs.WriteFile(c.fs, c.dir+"/"+cleanedFile, fmt.Appendln(nil, int64(to))); err != nil {
-		return err
-	}
-	c.cleanedTo.Store(int64(to))
-	return nil
+	return c.write(logcopy.Compaction{CleanedTo: to, CleanedEpoch: c.get().CleanedEpoch, RemovedBelow: c.storedRemoved}, false)
 }
 
-// store replaces the whole state, durably. RemovedBelow is written first: after a crash between the
-// two files, it must not be too low.
+// store is write for a state whose RemovedBelow may be lower than before.
 func (c *compactionState) store(s logcopy.Compaction, isShared bool) error {
-	if err := c.storeRemoved(s.RemovedBelow, s.CleanedEpoch, isShared); err != nil {
-		return err
-	}
-	if c.isShared.Load() {
+	err := c.write(s, isShared)
+	if err == nil && c.isShared.Load() {
 		c.removedBelow.Store(int64(s.RemovedBelow))
 	}
-	return c.storeCleaned(s.CleanedTo)
+	return err
+}
+
+// checkedCleanedTo returns CleanedTo if a checksum covers it, and 0 otherwise.
+func (c *compactionState) checkedCleanedTo() wire.Offset {
+	if !c.isShared.Load() {
+		return 0
+	}
+	return wire.Offset(c.cleanedTo.Load())
 }
 
 // lowerCleaned makes sure that no records from the offset o on count as cleaned. The log ends at o,
@@ -149,10 +169,8 @@ func (c *compactionState) lowerCleaned(o wire.Offset) error {
 		}
 	}
 	c.cleanedTo.Store(0)
-	if err := c.fs.Remove(c.dir + "/" + cleanedFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	c.isShared.Store(false)
+	return errors.Join(removeIfExists(c.fs, c.dir+"/"+cleanedFile), removeIfExists(c.fs, c.dir+"/"+removedFile))
 }
 
 // CleanedTo returns the offset below which the log was compacted. While a copy of a compacted log is
@@ -163,8 +181,17 @@ func (l *Log) CleanedTo() wire.Offset { return wire.Offset(l.compacted.cleanedTo
 func (l *Log) Compacted() logcopy.Compaction { return l.compacted.get() }
 
 // AllowRemovalBelow allows [Log.Clean] to remove expired tombstones and markers below an offset, if
-// the log has Options.SharedRemoval. A lower offset than before changes nothing. It does not block.
-func (l *Log) AllowRemovalBelow(o wire.Offset) { l.compacted.raiseRemovedBelow(o) }
+// the log is compacted and has Options.SharedRemoval. A lower offset than before changes nothing. It
+// does not block.
+func (l *Log) AllowRemovalBelow(o wire.Offset) {
+	if l.isRemovalShared.Load() {
+		l.compacted.raiseRemovedBelow(o)
+	}
+}
+
+// CommittedBelow returns an offset below which all records are known to be committed, because they
+// were compacted. It may be past End.
+func (l *Log) CommittedBelow() wire.Offset { return l.compacted.checkedCleanedTo() }
 
 // AwaitedRemoval returns the offset that [Log.AllowRemovalBelow] must reach before a cleaning can
 // remove the first expired tombstone or marker. It returns 0 if the last cleaning kept none.

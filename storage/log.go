@@ -51,7 +51,7 @@ type Log struct {
 	// no segments. The slice is replaced, never changed.
 	segments        atomic.Pointer[[]*logSegment]
 	compacted       compactionState
-	isRemovalShared atomic.Bool // Options.SharedRemoval, for goroutines that do not hold mu
+	isRemovalShared atomic.Bool // Options.SharedRemoval of a compacted log, for goroutines that do not hold mu
 	epochs          epochCache
 	epochEnds       logcopy.EpochEnds // the method EpochEndOffset, made once since a method value allocates
 	transactions    transactionTable
@@ -195,7 +195,7 @@ func (l *Log) SetOptions(o Options) error {
 	previous := l.mu.options
 	mustSync := previous.Replicated && !o.Replicated && l.mu.dirty
 	l.mu.options = o
-	l.isRemovalShared.Store(o.SharedRemoval)
+	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
 	l.mu.Unlock()
 	if l.config.OnRetention != nil && l.Size() > 0 && (previous.RetentionAge != o.RetentionAge || previous.RetentionBytes != o.RetentionBytes || previous.KeepOld != o.KeepOld || previous.ProducerIDExpiration != o.ProducerIDExpiration) {
 		l.config.OnRetention()

@@ -50,7 +50,7 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	l := &Log{config: c, parentDir: path.Dir(c.Dir), minWriteback: minWritebackOf(c.Dir)}
 	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, FindAborted: func(s *segment.Segment) ([]segment.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
 	l.compacted.fs, l.compacted.dir, l.epochEnds = c.FS, c.Dir, l.EpochEndOffset
-	l.isRemovalShared.Store(o.SharedRemoval)
+	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
 	l.mu.options, l.mu.damagedAt, l.mu.checkpointSnapshot, l.mu.walEnd, l.mu.durableByDeletion = o, noOffset, noOffset, noOffset, noOffset
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -506,7 +506,9 @@ func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset) error {
 		}
 		break
 	}
-	l.mu.producers.settle(from, l.CleanedTo())
+	// Without a checksum, the cleaned offset counts only as far as a cleaning can have come. Open
+	// transactions from before the active segment are in the snapshot at its start.
+	l.mu.producers.settle(from, max(l.CommittedBelow(), min(l.CleanedTo(), l.activeLocked().Base)))
 	l.transactions.restore(&l.mu.producers)
 	indexFrom = max(indexFrom, from)
 	for i, s := range l.currentSegments() {

@@ -47,7 +47,7 @@ func (r Receiver) Apply(d logcopy.Decision, batches []byte, source *logcopy.Desc
 		if err := r.store(d); err != nil {
 			return fmt.Errorf("store how far %s is compacted: %w", r.Log.config.Dir, err)
 		}
-	} else if source != nil && r.Log.isRemovalShared.Load() {
+	} else if source != nil {
 		r.Log.AllowRemovalBelow(d.Compaction.RemovedBelow)
 	}
 	if len(batches) == 0 {

@@ -160,7 +160,7 @@ func NewPartition(name wire.TopicPartition, id wire.TopicIDPartition, env *Env, 
 	}
 	p := &Partition{Name: name, ID: id, log: log, env: env, traffic: &Traffic{}}
 	p.settings.Store(&s)
-	watermark = max(watermark, log.CleanedTo()) // only committed records are cleaned
+	watermark = max(watermark, log.CommittedBelow())
 	p.watermark.Store(int64(max(log.Start(), min(watermark, log.End()))))
 	p.mu.watermarkWaits, p.mu.logEndWaits = map[*FetchWait]struct{}{}, map[*FetchWait]struct{}{}
 	p.mu.leaderID = wire.NoBroker
