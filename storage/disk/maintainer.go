@@ -267,7 +267,11 @@ func (m *maintainer) maintainDue() {
 // maintenance.
 func (m *maintainer) maintainLog(r *replica) {
 	d := m.d
-	_, err := r.log.Retain(d.highWatermark(r))
+	limit := d.highWatermark(r)
+	if r.log.Suspect() == CopyReason {
+		limit = 0 // a copy gets its start from its source, and would begin again if it started later
+	}
+	_, err := r.log.Retain(limit)
 	var next time.Time
 	if err == nil {
 		next, err = r.log.EmptyTrash()

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"encoding/binary"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -122,5 +123,24 @@ func TestIdleProducersOfAnIdleLogExpire(t *testing.T) {
 	k.advance(10 * time.Minute)
 	if n := len(l.ActiveProducers()); n != 0 {
 		t.Errorf("%d producers are known after they were idle for 3 hours, want none", n)
+	}
+}
+
+// An incomplete copy may have only expired records so far, although its source's segment has newer
+// ones. If retention deleted them, the move would begin again and again.
+func TestRetentionLeavesACopyAlone(t *testing.T) {
+	o := options(newFS(t))
+	o.HighWatermark = nil
+	o.LogOptions = func(Replica) storage.Options { return storage.Options{RetentionAge: time.Nanosecond} }
+	d, _ := mustOpen(t, o)
+	defer d.Close()
+	if err := errors.Join(d.AddCopy(firstReplica), d.Add(secondReplica)); err != nil {
+		t.Fatal(err)
+	}
+	copied, other := d.Log(firstReplica.Key()), d.Log(secondReplica.Key())
+	appendKeyed(t, copied, map[string]string{}, 3)
+	appendKeyed(t, other, map[string]string{}, 3)
+	if err := d.CheckpointNow(); err != nil || copied.Start() != 0 || other.Start() != 3 {
+		t.Errorf("the copy starts at %d, and the other log at %d (%v); want 0 and 3", copied.Start(), other.Start(), err)
 	}
 }
