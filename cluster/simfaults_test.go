@@ -152,10 +152,12 @@ func wipe(d *dataSimulation, x *simNode) func() {
 	if !ok {
 		return nil
 	}
-	defer release()
 	if !d.awaitAllReplicated() {
+		release()
 		return nil
 	}
+	// No bit flips for the rest of the run. The metadata may list the emptied replicas as in sync for
+	// a long time, and a flip could then damage the last copy.
 	empty := func() {
 		x.disk.mu.Lock()
 		defer x.disk.mu.Unlock()
