@@ -45,9 +45,15 @@ func (n *Node) openMetadata() (err error) {
 	}
 	dir := filepath.Join(n.config.Data, "metadata")
 	absences := &lifecycle.Absences{} // the time at which each absent broker went away
+	deletions := lifecycle.NewDeletions(n.dir.ID,
+		func(ctx context.Context, index wire.Index) error { return n.metadata.WaitPublished(ctx, index) },
+		func(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) error {
+			return n.connections.client.AwaitMetadata(ctx, b, index)
+		})
 	n.controlPlane.changeLog.log = n.log
 	n.metadata = feed.NewLocalCopy(feed.Options{Fatal: n.run.fail, Listener: func(image *metadata.Image, records []metadata.Record) {
 		absences.Follow(time.Now(), image, records)
+		deletions.Follow(image, records)
 		n.endSessions(n.clients.credentials.follow(image, records))
 		n.controlPlane.changeLog.logChanges(image, records)
 		n.requireEncryption(image)
@@ -71,7 +77,7 @@ func (n *Node) openMetadata() (err error) {
 		return errors.Join(err, store.Close())
 	}
 	n.logAwaitedRecovery()
-	n.openController(addresses, absences)
+	n.openController(addresses, absences, deletions)
 	n.controlPlane.puller = feed.StartPuller(feed.PullerOptions{
 		Copy: n.metadata, Store: store, Log: n.log, Sources: n.connections.client.Sources,
 		Needed: func() bool { return !n.quorum.Leads() }, OnDifference: n.reportDifference,
@@ -108,9 +114,9 @@ func (n *Node) openQuorum(dir string, addresses *calls.Addresses) (err error) {
 
 // openController makes the parts that work while this node is the controller. It also makes the
 // client that calls the controller while another node is.
-func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Absences) {
+func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Absences, deletions *lifecycle.Deletions) {
 	client := calls.NewClient(calls.ClientOptions{Addresses: addresses, Connection: n.connectionOptions(), Quorum: n.quorum, Metadata: n.metadata, Stopping: n.run.ctx})
-	controller := lifecycle.NewController(n.quorum)
+	controller := lifecycle.NewController(n.quorum, deletions)
 	supervisor := lifecycle.NewSupervisor(lifecycle.SupervisorOptions{
 		Controller: controller, Quorum: n.quorum, Self: n.dir.ID, SessionTimeout: n.settings.atStart.Membership.SessionTimeout,
 		TargetVoters: n.settings.atStart.Controller.Voters, Probe: client.Probe, ReplicaStates: client.ReplicaStates, AwaitMetadata: client.AwaitMetadata,

@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"maps"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -10,8 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -40,11 +44,12 @@ func (c heldConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func startLaggingCluster(t *testing.T) *laggingCluster {
+func startLaggingCluster(t *testing.T, moreSettings map[string]string) *laggingCluster {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	c := &laggingCluster{t: t, ctx: ctx}
 	settings := map[string]string{"cluster.voters": "1"}
+	maps.Copy(settings, moreSettings)
 	c.nodes = startNodesWithHooks(t, []testHooks{{settings: settings}, {settings: settings}, {settings: settings, dial: func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		if err != nil {
@@ -77,6 +82,24 @@ func (c *laggingCluster) create(name string, id byte, broker wire.BrokerID) {
 	c.await(c.nodes[1])
 }
 
+// tryCreate creates a topic with one partition on broker 2.
+func (c *laggingCluster) tryCreate(ctx context.Context, controller *lifecycle.Controller, name string, id byte) error {
+	return controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
+		records, _ := control.CreateTopics(m, control.TopicRules{MaxPartitions: 1}, []control.NewTopic{
+			{Name: name, Partitions: -1, Replicas: -1, ID: wire.TopicID{id}, Assignment: []control.ManualPartition{{Brokers: []wire.BrokerID{2}}}},
+		})
+		return records
+	})
+}
+
+func (c *laggingCluster) remove(id byte) {
+	if err := c.nodes[0].controlPlane.controller.Change(c.ctx, func(*metadata.Image) []metadata.Record {
+		return []metadata.Record{&metadata.RemoveTopic{Topic: wire.TopicID{id}}}
+	}); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
 func (c *laggingCluster) client(options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.nodes[1].Address().Client), kgo.MetadataMinAge(10*time.Millisecond))...)
 	if err != nil {
@@ -89,7 +112,7 @@ func (c *laggingCluster) client(options ...kgo.Opt) *kgo.Client {
 // catchUpMetadata returns only when the broker has what was committed before.
 func TestCatchUpMetadata(t *testing.T) {
 	t.Parallel()
-	c := startLaggingCluster(t)
+	c := startLaggingCluster(t, nil)
 	release := c.hold()
 	c.create("new", 1, 2)
 	short, cancel := context.WithTimeout(c.ctx, 200*time.Millisecond)
@@ -110,13 +133,24 @@ type directProducer struct {
 	client *kgo.Client
 	id     int64
 	epoch  int16
+	// isOld makes the producer add its partition itself, and keep its epoch, as before Kafka 4.0.
+	isOld    bool
+	sequence wire.Sequence
 }
 
 // transact writes a transaction with one record.
 func (p *directProducer) transact(value string, commit bool) {
 	t := p.c.t
+	if p.isOld {
+		wait.Until(t, "the partition is added", func() bool {
+			r, err := (&kmsg.AddPartitionsToTxnRequest{TransactionalID: "p", ProducerID: p.id, ProducerEpoch: p.epoch, Topics: []kmsg.AddPartitionsToTxnRequestTopic{
+				{Topic: "t", Partitions: []int32{0}},
+			}}).RequestWith(p.c.ctx, p.client.Broker(3))
+			return err == nil && r.Topics[0].Partitions[0].ErrorCode == 0
+		})
+	}
 	var b batch.Builder
-	b.Reset(batch.Template{Transactional: true, Idempotent: true, ProducerID: wire.ProducerID(p.id), ProducerEpoch: wire.ProducerEpoch(p.epoch)})
+	b.Reset(batch.Template{BaseSequence: p.sequence, Transactional: true, Idempotent: true, ProducerID: wire.ProducerID(p.id), ProducerEpoch: wire.ProducerEpoch(p.epoch)})
 	if err := b.Append(wire.Timestamp(time.Now().UnixMilli()), nil, []byte(value), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +168,11 @@ func (p *directProducer) transact(value string, commit bool) {
 	if err != nil || r.ErrorCode != 0 {
 		t.Fatalf("end the transaction: %+v, %v", r, err)
 	}
-	p.id, p.epoch = r.ProducerID, r.ProducerEpoch
+	if p.isOld {
+		p.sequence++
+	} else {
+		p.id, p.epoch = r.ProducerID, r.ProducerEpoch
+	}
 	// A coordinator that acts on old metadata must have done so before the test goes on.
 	wait.Until(t, "the transaction is complete", func() bool {
 		r, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"p"}}).RequestWith(p.c.ctx, p.client.Broker(3))
@@ -146,28 +184,36 @@ func (p *directProducer) transact(value string, commit bool) {
 // partition gets its marker, so the producer's next transaction cannot abort the record.
 func TestTransactionWithATopicThatTheCoordinatorLacks(t *testing.T) {
 	t.Parallel()
-	for name, replacesOld := range map[string]bool{"new": false, "created again": true} {
+	for name, test := range map[string]struct{ replacesOld, isUnverified bool }{
+		"new": {}, "created again": {replacesOld: true}, "created again, no verification": {replacesOld: true, isUnverified: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startLaggingCluster(t)
+			c := startLaggingCluster(t, map[string]string{"transaction.partition.verification.enable": strconv.FormatBool(!test.isUnverified)})
 			c.create(control.TransactionTopic, 1, 3)
-			if replacesOld {
+			if test.replacesOld {
 				c.create("t", 2, 3)
 			}
-			p := &directProducer{c: c, client: c.client(kgo.TransactionalID("p"))}
+			options := []kgo.Opt{kgo.TransactionalID("p")}
+			if test.isUnverified {
+				options = append(options, kgo.MaxVersions(kversion.V3_5_0()))
+			}
+			p := &directProducer{c: c, client: c.client(options...), isOld: test.isUnverified}
 			var err error
 			if p.id, p.epoch, err = p.client.ProducerID(c.ctx); err != nil {
 				t.Fatal(err)
 			}
 			release := c.hold()
-			if replacesOld {
-				if err := c.nodes[0].controlPlane.controller.Change(c.ctx, func(*metadata.Image) []metadata.Record {
-					return []metadata.Record{&metadata.RemoveTopic{Topic: wire.TopicID{2}}}
-				}); err != nil {
-					t.Fatal(err)
-				}
+			if test.replacesOld {
+				c.remove(2)
 			}
-			c.create("t", 3, 2)
+			// A controller of release 0.2 does not wait for broker 3, and no controller waits for a
+			// broker that is fenced.
+			impatient := lifecycle.NewController(c.nodes[0].quorum, nil)
+			if err := c.tryCreate(c.ctx, impatient, "t", 3); err != nil {
+				t.Fatal(err)
+			}
+			c.await(c.nodes[1])
 			time.AfterFunc(time.Second, release) // until then, the producer may have to wait
 			p.transact("committed", true)
 			release()
@@ -179,6 +225,39 @@ func TestTransactionWithATopicThatTheCoordinatorLacks(t *testing.T) {
 				t.Fatalf("got no record (%v), want the committed one", fetches.Err())
 			} else if got := string(records[0].Value); got != "committed" {
 				t.Errorf("the first record is %q, want the committed one", got)
+			}
+		})
+	}
+}
+
+// A coordinator must not take an offset or a marker for a new topic while it still has the deleted
+// one with that name. So the name is free only when every broker has caught up or is fenced.
+func TestNameOfADeletedTopicWaitsForAllBrokers(t *testing.T) {
+	t.Parallel()
+	for name, isFenced := range map[string]bool{"catches up": false, "is fenced": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startLaggingCluster(t, nil)
+			controller := c.nodes[0].controlPlane.controller
+			c.create("t", 2, 2)
+			release := c.hold()
+			c.remove(2)
+			c.create("other", 4, 2)
+			short, cancel := context.WithTimeout(c.ctx, 200*time.Millisecond)
+			defer cancel()
+			if err := c.tryCreate(short, controller, "t", 3); err == nil || !strings.Contains(err.Error(), "broker 3") {
+				t.Fatalf("the creation returned %v, want an error that names broker 3", err)
+			}
+			if !isFenced {
+				release()
+			} else if err := controller.Change(c.ctx, func(m *metadata.Image) []metadata.Record { return control.Fence(m, 3, true) }); err != nil {
+				t.Fatal(err)
+			}
+			if err := c.tryCreate(c.ctx, controller, "t", 3); err != nil || controller.Image().Topic("t") == nil {
+				t.Fatalf("the creation returned %v, want the topic", err)
+			}
+			if !isFenced && c.nodes[2].metadata.Image().TopicByID(wire.TopicID{2}) != nil {
+				t.Error("broker 3 still has the deleted topic, want it to be gone before the new one exists")
 			}
 		})
 	}

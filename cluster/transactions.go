@@ -95,10 +95,8 @@ func (c clusterView) AddPartitions(ctx context.Context, r message.AddPartitionsT
 	if err != nil {
 		return out, err
 	}
-	if b.Broker != c.self && !mutant.SkipUnknownMarker.On() {
-		if err := c.knownTopics.await(ctx, b.Broker, image, r.Topics, func() error { return c.AwaitMetadata(ctx, b, image.Index()) }); err != nil {
-			return out, err
-		}
+	if err := c.awaitTopics(ctx, image, b, r.Topics); err != nil {
+		return out, err
 	}
 	a, err := c.Send(ctx, b, &message.AddPartitionsToTxnRequest{Transactions: []message.AddPartitionsToTxnRequestTransaction{r}}, addPartitionsVersion)
 	if err != nil {
@@ -109,6 +107,24 @@ func (c clusterView) AddPartitions(ctx context.Context, r message.AddPartitionsT
 		return out, fmt.Errorf("the coordinator of the transaction responds with %d results (%s)", len(response.ResultsByTransaction), response.ErrorCode)
 	}
 	return response.ResultsByTransaction[0], nil
+}
+
+// AwaitCoordinator implements [api.Cluster].
+func (c clusterView) AwaitCoordinator(ctx context.Context, r message.AddPartitionsToTxnRequestTransaction) error {
+	image := c.image()
+	b, err := coordinatorOfTransaction(image, r.TransactionalID)
+	if err != nil {
+		return err
+	}
+	return c.awaitTopics(ctx, image, b, r.Topics)
+}
+
+// awaitTopics returns when a coordinator has the topics as the image has them.
+func (c clusterView) awaitTopics(ctx context.Context, image *metadata.Image, coordinator *metadata.BrokerInfo, topics []message.AddPartitionsToTxnRequestTopic) error {
+	if coordinator.Broker == c.self || mutant.SkipUnknownMarker.On() {
+		return nil
+	}
+	return c.knownTopics.await(ctx, coordinator.Broker, image, topics, func() error { return c.AwaitMetadata(ctx, coordinator, image.Index()) })
 }
 
 // coordinatorOfTransaction returns the broker that coordinates a transactional id.

@@ -79,6 +79,10 @@ type Cluster interface {
 	// of this id, or only to verify that they are in the transaction. The result has a code for
 	// each partition.
 	AddPartitions(ctx context.Context, r message.AddPartitionsToTxnRequestTransaction) (message.AddPartitionsToTxnResponseTransactionResult, error)
+	// AwaitCoordinator returns when the coordinator of a transactional id has the topics of r in its
+	// metadata, and not older ones with the same names. It sends a request only for the first
+	// transaction with a topic.
+	AwaitCoordinator(ctx context.Context, r message.AddPartitionsToTxnRequestTransaction) error
 	// ControllerID returns the id of the controller, or NoBroker if this broker does not know it.
 	ControllerID() wire.BrokerID
 }

@@ -62,7 +62,7 @@ func newTestBroker(t testing.TB) *testBroker {
 	m := s.Manage(replica.Options{Env: *replica.NewSingleBrokerEnv(testBrokerID), Log: log})
 	always := func() bool { return true }
 	b.Broker = &Broker{
-		ID: testBrokerID, Log: log, Controller: lifecycle.NewController(q), Settings: control.Settings{Broker: testBrokerID}, Partitions: m,
+		ID: testBrokerID, Log: log, Controller: lifecycle.NewController(q, nil), Settings: control.Settings{Broker: testBrokerID}, Partitions: m,
 		Sessions: replica.NewSessions(10, 1000, time.Now), Followers: NewFollowers(), Disk: s.Set, Metrics: NewMetrics(), Faults: NewFaults(log, time.Now),
 		Quotas: NewQuotas(), Now: time.Now, Alive: always, MayServeReads: always,
 	}

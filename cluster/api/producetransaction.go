@@ -1,6 +1,8 @@
 package api
 
 import (
+	"context"
+
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -51,7 +53,7 @@ func (p *produce) joinTransaction(topicCodes []wire.ErrorCode) {
 			if _, leads := partition.LeaderStatus(); !leads {
 				continue
 			}
-			guard, needed := p.broker.startVerification(partition.Log(), h.ProducerID(), h.ProducerEpoch(), h.BaseSequence(), implicit)
+			guard, needed := partition.Log().StartVerification(h.ProducerID(), h.ProducerEpoch(), h.BaseSequence(), implicit)
 			if !needed {
 				continue
 			}
@@ -71,12 +73,32 @@ func (p *produce) joinTransaction(topicCodes []wire.ErrorCode) {
 		return
 	}
 	q.TransactionalID, q.VerifyOnly = *m.TransactionalID, !implicit
+	if !implicit && !p.broker.settingsIn(p.broker.Controller.Image()).Transactions.VerifyPartitions {
+		code := p.awaitCoordinator(q)
+		for i := range asked {
+			p.verified[i].code = code
+		}
+		return
+	}
 	// Clients know TRANSACTION_ABORTABLE from version 11 on, the last one before
 	// firstImplicitProduce.
 	codes := p.broker.addToTransaction(p.request, q, version >= firstImplicitProduce-1)
 	for i, name := range asked {
 		p.verified[i].code = produceCode(codes[name])
 	}
+}
+
+// awaitCoordinator takes the place of the verification where that is turned off. A coordinator that
+// still had a deleted topic with the same name would send the marker to that topic.
+func (p *produce) awaitCoordinator(q message.AddPartitionsToTxnRequestTransaction) wire.ErrorCode {
+	p.request.BeginWait()
+	ctx, cancel := context.WithTimeout(p.request.Context(), addToTransactionTimeout)
+	defer cancel()
+	if err := p.broker.Cluster.AwaitCoordinator(ctx, q); err != nil {
+		p.broker.Log.Debug("could not wait for the metadata of a coordinator", "transactional_id", q.TransactionalID, "error", err)
+		return produceCode(wire.ErrCoordinatorNotAvailable)
+	}
+	return wire.ErrNone
 }
 
 // produceCode returns the code for a producer whose transaction the coordinator has not confirmed.

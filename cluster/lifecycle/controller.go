@@ -14,7 +14,8 @@ import (
 // that leads the quorum can make changes. Any goroutine may call it. It does not serve the calls
 // that other brokers make to the controller: the [Supervisor] does.
 type Controller struct {
-	quorum *quorum.Quorum
+	quorum    *quorum.Quorum
+	deletions *Deletions
 
 	// deciding is a lock: it holds a token while a change is decided and committed. It is locked
 	// before the image is read, and unlocked when the new records have taken effect. So the next
@@ -27,9 +28,10 @@ type Controller struct {
 	noChange              noChangeResponses // used only while deciding is locked
 }
 
-// NewController returns a controller over the quorum.
-func NewController(q *quorum.Quorum) *Controller {
-	return &Controller{quorum: q, deciding: make(chan struct{}, 1)}
+// NewController returns a controller over the quorum. If deletions is nil, the name of a deleted
+// topic can be used again at once.
+func NewController(q *quorum.Quorum, deletions *Deletions) *Controller {
+	return &Controller{quorum: q, deletions: deletions, deciding: make(chan struct{}, 1)}
 }
 
 // ErrForgotten is the result of a repeated request if the first one with the same id made the
@@ -93,7 +95,24 @@ func (d *noChangeResponses) add(id metadata.RequestID, response []byte) {
 //
 // A response longer than [metadata.MaxReplyBytes] is not kept, and ChangeOnce returns nil in place
 // of it. If the request is then repeated, ChangeOnce returns [ErrForgotten].
+//
+// If the records create a topic with the name of a deleted one, ChangeOnce may wait for the brokers
+// ([Deletions]), and then calls decide again. Other changes go on meanwhile.
 func (c *Controller) ChangeOnce(ctx context.Context, id metadata.RequestID, decide func(*metadata.Image) (records []metadata.Record, response []byte)) (response []byte, isRepeated bool, err error) {
+	for {
+		if response, isRepeated, err = c.tryChange(ctx, id, decide); !errors.Is(err, errDeletionPending) {
+			return response, isRepeated, err
+		}
+		if err := c.deletions.await(ctx); err != nil {
+			return nil, false, err
+		}
+	}
+}
+
+var errDeletionPending = errors.New("a broker may not have applied the deletion of a topic")
+
+// tryChange is ChangeOnce, but returns errDeletionPending instead of waiting for the brokers.
+func (c *Controller) tryChange(ctx context.Context, id metadata.RequestID, decide func(*metadata.Image) ([]metadata.Record, []byte)) (response []byte, isRepeated bool, err error) {
 	select {
 	case c.deciding <- struct{}{}:
 	case <-ctx.Done():
@@ -127,6 +146,11 @@ func (c *Controller) ChangeOnce(ctx context.Context, id metadata.RequestID, deci
 	}
 	if err := metadata.CheckLevel(image, records); err != nil {
 		return nil, false, err
+	}
+	if isBlocked, err := c.deletions.blocks(ctx, image, records); err != nil {
+		return nil, false, err
+	} else if isBlocked {
+		return nil, false, errDeletionPending
 	}
 	if len(response) > metadata.MaxReplyBytes {
 		response = nil

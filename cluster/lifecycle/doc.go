@@ -36,6 +36,8 @@
 //     time, and each sees the changes of the last one;
 //   - a request is sent again because its controller died: the response is in the log with the
 //     change, and the next controller returns it ([Controller.ChangeOnce]);
+//   - a topic is created with the name of a deleted one: the controller first waits until every
+//     unfenced broker has applied the deletion ([Deletions]);
 //   - it is not known whether a change was committed: the controller waits until all earlier
 //     commands are applied before it decides again;
 //   - a connection of a broker breaks, or gossip reports that the broker has gone: the controller
