@@ -6,7 +6,8 @@
 // # What runs
 //
 //   - Idempotent and transactional writers (writers.go) write values and tombstones. Transactions
-//     are committed, aborted or abandoned, and some have the offset of a group.
+//     are committed, aborted or abandoned, and some have the offset of a group. Some writers use
+//     the protocol of Kafka 3.5, and some brokers do not verify their transactions.
 //   - Groups commit offsets, and are deleted (groups.go).
 //   - Topics are created, written to at once, grown and deleted (topics.go).
 //   - An operator reassigns partitions, elects leaders, moves replicas between log directories,

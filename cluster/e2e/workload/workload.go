@@ -85,17 +85,18 @@ const requestTimeout = 3 * time.Second
 func BrokerSettings(random *rand.Rand) map[string]string {
 	number := func(least, most int) string { return strconv.Itoa(least + random.IntN(most-least+1)) }
 	return map[string]string{
-		"log.roll.ms":                             number(300, 1200),
-		"log.cleaner.backoff.ms":                  number(100, 900),
-		"log.flush.offset.checkpoint.interval.ms": number(200, 900),
-		"cluster.disk.scrub.ms":                   number(1000, 4000),
-		"log.cleaner.min.cleanable.ratio":         "0",
-		"log.cleaner.delete.retention.ms":         "200",
-		"log.segment.delete.delay.ms":             "500",
-		"log.retention.check.interval.ms":         "1000",
-		"offsets.topic.num.partitions":            "2",
-		"transaction.state.log.num.partitions":    "2",
-		"min.insync.replicas":                     "2",
+		"log.roll.ms":                               number(300, 1200),
+		"log.cleaner.backoff.ms":                    number(100, 900),
+		"log.flush.offset.checkpoint.interval.ms":   number(200, 900),
+		"cluster.disk.scrub.ms":                     number(1000, 4000),
+		"log.cleaner.min.cleanable.ratio":           "0",
+		"log.cleaner.delete.retention.ms":           "200",
+		"log.segment.delete.delay.ms":               "500",
+		"log.retention.check.interval.ms":           "1000",
+		"offsets.topic.num.partitions":              "2",
+		"transaction.state.log.num.partitions":      "2",
+		"transaction.partition.verification.enable": strconv.FormatBool(random.IntN(3) > 0),
+		"min.insync.replicas":                       "2",
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // writer is a producer that makes one step after the other. After an error it goes on with a new
@@ -62,6 +63,9 @@ func (x *writer) run(ctx context.Context, random *rand.Rand) {
 				generation++
 			}
 			x.transactionalID = fmt.Sprint(x.name, "-", generation)
+			if random.IntN(4) == 0 { // the client adds its partitions itself, and keeps its epoch
+				options = append(options, kgo.MaxVersions(kversion.V3_5_0()))
+			}
 			options = append(options, kgo.TransactionalID(x.transactionalID), kgo.TransactionTimeout(transactionTimeout))
 		}
 		var err error
