@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,12 +30,6 @@ const (
 	adminUser = "admin"
 	// authorityLifetime is how long clients can trust the authority of a cluster.
 	authorityLifetime = 20 * 365 * 24 * time.Hour
-	// certificateLifetime is how long a node's certificate is valid.
-	certificateLifetime = 90 * 24 * time.Hour
-	// certificateRenewal is the age at which a node replaces its certificate by a new one.
-	certificateRenewal = 30 * 24 * time.Hour
-	// certificateRetry is the pause after a certificate could not be renewed.
-	certificateRetry = time.Hour
 	// adminIterations is the number of hash iterations for the administrator's password. The
 	// password is random, so more iterations would not make it safer.
 	adminIterations = 4096
@@ -85,7 +78,7 @@ func (n *Node) openAuthority() (err error) {
 
 // newAuthority returns the certificate and key of a new authority, in PEM.
 func newAuthority() ([]byte, error) {
-	a, err := tlskeys.NewAuthority(authorityLifetime)
+	a, err := tlskeys.NewAuthority(authorityLifetime + clockLag(time.Now()))
 	if err != nil {
 		return nil, err
 	}
@@ -117,62 +110,6 @@ func secureSettings(given map[string]string, dir string) map[string]string {
 		s["ssl.keystore.type"], s["ssl.keystore.location"] = "PEM", filepath.Join(dir, datadir.NodeCertificateName)
 	}
 	return s
-}
-
-// usesIssuedCertificate reports whether this node issues the certificate that it shows to clients.
-// It does if it is in a secure cluster, and the operator has not given it another certificate.
-func (n *Node) usesIssuedCertificate() bool {
-	return n.sockets.authority != nil && n.config.Settings["ssl.keystore.location"] == filepath.Join(n.config.Data, datadir.NodeCertificateName)
-}
-
-// issueCertificate issues the certificate that this node shows to clients. It does nothing if the
-// node has no authority, or if the operator has given it another certificate.
-func (n *Node) issueCertificate() error {
-	if !n.usesIssuedCertificate() {
-		return nil
-	}
-	hosts := []string{"localhost", "127.0.0.1", "::1"}
-	for _, e := range n.sockets.endpoints {
-		for _, address := range []string{e.advertise, e.bind} {
-			host, _, err := net.SplitHostPort(address)
-			if err == nil && host == "" {
-				host, err = hostName()
-			}
-			if err == nil && !isEveryAddress(host) && !slices.Contains(hosts, host) {
-				hosts = append(hosts, host)
-			}
-		}
-	}
-	certificate, err := n.sockets.authority.IssueNode("kraftgo node", hosts, certificateLifetime)
-	if err != nil {
-		return fmt.Errorf("issue the node's certificate: %w", err)
-	}
-	if err := vfs.WritePrivateFile(n.config.Settings["ssl.keystore.location"], certificate.PEM()); err != nil {
-		return fmt.Errorf("write the node's certificate: %w", err)
-	}
-	return nil
-}
-
-// renewCertificate issues a new certificate from time to time. It returns when the node stops. The
-// listeners notice that the file has changed.
-func (n *Node) renewCertificate() {
-	issued := time.Now() // approximately: the node has issued its certificate during its start
-	next := time.NewTimer(certificateRenewal)
-	defer next.Stop()
-	for {
-		select {
-		case <-next.C:
-			if err := n.issueCertificate(); err != nil {
-				n.log.Error("could not renew the certificate that clients see; trying again in an hour", "expires", issued.Add(certificateLifetime), "error", err)
-				next.Reset(certificateRetry)
-				continue
-			}
-			issued = time.Now()
-			next.Reset(certificateRenewal)
-		case <-n.run.ctx.Done():
-			return
-		}
-	}
 }
 
 // createAdministrator makes the administrator of a new secure cluster, and writes the file with

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
 	"github.com/kraftgo/kraftgo/cluster/api"
@@ -29,6 +30,8 @@ type sockets struct {
 	// authority issues the certificates that nodes show to clients; nil: the cluster is not a
 	// secure one.
 	authority *tlskeys.Authority
+	hosts     []string  // see ownHosts
+	issuedAt  time.Time // of the node's certificate; after the start, only renewCertificate uses it
 
 	internalAddr, gossipAddr string // the addresses that other nodes get
 }
@@ -58,6 +61,8 @@ func (n *Node) bindSockets() (err error) {
 			n.log.Warn("a listener of the last start is not opened, since listener.security.protocol.map has no protocol for it", "listener", name, "address", address)
 		}
 	}
+	adminAddress, _ := b.listenAddress("admin")
+	n.sockets.hosts = ownHosts(n.sockets.endpoints, adminAddress)
 	if err := n.issueCertificate(); err != nil {
 		return err
 	}
@@ -85,6 +90,7 @@ func (n *Node) bindSockets() (err error) {
 	if err != nil {
 		return errors.Join(err, socket.Close())
 	}
+	protection.Hosts = n.sockets.hosts
 	n.admin = admin.Serve(socket, n.metrics.Registry, n.log, protection)
 	// 'kraftgo dev' can run several nodes on one machine. All but the first node join the cluster
 	// of the first, and always find the default ports taken. So these nodes log no warning.

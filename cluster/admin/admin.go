@@ -27,6 +27,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -58,6 +59,9 @@ type Protection struct {
 	Authorize func(ctx context.Context, user, password, host string) error
 	// FailureDelay is the time before the response to a failed login.
 	FailureDelay time.Duration
+	// Hosts are the names of this node. A request that arrives at a loopback address may have one
+	// of them in its Host header, besides localhost and the machine's name.
+	Hosts []string
 }
 
 // Serve starts to serve on l, and returns at once. /readyz responds with 503 until
@@ -80,7 +84,7 @@ func Serve(l net.Listener, metrics *prometheus.Registry, log *slog.Logger, p Pro
 		l = tls.NewListener(l, p.TLS)
 	}
 	s.http = &http.Server{
-		Handler: checkHost(p.requireLogin(mux, log)), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
+		Handler: checkHost(p.requireLogin(mux, log), p.Hosts), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), // most of these lines are about failed TLS handshakes
 	}
 	go func() { s.ended <- s.http.Serve(l) }()
@@ -123,9 +127,10 @@ func (p Protection) requireLogin(h http.Handler, log *slog.Logger) http.Handler 
 
 // checkHost refuses requests that arrive at a loopback address, but whose Host header has the name
 // of another host. A web page in a browser on this machine could send such requests: the host name
-// of the page can resolve to 127.0.0.1 (DNS rebinding).
-func checkHost(h http.Handler) http.Handler {
+// of the page can resolve to 127.0.0.1 (DNS rebinding). The parameter hosts is [Protection.Hosts].
+func checkHost(h http.Handler, hosts []string) http.Handler {
 	machine, _ := os.Hostname()
+	hosts = append([]string{"localhost", machine}, hosts...)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 		host := r.Host
@@ -135,7 +140,7 @@ func checkHost(h http.Handler) http.Handler {
 		host = strings.Trim(host, "[]")
 		// DNS rebinding needs a host name in the header. So an empty header and any IP address are
 		// allowed too.
-		isTrustedHost := host == "" || strings.EqualFold(host, "localhost") || strings.EqualFold(host, machine) || net.ParseIP(host) != nil
+		isTrustedHost := host == "" || net.ParseIP(host) != nil || slices.ContainsFunc(hosts, func(own string) bool { return strings.EqualFold(host, own) })
 		if at != nil && at.IP.IsLoopback() && !isTrustedHost {
 			http.Error(w, fmt.Sprintf("host %q: this listener is for this machine; use its address, or the name localhost", r.Host), http.StatusForbidden)
 			return

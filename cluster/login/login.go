@@ -120,11 +120,22 @@ func (s *authentication) Handle(r *listen.Request) bool {
 	case s.exchange != nil || s.identity.Mechanism == "":
 		r.Abort("the client is not authenticated, and sent " + message.Name(r.Header.Key) + ": set security.protocol and sasl.mechanism on the client")
 		return true
-	case !s.endsAt.IsZero() && s.now().After(s.endsAt):
+	case s.hasEnded():
 		r.Abort("the session of the client has ended, and it did not authenticate anew")
 		return true
 	}
 	return false
+}
+
+// hasEnded reports whether the session is over. Its lifetime is measured by the monotonic clock,
+// which stands still during a suspend. So the expiry of a token is also compared with the wall
+// clock.
+func (s *authentication) hasEnded() bool {
+	if s.endsAt.IsZero() {
+		return false
+	}
+	now := s.now()
+	return now.After(s.endsAt) || !s.identity.Expires.IsZero() && now.Round(0).After(s.identity.Expires)
 }
 
 // mayBegin reports whether a handshake may begin an authentication now. If not, Handle passes the

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/internal/wallclock"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/sasl"
 	"github.com/kraftgo/kraftgo/wire"
@@ -275,5 +276,19 @@ func TestSessionsEnd(t *testing.T) {
 	c = start(t, options, fakeMechanism{"ONE", func() time.Time { return now.Add(10 * time.Second) }})
 	if a := c.login("alice"); a == nil || a.SessionLifetimeMs != 10_000 {
 		t.Errorf("login with a credential that ends in 10 s: got %+v, want a lifetime of 10 s", a)
+	}
+}
+
+func TestASessionEndsWithItsTokenAfterASuspend(t *testing.T) {
+	now := time.Now()
+	expires := now.Round(0).Add(time.Hour)
+	c := start(t, Options{Now: func() time.Time { return now }}, fakeMechanism{"ONE", func() time.Time { return expires }})
+	c.login("alice")
+	if c.heartbeat() == -1 {
+		t.Fatal("the connection is closed, want it served while the token is valid")
+	}
+	now = wallclock.Step(now, 2*time.Hour)
+	if c.heartbeat() != -1 {
+		t.Error("a request was served an hour after the token's expiry, want the connection closed")
 	}
 }

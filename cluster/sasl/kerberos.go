@@ -273,6 +273,7 @@ type replays struct {
 func (r *replays) add(requestHash [sha256.Size]byte, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	now = now.Round(0) // requests are valid by the wall clock, which may be set back
 	if r.recent == nil || now.Sub(r.recentSince) > 2*maxClockSkew {
 		r.previous, r.recent, r.recentSince = r.recent, map[[sha256.Size]byte]struct{}{}, now
 	}

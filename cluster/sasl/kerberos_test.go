@@ -21,6 +21,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/internal/wallclock"
 )
 
 // ticketClient is a Kerberos client that needs no KDC: it makes its own tickets with the broker's
@@ -253,6 +254,20 @@ func TestUsedRequestsAreRememberedLongEnough(t *testing.T) {
 	}
 	if n := len(r.recent) + len(r.previous); n > 50 {
 		t.Errorf("%d of 100 requests are remembered after 100 minutes, want at most 50", n)
+	}
+}
+
+// A clock that is set back keeps a request valid for longer. It is remembered for that time too.
+func TestUsedRequestsAreRememberedByTheWallClock(t *testing.T) {
+	var r replays
+	now := time.Now()
+	r.add([32]byte{1}, now)
+	for i := range 3 {
+		now = wallclock.Step(now.Add(time.Hour), -time.Hour)
+		r.add([32]byte{2, byte(i)}, now)
+	}
+	if r.add([32]byte{1}, now) {
+		t.Error("a request was accepted twice at the same time of day, want it refused")
 	}
 }
 

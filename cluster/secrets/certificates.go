@@ -35,7 +35,7 @@ type key struct {
 	signer    ed25519.PrivateKey // of the authority
 
 	certificate *tls.Certificate // of this node; nil: none was needed yet
-	issuedAt    time.Time
+	issuedAt    time.Time        // by the wall clock alone, as the times in the certificate
 }
 
 func newKey(secret []byte) *key {
@@ -67,6 +67,9 @@ func sign(template, parent *x509.Certificate, public any, signer ed25519.Private
 // currentCertificate returns this node's certificate, after issuing a new one if there is none or
 // it is too old. Ring.mu must be locked.
 func (k *key) currentCertificate(now time.Time) *tls.Certificate {
+	// The monotonic clock stands still during a suspend, and does not follow a correction of the
+	// time. Round removes its reading.
+	now = now.Round(0)
 	if k.certificate != nil && now.Sub(k.issuedAt).Abs() < renewAfter {
 		return k.certificate
 	}

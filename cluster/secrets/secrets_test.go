@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/internal/wallclock"
 )
 
 var (
@@ -147,5 +149,20 @@ func TestAddAndKeepNewest(t *testing.T) {
 	}
 	if r := NewRing(nil); r != nil || r.Newest() != nil || r.All() != nil {
 		t.Errorf("NewRing without a secret returned %v, want nil; its All and Newest must return nil too", r)
+	}
+}
+
+// A node whose clock was stepped, as after a suspend, connects with one that has just started.
+func TestCertificatesFollowTheWallClock(t *testing.T) {
+	for _, step := range []time.Duration{72 * time.Hour, -72 * time.Hour} {
+		now := time.Now()
+		running, started := NewRing(first), NewRing(first)
+		running.now = func() time.Time { return now }
+		started.now = running.now
+		running.ClientConfig() // issues a certificate
+		now = wallclock.Step(now, step)
+		if _, _, dialErr, acceptErr := connect(started, running); dialErr != nil || acceptErr != nil {
+			t.Errorf("after a step of %s: got the errors %v and %v, want a connection", step, dialErr, acceptErr)
+		}
 	}
 }

@@ -46,7 +46,9 @@ func NewAuthority(lifetime time.Duration) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	template.NotBefore = now.Add(-clockSkew)
+	// Clients keep this certificate for years. It must stay valid if the clock of this machine is
+	// ahead now, and is corrected later.
+	template.NotBefore = time.Unix(0, 0)
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err

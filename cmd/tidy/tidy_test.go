@@ -63,6 +63,7 @@ var allowedImports = map[string][]string{
 	"cluster/memory":              {},
 	"cluster/measure":             {"cluster/memory"},
 	"cluster/secrets":             {},
+	"cluster/internal/wallclock":  {},
 	"cluster/placement":           {"wire", "metadata", "replication", "storage", "cluster/settings"},
 	"cluster/settings":            {"wire", "metadata"},
 	"cluster/lag":                 {"wire", "metadata", "replication/replica", "coordinator/runtime"},

@@ -1,0 +1,112 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/storage/vfs"
+)
+
+// This file has the certificate that a node of a secure cluster issues for itself.
+
+const (
+	// certificateLifetime is how long a node's certificate is valid.
+	certificateLifetime = 90 * 24 * time.Hour
+	// certificateRenewal is the age at which a node replaces its certificate by a new one.
+	certificateRenewal = 30 * 24 * time.Hour
+	// certificateCheckInterval is how often a node compares its certificate with the wall clock.
+	// One long timer would not do: timers stand still during a suspend, and do not follow a
+	// correction of the clock.
+	certificateCheckInterval = 2 * time.Second
+	// certificateRetry is the pause after a certificate could not be renewed.
+	certificateRetry = time.Hour
+)
+
+// clockLag returns by how much the clock is behind for certain. A machine without a battery begins
+// in 1970, and an authority that it makes then must not have expired once its clock is set.
+func clockLag(now time.Time) time.Duration {
+	return max(0, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Sub(now))
+}
+
+// usesIssuedCertificate reports whether this node issues the certificate that it shows to clients.
+// It does if it is in a secure cluster, and the operator has not given it another certificate.
+func (n *Node) usesIssuedCertificate() bool {
+	return n.sockets.authority != nil && n.config.Settings["ssl.keystore.location"] == filepath.Join(n.config.Data, datadir.NodeCertificateName)
+}
+
+// ownHosts returns the names and addresses by which clients and operators reach this node. The
+// parameter adminAddress is that of the admin listener.
+func ownHosts(endpoints []endpoint, adminAddress string) []string {
+	hosts := []string{"localhost", "127.0.0.1", "::1"}
+	add := func(host string) {
+		host, _, _ = strings.Cut(host, "%") // a certificate has no zones of IPv6 addresses
+		if host != "" && !isEveryAddress(host) && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+	for _, e := range endpoints {
+		for _, address := range []string{e.advertise, e.bind} {
+			host, _, err := net.SplitHostPort(address)
+			if err == nil && host == "" {
+				host, _ = hostName() // if clients need the name, its error ends the start later
+			}
+			add(host)
+		}
+	}
+	host, _, _ := net.SplitHostPort(adminAddress)
+	add(host)
+	return hosts
+}
+
+// issueCertificate issues the certificate that this node shows to clients. It does nothing if the
+// node has no authority, or if the operator has given it another certificate.
+func (n *Node) issueCertificate() error {
+	if !n.usesIssuedCertificate() {
+		return nil
+	}
+	now := time.Now()
+	certificate, err := n.sockets.authority.IssueNode("kraftgo node", n.sockets.hosts, certificateLifetime)
+	if err != nil {
+		return fmt.Errorf("issue the node's certificate: %w", err)
+	}
+	if err := vfs.WritePrivateFile(n.config.Settings["ssl.keystore.location"], certificate.PEM()); err != nil {
+		return fmt.Errorf("write the node's certificate: %w", err)
+	}
+	n.sockets.issuedAt = now
+	return nil
+}
+
+// isRenewalDue reports whether a certificate is old by the wall clock, or was issued by a clock
+// that has been set back since.
+func isRenewalDue(issuedAt, now time.Time) bool {
+	age := now.Round(0).Sub(issuedAt.Round(0))
+	return age >= certificateRenewal || age < -time.Minute
+}
+
+// renewCertificate issues a new certificate whenever that is due. It returns when the node stops.
+// The listeners notice that the file has changed.
+func (n *Node) renewCertificate() {
+	if !n.usesIssuedCertificate() {
+		return
+	}
+	for pause := certificateCheckInterval; ; {
+		select {
+		case <-time.After(pause):
+		case <-n.run.ctx.Done():
+			return
+		}
+		pause = certificateCheckInterval
+		if !isRenewalDue(n.sockets.issuedAt, time.Now()) {
+			continue
+		}
+		if err := n.issueCertificate(); err != nil {
+			n.log.Error("could not renew the certificate that clients see; trying again in an hour", "expires", n.sockets.issuedAt.Add(certificateLifetime), "error", err)
+			pause = certificateRetry
+		}
+	}
+}
