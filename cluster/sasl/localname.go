@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/tlskeys"
 )
 
 // localNames are the rules that turn Kerberos principals into names of users, as in the setting
@@ -73,12 +75,12 @@ func parseLocalRule(text string) (rule localRule, err error) {
 		return rule, err
 	}
 	if parts[3] != "" {
-		if rule.match, err = regexp.Compile(`\A(?:` + parts[4] + `)\z`); err != nil {
+		if rule.match, err = compileJavaPattern(`\A(?:` + parts[4] + `)\z`); err != nil {
 			return rule, err
 		}
 	}
 	if parts[5] != "" {
-		if rule.pattern, err = regexp.Compile(parts[6]); err != nil {
+		if rule.pattern, err = compileJavaPattern(parts[6]); err != nil {
 			return rule, err
 		}
 		if rule.replacement, err = javaReplacement(parts[7], rule.pattern.NumSubexp()); err != nil {
@@ -92,8 +94,16 @@ func parseLocalRule(text string) (rule localRule, err error) {
 			return rule, fmt.Errorf("%q matches the empty text, and cannot be used with g", parts[6])
 		}
 	}
-	rule.changeCase = map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[parts[9]]
+	rule.changeCase = map[string]func(string) string{"L": tlskeys.LowerCase, "U": tlskeys.UpperCase}[parts[9]]
 	return rule, nil
+}
+
+func compileJavaPattern(pattern string) (*regexp.Regexp, error) {
+	translated, err := tlskeys.TranslatePattern(pattern)
+	if err != nil {
+		return nil, err
+	}
+	return regexp.Compile(translated)
 }
 
 // parseFormat parses the FORMAT of a rule for principals with the given number of components.
@@ -150,6 +160,9 @@ func javaReplacement(text string, groups int) (string, error) {
 // userOf returns the name of the user that a principal stands for.
 func (l *localNames) userOf(p kerberosName) (string, error) {
 	for _, r := range l.rules {
+		if err := tlskeys.CheckCaseFolding(r.text, p.String()); err != nil {
+			return "", err
+		}
 		name, ok := r.apply(l.realm, p)
 		switch {
 		case !ok:

@@ -41,3 +41,17 @@ func TestPrincipalsBecomeTheUsersThatKafkaMakes(t *testing.T) {
 		}
 	}
 }
+
+func TestDifferentPrincipalsStayDifferentUsers(t *testing.T) {
+	for _, c := range []struct{ rule, name, want string }{
+		{"RULE:[1:$1]/L", "ADM\u0130N", "admi\u0307n"},
+		{"RULE:[1:$1]/L", "A\xfc", "a\xfc"},
+		{`RULE:[1:$1]s/\p{Digit}//`, "admin\u0661", "admin\u0661"},
+		{`RULE:[1:$1]s/(?i)ops/admin/`, "op\u017f", ""},
+	} {
+		got, _ := must(parseLocalNames("R", c.rule)).userOf(kerberosName{[]string{c.name}, "R"})
+		if got != c.want {
+			t.Errorf("%s makes %+q of %+q, want %+q", c.rule, got, c.name, c.want)
+		}
+	}
+}

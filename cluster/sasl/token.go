@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/golang-jwt/jwt/v5"
 )
@@ -119,8 +120,14 @@ func (c *tokenCheck) verify(text string) (subject string, expires time.Time, r *
 		return "", expires, invalidToken("it expires before it was issued, or before it becomes valid")
 	}
 	subject, _ = claims[c.subjectClaim].(string)
-	if subject = strings.TrimSpace(subject); subject == "" {
+	// Java trims no spaces beyond ASCII. With strings.TrimSpace, "admin" and a no-break space would
+	// be the user admin.
+	if subject = strings.Trim(subject, " \t\n\v\f\r"); subject == "" {
 		return "", expires, invalidToken(fmt.Sprintf("its %s claim, which names the user, is empty or not a string", c.subjectClaim))
+	}
+	// The JSON decoder turns every lone surrogate into U+FFFD, and so different names into one.
+	if strings.ContainsRune(subject, utf8.RuneError) {
+		return "", expires, invalidToken(fmt.Sprintf("its %s claim, which names the user, is not valid Unicode", c.subjectClaim))
 	}
 	scopes, ok := scopesOf(claims[c.scopeClaim])
 	if !ok {

@@ -107,7 +107,8 @@ type PrincipalRules []principalRule
 // principalRule is one rule. If its pattern is nil, it is DEFAULT, which does not change a name.
 type principalRule struct {
 	pattern         *regexp.Regexp // matches whole names
-	patternText     string         // the pattern as it is written
+	source          string         // the pattern as it is written
+	patternText     string         // the pattern in Go's syntax
 	searchFromStart *regexp.Regexp // finds the first match in a name; see matchFrom
 	replacement     []replacementPart
 	convert         func(string) string // to upper or lower case; nil: the case stays
@@ -120,7 +121,7 @@ type replacementPart struct {
 }
 
 // ParsePrincipalRules parses rules such as RULE:^CN=(.*?),.*$/$1/L, DEFAULT. Patterns are regular
-// expressions of Go. Unlike those of Java, they have no look-around and no back-references.
+// expressions of Java, without look-around and back-references: see [TranslatePattern].
 func ParsePrincipalRules(text string) (PrincipalRules, error) {
 	var out PrincipalRules
 	for rest := strings.TrimSpace(text); rest != ""; {
@@ -157,16 +158,17 @@ func cutPrincipalRule(text string) (rule []principalRule, rest string, err error
 	if !ok1 || !ok2 {
 		return nil, "", errors.New("a slash is missing: want RULE:PATTERN/REPLACEMENT/")
 	}
-	r := principalRule{patternText: pattern}
+	r := principalRule{source: pattern}
 	switch {
 	case strings.HasPrefix(rest, "L"):
-		r.convert, rest = strings.ToLower, rest[1:]
+		r.convert, rest = LowerCase, rest[1:]
 	case strings.HasPrefix(rest, "U"):
-		r.convert, rest = strings.ToUpper, rest[1:]
+		r.convert, rest = UpperCase, rest[1:]
 	}
-	if _, err := regexp.Compile(pattern); err != nil {
+	if pattern, err = TranslatePattern(pattern); err != nil {
 		return nil, "", fmt.Errorf("the pattern cannot be used: %w", err)
 	}
+	r.patternText = pattern
 	if r.pattern, err = regexp.Compile(`\A(?:` + pattern + `)\z`); err == nil {
 		r.searchFromStart, err = regexp.Compile(searchPattern(pattern, 0))
 	}
@@ -248,6 +250,9 @@ func (r PrincipalRules) Name(distinguishedName string) (string, error) {
 	for _, rule := range r {
 		if rule.pattern == nil {
 			return distinguishedName, nil
+		}
+		if err := CheckCaseFolding(rule.source, distinguishedName); err != nil {
+			return "", fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 		}
 		if !rule.pattern.MatchString(distinguishedName) {
 			continue

@@ -108,9 +108,8 @@ func TestPrincipalsAreTheSameAsInKafka(t *testing.T) {
 			if j == 0 && name != wantName {
 				t.Errorf("name %d: got %q, want %q as in Java", i, name, wantName)
 			}
-			// In Java, a dot does not match a carriage return, and matches only half of a character
-			// above U+FFFF.
-			if strings.ContainsAny(name, "\r\U0001F600") {
+			// In Java, a search can begin in the middle of a character above U+FFFF.
+			if strings.Contains(name, "\U0001F600") {
 				continue
 			}
 			got, err := parsed[j].Name(name)
