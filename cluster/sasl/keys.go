@@ -132,7 +132,7 @@ func (k *keySet) close() {
 func (k *keySet) run(ctx context.Context) {
 	defer close(k.done)
 	wait, backoff := k.refreshInterval, k.retryBackoff
-	if k.keys.Load() == nil {
+	if keys := k.keys.Load(); keys == nil || len(*keys) == 0 {
 		wait, backoff = backoff, 2*backoff
 	}
 	last := time.Now()
@@ -163,7 +163,8 @@ func (k *keySet) run(ctx context.Context) {
 	}
 }
 
-// load fetches the keys once. If that fails, the keys of the last fetch stay in use.
+// load fetches the keys once. If that fails, the keys of the last fetch stay in use. A set without
+// a usable key is an error too, but it replaces the former keys: the issuer has withdrawn them.
 func (k *keySet) load(ctx context.Context) error {
 	text, err := k.fetch(ctx)
 	if err != nil {
@@ -174,6 +175,9 @@ func (k *keySet) load(ctx context.Context) error {
 		return fmt.Errorf("could not read the keys of the token issuer from %s: %w", k.address, err)
 	}
 	k.keys.Store(&keys)
+	if len(keys) == 0 {
+		return fmt.Errorf("none of the keys of the token issuer at %s is a public one that can check signatures, so all tokens are refused", k.address)
+	}
 	return nil
 }
 
@@ -216,14 +220,16 @@ func fits(key jwt.VerificationKey, algorithm string) bool {
 	return false
 }
 
-// parseKeySet reads a JWK set (RFC 7517). It leaves out keys that cannot check signatures, and
-// returns an error if there are no others.
+// parseKeySet reads a JWK set (RFC 7517). It leaves out keys that cannot check signatures.
 func parseKeySet(text []byte) ([]publicKey, error) {
 	var set struct {
 		Keys []map[string]any `json:"keys"`
 	}
 	if err := json.Unmarshal(text, &set); err != nil {
 		return nil, fmt.Errorf("it is no JWK set: %w", err)
+	}
+	if set.Keys == nil { // such as an error in JSON
+		return nil, errors.New(`it is no JWK set: it has no list "keys"`)
 	}
 	var out []publicKey
 	for _, fields := range set.Keys {
@@ -234,9 +240,6 @@ func parseKeySet(text []byte) ([]publicKey, error) {
 		if key := parseKey(field); key != nil {
 			out = append(out, publicKey{id: field("kid"), algorithm: field("alg"), key: key})
 		}
-	}
-	if len(out) == 0 {
-		return nil, fmt.Errorf("none of its %d keys is a public one that can check signatures", len(set.Keys))
 	}
 	return out, nil
 }

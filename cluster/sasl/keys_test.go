@@ -251,3 +251,25 @@ func TestKeysAreFetchedWhenDue(t *testing.T) {
 		}
 	})
 }
+
+// A set that the issuer publishes replaces the former one, even if it has no usable key. An answer
+// that is no set changes nothing.
+func TestWithdrawnKeysAreNotUsed(t *testing.T) {
+	for answer, wantKeys := range map[string]int{
+		`{"keys":[]}`: 0, `{"keys":[{"kty":"oct","k":"AA"}]}`: 0,
+		`{"error":"maintenance"}`: 1, `{"keys":null}`: 1, `<html>`: 1, ``: 1,
+	} {
+		text := issuerKeySet()
+		k := &keySet{fetch: func(context.Context) ([]byte, error) { return []byte(text), nil }}
+		if err := k.load(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		text = answer
+		if err := k.load(t.Context()); err == nil {
+			t.Errorf("%s: got no error, want one for the operator", answer)
+		}
+		if got := len(k.findKeys("ES256", "issuer")); got != wantKeys {
+			t.Errorf("after %s, %d keys are in use, want %d", answer, got, wantKeys)
+		}
+	}
+}
