@@ -174,7 +174,14 @@ func (k *kerberos) openRequest(message []byte) (*messages.APReq, error) {
 	if err := request.Unmarshal(rest[len(tokenRequest):]); err != nil {
 		return nil, err
 	}
-	if ok, err := request.Verify(k.keytab.keys(), maxClockSkew, types.HostAddress{}, &k.service); err != nil || !ok {
+	// A ticket may list the client's addresses. As in Kafka, they are not compared with the
+	// connection's, which a router may have replaced. The library always compares, so it gets an
+	// address of the ticket itself. If the ticket cannot be decrypted, Verify returns the reason.
+	keys, address := k.keytab.keys(), types.HostAddress{}
+	if request.Ticket.DecryptEncPart(keys, &k.service) == nil && len(request.Ticket.DecryptedEncPart.CAddr) > 0 {
+		address = request.Ticket.DecryptedEncPart.CAddr[0]
+	}
+	if ok, err := request.Verify(keys, maxClockSkew, address, &k.service); err != nil || !ok {
 		return nil, errors.Join(errors.New("the ticket is not valid"), err)
 	}
 	if !k.replays.add(sha256.Sum256(request.EncryptedAuthenticator.Cipher), time.Now()) {
@@ -238,7 +245,7 @@ func (k *kerberos) offer(c *kerberosContext) ([]byte, step, *Identity, *Error) {
 // its authorization id.
 func (k *kerberos) handleFinal(c *kerberosContext, message []byte) ([]byte, step, *Identity, *Error) {
 	var token gssapi.WrapToken
-	if err := token.Unmarshal(message, false); err != nil {
+	if err := token.Unmarshal(undoRotation(message), false); err != nil {
 		return c.refuse("the last token is not understood")
 	}
 	if ok, err := token.Verify(c.key, keyusage.GSSAPI_INITIATOR_SEAL); err != nil || !ok {
@@ -256,6 +263,18 @@ func (k *kerberos) handleFinal(c *kerberosContext, message []byte) ([]byte, step
 	}
 	// As in Kafka, the connection may outlive the ticket.
 	return []byte{}, nil, &Identity{Principal: auth.User(user)}, nil
+}
+
+// undoRotation returns a wrap token with its data in the plain order. A sender may rotate the bytes
+// after the header to the right, by any count (RFC 4121, section 4.2.5). Heimdal does so, and the
+// library ignores the count.
+func undoRotation(token []byte) []byte {
+	if len(token) <= gssapi.HdrLen {
+		return token
+	}
+	header, data := token[:gssapi.HdrLen], token[gssapi.HdrLen:]
+	count := int(binary.BigEndian.Uint16(header[6:])) % len(data)
+	return slices.Concat(header[:6], []byte{0, 0}, header[8:], data[count:], data[:count])
 }
 
 // replays remembers which requests with a ticket were accepted, so that a captured request cannot

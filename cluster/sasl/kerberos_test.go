@@ -5,14 +5,18 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"net"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jcmturner/gofork/encoding/asn1"
+	"github.com/jcmturner/gokrb5/v8/asn1tools"
 	"github.com/jcmturner/gokrb5/v8/crypto"
 	"github.com/jcmturner/gokrb5/v8/gssapi"
+	"github.com/jcmturner/gokrb5/v8/iana/asnAppTag"
 	"github.com/jcmturner/gokrb5/v8/iana/chksumtype"
 	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
 	"github.com/jcmturner/gokrb5/v8/iana/keyusage"
@@ -40,6 +44,8 @@ type ticketClient struct {
 	wrongKey        bool          // the last message is signed with another key
 	usesSubkey      bool          // the client chooses a key of its own for the exchange
 	subkeySize      int           // in bytes [32]
+	rotation        int           // by how many bytes the last token is rotated
+	address         string        // the client's address in the ticket [none]
 
 	keys     *keytab.Keytab // the broker's
 	requests [][]byte       // the first message of each exchange
@@ -61,6 +67,16 @@ func (c *ticketClient) request() ([]byte, types.EncryptionKey, types.Authenticat
 		types.NewKrbFlags(), c.keys, kind, 1, now.Add(-2*time.Hour), now.Add(-2*time.Hour), end, end)
 	if err != nil {
 		panic(err)
+	}
+	if c.address != "" {
+		if err := ticket.DecryptEncPart(c.keys, nil); err != nil {
+			panic(err)
+		}
+		part := ticket.DecryptedEncPart
+		part.CAddr = types.HostAddressesFromNetIPs([]net.IP{net.ParseIP(c.address)})
+		serviceKey, _, _ := c.keys.GetEncryptionKey(ticket.SName, ticket.Realm, 1, kind)
+		plain := asn1tools.AddASNAppTag(must(asn1.Marshal(part)), asnAppTag.EncTicketPart)
+		ticket.EncPart, ticket.DecryptedEncPart = must(crypto.GetEncryptedData(plain, serviceKey, keyusage.KDC_REP_TICKET, 1)), messages.EncTicketPart{}
 	}
 	a := must(types.NewAuthenticator(orDefault(c.claimRealm, realm), name))
 	a.CTime = a.CTime.Add(-c.age)
@@ -116,7 +132,12 @@ func (c *ticketClient) authenticate(t *testing.T, x Exchange) (Identity, error) 
 		key = types.EncryptionKey{KeyType: key.KeyType, KeyValue: make([]byte, len(key.KeyValue))}
 	}
 	choice := must(gssapi.NewInitiatorWrapToken(append([]byte{max(c.layer, 1), 0, 0, 0}, c.authorizationID...), key))
-	_, done, err = x.Next(must(choice.Marshal()))
+	choice.RRC = uint16(c.rotation)
+	last := must(choice.Marshal())
+	for range c.rotation {
+		last = slices.Concat(last[:gssapi.HdrLen], last[len(last)-1:], last[gssapi.HdrLen:len(last)-1])
+	}
+	_, done, err = x.Next(last)
 	if done != (err == nil) {
 		t.Fatalf("after the last message: got done %v and error %v, want one of the two", done, err)
 	}
@@ -162,6 +183,10 @@ func TestTicketsOfKerberos(t *testing.T) {
 		"right":                       {ticketClient{}, "alice"},
 		"mutual":                      {ticketClient{flags: gssapi.ContextFlagMutual}, "alice"},
 		"mutual, with a subkey":       {ticketClient{flags: gssapi.ContextFlagMutual, usesSubkey: true}, "alice"},
+		"rotated, as by Heimdal":      {ticketClient{rotation: 12}, "alice"},
+		"rotated beyond its length":   {ticketClient{rotation: 28}, "alice"},
+		"rotated, with another key":   {ticketClient{rotation: 12, wrongKey: true}, "!not signed"},
+		"a ticket with an address":    {ticketClient{address: "192.0.2.1"}, "alice"},
 		"subkey":                      {ticketClient{usesSubkey: true}, "alice"},
 		"authorization id":            {ticketClient{authorizationID: "alice@EXAMPLE.COM"}, "alice"},
 		"another authorization id":    {ticketClient{authorizationID: "bob@EXAMPLE.COM"}, "!another user"},
