@@ -175,11 +175,19 @@ func (s *authentication) handshake(r *listen.Request) {
 // answerMessage passes a SASL message of the client to the exchange, and sends the response.
 func (s *authentication) answerMessage(r *listen.Request, clientMessage []byte) {
 	r.BeginWait() // exchange.Next may wait for its turn to derive keys from a password
+	isLogged := s.exchange.Refusal() != nil
 	response, done, err := s.exchange.Next(clientMessage)
+	// Many clients close the connection instead of confirming a refusal, so it is logged at once.
+	if refusal := s.exchange.Refusal(); refusal != nil {
+		s.logRefusal(refusal)
+	}
 	if err == nil && done && s.identity.Mechanism != "" && s.exchange.Identity().Principal != s.identity.Principal {
 		err = &principalChangeError{s.identity, s.exchange.Identity()}
 	}
 	if err != nil {
+		if !isLogged {
+			s.logRefusal(err)
+		}
 		s.refuse(r, err)
 		return
 	}
@@ -223,11 +231,13 @@ func (s *authentication) finish(answer *message.SASLAuthenticateResponse) {
 	answer.SessionLifetimeMs = lifetime.Milliseconds()
 }
 
-// refuse logs why the authentication failed. After a delay that makes guessing slow, it sends an
-// error and closes the connection. If the exchange has no request headers, it only closes the
-// connection.
+func (s *authentication) logRefusal(reason error) {
+	s.log.Warn("client refused: authentication failed", "reason", reason)
+}
+
+// refuse sends an error after a delay that makes guessing slow, and closes the connection. If the
+// exchange has no request headers, it only closes the connection.
 func (s *authentication) refuse(r *listen.Request, err error) {
-	s.log.Warn("client refused: authentication failed", "reason", err)
 	delay := time.NewTimer(s.opts.FailureDelay)
 	defer delay.Stop()
 	select {

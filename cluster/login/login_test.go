@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,6 +46,8 @@ func (e *fakeExchange) Next(b []byte) ([]byte, bool, error) {
 	return nil, false, &sasl.Error{Mechanism: e.mechanism.name, User: e.user, Reason: "wrong password"}
 }
 
+func (*fakeExchange) Refusal() error { return nil }
+
 func (e *fakeExchange) Identity() sasl.Identity {
 	id := sasl.Identity{Principal: auth.User(e.user), Mechanism: e.mechanism.name}
 	if e.mechanism.expires != nil {
@@ -71,7 +74,11 @@ func start(t *testing.T, o Options, mechanisms ...fakeMechanism) client {
 	if len(mechanisms) == 0 {
 		mechanisms = []fakeMechanism{{name: "ONE"}, {name: "TWO"}}
 	}
+	others := o.Mechanisms
 	o.Mechanisms = func() (list []sasl.Mechanism) {
+		if others != nil {
+			list = others()
+		}
 		for _, m := range mechanisms {
 			list = append(list, m)
 		}
@@ -80,7 +87,9 @@ func start(t *testing.T, o Options, mechanisms ...fakeMechanism) client {
 	if o.MaxSession == nil {
 		o.MaxSession = func(string) time.Duration { return 0 }
 	}
-	o.Log = slog.New(slog.DiscardHandler)
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
+	}
 	n, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -290,5 +299,33 @@ func TestASessionEndsWithItsTokenAfterASuspend(t *testing.T) {
 	now = wallclock.Step(now, 2*time.Hour)
 	if c.heartbeat() != -1 {
 		t.Error("a request was served an hour after the token's expiry, want the connection closed")
+	}
+}
+
+// logLines passes each line of a log to a channel.
+type logLines chan string
+
+func (l logLines) Write(line []byte) (int, error) {
+	l <- string(line)
+	return len(line), nil
+}
+
+// The log says why a token is refused before the client confirms the refusal, and says it once.
+func TestARefusedTokenIsLoggedAtOnce(t *testing.T) {
+	bearer, err := sasl.New(sasl.OAuthBearer, func(name string) string {
+		return map[string]string{"sasl.server.callback.handler.class": "OAuthBearerUnsecuredValidatorCallbackHandler"}[name]
+	}, sasl.Sources{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := make(logLines, 10)
+	c := start(t, Options{Mechanisms: func() []sasl.Mechanism { return []sasl.Mechanism{bearer} }, Log: slog.New(slog.NewTextHandler(lines, nil))})
+	c.handshake(sasl.OAuthBearer, 1)
+	c.authenticate("n,,\x01auth=Bearer nonsense\x01\x01")
+	if len(lines) != 1 || !strings.Contains(<-lines, "token is malformed") {
+		t.Error("the log lacks the reason, want it before the confirmation")
+	}
+	if a := c.authenticate("\x01"); a == nil || a.ErrorCode != wire.ErrSASLAuthenticationFailed || len(lines) != 0 {
+		t.Errorf("the confirmation got %+v and %d more log lines, want a refusal and none", a, len(lines))
 	}
 }

@@ -135,7 +135,7 @@ func (b *bearer) refuse(r *refusal) ([]byte, step, *Identity, *Error) {
 			return nil, nil, nil, failure("", "", "the client did not confirm that its token was refused: "+r.reason)
 		}
 		return nil, nil, nil, failure("", answer, r.reason)
-	}, nil, nil
+	}, nil, failure("", answer, r.reason)
 }
 
 // parseBearer parses a client's first message:

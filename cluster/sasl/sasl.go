@@ -85,6 +85,9 @@ type Exchange interface {
 	// Identity returns the authenticated client. Until Next has returned true for done, it returns
 	// the zero value.
 	Identity() Identity
+	// Refusal returns why the client is refused, if the last response of Next has told it so, and
+	// the exchange only waits for its confirmation. Otherwise it returns nil.
+	Refusal() error
 }
 
 // Identity is an authenticated client.
@@ -163,7 +166,8 @@ func failure(user, clientText, reason string) *Error {
 }
 
 // step handles the message that an exchange waits for. It returns the response and either the next
-// step or the client's identity, or an error.
+// step or the client's identity, or an error. If it returns an error and a next step, the response
+// has the refusal, and that step handles the client's confirmation.
 type step func(message []byte) (response []byte, next step, id *Identity, err *Error)
 
 // exchange runs the steps of a mechanism one after the other. Each step handles one message and
@@ -173,12 +177,13 @@ type exchange struct {
 	mechanism string
 	next      step // nil: the exchange is over
 	identity  Identity
+	refusal   error // see [Exchange.Refusal]
 }
 
 // Next implements [Exchange].
 func (x *exchange) Next(message []byte) (response []byte, done bool, err error) {
 	step := x.next
-	x.next = nil
+	x.next, x.refusal = nil, nil
 	var failed *Error
 	var id *Identity
 	switch {
@@ -190,8 +195,11 @@ func (x *exchange) Next(message []byte) (response []byte, done bool, err error) 
 		response, x.next, id, failed = step(message)
 	}
 	if failed != nil {
-		failed.Mechanism, x.next = x.mechanism, nil
-		return nil, false, failed
+		failed.Mechanism = x.mechanism
+		if x.next == nil {
+			return nil, false, failed
+		}
+		x.refusal = failed
 	}
 	if id != nil {
 		x.identity = *id
@@ -202,6 +210,9 @@ func (x *exchange) Next(message []byte) (response []byte, done bool, err error) 
 
 // Identity implements [Exchange].
 func (x *exchange) Identity() Identity { return x.identity }
+
+// Refusal implements [Exchange].
+func (x *exchange) Refusal() error { return x.refusal }
 
 // Settings returns the value that one of Kafka's settings, such as sasl.jaas.config, has for the
 // mechanism and its listener. The setting may be given as
