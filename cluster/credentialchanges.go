@@ -26,6 +26,9 @@ type credentialChanges struct {
 // userLogin is a user and the SASL mechanism by which its clients log in.
 type userLogin struct{ user, mechanism string }
 
+// tokenLogin returns the login of clients that use a delegation token, by any mechanism.
+func tokenLogin(id string) userLogin { return userLogin{id, "delegation token"} }
+
 // maxChangeAge is how long a change is remembered. This must be longer than a login may take,
 // because isChanged is called at the end of a login, and has to find the changes since its
 // beginning.
@@ -55,11 +58,19 @@ func (c *credentialChanges) follow(m *metadata.Image, records []metadata.Record)
 			compare(r.User)
 		case *metadata.RemoveCredential:
 			compare(r.User)
+		case *metadata.RemoveDelegationToken:
+			changed[tokenLogin(r.ID)] = time.Now()
 		}
 	}
 	if records == nil {
 		before.Credentials(func(old *metadata.Credential) bool {
 			compare(old.User)
+			return true
+		})
+		before.DelegationTokens(func(old *metadata.DelegationToken) bool {
+			if m.DelegationToken(old.ID) == nil {
+				changed[tokenLogin(old.ID)] = time.Now()
+			}
 			return true
 		})
 	}
@@ -109,10 +120,10 @@ func (c *credentialChanges) isChanged(id listen.Identity, after time.Time) bool 
 	return ok && at.After(after)
 }
 
-// loginOf returns the login of a client; the zero value if it has used no credential of a user.
+// loginOf returns the login of a client.
 func loginOf(id listen.Identity) userLogin {
 	if id.UsesDelegationToken {
-		return userLogin{}
+		return tokenLogin(id.TokenID)
 	}
 	return userLogin{id.Principal.Name, id.Mechanism}
 }

@@ -108,3 +108,50 @@ func TestTheMetadataHasNoHMACsOfTokens(t *testing.T) {
 		t.Errorf("the metadata has the response %q, %v; want one with the token's id, and without its HMAC", text, err)
 	}
 }
+
+// A user who is removed loses the tokens that it owns or has requested, and their sessions end. The
+// tokens of other users stay, and so do all tokens while the user has another password.
+func TestTheTokensOfARemovedUserAreRemoved(t *testing.T) {
+	t.Parallel()
+	n := kraftgotest.Start(t, tokenSettings(t))
+	ctx := testContext(t)
+	alice := kadm.NewClient(client(t, n, kgo.SASL(plain.Auth{User: "alice", Pass: "a"}.AsMechanism())))
+	mechanisms := []kadm.ScramMechanism{kadm.ScramSha512, kadm.ScramSha256}
+	for _, m := range mechanisms {
+		if _, err := alice.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "bob", Mechanism: m, Iterations: 4096, Password: "b"}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	bob := kadm.NewClient(client(t, n, kgo.SASL(scram.Auth{User: "bob", Pass: "b"}.AsSha256Mechanism())))
+	create := func(by *kadm.Client, owner string) kadm.DelegationToken {
+		token, err := by.CreateDelegationToken(ctx, kadm.CreateDelegationToken{Owner: &kadm.Principal{Type: "User", Name: owner}, MaxLifetime: -1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return token
+	}
+	token := create(alice, "bob")
+	create(bob, "carol")
+	create(alice, "alice")
+	session := client(t, n, kgo.SASL(scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true}.AsSha256Mechanism()))
+	for i, wantTokens := range []int{3, 1} {
+		if err := session.Ping(ctx); err != nil {
+			t.Fatalf("the token of a user who exists is refused: %v", err)
+		}
+		if _, err := alice.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: "bob", Mechanism: mechanisms[i]}}, nil); err != nil {
+			t.Fatal(err)
+		}
+		if tokens, err := alice.DescribeDelegationTokens(ctx); err != nil || len(tokens) != wantTokens {
+			t.Fatalf("after %d passwords were removed: got %d tokens and the error %v, want %d", i+1, len(tokens), err, wantTokens)
+		}
+	}
+	wait.Until(t, "the session of the token ends, and its next login fails", func() bool { return errors.Is(session.Ping(ctx), kerr.SaslAuthenticationFailed) })
+
+	late := auth.Caller{Principal: auth.User("bob"), Listener: "SASL_PLAINTEXT", Mechanism: "SCRAM-SHA-256"}
+	if _, err := n.Node().RelayFor(ctx, wire.UUID{1}, late, requestFrame(&message.CreateDelegationTokenRequest{MaxLifetimeMs: -1}, 3)); err != nil {
+		t.Fatal(err)
+	}
+	if tokens, err := alice.DescribeDelegationTokens(ctx); err != nil || len(tokens) != 1 {
+		t.Errorf("after a late request of the removed user: got %d tokens and the error %v, want 1", len(tokens), err)
+	}
+}

@@ -24,7 +24,7 @@ var alterUserScramCredentialsHandler = handle(message.KeyAlterUserScramCredentia
 	var results []control.UserResult
 	return b.changeMetadata(r, adminTimeoutMs, func(image *metadata.Image) (records []metadata.Record) {
 		records, results = control.AlterCredentials(image, deletions, upsertions)
-		return records
+		return append(records, control.RemoveTokensOfRemovedUsers(image, records)...)
 	}, func(failure *control.Refusal) message.Response {
 		if results == nil && failure != nil { // no user has a result, so each gets the failure
 			results = refuseUsers(deletions, upsertions, failure)

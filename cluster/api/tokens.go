@@ -2,6 +2,7 @@ package api
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -63,11 +64,20 @@ var createDelegationTokenHandler = handle(message.KeyCreateDelegationToken, func
 		a.IssueTimestampMs, a.ExpiryTimestampMs, a.MaxTimestampMs = 0, 0, 0 // as in Kafka's response
 		return a
 	}
-	response := b.changeMetadata(r, adminTimeoutMs, func(*metadata.Image) []metadata.Record {
+	isCallerRemoved := false
+	response := b.changeMetadata(r, adminTimeoutMs, func(image *metadata.Image) []metadata.Record {
+		// The request may have been under way while its user was removed.
+		isCallerRemoved = strings.HasPrefix(caller.Mechanism, "SCRAM-") && len(image.CredentialsOf(caller.Principal.Name)) == 0
+		if isCallerRemoved {
+			return nil
+		}
 		return []metadata.Record{created}
 	}, func(failure *control.Refusal) message.Response {
 		if failure != nil {
 			return refusedToken(failure.Code, owner, caller.Principal)
+		}
+		if isCallerRemoved {
+			return refusedToken(wire.ErrDelegationTokenRequestNotAllowed, owner, caller.Principal)
 		}
 		return &message.CreateDelegationTokenResponse{
 			PrincipalType: owner.Type, PrincipalName: owner.Name, TokenRequesterPrincipalType: caller.Principal.Type, TokenRequesterPrincipalName: caller.Principal.Name,

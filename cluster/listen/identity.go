@@ -13,6 +13,7 @@ type Identity struct {
 	Principal           auth.Principal
 	Mechanism           string // a SASL mechanism, or "SSL" for a client certificate
 	UsesDelegationToken bool   // the client authenticated with a delegation token
+	TokenID             string // of that token
 }
 
 // Authentication authenticates the client of one connection. The reader goroutine calls it.

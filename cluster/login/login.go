@@ -212,7 +212,7 @@ func (s *authentication) answerMessage(r *listen.Request, clientMessage []byte) 
 // into the response.
 func (s *authentication) finish(answer *message.SASLAuthenticateResponse) {
 	s.identity, s.exchange = s.exchange.Identity(), nil
-	id := listen.Identity{Principal: s.identity.Principal, Mechanism: s.identity.Mechanism, UsesDelegationToken: s.identity.UsesDelegationToken}
+	id := listen.Identity{Principal: s.identity.Principal, Mechanism: s.identity.Mechanism, UsesDelegationToken: s.identity.UsesDelegationToken, TokenID: s.identity.TokenID}
 	s.conn.SetIdentity(id)
 	if s.opts.IsChanged != nil && s.opts.IsChanged(id, s.handshakeAt) {
 		s.conn.EndSession("the credential was changed during the login")

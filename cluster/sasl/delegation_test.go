@@ -28,7 +28,7 @@ func TestClientsLogInWithTokensOfTheMetadata(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := Identity{Principal: auth.User("carol"), Mechanism: name, Expires: expires, UsesDelegationToken: true}
+		want := Identity{Principal: auth.User("carol"), Mechanism: name, Expires: expires, UsesDelegationToken: true, TokenID: id}
 		for range 2 { // the second time with the credential that was kept
 			if got, err := authenticate(t, m, client(clientscram.Auth{User: id, Pass: password, IsToken: true})); err != nil || got != want {
 				t.Errorf("%s: got %+v, error %v; want %+v", name, got, err, want)

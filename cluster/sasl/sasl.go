@@ -98,6 +98,7 @@ type Identity struct {
 	// UsesDelegationToken is true if the client authenticated with a delegation token. Such a
 	// client may not create further delegation tokens.
 	UsesDelegationToken bool
+	TokenID             string // of that delegation token
 }
 
 // Sources has what a mechanism needs besides its settings. Its functions must be safe for

@@ -246,7 +246,7 @@ func TestDelegationTokensExpire(t *testing.T) {
 		t.Fatal(err)
 	}
 	client := clientscram.Auth{User: "token-id", Pass: "token-secret", IsToken: true}
-	want := Identity{Principal: auth.User("carol"), Mechanism: ScramSHA256, Expires: now.Add(time.Minute), UsesDelegationToken: true}
+	want := Identity{Principal: auth.User("carol"), Mechanism: ScramSHA256, Expires: now.Add(time.Minute), UsesDelegationToken: true, TokenID: "token-id"}
 	if got, err := authenticate(t, m, client.AsSha256Mechanism()); err != nil || got != want {
 		t.Errorf("got %+v and error %v, want %+v", got, err, want)
 	}

@@ -71,7 +71,7 @@ func (s *scram) find(name string, isToken bool) *scramUser {
 		out.refusalReason = "there are no delegation tokens"
 	default:
 		if t := s.sources.Token(name, s.mechanism); t != nil && t.Credential != nil {
-			out.credential, out.identity = t.Credential, Identity{Principal: t.Owner, Expires: t.Expires, UsesDelegationToken: true}
+			out.credential, out.identity = t.Credential, Identity{Principal: t.Owner, Expires: t.Expires, UsesDelegationToken: true, TokenID: name}
 		} else {
 			out.refusalReason = "there is no such delegation token"
 		}

@@ -89,6 +89,28 @@ func RemoveExpiredTokens(m *metadata.Image, now int64) (records []metadata.Recor
 	return records, more
 }
 
+// RemoveTokensOfRemovedUsers plans the removal of the tokens of users who lose their last
+// credential by the given records. These are the tokens that such a user owns, and those that it
+// has requested for others, since it knows their passwords too.
+func RemoveTokensOfRemovedUsers(m *metadata.Image, changes []metadata.Record) (records []metadata.Record) {
+	removed := map[metadata.Principal]bool{}
+	for _, r := range changes { // [AlterCredentials] plans at most one for each user
+		if r, ok := r.(*metadata.RemoveCredential); ok && len(m.CredentialsOf(r.User)) == 1 {
+			removed[metadata.Principal{Type: principalTypeUser, Name: r.User}] = true
+		}
+	}
+	if len(removed) == 0 {
+		return nil
+	}
+	m.DelegationTokens(func(t *metadata.DelegationToken) bool {
+		if removed[t.Owner] || removed[t.Requester] {
+			records = append(records, &metadata.RemoveDelegationToken{ID: t.ID})
+		}
+		return true
+	})
+	return records
+}
+
 func tokenNotFound() *Refusal {
 	return refuse(wire.ErrDelegationTokenNotFound, "Delegation Token is not found on server.")
 }
