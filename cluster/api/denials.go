@@ -12,10 +12,18 @@ import (
 )
 
 // A client that is denied an operation may retry it a thousand times a second. So the same denial
-// is logged only once in a denialPeriod, and at most maxDenialsPerPeriod denials are logged in it.
+// is logged only once in a denialPeriod, and each user has a limit of its own: with one limit for
+// all, one user could keep the denials of the others out of the log.
 const (
-	denialPeriod        = time.Minute
-	maxDenialsPerPeriod = 100
+	denialPeriod = time.Minute
+	// maxDenialsPerUser is how many denials of one user are logged in a period. Beyond it, only the
+	// user's first denial of each kind of request is logged.
+	maxDenialsPerUser = 100
+	// maxDenialsPerPeriod is how many denials of all users are logged in a period. Beyond it, only
+	// the first denial of each user is logged.
+	maxDenialsPerPeriod = 10_000
+	// maxDeniedUsers bounds the memory. The denials of further users are counted together.
+	maxDeniedUsers = 10_000
 )
 
 // denial is an operation that a client was denied.
@@ -27,22 +35,45 @@ type denial struct {
 	key       wire.APIKey
 }
 
+// deniedUser is what has a limit of denials. Clients without a login have one for each host.
+type deniedUser struct {
+	principal auth.Principal
+	host      string // "" unless the principal is anonymous
+}
+
+// userDenials are the denials of one user in the present period.
+type userDenials struct {
+	logged   map[denial]bool
+	requests map[wire.APIKey]bool // of the logged denials
+	unlogged int
+}
+
 // denialLog logs the operations that clients are denied, and counts those for which the limits
 // above allow no log line.
 type denialLog struct {
 	log *slog.Logger
 
 	mu          sync.Mutex
-	periodStart time.Time       // of the present denialPeriod
-	logged      map[denial]bool // the denials that have a log line in this period
-	unlogged    int             // number of denials in this period without a log line
+	periodStart time.Time                   // of the present denialPeriod
+	users       map[deniedUser]*userDenials // the zero key stands for those beyond maxDeniedUsers
+	lines       int                         // logged in this period
 }
 
 // report logs a denial and the rule that decided it, if the limits above allow another log line.
 func (d *denialLog) report(denied denial, decision auth.Decision) {
-	unlogged, mustLog := d.count(denied, time.Now())
-	if unlogged > 0 {
-		d.log.Info("earlier denials were not logged one by one", "count", unlogged)
+	previous, mustLog := d.count(denied, time.Now())
+	for user, denials := range previous {
+		if denials.unlogged == 0 {
+			continue
+		}
+		details := []any{"count", denials.unlogged}
+		if user != (deniedUser{}) {
+			details = append(details, "principal", user.principal.String())
+		}
+		if user.host != "" {
+			details = append(details, "host", user.host)
+		}
+		d.log.Info("earlier denials were not logged one by one", details...)
 	}
 	if !mustLog {
 		return
@@ -52,20 +83,34 @@ func (d *denialLog) report(denied denial, decision auth.Decision) {
 }
 
 // count notes a denial, and reports whether it must be logged. If a new period begins with it,
-// count also returns how many denials of the previous period have no log line.
-func (d *denialLog) count(denied denial, now time.Time) (unlogged int, mustLog bool) {
+// count also returns the denials of the previous period.
+func (d *denialLog) count(denied denial, now time.Time) (previous map[deniedUser]*userDenials, mustLog bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.logged == nil || now.Sub(d.periodStart) >= denialPeriod {
-		unlogged = d.unlogged
-		d.periodStart, d.logged, d.unlogged = now, map[denial]bool{}, 0
+	if d.users == nil || now.Sub(d.periodStart) >= denialPeriod {
+		previous = d.users
+		d.periodStart, d.users, d.lines = now, map[deniedUser]*userDenials{}, 0
 	}
-	if d.logged[denied] || len(d.logged) >= maxDenialsPerPeriod {
-		d.unlogged++
-		return unlogged, false
+	user := deniedUser{principal: denied.principal}
+	if denied.principal == auth.Anonymous {
+		user.host = denied.host
 	}
-	d.logged[denied] = true
-	return unlogged, true
+	if d.users[user] == nil && len(d.users) >= maxDeniedUsers {
+		user = deniedUser{}
+	}
+	u := d.users[user]
+	if u == nil {
+		u = &userDenials{logged: map[denial]bool{}, requests: map[wire.APIKey]bool{}}
+		d.users[user] = u
+	}
+	isWithinLimits := d.lines < maxDenialsPerPeriod && (len(u.logged) < maxDenialsPerUser || !u.requests[denied.key])
+	if u.logged[denied] || len(u.logged) > 0 && !isWithinLimits {
+		u.unlogged++
+		return previous, false
+	}
+	u.logged[denied], u.requests[denied.key] = true, true
+	d.lines++
+	return previous, true
 }
 
 // ruleOf describes the rule by which a client was denied an operation, for the log.

@@ -10,11 +10,12 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
 // A client that is denied the same operation again and again does not fill the log, and neither
-// does a client that is denied many resources: there are at most maxDenialsPerPeriod lines in a
+// does a client that is denied many resources: there are at most maxDenialsPerUser lines in a
 // period. In the next period, the number of denials without a line is logged.
 func TestDenialsDoNotFillTheLog(t *testing.T) {
 	var log bytes.Buffer
@@ -35,11 +36,44 @@ func TestDenialsDoNotFillTheLog(t *testing.T) {
 	for i := range others {
 		d.report(deniedWrite(fmt.Sprint(i)), auth.Decision{Reason: auth.ByNoACL})
 	}
-	if n := strings.Count(log.String(), "\n"); n != maxDenialsPerPeriod {
-		t.Errorf("%d log lines in one period, want %d", n, maxDenialsPerPeriod)
+	if n := strings.Count(log.String(), "\n"); n != maxDenialsPerUser {
+		t.Errorf("%d log lines in one period, want %d", n, maxDenialsPerUser)
 	}
-	const wantUnlogged = repeated + others - maxDenialsPerPeriod
-	if unlogged, mustLog := d.count(deniedWrite("orders"), time.Now().Add(denialPeriod)); !mustLog || unlogged != wantUnlogged {
-		t.Errorf("in the next period: mustLog is %v with %d unlogged denials, want true with %d", mustLog, unlogged, wantUnlogged)
+	const wantUnlogged = repeated + others - maxDenialsPerUser
+	log.Reset()
+	d.periodStart = time.Now().Add(-denialPeriod)
+	d.report(deniedWrite("orders"), auth.Decision{})
+	if got, want := log.String(), fmt.Sprintf("count=%d principal=User:bob", wantUnlogged); !strings.Contains(got, want) || !strings.Contains(got, "msg=denied") {
+		t.Errorf("the next period begins with %q, want %q and the denial", got, want)
+	}
+}
+
+// However many denials others have had, the first one of a user, of an anonymous host, or of
+// another kind of request is logged.
+func TestDenialsDoNotCrowdOutOthers(t *testing.T) {
+	var d denialLog
+	now := time.Now()
+	isLogged := func(p auth.Principal, host string, key wire.APIKey, topic int) bool {
+		_, mustLog := d.count(denial{p, host, auth.Describe, auth.Resource{Type: auth.Topic, Name: fmt.Sprint(topic)}, key}, now)
+		return mustLog
+	}
+	flood := func(p auth.Principal) {
+		for topic := range 2 * maxDenialsPerUser {
+			isLogged(p, "10.0.0.1", message.KeyMetadata, topic)
+		}
+	}
+	flood(auth.User("noisy"))
+	flood(auth.Anonymous)
+	if !isLogged(auth.User("noisy"), "10.0.0.1", message.KeyProduce, 0) || !isLogged(auth.Anonymous, "10.0.0.2", message.KeyMetadata, 0) {
+		t.Error("another request or another anonymous host has no line, want one each")
+	}
+	for i := range 2 * maxDenialsPerPeriod / maxDenialsPerUser {
+		flood(auth.User(fmt.Sprint(i)))
+	}
+	if !isLogged(auth.User("mallory"), "10.0.0.1", message.KeyMetadata, 0) {
+		t.Error("the first denial of a user has no line, want one")
+	}
+	if limit := maxDenialsPerPeriod + len(d.users); d.lines > limit {
+		t.Errorf("%d lines in a period, want at most %d", d.lines, limit)
 	}
 }
