@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"encoding/base64"
 	"errors"
 	"os"
 	"path/filepath"
@@ -8,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -72,5 +76,39 @@ func TestChangesAreInTheAuditLog(t *testing.T) {
 		if err := os.Rename(file, file+"."+string(rune('0'+i))); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestSettingsTokensAndTopicsMadeByUseAreInTheAuditLog(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "audit.log")
+	settings := tokenSettings(t)
+	settings["audit.log.file"], settings["audit.log.events"], settings["auto.create.topics.enable"] = file, "settings,tokens,topics", "true"
+	alice := client(t, kraftgotest.Start(t, settings), kgo.SASL(plain.Auth{User: "alice", Pass: "a"}.AsMechanism()))
+	admin, ctx := kadm.NewClient(alice), testContext(t)
+	_, setErr := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("1000")}})
+	_, removeErr := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "log.retention.ms"}})
+	token, createErr := admin.CreateDelegationToken(ctx, kadm.CreateDelegationToken{MaxLifetime: -1})
+	_, renewErr := admin.RenewDelegationToken(ctx, token.HMAC, -1)
+	_, expireErr := alice.Request(ctx, &kmsg.ExpireDelegationTokenRequest{HMAC: token.HMAC, ExpiryPeriodMillis: -1})
+	_, useErr := alice.Request(ctx, &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("used")}}})
+	text, readErr := os.ReadFile(file)
+	if err := errors.Join(setErr, removeErr, createErr, renewErr, expireErr, useErr, readErr); err != nil {
+		t.Fatal(err)
+	}
+	for message, details := range map[string]string{
+		"broker setting changed":             "broker=<default> setting=log.retention.ms value=1000",
+		"broker setting removed":             "broker=<default> setting=log.retention.ms",
+		"delegation token created":           "id=" + token.TokenID + " owner=User:alice expires=",
+		"expiry of delegation token changed": "id=" + token.TokenID,
+		"delegation token removed":           "id=" + token.TokenID,
+		"topic created":                      `topic=used partitions=1 cause="first use"`,
+	} {
+		if line := `msg="` + message + `" by=User:alice host=127.0.0.1 ` + details; !strings.Contains(string(text), line) {
+			t.Errorf("the audit log has no line %s:\n%s", line, text)
+		}
+	}
+	if strings.Contains(string(text), base64.StdEncoding.EncodeToString(token.HMAC)) {
+		t.Errorf("the audit log has the password of a token:\n%s", text)
 	}
 }

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -25,11 +27,13 @@ type AuditLog struct {
 
 // These are the kinds of events that can be logged, by their names in audit.log.events.
 const (
-	eventDenials = "denials"
-	eventUsers   = "users"
-	eventACLs    = "acls"
-	eventQuotas  = "quotas"
-	eventTopics  = "topics"
+	eventDenials  = "denials"
+	eventUsers    = "users"
+	eventACLs     = "acls"
+	eventQuotas   = "quotas"
+	eventTopics   = "topics"
+	eventSettings = "settings"
+	eventTokens   = "tokens"
 )
 
 // NewAuditLog returns the audit log that the settings ask for. If they name no file, it writes to
@@ -37,7 +41,7 @@ const (
 // event, or a file that cannot be written.
 func NewAuditLog(s control.Settings, log *slog.Logger) (*AuditLog, error) {
 	a := &AuditLog{log: log, events: config.SplitList(s.StaticText("audit.log.events"))}
-	known := []string{eventDenials, eventUsers, eventACLs, eventQuotas, eventTopics}
+	known := []string{eventDenials, eventUsers, eventACLs, eventQuotas, eventTopics, eventSettings, eventTokens}
 	for _, e := range a.events {
 		if !slices.Contains(known, e) {
 			return nil, fmt.Errorf("audit.log.events: there is no event %q; want some of %s", e, strings.Join(known, ", "))
@@ -92,8 +96,8 @@ func (f *auditFile) append(line []byte) error {
 	return err
 }
 
-// logChange logs the changes that a client has made to users, ACLs, quotas and topics. The
-// parameter before is the metadata to which the records were added.
+// logChange logs the changes that a client has made to users, tokens, ACLs, quotas, topics and
+// settings. The parameter before is the metadata to which the records were added.
 func (a *AuditLog) logChange(by auth.Caller, before *metadata.Image, records []metadata.Record) {
 	if a == nil || len(a.events) == 0 {
 		return
@@ -122,6 +126,16 @@ func describeChange(before *metadata.Image, newPartitions map[string]int, r meta
 		return eventUsers, "password changed", []any{"user", r.User, "mechanism", scramName(r.Mechanism)}
 	case *metadata.RemoveCredential:
 		return eventUsers, "password removed", []any{"user", r.User, "mechanism", scramName(r.Mechanism)}
+	case *metadata.DelegationToken:
+		what = "delegation token created"
+		if before.DelegationToken(r.ID) != nil {
+			what = "expiry of delegation token changed"
+		}
+		return eventTokens, what, []any{"id", r.ID, "owner", auth.Principal(r.Owner).String(), "expires", time.UnixMilli(r.ExpiresAt).UTC()}
+	case *metadata.RemoveDelegationToken:
+		if t := before.DelegationToken(r.ID); t != nil {
+			return eventTokens, "delegation token removed", []any{"id", r.ID, "owner", auth.Principal(t.Owner).String()}
+		}
 	case *metadata.ACL:
 		return eventACLs, "ACL created", describeACL(r)
 	case *metadata.RemoveACL:
@@ -152,6 +166,9 @@ func describeChange(before *metadata.Image, newPartitions map[string]int, r meta
 			return eventTopics, "partitions added", []any{"topic", t.Name, "partitions", newPartitions[r.Topic.String()]}
 		}
 	case *metadata.ConfigRecord:
+		if r.Resource.Type == metadata.ResourceBroker {
+			return describeBrokerSetting(r)
+		}
 		if r.Resource.Type != metadata.ResourceTopic {
 			return "", "", nil
 		}
@@ -161,6 +178,30 @@ func describeChange(before *metadata.Image, newPartitions map[string]int, r meta
 		return eventTopics, "topic setting changed", []any{"topic", r.Resource.Name, "setting", r.Name, "value", *r.Value}
 	}
 	return "", "", nil
+}
+
+// describeBrokerSetting is describeChange for a setting of one broker, or of all.
+func describeBrokerSetting(r *metadata.ConfigRecord) (event, what string, details []any) {
+	details = []any{"broker", cmp.Or(r.Resource.Name, "<default>"), "setting", r.Name}
+	if r.Value == nil {
+		return eventSettings, "broker setting removed", details
+	}
+	value := "[hidden]"
+	if k := config.Lookup(config.Broker, r.Name); k != nil && !k.Sensitive() {
+		value = *r.Value
+	}
+	return eventSettings, "broker setting changed", append(details, "value", value)
+}
+
+// logAutoCreation logs the topics that were created since a client has used them. The broker to
+// which the client is connected logs them, because the controller does not learn who the client is.
+// If two clients use a new topic at the same time, each may get a line.
+func (a *AuditLog) logAutoCreation(by auth.Caller, after *metadata.Image, names []string) {
+	for _, name := range names {
+		if t := after.Topic(name); t != nil {
+			a.loggerFor(eventTopics).Info("topic created", "by", by.Principal.String(), "host", by.Host, "topic", name, "partitions", len(t.Partitions), "cause", "first use")
+		}
+	}
 }
 
 func scramName(m metadata.ScramMechanism) string {

@@ -50,6 +50,7 @@ func (b *Broker) autoCreate(r *listen.Request, m *message.MetadataRequest) (deni
 	if err := b.Cluster.CreateTopics(ctx, missing...); err != nil {
 		b.Log.Warn("could not create topics", "topics", missing, "error", err)
 	}
+	b.Audit.logAutoCreation(r.Caller(), b.Controller.Image(), missing)
 	return denied
 }
 
