@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/sasl"
 	"github.com/kraftgo/kraftgo/cluster/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -49,7 +50,7 @@ func (n *Node) adminProtection(address string) (admin.Protection, error) {
 		}
 		caller := auth.Caller{Principal: exchange.Identity().Principal, Host: host, Listener: "admin", Mechanism: sasl.Plain}
 		if !handlers.Allows(caller, auth.Describe, auth.ClusterResource) {
-			return fmt.Errorf("user %s may not describe the cluster; 'kraftgo acl grant %s describe cluster' allows it", user, user)
+			return fmt.Errorf("user %s may not describe the cluster; 'kraftgo acl grant %s describe cluster' allows it", escape.Name(user), escape.Argument(user))
 		}
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/internal/calls"
 	"github.com/kraftgo/kraftgo/cluster/placement"
 	"github.com/kraftgo/kraftgo/cluster/settings"
@@ -78,7 +79,7 @@ func (n *Node) openStorage() error {
 	}
 	s, report, err := replica.OpenDirectories(o)
 	if errors.Is(err, storage.ErrCorrupt) {
-		return fmt.Errorf("%w: 'kraftgo storage check %s' finds the damage, and 'kraftgo storage repair' mends it", err, n.config.Data)
+		return fmt.Errorf("%w: 'kraftgo storage check %s' finds the damage, and 'kraftgo storage repair' mends it", err, escape.Argument(n.config.Data))
 	}
 	if err != nil {
 		return err

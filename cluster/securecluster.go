@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/sasl"
 	"github.com/kraftgo/kraftgo/cluster/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -58,7 +59,7 @@ func (n *Node) openAuthority() (err error) {
 			return err
 		}
 		if c.Found && authority != nil {
-			return fmt.Errorf("%s has the files of a secure cluster whose founding was interrupted: run 'kraftgo init --secure --data %s' again, or remove the directory", c.Data, c.Data)
+			return fmt.Errorf("%s has the files of a secure cluster whose founding was interrupted: run 'kraftgo init --secure --data %s' again, or remove the directory", c.Data, escape.Word(c.Data))
 		}
 	}
 	if c.Found || c.Join {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
@@ -136,8 +137,8 @@ func (f *Faults) PartitionFault(p *replica.Partition) string {
 		return text
 	}
 	if leader, _ := p.Leader(); leader == wire.NoBroker && p.Log().Suspect() != "" {
-		return fmt.Sprintf("no leader, and the replica here is damaged: %s. If no other replica comes back, 'kraftgo topic elect %s:%d --unclean' makes this one the leader, and removes its records after the damage. To keep these records, stop the node before the election and run 'kraftgo storage repair'",
-			p.Log().Suspect(), p.Name.Topic, p.Name.Partition)
+		return fmt.Sprintf("no leader, and the replica here is damaged: %s. If no other replica comes back, 'kraftgo topic elect %s' makes this one the leader, and removes its records after the damage. To keep these records, stop the node before the election and run 'kraftgo storage repair'",
+			p.Log().Suspect(), escape.Argument(fmt.Sprintf("%s:%d", p.Name.Topic, p.Name.Partition), "--unclean"))
 	}
 	if s, leads := p.LeaderStatus(); leads && s.InSync < s.MinInSync {
 		return fmt.Sprintf("writes with acks=all are refused: %d replicas are in sync, and min.insync.replicas is %d", s.InSync, s.MinInSync)

@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/lag"
 )
 
@@ -28,7 +29,7 @@ func (lagCollector) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements [prometheus.Collector].
 func (c lagCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, l := range c() {
-		ch <- prometheus.MustNewConstMetric(lagRecords, prometheus.GaugeValue, float64(l.Records), l.Group, l.Topic)
-		ch <- prometheus.MustNewConstMetric(lagSeconds, prometheus.GaugeValue, l.Behind.Seconds(), l.Group, l.Topic)
+		ch <- prometheus.MustNewConstMetric(lagRecords, prometheus.GaugeValue, float64(l.Records), escape.Name(l.Group), escape.Name(l.Topic))
+		ch <- prometheus.MustNewConstMetric(lagSeconds, prometheus.GaugeValue, l.Behind.Seconds(), escape.Name(l.Group), escape.Name(l.Topic))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
@@ -62,7 +63,7 @@ func (m *Metrics) ObserveSync(took time.Duration) { m.syncs.Observe(float64(took
 // ConnectionObserver returns the function to which a listener reports how many connections are
 // open.
 func (m *Metrics) ConnectionObserver(listener string) func(open int) {
-	g := m.connections.WithLabelValues(listener)
+	g := m.connections.WithLabelValues(escape.Name(listener))
 	return func(open int) { g.Set(float64(open)) }
 }
 
@@ -131,8 +132,8 @@ func (c directorySpace) Collect(ch chan<- prometheus.Metric) {
 			continue
 		}
 		if total, usable, err := diskSpace(d.Path); err == nil {
-			ch <- prometheus.MustNewConstMetric(directoryBytes, prometheus.GaugeValue, float64(total), d.Path)
-			ch <- prometheus.MustNewConstMetric(directoryFree, prometheus.GaugeValue, float64(usable), d.Path)
+			ch <- prometheus.MustNewConstMetric(directoryBytes, prometheus.GaugeValue, float64(total), escape.Name(d.Path))
+			ch <- prometheus.MustNewConstMetric(directoryFree, prometheus.GaugeValue, float64(usable), escape.Name(d.Path))
 		}
 	}
 }

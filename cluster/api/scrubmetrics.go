@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
@@ -49,7 +50,7 @@ func describeDamage(p wire.TopicPartition, damages []disk.Damage) string {
 		text := fmt.Sprintf("records from offset %d to %d are damaged on this broker, and are being repaired: %v", d.From, d.To-1, d.Err)
 		if d.RepairError != nil {
 			text = fmt.Sprintf("records from offset %d to %d are damaged on this broker (%v), and cannot be repaired yet (%v). If no other replica with these records comes back, there are two ways to go on. To let one group skip the records, run 'kraftgo group reset GROUP --topic %s --partition %d --to offset:%d --execute'. To let all consumers skip them, stop the node and run 'kraftgo storage repair'",
-				d.From, d.To-1, d.Err, d.RepairError, p.Topic, p.Partition, d.To)
+				d.From, d.To-1, d.Err, d.RepairError, escape.Word(p.Topic), p.Partition, d.To)
 		}
 		texts = append(texts, text)
 	}

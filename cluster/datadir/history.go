@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -26,7 +27,7 @@ func (d *Dir) CheckHistory(m *metadata.Image) error {
 	if m.ClusterID() == "" || d.HoldsHistory(m) {
 		return nil
 	}
-	return fmt.Errorf("data directory %s says recovery %q in meta.json and recovery %q in its metadata: 'kraftgo cluster recover' was cut short in this directory, or meta.json does not belong to this metadata. Run that command again with --data %s", d.Path, d.HistoryID, m.HistoryID(), d.Path)
+	return fmt.Errorf("data directory %s says recovery %q in meta.json and recovery %q in its metadata: 'kraftgo cluster recover' was cut short in this directory, or meta.json does not belong to this metadata. Run that command again with --data %s", d.Path, d.HistoryID, m.HistoryID(), escape.Word(d.Path))
 }
 
 // ConfirmHistory notes in meta.json that the node has started with metadata of its present history.
@@ -74,5 +75,5 @@ func CompareHistories(ours, theirs NodeHistory) (mustStop bool, err error) {
 	if !ahead.HoldsHistory {
 		return false, fmt.Errorf("the node of directory %s was set to follow recovery %s, and has no metadata of it yet. The node of directory %s does not belong to that recovery. Start a node that does. If there is none, the name was wrong: stop the node that was set to follow, and run 'kraftgo cluster recover --data DIR --undo' with its directory to put its metadata back", ahead.Directory, newer, behind.Directory)
 	}
-	return newer == b, fmt.Errorf("the cluster's metadata was recovered when its quorum was lost (recovery %s), and the node of directory %s has the metadata from before. Stop that node, and run 'kraftgo cluster recover --data DIR --follow %s' with its directory: its metadata is given up, its partitions stay", newer, behind.Directory, newer)
+	return newer == b, fmt.Errorf("the cluster's metadata was recovered when its quorum was lost (recovery %s), and the node of directory %s has the metadata from before. Stop that node, and run 'kraftgo cluster recover --data DIR --follow %s' with its directory: its metadata is given up, its partitions stay", newer, behind.Directory, escape.Word(newer.String()))
 }

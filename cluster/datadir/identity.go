@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -98,7 +99,7 @@ func openIdentity(dir string, foundsCluster bool, joinedCluster string, broker w
 		case hasLog:
 			return nil, fmt.Errorf("data directory %s has a metadata log and no meta.json: it was damaged. Restore meta.json, or move the directory away and run 'kraftgo init' or 'kraftgo join' again", dir)
 		case joinedCluster == "" && !foundsCluster:
-			return nil, fmt.Errorf("data directory %s holds no node: run 'kraftgo init --data %s' to found a cluster in it, or 'kraftgo join --data %s --seed HOST:PORT' to join one", dir, dir, dir)
+			return nil, fmt.Errorf("data directory %s holds no node: run 'kraftgo init --data %s' to found a cluster in it, or 'kraftgo join --data %s --seed HOST:PORT' to join one", dir, escape.Word(dir), escape.Word(dir))
 		}
 		if err := checkNoPartitions(filepath.Join(dir, logsName)); err != nil {
 			return nil, err
@@ -116,17 +117,17 @@ func openIdentity(dir string, foundsCluster bool, joinedCluster string, broker w
 	case id.Format > formatVersion:
 		return nil, fmt.Errorf("data directory %s has format %d, this kraftgo knows up to %d: start it with the newer kraftgo that wrote it", dir, id.Format, formatVersion)
 	case !id.ClusterExists:
-		secure := ""
+		secureFlag := ""
 		if _, err := os.Stat(filepath.Join(dir, authorityName)); err == nil {
-			secure = " --secure"
+			secureFlag = " --secure"
 		}
-		return nil, fmt.Errorf("data directory %s is half-founded: an init in it was cut short before the cluster existed. It holds no client data: remove it and run 'kraftgo init%s --data %s' again", dir, secure, dir)
+		return nil, fmt.Errorf("data directory %s is half-founded: an init in it was cut short before the cluster existed. It holds no client data: remove it and run 'kraftgo init%s --data %s' again", dir, secureFlag, escape.Word(dir))
 	case joinedCluster != "" && id.Broker >= 0:
-		return nil, fmt.Errorf("data directory %s already holds broker %d of cluster %s; start it with 'kraftgo start --data %s', or join with a new directory", dir, id.Broker, id.Cluster, dir)
+		return nil, fmt.Errorf("data directory %s already holds broker %d of cluster %s; start it with 'kraftgo start --data %s', or join with a new directory", dir, id.Broker, id.Cluster, escape.Word(dir))
 	case joinedCluster != "" && id.Cluster != joinedCluster:
 		return nil, fmt.Errorf("data directory %s began to join cluster %s, and the seed is of cluster %s: give a seed of cluster %s, or join with a new directory", dir, id.Cluster, joinedCluster, id.Cluster)
 	case foundsCluster:
-		return nil, fmt.Errorf("data directory %s already holds broker %d of cluster %s; start it with 'kraftgo start --data %s'", dir, id.Broker, id.Cluster, dir)
+		return nil, fmt.Errorf("data directory %s already holds broker %d of cluster %s; start it with 'kraftgo start --data %s'", dir, id.Broker, id.Cluster, escape.Word(dir))
 	case !hasLog && id.Broker >= 0:
 		return nil, fmt.Errorf("data directory %s has meta.json and no metadata log: the metadata is lost. Restore metadata/, or move the directory away and run 'kraftgo init' or 'kraftgo join' again", dir)
 	case broker >= 0 && id.Broker >= 0 && broker != id.Broker:

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -88,7 +89,7 @@ func OpenRecovery(dir string, inquire Inquire) (*Recovery, error) {
 		if have := r.stored.State.Image().ClusterID(); have != r.dir.Cluster {
 			err = fmt.Errorf("data directory %s has no metadata of cluster %s: it is empty, or was lost. Give the directory of another node", dir, r.dir.Cluster)
 			if kept := r.keptMetadataDir(); have == "" && kept != "" {
-				err = fmt.Errorf("data directory %s was set to follow recovery %s, and has no metadata of it yet. Its old metadata is in %s: 'kraftgo cluster recover --data %s --undo' puts it back", dir, r.dir.HistoryID, kept, dir)
+				err = fmt.Errorf("data directory %s was set to follow recovery %s, and has no metadata of it yet. Its old metadata is in %s: 'kraftgo cluster recover --data %s --undo' puts it back", dir, r.dir.HistoryID, kept, escape.Word(dir))
 			}
 		}
 	}
@@ -152,7 +153,7 @@ func Follow(ctx context.Context, dir, recovery string, certain bool, inquire Inq
 	case err != nil:
 		return "", err
 	case ours == to:
-		return "", fmt.Errorf("data directory %s is of recovery %s already: start it with 'kraftgo start --data %s'", dir, to, dir)
+		return "", fmt.Errorf("data directory %s is of recovery %s already: start it with 'kraftgo start --data %s'", dir, to, escape.Word(dir))
 	case ours.Generation > to.Generation:
 		return "", fmt.Errorf("data directory %s is of recovery %s, which came after %s: the nodes of recovery %s have to follow %s", dir, ours, to, to, ours)
 	}
@@ -206,9 +207,9 @@ func (r *Recovery) findRecovery(ctx context.Context, own string, givenUp bool, t
 		case p.found.HistoryID == to && p.found.HoldsHistory:
 			isFound = true
 		case p.State == PeerHasQuorum && p.found.HistoryID != to:
-			next := fmt.Sprintf("Start this node as it is: kraftgo start --data %s", r.dir.Path)
+			next := fmt.Sprintf("Start this node as it is: kraftgo start --data %s", escape.Word(r.dir.Path))
 			if givenUp {
-				next = fmt.Sprintf("First take back the earlier --follow: kraftgo cluster recover --data %s --undo", r.dir.Path)
+				next = fmt.Sprintf("First take back the earlier --follow: kraftgo cluster recover --data %s --undo", escape.Word(r.dir.Path))
 			} else if p.found.HistoryID.Generation > r.stored.State.Image().HistoryID().Generation {
 				next = fmt.Sprintf("It belongs to recovery %s: to follow that one, name it", p.found.HistoryID)
 			}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/wire"
@@ -195,7 +196,7 @@ func (o *RecoveryReport) countVoters(peer *RecoveryPeer, id wire.UUID, ours meta
 func (o *RecoveryReport) checkLost(dir string, id wire.UUID, ours metadata.HistoryID) error {
 	for _, p := range o.Others {
 		if p.found.HoldsHistory && p.found.HistoryID.Generation > ours.Generation {
-			return fmt.Errorf("%w any more: recovery %s has re-created it. Broker %d at %s belongs to that recovery. Make this node follow the recovery too: kraftgo cluster recover --data %s --follow %s", ErrQuorumLives, p.found.HistoryID, p.Broker, p.Address, dir, p.found.HistoryID)
+			return fmt.Errorf("%w any more: recovery %s has re-created it. Broker %d at %s belongs to that recovery. Make this node follow the recovery too: kraftgo cluster recover --data %s --follow %s", ErrQuorumLives, p.found.HistoryID, p.Broker, p.Address, escape.Word(dir), escape.Word(p.found.HistoryID.String()))
 		}
 	}
 	voters, live := 0, 0
@@ -204,12 +205,12 @@ func (o *RecoveryReport) checkLost(dir string, id wire.UUID, ours metadata.Histo
 	}
 	for _, p := range o.Others {
 		if p.State == PeerHasQuorum {
-			return fmt.Errorf("%w: broker %d at %s is in touch with it. Start this node as it is: kraftgo start --data %s", ErrQuorumLives, p.Broker, p.Address, dir)
+			return fmt.Errorf("%w: broker %d at %s is in touch with it. Start this node as it is: kraftgo start --data %s", ErrQuorumLives, p.Broker, p.Address, escape.Word(dir))
 		}
 		// During an election of the quorum's leader, no node is in touch with the quorum, although
 		// the quorum is not lost.
 		if all, up := o.countVoters(&p, id, ours); p.isUp(ours) && up > all/2 {
-			return fmt.Errorf("%w: %d of its %d voters are up once this node is started, according to broker %d at %s. Start this node as it is: kraftgo start --data %s", ErrQuorumLives, up, all, p.Broker, p.Address, dir)
+			return fmt.Errorf("%w: %d of its %d voters are up once this node is started, according to broker %d at %s. Start this node as it is: kraftgo start --data %s", ErrQuorumLives, up, all, p.Broker, p.Address, escape.Word(dir))
 		}
 		if p.Voter {
 			voters++
@@ -220,9 +221,9 @@ func (o *RecoveryReport) checkLost(dir string, id wire.UUID, ours metadata.Histo
 	}
 	switch {
 	case o.Voter && voters == 1:
-		return fmt.Errorf("%w: this node is its only voter, and needs no other. Start it as it is: kraftgo start --data %s", ErrQuorumLives, dir)
+		return fmt.Errorf("%w: this node is its only voter, and needs no other. Start it as it is: kraftgo start --data %s", ErrQuorumLives, escape.Word(dir))
 	case voters > 0 && live > voters/2:
-		return fmt.Errorf("%w: %d of its %d voters are up once this node is started. Start this node as it is: kraftgo start --data %s", ErrQuorumLives, live, voters, dir)
+		return fmt.Errorf("%w: %d of its %d voters are up once this node is started. Start this node as it is: kraftgo start --data %s", ErrQuorumLives, live, voters, escape.Word(dir))
 	}
 	return nil
 }

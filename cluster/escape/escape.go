@@ -5,6 +5,7 @@
 //	a name in a table, sentence or metric label   Name
 //	a word in a command that kraftgo suggests     Word, Argument
 //	a cell in a CSV file                          Cell
+//	a sentence with names in it                   Line
 //	an error or a record on a terminal            Text
 //	JSON on a terminal                            JSON
 //
@@ -17,6 +18,7 @@ package escape
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -92,8 +94,8 @@ func Word(s string) string {
 		return `"` + s + `"`
 	}
 	var out strings.Builder
-	for _, r := range s {
-		if r < utf8.RuneSelf && (!isPlain(r) || r == '=') {
+	for i, r := range s {
+		if r < utf8.RuneSelf && (!isPlain(r) || i == 0 && r == '=') {
 			out.WriteByte('\\')
 		}
 		out.WriteRune(r)
@@ -104,11 +106,18 @@ func Word(s string) string {
 // Argument returns s as an argument of a kraftgo command, followed by flags, which it does not
 // escape. If s looks like a flag, the flags come first, and then "--". So the command must have no
 // further flag after the result.
-func Argument(s string, flags ...string) string {
-	if strings.HasPrefix(s, "-") {
-		return strings.TrimPrefix(strings.Join(flags, " ")+" -- "+Word(s), " ")
+func Argument(s string, flags ...string) string { return Arguments([]string{s}, flags...) }
+
+// Arguments is [Argument] for several arguments.
+func Arguments(list []string, flags ...string) string {
+	words := make([]string, len(list))
+	for i, s := range list {
+		words[i] = Word(s)
 	}
-	return strings.TrimSuffix(Word(s)+" "+strings.Join(flags, " "), " ")
+	if slices.ContainsFunc(list, func(s string) bool { return strings.HasPrefix(s, "-") }) {
+		return strings.Join(slices.Concat(flags, []string{"--"}, words), " ")
+	}
+	return strings.Join(append(words, flags...), " ")
 }
 
 var (
@@ -127,6 +136,9 @@ func Cell(s string) string {
 	}
 	return Name(s)
 }
+
+// Line returns a sentence as one visible line.
+func Line(s string) string { return escapeExcept(s, func(r rune) bool { return !isHidden(r) }) }
 
 // Text returns text of several lines for a terminal. Line ends and tabs stay.
 func Text(s string) string {

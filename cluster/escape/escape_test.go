@@ -10,11 +10,11 @@ import (
 
 var hostileNames = []string{
 	"", "a b", " a ", "it's", `say "x"`, "$(touch made)", "`touch made`", "a;touch made;", "';touch made;'", "a\\", "!!", "*", "~", "#", "=ls", "{a,b}", "a>made",
-	"g\x1b[2J\nrow", "\n';touch made;'", "b\xfccher", "\u009b2J", "\u202eabc", "a\tb\r", "\x1bb", `$'b\xfccher'`, "€ $",
+	"g\x1b[2J\nrow", "\n';touch made;'", "b\xfccher", "\u009b2J", "\u202eabc", "a\tb\r", "\x1bb", `$'b\xfccher'`, "\u20ac $",
 }
 
 func TestOrdinaryNamesStay(t *testing.T) {
-	for _, name := range []string{"billing", "app-1.eu_west", "Bücher", "注文", "User:CN=a,O=b", "/var/lib/kraftgo", "a@b.example"} {
+	for _, name := range []string{"billing", "app-1.eu_west", "B\u00fccher", "\u6ce8\u6587", "User:CN=a,O=b", "/var/lib/kraftgo", "a@b.example"} {
 		if got := []string{Name(name), Word(name), Argument(name), Cell(name), Text(name)}; !slices.Equal(got, slices.Repeat([]string{name}, 5)) {
 			t.Errorf("got %q, want %q in every medium", got, name)
 		}
@@ -35,6 +35,7 @@ func TestForms(t *testing.T) {
 		{Cell("a;=B1"), `$'a\x3b=B1'`},
 		{Cell("@team"), "@team"},
 		{Text("a\tb\r\nc\rd\x1b[m\xff\n"), "a\tb\r\n" + `c\rd\x1b[m\xff` + "\n"},
+		{Line("a\tb\n"), `a\tb\n`},
 		{JSON("\"\u009b\x7f\"\n"), `"\u009b\u007f"` + "\n"},
 	} {
 		if c[0] != c[1] {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
@@ -43,7 +44,7 @@ func (a ACL) String() string {
 	if a.Host != AnyHost {
 		text += " from " + a.Host
 	}
-	return text
+	return escape.Line(text)
 }
 
 // ResourceText returns the type and name of the ACL's resources, as 'kraftgo acl grant' takes them.

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/escape"
 )
 
 // checkedTopicSettings are the settings of topics that the rules below look at.
@@ -48,7 +50,7 @@ const forOtherTopics = "; do the same for the other topics"
 
 // setTopic returns a command that changes a setting of a topic.
 func setTopic(name, setting string, value int64) string {
-	return fmt.Sprintf("'kraftgo config set topic %s %s=%d'", name, setting, value)
+	return fmt.Sprintf("'kraftgo config set topic %s %s=%d'", escape.Argument(name), escape.Word(setting), value)
 }
 
 // defaultMaxRequest is how much a producer of Apache Kafka sends in a request, unless its
@@ -151,7 +153,7 @@ var topicRules = []topicRule{
 		why:    "with unclean.leader.election.enable, a replica that lacks some of them can become the leader",
 		breaks: func(_ *Observations, t values, _ int64) bool { return t["unclean.leader.election.enable"] == "true" },
 		fix: func(name string, _ values, _ int64) string {
-			return fmt.Sprintf("'kraftgo config set topic %s unclean.leader.election.enable=false'", name)
+			return fmt.Sprintf("'kraftgo config set topic %s unclean.leader.election.enable=false'", escape.Argument(name))
 		},
 	},
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -19,8 +20,8 @@ import (
 // of this package's errors, such as [ErrNoController], if that is the reason.
 type Error struct{ reason error }
 
-// Error implements error.
-func (e *Error) Error() string { return e.reason.Error() }
+// Error implements error. It escapes control characters, since names in the text come from clients.
+func (e *Error) Error() string { return escape.Line(e.reason.Error()) }
 
 // Unwrap returns the reason.
 func (e *Error) Unwrap() error { return e.reason }
@@ -62,7 +63,7 @@ func refuseUnregistered(broker int32) error {
 // refuseMissingTopic returns the Error for a topic that does not exist. It wraps
 // kerr.UnknownTopicOrPartition.
 func refuseMissingTopic(name string) error {
-	return refuse("%w", &codeWithText{kerr.UnknownTopicOrPartition, fmt.Sprintf("topic %s does not exist; 'kraftgo topic create %s' makes it", name, name)})
+	return refuse("%w", &codeWithText{kerr.UnknownTopicOrPartition, fmt.Sprintf("topic %s does not exist; 'kraftgo topic create %s' makes it", name, escape.Argument(name))})
 }
 
 // refuseMisspeltTopic is refuseMissingTopic with the topic that was probably meant, if there is
@@ -73,7 +74,7 @@ func (c *Client) refuseMisspeltTopic(ctx context.Context, name string) error {
 	if err != nil || nearest == "" {
 		return refuseMissingTopic(name)
 	}
-	return refuse("%w", &codeWithText{kerr.UnknownTopicOrPartition, fmt.Sprintf("topic %s does not exist; did you mean %s? 'kraftgo topic create %s' makes a new one", name, nearest, name)})
+	return refuse("%w", &codeWithText{kerr.UnknownTopicOrPartition, fmt.Sprintf("topic %s does not exist; did you mean %s? 'kraftgo topic create %s' makes a new one", name, nearest, escape.Argument(name))})
 }
 
 // WrapError returns an [Error] for a request that failed with err. The parameter doing says what

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kraftgo/kraftgo/cluster/escape"
 )
 
 // HangingTransaction is a transaction that is open in a partition although no coordinator knows of
@@ -201,7 +203,7 @@ func (c *Client) HangingAt(ctx context.Context, at TopicPartition, startOffset i
 		return none, err
 	}
 	if len(open.Unsearched) > 0 {
-		return none, refuse("describe the producers of %s: its leader did not answer; 'kraftgo topic describe %s' shows which it is", at, at.Topic)
+		return none, refuse("describe the producers of %s: its leader did not answer; 'kraftgo topic describe %s' shows which it is", at, escape.Argument(at.Topic))
 	}
 	i := slices.IndexFunc(open.Transactions, func(h HangingTransaction) bool { return h.StartOffset == startOffset })
 	if i < 0 {
@@ -212,7 +214,7 @@ func (c *Client) HangingAt(ctx context.Context, at TopicPartition, startOffset i
 		return none, err
 	}
 	if id := findOwner(owners, open.Transactions[i]); id != "" {
-		return none, refuse("the transaction at offset %d of %s does not hang, it is that of transactional id %s: 'kraftgo txn abort %s' aborts it", startOffset, at, id, id)
+		return none, refuse("the transaction at offset %d of %s does not hang, it is that of transactional id %s: 'kraftgo txn abort %s' aborts it", startOffset, at, id, escape.Argument(id))
 	}
 	return open.Transactions[i], nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
@@ -71,7 +72,7 @@ func removalNotes(s *Survey, dirs []LogDir) []Problem {
 		case !s.answers(id):
 			step = s.howToRestore(b)
 		default:
-			step += fmt.Sprintf(". If it runs and this note stays, the replica may be stuck in a transaction: 'kraftgo topic compare %s' finds that", faults[0].TopicPartition)
+			step += fmt.Sprintf(". If it runs and this note stays, the replica may be stuck in a transaction: 'kraftgo topic compare %s' finds that", escape.Argument(faults[0].TopicPartition.String()))
 		}
 		p.Text = fmt.Sprintf("%s holds back the removal of tombstones and transaction markers in %d partitions: %s", who, len(p.Partitions), formatPartitions(p.Partitions))
 		p.Next = step

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/cluster/escape"
 )
 
 // partitionGroup is a list of partitions with the same problem, and the brokers to blame.
@@ -103,7 +105,7 @@ func (s *Survey) answers(broker int32) bool {
 // brokers that are alive, and what to do.
 func (s *Survey) explainIneligible(g partitionGroup) (why, next string) {
 	example := g.partitions[0]
-	unclean := fmt.Sprintf("'kraftgo topic elect %s --unclean' makes the most complete replica the leader, and the records that this replica lacks are lost", example)
+	unclean := fmt.Sprintf("'kraftgo topic elect %s' makes the most complete replica the leader, and the records that this replica lacks are lost", escape.Argument(example.String(), "--unclean"))
 	if len(g.brokers) == 0 {
 		return "their replicas are on brokers that are alive, and none of them may lead", "wait for an election: 'kraftgo cluster health --wait'. If there is none, " + unclean
 	}

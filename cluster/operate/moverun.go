@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/cluster/escape"
 )
 
 // moveRun carries out a list of moves, some at a time, and waits for them.
@@ -240,8 +242,8 @@ func (r *moveRun) refuseStuck() error {
 	}
 	slices.Sort(brokers)
 	return refuse("%d partitions cannot be copied, since no replica is alive that has all of their records: %s. They move once these brokers are back: %s. "+
-		"If these brokers are lost for good, 'kraftgo topic elect %s --unclean' lets the move go on, without the records that only they had",
-		len(r.stuck), strings.Join(names, ", "), FormatIDs(slices.Compact(brokers)), r.stuck[0])
+		"If these brokers are lost for good, 'kraftgo topic elect %s' lets the move go on, without the records that only they had",
+		len(r.stuck), strings.Join(names, ", "), FormatIDs(slices.Compact(brokers)), escape.Argument(r.stuck[0].String(), "--unclean"))
 }
 
 // progress returns how far the moves are. TotalBytes is -1 if no move is under way or the cluster

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/quota"
 	"github.com/kraftgo/kraftgo/metadata"
 )
@@ -35,7 +36,7 @@ func (e QuotaEntity) String() string {
 		if name, ok := e[part.key]; ok && name != nil && *name == "" {
 			parts = append(parts, "no "+strings.TrimSpace(part.named))
 		} else if ok && name != nil {
-			parts = append(parts, part.named+*name)
+			parts = append(parts, part.named+escape.Name(*name))
 		} else if ok {
 			parts = append(parts, part.unnamed)
 		}

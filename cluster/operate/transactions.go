@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/escape"
 )
 
 // TransactionState is the state of a transactional id at its coordinator.
@@ -339,7 +341,7 @@ func (c *Client) AbortTransaction(ctx context.Context, id string) error {
 	case !d.State.IsOpen():
 		return refuse("%s: none is open (state %s)", doing, d.State)
 	case d.State == TransactionPrepareCommit:
-		return refuse("%s: it is being committed, which cannot be undone. 'kraftgo txn describe %s' shows in which partitions the transaction has not ended yet", doing, id)
+		return refuse("%s: it is being committed, which cannot be undone. 'kraftgo txn describe %s' shows in which partitions the transaction has not ended yet", doing, escape.Argument(id))
 	}
 	// A new producer with the same id makes the coordinator abort the transaction of the old one.
 	// Until that is done, the coordinator answers that a transaction is open.
@@ -358,7 +360,7 @@ func (c *Client) AbortTransaction(ctx context.Context, id string) error {
 		select {
 		case <-time.After(retryPause):
 		case <-ctx.Done():
-			return refuse("%s: the abort has begun, and is not complete yet. 'kraftgo txn describe %s' shows in which partitions the transaction has not ended yet", doing, id)
+			return refuse("%s: the abort has begun, and is not complete yet. 'kraftgo txn describe %s' shows in which partitions the transaction has not ended yet", doing, escape.Argument(id))
 		}
 	}
 }

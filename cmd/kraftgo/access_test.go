@@ -304,7 +304,7 @@ func TestPrintedSettingsHaveNoPasswords(t *testing.T) {
 	for _, pair := range []string{"ssl.key.password=secret", " ssl.keystore.key =secret", "listener.name.USERS.PLAIN.sasl.jaas.config=secret=a,b", "log.retention.hours=3", "log.dirs=/a b,/it's"} {
 		args = append(args, "--set", pair)
 	}
-	const want = " --config f --set ssl.key.password=... --set ssl.keystore.key=... --set listener.name.USERS.PLAIN.sasl.jaas.config=... --set log.retention.hours=3 --set 'log.dirs=/a b,/it'\\''s'"
+	const want = " --config f --set ssl.key.password=... --set ssl.keystore.key=... --set listener.name.USERS.PLAIN.sasl.jaas.config=... --set log.retention.hours=3 --set log.dirs=/a\\ b,/it\\'s"
 	if err := app.Run(args); err != nil || got != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}

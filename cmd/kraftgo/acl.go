@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -401,7 +402,7 @@ func aclCan(c *cli.Context) error {
 		if c.String("format") == "json" {
 			err = printData(c, access, nil)
 		} else {
-			fmt.Fprintf(c.App.Writer, "%s: %s\n", answer, access.Reason)
+			fmt.Fprintf(c.App.Writer, "%s: %s\n", answer, escape.Line(access.Reason))
 			if access.Doubt != "" {
 				fmt.Fprintf(c.App.ErrWriter, "note: %s\n", access.Doubt)
 			}

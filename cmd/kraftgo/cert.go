@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -177,7 +178,7 @@ func issue(c *cli.Context, names []string, issueOne func(*tlskeys.Authority, str
 func readAuthority(dir string) (*tlskeys.Authority, error) {
 	certificate, err := os.ReadFile(filepath.Join(dir, "ca.pem"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no authority in %s: make one with 'kraftgo cert ca --out %s', or give --ca DIR", dir, dir)
+		return nil, fmt.Errorf("there is no authority in %s: make one with 'kraftgo cert ca --out %s', or give --ca DIR", dir, escape.Word(dir))
 	}
 	if err != nil {
 		return nil, err

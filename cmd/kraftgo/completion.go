@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/escape"
 )
 
 // completionScripts has a script for each shell. The script calls the hidden command __complete
@@ -46,7 +48,10 @@ func completeCommand() *cli.Command {
 		Flags: connectionFlags(), // so that __complete reads their environment variables
 		Action: func(c *cli.Context) error {
 			for _, candidate := range complete(c, c.Args().Slice()) {
-				fmt.Fprintln(c.App.Writer, candidate)
+				// A shell would print such a name as it is, and split it at line ends.
+				if escape.IsVisible(candidate) {
+					fmt.Fprintln(c.App.Writer, candidate)
+				}
 			}
 			return nil
 		},
@@ -112,7 +117,9 @@ func complete(c *cli.Context, words []string) []string {
 			out = append(out, command.Name)
 		}
 	}
-	return withPrefix(last, append(out, valuesOf(c, argumentKinds[strings.Join(path, " ")], given, path)...))
+	out = append(out, valuesOf(c, argumentKinds[strings.Join(path, " ")], given, path)...)
+	// A name that begins with a dash would be read as a flag.
+	return withPrefix(last, slices.DeleteFunc(out, func(name string) bool { return strings.HasPrefix(name, "-") }))
 }
 
 func flagNames(flags []cli.Flag) []string {

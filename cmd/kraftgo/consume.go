@@ -127,6 +127,9 @@ func consume(c *cli.Context) error {
 	if run.schemas, err = newRecordDecoder(c); err != nil {
 		return err
 	}
+	if isTerminal(c.App.Writer) {
+		format = forTerminal(format, c.String("format") == "json")
+	}
 	run.openSink = func(context.Context, *session) (recordSink, error) { return newTextSink(c.App.Writer, format), nil }
 	return run.do(c)
 }

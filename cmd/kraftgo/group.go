@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -257,7 +258,7 @@ func groupDelete(c *cli.Context) error {
 				errs = append(errs, err)
 				continue
 			}
-			fmt.Fprintf(c.App.Writer, "deleted group %s\n", name)
+			fmt.Fprintf(c.App.Writer, "deleted group %s\n", escape.Name(name))
 		}
 		return errors.Join(errs...)
 	})

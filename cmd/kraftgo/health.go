@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -190,7 +191,7 @@ func waitForHealth(c *cli.Context, limit time.Duration) error {
 	var last healthReport
 	err := followHealth(ctx, c, func(r healthReport) bool {
 		if !r.Healthy && (len(last.Problems) == 0 || last.Problems[0] != r.Problems[0]) {
-			fmt.Fprintf(c.App.ErrWriter, "waiting, because %s\n", r.Problems[0])
+			fmt.Fprintf(c.App.ErrWriter, "waiting, because %s\n", escape.Line(r.Problems[0]))
 		}
 		last = r
 		return !r.Healthy

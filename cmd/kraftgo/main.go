@@ -71,7 +71,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 	var logged loggedError
 	if !errors.As(err, &logged) {
-		fmt.Fprintln(stderr, "kraftgo:", err)
+		fmt.Fprintln(stderr, "kraftgo:", errorText(err, args))
 	}
 	var signal interruption
 	if errors.As(err, &signal) {

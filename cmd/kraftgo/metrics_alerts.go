@@ -34,7 +34,7 @@ func alerts() []alert {
 		{
 			"KraftgoPartitionsOffline", `max by (job, topic) (kraftgo_topic_offline_partitions{JOB}) > 0`, "1m", "critical",
 			"{{ $value }} partitions of topic {{ $labels.topic }} have no leader, and serve no clients",
-			"'kraftgo topic describe {{ $labels.topic }}' shows on which brokers their replicas are. Start these.",
+			"'kraftgo topic describe " + alertArgument("topic", "TOPIC") + "' shows on which brokers their replicas are. Start these.",
 		},
 		{
 			"KraftgoWritesRefused", `kafka_server_replicamanager_underminisrpartitioncount{JOB} > 0`, "1m", "critical",
@@ -74,7 +74,7 @@ func alerts() []alert {
 		{
 			"KraftgoPartitionsUnderReplicated", `sum by (job, topic) (kraftgo_topic_under_replicated_partitions{JOB}) > 0`, "10m", "warning",
 			"{{ $value }} partitions of topic {{ $labels.topic }} have replicas that are down or lag behind",
-			"'kraftgo topic describe {{ $labels.topic }}' shows which replicas are not in sync.",
+			"'kraftgo topic describe " + alertArgument("topic", "TOPIC") + "' shows which replicas are not in sync.",
 		},
 		{
 			"KraftgoRequestsFail", `sum by (job, instance, request, error) (rate(kafka_network_requestmetrics_errors_total{JOB,error=~"` + brokerErrors + `"}[5m])) > 0`, "5m", "warning",
@@ -108,6 +108,13 @@ func alerts() []alert {
 		},
 	}
 	return append(list, lagAlert)
+}
+
+// alertArgument returns a template for a label as the argument of a suggested command. If a shell or
+// kraftgo would not read the label as one name, Prometheus writes placeholder instead. The summary of
+// the alert has the name in any case.
+func alertArgument(label, placeholder string) string {
+	return fmt.Sprintf(`{{ if match "^[[:word:].][[:word:].:/@+-]*$" $labels.%[1]s }}{{ $labels.%[1]s }}{{ else }}%[2]s{{ end }}`, label, placeholder)
 }
 
 // brokerErrors matches the error codes that a sound cluster does not return, whatever its clients

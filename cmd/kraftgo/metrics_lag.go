@@ -15,5 +15,5 @@ var lagPanels = []panel{
 var lagAlert = alert{
 	"KraftgoGroupBehind", `max by (job, consumergroup, topic) (kraftgo_group_lag_seconds{JOB}) > 600`, "10m", "warning",
 	"group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in topic {{ $labels.topic }}",
-	"'kraftgo group describe {{ $labels.consumergroup }} --lag' shows its members and partitions.",
+	"'kraftgo group describe " + alertArgument("consumergroup", "GROUP") + " --lag' shows its members and partitions.",
 }

@@ -11,7 +11,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/memory"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -149,7 +149,7 @@ const (
 // --config.
 func nodeConfig(c *cli.Context) (cluster.Config, error) {
 	if c.Args().Present() {
-		return cluster.Config{}, fmt.Errorf("%q is left over; 'kraftgo %s' takes flags only", c.Args().First(), c.Command.Name)
+		return cluster.Config{}, fmt.Errorf("%q is left over; '%s' takes flags only", c.Args().First(), c.Command.HelpName)
 	}
 	settings, err := settingsOf(c)
 	if err != nil {
@@ -206,7 +206,7 @@ func runNode(c *cli.Context, mode startMode) error {
 // runConfigured runs a node with the given configuration, until a signal or a failure ends it.
 func runConfigured(c *cli.Context, conf cluster.Config, mode startMode) (err error) {
 	if mode == founding && c.IsSet("seed") {
-		return fmt.Errorf("'kraftgo init' founds a new cluster, and has no use for --seed: 'kraftgo join --data DIR --seed %s' joins the cluster of that seed", c.StringSlice("seed")[0])
+		return fmt.Errorf("'kraftgo init' founds a new cluster, and has no use for --seed: 'kraftgo join --data DIR --seed %s' joins the cluster of that seed", escape.Word(c.StringSlice("seed")[0]))
 	}
 	if conf.Data == "" {
 		for _, name := range []string{"log.dirs", "log.dir"} {
@@ -406,13 +406,13 @@ func printReady(c *cli.Context, n *cluster.Node, conf cluster.Config, mode start
 	switch mode {
 	case founding:
 		printFounded(w, a, dir, conf.Secure)
-		joinFlags := "--seed " + a.Gossip
+		joinFlags := "--seed " + escape.Word(a.Gossip)
 		if n.HasSecret() {
-			joinFlags = fmt.Sprintf("--token-file FILE   where FILE has what 'kraftgo cluster token --data %s' prints: the secret is in it", dir)
+			joinFlags = fmt.Sprintf("--token-file FILE   # where FILE has what 'kraftgo cluster token --data %s' prints: the secret is in it", escape.Word(dir))
 		}
-		fmt.Fprintf(w, "A further node joins with\n  kraftgo join --data DIR %s\n\nCtrl-C stops it; 'kraftgo start --data %s%s' starts it again.\n", joinFlags, dir, flagsToRepeat(c))
+		fmt.Fprintf(w, "A further node joins with\n  kraftgo join --data DIR %s\n\nCtrl-C stops it; 'kraftgo start --data %s%s' starts it again.\n", joinFlags, escape.Word(dir), flagsToRepeat(c))
 	case joining:
-		fmt.Fprintf(w, "\nBroker %d has joined cluster %s.\n  bootstrap server  %s\n\nCtrl-C stops it; 'kraftgo start --data %s%s' starts it again.\n", a.Broker, a.Cluster, a.Client, dir, flagsToRepeat(c))
+		fmt.Fprintf(w, "\nBroker %d has joined cluster %s.\n  bootstrap server  %s\n\nCtrl-C stops it; 'kraftgo start --data %s%s' starts it again.\n", a.Broker, a.Cluster, a.Client, escape.Word(dir), flagsToRepeat(c))
 	}
 }
 
@@ -433,7 +433,7 @@ func printDevReady(c *cli.Context, nodes []*cluster.Node, dir string, w io.Write
 // since the flags are printed.
 func flagsToRepeat(c *cli.Context) (flags string) {
 	if name := c.String("config"); name != "" {
-		flags += " --config " + shellWord(name)
+		flags += " --config " + escape.Word(name)
 	}
 	for _, pair := range c.StringSlice("set") {
 		name, _, _ := strings.Cut(pair, "=")
@@ -441,31 +441,20 @@ func flagsToRepeat(c *cli.Context) (flags string) {
 		if k := config.Lookup(config.Broker, name); k == nil || k.Sensitive() {
 			pair = name + "=..."
 		}
-		flags += " --set " + shellWord(pair)
+		flags += " --set " + escape.Word(pair)
 	}
 	return flags
 }
 
-// plainWord matches words that need no quotes in a shell.
-var plainWord = regexp.MustCompile(`^[\w%+,./:=@^-]+$`)
-
-// shellWord returns a word as it has to be typed in a shell.
-func shellWord(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
-
 func printFounded(w io.Writer, a cluster.Address, dir string, secure bool) {
 	fmt.Fprintf(w, "\nCluster %s is founded.\n  bootstrap server  %s\n  data directory    %s\n", a.Cluster, a.Client, absolutePath(dir))
-	clusterFlag := "-b " + a.Client
+	clusterFlag := "-b " + escape.Word(a.Client)
 	if secure {
-		clusterFlag = "--command-config " + filepath.Join(dir, cluster.AdminProperties)
+		clusterFlag = "--command-config " + escape.Word(filepath.Join(dir, cluster.AdminProperties))
 		fmt.Fprintf(w, "  first login       %s: keep it, since it is nowhere else\n", filepath.Join(absolutePath(dir), cluster.AdminProperties))
 	}
 	fmt.Fprintf(w, "\nNext, in another terminal:\n  kraftgo topic create orders --partitions 6 %[1]s\n  echo hello | kraftgo produce orders %[1]s\n  kraftgo consume orders --from start %[1]s\n\n", clusterFlag)
 	if secure {
-		fmt.Fprintf(w, "A user, who may do nothing yet, and the right to read and write a topic:\n  kraftgo user add alice --generate --out alice.properties %[1]s\n  kraftgo acl grant alice produce topic orders %[1]s\n  kraftgo acl grant alice consume topic orders %[1]s\n\n", clusterFlag)
+		fmt.Fprintf(w, "A user, who may do nothing yet, and the right to read and write a topic:\n  kraftgo user add alice --generate --out alice.properties %[1]s\n  kraftgo acl grant alice produce topic orders %[1]s\n  kraftgo acl grant alice consume topic orders --group billing %[1]s\n\n", clusterFlag)
 	}
 }

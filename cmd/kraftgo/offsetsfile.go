@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -40,7 +41,7 @@ func groupExport(c *cli.Context) error {
 				}
 				line := []string{o.Topic, strconv.Itoa(int(o.Partition)), strconv.FormatInt(*o.Committed, 10)}
 				if len(groups) > 1 {
-					line = slices.Insert(line, 0, g.Group)
+					line = slices.Insert(line, 0, escape.Cell(g.Group))
 				}
 				if err := w.Write(line); err != nil {
 					return err
@@ -100,7 +101,7 @@ func parseOffsets(text []byte, group string) (operate.PartitionOffsets, error) {
 			continue // the names of the columns, or an empty line of a spreadsheet
 		}
 		if len(fields) == 4 {
-			if groups[fields[0]] = true; fields[0] != group {
+			if groups[fields[0]] = true; fields[0] != group && fields[0] != escape.Cell(group) {
 				continue
 			}
 			fields = fields[1:]

@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/escape"
 )
 
 // formatFlag returns the flag of every command that prints data, except consume, whose records have
@@ -31,7 +33,7 @@ func checkFormat(c *cli.Context) error {
 // table, it calls addRows.
 func printData(c *cli.Context, data any, addRows func(t *table)) error {
 	if c.String("format") == "json" {
-		e := json.NewEncoder(c.App.Writer)
+		e := json.NewEncoder(jsonOutput(c))
 		e.SetEscapeHTML(false)
 		e.SetIndent("", "  ")
 		return e.Encode(data)
@@ -47,12 +49,12 @@ func printResult(c *cli.Context, data any, format string, args ...any) error {
 	if c.String("format") == "json" {
 		return printData(c, data, nil)
 	}
-	_, err := fmt.Fprintf(c.App.ErrWriter, format+"\n", args...)
+	_, err := fmt.Fprintln(c.App.ErrWriter, escape.Text(fmt.Sprintf(format, args...)))
 	return err
 }
 
 // table prints rows of aligned cells. It prints an empty cell as "-", so that scripts can split
-// lines at blanks.
+// lines at blanks. It escapes cells that have control characters.
 type table struct{ w *tabwriter.Writer }
 
 func newTable(c *cli.Context) *table {
@@ -62,7 +64,7 @@ func newTable(c *cli.Context) *table {
 func (t *table) addRow(cells ...any) {
 	words := make([]string, len(cells))
 	for i, cell := range cells {
-		if words[i] = fmt.Sprint(cell); words[i] == "" {
+		if words[i] = escape.Name(fmt.Sprint(cell)); words[i] == "" {
 			words[i] = "-"
 		}
 	}
@@ -91,4 +93,16 @@ func quote(b []byte) string {
 		return fmt.Sprintf("0x%x", b)
 	}
 	return strconv.Quote(string(b))
+}
+
+// errorText returns the text of an error for a terminal. Joined errors keep their own lines, but a
+// line end in a word of the command line does not begin one.
+func errorText(err error, args []string) string {
+	text := err.Error()
+	for _, word := range args {
+		if !escape.IsVisible(word) && strings.TrimSpace(word) != "" {
+			text = strings.ReplaceAll(text, word, escape.Name(word))
+		}
+	}
+	return escape.Text(text)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -87,14 +88,14 @@ func (p *produceRun) endTransaction(c *cli.Context, interrupted bool, err error)
 			// It may be committed nevertheless, if the response to the first attempt was lost.
 			return refuse("commit the transaction of %s: another producer with this id has started, 'kraftgo txn abort' was run, or the transaction was open for longer than %s (--transaction-timeout). 'kraftgo consume --isolation read_committed' shows whether its records are there", t.id, t.timeout)
 		}
-		return refuse("it is not known whether the transaction of %s was committed ('kraftgo txn describe %s' shows it): %w", t.id, t.id, operate.WrapError("commit it", err))
+		return refuse("it is not known whether the transaction of %s was committed ('kraftgo txn describe %s' shows it): %w", t.id, escape.Argument(t.id), operate.WrapError("commit it", err))
 	}
 	t.outcome = "committed"
 	// Scripts read the records after this command, so the command waits until consumers get them.
 	// If WaitForCommit fails before ctx ends, the reason is an old version of Kafka or an ACL. The
 	// command then cannot see whether consumers get the records, and prints nothing about it.
 	if p.sent.Load() > 0 && operate.NewClient(p.client).WaitForCommit(ctx, t.id) != nil && ctx.Err() != nil {
-		fmt.Fprintf(c.App.ErrWriter, "kraftgo: consumers may not get all committed records yet; 'kraftgo txn describe %s' shows in which partitions the transaction has not ended yet\n", t.id)
+		fmt.Fprintf(c.App.ErrWriter, "kraftgo: consumers may not get all committed records yet; 'kraftgo txn describe %s' shows in which partitions the transaction has not ended yet\n", escape.Argument(t.id))
 	}
 	return nil
 }
@@ -114,7 +115,7 @@ func (p *produceRun) abortTransaction(ctx context.Context, interrupted bool) err
 	case isFenced(err): // another producer or the coordinator has aborted it
 	case err != nil:
 		return refuse("the transaction of %s is still open: %w. The cluster aborts it after %s, or at once when %s is used again, or with 'kraftgo txn abort %s'",
-			t.id, operate.WrapError("abort it", err), t.timeout, t.id, t.id)
+			t.id, operate.WrapError("abort it", err), t.timeout, t.id, escape.Argument(t.id))
 	}
 	if interrupted {
 		return interruption{errors.New("the transaction was aborted")}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/escape"
 )
 
 // Keys of [cli.App.Metadata].
@@ -97,7 +99,7 @@ func chooseProfile(c *cli.Context, isGiven func(flag string) bool) error {
 		return nil
 	}
 	if servers == "" {
-		return fmt.Errorf("profile %s has no bootstrap.servers; 'kraftgo profile set %s -b HOST:PORT' adds them", name, name)
+		return fmt.Errorf("profile %s has no bootstrap.servers; 'kraftgo profile set %s' adds them", name, escape.Argument(name, "-b HOST:PORT"))
 	}
 	c.App.Metadata[addressOrigin] = origin
 	return c.Set("bootstrap-server", servers)

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/escape"
 )
 
 func recoverCommand() *cli.Command {
@@ -50,7 +51,7 @@ func recoverNode(c *cli.Context) error {
 		if err := cluster.Undo(dir); err != nil {
 			return err
 		}
-		fmt.Fprintf(c.App.ErrWriter, "The node has its metadata back, and follows no recovery any more.\nNext:\n  kraftgo start --data %s\n", dir)
+		fmt.Fprintf(c.App.ErrWriter, "The node has its metadata back, and follows no recovery any more.\nNext:\n  kraftgo start --data %s\n", escape.Word(dir))
 		return nil
 	case c.IsSet("follow"):
 		return followRecovery(c, dir)
@@ -73,8 +74,8 @@ func recoverNode(c *cli.Context) error {
 		return err
 	}
 	fmt.Fprintf(c.App.Writer, "recovered %s\n", name)
-	fmt.Fprintf(c.App.ErrWriter, "\nBroker %d is the only voter now. What was there before is kept in %s.\nNext:\n  kraftgo start --data %s\n  kraftgo cluster recover --data DIR --follow %s   on every other node that is left, before it starts\n  kraftgo node remove BROKER --force   for every broker that is gone: what only it held is lost, the rest gets leaders\n",
-		report.Broker, kept, dir, name)
+	fmt.Fprintf(c.App.ErrWriter, "\nBroker %d is the only voter now. What was there before is kept in %s.\nNext:\n  kraftgo start --data %s\n  kraftgo cluster recover --data DIR --follow %s   # on every other node that is left, before it starts\n  kraftgo node remove BROKER --force   # for every broker that is gone: what only it held is lost, the rest gets leaders\n",
+		report.Broker, kept, escape.Word(dir), escape.Word(name))
 	return nil
 }
 
@@ -118,6 +119,6 @@ func followRecovery(c *cli.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.App.ErrWriter, "The node follows recovery %s. What it had is kept in %s.\nNext:\n  kraftgo start --data %s\n", c.String("follow"), kept, dir)
+	fmt.Fprintf(c.App.ErrWriter, "The node follows recovery %s. What it had is kept in %s.\nNext:\n  kraftgo start --data %s\n", c.String("follow"), kept, escape.Word(dir))
 	return nil
 }

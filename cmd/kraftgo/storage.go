@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -109,6 +110,6 @@ func printOtherDirectories(c *cli.Context, dir string) {
 		fmt.Fprintln(c.App.ErrWriter, err)
 	}
 	for _, path := range others {
-		fmt.Fprintf(c.App.ErrWriter, "The node also has logs in %s: 'kraftgo storage %s %s'\n", path, c.Command.Name, path)
+		fmt.Fprintf(c.App.ErrWriter, "The node also has logs in %s: '%s %s'\n", escape.Name(path), c.Command.HelpName, escape.Argument(path))
 	}
 }

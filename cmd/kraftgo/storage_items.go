@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -126,7 +127,7 @@ func describeRecord(r *inspect.Record) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "%d  %s  ", r.Offset, formatTime(r.Timestamp))
 	if d := r.Decoded; d != nil {
-		fmt.Fprintf(&out, "%s %s = %s", d.Name, d.Key, d.Value)
+		fmt.Fprintf(&out, "%s %s = %s", d.Name, escape.JSON(string(d.Key)), escape.JSON(string(d.Value)))
 	} else {
 		fmt.Fprintf(&out, "%s = %s", quote(r.Key), quote(r.Value))
 	}

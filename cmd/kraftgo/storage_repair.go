@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -119,9 +120,9 @@ func (p *repairPrinter) run(plans []*inspect.Plan) error {
 		fmt.Fprintln(p.c.App.ErrWriter, "Next: start the broker of Apache Kafka")
 		return p.err
 	}
-	fmt.Fprintf(p.c.App.ErrWriter, "Next:\n  kraftgo start --data %s\n", filepath.Dir(p.repair.Directory()))
+	fmt.Fprintf(p.c.App.ErrWriter, "Next:\n  kraftgo start --data %s\n", escape.Word(filepath.Dir(p.repair.Directory())))
 	if len(suspects) > 0 {
-		fmt.Fprintf(p.c.App.ErrWriter, "  kraftgo topic elect %s --unclean   once the node runs: a replica that has lost records leads only if an operator says so\n", strings.Join(suspects, " "))
+		fmt.Fprintf(p.c.App.ErrWriter, "  kraftgo topic elect %s   # once the node runs: a replica that has lost records leads only if an operator says so\n", escape.Arguments(suspects, "--unclean"))
 	}
 	return p.err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -138,8 +139,8 @@ func summarizeComparisons(c *cli.Context, list []operate.ReplicaComparison) erro
 	}
 	var faults []string
 	if len(differing) > 0 {
-		faults = append(faults, fmt.Sprintf("replicas differ in %d of %d partitions. Decide which replica is right, and replace each of the others: 'kraftgo topic compare %s --copy-again WRONG_BROKER --from RIGHT_BROKER'",
-			len(differing), len(list), differing[0]))
+		faults = append(faults, fmt.Sprintf("replicas differ in %d of %d partitions. Decide which replica is right, and replace each of the others: 'kraftgo topic compare %s'",
+			len(differing), len(list), escape.Argument(differing[0], "--copy-again WRONG_BROKER --from RIGHT_BROKER")))
 	}
 	if unread > 0 {
 		faults = append(faults, fmt.Sprintf("%d replicas were not compared: see 'kraftgo cluster health', and compare again when they are in sync", unread))

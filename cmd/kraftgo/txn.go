@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -273,15 +274,15 @@ func (s *session) abortTransaction(c *cli.Context, id string) error {
 		return err
 	}
 	if d := described[0]; d.State.IsOpen() {
-		question := fmt.Sprintf("The records of %s in %d partitions are dropped, and its application has to start again. Type the id to abort the transaction: ", id, d.CountPartitions())
-		if err := s.confirmAbort(c, question, id); err != nil {
+		question := fmt.Sprintf("The records of %s in %d partitions are dropped, and its application has to start again. Type the id to abort the transaction: ", escape.Name(id), d.CountPartitions())
+		if err := s.confirmAbort(c, question, escape.Name(id)); err != nil {
 			return err
 		}
 	}
 	if err := s.cluster.AbortTransaction(s.ctx, id); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.App.Writer, "aborted the transaction of %s\n", id)
+	fmt.Fprintf(c.App.Writer, "aborted the transaction of %s\n", escape.Name(id))
 	return nil
 }
 

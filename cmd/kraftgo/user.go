@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -121,7 +122,7 @@ func userAdd(c *cli.Context) error {
 	}
 	user := names[0]
 	if bare, ok := strings.CutPrefix(user, "User:"); ok {
-		return fmt.Errorf("the name of a user has no User: before it; did you mean 'kraftgo user add %s'?", bare)
+		return fmt.Errorf("the name of a user has no User: before it; did you mean 'kraftgo user add %s'?", escape.Argument(bare))
 	}
 	credentials, err := credentialsOf(c, []operate.Credential{{Mechanism: operate.ScramSHA256}, {Mechanism: operate.ScramSHA512}})
 	if err != nil {
@@ -137,7 +138,7 @@ func userAdd(c *cli.Context) error {
 			return err
 		}
 		if len(known) > 0 {
-			return refuse("user %s exists; 'kraftgo user passwd %s' gives it another password", user, user)
+			return refuse("user %s exists; 'kraftgo user passwd %s' gives it another password", user, escape.Argument(user))
 		}
 		return s.setPassword(c, "added user "+user, user, password, credentials)
 	})
@@ -237,7 +238,7 @@ func (s *session) setPassword(c *cli.Context, successText, user, password string
 		}
 		return fmt.Errorf("%w; the user may have the new password already: it is in %s", err, out)
 	}
-	fmt.Fprintln(c.App.Writer, successText)
+	fmt.Fprintln(c.App.Writer, escape.Line(successText))
 	if out != "" {
 		fmt.Fprintf(c.App.Writer, "the password is in %s, for --command-config and for Kafka's clients\n", out)
 	}
@@ -347,7 +348,7 @@ func userRemove(c *cli.Context) error {
 		if err := s.cluster.DeletePassword(s.ctx, known.Name, otherMechanisms(known, nil)...); err != nil {
 			return err
 		}
-		fmt.Fprintf(c.App.Writer, "removed user %s\n", known.Name)
+		fmt.Fprintf(c.App.Writer, "removed user %s\n", escape.Name(known.Name))
 		return nil
 	})
 }
@@ -360,11 +361,11 @@ func (s *session) removePassword(c *cli.Context, user operate.User, chosen []ope
 	case len(others) == len(user.Credentials):
 		return refuse("user %s has no password for %s", user.Name, mechanism)
 	case len(others) == 0:
-		return refuse("user %s has no other password; 'kraftgo user remove %s' removes the user", user.Name, user.Name)
+		return refuse("user %s has no other password; 'kraftgo user remove %s' removes the user", user.Name, escape.Argument(user.Name))
 	}
 	if err := s.cluster.DeletePassword(s.ctx, user.Name, mechanism); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.App.Writer, "removed the %s password of user %s\n", mechanism, user.Name)
+	fmt.Fprintf(c.App.Writer, "removed the %s password of user %s\n", mechanism, escape.Name(user.Name))
 	return nil
 }

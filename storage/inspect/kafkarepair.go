@@ -101,8 +101,8 @@ func (r *Repair) newKafkaOwnerFile(p *Plan) ([]byte, error) {
 		return nil, errors.New("the partition's directory is missing, and so is the topic's id. Put the directory back, or start the broker: if the topic still exists, its partition will begin empty")
 	}
 	return nil, fmt.Errorf("the topic's id is lost, and the broker would not use the log without it. Start the broker without this directory. "+
-		"'kraftgo topic describe %s --format json' and kafka-topics.sh --describe show the id. Stop the broker, put the directory back, and write the id into it: "+
-		`printf 'version: 0\ntopic_id: ID' > %s/%s`, own.Topic, dir, ownerFileName)
+		"'kraftgo topic describe TOPIC --format json' and kafka-topics.sh --describe show the id of topic %s. Stop the broker, put the directory back, and run this in %s: "+
+		`printf 'version: 0\ntopic_id: ID' > %s`, own.Topic, dir, ownerFileName)
 }
 
 // encodeKafkaOwner returns a partition.metadata as Kafka writes it.
