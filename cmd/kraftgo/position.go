@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -43,7 +45,7 @@ func parsePosition(text string, now time.Time) (operate.Position, error) {
 		}
 		return operate.Position{Kind: operate.AtTime, Value: ms}, nil
 	}
-	if t, err := time.Parse(time.RFC3339Nano, text); err == nil {
+	if t, err := parseZonedTime(text); err == nil {
 		return operate.Position{Kind: operate.AtTime, Value: t.UnixMilli()}, nil
 	}
 	if t, ok := parseLocalTime(text, now.Location()); ok {
@@ -75,6 +77,24 @@ func checkMilliseconds(n int64) error {
 	}
 	return fmt.Errorf("%d is probably in %s since 1970 (%s), and milliseconds are wanted: %d", n, unit, t.UTC().Format(time.RFC3339), t.UnixMilli())
 }
+
+// parseZonedTime reads a date and a time with a time zone: as in RFC 3339, or as databases, date(1)
+// and logs write them. Of the names of zones it knows only UTC and GMT, since others are ambiguous.
+func parseZonedTime(text string) (t time.Time, err error) {
+	m := zonedTime.FindStringSubmatch(strings.ToUpper(strings.TrimSpace(text)))
+	if m == nil {
+		return time.Parse(time.RFC3339Nano, text)
+	}
+	zone := "Z"
+	if m[4] != "" {
+		zone = m[4] + ":" + cmp.Or(m[5], "00")
+	}
+	return time.Parse(time.RFC3339Nano, m[1]+"T"+m[2]+cmp.Or(m[3], ":00")+zone)
+}
+
+// zonedTime has groups for the date, the minute, the seconds, and the hours and minutes of the zone.
+// Go prints the name of the zone after its offset.
+var zonedTime = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:[.,]\d+)?)? ?(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?(?: [A-Z]{3,5})?)$`)
 
 // parseLocalTime reads a date, or a date and a time, without a time zone.
 func parseLocalTime(text string, zone *time.Location) (time.Time, bool) {

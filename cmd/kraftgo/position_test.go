@@ -24,6 +24,13 @@ func TestParsePosition(t *testing.T) {
 		{"timestamp:5", operate.Position{Kind: operate.AtTime, Value: 5}},
 		{"2023-11-14T22:13:20Z", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000}},
 		{"2023-11-14T23:13:20.5+01:00", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_500}},
+		{"2023-11-14 22:13:20Z", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000}},
+		{"2023-11-14T22:13:20+0000", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000}},
+		{"2023-11-14 23:13:20.5+01", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_500}},
+		{"2023-11-14 16:43:20,5 -0530", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_500}},
+		{"2023-11-14 23:13:20 +0100 CET", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000}},
+		{"2023-11-14 22:13 UTC", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000 - 20_000}},
+		{"2023-11-14t22:13:20z", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000}},
 		{"timestamp:1700000000", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000}},
 		{"2023-11-15", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000 - 800_000}}, // in the user's time zone
 		{"2023-11-15T00:13", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000 - 20_000}},
@@ -36,7 +43,7 @@ func TestParsePosition(t *testing.T) {
 			t.Errorf("%s: got the position %+v and the error %v, want %+v", c.text, got, err, c.want)
 		}
 	}
-	for _, text := range []string{"", "offset:", "offset:-1", "offset:x", "-5", "10m", "--10m", "yesterday", "2023-13-14", "1700000000", "1700000000000000", "1700000000000000000"} {
+	for _, text := range []string{"", "offset:", "offset:-1", "offset:x", "-5", "10m", "--10m", "yesterday", "2023-13-14", "2023-11-14 22:13:20 IST", "2023-11-14 22:13:20+1", "2023-11-14 25:13Z", "1700000000", "1700000000000000", "1700000000000000000"} {
 		if got, err := parsePosition(text, now); err == nil {
 			t.Errorf("%q was read as the position %+v, want an error", text, got)
 		}
