@@ -1,9 +1,6 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,146 +10,156 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/escape"
 )
+
+// csvOptions are the flags for CSV.
+type csvOptions struct {
+	separator   byte // 0: find it
+	keyColumn   string
+	jsonColumns []string
+}
 
 // csvRows reads records from CSV. Its first row names the columns. Each further row is a record
 // whose value is a JSON object with the columns as fields.
 type csvRows struct {
-	rows       *csv.Reader
-	budget     *budgetReader
-	limit      int // of a row, in bytes
-	line       int // number of the line in which the last row began
-	columns    []string
-	names      [][]byte // of the columns, as JSON
-	keyColumn  int      // index of the column with the keys; -1: none
-	jsonColumn []bool   // the text of the column is JSON
+	rows      *csvScanner
+	columns   []csvColumn
+	minFields int  // a row may leave out the columns at the end that have no name
+	isPadded  bool // blanks stand around the separators, and are not part of the fields
+	keyColumn int  // index of the column with the keys; -1: none
+	note      func(string)
+	notedSkip bool
 }
 
-// budgetReader reads as many bytes as its field remaining says. Then it returns errBudget.
-type budgetReader struct {
-	in        io.Reader
-	remaining int
+type csvColumn struct {
+	name     string
+	nameJSON []byte
+	// isUnnamed says that the first row has no name for it. Its empty fields are left out.
+	isUnnamed bool
+	hasJSON   bool // its text is JSON
 }
 
-var errBudget = errors.New("the row is too long")
-
-func (r *budgetReader) Read(b []byte) (int, error) {
-	if r.remaining <= 0 {
-		return 0, errBudget
-	}
-	n, err := r.in.Read(b[:min(len(b), r.remaining)])
-	r.remaining -= n
-	return n, err
-}
+// unnamedFirstColumn is the name for a first column without one, such as the index that pandas and
+// R write.
+const unnamedFirstColumn = "column1"
 
 // newCSVRows reads the first row, which has the names of the columns.
-func newCSVRows(in *bufio.Reader, limit int, keyColumn string, jsonColumns []string) (*csvRows, error) {
-	start, err := in.Peek(4)
-	if isUTF16(start) {
-		return nil, errors.New("the input is UTF-16; save it as UTF-8, or convert it with: iconv -f UTF-16 -t UTF-8")
-	}
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
-	}
-	if bytes.HasPrefix(start, byteOrderMark) {
-		if _, err := in.Discard(len(byteOrderMark)); err != nil {
-			return nil, err
-		}
-	}
-	first, err := peekRow(in)
+func newCSVRows(in io.Reader, limit int, o csvOptions, note func(string)) (*csvRows, error) {
+	rows, err := openCSV(newTextReader(in), o.separator, limit)
 	if err != nil {
 		return nil, err
 	}
-	r := &csvRows{budget: &budgetReader{in, limit}, limit: limit, keyColumn: -1}
-	r.rows = csv.NewReader(r.budget)
-	r.rows.Comma = csvSeparator(first)
-	if r.columns, err = r.read(); errors.Is(err, io.EOF) {
+	header, err := rows.filledRow()
+	if errors.Is(err, io.EOF) {
 		return nil, errors.New("the input is empty; want a first row with the names of the columns")
 	} else if err != nil {
 		return nil, err
 	}
-	for i, name := range r.columns {
-		switch {
-		case name == "":
-			return nil, fmt.Errorf("column %d has no name in the first row", i+1)
-		case slices.Index(r.columns, name) < i:
-			return nil, fmt.Errorf("two columns are called %q", name)
-		}
-		text, err := quoteJSON(name)
-		if err != nil {
-			return nil, fmt.Errorf("the name of column %d: %w", i+1, err)
-		}
-		r.names = append(r.names, text)
+	r := &csvRows{rows: rows, keyColumn: -1, note: note}
+	if err := r.setColumns(header); err != nil {
+		return nil, err
 	}
-	r.jsonColumn = make([]bool, len(r.columns))
-	find := func(name string) (int, error) {
-		if i := slices.Index(r.columns, name); i >= 0 {
-			return i, nil
-		}
-		return -1, fmt.Errorf("there is no column %q; the first row has %s", name, strings.Join(r.columns, ", "))
-	}
-	if keyColumn != "" {
-		if r.keyColumn, err = find(keyColumn); err != nil {
+	if o.keyColumn != "" {
+		if r.keyColumn, err = r.findColumn(o.keyColumn); err != nil {
 			return nil, err
 		}
 	}
-	for _, name := range jsonColumns {
-		i, err := find(name)
+	for _, name := range o.jsonColumns {
+		i, err := r.findColumn(name)
 		if err != nil {
 			return nil, err
 		}
-		r.jsonColumn[i] = true
+		r.columns[i].hasJSON = true
+	}
+	switch {
+	case len(header) == 1:
+		note("CSV with the one column " + r.listColumns())
+	case r.isPadded:
+		note(fmt.Sprintf("CSV with the separator %s, blanks around it that are left out, and the columns %s", separatorName(rows.separator), r.listColumns()))
+	default:
+		note(fmt.Sprintf("CSV with the separator %s and the columns %s", separatorName(rows.separator), r.listColumns()))
 	}
 	return r, nil
 }
 
-// peekRow returns the beginning of the input, at least up to the end of the first row. The next
-// read returns the same bytes again. peekRow does not wait for further rows, since in a pipe they
-// may come much later than the first one. If the first row does not fit into the buffer, peekRow
-// returns only the part of the row that fits.
-func peekRow(in *bufio.Reader) ([]byte, error) {
+func (r *csvRows) setColumns(header []csvField) (err error) {
+	paddedSeparators, separators := 0, 0
+	for i, field := range header {
+		c := csvColumn{name: field.trimmed(), isUnnamed: field.trimmed() == ""}
+		if c.isUnnamed && i == 0 {
+			c.name = unnamedFirstColumn
+		}
+		switch {
+		case strings.Contains(c.name, "\x00"):
+			return errors.New("the first row has NUL bytes; save the input as CSV in UTF-8")
+		case c.name != "" && slices.ContainsFunc(r.columns, func(other csvColumn) bool { return other.name == c.name }):
+			return fmt.Errorf("two columns are called %q", c.name)
+		}
+		if c.nameJSON, err = quoteJSON(c.name); err != nil {
+			return fmt.Errorf("the name of column %d: %w", i+1, err)
+		}
+		if r.columns = append(r.columns, c); c.isUnnamed {
+			continue
+		}
+		if r.minFields = i + 1; i > 0 {
+			separators++
+			if field.hasBlankBefore {
+				paddedSeparators++
+			}
+		}
+	}
+	r.isPadded = separators > 0 && paddedSeparators == separators
+	return nil
+}
+
+func (r *csvRows) findColumn(name string) (int, error) {
+	for _, wanted := range []string{name, strings.TrimSpace(name)} {
+		if i := slices.IndexFunc(r.columns, func(c csvColumn) bool { return c.name == wanted }); i >= 0 {
+			return i, nil
+		}
+	}
+	return -1, fmt.Errorf("there is no column %q; the first row has %s", name, r.listColumns())
+}
+
+func (r *csvRows) listColumns() string {
+	var names []string
+	for _, c := range r.columns {
+		if c.name != "" {
+			names = append(names, escape.Name(c.name))
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// repeatsHeader reports whether a row has the names of the columns, as in files that were joined.
+func (r *csvRows) repeatsHeader(row []csvField) bool {
+	return slices.EqualFunc(row, r.columns, func(f csvField, c csvColumn) bool {
+		name := strings.TrimPrefix(f.trimmed(), string(byteOrderMark))
+		return name == c.name || name == "" && c.isUnnamed
+	})
+}
+
+// read returns the next row that is a record.
+func (r *csvRows) read() ([]csvField, error) {
 	for {
-		text, _ := in.Peek(in.Buffered()) // cannot fail, since these bytes are in the buffer
-		if bytes.ContainsRune(bytes.TrimLeft(text, "\r\n"), '\n') {
-			return text, nil
-		}
-		text, err := in.Peek(len(text) + 1) // may move the bytes, so that only the new slice is valid
-		if errors.Is(err, io.EOF) || errors.Is(err, bufio.ErrBufferFull) {
-			return text, nil
-		}
-		if err != nil {
+		row, err := r.rows.row()
+		switch {
+		case err != nil:
 			return nil, err
+		case len(r.columns) > 1 && (isEmptyRow(row) || r.repeatsHeader(row)):
+			if !r.notedSkip {
+				r.notedSkip = true
+				r.note(fmt.Sprintf("line %d is left out, as are all rows that are empty or repeat the names of the columns", r.rows.line))
+			}
+		case len(row) < r.minFields || len(row) > len(r.columns):
+			return nil, fmt.Errorf("line %d: want %d fields, as in the first row, got %d; the first row must name the columns, and a field that contains the separator %s must be in quotation marks",
+				r.rows.line, r.minFields, len(row), separatorName(r.rows.separator))
+		default:
+			return row, nil
 		}
 	}
-}
-
-// csvSeparator returns the separator of a CSV file. The parameter text is the beginning of the
-// file. Spreadsheets write semicolons in countries where the comma is the decimal separator.
-func csvSeparator(text []byte) rune {
-	first, _, _ := bytes.Cut(bytes.TrimSpace(text), []byte("\n"))
-	for _, separator := range ";\t" {
-		if !bytes.ContainsRune(first, ',') && bytes.ContainsRune(first, separator) {
-			return separator
-		}
-	}
-	return ','
-}
-
-// read returns the next row.
-func (r *csvRows) read() ([]string, error) {
-	r.budget.remaining = r.limit + len("\r\n")
-	row, err := r.rows.Read()
-	if errors.Is(err, errBudget) {
-		return nil, fmt.Errorf("the row after line %d is longer than %d bytes (--max-line-bytes); is a quotation mark missing?", r.line, r.limit)
-	}
-	if errors.Is(err, csv.ErrFieldCount) {
-		line, _ := r.rows.FieldPos(0)
-		return nil, fmt.Errorf("line %d: want %d fields, as in the first row, got %d; a field that contains the separator must be in quotation marks", line, len(r.columns), len(row))
-	}
-	if err == nil {
-		r.line, _ = r.rows.FieldPos(0)
-	}
-	return row, err
 }
 
 // next sets the key and the value of out from the next row. A field that is equal to the parameter
@@ -164,32 +171,39 @@ func (r *csvRows) next(out *kgo.Record, null []byte) error {
 	}
 	value := []byte{'{'}
 	for i, field := range row {
-		if i > 0 {
+		c, text := r.columns[i], field.text
+		if r.isPadded {
+			text = field.trimmed()
+		}
+		if i == r.keyColumn {
+			out.Key = []byte(text)
+		}
+		if c.isUnnamed && field.trimmed() == "" {
+			continue
+		}
+		if len(value) > 1 {
 			value = append(value, ',')
 		}
-		value = append(append(value, r.names[i]...), ':')
+		value = append(append(value, c.nameJSON...), ':')
 		switch {
-		case null != nil && field == string(null):
+		case c.name == "":
+			return fmt.Errorf("line %d: column %d has %q, and no name in the first row; name it there, or remove the rows above the names", r.rows.line, i+1, text)
+		case null != nil && text == string(null):
 			value = append(value, "null"...)
-		case r.jsonColumn[i]:
-			if !json.Valid([]byte(field)) {
-				line, _ := r.rows.FieldPos(i)
-				return fmt.Errorf("line %d: column %s has %q, which is no JSON", line, r.columns[i], field)
-			}
-			value = append(value, field...)
-		default:
-			text, err := quoteJSON(field)
-			if err != nil {
-				line, _ := r.rows.FieldPos(i)
-				return fmt.Errorf("line %d: column %s: %w", line, r.columns[i], err)
+		case c.hasJSON:
+			if !json.Valid([]byte(text)) {
+				return fmt.Errorf("line %d: column %s has %q, which is no JSON", r.rows.line, c.name, text)
 			}
 			value = append(value, text...)
+		default:
+			quoted, err := quoteJSON(text)
+			if err != nil {
+				return fmt.Errorf("line %d: column %s: %w", r.rows.line, c.name, err)
+			}
+			value = append(value, quoted...)
 		}
 	}
 	out.Value = append(value, '}')
-	if r.keyColumn >= 0 {
-		out.Key = []byte(row[r.keyColumn])
-	}
 	return nil
 }
 
@@ -204,6 +218,12 @@ func quoteJSON(text string) ([]byte, error) {
 
 // setCSV makes the reader read CSV, as the flags say.
 func (r *recordReader) setCSV(c *cli.Context) (err error) {
-	r.csv, err = newCSVRows(r.lines, r.limit, c.String("key-column"), repeatedValues(c, "json-column"))
+	o := csvOptions{keyColumn: c.String("key-column"), jsonColumns: repeatedValues(c, "json-column")}
+	if c.IsSet("separator") {
+		if o.separator, err = parseSeparator(c.String("separator")); err != nil {
+			return err
+		}
+	}
+	r.csv, err = newCSVRows(r.lines, r.limit, o, r.note)
 	return err
 }

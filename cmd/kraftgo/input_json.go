@@ -95,7 +95,7 @@ func (r *recordReader) readJSON(out *kgo.Record, line []byte) error {
 		}
 		out.Partition = *in.Partition
 	}
-	if len(in.Timestamp) > 0 {
+	if len(in.Timestamp) > 0 && string(in.Timestamp) != "null" {
 		// A line with an offset was printed by 'kraftgo consume', whose timestamps are in
 		// milliseconds.
 		if out.Timestamp, err = jsonTime(in.Timestamp, in.Offset != nil); err != nil {
@@ -149,7 +149,7 @@ func jsonTime(text jsonValue, isMilliseconds bool) (time.Time, error) {
 	}
 	var s string
 	if json.Unmarshal(text, &s) == nil {
-		if t, err := time.Parse(time.RFC3339Nano, s); err == nil {
+		if t, err := parseZonedTime(s); err == nil {
 			return t, nil
 		}
 	}

@@ -163,7 +163,6 @@ func TestNoInputIsMisread(t *testing.T) {
 		{"lines of Windows", "k:v\r\nl:w\r\n", raw, "k=v\r l=w\r", "--crlf"},
 		{"lines of Windows, with --crlf", "k:v\r\nl:w\n", crlf, "k=v l=w", ""},
 		{"JSON with a byte-order mark", "\ufeff" + `{"key":"k","value":"v"}`, json, "k=v", ""},
-		{"JSON in UTF-16", "\xff\xfe{\x00}\x00\n\x00", json, "", "iconv -f UTF-16"},
 		{"JSON in UTF-16 without a mark", "{\x00}\x00\n\x00", json, "", "UTF-16"},
 		{"JSON in Latin-1", `{"value":"caf` + "\xe9" + `"}`, json, "", "byte 14 (0xe9) is not UTF-8"},
 		{"half a surrogate pair", `{"value":"\ud83d"}`, json, "", "half of a surrogate pair"},

@@ -74,31 +74,37 @@ func readOffsetsFile(c *cli.Context, name, group string) (operate.PartitionOffse
 }
 
 // parseOffsets reads the offsets of a group from the text of a file. It also accepts a file that a
-// spreadsheet has saved, with semicolons or tabs in place of the commas, and with a first line that
-// names the columns.
+// spreadsheet has saved, with another separator, and with a first line that names the columns.
 func parseOffsets(text []byte, group string) (operate.PartitionOffsets, error) {
-	if isUTF16(text) || !utf8.Valid(text) {
+	if text = decodeText(text); !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return nil, errors.New("it is not UTF-8: save it as UTF-8")
 	}
-	text = bytes.TrimPrefix(text, byteOrderMark)
-	r := csv.NewReader(bytes.NewReader(text))
-	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true
-	r.Comma = csvSeparator(text)
+	rows, err := openCSV(bytes.NewReader(text), 0, len(text))
+	if err != nil {
+		return nil, err
+	}
 	out, groups := operate.PartitionOffsets{}, map[string]bool{}
+	var columns []int // from the names in the first row; nil: the usual order
+	width := 0        // of the row with the names
 	for isFirst := true; ; isFirst = false {
-		fields, err := r.Read()
+		row, err := rows.filledRow()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
 			return nil, err
 		}
-		for i := range fields {
-			fields[i] = strings.TrimSpace(fields[i])
+		fields := make([]string, len(row))
+		for i := range row {
+			fields[i] = strings.TrimSpace(row[i].text)
 		}
-		lineNumber, _ := r.FieldPos(0)
-		if isFirst && strings.EqualFold(fields[len(fields)-1], "offset") || strings.Join(fields, "") == "" {
-			continue // the names of the columns, or an empty line of a spreadsheet
+		if named := findOffsetColumns(fields); named != nil {
+			columns, width = named, len(fields)
+			continue
+		}
+		fields = pickFields(fields, columns, width)
+		if len(fields) == 0 || isFirst && strings.EqualFold(fields[len(fields)-1], "offset") {
+			continue // other names of the columns
 		}
 		if len(fields) == 4 {
 			if groups[fields[0]] = true; fields[0] != group && fields[0] != escape.Cell(group) {
@@ -107,7 +113,7 @@ func parseOffsets(text []byte, group string) (operate.PartitionOffsets, error) {
 			fields = fields[1:]
 		}
 		if err := addOffsetLine(out, fields); err != nil {
-			return nil, fmt.Errorf("line %d %w", lineNumber, err)
+			return nil, fmt.Errorf("line %d %w", rows.line, err)
 		}
 	}
 	switch {
@@ -117,6 +123,45 @@ func parseOffsets(text []byte, group string) (operate.PartitionOffsets, error) {
 		return nil, fmt.Errorf("it has no offsets of group %s, only of others (%d)", group, len(groups))
 	}
 	return nil, errors.New("it has no offsets")
+}
+
+// findOffsetColumns returns the indexes of group, topic, partition and offset, if a row has these
+// names. The group may be missing. Otherwise it returns nil.
+func findOffsetColumns(fields []string) (columns []int) {
+	for _, name := range []string{"group", "topic", "partition", "offset"} {
+		if i := slices.IndexFunc(fields, func(f string) bool { return strings.EqualFold(f, name) }); i >= 0 {
+			columns = append(columns, i)
+		} else if name != "group" {
+			return nil
+		}
+	}
+	if len(columns) == 4 {
+		return columns
+	}
+	// The column of the group may have another name.
+	if i := slices.IndexFunc(fields, func(f string) bool { return strings.Contains(strings.ToLower(f), "group") }); i >= 0 {
+		return slices.Insert(columns, 0, i)
+	}
+	if columns[0] == 1 && fields[0] != "" && !slices.Contains(columns, 0) {
+		return slices.Insert(columns, 0, 0)
+	}
+	return columns
+}
+
+// pickFields returns the fields in some columns. If columns is nil, or the row lacks one of them or
+// is wider than the header, it returns all fields but the empty ones at the end of the line.
+func pickFields(fields []string, columns []int, width int) []string {
+	if columns == nil || slices.Max(columns) >= len(fields) || strings.Join(fields[min(width, len(fields)):], "") != "" {
+		for len(fields) > 0 && fields[len(fields)-1] == "" {
+			fields = fields[:len(fields)-1]
+		}
+		return fields
+	}
+	picked := make([]string, len(columns))
+	for i, column := range columns {
+		picked[i] = fields[column]
+	}
+	return picked
 }
 
 // addOffsetLine adds the offset in the fields of a line. The caller puts "line" and its number

@@ -56,10 +56,9 @@ type planEntry struct {
 // a known one. The caller puts the name of the file before the text of an error. The notes say
 // which parts of the plan are ignored, and the caller prints them for the user.
 func parsePlan(text []byte) (list []operate.Assignment, notes []string, err error) {
-	if isUTF16(text) || bytes.IndexByte(text, 0) >= 0 {
-		return nil, nil, errors.New("is no plan: it is UTF-16, or not a text file; save it as UTF-8")
+	if text = decodeText(text); bytes.IndexByte(text, 0) >= 0 {
+		return nil, nil, errors.New("is no plan: it is UTF-16 without a byte-order mark, or not a text file; save it as UTF-8")
 	}
-	text = bytes.TrimPrefix(text, byteOrderMark)
 	if !utf8.Valid(text) {
 		return nil, nil, errors.New("is no plan: it is not UTF-8; save it as UTF-8")
 	}
@@ -75,6 +74,15 @@ func parsePlan(text []byte) (list []operate.Assignment, notes []string, err erro
 	}
 	if f.Version != 1 {
 		return nil, nil, fmt.Errorf("has version %d, this kraftgo knows 1", f.Version)
+	}
+	var present struct{ Partitions, Topics json.RawMessage }
+	switch err := json.Unmarshal(text, &present); {
+	case err != nil:
+		return nil, nil, fmt.Errorf("is no plan: %w", err)
+	case present.Partitions == nil && present.Topics != nil:
+		return nil, nil, errors.New("is no plan: it lists topics, as for 'kafka-reassign-partitions --generate'. 'kraftgo reassign plan --spread --topic TOPIC' makes a plan for a topic")
+	case present.Partitions == nil:
+		return nil, nil, errors.New("is no plan: it has no field partitions")
 	}
 	seen := map[operate.TopicPartition]bool{}
 	partitionsWithDirs := 0

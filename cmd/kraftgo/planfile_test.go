@@ -10,17 +10,24 @@ import (
 // is missing or misspelt must not count as 0 or empty.
 func TestNoPlanIsMisread(t *testing.T) {
 	const whole = `{"version":1,"partitions":[{"topic":"t","partition":1,"replicas":[2,1],"log_dirs":["any","any"]}]}`
-	for _, text := range []string{whole, "\ufeff" + whole, strings.ReplaceAll(whole, `"version":1,`, ""), strings.ReplaceAll(whole, ",", ",\r\n")} {
+	for _, text := range []string{whole, "\ufeff" + whole, asUTF16(whole), strings.ReplaceAll(whole, `"version":1,`, ""), strings.ReplaceAll(whole, ",", ",\r\n")} {
 		list, notes, err := parsePlan([]byte(text))
 		if fmt.Sprint(list) != "[{t 1 [2 1]}]" || err != nil || len(notes) != 0 {
 			t.Errorf("%s: got the plan %v, the notes %v and the error %v; want only partition t:1 with the replicas 2 and 1, and no notes", text, list, notes, err)
+		}
+	}
+	for _, text := range []string{`{"partitions":[]}`, `{"partitions":null}`} {
+		if list, _, err := parsePlan([]byte(text)); len(list) != 0 || err != nil {
+			t.Errorf("%s: got %v, %v; want an empty plan", text, list, err)
 		}
 	}
 	if _, notes, err := parsePlan([]byte(strings.Replace(whole, "any", "/data", 1))); err != nil || len(notes) != 1 {
 		t.Errorf("a plan with log_dirs: got notes %v, error %v; want one note that log_dirs are ignored", notes, err)
 	}
 	for text, want := range map[string]string{
-		"\xff\xfe{\x00}\x00": "UTF-16",
+		"{\x00}\x00":                             "UTF-16",
+		`{"version":1,"topics":[{"topic":"t"}]}`: "it lists topics",
+		`{"version":1}`:                          "no field partitions",
 		strings.Replace(whole, `"topic":"t"`, `"topic":"`+"\xe9"+`"`, 1): "not UTF-8",
 		strings.Replace(whole, `"partition":1,`, "", 1):                  "entry 1 of its partitions has no topic, or no partition",
 		strings.Replace(whole, "partitions", "partition", 1):             `did you mean "partitions"?`,

@@ -26,7 +26,8 @@ const produceHelp = `Example:
 Each line of the input is a record, without the line feed. With --input json, each line is an object with
 key, value (a string, null, or other JSON, which is sent as its text), keyBase64, valueBase64 (for bytes that
 are no text), headers ([{"key":"k","value":"v"}]), partition and timestamp (ms or RFC 3339). With --input csv, the
-first row names the columns, and each further row becomes a JSON object with these fields.
+first row names the columns, and each further row becomes a JSON object with these fields. Empty rows are left out. If
+the names have blanks after all separators, blanks around fields are left out too. A first column without a name is column1.
 
 --progress-file notes, as a number, how many records from the start of the input were acknowledged. After a
 failure, run the same command with the same input again: it skips that many. It sends all later records again,
@@ -52,6 +53,7 @@ func produceCommand() *cli.Command {
 		Flags: connectionFlags(
 			&cli.StringFlag{Name: "file", Usage: "read `FILE` instead of the standard input"},
 			&cli.StringFlag{Name: "input", Value: "raw", Usage: "what a line is, `FORMAT`: raw, json or csv"},
+			&cli.StringFlag{Name: "separator", Usage: "the `CHARACTER` between the fields of CSV, or tab", DefaultText: "comma, semicolon, tab or |, as the first rows show"},
 			&cli.StringFlag{Name: "key-column", Usage: "the column `NAME` of CSV has the keys"},
 			repeatedFlag("json-column", "the column `NAME` of CSV has JSON, such as numbers, and not text"),
 			&cli.StringFlag{Name: "key", Usage: "the `KEY` of records that have none of their own"},

@@ -46,7 +46,11 @@ func newInput(c *cli.Context) (r *recordReader, closeInput func(), err error) {
 		}
 		in, closeInput = f, func() { f.Close() } //nolint:errcheck // it was only read
 	}
-	r = newRecordReader(in, limit)
+	text := in
+	if input == "json" {
+		text = newTextReader(in)
+	}
+	r = newRecordReader(text, limit)
 	r.isFile = isFile(in)
 	r.note = func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", text) }
 	r.crlf = c.Bool("crlf")
@@ -74,7 +78,7 @@ func newInput(c *cli.Context) (r *recordReader, closeInput func(), err error) {
 
 // inputsOfFlags has the flags that are allowed only with some values of --input, each with a list
 // of these values.
-var inputsOfFlags = map[string]string{"key-separator": "raw", "null-value": "raw csv", "crlf": "raw", "key-column": "csv", "json-column": "csv"}
+var inputsOfFlags = map[string]string{"key-separator": "raw", "null-value": "raw csv", "crlf": "raw", "separator": "csv", "key-column": "csv", "json-column": "csv"}
 
 // checkInputFlags returns an error if --input has another value than those in its help, or if a
 // flag does not go with it.
