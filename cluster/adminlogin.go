@@ -29,7 +29,7 @@ func (n *Node) adminProtection(address string) (admin.Protection, error) {
 	if err != nil {
 		return admin.Protection{}, fmt.Errorf("admin.security.protocol: %w", err)
 	}
-	n.run.background.Go(func() { keys.Watch(n.run.ctx) })
+	n.watchKeys("admin", keys)
 	mechanism, err := sasl.New(sasl.Plain, func(string) string { return "" }, n.saslSources())
 	if err != nil {
 		return admin.Protection{}, fmt.Errorf("admin.security.protocol: %w", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/login"
+	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/sasl"
 	"github.com/kraftgo/kraftgo/cluster/secrets"
 	"github.com/kraftgo/kraftgo/cluster/tlskeys"
@@ -68,7 +69,7 @@ func (n *Node) readProtection(e endpoint, all map[string]string) (p protection, 
 		if p.keys, err = tlskeys.NewListenerKeys(tlskeys.ForListener(all, e.name, e.protocol), log); err != nil {
 			return p, err
 		}
-		n.run.background.Go(func() { p.keys.Watch(n.run.ctx) })
+		n.watchKeys(strings.ToUpper(e.name), p.keys)
 	}
 	if !strings.HasPrefix(e.protocol, "SASL_") {
 		return p, nil
@@ -100,6 +101,17 @@ func (n *Node) readProtection(e endpoint, all map[string]string) (p protection, 
 		IsChanged: n.clients.credentials.isChanged,
 	}
 	return p, nil
+}
+
+// watchKeys starts the goroutine that watches the key files of a listener, and adds its certificate
+// to those that the node reports. The names of listeners for clients are in capital letters, so
+// none is that of the admin listener.
+func (n *Node) watchKeys(listener string, keys *tlskeys.ListenerKeys) {
+	n.run.background.Go(func() { keys.Watch(n.run.ctx) })
+	n.sockets.certificates = append(n.sockets.certificates, func() measure.Certificate {
+		s := keys.Status()
+		return measure.Certificate{Listener: listener, Subject: s.Subject, Expires: s.Expires, Refusal: s.Refusal}
+	})
 }
 
 const listenerPrefix = "listener.name."

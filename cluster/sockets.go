@@ -14,6 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
 	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -29,9 +30,10 @@ type sockets struct {
 	endpoints []endpoint
 	// authority issues the certificates that nodes show to clients; nil: the cluster is not a
 	// secure one.
-	authority *tlskeys.Authority
-	hosts     []string  // see ownHosts
-	issuedAt  time.Time // of the node's certificate; after the start, only renewCertificate uses it
+	authority    *tlskeys.Authority
+	hosts        []string                     // see ownHosts
+	issuedAt     time.Time                    // of the node's certificate; after the start, only renewCertificate uses it
+	certificates []func() measure.Certificate // see watchKeys
 
 	internalAddr, gossipAddr string // the addresses that other nodes get
 }
@@ -89,6 +91,9 @@ func (n *Node) bindSockets() (err error) {
 	protection, err := n.adminProtection(b.addresses["admin"])
 	if err != nil {
 		return errors.Join(err, socket.Close())
+	}
+	for _, read := range n.sockets.certificates {
+		n.metrics.AddCertificateMetrics(read)
 	}
 	protection.Hosts = n.sockets.hosts
 	n.admin = admin.Serve(socket, n.metrics.Registry, n.log, protection)

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -27,6 +28,8 @@ import (
 type Broker struct {
 	ID    wire.BrokerID
 	Build string // version and commit of this kraftgo
+	// Certificates has a function for each listener with TLS, which returns its present certificate.
+	Certificates []func() measure.Certificate
 	// Measure measures this node, and returns a [measure.Report] as JSON; nil: it is not possible.
 	Measure     func() string
 	Log         *slog.Logger

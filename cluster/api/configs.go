@@ -152,6 +152,9 @@ func (b *Broker) describeSelf(names []string) (out []message.DescribeConfigsResp
 	if slices.Contains(names, measure.ReportSetting) && b.Measure != nil {
 		add(measure.ReportSetting, b.Measure())
 	}
+	if slices.Contains(names, measure.CertificatesSetting) {
+		add(measure.CertificatesSetting, b.describeCertificates())
+	}
 	if slices.Contains(names, measure.ClockSetting) { // last, so that the time is read just before the response is sent
 		add(measure.ClockSetting, strconv.FormatInt(b.Now().UnixMicro(), 10))
 	}

@@ -182,6 +182,8 @@ var alertFaults = map[string]alertFault{
 	"KraftgoTransactionsHang":          {`(partitionswithlatetransactionscount) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoRecordsDamaged":            {`(kraftgo_log_damaged_ranges) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoCompactionFails":           {`(uncleanable_partitions_count) 0`, "$1 1", "127.0.0.1:", nil},
+	"KraftgoCertificateExpires":        {`$`, `kraftgo_certificate_expiry_timestamp_seconds{listener="SSL"} 864000` + "\n", "listener SSL", nil},
+	"KraftgoCertificateRefused":        {`$`, `kraftgo_certificate_replacement_refused{listener="SSL"} 1` + "\n", "listener SSL", nil},
 	"KraftgoVersionsDiffer":            {`$`, `kraftgo_build_info{version="0.0",commit="0"} 1` + "\n", "2 versions", nil},
 }
 

@@ -67,7 +67,9 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	dirs := c.logDirsOf(ctx, s.Brokers)
 	s.HiddenTopics = c.hiddenTopics(ctx, s.Topics, dirs)
 	s.UnprotectedTopics = c.unprotectedTopics(ctx, &s)
-	return AssessHealth(s, moves, dirs), nil
+	h := AssessHealth(s, moves, dirs)
+	c.addCertificateProblems(ctx, &h, s.Brokers)
+	return h, nil
 }
 
 // hiddenTopics returns the topics that are in log directories, and that this client is not allowed

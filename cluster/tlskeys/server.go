@@ -23,6 +23,7 @@ type ListenerKeys struct {
 	log      *slog.Logger
 	now      func() time.Time // [time.Now], except in tests
 	current  atomic.Pointer[serverState]
+	refusal  atomic.Pointer[string] // why the present files are not used; nil: they are
 
 	mu      sync.Mutex // guards the fields below, and is held while files are read
 	used    filesSum   // the hash of the files that current was made from
@@ -32,8 +33,9 @@ type ListenerKeys struct {
 
 // serverState is what a [ListenerKeys] has made from its settings and files. It is immutable.
 type serverState struct {
-	config *tls.Config
-	rules  PrincipalRules
+	config        *tls.Config
+	rules         PrincipalRules
+	firstToExpire *x509.Certificate // of those that the listener shows
 }
 
 // filesSum is a hash of the files that settings name.
@@ -89,6 +91,7 @@ func (s *ListenerKeys) useChangedFiles() {
 	s.seen = sum
 	if sum == s.used {
 		s.refused = filesSum{}
+		s.refusal.Store(nil)
 		return
 	}
 	if sum != before {
@@ -101,9 +104,11 @@ func (s *ListenerKeys) useChangedFiles() {
 			s.log.Warn("could not use changed TLS keys; the former ones stay in use", "error", err)
 		}
 		s.refused = sum
+		s.refusal.Store(new(err.Error()))
 		return
 	}
 	s.used = sum
+	s.refusal.Store(nil)
 	s.log.Info("changed TLS keys are in use for new connections")
 }
 
@@ -122,7 +127,7 @@ func (s *ListenerKeys) use(files map[string]storeFile) error {
 	for _, note := range b.notes {
 		s.log.Warn("TLS settings need attention", "note", note)
 	}
-	s.current.Store(&serverState{config, rules})
+	s.current.Store(&serverState{config, rules, firstToExpire(config.Certificates)})
 	return nil
 }
 

@@ -203,3 +203,20 @@ func TestAnAuthorityIsValidBeforeItWasMade(t *testing.T) {
 		t.Errorf("the authority's certificate %s, want it valid", fault)
 	}
 }
+
+func TestStatusHasTheExpiryAndARefusedReplacement(t *testing.T) {
+	r := newTestServer(t)
+	next := issueNode(t, r.authority, "node-2")
+	for _, c := range []struct {
+		file             []byte
+		subject, refusal string
+	}{{expiredPEM(t), "CN=node-1", "has expired"}, {next.PEM(), "CN=node-2", ""}, {nil, "CN=node-2", "no PEM"}, {next.PEM(), "CN=node-2", ""}} {
+		writeFile(t, r.file, c.file)
+		r.useChangedFiles()
+		r.useChangedFiles()
+		got := r.Status()
+		if got.Subject != c.subject || !got.Expires.Equal(next.NotAfter()) || !strings.Contains(got.Refusal, c.refusal) || (got.Refusal == "") != (c.refusal == "") {
+			t.Errorf("got %+v, want %s until %s, and the refusal %q", got, c.subject, next.NotAfter(), c.refusal)
+		}
+	}
+}

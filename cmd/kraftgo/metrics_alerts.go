@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -107,7 +108,7 @@ func alerts() []alert {
 			"'kraftgo node list' shows the version of each broker. Finish the upgrade.",
 		},
 	}
-	return append(list, lagAlert)
+	return slices.Concat(list, certificateAlerts, []alert{lagAlert})
 }
 
 // alertArgument returns a template for a label as the argument of a suggested command. If a shell or

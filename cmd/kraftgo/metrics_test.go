@@ -20,7 +20,7 @@ var (
 // Each metric that the dashboard and the alerts ask for is exported by a broker that clients have
 // used.
 func TestQueriesNameMetricsThatBrokersExport(t *testing.T) {
-	node := startBroker(t, nil)
+	node := startBroker(t, withExpiringCertificate(t))
 	must(t, "", "topic", "create", "t")
 	must(t, "a\nb\n", "produce", "t")
 	must(t, "c\n", "produce", "t", "--transactional-id", "x")

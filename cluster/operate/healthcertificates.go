@@ -1,0 +1,64 @@
+package operate
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
+)
+
+// The kinds of problems with the certificates of listeners.
+const (
+	CertificateExpiring ProblemKind = "certificate-expiring" // a note, since some authorities issue certificates for a few days only
+	CertificateExpired  ProblemKind = "certificate-expired"
+	CertificateRefused  ProblemKind = "certificate-refused" // changed key files cannot be used
+)
+
+// certificateNotice is how long before its expiry a certificate gets a note.
+const certificateNotice = 30 * 24 * time.Hour
+
+// addCertificateProblems requests the certificates of the brokers, and adds what is wrong with them
+// to h. Brokers that do not report them to this client are left out.
+func (c *Client) addCertificateProblems(ctx context.Context, h *Health, brokers []*Broker) {
+	var mu sync.Mutex // guards byBroker
+	byBroker := map[int32][]measure.Certificate{}
+	reachable := func(b *Broker) bool { return b.isAlive() && !b.Unreachable }
+	requestEachBroker(ctx, brokers, reachable, func(ctx context.Context, b *Broker) {
+		var list []measure.Certificate
+		values, err := c.describeBroker(ctx, b.ID, []string{measure.CertificatesSetting})
+		if err != nil || json.Unmarshal([]byte(values[measure.CertificatesSetting]), &list) != nil {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		byBroker[b.ID] = list
+	})
+	for _, b := range brokers {
+		for _, certificate := range byBroker[b.ID] {
+			h.assessCertificate(b.ID, certificate, time.Now())
+		}
+	}
+	sortBySeverity(h.Problems)
+}
+
+func (h *Health) assessCertificate(broker int32, c measure.Certificate, now time.Time) {
+	const howToReplace = "replace the file of ssl.keystore.location: the broker reads it within seconds. If the broker issues its own certificate, its log says why it cannot"
+	if c.Refusal != "" {
+		h.add(Problem{Kind: CertificateRefused, Severity: Warning, Broker: broker, Why: c.Refusal,
+			Text: fmt.Sprintf("broker %d cannot use the changed key files of listener %s, and shows its former certificate", broker, c.Listener),
+			Next: "correct the files before you restart the broker: it would not start with them"})
+	}
+	which := fmt.Sprintf("the certificate %q of listener %s on broker %d", c.Subject, c.Listener, broker)
+	when := c.Expires.UTC().Format(time.DateTime) + " UTC"
+	switch left := c.Expires.Sub(now); {
+	case left < 0:
+		h.add(Problem{Kind: CertificateExpired, Severity: Warning, Broker: broker, Next: howToReplace,
+			Text: fmt.Sprintf("%s has expired on %s: clients refuse new connections", which, when)})
+	case left < certificateNotice:
+		h.add(Problem{Kind: CertificateExpiring, Severity: Note, Broker: broker, Next: howToReplace,
+			Text: fmt.Sprintf("%s expires on %s", which, when)})
+	}
+}
