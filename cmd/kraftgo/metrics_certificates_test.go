@@ -11,7 +11,7 @@ import (
 func withExpiringCertificate(t *testing.T) map[string]string {
 	dir := t.TempDir()
 	must(t, "", "cert", "ca", "--out", dir)
-	must(t, "", "cert", "node", "localhost", "--days", "1", "--out", dir)
+	must(t, "", "cert", "node", "localhost", "--days", "1", "--ca", dir)
 	return map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "ssl.keystore.location": filepath.Join(dir, "localhost.pem")}
 }
 
