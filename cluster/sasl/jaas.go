@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // Login is one login module of a JAAS configuration: MODULE required name="value" ...;
@@ -95,7 +96,7 @@ func jaasWord(text, stop string) (word, rest string, err error) {
 			return string(out), text[i+1:], nil
 		case text[i] == '\\' && i+1 < len(text):
 			c, length := unescape(text[i+1:])
-			out = append(out, c)
+			out = utf8.AppendRune(out, c)
 			i += 1 + length
 		default:
 			out = append(out, text[i])
@@ -108,19 +109,19 @@ func jaasWord(text, stop string) (word, rest string, err error) {
 // unescape returns the character that an escape sequence stands for, and the length of the
 // sequence. The parameter text begins after the backslash. The rules are those of Java's
 // StreamTokenizer, with which Kafka reads the configuration.
-func unescape(text string) (c byte, length int) {
+func unescape(text string) (c rune, length int) {
 	if i := strings.IndexByte("abfnrtv", text[0]); i >= 0 {
-		return "\a\b\f\n\r\t\v"[i], 1
+		return rune("\a\b\f\n\r\t\v"[i]), 1
 	}
 	if text[0] < '0' || text[0] > '7' {
-		return text[0], 1
+		return utf8.DecodeRuneInString(text)
 	}
 	digits := 2
 	if text[0] <= '3' {
 		digits = 3
 	}
 	for length < min(digits, len(text)) && text[length] >= '0' && text[length] <= '7' {
-		c = c<<3 | text[length] - '0'
+		c = c<<3 | rune(text[length]-'0')
 		length++
 	}
 	return c, length

@@ -20,6 +20,8 @@ var jaasCases = []struct {
 	{`a.B required v=true;`, `a.B [v=true]`},
 	{`a.B required v=a-b_c$d.e;`, `a.B [v=a-b_c$d.e]`},
 	{`a.B required v="a\nb\tc\101d\q\0";`, "a.B [v=a\nb\tcAdq\x00]"},
+	{`a.B required v="\374" w="\303\274" x="\400\u00fc";`, "a.B [v=\u00fc w=\u00c3\u00bc x= 0u00fc]"},
+	{"a.B required v=\"\\\u00fc\";", "a.B [v=\u00fc]"},
 	{`a.B required v="";`, `a.B [v=]`},
 	{`a.B required;`, `a.B []`},
 	{`a.B required v="x"w="y";`, `a.B [v=x w=y]`},
