@@ -2,6 +2,9 @@ module github.com/kraftgo/kraftgo
 
 go 1.26.0
 
+// Old authorities have issued certificates with negative serial numbers, which Java and OpenSSL accept.
+godebug x509negativeserial=1
+
 require (
 	github.com/bufbuild/protocompile v0.14.1
 	github.com/cockroachdb/datadriven v1.0.3

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -113,7 +114,7 @@ func (b *configBuilder) serverConfig() (*tls.Config, error) {
 		if fault := validityFault(pair.Leaf, b.now); fault != "" {
 			return nil, fmt.Errorf("the certificate in %s %s; replace it, or set the machine's clock", b.keySetting(), fault)
 		}
-		if len(pair.Leaf.DNSNames) == 0 && len(pair.Leaf.IPAddresses) == 0 {
+		if !isPartial(pair.Leaf) && len(pair.Leaf.DNSNames) == 0 && len(pair.Leaf.IPAddresses) == 0 {
 			b.note("the certificate in %s has no subject alternative name, without which many clients refuse it", b.keySetting())
 		}
 	}
@@ -203,10 +204,19 @@ func (b *configBuilder) keyStore() ([]*tls.Certificate, error) {
 	var out []*tls.Certificate
 	for _, entry := range s.keys {
 		pair, err := entry.pair()
+		if errors.Is(err, errKeyKind) {
+			continue
+		}
 		if err != nil {
 			return nil, b.explain("ssl.keystore", b.keySetting(), err)
 		}
 		out = append(out, pair)
+	}
+	if len(out) == 0 {
+		return nil, fmt.Errorf("%s: %w", b.keySetting(), errKeyKind)
+	}
+	if len(out) < len(s.keys) {
+		b.note("%s: %d of its %d private keys are left out, since they are not RSA, ECDSA or Ed25519 keys", b.keySetting(), len(s.keys)-len(out), len(s.keys))
 	}
 	return out, nil
 }
@@ -232,7 +242,18 @@ func (b *configBuilder) trustStore() ([]*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := s.trustedCertificates()
+	var unusable []string
+	out := slices.DeleteFunc(s.trustedCertificates(), func(c *x509.Certificate) bool {
+		if isPartial(c) {
+			_, reason := x509.ParseCertificate(c.Raw)
+			unusable = append(unusable, fmt.Sprintf("%s: the certificate %s is left out: %v", source, DistinguishedName(c.RawSubject), reason))
+		}
+		return isPartial(c)
+	})
+	if len(out) == 0 && len(unusable) > 0 {
+		return nil, errors.New(unusable[0] + "; the store has no other certificate that can be used")
+	}
+	b.notes = append(b.notes, unusable...)
 	if len(out) == 0 {
 		return nil, fmt.Errorf("%s has no trusted certificate; import the authority's with 'keytool -importcert'", source)
 	}
@@ -263,6 +284,9 @@ func (b *configBuilder) parseStore(prefix string, content []byte) (*store, error
 	s, err := readStore(content, b.settings[prefix+".password"], keyPassword)
 	if err != nil {
 		return nil, b.explain(prefix, source, err)
+	}
+	for _, text := range s.leftOut {
+		b.note("%s: %s", source, text)
 	}
 	if kind := b.settings[prefix+".type"]; kind != "" && location != "" && !strings.EqualFold(kind, s.kind) {
 		b.note("%s is of type %s, not %s as %s.type says; the type in the setting is ignored", source, s.kind, kind, prefix)

@@ -6,8 +6,10 @@ import (
 	"crypto/cipher"
 	"crypto/des"
 	"crypto/hmac"
+	"crypto/md5"
 	"crypto/pbkdf2"
 	"crypto/rand"
+	"crypto/rc4"
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/sha512"
@@ -34,12 +36,18 @@ var maxIterations = 5_000_000
 // the same number.
 const writtenIterations = 10_000
 
+// howToConvert ends the errors about algorithms that are not supported.
+const howToConvert = "write it anew with the defaults of 'openssl pkcs12 -export' or 'openssl pkcs8 -topk8'"
+
 // errPassword is returned if a password is wrong or missing.
 var errPassword = errors.New("wrong password")
 
 var (
 	oidPBES2        = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 13}
 	oidPBKDF2       = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}
+	oidPBEMD5DES    = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 3}
+	oidPBERC4       = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 1, 1}
+	oidPBERC4Export = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 1, 2}
 	oidPBE3DES      = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 1, 3}
 	oidPBERC2       = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 1, 5}
 	oidPBERC2Export = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 1, 6}
@@ -56,6 +64,8 @@ var hashes = map[string]func() hash.Hash{
 	"2.16.840.1.101.3.4.2.1": sha256.New, "1.2.840.113549.2.9": sha256.New,
 	"2.16.840.1.101.3.4.2.2": sha512.New384, "1.2.840.113549.2.10": sha512.New384,
 	"2.16.840.1.101.3.4.2.3": sha512.New, "1.2.840.113549.2.11": sha512.New,
+	"2.16.840.1.101.3.4.2.5": sha512.New512_224, "1.2.840.113549.2.12": sha512.New512_224,
+	"2.16.840.1.101.3.4.2.6": sha512.New512_256, "1.2.840.113549.2.13": sha512.New512_256,
 }
 
 // blockCiphers are the ciphers of PBES2 by object identifier, all in CBC mode.
@@ -124,6 +134,9 @@ func utf16Bytes(text string) []byte {
 
 // decrypt returns the decrypted data. If the result has no valid padding, it returns errPassword.
 func (p *password) decrypt(algorithm pkix.AlgorithmIdentifier, data []byte) ([]byte, error) {
+	if algorithm.Algorithm.Equal(oidPBERC4) || algorithm.Algorithm.Equal(oidPBERC4Export) {
+		return p.decryptRC4(algorithm, data)
+	}
 	block, iv, err := p.cipher(algorithm)
 	if err != nil {
 		return nil, err
@@ -146,6 +159,53 @@ func (p *password) decrypt(algorithm pkix.AlgorithmIdentifier, data []byte) ([]b
 	return out[:len(out)-padding], nil
 }
 
+// decryptRC4 is decrypt for RC4. This cipher has no padding, so the sign of a wrong password is
+// that the result is no ASN.1 value.
+func (p *password) decryptRC4(algorithm pkix.AlgorithmIdentifier, data []byte) ([]byte, error) {
+	parameters, err := p.saltAndIterations(algorithm)
+	if err != nil {
+		return nil, err
+	}
+	keyBytes := 16
+	if algorithm.Algorithm.Equal(oidPBERC4Export) {
+		keyBytes = 5
+	}
+	stream, err := rc4.NewCipher(derive(sha1.New, 1, p.bmpString(), parameters.Salt, parameters.Iterations, keyBytes))
+	if err != nil {
+		return nil, err
+	}
+	out := make([]byte, len(data))
+	stream.XORKeyStream(out, data)
+	if _, rest, err := readBER(out, 0); err != nil || len(rest) > 0 {
+		return nil, errPassword
+	}
+	return out, nil
+}
+
+// saltAndIterations returns the parameters of an algorithm other than PBES2, and counts the
+// iterations.
+func (p *password) saltAndIterations(algorithm pkix.AlgorithmIdentifier) (parameters pkcs12Parameters, err error) {
+	if err := unmarshal(algorithm.Parameters.FullBytes, &parameters); err != nil {
+		return parameters, err
+	}
+	return parameters, p.countIterations(parameters.Iterations)
+}
+
+// cipherMD5DES is cipher for PBES1 with MD5 and DES (RFC 8018, section 6.1), which was the default
+// of 'openssl pkcs8' before OpenSSL 1.1.
+func (p *password) cipherMD5DES(algorithm pkix.AlgorithmIdentifier) (cipher.Block, []byte, error) {
+	parameters, err := p.saltAndIterations(algorithm)
+	if err != nil {
+		return nil, nil, err
+	}
+	sum := md5.Sum(append([]byte(p.text), parameters.Salt...))
+	for range parameters.Iterations - 1 {
+		sum = md5.Sum(sum[:])
+	}
+	block, err := des.NewCipher(sum[:8])
+	return block, sum[8:], err
+}
+
 // cipher returns the block cipher for the password and an algorithm. It also returns the
 // initialization vector.
 func (p *password) cipher(algorithm pkix.AlgorithmIdentifier) (cipher.Block, []byte, error) {
@@ -154,6 +214,8 @@ func (p *password) cipher(algorithm pkix.AlgorithmIdentifier) (cipher.Block, []b
 	}
 	keyBytes, newCipher := 0, des.NewTripleDESCipher
 	switch {
+	case algorithm.Algorithm.Equal(oidPBEMD5DES):
+		return p.cipherMD5DES(algorithm)
 	case algorithm.Algorithm.Equal(oidPBE3DES):
 		keyBytes = 24
 	case algorithm.Algorithm.Equal(oidPBERC2):
@@ -161,13 +223,10 @@ func (p *password) cipher(algorithm pkix.AlgorithmIdentifier) (cipher.Block, []b
 	case algorithm.Algorithm.Equal(oidPBERC2Export):
 		keyBytes, newCipher = 5, newRC2
 	default:
-		return nil, nil, fmt.Errorf("its encryption %s is not supported", algorithm.Algorithm)
+		return nil, nil, fmt.Errorf("its encryption %s is not supported; %s", algorithm.Algorithm, howToConvert)
 	}
-	var parameters pkcs12Parameters
-	if err := unmarshal(algorithm.Parameters.FullBytes, &parameters); err != nil {
-		return nil, nil, err
-	}
-	if err := p.countIterations(parameters.Iterations); err != nil {
+	parameters, err := p.saltAndIterations(algorithm)
+	if err != nil {
 		return nil, nil, err
 	}
 	key := derive(sha1.New, 1, p.bmpString(), parameters.Salt, parameters.Iterations, keyBytes)
@@ -194,7 +253,7 @@ func (p *password) cipherPBES2(der []byte) (cipher.Block, []byte, error) {
 		newHash = sha1.New // the standard's default
 	}
 	if newHash == nil || scheme.newCipher == nil {
-		return nil, nil, fmt.Errorf("its encryption (%s with %s) is not supported", parameters.Encryption.Algorithm, derivation.HMAC.Algorithm)
+		return nil, nil, fmt.Errorf("its encryption (%s with %s) is not supported; %s", parameters.Encryption.Algorithm, derivation.HMAC.Algorithm, howToConvert)
 	}
 	var iv []byte
 	if err := unmarshal(parameters.Encryption.Parameters.FullBytes, &iv); err != nil {

@@ -119,10 +119,8 @@ func (r *jksReader) certificate(version uint32) *x509.Certificate {
 	if r.err != nil {
 		return nil
 	}
-	c, err := x509.ParseCertificate(der)
-	if err != nil {
-		r.err = fmt.Errorf("it has a damaged certificate: %w", err)
-	}
+	var c *x509.Certificate
+	c, r.err = parseCertificate(der)
 	return c
 }
 

@@ -37,7 +37,7 @@ type (
 	encryptedContent struct {
 		Type      asn1.ObjectIdentifier
 		Algorithm pkix.AlgorithmIdentifier
-		Data      []byte `asn1:"tag:0,optional"`
+		Data      asn1.RawValue `asn1:"tag:0,optional"` // an octet string
 	}
 	safeBag struct {
 		Type       asn1.ObjectIdentifier
@@ -72,7 +72,7 @@ var (
 // "" or does not open a key, storePassword is used for this key.
 func readPKCS12(der []byte, storePassword, keyPassword string) (*store, error) {
 	var file pfx
-	if err := unmarshal(der, &file); err != nil {
+	if err := unmarshalBER(der, &file); err != nil {
 		if _, certificateErr := x509.ParseCertificate(der); certificateErr == nil {
 			return nil, errors.New("it is a single certificate in DER; turn it into PEM with 'openssl x509 -inform der'")
 		}
@@ -86,17 +86,17 @@ func readPKCS12(der []byte, storePassword, keyPassword string) (*store, error) {
 		return nil, err
 	}
 	r := &pkcs12Reader{storePassword: password{text: storePassword}, keyPassword: password{text: keyPassword}, ids: map[*x509.Certificate]string{}}
-	if err := r.checkMAC(&file.MAC, content); err != nil {
-		return nil, err
+	macErr := r.checkMAC(&file.MAC, content)
+	if macErr != nil && storePassword != "" {
+		return nil, macErr
 	}
-	var parts []contentInfo
-	if err := unmarshal(content, &parts); err != nil {
-		return nil, err
+	err := r.readParts(content)
+	// As in Java, a trust store needs no password if its certificates are not encrypted.
+	if macErr != nil && (err != nil || len(r.keys) > 0) {
+		return nil, macErr
 	}
-	for _, part := range parts {
-		if err := r.readPart(part); err != nil {
-			return nil, err
-		}
+	if err != nil {
+		return nil, err
 	}
 	return r.finish(), nil
 }
@@ -123,13 +123,26 @@ func (r *pkcs12Reader) checkMAC(mac *macData, content []byte) error {
 	}
 	newHash := hashes[algorithm.String()]
 	if newHash == nil {
-		return fmt.Errorf("its checksum %s is not supported", algorithm)
+		return fmt.Errorf("its checksum %s is not supported; %s", algorithm, howToConvert)
 	}
 	ok, err := r.storePassword.verifyMAC(newHash, mac.Salt, mac.Iterations, content, mac.MAC.Digest)
 	if err == nil && !ok {
 		err = errPassword
 	}
 	return err
+}
+
+func (r *pkcs12Reader) readParts(content []byte) error {
+	var parts []contentInfo
+	if err := unmarshalBER(content, &parts); err != nil {
+		return err
+	}
+	for _, part := range parts {
+		if err := r.readPart(part); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readPart reads one part of the store. A part is a list of bags, and may be encrypted.
@@ -143,8 +156,12 @@ func (r *pkcs12Reader) readPart(part contentInfo) error {
 	case part.Type.Equal(oidEncryptedData):
 		var data encryptedData
 		err := unmarshal(part.Content.Bytes, &data)
+		var encrypted []byte
 		if err == nil {
-			plain, err = r.storePassword.decrypt(data.Content.Algorithm, data.Content.Data)
+			encrypted, err = implicitOctets(data.Content.Data)
+		}
+		if err == nil {
+			plain, err = r.storePassword.decrypt(data.Content.Algorithm, encrypted)
 		}
 		if err != nil {
 			return err
@@ -153,7 +170,7 @@ func (r *pkcs12Reader) readPart(part contentInfo) error {
 		return fmt.Errorf("it has content of type %s, which is not supported", part.Type)
 	}
 	var bags []safeBag
-	if err := unmarshal(plain, &bags); err != nil {
+	if err := unmarshalBER(plain, &bags); err != nil {
 		return err
 	}
 	for i := range bags {
@@ -179,9 +196,9 @@ func (r *pkcs12Reader) readBag(bag *safeBag) error {
 		if !data.Type.Equal(oidX509) {
 			return nil
 		}
-		c, err := x509.ParseCertificate(data.Data)
+		c, err := parseCertificate(data.Data)
 		if err != nil {
-			return fmt.Errorf("it has a damaged certificate: %w", err)
+			return err
 		}
 		r.certificates = append(r.certificates, c)
 		r.ids[c] = bag.keyID()
@@ -250,8 +267,8 @@ func writePKCS12(name string, pkcs8 []byte, own, authority *x509.Certificate, st
 		newBag(oidCertificateBag, marshal(certificateBag{oidX509, own.Raw}), newName(name), id),
 		newBag(oidCertificateBag, marshal(certificateBag{oidX509, authority.Raw}), newName("ca"), newAttribute(oidJavaTrusted, marshal(oidAnyUsage))),
 	})
-	data := encryptedData{Content: encryptedContent{Type: oidData}}
-	if data.Content.Algorithm, data.Content.Data, err = secret.encrypt(certificates); err != nil {
+	data := encryptedData{Content: encryptedContent{Type: oidData, Data: asn1.RawValue{Class: asn1.ClassContextSpecific}}}
+	if data.Content.Algorithm, data.Content.Data.Bytes, err = secret.encrypt(certificates); err != nil {
 		return nil, err
 	}
 	content := marshal([]contentInfo{

@@ -28,7 +28,7 @@ func firstToExpire(chains []tls.Certificate) *x509.Certificate {
 	first := chains[0].Leaf
 	for _, chain := range chains {
 		for _, der := range chain.Certificate {
-			if c, err := x509.ParseCertificate(der); err == nil && c.NotAfter.Before(first.NotAfter) {
+			if c, err := parseCertificate(der); err == nil && c.NotAfter.Before(first.NotAfter) {
 				first = c
 			}
 		}

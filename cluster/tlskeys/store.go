@@ -23,11 +23,15 @@ const maxStoreBytes = 4 << 20
 // it is wrong.
 var errKeyPassword = errors.New("wrong password for the private key")
 
+// errKeyKind is returned for a private key that package tls cannot use.
+var errKeyKind = errors.New("its private key is damaged, or of a kind that is not supported; TLS needs an RSA, ECDSA (P-256, P-384, P-521) or Ed25519 key")
+
 // store is the content of a key store or trust store, from a file or a setting.
 type store struct {
 	kind    string // PEM, PKCS12 or JKS
 	keys    []keyEntry
 	trusted []*x509.Certificate
+	leftOut []string // what the store has besides, and why it is not used
 }
 
 // keyEntry is a private key, with the certificates that may be in its chain. The key's own
@@ -113,7 +117,7 @@ const (
 // readPEM reads keys and certificates. PEM does not say which certificate belongs to which key. So
 // each key gets all certificates, and all are trusted if the file is a trust store.
 func readPEM(data []byte, keyPassword string) (*store, error) {
-	data = bytes.ReplaceAll(data, []byte(byteOrderMark), nil)
+	data = normalizePEM(bytes.ReplaceAll(data, []byte(byteOrderMark), nil))
 	out := new(store)
 	secret := password{text: keyPassword}
 	blocks := 0
@@ -125,17 +129,29 @@ func readPEM(data []byte, keyPassword string) (*store, error) {
 		blocks++
 		switch block.Type {
 		case "CERTIFICATE", "X509 CERTIFICATE":
-			c, err := x509.ParseCertificate(block.Bytes)
+			c, err := parseCertificate(block.Bytes)
 			if err != nil {
-				return nil, fmt.Errorf("it has a damaged certificate: %w", err)
+				return nil, err
 			}
 			out.trusted = append(out.trusted, c)
+		case "TRUSTED CERTIFICATE":
+			switch c, isRejected, err := parseTrustedCertificate(block.Bytes); {
+			case err != nil:
+				return nil, err
+			case isRejected:
+				out.leftOut = append(out.leftOut, "the certificate "+DistinguishedName(c.RawSubject)+" is left out, since the file marks it as rejected")
+			default:
+				out.trusted = append(out.trusted, c)
+			}
 		case "PRIVATE KEY":
 			out.keys = append(out.keys, keyEntry{decrypt: func() ([]byte, error) { return block.Bytes, nil }})
 		case "ENCRYPTED PRIVATE KEY":
 			out.keys = append(out.keys, keyEntry{decrypt: func() ([]byte, error) { return secret.decryptKey(block.Bytes) }})
 		case "RSA PRIVATE KEY", "EC PRIVATE KEY":
 			out.keys = append(out.keys, keyEntry{decrypt: func() ([]byte, error) { return convertKey(block) }})
+		case "EC PARAMETERS", "DH PARAMETERS": // OpenSSL writes them beside keys
+		default:
+			out.leftOut = append(out.leftOut, fmt.Sprintf("a block of the type %.40q is left out; only certificates and private keys are read", block.Type))
 		}
 	}
 	if begun := bytes.Count(data, []byte(pemBegin)); begun != blocks {
@@ -167,14 +183,16 @@ func convertKey(block *pem.Block) ([]byte, error) {
 
 var pemBlock = regexp.MustCompile(`(-----BEGIN [^-]+-----)([^-]+)(-----END [^-]+-----)`)
 
-// pemLines returns PEM text with line breaks. If a value in a properties file has several lines,
-// they are read as one line without breaks. So the text of such a setting often has no line breaks.
-func pemLines(text string) []byte {
-	text = strings.ReplaceAll(text, `\n`, "\n")
-	return pemBlock.ReplaceAllFunc([]byte(text), func(block []byte) []byte {
+// pemLines returns the PEM text in a setting, where line breaks may be written as \n.
+func pemLines(text string) []byte { return []byte(strings.ReplaceAll(text, `\n`, "\n")) }
+
+// normalizePEM puts each block on lines of its own, without blanks. Package pem finds no block that
+// is indented or has other line ends. Blocks with headers stay as they are.
+func normalizePEM(text []byte) []byte {
+	return pemBlock.ReplaceAllFunc(text, func(block []byte) []byte {
 		match := pemBlock.FindSubmatch(block)
 		begin, data, end := match[1], match[2], match[3]
-		return slices.Concat(begin, []byte("\n"), bytes.Join(bytes.Fields(data), []byte("\n")), []byte("\n"), end, []byte("\n"))
+		return slices.Concat([]byte("\n"), begin, []byte("\n"), bytes.Join(bytes.Fields(data), []byte("\n")), []byte("\n"), end, []byte("\n"))
 	})
 }
 
@@ -200,11 +218,11 @@ func (k keyEntry) pair() (*tls.Certificate, error) {
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(pkcs8)
 	if err != nil {
-		return nil, errors.New("its private key is damaged, or of a kind that is not supported")
+		return nil, errKeyKind
 	}
 	signer, ok := parsed.(crypto.Signer)
 	if !ok {
-		return nil, errors.New("its private key cannot sign; TLS needs an RSA, ECDSA or Ed25519 key")
+		return nil, errKeyKind
 	}
 	public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
 	at := slices.IndexFunc(k.certificates, func(c *x509.Certificate) bool { return ok && public.Equal(c.PublicKey) })
@@ -215,15 +233,11 @@ func (k keyEntry) pair() (*tls.Certificate, error) {
 		return nil, fmt.Errorf("its private key does not belong to its certificate (%s); give the key that the certificate was requested with", DistinguishedName(k.certificates[0].RawSubject))
 	}
 	leaf := k.certificates[at]
-	out := &tls.Certificate{PrivateKey: signer, Leaf: leaf, Certificate: [][]byte{leaf.Raw}}
-	for c := leaf; len(out.Certificate) <= len(k.certificates); {
-		next := slices.IndexFunc(k.certificates, func(parent *x509.Certificate) bool {
-			return bytes.Equal(c.RawIssuer, parent.RawSubject) && !bytes.Equal(parent.RawIssuer, parent.RawSubject) && c.CheckSignatureFrom(parent) == nil
-		})
-		if next < 0 {
-			break
-		}
-		c = k.certificates[next]
+	if k.own != nil && public.Equal(k.own.PublicKey) { // a store may also have former certificates of the key
+		leaf = k.own
+	}
+	out := &tls.Certificate{PrivateKey: signer, Leaf: leaf}
+	for _, c := range chainOf(leaf, k.certificates) {
 		out.Certificate = append(out.Certificate, c.Raw)
 	}
 	return out, nil
