@@ -79,16 +79,17 @@ func (b *configBuilder) clientConfig() (*tls.Config, error) {
 	case algorithm == "":
 		roots := c.RootCAs
 		c.InsecureSkipVerify = true // skips the check of the host name; VerifyConnection verifies the chain
-		c.VerifyConnection = func(state tls.ConnectionState) error { return verifyChain(state, roots) }
+		c.VerifyConnection = func(state tls.ConnectionState) error { return verifyChain(state, roots, "") }
 	default:
 		return nil, fmt.Errorf("ssl.endpoint.identification.algorithm=%s: want https, or nothing", algorithm)
 	}
 	return c, nil
 }
 
-// verifyChain verifies the server's certificate chain, but not the host name.
-func verifyChain(state tls.ConnectionState, roots *x509.CertPool) error {
-	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+// verifyChain verifies the server's certificate chain, and the host name unless it is "". If roots
+// is nil, the machine's authorities are trusted.
+func verifyChain(state tls.ConnectionState, roots *x509.CertPool, host string) error {
+	options := x509.VerifyOptions{DNSName: host, Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, c := range state.PeerCertificates[1:] {
 		options.Intermediates.AddCert(c)
 	}

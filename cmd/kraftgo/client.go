@@ -216,6 +216,10 @@ func connectTo(parent context.Context, s settings, timeout time.Duration) (*sess
 	ctx, cancel := context.WithTimeout(parent, timeout)
 	defer cancel()
 	if err := client.Ping(ctx); err != nil {
+		if noToken := (tokenError{}); errors.As(err, &noToken) {
+			client.Close()
+			return nil, refuse("could not log in: %w", noToken)
+		}
 		refusal := findLoginRefusal(parent, client)
 		client.Close()
 		where := strings.Join(s.servers, ", ")

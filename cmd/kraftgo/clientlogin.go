@@ -2,17 +2,10 @@ package main
 
 import (
 	"cmp"
-	"context"
-	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"strings"
-	"time"
 
 	krb5client "github.com/jcmturner/gokrb5/v8/client"
 	krb5config "github.com/jcmturner/gokrb5/v8/config"
@@ -25,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/kraftgo/kraftgo/cluster/sasl"
-	"github.com/kraftgo/kraftgo/cluster/tlskeys"
 )
 
 // loginModules has, for each mechanism, the name of Kafka's login module without its package.
@@ -58,7 +50,7 @@ func saslOption(properties map[string]string) (kgo.Opt, error) {
 		if err != nil {
 			return nil, err
 		}
-		return kgo.SASL(oauth.Oauth(tokens.auth)), nil
+		return kgo.SASL(confirmingBearer{oauth.Oauth(tokens.auth)}), nil
 	case sasl.GSSAPI:
 		client, err := kerberosClient(login.Options)
 		if err != nil {
@@ -82,95 +74,6 @@ func saslOption(properties map[string]string) (kgo.Opt, error) {
 		return kgo.SASL(auth.AsSha256Mechanism()), nil
 	}
 	return kgo.SASL(auth.AsSha512Mechanism()), nil
-}
-
-// tokenSource gets the tokens with which OAUTHBEARER logs in: from a file, or from an endpoint that
-// takes a client's credentials (RFC 6749, section 4.4).
-type tokenSource struct {
-	endpoint          *url.URL
-	id, secret, scope string
-	http              *http.Client
-}
-
-// maxTokenBytes limits the response of an endpoint.
-const maxTokenBytes = 1 << 20
-
-func newTokenSource(properties, login map[string]string) (*tokenSource, error) {
-	const setting = "sasl.oauthbearer.token.endpoint.url"
-	endpoint, err := url.Parse(properties[setting])
-	if err != nil || endpoint.Scheme != "file" && endpoint.Scheme != "http" && endpoint.Scheme != "https" {
-		return nil, fmt.Errorf("%s=%s: want the URL where clients get their tokens, or file:///PATH of a file with a token", setting, properties[setting])
-	}
-	s := &tokenSource{
-		endpoint: endpoint,
-		id:       cmp.Or(properties["sasl.oauthbearer.client.credentials.client.id"], login["clientId"]),
-		secret:   cmp.Or(properties["sasl.oauthbearer.client.credentials.client.secret"], login["clientSecret"]),
-		scope:    cmp.Or(properties["sasl.oauthbearer.scope"], login["scope"]),
-		http:     &http.Client{Timeout: 10 * time.Second},
-	}
-	if endpoint.Scheme == "file" {
-		return s, nil
-	}
-	if s.id == "" || s.secret == "" {
-		return nil, errors.New("sasl.jaas.config: clientId or clientSecret is missing")
-	}
-	var config *tls.Config
-	if endpoint.Scheme == "https" {
-		if config, _, err = tlskeys.ClientConfig(properties); err != nil {
-			return nil, err
-		}
-	}
-	s.http.Transport = &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}
-	return s, nil
-}
-
-// auth returns a token for one login.
-func (s *tokenSource) auth(ctx context.Context) (oauth.Auth, error) {
-	token, err := s.token(ctx)
-	if err != nil {
-		return oauth.Auth{}, fmt.Errorf("get a token from %s: %w", s.endpoint.Redacted(), err)
-	}
-	return oauth.Auth{Token: token}, nil
-}
-
-func (s *tokenSource) token(ctx context.Context) (string, error) {
-	if s.endpoint.Scheme == "file" {
-		b, err := os.ReadFile(s.endpoint.Path)
-		return strings.TrimSpace(string(b)), err
-	}
-	form := url.Values{"grant_type": {"client_credentials"}}
-	if s.scope != "" {
-		form.Set("scope", s.scope)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.endpoint.String(), strings.NewReader(form.Encode()))
-	if err != nil {
-		return "", err
-	}
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	request.Header.Set("Accept", "application/json")
-	request.SetBasicAuth(url.QueryEscape(s.id), url.QueryEscape(s.secret))
-	response, err := s.http.Do(request)
-	if err != nil {
-		return "", err
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxTokenBytes))
-	if err != nil {
-		return "", err
-	}
-	var answer struct {
-		AccessToken string `json:"access_token"`
-		Error       string `json:"error"`
-		Description string `json:"error_description"`
-	}
-	parseErr := json.Unmarshal(body, &answer)
-	switch {
-	case response.StatusCode != http.StatusOK:
-		return "", fmt.Errorf("it answers %s %s %s", response.Status, answer.Error, answer.Description)
-	case parseErr != nil || answer.AccessToken == "":
-		return "", errors.New("its answer has no access_token")
-	}
-	return answer.AccessToken, nil
 }
 
 // kerberosClient returns a client with the keytab or the ticket cache that the options of Java's
