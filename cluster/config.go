@@ -124,7 +124,7 @@ func Environment(environ []string, reserved ...string) (map[string]string, error
 			continue
 		}
 		key := strings.ToLower(strings.ReplaceAll(rest, "_", "."))
-		if config.Lookup(config.Broker, key) == nil {
+		if config.Lookup(config.Broker, key) == nil && !strings.HasPrefix(key, "config.providers.") {
 			if foreignVariables.MatchString(e) {
 				continue
 			}

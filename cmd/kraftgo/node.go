@@ -82,6 +82,9 @@ func settingsOf(c *cli.Context) (map[string]string, error) {
 			out[setting] = c.String(flag)
 		}
 	}
+	if out, err = resolveProviders(c, out); err != nil {
+		return nil, err
+	}
 	return config.CanonicalSettings(out), nil
 }
 

@@ -76,8 +76,8 @@ func profileSet(c *cli.Context) error {
 	}
 	properties := stored
 	if name := c.String("command-config"); name != "" {
-		if properties, err = readProperties(c, name); err != nil {
-			return err
+		if properties, err = readClientFile(c, name); err != nil { // the profile gets references, and not their secrets
+			return fmt.Errorf("--command-config: %w", err)
 		}
 		if err := makePathsAbsolute(properties); err != nil {
 			return err
@@ -95,13 +95,8 @@ func profileSet(c *cli.Context) error {
 	if properties["bootstrap.servers"] == "" {
 		return fmt.Errorf("where is the cluster of profile %s? Give --bootstrap-server HOST:PORT, or a file with bootstrap.servers", names[0])
 	}
-	servers, err := serverList(properties["bootstrap.servers"])
-	if err != nil {
+	if err := checkProfile(c, names[0], properties); err != nil {
 		return err
-	}
-	properties["bootstrap.servers"] = strings.Join(servers, ",")
-	if _, err := propertyOptions(properties, c.App.ErrWriter); err != nil {
-		return fmt.Errorf("profile %s would not work: %w", names[0], err)
 	}
 	if err := s.write(names[0], properties); err != nil {
 		return err
@@ -110,11 +105,32 @@ func profileSet(c *cli.Context) error {
 	return err
 }
 
+// checkProfile returns an error if commands could not use the properties. It completes the
+// addresses in them with their ports.
+func checkProfile(c *cli.Context, name string, properties map[string]string) error {
+	resolved, err := resolveProperties(c, properties)
+	if err == nil {
+		_, err = propertyOptions(resolved, c.App.ErrWriter)
+	}
+	if err != nil {
+		return fmt.Errorf("profile %s would not work: %w", name, err)
+	}
+	servers, err := serverList(resolved["bootstrap.servers"])
+	if err == nil && !providerReference.MatchString(properties["bootstrap.servers"]) {
+		properties["bootstrap.servers"] = strings.Join(servers, ",")
+	}
+	return err
+}
+
 // makePathsAbsolute replaces the relative paths of key and trust stores, since commands that use
 // the profile may run in other directories.
 func makePathsAbsolute(properties map[string]string) error {
 	for name, value := range properties {
-		if !strings.HasSuffix(name, "store.location") || value == "" {
+		if !strings.Contains(name, "password") {
+			value = strings.TrimSpace(value)
+		}
+		properties[name] = withAbsoluteReferences(value, config.SplitList(properties[providersSetting]))
+		if !strings.HasSuffix(name, "store.location") || value == "" || strings.HasPrefix(value, "${") {
 			continue
 		}
 		path, err := filepath.Abs(value)

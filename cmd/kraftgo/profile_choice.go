@@ -81,7 +81,11 @@ func chooseProfile(c *cli.Context, isGiven func(flag string) bool) error {
 		return err
 	}
 	hasPrecedence := func(flag string) bool { return isGiven(flag) || c.IsSet(flag) && !isGiven("profile") }
-	servers, origin := properties["bootstrap.servers"], "profile "+name
+	origin := "profile " + name
+	servers, err := resolveServers(c, properties)
+	if err != nil && !hasPrecedence("bootstrap-server") {
+		return fmt.Errorf("%s: %w", origin, err)
+	}
 	if !hasPrecedence("command-config") {
 		if err := c.Set("command-config", profiles.file(name)); err != nil {
 			return err

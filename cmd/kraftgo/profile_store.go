@@ -64,7 +64,7 @@ func (s profileStore) read(c *cli.Context, name string) (map[string]string, erro
 	if !profileName.MatchString(name) {
 		return nil, fmt.Errorf("%q is no name for a profile: want letters, digits and . _ -", name)
 	}
-	out, err := readSettingsFile(c, s.file(name))
+	out, err := readClientFile(c, s.file(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("profile %s %w; 'kraftgo profile list' shows those that do", name, errNoProfile)
 	}

@@ -81,15 +81,33 @@ func readSettingsFile(c *cli.Context, name string) (map[string]string, error) {
 	return out, nil
 }
 
-// readProperties returns the properties in the file of --command-config. If name is empty, it
-// returns none.
+// readProperties returns the properties in the file of --command-config, as commands use them. If
+// name is empty, it returns none.
 func readProperties(c *cli.Context, name string) (map[string]string, error) {
 	if name == "" {
 		return nil, nil
 	}
-	properties, err := readSettingsFile(c, name)
+	written, err := readClientFile(c, name)
 	if err != nil {
 		return nil, fmt.Errorf("--command-config: %w", err)
+	}
+	properties, err := resolveProperties(c, written)
+	if err != nil {
+		return nil, fmt.Errorf("--command-config %s: %w", name, err)
+	}
+	return properties, nil
+}
+
+// readClientFile returns client properties as they are written, with their references to secrets.
+func readClientFile(c *cli.Context, name string) (map[string]string, error) {
+	return readSettingsFile(c, name)
+}
+
+// resolveProperties turns the result of readClientFile into that of readProperties.
+func resolveProperties(c *cli.Context, written map[string]string) (map[string]string, error) {
+	properties, err := resolveProviders(c, written)
+	if err != nil {
+		return nil, err
 	}
 	for key, value := range properties {
 		// Kafka trims the values of all properties but passwords.
@@ -98,6 +116,15 @@ func readProperties(c *cli.Context, name string) (map[string]string, error) {
 		}
 	}
 	return properties, nil
+}
+
+// resolveServers returns bootstrap.servers of the result of readClientFile. It does not need the
+// secrets to which other properties refer.
+func resolveServers(c *cli.Context, written map[string]string) (string, error) {
+	needed := maps.Clone(written)
+	maps.DeleteFunc(needed, func(key, _ string) bool { return key != "bootstrap.servers" && !isProviderSetting(key) })
+	resolved, err := resolveProviders(c, needed)
+	return resolved["bootstrap.servers"], err
 }
 
 // setFlags sets the flags of flagProperties that the user has not set, if the file of
@@ -142,7 +169,7 @@ func checkProperty(key string) error {
 			return nil
 		}
 	}
-	for _, prefix := range []string{"ssl.", "sasl.", "security.", "config.providers"} {
+	for _, prefix := range []string{"ssl.", "sasl.", "security."} {
 		if strings.HasPrefix(key, prefix) {
 			return fmt.Errorf("%s is not a property that kraftgo supports", key)
 		}

@@ -63,7 +63,6 @@ func TestClientProperties(t *testing.T) {
 		{"bootstrap.server=h:1", "did you mean bootstrap.servers"},
 		{"security.protcol=SSL", "security.protcol is not a property"},
 		{"sasl.client.callback.handler.class=x", "sasl.client.callback.handler.class"},
-		{"config.providers=file", "config.providers"},
 		{"security.protocol=TLS", "security.protocol=TLS"},
 		{"security.protocol=SSL|ssl.keystore.location=" + javaStore, "set ssl.keystore.password"},
 		{"security.protocol=SSL|ssl.keystore.location=" + javaStore + "|ssl.keystore.password=secret", "ssl.keystore.password does not open the store"},

@@ -25,7 +25,7 @@ var settingsWithoutEffect = []struct {
 		{Name: "client.quota.callback.class", Type: Class, NullDefault: true},
 		{Name: "create.topic.policy.class.name", Type: Class, NullDefault: true},
 	}},
-	{NotBuilt, "kraftgo uses values as they are written, and has no config providers", []Key{
+	{NotBuilt, "config providers work only in the file, the flags and the environment with which the program is started", []Key{
 		{Name: "config.providers", Type: List, Dynamic: ClusterWide},
 	}},
 	{NotBuilt, noTieredStorage, []Key{
