@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -144,8 +145,11 @@ func newSettings(c *cli.Context, list string, isListSet bool, name string) (sett
 	return settings{servers: servers, options: options}, nil
 }
 
+// listenerPrefix matches the beginning of an address such as SASL_SSL://kafka-1:9092.
+var listenerPrefix = regexp.MustCompile(`^[\w.-]+://`)
+
 // serverList splits the value of --bootstrap-server into addresses. An address without a port gets
-// port 9092.
+// port 9092. As in Kafka's clients, the name of a listener before an address has no effect.
 func serverList(list string) ([]string, error) {
 	var out []string
 	for _, address := range strings.Split(list, ",") {
@@ -153,13 +157,19 @@ func serverList(list string) ([]string, error) {
 		if address == "" {
 			continue
 		}
+		if prefix := listenerPrefix.FindString(address); prefix != address && prefix != "http://" && prefix != "https://" {
+			address = address[len(prefix):]
+		}
+		if strings.Contains(address, "/") {
+			return nil, fmt.Errorf("--bootstrap-server %s: want HOST:PORT", address)
+		}
 		_, port, err := net.SplitHostPort(address)
 		if err == nil && !isPort(port) {
 			return nil, fmt.Errorf("--bootstrap-server %s: %q is no port; want HOST:PORT, as in 127.0.0.1:9092", address, port)
 		}
 		if err != nil {
 			full := net.JoinHostPort(strings.Trim(address, "[]"), "9092")
-			if strings.Contains(address, "/") || (strings.Contains(address, ":") && net.ParseIP(strings.Trim(address, "[]")) == nil) {
+			if strings.Contains(address, ":") && net.ParseIP(strings.Trim(address, "[]")) == nil {
 				return nil, fmt.Errorf("--bootstrap-server %s: want HOST:PORT", address)
 			}
 			address = full

@@ -10,12 +10,13 @@ import (
 func TestServerList(t *testing.T) {
 	for list, want := range map[string]string{
 		"a:1": "a:1", "a": "a:9092", "a:1, b:2 ,": "a:1 b:2", "::1": "[::1]:9092", "[::1]:5": "[::1]:5", "[::1]": "[::1]:9092",
+		"SASL_SSL://a:1, plaintext://b,my-listener://[::1]:5": "a:1 b:9092 [::1]:5",
 	} {
 		if got, err := serverList(list); err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%s: got the servers %q and the error %v, want %s", list, got, err, want)
 		}
 	}
-	for _, list := range []string{"", ",", "a:b:c", "http://a:1/", "a:", "a:0", "a:kafka", "a:65536", "a:1,b:"} {
+	for _, list := range []string{"", ",", "a:b:c", "http://a:1/", "https://a:1", "SSL://", "a:", "a:0", "a:kafka", "a:65536", "a:1,b:"} {
 		if got, err := serverList(list); err == nil {
 			t.Errorf("%q was read as the servers %q, want an error", list, got)
 		}

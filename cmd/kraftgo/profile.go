@@ -130,7 +130,7 @@ func makePathsAbsolute(properties map[string]string) error {
 			value = strings.TrimSpace(value)
 		}
 		properties[name] = withAbsoluteReferences(value, config.SplitList(properties[providersSetting]))
-		if !strings.HasSuffix(name, "store.location") || value == "" || strings.HasPrefix(value, "${") {
+		if !strings.HasSuffix(name, ".location") && name != "sasl.kerberos.keytab" || value == "" || value == "probe" || strings.HasPrefix(value, "${") {
 			continue
 		}
 		path, err := filepath.Abs(value)
@@ -204,7 +204,7 @@ func profileShow(c *cli.Context) error {
 	}
 	fmt.Fprintf(c.App.Writer, "# %s\n", s.file(names[0]))
 	for _, name := range slices.Sorted(maps.Keys(properties)) {
-		if _, err := fmt.Fprint(c.App.Writer, config.FormatProperty(name, properties[name])); err != nil {
+		if _, err := fmt.Fprint(c.App.Writer, formatClientProperty(name, properties[name])); err != nil {
 			return err
 		}
 	}

@@ -12,8 +12,6 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
-
-	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // profileStore is the directory that has the user's profiles. Each is a file of Kafka's client
@@ -78,7 +76,7 @@ func (s profileStore) read(c *cli.Context, name string) (map[string]string, erro
 func (s profileStore) write(name string, properties map[string]string) error {
 	var text strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		text.WriteString(config.FormatProperty(key, properties[key]))
+		text.WriteString(formatClientProperty(key, properties[key]))
 	}
 	return s.replace(s.file(name), text.String())
 }

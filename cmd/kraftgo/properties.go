@@ -46,7 +46,12 @@ var harmlessProperties = strings.Fields(`
 	request.timeout.ms retries retry.backoff.max.ms retry.backoff.ms security.providers send.buffer.bytes
 	session.timeout.ms share.acknowledgement.mode share.acquire.mode socket.connection.setup.timeout.max.ms
 	socket.connection.setup.timeout.ms ssl.protocol transaction.timeout.ms transaction.two.phase.commit.enable
-	transactional.id value.deserializer value.serializer`)
+	transactional.id value.deserializer value.serializer
+	sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin sasl.kerberos.ticket.renew.jitter
+	sasl.kerberos.ticket.renew.window.factor sasl.login.connect.timeout.ms sasl.login.read.timeout.ms
+	sasl.login.refresh.buffer.seconds sasl.login.refresh.min.period.seconds sasl.login.refresh.window.factor
+	sasl.login.refresh.window.jitter sasl.login.retry.backoff.max.ms sasl.login.retry.backoff.ms sasl.oauthbearer.method
+	ssl.keymanager.algorithm ssl.trustmanager.algorithm`)
 
 // flagProperties has, for each command, properties and the flags that mean the same. If the user
 // has not set such a flag, the command uses the value of the property.
@@ -58,6 +63,11 @@ var flagProperties = map[string]map[string]string{
 // readSettingsFile returns the settings in a file. It reads the file only once in a run of the
 // program, and keeps the settings: the file may be a pipe, and a command needs them more than once.
 func readSettingsFile(c *cli.Context, name string) (map[string]string, error) {
+	return readPreparedFile(c, name, func(text []byte) []byte { return text })
+}
+
+// readPreparedFile is readSettingsFile with a function that changes the text before it is parsed.
+func readPreparedFile(c *cli.Context, name string, prepare func([]byte) []byte) (map[string]string, error) {
 	if known, ok := c.App.Metadata[name].(map[string]string); ok {
 		return maps.Clone(known), nil
 	}
@@ -66,12 +76,15 @@ func readSettingsFile(c *cli.Context, name string) (map[string]string, error) {
 		return nil, err
 	}
 	defer f.Close()
-	var text bytes.Buffer
-	out, err := config.ReadProperties(io.TeeReader(f, &text), name)
+	text, err := io.ReadAll(io.LimitReader(f, config.MaxPropertiesBytes+1))
 	if err != nil {
 		return nil, err
 	}
-	if !utf8.Valid(text.Bytes()) {
+	out, err := config.ReadProperties(bytes.NewReader(prepare(text)), name)
+	if err != nil {
+		return nil, err
+	}
+	if !utf8.Valid(text) {
 		fmt.Fprintf(c.App.ErrWriter, "kraftgo: %s is not UTF-8, and is read as Latin-1, as Kafka does it; save it as UTF-8 if that is wrong\n", name)
 	}
 	if c.App.Metadata == nil {
@@ -100,7 +113,11 @@ func readProperties(c *cli.Context, name string) (map[string]string, error) {
 
 // readClientFile returns client properties as they are written, with their references to secrets.
 func readClientFile(c *cli.Context, name string) (map[string]string, error) {
-	return readSettingsFile(c, name)
+	properties, err := readPreparedFile(c, name, escapeLibrdkafkaLines)
+	if err != nil {
+		return nil, err
+	}
+	return properties, clientProperties(properties).rename(librdkafkaAliases)
 }
 
 // resolveProperties turns the result of readClientFile into that of readProperties.
@@ -115,7 +132,7 @@ func resolveProperties(c *cli.Context, written map[string]string) (map[string]st
 			properties[key] = strings.TrimSpace(value)
 		}
 	}
-	return properties, nil
+	return properties, clientProperties(properties).translateLibrdkafka()
 }
 
 // resolveServers returns bootstrap.servers of the result of readClientFile. It does not need the
@@ -209,6 +226,9 @@ func propertyOptions(properties map[string]string, warnings io.Writer) ([]kgo.Op
 		}
 		for _, note := range notes {
 			fmt.Fprintln(warnings, "kraftgo:", note)
+		}
+		if strings.EqualFold(properties["enable.ssl.certificate.verification"], "false") {
+			fmt.Fprintln(warnings, "kraftgo: enable.ssl.certificate.verification=false is ignored; name the brokers' authority in ssl.ca.location")
 		}
 		out = append(out, kgo.DialTLSConfig(config))
 	}

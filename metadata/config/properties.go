@@ -11,18 +11,18 @@ import (
 	"unicode/utf8"
 )
 
-// maxPropertiesBytes bounds a settings file.
-const maxPropertiesBytes = 16 << 20
+// MaxPropertiesBytes bounds a settings file.
+const MaxPropertiesBytes = 16 << 20
 
 // ReadProperties reads a settings file in the syntax that [ParseProperties] describes. The
 // parameter name is used in error messages.
 func ReadProperties(r io.Reader, name string) (map[string]string, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxPropertiesBytes+1))
+	text, err := io.ReadAll(io.LimitReader(r, MaxPropertiesBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
-	if len(text) > maxPropertiesBytes {
-		return nil, fmt.Errorf("read %s: the file has more than %d MiB, which no settings file has", name, maxPropertiesBytes>>20)
+	if len(text) > MaxPropertiesBytes {
+		return nil, fmt.Errorf("read %s: the file has more than %d MiB, which no settings file has", name, MaxPropertiesBytes>>20)
 	}
 	out, err := ParseProperties(text)
 	if err != nil {
