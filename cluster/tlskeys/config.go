@@ -60,6 +60,15 @@ func ClientConfig(s Settings) (config *tls.Config, notes []string, err error) {
 	return config, b.notes, err
 }
 
+// TrustedPEM returns the certificates of a client's trust store in PEM, or nil if it has none.
+func TrustedPEM(s Settings) (text []byte, err error) {
+	trusted, err := (&configBuilder{settings: s, read: readFile, now: time.Now()}).trustStore()
+	for _, c := range trusted {
+		text = append(text, certificatePEM(c)...)
+	}
+	return text, err
+}
+
 func (b *configBuilder) clientConfig() (*tls.Config, error) {
 	c, pairs, err := b.commonConfig()
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -13,7 +12,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 const bothMechanisms = "both"
@@ -26,7 +24,8 @@ func passwordFlags(mechanismUsage string) []cli.Flag {
 		&cli.IntFlag{Name: "iterations", Usage: fmt.Sprintf("hash the password so many `TIMES`, %d to %d: a higher number makes it slower to guess the password, and to log in", operate.MinIterations, operate.MaxIterations), DefaultText: "4096"},
 		&cli.StringFlag{Name: "password-file", Usage: "read the password from `FILE`; without it from the terminal or standard input"},
 		&cli.BoolFlag{Name: "generate", Usage: "make a random password, which only the file of --out gets"},
-		&cli.StringFlag{Name: "out", Usage: "with --generate, write client properties with the password into a new `FILE` that only you can read"})
+		&cli.StringFlag{Name: "out", Usage: "with --generate, write client properties with the password into a new `FILE` that only you can read"},
+		&cli.StringFlag{Name: "out-format", Value: formatJava, Usage: "the `KIND` of client that the file of --out is for: java, or librdkafka (kcat, and clients for Python, .NET and others)"})
 }
 
 func userCommand() *cli.Command {
@@ -107,6 +106,10 @@ func newPassword(c *cli.Context, user string) (string, error) {
 	switch {
 	case generate != (out != ""):
 		return "", errors.New("--generate and --out go together: the file of --out is the only place that has the password")
+	case c.String("out-format") != formatJava && c.String("out-format") != formatLibrdkafka:
+		return "", fmt.Errorf("--out-format %s: want java or librdkafka", c.String("out-format"))
+	case c.IsSet("out-format") && out == "":
+		return "", errors.New("--out-format is for the file of --out; give --generate --out FILE")
 	case generate && c.String("password-file") != "":
 		return "", errors.New("--generate and --password-file: give one")
 	case generate:
@@ -211,12 +214,10 @@ func (s *session) user(name string) (operate.User, error) {
 // prints the text successText.
 func (s *session) setPassword(c *cli.Context, successText, user, password string, credentials []operate.Credential) error {
 	out := c.String("out")
+	var files []string
 	if out != "" {
-		text, err := s.loginProperties(c, user, password, credentials[len(credentials)-1].Mechanism)
-		if err != nil {
-			return err
-		}
-		if err := writeSecret(out, text); err != nil {
+		var err error
+		if files, err = s.writeLoginFiles(c, user, password, credentials[len(credentials)-1].Mechanism); err != nil {
 			return err
 		}
 	}
@@ -234,72 +235,20 @@ func (s *session) setPassword(c *cli.Context, successText, user, password string
 		case out == "":
 			return err
 		case isRefused && i == len(credentials)-1:
-			return errors.Join(err, os.Remove(out))
+			return errors.Join(err, removeFiles(files))
 		}
 		return fmt.Errorf("%w; the user may have the new password already: it is in %s", err, out)
 	}
 	fmt.Fprintln(c.App.Writer, escape.Line(successText))
-	if out != "" {
+	if len(files) > 1 {
+		fmt.Fprintf(c.App.Writer, "the authority's certificate is in %s, which ssl.ca.location names\n", files[1])
+	}
+	if c.String("out-format") == formatLibrdkafka {
+		fmt.Fprintf(c.App.Writer, "the password is in %s, for --command-config and for librdkafka's clients\n", out)
+	} else if out != "" {
 		fmt.Fprintf(c.App.Writer, "the password is in %s, for --command-config and for Kafka's clients\n", out)
 	}
 	return nil
-}
-
-// writeSecret creates a file that only its owner can read. It returns an error if the file exists.
-func writeSecret(name, text string) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("--out %s: the file exists; remove it, or name another", name)
-	}
-	if err != nil {
-		return fmt.Errorf("--out: %w", err)
-	}
-	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("--out: %w", errors.Join(err, os.Remove(name)))
-	}
-	return nil
-}
-
-// loginProperties returns Kafka's client properties with which a user logs in. They have the TLS
-// settings of this command. If this command logs in with SASL, they also have the addresses of the
-// brokers. Otherwise this command is connected to a listener without a login, and the user must add
-// the address of another listener.
-func (s *session) loginProperties(c *cli.Context, user, password, mechanism string) (string, error) {
-	own, err := readProperties(c, c.String("command-config"))
-	if err != nil {
-		return "", err
-	}
-	var b strings.Builder
-	add := func(key, value string) { b.WriteString(config.FormatProperty(key, value)) }
-	protocol := strings.ToUpper(own["security.protocol"])
-	if strings.HasPrefix(protocol, "SASL") {
-		servers := s.servers
-		if brokers, err := s.admin.ListBrokers(s.ctx); err == nil { // all of them, since one may be down when the user logs in
-			servers = nil
-			for _, b := range brokers {
-				servers = append(servers, hostPort(b.Host, b.Port))
-			}
-		}
-		add("bootstrap.servers", strings.Join(servers, ","))
-	} else {
-		b.WriteString("# bootstrap.servers is the address of a listener at which users log in.\n")
-	}
-	if strings.HasSuffix(protocol, "SSL") {
-		add("security.protocol", "SASL_SSL")
-		for _, key := range []string{"ssl.truststore.location", "ssl.truststore.type", "ssl.truststore.certificates", "ssl.endpoint.identification.algorithm"} {
-			if value, ok := own[key]; ok {
-				add(key, value)
-			}
-		}
-	} else {
-		b.WriteString("# SASL_SSL if that listener has TLS\n")
-		add("security.protocol", "SASL_PLAINTEXT")
-	}
-	add("sasl.mechanism", mechanism)
-	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
-	add("sasl.jaas.config", `org.apache.kafka.common.security.scram.ScramLoginModule required username="`+quote(user)+`" password="`+quote(password)+`";`)
-	return b.String(), nil
 }
 
 func userList(c *cli.Context) error {

@@ -1,0 +1,42 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+)
+
+// startSecureBroker starts a secure cluster. Commands log in as its administrator.
+func startSecureBroker(t *testing.T) {
+	var data string
+	kraftgotest.Start(t, map[string]string{"listeners": "SASL_SSL://127.0.0.1:0"}, func(c *cluster.Config) { c.Secure, data = true, c.Data })
+	t.Setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(data, "admin.properties"))
+}
+
+func TestAUsersFileForLibrdkafka(t *testing.T) {
+	startSecureBroker(t)
+	file := filepath.Join(t.TempDir(), "shop.conf")
+	fails(t, 1, "want java or librdkafka", "user", "add", "shop", "--generate", "--out", file, "--out-format", "go")
+	must(t, "", "user", "add", `AD\shop`, "--generate", "--out", file, "--out-format", "librdkafka")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var keys []string
+	for line := range strings.Lines(string(text)) {
+		key, _, _ := strings.Cut(line, "=")
+		keys = append(keys, key)
+	}
+	const want = "bootstrap.servers security.protocol sasl.mechanism sasl.username sasl.password ssl.ca.location" // librdkafka refuses unknown keys
+	if got := strings.Join(keys, " "); got != want || !strings.Contains(string(text), "=AD\\shop\n") {
+		t.Errorf("the file has\n%s\nwant the keys %s, and no escapes", text, want)
+	}
+	must(t, "", "topic", "list", "--command-config", file)
+	useConfigDir(t)
+	must(t, "", "profile", "set", "shop", "--command-config", file)
+	must(t, "", "topic", "list", "--profile", "shop")
+}
