@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/sasl"
 )
 
 const bothMechanisms = "both"
@@ -56,9 +57,10 @@ func userCommand() *cli.Command {
 			},
 			{
 				Name: "remove", Usage: "remove a user, who cannot log in any more", UsageText: "kraftgo user remove NAME [flags]",
-				Description: example("  kraftgo user remove alice") + "\n\nACLs and quotas of the user stay, and hold again if there is another user of this name.",
-				Flags:       connectionFlags(&cli.StringFlag{Name: "mechanism", Usage: "remove only the password for `MECHANISM`: scram-sha-256 or scram-sha-512"}),
-				Action:      userRemove,
+				Description: example("  kraftgo user remove alice") + "\n\nACLs and quotas of the user stay, and hold again if there is another user of this name. Its delegation tokens are removed.",
+				Flags: connectionFlags(&cli.StringFlag{Name: "mechanism", Usage: "remove only the password for `MECHANISM`: scram-sha-256 or scram-sha-512"},
+					&cli.BoolFlag{Name: "force", Usage: "remove your own user even if no other user with a password may manage users"}),
+				Action: userRemove,
 			},
 		},
 	}
@@ -294,12 +296,35 @@ func userRemove(c *cli.Context) error {
 		if len(chosen) == 1 {
 			return s.removePassword(c, known, chosen)
 		}
+		if err := s.checkLockout(c, known.Name); err != nil {
+			return err
+		}
 		if err := s.cluster.DeletePassword(s.ctx, known.Name, otherMechanisms(known, nil)...); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.App.Writer, "removed user %s\n", escape.Name(known.Name))
 		return nil
 	})
+}
+
+// checkLockout returns an error if the removal of a user could leave no login that may manage
+// users. Only the removal of the command's own user can do that, since any other keeps the rights
+// that the command needs.
+func (s *session) checkLockout(c *cli.Context, user string) error {
+	own, err := readProperties(c, c.String("command-config"))
+	if err != nil || c.Bool("force") || !strings.HasPrefix(strings.ToUpper(own["security.protocol"]), "SASL") {
+		return err
+	}
+	login, _ := sasl.ParseJAAS(own["sasl.jaas.config"]) // the command has logged in with it
+	// The command does not know whose delegation token it has.
+	if login.Options["username"] != user && !strings.EqualFold(login.Options["tokenauth"], "true") {
+		return nil
+	}
+	if found, err := s.cluster.HasOtherAdministrator(s.ctx, user); err != nil || found {
+		return err
+	}
+	return refuse("user %s is kept: no other user with a password may manage users and ACLs, so all could be locked out. "+
+		"Add one, and allow it with 'kraftgo acl grant USER all cluster'; or give --force", user)
 }
 
 // removePassword removes the password of a user for one mechanism. It refuses to remove the last

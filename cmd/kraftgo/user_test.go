@@ -40,3 +40,19 @@ func TestAUsersFileForLibrdkafka(t *testing.T) {
 	must(t, "", "profile", "set", "shop", "--command-config", file)
 	must(t, "", "topic", "list", "--profile", "shop")
 }
+
+func TestTheLastAdministratorIsKept(t *testing.T) {
+	startSecureBroker(t)
+	fails(t, 2, "user admin is kept", "user", "remove", "admin")
+	dir := t.TempDir()
+	for _, user := range []string{"shop", "ops"} {
+		must(t, "", "user", "add", user, "--generate", "--out", filepath.Join(dir, user))
+	}
+	fails(t, 2, "user admin is kept", "user", "remove", "admin")
+	must(t, "", "acl", "grant", "ops", "all", "cluster")
+	must(t, "", "user", "remove", "admin")
+	t.Setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(dir, "ops"))
+	fails(t, 2, "user ops is kept", "user", "remove", "ops")
+	must(t, "", "user", "remove", "shop")
+	must(t, "", "user", "remove", "ops", "--force")
+}

@@ -1,0 +1,30 @@
+package operate
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/cluster/auth"
+)
+
+// HasOtherAdministrator reports whether a user with a stored password, other than the given one,
+// may alter the cluster from every address, and so manage users and ACLs. If the brokers do not
+// report enough to decide that, any other user counts.
+func (c *Client) HasOtherAdministrator(ctx context.Context, user string) (bool, error) {
+	others, err := c.Users(ctx)
+	if others = slices.DeleteFunc(others, func(u User) bool { return u.Name == user }); err != nil || len(others) == 0 {
+		return false, err
+	}
+	acls, aclErr := c.ACLs(ctx, ACLFilter{Type: auth.ClusterResource.Type, Name: auth.ClusterResource.Name})
+	settings, settingsErr := c.anyBrokerSettings(ctx)
+	if aclErr != nil || settingsErr != nil { // ACLs are off, or this client may not read the settings
+		return true, ctx.Err()
+	}
+	for _, u := range others {
+		access, err := decideAccess(acls, settings, auth.Caller{Principal: auth.User(u.Name)}, auth.Alter, auth.ClusterResource)
+		if err != nil || access.Allowed || access.Doubt != "" {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
