@@ -119,13 +119,15 @@ func (l *changeLog) logSetting(r *metadata.ConfigRecord) {
 	switch r.Resource.Type {
 	case metadata.ResourceBroker:
 		scope, resource = config.Broker, "broker"
+	case metadata.ResourceCluster:
+		scope, resource = config.Broker, "cluster"
 	case metadata.ResourceGroup:
 		scope, resource = config.Group, "group"
 	case metadata.ResourceClientMetrics:
 		scope, resource = config.ClientMetrics, "client-metrics"
 	}
 	name := r.Resource.Name
-	if resource == "broker" && name == "" {
+	if scope == config.Broker && name == "" {
 		name = "all"
 	}
 	if r.Value == nil {

@@ -44,6 +44,10 @@ func (n *Node) serve() error {
 		return err
 	}
 	n.clients.handlers.Authorizer = authorizer
+	if n.sockets.authority != nil {
+		n.clients.handlers.HasLostProtection = func() bool { return authorizer == nil && n.config.Settings[control.ACLsSetting] == "" }
+		n.run.background.Go(func() { n.restoreProtection(n.clients.handlers.Settings) })
+	}
 	n.listenForClients()
 	n.clients.serving.Store(n.clients.handlers)
 	// While serving was nil, endSessions did nothing. Meanwhile some clients may have logged in on

@@ -36,11 +36,6 @@ const (
 	adminIterations = 4096
 )
 
-// foundedSettings are the settings that the founder of a secure cluster writes into the metadata,
-// so that every node uses them, also one that joined without the authority. A node that is started
-// with another value uses that value.
-var foundedSettings = []string{"cluster.acls", "super.users"}
-
 // newSecret returns a random secret for a cluster.
 func newSecret() []byte { return []byte(rand.Text() + rand.Text()) }
 
@@ -114,9 +109,9 @@ func secureSettings(given map[string]string, dir string) map[string]string {
 }
 
 // createAdministrator makes the administrator of a new secure cluster, and writes the file with
-// which the administrator logs in. It returns the administrator's credential and the
-// foundedSettings, as records for the metadata. If the cluster is not a secure one, it does
-// nothing, and returns no records.
+// which the administrator logs in. It returns the administrator's credential and the settings
+// that make every node enforce ACLs, as records for the metadata. If the cluster is not a secure
+// one, it does nothing, and returns no records.
 func (n *Node) createAdministrator() ([]metadata.Record, error) {
 	if !n.config.Secure {
 		return nil, nil
@@ -145,10 +140,7 @@ func (n *Node) createAdministrator() ([]metadata.Record, error) {
 	if err := vfs.WritePrivateFile(name, []byte(properties)); err != nil {
 		return nil, fmt.Errorf("write the file with which the administrator logs in: %w", err)
 	}
-	for i, value := range []string{"enforced", "User:" + adminUser} {
-		records = append(records, &metadata.ConfigRecord{Resource: metadata.Resource{Type: metadata.ResourceBroker}, Name: foundedSettings[i], Value: &value})
-	}
-	return records, nil
+	return append(records, control.Protect(n.metadata.Image(), foundedSuperUsers)...), nil
 }
 
 // checkSecure returns an error if [Config.Secure] is set for a node that founds no cluster.

@@ -36,11 +36,13 @@ func (n *Node) staticInForce() map[string]string {
 	if out == nil {
 		out = map[string]string{}
 	}
-	founded := n.metadata.Image().Config(metadata.Resource{Type: metadata.ResourceBroker})
-	for _, name := range foundedSettings {
-		if value, ok := founded[name]; ok && out[name] == "" {
+	for _, name := range []string{control.ACLsSetting, control.SuperUsersSetting} {
+		if value, ok := control.Founded(n.metadata.Image(), name); ok && out[name] == "" {
 			out[name] = value
 		}
+	}
+	if n.sockets.authority != nil && out[control.SuperUsersSetting] == "" { // see hasLostProtection
+		out[control.SuperUsersSetting] = foundedSuperUsers
 	}
 	chosen := map[string]string{
 		"broker.id": strconv.Itoa(int(n.dir.Broker)), "node.id": strconv.Itoa(int(n.dir.Broker)), "data.dir": n.config.Data, "log.dirs": strings.Join(n.partitions.storage.Paths(), ","),

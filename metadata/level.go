@@ -56,6 +56,9 @@ const LevelOfLag int16 = 2
 // tombstones and markers are removed.
 const LevelOfLogDescriptions int16 = 3
 
+// LevelOfFoundedSettings is the lowest level at which [ResourceCluster] can have settings.
+const LevelOfFoundedSettings int16 = 3
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -77,6 +80,13 @@ var levelOfType = map[RecordType]int16{TypeDelegationToken: 2, TypeRemoveDelegat
 // The method level returns the lowest level at which the record may have the fields that are set in
 // it.
 type levelled interface{ level() int16 }
+
+func (c *ConfigRecord) level() int16 {
+	if c.Resource.Type == ResourceCluster {
+		return LevelOfFoundedSettings
+	}
+	return 1
+}
 
 // LevelOf returns the lowest level at which a record may be written.
 func LevelOf(r Record) int16 {

@@ -169,6 +169,9 @@ const (
 	ResourceBroker        ResourceType = 4
 	ResourceClientMetrics ResourceType = 16
 	ResourceGroup         ResourceType = 32
+	// ResourceCluster is not one of Kafka's types, and no request can name it. It has the defaults
+	// of broker settings with which the cluster was founded.
+	ResourceCluster ResourceType = -1
 )
 
 // Resource is the topic, broker, group or subscription of client metrics to which a setting

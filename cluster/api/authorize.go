@@ -51,11 +51,11 @@ type Authorizer struct {
 	denials denialLog
 }
 
-// enforcesACLs reports whether the settings turn the authorizer on. Kafka's authorizer.class.name
+// EnforcesACLs reports whether the settings turn the authorizer on. Kafka's authorizer.class.name
 // counts only if cluster.acls is off, which is the default. So a node with cluster.acls=stored has
 // no authorizer, even if it takes its settings from Kafka and authorizer.class.name is among them.
 // Such a node can be given ACLs before they are enforced.
-func enforcesACLs(s control.Settings) bool {
+func EnforcesACLs(s control.Settings) bool {
 	acls := s.StaticText("cluster.acls")
 	return acls == "enforced" || acls == "off" && s.StaticText("authorizer.class.name") == config.StandardAuthorizer
 }
@@ -63,7 +63,7 @@ func enforcesACLs(s control.Settings) bool {
 // NewAuthorizer returns the authorizer, or nil if the settings do not turn it on. It returns an
 // error if super.users is not valid, or if no client could change the ACLs once they are enforced.
 func NewAuthorizer(s control.Settings, image *metadata.Image, log *slog.Logger, audit *AuditLog) (*Authorizer, error) {
-	if !enforcesACLs(s) {
+	if !EnforcesACLs(s) {
 		return nil, nil
 	}
 	users, bad := auth.ParseSuperUsers(s.StaticText("super.users"))

@@ -54,6 +54,8 @@ type Broker struct {
 	Now                func() time.Time
 	LogLevel           *slog.LevelVar // of this process; nil: it cannot be changed
 	Authorizer         *Authorizer    // decides what clients may do; nil: they may do everything
+	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
+	HasLostProtection func() bool
 	// FetchByRack makes consumers fetch from a replica in their rack (replica.selector.class).
 	FetchByRack bool
 	// Alive reports whether this broker has a session with the controller, see

@@ -149,6 +149,9 @@ func (b *Broker) describeSelf(names []string) (out []message.DescribeConfigsResp
 	if slices.Contains(names, BuildSetting) {
 		add(BuildSetting, b.Build)
 	}
+	if slices.Contains(names, config.ProtectionLost) && b.HasLostProtection != nil {
+		add(config.ProtectionLost, strconv.FormatBool(b.HasLostProtection()))
+	}
 	if slices.Contains(names, measure.ReportSetting) && b.Measure != nil {
 		add(measure.ReportSetting, b.Measure())
 	}
@@ -170,7 +173,7 @@ func (b *Broker) describeBroker(image *metadata.Image, name string, wanted func(
 		for _, k := range config.All(config.Broker) {
 			if v, ok := set[k.Name]; ok && wanted(k.Name) {
 				values := []control.Value{{Name: k.Name, Value: v, Source: control.SourceBrokerDefault}}
-				out = append(out, describedConfig(k, values, false, synonyms, docs))
+				out = append(out, describedConfig(k, values, k.Dynamic == config.ReadOnly, synonyms, docs))
 			}
 		}
 		return out, nil

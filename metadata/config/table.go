@@ -72,6 +72,11 @@ const (
 // replicas (KIP-1066).
 const CordonedLogDirs = "cordoned.log.dirs"
 
+// ProtectionLost is the name of a value that brokers return in DescribeConfigs if it is requested by
+// name. It is true on a broker of a secure cluster that does not enforce ACLs because a config
+// request has removed cluster.acls.
+const ProtectionLost = "kraftgo.protection.lost"
+
 // mainSettings has the settings that kraftgo uses, and some that have no effect (see
 // [Key.Support]). Names, defaults and ranges are those of Kafka 4.4 (LogConfig, KafkaConfig and the
 // classes that these include). If Kafka does not have a setting, its Doc says so.

@@ -49,13 +49,15 @@ func (s Settings) BrokerValues(m *metadata.Image, k *config.Key) []Value {
 	if v, ok := m.Config(ownResource(s.Broker))[k.Name]; ok {
 		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceBroker})
 	}
-	if v, ok := m.Config(metadata.Resource{Type: metadata.ResourceBroker})[k.Name]; ok {
+	if v, ok := m.Config(allBrokers)[k.Name]; ok && !isProtection(allBrokers, k.Name) {
 		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceBrokerDefault})
 	}
 	if v, ok := s.Static[k.Name]; ok {
 		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceStatic})
 	}
-	if !k.NullDefault || len(out) == 0 {
+	if v, ok := Founded(m, k.Name); ok {
+		out = append(out, Value{Name: k.Name, Value: v, Source: SourceDefault})
+	} else if !k.NullDefault || len(out) == 0 {
 		out = append(out, Value{Name: k.Name, Value: k.Default, Null: k.NullDefault, Source: SourceDefault})
 	}
 	return out

@@ -91,6 +91,9 @@ func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpda
 			continue
 		}
 		records = append(records, featureRecord(u.Name, u.Level))
+		if u.Name == metadata.VersionFeature && u.Level >= metadata.LevelOfFoundedSettings {
+			records = append(records, moveProtection(m)...)
+		}
 		if _, isUpdated := last[TransactionVersion]; u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfTransactions && u.Level >= metadata.LevelOfTransactions && !isUpdated {
 			records = append(records, featureRecord(TransactionVersion, highestTransactionVersion))
 		}

@@ -56,6 +56,11 @@ func IncrementalAlterConfigs(m *metadata.Image, r metadata.Resource, ops []Alter
 		if refusal != nil {
 			return nil, refusal
 		}
+		if isHandled, refusal := guardProtection(m, r, op.Name, value); refusal != nil {
+			return nil, refusal
+		} else if isHandled {
+			continue
+		}
 		if value != nil {
 			if refusal := checkSetting(m, r, op.Name, *value); refusal != nil {
 				return nil, refusal
@@ -112,7 +117,8 @@ func alteredValue(r metadata.Resource, op Alteration, current CurrentValue) (*st
 }
 
 // ReplaceConfigs plans Kafka's older request AlterConfigs, which sets the named settings of a
-// resource and removes all others. With a refusal, it plans no change.
+// resource and removes all others, except those that protect the cluster. With a refusal, it plans
+// no change.
 func ReplaceConfigs(m *metadata.Image, r metadata.Resource, settings []Setting) ([]metadata.Record, *Refusal) {
 	if refusal := checkResource(m, r); refusal != nil {
 		return nil, refusal
@@ -128,6 +134,11 @@ func ReplaceConfigs(m *metadata.Image, r metadata.Resource, settings []Setting) 
 		if s.Value == nil {
 			return nil, refuse(wire.ErrInvalidRequest, "Null value not supported for : %s", s.Name)
 		}
+		if isHandled, refusal := guardProtection(m, r, s.Name, s.Value); refusal != nil {
+			return nil, refusal
+		} else if isHandled {
+			continue
+		}
 		if refusal := checkSetting(m, r, s.Name, *s.Value); refusal != nil {
 			return nil, refusal
 		}
@@ -137,7 +148,7 @@ func ReplaceConfigs(m *metadata.Image, r metadata.Resource, settings []Setting) 
 	}
 	var gone []string
 	for name := range old {
-		if !named[name] {
+		if !named[name] && !isProtection(r, name) {
 			gone = append(gone, name)
 		}
 	}

@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+)
+
+// A controller of release 0.2 lets a config request remove the settings with which a secure cluster
+// enforces ACLs. This file notices that, and puts them back.
+
+// foundedSuperUsers is the value of super.users with which a secure cluster is founded.
+const foundedSuperUsers = "User:" + adminUser
+
+// protectionCheckInterval is how often the controller looks whether it can put the settings back.
+const protectionCheckInterval = time.Second
+
+// hasLostProtection reports whether the cluster was founded as a secure one, and its metadata does
+// not make nodes enforce ACLs any more.
+func (n *Node) hasLostProtection() bool {
+	return n.sockets.authority != nil && len(control.Protect(n.metadata.Image(), foundedSuperUsers)) > 0
+}
+
+// restoreProtection puts the lost settings back when this node is the controller, if the node
+// itself enforces ACLs. Otherwise it only warns, since the clients of the cluster may have no ACLs
+// by now. It returns when the node stops.
+func (n *Node) restoreProtection(s control.Settings) {
+	if !api.EnforcesACLs(s) {
+		if n.hasLostProtection() {
+			n.log.Warn("this cluster was founded with --secure, but a config request has removed cluster.acls: every client that logs in may do everything. " +
+				"Grant the users their rights, and then restart each node once with --set cluster.acls=enforced")
+		}
+		return
+	}
+	tick := time.NewTicker(protectionCheckInterval)
+	defer tick.Stop()
+	for {
+		if n.controlPlane.controller.IsActive() && n.hasLostProtection() {
+			err := n.controlPlane.controller.Change(n.run.ctx, func(m *metadata.Image) []metadata.Record { return control.Protect(m, foundedSuperUsers) })
+			if err == nil {
+				n.log.Warn("a config request had removed the settings that make the nodes of this secure cluster enforce ACLs, and they are restored; restart the nodes that have started since")
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-n.run.ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package control
+
+import (
+	"slices"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// A cluster is founded with defaults of its own for some broker settings. They take the place of
+// the defaults in the table of settings, and no config request changes them. They are stored with
+// [metadata.ResourceCluster]. Below [metadata.LevelOfFoundedSettings], those that protect a secure
+// cluster are among the defaults of all brokers, where release 0.2 reads them.
+
+// The settings that protect a secure cluster.
+const (
+	ACLsSetting       = "cluster.acls"
+	SuperUsersSetting = "super.users"
+)
+
+var (
+	protectionSettings = []string{ACLsSetting, SuperUsersSetting}
+	allBrokers         = metadata.Resource{Type: metadata.ResourceBroker}
+	wholeCluster       = metadata.Resource{Type: metadata.ResourceCluster}
+)
+
+// Founded returns the value of a broker setting with which the cluster was founded.
+func Founded(m *metadata.Image, name string) (value string, ok bool) {
+	if value, ok = m.Config(wholeCluster)[name]; !ok && isProtection(allBrokers, name) {
+		value, ok = m.Config(allBrokers)[name]
+	}
+	return value, ok
+}
+
+// Protect plans that every node enforces ACLs with these super users, unless it is started with
+// other settings. Values that the cluster has already stay.
+func Protect(m *metadata.Image, superUsers string) (records []metadata.Record) {
+	r := wholeCluster
+	if m.Level() > 0 && m.Level() < metadata.LevelOfFoundedSettings {
+		r = allBrokers
+	}
+	for i, value := range []string{"enforced", superUsers} {
+		if _, ok := Founded(m, protectionSettings[i]); !ok {
+			records = append(records, &metadata.ConfigRecord{Resource: r, Name: protectionSettings[i], Value: &value})
+		}
+	}
+	return records
+}
+
+// moveProtection plans the move of the protection from the defaults of all brokers to the cluster.
+func moveProtection(m *metadata.Image) (records []metadata.Record) {
+	for _, name := range protectionSettings {
+		if value, ok := m.Config(allBrokers)[name]; ok {
+			records = append(records, &metadata.ConfigRecord{Resource: wholeCluster, Name: name, Value: &value}, &metadata.ConfigRecord{Resource: allBrokers, Name: name})
+		}
+	}
+	return records
+}
+
+func isProtection(r metadata.Resource, name string) bool {
+	return r == allBrokers && slices.Contains(protectionSettings, name)
+}
+
+// guardProtection decides about a request to set a setting, or to remove it (value nil), if the
+// setting protects the cluster. Then isHandled is true, and nothing is to be changed. The request
+// is accepted if it has the present value, since tools write back all defaults that they have read.
+func guardProtection(m *metadata.Image, r metadata.Resource, name string, value *string) (isHandled bool, refusal *Refusal) {
+	present, ok := Founded(m, name)
+	if !ok || !isProtection(r, name) {
+		return false, nil
+	}
+	if value == nil || config.Lookup(config.Broker, name).Canonical(*value) != present {
+		refusal = refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s)", name)
+	}
+	return true, refusal
+}
