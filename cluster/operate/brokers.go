@@ -72,6 +72,9 @@ type Survey struct {
 	// UnprotectedTopics are the compacted topics whose protection a finalize of the upgrade would
 	// complete. Only [Client.Health] looks for them.
 	UnprotectedTopics []string
+	// ProtectiveSettings has, by broker, the settings that protect records and clients. Only
+	// [Client.Health] requests them.
+	ProtectiveSettings map[int32]map[string]string
 	// Features has the features that are supported by the brokers that answered. The other brokers
 	// are in Features.Unresponsive.
 	Features Features

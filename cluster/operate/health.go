@@ -67,6 +67,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	dirs := c.logDirsOf(ctx, s.Brokers)
 	s.HiddenTopics = c.hiddenTopics(ctx, s.Topics, dirs)
 	s.UnprotectedTopics = c.unprotectedTopics(ctx, &s)
+	s.ProtectiveSettings = c.protectiveSettings(ctx, &s)
 	h := AssessHealth(s, moves, dirs)
 	c.addCertificateProblems(ctx, &h, s.Brokers)
 	return h, nil
@@ -149,6 +150,7 @@ func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir
 	h.Notes = append(h.Notes, removalNotes(&s, dirs)...)
 	h.assessQuorum(&s)
 	h.assessVersions(&s)
+	h.assessSettings(&s)
 	if s.ListsFenced { // otherwise a broker that is not listed is perhaps fenced, and not removed
 		h.Notes = append(h.Notes, removedBrokerNotes(s)...)
 	}
@@ -158,7 +160,9 @@ func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir
 	}
 	sortBySeverity(h.Problems)
 	for i := range h.Notes {
-		h.Notes[i].Severity = Note
+		if h.Notes[i].Kind != ProtectionDiffers {
+			h.Notes[i].Severity = Note
+		}
 	}
 	return h
 }

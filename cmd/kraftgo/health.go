@@ -100,7 +100,7 @@ func (r healthReport) addTo(t *table) {
 	for i, p := range r.Details {
 		label := "PROBLEM"
 		if i >= len(r.Problems) {
-			label = "note"
+			label = string(p.Severity)
 		}
 		p.addTo(t, label)
 	}

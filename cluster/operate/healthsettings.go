@@ -1,0 +1,90 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+// The kinds of problems and notes about settings.
+const (
+	// ProtectionLost is a problem: brokers of a cluster that was founded as a secure one do not
+	// enforce ACLs.
+	ProtectionLost ProblemKind = "protection-lost"
+	// ProtectionDiffers is a note with the severity Warning: the brokers differ in a setting that
+	// protects records or clients. It is no problem, since a script that changes such a setting
+	// node by node must be able to wait for a healthy cluster.
+	ProtectionDiffers ProblemKind = "protection-differs"
+	// TopicsUnreplicated is a note: topics have one replica, in a cluster of several brokers.
+	TopicsUnreplicated ProblemKind = "topics-unreplicated"
+)
+
+// protectiveSettings returns the protective settings of the brokers that answer, and that let this
+// client read them.
+func (c *Client) protectiveSettings(ctx context.Context, s *Survey) map[int32]map[string]string {
+	names := []string{config.ProtectionLost}
+	for _, p := range config.Protectives {
+		names = append(names, p.Names...)
+	}
+	var mu sync.Mutex // guards out
+	out := map[int32]map[string]string{}
+	requestEachBroker(ctx, s.Brokers, func(b *Broker) bool { return s.answers(b.ID) }, func(ctx context.Context, b *Broker) {
+		if values, err := c.describeBroker(ctx, b.ID, names); err == nil && len(values) > 0 {
+			mu.Lock()
+			defer mu.Unlock()
+			out[b.ID] = values
+		}
+	})
+	return out
+}
+
+// assessSettings adds what follows from the protective settings of the brokers.
+func (h *Health) assessSettings(s *Survey) {
+	ids := slices.Sorted(maps.Keys(s.ProtectiveSettings))
+	if lost := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return s.ProtectiveSettings[id][config.ProtectionLost] != "true" }); len(lost) > 0 {
+		h.add(Problem{Kind: ProtectionLost, Severity: Warning, Broker: NoBroker,
+			Text: "the cluster was founded with --secure, but these brokers let every client that logs in do everything: " + FormatIDs(lost),
+			Why:  "a config request has removed cluster.acls from the defaults of all brokers, which kraftgo 0.2 allowed",
+			Next: "grant the users their rights, and then restart each of these brokers once with --set cluster.acls=enforced"})
+	}
+	for _, p := range config.Protectives {
+		byValue := map[string][]int32{}
+		for _, id := range ids {
+			value := p.Value(s.ProtectiveSettings[id])
+			byValue[value] = append(byValue[value], id)
+		}
+		if len(byValue) < 2 {
+			continue
+		}
+		var parts []string
+		for _, value := range slices.Sorted(maps.Keys(byValue)) {
+			brokers := byValue[value]
+			parts = append(parts, describeValues(p.Names, s.ProtectiveSettings[brokers[0]])+" on "+FormatIDs(brokers))
+		}
+		next := "start all brokers with the same value"
+		if config.Lookup(config.Broker, p.Names[0]).Dynamic != config.ReadOnly {
+			next = fmt.Sprintf("'kraftgo config set brokers %s=VALUE' gives all of them the same, unless a broker has its own", p.Names[0])
+		}
+		h.Notes = append(h.Notes, Problem{Kind: ProtectionDiffers, Severity: Warning, Broker: NoBroker, Next: next,
+			Text: "the brokers differ in " + p.Names[0], Why: strings.Join(parts, "; ")})
+	}
+}
+
+// describeValues returns those of the named settings that have a value, as NAME="VALUE".
+func describeValues(names []string, settings map[string]string) string {
+	var parts []string
+	for _, name := range names {
+		if settings[name] != "" {
+			parts = append(parts, fmt.Sprintf("%s=%q", name, settings[name]))
+		}
+	}
+	if len(parts) == 0 {
+		return "no value"
+	}
+	return strings.Join(parts, " ")
+}
