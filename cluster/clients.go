@@ -41,9 +41,12 @@ func (n *Node) serve() error {
 	n.clients.handlers.Audit = audit
 	authorizer, err := api.NewAuthorizer(n.clients.handlers.Settings, n.metadata.Image(), n.log, audit)
 	if err != nil {
-		return err
+		return n.withLastFlags(err)
 	}
 	n.clients.handlers.Authorizer = authorizer
+	if err := n.rememberStart(true); err != nil {
+		return err
+	}
 	if n.sockets.authority != nil {
 		n.clients.handlers.HasLostProtection = func() bool { return authorizer == nil && n.config.Settings[control.ACLsSetting] == "" }
 		n.run.background.Go(func() { n.restoreProtection(n.clients.handlers.Settings) })

@@ -36,8 +36,11 @@ type Config struct {
 	Secret   []byte            // the secret that all nodes of the cluster share; nil: none
 	Expect   string            // the id that the cluster of the seeds must have; "": any
 	Settings map[string]string // broker settings by name, checked by [CheckSettings]
-	Build    buildinfo.Build   // the build that is shown to operators; zero: [buildinfo.Current]
-	Log      *slog.Logger      // nil: discard
+	// Flags says from where the settings are, such as "--config server.properties", and must have no
+	// secret. A later start that fails for lack of a setting has this text in its error.
+	Flags string
+	Build buildinfo.Build // the build that is shown to operators; zero: [buildinfo.Current]
+	Log   *slog.Logger    // nil: discard
 	// LogLevel is the level of Log's handler, which operators can change; nil: they cannot change
 	// it.
 	LogLevel *slog.LevelVar

@@ -43,6 +43,9 @@ func (n *Node) openMetadata() (err error) {
 	if err := n.dir.Write(); err != nil {
 		return err
 	}
+	if err := n.rememberStart(false); err != nil {
+		return err
+	}
 	dir := filepath.Join(n.config.Data, "metadata")
 	absences := &lifecycle.Absences{} // the time at which each absent broker went away
 	deletions := lifecycle.NewDeletions(n.dir.ID,

@@ -59,6 +59,9 @@ func (n *Node) openDirectory() (err error) {
 	} else if encrypted {
 		n.connections.encryptionRequired.Store(true)
 	}
+	if err := n.keepOmittedSettings(); err != nil {
+		return err
+	}
 	if err := n.openAuthority(); err != nil {
 		return err
 	}

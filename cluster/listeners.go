@@ -84,7 +84,7 @@ func endpoints(settings map[string]string, remembered map[string]string, secure 
 		}
 		protocol, ok := protocols[name]
 		if !ok {
-			noProtocol = fmt.Errorf("listeners: %s has no protocol; add %s:PLAINTEXT to listener.security.protocol.map", name, name)
+			noProtocol = fmt.Errorf("listeners: %s has no protocol; add %s:PROTOCOL to listener.security.protocol.map, where PROTOCOL is SASL_SSL, SSL, SASL_PLAINTEXT or PLAINTEXT", name, name)
 			if _, isInSettings := settings["listeners"]; isInSettings {
 				return nil, noProtocol
 			}

@@ -34,6 +34,7 @@ type Node struct {
 
 	seeds   seeds
 	dir     *datadir.Dir
+	last    lastStart
 	sockets sockets
 	metrics *api.Metrics
 	admin   *admin.Server

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
@@ -87,13 +86,8 @@ func newAuthority() ([]byte, error) {
 func secureSettings(given map[string]string, dir string) map[string]string {
 	s := maps.Clone(given)
 	for _, name := range []string{"listeners", "advertised.listeners"} {
-		if list := config.SplitList(s[name]); len(list) > 0 {
-			for i, l := range list {
-				if !strings.Contains(l, "://") {
-					list[i] = "SASL_SSL://" + l
-				}
-			}
-			s[name] = strings.Join(list, ",")
+		if s[name] != "" {
+			s[name] = nameAddresses(s[name], "SASL_SSL")
 		}
 	}
 	if s["sasl.enabled.mechanisms"] == "" {

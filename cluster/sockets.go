@@ -54,7 +54,7 @@ func (s *sockets) closeGossip() error {
 func (n *Node) bindSockets() (err error) {
 	b := binder{sockets: &n.sockets, settings: n.config.Settings, addresses: n.dir.Addresses, hasSecret: n.HasSecret()}
 	if n.sockets.endpoints, err = endpoints(b.settings, b.addresses, n.sockets.authority != nil); err != nil {
-		return err
+		return n.withLastFlags(err)
 	}
 	for name, address := range n.dir.Addresses {
 		name, isClient := strings.CutPrefix(name, "client.")
@@ -69,7 +69,7 @@ func (n *Node) bindSockets() (err error) {
 		return err
 	}
 	if err := n.protect(); err != nil {
-		return err
+		return n.withLastFlags(err)
 	}
 	if err := n.checkFirstLogin(); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (n *Node) bindSockets() (err error) {
 	n.metrics.AddBuildMetric(n.config.Build.Version, n.config.Build.Commit)
 	protection, err := n.adminProtection(b.addresses["admin"])
 	if err != nil {
-		return errors.Join(err, socket.Close())
+		return errors.Join(n.withLastFlags(err), socket.Close())
 	}
 	for _, read := range n.sockets.certificates {
 		n.metrics.AddCertificateMetrics(read)

@@ -120,7 +120,7 @@ func startCommand() *cli.Command {
 		Name:        "start",
 		Usage:       "start a node again, and serve until SIGINT or SIGTERM",
 		UsageText:   "kraftgo start --data DIR [flags]",
-		Description: "Example:\n\n  kraftgo start --data ./n1\n\nThe directory has the node's id, rack, addresses and secret. It does not have what --config and --set gave: give them again.",
+		Description: "Example:\n\n  kraftgo start --data ./n1\n\nThe directory has the node's id, rack, addresses and secret. Give what --config and --set gave again: of these settings, the\nnode keeps only those whose omission would delete records or admit more clients.",
 		Flags: append(nodeFlags(), &cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory (data.dir)"},
 			&cli.BoolFlag{Name: "readmit", Usage: "bring back a broker that was removed from the cluster, with what its directory holds"}, replaceFlag()),
 		Action: func(c *cli.Context) error { return runNode(c, starting) },
@@ -161,7 +161,7 @@ func nodeConfig(c *cli.Context) (cluster.Config, error) {
 	if _, err := cluster.CheckSettings(settings); err != nil {
 		return cluster.Config{}, err
 	}
-	conf := cluster.Config{Build: build(), Settings: settings, Data: settings["data.dir"], Seeds: config.SplitList(settings["cluster.seeds"]), LogLevel: logLevel(settings)}
+	conf := cluster.Config{Build: build(), Settings: settings, Data: settings["data.dir"], Seeds: config.SplitList(settings["cluster.seeds"]), LogLevel: logLevel(settings), Flags: settingSources(c)}
 	conf.Log = slog.New(logHandler(c.App.ErrWriter, settings, conf.LogLevel))
 	if name := settings["cluster.secret.file"]; name != "" {
 		if conf.Secret, err = cluster.ReadSecret(name); err != nil {
@@ -430,10 +430,30 @@ func printDevReady(c *cli.Context, nodes []*cluster.Node, dir string, w io.Write
 	printFounded(w, a, dir, false)
 }
 
-// flagsToRepeat returns the flags that a later start needs too, since the data directory does not
-// have their settings. Without these flags, the node would use the defaults. It could then delete
-// records that a longer retention in its settings would keep. The values of passwords are left out,
-// since the flags are printed.
+// settingSources returns the flags and the names of the variables that have given settings to a
+// node, for [cluster.Config.Flags].
+func settingSources(c *cli.Context) string {
+	var variables []string
+	for _, e := range os.Environ() {
+		if settings, _ := cluster.Environment([]string{e}, nonSettingVariables...); len(settings) > 0 {
+			name, _, _ := strings.Cut(e, "=")
+			variables = append(variables, name)
+		}
+	}
+	slices.Sort(variables)
+	text := strings.TrimSpace(flagsToRepeat(c))
+	if len(variables) == 0 {
+		return text
+	}
+	if text != "" {
+		text += " and "
+	}
+	return text + "the variables " + strings.Join(variables, ", ")
+}
+
+// flagsToRepeat returns the flags that a later start needs too, since the data directory has only
+// the protective ones of their settings. The values of passwords, and of URLs that may have one,
+// are left out, since the flags are printed and stored.
 func flagsToRepeat(c *cli.Context) (flags string) {
 	if name := c.String("config"); name != "" {
 		flags += " --config " + escape.Word(name)
@@ -441,7 +461,7 @@ func flagsToRepeat(c *cli.Context) (flags string) {
 	for _, pair := range c.StringSlice("set") {
 		name, _, _ := strings.Cut(pair, "=")
 		name = strings.TrimSpace(name)
-		if k := config.Lookup(config.Broker, name); k == nil || k.Sensitive() {
+		if k := config.Lookup(config.Broker, name); k == nil || k.Sensitive() || strings.HasSuffix(name, ".url") && strings.ContainsAny(pair, "@?") {
 			pair = name + "=..."
 		}
 		flags += " --set " + escape.Word(pair)

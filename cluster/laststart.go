@@ -1,0 +1,226 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/control"
+)
+
+// A start that leaves a setting out must not delete records or open the node to more clients. So
+// the data directory has the protective settings of the last start, and a node keeps those that are
+// omitted and were safer than the default. A setting that is given always counts.
+
+const protocolMapSetting = "listener.security.protocol.map"
+
+// restrictiveSettings are the settings of listeners that admit fewer clients than their defaults, or
+// give them other names. Each is kept if it is omitted, unless it had the value in this map.
+var restrictiveSettings = map[string]string{
+	"ssl.client.auth": "none", "ssl.enabled.protocols": "", "ssl.cipher.suites": "", "ssl.principal.mapping.rules": "DEFAULT",
+	"connections.max.reauth.ms": "0", "sasl.kerberos.principal.to.local.rules": "DEFAULT",
+	"sasl.oauthbearer.expected.audience": "", "sasl.oauthbearer.expected.issuer": "", "sasl.oauthbearer.sub.claim.name": "sub",
+}
+
+// lastStart is what the data directory has of the last start.
+type lastStart struct {
+	datadir.LastStart
+	written datadir.LastStart // what the directory has now
+	kept    []string          // the names of the settings that this start has omitted and keeps
+}
+
+// keepOmittedSettings adds the protective settings of the last start that this start omits.
+func (n *Node) keepOmittedSettings() (err error) {
+	c := &n.config
+	if c.Found || c.Join {
+		return nil
+	}
+	if n.last.LastStart, err = n.dir.LastStart(); err != nil {
+		return err
+	}
+	if _, err := CheckSettings(n.last.Settings); err != nil {
+		return fmt.Errorf("the settings of the last start, in laststart.json of %s: %w. Remove the file, and start the node with all its settings", c.Data, err)
+	}
+	n.last.written = n.last.LastStart
+	kept := omittedSettings(n.last.LastStart, c.Settings)
+	authority, err := datadir.Authority(c.Data)
+	if err != nil {
+		return err
+	}
+	anyway := maps.Clone(c.Settings) // what a secure cluster has by default is not worth a warning
+	if authority != nil {
+		anyway = secureSettings(c.Settings, c.Data)
+	}
+	if n.last.IsSecure {
+		anyway[control.ACLsSetting] = "enforced"
+	}
+	for _, name := range slices.Sorted(maps.Keys(kept)) {
+		if anyway[name] == kept[name] {
+			continue
+		}
+		n.last.kept = append(n.last.kept, name)
+		n.log.Warn("this start omits a setting that protected the node at its last start, so the value stays; to change it on purpose, give it with --set", "setting", name, "value", kept[name])
+	}
+	maps.Copy(c.Settings, kept)
+	return nil
+}
+
+// omittedSettings returns the values to use in place of, or in addition to, the given ones.
+func omittedSettings(last datadir.LastStart, given map[string]string) map[string]string {
+	kept := map[string]string{}
+	for _, p := range config.Protectives {
+		isChangedOnPurpose := slices.ContainsFunc(p.Names, func(name string) bool { return given[name] != "" && given[name] != last.Settings[name] })
+		if isChangedOnPurpose || !p.IsSafer(last.Settings, given) {
+			continue
+		}
+		for _, name := range p.Names {
+			if value, ok := last.Settings[name]; ok && isOmitted(given, name) {
+				kept[name] = value
+			}
+		}
+	}
+	listeners := keepProtocols(last.Listeners, given, kept)
+	for name, value := range last.Settings {
+		rest, isOfListener := strings.CutPrefix(name, listenerPrefix)
+		if isRestrictive(name, value) && isOmitted(given, name) && (!isOfListener || canonicalListenerSetting(rest, listeners) != "" && !givesForListener(given, rest, listeners)) {
+			kept[name] = value
+		}
+	}
+	return kept
+}
+
+func isOmitted(given map[string]string, name string) bool {
+	_, ok := given[name]
+	return !ok
+}
+
+// givesForListener reports whether a setting for one listener is given in any spelling. rest is its
+// name without listenerPrefix.
+func givesForListener(given map[string]string, rest string, listeners []string) bool {
+	for name := range given {
+		if other, ok := strings.CutPrefix(name, listenerPrefix); ok && canonicalListenerSetting(other, listeners) == canonicalListenerSetting(rest, listeners) {
+			return true
+		}
+	}
+	return false
+}
+
+// isRestrictive reports whether a setting, which may be one for a single listener, restricts clients
+// with this value.
+func isRestrictive(name, value string) bool {
+	for setting, weakest := range restrictiveSettings {
+		if name == setting || strings.HasPrefix(name, listenerPrefix) && strings.HasSuffix(name, "."+setting) {
+			return value != "" && value != weakest && (setting != "ssl.client.auth" || value == "required")
+		}
+	}
+	return false
+}
+
+// keepProtocols adds to kept what lets the listeners of the last start keep their protocols. It
+// returns the names of the listeners of this start.
+func keepProtocols(last []datadir.LastListener, given, kept map[string]string) (names []string) {
+	protocolOf := map[string]string{}
+	for _, l := range last {
+		protocolOf[strings.ToUpper(l.Name)] = l.Protocol
+		names = append(names, l.Name)
+	}
+	// An address without a name would be a new listener, PLAINTEXT. It stands for the former one.
+	if _, hadPlain := protocolOf["PLAINTEXT"]; !hadPlain {
+		if i := slices.IndexFunc(last, func(l datadir.LastListener) bool { return l.Protocol != "PLAINTEXT" }); i >= 0 {
+			for _, setting := range []string{"listeners", "advertised.listeners"} {
+				if named := nameAddresses(given[setting], last[i].Name); named != given[setting] {
+					kept[setting] = named
+				}
+			}
+		}
+	}
+	if text := cmp.Or(kept["listeners"], given["listeners"]); text != "" {
+		names = nil
+		for _, l := range config.SplitList(text) {
+			if name, _, err := splitListener("listeners", l); err == nil {
+				names = append(names, name)
+			}
+		}
+	}
+	now, err := listenerProtocols(given[protocolMapSetting])
+	if err != nil {
+		return names // the start fails with this error later
+	}
+	pairs := config.SplitList(given[protocolMapSetting])
+	isMissing := false
+	for _, name := range names {
+		upper := strings.ToUpper(name)
+		if slices.ContainsFunc(pairs, func(pair string) bool {
+			n, _, _ := strings.Cut(pair, ":")
+			return strings.EqualFold(strings.TrimSpace(n), name)
+		}) {
+			continue
+		}
+		if former := protocolOf[upper]; former != "" && former != "PLAINTEXT" && former != now[upper] {
+			pairs, isMissing = append(pairs, name+":"+former), true
+		} else if now[upper] != "" {
+			pairs = append(pairs, upper+":"+now[upper]) // a map that is not empty must name these too
+		}
+	}
+	if isMissing {
+		kept[protocolMapSetting] = strings.Join(pairs, ",")
+	}
+	return names
+}
+
+// nameAddresses returns a list of listeners in which those without a name have the given one.
+func nameAddresses(text, name string) string {
+	list := config.SplitList(text)
+	if !slices.ContainsFunc(list, func(l string) bool { return !strings.Contains(l, "://") }) {
+		return text
+	}
+	for i, l := range list {
+		if !strings.Contains(l, "://") {
+			list[i] = name + "://" + l
+		}
+	}
+	return strings.Join(list, ",")
+}
+
+// rememberStart writes the protective settings of this start into the data directory, if they have
+// changed. It is called before they take effect, and again when the start has succeeded. Only then
+// are the flags replaced, so that an error can name those that worked.
+func (n *Node) rememberStart(hasSucceeded bool) error {
+	s := datadir.LastStart{Settings: map[string]string{}, Flags: n.last.Flags, IsSecure: n.last.IsSecure}
+	for name, value := range n.config.Settings {
+		if isRestrictive(name, value) || slices.ContainsFunc(config.Protectives, func(p config.Protective) bool { return p.CanBeSafer() && slices.Contains(p.Names, name) }) {
+			s.Settings[name] = value
+		}
+	}
+	for _, e := range n.sockets.endpoints {
+		s.Listeners = append(s.Listeners, datadir.LastListener{Name: e.name, Protocol: e.protocol})
+	}
+	if hasSucceeded {
+		// A start that keeps settings has omitted flags, so those of the start before are the full ones.
+		if len(n.last.kept) == 0 || n.config.Flags != "" {
+			s.Flags = n.config.Flags
+		}
+		// The node goes on enforcing ACLs if the cluster loses this setting; see restoreProtection.
+		if acls, ok := control.Founded(n.metadata.Image(), control.ACLsSetting); ok && cmp.Or(n.config.Settings[control.ACLsSetting], acls) == acls {
+			s.Settings[control.ACLsSetting], s.IsSecure = acls, true
+		}
+	}
+	if reflect.DeepEqual(s, n.last.written) {
+		return nil
+	}
+	n.last.written = s
+	return n.dir.KeepStart(s)
+}
+
+// withLastFlags adds the flags of the last start to an error about the settings of this one.
+func (n *Node) withLastFlags(err error) error {
+	if err == nil || n.last.Flags == "" || n.last.Flags == n.config.Flags {
+		return err
+	}
+	return fmt.Errorf("%w. The last start had %s: give that again, unless you mean to change it", err, n.last.Flags)
+}

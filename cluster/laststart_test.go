@@ -1,0 +1,106 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+// pairsOf parses "a=1 b=2".
+func pairsOf(text string) map[string]string {
+	out := map[string]string{}
+	for pair := range strings.FieldsSeq(text) {
+		name, value, _ := strings.Cut(pair, "=")
+		out[name] = value
+	}
+	return out
+}
+
+func TestOmittedSettingsStayIfTheyWereSafer(t *testing.T) {
+	const protocols = protocolMapSetting + "="
+	for _, c := range []struct{ last, listeners, given, want string }{
+		{last: "log.retention.hours=8760", want: "log.retention.hours=8760"},
+		{last: "log.retention.hours=1"},
+		{last: "log.retention.hours=8760", given: "log.retention.hours=1"},
+		{last: "log.retention.hours=8760", given: "log.retention.ms=1000"},
+		{last: "log.retention.ms=-1 log.retention.hours=24", given: "log.retention.hours=24", want: "log.retention.ms=-1"},
+		{last: "log.retention.hours=-1", want: "log.retention.hours=-1"},
+		{last: "log.cleanup.policy=compact", want: "log.cleanup.policy=compact"},
+		{last: "log.cleanup.policy=compact,delete log.durability=replicated unclean.leader.election.enable=true"},
+		{last: "min.insync.replicas=2 log.flush.interval.ms=10", want: "min.insync.replicas=2 log.flush.interval.ms=10"},
+		{last: "cluster.acls=enforced super.users=User:ANONYMOUS allow.everyone.if.no.acl.found=true", want: "cluster.acls=enforced"},
+		{last: "cluster.acls=enforced", given: "cluster.acls=off"},
+		{last: "cluster.acls=stored"},
+		{last: "authorizer.class.name=" + config.StandardAuthorizer, want: "authorizer.class.name=" + config.StandardAuthorizer},
+		{last: "authorizer.class.name=" + config.StandardAuthorizer, given: "authorizer.class.name="},
+		{last: "admin.security.protocol=SASL_SSL", want: "admin.security.protocol=SASL_SSL"},
+		{listeners: "CLIENT:SSL", want: protocols + "CLIENT:SSL"},
+		{listeners: "PLAINTEXT:SASL_SSL", given: "listeners=:9092", want: protocols + "PLAINTEXT:SASL_SSL"},
+		{listeners: "SSL:SASL_SSL SASL_PLAINTEXT:SASL_PLAINTEXT", want: protocols + "SSL:SASL_SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"},
+		{listeners: "SASL_SSL:SASL_SSL LOCAL:PLAINTEXT"},
+		{listeners: "SSL:SSL", given: "listeners=:9092 advertised.listeners=a:9092", want: "listeners=SSL://:9092 advertised.listeners=SSL://a:9092"},
+		{listeners: "SSL:SSL", given: "listeners=PLAINTEXT://:9092"},
+		{listeners: "CLIENT:SSL", given: protocols + "CLIENT:PLAINTEXT"},
+		{listeners: "SSL:SSL", last: "ssl.client.auth=required", want: "ssl.client.auth=required"},
+		{listeners: "SSL:SSL", last: "listener.name.ssl.ssl.client.auth=required", want: "listener.name.ssl.ssl.client.auth=required"},
+		{listeners: "SSL:SSL", last: "listener.name.ssl.ssl.client.auth=required", given: "listener.name.SSL.ssl.client.auth=none"},
+		{listeners: "SSL:SSL", last: "listener.name.ssl.ssl.client.auth=required", given: "listeners=SASL_SSL://:9092"},
+	} {
+		last := datadir.LastStart{Settings: pairsOf(c.last)}
+		for l := range strings.FieldsSeq(c.listeners) {
+			name, protocol, _ := strings.Cut(l, ":")
+			last.Listeners = append(last.Listeners, datadir.LastListener{Name: name, Protocol: protocol})
+		}
+		if got := omittedSettings(last, pairsOf(c.given)); !maps.Equal(got, pairsOf(c.want)) {
+			t.Errorf("after %q with listeners %q, a start with %q keeps %v, want %q", c.last, c.listeners, c.given, got, c.want)
+		}
+	}
+}
+
+// A node keeps its protection through several starts without settings, or refuses to start.
+func TestAStartWithoutItsSettings(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	var log bytes.Buffer // read only while no node runs
+	start := func(flags, settings string) (inForce map[string]string, err error) {
+		log.Reset()
+		c := Config{Data: dir, Found: flags == "--config first", Flags: flags, Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+			Settings: pairsOf("listeners=127.0.0.1:0 internal.listener=127.0.0.1:0 gossip.listener=127.0.0.1:0 admin.listener=127.0.0.1:0 " + settings)}
+		n, err := Start(t.Context(), c)
+		if err != nil {
+			return nil, err
+		}
+		return n.staticInForce(), n.Stop(context.Background())
+	}
+	const allowed = "super.users=User:root "
+	if _, err := start("--config first", allowed+"log.retention.hours=8760 cluster.acls=enforced delegation.token.secret.key=hunter2"); err != nil {
+		t.Fatal(err)
+	}
+	if stored, err := os.ReadFile(filepath.Join(dir, "laststart.json")); err != nil || bytes.Contains(stored, []byte("hunter2")) {
+		t.Errorf("the directory has %s (%v), want a file without the secret", stored, err)
+	}
+	for range 2 {
+		if _, err := start("", ""); err == nil || !strings.Contains(err.Error(), "--config first") {
+			t.Fatalf("a start without a super user returned %v, want an error with the flags of the last start", err)
+		}
+	}
+	for range 2 {
+		s, err := start("", allowed)
+		if err != nil || s["log.retention.hours"] != "8760" || s["cluster.acls"] != "enforced" || !strings.Contains(log.String(), "log.retention.hours") {
+			t.Fatalf("the node has %v (%v), and logged %q; want the former retention and ACLs, with a warning", s, err, &log)
+		}
+	}
+	for _, given := range []string{"log.retention.hours=24 cluster.acls=off", ""} {
+		if s, err := start("", given); err != nil || s["log.retention.hours"] == "8760" || s["cluster.acls"] == "enforced" {
+			t.Fatalf("with %q the node has %v (%v), want the former values gone", given, s, err)
+		}
+	}
+}
