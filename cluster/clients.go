@@ -18,6 +18,8 @@ import (
 // clients are the listeners for clients, and the handlers of their requests.
 type clients struct {
 	limits    *listen.Limiter            // bounds the connections of clients
+	requests  listen.RequestLimits       // bounds their requests and idle times
+	sessions  *replica.Sessions          // of the fetches of consumers
 	handlers  *api.Broker                // set just before the first listener opens; nil until then
 	serving   atomic.Pointer[api.Broker] // the same handlers, set when all listeners are open; nil until then
 	listeners []*listen.Listener
@@ -79,11 +81,10 @@ func (n *Node) newHandlers() *api.Broker {
 		ProducerIDs:   n.coordinators.producerIDs,
 		Alive:         agent.Alive,
 		MayServeReads: agent.MayServeReads,
-		FetchByRack:   n.settings.StaticText("replica.selector.class") == config.RackAwareSelector,
 		Settings:      control.Settings{Broker: n.settings.Broker, Static: n.staticInForce()},
 		Partitions:    n.partitions.manager, Disk: n.partitions.storage.Set, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions,
 		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now,
-		Sessions: replica.NewSessions(n.settings.atStart.Clients.FetchSessions, maxSessionPartitions(memory.Limit()), time.Now), GroupMemory: listen.NewBudget(groupMemory(memory.Limit())), MaxFetchPartitions: maxSessionPartitions(memory.Limit()) / 4,
+		Sessions: n.clients.sessions, GroupMemory: listen.NewBudget(groupMemory(memory.Limit())), MaxFetchPartitions: maxSessionPartitions(memory.Limit()) / 4,
 		Followers: api.NewFollowers(), LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.sockets.certificates,
 	}
 }
@@ -107,13 +108,13 @@ func (n *Node) listenForClients() {
 			socket = l.stopResetting()
 		}
 		c.listeners = append(c.listeners, listen.Serve(socket, c.handlers, n.sockets.endpoints[i].protection.withProtection(listen.Options{
-			Name: name, MaxProduceFrame: s.RequestMaxBytes, Budget: shared, Log: n.log,
-			IdleTimeout: idleTimeout(s.MaxIdle), Limiter: c.limits, ObserveConnection: n.metrics.ConnectionObserver(name), Observer: n.metrics.RequestObserver(),
+			Name: name, Limits: &c.requests, Budget: shared, Log: n.log,
+			Limiter: c.limits, ObserveConnection: n.metrics.ConnectionObserver(name), Observer: n.metrics.RequestObserver(),
 		})))
 	}
 	n.sockets.clients = nil // the listeners close them
 	c.listeners = append(c.listeners, listen.Serve(n.connections.listener.Streams(rpc.KindFetch), c.handlers, listen.Options{
-		Name: "followers", Log: n.log, Limiter: listen.NewLimiter(listen.Limits{PerIP: maxFollowerConnections}), IdleTimeout: idleTimeout(s.MaxIdle), Observer: n.metrics.RequestObserver(),
+		Name: "followers", Log: n.log, Limiter: listen.NewLimiter(listen.Limits{PerIP: maxFollowerConnections}), Limits: &c.requests, Observer: n.metrics.RequestObserver(),
 	}))
 }
 

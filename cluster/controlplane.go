@@ -122,7 +122,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	controller := lifecycle.NewController(n.quorum, deletions)
 	supervisor := lifecycle.NewSupervisor(lifecycle.SupervisorOptions{
 		Controller: controller, Quorum: n.quorum, Self: n.dir.ID, SessionTimeout: n.settings.atStart.Membership.SessionTimeout,
-		TargetVoters: n.settings.atStart.Controller.Voters, Probe: client.Probe, ReplicaStates: client.ReplicaStates, AwaitMetadata: client.AwaitMetadata,
+		Probe: client.Probe, ReplicaStates: client.ReplicaStates, AwaitMetadata: client.AwaitMetadata,
 		Absences: absences, Settings: n.settings.Settings, Log: n.log, Now: time.Now,
 	})
 	n.controlPlane.controller, n.controlPlane.supervisor = controller, supervisor

@@ -15,10 +15,12 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/gossip"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/memory"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
@@ -30,6 +32,7 @@ type Node struct {
 	log       *slog.Logger
 	testHooks testHooks
 	settings  brokerSettings
+	live      liveSettings
 	run       *runState
 
 	seeds   seeds
@@ -114,6 +117,7 @@ func startWithHooks(ctx context.Context, c Config, hooks testHooks) (*Node, erro
 func newNode(c Config, hooks testHooks) *Node {
 	n := &Node{config: c, log: c.Log, testHooks: hooks, run: newRunState(c.Log)}
 	n.controlPlane.opened = make(chan struct{})
+	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
 	n.clients.limits = listen.NewLimiter(listen.Limits{})
 	n.connections.brokerID.Store(int32(wire.NoBroker))
 	return n

@@ -15,7 +15,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/internal/calls"
 	"github.com/kraftgo/kraftgo/cluster/placement"
-	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -165,7 +164,7 @@ func (n *Node) openPartitions() error {
 	p := placement.New(placement.Options{
 		Broker: n.dir.Broker, Settings: n.settings.Settings, Image: n.metadata.Image, Disk: n.partitions.storage.Set, Partitions: manager, ReportOffline: n.reportMissing,
 		KeepUnknown: n.dir.SetAside, AfterDiscard: n.dir.ConfirmHistory, OnTopicsDeleted: n.coordinators.groups.TopicsDeleted,
-		OnSettings: func(s *settings.Broker) { n.clients.limits.Set(connectionLimits(&s.Clients)) },
+		OnSettings: n.applySettings,
 		Fail:       n.run.fail, Log: n.log,
 	})
 	n.watchPartitions(p)
@@ -182,16 +181,14 @@ func (n *Node) openPartitions() error {
 
 // partitionOptions returns how the partitions of this broker replicate.
 func (n *Node) partitionOptions() replica.Options {
-	agent, client, s := n.agent.Load(), n.connections.client, &n.settings.atStart.Replication
+	agent, client, fetch := n.agent.Load(), n.connections.client, fetchOptions(&n.settings.atStart.Replication)
+	fetch.BrokerEpoch = agent.Epoch
 	return replica.Options{
 		Env: n.partitionEnv(), Links: calls.FollowerLinks{Client: client, Broker: n.dir.Broker}, Log: n.log, Observer: leadershipObserver{&n.coordinators},
 		Alter: func(ctx context.Context, list []replica.Alteration) ([]replica.AlterationResult, error) {
 			return client.AlterISRs(ctx, n.dir.Broker, agent.Epoch(), list)
 		},
-		Fetch: replica.FetchOptions{
-			BrokerEpoch: agent.Epoch, Fetchers: s.Fetchers, MaxWait: s.FetchWaitMax, MaxBytes: s.ResponseMaxBytes, PartitionMaxBytes: s.PartitionMaxBytes,
-			Backoff: s.FetchBackoff, Timeout: s.SocketTimeout,
-		},
+		Fetch: fetch,
 	}
 }
 

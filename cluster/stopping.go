@@ -60,7 +60,7 @@ func (n *Node) handOver(ctx context.Context, quorumFirst bool) {
 	if agent == nil || n.clients.handlers == nil {
 		return
 	}
-	bounded, cancel := context.WithTimeout(ctx, n.settings.atStart.Membership.ShutdownTimeout)
+	bounded, cancel := context.WithTimeout(ctx, n.settingsNow().Membership.ShutdownTimeout)
 	defer cancel()
 	if quorumFirst {
 		n.transferQuorum()

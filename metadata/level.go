@@ -59,6 +59,10 @@ const LevelOfLogDescriptions int16 = 3
 // LevelOfFoundedSettings is the lowest level at which [ResourceCluster] can have settings.
 const LevelOfFoundedSettings int16 = 3
 
+// LevelOfRunningSettings is the lowest level at which every broker applies a change of the settings
+// that release 0.2 reads only at its start.
+const LevelOfRunningSettings int16 = 3
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.

@@ -225,6 +225,9 @@ func (l *Leader) Configure(now time.Duration, d Durability, minInSync int) bool 
 	return l.advanceWatermark(now)
 }
 
+// SetLagMax changes [LeaderConfig.LagMax].
+func (l *Leader) SetLagMax(d time.Duration) { l.lagMax = d }
+
 // UpdateAssignment adopts metadata of the same leader epoch. Metadata with an older partition epoch
 // changes nothing. UpdateAssignment reports whether the high watermark moved.
 func (l *Leader) UpdateAssignment(now time.Duration, a Assignment) bool {

@@ -56,8 +56,6 @@ type Broker struct {
 	Authorizer         *Authorizer    // decides what clients may do; nil: they may do everything
 	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
 	HasLostProtection func() bool
-	// FetchByRack makes consumers fetch from a replica in their rack (replica.selector.class).
-	FetchByRack bool
 	// Alive reports whether this broker has a session with the controller, see
 	// [lifecycle.Agent.Alive].
 	Alive func() bool

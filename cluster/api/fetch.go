@@ -65,7 +65,7 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 		return
 	}
 	f.session, f.isFullFetch = session, full
-	if b.FetchByRack && f.follower == wire.NoBroker {
+	if b.fetchesByRack() && f.follower == wire.NoBroker {
 		f.rack = m.RackID
 	}
 	f.maxBytes = max(0, min(int(m.MaxBytes), b.settingsIn(b.Controller.Image()).Clients.FetchMaxBytes))
@@ -249,7 +249,7 @@ func (f *fetch) read() {
 			// In each leader epoch, a follower does not report what it has synced until it gets a
 			// first response from the leader. Therefore this response must not wait. If consumers
 			// may read from followers, a follower must also get a new high watermark at once.
-			f.respondNow = f.respondNow || o.code == wire.ErrNone && (f.session.NeverSent(t) || t.StartMoved(o.logStart) || f.broker.FetchByRack && t.WatermarkMoved(o.highWatermark))
+			f.respondNow = f.respondNow || o.code == wire.ErrNone && (f.session.NeverSent(t) || t.StartMoved(o.logStart) || f.broker.fetchesByRack() && t.WatermarkMoved(o.highWatermark))
 		}
 		f.bytes += o.size
 		f.available += o.available
@@ -508,7 +508,7 @@ func (f *fetch) startWait() (waits, cancelled bool) {
 			if !f.results[i].isHeldBack {
 				w.WatchEnd(p, t.Offset, f.results[i].logStart)
 			}
-			if f.broker.FetchByRack {
+			if f.broker.fetchesByRack() {
 				w.Watch(p, f.results[i].highWatermark)
 			}
 		default:
@@ -558,3 +558,6 @@ func (f *fetch) resume(mustRespond bool) {
 func (f *fetch) refuse(code wire.ErrorCode) {
 	f.request.Reply(&message.FetchResponse{ErrorCode: code})
 }
+
+// fetchesByRack reports whether consumers fetch from a replica in their rack.
+func (b *Broker) fetchesByRack() bool { return b.settingsIn(b.Controller.Image()).Clients.FetchByRack }

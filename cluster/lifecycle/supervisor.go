@@ -23,7 +23,6 @@ type SupervisorOptions struct {
 	Quorum         *quorum.Quorum
 	Self           wire.UUID // the id of this node's data directory
 	SessionTimeout time.Duration
-	TargetVoters   int // how many voters the quorum gets, if there are enough brokers
 	// Probe dials a broker, and reports whether the process that registered as b is alive. That
 	// process is certainly dead if no process listens at the broker's address, or if another
 	// process listens there. An error means that the result is not clear.

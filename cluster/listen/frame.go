@@ -118,7 +118,7 @@ func (s *frameSource) frameSize(have []byte) (size int, ok bool, err error) {
 	}
 	limit := s.conn.listener.opts.MaxOtherFrame
 	if s.isProduce(have) {
-		limit = s.conn.listener.opts.MaxProduceFrame
+		limit = s.conn.listener.opts.maxProduceFrame()
 	}
 	if !s.conn.isKnown() {
 		limit = min(limit, maxSetupFrame)

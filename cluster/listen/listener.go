@@ -173,14 +173,17 @@ func (s *Listener) removeConn(c *Conn) {
 //   - has disconnected, which the reader does not notice while it waits.
 func (s *Listener) sweep() {
 	defer s.running.Done()
-	period := max(min(s.opts.IdleTimeout, s.opts.WriteTimeout, s.opts.PartialTimeout, s.opts.SetupTimeout)/10, 10*time.Millisecond)
-	tick := time.NewTicker(period)
+	period := func() time.Duration {
+		return max(min(s.opts.idleTimeout(), s.opts.WriteTimeout, s.opts.PartialTimeout, s.opts.SetupTimeout)/10, 10*time.Millisecond)
+	}
+	tick := time.NewTicker(period())
 	defer tick.Stop()
 	for {
 		select {
 		case <-s.stop:
 			return
 		case now := <-tick.C:
+			tick.Reset(period())
 			for _, c := range s.openConns() {
 				if c.isAbandoned() {
 					c.close()
@@ -209,7 +212,7 @@ func (c *Conn) timeoutReason(now time.Time) string {
 	c.mu.Lock()
 	busy := c.hasPendingLocked()
 	c.mu.Unlock()
-	if !busy && now.Sub(time.Unix(0, c.lastActive.Load())) > o.IdleTimeout {
+	if !busy && now.Sub(time.Unix(0, c.lastActive.Load())) > o.idleTimeout() {
 		return "idle (connections.max.idle.ms)"
 	}
 	return ""

@@ -12,16 +12,17 @@ import (
 
 // Options configure a listener. A field that is zero takes the default in brackets.
 type Options struct {
-	Name            string        // of the listener, as brokers advertise it ["PLAINTEXT"]
-	MaxProduceFrame int           // bytes of a Produce request [100 MiB]
-	MaxOtherFrame   int           // bytes of any other request [8 MiB]
-	MaxPipelined    int           // requests of one connection in work [64]
-	Limiter         *Limiter      // of connections [one with the defaults of Limits]
-	IdleTimeout     time.Duration // without a request in work, and without a byte read or written [10 min]
-	WriteTimeout    time.Duration // for the write of a batch of responses; see minProgressBytes [30 s]
-	BudgetWait      time.Duration // for a frame that waits until bytes of Budget are free [10 s]
-	PartialTimeout  time.Duration // from the first byte of a frame to its last; see minProgressBytes [30 s]
-	Budget          *Budget       // limits the bytes of requests in work; listeners may share it [64 MiB]
+	Name            string         // of the listener, as brokers advertise it ["PLAINTEXT"]
+	Limits          *RequestLimits // replaces two of the following options while the listener runs [none]
+	MaxProduceFrame int            // bytes of a Produce request [100 MiB]
+	MaxOtherFrame   int            // bytes of any other request [8 MiB]
+	MaxPipelined    int            // requests of one connection in work [64]
+	Limiter         *Limiter       // of connections [one with the defaults of Limits]
+	IdleTimeout     time.Duration  // without a request in work, and without a byte read or written [10 min]
+	WriteTimeout    time.Duration  // for the write of a batch of responses; see minProgressBytes [30 s]
+	BudgetWait      time.Duration  // for a frame that waits until bytes of Budget are free [10 s]
+	PartialTimeout  time.Duration  // from the first byte of a frame to its last; see minProgressBytes [30 s]
+	Budget          *Budget        // limits the bytes of requests in work; listeners may share it [64 MiB]
 	// SetupBudget takes the place of Budget for clients that are not authenticated yet. So they
 	// cannot hold the memory that other clients need [a sixteenth of Budget, at least 1 MiB].
 	SetupBudget *Budget

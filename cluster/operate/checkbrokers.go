@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // equalSettings are settings that should be the same on all brokers. Otherwise the result of a
@@ -66,7 +68,7 @@ func (f *findings) assessBrokerSettings(o *Observations, id int32, settings valu
 	if okLag && okWait && lag <= wait {
 		add(Critical, "lag-below-wait", "replicas leave and join the ISR all the time, while there is little to replicate",
 			fmt.Sprintf("replica.lag.time.max.ms is %d, and a fetch of a follower may wait for replica.fetch.wait.max.ms, which is %d", lag, wait),
-			"set replica.lag.time.max.ms=30000, its default, in the settings file of each broker")
+			o.howToSet("replica.lag.time.max.ms=30000")+", its default")
 	}
 	replicas, ok := settings.number("default.replication.factor")
 	if !ok {
@@ -79,7 +81,7 @@ func (f *findings) assessBrokerSettings(o *Observations, id int32, settings valu
 			fmt.Sprintf("it is %d, and default.replication.factor is %d: %s", least, replicas, whyMinInSyncTooHigh), fmt.Sprintf("'kraftgo config set brokers min.insync.replicas=%d'", max(1, replicas-1)))
 	case replicas == 1 && len(o.Brokers) > 2:
 		add(Note, "default-single-replica", "new topics have one replica, unless a request asks for more",
-			"default.replication.factor is 1", "set default.replication.factor=3 in the settings file of each broker, or create topics with --replicas 3")
+			"default.replication.factor is 1", o.howToSet("default.replication.factor=3")+", or create topics with --replicas 3")
 	case replicas > int64(len(o.Brokers)) && !o.isKraftgo():
 		add(Critical, "default-replicas-too-many", "new topics with default settings cannot be created",
 			fmt.Sprintf("default.replication.factor is %d, and there are %d brokers", replicas, len(o.Brokers)), "start more brokers, or lower the setting")
@@ -93,6 +95,15 @@ func (f *findings) assessBrokerSettings(o *Observations, id int32, settings valu
 				fmt.Sprintf("%sreplication.factor is %d, and there are %d brokers", prefix, replicas, len(o.Brokers)), "start more brokers, or lower the setting")
 		}
 	}
+}
+
+// howToSet returns how all brokers get a setting, written as NAME=VALUE, that Apache Kafka and
+// release 0.2 read only at their start.
+func (o *Observations) howToSet(setting string) string {
+	if level := o.Features.Feature(LevelFeature); level != nil && level.Finalized >= metadata.LevelOfRunningSettings {
+		return "'kraftgo config set brokers " + setting + "'"
+	}
+	return "set " + setting + " in the settings file of each broker"
 }
 
 // assessRacks adds what is wrong with how the brokers are spread over hosts and racks, and the

@@ -156,7 +156,7 @@ func (c *Client) ChangeSettings(ctx context.Context, r Resource, changes []Setti
 	}
 	for _, answer := range response.Resources {
 		err := wrapCode(doing, answer.ErrorCode, answer.ErrorMessage)
-		if err != nil && answer.ErrorMessage != nil && strings.HasPrefix(*answer.ErrorMessage, notDynamic) {
+		if err != nil && answer.ErrorMessage != nil && strings.HasPrefix(*answer.ErrorMessage, notDynamic) && !strings.Contains(*answer.ErrorMessage, LevelFeature) {
 			return refuse("%w. A broker reads these settings only when it starts: change them in its settings file or command line, and start it again", err)
 		}
 		if err != nil {

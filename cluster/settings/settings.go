@@ -33,10 +33,11 @@ type Broker struct {
 	Transactions Transactions
 	Cleaner      Cleaner
 	Scrubber     Scrubber
+	LogLevel     string
 }
 
-// Membership has the settings of a broker's heartbeats and its shutdown. They are read only when
-// the node starts.
+// Membership has the settings of a broker's heartbeats and its shutdown. Those of heartbeats are
+// read only when the node starts.
 type Membership struct {
 	HeartbeatInterval, SessionTimeout, ShutdownTimeout time.Duration
 }
@@ -53,7 +54,8 @@ type Replication struct {
 	DirectoryMoveRate                          float64 // bytes a second
 }
 
-// Storage has the settings of the log directory. They are read only when the node starts.
+// Storage has the settings of the log directory. HangTimeout and WALBytes are read only when the
+// node starts.
 type Storage struct {
 	CheckpointInterval, RetentionCheckInterval, HangTimeout time.Duration
 	WALBytes                                                int64
@@ -72,6 +74,8 @@ type Clients struct {
 	// StoredACLs is true if clients can create and list ACLs, but the ACLs have no effect
 	// (cluster.acls=stored).
 	StoredACLs bool
+	// FetchByRack makes consumers fetch from a replica in their rack (replica.selector.class).
+	FetchByRack bool
 }
 
 // Topics has the settings of new topics.
@@ -104,7 +108,7 @@ type Controller struct {
 	ReplicaRebuildAfter    time.Duration
 }
 
-// Groups has the settings of the coordinator of groups. They are read only when the node starts.
+// Groups has the settings of the coordinator of groups.
 type Groups struct {
 	InitialRebalanceDelay, MinSessionTimeout, MaxSessionTimeout time.Duration
 	MaxSize, MaxMetadataBytes                                   int
@@ -151,7 +155,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			MaxConnectionsOfIP: config.ConnectionOverrides(s.Text(m, "max.connections.per.ip.overrides")), MaxIdle: duration("connections.max.idle.ms"),
 			RequestMaxBytes: number("socket.request.max.bytes"), QueuedMaxBytes: s.Int(m, "queued.max.request.bytes"), FetchMaxBytes: number("fetch.max.bytes"),
 			FetchSessions: number("max.incremental.fetch.session.cache.slots"), PartitionsPerDescription: number("max.request.partition.size.limit"),
-			StoredACLs: s.Text(m, "cluster.acls") == "stored",
+			StoredACLs: s.Text(m, "cluster.acls") == "stored", FetchByRack: s.Text(m, "replica.selector.class") == config.RackAwareSelector,
 		},
 		Topics: Topics{
 			Partitions: int32(number("num.partitions")), ReplicationFactor: int16(number("default.replication.factor")),
@@ -177,7 +181,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			OffsetsRetention:      config.Milliseconds(60_000 * s.Int(m, "offsets.retention.minutes")),
 			OffsetsRetentionCheck: duration("offsets.retention.check.interval.ms"),
 		},
-		Cleaner: cleanerOf(s, m), Scrubber: Scrubber{Interval: duration("cluster.disk.scrub.ms")},
+		Cleaner: cleanerOf(s, m), Scrubber: Scrubber{Interval: duration("cluster.disk.scrub.ms")}, LogLevel: s.Text(m, "log.level"),
 	}
 }
 

@@ -142,6 +142,9 @@ func New(id string, c Config) *Group {
 	}
 }
 
+// SetConfig changes the limits of the group. Members that it has stay.
+func (g *Group) SetConfig(c Config) { g.config = c }
+
 // Load returns the group that a GroupMetadata record describes. The sessions of its members begin
 // now.
 func Load(id string, c Config, v *record.GroupMetadataValue, now time.Duration) *Group {

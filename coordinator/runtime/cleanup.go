@@ -82,7 +82,7 @@ func (s *groupShard) cleanupGroup(store *kv.Partition, id string, now group.Step
 		}
 		o := groupInfo
 		o.IsSubscribed = subscribed[topic]
-		if offset.Expired(v, o, now.Wall, s.c.opts.Config.OffsetsRetention) {
+		if offset.Expired(v, o, now.Wall, s.c.config().OffsetsRetention) {
 			return true
 		}
 		kept++

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/storage/kv"
@@ -13,6 +14,8 @@ import (
 
 // Coordinator is the group coordinator of one broker. Any goroutine may call its methods.
 type Coordinator struct {
+	changedConfig atomic.Pointer[Config] // nil: that of the options counts
+
 	shard.ReplicaWatcher // of __consumer_offsets
 
 	opts    Options
@@ -51,6 +54,24 @@ func (c *Coordinator) TopicsDeleted() {
 		s.nextTopicCleanup = 0
 		s.WakeAt(0)
 	})
+}
+
+// SetConfig changes the settings. A group has the new limits from its next JoinGroup request on.
+func (c *Coordinator) SetConfig(config Config) {
+	c.changedConfig.Store(&config)
+	c.driver.Post(func(m shard.Machine) {
+		s := m.(*groupShard)
+		s.nextCleanup = min(s.nextCleanup, s.now().Now+config.OffsetsRetentionCheck)
+		s.WakeAt(s.nextCleanup)
+	})
+}
+
+// config returns the settings that are in force.
+func (c *Coordinator) config() *Config {
+	if config := c.changedConfig.Load(); config != nil {
+		return config
+	}
+	return &c.opts.Config
 }
 
 // Close stops all shards, which refuse the waiting requests. It returns when no goroutine of the

@@ -66,6 +66,7 @@ func (c *Coordinator) Join(caller Caller, m *message.JoinGroupRequest, reply fun
 		}
 		j.StepTime, j.To = s.now(), s.newToken()
 		s.joins[j.To] = reply
+		g.SetConfig(s.groupConfig())
 		s.runEffects(g, g.Join(j))
 	}, refuse)
 }

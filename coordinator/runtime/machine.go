@@ -90,7 +90,7 @@ func (s *groupShard) Load(store *kv.Partition) error {
 		}
 	}
 	now := s.now().Now
-	s.nextCleanup = now + s.c.opts.Config.OffsetsRetentionCheck
+	s.nextCleanup = now + s.c.config().OffsetsRetentionCheck
 	s.nextTopicCleanup = now // topics may have been deleted while the partition had no coordinator
 	for _, g := range s.groups {
 		s.noteNextDue(g)
@@ -100,7 +100,7 @@ func (s *groupShard) Load(store *kv.Partition) error {
 }
 
 func (s *groupShard) groupConfig() group.Config {
-	c := s.c.opts.Config
+	c := s.c.config()
 	return group.Config{InitialRebalanceDelay: c.InitialRebalanceDelay, MinSessionTimeout: c.MinSessionTimeout, MaxSessionTimeout: c.MaxSessionTimeout, MaxSize: c.MaxSize}
 }
 
@@ -125,7 +125,7 @@ func (s *groupShard) Wake() {
 	}
 	if s.nextCleanup <= now.Now {
 		s.startCleanup()
-		s.nextCleanup = now.Now + s.c.opts.Config.OffsetsRetentionCheck
+		s.nextCleanup = now.Now + s.c.config().OffsetsRetentionCheck
 	}
 	s.WakeAt(min(s.nextCleanup, s.nextTopicCleanup, s.nextGroupDue))
 }

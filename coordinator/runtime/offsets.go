@@ -60,7 +60,7 @@ func (c *Coordinator) commitOffsets(caller Caller, p shard.Producer, m *message.
 			answerAll(code)
 			return
 		}
-		maxBytes := c.opts.Config.MaxMetadataBytes
+		maxBytes := c.config().MaxMetadataBytes
 		fits := func(p *message.OffsetCommitRequestPartition) bool {
 			return p.CommittedMetadata == nil || len(*p.CommittedMetadata) <= maxBytes || javaLength(*p.CommittedMetadata) <= maxBytes
 		}

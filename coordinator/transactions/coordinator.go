@@ -1,10 +1,12 @@
 package transactions
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
@@ -49,6 +51,8 @@ type Options struct {
 // Coordinator is the transaction coordinator of one broker. Package txn decides what happens, and
 // the Coordinator carries it out. Any goroutine may call its methods.
 type Coordinator struct {
+	changedExpiryCheck atomic.Int64 // replaces Options.ExpiryCheck, unless it is 0
+
 	shard.ReplicaWatcher // of __transaction_state
 
 	opts    Options
@@ -102,4 +106,19 @@ func (c *Coordinator) runOnShard(name string, f func(m *machine), refuse func(co
 		return
 	}
 	c.driver.Submit(shard.PartitionOf(name, n), func(m shard.Machine) { f(m.(*machine)) }, refuse)
+}
+
+// SetExpiryCheck changes [Options.ExpiryCheck].
+func (c *Coordinator) SetExpiryCheck(d time.Duration) {
+	c.changedExpiryCheck.Store(int64(d))
+	c.driver.Post(func(of shard.Machine) {
+		m := of.(*machine)
+		now, _ := m.Now()
+		m.nextExpiry = min(m.nextExpiry, now+d)
+		m.WakeAt(m.nextExpiry)
+	})
+}
+
+func (c *Coordinator) expiryCheck() time.Duration {
+	return cmp.Or(time.Duration(c.changedExpiryCheck.Load()), c.opts.ExpiryCheck)
 }

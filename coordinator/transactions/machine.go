@@ -75,7 +75,7 @@ func (m *machine) Load(store *kv.Partition) error {
 		return err
 	}
 	now, _ := m.Now()
-	m.nextExpiry = now + m.c.opts.ExpiryCheck
+	m.nextExpiry = now + m.c.expiryCheck()
 	m.WakeAt(now)
 	return nil
 }
@@ -166,7 +166,7 @@ func (m *machine) Wake() {
 	}
 	if m.nextExpiry <= now {
 		m.removeExpired(wall)
-		m.nextExpiry = now + m.c.opts.ExpiryCheck
+		m.nextExpiry = now + m.c.expiryCheck()
 	}
 	m.WakeAt(m.nextExpiry)
 }

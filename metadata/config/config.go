@@ -106,6 +106,9 @@ type Key struct {
 	Verify      func(string) string // returns what is wrong with the value of a string or list, or "" if it is valid; nil: any value is valid
 	OneOf       []string            // the valid values of a string or of the elements of a list; nil: any value is valid
 	Dynamic     Dynamic
+	// WasReadOnly says that release 0.2 reads the setting only at the start. So it can be changed
+	// only in a cluster whose level excludes that release.
+	WasReadOnly bool
 	// Synonyms are the broker settings from which the default of a topic setting comes. The first
 	// one that is set gives the default.
 	Synonyms []Synonym

@@ -1,6 +1,8 @@
 package control
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -71,16 +73,19 @@ func (s Settings) TopicValues(m *metadata.Image, topic string, k *config.Key) []
 	if v, ok := m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic})[k.Name]; ok {
 		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceTopic})
 	}
+	isOwn := len(out) > 0
 	for _, synonym := range k.Synonyms {
-		bk := config.Lookup(config.Broker, synonym.Name)
-		for _, v := range s.BrokerValues(m, bk) {
-			if v.Null {
-				continue
+		for _, v := range s.BrokerValues(m, config.Lookup(config.Broker, synonym.Name)) {
+			if !v.Null {
+				out = append(out, v)
 			}
-			if len(out) == 0 {
-				v.Value = multiply(v.Value, synonym.Multiply)
-			}
-			out = append(out, v)
+		}
+	}
+	// What was set while the brokers run overrides what was given at the start, in whichever unit.
+	slices.SortStableFunc(out, func(a, b Value) int { return cmp.Compare(min(a.Source, SourceStatic), min(b.Source, SourceStatic)) })
+	for _, synonym := range k.Synonyms {
+		if !isOwn && len(out) > 0 && synonym.Name == out[0].Name {
+			out[0].Value = multiply(out[0].Value, synonym.Multiply)
 		}
 	}
 	if len(out) == 0 {

@@ -257,6 +257,9 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 	if k.Dynamic == config.ReadOnly {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s)", name)
 	}
+	if k.WasReadOnly && m.Level() < metadata.LevelOfRunningSettings {
+		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s): %v", name, &metadata.LevelTooLowError{Needs: metadata.LevelOfRunningSettings, Finalized: m.Level()})
+	}
 	if k.Dynamic == config.OneBroker && r.Name == "" {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: [%s]", name)
 	}

@@ -71,8 +71,8 @@ const maxWaitDoublings = 2
 // after which a lagging follower leaves the ISR. It is doubled to an hour at most, since a much
 // longer wait does not fit into the request.
 func (f *fetcher) maxWait() time.Duration {
-	d := f.owner.opts.MaxWait
-	return max(d, min(d<<f.idleResponses, f.owner.env.LagMax/4, time.Hour))
+	d := f.owner.limits().MaxWait
+	return max(d, min(d<<f.idleResponses, f.owner.env.lagMax()/4, time.Hour))
 }
 
 // fetchState is the state of one partition in the fetcher and its session.
@@ -104,7 +104,7 @@ func (f *fetcher) add(p *Partition) {
 		// The fetch that waits at the leader does not include this partition. The leader must
 		// complete that fetch now, so that the next one can include the partition.
 		f.owner.running.Go(func() {
-			ctx, cancel := context.WithTimeout(f.owner.ctx, f.owner.opts.MaxWait)
+			ctx, cancel := context.WithTimeout(f.owner.ctx, f.owner.limits().MaxWait)
 			defer cancel()
 			if err := f.owner.links.Nudge(ctx, f.leader, session, epoch); err != nil {
 				f.owner.log.Debug("could not ask the partition leader to complete a waiting fetch", "leader", f.leader, "error", err)
@@ -158,7 +158,7 @@ func (f *fetcher) run() {
 			f.backoff = 0
 			continue
 		}
-		f.backoff = min(max(2*f.backoff, 10*time.Millisecond), f.owner.opts.Backoff)
+		f.backoff = min(max(2*f.backoff, 10*time.Millisecond), f.owner.limits().Backoff)
 		if time.Since(f.lastLogged) > 5*time.Second {
 			f.lastLogged = time.Now()
 			f.owner.log.Info("could not reach a partition leader; retrying", "leader", f.leader, "error", err)
@@ -176,7 +176,7 @@ func (f *fetcher) hasPartitions() bool {
 // fetchUntilError fetches over one connection until the connection fails. It returns nil if there
 // is no partition left.
 func (f *fetcher) fetchUntilError() error {
-	ctx, cancel := context.WithTimeout(f.owner.ctx, f.owner.opts.Timeout)
+	ctx, cancel := context.WithTimeout(f.owner.ctx, f.owner.limits().Timeout)
 	link, err := f.owner.links.Dial(ctx, f.leader)
 	cancel()
 	if err != nil {
@@ -226,7 +226,7 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 	session, epoch := f.mu.session, f.mu.epoch
 	f.mu.inFlight = true
 	f.mu.Unlock()
-	o, maxWait := &f.owner.opts, f.maxWait()
+	o, maxWait := f.owner.limits(), f.maxWait()
 	m := &message.FetchRequest{
 		ReplicaID: wire.NoBroker, MaxWaitMs: int32(maxWait.Milliseconds()), MinBytes: 1, MaxBytes: o.MaxBytes, SessionID: session, SessionEpoch: epoch,
 		DescribeLogs: f.owner.env.describesLogs(),
@@ -324,7 +324,7 @@ func (f *fetcher) addForgotten(m *message.FetchRequest) {
 // roundTrip sends one request and handles the response.
 func (f *fetcher) roundTrip(link Link, watch *watchdog, m *message.FetchRequest) error {
 	m.ReplicaState = message.FetchRequestReplicaState{ReplicaID: f.owner.env.Broker, ReplicaEpoch: f.owner.opts.BrokerEpoch()}
-	watch.begin(f.maxWait() + f.owner.opts.Timeout)
+	watch.begin(f.maxWait() + f.owner.limits().Timeout)
 	response, err := link.Fetch(m)
 	watch.end()
 	f.mu.Lock()
@@ -389,13 +389,13 @@ func (f *fetcher) handlePartition(now time.Time, key wire.TopicIDPartition, a *m
 	switch {
 	case err != nil:
 		f.owner.log.Error("could not follow the partition leader; retrying", "partition", s.partition.Name, "leader", f.leader, "error", err)
-		s.backoff = f.owner.opts.Backoff
+		s.backoff = f.owner.limits().Backoff
 		if errors.Is(err, errBadRecords) && f.owner.env.OnBadRecords != nil {
 			f.owner.env.OnBadRecords(s.partition, f.leader, s.request.Offset)
 		}
 	case kind == replication.Retry, kind == replication.Wait:
 		f.owner.log.Debug("partition leader refused a fetch; retrying", "partition", s.partition.Name, "leader", f.leader, "code", a.ErrorCode.String())
-		s.backoff = min(max(2*s.backoff, 2*time.Millisecond), f.owner.opts.Backoff)
+		s.backoff = min(max(2*s.backoff, 2*time.Millisecond), f.owner.limits().Backoff)
 	case kind == replication.ClearLog && response.Source != nil:
 		f.owner.log.Info("emptied the log to copy it again: the partition leader has removed tombstones or markers that it lacks", "partition", s.partition.Name, "leader", f.leader,
 			"fetched_from", s.request.Offset, "removed_below", response.Source.RemovedBelow)

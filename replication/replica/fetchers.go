@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/wire"
@@ -87,6 +88,7 @@ type fetcherSet struct {
 	env     *Env
 	links   Links
 	opts    FetchOptions
+	changed atomic.Pointer[FetchOptions] // replaces the times and sizes in opts; nil: they count
 	log     *slog.Logger
 	running sync.WaitGroup
 
@@ -165,6 +167,14 @@ func (s *fetcherSet) assignLocked(p *Partition, leader wire.BrokerID) {
 	}
 	s.fetcherOf[p] = f
 	f.add(p)
+}
+
+// limits returns the options with the times and sizes that are in force.
+func (s *fetcherSet) limits() *FetchOptions {
+	if o := s.changed.Load(); o != nil {
+		return o
+	}
+	return &s.opts
 }
 
 // setCount changes the number of fetchers for each leader (num.replica.fetchers).

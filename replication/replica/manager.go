@@ -78,6 +78,8 @@ type Manager struct {
 	alterer  *alterer
 	stop     context.CancelFunc
 	running  sync.WaitGroup
+	// lagMaxChanged has a token when reconsiderLoop must change its period.
+	lagMaxChanged chan struct{}
 
 	mu         sync.RWMutex // a leaf lock
 	partitions map[wire.TopicIDPartition]*Partition
@@ -94,7 +96,7 @@ func NewManager(o Options) *Manager {
 	m := &Manager{
 		env: &o.Env, disk: o.Disk, log: o.Log, observer: o.Observer,
 		partitions: map[wire.TopicIDPartition]*Partition{}, byTopic: map[wire.TopicID]map[wire.Partition]*Partition{}, topics: map[string]wire.TopicID{},
-		traffic: map[wire.TopicID]*Traffic{},
+		traffic: map[wire.TopicID]*Traffic{}, lagMaxChanged: make(chan struct{}, 1),
 	}
 	var ctx context.Context
 	ctx, m.stop = context.WithCancel(context.Background())
@@ -115,13 +117,30 @@ func (m *Manager) Close() {
 	m.running.Wait()
 }
 
+// SetTimings changes [Env.LagMax], and the times and sizes of [Options.Fetch].
+func (m *Manager) SetTimings(lagMax time.Duration, o FetchOptions) {
+	m.fetchers.changed.Store(new(o.withDefaults()))
+	if lagMax == m.env.lagMax() {
+		return
+	}
+	m.env.changedLagMax.Store(int64(lagMax))
+	select {
+	case m.lagMaxChanged <- struct{}{}:
+	default:
+	}
+}
+
 // reconsiderLoop calls Reconsider twice in each period of LagMax, as Kafka does, to find followers
 // that lag.
 func (m *Manager) reconsiderLoop(ctx context.Context) {
-	tick := time.NewTicker(max(m.env.LagMax/2, 10*time.Millisecond))
+	period := func() time.Duration { return max(m.env.lagMax()/2, 10*time.Millisecond) }
+	tick := time.NewTicker(period())
 	defer tick.Stop()
 	for {
 		select {
+		case <-m.lagMaxChanged:
+			tick.Reset(period())
+			m.Reconsider()
 		case <-tick.C:
 			m.Reconsider()
 		case <-ctx.Done():

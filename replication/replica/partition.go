@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,14 +66,23 @@ type Env struct {
 	briefFetchLimiter                            *burst.Limiter
 	sendThrottle, fetchThrottle, rebuildThrottle *Throttle
 	moveShare                                    *atomic.Int32 // percent of the time: see MoveShare in [Rates]
+	changedLagMax                                *atomic.Int64 // replaces LagMax, unless it is 0
 }
 
 // prepare creates the values that the partitions of an Env share.
 func (e *Env) prepare() {
 	e.shrinks, e.expands, e.briefFetchLimiter = new(atomic.Int64), new(atomic.Int64), new(burst.Limiter)
 	e.sendThrottle, e.fetchThrottle, e.rebuildThrottle = newThrottle(e.Now), newThrottle(e.Now), newThrottle(e.Now)
-	e.moveShare = new(atomic.Int32)
+	e.moveShare, e.changedLagMax = new(atomic.Int32), new(atomic.Int64)
 	e.moveShare.Store(100)
+}
+
+// lagMax returns the value of LagMax that is in force.
+func (e *Env) lagMax() time.Duration {
+	if e.changedLagMax == nil {
+		return e.LagMax
+	}
+	return cmp.Or(time.Duration(e.changedLagMax.Load()), e.LagMax)
 }
 
 // NewSingleBrokerEnv returns an Env for the partitions of a broker without other brokers. Its calls
@@ -218,7 +228,7 @@ func (p *Partition) Lead(a replication.Assignment) {
 	p.mu.follower, p.mu.leaderID = nil, wire.NoBroker
 	p.mu.leader = replication.NewLeader(replication.LeaderConfig{
 		ID: p.env.Broker, Assigned: a, OwnMarks: own, HighWatermark: max(wire.Offset(p.watermark.Load()), p.log.Start()),
-		Durability: s.Durability, MinInSync: s.MinInSync, LagMax: p.env.LagMax, Eligible: p.env.Eligible, Now: p.env.Now(),
+		Durability: s.Durability, MinInSync: s.MinInSync, LagMax: p.env.lagMax(), Eligible: p.env.Eligible, Now: p.env.Now(),
 	})
 	p.mu.notifiedEnd = own.End
 	woken := p.updateMarksLocked()
@@ -412,6 +422,9 @@ func (p *Partition) LogSynced(wire.Offset) {
 // again and got another broker epoch.
 func (p *Partition) Reconsider() {
 	p.mu.Lock()
+	if p.mu.leader != nil {
+		p.mu.leader.SetLagMax(p.env.lagMax())
+	}
 	woken := p.updateMarksLocked()
 	repeat := p.mu.follower != nil && (!p.mu.inSync || p.HighWatermark() < p.log.Durable())
 	p.mu.Unlock()

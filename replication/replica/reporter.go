@@ -130,7 +130,7 @@ func (r *reporter) run() {
 		if len(reports) == 0 {
 			continue
 		}
-		bounded, cancel := context.WithTimeout(ctx, r.owner.opts.Timeout)
+		bounded, cancel := context.WithTimeout(ctx, r.owner.limits().Timeout)
 		err := r.owner.links.Report(bounded, r.leader, r.owner.opts.BrokerEpoch(), reports, r.reportAll)
 		cancel()
 		if err == nil {
@@ -150,7 +150,7 @@ func (r *reporter) run() {
 
 // nextPause returns the pause after another failure.
 func (r *reporter) nextPause(pause time.Duration) time.Duration {
-	return min(max(2*pause, 5*time.Millisecond), r.owner.opts.Backoff)
+	return min(max(2*pause, 5*time.Millisecond), r.owner.limits().Backoff)
 }
 
 // sleep waits for d. It returns false if ctx ended.

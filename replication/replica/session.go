@@ -152,6 +152,13 @@ func NewSessions(maxSessions, partitions int, now func() time.Time) *Sessions {
 	return &Sessions{maxSessions: maxSessions, maxPartitions: partitions, sessions: map[int32]*Session{}, now: now}
 }
 
+// SetMaxSessions changes how many sessions there may be. Sessions that exist stay.
+func (c *Sessions) SetMaxSessions(n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.maxSessions = n
+}
+
 // Len returns the number of sessions.
 func (c *Sessions) Len() int {
 	c.mu.Lock()

@@ -59,7 +59,7 @@ func (m *maintainer) checkpointSlowly() error {
 		return m.checkpointLogs(dirty, m.d.options.Syncers)
 	}
 	var errs []error
-	pause := m.d.options.CheckpointInterval / time.Duration(intervalDivisor*max(1, len(dirty)))
+	pause := m.d.intervals().Checkpoint / time.Duration(intervalDivisor*max(1, len(dirty)))
 	for list := range slices.Chunk(dirty, logsPerPointWrite) {
 		results := make([]checkpointResult, 0, len(list))
 		for _, r := range list {

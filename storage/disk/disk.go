@@ -57,6 +57,8 @@ type Disk struct {
 	recoveryPoints map[string]wire.Offset
 	logStarts      map[string]wire.Offset
 
+	changedIntervals atomic.Pointer[Intervals] // nil: those of the options count
+
 	maintainer maintainer
 	cleaner    *cleaner
 	freer      *spaceFreer

@@ -102,11 +102,11 @@ func (d *Disk) markDirty(r *replica) {
 	m.mu.dirty = append(m.mu.dirty, r)
 	wakesEarlier := m.mu.checkpointAt.IsZero()
 	if wakesEarlier {
-		m.mu.checkpointAt = now.Add(d.options.CheckpointInterval)
+		m.mu.checkpointAt = now.Add(d.intervals().Checkpoint)
 	}
 	// If the checkpoint comes first, it checks the retention too.
-	if d.options.RetentionInterval < d.options.CheckpointInterval {
-		wakesEarlier = m.scheduleLocked(r, now.Add(d.options.RetentionInterval)) || wakesEarlier
+	if d.intervals().Retention < d.intervals().Checkpoint {
+		wakesEarlier = m.scheduleLocked(r, now.Add(d.intervals().Retention)) || wakesEarlier
 	}
 	m.mu.Unlock()
 	if wakesEarlier {
@@ -284,14 +284,14 @@ func (m *maintainer) maintainLog(r *replica) {
 		}
 		return
 	}
-	earliest := d.options.Now().Add(d.options.RetentionInterval)
+	earliest := d.options.Now().Add(d.intervals().Retention)
 	at, ok := r.log.RetentionDue()
 	if ok && at.Before(earliest) {
 		at = earliest
 	}
 	// If records were appended since the last checkpoint, the log may be too large by the next
 	// check.
-	if r.dirty.Load() && d.options.RetentionInterval < d.options.CheckpointInterval {
+	if r.dirty.Load() && d.intervals().Retention < d.intervals().Checkpoint {
 		at, ok = earliest, true
 	}
 	if ok && (next.IsZero() || at.Before(next)) {

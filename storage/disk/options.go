@@ -103,9 +103,9 @@ func (o Options) withDefaults() Options {
 	o.Syncers = cmp.Or(o.Syncers, 32)
 	o.Openers = cmp.Or(o.Openers, 4*runtime.GOMAXPROCS(0))
 	o.OpenFiles = cmp.Or(o.OpenFiles, storage.DefaultOpenFiles)
-	o.CheckpointInterval = cmp.Or(o.CheckpointInterval, time.Minute)
+	intervals := Intervals{o.CheckpointInterval, o.RetentionInterval}.withDefaults()
+	o.CheckpointInterval, o.RetentionInterval = intervals.Checkpoint, intervals.Retention
 	o.CheckpointBytes = cmp.Or(o.CheckpointBytes, 512<<20)
-	o.RetentionInterval = max(cmp.Or(o.RetentionInterval, time.Minute), 100*time.Millisecond)
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -201,6 +201,9 @@ func (x *directory) add(d *disk.Disk, isNew bool) error {
 	if s.cleaner != (disk.CleanerOptions{}) {
 		d.SetCleaner(s.cleaner)
 	}
+	if s.intervals != nil {
+		d.SetIntervals(*s.intervals)
+	}
 	if s.scrubber != (disk.ScrubberOptions{}) {
 		d.SetScrubber(s.scrubber)
 	}

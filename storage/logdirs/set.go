@@ -73,6 +73,7 @@ type Set struct {
 	preferred map[string]string
 	cleaner   disk.CleanerOptions
 	scrubber  disk.ScrubberOptions
+	intervals *disk.Intervals                 // nil: those of the options count
 	moves     map[wire.TopicIDPartition]*move // those that were requested, and have not ended
 	copying   *move                           // the one that runs; nil: none
 	lastMove  chan struct{}                   // closed when the newest move has ended; nil: there was none
@@ -322,6 +323,17 @@ func (s *Set) SetScrubber(o disk.ScrubberOptions) {
 	s.mu.Unlock()
 	for _, d := range s.working() {
 		d.SetScrubber(o)
+	}
+}
+
+// SetIntervals calls [disk.Disk.SetIntervals] for all directories, also for those that are opened
+// later.
+func (s *Set) SetIntervals(i disk.Intervals) {
+	s.mu.Lock()
+	s.intervals = &i
+	s.mu.Unlock()
+	for _, d := range s.working() {
+		d.SetIntervals(i)
 	}
 }
 
