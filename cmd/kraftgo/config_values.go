@@ -116,6 +116,9 @@ func configSet(c *cli.Context) error {
 		if !ok || name == "" {
 			return fmt.Errorf("%q: want SETTING=VALUE", word)
 		}
+		if value, err = withoutUnit(name, value); err != nil {
+			return err
+		}
 		changes = append(changes, operate.SettingChange{Name: name, Value: &value})
 	}
 	return changeSettings(c, r, changes)

@@ -85,6 +85,11 @@ func settingsOf(c *cli.Context) (map[string]string, error) {
 	if out, err = resolveProviders(c, out); err != nil {
 		return nil, err
 	}
+	for name, value := range out {
+		if out[name], err = withoutUnit(name, value); err != nil {
+			return nil, err
+		}
+	}
 	return config.CanonicalSettings(out), nil
 }
 

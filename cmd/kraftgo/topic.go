@@ -71,7 +71,7 @@ func topicCreate(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	given, err := readPairs(c, "config")
+	given, err := readSettingPairs(c, "config")
 	if err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func topicAlter(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	set, err := readPairs(c, "config")
+	set, err := readSettingPairs(c, "config")
 	if err != nil {
 		return err
 	}
