@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -155,9 +156,10 @@ func newCopySink(ctx context.Context, c *cli.Context, from *session, target sett
 	}
 	count := len(detail.Partitions)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		count, err = len(described[0].Partitions), createLike(to, &described[0], topic)
-		if err == nil {
-			fmt.Fprintf(c.App.ErrWriter, "kraftgo: created topic %s with the partitions and settings of %s\n", topic, source)
+		count = len(described[0].Partitions)
+		var replicas string
+		if replicas, err = createLike(to, &described[0], topic); err == nil {
+			fmt.Fprintf(c.App.ErrWriter, "kraftgo: created topic %s with the partitions and settings of %s, and %s\n", topic, source, replicas)
 		}
 	}
 	if err != nil {
@@ -196,20 +198,28 @@ const (
 	unknownTopicRetries = 20
 )
 
-// createLike creates a topic with the partitions and the settings of another one, which the
-// parameter like describes. The number of replicas is not copied, since the cluster of the new
-// topic may have fewer brokers than the other cluster. The new topic gets the default number of its
-// own cluster.
-func createLike(to *session, like *operate.TopicDescription, topic string) error {
+// createLike creates a topic with the partitions, the number of replicas and the settings of another
+// one, which like describes. If the cluster has too few brokers, the topic gets as many replicas as
+// it can. createLike returns words about the replicas, for the user.
+func createLike(to *session, like *operate.TopicDescription, topic string) (replicas string, err error) {
 	configs := map[string]*string{}
 	for _, name := range slices.Sorted(maps.Keys(like.Configs)) {
 		configs[name] = new(like.Configs[name])
 	}
-	refusals, err := to.cluster.CreateTopics(to.ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: -1, Configs: configs}, topic)
-	if err != nil {
-		return err
+	wanted := math.MaxInt16
+	for _, p := range like.Partitions {
+		wanted = min(wanted, len(p.Replicas)) // a partition that is being moved has more
 	}
-	return refusals[topic]
+	for count := wanted; ; count-- {
+		refusals, err := to.cluster.CreateTopics(to.ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: int16(count), Configs: configs}, topic)
+		switch err = cmp.Or(err, refusals[topic]); {
+		case errors.Is(err, kerr.InvalidReplicationFactor) && count > 1:
+		case count < wanted:
+			return fmt.Sprintf("%d replicas instead of %d, since its cluster has too few brokers", count, wanted), err
+		default:
+			return fmt.Sprintf("%d replicas", count), err
+		}
+	}
 }
 
 // add implements [recordSink].

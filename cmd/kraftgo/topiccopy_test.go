@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // 'topic copy' copies keys, values, headers, times and partitions to a topic like the first one,
@@ -73,5 +74,18 @@ func TestTopicCopy(t *testing.T) {
 		if code == 0 || !strings.Contains(errs, want) {
 			t.Errorf("%s: exit code %d, %q; want an error with %q", args, code, errs, want)
 		}
+	}
+}
+
+// The new topic has as many replicas as the source, or the command says why it has fewer.
+func TestTopicCopyKeepsTheReplicas(t *testing.T) {
+	startBroker(t, map[string]string{"default.replication.factor": "1"}).Join(nil)
+	must(t, "", "topic", "create", "t", "--replicas", "2")
+	must(t, "", "topic", "copy", "t", "u")
+	if got := parse[[]operate.TopicDescription](t, must(t, "", "topic", "describe", "u", "--format", "json")); len(got[0].Partitions[0].Replicas) != 2 {
+		t.Errorf("the copy is %+v, want two replicas", got)
+	}
+	if _, stderr, code := command("", "topic", "copy", "t", "u", "--to-server", kraftgotest.Start(t, nil).Client()); code != 0 || !strings.Contains(stderr, "1 replicas instead of 2") {
+		t.Errorf("a copy to a single broker: exit %d, %s; want a note about the replicas", code, stderr)
 	}
 }
