@@ -119,7 +119,7 @@ func countLeaders(list []partition) int {
 // election. The replica then leads with the records that are left, and counts as undamaged from
 // then on.
 func TestADamagedReplicaLeadsOnlyByRequest(t *testing.T) {
-	n := kraftgotest.Start(t, nil)
+	n := kraftgotest.Start(t, map[string]string{"log.wal.bytes": "0"}) // a write-ahead log could restore the records
 	createTopic(t, n, "t", 2, nil)
 	c := client(t, n, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for p := range int32(2) {
