@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/calls"
@@ -145,7 +146,7 @@ func (n *Node) foundCluster() error {
 		return err
 	}
 	err = n.controlPlane.controller.Change(ctx, func(*metadata.Image) []metadata.Record {
-		return append(control.CreateCluster(n.dir.Cluster, n.dir.Broker), administrator...)
+		return slices.Concat(control.CreateCluster(n.dir.Cluster, n.dir.Broker), control.FoundedDefaults(), administrator)
 	})
 	if err != nil {
 		return fmt.Errorf("write the first records of the new cluster: %w", err)

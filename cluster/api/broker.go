@@ -297,9 +297,10 @@ func (b *Broker) settingsIn(m *metadata.Image) *settings.Broker {
 func (b *Broker) topicDefaults(m *metadata.Image) control.TopicRules {
 	t := &b.settingsIn(m).Topics
 	return control.TopicRules{
-		Partitions:    t.Partitions,
-		Replicas:      t.ReplicationFactor,
-		MaxPartitions: maxPartitionsPerRequest,
+		Partitions:         t.Partitions,
+		Replicas:           t.ReplicationFactor,
+		AllowFewerReplicas: !t.IsReplicationFactorSet,
+		MaxPartitions:      maxPartitionsPerRequest,
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
@@ -99,11 +100,11 @@ func (f *findings) assessBrokerSettings(o *Observations, id int32, settings valu
 
 // howToSet returns how all brokers get a setting, written as NAME=VALUE, that Apache Kafka and
 // release 0.2 read only at their start.
-func (o *Observations) howToSet(setting string) string {
+func (o *Observations) howToSet(pair string) string {
 	if level := o.Features.Feature(LevelFeature); level != nil && level.Finalized >= metadata.LevelOfRunningSettings {
-		return "'kraftgo config set brokers " + setting + "'"
+		return fmt.Sprintf("'kraftgo config set brokers %s'", escape.Argument(pair))
 	}
-	return "set " + setting + " in the settings file of each broker"
+	return "set " + pair + " in the settings file of each broker"
 }
 
 // assessRacks adds what is wrong with how the brokers are spread over hosts and racks, and the

@@ -151,6 +151,7 @@ func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir
 	h.assessQuorum(&s)
 	h.assessVersions(&s)
 	h.assessSettings(&s)
+	h.assessSingleReplicas(&s)
 	if s.ListsFenced { // otherwise a broker that is not listed is perhaps fenced, and not removed
 		h.Notes = append(h.Notes, removedBrokerNotes(s)...)
 	}

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -68,7 +71,8 @@ func (h *Health) assessSettings(s *Survey) {
 		}
 		next := "start all brokers with the same value"
 		if config.Lookup(config.Broker, p.Names[0]).Dynamic != config.ReadOnly {
-			next = fmt.Sprintf("'kraftgo config set brokers %s=VALUE' gives all of them the same, unless a broker has its own", p.Names[0])
+			pair := p.Names[0] + "=VALUE"
+			next = fmt.Sprintf("'kraftgo config set brokers %s' gives all of them the same, unless a broker has its own", escape.Argument(pair))
 		}
 		h.Notes = append(h.Notes, Problem{Kind: ProtectionDiffers, Severity: Warning, Broker: NoBroker, Next: next,
 			Text: "the brokers differ in " + p.Names[0], Why: strings.Join(parts, "; ")})
@@ -87,4 +91,19 @@ func describeValues(names []string, settings map[string]string) string {
 		return "no value"
 	}
 	return strings.Join(parts, " ")
+}
+
+// assessSingleReplicas adds a note about topics that the loss of one broker would take away.
+func (h *Health) assessSingleReplicas(s *Survey) {
+	found := map[string]bool{}
+	s.Topics.EachPartition(func(p kadm.PartitionDetail) {
+		if len(p.Replicas) == 1 && len(s.Brokers) > 1 {
+			found[p.Topic] = true
+		}
+	})
+	if names := slices.Sorted(maps.Keys(found)); len(names) > 0 {
+		h.add(Problem{Kind: TopicsUnreplicated, Severity: Note, Broker: NoBroker, Topics: names,
+			Text: fmt.Sprintf("%d topics have one replica, and lose records with its broker: %s", len(names), FormatNames(names)),
+			Next: "give their partitions more replicas, with a plan for 'kraftgo reassign apply plan.json'"})
+	}
 }

@@ -80,13 +80,16 @@ type Clients struct {
 
 // Topics has the settings of new topics.
 type Topics struct {
-	Partitions         int32
-	ReplicationFactor  int16
-	AutoCreate         bool
-	DeleteEnabled      bool
-	OffsetsPartitions  int32
-	OffsetsReplicas    int16
-	OffsetsSegmentSize string // the value of segment.bytes of the topic, as text
+	Partitions        int32
+	ReplicationFactor int16
+	// IsReplicationFactorSet is false if the number is a default. A topic then gets fewer replicas
+	// while there are fewer brokers.
+	IsReplicationFactorSet bool
+	AutoCreate             bool
+	DeleteEnabled          bool
+	OffsetsPartitions      int32
+	OffsetsReplicas        int16
+	OffsetsSegmentSize     string // the value of segment.bytes of the topic, as text
 
 	TransactionPartitions                        int32
 	TransactionReplicas                          int16
@@ -159,7 +162,8 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 		},
 		Topics: Topics{
 			Partitions: int32(number("num.partitions")), ReplicationFactor: int16(number("default.replication.factor")),
-			AutoCreate: s.Bool(m, "auto.create.topics.enable"), DeleteEnabled: s.Bool(m, "delete.topic.enable"),
+			IsReplicationFactorSet: s.BrokerValues(m, config.Lookup(config.Broker, control.ReplicasSetting))[0].Source != control.SourceDefault,
+			AutoCreate:             s.Bool(m, "auto.create.topics.enable"), DeleteEnabled: s.Bool(m, "delete.topic.enable"),
 			OffsetsPartitions: int32(number("offsets.topic.num.partitions")), OffsetsReplicas: int16(number("offsets.topic.replication.factor")),
 			OffsetsSegmentSize: s.Text(m, "offsets.topic.segment.bytes"),
 
@@ -209,6 +213,7 @@ type Live struct{ current atomic.Pointer[resolved] }
 type resolved struct {
 	image    *metadata.Image
 	own, all map[string]string // what the image sets on this broker, and on all brokers
+	founded  map[string]string // the defaults of the cluster
 	level    int16             // of the image
 	values   *Broker
 }
@@ -222,9 +227,9 @@ func (l *Live) In(s control.Settings, m *metadata.Image) *Broker {
 	}
 	next := &resolved{
 		image: m, own: m.Config(metadata.Resource{Type: metadata.ResourceBroker, Name: strconv.Itoa(int(s.Broker))}),
-		all: m.Config(metadata.Resource{Type: metadata.ResourceBroker}), level: m.Level(),
+		all: m.Config(metadata.Resource{Type: metadata.ResourceBroker}), founded: m.Config(metadata.Resource{Type: metadata.ResourceCluster}), level: m.Level(),
 	}
-	if last != nil && last.level == next.level && maps.Equal(last.own, next.own) && maps.Equal(last.all, next.all) {
+	if last != nil && last.level == next.level && maps.Equal(last.founded, next.founded) && maps.Equal(last.own, next.own) && maps.Equal(last.all, next.all) {
 		next.values = last.values
 	} else {
 		next.values = Of(s, m)

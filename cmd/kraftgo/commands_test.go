@@ -601,7 +601,7 @@ func TestNodeCordon(t *testing.T) {
 		}
 	}
 	must(t, "", "node", "cordon", id)
-	must(t, "", "topic", "create", "t", "--partitions", "4")
+	must(t, "", "topic", "create", "t", "--partitions", "4", "--replicas", "1")
 	waitForNodes("all on broker 1", func(one, two *operate.Broker) bool {
 		return !one.Cordoned && two.Cordoned && one.ReplicaCount == 4 && two.ReplicaCount == 0
 	})
@@ -610,7 +610,7 @@ func TestNodeCordon(t *testing.T) {
 		t.Errorf("want broker 2 shown as cordoned, got\n%s", got)
 	}
 	must(t, "", "node", "uncordon", id)
-	must(t, "", "topic", "create", "u", "--partitions", "4")
+	must(t, "", "topic", "create", "u", "--partitions", "4", "--replicas", "1")
 	// The first broker has the four replicas of t. Each broker has two of u.
 	waitForNodes("of topic u on both brokers", func(one, two *operate.Broker) bool {
 		return !two.Cordoned && one.ReplicaCount == 6 && two.ReplicaCount == 2

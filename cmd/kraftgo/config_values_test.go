@@ -35,7 +35,7 @@ func TestConfigValues(t *testing.T) {
 	fails(t, 2, "no setting retention.m", "config", "unset", "topic", "a", "retention.m")
 	fails(t, 2, "no setting log.cleaner.backoff", "config", "unset", "brokers", "log.cleaner.backoff")
 	must(t, "", "config", "unset", "brokers", "log.cleaner.backoff.ms", "log.retention.ms")
-	fails(t, 2, "only when it starts", "config", "set", "brokers", "log.retention.hours=24")
+	fails(t, 2, "only when it starts", "config", "set", "brokers", "log.wal.bytes=1GB")
 	fails(t, 2, "retention.ms", "config", "set", "topic", "a", "retention.ms=soon")
 	fails(t, 1, "want topic NAME", "config", "get", "table", "a")
 	fails(t, 1, "want SETTING=VALUE", "config", "set", "topic", "a", "retention.ms")

@@ -119,7 +119,7 @@ func TestTheControllerIsDecommissioned(t *testing.T) {
 // number three. The cluster adds a third replica again when another broker joins.
 func TestOneOfThreeIsDecommissioned(t *testing.T) {
 	one := startBroker(t, nil)
-	must(t, "", "topic", "create", "t")
+	must(t, "", "topic", "create", "t", "--replicas", "1")
 	must(t, "a record\n", "produce", "t")
 	must(t, "", "consume", "t", "--group", "g", "--from", "start", "--count", "1")
 	one.Join(nil)
@@ -186,9 +186,9 @@ func TestARefusedDecommissionLeavesNoCordon(t *testing.T) {
 		}
 	}
 	refused("votes in the metadata quorum") // this reason is found only after the broker was cordoned
-	must(t, "", "topic", "create", "t")
+	must(t, "", "topic", "create", "t", "--replicas", "1")
 	refused("cannot be emptied: there is no other broker")
-	must(t, "", "topic", "create", "u")
+	must(t, "", "topic", "create", "u", "--replicas", "1")
 
 	must(t, "", "node", "cordon", "1")
 	refused("cannot be emptied: there is no other broker")

@@ -212,7 +212,7 @@ func TestReassignAtARate(t *testing.T) {
 func TestReassignCancel(t *testing.T) {
 	one := startBroker(t, nil)
 	two := one.Join(nil)
-	must(t, "", "topic", "create", "t", "--partitions", "2")
+	must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "1")
 	waitForTopic(t, "t")
 	two.Stop()
 	p := parse[[]operate.TopicDescription](t, must(t, "", "topic", "describe", "t", "--format", "json"))[0].Partitions

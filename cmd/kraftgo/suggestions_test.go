@@ -234,4 +234,5 @@ func sampleWords(s suggestion) []string {
 // expressions in the source. Unescaped parts without a sample are left out.
 var sampleFragments = map[string]string{
 	"r.grant": "read topic 7", "grant": "read topic 7", "CommandWord(right)": "alter", "setting": "retention.ms", "differing[0]": "7:0",
+	"pair": "num.partitions=1",
 }

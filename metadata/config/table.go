@@ -203,7 +203,7 @@ var mainSettings = []Key{
 	{Name: "auto.create.topics.enable", Scope: Broker, Type: Boolean, Default: "true", Doc: "Whether a metadata request creates missing topics, if the request allows this."},
 	{Name: "delete.topic.enable", Scope: Broker, Type: Boolean, Default: "true", Doc: "Whether topics may be deleted."},
 	{Name: "num.partitions", Scope: Broker, Type: Int, Default: "1", Min: 1, Max: 100_000, Doc: "Partitions of a new topic, if the request has no number."},
-	{Name: "default.replication.factor", Scope: Broker, Type: Int, Default: "1", Min: 1, Max: math.MaxInt16, Doc: "Replicas of a new topic, if the request has no number; at most the number of brokers when a topic is created automatically."},
+	{Name: "default.replication.factor", Scope: Broker, Type: Int, Default: "1", Min: 1, Max: math.MaxInt16, Doc: "Replicas of a new topic, if the request has no number. In a cluster that release 0.3 or a later one has founded, the default is 3. With that default, and when a topic is created automatically, a topic has fewer while there are fewer brokers."},
 	{Name: "offsets.topic.num.partitions", Scope: Broker, Type: Int, Default: "50", Min: 1, Max: 10_000, Doc: "Partitions of __consumer_offsets, fixed when it is created."},
 	{Name: "offsets.topic.replication.factor", Scope: Broker, Type: Short, Default: "3", Min: 1, Max: math.MaxInt16, Doc: "Replicas of __consumer_offsets; at most the number of brokers."},
 	{Name: "offsets.topic.segment.bytes", Scope: Broker, Type: Int, Default: "104857600", Min: 1, Max: maxInt, Doc: "segment.bytes of __consumer_offsets."},

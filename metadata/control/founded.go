@@ -33,6 +33,15 @@ func Founded(m *metadata.Image, name string) (value string, ok bool) {
 	return value, ok
 }
 
+// ReplicasSetting is the setting for the number of replicas of a topic that names none.
+const ReplicasSetting = "default.replication.factor"
+
+// FoundedDefaults returns the records with the defaults of a new cluster that differ from those of
+// Kafka, and of clusters that earlier releases have founded.
+func FoundedDefaults() []metadata.Record {
+	return []metadata.Record{&metadata.ConfigRecord{Resource: wholeCluster, Name: ReplicasSetting, Value: new("3")}}
+}
+
 // Protect plans that every node enforces ACLs with these super users, unless it is started with
 // other settings. Values that the cluster has already stay.
 func Protect(m *metadata.Image, superUsers string) (records []metadata.Record) {

@@ -13,9 +13,11 @@ import (
 // TopicRules has what applies to new topics and partitions besides the request: the values for a
 // request that has none, the maximum number of partitions, and a function that can refuse them.
 type TopicRules struct {
-	Partitions    int32 // num.partitions
-	Replicas      int16 // default.replication.factor
-	MaxPartitions int   // highest number of new partitions in one request, over all its topics
+	Partitions int32 // num.partitions
+	Replicas   int16 // default.replication.factor
+	// AllowFewerReplicas is [NewTopic.AllowFewerReplicas] for topics that get the default number.
+	AllowFewerReplicas bool
+	MaxPartitions      int // highest number of new partitions in one request, over all its topics
 	// Admit is called last, with the number of new partitions of a topic. It returns the refusal if
 	// the client has to wait before it may create them. If Admit is nil, no client has to wait.
 	Admit func(partitions int) *Refusal
@@ -128,6 +130,7 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 	if refusal != nil {
 		return nil, refusal
 	}
+	t.AllowFewerReplicas = t.AllowFewerReplicas || d.AllowFewerReplicas && t.Replicas == -1 && len(t.Assignment) == 0
 	assignment, refusal := assignmentOf(m, d, t, brokers)
 	if refusal != nil {
 		return nil, refusal
