@@ -1,6 +1,8 @@
 package schemas
 
 import (
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/big"
 	"strings"
@@ -16,14 +18,23 @@ type avroDecoder struct {
 	schema *avro.Schema
 	// fields has the names of the fields of each record type, in the order of the schema. The key
 	// is the full name of the record type.
-	fields     map[string][]string
-	valuesLeft int // how many more values the data may have
+	fields        map[string][]string
+	valuesLeft    int  // how many more values the data may have
+	hasNamedUnion bool // the schema has a union of several records or other named types
+	output        output
 }
 
-func newAvroDecoder(text string, needed []source) (decodeFunc, error) {
-	d := &avroDecoder{fields: map[string][]string{}}
+func newAvroDecoder(text string, needed []source, o output) (decodeFunc, error) {
+	d := &avroDecoder{fields: map[string][]string{}, output: o}
 	options := d.options()
-	cache := avro.SchemaCache{}
+	cache, simplifier := avro.SchemaCache{}, avroSimplifier{}
+	parse := func(text string) (*avro.Schema, error) {
+		text, err := simplifier.simplify(text)
+		if err != nil {
+			return nil, err
+		}
+		return cache.Parse(text, options...)
+	}
 	// A schema that defines two types can be in needed twice, once for each type. It must be parsed
 	// only once.
 	parsed := map[string]bool{}
@@ -32,17 +43,22 @@ func newAvroDecoder(text string, needed []source) (decodeFunc, error) {
 			continue
 		}
 		parsed[s.text] = true
-		schema, err := cache.Parse(s.text, options...)
+		schema, err := parse(s.text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.name, err)
 		}
 		d.addFields(schema.Root())
 	}
 	var err error
-	if d.schema, err = cache.Parse(text, options...); err != nil {
+	if d.schema, err = parse(text); err != nil {
 		return nil, err
 	}
 	d.addFields(d.schema.Root())
+	d.hasNamedUnion = simplifier.hasNamedUnion
+	if root := d.schema.Root(); root.Type == "bytes" && root.LogicalType == "" {
+		// Confluent's serializers write such a value without its length.
+		return func(data []byte) ([]byte, error) { return appendAvro(nil, data) }, nil
+	}
 	return d.decode, nil
 }
 
@@ -78,7 +94,11 @@ func (d *avroDecoder) decode(data []byte) ([]byte, error) {
 	// since such a record counts as a value, and so does each of its fields.
 	d.valuesLeft = 4*len(data) + 1<<16
 	var value any
-	rest, err := d.schema.Decode(data, &value)
+	var options []avro.Opt
+	if d.output.unionBranches {
+		options = append(options, avro.TaggedUnions())
+	}
+	rest, err := d.schema.Decode(data, &value, options...)
 	switch {
 	case d.valuesLeft < 0:
 		return nil, errTooLarge
@@ -86,6 +106,8 @@ func (d *avroDecoder) decode(data []byte) ([]byte, error) {
 		return nil, err
 	case len(rest) > 0:
 		return nil, fmt.Errorf("%d bytes are left over", len(rest))
+	case d.hasNamedUnion && !d.output.unionBranches:
+		d.output.warn(HiddenBranch, "its schema has a union of several named types, and the text does not say which one a value has")
 	}
 	return appendAvro(nil, value)
 }
@@ -100,12 +122,13 @@ func (d *avroDecoder) options() []avro.SchemaOpt {
 		add("", logical, func(v any, _ *avro.SchemaNode) (any, error) { return convert(v), nil })
 	}
 	add("", "decimal", avroDecimal)
+	add("bytes", "big-decimal", avroBigDecimal)
 	add("record", "", d.record)
 	add("error", "", d.record)
 	add("array", "", d.array)
 	add("map", "", d.mapping)
-	// Java's Avro library accepts more names than the specification has.
-	return append(out, avro.WithLaxNames(avro.JavaNaming))
+	// Registries have schemas with names that the specification does not allow, such as order-id.
+	return append(out, avro.WithLaxNames(func(string) error { return nil }))
 }
 
 // count counts values, and returns an error if there are too many.
@@ -213,6 +236,26 @@ func avroDecimal(v any, node *avro.SchemaNode) (any, error) {
 	if !ok {
 		return nil, avro.ErrSkipCustomType
 	}
+	return decimalText(b, node.Scale)
+}
+
+// avroBigDecimal returns a decimal that has its scale in the data: the digits as bytes, then an int.
+func avroBigDecimal(v any, _ *avro.SchemaNode) (any, error) {
+	b, _ := v.([]byte)
+	length, n := binary.Varint(b)
+	if n <= 0 || length < 0 || length > int64(len(b)-n) {
+		return nil, errors.New("a big-decimal is cut short")
+	}
+	digits, rest := b[n:n+int(length)], b[n+int(length):]
+	scale, n := binary.Varint(rest)
+	if n <= 0 || n < len(rest) || scale != int64(int32(scale)) {
+		return nil, errors.New("a big-decimal has no valid scale")
+	}
+	return decimalText(digits, int(scale))
+}
+
+// decimalText returns the number with some digits, in two's complement, and a scale.
+func decimalText(b []byte, scale int) (any, error) {
 	if len(b) > maxDecimalBytes {
 		return nil, fmt.Errorf("a decimal has %d bytes, and %d are the most that can be printed", len(b), maxDecimalBytes)
 	}
@@ -228,7 +271,7 @@ func avroDecimal(v any, node *avro.SchemaNode) (any, error) {
 	// A number below 1 is written with an exponent if it would have more zeros than this between
 	// the point and the first digit.
 	const maxZerosAfterPoint = 40
-	switch scale := node.Scale; {
+	switch {
 	case scale == 0:
 		return numberText(sign + digits), nil
 	case scale < 0 || scale > len(digits)+maxZerosAfterPoint:

@@ -96,8 +96,8 @@ func TestAvroLogicalTypes(t *testing.T) {
 		{`{"type":"fixed","name":"u","size":16,"logicalType":"uuid"}`, []byte("\x4d\xc1\xab\x52\x00\x00\x40\x00\x80\x00\x00\x00\x00\x00\x00\x01"), `"4dc1ab52-0000-4000-8000-000000000001"`},
 		{`{"type":"fixed","name":"d","size":12,"logicalType":"duration"}`, []byte("\x0e\x00\x00\x00\x03\x00\x00\x00\xdc\x05\x00\x00"), `"P1Y2M3DT1.500S"`},
 		{`{"type":"long","logicalType":"of-this-company"}`, join(5), `5`},
-		{`"bytes"`, join("a text\n"), `"a text\n"`},
-		{`"bytes"`, join("\x00\x01"), `"AAE="`},
+		{`"bytes"`, []byte("a text\n"), `"a text\n"`},
+		{`"bytes"`, []byte("\x00\x01"), `"AAE="`},
 		{`{"type":"fixed","name":"f","size":2}`, []byte("\xff\xfe"), `"//4="`},
 		{`"null"`, nil, `null`},
 		{`"double"`, binary.LittleEndian.AppendUint64(nil, math.Float64bits(math.NaN())), `"NaN"`},
@@ -159,7 +159,7 @@ func FuzzAvro(f *testing.F) {
 		{"name":"l","type":{"type":"fixed","name":"D","size":12,"logicalType":"duration"}},
 		{"name":"n","type":{"type":"array","items":"null"}},
 		{"name":"e","type":{"type":"enum","name":"E","symbols":["A","B"]}},
-		{"name":"b","type":["bytes",{"type":"int","logicalType":"date"},{"type":"long","logicalType":"time-micros"}]}]}`, nil)
+		{"name":"b","type":["bytes",{"type":"int","logicalType":"date"},{"type":"long","logicalType":"time-micros"}]}]}`, nil, output{})
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -15,7 +15,11 @@ import (
 	"github.com/twmb/avro"
 )
 
-// appendAvro appends the JSON text of a value that [avroDecoder] has decoded.
+// rawJSON is a value whose text is known.
+type rawJSON []byte
+
+// appendAvro appends the JSON text of a value that [avroDecoder] has decoded, or that was built from
+// the same types.
 func appendAvro(dst []byte, v any) ([]byte, error) {
 	if len(dst) > maxTextBytes {
 		return nil, errTooLarge
@@ -34,6 +38,8 @@ func appendAvro(dst []byte, v any) ([]byte, error) {
 	case float64:
 		return appendFloat(dst, v, 64), nil
 	case numberText:
+		return append(dst, v...), nil
+	case rawJSON:
 		return append(dst, v...), nil
 	case string:
 		return appendString(dst, v), nil

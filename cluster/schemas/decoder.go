@@ -6,10 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/sr"
 )
 
 const (
@@ -39,6 +36,26 @@ const (
 	Paused      Reason = "registry not asked"  // the schema is not known, and no request is sent for a while
 	TooLarge    Reason = "text would be large" // the text would have more than maxTextBytes
 )
+
+// The reasons of an [Error] that is passed to [Options.Warn]. The data is decoded nevertheless.
+const (
+	HiddenBranch   Reason = "union branch not shown" // see [Options.UnionBranches]
+	IrregularValue Reason = "value has no JSON text" // it is printed as its plain fields
+	UnknownFields  Reason = "fields not in the schema"
+	AmbiguousType  Reason = "message type is ambiguous"
+)
+
+// output is the part of [Options] that concerns the text.
+type output struct {
+	unionBranches bool
+	onWarning     func(*Error) // may be nil
+}
+
+func (o output) warn(reason Reason, text string) {
+	if o.onWarning != nil {
+		o.onWarning(&Error{Reason: reason, text: text})
+	}
+}
 
 // Error says why data was not decoded.
 type Error struct {
@@ -73,7 +90,7 @@ type knownSchema struct {
 // Decoder decodes keys and values. Its methods must not be called at the same time.
 type Decoder struct {
 	registry *registry
-	known    map[int]knownSchema
+	known    map[schemaID]knownSchema
 	missing  int              // ids in a row that the registry does not have
 	pauseEnd time.Time        // until then, no request is sent
 	now      func() time.Time // the clock
@@ -85,7 +102,7 @@ func NewDecoder(o Options) (*Decoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Decoder{registry: r, known: map[int]knownSchema{}, now: time.Now}, nil
+	return &Decoder{registry: r, known: map[schemaID]knownSchema{}, now: time.Now}, nil
 }
 
 // Decode returns the JSON text of a key or value, in one line. It returns an [Error], or the error
@@ -93,8 +110,14 @@ func NewDecoder(o Options) (*Decoder, error) {
 // The decoder remembers an id, with or without a usable schema, unless the registry did not answer
 // or refused the request.
 func (d *Decoder) Decode(ctx context.Context, data []byte) ([]byte, error) {
-	id, data, err := new(sr.ConfluentHeader).DecodeID(data)
-	if err != nil || id < 1 || id > math.MaxInt32 {
+	return d.DecodePart(ctx, Part{Data: data})
+}
+
+// DecodePart is [Decoder.Decode] for data whose schema may be named in a header, or be in another
+// context of the registry than the default one.
+func (d *Decoder) DecodePart(ctx context.Context, p Part) ([]byte, error) {
+	id, data, ok := p.split()
+	if !ok {
 		return nil, &Error{Reason: NoSchemaID, text: "it does not begin with the id of a schema"}
 	}
 	s, err := d.schema(ctx, id)
@@ -104,17 +127,17 @@ func (d *Decoder) Decode(ctx context.Context, data []byte) ([]byte, error) {
 	text, err := s.decode(data)
 	var own *Error
 	if err != nil && !errors.As(err, &own) {
-		err = &Error{Reason: Unfit, text: fmt.Sprintf("it does not fit schema %d", id), cause: err}
+		err = &Error{Reason: Unfit, text: fmt.Sprintf("it does not fit schema %s", id), cause: err}
 	}
 	return text, err
 }
 
 // schema returns the schema with an id.
-func (d *Decoder) schema(ctx context.Context, id int) (knownSchema, error) {
+func (d *Decoder) schema(ctx context.Context, id schemaID) (knownSchema, error) {
 	s, ok := d.known[id]
 	if !ok {
 		if d.now().Before(d.pauseEnd) {
-			return s, &Error{Reason: Paused, text: fmt.Sprintf("schema %d is not known yet, and the registry at %s is asked again only after some seconds", id, d.registry)}
+			return s, &Error{Reason: Paused, text: fmt.Sprintf("schema %s is not known yet, and the registry at %s is asked again only after some seconds", id, d.registry)}
 		}
 		var err error
 		s.decode, err = d.registry.load(ctx, id)

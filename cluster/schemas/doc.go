@@ -7,14 +7,19 @@
 //
 // The data must be in the format of Confluent's serializers, which most programs use: a zero byte,
 // the id of the schema in four bytes, for Protobuf the place of the message in its file, and then
-// the encoded data. An [Error] says why data was not decoded.
+// the encoded data. In place of the id there may be the byte 1 and a GUID, and all before the encoded
+// data may be in a header of the record: see [Part]. An [Error] says why data was not decoded.
+//
+// Faults of a schema that do not matter for reading are ignored: Avro's defaults, Protobuf's options.
+// A logical type that does not fit its Avro type is ignored too.
 //
 // # Text
 //
-// Avro: a value of a union is printed alone, without the name of its type. Timestamps and dates are
-// texts as in RFC 3339, decimals are numbers, and bytes that are no text are in base64. Protobuf
-// has its own standard mapping, and fields without a value are there with their defaults. For JSON
-// Schema, the data is the text already. It is not checked against the schema.
+// Avro: a value of a union is printed alone, without the name of its type, unless [Options] ask for
+// it. Timestamps and dates are texts as in RFC 3339, decimals are numbers, and bytes that are no
+// text are in base64. Protobuf has its own standard mapping, and fields without a value are there
+// with their defaults. For JSON Schema, the data is the text already. It is not checked against the
+// schema.
 //
 // # What if
 //

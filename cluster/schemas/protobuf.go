@@ -3,19 +3,13 @@ package schemas
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
-	"github.com/bufbuild/protocompile"
-	"github.com/twmb/franz-go/pkg/sr"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
-	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
@@ -24,54 +18,24 @@ type protobufDecoder struct {
 	file  protoreflect.FileDescriptor            // defines the message types of the data
 	types *dynamicpb.Types                       // of file and all its imports
 	sizes map[protoreflect.MessageDescriptor]int // what emptySize has returned for each type
+	// implicitEntries has the types that stand for the map<> fields of the schema's text.
+	implicitEntries map[protoreflect.FullName]bool
+	hasUnknown      bool // measure has met a field that the schema does not have
+	output          output
 }
 
-// mainFile is the name under which the compiler gets the schema itself. No import has this name,
-// since the names of imports are paths, such as common/money.proto.
-const mainFile = "the schema"
-
-func newProtobufDecoder(ctx context.Context, text string, needed []source) (decodeFunc, error) {
-	sources := map[string]string{}
-	for _, s := range needed {
-		sources[s.name] = s.text
-	}
-	sources[mainFile] = text
-	// The files that come with Protobuf are taken from the library, even if the registry has them
-	// too.
-	standard := protocompile.WithStandardImports(protocompile.ResolverFunc(func(string) (protocompile.SearchResult, error) {
-		return protocompile.SearchResult{}, protoregistry.NotFound
-	}))
-	registered := protocompile.ResolverFunc(func(path string) (protocompile.SearchResult, error) {
-		source, ok := sources[path]
-		if !ok {
-			return protocompile.SearchResult{}, errors.New("it is neither among the references of the schema nor a file of Protobuf itself")
-		}
-		return readProtobuf(path, source), nil
-	})
-	compiler := protocompile.Compiler{Resolver: protocompile.CompositeResolver{standard, registered}}
-	compiled, err := compiler.Compile(ctx, mainFile)
+func newProtobufDecoder(ctx context.Context, text string, needed []source, o output) (decodeFunc, error) {
+	sources := newProtobufFiles(text, needed)
+	file, err := sources.compile(ctx)
 	if err != nil {
 		return nil, err
 	}
 	files := &protoregistry.Files{}
-	if err := registerFile(files, compiled[0]); err != nil {
+	if err := registerFile(files, file); err != nil {
 		return nil, err
 	}
-	d := &protobufDecoder{file: compiled[0], types: dynamicpb.NewTypes(files), sizes: map[protoreflect.MessageDescriptor]int{}}
+	d := &protobufDecoder{file: file, types: dynamicpb.NewTypes(files), sizes: map[protoreflect.MessageDescriptor]int{}, implicitEntries: sources.implicitEntries, output: o}
 	return d.decode, nil
-}
-
-// readProtobuf returns a file for the compiler. Its text is the source, or the descriptor in
-// base64, which Confluent's serializer for Python registers and some registries return as it is.
-func readProtobuf(path, text string) protocompile.SearchResult {
-	if data, err := base64.StdEncoding.DecodeString(text); err == nil {
-		file := &descriptorpb.FileDescriptorProto{}
-		if proto.Unmarshal(data, file) == nil {
-			file.Name = &path
-			return protocompile.SearchResult{Proto: file}
-		}
-	}
-	return protocompile.SearchResult{Source: strings.NewReader(text)}
 }
 
 // registerFile adds a file and all its imports to files, where the Protobuf library looks up types.
@@ -89,46 +53,90 @@ func registerFile(files *protoregistry.Files, file protoreflect.FileDescriptor) 
 
 // decode is a [decodeFunc].
 func (d *protobufDecoder) decode(data []byte) ([]byte, error) {
-	// The path says which message type of the schema the data has. It has a number for this type,
-	// and one for each type in which it is nested. Data with a longer path than this is in another
-	// format.
-	const maxPathLength = 100
-	path, data, err := new(sr.ConfluentHeader).DecodeIndex(data, maxPathLength)
-	if err != nil {
+	path, data, ok := cutMessagePath(data)
+	if !ok {
 		return nil, errors.New("it does not say which message of the schema it is")
 	}
-	descriptor, err := d.find(path)
+	message, err := d.unmarshalAt(path, data)
 	if err != nil {
 		return nil, err
 	}
-	message := dynamicpb.NewMessage(descriptor)
-	options := proto.UnmarshalOptions{Resolver: d.types, AllowPartial: true}
-	if err := options.Unmarshal(data, message); err != nil {
-		return nil, err
-	}
-	if _, err := d.measure(message, 0, 0); err != nil {
-		return nil, err
-	}
-	text, err := protojson.MarshalOptions{Resolver: d.types, AllowPartial: true, EmitDefaultValues: true}.Marshal(message)
+	text, err := d.marshal(message)
 	if err != nil {
-		return nil, err
+		var value any
+		if value, err = d.messageValue(message, 0); err == nil {
+			text, err = appendAvro(nil, value)
+		}
+		if err != nil {
+			return nil, err
+		}
+		d.output.warn(IrregularValue, "it has a value for which Protobuf's JSON has no text, such as a Timestamp out of range or an Any of an unknown type. That value is printed as its plain fields")
 	}
 	var out bytes.Buffer // the library puts blanks into the text at random
 	err = json.Compact(&out, text)
 	return out.Bytes(), err
 }
 
-// find returns the message at a path. The path begins with the place of a message in the file. Each
-// further number is the place of a message within the one before it.
-func (d *protobufDecoder) find(path []int) (protoreflect.MessageDescriptor, error) {
+// unmarshalAt returns data as the message at a path. The serializers do not agree on paths: that for
+// Java counts the messages in the text of the schema, and the others also the entries of map<> fields.
+// If that makes a difference, the data decides.
+func (d *protobufDecoder) unmarshalAt(path []int, data []byte) (protoreflect.Message, error) {
+	inText, inDescriptor := d.find(path, d.implicitEntries), d.find(path, nil)
+	if inDescriptor != nil && (inDescriptor == inText || inDescriptor.IsMapEntry()) {
+		inDescriptor = nil
+	}
+	if inText == nil {
+		inText, inDescriptor = inDescriptor, nil
+	}
+	if inText == nil {
+		return nil, fmt.Errorf("it is message %v of the schema, which does not exist", path)
+	}
+	message, fits, err := d.unmarshal(inText, data)
+	if inDescriptor != nil {
+		switch other, otherFits, otherErr := d.unmarshal(inDescriptor, data); {
+		case otherErr != nil || fits && !otherFits:
+		case err != nil || otherFits && !fits:
+			message, fits, err = other, otherFits, nil
+		default:
+			d.output.warn(AmbiguousType, fmt.Sprintf("it is printed as %s. It is a %s if the serializer counted the entries of maps as messages, as those for Python and Go do", inText.FullName(), inDescriptor.FullName()))
+		}
+	}
+	if err == nil && !fits {
+		d.output.warn(UnknownFields, "it has fields that its schema does not have, and these are left out")
+	}
+	return message, err
+}
+
+// unmarshal returns data as a message of a type, and whether the type has all its fields.
+func (d *protobufDecoder) unmarshal(descriptor protoreflect.MessageDescriptor, data []byte) (_ protoreflect.Message, fits bool, _ error) {
+	message := dynamicpb.NewMessage(descriptor)
+	if err := (proto.UnmarshalOptions{Resolver: d.types, AllowPartial: true}).Unmarshal(data, message); err != nil {
+		return nil, false, err
+	}
+	d.hasUnknown = false
+	if _, err := d.measure(message, 0, 0); err != nil {
+		return nil, false, err
+	}
+	return message, !d.hasUnknown, nil
+}
+
+// find returns the message at a path, or nil. The path begins with the place of a message in the file.
+// Each further number is the place of a message within the one before it. The messages in skipped do
+// not count.
+func (d *protobufDecoder) find(path []int, skipped map[protoreflect.FullName]bool) protoreflect.MessageDescriptor {
 	messages := d.file.Messages()
 	var out protoreflect.MessageDescriptor
-	for _, i := range path {
-		if i < 0 || i >= messages.Len() {
-			return nil, fmt.Errorf("it is message %v of the schema, which does not exist", path)
+	for _, place := range path {
+		out = nil
+		for i := 0; i < messages.Len() && place >= 0; i++ {
+			if !skipped[messages.Get(i).FullName()] {
+				out, place = messages.Get(i), place-1
+			}
 		}
-		out = messages.Get(i)
+		if out == nil || place >= 0 {
+			return nil
+		}
 		messages = out.Messages()
 	}
-	return out, nil
+	return out
 }

@@ -72,17 +72,16 @@ func TestProtobuf(t *testing.T) {
 	expectReason(t, d, withID(1, 0x02, 0x08), Unfit, "message [4] of the schema, which does not exist")
 	expectReason(t, d, withID(1, 0x02, 0x01), Unfit, "message [-1] of the schema, which does not exist")
 	expectReason(t, d, withID(1, 0, 0xff), Unfit, "does not fit schema 1")
-	expectReason(t, d, withID(1, []byte("\x02\x02"+field(6, field(1, "x/shop.Unknown")+field(2, "")))...), Unfit, "shop.Unknown")
 }
 
 func TestProtobufSchemas(t *testing.T) {
 	r := orderRegistry(t)
-	r.add(2, "PROTOBUF", `syntax = "proto3"; import "google/type/money.proto"; message M {}`)
+	r.add(2, "PROTOBUF", `syntax = "proto3"; import "bank/money.proto"; message M { bank.Money m = 1; }`)
 	r.add(3, "PROTOBUF", `syntax = "proto3"; message M { Nothing x = 1; }`)
 	r.add(4, "PROTOBUF", `syntax = "proto3"; enum E { A = 0; }`)
 	r.add(5, "PROTOBUF", `syntax = "proto2"; message M { required int32 a = 1; optional int32 b = 2 [default = 7]; extensions 10 to 20; } extend M { optional string more = 10; }`)
 	d := newDecoder(t, Options{URLs: []string{r.URL}})
-	expectReason(t, d, withID(2, 0), Unusable, "google/type/money.proto")
+	expectReason(t, d, withID(2, 0), Unusable, "bank/money.proto")
 	expectReason(t, d, withID(3, 0), Unusable, "Nothing")
 	expectReason(t, d, withID(4, 0), Unfit, "does not exist")
 	expectText(t, d, withID(5, []byte("\x00"+field(10, "x"))...), `{"[more]":"x"}`)
@@ -135,7 +134,7 @@ func TestProtobufBombs(t *testing.T) {
 func FuzzProtobuf(f *testing.F) {
 	decode, err := newProtobufDecoder(f.Context(), orderProto+`message Rest { repeated Rest rest = 1; google.protobuf.Any any = 2; float f = 3; double d = 4; map<int32, Order> orders = 5;
 		oneof choice { fixed32 a = 6; sfixed64 b = 7; sint64 c = 8; } google.protobuf.Timestamp at = 9; }`,
-		[]source{{"common/money.proto", `syntax = "proto3"; package common; message Money { uint32 cents = 2; }`}})
+		[]source{{"common/money.proto", `syntax = "proto3"; package common; message Money { uint32 cents = 2; }`}}, output{})
 	if err != nil {
 		f.Fatal(err)
 	}

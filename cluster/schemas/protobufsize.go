@@ -19,6 +19,7 @@ const maxNestedAny = 8
 // names. The parameter depth is the number of Any messages around this one.
 func (d *protobufDecoder) measure(m protoreflect.Message, size, depth int) (int, error) {
 	size += d.emptySize(m.Descriptor())
+	d.hasUnknown = d.hasUnknown || len(m.GetUnknown()) > 0
 	if size > maxTextBytes {
 		return size, errTooLarge
 	}
@@ -66,17 +67,27 @@ func (d *protobufDecoder) measureAny(m protoreflect.Message, size, depth int) (i
 	if depth == maxNestedAny {
 		return size, errors.New("too many google.protobuf.Any messages are nested")
 	}
+	_, content, err := d.openAny(m)
+	if content == nil {
+		return size, err
+	}
+	return d.measure(content, size, depth+1)
+}
+
+// openAny returns the message in a google.protobuf.Any, or nil if its type is not known.
+func (d *protobufDecoder) openAny(m protoreflect.Message) (url string, _ protoreflect.Message, _ error) {
 	fields := m.Descriptor().Fields()
-	inner, err := d.types.FindMessageByURL(m.Get(fields.ByName("type_url")).String())
+	url = m.Get(fields.ByName("type_url")).String()
+	inner, err := d.types.FindMessageByURL(url)
 	if err != nil {
-		return size, nil // protojson will not find the type either, and will return an error
+		return url, nil, nil
 	}
 	content := dynamicpb.NewMessage(inner.Descriptor())
 	options := proto.UnmarshalOptions{Resolver: d.types, AllowPartial: true}
 	if err := options.Unmarshal(m.Get(fields.ByName("value")).Bytes(), content); err != nil {
-		return size, err
+		return url, nil, err
 	}
-	return d.measure(content, size, depth+1)
+	return url, content, nil
 }
 
 // emptySize returns the size of the text of a message whose fields have no values. That text does

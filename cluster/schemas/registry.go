@@ -10,6 +10,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +27,7 @@ const (
 	maxReferences = 1000
 )
 
-// Options say where a registry is, and how to log in to it.
+// Options say where a registry is, how to log in to it, and how data is printed.
 type Options struct {
 	// URLs are the addresses of the registry. If the first does not answer, the next one is asked.
 	// A URL may have a user and password in it. If User is "", the first user and password in a URL
@@ -41,16 +43,22 @@ type Options struct {
 	Token string
 	// Timeout is how long the registry may take for an answer; 0: 5 s.
 	Timeout time.Duration
+	// UnionBranches prints a value of an Avro union with the name of its type, as Avro's own JSON
+	// does: {"shop.Deleted":{"id":1}}. null stays alone.
+	UnionBranches bool
+	// Warn is called during the decoding of data whose text may mislead. It may be nil.
+	Warn func(*Error)
 }
 
 // registry is a client of a schema registry.
 type registry struct {
 	client *sr.Client
 	urls   []string // without users and passwords
+	output output
 }
 
 func newRegistry(o Options) (*registry, error) {
-	out := &registry{}
+	out := &registry{output: output{o.UnionBranches, o.Warn}}
 	for _, text := range o.URLs {
 		u, err := url.Parse(text)
 		// If a password has a slash in it, url.Parse reads the slash as the end of the host. The
@@ -100,10 +108,10 @@ func (t limitedTransport) RoundTrip(request *http.Request) (*http.Response, erro
 }
 
 // load gets a schema from the registry, with all that it refers to.
-func (r *registry) load(ctx context.Context, id int) (decodeFunc, error) {
-	s, err := r.client.SchemaByID(ctx, id)
+func (r *registry) load(ctx context.Context, id schemaID) (decodeFunc, error) {
+	s, err := r.fetch(ctx, id)
 	if err != nil {
-		return nil, r.explain(fmt.Sprintf("schema %d", id), err)
+		return nil, r.explain(fmt.Sprintf("schema %s", id), err)
 	}
 	needed, err := r.references(ctx, id, s)
 	if err != nil {
@@ -112,18 +120,53 @@ func (r *registry) load(ctx context.Context, id int) (decodeFunc, error) {
 	var decode decodeFunc
 	switch s.Type {
 	case sr.TypeAvro:
-		decode, err = newAvroDecoder(s.Schema, needed)
+		decode, err = newAvroDecoder(s.Schema, needed, r.output)
 	case sr.TypeProtobuf:
-		decode, err = newProtobufDecoder(ctx, s.Schema, needed)
+		decode, err = newProtobufDecoder(ctx, s.Schema, needed, r.output)
 	case sr.TypeJSON:
 		decode = decodeJSON
 	default:
 		err = fmt.Errorf("it is of the kind %s, and only Avro, Protobuf and JSON Schema can be decoded", s.Type)
 	}
 	if err != nil {
-		return nil, &Error{Reason: Unusable, text: fmt.Sprintf("schema %d of %s cannot be used", id, r), cause: err}
+		return nil, &Error{Reason: Unusable, text: fmt.Sprintf("schema %s of %s cannot be used", id, r), cause: err}
 	}
 	return decode, nil
+}
+
+// fetch gets a schema without those that it refers to.
+func (r *registry) fetch(ctx context.Context, id schemaID) (sr.Schema, error) {
+	if id.guid != "" {
+		s, err := r.client.SchemaByGUID(ctx, id.guid)
+		return s.Schema, err
+	}
+	if id.subject != "" {
+		// The subject is a guess, since serializers can also name subjects after the record's type.
+		s, err := r.client.SchemaByID(sr.WithParams(ctx, sr.Subject(id.subject)), id.number)
+		var refusal *sr.ResponseError
+		if !errors.As(err, &refusal) || refusal.StatusCode == http.StatusUnauthorized || refusal.StatusCode >= 500 {
+			return s, err
+		}
+	}
+	return r.client.SchemaByID(ctx, id.number)
+}
+
+// contextPrefix matches the context in a subject such as :.test:orders-value.
+var contextPrefix = regexp.MustCompile(`^:\.[^:]*:`)
+
+// findContext returns the prefix of the subjects in the context of a schema. It returns "" for the
+// default context, and if the registry does not know contexts.
+func (r *registry) findContext(ctx context.Context, id schemaID) string {
+	if id.guid != "" {
+		if ids, err := r.client.SchemaIDsByGUID(ctx, id.guid); err == nil && len(ids) > 0 && !slices.ContainsFunc(ids, func(c sr.ContextID) bool { return c.Context == "." }) {
+			return contextPrefix.FindString(":" + ids[0].Context + ":")
+		}
+	} else if id.subject != "" {
+		if versions, err := r.client.SchemaVersionsByID(sr.WithParams(ctx, sr.Subject(id.subject)), id.number); err == nil && len(versions) > 0 {
+			return contextPrefix.FindString(versions[0].Subject)
+		}
+	}
+	return ""
 }
 
 // source is a schema to which another one refers.
@@ -134,32 +177,40 @@ type source struct {
 
 // references returns the schemas to which s refers, directly or not. Each is before those that
 // refer to it.
-func (r *registry) references(ctx context.Context, id int, s sr.Schema) ([]source, error) {
+func (r *registry) references(ctx context.Context, id schemaID, s sr.Schema) ([]source, error) {
+	if len(s.References) == 0 {
+		return nil, nil
+	}
+	ctx = sr.WithParams(ctx, sr.ShowDeleted) // records outlive the subjects of their schemas
 	var out []source
 	seen := map[sr.SchemaReference]bool{}
-	var add func(list []sr.SchemaReference) error
-	add = func(list []sr.SchemaReference) error {
+	var add func(list []sr.SchemaReference, prefix string) error
+	add = func(list []sr.SchemaReference, prefix string) error {
 		for _, reference := range list {
+			if !contextPrefix.MatchString(reference.Subject) { // it is in the context of its parent
+				reference.Subject = prefix + reference.Subject
+			}
 			if seen[reference] {
 				continue
 			}
 			seen[reference] = true
 			if len(seen) > maxReferences {
-				return &Error{Reason: Unusable, text: fmt.Sprintf("schema %d refers to more than %d others", id, maxReferences)}
+				return &Error{Reason: Unusable, text: fmt.Sprintf("schema %s refers to more than %d others", id, maxReferences)}
 			}
 			found, err := r.client.SchemaByVersion(ctx, reference.Subject, reference.Version)
 			if err != nil {
-				what := fmt.Sprintf("schema %d refers to version %d of %s, which", id, reference.Version, reference.Subject)
+				what := fmt.Sprintf("schema %s refers to version %d of %s, which", id, reference.Version, reference.Subject)
 				return r.explain(what, err)
 			}
-			if err := add(found.References); err != nil {
+			if err := add(found.References, contextPrefix.FindString(reference.Subject)); err != nil {
 				return err
 			}
 			out = append(out, source{reference.Name, found.Schema.Schema})
 		}
 		return nil
 	}
-	return out, add(s.References)
+	err := add(s.References, r.findContext(ctx, id))
+	return out, err
 }
 
 // explain returns the [Error] for an error of the client. The text of the Error can begin with the

@@ -72,6 +72,7 @@ func consumeCommand() *cli.Command {
 			&cli.StringFlag{Name: "partitioner", Usage: "read only the partition of --key, by `HASH`: murmur2, crc32 or fnv1a"},
 			&cli.StringFlag{Name: "format", Value: "raw", Usage: "`FORMAT`: raw, json or a text with %k %v and more"},
 			&cli.StringFlag{Name: "registry", Usage: "decode records with the schemas of the schema registry at `URL`"},
+			&cli.BoolFlag{Name: "union-branches", Usage: "print a value of an Avro union with the name of its type, as Confluent's console consumer does"},
 			&cli.BoolFlag{Name: "decode", Usage: "decode records with the registry that --command-config or the profile names (schema.registry.url)"},
 			&cli.BoolFlag{Name: "regex", Usage: "topics are regular expressions, which match whole names; topics that are created later are read too"},
 			&cli.StringFlag{Name: "isolation", Value: "read_uncommitted", Usage: "`LEVEL`: read_committed leaves out what transactions aborted"}),

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/sasl"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 	"github.com/kraftgo/kraftgo/cluster/tlskeys"
@@ -18,9 +19,10 @@ import (
 // recordDecoder replaces the keys and values of records by their JSON text, as far as a schema
 // registry has their schemas.
 type recordDecoder struct {
-	decoder *schemas.Decoder
-	note    func(text string)
-	noted   map[schemas.Reason]bool
+	decoder  *schemas.Decoder
+	note     func(text string)
+	noted    map[schemas.Reason]bool
+	warnings []*schemas.Error // about the key or value that is being decoded
 	// usesPartitioner says that --partitioner is set, so that the run reads only the partition of
 	// --key. The run computes this partition from the text of --key, but clients compute it from the
 	// bytes of the encoded key. If keys have a schema, the run may thus read the wrong partition, and
@@ -37,10 +39,13 @@ func newRecordDecoder(c *cli.Context) (*recordDecoder, error) {
 		return nil, errors.New("--registry is empty: want the URL of a schema registry")
 	}
 	if registryURLs == "" && !c.Bool("decode") {
+		if c.Bool("union-branches") {
+			return nil, errors.New("--union-branches needs --registry or --decode")
+		}
 		return nil, nil
 	}
 	out := &recordDecoder{noted: map[schemas.Reason]bool{}, usesPartitioner: c.String("partitioner") != ""}
-	out.note = func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", text) }
+	out.note = func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", escape.Line(text)) }
 	properties, err := readProperties(c, c.String("command-config"))
 	if err != nil {
 		return nil, err
@@ -50,6 +55,8 @@ func newRecordDecoder(c *cli.Context) (*recordDecoder, error) {
 	}
 	options, err := registryOptions(registryURLs, properties)
 	if err == nil {
+		options.UnionBranches = c.Bool("union-branches")
+		options.Warn = func(warning *schemas.Error) { out.warnings = append(out.warnings, warning) }
 		out.decoder, err = schemas.NewDecoder(options)
 	}
 	if err != nil {
@@ -66,13 +73,20 @@ func (s *recordDecoder) decode(ctx context.Context, r *kgo.Record) bool {
 		return true
 	}
 	for _, part := range []struct {
-		name  string
-		bytes *[]byte
-	}{{"key", &r.Key}, {"value", &r.Value}} {
+		name, header string
+		bytes        *[]byte
+	}{{"key", schemas.KeySchemaHeader, &r.Key}, {"value", schemas.ValueSchemaHeader, &r.Value}} {
 		if *part.bytes == nil {
 			continue
 		}
-		text, err := s.decoder.Decode(ctx, *part.bytes)
+		in := schemas.Part{Data: *part.bytes, Subject: r.Topic + "-" + part.name}
+		for _, h := range r.Headers {
+			if h.Key == part.header { // the last one counts, as for Confluent's Java client
+				in.SchemaHeader = h.Value
+			}
+		}
+		text, err := s.decoder.DecodePart(ctx, in)
+		s.noteWarnings(r, part.name)
 		var reason *schemas.Error
 		switch {
 		case err == nil:
@@ -88,6 +102,21 @@ func (s *recordDecoder) decode(ctx context.Context, r *kgo.Record) bool {
 		}
 	}
 	return true
+}
+
+// noteWarnings prints a note for each new kind of warning about the key or value of a record.
+func (s *recordDecoder) noteWarnings(r *kgo.Record, part string) {
+	for _, warning := range s.warnings {
+		if s.noted[warning.Reason] {
+			continue
+		}
+		next := ""
+		if warning.Reason == schemas.HiddenBranch {
+			next = "; --union-branches shows it"
+		}
+		s.noteOnce(warning.Reason, fmt.Sprintf("%s-%d: the %s at offset %d: %v%s. Others like it are not reported", r.Topic, r.Partition, part, r.Offset, warning, next))
+	}
+	s.warnings = s.warnings[:0]
 }
 
 func (s *recordDecoder) noteOnce(reason schemas.Reason, text string) {

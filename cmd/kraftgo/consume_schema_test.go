@@ -24,6 +24,7 @@ var shopSchemas = map[string]map[string]any{
 	"/schemas/ids/1": {"schema": `"string"`}, // a schema without schemaType is Avro
 	"/schemas/ids/2": {"schema": `{"type":"record","name":"Order","fields":[{"name":"id","type":"int"},{"name":"state","type":["null","string"]}]}`},
 	"/schemas/ids/3": {"schemaType": "PROTOBUF", "schema": `syntax = "proto3"; message Order { int32 id = 1; string state = 2; }`},
+	"/schemas/guids/00000000-0000-0000-0000-000000000005": {"schema": `[{"type":"record","name":"Created","fields":[]},{"type":"record","name":"Deleted","fields":[]}]`},
 	"/schemas/ids/4": {"schemaType": "JSON", "schema": `{}`},
 }
 
@@ -98,6 +99,22 @@ func TestConsumeWithSchemas(t *testing.T) {
 	}
 	fails(t, 1, "--registry is empty", "consume", "t", "--registry", "")
 	fails(t, 1, "schema registry: the URL of a schema registry is http://HOST:PORT", "consume", "t", "--registry", "localhost:8081")
+}
+
+func TestConsumeUnionWhoseSchemaIsInAHeader(t *testing.T) {
+	startBroker(t, nil)
+	registry := httptest.NewServer(http.HandlerFunc(serveSchemas))
+	defer registry.Close()
+	must(t, "", "topic", "create", "t")
+	must(t, `{"valueBase64":"Ag==","headers":[{"key":"__value_schema_id","valueBase64":"AQAAAAAAAAAAAAAAAAAAAAU="}]}`, "produce", "t", "--input", "json")
+	all := []string{"consume", "t", "--until", "end", "--registry", registry.URL}
+	if out, stderr, _ := command("", all...); out != "{}\n" || !strings.Contains(stderr, "--union-branches shows it") {
+		t.Errorf("got %q and %q, want the record alone, and a note that names the flag", out, stderr)
+	}
+	if out, stderr, _ := command("", append(all, "--union-branches")...); out != `{"Deleted":{}}`+"\n" || strings.Contains(stderr, "union") {
+		t.Errorf("got %q and %q, want the record with its type, and no note", out, stderr)
+	}
+	fails(t, 1, "needs --registry", "consume", "t", "--union-branches")
 }
 
 // The properties file of a client may name the registry, its login and its certificates.

@@ -1,0 +1,83 @@
+package schemas
+
+import (
+	"encoding/binary"
+	"math"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// The headers of a record in which Confluent's serializers can name the schemas of its key and value.
+const (
+	KeySchemaHeader   = "__key_schema_id"
+	ValueSchemaHeader = "__value_schema_id"
+)
+
+// Part is the key or the value of a record, with what else decides its schema.
+type Part struct {
+	Data []byte
+	// SchemaHeader is the value of the record's [KeySchemaHeader] or [ValueSchemaHeader]. nil: Data
+	// begins with the id of its schema.
+	SchemaHeader []byte
+	// Subject is TOPIC-key or TOPIC-value, or "". The registry finds the context by it, and each
+	// context counts its own ids.
+	Subject string
+}
+
+// schemaID names a schema: by its number in the context of a subject, or by its GUID.
+type schemaID struct {
+	number        int
+	subject, guid string
+}
+
+// String returns the number or the GUID.
+func (id schemaID) String() string {
+	if id.guid != "" {
+		return id.guid
+	}
+	return strconv.Itoa(id.number)
+}
+
+// split returns the id of the schema and what follows it. The place of a Protobuf message follows the
+// id, in a header too. ok is false if there is no id.
+func (p Part) split() (id schemaID, rest []byte, ok bool) {
+	framed := p.Data
+	if p.SchemaHeader != nil {
+		framed = p.SchemaHeader
+	}
+	number, guid, rest, err := new(sr.ConfluentHeader).DecodeIDOrGUID(framed)
+	if err != nil && p.SchemaHeader != nil { // the header has another meaning
+		return Part{Data: p.Data, Subject: p.Subject}.split()
+	}
+	if p.SchemaHeader != nil {
+		rest = append(rest[:len(rest):len(rest)], p.Data...)
+	}
+	if guid != "" {
+		return schemaID{guid: guid}, rest, true
+	}
+	return schemaID{number: number, subject: p.Subject}, rest, err == nil && number >= 1 && number <= math.MaxInt32
+}
+
+// maxPathLength limits the path of a Protobuf message. Data with a longer one is in another format.
+const maxPathLength = 100
+
+// cutMessagePath returns the path that says which message of a Protobuf schema data is, and the data
+// after it. The path has a number for each type in which the message is nested, and one for itself.
+func cutMessagePath(data []byte) (path []int, rest []byte, ok bool) {
+	if len(data) == 0 || data[0]&1 == 0 {
+		path, rest, err := new(sr.ConfluentHeader).DecodeIndex(data, maxPathLength)
+		return path, rest, err == nil
+	}
+	// The length would be negative. With use.deprecated.format, the serializer for Python wrote the
+	// numbers without a sign.
+	length, rest := int(data[0]), data[1:]
+	for length <= maxPathLength && len(path) < length {
+		index, n := binary.Uvarint(rest)
+		if n <= 0 || index > math.MaxInt32 {
+			return nil, nil, false
+		}
+		path, rest = append(path, int(index)), rest[n:]
+	}
+	return path, rest, len(path) == length
+}
