@@ -82,7 +82,7 @@ func settingsOf(c *cli.Context) (map[string]string, error) {
 			out[setting] = c.String(flag)
 		}
 	}
-	if out, err = resolveProviders(c, out); err != nil {
+	if out, err = resolveNodeSettings(c, out); err != nil {
 		return nil, err
 	}
 	for name, value := range out {

@@ -72,6 +72,21 @@ func resolveProviders(c *cli.Context, settings map[string]string) (map[string]st
 	return out, errors.Join(errs...)
 }
 
+// passwordInURL matches the beginning of a URL that has a password.
+var passwordInURL = regexp.MustCompile(`://[^/@:]*:[^/@]+@`)
+
+// resolveNodeSettings is resolveProviders for a node. A node reports the settings that are not
+// passwords to its clients, so a reference must not put a password into a URL in one of them.
+func resolveNodeSettings(c *cli.Context, settings map[string]string) (map[string]string, error) {
+	resolved, err := resolveProviders(c, settings)
+	for name, value := range resolved {
+		if k := config.Lookup(config.Broker, name); k != nil && !k.Sensitive() && value != settings[name] && passwordInURL.MatchString(value) {
+			return nil, fmt.Errorf("%s: a config provider gives this URL a password, which clients could read with the broker's settings; use a URL without one", name)
+		}
+	}
+	return resolved, err
+}
+
 // noteUndeclaredProvider prints once that a setting has what looks like a reference. Otherwise its
 // text would become a password without a word.
 func noteUndeclaredProvider(c *cli.Context, setting, name string) {

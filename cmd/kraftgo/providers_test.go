@@ -95,6 +95,9 @@ func TestANodeResolvesReferences(t *testing.T) {
 			t.Errorf("%s=%s, want 7", name, got[name])
 		}
 	}
+	if err := app.Run([]string{"kraftgo", "--set", "sasl.oauthbearer.jwks.endpoint.url=https://a:${e:NUMBER}@issuer.test"}); err == nil || !strings.Contains(err.Error(), "gives this URL a password") {
+		t.Errorf("a password in a setting that brokers report: got the error %v, want a refusal", err)
+	}
 }
 
 func FuzzReferences(f *testing.F) {
