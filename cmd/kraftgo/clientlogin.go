@@ -37,6 +37,9 @@ func saslOption(properties map[string]string) (kgo.Opt, error) {
 	if module == "" {
 		return nil, fmt.Errorf("sasl.mechanism=%s is not supported: want one of %s", mechanism, all)
 	}
+	if properties["sasl.jaas.config"] == "" {
+		return nil, errors.New("the login is missing: give sasl.jaas.config, or librdkafka's properties such as sasl.username and sasl.password")
+	}
 	login, err := sasl.ParseJAAS(properties["sasl.jaas.config"])
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
@@ -64,7 +67,7 @@ func saslOption(properties map[string]string) (kgo.Opt, error) {
 	}
 	user, password := login.Options["username"], login.Options["password"]
 	if user == "" || password == "" {
-		return nil, errors.New("sasl.jaas.config: username or password is missing")
+		return nil, errors.New("sasl.jaas.config: username or password is missing (for librdkafka: sasl.username, sasl.password)")
 	}
 	if mechanism == sasl.Plain {
 		return kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()), nil

@@ -87,6 +87,12 @@ func readPreparedFile(c *cli.Context, name string, prepare func([]byte) []byte) 
 	if !utf8.Valid(text) {
 		fmt.Fprintf(c.App.ErrWriter, "kraftgo: %s is not UTF-8, and is read as Latin-1, as Kafka does it; save it as UTF-8 if that is wrong\n", name)
 	}
+	for _, key := range slices.Sorted(maps.Keys(out)) {
+		if v := strings.TrimSpace(out[key]); len(v) >= 2 && (v[0] == '"' || v[0] == '\'') && v[len(v)-1] == v[0] {
+			fmt.Fprintf(c.App.ErrWriter, "kraftgo: in %s, the quotes around the value of %s are a part of it, as in Kafka; remove them if that is wrong\n", name, key)
+			break
+		}
+	}
 	if c.App.Metadata == nil {
 		c.App.Metadata = map[string]any{}
 	}

@@ -137,3 +137,11 @@ func TestAFileThatIsNotUTF8IsReported(t *testing.T) {
 		t.Errorf("exit %d, want 1; got\n%s\nwant a text with %q", code, stderr, name+" is not UTF-8, and is read as Latin-1")
 	}
 }
+
+// Quotes around a value, as in YAML or a shell, would become a part of a password without a word.
+func TestQuotesAroundAValueAreReported(t *testing.T) {
+	_, stderr, _ := command("", "topic", "list", "--command-config", writeFile(t, "ssl.key.password=\"hunter2\"\nsecurity.protocol=NONE\n"))
+	if !strings.Contains(stderr, "the quotes around the value of ssl.key.password") || strings.Contains(stderr, "hunter2") {
+		t.Errorf("got %q, want a note about the quotes, without the value", stderr)
+	}
+}
