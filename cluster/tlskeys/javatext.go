@@ -68,7 +68,7 @@ func translateClasses(pattern string) (string, error) {
 			continue
 		case rest[0] == '\\':
 			length = min(2, len(rest))
-		case inClass && strings.HasPrefix(rest, "&&["):
+		case inClass && strings.HasPrefix(rest, "&&"):
 			return "", errors.New("classes cannot be intersected with &&; list the characters instead")
 		case rest[0] == '[' || rest[0] == ']':
 			inClass = rest[0] == '['
