@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/gossip"
+	"github.com/kraftgo/kraftgo/cluster/internal/rpc"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -32,7 +34,8 @@ type Beginning struct {
 // started again. If the directory is empty, the new node joins the cluster of a seed, or founds a
 // cluster if b allows it. Settle waits for seeds that do not respond, until ctx ends. But if
 // b.Founder is true, it looks for a cluster only for a few seconds (foundingDelay). If it finds
-// none in this time, the node founds one.
+// none in this time, the node founds one. Without seeds, it first listens whether a cluster calls
+// this node's address, and returns an error if one does.
 func (c *Config) Settle(ctx context.Context, b Beginning) error {
 	hasNode, err := datadir.Prepare(c.Data)
 	if err != nil || hasNode {
@@ -48,6 +51,9 @@ func (c *Config) Settle(ctx context.Context, b Beginning) error {
 		return fmt.Errorf("data directory %s holds no node, and there is no seed to join: give --seed HOST:PORT, the gossip address of any node; or --expect 1, to found a cluster of this node alone", c.Data)
 	}
 	if len(c.Seeds) == 0 {
+		if err := c.checkNotExpected(ctx); err != nil {
+			return err
+		}
 		c.Found = true
 		return nil
 	}
@@ -74,3 +80,31 @@ func (c *Config) Settle(ctx context.Context, b Beginning) error {
 // that has lost its directory starts with an empty one, as at its first start. But its cluster
 // exists already, and it must join that cluster instead of founding a second one.
 const foundingDelay = 5 * time.Second
+
+// callerWait is how long a founder without seeds listens for a cluster. A controller calls a fenced
+// broker every second, and a broker without a controller calls the voters more often.
+const callerWait = 2500 * time.Millisecond
+
+// checkNotExpected returns an error if nodes call the internal address of this one. It has then lost
+// its directory, and a second cluster at its address would take the records of the first one's
+// clients.
+func (c *Config) checkNotExpected(ctx context.Context) error {
+	address := cmp.Or(c.Settings["internal.listener"], config.Lookup(config.Broker, "internal.listener").Default)
+	if strings.HasSuffix(address, ":0") {
+		return nil
+	}
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil // the start takes another port, or says what is wrong
+	}
+	window, cancel := context.WithTimeout(ctx, callerWait)
+	defer cancel()
+	caller := rpc.AwaitCaller(window, l)
+	if caller == nil {
+		return ctx.Err()
+	}
+	host, _, _ := net.SplitHostPort(caller.String())
+	return fmt.Errorf("data directory %s is empty, but a node on %s calls this address, as if a broker of its cluster were here: no second cluster is founded. "+
+		"If a disk is not mounted, mount it. If the directory is lost, take that broker's place: instead of --expect and --secure, give --token-file FILE --broker-id ID --replace. "+
+		"To found a new cluster, stop the nodes of the old one first", c.Data, host)
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 )
 
@@ -122,5 +123,28 @@ func TestAnInterruptedFoundingIsRepeated(t *testing.T) {
 	m := map[string]any{}
 	if err != nil || json.Unmarshal(b, &m) != nil || m["founded"] != true {
 		t.Errorf("meta.json is %s (%v), want founded=true", b, err)
+	}
+}
+
+// A node that founds alone has lost its directory. Its cluster still calls it, so it founds no second
+// one, whether it had a vote or not.
+func TestAFounderThatLostItsDirectory(t *testing.T) {
+	t.Parallel()
+	for name, secret := range map[string][]byte{"plain": nil, "encrypted": []byte("a secret that is long enough for a cluster")} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withSecret := func(c *cluster.Config) { c.Secret = secret }
+			lost := kraftgotest.Start(t, nil, withSecret)
+			if secret != nil { // this time the lost node has no vote
+				lost = lost.Join(nil, withSecret)
+			} else {
+				lost.Join(nil)
+			}
+			c := cluster.Config{Data: t.TempDir(), Settings: map[string]string{"internal.listener": lost.Node().Address().Internal}}
+			lost.Stop()
+			if err := c.Settle(testContext(t), cluster.Beginning{Nodes: 1}); err == nil || c.Found || !strings.Contains(err.Error(), "--replace") {
+				t.Errorf("Settle returned %v, and founds: %v; want an error with the way to replace the broker", err, c.Found)
+			}
+		})
 	}
 }

@@ -126,6 +126,7 @@ func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 	running.Go(func() { l.maintainQuorum(ctx) })
 	running.Go(func() { l.repairPartitions(ctx) })
 	running.Go(func() { l.removeExpiredTokens(ctx) })
+	running.Go(func() { l.callFenced(ctx) })
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -140,6 +141,27 @@ func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 		case <-tick.C:
 		}
 		l.fenceExpired(ctx)
+	}
+}
+
+// callFenced calls every fenced broker once a second, until ctx ends. A node that has lost its
+// directory learns from these calls that it must not found a cluster at its address.
+func (l *Supervisor) callFenced(ctx context.Context) {
+	for {
+		round, cancel := context.WithTimeout(ctx, time.Second)
+		var running sync.WaitGroup
+		l.opts.Quorum.Image().Brokers(func(b *metadata.BrokerInfo) bool {
+			if b.Fenced && b.Directory != l.opts.Self {
+				running.Go(func() { _, _ = l.opts.Probe(round, b) }) // only the call matters
+			}
+			return true
+		})
+		<-round.Done()
+		cancel()
+		running.Wait()
+		if ctx.Err() != nil {
+			return
+		}
 	}
 }
 

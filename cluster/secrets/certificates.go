@@ -17,10 +17,10 @@ const (
 	// protocolPrefix is the first part of the name of the application protocol. The ID of a secret
 	// is the second part.
 	protocolPrefix = "kraftgo/"
-	// nodeName is the host name in the certificate of every node, so a certificate does not say
+	// NodeName is the host name in the certificate of every node, so a certificate does not say
 	// which node has sent it. The nodes identify themselves after the TLS handshake, in the
 	// handshake of package rpc.
-	nodeName = "node.kraftgo.internal"
+	NodeName = "node.kraftgo.internal"
 	// Two nodes can always connect if their clocks differ by at most maxClockSkew.
 	maxClockSkew = 24 * time.Hour
 	// renewAfter is how long a node uses a certificate before it issues a new one.
@@ -78,7 +78,7 @@ func (k *key) currentCertificate(now time.Time) *tls.Certificate {
 		panic("secrets: no random bytes: " + err.Error())
 	}
 	leaf := sign(&x509.Certificate{
-		SerialNumber: big.NewInt(now.UnixNano()), Subject: pkix.Name{CommonName: nodeName}, DNSNames: []string{nodeName},
+		SerialNumber: big.NewInt(now.UnixNano()), Subject: pkix.Name{CommonName: NodeName}, DNSNames: []string{NodeName},
 		NotBefore: now.Add(-maxClockSkew), NotAfter: now.Add(renewAfter + maxClockSkew),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, k.authority, public, k.signer)
@@ -113,7 +113,7 @@ func (r *Ring) ClientConfig() *tls.Config {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.configLocked(r.keys)
-	c.ServerName = nodeName
+	c.ServerName = NodeName
 	return c
 }
 
