@@ -46,6 +46,9 @@ func (n *Node) openDirectory() (err error) {
 		if len(n.seeds.members) > 0 {
 			o.HistoryID = &n.seeds.members[0].HistoryID
 		}
+		if err := n.chooseJoinAddresses(); err != nil {
+			return err
+		}
 		if datadir.IsTemporary(o.Join) && !c.Temporary {
 			n.log.Warn("the cluster that this node joins was made by 'kraftgo dev': it ends with that command, which then removes the data of the nodes that it has started", "cluster", o.Join)
 		}
