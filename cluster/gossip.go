@@ -27,6 +27,7 @@ func (n *Node) joinGossip() error {
 		},
 		OnGone:    func(m gossip.Member) { n.suspect(m.Directory) },
 		OnRefused: n.onRefusedByAll,
+		IsRemoved: func(directory wire.UUID) bool { return n.metadata.Image().RemovedBrokerDirectory(directory) != nil },
 	})
 	if err != nil {
 		return err

@@ -39,7 +39,10 @@ type Options struct {
 	// OnRefused is called every few seconds while this node reaches no member, and every node that
 	// it calls refuses it. The parameter has the reasons. If one of these reasons can pass with
 	// time, OnRefused is not called (see [Permanent]).
-	OnRefused      func(error)
+	OnRefused func(error)
+	// IsRemoved reports whether the node with a directory has left the cluster for good. Such a peer
+	// is not called any more [none has].
+	IsRemoved      func(directory wire.UUID) bool
 	Log            *slog.Logger  // [discard]
 	Dial           Dialer        // [TCP]
 	RejoinInterval time.Duration // between attempts to reach an absent peer [15 s]
@@ -179,17 +182,6 @@ func (g *Gossip) Update(change func(*Member)) error {
 	default:
 	}
 	return nil
-}
-
-// Forget stops the attempts to reach a node that has left the cluster for good.
-func (g *Gossip) Forget(directory wire.UUID) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for a, p := range g.peers {
-		if p.Directory == directory {
-			delete(g.peers, a)
-		}
-	}
 }
 
 // Leave notifies the other members that this node leaves. That takes at most a second. If Leave
@@ -354,8 +346,9 @@ func (g *Gossip) absentAddresses() []string {
 	var out []string
 	for a, p := range g.peers {
 		switch {
-		// Remove a peer that has been absent for too long, or is present at another address.
-		case now.Sub(p.Seen) > g.opts.ForgetAfter, alive[p.Directory] && !present[a]:
+		// Remove a peer that has been absent for too long, is present at another address, or was
+		// removed.
+		case now.Sub(p.Seen) > g.opts.ForgetAfter, alive[p.Directory] && !present[a], g.opts.IsRemoved != nil && g.opts.IsRemoved(p.Directory):
 			delete(g.peers, a)
 		case !present[a]:
 			out = append(out, a)

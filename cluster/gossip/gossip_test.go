@@ -206,7 +206,10 @@ func TestNodesOfOtherClustersAreRefused(t *testing.T) {
 // memberlist removes dead nodes after a while. So after a long partition of the network, neither
 // side knows the other one. They still find each other again.
 func TestALongPartitionHeals(t *testing.T) {
-	a := start(t, 1, 1, nil)
+	var isRemoved atomic.Bool
+	a := start(t, 1, 1, func(o *Options) {
+		o.IsRemoved = func(directory wire.UUID) bool { return directory == wire.UUID{3} && isRemoved.Load() }
+	})
 	b := start(t, 2, 1, withSeeds(a))
 	c := start(t, 3, 1, withSeeds(a))
 	wait.Until(t, "three members see each other", func() bool { return a.sees(1, 2, 3) && b.sees(1, 2, 3) && c.sees(1, 2, 3) })
@@ -215,11 +218,11 @@ func TestALongPartitionHeals(t *testing.T) {
 	wait.Until(t, "memberlist has removed node 3", func() bool { return a.list.NumMembers() == 2 && len(a.absentAddresses()) == 1 })
 	c.transport.isCut.Store(false)
 	wait.Until(t, "all members see each other again", func() bool { return a.sees(1, 2, 3) && b.sees(1, 2, 3) && c.sees(1, 2, 3) })
-	// Node 3 is about to leave for good. The test does not check what Forget changes.
-	a.Forget(wire.UUID{3})
+	isRemoved.Store(true)
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
+	wait.Until(t, "the removed node is not called any more", func() bool { return a.sees(1, 2) && len(a.absentAddresses()) == 0 })
 }
 
 // A node knows its peers after a restart, without a seed. A damaged file is ignored.
