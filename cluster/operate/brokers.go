@@ -83,6 +83,8 @@ type Survey struct {
 	// QuorumErr is why Quorum is not known. Apache Kafka with ZooKeeper has no quorum, and does not
 	// support the request.
 	QuorumErr error
+
+	withoutListener map[int32]bool // see brokersWithoutListener; only AssessHealth sets it
 }
 
 // Broker returns the broker with an id, or nil if Brokers does not have it.

@@ -143,6 +143,8 @@ func (c *Client) minInSync(ctx context.Context, topics []string) map[string]int 
 // last two may be nil if they are not known.
 func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir) Health {
 	var h Health
+	s.withoutListener = s.brokersWithoutListener()
+	h.assessListeners(&s)
 	for _, b := range s.Brokers {
 		h.assessBroker(&s, b, dirs)
 	}
@@ -241,10 +243,14 @@ func (s *Survey) howToRestore(b *Broker) string {
 	if b.ReplicaCount == 0 {
 		return fmt.Sprintf("%s; if it is gone for good, 'kraftgo node remove %d' forgets it", start, b.ID)
 	}
-	if missing := s.brokersMissingFor(b.ID); missing > 0 {
-		return fmt.Sprintf("%s; if it is gone for good, let %d more brokers join: then 'kraftgo node drain %d' re-creates its replicas on other brokers", start, missing, b.ID)
+	start += "; if it is gone for good, "
+	if s.isKraftgo() {
+		start += fmt.Sprintf("a new node takes its place with 'kraftgo join --data DIR --token-file FILE --broker-id %d --replace', or ", b.ID)
 	}
-	return fmt.Sprintf("%s; if it is gone for good, 'kraftgo node drain %d' re-creates its replicas on other brokers", start, b.ID)
+	if missing := s.brokersMissingFor(b.ID); missing > 0 {
+		start += fmt.Sprintf("let %d more brokers join: then ", missing)
+	}
+	return fmt.Sprintf("%s'kraftgo node drain %d' re-creates its replicas on other brokers", start, b.ID)
 }
 
 // brokersMissingFor returns how many brokers must join before the other brokers can take over all
@@ -371,6 +377,7 @@ func removedBrokerNotes(s Survey) []Problem {
 	for _, b := range s.Brokers {
 		delete(replicas, b.ID)
 	}
+	maps.DeleteFunc(replicas, func(id int32, _ int) bool { return s.withoutListener[id] })
 	var out []Problem
 	for _, id := range slices.Sorted(maps.Keys(replicas)) {
 		next := fmt.Sprintf("'kraftgo node drain %d' re-creates them on other brokers now", id)

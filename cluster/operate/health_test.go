@@ -109,7 +109,10 @@ func TestHealthNamesEachFault(t *testing.T) {
 		}, want: "note upgrade-pending of -1: ...completes the protection...: state; ; 'kraftgo cluster upgrade finalize'...'kraftgo topic compare'..."},
 		{name: "an upgrade that is under way", change: func(s *Survey) { s.Features.Behind = []int32{3} }, want: "note versions-differ of -1: these brokers run an older version than others: 3; ..."},
 		// Broker 1 gets the id 4. So broker 1 is not listed any more, and still has a replica.
-		{name: "a removed broker with replicas", change: func(s *Survey) { s.Brokers[0].ID, s.Quorum.Replicas[0].Node = 4, 4 }, want: "note broker-removed of 1: ...'kraftgo node drain 1'..."},
+		{name: "a removed broker with replicas", change: func(s *Survey) {
+			s.Brokers[0].ID, s.Quorum.Replicas[0].Node = 4, 4
+			changePartition(s, func(p *kadm.PartitionDetail) { p.Leader, p.ISR = 2, []int32{2, 3} })
+		}, want: "...note broker-removed of 1: ...'kraftgo node drain 1'..."},
 	} {
 		s := healthyCluster()
 		if h := AssessHealth(s, nil, nil); !h.Healthy() || len(h.Notes) > 0 {
@@ -142,5 +145,29 @@ func TestAnUnlistedBrokerOfOldKafkaIsNotReportedAsRemoved(t *testing.T) {
 	s.Brokers, s.ListsFenced = s.Brokers[:2], false
 	if h := AssessHealth(s, nil, nil); !h.Healthy() || len(h.Notes) > 0 {
 		t.Errorf("got %+v, want neither a problem nor a note", h)
+	}
+}
+
+// A broker that lacks the client's listener is not listed. It runs, and must not be drained.
+func TestABrokerWithoutTheListenerIsNotRemoved(t *testing.T) {
+	for leader, want := range map[int32]Severity{2: Note, -1: Critical} {
+		s := healthyCluster()
+		s.Brokers = s.Brokers[1:]
+		p := s.Topics["t"].Partitions[0]
+		p.Leader, s.Features.Features = leader, []*Feature{{Name: LevelFeature}}
+		s.Topics["t"].Partitions[0] = p
+		h := AssessHealth(s, nil, nil)
+		if all := append(h.Problems, h.Notes...); len(all) != 1 || all[0].Kind != ListenerMissing || all[0].Severity != want {
+			t.Errorf("with leader %d: got %+v, want only a missing listener, with the severity %s", leader, all, want)
+		}
+	}
+}
+
+func TestHealthSuggestsToReplaceALostBroker(t *testing.T) {
+	s := healthyCluster()
+	s.Features.Features = []*Feature{{Name: LevelFeature}}
+	s.Brokers[1].State, s.Brokers[1].ReplicaCount = StateFenced, 1
+	if h := AssessHealth(s, nil, nil); !strings.Contains(h.Problems[0].Next, "--broker-id 2 --replace") {
+		t.Errorf("the next step is %q, want 'kraftgo join --replace' in it", h.Problems[0].Next)
 	}
 }

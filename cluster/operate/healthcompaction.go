@@ -67,6 +67,7 @@ func removalNotes(s *Survey, dirs []LogDir) []Problem {
 		switch b := s.Broker(id); {
 		case id == NoBroker:
 			who = "a replica"
+		case s.withoutListener[id]:
 		case b == nil:
 			step = fmt.Sprintf("it was removed, and 'kraftgo node drain %d' re-creates its replicas on other brokers", id)
 		case !s.answers(id):

@@ -47,6 +47,7 @@ func (h *Health) assessPartitions(s *Survey, moves map[TopicPartition]Reassignme
 		missing := without(p.Replicas, p.ISR)
 		down := slices.DeleteFunc(slices.Clone(p.Replicas), s.answers)
 		switch {
+		case s.isLedWithoutListener(p): // see assessListeners
 		case p.Leader < 0 && len(down) == len(p.Replicas):
 			offline.add(at, down)
 		case p.Leader < 0:
@@ -118,6 +119,9 @@ func (s *Survey) howToSync(g partitionGroup) string {
 	for _, id := range slices.Sorted(maps.Keys(g.brokers)) {
 		// In Apache Kafka, a broker that is not listed is perhaps only down: versions before 4.0
 		// list no fenced brokers.
+		if s.withoutListener[id] {
+			return fmt.Sprintf("check broker %d through a listener that it has", id)
+		}
 		if s.isKraftgo() && s.Broker(id) == nil {
 			return fmt.Sprintf("broker %d was removed: 'kraftgo node drain %d' re-creates its replicas on other brokers", id, id)
 		}
@@ -136,6 +140,8 @@ func (s *Survey) describeBrokers(replicas map[int32]int) string {
 		state := "down"
 		if s.answers(id) {
 			state = "behind"
+		} else if s.withoutListener[id] {
+			state = "without this listener"
 		} else if s.Broker(id) == nil && s.ListsFenced {
 			state = "removed"
 		}

@@ -1,0 +1,69 @@
+package operate
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// ListenerMissing is a broker that is in the cluster, but lacks the listener through which this client
+// is connected, as while a listener is added or taken away. It is a problem if the broker leads
+// partitions, and otherwise a note.
+const ListenerMissing ProblemKind = "listener-missing"
+
+// brokersWithoutListener returns the brokers that are not listed although they are registered: they
+// are in sync for a partition, or in the quorum. Brokers list only those with the client's listener.
+func (s *Survey) brokersWithoutListener() map[int32]bool {
+	found := map[int32]bool{}
+	if !s.ListsFenced {
+		return found
+	}
+	s.Topics.EachPartition(func(p kadm.PartitionDetail) {
+		// Apache Kafka may keep a removed broker in the ISR of a partition without a leader.
+		if p.Leader < 0 && !s.isKraftgo() && !errors.Is(p.Err, kerr.ListenerNotFound) {
+			return
+		}
+		for _, id := range p.ISR {
+			found[id] = true
+		}
+	})
+	for _, r := range s.Quorum.Replicas {
+		if s.isKraftgo() && r.Node >= 0 { // a voter of Apache Kafka need not be a broker
+			found[r.Node] = true
+		}
+	}
+	for _, b := range s.Brokers {
+		delete(found, b.ID)
+	}
+	return found
+}
+
+// isLedWithoutListener reports whether a partition seems to have no leader only because its leader
+// lacks the client's listener.
+func (s *Survey) isLedWithoutListener(p kadm.PartitionDetail) bool {
+	return p.Leader < 0 && slices.ContainsFunc(p.ISR, func(id int32) bool { return s.withoutListener[id] })
+}
+
+func (h *Health) assessListeners(s *Survey) {
+	if len(s.withoutListener) == 0 {
+		return
+	}
+	var led partitionGroup
+	s.Topics.EachPartition(func(p kadm.PartitionDetail) {
+		if s.isLedWithoutListener(p) {
+			led.add(TopicPartition{p.Topic, p.Partition}, nil)
+		}
+	})
+	text := "these brokers do not have the listener that this client uses, and are not checked: " + FormatIDs(slices.Sorted(maps.Keys(s.withoutListener)))
+	p := Problem{Kind: ListenerMissing, Severity: Note, Broker: NoBroker, Text: text}
+	if len(led.partitions) > 0 {
+		p = led.problem(ListenerMissing, Critical, "%d partitions cannot be used through this listener")
+		p.Why = fmt.Sprintf("their leaders lack it; %s", text)
+	}
+	p.Next = "connect through a listener that all brokers have, or give these brokers this one"
+	h.add(p)
+}
