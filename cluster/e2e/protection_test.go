@@ -172,6 +172,9 @@ func TestConfigRequestsDoNotReachTheProtection(t *testing.T) {
 		c.restart(upgraded, binary(t))
 		c.attack(follower)
 		c.check("with a follower of the release")
+		if out, err := c.command("cluster", "upgrade", "finalize"); err != nil || !strings.Contains(out, fmt.Sprint("hold the level back: ", follower.brokerID)) {
+			t.Fatalf("finalize with an older broker: %v: %s\nwant exit code 0, and the id of that broker", err, out)
+		}
 		c.restart(follower, binary(t))
 		if out, err := c.command("cluster", "upgrade", "finalize"); err != nil || !strings.Contains(out, "3 is finalized") {
 			t.Fatalf("finalize: %v: %s", err, out)

@@ -83,6 +83,9 @@ func upgradeFinalize(c *cli.Context) error {
 	}
 	return withChange(c, func(s *session) error {
 		result, err := s.cluster.FinalizeUpgrade(s.ctx, c.Bool("dry-run"))
+		if features, _ := s.cluster.Features(s.ctx); err == nil && len(features.Behind) > 0 { // without the list, the result still holds
+			fmt.Fprintf(c.App.ErrWriter, "kraftgo: these brokers run an older version, and hold the level back: %s. Upgrade them, and run this command again\n", joinIDs(features.Behind))
+		}
 		switch {
 		case err != nil:
 			return err
