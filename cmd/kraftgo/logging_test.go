@@ -3,8 +3,10 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"io"
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -123,5 +125,19 @@ func TestWarningsOfAStartAppearOnTheTerminal(t *testing.T) {
 	}
 	if lines := strings.Count(file.String(), "\n"); lines != 3 {
 		t.Errorf("the log has %d lines, want 3:\n%s", lines, file.String())
+	}
+}
+
+// The reason why a node does not start reaches the terminal, also if its log goes elsewhere.
+func TestAFailedStartIsShownOnTheTerminal(t *testing.T) {
+	testEnd, commandEnd := terminal(t)
+	p := exec.Command(os.Args[0], "start", "--data", t.TempDir())
+	p.Env, p.Stdout = append(os.Environ(), asCommand+"=1"), commandEnd
+	if err := p.Run(); err == nil {
+		t.Fatal("an empty directory has started, want an error")
+	}
+	commandEnd.Close()
+	if shown, _ := io.ReadAll(testEnd); !strings.Contains(string(shown), "kraftgo init") { // the read ends with an error
+		t.Errorf("the terminal shows %q, want the reason", shown)
 	}
 }

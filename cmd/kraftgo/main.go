@@ -73,6 +73,10 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if !errors.As(err, &logged) {
 		fmt.Fprintln(stderr, "kraftgo:", errorText(err, args))
 	}
+	// The log of a node is often in a file, where its operator would not see why it has ended.
+	if len(words) > 1 && slices.Contains([]string{"init", "join", "start", "run", "dev"}, words[1]) && isTerminal(stdout) && !isTerminal(stderr) {
+		fmt.Fprintln(stdout, "kraftgo:", errorText(err, args))
+	}
 	var signal interruption
 	if errors.As(err, &signal) {
 		return interruptedExitCode
