@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -9,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"syscall"
 
 	"github.com/kraftgo/kraftgo/cluster/secrets"
@@ -48,6 +50,15 @@ var (
 	ErrUnwanted       = errors.New("the other node is refused") // refused by this one
 	ErrNotKraftgo     = errors.New("not a kraftgo internal listener")
 )
+
+var errClosed = errors.New("the connection was closed")
+
+// isAbandoned reports whether a handshake failed because one side closed the connection, as a node
+// does that stops, or that has got its answer from another one.
+func isAbandoned(err error) bool {
+	return slices.ContainsFunc([]error{errClosed, io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE, context.Canceled},
+		func(target error) bool { return errors.Is(err, target) })
+}
 
 // status is the byte with which one side accepts or refuses the handshake of the other side.
 type status byte
@@ -221,7 +232,7 @@ func readStatus(c net.Conn) error {
 	var b [1]byte
 	if _, err := io.ReadFull(c, b[:]); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-			return fmt.Errorf("%w: the connection was closed", ErrNotKraftgo)
+			return fmt.Errorf("%w: %w", ErrNotKraftgo, errClosed)
 		}
 		return fmt.Errorf("handshake: %w", err)
 	}

@@ -347,13 +347,15 @@ func (s *Listener) handshakeAndServe(c net.Conn) {
 	s.mu.handshakes--
 	s.mu.Unlock()
 	if err != nil {
-		level := slog.LevelDebug
+		level, message := slog.LevelDebug, "node refused"
 		// The refusal of a plain connection is not worth a warning. A node that can encrypt dials
 		// again with encryption, and an older one logs the reason itself.
-		if !strings.Contains(err.Error(), reasonPlain) && s.shouldWarn(peer, err) {
+		if isAbandoned(err) {
+			message = "connection closed during the handshake"
+		} else if !strings.Contains(err.Error(), reasonPlain) && s.shouldWarn(peer, err) {
 			level = slog.LevelWarn
 		}
-		s.opts.Log.Log(s.ctx, level, "node refused", "listener", "internal", "peer", c.RemoteAddr(), "broker", peer.Broker, "reason", err)
+		s.opts.Log.Log(s.ctx, level, message, "listener", "internal", "peer", c.RemoteAddr(), "broker", peer.Broker, "reason", err)
 		s.removeConn(c)
 		_ = c.Close() // the other side has the reason
 		return

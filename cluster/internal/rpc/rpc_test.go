@@ -646,3 +646,23 @@ func TestALostNotificationIsSentAgain(t *testing.T) {
 		t.Fatalf("received method %d, want 2", got)
 	}
 }
+
+// A node that closes its connection during the handshake was not refused.
+func TestAnAbandonedHandshakeIsNoRefusal(t *testing.T) {
+	l, log := listen(t, nodeOptions(1, nil))
+	for _, sent := range []string{"", "\x81" + handshakeMagic, "GET / HTTP/1.1"} {
+		c, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Write([]byte(sent)); err != nil {
+			t.Fatal(err)
+		}
+		_ = c.(*net.TCPConn).CloseWrite() // fails if the listener has closed the connection already
+		_, _ = io.ReadAll(c)              // ends when the listener has logged the failure and closed the connection
+		c.Close()
+	}
+	if got := strings.Count(log.String(), "node refused"); got != 1 {
+		t.Errorf("the log has %d refusals, want one, for the HTTP request:\n%s", got, log)
+	}
+}
