@@ -69,7 +69,7 @@ func (n *Node) serve() error {
 	if b := image.Broker(self); b != nil && control.Cordoned(image, b) {
 		n.log.Warn("this broker is cordoned, and is given no new replicas, until it is uncordoned ('kraftgo node uncordon')", "broker", self)
 	}
-	n.admin.SetReady(n.checkRestart, n.checkServing)
+	n.admin.SetReady(n.checkRestart, n.checkServing, n.newSyncedCheck())
 	return nil
 }
 

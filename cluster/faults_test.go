@@ -71,7 +71,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 	if err := client.ProduceSync(ctx, kgo.StringRecord("before")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	for _, query := range []string{"", "?scope=node", "?scope=cluster"} {
+	for _, query := range []string{"", "?scope=node", "?scope=synced", "?scope=cluster"} {
 		if code, text := readyz(query); code != http.StatusOK {
 			t.Errorf("/readyz%s before the disk is full: %d %s, want %d", query, code, text, http.StatusOK)
 		}
@@ -87,7 +87,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 	if err := client.ProduceSync(ctx, kgo.StringRecord("after")).FirstErr(); err == nil || !strings.Contains(err.Error(), kerr.KafkaStorageError.Message) {
 		t.Fatalf("produce on a full disk: %v, want %v", err, kerr.KafkaStorageError)
 	}
-	for _, query := range []string{"", "?scope=node"} {
+	for _, query := range []string{"", "?scope=node", "?scope=synced"} {
 		if code, text := readyz(query); code != http.StatusServiceUnavailable || !strings.Contains(text, "no space left") {
 			t.Errorf("/readyz%s on a full disk: %d %s, want %d and \"no space left\"", query, code, text, http.StatusServiceUnavailable)
 		}

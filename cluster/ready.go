@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -45,6 +46,36 @@ func (n *Node) checkServing() error {
 		return fmt.Errorf("%d partitions on broker %d cannot be written or read; the first is %w", count, self, first)
 	}
 	return nil
+}
+
+// newSyncedCheck returns a check that is checkServing, but also fails until the replicas of this
+// broker have been in sync once. A supervisor that waits for it stops the next node only when this
+// one has caught up, and still sends clients to a broker that falls behind later.
+func (n *Node) newSyncedCheck() func() error {
+	var hasCaughtUp atomic.Bool
+	return func() error {
+		if err := n.checkServing(); err != nil || hasCaughtUp.Load() {
+			return err
+		}
+		if count := countBehind(n.metadata.Image(), n.dir.Broker); count > 0 {
+			return fmt.Errorf("%d replicas on broker %d have not caught up since its start", count, n.dir.Broker)
+		}
+		hasCaughtUp.Store(true)
+		return nil
+	}
+}
+
+// countBehind returns how many replicas of a broker could be in sync, and are not.
+func countBehind(m *metadata.Image, id wire.BrokerID) (count int) {
+	m.Topics(func(t *metadata.Topic) bool {
+		for i := range t.Partitions {
+			if p := &t.Partitions[i]; p.Leader != wire.NoBroker && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) && !slices.Contains(p.Adding, id) {
+				count++
+			}
+		}
+		return true
+	})
+	return count
 }
 
 // storageFaults returns how many partitions on this broker have a log that cannot be written or

@@ -6,7 +6,7 @@
 //	/readyz        200 while the state of the whole cluster permits an operator to stop one of
 //	               its brokers, as in a rolling restart; else 503 with the reason.
 //	               With ?scope=node: 200 while clients can use this broker, whatever the state
-//	               of the others
+//	               of the others. With ?scope=synced: the same, once its replicas have caught up
 //	/debug/pprof/  Go's profiles, to callers on this machine only
 //	/debug/...     what [Server.HandleDebug] adds, to callers on this machine only
 //
@@ -37,7 +37,7 @@ import (
 )
 
 // readiness has the checks that /readyz runs: for the whole cluster, and for this node.
-type readiness struct{ cluster, node func() error }
+type readiness struct{ cluster, node, synced func() error }
 
 // Server is the HTTP listener. It serves from the call of [Serve] until [Server.Close].
 type Server struct {
@@ -170,9 +170,11 @@ func (s *Server) HandleDebug(path string, respond func(*http.Request) (any, erro
 	}))
 }
 
-// SetReady sets the checks for /readyz, and for /readyz?scope=node. If a check returns an error,
-// the response is 503 with its text.
-func (s *Server) SetReady(cluster, node func() error) { s.ready.Store(&readiness{cluster, node}) }
+// SetReady sets the checks for /readyz, and for its scopes node and synced. If a check returns an
+// error, the response is 503 with its text.
+func (s *Server) SetReady(cluster, node, synced func() error) {
+	s.ready.Store(&readiness{cluster, node, synced})
+}
 
 // SetUnready makes /readyz respond with 503, until SetReady is called again.
 func (s *Server) SetUnready() { s.ready.Store(nil) }
@@ -188,8 +190,10 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	case "", "cluster":
 	case "node":
 		check = ready.node
+	case "synced":
+		check = ready.synced
 	default:
-		http.Error(w, fmt.Sprintf("scope=%s: want node or cluster", scope), http.StatusBadRequest)
+		http.Error(w, fmt.Sprintf("scope=%s: want node, synced or cluster", scope), http.StatusBadRequest)
 		return
 	}
 	if err := check(); err != nil {

@@ -33,7 +33,7 @@ func TestProbe(t *testing.T) {
 		fails(t, 2, "the node is starting or stopping", "node", "probe", "--admin", s.Addr())
 		// The first function says whether all of the cluster is ready, and the second one whether
 		// this node is.
-		s.SetReady(func() error { return errors.New("broker 2 is missing") }, func() error { return nil })
+		s.SetReady(func() error { return errors.New("broker 2 is missing") }, func() error { return nil }, nil)
 		must(t, "", "node", "probe", "--admin", s.Addr())
 		fails(t, 2, "broker 2 is missing", "node", "probe", "--restart", "--admin", s.Addr())
 	}
@@ -53,7 +53,7 @@ func TestProbeWaits(t *testing.T) {
 			return errors.New("not yet")
 		}
 		return nil
-	}, nil)
+	}, nil, nil)
 	t.Setenv("KRAFTGO_ADMIN_LISTENER", s.Addr())
 	must(t, "", "node", "probe", "--restart", "--wait", "1h")
 	if asked != 2 {

@@ -198,6 +198,9 @@ func TestKubernetesFiles(t *testing.T) {
 			t.Errorf("the probe of %q asks port %q, want the admin port", p.HTTPGet.Path, p.HTTPGet.Port)
 		}
 	}
+	if path := spec.ReadinessProbe.HTTPGet.Path; path != "/readyz?scope=synced" {
+		t.Errorf("the readiness probe asks %s, want one that holds an update until the node has caught up", path)
+	}
 	hasOwnService := false
 	for _, o := range append(readKubernetes(t, "kubernetes.yaml"), readKubernetes(t, "kubernetes-outside.yaml")...) {
 		if o.Kind != "Service" {

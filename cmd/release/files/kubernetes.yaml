@@ -118,12 +118,13 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # An update goes on with the next pod when this one is ready: when its replicas have caught up.
           readinessProbe:
-            httpGet: {path: "/readyz?scope=node", port: admin}
+            httpGet: {path: "/readyz?scope=synced", port: admin}
             periodSeconds: 5
             timeoutSeconds: 5
           lifecycle:
-            # In an update, a node stops only when the one before it has caught up.
+            # Before it stops, a node waits a while for the replicas on all other nodes too.
             preStop:
               exec:
                 command: [/kraftgo, node, probe, --restart, --wait=2m]
