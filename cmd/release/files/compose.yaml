@@ -12,7 +12,8 @@ name: kraftgo
 x-node: &node
   image: kraftgo
   build: {context: ., dockerfile: Containerfile}
-  restart: on-failure
+  # Also after a reboot, before which the nodes end with success.
+  restart: unless-stopped
   stop_grace_period: 60s
   secrets: [kraftgo]
   ulimits: {nofile: 1048576}

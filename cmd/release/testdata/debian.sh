@@ -12,6 +12,7 @@ ip link set eth1 up
 
 # The service does not start before the operator has said how the node gets its cluster.
 dpkg --install old.deb
+test "$(stat -c '%a %G' /etc/kraftgo/kraftgo.properties)" = '640 kraftgo'
 systemctl start kraftgo
 test "$(systemctl is-active kraftgo)" = inactive
 
