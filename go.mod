@@ -40,6 +40,8 @@ require (
 
 require github.com/HdrHistogram/hdrhistogram-go v1.4.0
 
+require golang.org/x/crypto/x509roots/fallback v0.0.0-20261202032733-168022f7de66
+
 // Some of these are in the program although it does not use them. pebble's errors come from
 // cockroachdb/errors, which brings 53 of the 562 packages, sentry-go among them. Neither pebble nor
 // kraftgo reports anything to Sentry. To leave them out, we would have to maintain a copy of pebble.
