@@ -268,7 +268,7 @@ func (c *Client) describeTransactions(ctx context.Context, ids []string) (map[st
 		// coordinators. Until the topic exists, the error is COORDINATOR_NOT_AVAILABLE.
 		var shards *kadm.ShardErrors
 		if !errors.As(err, &shards) || !errors.Is(shards.Errs[0].Err, kerr.CoordinatorNotAvailable) || time.Now().After(end) {
-			return nil, WrapError("describe transactions", err)
+			return nil, c.WrapTransactionError(ctx, "describe transactions", strings.Join(ids[:min(len(ids), 1)], ""), err)
 		}
 		select {
 		case <-time.After(retryPause):

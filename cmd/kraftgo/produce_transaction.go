@@ -55,7 +55,9 @@ func (p *produceRun) beginTransaction(c *cli.Context) error {
 	go func() { begun <- p.client.BeginTransaction() }()
 	select {
 	case err := <-begun:
-		return cmp.Or(p.transaction.refusal(err), operate.WrapError("begin a transaction", err))
+		ctx, cancel := context.WithTimeout(c.Context, explainTimeout)
+		defer cancel()
+		return cmp.Or(p.transaction.refusal(err), operate.NewClient(p.client).WrapTransactionError(ctx, "begin a transaction", p.transaction.id, err))
 	case <-time.After(p.timeout):
 		why := cmp.Or(explainStall(c.Context, c, p.topic, p.reader.partition, true, true), "'kraftgo cluster health' and the logs of the brokers may show why")
 		return refuse("begin a transaction: no coordinator was ready within %s (--timeout), and nothing was sent: %s", p.timeout, why)

@@ -1,0 +1,23 @@
+package main
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+)
+
+func TestATransactionBeforeTheFinalizeNamesIt(t *testing.T) {
+	dir := t.TempDir()
+	if out, err := exec.Command("tar", "-xzf", "../../testdata/released/c8718d7/clean.tar.gz", "-C", dir).CombinedOutput(); err != nil {
+		t.Fatalf("unpack the directory of the first release: %v, %s", err, out)
+	}
+	node := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Found, c.Data = false, filepath.Join(dir, "data") })
+	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", node.Client())
+	must(t, "", "topic", "create", "new-topic")
+	for _, line := range [][]string{{"produce", "new-topic", "--transactional-id", "x"}, {"txn", "describe", "x"}, {"txn", "abort", "x"}} {
+		fails(t, 2, "run 'kraftgo cluster upgrade finalize'", line...)
+	}
+}
