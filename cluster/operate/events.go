@@ -1,5 +1,7 @@
 package operate
 
+import "time"
+
 // Event is one step of a long operation, as the operation reports it to its caller. It is one of
 // the types in this file.
 type Event interface{ isEvent() }
@@ -52,6 +54,10 @@ type MoveProgress struct {
 	Copied                 int64 // bytes that were copied so far for the moves that are under way
 	TotalBytes             int64 // bytes that these moves copy in all; -1: not known
 	Uncopyable             int   // partitions under way of which no live replica has all records
+	// AllCopied and AllBytes are like Copied and TotalBytes, but also count the moves that are complete
+	// or still wait. AllBytes is -1 if it is not known.
+	AllCopied, AllBytes int64
+	TimeLeft            time.Duration // at the rate of the last minute; 0: not known
 }
 
 // MovesDone says that all partitions were moved.

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/kraftgo/kraftgo/cluster/escape"
 )
 
@@ -19,6 +17,7 @@ type moveRun struct {
 	report  func(Event)
 	// sizeOf returns the size of a partition in bytes, or math.MaxInt64 if it is not known.
 	sizeOf func(TopicPartition) int64
+	tally  moveTally
 
 	total     int          // number of all moves
 	waiting   []Assignment // the moves that were not begun yet
@@ -44,7 +43,8 @@ type stuckMove struct {
 // completeAll begins the moves, and returns when all are complete, when the run cannot go on, or
 // when ctx ends.
 func (r *moveRun) completeAll(ctx context.Context) error {
-	r.sizeOf = r.client.allReplicaSizes(ctx).sizeOrMax
+	sizes := r.client.allReplicaSizes(ctx)
+	r.sizeOf, r.tally = sizes.sizeOrMax, newMoveTally(r.waiting, sizes)
 	r.report(WaitStarted{Partitions: r.total})
 	for {
 		final, err := r.step(ctx)
@@ -244,31 +244,4 @@ func (r *moveRun) refuseStuck() error {
 	return refuse("%d partitions cannot be copied, since no replica is alive that has all of their records: %s. They move once these brokers are back: %s. "+
 		"If these brokers are lost for good, 'kraftgo topic elect %s' lets the move go on, without the records that only they had",
 		len(r.stuck), strings.Join(names, ", "), FormatIDs(slices.Compact(brokers)), escape.Argument(r.stuck[0].String(), "--unclean"))
-}
-
-// progress returns how far the moves are. TotalBytes is -1 if no move is under way or the cluster
-// does not answer.
-func (r *moveRun) progress(ctx context.Context) MoveProgress {
-	out := MoveProgress{Moved: r.moved, Total: r.total, UnderWay: len(r.underWay), TotalBytes: -1, Uncopyable: len(r.stuck)}
-	if len(r.underWay) == 0 {
-		return out
-	}
-	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
-	defer cancel()
-	set := kadm.TopicsSet{}
-	for _, a := range r.underWay {
-		set.Add(a.Topic, a.Partition)
-	}
-	sizes := r.client.ReplicaSizes(ctx, set)
-	reassignments, err := r.client.Reassignments(ctx)
-	if err != nil {
-		return out
-	}
-	out.TotalBytes = 0
-	for _, a := range r.underWay {
-		copied, bytes := sizes.copied(a.at(), reassignments[a.at()])
-		out.Copied += copied
-		out.TotalBytes += bytes
-	}
-	return out
 }

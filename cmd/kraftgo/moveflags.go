@@ -111,8 +111,11 @@ func printMoveEvent(w io.Writer, event operate.Event, o operate.MoveOptions) {
 
 func printMoveProgress(w io.Writer, p operate.MoveProgress) {
 	copied := ""
-	if p.TotalBytes >= 0 {
-		copied = fmt.Sprintf(", %s of %s copied", operate.FormatBytes(p.Copied), operate.FormatBytes(p.TotalBytes))
+	if p.AllBytes >= 0 {
+		copied = fmt.Sprintf(", %s of %s copied", operate.FormatBytes(p.AllCopied), operate.FormatBytes(p.AllBytes))
+	}
+	if p.TimeLeft > 0 {
+		copied += fmt.Sprintf(", about %s left", p.TimeLeft)
 	}
 	fmt.Fprintf(w, "%d of %d partitions moved, %d under way%s\n", p.Moved, p.Total, p.UnderWay, copied)
 	if p.Uncopyable > 0 {
