@@ -11,25 +11,32 @@ import (
 // the groups that this broker coordinates. So each group is in the metrics of one broker.
 func (m *Metrics) AddLagMetrics(lags func() []lag.Lag) { m.Registry.MustRegister(lagCollector(lags)) }
 
-// lagCollector collects the lags at each scrape. A series ends when its group has no offsets in the
-// topic any more.
+// lagCollector collects the lags at each scrape. A series ends when its group has no offsets and no
+// assigned partitions in the topic any more.
 type lagCollector func() []lag.Lag
 
 var (
-	lagRecords = prometheus.NewDesc("kafka_consumergroup_lag_sum", "Records that a group has not read yet, by topic.", []string{"consumergroup", "topic"}, nil)
-	lagSeconds = prometheus.NewDesc("kraftgo_group_lag_seconds", "Age of the oldest record that a group has not read yet, by topic; 0 if it has read all.", []string{"consumergroup", "topic"}, nil)
+	lagRecords         = prometheus.NewDesc("kafka_consumergroup_lag_sum", "Records that a group has not read yet, by topic.", []string{"consumergroup", "topic"}, nil)
+	lagSeconds         = prometheus.NewDesc("kraftgo_group_lag_seconds", "Age of the oldest record that a group has not read yet, by topic; 0 if it has read all.", []string{"consumergroup", "topic"}, nil)
+	uncommittedRecords = prometheus.NewDesc("kraftgo_group_uncommitted_records", "Records in partitions that are assigned to a group's members, and for which the group has never committed an offset, by topic.", []string{"consumergroup", "topic"}, nil)
 )
 
 // Describe implements [prometheus.Collector].
 func (lagCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- lagRecords
 	ch <- lagSeconds
+	ch <- uncommittedRecords
 }
 
 // Collect implements [prometheus.Collector].
 func (c lagCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, l := range c() {
-		ch <- prometheus.MustNewConstMetric(lagRecords, prometheus.GaugeValue, float64(l.Records), escape.Name(l.Group), escape.Name(l.Topic))
-		ch <- prometheus.MustNewConstMetric(lagSeconds, prometheus.GaugeValue, l.Behind.Seconds(), escape.Name(l.Group), escape.Name(l.Topic))
+		group, topic := escape.Name(l.Group), escape.Name(l.Topic)
+		ch <- prometheus.MustNewConstMetric(uncommittedRecords, prometheus.GaugeValue, float64(l.Uncommitted), group, topic)
+		if l.HasNoOffsets {
+			continue
+		}
+		ch <- prometheus.MustNewConstMetric(lagRecords, prometheus.GaugeValue, float64(l.Records), group, topic)
+		ch <- prometheus.MustNewConstMetric(lagSeconds, prometheus.GaugeValue, l.Behind.Seconds(), group, topic)
 	}
 }

@@ -179,6 +179,7 @@ var alertFaults = map[string]alertFault{
 	"KraftgoRequestsFail":              {`$`, `kafka_network_requestmetrics_errors_total{request="Produce",error="KAFKA_STORAGE_ERROR"} COUNT` + "\n", "KAFKA_STORAGE_ERROR", nil},
 	"KraftgoWritesSlow":                {`(requestmetrics_totaltimems{quantile="0.99",request="Produce"}) .*`, "$1 4000", "4000 ms", nil},
 	"KraftgoGroupBehind":               {`$`, `kraftgo_group_lag_seconds{consumergroup="slow",topic="orders"} 4000` + "\n", "group slow", nil},
+	"KraftgoGroupNeverCommits":         {`$`, `kraftgo_group_uncommitted_records{consumergroup="stuck",topic="orders"} COUNT` + "\n", "group stuck", nil},
 	"KraftgoTransactionsHang":          {`(partitionswithlatetransactionscount) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoRecordsDamaged":            {`(kraftgo_log_damaged_ranges) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoCompactionFails":           {`(uncleanable_partitions_count) 0`, "$1 1", "127.0.0.1:", nil},

@@ -16,5 +16,7 @@
 //     read it either;
 //   - the cluster has nodes of an older version: they cannot answer such questions of other
 //     brokers, so Lags returns nothing until the upgrade is finalized;
+//   - a member has a partition for which its group has never committed: all records of the partition
+//     count as [Lag.Uncommitted]. They are no lag, since the member may have begun at the end;
 //   - a group has committed offsets below the first record: the deleted records do not count.
 package lag

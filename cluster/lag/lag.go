@@ -2,6 +2,7 @@ package lag
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,12 +12,16 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// Lag is how far a group is behind in one topic. It counts only the partitions for which the group
-// has committed offsets.
+// Lag is how far a group is behind in one topic. Records and Behind count only the partitions for
+// which the group has committed offsets.
 type Lag struct {
 	Group, Topic string
 	Records      int64         // that the group has not read
 	Behind       time.Duration // age of the oldest record among them; 0: there is none
+	// Uncommitted counts all records of the other partitions that are assigned to members. How many of
+	// them the members have read or skipped is not known.
+	Uncommitted  int64
+	HasNoOffsets bool // no partition counts for Records and Behind
 }
 
 // Options are what a [Monitor] needs of its node.
@@ -26,6 +31,8 @@ type Options struct {
 	// Committed returns the committed offsets of the groups that this broker coordinates. In this
 	// list, all offsets of one group in one topic follow each other.
 	Committed func(context.Context) ([]runtime.CommittedOffset, error)
+	// Assignments returns what is assigned to the members of these groups. It may be nil.
+	Assignments func() []runtime.Assignment
 	// Local returns what is unread in partitions that this broker leads. Remote asks another broker
 	// for the same, in partitions that the other broker leads.
 	Local  func([]replica.PartitionOffset) []replica.Unread
@@ -111,11 +118,16 @@ func (m *Monitor) Measure(ctx context.Context) ([]Lag, error) {
 	if image.Level() < metadata.LevelOfLag {
 		return nil, nil
 	}
+	var assignments []runtime.Assignment
+	if m.opts.Assignments != nil {
+		assignments = m.opts.Assignments()
+	}
 	committed, err := m.opts.Committed(ctx)
 	if err != nil {
 		return nil, err
 	}
-	unread := m.askLeaders(ctx, image, committed)
+	uncommitted := uncommittedPartitions(image, assignments, committed)
+	unread := m.askLeaders(ctx, image, append(slices.Clip(committed), uncommitted...))
 	now := m.opts.Now().UnixMilli()
 	var out []Lag
 	for i, c := range committed {
@@ -131,7 +143,7 @@ func (m *Monitor) Measure(ctx context.Context) ([]Lag, error) {
 			l.Behind = max(l.Behind, time.Duration(now-int64(since))*time.Millisecond)
 		}
 	}
-	return out, nil
+	return addUncommitted(out, uncommitted, unread[len(committed):]), nil
 }
 
 // askLeaders returns what there is to read after each committed offset. Records is -1 if that is

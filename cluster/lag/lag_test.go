@@ -12,6 +12,8 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // testImage returns the metadata of three brokers, of which broker 3 is fenced. The topics "a" and
@@ -76,7 +78,7 @@ func TestLagsByGroupAndTopic(t *testing.T) {
 			runtime.CommittedOffset{Group: "i", Topic: "b", Partition: 3, Offset: now - 7},
 			runtime.CommittedOffset{Group: "i", Topic: "deleted", Partition: 0, Offset: 1},
 		))
-		want := []Lag{{"g", "a", 40, 30 * time.Second}, {"g", "b", 0, 0}, {"h", "b", 7, 7 * time.Second}}
+		want := []Lag{{Group: "g", Topic: "a", Records: 40, Behind: 30 * time.Second}, {Group: "g", Topic: "b"}, {Group: "h", Topic: "b", Records: 7, Behind: 7 * time.Second}}
 		if got := m.Lags(); !slices.Equal(got, want) {
 			t.Errorf("the lags are %v, want %v", got, want)
 		}
@@ -123,6 +125,26 @@ func TestMeasurementsAreRare(t *testing.T) {
 		measurementTime = 0 // from now on
 		if got := m.Lags(); len(got) != 1 || measured != 2 {
 			t.Errorf("the lags are %v after %d measurements, want those of the second one", got, measured)
+		}
+	})
+}
+
+// Assigned partitions without an offset are counted apart, and each once. A client may assign
+// partitions that do not exist.
+func TestPartitionsWithoutAnOffset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		now := time.Now().Unix()
+		assign := func(group, topic string, partitions ...int32) runtime.Assignment {
+			a := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: partitions}}}
+			return runtime.Assignment{Group: group, Data: a.AppendTo(nil)}
+		}
+		o := testOptions(metadata.LevelOfLag, runtime.CommittedOffset{Group: "g", Topic: "a", Offset: wire.Offset(now - 10)})
+		o.Assignments = func() []runtime.Assignment {
+			return []runtime.Assignment{assign("g", "a", 0, 1), assign("h", "a", 0, 1, 1, 3, -1, 99), assign("h", "gone", 0), {Group: "i", Data: []byte{1}}}
+		}
+		want := []Lag{{Group: "g", Topic: "a", Records: 10, Behind: 10 * time.Second, Uncommitted: now}, {Group: "h", Topic: "a", Uncommitted: 2 * now, HasNoOffsets: true}}
+		if got, err := New(o).Measure(t.Context()); err != nil || !slices.Equal(got, want) {
+			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
 	})
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // GroupType says which of Kafka's group protocols the members of a group use to share their work.
@@ -161,6 +163,8 @@ type GroupPartition struct {
 	// no such record, and nil if the age is not known. Only [Client.AddBehindMillis] sets it.
 	BehindMillis *int64 `json:"behindMillis,omitempty"`
 	Owner        string `json:"owner,omitempty"` // the member that the partition is assigned to
+	// Uncommitted is the number of records in the partition if Committed is nil, and otherwise 0.
+	Uncommitted int64 `json:"uncommitted,omitempty"`
 }
 
 // DescribeGroups describes groups, in the order of names. It is an error if one does not exist.
@@ -194,6 +198,20 @@ func (c *Client) refuseUnlistedGroup(ctx context.Context, name string) error {
 		}
 	}
 	return refuse("group %s does not exist", name)
+}
+
+// GroupExists reports whether the brokers list a group. If not, nearest is the group that was probably
+// meant, or "".
+func (c *Client) GroupExists(ctx context.Context, name string) (exists bool, nearest string, err error) {
+	groups, err := c.listGroups(ctx)
+	names := make([]string, len(groups))
+	for i, g := range groups {
+		names[i] = g.Group
+	}
+	if err != nil || slices.Contains(names, name) {
+		return err == nil, "", err
+	}
+	return false, config.NearestOf(names, name, min(len(name)/3, 2)), nil
 }
 
 // DescribeAllGroups describes all groups, sorted by name.
@@ -235,13 +253,7 @@ func (c *Client) describeWithoutOffsets(ctx context.Context, group Group) (Group
 		}
 		out.State, out.Assignor, out.Coordinator = g.State, g.Protocol, g.Coordinator.NodeID
 		for _, m := range g.Members {
-			assignment := kadm.TopicsSet{}
-			if assigned, ok := m.Assigned.AsConsumer(); ok {
-				for _, t := range assigned.Topics {
-					assignment.Add(t.Topic, t.Partitions...)
-				}
-			}
-			out.Members = append(out.Members, newGroupMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assignment))
+			out.Members = append(out.Members, newClassicMember(m))
 		}
 	case ConsumerGroup:
 		answers, err := c.admin.DescribeConsumerGroups(ctx, group.Group)
@@ -265,6 +277,41 @@ func (c *Client) describeWithoutOffsets(ctx context.Context, group Group) (Group
 		}
 	}
 	return out, nil
+}
+
+func newClassicMember(m kadm.DescribedGroupMember) GroupMember {
+	assignment := kadm.TopicsSet{}
+	if assigned, ok := m.Assigned.AsConsumer(); ok {
+		for _, t := range assigned.Topics {
+			assignment.Add(t.Topic, t.Partitions...)
+		}
+	}
+	return newGroupMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assignment)
+}
+
+// groupMembers returns the members of some groups, by name. Groups that cannot be described are left
+// out.
+func (c *Client) groupMembers(ctx context.Context, names []string) map[string][]GroupMember {
+	out := map[string][]GroupMember{}
+	classic, _ := c.admin.DescribeGroups(ctx, names...) // has the answers of the other coordinators after an error
+	var others []string
+	for name, g := range classic {
+		if errors.Is(g.Err, kerr.GroupIDNotFound) || g.State == "Dead" {
+			others = append(others, name)
+		}
+		for _, m := range g.Members {
+			out[name] = append(out[name], newClassicMember(m))
+		}
+	}
+	if len(others) > 0 {
+		consumers, _ := c.admin.DescribeConsumerGroups(ctx, others...) // fails on brokers without such groups
+		for name, g := range consumers {
+			for _, m := range g.Members {
+				out[name] = append(out[name], newGroupMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, m.Assignment))
+			}
+		}
+	}
+	return out
 }
 
 func newGroupMember(id string, instance *string, client, host string, assignment kadm.TopicsSet) GroupMember {

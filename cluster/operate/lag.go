@@ -19,6 +19,9 @@ type GroupLag struct {
 	// BehindMillis is the age of the oldest record that the group has not read. It is 0 if the
 	// group has read all records, or if the age is not known.
 	BehindMillis int64 `json:"behindMillis"`
+	// Uncommitted counts all records in the partitions that are assigned to members, and for which the
+	// group has never committed. How many of them the members have read or skipped is not known.
+	Uncommitted int64 `json:"uncommitted,omitempty"`
 }
 
 // GroupLags returns the lags of some groups, by name. Groups whose offsets cannot be read are left
@@ -28,11 +31,12 @@ func (c *Client) GroupLags(ctx context.Context, groups ...string) (map[string]Gr
 	lengths := map[string]int{}
 	var names []string
 	for batch := range slices.Chunk(groups, maxGroupsPerRequest) {
+		members := c.groupMembers(ctx, batch)
 		for name, answer := range c.admin.FetchManyOffsets(ctx, batch...) {
 			if answer.Err != nil {
 				continue
 			}
-			partitions := groupPartitions(answer.Fetched, nil)
+			partitions := groupPartitions(answer.Fetched, members[name])
 			names, lengths[name], all = append(names, name), len(partitions), append(all, partitions...)
 		}
 	}
@@ -56,6 +60,7 @@ func (g GroupDescription) Lag() GroupLag { return sumLag(g.Offsets) }
 // sumLag returns the lag of a group in these partitions together.
 func sumLag(partitions []GroupPartition) (sum GroupLag) {
 	for _, p := range partitions {
+		sum.Uncommitted += p.Uncommitted
 		if p.Lag != nil {
 			sum.Records += *p.Lag
 		}
@@ -76,7 +81,7 @@ func (c *Client) AddBehindMillis(ctx context.Context, groups []GroupDescription)
 	return nil
 }
 
-// addLag sets the fields End and Lag of partitions.
+// addLag sets the fields End, Lag and Uncommitted of partitions.
 func (c *Client) addLag(ctx context.Context, partitions []GroupPartition) error {
 	if len(partitions) == 0 {
 		return nil
@@ -90,7 +95,27 @@ func (c *Client) addLag(ctx context.Context, partitions []GroupPartition) error 
 		return WrapError("look up ends", err)
 	}
 	addEnds(partitions, ends)
+	c.addUncommitted(ctx, partitions)
 	return nil
+}
+
+// addUncommitted sets the field Uncommitted of partitions. It stays 0 if the leader does not answer.
+func (c *Client) addUncommitted(ctx context.Context, partitions []GroupPartition) {
+	topics := map[string]bool{}
+	for _, p := range partitions {
+		if p.Committed == nil && p.End != nil && *p.End > 0 {
+			topics[p.Topic] = true
+		}
+	}
+	if len(topics) == 0 {
+		return
+	}
+	starts, _ := c.admin.ListStartOffsets(ctx, slices.Sorted(maps.Keys(topics))...) // has the answers of the other leaders after an error
+	for i, p := range partitions {
+		if start, ok := starts.Lookup(p.Topic, p.Partition); ok && start.Err == nil && p.Committed == nil && p.End != nil {
+			partitions[i].Uncommitted = max(0, *p.End-start.Offset)
+		}
+	}
 }
 
 // addBehindMillis sets the field BehindMillis of partitions. It needs the Lag that addLag sets.

@@ -121,6 +121,7 @@ func printLags(c *cli.Context, s *session, groups []operate.Group) error {
 		l := groupWithLag{Group: g}
 		if lag, ok := lags[g.Group]; ok {
 			l.GroupLag = &lag
+			noteUncommitted(c, g.Group, lag)
 		}
 		out = append(out, l)
 	}
@@ -134,9 +135,26 @@ func printLags(c *cli.Context, s *session, groups []operate.Group) error {
 				t.addRow(l.Group.Group, l.Type, l.State, l.Members, "", "")
 				continue
 			}
-			t.addRow(l.Group.Group, l.Type, l.State, l.Members, l.Records, formatBehind(&l.BehindMillis))
+			records, behind := lagCells(*l.GroupLag)
+			t.addRow(l.Group.Group, l.Type, l.State, l.Members, records, behind)
 		}
 	})
+}
+
+// lagCells returns the cells LAG and BEHIND. They are empty if a lag of 0 would hide partitions for
+// which nothing is committed.
+func lagCells(lag operate.GroupLag) (records, behind string) {
+	if lag.Records == 0 && lag.Uncommitted > 0 {
+		return "", ""
+	}
+	return numberText(&lag.Records), formatBehind(&lag.BehindMillis)
+}
+
+// noteUncommitted says how many records the lag of a group leaves out.
+func noteUncommitted(c *cli.Context, group string, lag operate.GroupLag) {
+	if lag.Uncommitted > 0 {
+		fmt.Fprintf(c.App.ErrWriter, "note: group %s has never committed in partitions that its members have. The lag does not count their %d records\n", escape.Name(group), lag.Uncommitted)
+	}
 }
 
 // formatBehind returns the age of the first unread record, or "" if that is not known.
@@ -176,6 +194,9 @@ func groupDescribe(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
+		for _, g := range out {
+			noteUncommitted(c, g.Group, g.Lag())
+		}
 		return printData(c, out, func(t *table) {
 			printGroups(t, out, withLag)
 			if all && withLag {
@@ -192,11 +213,13 @@ func printTotalLag(t *table, groups []operate.GroupDescription) {
 	for _, g := range groups {
 		lag := g.Lag()
 		total.Records += lag.Records
+		total.Uncommitted += lag.Uncommitted
 		total.BehindMillis = max(total.BehindMillis, lag.BehindMillis)
 	}
 	t.startTable()
 	t.addRow("GROUPS", "LAG", "BEHIND")
-	t.addRow(len(groups), total.Records, formatBehind(&total.BehindMillis))
+	records, behind := lagCells(total)
+	t.addRow(len(groups), records, behind)
 }
 
 // printGroups prints groups. If withLag is true, it also prints how far each group is behind, in
@@ -212,9 +235,9 @@ func printGroups(t *table, groups []operate.GroupDescription, withLag bool) {
 		t.addRow("assignor", g.Assignor)
 		t.addRow("coordinator", g.Coordinator)
 		if withLag && len(g.Offsets) > 0 {
-			sum := g.Lag()
-			t.addRow("lag", sum.Records)
-			t.addRow("behind", formatBehind(&sum.BehindMillis))
+			records, behind := lagCells(g.Lag())
+			t.addRow("lag", records)
+			t.addRow("behind", behind)
 		}
 		t.startTable()
 		t.addRow("MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT")

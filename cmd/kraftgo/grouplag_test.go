@@ -3,11 +3,15 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -83,5 +87,40 @@ func TestBehindOfPartitions(t *testing.T) {
 	}
 	if want := []string{"BEHIND", "1h30m0s", "0s", "-"}; !slices.Equal(got, want) {
 		t.Errorf("the last column is %q, want %q, in\n%s", got, want, out.String())
+	}
+}
+
+func TestAMemberThatHangsBeforeItsFirstCommit(t *testing.T) {
+	node := startBroker(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
+	must(t, "", "topic", "create", "t", "--partitions", "1")
+	must(t, "a\nb\nc\nd\n", "produce", "t")
+	must(t, "", "topic", "trim", "t", "--until", "offset:1", "--execute")
+	member, err := kgo.NewClient(kgo.SeedBrokers(node.Client()), kgo.ConsumerGroup("slow"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer member.Close()
+	if err := member.PollRecords(t.Context(), 1).Err(); err != nil {
+		t.Fatal(err)
+	}
+	for line, want := range map[string]string{
+		"group list --lag":               `slow +classic +Stable +1 +- +-\n`,
+		"group list --lag --format json": `"uncommitted": 3\n`,
+		"group describe slow --lag":      `\nlag +-\n`,
+		"group describe --all --lag":     `\n1 +- +-\n`,
+	} {
+		if out, stderr, _ := command("", strings.Fields(line)...); !regexp.MustCompile(want).MatchString(out) || !strings.Contains(stderr, "does not count their 3 records") {
+			t.Errorf("%s printed\n%s%swant %q, and a note about 3 records", line, out, stderr, want)
+		}
+	}
+	response, err := http.Get("http://" + node.Admin() + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	metrics, err := io.ReadAll(response.Body)
+	got := regexp.MustCompile(`.*consumergroup="slow".*`).FindAllString(string(metrics), -1)
+	if want := []string{`kraftgo_group_uncommitted_records{consumergroup="slow",topic="t"} 3`}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got the series %q, %v; want %q", got, err, want)
 	}
 }

@@ -108,7 +108,7 @@ func alerts() []alert {
 			"'kraftgo node list' shows the version of each broker. Finish the upgrade.",
 		},
 	}
-	return slices.Concat(list, certificateAlerts, []alert{lagAlert})
+	return slices.Concat(list, certificateAlerts, []alert{lagAlert, uncommittedAlert})
 }
 
 // alertArgument returns a template for a label as the argument of a suggested command. If a shell or

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"sort"
@@ -266,6 +267,17 @@ func (g *Group) Subscribed(topic string, parse func([]byte) ([]string, bool)) bo
 		}
 	}
 	return false
+}
+
+// Assignments returns the assignments of the members that have one, in any order.
+func (g *Group) Assignments() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for _, m := range g.members {
+			if len(m.assignment) > 0 && !yield(m.assignment) {
+				return
+			}
+		}
+	}
 }
 
 // Describe returns the group for a DescribeGroups response.
