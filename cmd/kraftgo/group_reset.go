@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -33,6 +35,7 @@ func groupReset(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
+		noteNewGroup(c, s, groups[0], changes)
 		for _, m := range changes {
 			if m.Outside != nil {
 				fmt.Fprintf(c.App.ErrWriter, "note: partition %d of %s has no offset %d, and gets the nearest one, %d\n", m.Partition, m.Topic, *m.Outside, m.New)
@@ -54,6 +57,23 @@ func groupReset(c *cli.Context) error {
 		}
 		return err
 	})
+}
+
+// noteNewGroup says that a reset creates its group. That is how a new consumer gets its start, but
+// the name may also be misspelt.
+func noteNewGroup(c *cli.Context, s *session, group string, changes []operate.OffsetChange) {
+	if slices.ContainsFunc(changes, func(m operate.OffsetChange) bool { return m.Committed != nil }) {
+		return
+	}
+	exists, nearest, err := s.cluster.GroupExists(s.ctx, group)
+	if exists || err != nil { // the reset does not need the list of groups
+		return
+	}
+	note := fmt.Sprintf("note: group %s does not exist, and --execute creates it", escape.Name(group))
+	if nearest != "" {
+		note += fmt.Sprintf("; did you mean %s?", escape.Name(nearest))
+	}
+	fmt.Fprintln(c.App.ErrWriter, note)
 }
 
 // readReset returns what the flags say about the reset of a group.
