@@ -130,10 +130,8 @@ func (l *Log) endSync(w syncWork, f *segment.File, err error) error {
 	if err != nil {
 		return l.fail(fmt.Errorf("sync %s: %w", l.config.Dir, err))
 	}
-	if l.wal != nil {
-		l.wal.Synced(w.added)
-	}
 	if !w.isNeeded() {
+		l.releaseWAL(w)
 		return nil
 	}
 	l.mu.Lock()
@@ -151,13 +149,26 @@ func (l *Log) endSync(w syncWork, f *segment.File, err error) error {
 		}
 	}
 	l.mu.Unlock()
-	if l.raiseDurable(w.end) {
+	// The write-ahead log may have made these records durable already, without a note. It could
+	// restore them so far. From now on only the note tells damage in them from a torn write.
+	l.walReports.Lock()
+	raised := l.raiseDurable(w.end)
+	if raised || l.wal != nil {
 		l.config.Keeper.Note(l.Durable())
-		if l.config.OnDurable != nil {
-			l.config.OnDurable(w.end)
-		}
+	}
+	l.walReports.Unlock()
+	l.releaseWAL(w)
+	if raised && l.config.OnDurable != nil {
+		l.config.OnDurable(w.end)
 	}
 	return nil
+}
+
+// releaseWAL lets the write-ahead log drop the records that a sync has written.
+func (l *Log) releaseWAL(w syncWork) {
+	if l.wal != nil {
+		l.wal.Synced(w.added)
+	}
 }
 
 // SyncTogether does for many logs what Sync does for one. The function syncAll makes all files

@@ -761,3 +761,28 @@ func TestAPowerCutWhileAnEmptiedLogIsOpened(t *testing.T) {
 		}
 	}
 }
+
+// Once a log has synced its own file, the write-ahead log may drop its records. They must be noted as
+// durable by then. Otherwise recovery takes damage in the last batch for a torn write, and the
+// replica may lead without a record that was acknowledged.
+func TestASyncNotesWhatTheWALMadeDurable(t *testing.T) {
+	h := newHooked(newFS(t))
+	o, now := walOptions(h), time.Now()
+	o.Now = func() time.Time { return now } // reports of the write-ahead log are noted only now and then
+	d, _ := mustOpen(t, o)
+	if err := d.Add(firstReplica); err != nil {
+		t.Fatal(err)
+	}
+	l := d.Log(firstReplica.Key())
+	appendThroughWAL(t, h, l)
+	appendThroughWAL(t, h, l)
+	if err := d.CheckpointNow(); err != nil {
+		t.Fatal(err)
+	}
+	if slot, err := d.offsets.read(0, firstReplica.Key()); err != nil || slot.durable != l.End() {
+		t.Errorf("the noted offset is %d (%v), want the log's end, %d", slot.durable, err, l.End())
+	}
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
