@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -138,6 +139,21 @@ type directProducer struct {
 	sequence wire.Sequence
 }
 
+// batch returns the next batch of the transaction, with one record.
+func (p *directProducer) batch(value string) []byte {
+	t := p.c.t
+	var b batch.Builder
+	b.Reset(batch.Template{BaseSequence: p.sequence, Transactional: true, Idempotent: true, ProducerID: wire.ProducerID(p.id), ProducerEpoch: wire.ProducerEpoch(p.epoch)})
+	if err := b.Append(wire.Timestamp(time.Now().UnixMilli()), nil, []byte(value), nil); err != nil {
+		t.Fatal(err)
+	}
+	records, err := b.Finish()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return records
+}
+
 // transact writes a transaction with one record.
 func (p *directProducer) transact(value string, commit bool) {
 	t := p.c.t
@@ -149,15 +165,7 @@ func (p *directProducer) transact(value string, commit bool) {
 			return err == nil && r.Topics[0].Partitions[0].ErrorCode == 0
 		})
 	}
-	var b batch.Builder
-	b.Reset(batch.Template{BaseSequence: p.sequence, Transactional: true, Idempotent: true, ProducerID: wire.ProducerID(p.id), ProducerEpoch: wire.ProducerEpoch(p.epoch)})
-	if err := b.Append(wire.Timestamp(time.Now().UnixMilli()), nil, []byte(value), nil); err != nil {
-		t.Fatal(err)
-	}
-	records, err := b.Finish()
-	if err != nil {
-		t.Fatal(err)
-	}
+	records := p.batch(value)
 	wait.Until(t, "the record is accepted", func() bool {
 		r, err := (&kmsg.ProduceRequest{TransactionID: new("p"), Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{
 			{Topic: "t", TopicID: [16]byte{3}, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
@@ -258,6 +266,44 @@ func TestNameOfADeletedTopicWaitsForAllBrokers(t *testing.T) {
 			}
 			if !isFenced && c.nodes[2].metadata.Image().TopicByID(wire.TopicID{2}) != nil {
 				t.Error("broker 3 still has the deleted topic, want it to be gone before the new one exists")
+			}
+		})
+	}
+}
+
+// A request waits for the coordinator because of one partition. Meanwhile the broker becomes the
+// leader of the request's other partition. That one is not in the transaction, and would get no
+// marker, so its records are refused, with a code after which the client sends them again.
+func TestAPartitionThatArrivesDuringARequestIsNotInTheTransaction(t *testing.T) {
+	t.Parallel()
+	for _, verification := range []string{"true", "false"} {
+		t.Run("verification "+verification, func(t *testing.T) {
+			t.Parallel()
+			c := startLaggingCluster(t, map[string]string{"transaction.partition.verification.enable": verification})
+			c.create(control.TransactionTopic, 1, 3)
+			client := c.client(kgo.TransactionalID("p"))
+			id, epoch, err := client.ProducerID(c.ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			release := c.hold()
+			c.create("first", 2, 2)
+			partitions := []kmsg.ProduceRequestTopicPartition{{Records: (&directProducer{c: c, id: id, epoch: epoch}).batch("v")}}
+			responses := make(chan *kmsg.ProduceResponse, 1)
+			go func() {
+				r, _ := (&kmsg.ProduceRequest{TransactionID: new("p"), Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{
+					{TopicID: [16]byte{2}, Partitions: partitions}, {TopicID: [16]byte{3}, Partitions: partitions},
+				}}).RequestWith(c.ctx, client.Broker(2))
+				responses <- r
+			}()
+			wait.Until(t, "the request waits for the coordinator", func() bool {
+				known, _ := c.nodes[1].coordinators.knownTopics.lookup(3, c.nodes[1].metadata.Image(), nil)
+				return len(known.waiting) > 0
+			})
+			c.create("second", 3, 2)
+			release()
+			if r := <-responses; r == nil || !kerr.IsRetriable(kerr.ErrorForCode(r.Topics[1].Partitions[0].ErrorCode)) {
+				t.Errorf("got %+v, want an error for the second topic after which clients try again", r)
 			}
 		})
 	}

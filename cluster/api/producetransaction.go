@@ -43,24 +43,31 @@ func (p *produce) joinTransaction(topicCodes []wire.ErrorCode) {
 				continue
 			}
 			partition, code := p.broker.findPartition(topic.Name, topic.TopicID, version >= 13, topic.Partitions[k].Index)
-			if code != wire.ErrNone || len(asked) > 0 && (h.ProducerID() != q.ProducerID || h.ProducerEpoch() != q.ProducerEpoch) {
-				// If there is no partition, p.append refuses the records. A request should have the
-				// records of only one producer. Those of a second one get no guard. If they begin a
-				// transaction in the partition, and transaction.partition.verification.enable is
-				// set, the log refuses them.
+			// This broker may become the partition's leader while the request waits for the
+			// coordinator. The records must still be refused, since they would get no marker.
+			if code != wire.ErrNone {
+				p.verificationOf(i).code = code
 				continue
 			}
 			if _, leads := partition.LeaderStatus(); !leads {
+				p.verificationOf(i).code = wire.ErrNotLeaderOrFollower
 				continue
 			}
+			// A request should have the records of only one producer. Those of a second one get no
+			// guard, and cannot begin a transaction, unless their client adds its partitions itself
+			// and verification is turned off.
+			isOfOther := len(asked) > 0 && (h.ProducerID() != q.ProducerID || h.ProducerEpoch() != q.ProducerEpoch)
 			guard, needed := partition.Log().StartVerification(h.ProducerID(), h.ProducerEpoch(), h.BaseSequence(), implicit)
 			if !needed {
 				continue
 			}
-			if p.verified == nil {
-				p.verified = make([]verification, len(p.partitions))
+			if isOfOther {
+				if implicit {
+					p.verificationOf(i).code = wire.ErrInvalidTxnState
+				}
+				continue
 			}
-			p.verified[i].guard, asked[i] = guard, partition.Name
+			p.verificationOf(i).guard, asked[i] = guard, partition.Name
 			q.ProducerID, q.ProducerEpoch = h.ProducerID(), h.ProducerEpoch()
 			if n := len(q.Topics); n == 0 || q.Topics[n-1].Name != partition.Name.Topic {
 				q.Topics = append(q.Topics, message.AddPartitionsToTxnRequestTopic{Name: partition.Name.Topic})
@@ -86,6 +93,14 @@ func (p *produce) joinTransaction(topicCodes []wire.ErrorCode) {
 	for i, name := range asked {
 		p.verified[i].code = produceCode(codes[name])
 	}
+}
+
+// verificationOf returns the verification of the partition with an index in the request.
+func (p *produce) verificationOf(i int) *verification {
+	if p.verified == nil {
+		p.verified = make([]verification, len(p.partitions))
+	}
+	return &p.verified[i]
 }
 
 // awaitCoordinator takes the place of the verification where that is turned off. A coordinator that
