@@ -131,6 +131,11 @@ func checkSettled(v *view) *violation {
 // checkEnd checks that a replica has caught up with all records and deletions.
 func (m *model) checkEnd(name partitionName, v *view) (wrong *violation) {
 	if wrong = checkSettled(v); wrong != nil {
+		m.with(name, func(p *partition) {
+			if wrong.rule == ruleStableMoves && p.byOffset[v.stable] != nil {
+				wrong.text += fmt.Sprint("; it waits for ", p.byOffset[v.stable])
+			}
+		})
 		return wrong
 	}
 	m.with(name, func(p *partition) {

@@ -18,6 +18,7 @@ type writer struct {
 	*Workload
 	name            string
 	isTransactional bool
+	isQuick         bool // its transactions do not stay open
 	step            func(x *writer, ctx context.Context) error
 	meanPauseMs     int
 
@@ -38,6 +39,12 @@ func newWriters(w *Workload) (all []*writer) {
 			&writer{Workload: w, name: fmt.Sprint("table", number), meanPauseMs: 250, isTransactional: true, step: func(x *writer, ctx context.Context) error {
 				return x.transact(ctx, false, table)
 			}})
+	}
+	// Short transactions in quick succession meet the moments in which a leader changes.
+	for number := range 2 {
+		all = append(all, &writer{Workload: w, name: fmt.Sprint("quick", number), meanPauseMs: 60, isTransactional: true, isQuick: true, step: func(x *writer, ctx context.Context) error {
+			return x.transact(ctx, false, eventsPartition, pick(x.random, x.model.names(anyPartition)))
+		}})
 	}
 	return append(all,
 		&writer{Workload: w, name: "events", meanPauseMs: 250, step: func(x *writer, ctx context.Context) error { return x.produce(ctx, nil, eventsPartition) }},
@@ -165,10 +172,10 @@ func (x *writer) transact(ctx context.Context, hasOffset bool, names ...partitio
 		err = x.commitInTransaction(ctx, t)
 	}
 	// A transaction that stays open for a while spans segments, and other writers' records.
-	if err == nil && x.random.IntN(3) == 0 && pause(ctx, milliseconds(x.random, 0, 700)) {
+	if err == nil && !x.isQuick && x.random.IntN(3) == 0 && pause(ctx, milliseconds(x.random, 0, 700)) {
 		err = x.produce(ctx, t, pick(x.random, names))
 	}
-	if err == nil && x.random.IntN(60) == 0 {
+	if err == nil && !x.isQuick && x.random.IntN(60) == 0 {
 		err = errAbandoned
 	}
 	if err != nil {
