@@ -207,7 +207,7 @@ func (s *csvSample) separatorOfOneColumn() (byte, error) {
 
 // findTable returns the line in which a table begins below a title, or 0. Values of a single column
 // can have separators too. So a row counts as the header of a table only if it has no number, the
-// next row is as wide, and either that one has a number or an empty line is above the header.
+// next rows are as wide, and either they all have a number or an empty line is above the header.
 func (s *csvSample) findTable(separator byte) int {
 	rows := s.scanner(separator)
 	if _, err := rows.filledRow(); err != nil {
@@ -223,10 +223,16 @@ func (s *csvSample) findTable(separator byte) int {
 	if err != nil || len(header) < 2 || slices.ContainsFunc(header, isNumberField) {
 		return 0
 	}
-	if row, _ := rows.filledRow(); len(row) == len(header) && (line > titleEnd+1 || slices.ContainsFunc(row, isNumberField)) {
-		return line
+	for i := 0; i < maxSampleRows && s.text.Len() <= 4*s.limit; i++ {
+		row, err := rows.filledRow()
+		if errors.Is(err, io.EOF) && i > 0 {
+			break
+		}
+		if len(row) != len(header) || line == titleEnd+1 && !slices.ContainsFunc(row, isNumberField) {
+			return 0
+		}
 	}
-	return 0
+	return line
 }
 
 func isNumberField(f csvField) bool {

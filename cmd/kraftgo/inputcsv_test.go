@@ -145,6 +145,7 @@ func TestCSVSeparatorIsFoundOrRefused(t *testing.T) {
 		{"a,b\n1, x \n2,y\rz\n\"\",\"\"\n", `{"a":"1","b":" x "}|{"a":"2","b":"y\rz"}|{"a":"","b":""}`},
 		// One column.
 		{"tags\na;b\nc;d\n \ntags\n", `{"tags":"a;b"}|{"tags":"c;d"}|{"tags":" "}|{"tags":"tags"}`},
+		{"tags\na;b\n1;2\nc\n", `{"tags":"a;b"}|{"tags":"1;2"}|{"tags":"c"}`},
 		{"a|b\nx\ny|z\n", `{"a|b":"x"}|{"a|b":"y|z"}`},
 		{"\"a;b\"\n2,50\n", `{"a;b":"2,50"}`},
 		{"price\n2,50\n", "line 2: want 1 fields"},
