@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"reflect"
 	"slices"
 	"strings"
@@ -130,12 +131,10 @@ func keepProtocols(last []datadir.LastListener, given, kept map[string]string) (
 		names = append(names, l.Name)
 	}
 	// An address without a name would be a new listener, PLAINTEXT. It stands for the former one.
-	if _, hadPlain := protocolOf["PLAINTEXT"]; !hadPlain {
-		if i := slices.IndexFunc(last, func(l datadir.LastListener) bool { return l.Protocol != "PLAINTEXT" }); i >= 0 {
-			for _, setting := range []string{"listeners", "advertised.listeners"} {
-				if named := nameAddresses(given[setting], last[i].Name); named != given[setting] {
-					kept[setting] = named
-				}
+	if former := formerListener(last, given["listeners"]); former != "" {
+		for _, setting := range []string{"listeners", "advertised.listeners"} {
+			if named := nameAddresses(given[setting], former); named != given[setting] {
+				kept[setting] = named
 			}
 		}
 	}
@@ -173,6 +172,25 @@ func keepProtocols(last []datadir.LastListener, given, kept map[string]string) (
 	return names
 }
 
+// formerListener returns the name of the protected listener of the last start for which an address
+// without a name in the list stands, or "" if there is none. That is the listener that had its port.
+// Otherwise it is the best protected one, unless there was one with the name PLAINTEXT.
+func formerListener(last []datadir.LastListener, listeners string) string {
+	isPlain := func(l datadir.LastListener) bool { return strings.EqualFold(l.Name, "PLAINTEXT") }
+	protected := slices.DeleteFunc(slices.Clone(last), func(l datadir.LastListener) bool { return l.Protocol == "PLAINTEXT" || isPlain(l) })
+	for _, address := range config.SplitList(listeners) {
+		_, port, err := net.SplitHostPort(address) // fails for an address with a name
+		if i := slices.IndexFunc(protected, func(l datadir.LastListener) bool { return l.Port == port }); err == nil && i >= 0 {
+			return protected[i].Name
+		}
+	}
+	if len(protected) == 0 || slices.ContainsFunc(last, isPlain) {
+		return ""
+	}
+	best := slices.IndexFunc(protected, func(l datadir.LastListener) bool { return l.Protocol == "SASL_SSL" })
+	return protected[max(best, 0)].Name
+}
+
 // nameAddresses returns a list of listeners in which those without a name have the given one.
 func nameAddresses(text, name string) string {
 	list := config.SplitList(text)
@@ -198,7 +216,8 @@ func (n *Node) rememberStart(hasSucceeded bool) error {
 		}
 	}
 	for _, e := range n.sockets.endpoints {
-		s.Listeners = append(s.Listeners, datadir.LastListener{Name: e.name, Protocol: e.protocol})
+		_, port, _ := net.SplitHostPort(n.dir.Addresses["client."+e.name]) // it is bound
+		s.Listeners = append(s.Listeners, datadir.LastListener{Name: e.name, Protocol: e.protocol, Port: port})
 	}
 	if hasSucceeded {
 		// A start that keeps settings has omitted flags, so those of the start before are the full ones.

@@ -48,6 +48,12 @@ func TestOmittedSettingsStayIfTheyWereSafer(t *testing.T) {
 		{listeners: "SASL_SSL:SASL_SSL LOCAL:PLAINTEXT"},
 		{listeners: "SSL:SSL", given: "listeners=:9092 advertised.listeners=a:9092", want: "listeners=SSL://:9092 advertised.listeners=SSL://a:9092"},
 		{listeners: "SSL:SSL", given: "listeners=PLAINTEXT://:9092"},
+		{listeners: "SSL:SSL:1 SASL_SSL:SASL_SSL:2", given: "listeners=:1", want: "listeners=SSL://:1"},
+		{listeners: "SSL:SSL:1 SASL_SSL:SASL_SSL:2", given: "listeners=:2", want: "listeners=SASL_SSL://:2"},
+		{listeners: "SSL:SSL:1 SASL_SSL:SASL_SSL:2", given: "listeners=:3", want: "listeners=SASL_SSL://:3"},
+		{listeners: "PLAINTEXT:PLAINTEXT:1 SASL_SSL:SASL_SSL:2", given: "listeners=:1"},
+		{listeners: "PLAINTEXT:PLAINTEXT:1 SASL_SSL:SASL_SSL:2", given: "listeners=[::1]:2", want: "listeners=SASL_SSL://[::1]:2"},
+		{listeners: "LOCAL:PLAINTEXT:1 SASL_SSL:SASL_SSL:2", given: "listeners=:1", want: "listeners=SASL_SSL://:1"},
 		{listeners: "CLIENT:SSL", given: protocols + "CLIENT:PLAINTEXT"},
 		{listeners: "SSL:SSL", last: "ssl.client.auth=required", want: "ssl.client.auth=required"},
 		{listeners: "SSL:SSL", last: "listener.name.ssl.ssl.client.auth=required", want: "listener.name.ssl.ssl.client.auth=required"},
@@ -57,7 +63,8 @@ func TestOmittedSettingsStayIfTheyWereSafer(t *testing.T) {
 		last := datadir.LastStart{Settings: pairsOf(c.last)}
 		for l := range strings.FieldsSeq(c.listeners) {
 			name, protocol, _ := strings.Cut(l, ":")
-			last.Listeners = append(last.Listeners, datadir.LastListener{Name: name, Protocol: protocol})
+			protocol, port, _ := strings.Cut(protocol, ":")
+			last.Listeners = append(last.Listeners, datadir.LastListener{Name: name, Protocol: protocol, Port: port})
 		}
 		if got := omittedSettings(last, pairsOf(c.given)); !maps.Equal(got, pairsOf(c.want)) {
 			t.Errorf("after %q with listeners %q, a start with %q keeps %v, want %q", c.last, c.listeners, c.given, got, c.want)
@@ -102,5 +109,24 @@ func TestAStartWithoutItsSettings(t *testing.T) {
 		if s, err := start("", given); err != nil || s["log.retention.hours"] == "8760" || s["cluster.acls"] == "enforced" {
 			t.Fatalf("with %q the node has %v (%v), want the former values gone", given, s, err)
 		}
+	}
+}
+
+// An address without a name does not turn the port of a listener with a login into a plain one.
+func TestAPortKeepsItsProtocol(t *testing.T) {
+	t.Parallel()
+	const others = " sasl.enabled.mechanisms=SCRAM-SHA-512 internal.listener=127.0.0.1:0 gossip.listener=127.0.0.1:0 admin.listener=127.0.0.1:0"
+	c := Config{Data: t.TempDir(), Found: true, Settings: pairsOf("listeners=SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0" + others)}
+	n, err := Start(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := n.Address().Client
+	if err := n.Stop(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	last, err := n.dir.LastStart()
+	if kept := omittedSettings(last, pairsOf("listeners="+address)); err != nil || kept["listeners"] != "SASL_PLAINTEXT://"+address {
+		t.Errorf("a start with the address %s keeps %v (%v), want the listener with the login", address, kept, err)
 	}
 }

@@ -24,6 +24,7 @@ type LastStart struct {
 type LastListener struct {
 	Name     string `json:"name"`
 	Protocol string `json:"protocol"`
+	Port     string `json:"port"`
 }
 
 // LastStart reads what [Dir.KeepStart] has written. The result is empty if there is no such file.
