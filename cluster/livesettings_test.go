@@ -90,7 +90,7 @@ func TestSettingsTakeEffectWhileBrokersRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer idle.Close()
-	setForAll(t, admin, "connections.max.idle.ms=200")
+	setForAll(t, admin, "connections.max.idle.ms=1000")
 	if err := idle.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
 		t.Fatal(err)
 	}

@@ -263,7 +263,7 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 	if k.Dynamic == config.OneBroker && r.Name == "" {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: [%s]", name)
 	}
-	if err := k.Check(value); err != nil {
+	if err := k.CheckRunningValue(value); err != nil {
 		return refuse(wire.ErrInvalidRequest, "%v", err) // Kafka uses INVALID_CONFIG for topics, and this code for brokers
 	}
 	if name == config.CordonedLogDirs {
