@@ -35,6 +35,8 @@ func TestOmittedSettingsStayIfTheyWereSafer(t *testing.T) {
 		{last: "log.retention.hours=-1", want: "log.retention.hours=-1"},
 		{last: "log.cleanup.policy=compact", want: "log.cleanup.policy=compact"},
 		{last: "log.cleanup.policy=compact,delete log.durability=replicated unclean.leader.election.enable=true"},
+		{last: "log.cleaner.threads=0", want: "log.cleaner.threads=0"},
+		{last: "log.cleaner.threads=4"},
 		{last: "min.insync.replicas=2 log.flush.interval.ms=10", want: "min.insync.replicas=2 log.flush.interval.ms=10"},
 		{last: "cluster.acls=enforced super.users=User:ANONYMOUS allow.everyone.if.no.acl.found=true", want: "cluster.acls=enforced"},
 		{last: "cluster.acls=enforced", given: "cluster.acls=off"},

@@ -25,6 +25,7 @@ var Protectives = []Protective{
 	{Names: []string{"log.retention.bytes"}},
 	{Names: []string{"log.cleanup.policy"}, isSafer: func(a, b string) bool { return !strings.Contains(a, "delete") && strings.Contains(b, "delete") }},
 	{Names: []string{"log.cleaner.enable"}, isSafer: isOff},
+	{Names: []string{"log.cleaner.threads"}, value: hasCleaners, isSafer: isOff},
 	{Names: []string{"log.cleaner.delete.retention.ms"}, isSafer: isHigher},
 	{Names: []string{"log.cleaner.min.compaction.lag.ms"}, isSafer: isHigher},
 	{Names: []string{"offsets.retention.minutes"}, isSafer: isHigher},
@@ -96,6 +97,10 @@ func topicDefault(name string, get func(string) string) string {
 		}
 	}
 	return ""
+}
+
+func hasCleaners(get func(string) string) string {
+	return strconv.FormatBool(amount(get("log.cleaner.threads")) > 0)
 }
 
 func aclsEnforced(get func(string) string) string {
