@@ -76,6 +76,7 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 	replaceInLog(t, nodes[3], "state-0", "right", "wrong")
 	replaceInLog(t, nodes[3], "events-0", "right", "wrong")
 	nodes[3].Start()
+	must(t, "", "cluster", "health", "--wait", "1m")
 	wait.Until(t, "all replicas are read again", func() bool {
 		out, _, _ := command("", "topic", "compare", "state", "events")
 		return strings.Count(out, "differ between") == 2
