@@ -132,6 +132,14 @@ func TestOneOfThreeIsDecommissioned(t *testing.T) {
 		})
 	}
 	waitForReplicas(3)
+	// While another topic keeps the broker in the cluster, the offsets keep their replicas.
+	must(t, "", "topic", "create", "everywhere")
+	waitForTopic(t, "everywhere")
+	if _, stderr, code := command("", "node", "decommission", "3", "--watch"); code != 2 || !strings.Contains(stderr, "Let another broker join") {
+		t.Fatalf("with a topic on all brokers: exit %d, %s; want 2 and a next step", code, stderr)
+	}
+	waitForReplicas(3)
+	must(t, "", "topic", "delete", "everywhere")
 	_, stderr, code := command("", "node", "decommission", "3", "--watch")
 	if code != 0 || !strings.Contains(stderr, "is out of the cluster") {
 		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q", code, stderr, "is out of the cluster")
