@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -210,6 +211,10 @@ func createLike(to *session, like *operate.TopicDescription, topic string) (repl
 	for _, p := range like.Partitions {
 		wanted = min(wanted, len(p.Replicas)) // a partition that is being moved has more
 	}
+	if brokers, ok := to.growingReplicas(); ok && wanted >= brokers && wanted <= 3 {
+		refusals, err := to.cluster.CreateTopics(to.ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: -1, Configs: configs}, topic)
+		return fmt.Sprintf("%d replicas, which grow to 3 as brokers join", brokers), cmp.Or(err, refusals[topic])
+	}
 	for count := wanted; ; count-- {
 		refusals, err := to.cluster.CreateTopics(to.ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: int16(count), Configs: configs}, topic)
 		switch err = cmp.Or(err, refusals[topic]); {
@@ -220,6 +225,20 @@ func createLike(to *session, like *operate.TopicDescription, topic string) (repl
 			return fmt.Sprintf("%d replicas", count), err
 		}
 	}
+}
+
+// growingReplicas returns how many replicas a topic gets that names no number, if that is fewer than
+// it gets later: the cluster has the default of three, and fewer brokers.
+func (s *session) growingReplicas() (count int, ok bool) {
+	survey, err := s.cluster.Survey(s.ctx)
+	usable := slices.DeleteFunc(survey.Brokers, func(b *operate.Broker) bool { return b.Cordoned })
+	alive := slices.IndexFunc(usable, func(b *operate.Broker) bool { return b.State == operate.StateAlive })
+	if err != nil || len(usable) >= 3 || alive < 0 {
+		return 0, false
+	}
+	broker := operate.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: fmt.Sprint(usable[alive].ID)}
+	settings, err := s.cluster.Settings(s.ctx, broker, "default.replication.factor")
+	return len(usable), err == nil && settings[0].Source == "default" && valueText(settings[0]) == "3"
 }
 
 // add implements [recordSink].
