@@ -49,7 +49,7 @@ func aclCommand() *cli.Command {
 			{
 				Name: "revoke", Usage: "remove what 'kraftgo acl grant' with the same words made", UsageText: "kraftgo acl revoke WHO WHAT RESOURCE [NAME] [flags]",
 				Description: example("  kraftgo acl revoke alice produce topic orders") + aclWordsHelp,
-				Flags:       grantFlags(),
+				Flags:       append(grantFlags(), &cli.BoolFlag{Name: "force", Usage: "revoke your own right even if no other user with a password may manage users"}),
 				Action:      aclRevoke,
 			},
 			{
@@ -295,6 +295,14 @@ func aclRevoke(c *cli.Context) error {
 		return err
 	}
 	return withChange(c, func(s *session) error {
+		for _, a := range list {
+			user, isUser := strings.CutPrefix(a.Principal, "User:")
+			if isUser && !a.Deny && a.Type == auth.Cluster && (a.Operation == auth.Alter || a.Operation == auth.OpAll) {
+				if err := s.checkLockout(c, user, "the rule '"+a.String()+"'"); err != nil {
+					return err
+				}
+			}
+		}
 		removed, err := s.cluster.RemoveACLs(s.ctx, list...)
 		for _, a := range removed {
 			fmt.Fprintf(c.App.Writer, "removed: %s\n", a)

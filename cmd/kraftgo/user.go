@@ -296,7 +296,7 @@ func userRemove(c *cli.Context) error {
 		if len(chosen) == 1 {
 			return s.removePassword(c, known, chosen)
 		}
-		if err := s.checkLockout(c, known.Name); err != nil {
+		if err := s.checkLockout(c, known.Name, "user "+known.Name); err != nil {
 			return err
 		}
 		if err := s.cluster.DeletePassword(s.ctx, known.Name, otherMechanisms(known, nil)...); err != nil {
@@ -307,10 +307,10 @@ func userRemove(c *cli.Context) error {
 	})
 }
 
-// checkLockout returns an error if the removal of a user could leave no login that may manage
-// users. Only the removal of the command's own user can do that, since any other keeps the rights
-// that the command needs.
-func (s *session) checkLockout(c *cli.Context, user string) error {
+// checkLockout returns an error if the removal of a user, or of its right to alter the cluster,
+// could leave no login that may manage users. Only the command's own user is at risk, since it has
+// the rights that the command needs. what names the thing to remove.
+func (s *session) checkLockout(c *cli.Context, user, what string) error {
 	own, err := readProperties(c, c.String("command-config"))
 	if err != nil || c.Bool("force") || !strings.HasPrefix(strings.ToUpper(own["security.protocol"]), "SASL") {
 		return err
@@ -323,8 +323,8 @@ func (s *session) checkLockout(c *cli.Context, user string) error {
 	if found, err := s.cluster.HasOtherAdministrator(s.ctx, user); err != nil || found {
 		return err
 	}
-	return refuse("user %s is kept: no other user with a password may manage users and ACLs, so all could be locked out. "+
-		"Add one, and allow it with 'kraftgo acl grant USER all cluster'; or give --force", user)
+	return refuse("%s is kept: no other user with a password may manage users and ACLs, so all could be locked out. "+
+		"Add one, and allow it with 'kraftgo acl grant USER all cluster'; or give --force", what)
 }
 
 // removePassword removes the password of a user for one mechanism. It refuses to remove the last

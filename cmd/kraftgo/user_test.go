@@ -53,6 +53,7 @@ func TestTheLastAdministratorIsKept(t *testing.T) {
 	must(t, "", "user", "remove", "admin")
 	t.Setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(dir, "ops"))
 	fails(t, 2, "user ops is kept", "user", "remove", "ops")
+	fails(t, 2, "is kept", "acl", "revoke", "ops", "all", "cluster")
 	must(t, "", "user", "remove", "shop")
 	must(t, "", "user", "remove", "ops", "--force")
 }
