@@ -24,13 +24,14 @@ type csvOptions struct {
 // csvRows reads records from CSV. Its first row names the columns. Each further row is a record
 // whose value is a JSON object with the columns as fields.
 type csvRows struct {
-	rows      *csvScanner
-	columns   []csvColumn
-	minFields int  // a row may leave out the columns at the end that have no name
-	isPadded  bool // blanks stand around the separators, and are not part of the fields
-	keyColumn int  // index of the column with the keys; -1: none
-	note      func(string)
-	notedSkip bool
+	rows          *csvScanner
+	columns       []csvColumn
+	minFields     int  // a row may leave out the columns at the end that have no name
+	isPadded      bool // blanks stand around the separators, and are not part of the fields
+	keyColumn     int  // index of the column with the keys; -1: none
+	note          func(string)
+	notedSkip     bool
+	notedEmptyKey bool
 }
 
 type csvColumn struct {
@@ -177,6 +178,10 @@ func (r *csvRows) next(out *kgo.Record, null []byte) error {
 		}
 		if i == r.keyColumn {
 			out.Key = []byte(text)
+			if text == "" && !r.notedEmptyKey {
+				r.notedEmptyKey = true
+				r.note(fmt.Sprintf("line %d has an empty key. All such rows have the same key, so a compacted topic keeps only the last of them", r.rows.line))
+			}
 		}
 		if c.isUnnamed && field.trimmed() == "" {
 			continue

@@ -208,3 +208,11 @@ func FuzzCSV(f *testing.F) {
 		}
 	})
 }
+
+func TestAnEmptyKeyInCSVHasANote(t *testing.T) {
+	startBroker(t, nil)
+	must(t, "", "topic", "create", "t")
+	if _, stderr, code := command("id,v\n1,a\n,b\n,c\n", "produce", "t", "--input", "csv", "--key-column", "id"); code != 0 || strings.Count(stderr, "empty key") != 1 || !strings.Contains(stderr, "line 3") {
+		t.Errorf("exit %d, %s; want one note about the empty key in line 3", code, stderr)
+	}
+}
