@@ -35,7 +35,7 @@ func TestWrongNodesAreRefused(t *testing.T) {
 	empty := func() string { return filepath.Join(t.TempDir(), "n") }
 
 	t.Run("start without a node", func(t *testing.T) {
-		wantStartError(t, cluster.Config{Data: empty()}, "holds no node", "kraftgo init --data", "kraftgo join --data")
+		wantStartError(t, cluster.Config{Data: empty()}, "holds no node", "kraftgo init --data", "kraftgo join --data", "--replace")
 	})
 	t.Run("join without a seed", func(t *testing.T) {
 		wantStartError(t, cluster.Config{Data: empty(), Join: true}, "--seed HOST:PORT")

@@ -99,7 +99,8 @@ func openIdentity(dir string, foundsCluster bool, joinedCluster string, broker w
 		case hasLog:
 			return nil, fmt.Errorf("data directory %s has a metadata log and no meta.json: it was damaged. Restore meta.json, or move the directory away and run 'kraftgo init' or 'kraftgo join' again", dir)
 		case joinedCluster == "" && !foundsCluster:
-			return nil, fmt.Errorf("data directory %s holds no node: run 'kraftgo init --data %s' to found a cluster in it, or 'kraftgo join --data %s --seed HOST:PORT' to join one", dir, escape.Word(dir), escape.Word(dir))
+			return nil, fmt.Errorf("data directory %s holds no node: run 'kraftgo init --data %s' to found a cluster in it, or 'kraftgo join --data %s --seed HOST:PORT' to join one. "+
+				"If a broker of a running cluster has lost this directory, do not found another: join with --broker-id ID --replace", dir, escape.Word(dir), escape.Word(dir))
 		}
 		if err := checkNoPartitions(filepath.Join(dir, logsName)); err != nil {
 			return nil, err
