@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/sasl"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
@@ -21,11 +22,12 @@ import (
 const protocolMapSetting = "listener.security.protocol.map"
 
 // restrictiveSettings are the settings of listeners that admit fewer clients than their defaults, or
-// give them other names. Each is kept if it is omitted, unless it had the value in this map.
+// give them other names, and those of the audit log. Each is kept if it is omitted, unless it had the value in this map.
 var restrictiveSettings = map[string]string{
 	"ssl.client.auth": "none", "ssl.enabled.protocols": "", "ssl.cipher.suites": "", "ssl.principal.mapping.rules": "DEFAULT",
 	"connections.max.reauth.ms": "0", "sasl.kerberos.principal.to.local.rules": "DEFAULT",
 	"sasl.oauthbearer.expected.audience": "", "sasl.oauthbearer.expected.issuer": "", "sasl.oauthbearer.sub.claim.name": "sub",
+	"sasl.enabled.mechanisms": "", "audit.log.file": "", "audit.log.events": "",
 }
 
 // lastStart is what the data directory has of the last start.
@@ -88,7 +90,10 @@ func omittedSettings(last datadir.LastStart, given map[string]string) map[string
 	listeners := keepProtocols(last.Listeners, given, kept)
 	for name, value := range last.Settings {
 		rest, isOfListener := strings.CutPrefix(name, listenerPrefix)
-		if isRestrictive(name, value) && isOmitted(given, name) && (!isOfListener || canonicalListenerSetting(rest, listeners) != "" && !givesForListener(given, rest, listeners)) {
+		if isOfListener && (canonicalListenerSetting(rest, listeners) == "" || givesForListener(given, rest, listeners) || changesForAll(last.Settings, given, name)) {
+			continue
+		}
+		if isRestrictive(name, value) && isOmitted(given, name) {
 			kept[name] = value
 		}
 	}
@@ -98,6 +103,18 @@ func omittedSettings(last datadir.LastStart, given map[string]string) map[string
 func isOmitted(given map[string]string, name string) bool {
 	_, ok := given[name]
 	return !ok
+}
+
+// changesForAll reports whether this start gives all listeners a new, restrictive value of a setting
+// that one listener had for itself. That replaces the listener's own value on purpose.
+func changesForAll(last, given map[string]string, ofListener string) bool {
+	for setting := range restrictiveSettings {
+		// ssl.client.auth for all listeners does not count for those with the protocol SASL_SSL.
+		if strings.HasSuffix(ofListener, "."+setting) && setting != "ssl.client.auth" {
+			return isRestrictive(setting, given[setting]) && given[setting] != last[setting]
+		}
+	}
+	return false
 }
 
 // givesForListener reports whether a setting for one listener is given in any spelling. rest is its
@@ -116,6 +133,9 @@ func givesForListener(given map[string]string, rest string, listeners []string) 
 func isRestrictive(name, value string) bool {
 	for setting, weakest := range restrictiveSettings {
 		if name == setting || strings.HasPrefix(name, listenerPrefix) && strings.HasSuffix(name, "."+setting) {
+			if setting == "sasl.enabled.mechanisms" { // the default of a secure cluster has both
+				return value != "" && !(strings.Contains(value, sasl.ScramSHA256) && strings.Contains(value, sasl.ScramSHA512))
+			}
 			return value != "" && value != weakest && (setting != "ssl.client.auth" || value == "required")
 		}
 	}
