@@ -106,7 +106,7 @@ func TestBrokersThatDiffer(t *testing.T) {
 	ctx := testContext(t)
 	first := kraftgotest.Start(t, map[string]string{"cluster.voters": "1"})
 	first.Join(nil)
-	first.Join(map[string]string{"log.retention.hours": "1"})
+	first.Join(map[string]string{"log.retention.ms": "3600000"})
 	client := manualClient(t, []string{first.Client()})
 	admin, operator := kadm.NewClient(client), operate.NewClient(client)
 	warning := func() (found operate.Problem, isHealthy bool) {
@@ -118,9 +118,9 @@ func TestBrokersThatDiffer(t *testing.T) {
 	}
 	wait.Until(t, "health warns of the retention", func() bool {
 		p, _ := warning()
-		return p.Severity == operate.Warning && strings.Contains(p.Why, `log.retention.hours="1" on 3`)
+		return p.Severity == operate.Warning && strings.Contains(p.Why, `log.retention.ms="3600000" on 3`)
 	})
-	setForAll(t, admin, "log.retention.ms=86400000", "cluster.voters=3", "replica.lag.time.max.ms=5000", "replica.fetch.max.bytes=100")
+	setForAll(t, admin, "log.retention.hours=24", "cluster.voters=3", "replica.lag.time.max.ms=5000", "replica.fetch.max.bytes=100")
 	wait.Until(t, "the warning is gone, and three brokers vote", func() bool {
 		p, isHealthy := warning()
 		return p.Kind == "" && isHealthy

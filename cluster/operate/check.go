@@ -166,21 +166,24 @@ func (c *Client) settingsOfBrokers(ctx context.Context, brokers []*Broker) map[i
 // describeBroker requests the settings with the given names from the broker that they belong to. If
 // names is nil, it requests all settings of the broker.
 func (c *Client) describeBroker(ctx context.Context, id int32, names []string) (map[string]string, error) {
+	r, err := c.describeBrokerFully(ctx, id, names)
+	if err != nil {
+		return nil, err
+	}
+	return valuesOf(r), nil
+}
+
+// describeBrokerFully is describeBroker with the sources of the values.
+func (c *Client) describeBrokerFully(ctx context.Context, id int32, names []string) (r kmsg.DescribeConfigsResponseResource, err error) {
 	request, resource := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), names
 	request.Resources = append(request.Resources, resource)
 	response, err := requestTo[*kmsg.DescribeConfigsResponse](ctx, c, id, request)
-	if err != nil {
-		return nil, err
+	if err != nil || len(response.Resources) == 0 {
+		return r, err
 	}
-	out := map[string]string{}
-	for _, r := range response.Resources {
-		if err := wrapCode("describe the settings of broker "+resource.ResourceName, r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, err
-		}
-		maps.Copy(out, valuesOf(r))
-	}
-	return out, nil
+	r = response.Resources[0]
+	return r, wrapCode("describe the settings of broker "+resource.ResourceName, r.ErrorCode, r.ErrorMessage)
 }
 
 // valuesOf returns the settings in a response that have a value and are not secret.

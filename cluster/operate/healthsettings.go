@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -37,13 +38,31 @@ func (c *Client) protectiveSettings(ctx context.Context, s *Survey) map[int32]ma
 	var mu sync.Mutex // guards out
 	out := map[int32]map[string]string{}
 	requestEachBroker(ctx, s.Brokers, func(b *Broker) bool { return s.answers(b.ID) }, func(ctx context.Context, b *Broker) {
-		if values, err := c.describeBroker(ctx, b.ID, names); err == nil && len(values) > 0 {
+		if r, err := c.describeBrokerFully(ctx, b.ID, names); err == nil && len(r.Configs) > 0 {
 			mu.Lock()
 			defer mu.Unlock()
-			out[b.ID] = values
+			out[b.ID] = valuesInForce(r)
 		}
 	})
 	return out
+}
+
+// valuesInForce returns the values of a broker's settings. Of the retention in several units, it
+// keeps only those from the source that takes precedence.
+func valuesInForce(r kmsg.DescribeConfigsResponseResource) map[string]string {
+	values, first := valuesOf(r), kmsg.ConfigSourceStaticBrokerConfig
+	retention := slices.DeleteFunc(slices.Clone(r.Configs), func(s kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return !slices.Contains([]string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"}, s.Name) || s.Value == nil
+	})
+	for _, s := range retention {
+		first = min(first, s.Source)
+	}
+	for _, s := range retention {
+		if s.Source > first {
+			delete(values, s.Name)
+		}
+	}
+	return values
 }
 
 // assessSettings adds what follows from the protective settings of the brokers.
