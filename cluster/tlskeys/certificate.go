@@ -59,8 +59,12 @@ func parseTrustedCertificate(der []byte) (c *x509.Certificate, isRejected bool, 
 		return nil, false, fmt.Errorf("it has a damaged certificate: %w", err)
 	}
 	c, err = parseCertificate(certificate.FullBytes)
-	return c, len(purposes.Rejected) > 0, err
+	isForOthers := len(purposes.Trusted) > 0 && !slices.ContainsFunc(purposes.Trusted, func(id asn1.ObjectIdentifier) bool { return slices.Contains(tlsPurposes, id.String()) })
+	return c, len(purposes.Rejected) > 0 || isForOthers, err
 }
+
+// tlsPurposes are the object identifiers of serverAuth, clientAuth and anyExtendedKeyUsage.
+var tlsPurposes = []string{"1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2", "2.5.29.37.0"}
 
 // mayHaveIssued reports whether parent is the issuer of c, as far as this program can tell. If it
 // cannot check the signature, the name decides: the other side of a connection may be able to.

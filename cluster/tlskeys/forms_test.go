@@ -32,7 +32,7 @@ func TestUnusualStores(t *testing.T) {
 		// These have a plain authority, one with a negative serial number, and one with a Brainpool key.
 		{"trust-odd.jks", 2, "CN=bp is left out"}, {"trust-odd.p12", 2, "CN=bp is left out"},
 		{"trust-bp.pem", 1, "CN=bp is left out"},
-		{"trust-rejected.pem", 1, "marks it as rejected"},
+		{"trust-rejected.pem", 1, "marks it as rejected"}, {"trust-email.pem", 1, "other purposes"},
 		{"trust-nopass-clear.p12", 1, ""}, // read without its password
 	} {
 		name := filepath.Join("testdata/forms", c.file)

@@ -139,7 +139,7 @@ func readPEM(data []byte, keyPassword string) (*store, error) {
 			case err != nil:
 				return nil, err
 			case isRejected:
-				out.leftOut = append(out.leftOut, "the certificate "+DistinguishedName(c.RawSubject)+" is left out, since the file marks it as rejected")
+				out.leftOut = append(out.leftOut, "the certificate "+DistinguishedName(c.RawSubject)+" is left out, since the file marks it as rejected, or trusts it only for other purposes than TLS")
 			default:
 				out.trusted = append(out.trusted, c)
 			}
