@@ -24,6 +24,10 @@ var differences = []difference{
 		},
 	},
 	{
+		"kraftgo can change settings such as num.partitions while brokers run, so they are not read-only",
+		[]string{"configs/describe-broker-some/*"},
+	},
+	{
 		"kraftgo has no settings of groups yet, and responds with INVALID_REQUEST",
 		[]string{
 			"configs/alter-group/*", "configs/describe-group/*",
