@@ -30,7 +30,7 @@ func certCommand() *cli.Command {
 				Name: "ca", Usage: "make an authority, whose certificate all nodes and clients trust", UsageText: "kraftgo cert ca [flags]",
 				Description: example("  kraftgo cert ca\n  kraftgo cert node kafka-1.example.org kafka-2.example.org\n  kraftgo cert user alice >alice.properties") +
 					"\n\nThe authority's key, ca.key, is enough to make a certificate for any node and user.\nOnly 'kraftgo cert' needs this key; nodes do not.",
-				Flags:  []cli.Flag{&cli.StringFlag{Name: "out", Value: "certs", Usage: "the `DIR` to write ca.pem and ca.key to"}, daysFlag(3650)},
+				Flags:  []cli.Flag{&cli.StringFlag{Name: "out", Aliases: []string{"ca"}, Value: "certs", Usage: "the `DIR` to write ca.pem and ca.key to"}, daysFlag(3650)},
 				Action: certCA,
 			},
 			{

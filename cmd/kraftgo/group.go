@@ -51,7 +51,7 @@ func groupCommand() *cli.Command {
 					repeatedFlag("topic", "move the offsets in `TOPIC`"),
 					&cli.BoolFlag{Name: "all-topics", Usage: "move the offsets in all topics in which the group has some"},
 					&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
-					&cli.BoolFlag{Name: "execute", Usage: "do it"},
+					&cli.BoolFlag{Name: "execute", Aliases: []string{"yes"}, Usage: "do it"},
 					formatFlag()),
 				Action: groupReset,
 			},

@@ -112,6 +112,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			return cli.ShowAppHelp(c)
 		},
 	}
+	applyFlagConventions(app.Commands)
 	treatHelpAsArgument(app.Commands)
 	useProfiles(app.Commands)
 	explainMissingRights(app.Commands, "")

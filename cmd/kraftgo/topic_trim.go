@@ -17,7 +17,7 @@ func trimCommand() *cli.Command {
 		Flags: connectionFlags(
 			&cli.StringFlag{Name: "until", Usage: "the `PLACE` of the first record that stays"},
 			&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
-			&cli.BoolFlag{Name: "execute", Usage: "do it"},
+			&cli.BoolFlag{Name: "execute", Aliases: []string{"yes"}, Usage: "do it"},
 			formatFlag()),
 		Action: topicTrim,
 	}
