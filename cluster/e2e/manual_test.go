@@ -26,7 +26,11 @@ import (
 // Each page has its own shell. It runs in a network namespace, where the default ports are free,
 // and in a PID namespace, so that all processes of the page end with the shell.
 func TestManualRunsAsTyped(t *testing.T) {
-	for name, file := range map[string]string{"README": "../../README.md", "tutorial": "../../cmd/kraftgo/manual/tutorial.md", "security": "../../cmd/kraftgo/manual/security.md", "transactions": "../../cmd/kraftgo/manual/transactions.md"} {
+	files := map[string]string{"README": "../../README.md"}
+	for _, name := range []string{"tutorial", "transactions", "production", "backup", "security", "securing", "certificates"} {
+		files[name] = "../../cmd/kraftgo/manual/" + name + ".md"
+	}
+	for name, file := range files {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			text, err := os.ReadFile(file)
@@ -239,6 +243,10 @@ func (s *shell) run(step typedStep) {
 	s.t.Logf("%5.2f s  $ %s", time.Since(begun).Seconds(), step.command)
 }
 
+// typedBuilds has the build commands that a page has run. Linking takes seconds, so the other pages
+// with the same command skip it.
+var typedBuilds sync.Map
+
 // buildAsTyped checks the text of the command with which a page builds kraftgo. If the environment
 // of the test has CGO_ENABLED=0, as in CI (.ci/run), it also runs the command, with another path
 // for the program, and checks that the program needs no shared library.
@@ -252,7 +260,7 @@ func buildAsTyped(t *testing.T, line string) {
 	if !strings.HasPrefix(line, "CGO_ENABLED=0 go build ") || !strings.Contains(line, target) {
 		t.Fatalf("the page builds kraftgo with %q; want a command that begins with \"CGO_ENABLED=0 go build\" and contains %q. Without CGO_ENABLED=0, the program would need the C library", line, target)
 	}
-	if os.Getenv("CGO_ENABLED") != "0" {
+	if _, built := typedBuilds.LoadOrStore(line, true); built || os.Getenv("CGO_ENABLED") != "0" {
 		return
 	}
 	name := filepath.Join(t.TempDir(), "kraftgo")

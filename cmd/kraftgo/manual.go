@@ -20,30 +20,49 @@ var manualFiles embed.FS
 
 // manualPages are the names of the pages, in the order in which a reader needs them.
 var manualPages = []string{
-	"tutorial", "transactions", "operations", "security", "configuration", "commands", "kafka-differences", "kafka-migration", "benchmarks", "architecture", "testing",
+	"tutorial", "transactions", "install", "production", "operations", "repair", "monitoring", "backup", "security", "securing", "certificates",
+	"configuration", "commands", "kafka-differences", "kafka-migration", "benchmarks", "architecture", "extending", "testing", "contributing",
 }
 
 func manualCommand() *cli.Command {
 	return &cli.Command{
-		Name: "manual", Usage: "list the pages of the manual, or print one", UsageText: "kraftgo manual [PAGE]",
-		Description: example("  kraftgo manual\n  kraftgo manual operations | less") + "\n\nThe pages are part of the program, so they describe the version that you run.\nThey are Markdown, with tables that fit into a terminal.",
+		Name: "manual", Usage: "list the pages of the manual, print one, or search them", UsageText: "kraftgo manual [PAGE[#SECTION] | --search WORD]",
+		Description: example("  kraftgo manual\n  kraftgo manual operations | less\n  kraftgo manual --search failover\n  kraftgo manual repair#failover") +
+			"\n\nThe pages are part of the program, so they describe the version that you run.\nThey are Markdown, with tables that fit into a terminal.",
+		Flags: []cli.Flag{&cli.StringFlag{Name: "search", Usage: "list the sections that have this `WORD` or phrase, the best first"}},
 		Action: func(c *cli.Context) error {
-			switch c.Args().Len() {
-			case 0:
-				_, err := io.WriteString(c.App.Writer, manualList())
-				return err
-			case 1:
-			default:
-				return fmt.Errorf("%q is left over. Usage: %s", c.Args().Get(1), c.Command.UsageText)
+			text, err := manualText(c)
+			if err == nil {
+				_, err = io.WriteString(c.App.Writer, text)
 			}
-			name := strings.TrimSuffix(c.Args().First(), ".md")
-			if !slices.Contains(manualPages, name) {
-				return fmt.Errorf("the manual has no page %q. It has\n%s", name, strings.TrimSuffix(manualList(), "\n"))
-			}
-			_, err := io.WriteString(c.App.Writer, wrapTables(manualPage(name), manualWidth))
 			return err
 		},
 	}
+}
+
+// manualText returns what 'kraftgo manual' prints.
+func manualText(c *cli.Context) (string, error) {
+	switch {
+	case c.IsSet("search"): // a phrase needs no quotes
+		return searchReport(strings.Join(append([]string{c.String("search")}, c.Args().Slice()...), " "))
+	case c.Args().Len() == 0:
+		return manualList(), nil
+	case c.Args().Len() > 1:
+		return "", fmt.Errorf("%q is left over. Usage: %s", c.Args().Get(1), c.Command.UsageText)
+	}
+	name, anchor, _ := strings.Cut(c.Args().First(), "#")
+	name = strings.TrimSuffix(name, ".md")
+	if !slices.Contains(manualPages, name) {
+		return "", fmt.Errorf("the manual has no page %q. It has\n%s'kraftgo manual --search WORD' finds sections", name, manualList())
+	}
+	text := manualPage(name)
+	if anchor != "" {
+		var err error
+		if text, err = manualSectionText(name, anchor); err != nil {
+			return "", err
+		}
+	}
+	return wrapTables(movedAnchor.ReplaceAllString(text, ""), manualWidth), nil
 }
 
 // manualPage returns a page's text.

@@ -165,7 +165,7 @@ func anchors(text string) (out []string) {
 // The manual's pages for developers and for migration name only packages and files that exist.
 func TestManualNamesFilesThatExist(t *testing.T) {
 	found := 0
-	for _, page := range []string{"architecture.md", "testing.md", "kafka-migration.md"} {
+	for _, page := range []string{"architecture.md", "extending.md", "contributing.md", "testing.md", "kafka-migration.md"} {
 		for _, m := range regexp.MustCompile("`((?:cmd|wire|storage|replication|metadata|coordinator|cluster)(?:/[A-Za-z0-9_./-]+)?)`").FindAllStringSubmatch(read(t, path.Join(manual, page)), -1) {
 			found++
 			if _, err := os.Stat(filepath.Join(root, m[1])); err != nil {

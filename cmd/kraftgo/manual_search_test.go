@@ -1,0 +1,73 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+// The first result for each term of the trade is the section about it.
+func TestSearchFindsTheRightSection(t *testing.T) {
+	for phrase, want := range map[string]string{
+		"authentication":        "security#authentication-sasl",
+		"authorization":         "security#authorization-acls",
+		"mTLS":                  "certificates#mutual-tls-mtls",
+		"certificate authority": "certificates#replace-the-certificate-authority",
+		"corruption":            "repair#corruption-of-records",
+		"throughput":            "benchmarks#throughput-and-latency-of-one-broker",
+		"latency":               "commands#kraftgo-bench-latency",
+		"rebalance":             "operations#add-a-node-and-rebalance-partitions",
+		"FAILOVER":              "repair#failover",
+		"JBOD":                  "operations#several-disks-jbod",
+		"backup":                "backup",
+		"tiered storage":        "kafka-differences#not-yet",
+		"super users may do":    "security#authorization-acls",
+	} {
+		out := must(t, "", append([]string{"manual", "--search"}, strings.Fields(phrase)...)...)
+		if got := strings.Fields(out)[0]; got != want {
+			t.Errorf("--search %s finds %s first, want %s", phrase, got, want)
+		}
+		if text := must(t, "", "manual", want); !strings.Contains(searchForm(text), strings.ToLower(phrase)) {
+			t.Errorf("'kraftgo manual %s' does not have %q:\n%s", want, phrase, text)
+		}
+	}
+	fails(t, 1, "no section of the manual has", "manual", "--search", "xyzzy(")
+	fails(t, 1, "want a word", "manual", "--search", " ")
+	fails(t, 1, "has no section", "manual", "repair#\xff(")
+}
+
+// A section is printed with its subsections, and ends before the next section.
+func TestManualPrintsOneSection(t *testing.T) {
+	got := must(t, "", "manual", "install.md#packages")
+	if !strings.HasPrefix(got, "## Packages\n") || !strings.Contains(got, "### Debian") || strings.Contains(got, "## Addresses") {
+		t.Errorf("got\n%s\nwant the section Packages with its subsection Debian", got)
+	}
+}
+
+// Links to the sections that the page operations had in releases lead to their present places.
+func TestReleasedLinksToOperationsWork(t *testing.T) {
+	for _, anchor := range strings.Fields(`install debian addresses-of-a-node nodes-on-several-machines containers-and-services
+		the-process-begins-twice rolling-restarts upgrade-the-program add-a-node more-replicas-for-a-topic take-a-node-out several-disks
+		compacted-topics replace-a-node recover-a-lost-quorum full-hanging-and-damaged-disks damaged-records the-files-of-a-stopped-node
+		is-the-cluster-well is-it-set-up-well which-consumer-is-behind probes metrics logs names-from-clients report-a-fault
+		compare-replicas who-may-do-what users-acls-and-quotas`) {
+		must(t, "", "manual", "operations#"+anchor)
+	}
+	if got := must(t, "", "manual", "operations#who-may-do-what"); !strings.HasPrefix(got, "## Authorization") {
+		t.Errorf("got\n%s\nwant the section Authorization", got)
+	}
+	if got := must(t, "", "manual", "operations"); !strings.Contains(got, "- [Replace a node](repair.md") {
+		t.Errorf("got\n%s\nwant a plain link to Replace a node", got)
+	}
+}
+
+func TestPagesAreShort(t *testing.T) {
+	for _, name := range manualPages {
+		limit := 15_000
+		if name == "contributing" {
+			limit = 4000
+		}
+		if size := len(manualPage(name)); size > limit && name != "commands" {
+			t.Errorf("page %s has %d bytes, want at most %d: move a section to another page", name, size, limit)
+		}
+	}
+}
