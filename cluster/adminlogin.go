@@ -10,9 +10,9 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/escape"
-	"github.com/kraftgo/kraftgo/cluster/sasl"
-	"github.com/kraftgo/kraftgo/cluster/tlskeys"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cluster/security/sasl"
+	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 

@@ -3,8 +3,8 @@ package api
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kraftgo/kraftgo/cluster/escape"
 	"github.com/kraftgo/kraftgo/cluster/lag"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
 // AddLagMetrics adds metrics of how far groups are behind. The function lags returns the lags of

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/tlskeys"
+	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
 // refusal is a connection that the node or the client refuses. The fields after clientConfig are

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/escape"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
 // moveRun carries out a list of moves, some at a time, and waits for them.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/escape"
-	"github.com/kraftgo/kraftgo/cluster/quota"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cluster/security/quota"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 

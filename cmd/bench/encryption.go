@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/tlskeys"
+	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
 // keyFiles are the files that a TLS connection needs, in PEM.

@@ -14,8 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/sasl"
-	"github.com/kraftgo/kraftgo/cluster/tlskeys"
+	"github.com/kraftgo/kraftgo/cluster/security/sasl"
+	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
 const bundleHelp = `Example:

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/sasl"
+	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 )
 
 // A client gets its token from a file, or from an endpoint to which it sends its id and secret.

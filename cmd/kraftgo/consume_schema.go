@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/escape"
-	"github.com/kraftgo/kraftgo/cluster/sasl"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
-	"github.com/kraftgo/kraftgo/cluster/tlskeys"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cluster/security/sasl"
+	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
 // recordDecoder replaces the keys and values of records by their JSON text, as far as a schema

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/tlskeys"
+	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
 // shopSchemas has the schemas of a registry by the paths at which clients request them.

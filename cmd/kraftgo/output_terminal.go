@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/escape"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
 // JSON and records go to a file or a pipe as they are. Only a terminal gets them escaped.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/escape"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
 // Keys of [cli.App.Metadata].

@@ -30,7 +30,7 @@ func TestClientProperties(t *testing.T) {
 	if err := os.Chmod(store, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	const javaStore = "../../cluster/tlskeys/testdata/stores/java.p12"
+	const javaStore = "../../cluster/security/tlskeys/testdata/stores/java.p12"
 	var warnings strings.Builder
 	const login = `org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b";`
 	for _, good := range []map[string]string{

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/quota"
+	"github.com/kraftgo/kraftgo/cluster/security/quota"
 )
 
 // quotaKind is a kind of quota, with the flag that sets it.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/escape"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/wire"
 )

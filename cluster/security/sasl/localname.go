@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/tlskeys"
+	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
 // localNames are the rules that turn Kerberos principals into names of users, as in the setting
