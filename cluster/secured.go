@@ -13,7 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
-	"github.com/kraftgo/kraftgo/cluster/login"
+	"github.com/kraftgo/kraftgo/cluster/listen/login"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/secrets"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"

@@ -72,7 +72,7 @@ var allowedImports = map[string][]string{
 	"cluster/admin":               {},
 	"cluster/auth":                {"wire", "metadata"},
 	"cluster/security/quota":      {"metadata"},
-	"cluster/login":               {"wire", "cluster/auth", "cluster/listen", "cluster/security/sasl"},
+	"cluster/listen/login":        {"wire", "cluster/auth", "cluster/listen", "cluster/security/sasl"},
 	"cluster/security/sasl":       {"wire", "metadata", "cluster/auth", "cluster/security/tlskeys"},
 	"cluster/lifecycle":           {"wire", "metadata", "cluster/settings"},
 	"cluster/security/tlskeys":    {"metadata/config"},
