@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/api"
-	"github.com/kraftgo/kraftgo/cluster/internal/rpc"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/memory"
 	"github.com/kraftgo/kraftgo/cluster/security/quota"

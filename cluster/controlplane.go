@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/calls"
-	"github.com/kraftgo/kraftgo/cluster/internal/rpc"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
-	"github.com/kraftgo/kraftgo/cluster/secrets"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/gossip"
-	"github.com/kraftgo/kraftgo/cluster/secrets"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 )
 
 // seeds are the gossip addresses of other nodes that a node is started with. The node asks them for

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/kraftgo/kraftgo/cluster/secrets"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 )
 
 // newKeyring returns memberlist's keys, which are made from the secrets; nil: there are none.

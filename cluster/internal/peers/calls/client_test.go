@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/gossip"
-	"github.com/kraftgo/kraftgo/cluster/internal/rpc"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/kraftgo/kraftgo/cluster/secrets"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 )
 
 // AwaitCaller accepts connections on l until one comes from a node, or ctx ends. It returns the

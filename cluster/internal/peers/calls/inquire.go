@@ -7,8 +7,8 @@ import (
 	"math"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
-	"github.com/kraftgo/kraftgo/cluster/internal/rpc"
-	"github.com/kraftgo/kraftgo/cluster/secrets"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/kraftgo/kraftgo/cluster/secrets"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/secrets"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

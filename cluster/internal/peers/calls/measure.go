@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/rpc"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 

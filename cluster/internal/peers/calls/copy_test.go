@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/rpc"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage"

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/secrets"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

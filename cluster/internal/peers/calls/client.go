@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/rpc"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"

@@ -19,8 +19,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/secrets"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -1,7 +1,7 @@
 package calls
 
 import (
-	"github.com/kraftgo/kraftgo/cluster/gossip"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/wire"
