@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/listen"
-	"github.com/kraftgo/kraftgo/cluster/memory"
 	"github.com/kraftgo/kraftgo/cluster/security/quota"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"

@@ -3,8 +3,8 @@ package cluster
 import (
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/listen"
-	"github.com/kraftgo/kraftgo/cluster/memory"
 )
 
 // reliefInterval is the time between two checks of the memory in use.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/socket"
+	"github.com/kraftgo/kraftgo/cluster/host/socket"
 )
 
 // Handler serves requests.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kraftgo/kraftgo/cluster/socket"
+	"github.com/kraftgo/kraftgo/cluster/host/socket"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/socket"
+	"github.com/kraftgo/kraftgo/cluster/host/socket"
 	"github.com/kraftgo/kraftgo/replication/burst"
 )
 

@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/socket"
+	"github.com/kraftgo/kraftgo/cluster/host/socket"
 )
 
 // startTLS puts TLS over the connection. The reader goroutine makes the handshake.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/socket"
+	"github.com/kraftgo/kraftgo/cluster/host/socket"
 )
 
 // completeRequest is called when a request has its response. If all earlier responses are written,

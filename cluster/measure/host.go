@@ -5,7 +5,7 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/kraftgo/kraftgo/cluster/memory"
+	"github.com/kraftgo/kraftgo/cluster/host/memory"
 )
 
 // Process has the limits of a process, and how much the process uses. A number is 0 if it is not

@@ -7,9 +7,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/host/socket"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/listen"
-	"github.com/kraftgo/kraftgo/cluster/socket"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 

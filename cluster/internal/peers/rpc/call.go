@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/socket"
+	"github.com/kraftgo/kraftgo/cluster/host/socket"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
