@@ -3,8 +3,8 @@ package cluster
 import (
 	"context"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/lag"
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/lag"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

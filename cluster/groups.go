@@ -4,7 +4,7 @@ import (
 	"context"
 	"path/filepath"
 
-	"github.com/kraftgo/kraftgo/cluster/lag"
+	"github.com/kraftgo/kraftgo/cluster/admin/lag"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/coordinator/runtime"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
