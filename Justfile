@@ -39,11 +39,11 @@ race:
 
 # the models of storage, groups, metadata and replication, with many more random runs than `test`
 model CHECKS="5000":
-    go test ./storage ./coordinator/group ./metadata ./replication -rapid.checks={{CHECKS}}
+    go test ./storage ./coordinator/groups/classic ./metadata ./replication -rapid.checks={{CHECKS}}
 
 # every state that three brokers, the copies of a compacted log, and the coordinator of transactions, can come into within bounds. RUN is the name of one run of the explorer, or full for all runs
 explore RUN="full":
-    KRAFTGO_EXPLORE={{RUN}} go test -tags explore ./replication ./replication/logcopy ./coordinator/txn -run Explore -v -timeout 60m
+    KRAFTGO_EXPLORE={{RUN}} go test -tags explore ./replication ./replication/logcopy ./coordinator/transactions/txn -run Explore -v -timeout 60m
 
 # the metadata plane (raft, feed, gossip, heartbeats, fencing) of whole clusters under random faults, in simulated time: SEEDS runs
 sim-metadata SEEDS="2000" FIRST="0":

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
-	"github.com/kraftgo/kraftgo/coordinator/runtime"
+	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -19,7 +19,7 @@ import (
 // their state.
 type coordinators struct {
 	store        *kv.Store
-	groups       *runtime.Coordinator
+	groups       *groups.Coordinator
 	transactions *transactions.Coordinator
 	producerIDs  *lifecycle.ProducerIDs
 	knownTopics  topicsAtCoordinators // of all brokers to which this one has added partitions of transactions
@@ -35,7 +35,7 @@ func (n *Node) openCoordinators() (err error) {
 	if n.coordinators.store, err = open(); err != nil {
 		return err
 	}
-	n.coordinators.groups = runtime.New(runtime.Options{
+	n.coordinators.groups = groups.New(groups.Options{
 		Journal: &journal{n.partitions.manager}, Store: n.coordinators.store, Log: n.log,
 		Partitions: func() int {
 			if t := n.metadata.Image().Topic(control.OffsetsTopic); t != nil {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/settings"
-	"github.com/kraftgo/kraftgo/coordinator/runtime"
+	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -75,8 +75,8 @@ func connectionLimits(c *settings.Clients) listen.Limits {
 }
 
 // groupConfig returns the settings of the coordinator of groups.
-func groupConfig(g *settings.Groups) runtime.Config {
-	return runtime.Config{
+func groupConfig(g *settings.Groups) groups.Config {
+	return groups.Config{
 		InitialRebalanceDelay: g.InitialRebalanceDelay, MinSessionTimeout: g.MinSessionTimeout, MaxSessionTimeout: g.MaxSessionTimeout,
 		MaxSize: g.MaxSize, MaxMetadataBytes: g.MaxMetadataBytes, OffsetsRetention: g.OffsetsRetention, OffsetsRetentionCheck: g.OffsetsRetentionCheck,
 	}

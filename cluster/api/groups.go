@@ -5,7 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
-	"github.com/kraftgo/kraftgo/coordinator/runtime"
+	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -17,24 +17,24 @@ import (
 // needs. The buffer of the request is used again, but m does not refer to it: handlers copy the
 // fields that would.
 type Groups interface {
-	Join(c runtime.Caller, m *message.JoinGroupRequest, reply func(*message.JoinGroupResponse))
-	Sync(c runtime.Caller, m *message.SyncGroupRequest, reply func(*message.SyncGroupResponse))
-	Heartbeat(c runtime.Caller, m *message.HeartbeatRequest, reply func(*message.HeartbeatResponse))
-	Leave(c runtime.Caller, m *message.LeaveGroupRequest, reply func(*message.LeaveGroupResponse))
-	CommitOffsets(c runtime.Caller, m *message.OffsetCommitRequest, reply func(*message.OffsetCommitResponse))
-	CommitOffsetsInTransaction(c runtime.Caller, p shard.Producer, m *message.OffsetCommitRequest, reply func(*message.OffsetCommitResponse))
+	Join(c groups.Caller, m *message.JoinGroupRequest, reply func(*message.JoinGroupResponse))
+	Sync(c groups.Caller, m *message.SyncGroupRequest, reply func(*message.SyncGroupResponse))
+	Heartbeat(c groups.Caller, m *message.HeartbeatRequest, reply func(*message.HeartbeatResponse))
+	Leave(c groups.Caller, m *message.LeaveGroupRequest, reply func(*message.LeaveGroupResponse))
+	CommitOffsets(c groups.Caller, m *message.OffsetCommitRequest, reply func(*message.OffsetCommitResponse))
+	CommitOffsetsInTransaction(c groups.Caller, p shard.Producer, m *message.OffsetCommitRequest, reply func(*message.OffsetCommitResponse))
 	EndTransaction(p wire.Partition, m batch.Marker, version int16, reply func(code wire.ErrorCode))
-	FetchOffsets(c runtime.Caller, m *message.OffsetFetchRequest, reply func(*message.OffsetFetchResponse))
-	DeleteOffsets(c runtime.Caller, m *message.OffsetDeleteRequest, reply func(*message.OffsetDeleteResponse))
-	Describe(c runtime.Caller, m *message.DescribeGroupsRequest, reply func(*message.DescribeGroupsResponse))
-	List(c runtime.Caller, m *message.ListGroupsRequest, reply func(*message.ListGroupsResponse))
-	Delete(c runtime.Caller, m *message.DeleteGroupsRequest, reply func(*message.DeleteGroupsResponse))
+	FetchOffsets(c groups.Caller, m *message.OffsetFetchRequest, reply func(*message.OffsetFetchResponse))
+	DeleteOffsets(c groups.Caller, m *message.OffsetDeleteRequest, reply func(*message.OffsetDeleteResponse))
+	Describe(c groups.Caller, m *message.DescribeGroupsRequest, reply func(*message.DescribeGroupsResponse))
+	List(c groups.Caller, m *message.ListGroupsRequest, reply func(*message.ListGroupsResponse))
+	Delete(c groups.Caller, m *message.DeleteGroupsRequest, reply func(*message.DeleteGroupsResponse))
 }
 
 // coordinatorCaller returns the client of a request, in the form that the coordinator needs. For
 // permissions there is [listen.Request.Caller].
-func coordinatorCaller(r *listen.Request) runtime.Caller {
-	c := runtime.Caller{Version: r.Header.Version, ClientHost: "/" + r.RemoteIP()}
+func coordinatorCaller(r *listen.Request) groups.Caller {
+	c := groups.Caller{Version: r.Header.Version, ClientHost: "/" + r.RemoteIP()}
 	if r.Header.ClientID != nil {
 		c.ClientID = *r.Header.ClientID
 	}
@@ -72,17 +72,17 @@ var (
 		var denied []string
 		m.Groups, denied = b.allowedGroups(r, auth.Describe, m.Groups)
 		b.Groups.Describe(coordinatorCaller(r), m, func(response *message.DescribeGroupsResponse) {
-			var groups []message.DescribeGroupsResponseGroup
+			var described []message.DescribeGroupsResponseGroup
 			for _, id := range denied {
-				groups = append(groups, message.DescribeGroupsResponseGroup{GroupID: id, ErrorCode: groupNotAuthorized.Code, ErrorMessage: textOrNil(groupNotAuthorized.Message), AuthorizedOperations: operationsOmitted})
+				described = append(described, message.DescribeGroupsResponseGroup{GroupID: id, ErrorCode: groupNotAuthorized.Code, ErrorMessage: textOrNil(groupNotAuthorized.Message), AuthorizedOperations: operationsOmitted})
 			}
 			for _, g := range response.Groups {
 				if g.AuthorizedOperations != operationsOmitted {
-					g.AuthorizedOperations = b.allowedOperations(r, auth.Group, g.GroupID, runtime.GroupOperations)
+					g.AuthorizedOperations = b.allowedOperations(r, auth.Group, g.GroupID, groups.GroupOperations)
 				}
-				groups = append(groups, g)
+				described = append(described, g)
 			}
-			response.Groups = groups
+			response.Groups = described
 			r.Reply(response)
 		})
 	})

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
-	"github.com/kraftgo/kraftgo/coordinator/runtime"
+	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -15,7 +15,7 @@ import (
 // operationsOmitted is the value of an authorized-operations field if the client did not request
 // the operations. It is also the value if the response, or the topic or group that the field
 // belongs to, has an error.
-const operationsOmitted = runtime.OperationsNotRequested
+const operationsOmitted = groups.OperationsNotRequested
 
 var metadataHandler = handle(message.KeyMetadata, func(b *Broker, r *listen.Request, m *message.MetadataRequest) message.Response {
 	v := r.Header.Version

@@ -3,7 +3,7 @@ package transactions
 import (
 	"sync/atomic"
 
-	"github.com/kraftgo/kraftgo/coordinator/txn"
+	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
 )
 
 // counts are the numbers of transactional ids by state, and of transactions that have ended. Any

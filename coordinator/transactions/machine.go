@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/coordinator/txn"
+	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/record"

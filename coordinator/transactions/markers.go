@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/coordinator/txn"
+	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 	"github.com/kraftgo/kraftgo/wire/mutant"

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kraftgo/kraftgo/coordinator/txn"
+	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )

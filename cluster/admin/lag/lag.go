@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/coordinator/runtime"
+	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
@@ -30,9 +30,9 @@ type Options struct {
 	Image  func() *metadata.Image
 	// Committed returns the committed offsets of the groups that this broker coordinates. In this
 	// list, all offsets of one group in one topic follow each other.
-	Committed func(context.Context) ([]runtime.CommittedOffset, error)
+	Committed func(context.Context) ([]groups.CommittedOffset, error)
 	// Assignments returns what is assigned to the members of these groups. It may be nil.
-	Assignments func() []runtime.Assignment
+	Assignments func() []groups.Assignment
 	// Local returns what is unread in partitions that this broker leads. Remote asks another broker
 	// for the same, in partitions that the other broker leads.
 	Local  func([]replica.PartitionOffset) []replica.Unread
@@ -118,7 +118,7 @@ func (m *Monitor) Measure(ctx context.Context) ([]Lag, error) {
 	if image.Level() < metadata.LevelOfLag {
 		return nil, nil
 	}
-	var assignments []runtime.Assignment
+	var assignments []groups.Assignment
 	if m.opts.Assignments != nil {
 		assignments = m.opts.Assignments()
 	}
@@ -148,7 +148,7 @@ func (m *Monitor) Measure(ctx context.Context) ([]Lag, error) {
 
 // askLeaders returns what there is to read after each committed offset. Records is -1 if that is
 // not known.
-func (m *Monitor) askLeaders(ctx context.Context, image *metadata.Image, committed []runtime.CommittedOffset) []replica.Unread {
+func (m *Monitor) askLeaders(ctx context.Context, image *metadata.Image, committed []groups.CommittedOffset) []replica.Unread {
 	out := make([]replica.Unread, len(committed))
 	type question struct {
 		offsets []replica.PartitionOffset

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kraftgo/kraftgo/coordinator/runtime"
+	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
@@ -36,7 +36,7 @@ func testImage(level int16) *metadata.Image {
 
 // testOptions returns the options of broker 1. In each partition, a record was written each second
 // since 1970. So the offset of a record is also its time in seconds.
-func testOptions(level int16, committed ...runtime.CommittedOffset) Options {
+func testOptions(level int16, committed ...groups.CommittedOffset) Options {
 	image := testImage(level)
 	unread := func(offsets []replica.PartitionOffset) (out []replica.Unread) {
 		for _, p := range offsets {
@@ -51,7 +51,7 @@ func testOptions(level int16, committed ...runtime.CommittedOffset) Options {
 	}
 	return Options{
 		Broker: 1, Image: func() *metadata.Image { return image }, Stopping: context.Background(),
-		Committed: func(context.Context) ([]runtime.CommittedOffset, error) { return committed, nil },
+		Committed: func(context.Context) ([]groups.CommittedOffset, error) { return committed, nil },
 		Local:     unread,
 		Remote: func(_ context.Context, b *metadata.BrokerInfo, offsets []replica.PartitionOffset) ([]replica.Unread, error) {
 			if b.Broker != 2 {
@@ -70,13 +70,13 @@ func TestLagsByGroupAndTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := wire.Offset(time.Now().Unix())
 		m := New(testOptions(metadata.LevelOfLag,
-			runtime.CommittedOffset{Group: "g", Topic: "a", Partition: 0, Offset: now - 10},
-			runtime.CommittedOffset{Group: "g", Topic: "a", Partition: 1, Offset: now - 30},
-			runtime.CommittedOffset{Group: "g", Topic: "a", Partition: 2, Offset: now - 500},
-			runtime.CommittedOffset{Group: "g", Topic: "b", Partition: 1, Offset: now},
-			runtime.CommittedOffset{Group: "h", Topic: "b", Partition: 1, Offset: now - 7},
-			runtime.CommittedOffset{Group: "i", Topic: "b", Partition: 3, Offset: now - 7},
-			runtime.CommittedOffset{Group: "i", Topic: "deleted", Partition: 0, Offset: 1},
+			groups.CommittedOffset{Group: "g", Topic: "a", Partition: 0, Offset: now - 10},
+			groups.CommittedOffset{Group: "g", Topic: "a", Partition: 1, Offset: now - 30},
+			groups.CommittedOffset{Group: "g", Topic: "a", Partition: 2, Offset: now - 500},
+			groups.CommittedOffset{Group: "g", Topic: "b", Partition: 1, Offset: now},
+			groups.CommittedOffset{Group: "h", Topic: "b", Partition: 1, Offset: now - 7},
+			groups.CommittedOffset{Group: "i", Topic: "b", Partition: 3, Offset: now - 7},
+			groups.CommittedOffset{Group: "i", Topic: "deleted", Partition: 0, Offset: 1},
 		))
 		want := []Lag{{Group: "g", Topic: "a", Records: 40, Behind: 30 * time.Second}, {Group: "g", Topic: "b"}, {Group: "h", Topic: "b", Records: 7, Behind: 7 * time.Second}}
 		if got := m.Lags(); !slices.Equal(got, want) {
@@ -89,7 +89,7 @@ func TestLagsByGroupAndTopic(t *testing.T) {
 // before the upgrade is finalized.
 func TestNoLagsBeforeTheUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := New(testOptions(metadata.LevelOfLag-1, runtime.CommittedOffset{Group: "g", Topic: "a"}))
+		m := New(testOptions(metadata.LevelOfLag-1, groups.CommittedOffset{Group: "g", Topic: "a"}))
 		if got := m.Lags(); got != nil {
 			t.Errorf("the lags are %v, want none", got)
 		}
@@ -103,10 +103,10 @@ func TestMeasurementsAreRare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := testOptions(metadata.LevelOfLag)
 		measurementTime, measured := 5*time.Second, 0
-		o.Committed = func(context.Context) ([]runtime.CommittedOffset, error) {
+		o.Committed = func(context.Context) ([]groups.CommittedOffset, error) {
 			<-time.After(measurementTime)
 			measured++
-			return []runtime.CommittedOffset{{Group: "g", Topic: "a", Offset: wire.Offset(time.Now().Unix() - 5)}}, nil
+			return []groups.CommittedOffset{{Group: "g", Topic: "a", Offset: wire.Offset(time.Now().Unix() - 5)}}, nil
 		}
 		m := New(o)
 		begun := time.Now()
@@ -134,13 +134,13 @@ func TestMeasurementsAreRare(t *testing.T) {
 func TestPartitionsWithoutAnOffset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now().Unix()
-		assign := func(group, topic string, partitions ...int32) runtime.Assignment {
+		assign := func(group, topic string, partitions ...int32) groups.Assignment {
 			a := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: partitions}}}
-			return runtime.Assignment{Group: group, Data: a.AppendTo(nil)}
+			return groups.Assignment{Group: group, Data: a.AppendTo(nil)}
 		}
-		o := testOptions(metadata.LevelOfLag, runtime.CommittedOffset{Group: "g", Topic: "a", Offset: wire.Offset(now - 10)})
-		o.Assignments = func() []runtime.Assignment {
-			return []runtime.Assignment{assign("g", "a", 0, 1), assign("h", "a", 0, 1, 1, 3, -1, 99), assign("h", "gone", 0), {Group: "i", Data: []byte{1}}}
+		o := testOptions(metadata.LevelOfLag, groups.CommittedOffset{Group: "g", Topic: "a", Offset: wire.Offset(now - 10)})
+		o.Assignments = func() []groups.Assignment {
+			return []groups.Assignment{assign("g", "a", 0, 1), assign("h", "a", 0, 1, 1, 3, -1, 99), assign("h", "gone", 0), {Group: "i", Data: []byte{1}}}
 		}
 		want := []Lag{{Group: "g", Topic: "a", Records: 10, Behind: 10 * time.Second, Uncommitted: now}, {Group: "h", Topic: "a", Uncommitted: 2 * now, HasNoOffsets: true}}
 		if got, err := New(o).Measure(t.Context()); err != nil || !slices.Equal(got, want) {

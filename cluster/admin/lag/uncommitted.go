@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/coordinator/runtime"
+	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire/record"
@@ -13,8 +13,8 @@ import (
 // uncommittedPartitions returns the partitions that are assigned to a member, and for which its group
 // has committed no offset. Each has the offset 0, which leaders read as the start of the log.
 // Clients write the assignments, so these may have anything.
-func uncommittedPartitions(image *metadata.Image, assignments []runtime.Assignment, committed []runtime.CommittedOffset) []runtime.CommittedOffset {
-	set := map[runtime.CommittedOffset]bool{}
+func uncommittedPartitions(image *metadata.Image, assignments []groups.Assignment, committed []groups.CommittedOffset) []groups.CommittedOffset {
+	set := map[groups.CommittedOffset]bool{}
 	for _, a := range assignments {
 		decoded, _, err := record.DecodeAssignment(a.Data)
 		if err != nil {
@@ -24,7 +24,7 @@ func uncommittedPartitions(image *metadata.Image, assignments []runtime.Assignme
 			topic := image.Topic(assigned.Topic)
 			for _, p := range assigned.Partitions {
 				if topic != nil && p >= 0 && int(p) < len(topic.Partitions) {
-					set[runtime.CommittedOffset{Group: a.Group, Topic: topic.Name, Partition: p}] = true
+					set[groups.CommittedOffset{Group: a.Group, Topic: topic.Name, Partition: p}] = true
 				}
 			}
 		}
@@ -38,7 +38,7 @@ func uncommittedPartitions(image *metadata.Image, assignments []runtime.Assignme
 
 // addUncommitted adds the records of partitions without an offset to lags. unread has an element for
 // each of the partitions.
-func addUncommitted(lags []Lag, partitions []runtime.CommittedOffset, unread []replica.Unread) []Lag {
+func addUncommitted(lags []Lag, partitions []groups.CommittedOffset, unread []replica.Unread) []Lag {
 	type groupTopic struct{ group, topic string }
 	records := map[groupTopic]int64{}
 	for i, p := range partitions {

@@ -1,0 +1,381 @@
+package groups
+
+import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
+	"github.com/kraftgo/kraftgo/coordinator/shard"
+	"github.com/kraftgo/kraftgo/storage/kv"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/message"
+	"github.com/kraftgo/kraftgo/wire/record"
+)
+
+// newMemberID returns a unique member id: the given name and a random UUID.
+func newMemberID(name string) string {
+	var u [16]byte
+	if _, err := rand.Read(u[:]); err != nil {
+		panic("runtime: no randomness: " + err.Error())
+	}
+	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80
+	return fmt.Sprintf("%s-%x-%x-%x-%x-%x", name, u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+}
+
+// Join handles a JoinGroup request. The function reply is called when the group has its next
+// generation, or with an error.
+func (c *Coordinator) Join(caller Caller, m *message.JoinGroupRequest, reply func(*message.JoinGroupResponse)) {
+	refuse := func(code wire.ErrorCode) {
+		if caller.Memory != nil {
+			caller.Memory.Release()
+		}
+		reply(&message.JoinGroupResponse{ErrorCode: code, GenerationID: -1, MemberID: m.MemberID})
+	}
+	if m.GroupID == "" {
+		refuse(wire.ErrInvalidGroupID)
+		return
+	}
+	j := classic.Join{
+		Member: m.MemberID, Instance: m.GroupInstanceID, ClientID: caller.ClientID, ClientHost: caller.ClientHost,
+		RequireMemberID: caller.Version >= 4, Session: time.Duration(m.SessionTimeoutMs) * time.Millisecond,
+		Rebalance: time.Duration(m.RebalanceTimeoutMs) * time.Millisecond, ProtocolType: m.ProtocolType, Protocols: m.Protocols, Memory: caller.Memory,
+	}
+	if caller.Version == 0 || m.RebalanceTimeoutMs < 0 {
+		j.Rebalance = j.Session
+	}
+	name := caller.ClientID
+	if m.GroupInstanceID != nil {
+		name = *m.GroupInstanceID
+	}
+	j.NewID = newMemberID(name)
+	c.runOnShard(m.GroupID, func(s *groupShard) {
+		g := s.groups[m.GroupID]
+		if g == nil {
+			if m.MemberID != "" {
+				refuse(wire.ErrUnknownMemberID)
+				return
+			}
+			g = classic.New(m.GroupID, s.groupConfig())
+			s.groups[m.GroupID] = g
+		}
+		j.StepTime, j.To = s.now(), s.newToken()
+		s.joins[j.To] = reply
+		g.SetConfig(s.groupConfig())
+		s.runEffects(g, g.Join(j))
+	}, refuse)
+}
+
+// Sync handles a SyncGroup request. The function reply is called when the leader's assignment is
+// committed, or with an error.
+func (c *Coordinator) Sync(caller Caller, m *message.SyncGroupRequest, reply func(*message.SyncGroupResponse)) {
+	refuse := func(code wire.ErrorCode) { reply(&message.SyncGroupResponse{ErrorCode: code}) }
+	if m.GroupID == "" {
+		refuse(wire.ErrInvalidGroupID)
+		return
+	}
+	if caller.Version >= 5 && (m.ProtocolType == nil || m.ProtocolName == nil) {
+		refuse(wire.ErrInconsistentGroupProtocol)
+		return
+	}
+	y := classic.Sync{
+		Member: m.MemberID, Instance: m.GroupInstanceID, Generation: m.GenerationID, ProtocolType: m.ProtocolType, Protocol: m.ProtocolName,
+		Assignments: m.Assignments,
+	}
+	c.runOnShard(m.GroupID, func(s *groupShard) {
+		g := s.groups[m.GroupID]
+		if g == nil {
+			refuse(wire.ErrUnknownMemberID)
+			return
+		}
+		y.StepTime, y.To = s.now(), s.newToken()
+		s.syncs[y.To] = reply
+		s.runEffects(g, g.Sync(y))
+	}, func(code wire.ErrorCode) {
+		if code == wire.ErrCoordinatorLoadInProgress {
+			// Java's consumer does not expect this code in a SyncGroup response, and its poll would
+			// fail. The state of the rebalance was lost with the last coordinator, so the member
+			// has to join again. It does so after REBALANCE_IN_PROGRESS.
+			code = wire.ErrRebalanceInProgress
+		}
+		refuse(code)
+	})
+}
+
+// Heartbeat handles a Heartbeat request.
+func (c *Coordinator) Heartbeat(_ Caller, m *message.HeartbeatRequest, reply func(*message.HeartbeatResponse)) {
+	answer := func(code wire.ErrorCode) { reply(&message.HeartbeatResponse{ErrorCode: code}) }
+	if m.GroupID == "" {
+		answer(wire.ErrInvalidGroupID)
+		return
+	}
+	c.runOnShard(m.GroupID, func(s *groupShard) {
+		g := s.groups[m.GroupID]
+		if g == nil {
+			answer(wire.ErrUnknownMemberID)
+			return
+		}
+		answer(g.Heartbeat(s.now(), m.MemberID, m.GroupInstanceID, m.GenerationID))
+	}, func(code wire.ErrorCode) {
+		if code == wire.ErrCoordinatorLoadInProgress {
+			code = wire.ErrNone // the heartbeat cannot be checked yet; the member may be known when the groups are loaded
+		}
+		answer(code)
+	})
+}
+
+// Leave handles a LeaveGroup request.
+func (c *Coordinator) Leave(caller Caller, m *message.LeaveGroupRequest, reply func(*message.LeaveGroupResponse)) {
+	members := m.Members
+	if caller.Version < 3 {
+		members = []message.LeaveGroupRequestMember{{MemberID: m.MemberID}}
+	}
+	answer := func(code wire.ErrorCode, codes []wire.ErrorCode) {
+		a := &message.LeaveGroupResponse{ErrorCode: code}
+		for i, code := range codes {
+			a.Members = append(a.Members, message.LeaveGroupResponseMember{MemberID: members[i].MemberID, GroupInstanceID: members[i].GroupInstanceID, ErrorCode: code})
+		}
+		if caller.Version < 3 && len(codes) > 0 {
+			a.ErrorCode, a.Members = codes[0], nil
+		}
+		reply(a)
+	}
+	if m.GroupID == "" {
+		answer(wire.ErrInvalidGroupID, nil)
+		return
+	}
+	c.runOnShard(m.GroupID, func(s *groupShard) {
+		codes := make([]wire.ErrorCode, len(members))
+		g := s.groups[m.GroupID]
+		for i, q := range members {
+			if g == nil {
+				codes[i] = wire.ErrUnknownMemberID
+				continue
+			}
+			code, effects := g.Leave(s.now(), q.MemberID, q.GroupInstanceID)
+			codes[i] = code
+			s.runEffects(g, effects)
+		}
+		answer(wire.ErrNone, codes)
+	}, func(code wire.ErrorCode) { answer(code, nil) })
+}
+
+// Describe handles a DescribeGroups request. The response has each group once, even if the request
+// names it several times. Otherwise a small request that repeats the name of a large group would
+// lead to a huge response.
+func (c *Coordinator) Describe(caller Caller, m *message.DescribeGroupsRequest, reply func(*message.DescribeGroupsResponse)) {
+	seen := make(map[string]bool, len(m.Groups))
+	names := slices.DeleteFunc(slices.Clone(m.Groups), func(id string) bool {
+		repeated := seen[id]
+		seen[id] = true
+		return repeated
+	})
+	a := &message.DescribeGroupsResponse{Groups: make([]message.DescribeGroupsResponseGroup, len(names))}
+	done := shard.CallAfter(len(names), func() { reply(a) })
+	for i, id := range names {
+		out := &a.Groups[i]
+		c.runOnShard(id, func(s *groupShard) {
+			*out = describe(s.groups[id], id, caller.Version)
+			out.AuthorizedOperations = OperationsNotRequested
+			if m.IncludeAuthorizedOperations {
+				out.AuthorizedOperations = GroupOperations
+			}
+			done()
+		}, func(code wire.ErrorCode) {
+			*out = message.DescribeGroupsResponseGroup{GroupID: id, ErrorCode: code, AuthorizedOperations: OperationsNotRequested}
+			done()
+		})
+	}
+}
+
+const (
+	// OperationsNotRequested is the value of AuthorizedOperations in a response if the client did
+	// not request them.
+	OperationsNotRequested = -1 << 31
+	// GroupOperations are the operations on a group that a client may do without an authorizer. The
+	// bits are the numbers of Kafka's AclOperation: READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS and
+	// ALTER_CONFIGS.
+	GroupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
+)
+
+func describe(g *classic.Group, id string, version int16) message.DescribeGroupsResponseGroup {
+	if g != nil {
+		return g.Describe()
+	}
+	a := message.DescribeGroupsResponseGroup{GroupID: id, GroupState: classic.Dead.String()}
+	if version >= 6 {
+		text := "Group " + id + " not found."
+		a.ErrorCode, a.ErrorMessage = wire.ErrGroupIDNotFound, &text
+	}
+	return a
+}
+
+// List handles a ListGroups request. The response has the groups of all partitions that this broker
+// leads.
+func (c *Coordinator) List(_ Caller, m *message.ListGroupsRequest, reply func(*message.ListGroupsResponse)) {
+	a := &message.ListGroupsResponse{}
+	if !c.opts.MayServe() {
+		a.ErrorCode = wire.ErrCoordinatorNotAvailable
+		reply(a)
+		return
+	}
+	wanted := func(filter []string, value string) bool {
+		return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, value) })
+	}
+	var mu sync.Mutex
+	partitions := c.driver.Partitions()
+	done := shard.CallAfter(len(partitions), func() {
+		sort.Slice(a.Groups, func(i, j int) bool { return a.Groups[i].GroupID < a.Groups[j].GroupID })
+		if a.ErrorCode != wire.ErrNone {
+			a.Groups = nil
+		}
+		reply(a)
+	})
+	for _, p := range partitions {
+		c.driver.Submit(p, func(machine shard.Machine) {
+			mu.Lock()
+			for id, g := range machine.(*groupShard).groups {
+				if wanted(m.StatesFilter, g.State().String()) && wanted(m.TypesFilter, "classic") {
+					a.Groups = append(a.Groups, message.ListGroupsResponseGroup{GroupID: id, ProtocolType: g.ProtocolType(), GroupState: g.State().String(), GroupType: "classic"})
+				}
+			}
+			mu.Unlock()
+			done()
+		}, func(code wire.ErrorCode) {
+			// As in Kafka, the whole response fails while a partition is being loaded. Other codes
+			// are ignored: then another broker leads the partition, and lists its groups.
+			if code == wire.ErrCoordinatorLoadInProgress {
+				mu.Lock()
+				a.ErrorCode = code
+				mu.Unlock()
+			}
+			done()
+		})
+	}
+}
+
+// Delete handles a DeleteGroups request.
+func (c *Coordinator) Delete(caller Caller, m *message.DeleteGroupsRequest, reply func(*message.DeleteGroupsResponse)) {
+	names := slices.Clone(m.GroupsNames)
+	slices.Sort(names)
+	names = slices.Compact(names)
+	a := &message.DeleteGroupsResponse{Results: make([]message.DeleteGroupsResponseResult, len(names))}
+	done := shard.CallAfter(len(names), func() { reply(a) })
+	for i, id := range names {
+		answer := func(code wire.ErrorCode) {
+			a.Results[i] = message.DeleteGroupsResponseResult{GroupID: id, ErrorCode: code}
+			done()
+		}
+		// Offsets of the group that are being written must be deleted too, but are not in the store
+		// yet. So the deletion waits for them.
+		c.runOnShard(id, func(s *groupShard) { s.AfterWrites(id, func() { s.deleteGroup(id, answer) }, answer) }, answer)
+	}
+}
+
+// deleteGroup deletes a group that has no members, with its offsets.
+func (s *groupShard) deleteGroup(id string, answer func(wire.ErrorCode)) {
+	g := s.groups[id]
+	switch {
+	case s.IsWriting(id): // more offsets were committed during the wait for the earlier ones
+		s.AfterWrites(id, func() { s.deleteGroup(id, answer) }, answer)
+		return
+	case g == nil:
+		answer(wire.ErrGroupIDNotFound)
+		return
+	case g.State() != classic.Empty:
+		answer(wire.ErrNonEmptyGroup)
+		return
+	}
+	store, ok := s.Store()
+	if !ok {
+		answer(wire.ErrCoordinatorNotAvailable)
+		return
+	}
+	changes, err := offsetDeletions(store, id, func([]byte, *record.OffsetCommitValue) bool { return true })
+	if err != nil {
+		s.c.opts.Log.Error("could not read the offset store", "partition", s.Partition(), "error", err)
+		answer(wire.ErrCoordinatorNotAvailable)
+		return
+	}
+	s.runEffects(g, g.Stop(wire.ErrGroupIDNotFound))
+	delete(s.groups, id)
+	end := func(code wire.ErrorCode) {
+		if code != wire.ErrNone {
+			s.restoreGroup(id)
+			answer(classic.RefusalOf(code))
+			return
+		}
+		answer(wire.ErrNone)
+	}
+	for _, key := range s.table.pendingKeys(id) {
+		changes = append(changes, shard.Record{Key: key})
+	}
+	// Many offsets are both committed and pending. One record deletes both.
+	slices.SortFunc(changes, func(a, b shard.Record) int { return bytes.Compare(a.Key, b.Key) })
+	changes = slices.CompactFunc(changes, func(a, b shard.Record) bool { return bytes.Equal(a.Key, b.Key) })
+	groupDeletion := shard.Record{Key: groupKey(id)}
+	if all := append(changes, groupDeletion); shard.SizeOf(all...) <= s.MaxBatch() {
+		s.WriteFor(id, all, end)
+		return
+	}
+	// The deletions need several batches. The record that deletes the group itself is written when
+	// all others are committed. If some of them fail, the group still exists, and can be deleted
+	// again.
+	s.WriteBatches(shard.NoProducer, id, changes, func(code wire.ErrorCode) {
+		switch {
+		case code != wire.ErrNone:
+			end(code)
+		case s.groups[id] != nil:
+			// Meanwhile a new group with this id was created. The record that deletes the old group
+			// is not written, since it could delete the new group too. The record of the new group
+			// replaces the one of the old group.
+			answer(wire.ErrNone)
+		default:
+			s.Write([]shard.Record{groupDeletion}, end)
+		}
+	})
+}
+
+// restoreGroup loads a group again after its deletion has failed. If a new group with the same id
+// exists already, restoreGroup does nothing.
+func (s *groupShard) restoreGroup(id string) {
+	store, ok := s.Store()
+	if s.groups[id] != nil || !ok {
+		return
+	}
+	g := classic.New(id, s.groupConfig())
+	value, err := store.Get(groupKey(id))
+	if err == nil && value != nil {
+		var v record.GroupMetadataValue
+		if _, err = record.Decode(&v, value); err == nil {
+			g = classic.Load(id, s.groupConfig(), &v, s.now().Now)
+		}
+	}
+	if err != nil {
+		s.c.opts.Log.Error("could not restore a group whose deletion failed", "group", id, "error", err)
+	}
+	s.groups[id] = g
+	s.noteNextDue(g)
+}
+
+// offsetDeletions returns the changes that delete those offsets of a group for which f returns
+// true. It writes nothing.
+func offsetDeletions(store *kv.Partition, id string, f func(key []byte, v *record.OffsetCommitValue) bool) ([]shard.Record, error) {
+	var out []shard.Record
+	err := store.Scan(offsetsPrefix(id), func(key, value []byte) error {
+		v, err := decodeOffset(value)
+		if err != nil {
+			return err
+		}
+		if f(key, &v) {
+			out = append(out, shard.Record{Key: bytes.Clone(key)})
+		}
+		return nil
+	})
+	return out, err
+}

@@ -1,0 +1,50 @@
+package groups
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
+	"github.com/kraftgo/kraftgo/coordinator/shard"
+	"github.com/kraftgo/kraftgo/storage/kv"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// Caller is the client that sent a request.
+type Caller struct {
+	ClientID   string
+	ClientHost string // in Kafka's form: "/127.0.0.1"
+	Version    int16  // of the request
+	// Memory is the memory that is reserved for a JoinGroup request. The coordinator releases it
+	// when it keeps nothing of the request any more. It may be nil.
+	Memory classic.Memory
+}
+
+// Config has the broker's settings for groups.
+type Config struct {
+	InitialRebalanceDelay time.Duration // group.initial.rebalance.delay.ms
+	MinSessionTimeout     time.Duration // group.min.session.timeout.ms
+	MaxSessionTimeout     time.Duration // group.max.session.timeout.ms
+	MaxSize               int           // group.max.size
+	MaxMetadataBytes      int           // offset.metadata.max.bytes
+	OffsetsRetention      time.Duration // offsets.retention.minutes
+	OffsetsRetentionCheck time.Duration // offsets.retention.check.interval.ms
+}
+
+// Options are the options of a Coordinator.
+type Options struct {
+	Journal    shard.Journal // the log of __consumer_offsets
+	Store      *kv.Store
+	Log        *slog.Logger // for messages about errors and events
+	Partitions func() int   // the number of partitions of __consumer_offsets; 0 while the topic does not exist
+	// Topic returns the id of a topic in the newest metadata; zero: there is no such topic. It
+	// shows whether an offset was committed for an earlier topic with the same name.
+	Topic func(name string) wire.TopicID
+	// CatchUp returns when Topic reflects all metadata that was committed before the call. nil: it
+	// always does.
+	CatchUp  func(context.Context) error
+	MayServe func() bool // false: another broker may be the coordinator now. nil: always true
+	Config   Config
+	Now      func() time.Time // nil: time.Now
+}
