@@ -7,6 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/coordinator/journal"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -36,7 +37,7 @@ func (n *Node) openCoordinators() (err error) {
 		return err
 	}
 	n.coordinators.groups = groups.New(groups.Options{
-		Journal: &journal{n.partitions.manager}, Store: n.coordinators.store, Log: n.log,
+		Journal: journal.New(n.partitions.manager), Store: n.coordinators.store, Log: n.log,
 		Partitions: func() int {
 			if t := n.metadata.Image().Topic(control.OffsetsTopic); t != nil {
 				return len(t.Partitions)

@@ -55,6 +55,7 @@ var allowedImports = map[string][]string{
 	"coordinator/shard":            {"wire", "storage", "storage/kv", "replication/logcopy"},
 	"coordinator/transactions/txn": {"wire"},
 
+	"coordinator/journal":            {"wire", "storage", "replication", "coordinator/shard"},
 	"coordinator/shard/shardtest":    {"wire", "coordinator/shard", "replication/logcopy"},
 	"coordinator/transactions":       {"wire", "coordinator/shard", "coordinator/transactions/txn", "storage/kv"},
 	"cluster/buildinfo":              {},

@@ -1,4 +1,6 @@
-package cluster
+// Package journal lets the coordinators read and write the partitions in which they store their
+// state. It adapts replication/replica to what package shard needs.
+package journal
 
 import (
 	"time"
@@ -10,21 +12,24 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// journal is the log in which coordinators store their state: the partitions of __consumer_offsets
+// Journal is the log in which coordinators store their state: the partitions of __consumer_offsets
 // and __transaction_state. It implements [shard.Journal].
-type journal struct{ partitions *replica.Manager }
+type Journal struct{ partitions *replica.Manager }
+
+// New returns the journal in the partitions of a broker.
+func New(partitions *replica.Manager) *Journal { return &Journal{partitions} }
 
 // commitTimeout is Kafka's offsets.commit.timeout.ms: how long a batch may take to be committed.
 const commitTimeout = 5 * time.Second
 
 // partition returns this broker's replica of a partition; nil: there is none.
-func (j *journal) partition(p wire.TopicIDPartition) *replica.Partition {
+func (j *Journal) partition(p wire.TopicIDPartition) *replica.Partition {
 	return j.partitions.Partition(p)
 }
 
 // Append appends one batch with acks=all. It calls the function done once: with the offset of the
 // last record when the batch is committed, or else with an error code.
-func (j *journal) Append(p wire.TopicIDPartition, epoch wire.LeaderEpoch, b shard.Batch, done func(last wire.Offset, code wire.ErrorCode)) {
+func (j *Journal) Append(p wire.TopicIDPartition, epoch wire.LeaderEpoch, b shard.Batch, done func(last wire.Offset, code wire.ErrorCode)) {
 	partition := j.partition(p)
 	if partition == nil {
 		done(-1, wire.ErrNotLeaderOrFollower)
@@ -43,7 +48,7 @@ func (j *journal) Append(p wire.TopicIDPartition, epoch wire.LeaderEpoch, b shar
 }
 
 // MaxBatch returns the size up to which Append accepts a batch, in bytes.
-func (j *journal) MaxBatch(p wire.TopicIDPartition) int {
+func (j *Journal) MaxBatch(p wire.TopicIDPartition) int {
 	partition := j.partition(p)
 	if partition == nil {
 		return 0 // Append refuses every batch
@@ -53,7 +58,7 @@ func (j *journal) MaxBatch(p wire.TopicIDPartition) int {
 
 // Bounds returns the partition's log start offset and high watermark. The result settled is true if
 // this broker leads the partition, and all acknowledged records lie below the high watermark.
-func (j *journal) Bounds(p wire.TopicIDPartition) (start, highWatermark wire.Offset, settled bool) {
+func (j *Journal) Bounds(p wire.TopicIDPartition) (start, highWatermark wire.Offset, settled bool) {
 	partition := j.partition(p)
 	if partition == nil {
 		return 0, 0, false
@@ -67,7 +72,7 @@ func (j *journal) Bounds(p wire.TopicIDPartition) (start, highWatermark wire.Off
 
 // Read returns whole committed batches from an offset on, with a total size of about maxBytes. It
 // returns nil at the high watermark.
-func (j *journal) Read(p wire.TopicIDPartition, from wire.Offset, maxBytes int) ([]byte, error) {
+func (j *Journal) Read(p wire.TopicIDPartition, from wire.Offset, maxBytes int) ([]byte, error) {
 	partition := j.partition(p)
 	if partition == nil {
 		return nil, wire.ErrNotLeaderOrFollower
@@ -91,7 +96,7 @@ func (j *journal) Read(p wire.TopicIDPartition, from wire.Offset, maxBytes int) 
 
 // EpochBefore returns the leader epoch of the last record before an offset; NoLeaderEpoch if the
 // log does not have that record.
-func (j *journal) EpochBefore(p wire.TopicIDPartition, o wire.Offset) wire.LeaderEpoch {
+func (j *Journal) EpochBefore(p wire.TopicIDPartition, o wire.Offset) wire.LeaderEpoch {
 	partition := j.partition(p)
 	if partition == nil || o <= partition.Log().Start() || o > partition.Log().End() {
 		return wire.NoLeaderEpoch
@@ -100,7 +105,7 @@ func (j *journal) EpochBefore(p wire.TopicIDPartition, o wire.Offset) wire.Leade
 }
 
 // Compacted returns what compaction may have removed from the log of a partition.
-func (j *journal) Compacted(p wire.TopicIDPartition) logcopy.Compaction {
+func (j *Journal) Compacted(p wire.TopicIDPartition) logcopy.Compaction {
 	partition := j.partition(p)
 	if partition == nil {
 		return logcopy.Compaction{}
