@@ -22,73 +22,6 @@ const (
 	maxFunctionLines = 100
 )
 
-// allowedImports lists which packages of this module the code in a folder may import, tests
-// excepted. If a folder is not listed, the list of the nearest folder above it counts. An entry in
-// a list also allows the folders below it, and "*" allows all.
-var allowedImports = map[string][]string{
-	"wire":                         {"wire"},
-	"wire/message":                 {"wire"},
-	"wire/record":                  {"wire"},
-	"wire/compress":                {"wire"},
-	"wire/batch":                   {"wire", "wire/compress"},
-	"storage/vfs":                  {},
-	"storage/wal":                  {"wire", "storage/vfs"},
-	"storage/clean":                {"wire"},
-	"storage/segment":              {"wire", "storage/vfs"},
-	"storage":                      {"wire", "storage/vfs", "storage/wal", "storage/clean", "storage/segment", "replication/logcopy"},
-	"storage/disk":                 {"wire", "storage"},
-	"storage/logdirs":              {"wire", "storage", "replication/logcopy"},
-	"storage/kv":                   {"wire", "storage/vfs"},
-	"storage/inspect":              {"wire", "storage"},
-	"replication":                  {"wire", "replication/logcopy"},
-	"replication/logcopy":          {"wire"},
-	"replication/burst":            {},
-	"replication/replica":          {"wire", "replication", "storage"},
-	"metadata":                     {"wire"},
-	"metadata/config":              {"wire"},
-	"metadata/control":             {"wire", "metadata", "metadata/config"},
-	"metadata/feed":                {"wire", "metadata", "storage/vfs"},
-	"metadata/quorum":              {"wire", "metadata", "storage/vfs"},
-	"coordinator/groups/classic":   {"wire", "metadata"},
-	"coordinator/groups/offset":    {"wire", "metadata"},
-	"coordinator/groups":           {"wire", "metadata", "coordinator", "storage/kv"},
-	"coordinator/shard":            {"wire", "storage", "storage/kv", "replication/logcopy"},
-	"coordinator/transactions/txn": {"wire"},
-
-	"coordinator/journal":            {"wire", "storage", "replication", "coordinator/shard"},
-	"coordinator/shard/shardtest":    {"wire", "coordinator/shard", "replication/logcopy"},
-	"coordinator/transactions":       {"wire", "coordinator/shard", "coordinator/transactions/txn", "storage/kv"},
-	"cluster/buildinfo":              {},
-	"cluster/datadir":                {"wire", "metadata", "storage/vfs", "cluster/security/escape"},
-	"cluster/security/escape":        {},
-	"cluster/host/memory":            {},
-	"cluster/measure":                {"cluster/host/memory"},
-	"cluster/internal/peers/secrets": {},
-	"cluster/internal/wallclock":     {},
-	"cluster/placement":              {"wire", "metadata", "replication", "storage", "cluster/settings"},
-	"cluster/settings":               {"wire", "metadata"},
-	"cluster/admin/lag":              {"wire", "metadata", "replication/replica", "coordinator/groups"},
-	"cluster/host/socket":            {},
-	"cluster/listen":                 {"wire", "cluster/host/socket", "cluster/auth", "replication/burst"},
-	"cluster/admin":                  {},
-	"cluster/auth":                   {"wire", "metadata"},
-	"cluster/security/quota":         {"metadata"},
-	"cluster/listen/login":           {"wire", "cluster/auth", "cluster/listen", "cluster/security/sasl"},
-	"cluster/security/sasl":          {"wire", "metadata", "cluster/auth", "cluster/security/tlskeys"},
-	"cluster/lifecycle":              {"wire", "metadata", "cluster/settings"},
-	"cluster/security/tlskeys":       {"metadata/config"},
-	"cluster/operate/loadtest":       {},
-	"cluster/schemas":                {},
-	"cluster/operate":                {"wire", "metadata", "cluster/auth", "cluster/security/escape", "cluster/measure", "cluster/security/quota"},
-	"cluster/api":                    {"wire", "metadata", "replication", "storage", "coordinator", "cluster/auth", "cluster/security/escape", "cluster/admin/lag", "cluster/listen", "cluster/lifecycle", "cluster/measure", "cluster/security/quota", "cluster/settings"},
-	"cluster":                        {"*"},
-	"cmd/kraftgo":                    {"cluster", "metadata/config", "storage/inspect", "storage/logdirs", "storage/vfs", "wire"},
-	"cmd/bench":                      {"cluster/e2e/acked", "cluster/security/tlskeys", "storage/vfs"},
-	"cmd/release":                    {},
-	"cmd/wiregen":                    {},
-	"cmd/tidy":                       {},
-}
-
 // purePackages lists the packages that only compute. They start no goroutines, and use no clock,
 // file, socket, lock, logger or random numbers.
 var purePackages = []string{"replication", "replication/burst", "replication/logcopy", "metadata", "metadata/config", "metadata/control", "coordinator/groups/classic", "coordinator/groups/offset", "coordinator/transactions/txn", "cluster/auth", "wire", "wire/message", "wire/record", "storage/clean"}
@@ -168,38 +101,36 @@ func (f *file) imports() []string {
 	return out
 }
 
-// allowedFor returns which packages a folder may import. The second result is false if
-// allowedImports has neither the folder nor one above it.
-func allowedFor(folder string) ([]string, bool) {
-	for f := folder; f != "."; f = path.Dir(f) {
-		if r, ok := allowedImports[f]; ok {
-			return r, true
-		}
-	}
-	return nil, false
-}
-
-// covers reports whether a list in allowedImports permits the import of the package `name`. It does
-// if it has this package, a folder above it, or "*".
-func covers(list []string, name string) bool {
-	return slices.ContainsFunc(list, func(a string) bool { return a == "*" || name == a || strings.HasPrefix(name, a+"/") })
-}
-
-// A package imports only packages of lower layers, as allowedImports says.
+// A package imports exactly the packages that allowedImports names.
 func TestImportsPointDown(t *testing.T) {
+	used := map[string][]string{} // by folder
 	for _, f := range tree(t) {
-		list, ok := allowedFor(f.folder)
+		list, ok := allowedImports[f.folder]
 		if !ok {
 			t.Errorf("%s: folder %s is not in allowedImports; want a line there that says what it may import", f.name, f.folder)
 			continue
 		}
+		used[f.folder] = append(used[f.folder], "")
 		for _, i := range f.imports() {
 			if why, bad := forbidden[i]; bad {
 				t.Errorf("%s imports %s: %s", f.name, i, why)
 			}
 			pathInModule, ok := strings.CutPrefix(i, module)
-			if ok && !f.isTest && pathInModule != f.folder && !covers(list, pathInModule) {
-				t.Errorf("%s imports %s; %s may import %v", f.name, pathInModule, f.folder, list)
+			if !ok || f.isTest || pathInModule == f.folder {
+				continue
+			}
+			if used[f.folder] = append(used[f.folder], pathInModule); !slices.Contains(strings.Fields(list), pathInModule) {
+				t.Errorf("%s imports %s; %s may import %v", f.name, pathInModule, f.folder, strings.Fields(list))
+			}
+		}
+	}
+	for folder, list := range allowedImports {
+		if used[folder] == nil {
+			t.Errorf("allowedImports has %s, which has no Go files; want that line removed", folder)
+		}
+		for name := range strings.FieldsSeq(list) {
+			if !slices.Contains(used[folder], name) {
+				t.Errorf("%s does not import %s; want it removed from allowedImports", folder, name)
 			}
 		}
 	}

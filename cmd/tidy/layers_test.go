@@ -1,0 +1,104 @@
+package tidy
+
+// allowedImports has every folder with Go files, and exactly the packages of this module that its
+// code imports, tests excepted. A new import needs a word here, so that a change of the layers is a
+// decision. The architecture page of the manual describes them.
+var allowedImports = map[string]string{
+	"wire":          "",
+	"wire/batch":    "wire wire/compress",
+	"wire/compress": "",
+	"wire/message":  "wire",
+	"wire/mutant":   "",
+	"wire/record":   "wire",
+
+	"storage":         "wire wire/batch wire/mutant storage/clean storage/segment storage/vfs storage/wal replication/logcopy",
+	"storage/clean":   "wire wire/batch",
+	"storage/disk":    "wire storage storage/clean storage/segment storage/vfs storage/wal",
+	"storage/inspect": "wire wire/batch wire/compress wire/record storage storage/segment storage/vfs storage/wal",
+	"storage/kv":      "wire",
+	"storage/logdirs": "wire wire/batch storage storage/disk storage/vfs replication/logcopy",
+	"storage/segment": "wire wire/batch storage/vfs",
+	"storage/vfs":     "",
+	"storage/wal":     "wire storage/vfs",
+
+	"replication":         "wire wire/mutant replication/logcopy",
+	"replication/burst":   "",
+	"replication/logcopy": "wire wire/mutant",
+	"replication/replica": `wire wire/batch wire/message wire/mutant storage storage/disk storage/logdirs replication replication/burst
+		replication/logcopy`,
+
+	"metadata":         "wire",
+	"metadata/config":  "",
+	"metadata/control": "wire metadata metadata/config",
+	"metadata/feed":    "wire metadata",
+	"metadata/quorum":  "wire storage/vfs metadata metadata/feed",
+
+	"coordinator/groups": `wire wire/batch wire/message wire/record storage/kv coordinator/groups/classic coordinator/groups/offset
+		coordinator/shard`,
+	"coordinator/groups/classic":   "wire wire/message wire/record",
+	"coordinator/groups/offset":    "wire wire/record",
+	"coordinator/journal":          "wire storage replication/logcopy replication/replica coordinator/shard",
+	"coordinator/shard":            "wire wire/batch storage storage/kv replication/logcopy",
+	"coordinator/shard/shardtest":  "wire wire/batch replication/logcopy coordinator/shard",
+	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
+	"coordinator/transactions/txn": "wire wire/message wire/record",
+
+	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv storage/logdirs storage/vfs replication
+		replication/replica metadata metadata/config metadata/control metadata/feed metadata/quorum coordinator/groups
+		coordinator/journal coordinator/shard coordinator/transactions coordinator/transactions/txn cluster/admin
+		cluster/admin/lag cluster/api cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory
+		cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc
+		cluster/internal/peers/secrets cluster/lifecycle cluster/listen cluster/listen/login cluster/measure
+		cluster/placement cluster/security/escape cluster/security/quota cluster/security/sasl
+		cluster/security/tlskeys cluster/settings`,
+	"cluster/admin":     "",
+	"cluster/admin/lag": "wire wire/record replication/replica metadata coordinator/groups",
+	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logdirs replication replication/logcopy
+		replication/replica metadata metadata/config metadata/control metadata/quorum coordinator/groups
+		coordinator/shard coordinator/transactions cluster/admin/lag cluster/auth cluster/lifecycle cluster/listen
+		cluster/measure cluster/security/escape cluster/security/quota cluster/settings`,
+	"cluster/auth":             "metadata",
+	"cluster/buildinfo":        "",
+	"cluster/datadir":          "wire storage/vfs metadata metadata/quorum cluster/security/escape",
+	"cluster/e2e":              "cluster/kraftgotest/port",
+	"cluster/e2e/acked":        "",
+	"cluster/e2e/differential": "",
+	"cluster/e2e/workload":     "wire/batch storage/vfs",
+	"cluster/host/memory":      "",
+	"cluster/host/socket":      "",
+	"cluster/internal/peers/calls": `wire wire/message storage replication/logcopy replication/replica metadata metadata/control metadata/feed
+		metadata/quorum cluster/auth cluster/datadir cluster/host/socket cluster/internal/peers/gossip
+		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle cluster/listen`,
+	"cluster/internal/peers/gossip":  "wire storage/vfs cluster/host/socket cluster/internal/peers/secrets",
+	"cluster/internal/peers/rpc":     "wire cluster/host/socket cluster/internal/peers/secrets",
+	"cluster/internal/peers/secrets": "",
+	"cluster/internal/wallclock":     "",
+	"cluster/kraftgotest":            "cluster cluster/kraftgotest/port",
+	"cluster/kraftgotest/port":       "",
+	"cluster/kraftgotest/wait":       "",
+	"cluster/lifecycle":              "wire metadata metadata/config metadata/control metadata/quorum cluster/settings",
+	"cluster/listen":                 "wire wire/message replication/burst cluster/auth cluster/host/socket",
+	"cluster/listen/login":           "wire wire/message cluster/listen cluster/security/sasl",
+	"cluster/measure":                "cluster/host/memory",
+	"cluster/operate": `wire metadata metadata/config metadata/control cluster/auth cluster/measure cluster/security/escape
+		cluster/security/quota`,
+	"cluster/operate/loadtest": "",
+	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
+		metadata/control cluster/settings`,
+	"cluster/schemas":          "",
+	"cluster/security/escape":  "",
+	"cluster/security/quota":   "metadata",
+	"cluster/security/sasl":    "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys",
+	"cluster/security/tlskeys": "metadata/config",
+	"cluster/settings":         "metadata metadata/config metadata/control",
+	"cluster/sim": `wire wire/batch wire/mutant storage storage/disk storage/vfs replication replication/logcopy
+		replication/replica metadata metadata/control`,
+
+	"cmd/bench": "storage/vfs cluster/e2e/acked cluster/security/tlskeys",
+	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/auth cluster/buildinfo
+		cluster/host/memory cluster/measure cluster/operate cluster/operate/loadtest cluster/schemas
+		cluster/security/escape cluster/security/quota cluster/security/sasl cluster/security/tlskeys`,
+	"cmd/release": "",
+	"cmd/tidy":    "",
+	"cmd/wiregen": "",
+}
