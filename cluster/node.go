@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
-	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
@@ -39,7 +39,7 @@ type Node struct {
 	dir     *datadir.Dir
 	last    lastStart
 	sockets sockets
-	metrics *api.Metrics
+	metrics *metrics.Metrics
 	admin   *admin.Server
 
 	metadata     *feed.LocalCopy

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
+	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
@@ -217,7 +218,7 @@ func (x *simNode) openSockets(n *Node) error {
 	if x.disk != nil {
 		n.sockets.clients = append(n.sockets.clients, x.sim.net.listen(at(9092)))
 	}
-	n.metrics = api.NewMetrics()
+	n.metrics = metrics.New(api.Keys())
 	n.admin = admin.Serve(x.sim.net.listen(at(9644)), n.metrics.Registry, n.log, admin.Protection{})
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
+	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
@@ -86,7 +87,7 @@ func (n *Node) bindSockets() (err error) {
 	if err != nil {
 		return err
 	}
-	n.metrics = api.NewMetrics()
+	n.metrics = metrics.New(api.Keys())
 	n.metrics.AddBuildMetric(n.config.Build.Version, n.config.Build.Commit)
 	protection, err := n.adminProtection(b.addresses["admin"])
 	if err != nil {

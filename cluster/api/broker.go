@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -47,7 +48,7 @@ type Broker struct {
 	Groups             Groups
 	Transactions       Transactions
 	GroupMemory        *listen.Budget // limits the memory for members of groups; nil: no limit
-	Metrics            *Metrics
+	Metrics            *metrics.Metrics
 	Faults             *Faults
 	Quotas             *Quotas   // measures what clients use; the limits are in the metadata
 	Audit              *AuditLog // nil: nothing is logged
@@ -128,6 +129,14 @@ func init() {
 	}
 }
 
+// Keys returns the keys of the requests that a Broker serves.
+func Keys() (keys []wire.APIKey) {
+	for _, h := range handlers {
+		keys = append(keys, h.key)
+	}
+	return keys
+}
+
 // handle returns a handler for the stable versions of a key. The function f returns the response,
 // or nil if it has completed the request itself. Before f waits for something it must call
 // BeginWait.
@@ -177,7 +186,7 @@ func (b *Broker) Handle(r *listen.Request) {
 		r.Abort(err.Error())
 		return
 	}
-	b.Metrics.countRequest(key)
+	b.Metrics.CountRequest(key)
 	if h.onController && (h.servedHere == nil || !h.servedHere(m)) && !b.Controller.IsActive() && !r.IsRelayed() && b.relayWithNewID(r) {
 		return
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -63,7 +64,7 @@ func newTestBroker(t testing.TB) *testBroker {
 	always := func() bool { return true }
 	b.Broker = &Broker{
 		ID: testBrokerID, Log: log, Controller: lifecycle.NewController(q, nil), Settings: control.Settings{Broker: testBrokerID}, Partitions: m,
-		Sessions: replica.NewSessions(10, 1000, time.Now), Followers: NewFollowers(), Disk: s.Set, Metrics: NewMetrics(), Faults: NewFaults(log, time.Now),
+		Sessions: replica.NewSessions(10, 1000, time.Now), Followers: NewFollowers(), Disk: s.Set, Metrics: metrics.New(Keys()), Faults: NewFaults(log, time.Now),
 		Quotas: NewQuotas(), Now: time.Now, Alive: always, MayServeReads: always,
 	}
 	b.change(&metadata.Cluster{ID: "c"})

@@ -8,9 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -43,7 +42,7 @@ var describeLogDirsHandler = handle(message.KeyDescribeLogDirs, func(b *Broker, 
 			continue
 		}
 		byPath[d.Path] = dir
-		if total, usable, err := diskSpace(d.Path); err == nil {
+		if total, usable, err := space.Of(d.Path); err == nil {
 			dir.TotalBytes, dir.UsableBytes = total, usable
 		}
 	}
@@ -214,13 +213,3 @@ var describeQuorumHandler = handle(message.KeyDescribeQuorum, func(b *Broker, r 
 	response.Topics = []message.DescribeQuorumResponseTopic{{TopicName: quorumTopic, Partitions: []message.DescribeQuorumResponsePartition{p}}}
 	return response
 })
-
-// diskSpace returns the size of the file system on which a directory is, and how many bytes this
-// process can still write to that file system.
-func diskSpace(dir string) (total, usable int64, err error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return 0, 0, err
-	}
-	return int64(s.Blocks) * s.Bsize, int64(s.Bavail) * s.Bsize, nil
-}

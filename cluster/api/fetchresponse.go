@@ -55,7 +55,7 @@ func (f *fetch) reply() {
 
 // countResults adds the results with the given indexes to the metrics.
 func (f *fetch) countResults(reported []int) {
-	f.broker.Metrics.observer.countFetched(f.results, reported)
+	f.countCodes(reported)
 	for _, i := range reported {
 		o := &f.results[i]
 		switch {
@@ -344,4 +344,17 @@ func (f *fetch) downConvert(o *fetched, from wire.Offset) {
 		return
 	}
 	o.converted, o.size = converted, len(converted)
+}
+
+// countCodes counts the error codes of the reported results in the metrics.
+func (f *fetch) countCodes(reported []int) {
+	successes := 1 // for the response as a whole
+	for _, i := range reported {
+		if code := f.results[i].code; code != wire.ErrNone {
+			f.broker.Metrics.CountFetchCode(code, 1)
+		} else {
+			successes++
+		}
+	}
+	f.broker.Metrics.CountFetchCode(wire.ErrNone, successes)
 }

@@ -6,14 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
-// values returns the values of all metrics whose names have a prefix. The keys are the rest of the
+// metricValues returns the values of all metrics whose names have a prefix. The keys are the rest of the
 // name and the values of the labels, such as "errors_total NONE Fetch".
-func (m *Metrics) values(t *testing.T, prefix string) map[string]float64 {
+func metricValues(t *testing.T, m *metrics.Metrics, prefix string) map[string]float64 {
 	t.Helper()
 	families, err := m.Registry.Gather()
 	if err != nil {
@@ -51,7 +52,7 @@ func TestRequestsAndErrorsAreCounted(t *testing.T) {
 	// A request is counted after its response was written. When the response to this further
 	// request has arrived, the requests before it are counted.
 	b.call(&message.APIVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}, 3)
-	got := b.Metrics.values(t, "kafka_network_requestmetrics_")
+	got := metricValues(t, b.Metrics, "kafka_network_requestmetrics_")
 	maps.DeleteFunc(got, func(key string, v float64) bool {
 		return !strings.Contains(key, "_total ") || strings.Contains(key, "ApiVersions")
 	})
@@ -72,7 +73,7 @@ func TestAWaitIsPartOfTheTotalTime(t *testing.T) {
 	const wait = 300 * time.Millisecond
 	b.call(fetchOf(wait, "a"), fetchVersion)
 	b.call(&message.APIVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}, 3)
-	got := b.Metrics.values(t, "kafka_network_requestmetrics_")
+	got := metricValues(t, b.Metrics, "kafka_network_requestmetrics_")
 	total, remote, local := got["totaltimems 0.50 FetchConsumer"], got["remotetimems 0.50 FetchConsumer"], got["localtimems 0.50 FetchConsumer"]
 	const least = 300 * 15. / 16 // a quantile is off by a sixteenth at most
 	if total < least || remote < least || local > total-remote*15/16 {
@@ -85,7 +86,7 @@ func TestAWaitIsPartOfTheTotalTime(t *testing.T) {
 
 // BenchmarkObserve measures what it costs to count a request with its times and its response.
 func BenchmarkObserve(b *testing.B) {
-	m := newRequestMetrics()
+	m := metrics.New(Keys()).RequestObserver()
 	response := &message.ProduceResponse{Topics: []message.ProduceResponseTopic{{Partitions: make([]message.ProduceResponsePartition, 6)}}}
 	response.Topics[0].Partitions[5].ErrorCode = wire.ErrNotLeaderOrFollower
 	withRequest(b, func(r *listen.Request) {

@@ -46,16 +46,18 @@ var allowedImports = map[string]string{
 	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv storage/logdirs storage/vfs replication
 		replication/replica metadata metadata/config metadata/control metadata/feed metadata/quorum coordinator/groups
 		coordinator/journal coordinator/shard coordinator/transactions coordinator/transactions/txn cluster/admin
-		cluster/admin/lag cluster/api cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory
-		cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc
+		cluster/admin/lag cluster/admin/metrics cluster/api cluster/auth cluster/buildinfo cluster/datadir
+		cluster/host/memory cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc
 		cluster/internal/peers/secrets cluster/lifecycle cluster/listen cluster/listen/login cluster/measure
 		cluster/placement cluster/security/escape cluster/security/quota cluster/security/sasl
 		cluster/security/tlskeys cluster/settings`,
 	"cluster/admin":     "",
 	"cluster/admin/lag": "wire wire/record replication/replica metadata coordinator/groups",
+	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata coordinator/transactions
+		cluster/admin/lag cluster/host/space cluster/listen cluster/measure cluster/security/escape`,
 	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logdirs replication replication/logcopy
 		replication/replica metadata metadata/config metadata/control metadata/quorum coordinator/groups
-		coordinator/shard coordinator/transactions cluster/admin/lag cluster/auth cluster/lifecycle cluster/listen
+		coordinator/shard cluster/admin/metrics cluster/auth cluster/host/space cluster/lifecycle cluster/listen
 		cluster/measure cluster/security/escape cluster/security/quota cluster/settings`,
 	"cluster/auth":             "metadata",
 	"cluster/buildinfo":        "",
@@ -66,6 +68,7 @@ var allowedImports = map[string]string{
 	"cluster/e2e/workload":     "wire/batch storage/vfs",
 	"cluster/host/memory":      "",
 	"cluster/host/socket":      "",
+	"cluster/host/space":       "",
 	"cluster/internal/peers/calls": `wire wire/message storage replication/logcopy replication/replica metadata metadata/control metadata/feed
 		metadata/quorum cluster/auth cluster/datadir cluster/host/socket cluster/internal/peers/gossip
 		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle cluster/listen`,

@@ -1,4 +1,6 @@
-package api
+// Package metrics has the metrics of a node, which the admin listener serves. Where Kafka has a
+// metric, it has the name that the JMX exporter gives it.
+package metrics
 
 import (
 	"math"
@@ -7,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -16,7 +19,7 @@ import (
 )
 
 // Metrics has the metrics of one node, which /metrics returns. The Prometheus client library keeps
-// their values. The counters are looked up once, in NewMetrics.
+// their values. The counters are looked up once, in New.
 type Metrics struct {
 	Registry                    *prometheus.Registry
 	requests                    map[wire.APIKey]prometheus.Counter
@@ -26,12 +29,12 @@ type Metrics struct {
 	syncs                       prometheus.Summary
 }
 
-// NewMetrics returns the metrics of one node, all at zero.
-func NewMetrics() *Metrics {
-	m := &Metrics{Registry: prometheus.NewRegistry(), requests: map[wire.APIKey]prometheus.Counter{}, observer: newRequestMetrics()}
+// New returns the metrics of a node that serves the requests with these keys, all at zero.
+func New(keys []wire.APIKey) *Metrics {
+	m := &Metrics{Registry: prometheus.NewRegistry(), requests: map[wire.APIKey]prometheus.Counter{}, observer: newRequestMetrics(keys)}
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "kraftgo_requests_total", Help: "Requests taken, by API key."}, []string{"request"})
-	for _, h := range handlers {
-		m.requests[h.key] = requests.WithLabelValues(message.Name(h.key))
+	for _, key := range keys {
+		m.requests[key] = requests.WithLabelValues(message.Name(key))
 	}
 	m.connections = prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "kraftgo_connections", Help: "Open client connections, by listener."}, []string{"listener"})
 	m.ProducedBytes = prometheus.NewCounter(prometheus.CounterOpts{Name: "kraftgo_produced_bytes_total", Help: "Bytes of record batches appended for producers."})
@@ -55,7 +58,8 @@ func (m *Metrics) AddBuildMetric(version, commit string) {
 // RequestObserver returns the observer that measures the requests of a listener.
 func (m *Metrics) RequestObserver() listen.Observer { return m.observer }
 
-func (m *Metrics) countRequest(key wire.APIKey) { m.requests[key].Inc() }
+// CountRequest counts a request that the node has taken.
+func (m *Metrics) CountRequest(key wire.APIKey) { m.requests[key].Inc() }
 
 // ObserveSync adds the duration of a sync of a file in the log directory.
 func (m *Metrics) ObserveSync(took time.Duration) { m.syncs.Observe(float64(took) / 1e6) }
@@ -88,7 +92,7 @@ func (m *Metrics) AddDiskMetrics(d *logdirs.Set, countFaults func() int) {
 		m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f))
 	}
 	diskBytes := func(total bool) float64 {
-		all, usable, err := diskSpace(d.Dir())
+		all, usable, err := space.Of(d.Dir())
 		switch {
 		case err != nil:
 			return math.NaN()
@@ -131,7 +135,7 @@ func (c directorySpace) Collect(ch chan<- prometheus.Metric) {
 		if d.Err != nil {
 			continue
 		}
-		if total, usable, err := diskSpace(d.Path); err == nil {
+		if total, usable, err := space.Of(d.Path); err == nil {
 			ch <- prometheus.MustNewConstMetric(directoryBytes, prometheus.GaugeValue, float64(total), escape.Name(d.Path))
 			ch <- prometheus.MustNewConstMetric(directoryFree, prometheus.GaugeValue, float64(usable), escape.Name(d.Path))
 		}

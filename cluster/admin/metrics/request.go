@@ -1,4 +1,4 @@
-package api
+package metrics
 
 import (
 	"strconv"
@@ -46,10 +46,10 @@ const (
 	maxCountedVersion = 31
 )
 
-func newRequestMetrics() *requestMetrics {
+func newRequestMetrics(keys []wire.APIKey) *requestMetrics {
 	m := &requestMetrics{windows: map[string]*timeWindow{}}
-	for _, h := range handlers {
-		for int(h.key) >= len(m.byKey) {
+	for _, key := range keys {
+		for int(key) >= len(m.byKey) {
 			m.byKey = append(m.byKey, requestKind{})
 		}
 	}
@@ -110,18 +110,10 @@ func (m *requestMetrics) ObserveRequest(r *listen.Request, t listen.Times) {
 	}
 }
 
-// countFetched counts the results of a fetch, whose response is not encoded from a message.
-func (m *requestMetrics) countFetched(results []fetched, reported []int) {
-	s := m.byKey[message.KeyFetch].stats()
-	successes := 1 // for the response as a whole
-	for _, i := range reported {
-		if code := results[i].code; code != wire.ErrNone {
-			s.addErrors(code, 1)
-		} else {
-			successes++
-		}
-	}
-	s.addErrors(wire.ErrNone, successes)
+// CountFetchCode counts how often the response to a fetch has an error code. That response is not
+// encoded from a message, so [listen.Observer] does not get it.
+func (m *Metrics) CountFetchCode(code wire.ErrorCode, n int) {
+	m.observer.byKey[message.KeyFetch].stats().addErrors(code, n)
 }
 
 // windowPart is half of the five minutes that the quantiles cover at most, if there are enough
