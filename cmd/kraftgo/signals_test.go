@@ -5,9 +5,11 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // nodeProcess starts a command that runs a node in a process of its own, and waits until the node
@@ -31,7 +33,10 @@ func nodeProcess(t *testing.T, errs *os.File, dir string, args ...string) *exec.
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
+	// A node that does not react is killed. That ends every wait for its output or its exit.
+	deadline := time.AfterFunc(2*time.Minute, func() { p.Process.Kill() }) //nolint:errcheck // it may have ended
 	t.Cleanup(func() {
+		deadline.Stop()
 		if p.ProcessState == nil {
 			p.Process.Kill() //nolint:errcheck // the test has failed already
 			p.Wait()         //nolint:errcheck // likewise
@@ -67,6 +72,12 @@ func TestANodeOutlivesTheReaderOfItsLog(t *testing.T) {
 
 // A closed terminal stops a node as Ctrl-C does. SIGQUIT only prints the stacks of its goroutines.
 func TestHangupStopsANodeAndQuitDoesNot(t *testing.T) {
+	// Under nohup the node would inherit that SIGHUP is ignored. It does not if this process has a
+	// handler for the signal.
+	if signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+		defer signal.Ignore(syscall.SIGHUP)
+	}
 	read, write, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
