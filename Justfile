@@ -83,11 +83,11 @@ chaos SECONDS="1200":
 
 # damaged logs on one of three nodes, and the death of another
 suspects CASES="100":
-    SUSPECT_CASES={{CASES}} go test ./cluster/e2e -count 1 -run TestSuspectLogs -v -timeout 60m
+    SUSPECT_CASES={{CASES}} SUSPECT_SEED=${SUSPECT_SEED:-$(date +%s)} go test ./cluster/e2e -count 1 -run TestSuspectLogs -v -timeout 60m
 
 # bits flipped in the logs of three nodes under load, which must be found and repaired
 flips COUNT="200":
-    SCRUB_FLIPS={{COUNT}} go test ./cluster -count 1 -run TestFlippedBits -v -timeout 60m
+    SCRUB_FLIPS={{COUNT}} SCRUB_SEED=${SCRUB_SEED:-$(date +%s)} go test ./cluster -count 1 -run TestFlippedBits -v -timeout 60m
 
 # one of four nodes is taken out under load, or killed and replaced, with MB megabytes of records
 decommission MB="2048":

@@ -94,7 +94,7 @@ func TestFlippedBitsAreRepairedUnderLoad(t *testing.T) {
 	flips = max(flips, 2*partitions)
 	seed, err := strconv.ParseUint(os.Getenv("SCRUB_SEED"), 10, 64)
 	if err != nil {
-		seed = uint64(time.Now().UnixNano() % 1_000_000)
+		seed = 1
 	}
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))

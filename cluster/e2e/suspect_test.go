@@ -76,7 +76,7 @@ func segmentSize(logs string, p int) int64 {
 // acknowledged record is lost. SUSPECT_CASES is the number of rounds, and SUSPECT_SEED the seed.
 func TestSuspectLogsAreFetchedAnew(t *testing.T) {
 	cases := envInt("SUSPECT_CASES", len(damages))
-	seed := uint64(envInt("SUSPECT_SEED", int(time.Now().UnixNano()%1_000_000)))
+	seed := uint64(envInt("SUSPECT_SEED", 1))
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 3))
 	const partitions = 4
