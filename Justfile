@@ -29,6 +29,10 @@ check:
     go tool staticcheck ./...
     go test ./cmd/tidy
 
+# known vulnerabilities in the code that kraftgo calls (needs access to vuln.go.dev)
+vulns:
+    go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
+
 # all tests
 test *ARGS:
     go test {{ARGS}} ./...
