@@ -71,8 +71,8 @@ func TestAlertsNameCommandsThatExist(t *testing.T) {
 			t.Errorf("alert %+v: its name is there twice, or a part is missing", a)
 		}
 		seen[a.name] = true
-		if !strings.Contains(manualPage("operations"), "`"+a.name+"`") {
-			t.Errorf("the manual's page operations does not name %s", a.name)
+		if !strings.Contains(manualPage("monitoring"), "`"+a.name+"`") {
+			t.Errorf("the manual's page monitoring does not name %s", a.name)
 		}
 		if a.severity != "critical" && a.severity != "warning" && a.severity != "info" {
 			t.Errorf("%s has severity %q, want critical, warning or info", a.name, a.severity)
