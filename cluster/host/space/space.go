@@ -1,4 +1,5 @@
-// Package space finds out how much room a disk has.
+// Package space finds out how much room a disk has. The metrics of a node and DescribeLogDirs report
+// it for each log directory.
 package space
 
 import "golang.org/x/sys/unix"
