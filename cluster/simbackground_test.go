@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/settings"
@@ -21,6 +22,14 @@ func (d *simDisk) runMaintenance(n *Node) {
 // as long as the process runs. One goroutine does all of that: a repair holds a lock that a
 // cleaning needs while it waits for another broker, and a wait for a lock would stop the clock.
 func (d *simDisk) runCleanerAndScrubber(n *Node) {
+	// Under a rate limit, records can come faster than they are cleaned, and CleanNow does not
+	// return. A real node ends the cleaning when it closes the directory. Here the node is closed only
+	// after this function has returned, so the limit is lifted.
+	defer context.AfterFunc(n.run.ctx, func() {
+		for _, dir := range n.partitions.storage.Disks() {
+			dir.SetCleaner(disk.CleanerOptions{})
+		}
+	})()
 	cleanedAt, scrubbedAt := time.Now(), time.Now()
 	var live settings.Live
 	d.eachTick(n, 100*time.Millisecond, func(dirs []*disk.Disk) {
