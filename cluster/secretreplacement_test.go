@@ -97,6 +97,25 @@ func (s *secretCluster) awaitEnd() {
 	})
 }
 
+// awaitTopic waits until every node knows the topic "t", and each of its partitions has taken a
+// record. Until then a client that does not retry can be refused.
+func (s *secretCluster) awaitTopic(ctx context.Context, partitions int32) {
+	s.t.Helper()
+	for i, n := range s.nodes {
+		wait.Until(s.t, fmt.Sprintf("node %d knows the topic", i), func() bool { return n.metadata.Image().Topic("t") != nil })
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.nodes[0].Address().Client), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer client.Close()
+	for p := range partitions {
+		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: p}).FirstErr(); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
 // The secret of a cluster can be replaced while clients write, and no write fails. The operator
 // replaces the secret file of one node after the other. Until the last node has the new secret, all
 // nodes also accept the former one. After that, the former secret is refused.
@@ -114,6 +133,7 @@ func TestTheSecretIsReplacedWhileTheClusterRuns(t *testing.T) {
 	if _, err := kadm.NewClient(client).CreateTopic(ctx, 3, 3, map[string]*string{"min.insync.replicas": &two}, "t"); err != nil {
 		t.Fatal(err)
 	}
+	s.awaitTopic(ctx, 3)
 	written, stopWriting := make(chan error), make(chan struct{})
 	go func() {
 		defer close(written)
