@@ -81,7 +81,9 @@
 //     gets an error, and the log stays open. [Log.VerifySegment] finds the damage, and [Log.Repair]
 //     replaces the segment by the records of another replica. If retention cannot read the age of
 //     the damaged segment, it calls [Config.OnDamage], and uses the modification time of the file.
-//     A truncation that has to read the damaged bytes makes the replica suspect, as recovery does;
+//     Producers, transactions and the place of a cut are derived only from batches that were
+//     verified. So a truncation or a start that has to read the damaged bytes makes the replica
+//     suspect;
 //   - a segment is deleted while a reader has a [Slice] of it: the file stays open until the slice
 //     is released. If the range of the slice is truncated instead, the reader gets an error.
 //

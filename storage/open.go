@@ -529,49 +529,46 @@ func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset) error {
 // indexFrom.
 func (l *Log) replayLocked(from, end, indexFrom wire.Offset) error {
 	now, wasDamaged := l.config.Now().UnixMilli(), l.mu.damagedAt != noOffset
-	err := l.visitHeadersLocked(from, end, func(s *logSegment, f *segment.File, h batch.Header, position int64) error {
-		if h.ProducerID() == wire.NoProducerID {
-			return nil
+	isComplete, err := l.visitBatchesLocked(from, end, func(s *logSegment, h batch.Header) (err error) {
+		for _, e := range replayBatch(&l.mu.producers, &l.transactions, &l.mu.staging, h, now) {
+			if e.Last >= indexFrom {
+				err = errors.Join(err, s.AddAborted(e))
+			}
 		}
-		return l.replayBatchLocked(s, f, h, position, indexFrom, now)
+		return err
 	})
 	if wasDamaged {
 		return nil // the log refuses appends until it is cut, and the cut replays the batches again
 	}
+	if err == nil && !isComplete && l.mu.damagedAt == noOffset {
+		// All records are deleted. A transaction whose marker was not read must not stay open.
+		l.mu.producers.reset()
+		l.transactions.reset()
+	}
 	return err
 }
 
-// visitHeadersLocked calls visit with the header of each batch that has records in [from, end). At
-// a damaged batch it stops, and marks the log as damaged. It may be the first to find this damage,
-// because recovery does not verify the records below the recovery point.
-func (l *Log) visitHeadersLocked(from, end wire.Offset, visit func(s *logSegment, f *segment.File, h batch.Header, position int64) error) error {
+// visitBatchesLocked calls visit with each batch that has records in [from, end). At a damaged
+// batch it stops, and marks the log as damaged, unless all records below end are deleted. It may be
+// the first to find this damage, because recovery does not verify the records below the recovery
+// point.
+func (l *Log) visitBatchesLocked(from, end wire.Offset, visit func(*logSegment, batch.Header) error) (isComplete bool, _ error) {
 	segments := l.currentSegments()
 	if from >= end {
-		return nil
+		return true, nil
 	}
 	for _, s := range segments[max(findSegment(segments, from), 0):] {
-		next, err := s.VisitHeaders(from, end, func(f *segment.File, h batch.Header, position int64) error { return visit(s, f, h, position) })
+		sound, err := s.VisitBatches(from, end, func(h batch.Header, _ int64) error { return visit(s, h) })
 		if errors.Is(err, ErrCorrupt) {
-			if next = max(next, l.Start()); next >= end {
-				return nil // only deleted records are damaged
+			at := max(sound.Offset, l.Start())
+			if at >= end {
+				return false, nil
 			}
-			return l.markDamagedLocked(next, fmt.Sprintf("damage at offset %d: %v", next, err))
+			return false, l.markDamagedLocked(at, fmt.Sprintf("damage at offset %d: %v", at, err))
 		}
 		if err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
-}
-
-// replayBatchLocked applies one batch to the producers and the transactions. It adds an aborted
-// transaction to the index if its marker is at or past indexFrom.
-func (l *Log) replayBatchLocked(s *logSegment, f *segment.File, h batch.Header, position int64, indexFrom wire.Offset, nowMs int64) error {
-	aborted, err := replayBatch(&l.mu.producers, &l.transactions, &l.mu.staging, f, h, position, nowMs)
-	for _, e := range aborted {
-		if e.Last >= indexFrom {
-			err = errors.Join(err, s.AddAborted(e))
-		}
-	}
-	return err
+	return true, nil
 }

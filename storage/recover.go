@@ -146,7 +146,7 @@ func (l *Log) finishRecoveryLocked(first, cutAt int, at segment.Boundary, report
 	}
 	// The segments that recovery has read may have no snapshot of the producers, and an older
 	// snapshot may be deleted together with old segments. Without a snapshot, the next start must
-	// read the headers of all batches, and does not know when the producers last wrote. So a
+	// read all batches, and does not know when the producers last wrote. So a
 	// snapshot is written now. A small log gets its snapshot with the next checkpoint: there may be
 	// thousands of small logs, and the node should start quickly.
 	if end := l.End(); end > l.mu.lastSnapshot && l.mu.damagedAt == noOffset && !l.isSmallLocked() {
@@ -267,15 +267,17 @@ func (l *Log) scan(v *recovery, s *segment.Segment, w *segment.Writer, position,
 // that were read so far. The checksum does not cover the base offset and the leader epoch, so these
 // may be wrong.
 func (l *Log) checkFollows(v *recovery, s *segment.Segment, h batch.Header) error {
-	base, noted := h.BaseOffset(), l.config.Kept.Noted
+	base := h.BaseOffset()
+	isSkipped := func(end wire.Offset) bool {
+		return max(v.next, l.config.Kept.LogStart, l.CleanedTo()) < end && end < h.NextOffset()
+	}
 	switch {
 	case base < max(v.next, s.Base), h.LastOffset()-s.Base >= 1<<31, !l.epochs.mayFollow(h.LeaderEpoch(), base):
 	case v.isSealed && h.NextOffset() > s.End(): // the batch reaches into the next segment
-	// In a valid log, some batch ends at the noted offset. Here the last valid batch ends below the
-	// noted offset, and this batch begins at or above it. So there is no batch that ends at the
-	// noted offset, and the offset of this batch must be wrong. But the noted offset may be old, and
-	// compaction may have removed its batch.
-	case v.next < noted && noted <= base && noted > max(l.config.Kept.LogStart, l.CleanedTo()) && !v.damaged:
+	// In a valid log, some batch ends at the noted offset, and one at the recovery point. If this
+	// batch follows a gap and skips one of them, its offset must be wrong. But the two offsets may
+	// be old, and compaction may have removed their batches.
+	case base > v.next && !v.damaged && (isSkipped(l.config.Kept.Noted) || isSkipped(v.point)):
 	default:
 		return nil
 	}
@@ -311,15 +313,16 @@ func isTornHead(h batch.Header, position int64, next wire.Offset) bool {
 	return uint64(h.BaseOffset()) == uint64(next)&(1<<(64-8*lost)-1)
 }
 
-// rebuildEpochs rebuilds the epochs of the records below the offset `limit` from the headers of all
+// rebuildEpochs rebuilds the epochs of the records below the offset `limit` from all
 // batches, after the file with the epochs was lost.
 func (l *Log) rebuildEpochs(limit wire.Offset) error {
 	next := l.currentSegments()[0].Base
-	return l.visitHeadersLocked(next, limit, func(_ *logSegment, _ *segment.File, h batch.Header, _ int64) error {
+	_, err := l.visitBatchesLocked(next, limit, func(_ *logSegment, h batch.Header) error {
 		l.epochs.assignBatch(h.LeaderEpoch(), next, h.BaseOffset(), nil)
 		next = h.NextOffset()
 		return nil
 	})
+	return err
 }
 
 // findValidBatch searches a segment, past a boundary, for a batch with a correct checksum that

@@ -334,12 +334,12 @@ func (l *Log) snapshotPath(o wire.Offset) string {
 }
 
 // wantsSnapshotLocked reports whether a checkpoint should write a snapshot of the producers.
-// Without a snapshot, the next start reads the headers of all batches, and does not know when the
+// Without a snapshot, the next start reads all batches, and does not know when the
 // producers last wrote. If there are no producers and few records, the next start is as quick
 // without a snapshot. A checkpoint then writes none, since there may be thousands of such logs.
 func (l *Log) wantsSnapshotLocked() bool { return len(l.mu.producers.states) > 0 || !l.isSmallLocked() }
 
-// isSmallLocked reports whether the log is so small that all its batch headers can be read
+// isSmallLocked reports whether the log is so small that all its batches can be read
 // quickly.
 func (l *Log) isSmallLocked() bool {
 	return len(l.currentSegments()) == 1 && l.Size() <= 8*int64(l.mu.options.IndexInterval)

@@ -169,15 +169,11 @@ func (l *Log) abortedIn(s *segment.Segment, cleanedTo wire.Offset) (entries []se
 	p.settle(s.Base, cleanedTo)
 	transactions.restore(&p)
 	for _, t := range append(earlier, s) {
-		if _, err := t.VisitHeaders(t.Base, end, func(f *segment.File, h batch.Header, position int64) error {
-			if h.ProducerID() == wire.NoProducerID {
-				return nil
-			}
-			aborted, err := replayBatch(&p, &transactions, &staged, f, h, position, 0)
-			if t == s {
+		if _, err := t.VisitBatches(t.Base, end, func(h batch.Header, _ int64) error {
+			if aborted := replayBatch(&p, &transactions, &staged, h, 0); t == s {
 				entries = append(entries, aborted...)
 			}
-			return err
+			return nil
 		}); err != nil {
 			return nil, err
 		}
@@ -185,15 +181,11 @@ func (l *Log) abortedIn(s *segment.Segment, cleanedTo wire.Offset) (entries []se
 	return entries, nil
 }
 
-// replayBatch applies a batch of an idempotent producer to the producers and the transactions. It
-// returns the transactions that the batch aborts.
-func replayBatch(p *producerTable, t *transactionTable, staged *staging, f *segment.File, h batch.Header, position, nowMs int64) (aborted []segment.AbortedEntry, err error) {
-	if h.Control() {
-		whole := make([]byte, h.Size())
-		if _, err := f.ReadAt(whole, position); err != nil {
-			return nil, err
-		}
-		h = whole
+// replayBatch applies a batch to the producers and the transactions. It returns the transactions
+// that the batch aborts.
+func replayBatch(p *producerTable, t *transactionTable, staged *staging, h batch.Header, nowMs int64) (aborted []segment.AbortedEntry) {
+	if h.ProducerID() == wire.NoProducerID {
+		return nil
 	}
 	staged.reset()
 	p.stageBatch(staged, h, h.BaseOffset(), &Append{Origin: fromLeader}, false)
@@ -206,5 +198,5 @@ func replayBatch(p *producerTable, t *transactionTable, staged *staging, f *segm
 			aborted = append(aborted, segment.AbortedEntry{ProducerID: c.id, First: c.first, Last: c.last, LastStable: stable})
 		}
 	}
-	return aborted, nil
+	return aborted
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 // Truncate cuts off all batches that have a record at or past the offset `to`. It returns the new
@@ -37,7 +39,6 @@ func (l *Log) Truncate(to wire.Offset) (wire.Offset, error) {
 	if err != nil {
 		return 0, fmt.Errorf("truncate %s to %d: %w", l.config.Dir, to, err)
 	}
-	cut.Offset = min(cut.Offset, to) // the next batch may start past `to`, after a gap
 	if err := l.voidWALLocked(); err != nil {
 		return 0, fmt.Errorf("truncate %s to %d: %w", l.config.Dir, to, err)
 	}
@@ -57,21 +58,27 @@ func (l *Log) Truncate(to wire.Offset) (wire.Offset, error) {
 }
 
 // cutPlaceLocked returns the boundary at which a segment must be cut, so that it has no record at
-// or past the offset `to`.
+// or past the offset `to`. If a batch below `to` is damaged, that boundary is unknown. The log is
+// then marked as damaged, and the error wraps ErrDamaged.
 func (l *Log) cutPlaceLocked(s *logSegment, to wire.Offset) (segment.Boundary, error) {
 	if to <= s.Base {
 		return segment.Boundary{Offset: to}, nil
 	}
-	f, err := s.OpenLog()
-	if err != nil {
+	var containing *segment.Boundary // the start of the batch that has the offset `to`
+	sound, err := s.VisitBatches(to, to+1, func(h batch.Header, position int64) error {
+		containing = &segment.Boundary{Offset: h.BaseOffset(), Position: position}
+		return nil
+	})
+	switch damagedAt := max(sound.Offset, l.Start()); {
+	case err != nil && !errors.Is(err, ErrCorrupt):
 		return segment.Boundary{}, err
+	case err != nil && damagedAt < to:
+		reason := fmt.Sprintf("damage at offset %d: %v", damagedAt, err)
+		return segment.Boundary{}, cmp.Or(l.markDamagedLocked(damagedAt, reason), fmt.Errorf("%w: %s", ErrDamaged, reason))
+	case containing != nil && containing.Position < sound.Position:
+		return *containing, nil
 	}
-	defer f.Release()
-	at, err := s.Seek(f, to, s.Size())
-	if errors.Is(err, ErrCorrupt) && to == l.mu.damagedAt {
-		return segment.Boundary{Offset: to, Position: at.Position}, nil // Seek stopped at the damage, and the cut must be there
-	}
-	return at, err
+	return segment.Boundary{Offset: to, Position: sound.Position}, nil
 }
 
 // cutLocked cuts off all records past the boundary `at` in segment i, which becomes the active

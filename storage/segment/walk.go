@@ -133,45 +133,6 @@ func (s *Segment) walkInOrder(f io.ReaderAt, position, end int64, visit func(h b
 	return position, cmp.Or(err, misplaced)
 }
 
-// VisitHeaders calls visit with the header and the position of each batch that has records in
-// [from, end). It stops at an error. The result next is the offset past the last batch that was
-// read.
-func (s *Segment) VisitHeaders(from, end wire.Offset, visit func(*File, batch.Header, int64) error) (next wire.Offset, _ error) {
-	f, err := s.OpenLog()
-	if err != nil {
-		return s.Base, err
-	}
-	defer f.Release()
-	position := int64(0)
-	if from > s.Base {
-		if position, err = s.StartBeforeOffset(from); err != nil {
-			return s.Base, err
-		}
-	}
-	for {
-		var visitErr error
-		next = s.Base
-		_, err = s.Walk(f, position, s.size.Load(), func(h batch.Header, p int64) bool {
-			if h.BaseOffset() >= end {
-				return false
-			}
-			next = h.NextOffset()
-			if h.LastOffset() >= from {
-				visitErr = visit(f, h, p)
-			}
-			return visitErr == nil && next < end // stop at end: a torn tail may follow
-		})
-		if position == 0 || next > s.Base || !errors.Is(err, ErrCorrupt) {
-			return next, errors.Join(err, visitErr)
-		}
-		// The walk began at an index entry, and found no valid batch. Either the entry is wrong, or
-		// the batch is damaged. So the segment is read again from its start. If only the entry is
-		// wrong, the second walk succeeds. If the batch is damaged, the second walk ends there, and
-		// shows the offset of the damage.
-		position = 0
-	}
-}
-
 // ReadEnd returns the offset past the last batch. It reads only the batches from the last index
 // entry on, or a small segment from its start.
 func (s *Segment) ReadEnd() (wire.Offset, error) {

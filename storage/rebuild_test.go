@@ -1,0 +1,158 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/storage/segment"
+	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+// rebuiltState is what a log knows of its records without reading them.
+type rebuiltState struct {
+	end, stable wire.Offset
+	bytes       int64
+	producers   []Producer
+	aborted     []AbortedTransaction
+}
+
+// Whenever a log rebuilds its state from its batches, a flipped bit either changes nothing, or is
+// reported. The checksum of a batch does not cover its offset, so those bits are included.
+func TestAFlippedBitNeverChangesRebuiltState(t *testing.T) {
+	batches := []testBatch{
+		{records: 2},
+		{records: 2, idPlusOne: 1, epoch: 1, transactional: true},
+		{records: 4, idPlusOne: 2, epoch: 1, transactional: true},
+		{idPlusOne: 1, epoch: 1, marker: "abort"},
+		{records: 3},
+		{records: 4},
+	}
+	options := Options{IndexInterval: 150}
+	type rebuild func(t *testing.T, fs vfs.FS, k *testKeeper, l *Log, flip func()) (*Log, error)
+	reopenWithout := func(suffixes ...string) rebuild {
+		return func(t *testing.T, fs vfs.FS, k *testKeeper, l *Log, flip func()) (*Log, error) {
+			end := l.End()
+			if err := l.Close(); err != nil {
+				t.Fatal(err)
+			}
+			k.kept.Clean, k.kept.RecoveryPoint = true, end
+			flip()
+			for _, suffix := range suffixes {
+				base := wire.Offset(0)
+				if suffix == snapshotSuffix {
+					base = end
+				}
+				if err := fs.Remove(segment.Path("/data/t-0", base) + suffix); err != nil {
+					t.Fatal(err)
+				}
+			}
+			l, _ = testLog(t, fs, k, options)
+			return l, nil
+		}
+	}
+	rebuilds := map[string]rebuild{
+		"no snapshot": reopenWithout(snapshotSuffix),
+		"no indexes":  reopenWithout(segment.IndexSuffix, segment.TxnIndexSuffix),
+	}
+	for _, to := range []wire.Offset{4, 8, 10, 12} {
+		rebuilds[fmt.Sprint("truncate to ", to)] = func(_ *testing.T, _ vfs.FS, _ *testKeeper, l *Log, flip func()) (*Log, error) {
+			flip()
+			_, err := l.Truncate(to)
+			return l, err
+		}
+	}
+	for name, rebuild := range rebuilds {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			run := func(bit int) (state rebuiltState, isReported bool) {
+				fs, k := testFS(t), &testKeeper{}
+				l, _ := testLog(t, fs, k, options)
+				for _, b := range batches {
+					mustAppend(t, l, b)
+				}
+				l, err := rebuild(t, fs, k, l, func() {
+					if bit >= 0 {
+						flipBit(t, fs, SegmentFile("/data/t-0", 0), bit)
+					}
+				})
+				if l.Suspect() != "" {
+					if err := l.Accept(); err != nil {
+						t.Errorf("bit %d of byte %d: Accept: %v", bit%8, bit/8, err)
+					}
+					return state, true
+				}
+				if err == nil {
+					state = rebuiltState{end: l.End(), stable: l.LastStableOffset(l.End()), bytes: l.Size(), producers: l.ActiveProducers()}
+					state.aborted, err = l.AbortedTransactions(0, l.End())
+				}
+				if err != nil && !errors.Is(err, ErrCorrupt) {
+					t.Fatalf("bit %d of byte %d: %v", bit%8, bit/8, err)
+				}
+				return state, err != nil
+			}
+			want, isReported := run(-1)
+			if isReported {
+				t.Fatal("a sound log was reported as damaged")
+			}
+			position := 0
+			for _, b := range batches {
+				size := len(b.encode())
+				checked := batch.HeaderSize
+				if b.marker != "" {
+					checked = size
+				}
+				for bit := position * 8; bit < (position+checked)*8; bit++ {
+					if got, isReported := run(bit); !isReported && !reflect.DeepEqual(got, want) {
+						t.Fatalf("bit %d of byte %d flipped: no damage was reported, and the state is\n%+v, want\n%+v", bit%8, bit/8, got, want)
+					}
+				}
+				position += size
+			}
+		})
+	}
+}
+
+// BenchmarkRebuild measures the two rebuilds that read many batches: the start after a crash, and a
+// truncation far from a snapshot.
+func BenchmarkRebuild(b *testing.B) {
+	for _, batchBytes := range []int{200, 16 << 10, 1 << 20} {
+		k := &testKeeper{}
+		c := testConfig(vfs.OS, k)
+		c.Dir = b.TempDir() + "/t-0"
+		open := func() *Log {
+			l, _, err := Open(c, Options{})
+			if err != nil {
+				b.Fatal(err)
+			}
+			return l
+		}
+		l := open()
+		for i := 0; l.Size() < 128<<20; i++ {
+			mustAppend(b, l, testBatch{valueBytes: batchBytes, idPlusOne: 1, sequence: wire.Sequence(i)})
+		}
+		b.Run(fmt.Sprint("truncate/", batchBytes), func(b *testing.B) {
+			b.SetBytes(l.Size())
+			for b.Loop() {
+				if _, err := l.Truncate(mustAppend(b, l, testBatch{}).First); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+		b.Run(fmt.Sprint("recover/", batchBytes), func(b *testing.B) {
+			b.SetBytes(l.Size())
+			for b.Loop() {
+				if err := errors.Join(l.Close(), l.removeSnapshots()); err != nil {
+					b.Fatal(err)
+				}
+				l = open()
+			}
+		})
+		if err := l.Close(); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
