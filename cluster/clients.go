@@ -81,6 +81,7 @@ func (n *Node) newHandlers() *api.Broker {
 		ProducerIDs:   n.coordinators.producerIDs,
 		Alive:         agent.Alive,
 		MayServeReads: agent.MayServeReads,
+		CatchUp:       newSharedCatchUp(n.catchUpMetadata).wait,
 		Settings:      control.Settings{Broker: n.settings.Broker, Static: n.staticInForce()},
 		Partitions:    n.partitions.manager, Disk: n.partitions.storage.Set, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions,
 		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now,

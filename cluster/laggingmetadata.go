@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
@@ -27,6 +29,56 @@ func (n *Node) catchUpMetadata(ctx context.Context) error {
 			break
 		}
 		err = n.metadata.WaitPublished(ctx, image.Index()+1)
+	}
+	return err
+}
+
+// sharedCatchUp limits the records that clients' requests make catchUpMetadata commit. Callers that
+// wait at the same time share one record.
+type sharedCatchUp struct {
+	catchUp func(context.Context) error
+	begun   atomic.Uint64 // number of calls of catchUp so far
+	turn    chan struct{} // has a token while a caller uses the fields below
+	done    uint64        // number of the last call that succeeded
+	next    time.Time     // when the next call may begin
+}
+
+// On average, calls of catchUp begin at least catchUpInterval apart. After a pause, catchUpBurst of
+// them may begin at once.
+const (
+	catchUpInterval = 50 * time.Millisecond
+	catchUpBurst    = 20
+)
+
+func newSharedCatchUp(catchUp func(context.Context) error) *sharedCatchUp {
+	return &sharedCatchUp{catchUp: catchUp, turn: make(chan struct{}, 1)}
+}
+
+// wait returns nil after a call of catchUp has succeeded that began after the call of wait.
+func (s *sharedCatchUp) wait(ctx context.Context) error {
+	before := s.begun.Load()
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if s.done > before {
+		return nil
+	}
+	if earliest := time.Now().Add(-catchUpBurst * catchUpInterval); s.next.Before(earliest) {
+		s.next = earliest
+	}
+	select {
+	case <-time.After(time.Until(s.next)):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	s.next = s.next.Add(catchUpInterval)
+	call := s.begun.Add(1)
+	err := s.catchUp(ctx)
+	if err == nil {
+		s.done = call
 	}
 	return err
 }

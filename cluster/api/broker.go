@@ -63,6 +63,8 @@ type Broker struct {
 	// MayServeReads reports whether this broker's state is recent enough to answer clients' reads.
 	// It can be true when Alive is false, see [lifecycle.Agent.MayServeReads].
 	MayServeReads func() bool
+	// CatchUp returns when this broker has all metadata that was committed before the call.
+	CatchUp func(context.Context) error
 
 	isStopping   atomic.Bool   // StopWaiting was called
 	grace        lazyContext   // ends stopGrace after StopWaiting

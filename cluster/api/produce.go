@@ -66,6 +66,7 @@ var produceHandler = handleAsync(message.KeyProduce, func(b *Broker, r *listen.R
 			i++
 		}
 	}
+	p.confirmSequenceErrors(wait)
 	minWait := minProduceWait
 	if acks == replica.AcksAll {
 		minWait = minProduceWaitAcksAll

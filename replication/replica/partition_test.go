@@ -109,7 +109,7 @@ func TestAWaitDoesNotOutliveTheLeadership(t *testing.T) {
 	early := produce(t, p, AcksAll)
 	code := make(chan wire.ErrorCode, 1)
 	late := NewProduceWait(1, func(o []Outcome) { code <- o[0].Code })
-	leadership, _ := p.append(wire.NoLeaderEpoch, &late.outcomes[0], AcksAll, storage.Append{Batches: oneRecord(t, 0, 0)})
+	leadership, _ := p.append(wire.NoLeaderEpoch, &late.outcomes[0], AcksAll, &storage.Append{Batches: oneRecord(t, 0, 0)})
 	p.Follow(2, 2, true, false)
 	expectOutcome(t, early, wire.ErrNotLeaderOrFollower)
 	p.Lead(ledByBroker1(3, 1, 1))

@@ -39,6 +39,9 @@ type ProduceWait struct {
 	// directory, and firstLog saves the allocation of a slice.
 	logs     []*storage.Log
 	firstLog [1]*storage.Log
+	// outOfOrder has the leader epoch in which a batch was refused for its sequence, by the index
+	// of the outcome. Only the goroutine that appends uses it.
+	outOfOrder map[int]wire.LeaderEpoch
 	// isSettled says that all outcomes are settled. A partition that still has this ProduceWait in
 	// its list of waits may then remove it.
 	isSettled atomic.Bool
@@ -69,6 +72,16 @@ func (w *ProduceWait) Refuse(i int, code wire.ErrorCode) {
 	w.outcomes[i].Code = code
 	w.settle(i, code)
 }
+
+// OutOfOrder reports whether the log has refused the batch of outcome i for its sequence, and in
+// which leader epoch. It is called before Start.
+func (w *ProduceWait) OutOfOrder(i int) (wire.LeaderEpoch, bool) {
+	epoch, ok := w.outOfOrder[i]
+	return epoch, ok
+}
+
+// Correct replaces the error code of outcome i, whose batch was refused. It is called before Start.
+func (w *ProduceWait) Correct(i int, code wire.ErrorCode) { w.outcomes[i].Code = code }
 
 // Start starts the timeout. The caller must have called Append or Refuse for every partition. Start
 // also starts the write of the appended records to disk. The parameter writeHere says that the
@@ -142,7 +155,13 @@ func (p *Partition) AppendInEpoch(epoch wire.LeaderEpoch, w *ProduceWait, i int,
 	if !slices.ContainsFunc(w.logs, p.log.SharesWriteAhead) {
 		w.logs = append(w.logs, p.log)
 	}
-	leadership, code := p.append(epoch, &w.outcomes[i], acks, a)
+	leadership, code := p.append(epoch, &w.outcomes[i], acks, &a)
+	if w.outcomes[i].Code == wire.ErrOutOfOrderSequenceNumber {
+		if w.outOfOrder == nil {
+			w.outOfOrder = map[int]wire.LeaderEpoch{}
+		}
+		w.outOfOrder[i] = a.LeaderEpoch
+	}
 	switch {
 	case code != wire.ErrNone:
 		w.Refuse(i, code)
@@ -163,7 +182,7 @@ func (p *Partition) AppendInEpoch(epoch wire.LeaderEpoch, w *ProduceWait, i int,
 // sync. append holds roleLock, so that the replica does not stop leading meanwhile. If the result
 // code is not ErrNone, the log was not touched. Otherwise the parameter out has the result of the
 // append, which may be an error too, and leadership is the number of the present leadership.
-func (p *Partition) append(epoch wire.LeaderEpoch, out *Outcome, acks Acks, a storage.Append) (leadership int, code wire.ErrorCode) {
+func (p *Partition) append(epoch wire.LeaderEpoch, out *Outcome, acks Acks, a *storage.Append) (leadership int, code wire.ErrorCode) {
 	p.roleLock.RLock()
 	defer p.roleLock.RUnlock()
 	p.mu.Lock()
@@ -176,7 +195,7 @@ func (p *Partition) append(epoch wire.LeaderEpoch, out *Outcome, acks Acks, a st
 	if code != wire.ErrNone {
 		return leadership, code
 	}
-	out.Appended, out.Code, out.Err = p.log.AppendAsLeader(a)
+	out.Appended, out.Code, out.Err = p.log.AppendAsLeader(*a)
 	if out.Err != nil && out.Code == wire.ErrNone {
 		out.Code = wire.ErrKafkaStorageError
 	}
