@@ -81,6 +81,9 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 	f.minBytes = min(int(m.MinBytes), f.maxBytes)
 	f.targets = session.Targets()
 	f.read()
+	if f.respondNow && f.follower == wire.NoBroker {
+		f.confirmOffsetErrors()
+	}
 	if m.MaxWaitMs <= 0 || f.available >= f.minBytes || f.respondNow || len(f.targets) == 0 || b.isStopping.Load() {
 		f.reply()
 		return

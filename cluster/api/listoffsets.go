@@ -236,6 +236,7 @@ func (b *Broker) oldStyleOffsets(p *replica.Partition, q message.ListOffsetsRequ
 var offsetForLeaderEpochHandler = handle(message.KeyOffsetForLeaderEpoch, func(b *Broker, r *listen.Request, m *message.OffsetForLeaderEpochRequest) message.Response {
 	response := &message.OffsetForLeaderEpochResponse{}
 	mayAll := b.mayClusterQuietly(r, auth.ClusterAction)
+	check := leaderCheck{broker: b, request: r}
 	for _, t := range m.Topics {
 		isAllowed := mayAll || b.may(r, auth.Describe, auth.Topic, t.Topic)
 		out := message.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
@@ -245,6 +246,8 @@ var offsetForLeaderEpochHandler = handle(message.KeyOffsetForLeaderEpoch, func(b
 				a.ErrorCode = wire.ErrTopicAuthorizationFailed
 			} else if p, code := b.findLedPartition(t.Topic, q.Partition, q.CurrentLeaderEpoch); code != wire.ErrNone {
 				a.ErrorCode = code
+			} else if epoch, _ := p.LedEpoch(); q.LeaderEpoch > epoch && !check.confirms(p, epoch) {
+				a.ErrorCode = wire.ErrNotLeaderOrFollower
 			} else {
 				a.LeaderEpoch, a.EndOffset = p.Log().EpochEndOffset(q.LeaderEpoch)
 			}

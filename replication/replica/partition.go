@@ -355,6 +355,12 @@ func (p *Partition) checkLeaderEpochLocked(epoch wire.LeaderEpoch) (wire.LeaderE
 	return p.mu.leader.Epoch(), p.mu.leader.CheckEpoch(epoch)
 }
 
+// LedEpoch returns the leader epoch in which this replica leads, and whether it leads.
+func (p *Partition) LedEpoch() (wire.LeaderEpoch, bool) {
+	epoch, code := p.checkLeaderEpoch(wire.NoLeaderEpoch)
+	return epoch, code == wire.ErrNone
+}
+
 // CheckLeads returns ErrNone if this replica leads in the epoch that the client expects.
 func (p *Partition) CheckLeads(epoch wire.LeaderEpoch) wire.ErrorCode {
 	_, code := p.checkLeaderEpoch(epoch)

@@ -13,19 +13,19 @@ import (
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
-func TestOnlyAConfirmedLeaderCallsABatchOutOfOrder(t *testing.T) {
+func TestOnlyAConfirmedLeaderTellsAClientThatItIsAhead(t *testing.T) {
 	self, both := []wire.BrokerID{testBrokerID}, []wire.BrokerID{testBrokerID, 2}
 	for name, c := range map[string]struct {
-		replicas  []wire.BrokerID
-		leader    wire.BrokerID // at the controller; NoBroker: the controller does not answer
-		elections int
-		want      wire.ErrorCode
+		replicas    []wire.BrokerID
+		leader      wire.BrokerID // at the controller; NoBroker: the controller does not answer
+		elections   int
+		isConfirmed bool
 	}{
-		"still the leader":  {both, testBrokerID, 0, wire.ErrOutOfOrderSequenceNumber},
-		"replaced":          {both, 2, 1, wire.ErrNotLeaderOrFollower},
-		"elected again":     {both, testBrokerID, 2, wire.ErrNotLeaderOrFollower},
-		"no controller":     {both, wire.NoBroker, 0, wire.ErrNotLeaderOrFollower},
-		"no other replicas": {self, wire.NoBroker, 0, wire.ErrOutOfOrderSequenceNumber},
+		"still the leader":  {both, testBrokerID, 0, true},
+		"replaced":          {both, 2, 1, false},
+		"elected again":     {both, testBrokerID, 2, false},
+		"no controller":     {both, wire.NoBroker, 0, false},
+		"no other replicas": {self, wire.NoBroker, 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, id := newTestBroker(t), testTopicID("t")
@@ -63,9 +63,23 @@ func TestOnlyAConfirmedLeaderCallsABatchOutOfOrder(t *testing.T) {
 			if code := send(0); code != wire.ErrNone {
 				t.Fatalf("the first batch: %v", code)
 			}
-			if code := send(5); code != c.want {
-				t.Errorf("a batch after a gap: got %v, want %v", code, c.want)
+			check := func(what string, got, ifConfirmed wire.ErrorCode) {
+				want := wire.ErrNotLeaderOrFollower
+				if c.isConfirmed {
+					want = ifConfirmed
+				}
+				if got != want {
+					t.Errorf("%s: got %v, want %v", what, got, want)
+				}
 			}
+			check("a batch after a gap", send(5), wire.ErrOutOfOrderSequenceNumber)
+			fetch := fetchOf(0, "t")
+			fetch.Topics[0].Partitions[0].FetchOffset, fetch.Topics[0].Partitions[0].LastFetchedEpoch = 5, wire.NoLeaderEpoch
+			check("an offset past the end", b.call(fetch, fetchVersion).(*message.FetchResponse).Topics[0].Partitions[0].ErrorCode, wire.ErrOffsetOutOfRange)
+			epochs := &message.OffsetForLeaderEpochRequest{ReplicaID: wire.NoBroker, Topics: []message.OffsetForLeaderEpochRequestTopic{{
+				Topic: "t", Partitions: []message.OffsetForLeaderEpochRequestPartition{{LeaderEpoch: 1}},
+			}}}
+			check("a later leader epoch", b.call(epochs, 4).(*message.OffsetForLeaderEpochResponse).Topics[0].Partitions[0].ErrorCode, wire.ErrNone)
 		})
 	}
 }
