@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"text/template"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -175,22 +174,6 @@ func TestATerminalGetsRecordsAndJSONEscaped(t *testing.T) {
 		t.Errorf("got %q, %v; want the same JSON value", out.String(), err)
 	}
 	checkStaysText(t, "JSON", out.String())
-}
-
-func TestAlertsSuggestOnlyPlainNames(t *testing.T) {
-	functions := template.FuncMap{"match": regexp.MatchString} // as Prometheus defines it
-	for name, isPlain := range map[string]bool{"billing-1.eu": true, "a;touch x": false, "--yes": false, escape.Name(hostileName): false} {
-		for _, a := range alerts() {
-			if !strings.Contains(a.advice, "$labels.topic") && !strings.Contains(a.advice, "$labels.consumergroup") {
-				continue
-			}
-			var out strings.Builder
-			advice := template.Must(template.New(a.name).Funcs(functions).Parse("{{ $labels := . }}" + a.advice))
-			if err := advice.Execute(&out, map[string]string{"topic": name, "consumergroup": name}); err != nil || strings.Contains(out.String(), name) != isPlain {
-				t.Errorf("%s for %q: got %q, %v; want the name in the command only if it is plain", a.name, name, out.String(), err)
-			}
-		}
-	}
 }
 
 func TestBashCompletionQuotesNames(t *testing.T) {

@@ -1,6 +1,10 @@
 package main
 
-import "github.com/urfave/cli/v2"
+import (
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/admin/dashboards"
+)
 
 func metricsCommand() *cli.Command {
 	return &cli.Command{
@@ -29,7 +33,7 @@ func metricsCommand() *cli.Command {
 					if err := checkNoArguments(c); err != nil {
 						return err
 					}
-					return writeDashboard(c.App.Writer)
+					return dashboards.WriteDashboard(c.App.Writer)
 				},
 			},
 		},
@@ -43,5 +47,5 @@ func metricsAlerts(c *cli.Context) error {
 	if err := checkJobs(c.String("jobs")); err != nil {
 		return err
 	}
-	return writeAlerts(c.App.Writer, c.String("jobs"))
+	return dashboards.WriteAlerts(c.App.Writer, c.String("jobs"))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/dashboards"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -137,7 +138,7 @@ func writeScrapeConfig(w io.Writer, job string, targets []scrapeTarget) error {
 	line("# If you have a prometheus.yml already, copy two things into it: the job in scrape_configs, and the line in rule_files.")
 	line("global:\n  scrape_interval: 15s\n  evaluation_interval: 15s")
 	line("rule_files:\n  - kraftgo-alerts.yml # made by 'kraftgo metrics alerts > kraftgo-alerts.yml'")
-	line("scrape_configs:\n  - job_name: %s", quoteYAML(job))
+	line("scrape_configs:\n  - job_name: %s", dashboards.QuoteYAML(job))
 	if anySecure {
 		line("    # A user who may describe the cluster, and nothing else:")
 		line("    #   kraftgo user add prometheus --password-file prometheus.password")
@@ -157,12 +158,12 @@ func writeScrapeConfig(w io.Writer, job string, targets []scrapeTarget) error {
 			line("          # Broker %d has admin.listener=%s, which only its own machine reaches. Give it an address that", t.broker, t.localListener)
 			line("          # Prometheus reaches, and admin.security.protocol=SASL_SSL if others reach it too.")
 		}
-		line("          - %s # broker %d", quoteYAML(t.address), t.broker)
+		line("          - %s # broker %d", dashboards.QuoteYAML(t.address), t.broker)
 	}
 	if len(targets) == 0 {
 		line("          # The address of each broker's admin.listener. By default it is 127.0.0.1:9644, which only its own machine")
 		line("          # reaches. Give it an address that Prometheus reaches, and admin.security.protocol=SASL_SSL if others reach it too.")
-		line("          - %s", quoteYAML("127.0.0.1:9644"))
+		line("          - %s", dashboards.QuoteYAML("127.0.0.1:9644"))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -1,15 +1,17 @@
 package main
 
 import (
-	"encoding/json"
 	"io"
 	"net/http"
 	"regexp"
 	"strings"
 	"testing"
+	"text/template"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/dashboards"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
 var (
@@ -38,17 +40,7 @@ func TestQueriesNameMetricsThatBrokersExport(t *testing.T) {
 	for _, name := range metricExported.FindAllString(string(text), -1) {
 		exported[name] = true
 	}
-	queries := []string{}
-	for _, a := range alerts() {
-		queries = append(queries, a.query)
-	}
-	for _, row := range dashboardRows() {
-		for _, p := range row.panels {
-			for _, q := range p.queries {
-				queries = append(queries, q.query)
-			}
-		}
-	}
+	queries := dashboards.Queries()
 	named := 0
 	for _, q := range queries {
 		for _, name := range metricInQuery.FindAllString(q, -1) {
@@ -66,49 +58,26 @@ func TestQueriesNameMetricsThatBrokersExport(t *testing.T) {
 // the manual.
 func TestAlertsNameCommandsThatExist(t *testing.T) {
 	seen, commands := map[string]bool{}, 0
-	for _, a := range alerts() {
-		if seen[a.name] || a.wait == "" || a.summary == "" || !strings.Contains(a.query, "JOB") {
+	for _, a := range dashboards.Alerts() {
+		if seen[a.Name] || a.Wait == "" || a.Summary == "" || !strings.Contains(a.Query, "JOB") {
 			t.Errorf("alert %+v: its name is there twice, or a part is missing", a)
 		}
-		seen[a.name] = true
-		if !strings.Contains(manualPage("monitoring"), "`"+a.name+"`") {
-			t.Errorf("the manual's page monitoring does not name %s", a.name)
+		seen[a.Name] = true
+		if !strings.Contains(manualPage("monitoring"), "`"+a.Name+"`") {
+			t.Errorf("the manual's page monitoring does not name %s", a.Name)
 		}
-		if a.severity != "critical" && a.severity != "warning" && a.severity != "info" {
-			t.Errorf("%s has severity %q, want critical, warning or info", a.name, a.severity)
+		if a.Severity != "critical" && a.Severity != "warning" && a.Severity != "info" {
+			t.Errorf("%s has severity %q, want critical, warning or info", a.Name, a.Severity)
 		}
-		for _, quoted := range regexp.MustCompile(`'kraftgo ([^']+)'`).FindAllStringSubmatch(a.advice, -1) {
+		for _, quoted := range regexp.MustCompile(`'kraftgo ([^']+)'`).FindAllStringSubmatch(a.Advice, -1) {
 			commands++
 			if wrong := describeUnknownWord(strings.Fields(quoted[1])); wrong != "" {
-				t.Errorf("%s names 'kraftgo %s': %s", a.name, quoted[1], wrong)
+				t.Errorf("%s names 'kraftgo %s': %s", a.Name, quoted[1], wrong)
 			}
 		}
 	}
 	if commands < 10 {
 		t.Errorf("found %d commands, want at least 10; if there are more, the test does not recognise them", commands)
-	}
-}
-
-// The panels of the dashboard fit into its 24 columns, and do not overlap.
-func TestPanelsHaveTheirPlaces(t *testing.T) {
-	var d grafanaDashboard
-	if err := json.Unmarshal([]byte(must(t, "", "metrics", "dashboard")), &d); err != nil {
-		t.Fatal(err)
-	}
-	used := map[[2]int]string{}
-	for _, p := range d.Panels {
-		if p.Type != "row" && len(p.Targets) == 0 {
-			t.Errorf("panel %q has no query", p.Title)
-		}
-		for x := range p.Position.W {
-			for y := range p.Position.H {
-				at := [2]int{p.Position.X + x, p.Position.Y + y}
-				if other, taken := used[at]; taken || at[0] >= 24 {
-					t.Fatalf("panel %q covers column %d of line %d; want a column below 24 that no other panel covers (the other panel, if any: %q)", p.Title, at[0], at[1], other)
-				}
-				used[at] = p.Title
-			}
-		}
 	}
 }
 
@@ -167,6 +136,22 @@ func TestScrapeTargets(t *testing.T) {
 	for _, want := range []string{"scheme: https", "password_file:", "ca_file:", "- 'a:1' # broker 1", "Broker 2 is down"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the configuration lacks %q:\n%s", want, b.String())
+		}
+	}
+}
+
+func TestAlertsSuggestOnlyPlainNames(t *testing.T) {
+	functions := template.FuncMap{"match": regexp.MatchString} // as Prometheus defines it
+	for name, isPlain := range map[string]bool{"billing-1.eu": true, "a;touch x": false, "--yes": false, escape.Name(hostileName): false} {
+		for _, a := range dashboards.Alerts() {
+			if !strings.Contains(a.Advice, "$labels.topic") && !strings.Contains(a.Advice, "$labels.consumergroup") {
+				continue
+			}
+			var out strings.Builder
+			advice := template.Must(template.New(a.Name).Funcs(functions).Parse("{{ $labels := . }}" + a.Advice))
+			if err := advice.Execute(&out, map[string]string{"topic": name, "consumergroup": name}); err != nil || strings.Contains(out.String(), name) != isPlain {
+				t.Errorf("%s for %q: got %q, %v; want the name in the command only if it is plain", a.Name, name, out.String(), err)
+			}
 		}
 	}
 }

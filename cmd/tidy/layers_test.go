@@ -51,8 +51,9 @@ var allowedImports = map[string]string{
 		cluster/internal/peers/secrets cluster/lifecycle cluster/listen cluster/listen/login cluster/measure
 		cluster/placement cluster/security/escape cluster/security/quota cluster/security/sasl
 		cluster/security/tlskeys cluster/settings`,
-	"cluster/admin":     "",
-	"cluster/admin/lag": "wire wire/record replication/replica metadata coordinator/groups",
+	"cluster/admin":            "",
+	"cluster/admin/dashboards": "",
+	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",
 	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata coordinator/transactions
 		cluster/admin/lag cluster/host/space cluster/listen cluster/measure cluster/security/escape`,
 	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logdirs replication replication/logcopy
@@ -98,8 +99,8 @@ var allowedImports = map[string]string{
 		replication/replica metadata metadata/control`,
 
 	"cmd/bench": "storage/vfs cluster/e2e/acked cluster/security/tlskeys",
-	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/auth cluster/buildinfo
-		cluster/host/memory cluster/measure cluster/operate cluster/operate/loadtest cluster/schemas
+	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/admin/dashboards cluster/auth
+		cluster/buildinfo cluster/host/memory cluster/measure cluster/operate cluster/operate/loadtest cluster/schemas
 		cluster/security/escape cluster/security/quota cluster/security/sasl cluster/security/tlskeys`,
 	"cmd/release": "",
 	"cmd/tidy":    "",

@@ -1,4 +1,4 @@
-package main
+package dashboards
 
 // panel is a part of the dashboard. In its queries, JOB stands for the condition job=~"$job", which
 // selects the cluster that is chosen in the dashboard. RANGE stands for the time over which a rate
@@ -198,4 +198,19 @@ var spacePanels = []panel{
 		title: "Open files, of those allowed", unit: "percentunit", width: 8,
 		queries: []panelQuery{{`process_open_fds{JOB} / process_max_fds{JOB}`, "{{instance}}"}},
 	},
+}
+
+// Queries returns the queries of all panels and alerts.
+func Queries() (queries []string) {
+	for _, a := range Alerts() {
+		queries = append(queries, a.Query)
+	}
+	for _, row := range dashboardRows() {
+		for _, p := range row.panels {
+			for _, q := range p.queries {
+				queries = append(queries, q.query)
+			}
+		}
+	}
+	return queries
 }

@@ -1,7 +1,7 @@
-package main
+package dashboards
 
 // certificateAlerts are the alerts about the certificates of listeners.
-var certificateAlerts = []alert{
+var certificateAlerts = []Alert{
 	{
 		"KraftgoCertificateExpires", `(kraftgo_certificate_expiry_timestamp_seconds{JOB} - time()) / 86400 < 30`, "15m", "warning",
 		"the certificate of listener {{ $labels.listener }} on {{ $labels.instance }} has {{ $value | printf \"%.0f\" }} days left",

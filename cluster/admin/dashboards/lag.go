@@ -1,4 +1,4 @@
-package main
+package dashboards
 
 // lagPanels show how far groups are behind, in records and in time.
 var lagPanels = []panel{
@@ -14,13 +14,13 @@ var lagPanels = []panel{
 
 // uncommittedAlert needs growing partitions: a member that has begun at the end of a quiet one has
 // nothing to commit.
-var uncommittedAlert = alert{
+var uncommittedAlert = Alert{
 	"KraftgoGroupNeverCommits", `max by (job, consumergroup, topic) (delta(kraftgo_group_uncommitted_records{JOB}[5m])) > 0`, "10m", "info",
 	"group {{ $labels.consumergroup }} has never committed in partitions of topic {{ $labels.topic }} that get records",
 	"Its members hang, or keep their offsets elsewhere. 'kraftgo group describe " + alertArgument("consumergroup", "GROUP") + "' shows them.",
 }
 
-var lagAlert = alert{
+var lagAlert = Alert{
 	"KraftgoGroupBehind", `max by (job, consumergroup, topic) (kraftgo_group_lag_seconds{JOB}) > 600`, "10m", "warning",
 	"group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in topic {{ $labels.topic }}",
 	"'kraftgo group describe " + alertArgument("consumergroup", "GROUP") + " --lag' shows its members and partitions.",

@@ -1,4 +1,4 @@
-package main
+package dashboards
 
 import (
 	"fmt"
@@ -7,21 +7,21 @@ import (
 	"strings"
 )
 
-// alert is a rule for Prometheus. In its query, JOB stands for a condition that selects the jobs
+// Alert is a rule for Prometheus. In its query, JOB stands for a condition that selects the jobs
 // that scrape kraftgo, such as job=~"kraftgo.*": see selectJobs.
-type alert struct {
-	name     string
-	query    string
-	wait     string // how long the query must have a result before the alert fires
-	severity string // critical: clients are affected, or records are in danger; warning; info
-	// summary and advice are templates of Prometheus. The summary names the broker or topic, and
+type Alert struct {
+	Name     string
+	Query    string
+	Wait     string // how long the query must have a result before the alert fires
+	Severity string // critical: clients are affected, or records are in danger; warning; info
+	// Summary and Advice are templates of Prometheus. The summary names the broker or topic, and
 	// the advice says which command shows more or helps.
-	summary, advice string
+	Summary, Advice string
 }
 
-// alerts returns all alerts, the critical ones first.
-func alerts() []alert {
-	list := []alert{
+// Alerts returns all alerts, the critical ones first.
+func Alerts() []Alert {
+	list := []Alert{
 		{
 			"KraftgoBrokerDown", `up{JOB} == 0`, "1m", "critical",
 			"the broker at {{ $labels.instance }} does not answer Prometheus",
@@ -108,7 +108,7 @@ func alerts() []alert {
 			"'kraftgo node list' shows the version of each broker. Finish the upgrade.",
 		},
 	}
-	return slices.Concat(list, certificateAlerts, []alert{lagAlert, uncommittedAlert})
+	return slices.Concat(list, certificateAlerts, []Alert{lagAlert, uncommittedAlert})
 }
 
 // alertArgument returns a template for a label as the argument of a suggested command. If a shell or
@@ -122,15 +122,15 @@ func alertArgument(label, placeholder string) string {
 // do.
 const brokerErrors = "UNKNOWN_SERVER_ERROR|KAFKA_STORAGE_ERROR|NOT_ENOUGH_REPLICAS|NOT_ENOUGH_REPLICAS_AFTER_APPEND|REQUEST_TIMED_OUT"
 
-// writeAlerts writes the alerts as a file of rules for Prometheus. The parameter jobs is a regular
+// WriteAlerts writes the alerts as a file of rules for Prometheus. The parameter jobs is a regular
 // expression for the jobs that scrape kraftgo.
-func writeAlerts(w io.Writer, jobs string) error {
+func WriteAlerts(w io.Writer, jobs string) error {
 	var b strings.Builder
 	b.WriteString("# Alerts for kraftgo, made by 'kraftgo metrics alerts'. Name this file under rule_files in prometheus.yml.\n")
 	b.WriteString("groups:\n  - name: kraftgo\n    rules:\n")
-	for _, a := range alerts() {
+	for _, a := range Alerts() {
 		fmt.Fprintf(&b, "      - alert: %s\n        expr: %s\n        for: %s\n        labels:\n          severity: %s\n        annotations:\n          summary: %s\n          description: %s\n",
-			a.name, quoteYAML(selectJobs(a.query, jobs)), a.wait, a.severity, quoteYAML(a.summary), quoteYAML(a.advice))
+			a.Name, QuoteYAML(selectJobs(a.Query, jobs)), a.Wait, a.Severity, QuoteYAML(a.Summary), QuoteYAML(a.Advice))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -141,6 +141,6 @@ func selectJobs(query, jobs string) string {
 	return strings.ReplaceAll(query, "JOB", fmt.Sprintf("job=~%q", jobs))
 }
 
-// quoteYAML returns a YAML string in single quotes. In such a string, only the single quote has a
+// QuoteYAML returns a YAML string in single quotes. In such a string, only the single quote has a
 // special meaning.
-func quoteYAML(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
+func QuoteYAML(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

@@ -1,4 +1,4 @@
-package main
+package dashboards
 
 import (
 	"encoding/json"
@@ -153,8 +153,8 @@ func (s valueDisplay) steps() []grafanaStep {
 	return []grafanaStep{{"blue", nil}}
 }
 
-// writeDashboard writes the dashboard as JSON that Grafana can import.
-func writeDashboard(w io.Writer) error {
+// WriteDashboard writes the dashboard as JSON that Grafana can import.
+func WriteDashboard(w io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")

@@ -1,0 +1,3 @@
+// Package dashboards has the Grafana dashboard and the Prometheus alerts for the metrics that
+// brokers export. 'kraftgo metrics' prints them.
+package dashboards
