@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 )
 
 // pollTimeout is how long a run with --until or --last waits for records in one poll. Compaction
@@ -48,7 +49,7 @@ ends with the last record that the topic has when the command starts.
 --key, --value and --header NAME=TEXT print only the records that match all of them. A key or header must be equal to
 the text, and a value must contain it. /EXPRESSION/ is a regular expression. With --partitioner, the command reads only the
 partition to which clients with this HASH send the key. HASH is
-` + partitionerNames + `.
+` + records.PartitionerNames + `.
 
 With --registry or --decode, keys and values that Confluent's serializers wrote are decoded to JSON: Avro, Protobuf and
 JSON Schema. The filters and --format get that text. What cannot be decoded is printed as it is.
@@ -91,10 +92,10 @@ type consumeRun struct {
 	until         *operate.Position // nil: the run goes on
 	limit         int               // of records; 0: no limit
 	lastCount     int               // how many of the last records to print; 0: all
-	filter        recordFilter
-	keyToFind     []byte         // read only the partition of this key; nil: all partitions
-	partitioner   string         // by which the partition is chosen
-	schemas       *recordDecoder // nil: records are not decoded
+	filter        records.Filter
+	keyToFind     []byte           // read only the partition of this key; nil: all partitions
+	partitioner   string           // by which the partition is chosen
+	schemas       *records.Decoder // nil: records are not decoded
 	sink          recordSink
 	openSink      func(context.Context, *session) (recordSink, error) // opens sink when it is certain that the run can begin
 
@@ -113,7 +114,7 @@ func consume(c *cli.Context) error {
 	if err := setFlags(c); err != nil {
 		return err
 	}
-	format, err := parseRecordFormat(c.String("format"))
+	format, err := records.ParseFormat(c.String("format"))
 	if err != nil {
 		return err
 	}
@@ -283,7 +284,7 @@ func (r *consumeRun) prepare(s *session) error {
 	r.readable = kadm.TopicsSet{}
 	for _, detail := range details {
 		if r.keyToFind != nil {
-			r.partitions = []int32{partitioners[r.partitioner](r.keyToFind, len(detail.Partitions))}
+			r.partitions = []int32{records.Partitioners[r.partitioner](r.keyToFind, len(detail.Partitions))}
 		}
 		for _, p := range r.partitions {
 			if _, ok := detail.Partitions[p]; !ok {
@@ -389,7 +390,7 @@ func (r *consumeRun) pollUntilEnd(ctx context.Context, stop func(), c *cli.Conte
 		}
 		var committable []*kgo.Record
 		committable, done = r.pass(ctx, fetches)
-		if !r.filter.isEmpty() {
+		if !r.filter.IsEmpty() {
 			r.progress.note(c, fetches.NumRecords(), r.printed)
 		}
 		if err := r.sink.flush(); err != nil {
@@ -469,11 +470,11 @@ func (r *consumeRun) pass(ctx context.Context, fetches kgo.Fetches) (committable
 			continue
 		}
 		isControl := record.Attrs.IsControl()
-		if !isControl && !r.schemas.decode(ctx, record) {
+		if !isControl && !r.schemas.Decode(ctx, record) {
 			return committable, true
 		}
 		committable = append(committable, record)
-		if isControl || !r.filter.matches(record) {
+		if isControl || !r.filter.Matches(record) {
 			continue
 		}
 		r.sink.add(record)

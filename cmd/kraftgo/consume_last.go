@@ -29,7 +29,7 @@ func (r *consumeRun) printLast(ctx context.Context, c *cli.Context, s *session, 
 	}
 	ends := r.ends.at
 	size := int64(r.lastCount)
-	if !r.filter.isEmpty() {
+	if !r.filter.IsEmpty() {
 		size = max(size, 1000)
 	}
 	for ; len(ends) > 0 && ctx.Err() == nil; size *= 4 {
@@ -93,7 +93,7 @@ func (r *consumeRun) readRange(ctx context.Context, c *cli.Context, s *session, 
 			return err
 		}
 		fetches.EachRecord(func(record *kgo.Record) {
-			if remaining.noteRecord(record) && !record.Attrs.IsControl() && r.schemas.decode(ctx, record) && r.filter.matches(record) {
+			if remaining.noteRecord(record) && !record.Attrs.IsControl() && r.schemas.Decode(ctx, record) && r.filter.Matches(record) {
 				list := append(read[record.Topic][record.Partition], record)
 				read[record.Topic][record.Partition] = list[max(len(list)-r.lastCount, 0):]
 			}

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
@@ -87,7 +88,7 @@ func TestConsumeWithSchemas(t *testing.T) {
 	if got := must(t, "", append(all, "--value", `/"state":"(paid|late)"/`, "--key", `"k1"`)...); got != "{\"id\":5,\"state\":\"paid\"}\n" {
 		t.Errorf("the filters chose %q, want the record with the key k1", got)
 	}
-	line := parse[jsonRecord](t, must(t, "", append(all, "--count", "1", "--format", "json")...))
+	line := parse[records.JSONRecord](t, must(t, "", append(all, "--count", "1", "--format", "json")...))
 	if string(line.Value) != `"{\"id\":5,\"state\":\"paid\"}"` || string(line.Key) != `"\"k1\""` {
 		t.Errorf("got the key %s and the value %s, want the texts of both", line.Key, line.Value)
 	}

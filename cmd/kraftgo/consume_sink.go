@@ -6,6 +6,8 @@ import (
 	"io"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 )
 
 // recordSink gets the records that a run has chosen. It prints them, or copies them to another
@@ -25,11 +27,11 @@ type recordSink interface {
 // textSink writes records as text.
 type textSink struct {
 	out    *bufio.Writer
-	format recordFormat
+	format records.Format
 	text   []byte // of the last record; its memory is used again
 }
 
-func newTextSink(out io.Writer, format recordFormat) *textSink {
+func newTextSink(out io.Writer, format records.Format) *textSink {
 	return &textSink{out: bufio.NewWriterSize(out, 64<<10), format: format}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
@@ -159,7 +160,7 @@ func TestATerminalGetsRecordsAndJSONEscaped(t *testing.T) {
 	name := []byte(strings.ReplaceAll(plainHostileName, "\n", ""))
 	record := &kgo.Record{Key: name, Value: name, Headers: []kgo.RecordHeader{{Key: string(name), Value: name}}}
 	for _, text := range []string{"raw", "json", `%k %v %h\n`} {
-		format, err := parseRecordFormat(text)
+		format, err := records.ParseFormat(text)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
@@ -76,10 +77,10 @@ func readOffsetsFile(c *cli.Context, name, group string) (operate.PartitionOffse
 // parseOffsets reads the offsets of a group from the text of a file. It also accepts a file that a
 // spreadsheet has saved, with another separator, and with a first line that names the columns.
 func parseOffsets(text []byte, group string) (operate.PartitionOffsets, error) {
-	if text = decodeText(text); !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
+	if text = records.DecodeText(text); !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return nil, errors.New("it is not UTF-8: save it as UTF-8")
 	}
-	rows, err := openCSV(bytes.NewReader(text), 0, len(text))
+	rows, err := records.OpenTable(text)
 	if err != nil {
 		return nil, err
 	}
@@ -87,16 +88,12 @@ func parseOffsets(text []byte, group string) (operate.PartitionOffsets, error) {
 	var columns []int // from the names in the first row; nil: the usual order
 	width := 0        // of the row with the names
 	for isFirst := true; ; isFirst = false {
-		row, err := rows.filledRow()
+		fields, err := rows.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
 			return nil, err
-		}
-		fields := make([]string, len(row))
-		for i := range row {
-			fields[i] = strings.TrimSpace(row[i].text)
 		}
 		if named := findOffsetColumns(fields); named != nil {
 			columns, width = named, len(fields)
@@ -113,7 +110,7 @@ func parseOffsets(text []byte, group string) (operate.PartitionOffsets, error) {
 			fields = fields[1:]
 		}
 		if err := addOffsetLine(out, fields); err != nil {
-			return nil, fmt.Errorf("line %d %w", rows.line, err)
+			return nil, fmt.Errorf("line %d %w", rows.Line(), err)
 		}
 	}
 	switch {

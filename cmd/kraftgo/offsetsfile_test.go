@@ -95,3 +95,15 @@ func TestGroupResetTakesOffsetsFromFilesAndGroups(t *testing.T) {
 		t.Errorf("got\n%s\nwant three groups, and the lag of all of them together", got)
 	}
 }
+
+// No file makes the parser panic.
+func FuzzOffsetsFile(f *testing.F) {
+	for _, seed := range []string{"t,0,5\n", "sep=;\ngroup;topic;partition;offset\ng;t;0;5", "\ta;\t,|\r1", "\xff\xfea"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if offsets, err := parseOffsets([]byte(text), "g"); err == nil && len(offsets) == 0 {
+			t.Errorf("%q has no offsets, and no error", text)
+		}
+	})
+}

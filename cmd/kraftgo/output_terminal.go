@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
@@ -33,7 +34,7 @@ func (w terminalJSON) Write(p []byte) (int, error) {
 
 // forTerminal returns a format that escapes the control characters in keys, values and headers.
 // Those that the user has put into the format stay.
-func forTerminal(format recordFormat, isJSON bool) recordFormat {
+func forTerminal(format records.Format, isJSON bool) records.Format {
 	if isJSON {
 		return func(dst []byte, r *kgo.Record) []byte { return append(dst, escape.JSON(string(format(nil, r)))...) }
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -56,7 +57,7 @@ type planEntry struct {
 // a known one. The caller puts the name of the file before the text of an error. The notes say
 // which parts of the plan are ignored, and the caller prints them for the user.
 func parsePlan(text []byte) (list []operate.Assignment, notes []string, err error) {
-	if text = decodeText(text); bytes.IndexByte(text, 0) >= 0 {
+	if text = records.DecodeText(text); bytes.IndexByte(text, 0) >= 0 {
 		return nil, nil, errors.New("is no plan: it is UTF-16 without a byte-order mark, or not a text file; save it as UTF-8")
 	}
 	if !utf8.Valid(text) {
@@ -168,7 +169,7 @@ func explainPlanError(text []byte, err error) error {
 	case errors.As(err, &typeErr) && typeErr.Field == "":
 		return fmt.Errorf("it is a JSON %s, and is to be an object with the field partitions", typeErr.Value)
 	case errors.As(err, &typeErr):
-		return fmt.Errorf("%s is a %s, and is to be %s", typeErr.Field, typeErr.Value, jsonKinds[typeErr.Type.Kind()])
+		return fmt.Errorf("%s is a %s, and is to be %s", typeErr.Field, typeErr.Value, records.JSONKinds[typeErr.Type.Kind()])
 	case errors.As(err, &syntax):
 		line := 1 + bytes.Count(text[:min(int(syntax.Offset), len(text))], []byte("\n"))
 		hint := ""

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 )
 
 const produceHelp = `Example:
@@ -80,7 +82,7 @@ func produceCommand() *cli.Command {
 // callbacks.
 type produceRun struct {
 	topic    string
-	reader   *recordReader
+	reader   *input
 	client   *kgo.Client
 	progress *progressFile // nil: none
 	skip     int64         // records at the start of the input that were acknowledged before this run
@@ -141,7 +143,7 @@ func produce(c *cli.Context) error {
 	if run.transaction != nil {
 		options = append(options, run.transaction.options()...)
 	}
-	if run.client, err = produceClient(c, run.topic, reader.partition, options); err != nil {
+	if run.client, err = produceClient(c, run.topic, reader.Partition, options); err != nil {
 		return err
 	}
 	defer run.client.Close()
@@ -187,7 +189,7 @@ func produceClient(c *cli.Context, topic string, partition int32, options []kgo.
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := detail.Partitions[partition]; partition != anyPartition && !ok {
+	if _, ok := detail.Partitions[partition]; partition != records.AnyPartition && !ok {
 		return nil, refuse("topic %s has no partition %d: it has %d", topic, partition, len(detail.Partitions))
 	}
 	options = append(options, kgo.DefaultProduceTopicAlways(), kgo.DefaultProduceTopic(topic))
@@ -286,7 +288,7 @@ func (p *produceRun) stallError(ctx context.Context, c *cli.Context, ackTimeout 
 // explainStall returns why the cluster acknowledges no records of this run, or "" if the reason is
 // not known.
 func (p *produceRun) explainStall(ctx context.Context, c *cli.Context) string {
-	return explainStall(ctx, c, p.topic, p.reader.partition, p.acks == "all" || p.acks == "-1", p.transaction != nil)
+	return explainStall(ctx, c, p.topic, p.reader.Partition, p.acks == "all" || p.acks == "-1", p.transaction != nil)
 }
 
 // flush stops the feeder, and waits until all records that it has sent are completed.
@@ -316,7 +318,7 @@ func (p *produceRun) isStalled(now, since time.Time, ackTimeout time.Duration) b
 
 // sendRecords is the feeder: it reads records and sends them until the input ends.
 func (p *produceRun) sendRecords(ctx context.Context) error {
-	if err := p.reader.skip(p.skip); err != nil {
+	if err := p.reader.Skip(p.skip); err != nil {
 		return err
 	}
 	p.rateStart.dueTime = time.Now()
@@ -324,7 +326,7 @@ func (p *produceRun) sendRecords(ctx context.Context) error {
 		if !p.waitForRate(number) {
 			return nil
 		}
-		record, err := p.reader.next()
+		record, err := p.reader.Next()
 		if errors.Is(err, io.EOF) {
 			p.inputRead.Store(true)
 			return nil

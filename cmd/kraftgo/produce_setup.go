@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 )
 
 // maxLineBytes is the highest value of --max-line-bytes. No Kafka request may be larger.
@@ -19,13 +21,13 @@ const maxLineBytes = 100 << 20
 
 // newInput opens the input of 'kraftgo produce', and returns a reader with the options that the
 // flags say. The caller calls closeInput when it has read the input.
-func newInput(c *cli.Context) (r *recordReader, closeInput func(), err error) {
+func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 	limit := c.Int("max-line-bytes")
 	if limit < 1 || limit > maxLineBytes {
 		return nil, nil, fmt.Errorf("--max-line-bytes %d: want 1 to %d", limit, maxLineBytes)
 	}
-	input := c.String("input")
-	if err := checkInputFlags(c, input); err != nil {
+	syntax := c.String("input")
+	if err := checkInputFlags(c, syntax); err != nil {
 		return nil, nil, err
 	}
 	if c.IsSet("key-separator") && c.String("key-separator") == "" {
@@ -47,33 +49,49 @@ func newInput(c *cli.Context) (r *recordReader, closeInput func(), err error) {
 		in, closeInput = f, func() { f.Close() } //nolint:errcheck // it was only read
 	}
 	text := in
-	if input == "json" {
-		text = newTextReader(in)
+	if syntax == "json" {
+		text = records.NewTextReader(in)
 	}
-	r = newRecordReader(text, limit)
-	r.isFile = isFile(in)
-	r.note = func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", text) }
-	r.crlf = c.Bool("crlf")
-	r.json, r.separator = input == "json", []byte(c.String("key-separator"))
+	r = &input{records.NewReader(text, limit), isFile(in)}
+	r.Note = func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", text) }
+	r.CRLF = c.Bool("crlf")
+	r.JSON, r.Separator = syntax == "json", []byte(c.String("key-separator"))
 	if c.IsSet("null-value") {
-		r.null = []byte(c.String("null-value"))
+		r.Null = []byte(c.String("null-value"))
 	}
 	if c.IsSet("key") {
-		r.key = []byte(c.String("key"))
+		r.Key = []byte(c.String("key"))
 	}
 	for _, h := range headers {
-		r.headers = append(r.headers, kgo.RecordHeader{Key: h.key, Value: []byte(h.value)})
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.key, Value: []byte(h.value)})
 	}
 	if c.IsSet("partition") {
-		r.partition = int32(c.Int("partition"))
+		r.Partition = int32(c.Int("partition"))
 	}
-	if input == "csv" {
+	if syntax == "csv" {
 		if err := r.setCSV(c); err != nil {
 			closeInput()
 			return nil, nil, err
 		}
 	}
 	return r, closeInput, nil
+}
+
+// input is the input of 'kraftgo produce'.
+type input struct {
+	*records.Reader
+	isFile bool // the input is a regular file, and not a pipe or a terminal
+}
+
+// setCSV makes the reader read CSV, as the flags say.
+func (r *input) setCSV(c *cli.Context) (err error) {
+	o := records.CSVOptions{KeyColumn: c.String("key-column"), JSONColumns: repeatedValues(c, "json-column")}
+	if c.IsSet("separator") {
+		if o.Separator, err = records.ParseSeparator(c.String("separator")); err != nil {
+			return err
+		}
+	}
+	return r.UseCSV(o)
 }
 
 // inputsOfFlags has the flags that are allowed only with some values of --input, each with a list
@@ -100,7 +118,7 @@ var codecs = map[string]kgo.CompressionCodec{
 }
 
 // produceOptions returns the client's options for producing, from the flags.
-func produceOptions(c *cli.Context, reader *recordReader) ([]kgo.Opt, error) {
+func produceOptions(c *cli.Context, reader *input) ([]kgo.Opt, error) {
 	var out []kgo.Opt
 	switch acks := c.String("acks"); acks {
 	case "all", "-1":
@@ -123,7 +141,7 @@ func produceOptions(c *cli.Context, reader *recordReader) ([]kgo.Opt, error) {
 	if timeout := c.Duration("timeout"); timeout <= 0 {
 		return nil, fmt.Errorf("--timeout %s: want more than 0", timeout)
 	}
-	if reader.json || reader.partition != anyPartition {
+	if reader.JSON || reader.Partition != records.AnyPartition {
 		out = append(out, kgo.RecordPartitioner(newPresetPartitioner()))
 	}
 	return out, nil
@@ -141,7 +159,7 @@ func (s *session) batchLimit(topic string) int32 {
 }
 
 // presetPartitioner is a partitioner for records that may have a partition already, from their
-// input line or from --partition. For records with anyPartition, the client's default partitioner
+// input line or from --partition. For records with records.AnyPartition, the client's default partitioner
 // chooses.
 type presetPartitioner struct{ inner kgo.Partitioner }
 
@@ -157,12 +175,12 @@ type presetTopicPartitioner struct{ kgo.TopicPartitioner }
 
 // RequiresConsistency implements kgo.TopicPartitioner.
 func (p presetTopicPartitioner) RequiresConsistency(r *kgo.Record) bool {
-	return r.Partition != anyPartition || p.TopicPartitioner.RequiresConsistency(r)
+	return r.Partition != records.AnyPartition || p.TopicPartitioner.RequiresConsistency(r)
 }
 
 // Partition implements kgo.TopicPartitioner.
 func (p presetTopicPartitioner) Partition(r *kgo.Record, n int) int {
-	if r.Partition != anyPartition {
+	if r.Partition != records.AnyPartition {
 		return int(r.Partition) // the record fails if the partition does not exist
 	}
 	return p.TopicPartitioner.Partition(r, n)

@@ -59,7 +59,7 @@ func (p *produceRun) beginTransaction(c *cli.Context) error {
 		defer cancel()
 		return cmp.Or(p.transaction.refusal(err), operate.NewClient(p.client).WrapTransactionError(ctx, "begin a transaction", p.transaction.id, err))
 	case <-time.After(p.timeout):
-		why := cmp.Or(explainStall(c.Context, c, p.topic, p.reader.partition, true, true), "'kraftgo cluster health' and the logs of the brokers may show why")
+		why := cmp.Or(explainStall(c.Context, c, p.topic, p.reader.Partition, true, true), "'kraftgo cluster health' and the logs of the brokers may show why")
 		return refuse("begin a transaction: no coordinator was ready within %s (--timeout), and nothing was sent: %s", p.timeout, why)
 	}
 }

@@ -3,8 +3,9 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"pgregory.net/rapid"
 	"testing"
+
+	"pgregory.net/rapid"
 )
 
 // ackCounter counts the acknowledged records up to the first one that is not acknowledged. It does

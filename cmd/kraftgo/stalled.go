@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 )
 
 const (
@@ -17,7 +19,7 @@ const (
 )
 
 // explainStall asks the cluster why it acknowledges no records that are sent to a topic, or to one
-// partition of it. The parameter partition may be anyPartition. allInSync says that the producer
+// partition of it. The parameter partition may be records.AnyPartition. allInSync says that the producer
 // waits for all replicas in sync, and inTransaction that it writes in a transaction. The result is
 // "" if the cluster knows no reason.
 func explainStall(ctx context.Context, c *cli.Context, topic string, partition int32, allInSync, inTransaction bool) string {
@@ -29,7 +31,7 @@ func explainStall(ctx context.Context, c *cli.Context, topic string, partition i
 	}
 	defer s.close()
 	var partitions []int32 // nil stands for all partitions
-	if partition != anyPartition {
+	if partition != records.AnyPartition {
 		partitions = []int32{partition}
 	}
 	problems, err := s.cluster.WriteProblems(s.ctx, topic, partitions, allInSync)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -76,26 +77,26 @@ type itemLines struct {
 // recordLine is a record as a JSON object. Its key and value are as in the lines of 'kraftgo
 // consume --format json', unless they are decoded.
 type recordLine struct {
-	Offset      wire.Offset      `json:"offset"`
-	Timestamp   wire.Timestamp   `json:"timestamp"`
-	Sequence    wire.Sequence    `json:"sequence"`
-	Key         jsonValue        `json:"key,omitempty"`
-	KeyBase64   *string          `json:"keyBase64,omitempty"`
-	Value       jsonValue        `json:"value,omitempty"`
-	ValueBase64 *string          `json:"valueBase64,omitempty"`
-	Headers     []jsonHeader     `json:"headers,omitempty"`
-	Decoded     *inspect.Decoded `json:"decoded,omitempty"`
+	Offset      wire.Offset          `json:"offset"`
+	Timestamp   wire.Timestamp       `json:"timestamp"`
+	Sequence    wire.Sequence        `json:"sequence"`
+	Key         records.JSONValue    `json:"key,omitempty"`
+	KeyBase64   *string              `json:"keyBase64,omitempty"`
+	Value       records.JSONValue    `json:"value,omitempty"`
+	ValueBase64 *string              `json:"valueBase64,omitempty"`
+	Headers     []records.JSONHeader `json:"headers,omitempty"`
+	Decoded     *inspect.Decoded     `json:"decoded,omitempty"`
 }
 
 func newRecordLine(r *inspect.Record) recordLine {
 	line := recordLine{Offset: r.Offset, Timestamp: r.Timestamp, Sequence: r.Sequence, Decoded: r.Decoded}
 	if r.Decoded == nil {
-		line.Key, line.KeyBase64 = bytesJSON(r.Key)
-		line.Value, line.ValueBase64 = bytesJSON(r.Value)
+		line.Key, line.KeyBase64 = records.BytesJSON(r.Key)
+		line.Value, line.ValueBase64 = records.BytesJSON(r.Value)
 	}
 	for _, h := range r.Headers {
-		header := jsonHeader{Key: string(h.Key)}
-		header.Value, header.ValueBase64 = bytesJSON(h.Value)
+		header := records.JSONHeader{Key: string(h.Key)}
+		header.Value, header.ValueBase64 = records.BytesJSON(h.Value)
 		line.Headers = append(line.Headers, header)
 	}
 	return line

@@ -20,6 +20,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 )
 
 const copyHelp = `Example:
@@ -243,7 +244,7 @@ func (s *session) growingReplicas() (count int, ok bool) {
 
 // add implements [recordSink].
 func (s *copySink) add(r *kgo.Record) {
-	record := &kgo.Record{Topic: s.topic, Partition: anyPartition, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}
+	record := &kgo.Record{Topic: s.topic, Partition: records.AnyPartition, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}
 	if s.keepsPartition {
 		record.Partition = r.Partition
 	}

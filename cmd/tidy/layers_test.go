@@ -87,6 +87,7 @@ var allowedImports = map[string]string{
 	"cluster/operate": `wire metadata metadata/config metadata/control cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota`,
 	"cluster/operate/loadtest": "",
+	"cluster/operate/records":  "cluster/schemas cluster/security/escape",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/settings`,
 	"cluster/schemas":          "",
@@ -100,8 +101,9 @@ var allowedImports = map[string]string{
 
 	"cmd/bench": "storage/vfs cluster/e2e/acked cluster/security/tlskeys",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/admin/dashboards cluster/auth
-		cluster/buildinfo cluster/host/memory cluster/measure cluster/operate cluster/operate/loadtest cluster/schemas
-		cluster/security/escape cluster/security/quota cluster/security/sasl cluster/security/tlskeys`,
+		cluster/buildinfo cluster/host/memory cluster/measure cluster/operate cluster/operate/loadtest
+		cluster/operate/records cluster/schemas cluster/security/escape cluster/security/quota cluster/security/sasl
+		cluster/security/tlskeys`,
 	"cmd/release": "",
 	"cmd/tidy":    "",
 	"cmd/wiregen": "",

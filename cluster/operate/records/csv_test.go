@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"encoding/binary"
@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,16 +15,16 @@ import (
 )
 
 // readCSV returns the keys and values of all records with bars between them, or else the error.
-func readCSV(in io.Reader, o csvOptions) string {
-	r := newRecordReader(in, 1000)
-	r.null = []byte("NULL")
+func readCSV(in io.Reader, o CSVOptions) string {
+	r := NewReader(in, 1000)
+	r.Null = []byte("NULL")
 	var err error
-	if r.csv, err = newCSVRows(r.lines, r.limit, o, r.note); err != nil {
+	if r.csv, err = newCSVRows(r.lines, r.limit, o, r.Note); err != nil {
 		return err.Error()
 	}
 	var got []string
 	for {
-		record, err := r.next()
+		record, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			return strings.Join(got, "|")
 		} else if err != nil {
@@ -37,15 +36,6 @@ func readCSV(in io.Reader, o csvOptions) string {
 			got = append(got, string(record.Value))
 		}
 	}
-}
-
-// asUTF16 returns text as Windows saves it in UTF-16.
-func asUTF16(text string) string {
-	var out []byte
-	for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
-		out = binary.LittleEndian.AppendUint16(out, unit)
-	}
-	return string(out)
 }
 
 // Each row of CSV becomes a JSON object. This holds for the kinds of CSV that spreadsheets write in
@@ -67,7 +57,7 @@ func TestCSVInput(t *testing.T) {
 		{"id,amount\n\"" + strings.Repeat("x", 2000) + "\n", "line 2: the row is longer than 1000 bytes (--max-line-bytes); is a quotation mark missing?"},
 		{"i\x00d\x00", "the first row has NUL bytes; save the input as CSV in UTF-8"},
 	} {
-		result := readCSV(strings.NewReader(c.text), csvOptions{keyColumn: "id", jsonColumns: []string{"amount"}})
+		result := readCSV(strings.NewReader(c.text), CSVOptions{KeyColumn: "id", JSONColumns: []string{"amount"}})
 		if result != c.want {
 			t.Errorf("%.60q gives\n%s\nwant\n%s", c.text, result, c.want)
 		}
@@ -85,13 +75,13 @@ func TestCSVFromAnOpenPipe(t *testing.T) {
 	}
 	results := make(chan result, 1)
 	go func() { // ends at the latest when the test calls in.Close
-		r := newRecordReader(in, 1<<20)
+		r := NewReader(in, 1<<20)
 		var err error
-		if r.csv, err = newCSVRows(r.lines, r.limit, csvOptions{}, r.note); err != nil {
+		if r.csv, err = newCSVRows(r.lines, r.limit, CSVOptions{}, r.Note); err != nil {
 			results <- result{err: err}
 			return
 		}
-		record, err := r.next()
+		record, err := r.Next()
 		results <- result{string(record.Value), err}
 	}()
 	select {
@@ -125,7 +115,7 @@ func TestCSVAsPeopleSaveIt(t *testing.T) {
 		asUTF16("id\tname\r\n1\tAnn\r\n2\tBo\r\n"),
 	} {
 		for _, in := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader(text))} {
-			if got := readCSV(in, csvOptions{}); got != want {
+			if got := readCSV(in, CSVOptions{}); got != want {
 				t.Errorf("%q gives\n%s\nwant\n%s", text, got, want)
 			}
 		}
@@ -158,28 +148,10 @@ func TestCSVSeparatorIsFoundOrRefused(t *testing.T) {
 		{"a,b\n1,\"x\n", "line 2: a quotation mark is not closed"},
 		{"\ufeffa,b\n1,\xfc\n", "not UTF-8"},
 	} {
-		got := readCSV(strings.NewReader(c.text), csvOptions{})
+		got := readCSV(strings.NewReader(c.text), CSVOptions{})
 		if c.want[0] == '{' && got != c.want || !strings.Contains(got, c.want) {
 			t.Errorf("%q gives\n%s\nwant\n%s", c.text, got, c.want)
 		}
-	}
-}
-
-func TestProduceReadsFilesOfSpreadsheetsAndShells(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "t", "--partitions", "1")
-	const ambiguous = "id;price,net\n1;2,50\n"
-	if _, stderr, code := command(ambiguous, "produce", "t", "--input", "csv"); code != 1 {
-		t.Errorf("exit %d, %s; want 1 for an ambiguous separator", code, stderr)
-	}
-	if _, stderr, code := command(ambiguous, "produce", "t", "--input", "csv", "--separator", ";"); code != 0 || !strings.Contains(stderr, "CSV with the separator ';' and the columns id, price,net") {
-		t.Errorf("exit %d, %s; want 0, and a note with the separator", code, stderr)
-	}
-	fails(t, 1, "want one ASCII character", "produce", "t", "--input", "csv", "--separator", ";;")
-	must(t, asUTF16(`{"value":"\u00fc","timestamp":"2023-11-14 22:13:20+0000"}`+"\r\n"+`{"value":"now","timestamp":null}`), "produce", "t", "--input", "json")
-	got := must(t, "", "consume", "t", "--from", "start", "--until", "end", "--format", `%v %T\n`)
-	if !regexp.MustCompile(`^\{"id":"1","price,net":"2,50"\} \d{13}\n\x{fc} 1700000000000\nnow \d{13}\n$`).MatchString(got) {
-		t.Errorf("got\n%swant the row and the two lines with their times", got)
 	}
 }
 
@@ -189,8 +161,7 @@ func FuzzCSV(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		readCSV(strings.NewReader(text), csvOptions{})
-		_, _ = parseOffsets([]byte(text), "g") // only a panic fails
+		readCSV(strings.NewReader(text), CSVOptions{})
 		standard := csv.NewReader(strings.NewReader(text))
 		standard.FieldsPerRecord = -1
 		rows, err := standard.ReadAll()
@@ -209,10 +180,11 @@ func FuzzCSV(f *testing.F) {
 	})
 }
 
-func TestAnEmptyKeyInCSVHasANote(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "t")
-	if _, stderr, code := command("id,v\n1,a\n,b\n,c\n", "produce", "t", "--input", "csv", "--key-column", "id"); code != 0 || strings.Count(stderr, "empty key") != 1 || !strings.Contains(stderr, "line 3") {
-		t.Errorf("exit %d, %s; want one note about the empty key in line 3", code, stderr)
+// asUTF16 returns text as Windows saves it in UTF-16.
+func asUTF16(text string) string {
+	var out []byte
+	for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
+		out = binary.LittleEndian.AppendUint16(out, unit)
 	}
+	return string(out)
 }

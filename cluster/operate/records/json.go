@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"bytes"
@@ -18,50 +18,51 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// jsonRecord is a line of JSON input. 'kraftgo consume --format json' prints such lines.
-type jsonRecord struct {
+// JSONRecord is a line of JSON input. 'kraftgo consume --format json' prints such lines.
+type JSONRecord struct {
 	Topic       string       `json:"topic,omitempty"` // ignored: the command names the topic
 	Partition   *int32       `json:"partition"`
 	Offset      *int64       `json:"offset,omitempty"` // not sent; shows that 'kraftgo consume' printed the line, with Timestamp in ms
-	Timestamp   jsonValue    `json:"timestamp,omitempty"`
-	Key         jsonValue    `json:"key,omitempty"`
+	Timestamp   JSONValue    `json:"timestamp,omitempty"`
+	Key         JSONValue    `json:"key,omitempty"`
 	KeyBase64   *string      `json:"keyBase64,omitempty"`
-	Value       jsonValue    `json:"value,omitempty"`
+	Value       JSONValue    `json:"value,omitempty"`
 	ValueBase64 *string      `json:"valueBase64,omitempty"`
-	Headers     []jsonHeader `json:"headers,omitempty"`
+	Headers     []JSONHeader `json:"headers,omitempty"`
 }
 
-type jsonHeader struct {
+// JSONHeader is a header in a [JSONRecord].
+type JSONHeader struct {
 	Key         string    `json:"key"`
-	Value       jsonValue `json:"value,omitempty"`
+	Value       JSONValue `json:"value,omitempty"`
 	ValueBase64 *string   `json:"valueBase64,omitempty"`
 }
 
-// jsonValue is the text of a JSON value. It is the type of fields that may be in a JSON object
+// JSONValue is the text of a JSON value. It is the type of fields that may be in a JSON object
 // only once. If an object has such a field twice, decoding the object returns an error. For fields
 // of other types, the json package uses the last value without an error.
-type jsonValue []byte
+type JSONValue []byte
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (o *jsonValue) UnmarshalJSON(text []byte) error {
+func (o *JSONValue) UnmarshalJSON(text []byte) error {
 	if *o != nil {
 		return errors.New("the object has a field twice")
 	}
-	*o = append(jsonValue{}, text...)
+	*o = append(JSONValue{}, text...)
 	return nil
 }
 
 // MarshalJSON implements json.Marshaler.
-func (o jsonValue) MarshalJSON() ([]byte, error) { return o, nil }
+func (o JSONValue) MarshalJSON() ([]byte, error) { return o, nil }
 
 // readJSON sets the fields of out from a line. A key, a partition or a timestamp that is not in the
 // line stays as it is in out. If the line has no value, the value of out becomes nil. Headers are
 // added to those in out.
-func (r *recordReader) readJSON(out *kgo.Record, line []byte) error {
+func (r *Reader) readJSON(out *kgo.Record, line []byte) error {
 	if !utf8.Valid(line) { // the json package would replace bytes that are not UTF-8 by U+FFFD
 		return notUTF8(line)
 	}
-	var in jsonRecord
+	var in JSONRecord
 	d := json.NewDecoder(bytes.NewReader(line))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&in); err != nil {
@@ -109,7 +110,7 @@ func (r *recordReader) readJSON(out *kgo.Record, line []byte) error {
 // missing field, and the JSON text of any other value. If the line has the bytes in base64 instead,
 // the parameter coded has this base64 text; otherwise it is nil. The parameter name is the name of
 // the field, for errors.
-func jsonBytes(name string, text jsonValue, coded *string) ([]byte, error) {
+func jsonBytes(name string, text JSONValue, coded *string) ([]byte, error) {
 	if coded != nil {
 		if len(text) > 0 {
 			return nil, fmt.Errorf("%s is there twice, as text and as base64", name)
@@ -139,17 +140,17 @@ func jsonBytes(name string, text jsonValue, coded *string) ([]byte, error) {
 // jsonTime reads a time in milliseconds since 1970, or as in RFC 3339. If isMilliseconds is true, a
 // number is certainly in milliseconds. Otherwise a number that seems to be in another unit is an
 // error.
-func jsonTime(text jsonValue, isMilliseconds bool) (time.Time, error) {
+func jsonTime(text JSONValue, isMilliseconds bool) (time.Time, error) {
 	var ms int64
 	if json.Unmarshal(text, &ms) == nil {
-		if err := checkMilliseconds(ms); err != nil && !isMilliseconds {
+		if err := CheckMilliseconds(ms); err != nil && !isMilliseconds {
 			return time.Time{}, fmt.Errorf("timestamp %w", err)
 		}
 		return time.UnixMilli(ms), nil
 	}
 	var s string
 	if json.Unmarshal(text, &s) == nil {
-		if t, err := parseZonedTime(s); err == nil {
+		if t, err := ParseZonedTime(s); err == nil {
 			return t, nil
 		}
 	}
@@ -214,7 +215,7 @@ func explainRecordError(line []byte, err error) error {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("the object does not end on its line; 'jq -c .' writes each object on one line")
 	case errors.As(err, &kind):
-		return fmt.Errorf("%s is a %s, and is to be %s", cmp.Or(kind.Field, "the line"), kind.Value, jsonKinds[kind.Type.Kind()])
+		return fmt.Errorf("%s is a %s, and is to be %s", cmp.Or(kind.Field, "the line"), kind.Value, JSONKinds[kind.Type.Kind()])
 	}
 	why := strings.TrimPrefix(err.Error(), "json: ")
 	if strings.HasPrefix(why, "unknown field") {
@@ -223,7 +224,7 @@ func explainRecordError(line []byte, err error) error {
 	return errors.New(why)
 }
 
-// jsonKinds are the names that JSON has for the types of Go.
-var jsonKinds = map[reflect.Kind]string{
+// JSONKinds are the names that JSON has for the types of Go.
+var JSONKinds = map[reflect.Kind]string{
 	reflect.Int: "a whole number", reflect.Int32: "a whole number", reflect.Int64: "a whole number", reflect.String: "a string", reflect.Slice: "an array", reflect.Struct: "an object",
 }

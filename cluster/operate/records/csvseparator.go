@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"bytes"
@@ -19,8 +19,8 @@ const (
 	maxSampleRows = 100
 )
 
-// parseSeparator reads the value of --separator.
-func parseSeparator(text string) (byte, error) {
+// ParseSeparator reads the value of --separator.
+func ParseSeparator(text string) (byte, error) {
 	if text == "tab" || text == `\t` {
 		return '\t', nil
 	}

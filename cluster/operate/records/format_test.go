@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"testing"
@@ -19,7 +19,7 @@ func TestRecordFormats(t *testing.T) {
 		{`100%%\t%v\\\r\0`, "100%\tv\\\r\x00"},
 		{"json", `{"topic":"t","partition":3,"offset":7,"timestamp":1234,"key":"k","value":"v","headers":[{"key":"a","value":"1"},{"key":"b","value":null}]}` + "\n"},
 	} {
-		format, err := parseRecordFormat(c.format)
+		format, err := ParseFormat(c.format)
 		if err != nil {
 			t.Errorf("%s: %v", c.format, err)
 		} else if got := string(format(nil, r)); got != c.want {
@@ -27,7 +27,7 @@ func TestRecordFormats(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "plain", "%", "%v\\", "%x", `\q`} {
-		if _, err := parseRecordFormat(text); err == nil {
+		if _, err := ParseFormat(text); err == nil {
 			t.Errorf("%q was accepted as a format, want an error", text)
 		}
 	}

@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"encoding/base64"
@@ -11,14 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// recordFormat appends the text of a record to dst.
-type recordFormat func(dst []byte, r *kgo.Record) []byte
+// Format appends the text of a record to dst.
+type Format func(dst []byte, r *kgo.Record) []byte
 
 // formatSyntax describes the values of --format, for errors.
 const formatSyntax = "raw, json, or a text with %k (key) %v (value) %t (topic) %p (partition) %o (offset) %T (timestamp, ms) %D (date and time) %h (headers) %% and \\n \\t \\r \\0 \\\\"
 
-// parseRecordFormat reads a format as formatSyntax describes it.
-func parseRecordFormat(text string) (recordFormat, error) {
+// ParseFormat reads a format as formatSyntax describes it.
+func ParseFormat(text string) (Format, error) {
 	switch text {
 	case "raw":
 		return func(dst []byte, r *kgo.Record) []byte { return append(append(dst, r.Value...), '\n') }, nil
@@ -28,7 +28,7 @@ func parseRecordFormat(text string) (recordFormat, error) {
 	if !strings.ContainsAny(text, `%\`) {
 		return nil, fmt.Errorf("--format %s: want %s", text, formatSyntax)
 	}
-	var parts []recordFormat
+	var parts []Format
 	literal := ""
 	for i := 0; i < len(text); i++ {
 		if text[i] != '%' && text[i] != '\\' {
@@ -60,13 +60,13 @@ func parseRecordFormat(text string) (recordFormat, error) {
 	}, nil
 }
 
-func literalFormat(text string) recordFormat {
+func literalFormat(text string) Format {
 	return func(dst []byte, _ *kgo.Record) []byte { return append(dst, text...) }
 }
 
 var formatEscapes = map[string]string{"%%": "%", `\n`: "\n", `\t`: "\t", `\r`: "\r", `\0`: "\x00", `\\`: `\`}
 
-var formatFields = map[string]recordFormat{
+var formatFields = map[string]Format{
 	"%k": func(dst []byte, r *kgo.Record) []byte { return append(dst, r.Key...) },
 	"%v": func(dst []byte, r *kgo.Record) []byte { return append(dst, r.Value...) },
 	"%t": func(dst []byte, r *kgo.Record) []byte { return append(dst, r.Topic...) },
@@ -90,12 +90,12 @@ var formatFields = map[string]recordFormat{
 // appendJSON appends a record as one line, from which 'kraftgo produce --input json' reads the same
 // record.
 func appendJSON(dst []byte, r *kgo.Record) []byte {
-	line := jsonRecord{Topic: r.Topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: strconv.AppendInt(nil, r.Timestamp.UnixMilli(), 10)}
-	line.Key, line.KeyBase64 = bytesJSON(r.Key)
-	line.Value, line.ValueBase64 = bytesJSON(r.Value)
+	line := JSONRecord{Topic: r.Topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: strconv.AppendInt(nil, r.Timestamp.UnixMilli(), 10)}
+	line.Key, line.KeyBase64 = BytesJSON(r.Key)
+	line.Value, line.ValueBase64 = BytesJSON(r.Value)
 	for _, h := range r.Headers {
-		header := jsonHeader{Key: h.Key}
-		header.Value, header.ValueBase64 = bytesJSON(h.Value)
+		header := JSONHeader{Key: h.Key}
+		header.Value, header.ValueBase64 = BytesJSON(h.Value)
 		line.Headers = append(line.Headers, header)
 	}
 	text := &strings.Builder{}
@@ -107,11 +107,11 @@ func appendJSON(dst []byte, r *kgo.Record) []byte {
 	return append(dst, text.String()...)
 }
 
-// bytesJSON returns b as JSON: a string, or null if b is nil. If b is not UTF-8, it instead returns
+// BytesJSON returns b as JSON: a string, or null if b is nil. If b is not UTF-8, it instead returns
 // nil, and b in base64.
-func bytesJSON(b []byte) (jsonValue, *string) {
+func BytesJSON(b []byte) (JSONValue, *string) {
 	if b == nil {
-		return jsonValue("null"), nil
+		return JSONValue("null"), nil
 	}
 	if !utf8.Valid(b) {
 		coded := base64.StdEncoding.EncodeToString(b)
@@ -123,5 +123,5 @@ func bytesJSON(b []byte) (jsonValue, *string) {
 	if err := e.Encode(string(b)); err != nil {
 		panic(fmt.Sprintf("text does not encode: %v", err))
 	}
-	return jsonValue(strings.TrimSuffix(text.String(), "\n")), nil
+	return JSONValue(strings.TrimSuffix(text.String(), "\n")), nil
 }

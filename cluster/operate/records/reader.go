@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"bufio"
@@ -10,37 +10,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// anyPartition takes the place of a record's partition if the client is to choose the partition, by
+// AnyPartition takes the place of a record's partition if the client is to choose the partition, by
 // the key if there is one.
-const anyPartition = -1
+const AnyPartition = -1
 
-// recordReader reads records from the lines of an input. A line ends with a line feed, which is not
+// Reader reads records from the lines of an input. A line ends with a line feed, which is not
 // part of the record. The last line needs no line feed.
-type recordReader struct {
-	lines  *bufio.Reader
-	limit  int          // of a line, in bytes
-	line   int64        // the number of the last line that was read; the first is 1
-	isFile bool         // the input is a regular file, and not a pipe or a terminal
-	note   func(string) // prints a note for the user
+type Reader struct {
+	lines *bufio.Reader
+	limit int          // of a line, in bytes
+	line  int64        // the number of the last line that was read; the first is 1
+	Note  func(string) // prints a note for the user
 
 	csv       *csvRows           // reads the lines instead; nil: the input is no CSV
-	json      bool               // lines are JSON objects; false: they are raw
-	crlf      bool               // a CR at the end of a raw line is not part of the record
+	JSON      bool               // lines are JSON objects; false: they are raw
+	CRLF      bool               // a CR at the end of a raw line is not part of the record
 	notedCR   bool               // the note about lines that end with CR LF was printed
-	separator []byte             // between key and value of a raw line; empty: the line is the value alone
-	null      []byte             // a raw value that is equal to this text is sent as null; nil: all raw values are sent as they are
-	key       []byte             // of records without a key of their own
-	headers   []kgo.RecordHeader // of all records; a JSON line may add more
-	partition int32              // of records whose line names none
+	Separator []byte             // between key and value of a raw line; empty: the line is the value alone
+	Null      []byte             // a raw value that is equal to this text is sent as null; nil: all raw values are sent as they are
+	Key       []byte             // of records without a key of their own
+	Headers   []kgo.RecordHeader // of all records; a JSON line may add more
+	Partition int32              // of records whose line names none
 }
 
-// newRecordReader returns a reader of raw lines of up to limit bytes.
-func newRecordReader(in io.Reader, limit int) *recordReader {
-	return &recordReader{lines: bufio.NewReaderSize(in, limit+1), limit: limit, partition: anyPartition, note: func(string) {}}
+// NewReader returns a reader of raw lines of up to limit bytes.
+func NewReader(in io.Reader, limit int) *Reader {
+	return &Reader{lines: bufio.NewReaderSize(in, limit+1), limit: limit, Partition: AnyPartition, Note: func(string) {}}
 }
 
-// skip reads n records and drops them. It is an error if the input has fewer.
-func (r *recordReader) skip(n int64) error {
+// Skip reads n records and drops them. It is an error if the input has fewer.
+func (r *Reader) Skip(n int64) error {
 	next := func() error { _, err := r.nextLine(); return err }
 	if r.csv != nil {
 		next = func() error { _, err := r.csv.read(); return err }
@@ -55,11 +54,11 @@ func (r *recordReader) skip(n int64) error {
 	return nil
 }
 
-// next returns the next record, or io.EOF. The record stays valid when further lines are read.
-func (r *recordReader) next() (*kgo.Record, error) {
-	out := &kgo.Record{Key: r.key, Headers: r.headers[:len(r.headers):len(r.headers)], Partition: r.partition}
+// Next returns the next record, or io.EOF. The record stays valid when further lines are read.
+func (r *Reader) Next() (*kgo.Record, error) {
+	out := &kgo.Record{Key: r.Key, Headers: r.Headers[:len(r.Headers):len(r.Headers)], Partition: r.Partition}
 	if r.csv != nil {
-		if err := r.csv.next(out, r.null); err != nil {
+		if err := r.csv.next(out, r.Null); err != nil {
 			return nil, err
 		}
 		return out, nil
@@ -68,21 +67,21 @@ func (r *recordReader) next() (*kgo.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.json {
+	if r.JSON {
 		if err := r.readJSON(out, line); err != nil {
 			return nil, fmt.Errorf("line %d: %w", r.line, err)
 		}
 		return out, nil
 	}
 	text := append([]byte{}, line...) // the only copy; key and value are parts of it
-	if len(r.separator) > 0 {
-		key, value, ok := bytes.Cut(text, r.separator)
+	if len(r.Separator) > 0 {
+		key, value, ok := bytes.Cut(text, r.Separator)
 		if !ok {
-			return nil, fmt.Errorf("line %d: no key separator %q in it", r.line, r.separator)
+			return nil, fmt.Errorf("line %d: no key separator %q in it", r.line, r.Separator)
 		}
 		out.Key, text = key[:len(key):len(key)], value
 	}
-	if r.null == nil || !bytes.Equal(text, r.null) {
+	if r.Null == nil || !bytes.Equal(text, r.Null) {
 		out.Value = text
 	}
 	return out, nil
@@ -90,7 +89,7 @@ func (r *recordReader) next() (*kgo.Record, error) {
 
 // nextLine returns the next line, without its line feed. It skips blank lines of JSON input. The
 // line is valid until the next call.
-func (r *recordReader) nextLine() ([]byte, error) {
+func (r *Reader) nextLine() ([]byte, error) {
 	for {
 		line, err := r.lines.ReadSlice('\n')
 		if err == nil {
@@ -112,10 +111,10 @@ func (r *recordReader) nextLine() ([]byte, error) {
 				return nil, err
 			}
 		}
-		if !r.json {
+		if !r.JSON {
 			line = r.removeCR(line)
 		}
-		if !r.json || len(bytes.TrimSpace(line)) > 0 {
+		if !r.JSON || len(bytes.TrimSpace(line)) > 0 {
 			return line, nil
 		}
 	}
@@ -123,13 +122,13 @@ func (r *recordReader) nextLine() ([]byte, error) {
 
 // removeByteOrderMark removes the byte-order mark from the first line. Some editors write one, and
 // it would become part of the first record. It is an error if the mark is that of UTF-16.
-func (r *recordReader) removeByteOrderMark(line []byte) ([]byte, error) {
+func (r *Reader) removeByteOrderMark(line []byte) ([]byte, error) {
 	if isUTF16(line) {
 		return nil, errors.New("line 1: the input is UTF-16; save it as UTF-8, or convert it with: iconv -f UTF-16 -t UTF-8")
 	}
 	rest, marked := bytes.CutPrefix(line, byteOrderMark)
-	if marked && !r.json {
-		r.note("the input begins with a byte-order mark, which is left out")
+	if marked && !r.JSON {
+		r.Note("the input begins with a byte-order mark, which is left out")
 	}
 	return rest, nil
 }
@@ -144,14 +143,14 @@ func isUTF16(text []byte) bool {
 
 // removeCR removes the CR at the end of a line if --crlf is set. Otherwise the CR is part of the
 // record, and removeCR prints a note for the first such line.
-func (r *recordReader) removeCR(line []byte) []byte {
+func (r *Reader) removeCR(line []byte) []byte {
 	rest, found := bytes.CutSuffix(line, []byte("\r"))
 	switch {
-	case found && r.crlf:
+	case found && r.CRLF:
 		return rest
 	case found && !r.notedCR:
 		r.notedCR = true
-		r.note(fmt.Sprintf("line %d ends with CR, as lines of Windows do, and the CR is part of the record; with --crlf it is not", r.line))
+		r.Note(fmt.Sprintf("line %d ends with CR, as lines of Windows do, and the CR is part of the record; with --crlf it is not", r.line))
 	}
 	return line
 }

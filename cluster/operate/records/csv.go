@@ -1,6 +1,7 @@
-package main
+package records
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,16 +10,15 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
-// csvOptions are the flags for CSV.
-type csvOptions struct {
-	separator   byte // 0: find it
-	keyColumn   string
-	jsonColumns []string
+// CSVOptions are the flags for CSV.
+type CSVOptions struct {
+	Separator   byte // 0: find it
+	KeyColumn   string
+	JSONColumns []string
 }
 
 // csvRows reads records from CSV. Its first row names the columns. Each further row is a record
@@ -47,8 +47,8 @@ type csvColumn struct {
 const unnamedFirstColumn = "column1"
 
 // newCSVRows reads the first row, which has the names of the columns.
-func newCSVRows(in io.Reader, limit int, o csvOptions, note func(string)) (*csvRows, error) {
-	rows, err := openCSV(newTextReader(in), o.separator, limit)
+func newCSVRows(in io.Reader, limit int, o CSVOptions, note func(string)) (*csvRows, error) {
+	rows, err := openCSV(NewTextReader(in), o.Separator, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -62,12 +62,12 @@ func newCSVRows(in io.Reader, limit int, o csvOptions, note func(string)) (*csvR
 	if err := r.setColumns(header); err != nil {
 		return nil, err
 	}
-	if o.keyColumn != "" {
-		if r.keyColumn, err = r.findColumn(o.keyColumn); err != nil {
+	if o.KeyColumn != "" {
+		if r.keyColumn, err = r.findColumn(o.KeyColumn); err != nil {
 			return nil, err
 		}
 	}
-	for _, name := range o.jsonColumns {
+	for _, name := range o.JSONColumns {
 		i, err := r.findColumn(name)
 		if err != nil {
 			return nil, err
@@ -214,21 +214,37 @@ func (r *csvRows) next(out *kgo.Record, null []byte) error {
 
 // quoteJSON returns a text as a JSON string.
 func quoteJSON(text string) ([]byte, error) {
-	out, notText := bytesJSON([]byte(text))
+	out, notText := BytesJSON([]byte(text))
 	if notText != nil {
 		return nil, errors.New("it is not UTF-8: save the input as UTF-8")
 	}
 	return out, nil
 }
 
-// setCSV makes the reader read CSV, as the flags say.
-func (r *recordReader) setCSV(c *cli.Context) (err error) {
-	o := csvOptions{keyColumn: c.String("key-column"), jsonColumns: repeatedValues(c, "json-column")}
-	if c.IsSet("separator") {
-		if o.separator, err = parseSeparator(c.String("separator")); err != nil {
-			return err
-		}
-	}
-	r.csv, err = newCSVRows(r.lines, r.limit, o, r.note)
+// UseCSV makes the reader read CSV. It reads the first row, which has the names of the columns.
+func (r *Reader) UseCSV(o CSVOptions) (err error) {
+	r.csv, err = newCSVRows(r.lines, r.limit, o, r.Note)
 	return err
 }
+
+// Table reads the rows of a file that a spreadsheet may have saved.
+type Table struct{ rows *csvScanner }
+
+// OpenTable finds the separator of a table in UTF-8.
+func OpenTable(text []byte) (Table, error) {
+	rows, err := openCSV(bytes.NewReader(text), 0, len(text))
+	return Table{rows}, err
+}
+
+// Next returns the fields of the next row that is not empty, without blanks around them, or io.EOF.
+func (t Table) Next() ([]string, error) {
+	row, err := t.rows.filledRow()
+	fields := make([]string, len(row))
+	for i := range row {
+		fields[i] = strings.TrimSpace(row[i].text)
+	}
+	return fields, err
+}
+
+// Line returns the number of the line in which the last row began.
+func (t Table) Line() int { return t.rows.line }

@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"bytes"
@@ -8,15 +8,15 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// newTextReader returns the text of a file without its byte-order mark. It converts UTF-16 with such
+// NewTextReader returns the text of a file without its byte-order mark. It converts UTF-16 with such
 // a mark to UTF-8: Excel saves "Unicode text" so, and Windows PowerShell all that '>' redirects.
 // Other bytes stay as they are, and the caller checks that they are UTF-8.
-func newTextReader(in io.Reader) io.Reader {
+func NewTextReader(in io.Reader) io.Reader {
 	return transform.NewReader(in, &textDecoder{})
 }
 
-// decodeText is newTextReader for a whole file.
-func decodeText(file []byte) []byte {
+// DecodeText is NewTextReader for a whole file.
+func DecodeText(file []byte) []byte {
 	text, _, _ := transform.Bytes(&textDecoder{}, file) // fails only for a source that has not ended
 	return text
 }

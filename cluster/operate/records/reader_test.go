@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"bytes"
@@ -38,9 +38,9 @@ func TestJSONLinesRoundTrip(t *testing.T) {
 		if bytes.Count(line, []byte("\n")) != 1 {
 			t.Fatalf("want one line, got %q", line)
 		}
-		r := newRecordReader(bytes.NewReader(line), 1<<20)
-		r.json = true
-		out, err := r.next()
+		r := NewReader(bytes.NewReader(line), 1<<20)
+		r.JSON = true
+		out, err := r.Next()
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}
@@ -59,12 +59,12 @@ func TestJSONLinesRoundTrip(t *testing.T) {
 // A raw line is split at the first separator. A value that is equal to the text for null becomes
 // null.
 func TestRawLines(t *testing.T) {
-	r := newRecordReader(strings.NewReader("a:1\n:\nb:NULL\r\n\nlong"), 8)
+	r := NewReader(strings.NewReader("a:1\n:\nb:NULL\r\n\nlong"), 8)
 	// Without --crlf, a CR before the line feed is part of the value. So the text for null has a CR
 	// too.
-	r.separator, r.null, r.headers = []byte(":"), []byte("NULL\r"), []kgo.RecordHeader{{Key: "h"}}
+	r.Separator, r.Null, r.Headers = []byte(":"), []byte("NULL\r"), []kgo.RecordHeader{{Key: "h"}}
 	for i, want := range []struct{ key, value string }{{"a", "1"}, {"", ""}, {"b", "<nil>"}} {
-		got, err := r.next()
+		got, err := r.Next()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,14 +76,14 @@ func TestRawLines(t *testing.T) {
 			t.Errorf("line %d: got the key %q, the value %q and %d headers; want %q and 1 header", i+1, got.Key, value, len(got.Headers), want)
 		}
 	}
-	if _, err := r.next(); err == nil || !strings.Contains(err.Error(), "line 4: no key separator") {
+	if _, err := r.Next(); err == nil || !strings.Contains(err.Error(), "line 4: no key separator") {
 		t.Errorf("an empty line: got error %v, want that it has no key separator", err)
 	}
-	r.separator = nil
-	if got, err := r.next(); err != nil || string(got.Value) != "long" {
+	r.Separator = nil
+	if got, err := r.Next(); err != nil || string(got.Value) != "long" {
 		t.Errorf("a last line without a line feed: got %v, %v; want its record", got, err)
 	}
-	if _, err := r.next(); !errors.Is(err, io.EOF) {
+	if _, err := r.Next(); !errors.Is(err, io.EOF) {
 		t.Errorf("at the end: got %v, want io.EOF", err)
 	}
 }
@@ -93,12 +93,12 @@ func TestLineLimit(t *testing.T) {
 	for _, limit := range []int{3, 40, 5000} {
 		fits := strings.Repeat("x", limit)
 		for _, tail := range []string{"", "\n", "\nmore\n"} {
-			r := newRecordReader(strings.NewReader(fits+tail), limit)
-			if got, err := r.next(); err != nil || len(got.Value) != limit {
+			r := NewReader(strings.NewReader(fits+tail), limit)
+			if got, err := r.Next(); err != nil || len(got.Value) != limit {
 				t.Errorf("a line as long as the limit of %d bytes, followed by %q: got error %v, want a record", limit, tail, err)
 			}
-			r = newRecordReader(strings.NewReader(fits+"x"+tail), limit)
-			if _, err := r.next(); err == nil || !strings.Contains(err.Error(), "line 1 is longer") {
+			r = NewReader(strings.NewReader(fits+"x"+tail), limit)
+			if _, err := r.Next(); err == nil || !strings.Contains(err.Error(), "line 1 is longer") {
 				t.Errorf("a line one byte longer than the limit of %d bytes, followed by %q: got %v, want an error", limit, tail, err)
 			}
 		}
@@ -108,12 +108,12 @@ func TestLineLimit(t *testing.T) {
 // A JSON value that is no string is sent as its text. Wrong lines are refused with their number.
 func TestJSONInput(t *testing.T) {
 	read := func(line string) (*kgo.Record, error) {
-		r := newRecordReader(strings.NewReader(line), 1<<20)
-		r.json, r.key = true, []byte("default")
-		return r.next()
+		r := NewReader(strings.NewReader(line), 1<<20)
+		r.JSON, r.Key = true, []byte("default")
+		return r.Next()
 	}
 	got, err := read("\n  \n" + `{"value":{"a": [1]},"timestamp":"1970-01-01T00:00:01Z"}`)
-	if err != nil || string(got.Value) != `{"a": [1]}` || string(got.Key) != "default" || got.Timestamp.UnixMilli() != 1000 || got.Partition != anyPartition {
+	if err != nil || string(got.Value) != `{"a": [1]}` || string(got.Key) != "default" || got.Timestamp.UnixMilli() != 1000 || got.Partition != AnyPartition {
 		t.Errorf("got %+v, %v; want the value as JSON text, the default key and a timestamp of 1000 ms", got, err)
 	}
 	if got, err = read(`{"key":null}`); err != nil || got.Key != nil || got.Value != nil {
@@ -128,12 +128,12 @@ func TestJSONInput(t *testing.T) {
 
 // readAll reads an input to its end, or to the first error. It returns the records as KEY=VALUE,
 // the notes for the user, and the error. The function change sets options of the reader.
-func readAll(input string, change func(*recordReader)) (records, notes []string, err error) {
-	r := newRecordReader(strings.NewReader(input), 1<<20)
-	r.note = func(text string) { notes = append(notes, text) }
+func readAll(input string, change func(*Reader)) (records, notes []string, err error) {
+	r := NewReader(strings.NewReader(input), 1<<20)
+	r.Note = func(text string) { notes = append(notes, text) }
 	change(r)
 	for {
-		record, err := r.next()
+		record, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			return records, notes, nil
 		}
@@ -147,12 +147,12 @@ func readAll(input string, change func(*recordReader)) (records, notes []string,
 // An input that an editor, a program for Windows or another program has saved is read correctly. If
 // that is not possible, the error says why, and what to do.
 func TestNoInputIsMisread(t *testing.T) {
-	raw := func(r *recordReader) { r.separator = []byte(":") }
-	crlf := func(r *recordReader) { r.separator, r.crlf = []byte(":"), true }
-	json := func(r *recordReader) { r.json = true }
+	raw := func(r *Reader) { r.Separator = []byte(":") }
+	crlf := func(r *Reader) { r.Separator, r.CRLF = []byte(":"), true }
+	json := func(r *Reader) { r.JSON = true }
 	for _, c := range []struct {
 		name, input string
-		change      func(*recordReader)
+		change      func(*Reader)
 		records     string
 		text        string // part of the notes and the error; "": there are none
 	}{

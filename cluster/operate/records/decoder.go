@@ -1,0 +1,94 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/schemas"
+)
+
+// Decoder replaces the keys and values of records by their JSON text, as far as a schema
+// registry has their schemas.
+type Decoder struct {
+	decoder  *schemas.Decoder
+	note     func(text string)
+	noted    map[schemas.Reason]bool
+	warnings []*schemas.Error // about the key or value that is being decoded
+	// usesPartitioner says that --partitioner is set, so that the run reads only the partition of
+	// --key. The run computes this partition from the text of --key, but clients compute it from the
+	// bytes of the encoded key. If keys have a schema, the run may thus read the wrong partition, and
+	// decode prints a note about this.
+	usesPartitioner bool
+}
+
+// NewDecoder returns a decoder for a schema registry. It calls note with each note for the user.
+func NewDecoder(o schemas.Options, usesPartitioner bool, note func(text string)) (d *Decoder, err error) {
+	d = &Decoder{note: note, noted: map[schemas.Reason]bool{}, usesPartitioner: usesPartitioner}
+	o.Warn = func(warning *schemas.Error) { d.warnings = append(d.warnings, warning) }
+	d.decoder, err = schemas.NewDecoder(o)
+	return d, err
+}
+
+// Decode replaces the key and the value of a record. What it cannot decode stays as it is. For each
+// kind of reason it prints one note. It returns false if ctx has ended before the record was
+// decoded.
+func (s *Decoder) Decode(ctx context.Context, r *kgo.Record) bool {
+	if s == nil {
+		return true
+	}
+	for _, part := range []struct {
+		name, header string
+		bytes        *[]byte
+	}{{"key", schemas.KeySchemaHeader, &r.Key}, {"value", schemas.ValueSchemaHeader, &r.Value}} {
+		if *part.bytes == nil {
+			continue
+		}
+		in := schemas.Part{Data: *part.bytes, Subject: r.Topic + "-" + part.name}
+		for _, h := range r.Headers {
+			if h.Key == part.header { // the last one counts, as for Confluent's Java client
+				in.SchemaHeader = h.Value
+			}
+		}
+		text, err := s.decoder.DecodePart(ctx, in)
+		s.noteWarnings(r, part.name)
+		var reason *schemas.Error
+		switch {
+		case err == nil:
+			*part.bytes = text
+			if part.name == "key" && s.usesPartitioner {
+				s.noteOnce("key", "keys have a schema, so the partition that --partitioner computes from the text of --key may be the wrong one; leave out --partitioner to find all records with the key")
+			}
+		case !errors.As(err, &reason):
+			return false
+		case part.name == "key" && reason.Reason == schemas.NoSchemaID: // most programs write plain keys
+		default:
+			s.noteOnce(reason.Reason, fmt.Sprintf("%s-%d: the %s at offset %d is printed as it is: %v. Others like it are not reported", r.Topic, r.Partition, part.name, r.Offset, err))
+		}
+	}
+	return true
+}
+
+// noteWarnings prints a note for each new kind of warning about the key or value of a record.
+func (s *Decoder) noteWarnings(r *kgo.Record, part string) {
+	for _, warning := range s.warnings {
+		if s.noted[warning.Reason] {
+			continue
+		}
+		next := ""
+		if warning.Reason == schemas.HiddenBranch {
+			next = "; --union-branches shows it"
+		}
+		s.noteOnce(warning.Reason, fmt.Sprintf("%s-%d: the %s at offset %d: %v%s. Others like it are not reported", r.Topic, r.Partition, part, r.Offset, warning, next))
+	}
+	s.warnings = s.warnings[:0]
+}
+
+func (s *Decoder) noteOnce(reason schemas.Reason, text string) {
+	if !s.noted[reason] {
+		s.noted[reason] = true
+		s.note(text)
+	}
+}
