@@ -18,19 +18,19 @@ import (
 
 // adminProtection returns how the admin listener protects what it serves. The parameter address is
 // that of the listener.
-func (n *Node) adminProtection(address string) (admin.Protection, error) {
-	if n.config.Settings["admin.security.protocol"] != "SASL_SSL" {
+func (s *security) adminProtection(address string) (admin.Protection, error) {
+	if s.config.Settings["admin.security.protocol"] != "SASL_SSL" {
 		if host, _, _ := net.SplitHostPort(address); !isLoopback(host) {
-			n.log.Warn("anyone who can connect to the admin listener can read the metrics of this node; admin.security.protocol=SASL_SSL asks for a login", "address", address)
+			s.log.Warn("anyone who can connect to the admin listener can read the metrics of this node; admin.security.protocol=SASL_SSL asks for a login", "address", address)
 		}
 		return admin.Protection{}, nil
 	}
-	keys, err := tlskeys.NewListenerKeys(tlskeys.ForListener(n.config.Settings, "admin", "SASL_SSL"), n.log.With("listener", "admin"))
+	keys, err := tlskeys.NewListenerKeys(tlskeys.ForListener(s.config.Settings, "admin", "SASL_SSL"), s.log.With("listener", "admin"))
 	if err != nil {
 		return admin.Protection{}, fmt.Errorf("admin.security.protocol: %w", err)
 	}
-	n.watchKeys("admin", keys)
-	mechanism, err := sasl.New(sasl.Plain, func(string) string { return "" }, n.saslSources())
+	s.watchKeys("admin", keys)
+	mechanism, err := sasl.New(sasl.Plain, func(string) string { return "" }, s.saslSources())
 	if err != nil {
 		return admin.Protection{}, fmt.Errorf("admin.security.protocol: %w", err)
 	}
@@ -44,7 +44,7 @@ func (n *Node) adminProtection(address string) (admin.Protection, error) {
 		if err != nil {
 			return err
 		}
-		handlers := n.clients.serving.Load()
+		handlers := s.clients.serving.Load()
 		if handlers == nil {
 			return errors.New("the node is starting, and does not know yet what this user may see: try again in a few seconds")
 		}
@@ -58,6 +58,6 @@ func (n *Node) adminProtection(address string) (admin.Protection, error) {
 	// The result of keys.Config changes when the key files change. So each new connection asks for
 	// it again.
 	encryption.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return keys.Config(), nil }
-	delay, _ := strconv.ParseInt(listenerSetting(n.config.Settings, "admin", "", "connection.failed.authentication.delay.ms"), 10, 64) // the settings were checked before
+	delay, _ := strconv.ParseInt(listenerSetting(s.config.Settings, "admin", "", "connection.failed.authentication.delay.ms"), 10, 64) // the settings were checked before
 	return admin.Protection{TLS: encryption, Authorize: login, FailureDelay: config.Milliseconds(delay)}, nil
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"math"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -23,9 +24,6 @@ type clients struct {
 	handlers  *api.Broker                // set just before the first listener opens; nil until then
 	serving   atomic.Pointer[api.Broker] // the same handlers, set when all listeners are open; nil until then
 	listeners []*listen.Listener
-	// credentials knows which credentials were changed, so that the node can end the sessions that
-	// began with them.
-	credentials credentialChanges
 }
 
 // maxFollowerConnections bounds the connections on which the brokers at one IP address fetch as
@@ -43,22 +41,22 @@ func (n *Node) serve() error {
 	n.clients.handlers.Audit = audit
 	authorizer, err := api.NewAuthorizer(n.clients.handlers.Settings, n.metadata.Image(), n.log, audit)
 	if err != nil {
-		return n.withLastFlags(err)
+		return n.last.withLastFlags(&n.config, err)
 	}
 	n.clients.handlers.Authorizer = authorizer
-	if err := n.rememberStart(true); err != nil {
+	if err := n.last.rememberStart(&n.config, n.dir, n.sockets.endpoints, n.metadata.Image()); err != nil {
 		return err
 	}
-	if n.sockets.authority != nil {
+	if n.security.authority != nil {
 		n.clients.handlers.HasLostProtection = func() bool { return authorizer == nil && n.config.Settings[control.ACLsSetting] == "" }
-		n.run.background.Go(func() { n.restoreProtection(n.clients.handlers.Settings) })
+		n.run.background.Go(func() { n.security.restoreProtection(n.controlPlane.controller, n.clients.handlers.Settings) })
 	}
-	n.listenForClients()
+	n.clients.listenForClients(&n.sockets, n.connections.listener.Streams(rpc.KindFetch), n.settings.atStart.Clients.QueuedMaxBytes, n.run)
 	n.clients.serving.Store(n.clients.handlers)
 	// While serving was nil, endSessions did nothing. Meanwhile some clients may have logged in on
 	// the first listeners, with credentials that were changed since. So their sessions are ended
 	// now.
-	n.endSessions(n.clients.credentials.latest())
+	n.security.endSessions(n.security.credentials.latest())
 	// The listeners are open before the broker is unfenced, because clients find an unfenced broker
 	// in the metadata, and connect to it.
 	if err := n.agent.Load().AwaitUnfencing(n.run.ctx); err != nil {
@@ -69,7 +67,8 @@ func (n *Node) serve() error {
 	if b := image.Broker(self); b != nil && control.Cordoned(image, b) {
 		n.log.Warn("this broker is cordoned, and is given no new replicas, until it is uncordoned ('kraftgo node uncordon')", "broker", self)
 	}
-	n.admin.SetReady(n.checkRestart, n.checkServing, n.newSyncedCheck())
+	ready := readiness{self: self, metadata: n.metadata, quorum: n.quorum, agent: n.agent.Load(), partitions: &n.partitions, handlers: n.clients.handlers}
+	n.admin.SetReady(ready.checkRestart, ready.checkServing, ready.newSyncedCheck())
 	return nil
 }
 
@@ -86,36 +85,35 @@ func (n *Node) newHandlers() *api.Broker {
 		Partitions:    n.partitions.manager, Disk: n.partitions.storage.Set, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions,
 		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now,
 		Sessions: n.clients.sessions, GroupMemory: listen.NewBudget(groupMemory(memory.Limit())), MaxFetchPartitions: maxSessionPartitions(memory.Limit()) / 4,
-		Followers: api.NewFollowers(), LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.sockets.certificates,
+		Followers: api.NewFollowers(), LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.security.certificates,
 	}
 }
 
 // listenForClients serves the sockets for clients, and the connections on which followers fetch.
-func (n *Node) listenForClients() {
-	c, s := &n.clients, &n.settings.atStart.Clients
-	budget := s.QueuedMaxBytes
+func (c *clients) listenForClients(sockets *sockets, followers net.Listener, budget int64, run *runState) {
+	image, log, metrics := c.handlers.Controller.Image, c.handlers.Log, c.handlers.Metrics
 	if budget <= 0 {
 		budget = requestBudget(memory.Limit())
 	}
 	shared := listen.NewBudget(budget)
-	n.run.background.Go(func() { relieveMemory(shared, n.run.ctx.Done()) })
+	run.background.Go(func() { relieveMemory(shared, run.ctx.Done()) })
 	addressLimits := quota.NewConnectionLimits()
 	c.limits.LimitAddresses(func(now time.Time, ip string) (time.Duration, bool) {
-		return addressLimits.Admit(n.metadata.Image(), now, ip)
+		return addressLimits.Admit(image(), now, ip)
 	})
-	for i, socket := range n.sockets.clients {
-		name := n.sockets.endpoints[i].name
+	for i, socket := range sockets.clients {
+		name := sockets.endpoints[i].name
 		if l, ok := socket.(*notReadyListener); ok {
 			socket = l.stopResetting()
 		}
-		c.listeners = append(c.listeners, listen.Serve(socket, c.handlers, n.sockets.endpoints[i].protection.withProtection(listen.Options{
-			Name: name, Limits: &c.requests, Budget: shared, Log: n.log,
-			Limiter: c.limits, ObserveConnection: n.metrics.ConnectionObserver(name), Observer: n.metrics.RequestObserver(),
+		c.listeners = append(c.listeners, listen.Serve(socket, c.handlers, sockets.endpoints[i].protection.withProtection(listen.Options{
+			Name: name, Limits: &c.requests, Budget: shared, Log: log,
+			Limiter: c.limits, ObserveConnection: metrics.ConnectionObserver(name), Observer: metrics.RequestObserver(),
 		})))
 	}
-	n.sockets.clients = nil // the listeners close them
-	c.listeners = append(c.listeners, listen.Serve(n.connections.listener.Streams(rpc.KindFetch), c.handlers, listen.Options{
-		Name: "followers", Log: n.log, Limiter: listen.NewLimiter(listen.Limits{PerIP: maxFollowerConnections}), Limits: &c.requests, Observer: n.metrics.RequestObserver(),
+	sockets.clients = nil // the listeners close them
+	c.listeners = append(c.listeners, listen.Serve(followers, c.handlers, listen.Options{
+		Name: "followers", Log: log, Limiter: listen.NewLimiter(listen.Limits{PerIP: maxFollowerConnections}), Limits: &c.requests, Observer: metrics.RequestObserver(),
 	}))
 }
 

@@ -36,7 +36,7 @@ func (n *Node) connectionOptions() rpc.Options {
 			return id
 		},
 		Secrets: n.connections.secrets, RequiresEncryption: n.connections.encryptionRequired.Load, Check: n.checkNode, Log: n.log, Dial: n.testHooks.dial,
-		OnPeerDisconnected: func(peer rpc.Identity) { n.suspect(peer.Directory) },
+		OnPeerDisconnected: func(peer rpc.Identity) { n.controlPlane.suspect(peer.Directory) },
 	}
 }
 

@@ -44,7 +44,7 @@ func (n *Node) openMetadata() (err error) {
 	if err := n.dir.Write(); err != nil {
 		return err
 	}
-	if err := n.rememberStart(false); err != nil {
+	if err := n.last.rememberStart(&n.config, n.dir, n.sockets.endpoints, nil); err != nil {
 		return err
 	}
 	dir := filepath.Join(n.config.Data, "metadata")
@@ -58,7 +58,7 @@ func (n *Node) openMetadata() (err error) {
 	n.metadata = feed.NewLocalCopy(feed.Options{Fatal: n.run.fail, Listener: func(image *metadata.Image, records []metadata.Record) {
 		absences.Follow(time.Now(), image, records)
 		deletions.Follow(image, records)
-		n.endSessions(n.clients.credentials.follow(image, records))
+		n.security.endSessions(n.security.credentials.follow(image, records))
 		n.controlPlane.changeLog.logChanges(image, records)
 		n.requireEncryption(image)
 		if n.testHooks.applied != nil {
@@ -105,7 +105,7 @@ func (n *Node) openQuorum(dir string, addresses *calls.Addresses) (err error) {
 	}
 	o := quorum.Options{
 		Dir: dir, ID: n.dir.ID, Address: n.sockets.internalAddr, Bootstrap: n.config.Found, Metadata: n.metadata,
-		Streams: raftStreams{n}, Resolve: addresses.Resolve, OnLeadership: n.onLeadership, OnFollowing: n.onFollowing, Fatal: n.run.fail, Logger: n.log,
+		Streams: raftStreams{n}, Resolve: addresses.Resolve, OnLeadership: n.onLeadership, OnFollowing: n.controlPlane.onFollowing, Fatal: n.run.fail, Logger: n.log,
 	}
 	if n.testHooks.tuneQuorum != nil {
 		n.testHooks.tuneQuorum(&o)
@@ -141,7 +141,7 @@ func (n *Node) foundCluster() error {
 	if err := n.quorum.WaitUntilLeader(ctx); err != nil {
 		return err
 	}
-	administrator, err := n.createAdministrator()
+	administrator, err := n.security.createAdministrator()
 	if err != nil {
 		return err
 	}
@@ -184,20 +184,20 @@ func (n *Node) onLeadership(term wire.Term) {
 
 // onFollowing is called when another node has become the controller. The puller then fetches from
 // that node, which has new metadata first.
-func (n *Node) onFollowing() {
+func (c *controlPlane) onFollowing() {
 	select {
-	case <-n.controlPlane.opened:
-		n.controlPlane.puller.Wake()
+	case <-c.opened:
+		c.puller.Wake()
 	default: // the puller has not started
 	}
 }
 
 // suspect is called when the process of another node may have died. If this node is the controller,
 // it then probes that process.
-func (n *Node) suspect(directory wire.UUID) {
+func (c *controlPlane) suspect(directory wire.UUID) {
 	select {
-	case <-n.controlPlane.opened:
-		n.controlPlane.supervisor.ProbeSoon(directory)
+	case <-c.opened:
+		c.supervisor.ProbeSoon(directory)
 	default: // this node is starting, and cannot be the controller yet
 	}
 }

@@ -130,12 +130,12 @@ func loginOf(id listen.Identity) userLogin {
 
 // endSessions ends the sessions of all clients that have used one of the given logins. It does
 // nothing until all listeners are open.
-func (n *Node) endSessions(changed map[userLogin]time.Time) {
-	if len(changed) == 0 || n.clients.serving.Load() == nil {
+func (s *security) endSessions(changed map[userLogin]time.Time) {
+	if len(changed) == 0 || s.clients.serving.Load() == nil {
 		return
 	}
-	for _, l := range n.clients.listeners {
-		configured := n.configuredUsers(l.Name())
+	for _, l := range s.clients.listeners {
+		configured := s.configuredUsers(l.Name())
 		l.EndSessions("its credential was changed or removed", func(id listen.Identity) bool {
 			login := loginOf(id)
 			_, ok := changed[login]
@@ -146,14 +146,14 @@ func (n *Node) endSessions(changed map[userLogin]time.Time) {
 
 // configuredUsers returns the users whose passwords for PLAIN are in the setting sasl.jaas.config
 // of a listener. There, PLAIN does not use the stored credentials of these users.
-func (n *Node) configuredUsers(listener string) map[string]bool {
+func (s *security) configuredUsers(listener string) map[string]bool {
 	var names []string
-	for _, e := range n.sockets.endpoints {
+	for _, e := range s.sockets.endpoints {
 		names = append(names, e.name)
 	}
 	// The settings were checked when the node started. A listener without this setting has no such
 	// users.
-	settings, err := withCanonicalListenerNames(n.config.Settings, names)
+	settings, err := withCanonicalListenerNames(s.config.Settings, names)
 	if err != nil {
 		return nil
 	}

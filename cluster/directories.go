@@ -62,10 +62,10 @@ func (n *Node) openDirectory() (err error) {
 	} else if encrypted {
 		n.connections.encryptionRequired.Store(true)
 	}
-	if err := n.keepOmittedSettings(); err != nil {
+	if err := n.last.keepOmittedSettings(&n.config, n.dir); err != nil {
 		return err
 	}
-	if err := n.openAuthority(); err != nil {
+	if err := n.security.openAuthority(n.dir); err != nil {
 		return err
 	}
 	n.settings = newBrokerSettings(n.dir.Broker, c.Settings)

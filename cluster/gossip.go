@@ -25,7 +25,7 @@ func (n *Node) joinGossip() error {
 			default:
 			}
 		},
-		OnGone:    func(m gossip.Member) { n.suspect(m.Directory) },
+		OnGone:    func(m gossip.Member) { n.controlPlane.suspect(m.Directory) },
 		OnRefused: n.onRefusedByAll,
 		IsRemoved: func(directory wire.UUID) bool { return n.metadata.Image().RemovedBrokerDirectory(directory) != nil },
 	})

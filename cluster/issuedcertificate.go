@@ -35,8 +35,8 @@ func clockLag(now time.Time) time.Duration {
 
 // usesIssuedCertificate reports whether this node issues the certificate that it shows to clients.
 // It does if it is in a secure cluster, and the operator has not given it another certificate.
-func (n *Node) usesIssuedCertificate() bool {
-	return n.sockets.authority != nil && n.config.Settings["ssl.keystore.location"] == filepath.Join(n.config.Data, datadir.NodeCertificateName)
+func (s *security) usesIssuedCertificate() bool {
+	return s.authority != nil && s.config.Settings["ssl.keystore.location"] == filepath.Join(s.config.Data, datadir.NodeCertificateName)
 }
 
 // ownHosts returns the names and addresses by which clients and operators reach this node. The
@@ -65,19 +65,19 @@ func ownHosts(endpoints []endpoint, adminAddress string) []string {
 
 // issueCertificate issues the certificate that this node shows to clients. It does nothing if the
 // node has no authority, or if the operator has given it another certificate.
-func (n *Node) issueCertificate() error {
-	if !n.usesIssuedCertificate() {
+func (s *security) issueCertificate() error {
+	if !s.usesIssuedCertificate() {
 		return nil
 	}
 	now := time.Now()
-	certificate, err := n.sockets.authority.IssueNode("kraftgo node", n.sockets.hosts, certificateLifetime)
+	certificate, err := s.authority.IssueNode("kraftgo node", s.hosts, certificateLifetime)
 	if err != nil {
 		return fmt.Errorf("issue the node's certificate: %w", err)
 	}
-	if err := vfs.WritePrivateFile(n.config.Settings["ssl.keystore.location"], certificate.PEM()); err != nil {
+	if err := vfs.WritePrivateFile(s.config.Settings["ssl.keystore.location"], certificate.PEM()); err != nil {
 		return fmt.Errorf("write the node's certificate: %w", err)
 	}
-	n.sockets.issuedAt = now
+	s.issuedAt = now
 	return nil
 }
 
@@ -90,22 +90,22 @@ func isRenewalDue(issuedAt, now time.Time) bool {
 
 // renewCertificate issues a new certificate whenever that is due. It returns when the node stops.
 // The listeners notice that the file has changed.
-func (n *Node) renewCertificate() {
-	if !n.usesIssuedCertificate() {
+func (s *security) renewCertificate() {
+	if !s.usesIssuedCertificate() {
 		return
 	}
 	for pause := certificateCheckInterval; ; {
 		select {
 		case <-time.After(pause):
-		case <-n.run.ctx.Done():
+		case <-s.run.ctx.Done():
 			return
 		}
 		pause = certificateCheckInterval
-		if !isRenewalDue(n.sockets.issuedAt, time.Now()) {
+		if !isRenewalDue(s.issuedAt, time.Now()) {
 			continue
 		}
-		if err := n.issueCertificate(); err != nil {
-			n.log.Error("could not renew the certificate that clients see; trying again in an hour", "expires", n.sockets.issuedAt.Add(certificateLifetime), "error", err)
+		if err := s.issueCertificate(); err != nil {
+			s.log.Error("could not renew the certificate that clients see; trying again in an hour", "expires", s.issuedAt.Add(certificateLifetime), "error", err)
 			pause = certificateRetry
 		}
 	}

@@ -36,7 +36,7 @@ func TestTheAdminListenerAcceptsTheNodesNames(t *testing.T) {
 	}
 	defer n.Stop(context.Background())
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(n.sockets.authority.CertificatePEM())
+	roots.AppendCertsFromPEM(n.security.authority.CertificatePEM())
 	for _, c := range []struct {
 		serverName, host string
 		want             int

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
@@ -38,19 +39,18 @@ type lastStart struct {
 }
 
 // keepOmittedSettings adds the protective settings of the last start that this start omits.
-func (n *Node) keepOmittedSettings() (err error) {
-	c := &n.config
+func (l *lastStart) keepOmittedSettings(c *Config, dir *datadir.Dir) (err error) {
 	if c.Found || c.Join {
 		return nil
 	}
-	if n.last.LastStart, err = n.dir.LastStart(); err != nil {
+	if l.LastStart, err = dir.LastStart(); err != nil {
 		return err
 	}
-	if _, err := CheckSettings(n.last.Settings); err != nil {
+	if _, err := CheckSettings(l.Settings); err != nil {
 		return fmt.Errorf("the settings of the last start, in laststart.json of %s: %w. Remove the file, and start the node with all its settings", c.Data, err)
 	}
-	n.last.written = n.last.LastStart
-	kept := omittedSettings(n.last.LastStart, c.Settings)
+	l.written = l.LastStart
+	kept := omittedSettings(l.LastStart, c.Settings)
 	authority, err := datadir.Authority(c.Data)
 	if err != nil {
 		return err
@@ -59,15 +59,15 @@ func (n *Node) keepOmittedSettings() (err error) {
 	if authority != nil {
 		anyway = secureSettings(c.Settings, c.Data)
 	}
-	if n.last.IsSecure {
+	if l.IsSecure {
 		anyway[control.ACLsSetting] = "enforced"
 	}
 	for _, name := range slices.Sorted(maps.Keys(kept)) {
 		if anyway[name] == kept[name] {
 			continue
 		}
-		n.last.kept = append(n.last.kept, name)
-		n.log.Warn("this start omits a setting that protected the node at its last start, so the value stays; to change it on purpose, give it with --set", "setting", name, "value", kept[name])
+		l.kept = append(l.kept, name)
+		c.Log.Warn("this start omits a setting that protected the node at its last start, so the value stays; to change it on purpose, give it with --set", "setting", name, "value", kept[name])
 	}
 	maps.Copy(c.Settings, kept)
 	return nil
@@ -226,40 +226,40 @@ func nameAddresses(text, name string) string {
 }
 
 // rememberStart writes the protective settings of this start into the data directory, if they have
-// changed. It is called before they take effect, and again when the start has succeeded. Only then
-// are the flags replaced, so that an error can name those that worked.
-func (n *Node) rememberStart(hasSucceeded bool) error {
-	s := datadir.LastStart{Settings: map[string]string{}, Flags: n.last.Flags, IsSecure: n.last.IsSecure}
-	for name, value := range n.config.Settings {
+// changed. It is called before they take effect, with m nil, and again when the start has
+// succeeded. Only then are the flags replaced, so that an error can name those that worked.
+func (l *lastStart) rememberStart(c *Config, dir *datadir.Dir, endpoints []endpoint, m *metadata.Image) error {
+	s := datadir.LastStart{Settings: map[string]string{}, Flags: l.Flags, IsSecure: l.IsSecure}
+	for name, value := range c.Settings {
 		if isRestrictive(name, value) || slices.ContainsFunc(config.Protectives, func(p config.Protective) bool { return p.CanBeSafer() && slices.Contains(p.Names, name) }) {
 			s.Settings[name] = value
 		}
 	}
-	for _, e := range n.sockets.endpoints {
-		_, port, _ := net.SplitHostPort(n.dir.Addresses["client."+e.name]) // it is bound
+	for _, e := range endpoints {
+		_, port, _ := net.SplitHostPort(dir.Addresses["client."+e.name]) // it is bound
 		s.Listeners = append(s.Listeners, datadir.LastListener{Name: e.name, Protocol: e.protocol, Port: port})
 	}
-	if hasSucceeded {
+	if m != nil {
 		// A start that keeps settings has omitted flags, so those of the start before are the full ones.
-		if len(n.last.kept) == 0 || n.config.Flags != "" {
-			s.Flags = n.config.Flags
+		if len(l.kept) == 0 || c.Flags != "" {
+			s.Flags = c.Flags
 		}
 		// The node goes on enforcing ACLs if the cluster loses this setting; see restoreProtection.
-		if acls, ok := control.Founded(n.metadata.Image(), control.ACLsSetting); ok && cmp.Or(n.config.Settings[control.ACLsSetting], acls) == acls {
+		if acls, ok := control.Founded(m, control.ACLsSetting); ok && cmp.Or(c.Settings[control.ACLsSetting], acls) == acls {
 			s.Settings[control.ACLsSetting], s.IsSecure = acls, true
 		}
 	}
-	if reflect.DeepEqual(s, n.last.written) {
+	if reflect.DeepEqual(s, l.written) {
 		return nil
 	}
-	n.last.written = s
-	return n.dir.KeepStart(s)
+	l.written = s
+	return dir.KeepStart(s)
 }
 
 // withLastFlags adds the flags of the last start to an error about the settings of this one.
-func (n *Node) withLastFlags(err error) error {
-	if err == nil || n.last.Flags == "" || n.last.Flags == n.config.Flags {
+func (l *lastStart) withLastFlags(c *Config, err error) error {
+	if err == nil || l.Flags == "" || l.Flags == c.Flags {
 		return err
 	}
-	return fmt.Errorf("%w. The last start had %s: give that again, unless you mean to change it", err, n.last.Flags)
+	return fmt.Errorf("%w. The last start had %s: give that again, unless you mean to change it", err, l.Flags)
 }

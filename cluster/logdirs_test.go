@@ -143,7 +143,7 @@ func TestADirectoryIsWatchedOnce(t *testing.T) {
 	t.Parallel()
 	second := filepath.Join(t.TempDir(), "second")
 	n := startNodesWithHooks(t, []testHooks{{settings: map[string]string{"log.dirs": second}}})[0]
-	o, err := n.directoryOptions(n.partitions.storage.Dir())
+	o, err := n.partitions.directories.directoryOptions(n.partitions.storage.Dir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,14 +151,14 @@ func TestADirectoryIsWatchedOnce(t *testing.T) {
 		t.Error("each attempt to open a directory gets a new file system to watch, want one for all")
 	}
 	// This node is still starting: it has no storage and no placement.
-	(&Node{log: n.log}).onOtherDiskHang(second, time.Second)
+	(&logDirectories{log: n.log, partitions: &partitions{}}).onOtherDiskHang(second, time.Second)
 }
 
 // If a directory was missing when the node began to start, it is not opened before its replicas
 // were reported as missing. This is necessary because the registration of the node could not report
 // whether these replicas have lost records.
 func TestADirectoryIsNotOpenedWhileTheNodeStarts(t *testing.T) {
-	if err := (&Node{}).onDirectoryOffline(t.Context(), nil); err == nil {
+	if err := (&logDirectories{partitions: &partitions{}}).onDirectoryOffline(t.Context(), nil); err == nil {
 		t.Error("onDirectoryOffline returned nil, which allows to open the directory; want an error")
 	}
 }

@@ -35,12 +35,13 @@ type Node struct {
 	live      liveSettings
 	run       *runState
 
-	seeds   seeds
-	dir     *datadir.Dir
-	last    lastStart
-	sockets sockets
-	metrics *metrics.Metrics
-	admin   *admin.Server
+	seeds    seeds
+	dir      *datadir.Dir
+	last     lastStart
+	sockets  sockets
+	security security
+	metrics  *metrics.Metrics
+	admin    *admin.Server
 
 	metadata     *feed.LocalCopy
 	quorum       *quorum.Quorum
@@ -116,6 +117,10 @@ func startWithHooks(ctx context.Context, c Config, hooks testHooks) (*Node, erro
 // newNode returns a node that has opened nothing yet.
 func newNode(c Config, hooks testHooks) *Node {
 	n := &Node{config: c, log: c.Log, testHooks: hooks, run: newRunState(c.Log)}
+	n.security = security{
+		config: &n.config, settings: &n.settings, log: n.log, run: n.run, sockets: &n.sockets, clients: &n.clients,
+		image: func() *metadata.Image { return n.metadata.Image() },
+	}
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
 	n.clients.limits = listen.NewLimiter(listen.Limits{})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -21,13 +20,12 @@ import (
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/storage/disk"
-	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // partitions has the replicas of this broker, and the disk with their logs.
 type partitions struct {
+	directories    *logDirectories
 	storage        *replica.Storage
 	manager        *replica.Manager
 	placement      atomic.Pointer[placement.Placement] // nil: the partitions are not open yet
@@ -69,7 +67,11 @@ func (n *Node) openStorage() error {
 		return fmt.Errorf("make the log directory: %w", err)
 	}
 	n.partitions.stopWatching = make(chan struct{})
-	o, err := n.directoryOptions(dir)
+	n.partitions.directories = &logDirectories{
+		config: &n.config, settings: &n.settings, log: n.log, run: n.run, dir: n.dir, metadata: n.metadata, metrics: n.metrics, connections: &n.connections,
+		agent: &n.agent, partitions: &n.partitions, coordinators: &n.coordinators, onDiskHang: n.onDiskHang, tuneDisk: n.testHooks.tuneDisk,
+	}
+	o, err := n.partitions.directories.directoryOptions(dir)
 	if err != nil {
 		return err
 	}
@@ -96,63 +98,6 @@ func (n *Node) openStorage() error {
 	return nil
 }
 
-// topicName returns the name of a topic, or "" if the metadata does not have it.
-func (n *Node) topicName(id wire.TopicID) string {
-	if t := n.metadata.Image().TopicByID(id); t != nil {
-		return t.Name
-	}
-	return ""
-}
-
-// allInSync reports whether all replicas of a partition are in sync. It returns false while this
-// broker has no session with the controller, because its metadata may be outdated then.
-func (n *Node) allInSync(id wire.TopicIDPartition) bool {
-	if agent := n.agent.Load(); agent == nil || !agent.Alive() {
-		return false
-	}
-	t := n.metadata.Image().TopicByID(id.Topic)
-	if t == nil || int(id.Partition) >= len(t.Partitions) {
-		return false
-	}
-	p := &t.Partitions[id.Partition]
-	return len(p.ISR) == len(p.Replicas)
-}
-
-// diskOptions returns the options of the log directory dir that are the same for all log
-// directories. Some options of the first log directory differ from those of the others: the callers
-// of diskOptions add them. The parameter directories is the number of log directories that the node
-// has.
-func (n *Node) diskOptions(dir string, directories int) disk.Options {
-	return disk.Options{
-		Dir: dir, FS: vfs.OS,
-		LogOptions: func(r disk.Replica) storage.Options {
-			return placement.TopicSettings(n.settings.Settings, n.metadata.Image(), r.Topic).Log
-		},
-		CopyRecords: n.copyRecords, OnDamage: n.logDamage, AllInSync: n.allInSync,
-		OnUncleanable: func(id wire.TopicIDPartition, err error) {
-			n.log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has room, after damage in the log was repaired, and every ten minutes", "topic", n.topicName(id.Topic), "partition", id.Partition, "error", err)
-		},
-		BeforeClean: func(id wire.TopicIDPartition) (wire.Offset, error) {
-			if m := n.partitions.opened(); m != nil {
-				if p := m.Partition(id); p != nil {
-					p.AdvanceRemoval()
-				}
-			}
-			if c := n.coordinators.coordinatorOf(n.topicName(id.Topic)); c != nil {
-				return c.BeforeClean(id)
-			}
-			return math.MaxInt64, nil
-		},
-		OnSetAside: func(dir, keptAs string, reason error) {
-			n.log.Warn("a directory that does not belong to this broker had the name of a new replica: it was renamed", "directory", dir, "kept_as", keptAs, "reason", reason)
-		},
-		CheckpointInterval: n.settings.atStart.Storage.CheckpointInterval,
-		RetentionInterval:  n.settings.atStart.Storage.RetentionCheckInterval,
-		WALBytes:           n.settings.atStart.Storage.WALBytes,
-		OpenFiles:          logFileLimit(directories),
-	}
-}
-
 // openPartitions opens the partitions that the metadata assigns to this broker. It also opens the
 // coordinator of groups, which stores its state in some of them.
 func (n *Node) openPartitions() error {
@@ -162,7 +107,7 @@ func (n *Node) openPartitions() error {
 		return err
 	}
 	p := placement.New(placement.Options{
-		Broker: n.dir.Broker, Settings: n.settings.Settings, Image: n.metadata.Image, Disk: n.partitions.storage.Set, Partitions: manager, ReportOffline: n.reportMissing,
+		Broker: n.dir.Broker, Settings: n.settings.Settings, Image: n.metadata.Image, Disk: n.partitions.storage.Set, Partitions: manager, ReportOffline: n.partitions.directories.reportMissing,
 		KeepUnknown: n.dir.SetAside, AfterDiscard: n.dir.ConfirmHistory, OnTopicsDeleted: n.coordinators.groups.TopicsDeleted,
 		OnSettings: n.applySettings,
 		Fail:       n.run.fail, Log: n.log,
@@ -229,7 +174,7 @@ func (n *Node) watchPartitions(p *placement.Placement) {
 	n.metrics.AddTransactionMetrics(n.coordinators.transactions.Stats, n.partitions.manager, n.lateTransactionAge)
 	n.metrics.AddLagMetrics(n.newLagMonitor().Lags)
 	n.metrics.AddScrubberMetrics(n.partitions.storage.Set)
-	n.metrics.AddDiskMetrics(n.partitions.storage.Set, func() int { count, _ := n.storageFaults(); return count })
+	n.metrics.AddDiskMetrics(n.partitions.storage.Set, func() int { count, _ := n.partitions.storageFaults(n.clients.serving.Load()); return count })
 	n.metrics.AddControllerMetric(func() bool {
 		status, err := n.quorum.Status()
 		return err == nil && status.SelfLeads

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
@@ -19,17 +20,17 @@ const protectionCheckInterval = time.Second
 
 // hasLostProtection reports whether the cluster was founded as a secure one, and its metadata does
 // not make nodes enforce ACLs any more.
-func (n *Node) hasLostProtection() bool {
-	return n.sockets.authority != nil && len(control.Protect(n.metadata.Image(), foundedSuperUsers)) > 0
+func (s *security) hasLostProtection() bool {
+	return s.authority != nil && len(control.Protect(s.image(), foundedSuperUsers)) > 0
 }
 
 // restoreProtection puts the lost settings back when this node is the controller, if the node
 // itself enforces ACLs. Otherwise it only warns, since the clients of the cluster may have no ACLs
 // by now. It returns when the node stops.
-func (n *Node) restoreProtection(s control.Settings) {
-	if !api.EnforcesACLs(s) {
-		if n.hasLostProtection() {
-			n.log.Warn("this cluster was founded with --secure, but a config request has removed cluster.acls: every client that logs in may do everything. " +
+func (s *security) restoreProtection(controller *lifecycle.Controller, settings control.Settings) {
+	if !api.EnforcesACLs(settings) {
+		if s.hasLostProtection() {
+			s.log.Warn("this cluster was founded with --secure, but a config request has removed cluster.acls: every client that logs in may do everything. " +
 				"Grant the users their rights, and then restart each node once with --set cluster.acls=enforced")
 		}
 		return
@@ -37,15 +38,15 @@ func (n *Node) restoreProtection(s control.Settings) {
 	tick := time.NewTicker(protectionCheckInterval)
 	defer tick.Stop()
 	for {
-		if n.controlPlane.controller.IsActive() && n.hasLostProtection() {
-			err := n.controlPlane.controller.Change(n.run.ctx, func(m *metadata.Image) []metadata.Record { return control.Protect(m, foundedSuperUsers) })
+		if controller.IsActive() && s.hasLostProtection() {
+			err := controller.Change(s.run.ctx, func(m *metadata.Image) []metadata.Record { return control.Protect(m, foundedSuperUsers) })
 			if err == nil {
-				n.log.Warn("a config request had removed the settings that make the nodes of this secure cluster enforce ACLs, and they are restored; restart the nodes that have started since")
+				s.log.Warn("a config request had removed the settings that make the nodes of this secure cluster enforce ACLs, and they are restored; restart the nodes that have started since")
 			}
 		}
 		select {
 		case <-tick.C:
-		case <-n.run.ctx.Done():
+		case <-s.run.ctx.Done():
 			return
 		}
 	}

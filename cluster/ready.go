@@ -6,24 +6,38 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/feed"
+	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/wire"
 )
+
+// readiness answers the checks of the admin listener.
+type readiness struct {
+	self       wire.BrokerID
+	metadata   *feed.LocalCopy
+	quorum     *quorum.Quorum
+	agent      *lifecycle.Agent
+	partitions *partitions
+	handlers   *api.Broker
+}
 
 // checkRestart returns an error while a rolling restart must wait, and nil when the next broker may
 // be stopped. It checks the partitions of the whole cluster, and not only those of this broker. So
 // an operator may ask any broker that serves.
-func (n *Node) checkRestart() error {
-	if err := n.checkServing(); err != nil {
+func (r *readiness) checkRestart() error {
+	if err := r.checkServing(); err != nil {
 		return err
 	}
-	m, self := n.metadata.Image(), n.dir.Broker
+	m, self := r.metadata.Image(), r.self
 	// If this broker is a voter and was down for some time, its metadata is up to date soon after
 	// its start, because the broker also fetches metadata from another broker. But its raft log may
 	// still be behind, because the raft leader sends the log to this voter with pauses of up to ten
 	// seconds. In these pauses the leader still sends heartbeats. So ReceivesLog, which needs one
 	// message in two seconds, returns true for every voter that the leader can reach.
-	if last := n.quorum.LastIndex(); last < m.Index() && n.quorum.ReceivesLog(2*time.Second) {
+	if last := r.quorum.LastIndex(); last < m.Index() && r.quorum.ReceivesLog(2*time.Second) {
 		return fmt.Errorf("broker %d is a voter, and its raft log is still behind: it ends at index %d, and the metadata at index %d", self, last, m.Index())
 	}
 	return checkReplicas(m)
@@ -31,18 +45,18 @@ func (n *Node) checkRestart() error {
 
 // checkServing returns an error while clients cannot use this broker. It does not check the other
 // brokers.
-func (n *Node) checkServing() error {
-	if err := n.partitions.storage.Err(); err != nil {
+func (r *readiness) checkServing() error {
+	if err := r.partitions.storage.Err(); err != nil {
 		return err
 	}
-	self := n.dir.Broker
-	if !n.agent.Load().Alive() {
+	self := r.self
+	if !r.agent.Alive() {
 		return fmt.Errorf("broker %d has no session with the controller", self)
 	}
-	if b := n.metadata.Image().Broker(self); b == nil || b.Fenced {
+	if b := r.metadata.Image().Broker(self); b == nil || b.Fenced {
 		return fmt.Errorf("broker %d is fenced", self)
 	}
-	if count, first := n.storageFaults(); count > 0 {
+	if count, first := r.partitions.storageFaults(r.handlers); count > 0 {
 		return fmt.Errorf("%d partitions on broker %d cannot be written or read; the first is %w", count, self, first)
 	}
 	return nil
@@ -51,14 +65,14 @@ func (n *Node) checkServing() error {
 // newSyncedCheck returns a check that is checkServing, but also fails until the replicas of this
 // broker have been in sync once. A supervisor that waits for it stops the next node only when this
 // one has caught up, and still sends clients to a broker that falls behind later.
-func (n *Node) newSyncedCheck() func() error {
+func (r *readiness) newSyncedCheck() func() error {
 	var hasCaughtUp atomic.Bool
 	return func() error {
-		if err := n.checkServing(); err != nil || hasCaughtUp.Load() {
+		if err := r.checkServing(); err != nil || hasCaughtUp.Load() {
 			return err
 		}
-		if count := countBehind(n.metadata.Image(), n.dir.Broker); count > 0 {
-			return fmt.Errorf("%d replicas on broker %d have not caught up since its start", count, n.dir.Broker)
+		if count := countBehind(r.metadata.Image(), r.self); count > 0 {
+			return fmt.Errorf("%d replicas on broker %d have not caught up since its start", count, r.self)
 		}
 		hasCaughtUp.Store(true)
 		return nil
@@ -80,12 +94,11 @@ func countBehind(m *metadata.Image, id wire.BrokerID) (count int) {
 
 // storageFaults returns how many partitions on this broker have a log that cannot be written or
 // read. It also returns the error of the first of them.
-func (n *Node) storageFaults() (count int, first error) {
-	b := n.clients.serving.Load()
-	if b == nil || n.partitions.manager == nil {
+func (p *partitions) storageFaults(b *api.Broker) (count int, first error) {
+	if b == nil || p.manager == nil {
 		return 0, nil
 	}
-	return b.Faults.CountStorageFaults(n.partitions.manager.All())
+	return b.Faults.CountStorageFaults(p.manager.All())
 }
 
 // checkReplicas returns an error if, according to the metadata, partitions lack replicas in sync,

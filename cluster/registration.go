@@ -48,10 +48,11 @@ func (n *Node) register() error {
 		return err
 	}
 	if n.HasSecret() {
-		n.run.background.Go(n.replaceSecrets)
+		r := secretReplacer{config: &n.config, log: n.log, run: n.run, dir: n.dir, metadata: n.metadata, connections: &n.connections, gossip: n.gossip.Load()}
+		n.run.background.Go(r.replaceSecrets)
 	}
-	if n.sockets.authority != nil {
-		n.run.background.Go(n.renewCertificate)
+	if n.security.authority != nil {
+		n.run.background.Go(n.security.renewCertificate)
 	}
 	if err := n.gossip.Load().Update(n.setMemberFields); err != nil {
 		return err

@@ -17,8 +17,8 @@ import (
 // copyRecords implements [disk.Options.CopyRecords]. It copies the records from another broker
 // whose replica is in sync. It tries the leader first, and then the others. It reports that the
 // records were deleted only if all of them have said so.
-func (n *Node) copyRecords(ctx context.Context, key wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
-	m := n.metadata.Image()
+func (d *logDirectories) copyRecords(ctx context.Context, key wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
+	m := d.metadata.Image()
 	t := m.TopicByID(key.Topic)
 	if t == nil || int(key.Partition) >= len(t.Partitions) {
 		return storage.Copied{}, disk.ErrNoCopy
@@ -27,7 +27,7 @@ func (n *Node) copyRecords(ctx context.Context, key wire.TopicIDPartition, q sto
 		return storage.Copied{}, &metadata.LevelTooLowError{Needs: metadata.LevelOfRepairs, Finalized: m.Level()}
 	}
 	p := &t.Partitions[key.Partition]
-	others := slices.DeleteFunc(slices.Clone(p.ISR), func(id wire.BrokerID) bool { return id == n.dir.Broker })
+	others := slices.DeleteFunc(slices.Clone(p.ISR), func(id wire.BrokerID) bool { return id == d.dir.Broker })
 	if i := slices.Index(others, p.Leader); i > 0 {
 		others[0], others[i] = others[i], others[0]
 	}
@@ -38,7 +38,7 @@ func (n *Node) copyRecords(ctx context.Context, key wire.TopicIDPartition, q sto
 		if b == nil {
 			continue
 		}
-		c, err := n.connections.client.CopyRecords(ctx, b, key, q)
+		c, err := d.connections.client.CopyRecords(ctx, b, key, q)
 		if err == nil && c.Source != nil && c.Source.Start > q.From {
 			deleted, err = append(deleted, c), fmt.Errorf("broker %d has deleted the records below offset %d", id, c.Source.Start)
 		}
@@ -57,13 +57,13 @@ func (n *Node) copyRecords(ctx context.Context, key wire.TopicIDPartition, q sto
 }
 
 // logDamage implements [disk.Options.OnDamage].
-func (n *Node) logDamage(key wire.TopicIDPartition, d disk.Damage) {
-	attributes := []any{"topic", n.topicName(key.Topic), "partition", key.Partition, "from_offset", d.From, "to_offset", d.To, "damage", d.Err}
-	if d.IsRepaired {
-		n.log.Warn("damaged records were replaced by those of another replica; check the disk if this happens again", attributes...)
+func (d *logDirectories) logDamage(key wire.TopicIDPartition, damage disk.Damage) {
+	attributes := []any{"topic", d.topicName(key.Topic), "partition", key.Partition, "from_offset", damage.From, "to_offset", damage.To, "damage", damage.Err}
+	if damage.IsRepaired {
+		d.log.Warn("damaged records were replaced by those of another replica; check the disk if this happens again", attributes...)
 		return
 	}
-	n.log.Error("damaged records could not be replaced by those of another replica; 'kraftgo cluster health' names the next step", append(attributes, "error", d.RepairError)...)
+	d.log.Error("damaged records could not be replaced by those of another replica; 'kraftgo cluster health' names the next step", append(attributes, "error", damage.RepairError)...)
 }
 
 // reportBadRecords is called when a partition leader has sent damaged records in the response to a

@@ -4,14 +4,17 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/feed"
 )
 
 // The secret of a cluster can be replaced by a new one while the cluster runs. To do this, the
@@ -27,33 +30,44 @@ const (
 	secretLogInterval = time.Minute
 )
 
+// secretReplacer takes this node through the replacement of the cluster's secret.
+type secretReplacer struct {
+	config      *Config
+	log         *slog.Logger
+	run         *runState
+	dir         *datadir.Dir
+	metadata    *feed.LocalCopy
+	connections *connections
+	gossip      *gossip.Gossip
+}
+
 // replaceSecrets notices when the operator gives the cluster a new secret, and takes this node's
 // steps to replace the old one. It returns when the node stops.
-func (n *Node) replaceSecrets() {
+func (r *secretReplacer) replaceSecrets() {
 	tick := time.NewTicker(secretInterval)
 	defer tick.Stop()
 	var lastFault string // what readNewSecret has last returned; "": no error
 	var waitLogged time.Time
 	for {
-		if n.connections.encryptionRequired.Load() {
+		if r.connections.encryptionRequired.Load() {
 			text := ""
-			if err := n.readNewSecret(); err != nil {
+			if err := r.readNewSecret(); err != nil {
 				text = err.Error()
 			}
 			if text != "" && text != lastFault {
-				n.log.Warn("could not check whether the cluster has a new secret; this node goes on with the secret that it has", "error", text)
+				r.log.Warn("could not check whether the cluster has a new secret; this node goes on with the secret that it has", "error", text)
 			}
 			lastFault = text
-			if len(n.connections.secrets.All()) > 1 {
-				if err := n.continueReplacement(); err != nil && time.Since(waitLogged) > secretLogInterval {
-					n.log.Info("the cluster has a new secret, and still accepts the former one", "reason", err)
+			if len(r.connections.secrets.All()) > 1 {
+				if err := r.continueReplacement(); err != nil && time.Since(waitLogged) > secretLogInterval {
+					r.log.Info("the cluster has a new secret, and still accepts the former one", "reason", err)
 					waitLogged = time.Now()
 				}
 			}
 		}
 		select {
 		case <-tick.C:
-		case <-n.run.ctx.Done():
+		case <-r.run.ctx.Done():
 			return
 		}
 	}
@@ -61,53 +75,53 @@ func (n *Node) replaceSecrets() {
 
 // readNewSecret reads the file with the secret. If it has a new secret, the node accepts this one
 // too from now on.
-func (n *Node) readNewSecret() error {
-	name := n.config.Settings["cluster.secret.file"]
+func (r *secretReplacer) readNewSecret() error {
+	name := r.config.Settings["cluster.secret.file"]
 	// The secret may have come from a pipe, which can be read only once.
 	if info, err := os.Stat(name); name == "" || err == nil && !info.Mode().IsRegular() {
-		name = filepath.Join(n.config.Data, datadir.SecretName)
+		name = filepath.Join(r.config.Data, datadir.SecretName)
 	}
 	secret, err := datadir.ReadSecret(name)
-	ring := n.connections.secrets
+	ring := r.connections.secrets
 	if err != nil || bytes.Equal(secret, ring.Newest()) {
 		return err
 	}
 	known := append([][]byte{secret}, slices.DeleteFunc(ring.All(), func(k []byte) bool { return bytes.Equal(k, secret) })...)
-	n.log.Info("this node accepts the cluster's new secret", "file", name)
-	return n.changeSecrets(datadir.Secrets{Known: known, Gossip: ring.ForGossip()}, func() { ring.Add(secret) })
+	r.log.Info("this node accepts the cluster's new secret", "file", name)
+	return r.changeSecrets(datadir.Secrets{Known: known, Gossip: ring.ForGossip()}, func() { ring.Add(secret) })
 }
 
 // changeSecrets changes the ring of secrets. It first writes the changed secrets, which the caller
 // passes in the first parameter, into the data directory. Then it calls the function change, which
 // changes the ring. In the other order, a node that stops in between would start again without the
 // change, although other nodes may rely on it already.
-func (n *Node) changeSecrets(secretsToKeep datadir.Secrets, change func()) error {
-	if err := n.dir.KeepSecrets(secretsToKeep, n.config.Settings["cluster.secret.file"] != ""); err != nil {
+func (r *secretReplacer) changeSecrets(secretsToKeep datadir.Secrets, change func()) error {
+	if err := r.dir.KeepSecrets(secretsToKeep, r.config.Settings["cluster.secret.file"] != ""); err != nil {
 		return err
 	}
 	change()
-	return n.gossip.Load().UpdateSecrets()
+	return r.gossip.UpdateSecrets()
 }
 
 // continueReplacement takes the next step to replace the old secret, if this node can take one now.
 // If another broker does not respond, or does not have the new secret, it returns that as the
 // reason for waiting.
-func (n *Node) continueReplacement() error {
-	ring := n.connections.secrets
+func (r *secretReplacer) continueReplacement() error {
+	ring := r.connections.secrets
 	own := ring.State()
-	others, err := n.secretsOfOthers(own.Known[0])
+	others, err := r.secretsOfOthers(own.Known[0])
 	if err != nil {
 		return err
 	}
 	newest := ring.Newest()
 	switch own.Next(others) {
 	case secrets.UseNewest:
-		return n.changeSecrets(datadir.Secrets{Known: ring.All(), Gossip: newest}, func() { ring.UseForGossip(newest) })
+		return r.changeSecrets(datadir.Secrets{Known: ring.All(), Gossip: newest}, func() { ring.UseForGossip(newest) })
 	case secrets.KeepNewest:
-		err := n.changeSecrets(datadir.Secrets{Known: [][]byte{newest}, Gossip: newest}, ring.KeepNewest)
+		err := r.changeSecrets(datadir.Secrets{Known: [][]byte{newest}, Gossip: newest}, ring.KeepNewest)
 		if err == nil {
-			n.connections.listener.CloseOutdated()
-			n.log.Info("all nodes use the cluster's new secret, and this one no longer accepts the former one")
+			r.connections.listener.CloseOutdated()
+			r.log.Info("all nodes use the cluster's new secret, and this one no longer accepts the former one")
 		}
 		return err
 	}
@@ -117,14 +131,14 @@ func (n *Node) continueReplacement() error {
 // secretsOfOthers returns which secrets the other brokers of the cluster know. It returns an error
 // if one of them does not respond, or does not have the newest secret. The caller passes the
 // [secrets.ID] of that secret.
-func (n *Node) secretsOfOthers(newestID string) (states []secrets.State, err error) {
-	ctx, cancel := context.WithTimeout(n.run.ctx, clusterTimeout)
+func (r *secretReplacer) secretsOfOthers(newestID string) (states []secrets.State, err error) {
+	ctx, cancel := context.WithTimeout(r.run.ctx, clusterTimeout)
 	defer cancel()
-	n.metadata.Image().Brokers(func(b *metadata.BrokerInfo) bool {
-		if b.Broker == n.dir.Broker {
+	r.metadata.Image().Brokers(func(b *metadata.BrokerInfo) bool {
+		if b.Broker == r.dir.Broker {
 			return true
 		}
-		s, callErr := n.connections.client.SecretsOf(ctx, b)
+		s, callErr := r.connections.client.SecretsOf(ctx, b)
 		switch {
 		case callErr != nil:
 			err = fmt.Errorf("broker %d is not reached: start it, or remove it from the cluster: %w", b.Broker, callErr)

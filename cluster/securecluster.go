@@ -40,8 +40,8 @@ func newSecret() []byte { return []byte(rand.Text() + rand.Text()) }
 
 // openAuthority makes or reads the authority of a secure cluster, and completes the settings of
 // this node. In other clusters it does nothing.
-func (n *Node) openAuthority() (err error) {
-	c := &n.config
+func (s *security) openAuthority(dir *datadir.Dir) (err error) {
+	c := s.config
 	authority := c.Authority
 	switch {
 	case c.Found && c.Secure:
@@ -57,14 +57,14 @@ func (n *Node) openAuthority() (err error) {
 		}
 	}
 	if c.Found || c.Join {
-		if err := n.dir.KeepAuthority(authority); err != nil {
+		if err := dir.KeepAuthority(authority); err != nil {
 			return err
 		}
 	}
 	if authority == nil {
 		return nil
 	}
-	if n.sockets.authority, err = tlskeys.ReadAuthority(authority, nil); err != nil {
+	if s.authority, err = tlskeys.ReadAuthority(authority, nil); err != nil {
 		return fmt.Errorf("the authority of the cluster (authority.pem in %s): %w; copy the file of another node", c.Data, err)
 	}
 	c.Settings = secureSettings(c.Settings, c.Data)
@@ -106,8 +106,8 @@ func secureSettings(given map[string]string, dir string) map[string]string {
 // which the administrator logs in. It returns the administrator's credential and the settings
 // that make every node enforce ACLs, as records for the metadata. If the cluster is not a secure
 // one, it does nothing, and returns no records.
-func (n *Node) createAdministrator() ([]metadata.Record, error) {
-	if !n.config.Secure {
+func (s *security) createAdministrator() ([]metadata.Record, error) {
+	if !s.config.Secure {
 		return nil, nil
 	}
 	password, salt := rand.Text(), make([]byte, sasl.SaltBytes) // a salt of another form would show that this user exists
@@ -116,25 +116,25 @@ func (n *Node) createAdministrator() ([]metadata.Record, error) {
 	if err != nil {
 		return nil, fmt.Errorf("hash the administrator's password: %w", err)
 	}
-	records, results := control.AlterCredentials(n.metadata.Image(), nil, []control.CredentialUpsertion{
+	records, results := control.AlterCredentials(s.image(), nil, []control.CredentialUpsertion{
 		{User: adminUser, Mechanism: metadata.ScramSHA512, Iterations: adminIterations, Salt: salt, SaltedPassword: salted},
 	})
 	if refusal := results[0].Refusal; refusal != nil {
 		return nil, refusal
 	}
-	properties := config.FormatProperty("bootstrap.servers", n.Address().Client) +
+	properties := config.FormatProperty("bootstrap.servers", s.sockets.endpoints[0].advertise) +
 		config.FormatProperty("security.protocol", "SASL_SSL") +
 		config.FormatProperty("sasl.mechanism", "SCRAM-SHA-512") +
-		config.FormatProperty("sasl.jaas.config", `org.apache.kafka.common.security.scram.ScramLoginModule required username="`+adminUser+`" password="`+password+`";`)
-	if n.usesIssuedCertificate() { // otherwise only the operator knows which authority clients have to trust
+		config.FormatProperty("sasl.jaas.config", `org.apache.kafka.common.scram.ScramLoginModule required username="`+adminUser+`" password="`+password+`";`)
+	if s.usesIssuedCertificate() { // otherwise only the operator knows which authority clients have to trust
 		properties += config.FormatProperty("ssl.truststore.type", "PEM") +
-			config.FormatProperty("ssl.truststore.certificates", string(n.sockets.authority.CertificatePEM()))
+			config.FormatProperty("ssl.truststore.certificates", string(s.authority.CertificatePEM()))
 	}
-	name := filepath.Join(n.config.Data, datadir.AdminPropertiesName)
+	name := filepath.Join(s.config.Data, datadir.AdminPropertiesName)
 	if err := vfs.WritePrivateFile(name, []byte(properties)); err != nil {
 		return nil, fmt.Errorf("write the file with which the administrator logs in: %w", err)
 	}
-	return append(records, control.Protect(n.metadata.Image(), foundedSuperUsers)...), nil
+	return append(records, control.Protect(s.image(), foundedSuperUsers)...), nil
 }
 
 // checkSecure returns an error if [Config.Secure] is set for a node that founds no cluster.
@@ -146,12 +146,12 @@ func checkSecure(c *Config) error {
 }
 
 // checkFirstLogin returns an error if the administrator of a new secure cluster could not log in
-// with the file that [Node.createAdministrator] writes.
-func (n *Node) checkFirstLogin() error {
-	if !n.config.Secure {
+// with the file that [security.createAdministrator] writes.
+func (s *security) checkFirstLogin() error {
+	if !s.config.Secure {
 		return nil
 	}
-	e := n.sockets.endpoints[0]
+	e := s.sockets.endpoints[0]
 	hasMechanism := slices.ContainsFunc(e.protection.mechanisms, func(m sasl.Mechanism) bool { return m.Name() == sasl.ScramSHA512 })
 	if e.protocol != "SASL_SSL" || !hasMechanism {
 		return fmt.Errorf("the administrator of a secure cluster could not log in: listener %s needs the protocol SASL_SSL and, in sasl.enabled.mechanisms, SCRAM-SHA-512", e.name)

@@ -37,23 +37,23 @@ type protection struct {
 
 // protect reads the keys and mechanisms of all listeners before any client is served. If one of
 // them cannot be used, the node does not start.
-func (n *Node) protect() error {
+func (s *security) protect() error {
 	var names []string
-	for _, e := range n.sockets.endpoints {
+	for _, e := range s.sockets.endpoints {
 		names = append(names, e.name)
 	}
-	settings, err := withCanonicalListenerNames(n.config.Settings, names)
+	settings, err := withCanonicalListenerNames(s.config.Settings, names)
 	if err != nil {
 		return err
 	}
-	for i := range n.sockets.endpoints {
-		e := &n.sockets.endpoints[i]
+	for i := range s.sockets.endpoints {
+		e := &s.sockets.endpoints[i]
 		// After an error, the protections of earlier listeners are closed with the node.
-		if e.protection, err = n.readProtection(*e, settings); err != nil {
+		if e.protection, err = s.readProtection(*e, settings); err != nil {
 			return fmt.Errorf("listener %s: %w", e.name, err)
 		}
 		if host, _, _ := net.SplitHostPort(e.bind); e.protocol == "PLAINTEXT" && !isLoopback(host) {
-			n.log.Warn("clients of this listener are neither authenticated nor encrypted, and it can be reached from other machines; choose SASL_SSL in listener.security.protocol.map",
+			s.log.Warn("clients of this listener are neither authenticated nor encrypted, and it can be reached from other machines; choose SASL_SSL in listener.security.protocol.map",
 				"listener", e.name, "address", e.bind)
 		}
 	}
@@ -63,13 +63,13 @@ func (n *Node) protect() error {
 // readProtection reads the keys and mechanisms of a listener, and starts the goroutine that watches
 // the files with the keys. The parameter all has the settings as [withCanonicalListenerNames]
 // returns them.
-func (n *Node) readProtection(e endpoint, all map[string]string) (p protection, err error) {
+func (s *security) readProtection(e endpoint, all map[string]string) (p protection, err error) {
 	if strings.HasSuffix(e.protocol, "SSL") {
-		log := n.log.With("listener", e.name)
+		log := s.log.With("listener", e.name)
 		if p.keys, err = tlskeys.NewListenerKeys(tlskeys.ForListener(all, e.name, e.protocol), log); err != nil {
 			return p, err
 		}
-		n.watchKeys(strings.ToUpper(e.name), p.keys)
+		s.watchKeys(strings.ToUpper(e.name), p.keys)
 	}
 	if !strings.HasPrefix(e.protocol, "SASL_") {
 		return p, nil
@@ -85,20 +85,20 @@ func (n *Node) readProtection(e endpoint, all map[string]string) (p protection, 
 	loginLifetimes := map[string]time.Duration{} // how long a login lasts, by mechanism
 	for _, name := range enabled {
 		loginLifetimes[name] = milliseconds(name, "connections.max.reauth.ms")
-		m, err := sasl.New(name, func(setting string) string { return listenerSetting(all, e.name, name, setting) }, n.saslSources())
+		m, err := sasl.New(name, func(setting string) string { return listenerSetting(all, e.name, name, setting) }, s.saslSources())
 		if err != nil {
 			return p, err
 		}
 		p.mechanisms = append(p.mechanisms, m)
 		if name == sasl.Plain && p.keys == nil {
-			n.log.Warn("passwords of clients travel in clear over this listener; choose SASL_SSL for PLAIN", "listener", e.name)
+			s.log.Warn("passwords of clients travel in clear over this listener; choose SASL_SSL for PLAIN", "listener", e.name)
 		}
 	}
 	p.login = &login.Options{
 		Mechanisms:   func() []sasl.Mechanism { return p.mechanisms },
 		MaxSession:   func(mechanism string) time.Duration { return loginLifetimes[mechanism] },
-		FailureDelay: milliseconds("", "connection.failed.authentication.delay.ms"), Log: n.log,
-		IsChanged: n.clients.credentials.isChanged,
+		FailureDelay: milliseconds("", "connection.failed.authentication.delay.ms"), Log: s.log,
+		IsChanged: s.credentials.isChanged,
 	}
 	return p, nil
 }
@@ -106,11 +106,11 @@ func (n *Node) readProtection(e endpoint, all map[string]string) (p protection, 
 // watchKeys starts the goroutine that watches the key files of a listener, and adds its certificate
 // to those that the node reports. The names of listeners for clients are in capital letters, so
 // none is that of the admin listener.
-func (n *Node) watchKeys(listener string, keys *tlskeys.ListenerKeys) {
-	n.run.background.Go(func() { keys.Watch(n.run.ctx) })
-	n.sockets.certificates = append(n.sockets.certificates, func() measure.Certificate {
-		s := keys.Status()
-		return measure.Certificate{Listener: listener, Subject: s.Subject, Expires: s.Expires, Refusal: s.Refusal}
+func (s *security) watchKeys(listener string, keys *tlskeys.ListenerKeys) {
+	s.run.background.Go(func() { keys.Watch(s.run.ctx) })
+	s.certificates = append(s.certificates, func() measure.Certificate {
+		k := keys.Status()
+		return measure.Certificate{Listener: listener, Subject: k.Subject, Expires: k.Expires, Refusal: k.Refusal}
 	})
 }
 
@@ -214,25 +214,25 @@ func listenerSetting(all map[string]string, listener, mechanism, setting string)
 
 // saslSources returns what SASL mechanisms need from the node: the stored credentials, the
 // delegation tokens, the log, and a key that depends on the cluster's secret.
-func (n *Node) saslSources() sasl.Sources {
-	s := sasl.Sources{
+func (s *security) saslSources() sasl.Sources {
+	sources := sasl.Sources{
 		Credential: func(user string, mechanism metadata.ScramMechanism) *metadata.Credential {
-			for _, c := range n.metadata.Image().CredentialsOf(user) {
+			for _, c := range s.image().CredentialsOf(user) {
 				if c.Mechanism == mechanism {
 					return c
 				}
 			}
 			return nil
 		},
-		Token: sasl.DelegationTokens(auth.TokenKey(n.settings.StaticText("delegation.token.secret.key")), func(id string) *metadata.DelegationToken { return n.metadata.Image().DelegationToken(id) }),
+		Token: sasl.DelegationTokens(auth.TokenKey(s.settings.StaticText("delegation.token.secret.key")), func(id string) *metadata.DelegationToken { return s.image().DelegationToken(id) }),
 		Warn: func(err error) {
-			n.log.Warn("authentication of clients needs attention", "error", err)
+			s.log.Warn("authentication of clients needs attention", "error", err)
 		},
 	}
-	if n.HasSecret() {
-		s.Secret = secrets.Derive(n.config.Secret, "kraftgo salts of unknown users")
+	if len(s.config.Secret) > 0 {
+		sources.Secret = secrets.Derive(s.config.Secret, "kraftgo salts of unknown users")
 	}
-	return s
+	return sources
 }
 
 // withProtection adds the protection to the options of a listener.

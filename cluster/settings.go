@@ -41,7 +41,7 @@ func (n *Node) staticInForce() map[string]string {
 			out[name] = value
 		}
 	}
-	if n.sockets.authority != nil && out[control.SuperUsersSetting] == "" { // see hasLostProtection
+	if n.security.authority != nil && out[control.SuperUsersSetting] == "" { // see hasLostProtection
 		out[control.SuperUsersSetting] = foundedSuperUsers
 	}
 	chosen := map[string]string{

@@ -96,7 +96,7 @@ func (d *dataSimulation) drawNode() *simNode {
 
 // checkDamageReport is called when a broker has reported damage in a replica.
 func (d *dataSimulation) checkDamageReport(n *Node, key wire.TopicIDPartition, damage disk.Damage) {
-	if w, topic := d.workload.Load(), n.topicName(key.Topic); w != nil && topic != "" {
+	if w, topic := d.workload.Load(), n.partitions.directories.topicName(key.Topic); w != nil && topic != "" {
 		w.CheckDamageReport(int32(n.dir.Broker), topic, int32(key.Partition), fmt.Sprintf("offsets %d to %d: %v", damage.From, damage.To, damage.Err))
 	}
 }

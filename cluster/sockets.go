@@ -10,13 +10,10 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/api"
-	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -29,12 +26,6 @@ type sockets struct {
 	gossipUDP net.PacketConn
 	clients   []net.Listener // in the order of endpoints; empty after listenForClients, which passes them to [listen.Serve]
 	endpoints []endpoint
-	// authority issues the certificates that nodes show to clients; nil: the cluster is not a
-	// secure one.
-	authority    *tlskeys.Authority
-	hosts        []string                     // see ownHosts
-	issuedAt     time.Time                    // of the node's certificate; after the start, only renewCertificate uses it
-	certificates []func() measure.Certificate // see watchKeys
 
 	internalAddr, gossipAddr string // the addresses that other nodes get
 }
@@ -54,8 +45,8 @@ func (s *sockets) closeGossip() error {
 // bindSockets binds all ports of the node, and opens the admin listener.
 func (n *Node) bindSockets() (err error) {
 	b := binder{sockets: &n.sockets, settings: n.config.Settings, addresses: n.dir.Addresses, hasSecret: n.HasSecret()}
-	if n.sockets.endpoints, err = endpoints(b.settings, b.addresses, n.sockets.authority != nil); err != nil {
-		return n.withLastFlags(err)
+	if n.sockets.endpoints, err = endpoints(b.settings, b.addresses, n.security.authority != nil); err != nil {
+		return n.last.withLastFlags(&n.config, err)
 	}
 	for name, address := range n.dir.Addresses {
 		name, isClient := strings.CutPrefix(name, "client.")
@@ -65,14 +56,14 @@ func (n *Node) bindSockets() (err error) {
 		}
 	}
 	adminAddress, _ := b.listenAddress("admin")
-	n.sockets.hosts = ownHosts(n.sockets.endpoints, adminAddress)
-	if err := n.issueCertificate(); err != nil {
+	n.security.hosts = ownHosts(n.sockets.endpoints, adminAddress)
+	if err := n.security.issueCertificate(); err != nil {
 		return err
 	}
-	if err := n.protect(); err != nil {
-		return n.withLastFlags(err)
+	if err := n.security.protect(); err != nil {
+		return n.last.withLastFlags(&n.config, err)
 	}
-	if err := n.checkFirstLogin(); err != nil {
+	if err := n.security.checkFirstLogin(); err != nil {
 		return err
 	}
 	b.addresses = map[string]string{}
@@ -89,14 +80,14 @@ func (n *Node) bindSockets() (err error) {
 	}
 	n.metrics = metrics.New(api.Keys())
 	n.metrics.AddBuildMetric(n.config.Build.Version, n.config.Build.Commit)
-	protection, err := n.adminProtection(b.addresses["admin"])
+	protection, err := n.security.adminProtection(b.addresses["admin"])
 	if err != nil {
-		return errors.Join(n.withLastFlags(err), socket.Close())
+		return errors.Join(n.last.withLastFlags(&n.config, err), socket.Close())
 	}
-	for _, read := range n.sockets.certificates {
+	for _, read := range n.security.certificates {
 		n.metrics.AddCertificateMetrics(read)
 	}
-	protection.Hosts = n.sockets.hosts
+	protection.Hosts = n.security.hosts
 	n.admin = admin.Serve(socket, n.metrics.Registry, n.log, protection)
 	// 'kraftgo dev' can run several nodes on one machine. All but the first node join the cluster
 	// of the first, and always find the default ports taken. So these nodes log no warning.

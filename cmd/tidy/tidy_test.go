@@ -239,3 +239,17 @@ func TestGoModKeepsPinnedVersions(t *testing.T) {
 		}
 	}
 }
+
+// A feature gets a type of its own, and adds at most one method to cluster.Node.
+func TestNodeStaysSmall(t *testing.T) {
+	const most = 60
+	methods := 0
+	for _, f := range tree(t) {
+		if f.folder == "cluster" && !f.isTest {
+			methods += strings.Count(f.text, "\nfunc (n *Node) ")
+		}
+	}
+	if methods == 0 || methods > most {
+		t.Errorf("cluster.Node has %d methods; want 1 to %d", methods, most)
+	}
+}
