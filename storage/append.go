@@ -96,8 +96,8 @@ func (l *Log) appendLeaderLocked(a *Append) (r Appended, code wire.ErrorCode, er
 				return r, code, nil
 			}
 			if duplicate {
-				r.Duplicate, r.First, r.Last = true, earlier.lastOffset-wire.Offset(earlier.delta), earlier.lastOffset
-				r.Timestamp, r.MaxTimestamp = earlier.timestamp, earlier.timestamp
+				r.Duplicate, r.First, r.Last = true, earlier.LastOffset-wire.Offset(earlier.Delta), earlier.LastOffset
+				r.Timestamp, r.MaxTimestamp = earlier.Timestamp, earlier.Timestamp
 				return r, wire.ErrNone, nil
 			}
 		}

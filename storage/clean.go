@@ -382,7 +382,7 @@ func (c compactor) lastBatches() map[wire.ProducerID]clean.ProducerBatch {
 	for id, p := range l.mu.producers.states {
 		b := clean.ProducerBatch{LastOffset: noOffset, Epoch: p.epoch}
 		if p.keptCount > 0 {
-			b.LastOffset = p.batches[p.keptCount-1].lastOffset
+			b.LastOffset = p.batches[p.keptCount-1].LastOffset
 		}
 		last[id] = b
 	}

@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/replication/logcopy"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -17,7 +16,7 @@ import (
 const (
 	// cleanedFile has the offset below which the log was cleaned. Without the file, the next
 	// cleaning reads the whole log.
-	cleanedFile = "cleaned-offset"
+	cleanedFile = format.CleanedFile
 	// removedFile has the whole state with a checksum, and counts instead of cleanedFile. Only a log
 	// with Options.SharedRemoval writes it. Without the file, tombstones and markers may be gone
 	// below the cleaned offset.
@@ -50,7 +49,7 @@ func (c *compactionState) load(exists func(name string) bool) error {
 		if err != nil {
 			return err
 		}
-		c.cleanedTo.Store(int64(parseCleaned(b)))
+		c.cleanedTo.Store(int64(format.ParseCleaned(b)))
 	}
 	if !exists(removedFile) {
 		return nil
@@ -80,15 +79,6 @@ func (c *compactionState) noteStored(s logcopy.Compaction) {
 	c.cleanedEpoch.Store(int32(s.CleanedEpoch))
 	c.isShared.Store(true)
 	c.cleanedTo.Store(int64(s.CleanedTo))
-}
-
-// parseCleaned reads the content of cleanedFile. It returns 0 if that is damaged.
-func parseCleaned(b []byte) wire.Offset {
-	o, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
-	if err != nil {
-		return 0
-	}
-	return max(0, wire.Offset(o))
 }
 
 // get returns the state.
@@ -240,3 +230,5 @@ func (l *Log) BeginLeading() error {
 	}
 	return nil
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)

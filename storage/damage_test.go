@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -283,7 +284,7 @@ func TestNoFlippedBitGoesUnseen(t *testing.T) {
 				}
 			}
 			l.Abandon()
-			if err := fs.Remove("/data/t-0/" + suspectFile); err != nil {
+			if err := fs.Remove("/data/t-0/" + format.SuspectFile); err != nil {
 				t.Fatal(err)
 			}
 			resize(t, fs, logFile, 0)
@@ -754,7 +755,7 @@ func TestRebuildingLostEpochsFindsDamage(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		o := Options{SegmentBytes: 2000}
 		fs, k, end := damagedLog(t, o)
-		if err := fs.Remove("/data/t-0/" + epochFile); err != nil {
+		if err := fs.Remove("/data/t-0/" + format.EpochsFile); err != nil {
 			t.Fatal(err)
 		}
 		k.kept.Clean = clean

@@ -3,6 +3,7 @@ package storage
 import (
 	"math"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -30,20 +31,20 @@ const (
 //
 // The search reads batch headers only. It ends when it finds a batch of that producer that is
 // older than h.
-func (l *Log) findDuplicateLocked(h batch.Header) (earlier keptBatch, found bool) {
+func (l *Log) findDuplicateLocked(h batch.Header) (earlier format.KeptBatch, found bool) {
 	p := l.mu.producers.states[h.ProducerID()]
 	if p == nil || p.keptCount == 0 || p.epoch != h.ProducerEpoch() || h.Control() {
 		return earlier, false
 	}
 	oldest := p.batches[0]
-	distance := sequencesFrom(h.BaseSequence(), oldest.firstSequence())
+	distance := sequencesFrom(h.BaseSequence(), oldest.FirstSequence())
 	if distance == 0 || distance > math.MaxInt32/2 {
 		return earlier, false // h does not begin before the oldest kept batch
 	}
 	// Between the start of h and the start of the oldest kept batch, the producer has sent as many
 	// records as distance says. Each of them has an offset of its own. So an earlier copy of h
 	// begins at least that many offsets before the oldest kept batch, which is below end.
-	end := oldest.lastOffset - wire.Offset(oldest.delta) - wire.Offset(distance) + 1
+	end := oldest.LastOffset - wire.Offset(oldest.Delta) - wire.Offset(distance) + 1
 	segments := l.currentSegments()
 	bytesLeft := int64(maxDuplicateSearchBytes)
 	for i := findSegment(segments, end-1); i >= 0 && bytesLeft > 0; i-- {
@@ -70,7 +71,7 @@ func sequencesFrom(a, b wire.Sequence) int64 {
 // begin below end. The result done means that older segments need not be searched. The parameter
 // bytesLeft is how many more bytes may be searched. The number of bytes that this call has searched
 // is subtracted from it.
-func (l *Log) findDuplicateInSegmentLocked(s *logSegment, end wire.Offset, h batch.Header, bytesLeft *int64) (earlier keptBatch, found, done bool) {
+func (l *Log) findDuplicateInSegmentLocked(s *logSegment, end wire.Offset, h batch.Header, bytesLeft *int64) (earlier format.KeptBatch, found, done bool) {
 	f, err := s.OpenLog()
 	if err != nil {
 		return earlier, false, true
@@ -99,7 +100,7 @@ func (l *Log) findDuplicateInSegmentLocked(s *logSegment, end wire.Offset, h bat
 				return true
 			}
 			if x.ProducerEpoch() == h.ProducerEpoch() && x.BaseSequence() == h.BaseSequence() && x.LastSequence() == h.LastSequence() {
-				earlier = keptBatch{lastOffset: x.LastOffset(), timestamp: x.MaxTimestamp(), lastSequence: x.LastSequence(), delta: x.LastOffsetDelta()}
+				earlier = format.KeptBatch{LastOffset: x.LastOffset(), Timestamp: x.MaxTimestamp(), LastSequence: x.LastSequence(), Delta: x.LastOffsetDelta()}
 				found = true
 			}
 			// If x is not newer than h, all batches before x are older than h.

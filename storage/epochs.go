@@ -1,12 +1,11 @@
 package storage
 
 import (
-	"bytes"
 	"fmt"
 	"sort"
-	"strconv"
 	"sync"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
@@ -228,11 +227,11 @@ func (c *epochCache) encode() []byte {
 		return nil
 	}
 	c.mu.changed = false
-	b := fmt.Appendf(nil, "0\n%d\n", len(c.mu.entries))
-	for _, e := range c.mu.entries {
-		b = fmt.Appendf(b, "%d %d\n", e.epoch, e.start)
+	list := make([]format.EpochStart, len(c.mu.entries))
+	for i, e := range c.mu.entries {
+		list[i] = format.EpochStart{Epoch: e.epoch, Start: e.start}
 	}
-	return b
+	return format.EncodeEpochs(list)
 }
 
 // markChanged makes the next encode return the content again. It is called if the file could not be
@@ -245,53 +244,16 @@ func (c *epochCache) markChanged() {
 
 // decode replaces the cache by the content of a leader-epoch-checkpoint file.
 func (c *epochCache) decode(b []byte) error {
-	rows, err := parseCheckpoint(b, 2)
+	list, err := format.ParseEpochs(b)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	var entries []epochStart
-	for _, row := range rows {
-		epoch, err := strconv.ParseInt(row[0], 10, 32)
-		if err != nil {
-			return fmt.Errorf("%w: epoch %q", ErrCorrupt, row[0])
-		}
-		start, err := strconv.ParseInt(row[1], 10, 64)
-		if err != nil {
-			return fmt.Errorf("%w: start offset %q", ErrCorrupt, row[1])
-		}
-		e := epochStart{wire.LeaderEpoch(epoch), wire.Offset(start)}
-		if n := len(entries); e.epoch < 0 || e.start < 0 || n > 0 && (entries[n-1].epoch >= e.epoch || entries[n-1].start > e.start) {
-			return fmt.Errorf("%w: epoch %d at %d is out of order", ErrCorrupt, epoch, start)
-		}
-		entries = append(entries, e)
+	entries := make([]epochStart, len(list))
+	for i, e := range list {
+		entries[i] = epochStart{e.Epoch, e.Start}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.entries, c.mu.changed = entries, false
 	return nil
-}
-
-// parseCheckpoint parses a file in the form of Kafka's checkpoints: a line with the version, a
-// line with the number of rows, and rows of fields separated by blanks.
-func parseCheckpoint(b []byte, fields int) ([][]string, error) {
-	lines := bytes.Split(bytes.TrimRight(b, "\n"), []byte("\n"))
-	if len(lines) < 2 || string(bytes.TrimSpace(lines[0])) != "0" {
-		return nil, fmt.Errorf("%w: checkpoint without version 0", ErrCorrupt)
-	}
-	n, err := strconv.Atoi(string(bytes.TrimSpace(lines[1])))
-	if err != nil || n != len(lines)-2 {
-		return nil, fmt.Errorf("%w: checkpoint has %d rows, but its row count is %q", ErrCorrupt, len(lines)-2, lines[1])
-	}
-	rows := make([][]string, 0, n)
-	for _, line := range lines[2:] {
-		var row []string
-		for _, f := range bytes.Fields(line) {
-			row = append(row, string(f))
-		}
-		if len(row) != fields {
-			return nil, fmt.Errorf("%w: checkpoint row %q does not have %d fields", ErrCorrupt, line, fields)
-		}
-		rows = append(rows, row)
-	}
-	return rows, nil
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -152,7 +153,7 @@ func TestRebuiltIndexesAreKafkasByteForByte(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := os.ReadFile(filepath.Join(dir, n.Name()))
-		if os.IsNotExist(err) && filepath.Ext(n.Name()) == snapshotSuffix && n.Name()[:20] != "00000000000000000161" {
+		if os.IsNotExist(err) && filepath.Ext(n.Name()) == format.SnapshotSuffix && n.Name()[:20] != "00000000000000000161" {
 			// This snapshot was written at the end of a segment. Recovery writes only the one at
 			// the end of the log.
 			continue
@@ -161,7 +162,7 @@ func TestRebuiltIndexesAreKafkasByteForByte(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		if filepath.Ext(n.Name()) == snapshotSuffix {
+		if filepath.Ext(n.Name()) == format.SnapshotSuffix {
 			compareSnapshots(t, got, want)
 		} else if !bytes.Equal(got, want) {
 			t.Errorf("%s has %d bytes; want the %d bytes of Kafka's file, but byte %d is the first that differs", n.Name(), len(got), len(want), firstDifference(got, want))
@@ -194,7 +195,7 @@ func compareSnapshots(t *testing.T, got, want []byte) {
 		newest := *ours
 		newest.wroteAt = p.wroteAt
 		if newest.keptCount > 1 {
-			newest.batches = [maxKeptBatches]keptBatch{ours.batches[ours.keptCount-1]}
+			newest.batches = [format.MaxKeptBatches]format.KeptBatch{ours.batches[ours.keptCount-1]}
 			newest.keptCount = 1
 		}
 		if newest != *p {

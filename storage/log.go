@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication/logcopy"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
@@ -259,7 +260,7 @@ func (l *Log) ClearSuspect() error {
 		// partition.
 		err := l.writePartitionMetadata()
 		if err == nil {
-			err = l.removeNames(suspectFile)
+			err = l.removeNames(format.SuspectFile)
 		}
 		if err != nil {
 			return fmt.Errorf("clear suspicion: %w", err)

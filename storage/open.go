@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -12,18 +11,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
-)
-
-// These are the names of the files in a partition's directory that belong to no segment.
-const (
-	epochFile    = "leader-epoch-checkpoint"
-	metadataFile = "partition.metadata"
-	suspectFile  = "suspect"
 )
 
 // ErrWrongTopic means that partition.metadata names another partition, or the id of another topic.
@@ -204,13 +197,13 @@ func (l *Log) readDirectory(names []string) error {
 	for _, name := range names {
 		base, suffix, isSegmentFile := segment.ParseName(name)
 		switch {
-		case strings.HasSuffix(name, deletedSuffix), strings.HasSuffix(name, ".tmp"), strings.HasSuffix(name, segment.CleanedSuffix):
+		case strings.HasSuffix(name, format.DeletedSuffix), strings.HasSuffix(name, ".tmp"), strings.HasSuffix(name, segment.CleanedSuffix):
 			if err := removeIfExists(l.config.FS, l.config.Dir+"/"+name); err != nil {
 				return err
 			}
 		case isSegmentFile && suffix == segment.LogSuffix:
 			segments = append(segments, l.newSegment(base))
-		case isSegmentFile && suffix != snapshotSuffix:
+		case isSegmentFile && suffix != format.SnapshotSuffix:
 			indexFiles = append(indexFiles, name)
 		}
 	}
@@ -245,8 +238,8 @@ func (l *Log) readDirectory(names []string) error {
 // readSmallFiles reads the suspect file and the compaction state, and checks whether
 // partition.metadata names this partition. Each of the files may be missing.
 func (l *Log) readSmallFiles(names []string) error {
-	if slices.Contains(names, suspectFile) {
-		b, err := vfs.ReadFile(l.config.FS, l.config.Dir+"/"+suspectFile, maxSmallFileBytes)
+	if slices.Contains(names, format.SuspectFile) {
+		b, err := vfs.ReadFile(l.config.FS, l.config.Dir+"/"+format.SuspectFile, maxSmallFileBytes)
 		if err != nil {
 			return err
 		}
@@ -257,8 +250,8 @@ func (l *Log) readSmallFiles(names []string) error {
 	if err := l.compacted.load(func(name string) bool { return slices.Contains(names, name) }); err != nil {
 		return err
 	}
-	if slices.Contains(names, metadataFile) {
-		b, err := vfs.ReadFile(l.config.FS, l.config.Dir+"/"+metadataFile, maxSmallFileBytes)
+	if slices.Contains(names, format.OwnerFile) {
+		b, err := vfs.ReadFile(l.config.FS, l.config.Dir+"/"+format.OwnerFile, maxSmallFileBytes)
 		if err != nil {
 			return err
 		}
@@ -274,7 +267,7 @@ func (l *Log) readSmallFiles(names []string) error {
 // belong to the other log, and checkOwner marks this log as damaged, so that its records are
 // fetched again from another replica.
 func (l *Log) checkOwner(metadata []byte) error {
-	id, partition := parsePartitionMetadata(metadata)
+	id, partition := format.ParseOwner(metadata)
 	own := l.config
 	switch {
 	case own.TopicID.IsZero(), (id.IsZero() || id == own.TopicID) && (partition < 0 || partition == own.Partition):
@@ -306,11 +299,11 @@ func readIfExists(fsys vfs.FS, name string) ([]byte, error) {
 // Owns reports whether partition.metadata says that the directory belongs to the partition `key`.
 // If partition.metadata is missing, known is false, and owns is true.
 func Owns(fsys vfs.FS, dir string, key wire.TopicIDPartition) (owns, known bool, err error) {
-	b, err := readIfExists(fsys, dir+"/"+metadataFile)
+	b, err := readIfExists(fsys, dir+"/"+format.OwnerFile)
 	if err != nil || b == nil {
 		return err == nil, false, err
 	}
-	id, partition := parsePartitionMetadata(b)
+	id, partition := format.ParseOwner(b)
 	return id == key.Topic && (partition < 0 || partition == key.Partition), true, nil
 }
 
@@ -319,36 +312,14 @@ func SegmentFile(dir string, base wire.Offset) string {
 	return segment.Path(dir, base) + segment.LogSuffix
 }
 
-// parsePartitionMetadata reads the topic's id and the partition from the content of
-// partition.metadata. If one is missing, the result is the zero id or the partition -1. Files that
-// Kafka wrote have no partition.
-func parsePartitionMetadata(b []byte) (id wire.TopicID, partition wire.Partition) {
-	partition = -1
-	for line := range bytes.Lines(b) {
-		key, value, _ := bytes.Cut(bytes.TrimSpace(line), []byte(":"))
-		value = bytes.TrimSpace(value)
-		switch string(key) {
-		case "topic_id":
-			if v, err := wire.ParseUUID(string(value)); err == nil {
-				id = v
-			}
-		case "partition":
-			if v, err := strconv.ParseInt(string(value), 10, 32); err == nil {
-				partition = wire.Partition(v)
-			}
-		}
-	}
-	return id, partition
-}
-
 // writePartitionMetadata writes the file that names the owner of the directory. Kafka reads only
 // the first two lines.
 func (l *Log) writePartitionMetadata() error {
 	if l.config.TopicID.IsZero() {
 		return nil
 	}
-	b := fmt.Appendf(nil, "version: 0\ntopic_id: %s\npartition: %d\n", l.config.TopicID, l.config.Partition)
-	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+metadataFile, b)
+	b := format.EncodeOwner(l.config.TopicID, l.config.Partition)
+	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.OwnerFile, b)
 }
 
 // markDamagedLocked marks the log as damaged from the offset `at` on, and the replica as suspect.
@@ -379,7 +350,7 @@ func (l *Log) forgetDamageLocked() error {
 	if l.mu.damagedAt == noOffset {
 		return nil
 	}
-	f, err := l.config.FS.Open(l.config.Dir + "/" + suspectFile)
+	f, err := l.config.FS.Open(l.config.Dir + "/" + format.SuspectFile)
 	if err != nil {
 		return err
 	}
@@ -428,13 +399,13 @@ func (l *Log) writeSuspicionLocked() error {
 			return err
 		}
 	}
-	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+suspectFile, b)
+	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.SuspectFile, b)
 }
 
 // loadEpochs reads the epochs that start below the offset `limit` from the leader-epoch-checkpoint
 // file. The result lost means that the file is missing or damaged.
 func (l *Log) loadEpochs(limit wire.Offset) (lost bool, err error) {
-	b, err := readIfExists(l.config.FS, l.config.Dir+"/"+epochFile)
+	b, err := readIfExists(l.config.FS, l.config.Dir+"/"+format.EpochsFile)
 	if err != nil {
 		return false, err
 	}
@@ -457,7 +428,7 @@ func (l *Log) snapshotOffsets() ([]wire.Offset, error) {
 	}
 	var offsets []wire.Offset
 	for _, name := range names {
-		if o, suffix, ok := segment.ParseName(name); ok && suffix == snapshotSuffix {
+		if o, suffix, ok := segment.ParseName(name); ok && suffix == format.SnapshotSuffix {
 			offsets = append(offsets, o)
 		}
 	}

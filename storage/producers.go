@@ -2,18 +2,13 @@ package storage
 
 import (
 	"cmp"
-	"encoding/binary"
-	"fmt"
-	"hash/crc32"
 	"math"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
-
-// maxKeptBatches is how many of a producer's last batches are kept to recognise duplicates.
-const maxKeptBatches = 5
 
 const (
 	noProducerEpoch wire.ProducerEpoch = -1
@@ -35,22 +30,6 @@ const (
 	fromLeader
 )
 
-// keptBatch describes one of a producer's last batches. It is kept to recognise a duplicate.
-type keptBatch struct {
-	lastOffset   wire.Offset
-	timestamp    wire.Timestamp // the largest of the batch
-	lastSequence wire.Sequence
-	delta        int32 // last offset minus first offset, and last sequence minus first sequence
-}
-
-func (b keptBatch) firstSequence() wire.Sequence {
-	first := int64(b.lastSequence) - int64(b.delta)
-	if first < 0 && b.lastSequence >= 0 {
-		first += math.MaxInt32 + 1
-	}
-	return wire.Sequence(first)
-}
-
 // producerState is what the log knows of one producer id. batches[:keptCount] are the last batches
 // of that producer, the newest last, all of the same epoch.
 type producerState struct {
@@ -60,7 +39,7 @@ type producerState struct {
 	coordinatorEpoch int32
 	lastTimestamp    wire.Timestamp
 	transactionStart wire.Offset // of the open transaction; noOffset: none
-	batches          [maxKeptBatches]keptBatch
+	batches          [format.MaxKeptBatches]format.KeptBatch
 
 	// wroteAt is when this log last appended a batch of the producer, or when recovery last read
 	// one, in Unix milliseconds. The timestamps of records do not show this time: a client that
@@ -78,7 +57,7 @@ func (p *producerState) lastSequence() wire.Sequence {
 	if p.keptCount == 0 {
 		return wire.NoSequence
 	}
-	return p.batches[p.keptCount-1].lastSequence
+	return p.batches[p.keptCount-1].LastSequence
 }
 
 // setEpoch sets the producer epoch. If the epoch is new, the batches of the former epoch are
@@ -90,8 +69,8 @@ func (p *producerState) setEpoch(epoch wire.ProducerEpoch) {
 }
 
 // keepBatch adds the producer's newest batch, and forgets the oldest if there are too many.
-func (p *producerState) keepBatch(b keptBatch) {
-	if p.keptCount == maxKeptBatches {
+func (p *producerState) keepBatch(b format.KeptBatch) {
+	if p.keptCount == format.MaxKeptBatches {
 		copy(p.batches[:], p.batches[1:])
 		p.keptCount--
 	}
@@ -101,17 +80,17 @@ func (p *producerState) keepBatch(b keptBatch) {
 
 // findDuplicate returns the kept batch that has the epoch and exactly the sequences of h, and
 // whether there is one.
-func (p *producerState) findDuplicate(h batch.Header) (keptBatch, bool) {
+func (p *producerState) findDuplicate(h batch.Header) (format.KeptBatch, bool) {
 	if p.epoch != h.ProducerEpoch() {
-		return keptBatch{}, false
+		return format.KeptBatch{}, false
 	}
 	first, last := h.BaseSequence(), h.LastSequence()
 	for _, b := range p.batches[:p.keptCount] {
-		if b.lastSequence == last && b.firstSequence() == first {
+		if b.LastSequence == last && b.FirstSequence() == first {
 			return b, true
 		}
 	}
-	return keptBatch{}, false
+	return format.KeptBatch{}, false
 }
 
 // checkEpoch refuses a batch of an older producer epoch. The parameter transactionVersion is that
@@ -223,7 +202,7 @@ func (t *producerTable) stageProducer(s *staging, id wire.ProducerID) *producerS
 // first is the base offset that the batch gets. If requireVerified is set, the first batch of a
 // transaction is refused unless the transaction was verified. If the result duplicate is
 // true, the batch was appended before, and earlier describes that append.
-func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset, a *Append, requireVerified bool) (earlier keptBatch, duplicate bool, code wire.ErrorCode) {
+func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset, a *Append, requireVerified bool) (earlier format.KeptBatch, duplicate bool, code wire.ErrorCode) {
 	p := t.stageProducer(s, h.ProducerID())
 	if h.Control() {
 		return earlier, false, stageMarker(s, p, h, first, a)
@@ -253,7 +232,7 @@ func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset
 	}
 	last := first + wire.Offset(h.LastOffsetDelta())
 	p.setEpoch(epoch)
-	p.keepBatch(keptBatch{lastOffset: last, timestamp: h.MaxTimestamp(), lastSequence: h.LastSequence(), delta: h.LastOffsetDelta()})
+	p.keepBatch(format.KeptBatch{LastOffset: last, Timestamp: h.MaxTimestamp(), LastSequence: h.LastSequence(), Delta: h.LastOffsetDelta()})
 	p.lastTimestamp = h.MaxTimestamp()
 	// Compaction has emptied a batch without records, and may have removed its marker too.
 	isSettled := a.Origin == fromLeader && (first < t.cleanedTo || h.Count() == 0)
@@ -380,141 +359,4 @@ func (t *producerTable) list() []Producer {
 	}
 	slices.SortFunc(list, func(a, b Producer) int { return cmp.Compare(a.ID, b.ID) })
 	return list
-}
-
-// A producer snapshot begins with its version, the checksum of all bytes after the checksum, and
-// the number of entries. The names with At are positions in the file.
-const (
-	snapshotVersion    = 1
-	snapshotCRCAt      = 2
-	snapshotCountAt    = 6
-	snapshotEntrySize  = 46
-	maxSnapshotEntries = 1 << 24
-)
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// encodeSnapshot returns the content of a .snapshot file.
-func (t *producerTable) encodeSnapshot() []byte {
-	b := make([]byte, 0, snapshotCountAt+4+len(t.states)*snapshotEntrySize)
-	b = wire.AppendInt16(b, snapshotVersion)
-	b = wire.AppendInt32(b, 0)
-	b = wire.AppendInt32(b, int32(len(t.states)))
-	order := make([]*producerState, 0, len(t.states))
-	for _, p := range t.states {
-		order = append(order, p)
-		last, delta := noOffset, int32(0)
-		if p.keptCount > 0 {
-			last, delta = p.batches[p.keptCount-1].lastOffset, p.batches[p.keptCount-1].delta
-		}
-		b = wire.AppendInt64(b, int64(p.id))
-		b = wire.AppendInt16(b, int16(p.epoch))
-		b = wire.AppendInt32(b, int32(p.lastSequence()))
-		b = wire.AppendInt64(b, int64(last))
-		b = wire.AppendInt32(b, delta)
-		b = wire.AppendInt64(b, int64(p.lastTimestamp))
-		b = wire.AppendInt32(b, p.coordinatorEpoch)
-		b = wire.AppendInt64(b, int64(p.transactionStart))
-	}
-	b = appendOlderBatches(b, order)
-	for _, p := range order {
-		b = wire.AppendInt64(b, p.wroteAt)
-	}
-	binary.BigEndian.PutUint32(b[snapshotCRCAt:], crc32.Checksum(b[snapshotCountAt:], castagnoli))
-	return b
-}
-
-// appendOlderBatches appends the older batches of each producer, in the order of the entries.
-// Kafka's format has only the newest batch, so the older ones come after the part that Kafka reads.
-// Without them, a batch that a producer retries after a restart would have to be found in the log
-// (findDuplicateLocked).
-func appendOlderBatches(b []byte, order []*producerState) []byte {
-	for _, p := range order {
-		n := max(int(p.keptCount), 1) - 1
-		b = append(b, byte(n))
-		for _, k := range p.batches[:n] {
-			b = wire.AppendInt64(b, int64(k.lastOffset))
-			b = wire.AppendInt64(b, int64(k.timestamp))
-			b = wire.AppendInt32(b, int32(k.lastSequence))
-			b = wire.AppendInt32(b, k.delta)
-		}
-	}
-	return b
-}
-
-// readOlderBatches reads what appendOlderBatches wrote. Before the call, each producer has at most
-// its newest batch.
-func readOlderBatches(r *wire.Reader, order []*producerState) {
-	for _, p := range order {
-		n := int(r.Int8())
-		if n < 0 || n >= maxKeptBatches {
-			r.Fail("%d older batches of producer %d", n, p.id)
-			return
-		}
-		newest := p.batches[0]
-		for i := range n {
-			p.batches[i] = keptBatch{
-				lastOffset: wire.Offset(r.Int64()), timestamp: wire.Timestamp(r.Int64()),
-				lastSequence: wire.Sequence(r.Int32()), delta: r.Int32(),
-			}
-		}
-		if n > 0 {
-			p.batches[n], p.keptCount = newest, uint8(n)+1
-		}
-	}
-}
-
-// loadSnapshot replaces the table by the content of a .snapshot file, without the expired
-// producers. If the file lacks the times at which the producers last wrote, loadSnapshot uses
-// nowMs. (Files that Kafka wrote lack these times, and the older batches too.)
-func (t *producerTable) loadSnapshot(b []byte, nowMs, expireMs int64) error {
-	if len(b) < snapshotCountAt+4 {
-		return fmt.Errorf("%w: producer snapshot of %d bytes", ErrCorrupt, len(b))
-	}
-	if got, want := crc32.Checksum(b[snapshotCountAt:], castagnoli), binary.BigEndian.Uint32(b[snapshotCRCAt:]); got != want {
-		return fmt.Errorf("%w: the bytes of a producer snapshot have the checksum %08x, but its header says %08x", ErrCorrupt, got, want)
-	}
-	r := wire.NewReader(b)
-	version := r.Int16()
-	r.Int32()
-	n := int(r.Int32())
-	if version != snapshotVersion || n < 0 || n > maxSnapshotEntries || n*snapshotEntrySize > r.Remaining() {
-		return fmt.Errorf("%w: producer snapshot of version %d with %d entries in %d bytes", ErrCorrupt, version, n, len(b))
-	}
-	t.reset()
-	if n > 0 && t.states == nil {
-		t.states = make(map[wire.ProducerID]*producerState, n)
-	}
-	order := make([]*producerState, 0, n)
-	for range n {
-		p := newProducerState(wire.ProducerID(r.Int64()))
-		p.wroteAt = nowMs
-		p.epoch = wire.ProducerEpoch(r.Int16())
-		kept := keptBatch{lastSequence: wire.Sequence(r.Int32()), lastOffset: wire.Offset(r.Int64()), delta: r.Int32()}
-		p.lastTimestamp = wire.Timestamp(r.Int64())
-		p.coordinatorEpoch = r.Int32()
-		p.transactionStart = wire.Offset(r.Int64())
-		kept.timestamp = p.lastTimestamp
-		if kept.lastOffset >= 0 {
-			p.keepBatch(kept)
-		}
-		order = append(order, &p)
-	}
-	if r.Remaining() > 0 {
-		readOlderBatches(&r, order)
-	}
-	if r.Remaining() > 0 {
-		for _, p := range order {
-			p.wroteAt = r.Int64()
-		}
-	}
-	if r.Remaining() > 0 {
-		r.Fail("%d bytes left over", r.Remaining())
-	}
-	for _, p := range order {
-		if !p.expired(nowMs, expireMs) {
-			t.states[p.id] = p
-		}
-	}
-	return r.Err()
 }

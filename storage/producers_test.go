@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -380,7 +381,7 @@ func TestProducersExpireAfterTheirLastWrite(t *testing.T) {
 func TestAnEmptiedLogKnowsNoProducers(t *testing.T) {
 	mem, k, killed := testFS(t), &testKeeper{}, false
 	fs := vfs.Inject(mem, func(op vfs.Op, name string) error {
-		if killed = killed || op == vfs.OpRemove && strings.HasSuffix(name, snapshotSuffix); killed {
+		if killed = killed || op == vfs.OpRemove && strings.HasSuffix(name, format.SnapshotSuffix); killed {
 			return syscall.EIO
 		}
 		return nil
@@ -650,7 +651,7 @@ func TestADamagedIndexOfAbortedTransactionsIsRebuilt(t *testing.T) {
 			damaged := 0
 			for _, n := range names {
 				path := "/data/t-0/" + n
-				if strings.HasSuffix(n, snapshotSuffix) && !withSnapshot {
+				if strings.HasSuffix(n, format.SnapshotSuffix) && !withSnapshot {
 					if err := fs.Remove(path); err != nil {
 						t.Fatal(err)
 					}

@@ -8,9 +8,10 @@ import (
 	"sync"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
-	"golang.org/x/sys/unix"
 )
 
 // Slice is a range of whole batches in the file of one segment. The file stays open until Release.

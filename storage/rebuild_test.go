@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -43,7 +44,7 @@ func TestAFlippedBitNeverChangesRebuiltState(t *testing.T) {
 			flip()
 			for _, suffix := range suffixes {
 				base := wire.Offset(0)
-				if suffix == snapshotSuffix {
+				if suffix == format.SnapshotSuffix {
 					base = end
 				}
 				if err := fs.Remove(segment.Path("/data/t-0", base) + suffix); err != nil {
@@ -55,7 +56,7 @@ func TestAFlippedBitNeverChangesRebuiltState(t *testing.T) {
 		}
 	}
 	rebuilds := map[string]rebuild{
-		"no snapshot": reopenWithout(snapshotSuffix),
+		"no snapshot": reopenWithout(format.SnapshotSuffix),
 		"no indexes":  reopenWithout(segment.IndexSuffix, segment.TxnIndexSuffix),
 	}
 	for _, to := range []wire.Offset{4, 8, 10, 12} {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/replication/logcopy"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -210,7 +211,7 @@ func (w *repairer) copySegment(old *logSegment, m *logcopy.Mending) error {
 func (w *repairer) storeBeforeReplacing(after logcopy.Compaction) error {
 	l := w.log
 	if b := l.epochs.encode(); b != nil {
-		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+epochFile, b); err != nil {
+		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, b); err != nil {
 			l.epochs.markChanged()
 			return err
 		}

@@ -7,21 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
-
-// A segment can be written anew, and then replace one or more successive segments:
-//
-//  1. Its files are written with the suffix .cleaned, and synced.
-//  2. The .log file is renamed from .log.cleaned to .log.swap, durably. From here on, the new
-//     segment counts, also after a crash: see completeSwap.
-//  3. The files of the old segments are removed.
-//  4. The new files get their usual names.
-//
-// Readers see either all of the old segments, or the new one.
-const swapSuffix = ".swap"
 
 // newReplacement begins a segment that starts at the offset `base`.
 func (l *Log) newReplacement(base wire.Offset) (*segment.Replacement, error) {
@@ -84,7 +74,7 @@ func (l *Log) replaceSegments(old []*logSegment, r *segment.Replacement, cuts ui
 		replaced[i] = o.Segment
 	}
 	s := r.Segment()
-	if err := l.config.FS.Rename(s.LogName+segment.CleanedSuffix, s.LogName+swapSuffix); err != nil {
+	if err := l.config.FS.Rename(s.LogName+segment.CleanedSuffix, s.LogName+format.SwapSuffix); err != nil {
 		return err
 	}
 	if err := l.swapFiles(replaced, s); err != nil {
@@ -126,7 +116,7 @@ func (l *Log) swapFiles(old []*segment.Segment, s *segment.Segment) error {
 	if err := l.removeReplaced(bases); err != nil {
 		return err
 	}
-	if err := fsys.Rename(s.LogName+swapSuffix, s.LogName); err != nil {
+	if err := fsys.Rename(s.LogName+format.SwapSuffix, s.LogName); err != nil {
 		return err
 	}
 	for _, suffix := range []string{segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix} {
@@ -145,7 +135,7 @@ func (l *Log) removeReplaced(bases []wire.Offset) error {
 	for i := len(bases) - 1; i >= 0; i-- {
 		suffixes := []string{segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix}
 		if i > 0 {
-			suffixes = append(suffixes, snapshotSuffix, segment.LogSuffix)
+			suffixes = append(suffixes, format.SnapshotSuffix, segment.LogSuffix)
 		}
 		for _, suffix := range suffixes {
 			if err := removeIfExists(l.config.FS, segment.Path(l.config.Dir, bases[i])+suffix); err != nil {
@@ -166,7 +156,7 @@ func (l *Log) removeReplaced(bases []wire.Offset) error {
 // .cleaned file is left, Kafka has not finished this. Then the .swap files with higher offsets do
 // not count, and the old segments stay.
 func (l *Log) completeSwap(names []string) ([]string, error) {
-	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, swapSuffix) }) {
+	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, format.SwapSuffix) }) {
 		return names, nil
 	}
 	firstCleaned := noOffset
@@ -176,7 +166,7 @@ func (l *Log) completeSwap(names []string) ([]string, error) {
 		switch suffix {
 		case segment.LogSuffix:
 			logs = append(logs, base)
-		case segment.LogSuffix + swapSuffix:
+		case segment.LogSuffix + format.SwapSuffix:
 			swaps = append(swaps, base)
 		case segment.LogSuffix + segment.CleanedSuffix:
 			if firstCleaned == noOffset {
@@ -189,7 +179,7 @@ func (l *Log) completeSwap(names []string) ([]string, error) {
 		if firstCleaned != noOffset && firstCleaned <= base {
 			continue // the file is removed below
 		}
-		end, err := s.EndOfFile(s.LogName + swapSuffix)
+		end, err := s.EndOfFile(s.LogName + format.SwapSuffix)
 		if err != nil {
 			return nil, fmt.Errorf("complete a compaction: %w", err)
 		}
@@ -202,19 +192,19 @@ func (l *Log) completeSwap(names []string) ([]string, error) {
 		if err := l.removeReplaced(replaced); err != nil {
 			return nil, err
 		}
-		if err := l.config.FS.Rename(s.LogName+swapSuffix, s.LogName); err != nil {
+		if err := l.config.FS.Rename(s.LogName+format.SwapSuffix, s.LogName); err != nil {
 			return nil, err
 		}
 	}
 	// What is left are index files of Kafka, and .swap files that do not count.
 	names, err := l.config.FS.List(l.config.Dir)
 	for _, name := range names {
-		if err == nil && strings.HasSuffix(name, swapSuffix) {
+		if err == nil && strings.HasSuffix(name, format.SwapSuffix) {
 			err = l.config.FS.Remove(l.config.Dir + "/" + name)
 		}
 	}
 	if err == nil {
 		err = l.config.FS.SyncDir(l.config.Dir)
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, swapSuffix) }), err
+	return slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, format.SwapSuffix) }), err
 }

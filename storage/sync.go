@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -330,7 +331,7 @@ func (l *Log) syncSealed(s *logSegment) error {
 }
 
 func (l *Log) snapshotPath(o wire.Offset) string {
-	return segment.Path(l.config.Dir, o) + snapshotSuffix
+	return segment.Path(l.config.Dir, o) + format.SnapshotSuffix
 }
 
 // wantsSnapshotLocked reports whether a checkpoint should write a snapshot of the producers.
@@ -403,7 +404,7 @@ func (l *Log) writeCheckpoint(active *logSegment, newSnapshot *snapshot) error {
 		}
 	}
 	if b := l.epochs.encode(); b != nil {
-		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+epochFile, b); err != nil {
+		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, b); err != nil {
 			l.epochs.markChanged()
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -121,25 +122,18 @@ func (l *Log) cutLocked(i int, at segment.Boundary, indexFrom wire.Offset) error
 	return l.config.FS.SyncDir(l.config.Dir)
 }
 
-// snapshotSuffix is the suffix of a producer snapshot. deletedSuffix is added to the names of the
-// files of a deleted segment, until EmptyTrash removes these files.
-const (
-	snapshotSuffix = ".snapshot"
-	deletedSuffix  = ".deleted"
-)
-
 // dropSegmentLocked removes a segment's files at once if atOnce is set. Otherwise it adds a suffix
 // to their names, and EmptyTrash removes them after a delay. A missing file is no error.
 func (l *Log) dropSegmentLocked(s *logSegment, atOnce bool) error {
 	s.deleted.Store(true)
-	suffixes := append(slices.Clone(segment.Suffixes), snapshotSuffix)
+	suffixes := append(slices.Clone(segment.Suffixes), format.SnapshotSuffix)
 	for _, suffix := range suffixes {
 		name := s.Path + suffix
 		var err error
 		if atOnce {
 			err = l.config.FS.Remove(name)
 		} else {
-			err = l.config.FS.Rename(name, name+deletedSuffix)
+			err = l.config.FS.Rename(name, name+format.DeletedSuffix)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -150,7 +144,7 @@ func (l *Log) dropSegmentLocked(s *logSegment, atOnce bool) error {
 	if !atOnce {
 		due := l.config.Now().Add(l.mu.options.FileDeleteDelay)
 		for _, suffix := range suffixes {
-			t := trash{name: s.Path + suffix + deletedSuffix, due: due}
+			t := trash{name: s.Path + suffix + format.DeletedSuffix, due: due}
 			if suffix == segment.LogSuffix {
 				t.log = s
 			}
@@ -223,7 +217,7 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset) error {
 		return err
 	}
 	if b := l.epochs.encode(); b != nil {
-		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+epochFile, b); err != nil {
+		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, b); err != nil {
 			return err
 		}
 	}

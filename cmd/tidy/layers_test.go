@@ -11,15 +11,17 @@ var allowedImports = map[string]string{
 	"wire/mutant":   "",
 	"wire/record":   "wire",
 
-	"storage":         "wire wire/batch wire/mutant storage/clean storage/segment storage/vfs storage/wal replication/logcopy",
+	"storage": `wire wire/batch wire/mutant storage/clean storage/format storage/segment storage/vfs storage/wal
+		replication/logcopy`,
 	"storage/clean":   "wire wire/batch",
-	"storage/disk":    "wire storage storage/clean storage/segment storage/vfs storage/wal",
-	"storage/inspect": "wire wire/batch wire/compress wire/record storage storage/segment storage/vfs storage/wal",
+	"storage/disk":    "wire storage storage/clean storage/format storage/segment storage/vfs storage/wal",
+	"storage/format":  "wire",
+	"storage/inspect": "wire wire/batch wire/compress wire/record storage storage/format storage/segment storage/vfs storage/wal",
 	"storage/kv":      "wire",
 	"storage/logdirs": "wire wire/batch storage storage/disk storage/vfs replication/logcopy",
-	"storage/segment": "wire wire/batch storage/vfs",
+	"storage/segment": "wire wire/batch storage/format storage/vfs",
 	"storage/vfs":     "",
-	"storage/wal":     "wire storage/vfs",
+	"storage/wal":     "wire storage/format storage/vfs",
 
 	"replication":         "wire wire/mutant replication/logcopy",
 	"replication/burst":   "",

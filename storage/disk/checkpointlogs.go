@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -197,7 +198,7 @@ func (d *Disk) clearLimitsDurably(all []checkpointResult) error {
 		return nil
 	}
 	if err := d.offsets.sync(); err != nil {
-		d.markFailed(fmt.Errorf("sync %s: %w", offsetsFile, err))
+		d.markFailed(fmt.Errorf("sync %s: %w", format.SlotsFile, err))
 	}
 	return d.Err()
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -28,13 +29,13 @@ func TestCleanedLogsOpenWholeAfterAPowerCut(t *testing.T) {
 		{name: "the first checkpoint of a new log", lost: "t-0/cleaned-offset"},
 		{name: "the first checkpoint after a truncation", isTruncated: true, lost: "t-0/cleaned-offset"},
 		{name: "no room for the checkpoint file", isFull: true, lost: "t-0/cleaned-offset"},
-		{name: "the checkpoint file is lost", lost: recoveryPointFile},
+		{name: "the checkpoint file is lost", lost: format.RecoveryPointFile},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			mem, want := newFS(t), map[string]string{}
 			var isFull atomic.Bool
 			o := compactedOptions(vfs.Inject(mem, func(_ vfs.Op, name string) error {
-				if isFull.Load() && strings.Contains(name, recoveryPointFile) {
+				if isFull.Load() && strings.Contains(name, format.RecoveryPointFile) {
 					return syscall.ENOSPC
 				}
 				return nil

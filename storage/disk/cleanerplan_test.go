@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -56,7 +57,7 @@ func TestAnOlderCheckpointDoesNotLowerTheRecoveryPoint(t *testing.T) {
 	if err := d.maintainer.noteCheckpoints([]checkpointResult{*older}); err != nil {
 		t.Fatal(err)
 	}
-	points, err := readCheckpoint(fs, d.Dir()+"/"+recoveryPointFile)
+	points, err := readCheckpoint(fs, d.Dir()+"/"+format.RecoveryPointFile)
 	if got, cleanedTo := points[firstReplica.DirName()], r.log.CleanedTo(); err != nil || got < cleanedTo || cleanedTo <= 5 {
 		t.Errorf("the stored recovery point is %d (%v), and the log is cleaned up to %d; want a point that is not below that", got, err, cleanedTo)
 	}

@@ -91,7 +91,7 @@ func (d *Disk) runWithOneSync(replicas int, f func() error) error {
 
 // closeLogs closes all logs. If a log was truncated, the checkpoint file may have a recovery point
 // past the new end of the log. So the replica's slot in the offsets file has a maximum for the
-// recovery point (slotData.limit). The caller must call clearLimits, which removes these maxima, as
+// recovery point (format.Slot.Limit). The caller must call clearLimits, which removes these maxima, as
 // soon as the checkpoint files have the recovery points with which the logs were closed.
 func (d *Disk) closeLogs() (clearLimits func(), _ error) {
 	var mu sync.Mutex

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
@@ -21,11 +22,11 @@ import (
 // of Apache Kafka.
 const (
 	lockFile          = "kraftgo.lock"
-	cleanFile         = "kraftgo.clean"
+	cleanFile         = format.CleanFile
 	bootFile          = "kraftgo.boot"
 	lossyFile         = "kraftgo.lossy"
 	faultFile         = "kraftgo.fault"
-	kafkaCleanFile    = ".kafka_cleanshutdown"
+	kafkaCleanFile    = format.KafkaCleanFile
 	maxSmallFileBytes = 64 << 20 // bytes of a marker or checkpoint file
 )
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -275,7 +276,7 @@ func TestDeletedReplicaIsGoneAndItsNameIsFree(t *testing.T) {
 func TestAFailedSyncOfTheSlotsTakesTheDiskOffline(t *testing.T) {
 	var broken atomic.Bool
 	fs := vfs.Inject(newFS(t), func(op vfs.Op, name string) error {
-		if broken.Load() && op == vfs.OpSync && strings.HasSuffix(name, offsetsFile) {
+		if broken.Load() && op == vfs.OpSync && strings.HasSuffix(name, format.SlotsFile) {
 			return syscall.EIO
 		}
 		return nil
@@ -351,7 +352,7 @@ func TestTornManifestLineIsIgnoredAndDamageIsNot(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	f, err := fs.Open("/d/" + manifestFile)
+	f, err := fs.Open("/d/" + format.ManifestFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -369,7 +370,7 @@ func TestTornManifestLineIsIgnoredAndDamageIsNot(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if f, err = fs.Open("/d/" + manifestFile); err != nil { // the last start has replaced the file
+	if f, err = fs.Open("/d/" + format.ManifestFile); err != nil { // the last start has replaced the file
 		t.Fatal(err)
 	}
 	if _, err := f.WriteAt([]byte{'x'}, 60); err != nil { // in the second of three lines
@@ -430,7 +431,7 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	starts, err := readCheckpoint(fs, "/d/"+logStartFile)
+	starts, err := readCheckpoint(fs, "/d/"+format.LogStartFile)
 	if err != nil || starts["one-0"] != 7 {
 		t.Fatalf("start offsets in the checkpoint file: %v, %v; want 7 for one-0", starts, err)
 	}
@@ -777,7 +778,7 @@ func TestACheckpointDoesNotWriteTheSlotOfADeletedReplica(t *testing.T) {
 	mem := newFS(t)
 	fs := vfs.Inject(mem, func(op vfs.Op, name string) error {
 		// This is the last file that a checkpoint writes.
-		if deleteDuringCheckpoint && op == vfs.OpRename && strings.HasPrefix(name, "/d/"+logStartFile) {
+		if deleteDuringCheckpoint && op == vfs.OpRename && strings.HasPrefix(name, "/d/"+format.LogStartFile) {
 			deleteDuringCheckpoint = false
 			if err := errors.Join(d.Delete(firstReplica.Key()), d.Add(successor)); err != nil {
 				t.Fatal(err)
@@ -816,7 +817,7 @@ func TestACheckpointDoesNotWriteTheSlotOfADeletedReplica(t *testing.T) {
 // the last checkpoint on. The checkpoint is written once there is room.
 func TestACheckpointWithoutRoomIsRetried(t *testing.T) {
 	const before, after = 10, 7 // batches before and after the last checkpoint that succeeds
-	for _, file := range []string{"index", "leader-epoch", "snapshot", recoveryPointFile, logStartFile} {
+	for _, file := range []string{"index", "leader-epoch", "snapshot", format.RecoveryPointFile, format.LogStartFile} {
 		mem, full := newFS(t), false
 		o := options(vfs.Inject(mem, func(op vfs.Op, name string) error {
 			if full && (op == vfs.OpCreate || op == vfs.OpWrite) && strings.Contains(name, file) {
@@ -857,7 +858,7 @@ func TestACheckpointWithoutRoomIsRetried(t *testing.T) {
 		}
 		full = true
 		want := after + 1
-		if file == logStartFile { // the recovery points are already written then
+		if file == format.LogStartFile { // the recovery points are already written then
 			want = 0
 		}
 		maintain(want)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -30,7 +31,7 @@ func TestFirstFilesShareASyncOfTheManifest(t *testing.T) {
 	firstSyncMayEnd := make(chan struct{})
 	mem := newFS(t)
 	o := options(vfs.Inject(mem, func(op vfs.Op, name string) error {
-		if op == vfs.OpSync && strings.HasSuffix(name, manifestFile) && isCounting.Load() && syncs.Add(1) == 1 {
+		if op == vfs.OpSync && strings.HasSuffix(name, format.ManifestFile) && isCounting.Load() && syncs.Add(1) == 1 {
 			<-firstSyncMayEnd
 		}
 		return nil
@@ -89,7 +90,7 @@ func TestAPowerCutAmongManyChanges(t *testing.T) {
 		mem := newFS(t)
 		isAdding := false // Add is writing the manifest
 		d, _ := mustOpen(t, options(vfs.Inject(mem, func(op vfs.Op, name string) error {
-			if isAdding && op == vfs.OpSync && strings.HasSuffix(name, manifestFile) {
+			if isAdding && op == vfs.OpSync && strings.HasSuffix(name, format.ManifestFile) {
 				crashed = mem.Crash(rand.New(rand.NewPCG(seed, 1)))
 			}
 			return nil

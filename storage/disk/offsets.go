@@ -1,51 +1,28 @@
 package disk
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
-	"math"
 	"sync"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// offsetsFile has a slot of slotSize bytes for each replica. The slot with the index i begins at
-// byte i*slotSize. The durable offset and the high watermark are written without a sync. They
-// survive the end of the process. After a restart of the machine, the file usually has their last
-// values too, but it may have older ones. The other fields are synced when they change.
-const (
-	offsetsFile = "kraftgo.offsets"
-	slotSize    = 64
-	noLimit     = wire.Offset(math.MaxInt64)
-)
-
-// slotData is the content of a replica's slot.
-type slotData struct {
-	key     wire.TopicIDPartition
-	durable wire.Offset // 0: none was written
-	// limit is the maximum recovery point: if the checkpoint file has a higher one, limit is used.
-	// A truncation lowers limit, since the checkpoint file still has the recovery point from before
-	// the truncation.
-	limit wire.Offset
-	start wire.Offset // start of the log
-	// watermark is the high watermark as it was when the field durable was last written. Clients
-	// may have read all records below it.
-	watermark wire.Offset
-}
-
-// offsets is the open offsets file.
+// offsets is the open offsets file, which has a slot for each replica. The durable offset and the
+// high watermark are written without a sync. They survive the end of the process. After a restart
+// of the machine, the file usually has their last values too, but it may have older ones. The other
+// fields are synced when they change.
 type offsets struct {
 	file vfs.File
 	mu   sync.Mutex // locked during a sync, which makes all earlier writes durable
 }
 
 func openOffsets(fsys vfs.FS, dir string) (*offsets, error) {
-	name := dir + "/" + offsetsFile
+	name := dir + "/" + format.SlotsFile
 	f, err := fsys.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		if f, err = fsys.Create(name); err == nil {
@@ -60,7 +37,7 @@ func openOffsets(fsys vfs.FS, dir string) (*offsets, error) {
 
 // read returns a slot's data. If the slot is damaged or belongs to another replica, the data is
 // that of a new replica.
-func (o *offsets) read(slot int, key wire.TopicIDPartition) (slotData, error) {
+func (o *offsets) read(slot int, key wire.TopicIDPartition) (format.Slot, error) {
 	n, _, err := o.readSlot(slot, key)
 	return n, err
 }
@@ -73,35 +50,25 @@ func (o *offsets) has(slot int, key wire.TopicIDPartition) (bool, error) {
 
 // readSlot reads a slot. If the slot is damaged or belongs to another replica, isOwner is false,
 // and data is that of a new replica.
-func (o *offsets) readSlot(slot int, key wire.TopicIDPartition) (data slotData, isOwner bool, err error) {
-	data = slotData{key: key, limit: noLimit}
-	var b [slotSize]byte
-	if _, err := o.file.ReadAt(b[:], int64(slot)*slotSize); err != nil {
+func (o *offsets) readSlot(slot int, key wire.TopicIDPartition) (data format.Slot, isOwner bool, err error) {
+	data = format.Slot{Key: key, Limit: format.NoLimit}
+	var b [format.SlotSize]byte
+	if _, err := o.file.ReadAt(b[:], int64(slot)*format.SlotSize); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = nil
 		}
 		return data, false, err
 	}
-	r := wire.NewReader(b[:])
-	id, partition := r.UUID(), wire.Partition(r.Int32())
-	if binary.BigEndian.Uint32(b[slotSize-4:]) != crc32.ChecksumIEEE(b[:slotSize-4]) || id != key.Topic || partition != key.Partition {
-		return data, false, nil
+	if stored, isValid := format.ParseSlot(b[:]); isValid && stored.Key == key {
+		return stored, true, nil
 	}
-	data.durable, data.limit, data.start = wire.Offset(r.Int64()), wire.Offset(r.Int64()), wire.Offset(r.Int64())
-	data.watermark = wire.Offset(r.Int64())
-	return data, true, nil
+	return data, false, nil
 }
 
-func (o *offsets) write(slot int, n slotData) error {
-	var b [slotSize]byte
-	copy(b[:], n.key.Topic[:])
-	binary.BigEndian.PutUint32(b[16:], uint32(n.key.Partition))
-	binary.BigEndian.PutUint64(b[20:], uint64(n.durable))
-	binary.BigEndian.PutUint64(b[28:], uint64(n.limit))
-	binary.BigEndian.PutUint64(b[36:], uint64(n.start))
-	binary.BigEndian.PutUint64(b[44:], uint64(n.watermark))
-	binary.BigEndian.PutUint32(b[slotSize-4:], crc32.ChecksumIEEE(b[:slotSize-4]))
-	_, err := o.file.WriteAt(b[:], int64(slot)*slotSize)
+func (o *offsets) write(slot int, n format.Slot) error {
+	var b [format.SlotSize]byte
+	n.Encode(&b)
+	_, err := o.file.WriteAt(b[:], int64(slot)*format.SlotSize)
 	return err
 }
 
@@ -118,7 +85,7 @@ type keeper struct {
 	entry *entry
 
 	mu             sync.Mutex
-	data           slotData
+	data           format.Slot
 	callsOfLowerTo int  // how often LowerTo was called
 	isRemoved      bool // the replica was removed: the slot may belong to another
 	// storedPoint is the lowest recovery point that the log can have after a power cut.
@@ -134,8 +101,8 @@ func (k *keeper) Note(durable wire.Offset) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.data.durable = durable
-	k.data.watermark = max(k.data.watermark, watermark)
+	k.data.Durable = durable
+	k.data.Watermark = max(k.data.Watermark, watermark)
 	if err := k.writeLocked(); err != nil {
 		k.d.markFailed(fmt.Errorf("write durable offset of %s: %w", k.entry.DirName(), err))
 	}
@@ -177,8 +144,8 @@ func (k *keeper) writeDurably() error {
 func (k *keeper) LowerTo(offset wire.Offset) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.data.durable, k.data.limit = min(k.data.durable, offset), min(k.data.limit, offset)
-	k.data.watermark = min(k.data.watermark, offset)
+	k.data.Durable, k.data.Limit = min(k.data.Durable, offset), min(k.data.Limit, offset)
+	k.data.Watermark = min(k.data.Watermark, offset)
 	k.storedPoint = min(k.storedPoint, offset)
 	k.callsOfLowerTo++
 	return k.writeDurably()
@@ -188,7 +155,7 @@ func (k *keeper) LowerTo(offset wire.Offset) error {
 func (k *keeper) Start(offset wire.Offset) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.data.start = offset
+	k.data.Start = offset
 	if err := k.writeDurably(); err != nil {
 		return err
 	}
@@ -198,14 +165,14 @@ func (k *keeper) Start(offset wire.Offset) error {
 
 // Begin implements [storage.Keeper]. It writes to the manifest, durably, that the log has files.
 func (k *keeper) Begin() error {
-	return k.d.changeManifest([]string{startedText(k.entry.Key())}, func() { k.entry.hadFiles = true })
+	return k.d.changeManifest([]string{format.StartedText(k.entry.Key())}, func() { k.entry.hadFiles = true })
 }
 
 // watermark returns the high watermark that was last written.
 func (k *keeper) watermark() wire.Offset {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.data.watermark
+	return k.data.Watermark
 }
 
 // clearLimit removes the limit on the recovery point. It is called once the checkpoint file has a
@@ -217,10 +184,10 @@ func (k *keeper) watermark() wire.Offset {
 func (k *keeper) clearLimit(callsBefore int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.data.limit == noLimit || k.callsOfLowerTo != callsBefore {
+	if k.data.Limit == format.NoLimit || k.callsOfLowerTo != callsBefore {
 		return false
 	}
-	k.data.limit = noLimit
+	k.data.Limit = format.NoLimit
 	if err := k.writeLocked(); err != nil {
 		k.d.markFailed(fmt.Errorf("write the offsets of %s: %w", k.entry.DirName(), err))
 	}

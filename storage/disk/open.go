@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
@@ -106,16 +107,16 @@ func (d *Disk) open() (r Report, err error) {
 		return r, err
 	}
 	d.cleanStop = r.Clean
-	if d.recoveryPoints, err = readCheckpoint(fsys, dir+"/"+recoveryPointFile); err != nil {
+	if d.recoveryPoints, err = readCheckpoint(fsys, dir+"/"+format.RecoveryPointFile); err != nil {
 		return r, err
 	}
-	if d.logStarts, err = readCheckpoint(fsys, dir+"/"+logStartFile); err != nil {
+	if d.logStarts, err = readCheckpoint(fsys, dir+"/"+format.LogStartFile); err != nil {
 		return r, err
 	}
 	if err := d.separateSharedSlots(r.Clean); err != nil {
 		return r, err
 	}
-	if d.manifestWriter, err = fsys.Open(dir + "/" + manifestFile); err != nil {
+	if d.manifestWriter, err = fsys.Open(dir + "/" + format.ManifestFile); err != nil {
 		return r, err
 	}
 	if err := d.scheduleDeletedRemovals(); err != nil {
@@ -124,7 +125,7 @@ func (d *Disk) open() (r Report, err error) {
 	if !r.Clean {
 		// A killed process may have removed the limit of a recovery point, and not synced that.
 		if err := d.offsets.sync(); err != nil {
-			return r, fmt.Errorf("sync %s: %w", offsetsFile, err)
+			return r, fmt.Errorf("sync %s: %w", format.SlotsFile, err)
 		}
 		if r.Restored, err = d.restore(); err != nil {
 			return r, err
@@ -292,20 +293,20 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 		// replica before, and the data is from that time. The offsets in the checkpoint files may
 		// belong to an earlier topic of the same name, because these files identify a log by the
 		// name of its directory. So neither the slot nor the checkpoint files are used.
-		slot = slotData{key: key}
+		slot = format.Slot{Key: key}
 	}
 	// If there is a limit, the start in the checkpoint file may be too high, for example because
 	// the log was truncated after that file was written.
-	if slot.limit == noLimit {
-		slot.start = max(slot.start, d.logStarts[e.DirName()])
+	if slot.Limit == format.NoLimit {
+		slot.Start = max(slot.Start, d.logStarts[e.DirName()])
 	}
 	point, known := d.recoveryPoints[e.DirName()]
-	first := min(point, slot.limit)
+	first := min(point, slot.Limit)
 	r := &replica{entry: e, keeper: &keeper{d: d, entry: e, data: slot, storedPoint: first}, recoveryPoint: first, timesLowered: -1}
 	config := storage.Config{
 		FS: d.logFS, Dir: d.options.Dir + "/" + e.DirName(), TopicID: e.TopicID, Partition: e.Partition, Listed: listed, Files: d.files,
 		Kept: storage.Kept{
-			RecoveryPoint: r.recoveryPoint, LogStart: slot.start, Noted: slot.durable, Clean: clean && known && point <= slot.limit, Started: e.hadFiles,
+			RecoveryPoint: r.recoveryPoint, LogStart: slot.Start, Noted: slot.Durable, Clean: clean && known && point <= slot.Limit, Started: e.hadFiles,
 		},
 		WAL: d.wal, Keeper: r.keeper, Schedule: d.options.Schedule, OnFault: d.markFailed, Now: d.options.Now,
 		OnDirty: func() { d.markDirty(r) }, OnRetention: func() { d.markDirty(r) }, OnAppended: d.countAppended,

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -92,7 +93,7 @@ func (d *Disk) add(replicas []Replica, suspectReason string) (err error) {
 				return fmt.Errorf("add replica: %w", err)
 			}
 		}
-		changes = append(changes, additionText(e))
+		changes = append(changes, format.AdditionText(e.Key(), e.listed()))
 	}
 	err = d.writeNewSlots(added)
 	if err == nil {
@@ -161,7 +162,7 @@ func (d *Disk) hasNoData(r *replica) bool {
 //
 // The checkpoint files identify a replica by the name of its directory, so they may still have the
 // offsets of an earlier replica with that name. A replica that has no files yet must not get these
-// offsets after a restart. So its slot has 0 as the maximum recovery point (slotData.limit), and
+// offsets after a restart. So its slot has 0 as the maximum recovery point (format.Slot.Limit), and
 // the checkpoint files are not used.
 func (d *Disk) writeNewSlots(added []*replica) error {
 	var errs []error
@@ -209,9 +210,9 @@ func (d *Disk) separateSharedSlots(clean bool) error {
 	}
 	free := newSlots(d.manifest.entries)
 	for _, e := range lacking {
-		n := slotData{key: e.Key(), limit: noLimit, start: d.logStarts[e.DirName()]}
+		n := format.Slot{Key: e.Key(), Limit: format.NoLimit, Start: d.logStarts[e.DirName()]}
 		if !clean {
-			n.limit = 0
+			n.Limit = 0
 		}
 		e.slot = free.allocate()
 		if err := d.offsets.write(e.slot, n); err != nil {
@@ -271,7 +272,7 @@ func (d *Disk) writeManifestLocked(changes []string) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	lines := encodeLine(changes...)
+	lines := format.ManifestLine(changes...)
 	_, err := d.manifestWriter.WriteAt(lines, d.manifest.size)
 	if err != nil && storage.IsFull(err) {
 		// Cut off the part of the line that was written. If the next line is shorter, the rest of
@@ -347,7 +348,7 @@ func (d *Disk) remove(keys []wire.TopicIDPartition, makesRoom bool, prepare func
 		}
 		r.log.Abandon()
 		r.keeper.stopWrites()
-		removals, removed = append(removals, removalText(key)), append(removed, key)
+		removals, removed = append(removals, format.RemovalText(key)), append(removed, key)
 		from, to := d.options.Dir+"/"+r.DirName(), d.options.Dir+"/"+newName(r.Replica)
 		if _, err := d.options.FS.Stat(from); err != nil {
 			continue

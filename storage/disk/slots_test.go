@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -112,7 +113,7 @@ func TestDeletionsMakeRoomOnAFullDisk(t *testing.T) {
 		if op == vfs.OpRemove && strings.HasSuffix(name, "-delete") {
 			full = false
 		}
-		if full && (op == vfs.OpWrite || op == vfs.OpCreate) && strings.Contains(name, manifestFile) {
+		if full && (op == vfs.OpWrite || op == vfs.OpCreate) && strings.Contains(name, format.ManifestFile) {
 			return &vfs.Torn{Bytes: 5, Err: syscall.ENOSPC}
 		}
 		return nil

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -18,14 +19,14 @@ func TestOpensALogDirectoryOfKafkaAfterAKill(t *testing.T) {
 	if err := os.CopyFS(dir, os.DirFS("../testdata/kafka-4.4")); err != nil {
 		t.Fatal(err)
 	}
-	points, err := os.ReadFile(dir + "/" + recoveryPointFile)
+	points, err := os.ReadFile(dir + "/" + format.RecoveryPointFile)
 	if err == nil {
 		err = os.Remove(dir + "/" + kafkaCleanFile)
 	}
 	if err != nil || !strings.Contains(string(points), "sample 0 161\n") {
 		t.Fatalf("checkpoint file of the test data is %q (%v); want a recovery point of 161", points, err)
 	}
-	if err := os.WriteFile(dir+"/"+recoveryPointFile, []byte(strings.Replace(string(points), "sample 0 161\n", "sample 0 100\n", 1)), 0o600); err != nil {
+	if err := os.WriteFile(dir+"/"+format.RecoveryPointFile, []byte(strings.Replace(string(points), "sample 0 161\n", "sample 0 100\n", 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	d, _ := mustOpen(t, Options{Dir: dir})

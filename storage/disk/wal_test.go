@@ -14,11 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
-	"pgregory.net/rapid"
 )
 
 // numberedBatch returns a batch that differs from those with other numbers. size is the number of

@@ -628,7 +628,7 @@ func TestADeletedReplicaDoesNotWriteItsSlot(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if n := deletedKeeper.data.durable; n >= l.End() {
+	if n := deletedKeeper.data.Durable; n >= l.End() {
 		t.Fatalf("the keeper of the deleted replica has the durable offset %d, want the one from before the deletion, below %d", n, l.End())
 	}
 }
@@ -779,8 +779,8 @@ func TestASyncNotesWhatTheWALMadeDurable(t *testing.T) {
 	if err := d.CheckpointNow(); err != nil {
 		t.Fatal(err)
 	}
-	if slot, err := d.offsets.read(0, firstReplica.Key()); err != nil || slot.durable != l.End() {
-		t.Errorf("the noted offset is %d (%v), want the log's end, %d", slot.durable, err, l.End())
+	if slot, err := d.offsets.read(0, firstReplica.Key()); err != nil || slot.Durable != l.End() {
+		t.Errorf("the noted offset is %d (%v), want the log's end, %d", slot.Durable, err, l.End())
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)

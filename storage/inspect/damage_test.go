@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -129,7 +130,7 @@ func TestFindingsNameBytesAndOffsets(t *testing.T) {
 		{"a torn last batch that was durable", true, func(t *testing.T, m *vfs.Mem) { resize(t, m, segment1, 4*size-1); removeWAL(t, m) },
 			fmt.Sprintf("damaged-batch %s bytes %d-%d lost 14-15\n", log1, 3*size, 4*size-1)},
 		{"another partition's files", false, func(t *testing.T, m *vfs.Mem) {
-			if err := vfs.WriteFile(m, "/d/orders-0/"+ownerFileName, fmt.Appendf(nil, "version: 0\ntopic_id: %s\npartition: 0\n", wire.TopicID{9})); err != nil {
+			if err := vfs.WriteFile(m, "/d/orders-0/"+format.OwnerFile, fmt.Appendf(nil, "version: 0\ntopic_id: %s\npartition: 0\n", wire.TopicID{9})); err != nil {
 				t.Fatal(err)
 			}
 		}, "wrong-owner orders-0/partition.metadata\n"},
@@ -199,7 +200,7 @@ func threeGroups(t *testing.T) (fsys *vfs.Mem, name string, second byteRange) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		name := "/d/" + walPrefix + "1"
+		name := "/d/" + format.WALPrefix + "1"
 		r, err := openReader(fsys, name, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -218,7 +219,7 @@ func threeGroups(t *testing.T) (fsys *vfs.Mem, name string, second byteRange) {
 // incomplete last group is no damage.
 func TestDamageInTheWriteAheadLog(t *testing.T) {
 	fsys, name, second := threeGroups(t)
-	overwrite(t, fsys, name, second.from+walHeaderSize, 0xee)
+	overwrite(t, fsys, name, second.from+format.WALHeaderSize, 0xee)
 	found, _ := checkPath(t, fsys, "/d")
 	if got, want := describe(found), fmt.Sprintf("damaged-directory kraftgo.wal.1 bytes %d-%d\n", second.from, second.to); got != want {
 		t.Errorf("with a damaged group, found\n%swant\n%s", got, want)
@@ -263,7 +264,7 @@ func removeWAL(t testing.TB, fsys vfs.FS) {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, walPrefix) {
+		if strings.HasPrefix(name, format.WALPrefix) {
 			remove(t, fsys, "/d/"+name)
 		}
 	}
@@ -323,8 +324,8 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 		segment0:                                 "unreadable orders-0/00000000000000000000.log\n",
 		segment1:                                 "unreadable orders-0/00000000000000000011.log\n",
 		"/d/orders-0/00000000000000000000.index": "unreadable orders-0/00000000000000000000.index\n",
-		"/d/orders-0/" + epochsName:              "unreadable orders-0/leader-epoch-checkpoint\n",
-		"/d/" + slotsName:                        "unreadable kraftgo.offsets\n",
+		"/d/orders-0/" + format.EpochsFile:       "unreadable orders-0/leader-epoch-checkpoint\n",
+		"/d/" + format.SlotsFile:                 "unreadable kraftgo.offsets\n",
 	} {
 		fsys := vfs.Inject(damaged, func(op vfs.Op, name string) error {
 			if op == vfs.OpOpen && name == file {
@@ -357,7 +358,7 @@ func TestAPartitionAlone(t *testing.T) {
 	// Partitions that were copied into an empty directory can be checked too. The check finds the
 	// damaged index, and nothing else.
 	copied := loadDirectory(t, kafkaClean)
-	for _, name := range []string{recoveryPointName, logStartName, watermarkName, cleanerName, kafkaMetaName, kafkaCleanName} {
+	for _, name := range []string{format.RecoveryPointFile, format.LogStartFile, watermarkName, cleanerName, kafkaMetaName, format.KafkaCleanFile} {
 		remove(t, copied, "/d/"+name)
 	}
 	overwrite(t, copied, "/d/mixed-0/00000000000000000024.timeindex", 3, 1)
@@ -424,9 +425,9 @@ func TestKafkasOwnEntriesAreAccepted(t *testing.T) {
 	}{
 		// A follower that fetches an abort marker together with a later transaction writes the
 		// first offset of that transaction as the last stable offset.
-		{aborted, abortedEntrySize - 1, 6, false},
-		{aborted, abortedEntrySize - 1, 5, true},
-		{aborted, abortedEntrySize - 1, 1, true},
+		{aborted, format.AbortedEntrySize - 1, 6, false},
+		{aborted, format.AbortedEntrySize - 1, 5, true},
+		{aborted, format.AbortedEntrySize - 1, 1, true},
 		// Before 4.0, Kafka wrote one entry for an append of several batches, with the last offset
 		// of the last batch, and the position of the first batch. Here the first entry is for the
 		// marker at offset 2, and the next batch has the offsets 3 to 5. An entry with offset 5 is
@@ -436,7 +437,7 @@ func TestKafkasOwnEntriesAreAccepted(t *testing.T) {
 	} {
 		fsys := n.fs.Copy()
 		if c.file == offsets {
-			resize(t, fsys, offsets, offsetEntrySize)
+			resize(t, fsys, offsets, format.OffsetEntrySize)
 		}
 		if found, _ := checkPath(t, fsys, "/d"); len(found) > 0 {
 			t.Fatalf("found %+v before the change, want nothing", found)

@@ -9,21 +9,16 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// The names of files in a log directory.
+// The names of files that only a log directory of Kafka has.
 const (
-	manifestName      = "kraftgo.manifest"
-	slotsName         = "kraftgo.offsets"
-	cleanName         = "kraftgo.clean"
-	kafkaCleanName    = ".kafka_cleanshutdown"
-	recoveryPointName = "recovery-point-offset-checkpoint"
-	logStartName      = "log-start-offset-checkpoint"
-	watermarkName     = "replication-offset-checkpoint"
-	cleanerName       = "cleaner-offset-checkpoint"
-	kafkaMetaName     = "meta.properties"
+	watermarkName = "replication-offset-checkpoint"
+	cleanerName   = "cleaner-offset-checkpoint"
+	kafkaMetaName = "meta.properties"
 )
 
 // maxSmallFileBytes is the maximum size of a file that is read as a whole.
@@ -98,7 +93,7 @@ func openDirectory(fsys vfs.FS, path string) (*directory, error) {
 		return nil, err
 	}
 	d := &directory{fsys: fsys, path: path, isKafka: !isKraftgoDirectory(names), stop: stopKilled, logs: map[string]*recordedLog{}}
-	if slices.Contains(names, cleanName) || d.isKafka && slices.Contains(names, kafkaCleanName) {
+	if slices.Contains(names, format.CleanFile) || d.isKafka && slices.Contains(names, format.KafkaCleanFile) {
 		d.stop = stopClean
 	} else if !hasDirectoryFile(names) {
 		d.stop = stopUnknown
@@ -117,7 +112,7 @@ func openDirectory(fsys vfs.FS, path string) (*directory, error) {
 
 // isKraftgoDirectory reports whether kraftgo uses the log directory with these names.
 func isKraftgoDirectory(names []string) bool {
-	return slices.Contains(names, manifestName) || slices.Contains(names, slotsName)
+	return slices.Contains(names, format.ManifestFile) || slices.Contains(names, format.SlotsFile)
 }
 
 // report adds a finding about a file of the log directory.
@@ -149,7 +144,7 @@ func errorWithoutPath(err error) error {
 }
 
 // readOffsets returns the rows of a checkpoint file by the name of the partition's directory.
-func (d *directory) readOffsets(name string) map[string]LogOffset {
+func (d *directory) readOffsets(name string) map[string]format.LogOffset {
 	b := d.readFile(name)
 	if b == nil {
 		return nil
@@ -158,7 +153,7 @@ func (d *directory) readOffsets(name string) map[string]LogOffset {
 	if err != nil {
 		d.report(DamagedDirectory, name, 0, 0, "%v", err)
 	}
-	out := make(map[string]LogOffset, len(list))
+	out := make(map[string]format.LogOffset, len(list))
 	for _, o := range list {
 		out[wire.TopicPartition{Topic: o.Topic, Partition: o.Partition}.String()] = o
 	}
@@ -174,11 +169,11 @@ func (d *directory) log(name string) *recordedLog {
 }
 
 func (d *directory) readKafkaCheckpoints() {
-	for name, o := range d.readOffsets(recoveryPointName) {
+	for name, o := range d.readOffsets(format.RecoveryPointFile) {
 		l := d.log(name)
 		l.hasPoint, l.point, l.started = true, o.Offset, true
 	}
-	for name, o := range d.readOffsets(logStartName) {
+	for name, o := range d.readOffsets(format.LogStartFile) {
 		d.log(name).start = o.Offset
 	}
 	for name, o := range d.readOffsets(watermarkName) {
@@ -204,7 +199,7 @@ func (d *directory) partitions() ([]string, error) {
 			continue
 		}
 		if !d.isKafka && d.logs[name] == nil && d.uuid != (wire.UUID{}) {
-			d.report(NotUsed, name, 0, 0, "%s does not have this directory, so the node does not use it", manifestName)
+			d.report(NotUsed, name, 0, 0, "%s does not have this directory, so the node does not use it", format.ManifestFile)
 			continue
 		}
 		out = append(out, name)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -96,10 +97,10 @@ func (d *dumper) dumpFiles(dir string) {
 	slices.SortStableFunc(names, compareFiles)
 	for _, name := range names {
 		base, suffix, isSegmentFile := segment.ParseName(name)
-		if kindOfFile(name) == fileUnknown || strings.HasSuffix(name, ".deleted") || strings.HasSuffix(name, ".cleaned") {
+		if kindOfFile(name) == fileUnknown || strings.HasSuffix(name, format.DeletedSuffix) || strings.HasSuffix(name, format.CleanedSuffix) {
 			continue
 		}
-		if isSegmentFile && suffix != snapshotSuffix && d.endsBefore(files.segments, base) {
+		if isSegmentFile && suffix != format.SnapshotSuffix && d.endsBefore(files.segments, base) {
 			continue
 		}
 		d.dumpFile(dir + "/" + name)
@@ -150,11 +151,11 @@ func (d *dumper) dumpFile(path string) {
 	case fileSegment:
 		err = d.dumpSegment(path, base)
 	case fileOffsetIndex:
-		err = dumpEntries(d, path, offsetEntrySize, base, decodeOffsetEntry, func(e *OffsetEntry) (Item, wire.Offset) { return e, e.Offset })
+		err = dumpEntries(d, path, format.OffsetEntrySize, base, decodeOffsetEntry, func(e *OffsetEntry) (Item, wire.Offset) { return e, e.Offset })
 	case fileTimeIndex:
-		err = dumpEntries(d, path, timeEntrySize, base, decodeTimeEntry, func(e *TimeEntry) (Item, wire.Offset) { return e, e.Offset })
+		err = dumpEntries(d, path, format.TimeEntrySize, base, decodeTimeEntry, func(e *TimeEntry) (Item, wire.Offset) { return e, e.Offset })
 	case fileTxnIndex:
-		err = dumpEntries(d, path, abortedEntrySize, base, decodeAborted, func(e *AbortedTransaction) (Item, wire.Offset) { return e, e.Last })
+		err = dumpEntries(d, path, format.AbortedEntrySize, base, decodeAborted, func(e *AbortedTransaction) (Item, wire.Offset) { return e, e.Last })
 	default:
 		err = d.dumpSmallFile(path, kind)
 	}
@@ -200,9 +201,9 @@ func (d *dumper) dumpSmallFile(path string, kind fileKind) error {
 	case fileSnapshot:
 		return emitAll(d, b, parseSnapshot, func(p *Producer) Item { return p })
 	case fileEpochs:
-		return emitAll(d, b, parseEpochs, func(e *EpochStart) Item { return e })
+		return emitAll(d, b, parseEpochs, func(e *format.EpochStart) Item { return (*EpochStart)(e) })
 	case fileCheckpoint:
-		return emitAll(d, b, parseLogOffsets, func(o *LogOffset) Item { return o })
+		return emitAll(d, b, parseLogOffsets, func(o *format.LogOffset) Item { return (*LogOffset)(o) })
 	case fileOwner:
 		owner, err := parseOwner(b)
 		if err == nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -12,10 +13,10 @@ import (
 //
 // If the file has no epoch for a batch, epochCheck only checks that the epochs do not descend.
 type epochCheck struct {
-	starts  []EpochStart // of the file, ascending; nil: it is missing or damaged
-	current int          // index in starts of the epoch at the last batch; -1: before the first
-	next    wire.Offset  // offset past the last batch
-	file    string       // the path of leader-epoch-checkpoint
+	starts  []format.EpochStart // of the file, ascending; nil: it is missing or damaged
+	current int                 // index in starts of the epoch at the last batch; -1: before the first
+	next    wire.Offset         // offset past the last batch
+	file    string              // the path of leader-epoch-checkpoint
 	// mustBeRight reports whether the file must have the right epoch for an offset. After a node
 	// was killed, the next start makes the epochs from the recovery point on again.
 	mustBeRight func(wire.Offset) bool
@@ -44,7 +45,7 @@ type epochRun struct {
 	got, want  wire.LeaderEpoch
 }
 
-func newEpochCheck(file string, starts []EpochStart, mustBeRight func(wire.Offset) bool, report func(Finding)) *epochCheck {
+func newEpochCheck(file string, starts []format.EpochStart, mustBeRight func(wire.Offset) bool, report func(Finding)) *epochCheck {
 	return &epochCheck{file: file, starts: starts, current: -1, mustBeRight: mustBeRight, report: report, coveredFrom: math.MaxInt64, highest: wire.NoLeaderEpoch, highestBefore: wire.NoLeaderEpoch}
 }
 
@@ -111,9 +112,9 @@ func (f *epochCheck) endRun() {
 	if f.run == nil {
 		return
 	}
-	compared := epochsName + " has none there"
+	compared := format.EpochsFile + " has none there"
 	if f.run.want != wire.NoLeaderEpoch {
-		compared = fmt.Sprintf("%s has %d", epochsName, f.run.want)
+		compared = fmt.Sprintf("%s has %d", format.EpochsFile, f.run.want)
 	}
 	f.reportRun(f.run, compared)
 	f.run = nil

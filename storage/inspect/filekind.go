@@ -3,6 +3,7 @@ package inspect
 import (
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 )
 
@@ -26,19 +27,19 @@ const (
 // kindOfFile returns the kind of a file by its name. It ignores the suffixes that Kafka and kraftgo
 // add to the names of deleted and unfinished files.
 func kindOfFile(name string) fileKind {
-	for _, suffix := range []string{".deleted", ".cleaned", ".swap"} {
+	for _, suffix := range []string{format.DeletedSuffix, format.CleanedSuffix, format.SwapSuffix} {
 		name = strings.TrimSuffix(name, suffix)
 	}
 	switch name {
-	case epochsName:
+	case format.EpochsFile:
 		return fileEpochs
-	case ownerFileName:
+	case format.OwnerFile:
 		return fileOwner
-	case suspectName:
+	case format.SuspectFile:
 		return fileSuspect
-	case recoveryPointName, logStartName, watermarkName, cleanerName:
+	case format.RecoveryPointFile, format.LogStartFile, watermarkName, cleanerName:
 		return fileCheckpoint
-	case manifestName:
+	case format.ManifestFile:
 		return fileManifest
 	}
 	_, suffix, ok := segment.ParseName(name)
@@ -51,6 +52,6 @@ func kindOfFile(name string) fileKind {
 		return fileUnknown
 	}
 	return map[string]fileKind{
-		logSuffix: fileSegment, indexSuffix: fileOffsetIndex, timeIndexSuffix: fileTimeIndex, txnIndexSuffix: fileTxnIndex, snapshotSuffix: fileSnapshot,
+		logSuffix: fileSegment, indexSuffix: fileOffsetIndex, timeIndexSuffix: fileTimeIndex, txnIndexSuffix: fileTxnIndex, format.SnapshotSuffix: fileSnapshot,
 	}[suffix]
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -80,7 +81,7 @@ func TestEveryFlippedBitIsFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range append(names, "../"+manifestName, "../"+slotsName) {
+	for _, name := range append(names, "../"+format.ManifestFile, "../"+format.SlotsFile) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fsys := whole.Copy()
@@ -112,6 +113,6 @@ func TestEveryFlippedBitIsFound(t *testing.T) {
 // isHarmless reports whether a node answers correctly, although a bit in a file was flipped.
 func isHarmless(t *testing.T, name string, fsys *vfs.Mem, rightAnswers string) bool {
 	t.Helper()
-	mayBeHarmless := strings.HasSuffix(name, indexSuffix) || strings.HasSuffix(name, timeIndexSuffix) || strings.HasSuffix(name, manifestName)
+	mayBeHarmless := strings.HasSuffix(name, indexSuffix) || strings.HasSuffix(name, timeIndexSuffix) || strings.HasSuffix(name, format.ManifestFile)
 	return mayBeHarmless && answers(t, fsys) == rightAnswers
 }

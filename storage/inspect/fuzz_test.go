@@ -5,6 +5,7 @@ import (
 	"path"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -20,10 +21,10 @@ var fuzzedFiles = []struct{ name, example string }{
 	{"mixed-0/partition.metadata", "mixed-0/partition.metadata"},
 	{"__consumer_offsets-0/00000000000000000000.log", "__consumer_offsets-0/00000000000000000000.log"},
 	{"__transaction_state-0/00000000000000000000.log", "__transaction_state-0/00000000000000000000.log"},
-	{recoveryPointName, recoveryPointName},
-	{manifestName, ""},
-	{slotsName, ""},
-	{walPrefix + "1", ""},
+	{format.RecoveryPointFile, format.RecoveryPointFile},
+	{format.ManifestFile, ""},
+	{format.SlotsFile, ""},
+	{format.WALPrefix + "1", ""},
 }
 
 // Whatever a file contains, Check and Dump end without a panic, and Check finds the same twice.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -15,8 +16,8 @@ import (
 // that as damage if it is past the recovery point.
 type gap struct {
 	offsetRange
-	epochs      []EpochStart     // of the log
-	epochBefore wire.LeaderEpoch // of the last batch before the gap
+	epochs      []format.EpochStart // of the log
+	epochBefore wire.LeaderEpoch    // of the last batch before the gap
 	// The lost records were written after the time `after`, and before the time `before`. These are
 	// the timestamps of the records around the gap.
 	after, before wire.Timestamp
@@ -102,7 +103,7 @@ func (t *openTransactions) load(v *futureLog, files *partitionFiles, findings []
 	for i, base := range files.segments {
 		name := segment.Path(v.dir, base)
 		isDamaged := slices.ContainsFunc(findings, func(f Finding) bool { return f.File == name+txnIndexSuffix })
-		e, err := openEntries(fsys, name+txnIndexSuffix, abortedEntrySize, base, decodeAborted)
+		e, err := openEntries(fsys, name+txnIndexSuffix, format.AbortedEntrySize, base, decodeAborted)
 		switch {
 		case isDamaged || err != nil, e == nil && v.hasLostTxnIndex(base, i+1 == len(files.segments)):
 			t.segmentsWithoutIndex = append(t.segmentsWithoutIndex, base)
@@ -117,7 +118,7 @@ func (t *openTransactions) load(v *futureLog, files *partitionFiles, findings []
 		}
 	}
 	for _, o := range slices.Backward(files.snapshots) {
-		b, err := readWhole(fsys, segment.Path(v.dir, o)+snapshotSuffix)
+		b, err := readWhole(fsys, segment.Path(v.dir, o)+format.SnapshotSuffix)
 		if err != nil {
 			continue
 		}

@@ -1,20 +1,13 @@
 package inspect
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
-)
-
-// The sizes of the entries of the index files.
-const (
-	offsetEntrySize  = 8
-	timeEntrySize    = 12
-	abortedEntrySize = 34
 )
 
 // OffsetEntry is an entry of an offset index (.index): the last offset of a batch, and the position
@@ -44,16 +37,18 @@ type AbortedTransaction struct {
 }
 
 func decodeOffsetEntry(b []byte, base wire.Offset) OffsetEntry {
-	return OffsetEntry{base + wire.Offset(int32(binary.BigEndian.Uint32(b))), int64(int32(binary.BigEndian.Uint32(b[4:])))}
+	offset, position := format.ParseOffsetEntry(b)
+	return OffsetEntry{base + wire.Offset(offset), int64(position)}
 }
 
 func decodeTimeEntry(b []byte, base wire.Offset) TimeEntry {
-	return TimeEntry{wire.Timestamp(binary.BigEndian.Uint64(b)), base + wire.Offset(int32(binary.BigEndian.Uint32(b[8:])))}
+	t, offset := format.ParseTimeEntry(b)
+	return TimeEntry{t, base + wire.Offset(offset)}
 }
 
 func decodeAborted(b []byte, _ wire.Offset) AbortedTransaction {
-	r := wire.NewReader(b)
-	return AbortedTransaction{r.Int16(), wire.ProducerID(r.Int64()), wire.Offset(r.Int64()), wire.Offset(r.Int64()), wire.Offset(r.Int64())}
+	version, e := format.ParseAbortedEntry(b)
+	return AbortedTransaction{version, e.ProducerID, e.First, e.Last, e.LastStable}
 }
 
 // entries reads the entries of an index file from start to end.

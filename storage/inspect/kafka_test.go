@@ -3,6 +3,7 @@ package inspect
 import (
 	"testing"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -45,13 +46,13 @@ func TestPartitionsOfATopicHaveOneID(t *testing.T) {
 		t.Fatal(err)
 	}
 	// This file names table-0. The check would otherwise find that this partition is missing.
-	remove(t, other, "/d/"+recoveryPointName)
+	remove(t, other, "/d/"+format.RecoveryPointFile)
 	found, _ := checkPath(t, other, "/d")
 	if got, want := describe(found), "wrong-owner mixed-1/partition.metadata\n"; got != want {
 		t.Errorf("found\n%swant\n%s", got, want)
 	}
 	// Kafka's file does not have the partition, so the check can only compare the topic ids.
-	if b, err := vfs.ReadFile(fsys, "/d/mixed-0/"+ownerFileName, 100); err != nil || len(b) != 43 {
+	if b, err := vfs.ReadFile(fsys, "/d/mixed-0/"+format.OwnerFile, 100); err != nil || len(b) != 43 {
 		t.Errorf("partition.metadata has %d bytes, %v; want 43, for the version and the topic id alone", len(b), err)
 	}
 }

@@ -1,13 +1,12 @@
 package inspect
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -69,7 +68,7 @@ func isOwnSwap(names []string) bool {
 // the file can stay, or if the broker is so old that it does not use such files.
 func (r *Repair) newKafkaOwnerFile(p *Plan) ([]byte, error) {
 	dir := r.source.partitionPath(p.Partition)
-	b, err := readWhole(r.fsys, dir+"/"+ownerFileName)
+	b, err := readWhole(r.fsys, dir+"/"+format.OwnerFile)
 	if err == nil {
 		if _, err = parseOwner(b); err == nil {
 			return nil, nil
@@ -82,7 +81,7 @@ func (r *Repair) newKafkaOwnerFile(p *Plan) ([]byte, error) {
 	}
 	hasOwnerFiles := len(b) > 0 // whether the broker uses such files at all
 	for _, name := range names {
-		b, err := readWhole(r.fsys, r.source.directory.path+"/"+name+"/"+ownerFileName)
+		b, err := readWhole(r.fsys, r.source.directory.path+"/"+name+"/"+format.OwnerFile)
 		if err != nil {
 			continue
 		}
@@ -102,12 +101,12 @@ func (r *Repair) newKafkaOwnerFile(p *Plan) ([]byte, error) {
 	}
 	return nil, fmt.Errorf("the topic's id is lost, and the broker would not use the log without it. Start the broker without this directory. "+
 		"'kraftgo topic describe TOPIC --format json' and kafka-topics.sh --describe show the id of topic %s. Stop the broker, put the directory back, and run this in %s: "+
-		`printf 'version: 0\ntopic_id: ID' > %s`, own.Topic, dir, ownerFileName)
+		`printf 'version: 0\ntopic_id: ID' > %s`, own.Topic, dir, format.OwnerFile)
 }
 
 // encodeKafkaOwner returns a partition.metadata as Kafka writes it.
 func encodeKafkaOwner(id wire.TopicID) []byte {
-	return fmt.Appendf(nil, "version: 0\ntopic_id: %s", id)
+	return format.EncodeOwner(id, -1)
 }
 
 // repairKafkasDirectory renames the damaged checkpoint files of the log directory. Kafka starts
@@ -127,7 +126,7 @@ func (r *Repair) repairKafkasDirectory(p *Plan) (Repaired, error) {
 // its log is cut at the offset `end`.
 func (r *Repair) lowerCheckpoints(partition string, end wire.Offset) error {
 	dir := r.source.directory.path
-	for _, name := range []string{recoveryPointName, logStartName, watermarkName, cleanerName} {
+	for _, name := range []string{format.RecoveryPointFile, format.LogStartFile, watermarkName, cleanerName} {
 		b, err := readWhole(r.fsys, dir+"/"+name)
 		if isNotExist(err) {
 			continue
@@ -140,17 +139,15 @@ func (r *Repair) lowerCheckpoints(partition string, end wire.Offset) error {
 			return fmt.Errorf("%s: %w", name, err) // unlikely, since a damaged file was moved aside before
 		}
 		isLowered := false
-		out := fmt.Appendf(nil, "0\n%d\n", len(list))
-		for _, o := range list {
+		for i, o := range list {
 			if (wire.TopicPartition{Topic: o.Topic, Partition: o.Partition}).String() == partition && o.Offset > end {
-				o.Offset, isLowered = end, true
+				list[i].Offset, isLowered = end, true
 			}
-			out = fmt.Appendf(out, "%s %d %d\n", o.Topic, o.Partition, o.Offset)
 		}
 		if !isLowered {
 			continue
 		}
-		if err := vfs.WriteFile(r.fsys, dir+"/"+name, out); err != nil {
+		if err := vfs.WriteFile(r.fsys, dir+"/"+name, format.EncodeLogOffsets(list)); err != nil {
 			return err
 		}
 	}
@@ -164,8 +161,6 @@ func (w *dirRepair) writeEmptySnapshot() error {
 	if err != nil || len(files.snapshots) > 0 || len(files.segments) == 0 {
 		return err
 	}
-	b := wire.AppendInt16(nil, snapshotVersion)
-	b = append(b, make([]byte, 8)...) // the checksum, and the number of producers
-	binary.BigEndian.PutUint32(b[snapshotCRCAt:], crc32.Checksum(b[snapshotCoveredAt:], castagnoli))
-	return vfs.WriteFile(w.fsys, segment.Path(w.dir, files.segments[0])+snapshotSuffix, b)
+	b := format.EncodeSnapshot(0, slices.Values([]format.Producer{}))
+	return vfs.WriteFile(w.fsys, segment.Path(w.dir, files.segments[0])+format.SnapshotSuffix, b)
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -137,7 +138,7 @@ func TestRepairOfRandomDamageInKafkasDirectory(t *testing.T) {
 			for _, p := range repairAll(t, fsys, false) {
 				if p.Refusal != "" {
 					// A damaged checkpoint may have the name of a partition that never existed.
-					if _, err := fsys.Stat("/d/" + p.Partition); err == nil && name != "/d/mixed-0/"+ownerFileName {
+					if _, err := fsys.Stat("/d/" + p.Partition); err == nil && name != "/d/mixed-0/"+format.OwnerFile {
 						t.Errorf("%s cannot be repaired: %s", p.Partition, p.Refusal)
 					}
 					return
@@ -224,26 +225,26 @@ func hasFileWith(t *testing.T, fsys vfs.FS, dir, content string) bool {
 // topic, or the repair says how to find it.
 func TestRepairOfKafkasTopicID(t *testing.T) {
 	alone := loadDirectory(t, kafkaClean)
-	right, err := readWhole(alone, "/d/mixed-0/"+ownerFileName)
+	right, err := readWhole(alone, "/d/mixed-0/"+format.OwnerFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	overwrite(t, alone, "/d/mixed-0/"+ownerFileName, 15, '?')
+	overwrite(t, alone, "/d/mixed-0/"+format.OwnerFile, 15, '?')
 	plans := repairAll(t, alone, false)
 	if len(plans) != 1 || !strings.Contains(plans[0].Refusal, "kafka-topics.sh --describe") {
 		t.Errorf("the plans are %+v; want a refusal that says where the topic's id can be found", plans)
 	}
 
 	two := loadDirectory(t, kafkaClean)
-	for name, content := range map[string][]byte{ownerFileName: right, epochsName: []byte("0\n0\n")} {
+	for name, content := range map[string][]byte{format.OwnerFile: right, format.EpochsFile: []byte("0\n0\n")} {
 		if err := errors.Join(two.Mkdir("/d/mixed-1"), vfs.WriteFile(two, "/d/mixed-1/"+name, content)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	overwrite(t, two, "/d/mixed-0/"+ownerFileName, 15, '?')
+	overwrite(t, two, "/d/mixed-0/"+format.OwnerFile, 15, '?')
 	repairAll(t, two, false)
-	if got, err := readWhole(two, "/d/mixed-0/"+ownerFileName); err != nil || string(got) != string(right) {
-		t.Errorf("after the repair, %s has %q, %v; want %q", ownerFileName, got, err, right)
+	if got, err := readWhole(two, "/d/mixed-0/"+format.OwnerFile); err != nil || string(got) != string(right) {
+		t.Errorf("after the repair, %s has %q, %v; want %q", format.OwnerFile, got, err, right)
 	}
 }
 
@@ -253,7 +254,7 @@ func TestRepairOfKafkasTopicID(t *testing.T) {
 func TestRepairLeavesASnapshotForKafka(t *testing.T) {
 	fsys := loadDirectory(t, kafkaClean)
 	for _, name := range []string{"24", "55", "58"} {
-		overwrite(t, fsys, fmt.Sprintf("/d/mixed-0/%020s%s", name, snapshotSuffix), 12, 0xee)
+		overwrite(t, fsys, fmt.Sprintf("/d/mixed-0/%020s%s", name, format.SnapshotSuffix), 12, 0xee)
 	}
 	repairAll(t, fsys, false)
 	mustBeRepairedForKafka(t, fsys)
@@ -261,7 +262,7 @@ func TestRepairLeavesASnapshotForKafka(t *testing.T) {
 	if err != nil || !slices.Equal(files.snapshots, []wire.Offset{0}) {
 		t.Fatalf("there are snapshots at %v, %v; want one at 0", files.snapshots, err)
 	}
-	b, err := readWhole(fsys, "/d/mixed-0/00000000000000000000"+snapshotSuffix)
+	b, err := readWhole(fsys, "/d/mixed-0/00000000000000000000"+format.SnapshotSuffix)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -117,7 +118,7 @@ func (l *logCheck) run() {
 		l.recorded.durable = files.snapshots[n-1]
 	}
 	starts := l.checkSmallFiles(&files)
-	l.epochs = newEpochCheck(l.dir+"/"+epochsName, starts, l.mustBeRight, l.reportFinding)
+	l.epochs = newEpochCheck(l.dir+"/"+format.EpochsFile, starts, l.mustBeRight, l.reportFinding)
 	if l.stop == stopClean && len(l.segments) > 0 {
 		l.epochs.coveredFrom = max(l.recorded.start, l.segments[0])
 	}
@@ -152,7 +153,7 @@ func (l *logCheck) begin(snapshots []wire.Offset) {
 	l.transactions = transactions{open: map[wire.ProducerID]wire.Offset{}, isPartial: base > 0 || l.isCompacted, mustBeRight: l.mustBeRight, cleanedTo: cleanedTo}
 	if slices.Contains(snapshots, base) {
 		// A damaged snapshot was reported already.
-		if producers, err := parseSnapshot(l.readFile(fmt.Sprintf("%020d%s", base, snapshotSuffix))); err == nil {
+		if producers, err := parseSnapshot(l.readFile(fmt.Sprintf("%020d%s", base, format.SnapshotSuffix))); err == nil {
 			l.transactions.begin(producers)
 			l.transactions.isPartial = l.isCompacted
 		}

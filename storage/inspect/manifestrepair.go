@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
-	"slices"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -20,50 +20,34 @@ var errNoUUID = errors.New("its first line is lost, and with it the uuid of the 
 // file and from the directories of the partitions.
 func (r *Repair) makeManifest() ([]byte, error) {
 	d := r.source.directory
-	b, err := readWhole(r.fsys, d.path+"/"+manifestName)
+	b, err := readWhole(r.fsys, d.path+"/"+format.ManifestFile)
 	if err != nil && !isNotExist(err) {
 		return nil, errorWithoutPath(err)
 	}
-	m := manifest{replicas: map[wire.TopicIDPartition]listedReplica{}}
-	number := 0
+	m := format.Manifest{Replicas: map[wire.TopicIDPartition]format.ListedReplica{}}
+	isFirst := true
 	// The first line always has the same length. So it is found even if the damage has put a line
 	// feed into it, or has changed the line feed at its end.
-	if first := len(appendManifestLine(nil, manifestHead, m.uuid)); len(b) >= first {
-		if text, isValid := correctLine(b[:first-1]); isValid && m.apply(1, strings.Fields(text)) {
-			b, number = b[first:], 1
+	if first := len(m.Encode()); len(b) >= first {
+		if text, isValid := correctLine(b[:first-1]); isValid && m.Apply(text, isFirst) {
+			b, isFirst = b[first:], false
 		}
 	}
 	for line := range bytes.Lines(b) {
-		number++
-		text, isValid := correctLine(bytes.TrimSuffix(line, []byte("\n")))
-		if !isValid {
-			continue
+		if text, isValid := correctLine(bytes.TrimSuffix(line, []byte("\n"))); isValid {
+			m.Apply(text, isFirst) // a change that fits nowhere is left out
 		}
-		for change := range strings.SplitSeq(text, "\t") {
-			m.apply(number, strings.Fields(change)) // a change that fits nowhere is left out
-		}
+		isFirst = false
 	}
-	// If the line that added a replica is lost, a later line with "started" still puts the replica
-	// into the map, but without a name.
-	maps.DeleteFunc(m.replicas, func(_ wire.TopicIDPartition, l listedReplica) bool { return l.name == "" })
-	if m.uuid == (wire.UUID{}) {
-		if m.uuid = r.uuidInWAL(); m.uuid == (wire.UUID{}) {
+	if m.UUID == (wire.UUID{}) {
+		if m.UUID = r.uuidInWAL(); m.UUID == (wire.UUID{}) {
 			return nil, errNoUUID
 		}
 	}
 	if err := r.addDirectories(&m); err != nil {
 		return nil, err
 	}
-	out := appendManifestLine(nil, manifestHead, m.uuid)
-	for _, key := range slices.SortedFunc(maps.Keys(m.replicas), func(a, b wire.TopicIDPartition) int { return m.replicas[a].slot - m.replicas[b].slot }) {
-		l, started := m.replicas[key], 0
-		if l.started {
-			started = 1
-		}
-		owner, _ := splitDirName(l.name)
-		out = appendManifestLine(out, "add %s %d %d %d %s", key.Topic, key.Partition, l.slot, started, owner.Topic)
-	}
-	return out, nil
+	return m.Encode(), nil
 }
 
 // correctLine returns the text of a line without its checksum. If the checksum is wrong,
@@ -77,7 +61,7 @@ func correctLine(line []byte) (text string, isValid bool) {
 		return "", false
 	}
 	b, sum := bytes.Clone(line[:i]), string(line[i+1:])
-	if hasChecksum(b, sum) {
+	if format.HasChecksum(b, sum) {
 		return string(b), true
 	}
 	if right := fmt.Sprintf("%08x", crc32.ChecksumIEEE(b)); len(sum) == len(right) {
@@ -93,7 +77,7 @@ func correctLine(line []byte) (text string, isValid bool) {
 	}
 	for j, old := range b {
 		for c := byte(' '); c < 0x7f; c++ {
-			if b[j] = c; hasChecksum(b, sum) {
+			if b[j] = c; format.HasChecksum(b, sum) {
 				return string(b), true
 			}
 		}
@@ -102,31 +86,19 @@ func correctLine(line []byte) (text string, isValid bool) {
 	return "", false
 }
 
-// manifestHead is the format of the first line, which has the uuid of the log directory.
-const manifestHead = "kraftgo-manifest 1 %s"
-
-// appendManifestLine appends a line with its checksum.
-func appendManifestLine(b []byte, format string, args ...any) []byte {
-	text := fmt.Sprintf(format, args...)
-	return fmt.Appendf(b, "%s %08x\n", text, crc32.ChecksumIEEE([]byte(text)))
-}
-
 // uuidInWAL returns the uuid that the write-ahead log has for the log directory, or the zero uuid.
 func (r *Repair) uuidInWAL() wire.UUID {
 	d := r.source.directory
 	names, _ := r.fsys.List(d.path)
 	for _, name := range names {
-		if !strings.HasPrefix(name, walPrefix) {
+		if !strings.HasPrefix(name, format.WALPrefix) {
 			continue
 		}
 		f, err := openReader(r.fsys, d.path+"/"+name, nil)
 		if err != nil {
 			continue
 		}
-		var id wire.UUID
-		if b := f.read(0, walHeaderSize); len(b) == walHeaderSize {
-			copy(id[:], b[40:56])
-		}
+		_, id, _, _ := format.ParseWALHeader(f.read(0, format.WALHeaderSize))
 		_, isValid := f.walGroupAt(0, id)
 		f.close()
 		if isValid {
@@ -139,23 +111,23 @@ func (r *Repair) uuidInWAL() wire.UUID {
 // addDirectories makes the manifest fit the directories of the partitions. The file
 // partition.metadata in each of them says to which replica the directory belongs. The manifest may
 // lack that replica, or may still have the one of a deleted topic with the same name.
-func (r *Repair) addDirectories(m *manifest) error {
+func (r *Repair) addDirectories(m *format.Manifest) error {
 	d := r.source.directory
 	names, err := r.fsys.List(d.path)
 	if err != nil {
 		return err
 	}
-	slots, err := readWhole(r.fsys, d.path+"/"+slotsName)
+	slots, err := readWhole(r.fsys, d.path+"/"+format.SlotsFile)
 	if err != nil && !isNotExist(err) {
 		return errorWithoutPath(err)
 	}
-	free := len(slots) / slotSize
-	for _, l := range m.replicas {
-		free = max(free, l.slot+1)
+	free := len(slots) / format.SlotSize
+	for _, l := range m.Replicas {
+		free = max(free, l.Slot+1)
 	}
 	for _, name := range names {
 		partition, isPartition := splitDirName(name)
-		b, err := readWhole(r.fsys, d.path+"/"+name+"/"+ownerFileName)
+		b, err := readWhole(r.fsys, d.path+"/"+name+"/"+format.OwnerFile)
 		if !isPartition || err != nil {
 			continue
 		}
@@ -164,15 +136,17 @@ func (r *Repair) addDirectories(m *manifest) error {
 			continue
 		}
 		key := wire.TopicIDPartition{Topic: owner.TopicID, Partition: partition.Partition}
-		maps.DeleteFunc(m.replicas, func(other wire.TopicIDPartition, l listedReplica) bool { return l.name == name && other != key })
-		l, isListed := m.replicas[key]
+		maps.DeleteFunc(m.Replicas, func(other wire.TopicIDPartition, l format.ListedReplica) bool {
+			return l.Topic == partition.Topic && other.Partition == key.Partition && other != key
+		})
+		l, isListed := m.Replicas[key]
 		if !isListed {
-			if l.slot = slotOf(slots, key); l.slot < 0 {
-				l.slot, free = free, free+1
+			if l.Slot = slotOf(slots, key); l.Slot < 0 {
+				l.Slot, free = free, free+1
 			}
 		}
-		l.name, l.started = name, true
-		m.replicas[key] = l
+		l.Topic, l.HadFiles = partition.Topic, true
+		m.Replicas[key] = l
 	}
 	return nil
 }
@@ -180,8 +154,8 @@ func (r *Repair) addDirectories(m *manifest) error {
 // slotOf returns the number of the slot in kraftgo.offsets that has the offsets of a replica; -1:
 // none has.
 func slotOf(slots []byte, key wire.TopicIDPartition) int {
-	for i := range len(slots) / slotSize {
-		if s, isValid := parseSlot(slots[i*slotSize:][:slotSize]); isValid && s.replica == key {
+	for i := range len(slots) / format.SlotSize {
+		if s, isValid := format.ParseSlot(slots[i*format.SlotSize:][:format.SlotSize]); isValid && s.Key == key {
 			return i
 		}
 	}

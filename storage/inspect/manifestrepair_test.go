@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -35,13 +36,13 @@ func threeLogs(t *testing.T) *vfs.Mem {
 	return n.fs
 }
 
-func mustParseManifest(t *testing.T, fsys vfs.FS) manifest {
+func mustParseManifest(t *testing.T, fsys vfs.FS) format.Manifest {
 	t.Helper()
-	b, err := readWhole(fsys, "/d/"+manifestName)
+	b, err := readWhole(fsys, "/d/"+format.ManifestFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, _, err := parseManifest(b)
+	m, _, err := format.ParseManifest(b)
 	if err != nil {
 		t.Fatalf("%v in\n%s", err, b)
 	}
@@ -52,10 +53,10 @@ func mustParseManifest(t *testing.T, fsys vfs.FS) manifest {
 func TestRepairOfTheManifest(t *testing.T) {
 	whole := threeLogs(t)
 	want := mustParseManifest(t, whole)
-	if len(want.replicas) != 3 {
-		t.Fatalf("the manifest has %d replicas; want 3", len(want.replicas))
+	if len(want.Replicas) != 3 {
+		t.Fatalf("the manifest has %d replicas; want 3", len(want.Replicas))
 	}
-	b, err := readWhole(whole, "/d/"+manifestName)
+	b, err := readWhole(whole, "/d/"+format.ManifestFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,14 +78,14 @@ func TestRepairOfTheManifest(t *testing.T) {
 	for name, text := range damaged {
 		t.Run(name, func(t *testing.T) {
 			fsys := whole.Copy()
-			if err := vfs.WriteFile(fsys, "/d/"+manifestName, []byte(text)); err != nil {
+			if err := vfs.WriteFile(fsys, "/d/"+format.ManifestFile, []byte(text)); err != nil {
 				t.Fatal(err)
 			}
 			if found, _ := checkPath(t, fsys, "/d"); len(damageIn(found)) == 0 {
 				t.Skip("the damage has no effect")
 			}
 			repairAll(t, fsys, false)
-			if got := mustParseManifest(t, fsys); got.uuid != want.uuid || !maps.Equal(got.replicas, want.replicas) {
+			if got := mustParseManifest(t, fsys); got.UUID != want.UUID || !maps.Equal(got.Replicas, want.Replicas) {
 				t.Errorf("after the repair, the manifest has\n%+v\nwant\n%+v", got, want)
 			}
 		})
@@ -96,7 +97,7 @@ func TestRepairOfTheManifest(t *testing.T) {
 // node' in the manual.
 func TestManifestWithoutUUIDIsNotReplaced(t *testing.T) {
 	fsys := threeLogs(t)
-	overwrite(t, fsys, "/d/"+manifestName, 0, make([]byte, 60)...)
+	overwrite(t, fsys, "/d/"+format.ManifestFile, 0, make([]byte, 60)...)
 	r := openTestRepair(t, fsys)
 	defer r.Close()
 	plans, _, err := r.Plan(nil, CheckOptions{})
@@ -107,7 +108,7 @@ func TestManifestWithoutUUIDIsNotReplaced(t *testing.T) {
 	if err := r.Run(plans, false, func(Repaired) {}); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{manifestName, slotsName} {
+	for _, name := range []string{format.ManifestFile, format.SlotsFile} {
 		a, aerr := readWhole(before, "/d/"+name)
 		b, berr := readWhole(fsys, "/d/"+name)
 		if aerr != nil || berr != nil || string(a) != string(b) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -19,11 +20,6 @@ const (
 	indexSuffix     = segment.IndexSuffix
 	timeIndexSuffix = segment.TimeIndexSuffix
 	txnIndexSuffix  = segment.TxnIndexSuffix
-	snapshotSuffix  = ".snapshot"
-
-	epochsName    = "leader-epoch-checkpoint"
-	ownerFileName = "partition.metadata"
-	suspectName   = "suspect"
 )
 
 // partitionFiles is the content of a partition's directory.
@@ -48,13 +44,13 @@ func listPartition(fsys vfs.FS, dir string) (p partitionFiles, err error) {
 	for _, name := range names {
 		offset, suffix, ok := segment.ParseName(name)
 		switch {
-		case strings.HasSuffix(name, ".swap"):
+		case strings.HasSuffix(name, format.SwapSuffix):
 			p.swap = name
 		case !ok:
 			p.others = append(p.others, name)
 		case suffix == logSuffix:
 			p.segments = append(p.segments, offset)
-		case suffix == snapshotSuffix:
+		case suffix == format.SnapshotSuffix:
 			p.snapshots = append(p.snapshots, offset)
 		case suffix == indexSuffix:
 			p.orphans = append(p.orphans, offset)
@@ -66,25 +62,25 @@ func listPartition(fsys vfs.FS, dir string) (p partitionFiles, err error) {
 
 // checkSmallFiles checks the files of a partition that are read as a whole, and returns the epochs
 // in leader-epoch-checkpoint.
-func (l *logCheck) checkSmallFiles(files *partitionFiles) (epochs []EpochStart) {
-	if b := l.readFile(suspectName); b != nil {
+func (l *logCheck) checkSmallFiles(files *partitionFiles) (epochs []format.EpochStart) {
+	if b := l.readFile(format.SuspectFile); b != nil {
 		kind := Suspect
 		if bytes.HasPrefix(b, []byte(repairedMark)) && bytes.Count(b, []byte("\n")) == 1 {
 			kind = RepairedReplica
 		}
-		l.reportFinding(Finding{Kind: kind, File: l.dir + "/" + suspectName, Detail: "the node has marked this replica: " + strings.ReplaceAll(strings.TrimSpace(string(b)), "\n", "; ")})
+		l.reportFinding(Finding{Kind: kind, File: l.dir + "/" + format.SuspectFile, Detail: "the node has marked this replica: " + strings.ReplaceAll(strings.TrimSpace(string(b)), "\n", "; ")})
 	}
-	if b := l.readFile(ownerFileName); b != nil {
+	if b := l.readFile(format.OwnerFile); b != nil {
 		l.checkOwner(b)
 	}
-	if b := l.readFile(epochsName); b != nil {
+	if b := l.readFile(format.EpochsFile); b != nil {
 		var err error
 		if epochs, err = parseEpochs(b); err != nil {
-			l.reportFinding(Finding{Kind: DamagedFile, File: l.dir + "/" + epochsName, Detail: err.Error()})
+			l.reportFinding(Finding{Kind: DamagedFile, File: l.dir + "/" + format.EpochsFile, Detail: err.Error()})
 		}
 	}
 	for _, o := range files.snapshots {
-		name := fmt.Sprintf("%020d%s", o, snapshotSuffix)
+		name := fmt.Sprintf("%020d%s", o, format.SnapshotSuffix)
 		if b := l.readFile(name); b != nil {
 			if _, err := parseSnapshot(b); err != nil {
 				l.reportFinding(Finding{Kind: DamagedSnapshot, File: l.dir + "/" + name, Detail: err.Error()})
@@ -112,7 +108,7 @@ func (l *logCheck) readFile(name string) []byte {
 // kraftgo.manifest has the right topic id. Kafka has no such file. In its log directory, checkOwner
 // can only check whether all partitions of a topic have the same topic id.
 func (l *logCheck) checkOwner(b []byte) {
-	file := l.dir + "/" + ownerFileName
+	file := l.dir + "/" + format.OwnerFile
 	owner, err := parseOwner(b)
 	if err != nil {
 		l.reportFinding(Finding{Kind: DamagedFile, File: file, Detail: err.Error()})
@@ -120,11 +116,11 @@ func (l *logCheck) checkOwner(b []byte) {
 	}
 	partition, _ := splitDirName(l.name)
 	expected := l.recorded.replica.Topic
-	source := manifestName
+	source := format.ManifestFile
 	if first, ok := l.c.topics[partition.Topic]; !ok {
 		l.c.topics[partition.Topic] = knownTopicID{owner.TopicID, l.name}
 	} else if expected.IsZero() {
-		expected, source = first.id, first.partition+"/"+ownerFileName
+		expected, source = first.id, first.partition+"/"+format.OwnerFile
 	}
 	switch {
 	case !expected.IsZero() && owner.TopicID != expected:

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -86,7 +87,7 @@ func (r *Repair) open(path string) error {
 			"and repair it there", path)
 	}
 	isKafka := !isKraftgoDirectory(names)
-	owned := slotsName
+	owned := format.SlotsFile
 	if isKafka {
 		owned = kafkaMetaName
 	}
@@ -236,7 +237,9 @@ func (r *Repair) Plan(partitions []string, o CheckOptions) ([]*Plan, Report, err
 func (p *Plan) RebuildsManifest() bool { return p.manifest != nil }
 
 func hasDamagedManifest(p *Plan) bool {
-	return slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Kind == DamagedDirectory && strings.HasSuffix(f.File, "/"+manifestName) })
+	return slices.ContainsFunc(p.Findings, func(f Finding) bool {
+		return f.Kind == DamagedDirectory && strings.HasSuffix(f.File, "/"+format.ManifestFile)
+	})
 }
 
 // planPartition completes the plan of a partition, which has its findings already.
@@ -274,7 +277,7 @@ func refusePartition(findings []Finding) string {
 			return "a segment cannot be opened. If the system says 'permission denied', " + runAsNodeAdvice
 		case f.Kind == WrongOwner:
 			return "the directory has the files of another partition. If directories were renamed while the node was stopped, give them their names back. " +
-				"If 'kraftgo storage dump' shows that the records are those of this partition, remove " + ownerFileName + ". The node then uses them"
+				"If 'kraftgo storage dump' shows that the records are those of this partition, remove " + format.OwnerFile + ". The node then uses them"
 		}
 	}
 	return ""

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -197,10 +198,10 @@ func TestRepairKeepsAllOtherRecords(t *testing.T) {
 		{"the time index", false, func(t *testing.T, m *vfs.Mem) {
 			overwrite(t, m, strings.TrimSuffix(segment0, logSuffix)+timeIndexSuffix, 5, 9)
 		}, ""},
-		{"the leader epochs", false, func(t *testing.T, m *vfs.Mem) { overwrite(t, m, "/d/orders-0/"+epochsName, 2, 'x') }, ""},
-		{"the owner", false, func(t *testing.T, m *vfs.Mem) { overwrite(t, m, "/d/orders-0/"+ownerFileName, 2, 'x') }, ""},
-		{"the recovery points", false, func(t *testing.T, m *vfs.Mem) { overwrite(t, m, "/d/"+recoveryPointName, 2, 'x') }, ""},
-		{"a slot", false, func(t *testing.T, m *vfs.Mem) { overwrite(t, m, "/d/"+slotsName, 30, 'x') }, ""},
+		{"the leader epochs", false, func(t *testing.T, m *vfs.Mem) { overwrite(t, m, "/d/orders-0/"+format.EpochsFile, 2, 'x') }, ""},
+		{"the owner", false, func(t *testing.T, m *vfs.Mem) { overwrite(t, m, "/d/orders-0/"+format.OwnerFile, 2, 'x') }, ""},
+		{"the recovery points", false, func(t *testing.T, m *vfs.Mem) { overwrite(t, m, "/d/"+format.RecoveryPointFile, 2, 'x') }, ""},
+		{"a slot", false, func(t *testing.T, m *vfs.Mem) { overwrite(t, m, "/d/"+format.SlotsFile, 30, 'x') }, ""},
 		{"a batch of a killed node", true, func(t *testing.T, m *vfs.Mem) { removeWAL(t, m); overwrite(t, m, segment0, 3*size+80, 0xee) }, "3-4"},
 		{"a batch of a killed node, and an unfinished end", true, func(t *testing.T, m *vfs.Mem) {
 			removeWAL(t, m)
@@ -241,7 +242,7 @@ func TestRepairAppliesTheWriteAheadLog(t *testing.T) {
 		fsys, size := uniformLog(t, 15, false)
 		before := consume(t, fsys, false)
 		resize(t, fsys, segment1, size+5)
-		overwrite(t, fsys, "/d/orders-0/"+ownerFileName, 2, 'x')
+		overwrite(t, fsys, "/d/orders-0/"+format.OwnerFile, 2, 'x')
 		d, err := openDirectory(fsys, "/d")
 		if err != nil {
 			t.Fatal(err)
@@ -255,7 +256,7 @@ func TestRepairAppliesTheWriteAheadLog(t *testing.T) {
 		}
 		repairAll(t, fsys, false)
 		names, err := fsys.List("/d")
-		if err != nil || slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, walPrefix) }) {
+		if err != nil || slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, format.WALPrefix) }) {
 			t.Errorf("after the repair, the directory has %q, %v; want no write-ahead log", names, err)
 		}
 		mustBeRepaired(t, fsys, 15)
@@ -300,7 +301,7 @@ func TestRepairOfUnreadableFiles(t *testing.T) {
 // A suspect replica stays suspect if its mark cannot be read, also if the repair is killed.
 func TestRepairKeepsAnUnreadableMark(t *testing.T) {
 	for allowed := range 20 {
-		fsys, mark := smallLog(t), "/d/orders-0/"+suspectName
+		fsys, mark := smallLog(t), "/d/orders-0/"+format.SuspectFile
 		if err := vfs.WriteFile(fsys, mark, []byte("records are missing\n")); err != nil {
 			t.Fatal(err)
 		}

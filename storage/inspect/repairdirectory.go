@@ -1,12 +1,11 @@
 package inspect
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
@@ -18,10 +17,10 @@ func (r *Repair) planDirectory(p *Plan) {
 		switch {
 		case f.Kind == Unreadable:
 			p.Refusal = "a file cannot be read. If the system says 'permission denied', " + runAsNodeAdvice
-		case strings.HasSuffix(f.File, "/"+manifestName) && !p.RebuildsManifest():
+		case strings.HasSuffix(f.File, "/"+format.ManifestFile) && !p.RebuildsManifest():
 			var err error
 			if p.manifest, err = r.makeManifest(); err != nil {
-				p.Refusal = fmt.Sprintf("%s cannot be made anew: %v. Replace the node: see 'Replace a node' in 'kraftgo manual repair'", manifestName, err)
+				p.Refusal = fmt.Sprintf("%s cannot be made anew: %v. Replace the node: see 'Replace a node' in 'kraftgo manual repair'", format.ManifestFile, err)
 			}
 		}
 	}
@@ -42,15 +41,15 @@ func (r *Repair) repairDirectory(p *Plan) (Repaired, error) {
 		name := f.File[len(w.dir)+1:]
 		var err error
 		switch {
-		case name == manifestName:
+		case name == format.ManifestFile:
 			if err = w.copyAside(name); err == nil {
 				err = vfs.WriteFile(r.fsys, f.File, p.manifest)
 			}
-		case name == slotsName:
+		case name == format.SlotsFile:
 			if err = w.copyAside(name); err == nil {
-				err = r.writeSlot(f.From, make([]byte, slotSize))
+				err = r.writeSlot(f.From, make([]byte, format.SlotSize))
 			}
-		case strings.HasPrefix(name, walPrefix):
+		case strings.HasPrefix(name, format.WALPrefix):
 			err = w.copyAside(name) // the function restore applies its valid groups, and removes the file
 		default:
 			err = w.moveAside(name)
@@ -65,7 +64,7 @@ func (r *Repair) repairDirectory(p *Plan) (Repaired, error) {
 // writeSlot writes a slot of kraftgo.offsets durably. A slot is never torn, since it does not reach
 // past a sector.
 func (r *Repair) writeSlot(at int64, slot []byte) error {
-	f, err := r.fsys.Open(r.source.directory.path + "/" + slotsName)
+	f, err := r.fsys.Open(r.source.directory.path + "/" + format.SlotsFile)
 	if err != nil {
 		return err
 	}
@@ -84,15 +83,10 @@ func (r *Repair) lowerRecorded(partition string, end wire.Offset) error {
 		return r.lowerCheckpoints(partition, end)
 	}
 	l := d.logs[partition]
-	start := min(l.start, end)
-	var b [slotSize]byte
-	copy(b[:], l.replica.Topic[:])
-	binary.BigEndian.PutUint32(b[16:], uint32(l.replica.Partition))
-	for i, o := range []wire.Offset{min(l.durable, end), end, start, 0} {
-		binary.BigEndian.PutUint64(b[20+8*i:], uint64(o))
-	}
-	binary.BigEndian.PutUint32(b[slotSize-4:], crc32.ChecksumIEEE(b[:slotSize-4]))
-	return r.writeSlot(int64(d.slots[partition])*slotSize, b[:])
+	slot := format.Slot{Key: l.replica, Durable: min(l.durable, end), Limit: end, Start: min(l.start, end)}
+	var b [format.SlotSize]byte
+	slot.Encode(&b)
+	return r.writeSlot(int64(d.slots[partition])*format.SlotSize, b[:])
 }
 
 // restore writes into the segments what only the write-ahead log has, as the next start of a killed

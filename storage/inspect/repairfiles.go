@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -104,7 +105,7 @@ func (w *dirRepair) writeAborted(base wire.Offset) error {
 func (w *dirRepair) writeSmallFiles(isCut bool) error {
 	v := w.plan.futureLog
 	for _, f := range w.plan.Findings {
-		if strings.HasSuffix(f.File, snapshotSuffix) {
+		if strings.HasSuffix(f.File, format.SnapshotSuffix) {
 			if err := w.moveAside(f.File[len(w.dir)+1:]); err != nil {
 				return err
 			}
@@ -118,19 +119,15 @@ func (w *dirRepair) writeSmallFiles(isCut bool) error {
 	if err := w.writeOwner(); err != nil {
 		return err
 	}
-	if !isCut && !w.hasDamagedFile(epochsName) {
+	if !isCut && !w.hasDamagedFile(format.EpochsFile) {
 		return nil
 	}
 	epochs := v.epochs
 	if epochs == nil {
 		epochs = v.foundEpochs
 	}
-	epochs = slices.DeleteFunc(slices.Clone(epochs), func(e EpochStart) bool { return e.Start > v.next })
-	b := fmt.Appendf(nil, "0\n%d\n", len(epochs))
-	for _, e := range epochs {
-		b = fmt.Appendf(b, "%d %d\n", e.Epoch, e.Start)
-	}
-	return vfs.WriteFile(w.fsys, w.dir+"/"+epochsName, b)
+	epochs = slices.DeleteFunc(slices.Clone(epochs), func(e format.EpochStart) bool { return e.Start > v.next })
+	return vfs.WriteFile(w.fsys, w.dir+"/"+format.EpochsFile, format.EncodeEpochs(epochs))
 }
 
 // writeOwner writes partition.metadata anew if it is damaged or missing.
@@ -141,14 +138,14 @@ func (w *dirRepair) writeOwner() error {
 		if b, err = w.newKafkaOwnerFile(w.plan); err != nil {
 			return err
 		}
-	} else if w.hasDamagedFile(ownerFileName) || w.isMissing(ownerFileName) {
+	} else if w.hasDamagedFile(format.OwnerFile) || w.isMissing(format.OwnerFile) {
 		key := w.plan.futureLog.recorded.replica
-		b = fmt.Appendf(nil, "version: 0\ntopic_id: %s\npartition: %d\n", key.Topic, key.Partition)
+		b = format.EncodeOwner(key.Topic, key.Partition)
 	}
 	if b == nil {
 		return nil
 	}
-	return vfs.WriteFile(w.fsys, w.dir+"/"+ownerFileName, b)
+	return vfs.WriteFile(w.fsys, w.dir+"/"+format.OwnerFile, b)
 }
 
 func (w *dirRepair) hasDamagedFile(name string) bool {
@@ -176,7 +173,7 @@ func (w *dirRepair) removeFrom(end wire.Offset) error {
 	for _, name := range slices.Backward(names) {
 		base, suffix, ok := segment.ParseName(name)
 		isRemoved := ok && base > kept[len(kept)-1].base
-		if suffix == snapshotSuffix {
+		if suffix == format.SnapshotSuffix {
 			isRemoved = ok && base > end
 		}
 		if isRemoved {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -231,7 +232,7 @@ func (w *dirRepair) run(cut bool) error {
 	if err := w.removeUnfinished(); err != nil {
 		return err
 	}
-	if err := w.copyAside(epochsName, ownerFileName); err != nil {
+	if err := w.copyAside(format.EpochsFile, format.OwnerFile); err != nil {
 		return err
 	}
 	if !w.source.directory.isKafka {
@@ -291,11 +292,11 @@ func (w *dirRepair) mark(hasLost bool) error {
 	wasSuspect, reason := true, "the reason why it was suspect before cannot be read"
 	// An unreadable mark is not moved aside: if the repair were killed then, the replica would not
 	// be suspect any more.
-	if !w.isUnreadable(suspectName) {
-		if err := w.copyAside(suspectName); err != nil {
+	if !w.isUnreadable(format.SuspectFile) {
+		if err := w.copyAside(format.SuspectFile); err != nil {
 			return err
 		}
-		b, err := readWhole(w.fsys, w.dir+"/"+suspectName)
+		b, err := readWhole(w.fsys, w.dir+"/"+format.SuspectFile)
 		if err != nil && !isNotExist(err) {
 			return err
 		}
@@ -318,7 +319,7 @@ func (w *dirRepair) mark(hasLost bool) error {
 	if w.isSuspect = hasLost || wasSuspect; !w.isSuspect {
 		return nil
 	}
-	return vfs.WriteFile(w.fsys, w.dir+"/"+suspectName, []byte(repairedMark+reason+"\n"))
+	return vfs.WriteFile(w.fsys, w.dir+"/"+format.SuspectFile, []byte(repairedMark+reason+"\n"))
 }
 
 // replaceSegment writes a new segment, and puts it in the place of the old one. The steps are those
@@ -344,8 +345,8 @@ func (w *dirRepair) replaceSegment(n *newSegment) error {
 
 // The suffixes of a segment that is yet to take the place of others.
 const (
-	cleanedSuffix = ".cleaned"
-	swapSuffix    = ".swap"
+	cleanedSuffix = format.CleanedSuffix
+	swapSuffix    = format.SwapSuffix
 )
 
 // finishSwap puts a .swap file in its place. Before that it removes the index files that do not fit

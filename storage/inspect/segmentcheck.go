@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -73,17 +74,17 @@ func (s *segmentCheck) open(path string) error {
 	if r.size > math.MaxInt32 {
 		s.reportFinding(Finding{Kind: DamagedBatch, File: s.file, From: math.MaxInt32, To: r.size, Detail: fmt.Sprintf("the segment has %d bytes; it can have at most %d", r.size, math.MaxInt32)})
 	}
-	offsets, err := openEntries(s.c.fsys, path+indexSuffix, offsetEntrySize, s.base, decodeOffsetEntry)
+	offsets, err := openEntries(s.c.fsys, path+indexSuffix, format.OffsetEntrySize, s.base, decodeOffsetEntry)
 	s.reportUnreadable(path+indexSuffix, err)
 	if offsets != nil {
 		s.offsets = &offsetIndexCheck{entries: offsets, mustBeRight: s.mustBeRight, awaited: noOffset}
 	}
-	times, err := openEntries(s.c.fsys, path+timeIndexSuffix, timeEntrySize, s.base, decodeTimeEntry)
+	times, err := openEntries(s.c.fsys, path+timeIndexSuffix, format.TimeEntrySize, s.base, decodeTimeEntry)
 	s.reportUnreadable(path+timeIndexSuffix, err)
 	if times != nil {
 		s.times = &timeIndexCheck{entries: times, mustBeRight: s.mustBeRight, largest: wire.NoTimestamp, lastTimestamp: wire.NoTimestamp}
 	}
-	aborted, err := openEntries(s.c.fsys, path+txnIndexSuffix, abortedEntrySize, s.base, decodeAborted)
+	aborted, err := openEntries(s.c.fsys, path+txnIndexSuffix, format.AbortedEntrySize, s.base, decodeAborted)
 	s.reportUnreadable(path+txnIndexSuffix, err)
 	isMissing := aborted == nil && err == nil
 	s.transactions.startSegment(aborted, s.base, isMissing && offsets != nil)

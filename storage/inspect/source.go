@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -140,14 +141,14 @@ func (p place) complete(fsys vfs.FS) place {
 func isPartition(names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		_, _, isSegmentFile := segment.ParseName(name)
-		return isSegmentFile || name == ownerFileName || name == epochsName
+		return isSegmentFile || name == format.OwnerFile || name == format.EpochsFile
 	})
 }
 
 // hasDirectoryFile reports whether a directory has a file that only log directories have.
 func hasDirectoryFile(names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
-		return name == manifestName || name == slotsName || name == recoveryPointName || name == kafkaMetaName
+		return name == format.ManifestFile || name == format.SlotsFile || name == format.RecoveryPointFile || name == kafkaMetaName
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -103,7 +104,7 @@ func TestPathsWithinALogDirectory(t *testing.T) {
 			t.Errorf("Check of %q returned %+v, %v; want %d partitions of %s", path, r, err, partitions, dir)
 		}
 	}
-	s, err := Open(dir + "/mixed-0/" + epochsName)
+	s, err := Open(dir + "/mixed-0/" + format.EpochsFile)
 	if err != nil {
 		t.Fatal(err)
 	}

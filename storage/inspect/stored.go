@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -23,7 +24,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 var (
 	errNoBatch  = errors.New("no batch begins here")
 	errCutShort = errors.New("the file ends in the middle of a batch")
-	errChecksum = errors.New("the checksum is wrong")
+	errChecksum = format.ErrChecksum
 )
 
 // The positions of the fields in a message of format 0 or 1. Both begin with an offset and a

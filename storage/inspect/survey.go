@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -19,7 +20,7 @@ type futureLog struct {
 	name     string // of the partition's directory
 	dir      string
 	recorded recordedLog
-	epochs   []EpochStart // of leader-epoch-checkpoint; nil: it is missing or damaged
+	epochs   []format.EpochStart // of leader-epoch-checkpoint; nil: it is missing or damaged
 
 	invalid    map[string][]byteRange // by file: the bytes that are no valid batches, ascending
 	wrongEpoch map[string][]byteRange // by file: the batches with a wrong leader epoch, ascending
@@ -33,7 +34,7 @@ type futureLog struct {
 	lastEpoch        wire.LeaderEpoch
 	largestTimestamp wire.Timestamp
 	transactions     openTransactions
-	foundEpochs      []EpochStart // those of the batches
+	foundEpochs      []format.EpochStart // those of the batches
 
 	afterGap struct { // the valid records past the first gap
 		records        int64
@@ -77,7 +78,7 @@ func surveyLog(s *Source, p *Plan) (*futureLog, error) {
 		case WrongEpoch:
 			v.wrongEpoch[f.File] = append(v.wrongEpoch[f.File], byteRange{f.From, f.To})
 		}
-		areEpochsValid = areEpochsValid && f.File != v.dir+"/"+epochsName
+		areEpochsValid = areEpochsValid && f.File != v.dir+"/"+format.EpochsFile
 		if f.Lost() > 0 {
 			v.lost = append(v.lost, offsetRange{f.First, f.End})
 		}
@@ -90,7 +91,7 @@ func surveyLog(s *Source, p *Plan) (*futureLog, error) {
 		return nil, err
 	}
 	if areEpochsValid {
-		if b, err := readWhole(s.fsys, v.dir+"/"+epochsName); err == nil {
+		if b, err := readWhole(s.fsys, v.dir+"/"+format.EpochsFile); err == nil {
 			v.epochs, _ = parseEpochs(b) // the check has parsed it
 		}
 	}
@@ -228,7 +229,7 @@ func (v *futureLog) keep(r *reader, n *newSegment, s *storedBatch, hasWrongEpoch
 		n.pieces = append(n.pieces, p)
 	}
 	if n := len(v.foundEpochs); v.lastEpoch >= 0 && (n == 0 || v.lastEpoch > v.foundEpochs[n-1].Epoch) {
-		v.foundEpochs = append(v.foundEpochs, EpochStart{v.lastEpoch, s.base})
+		v.foundEpochs = append(v.foundEpochs, format.EpochStart{Epoch: v.lastEpoch, Start: s.base})
 	}
 	v.transactions.see(r, s)
 	if i := len(v.gaps) - 1; i >= 0 {
@@ -302,7 +303,7 @@ func (v *futureLog) newBytes() (total int64) {
 
 // epochAt returns the leader epoch that a list of epochs has for an offset. If it has none,
 // epochAt returns `otherwise`.
-func epochAt(epochs []EpochStart, o wire.Offset, otherwise wire.LeaderEpoch) wire.LeaderEpoch {
+func epochAt(epochs []format.EpochStart, o wire.Offset, otherwise wire.LeaderEpoch) wire.LeaderEpoch {
 	for _, e := range slices.Backward(epochs) {
 		if e.Start <= o {
 			return e.Epoch

@@ -3,9 +3,8 @@ package inspect
 import (
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -166,21 +165,14 @@ func (t *transactions) finishSegment() {
 	t.addFaultsBefore(1<<63 - 1)
 	for _, a := range t.awaited {
 		if !t.isPartial {
-			t.faults.add(a.position, abortedEntrySize, "%s", a.reason)
+			t.faults.add(a.position, format.AbortedEntrySize, "%s", a.reason)
 		}
 	}
 }
 
-// cleanedName is the file in which kraftgo stores the offset below which it has compacted a log.
-const cleanedName = "cleaned-offset"
-
-// readCleanedTo returns the offset in the file cleanedName of a partition's directory. It returns 0
+// readCleanedTo returns the offset in the file format.CleanedFile of a partition's directory. It returns 0
 // if the file is missing or damaged, as a node does.
 func readCleanedTo(fsys vfs.FS, dir string) wire.Offset {
-	b, _ := vfs.ReadFile(fsys, dir+"/"+cleanedName, 1<<10)
-	o, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
-	if err != nil {
-		return 0
-	}
-	return wire.Offset(max(o, 0))
+	b, _ := vfs.ReadFile(fsys, dir+"/"+format.CleanedFile, 1<<10)
+	return format.ParseCleaned(b)
 }

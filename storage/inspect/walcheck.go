@@ -1,42 +1,26 @@
 package inspect
 
 import (
-	"encoding/binary"
 	"strconv"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// The write-ahead log consists of files. Each file consists of groups, which begin at multiples of
-// blockBytes.
-const (
-	walPrefix     = "kraftgo.wal."
-	walMagic      = 0x4b47574c // "KGWL"
-	walHeaderSize = 64
-)
-
-// walGroup is the header of a group.
+// walGroup is a group of the write-ahead log.
 type walGroup struct {
+	format.WALHeader
 	end int64 // position past its last block
-	// fileNumber is the number that the write-ahead log gave the file when it last began to fill
-	// it. It is not the number in the file's name, which stays the same. index is the number of the
-	// group in the file.
-	fileNumber, index uint64
 }
 
 // walGroupAt parses the group at a position of a file of the write-ahead log, and verifies its
 // checksum.
 func (r *reader) walGroupAt(position int64, directory wire.UUID) (g walGroup, isValid bool) {
-	be := binary.BigEndian
-	b := r.read(position, walHeaderSize)
-	if len(b) < walHeaderSize || be.Uint32(b) != walMagic || wire.UUID(b[40:56]) != directory {
-		return g, false
-	}
-	sum, end := be.Uint32(b[4:]), position+int64(be.Uint32(b[8:]))
-	g.fileNumber, g.index = be.Uint64(b[16:]), be.Uint64(b[24:])
-	g.end = (end + blockBytes - 1) &^ (blockBytes - 1)
-	return g, end >= position+walHeaderSize && end <= r.size && r.checksum(castagnoli, position+8, end) == sum
+	h, owner, checksum, isValid := format.ParseWALHeader(r.read(position, format.WALHeaderSize))
+	end := position + int64(h.Length)
+	g = walGroup{h, (end + format.WALBlockSize - 1) &^ (format.WALBlockSize - 1)}
+	return g, isValid && owner == directory && end <= r.size && r.checksum(castagnoli, position+format.WALCoveredAt, end) == checksum
 }
 
 // checkWAL checks the files of the write-ahead log. They matter only after a node was killed,
@@ -55,7 +39,7 @@ func (d *directory) checkWAL() {
 		return // the caller lists the directory too, and returns the error
 	}
 	for _, name := range names {
-		number, hasPrefix := strings.CutPrefix(name, walPrefix)
+		number, hasPrefix := strings.CutPrefix(name, format.WALPrefix)
 		if _, err := strconv.ParseUint(number, 10, 64); !hasPrefix || err != nil {
 			continue
 		}
@@ -81,13 +65,13 @@ func (r *reader) damagedGroups(directory wire.UUID) (from, to int64) {
 	}
 	for {
 		g, isValid := r.walGroupAt(last.end, directory)
-		if !isValid || g.fileNumber != last.fileNumber || g.index != last.index+1 {
+		if !isValid || g.File != last.File || g.Index != last.Index+1 {
 			break
 		}
 		last = g
 	}
-	for position := last.end + blockBytes; position < r.size; position += blockBytes {
-		if g, isValid := r.walGroupAt(position, directory); isValid && g.fileNumber == last.fileNumber && g.index > last.index {
+	for position := last.end + format.WALBlockSize; position < r.size; position += format.WALBlockSize {
+		if g, isValid := r.walGroupAt(position, directory); isValid && g.File == last.File && g.Index > last.Index {
 			return last.end, position
 		}
 	}

@@ -8,22 +8,13 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // AbortedEntry is an entry of a .txnindex file.
-type AbortedEntry struct {
-	ProducerID wire.ProducerID
-	// First is the offset of the transaction's first record, and Last is the offset of its marker.
-	// LastStable is the last stable offset right after the marker.
-	First, Last, LastStable wire.Offset
-}
-
-const (
-	abortedEntrySize    = 34
-	abortedEntryVersion = 0
-)
+type AbortedEntry = format.AbortedEntry
 
 // AbortedTransaction is a transaction whose records a read_committed consumer must drop.
 type AbortedTransaction struct {
@@ -130,11 +121,9 @@ func (s *Segment) hasIndexFile() (bool, error) {
 
 // decodeAborted returns the entries of a .txnindex file. isValid is false if the file is damaged.
 func decodeAborted(b []byte, base wire.Offset) (entries []AbortedEntry, isValid bool) {
-	for last := base - 1; len(b) >= abortedEntrySize; b = b[abortedEntrySize:] {
-		r := wire.NewReader(b)
-		version := r.Int16()
-		e := AbortedEntry{wire.ProducerID(r.Int64()), wire.Offset(r.Int64()), wire.Offset(r.Int64()), wire.Offset(r.Int64())}
-		if version != abortedEntryVersion || e.First > e.Last || e.Last <= last {
+	for last := base - 1; len(b) >= format.AbortedEntrySize; b = b[format.AbortedEntrySize:] {
+		version, e := format.ParseAbortedEntry(b)
+		if version != 0 || e.First > e.Last || e.Last <= last {
 			return nil, false
 		}
 		last = e.Last
@@ -271,17 +260,13 @@ func (s *Segment) writeAborted(entries []AbortedEntry, written int) error {
 		}
 		return nil
 	}
-	return s.writeTail(&s.txns.slot, TxnIndexSuffix, encodeAborted(nil, entries[written:]), written*abortedEntrySize, true)
+	return s.writeTail(&s.txns.slot, TxnIndexSuffix, encodeAborted(nil, entries[written:]), written*format.AbortedEntrySize, true)
 }
 
 // encodeAborted appends the entries of a .txnindex file to b.
 func encodeAborted(b []byte, entries []AbortedEntry) []byte {
 	for _, e := range entries {
-		b = wire.AppendInt16(b, abortedEntryVersion)
-		b = wire.AppendInt64(b, int64(e.ProducerID))
-		b = wire.AppendInt64(b, int64(e.First))
-		b = wire.AppendInt64(b, int64(e.Last))
-		b = wire.AppendInt64(b, int64(e.LastStable))
+		b = e.AppendTo(b)
 	}
 	return b
 }

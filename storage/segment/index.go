@@ -8,6 +8,7 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -15,14 +16,12 @@ import (
 
 // MinIndexBytes is the lowest limit that may be set for the size of an index file. It is the size
 // of a .timeindex file with one entry. An entry of an .index file is smaller.
-const MinIndexBytes = timeEntrySize
+const MinIndexBytes = format.TimeEntrySize
 
 // RecentBatches is how many of the last appended batches are found without the index.
 const RecentBatches = 64
 
 const (
-	offsetEntrySize   = 8
-	timeEntrySize     = 12
 	maxIndexFileBytes = 1 << 30
 )
 
@@ -164,8 +163,8 @@ func (s *Segment) findOffset(below func(offsetEntry) bool) (offsetEntry, error) 
 		return offsetEntry{}, err
 	}
 	defer f.Release()
-	var last [offsetEntrySize]byte
-	found, err := searchFile(f, n, offsetEntrySize, last[:], func(b []byte) bool { return below(decodeOffsetEntry(b)) })
+	var last [format.OffsetEntrySize]byte
+	found, err := searchFile(f, n, format.OffsetEntrySize, last[:], func(b []byte) bool { return below(decodeOffsetEntry(b)) })
 	if err != nil || !found {
 		return offsetEntry{}, err
 	}
@@ -198,8 +197,8 @@ func (s *Segment) timeEntryBelow(t wire.Timestamp) (found timeEntry, ok bool, er
 		return found, false, err
 	}
 	defer f.Release()
-	var last [timeEntrySize]byte
-	ok, err = searchFile(f, n, timeEntrySize, last[:], func(b []byte) bool { return decodeTimeEntry(b).timestamp < t })
+	var last [format.TimeEntrySize]byte
+	ok, err = searchFile(f, n, format.TimeEntrySize, last[:], func(b []byte) bool { return decodeTimeEntry(b).timestamp < t })
 	if err != nil || !ok {
 		return found, false, err
 	}
@@ -212,16 +211,16 @@ func (s *Segment) lastTime() (timeEntry, bool, error) {
 }
 
 func readOffsetEntry(f io.ReaderAt, i int) (offsetEntry, error) {
-	var b [offsetEntrySize]byte
-	if _, err := f.ReadAt(b[:], int64(i)*offsetEntrySize); err != nil {
+	var b [format.OffsetEntrySize]byte
+	if _, err := f.ReadAt(b[:], int64(i)*format.OffsetEntrySize); err != nil {
 		return offsetEntry{}, fmt.Errorf("read index entry %d: %w", i, err)
 	}
 	return decodeOffsetEntry(b[:]), nil
 }
 
 func readTimeEntry(f io.ReaderAt, i int) (timeEntry, error) {
-	var b [timeEntrySize]byte
-	if _, err := f.ReadAt(b[:], int64(i)*timeEntrySize); err != nil {
+	var b [format.TimeEntrySize]byte
+	if _, err := f.ReadAt(b[:], int64(i)*format.TimeEntrySize); err != nil {
 		return timeEntry{}, fmt.Errorf("read time index entry %d: %w", i, err)
 	}
 	return decodeTimeEntry(b[:]), nil
@@ -275,7 +274,7 @@ func (s *Segment) checkIndexFiles() (offsets, times int, ok bool, err error) {
 		return 0, 0, false, err
 	}
 	defer f.Release()
-	offsets, ok, err = countEntries(f, offsetEntrySize)
+	offsets, ok, err = countEntries(f, format.OffsetEntrySize)
 	if !ok || err != nil {
 		return 0, 0, false, err
 	}
@@ -293,7 +292,7 @@ func (s *Segment) checkIndexFiles() (offsets, times int, ok bool, err error) {
 		return 0, 0, false, err
 	}
 	defer t.Release()
-	times, ok, err = countEntries(t, timeEntrySize)
+	times, ok, err = countEntries(t, format.TimeEntrySize)
 	if !ok || err != nil {
 		return 0, 0, false, err
 	}

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -47,19 +48,19 @@ func (x *IndexCheck) Visit(h batch.Header, position int64) {
 	if x.isWrong {
 		return
 	}
-	if len(x.offsets) >= offsetEntrySize {
+	if len(x.offsets) >= format.OffsetEntrySize {
 		switch e := decodeOffsetEntry(x.offsets); {
 		case int64(e.position) == position && e.offset == s.relative(h.LastOffset()):
-			x.offsets = x.offsets[offsetEntrySize:]
+			x.offsets = x.offsets[format.OffsetEntrySize:]
 		case int64(e.position) <= position, e.offset <= s.relative(h.LastOffset()):
 			x.isWrong = true
 		}
 	}
 	// A time entry names the first batch that has the largest timestamp so far.
-	if len(x.times) >= timeEntrySize {
+	if len(x.times) >= format.TimeEntrySize {
 		switch e := decodeTimeEntry(x.times); {
 		case e == timeEntry{x.entries.maxTimestamp, s.relative(x.entries.maxTimestampAt)} && x.entries.maxTimestampAt == h.LastOffset():
-			x.times, x.lastTime = x.times[timeEntrySize:], e.timestamp
+			x.times, x.lastTime = x.times[format.TimeEntrySize:], e.timestamp
 		case e.offset <= s.relative(h.LastOffset()):
 			x.isWrong = true
 		}

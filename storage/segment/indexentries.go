@@ -1,8 +1,7 @@
 package segment
 
 import (
-	"encoding/binary"
-
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -74,21 +73,23 @@ func (x *indexEntries) addTime(e timeEntry) {
 // encode returns the content of the .index file and of the .timeindex file, from the entries with
 // the given numbers on.
 func (x *indexEntries) encode(fromOffsetEntry, fromTimeEntry int) (offsets, times []byte) {
-	offsets = make([]byte, 0, (len(x.offsets)-fromOffsetEntry)*offsetEntrySize)
+	offsets = make([]byte, 0, (len(x.offsets)-fromOffsetEntry)*format.OffsetEntrySize)
 	for _, e := range x.offsets[fromOffsetEntry:] {
 		offsets = wire.AppendInt32(wire.AppendInt32(offsets, e.offset), e.position)
 	}
-	times = make([]byte, 0, (len(x.times)-fromTimeEntry)*timeEntrySize)
+	times = make([]byte, 0, (len(x.times)-fromTimeEntry)*format.TimeEntrySize)
 	for _, e := range x.times[fromTimeEntry:] {
 		times = wire.AppendInt32(wire.AppendInt64(times, int64(e.timestamp)), e.offset)
 	}
 	return offsets, times
 }
 
-func decodeOffsetEntry(b []byte) offsetEntry {
-	return offsetEntry{int32(binary.BigEndian.Uint32(b)), int32(binary.BigEndian.Uint32(b[4:]))}
+func decodeOffsetEntry(b []byte) (e offsetEntry) {
+	e.offset, e.position = format.ParseOffsetEntry(b)
+	return e
 }
 
-func decodeTimeEntry(b []byte) timeEntry {
-	return timeEntry{wire.Timestamp(binary.BigEndian.Uint64(b)), int32(binary.BigEndian.Uint32(b[8:]))}
+func decodeTimeEntry(b []byte) (e timeEntry) {
+	e.timestamp, e.offset = format.ParseTimeEntry(b)
+	return e
 }

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"sort"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -44,7 +45,7 @@ func (s *Segment) loadIndex(size int64, end wire.Offset) error {
 	defer x.mu.Unlock()
 	x.mu.offsets, x.mu.times = nil, nil
 	limit := end - s.Base
-	for ; len(ob) >= offsetEntrySize; ob = ob[offsetEntrySize:] {
+	for ; len(ob) >= format.OffsetEntrySize; ob = ob[format.OffsetEntrySize:] {
 		e := decodeOffsetEntry(ob)
 		n := len(x.mu.offsets)
 		x.mu.addOffset(e)
@@ -53,7 +54,7 @@ func (s *Segment) loadIndex(size int64, end wire.Offset) error {
 			break
 		}
 	}
-	for ; len(tb) >= timeEntrySize; tb = tb[timeEntrySize:] {
+	for ; len(tb) >= format.TimeEntrySize; tb = tb[format.TimeEntrySize:] {
 		e := decodeTimeEntry(tb)
 		n := len(x.mu.times)
 		x.mu.addTime(e)
@@ -95,7 +96,7 @@ func (s *Segment) IsIndexFull(maxBytes int) bool {
 	x := &s.index
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return len(x.mu.offsets) >= maxBytes/offsetEntrySize || len(x.mu.times) >= maxBytes/timeEntrySize-1
+	return len(x.mu.offsets) >= maxBytes/format.OffsetEntrySize || len(x.mu.times) >= maxBytes/format.TimeEntrySize-1
 }
 
 // CompleteIndex adds the time entry with which the index of a segment ends. The largest timestamp
@@ -127,10 +128,10 @@ func (s *Segment) flushIndex(sealed bool) error {
 	x.mu.Unlock()
 
 	offsets, times := entries.encode(fromOffsetEntry, fromTimeEntry)
-	if err := s.writeTail(&x.offsetFile, IndexSuffix, offsets, fromOffsetEntry*offsetEntrySize, create); err != nil {
+	if err := s.writeTail(&x.offsetFile, IndexSuffix, offsets, fromOffsetEntry*format.OffsetEntrySize, create); err != nil {
 		return err
 	}
-	if err := s.writeTail(&x.timeFile, TimeIndexSuffix, times, fromTimeEntry*timeEntrySize, create); err != nil {
+	if err := s.writeTail(&x.timeFile, TimeIndexSuffix, times, fromTimeEntry*format.TimeEntrySize, create); err != nil {
 		return err
 	}
 	x.mu.Lock()

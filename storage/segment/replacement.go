@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // CleanedSuffix is added to the names of a replacement's files.
-const CleanedSuffix = ".cleaned"
+const CleanedSuffix = format.CleanedSuffix
 
 // Replacement is a segment that is written to take the place of others. Its files have the suffix
 // .cleaned, and no reader sees it.

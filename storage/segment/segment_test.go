@@ -9,10 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"pgregory.net/rapid"
+
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
-	"pgregory.net/rapid"
 )
 
 const (
@@ -266,7 +268,7 @@ func TestIndexFilesDoNotDependOnTheWayOfWriting(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := files(dir, "")
-	if len(want[0]) < 20*offsetEntrySize || len(want[1]) < 20*timeEntrySize {
+	if len(want[0]) < 20*format.OffsetEntrySize || len(want[1]) < 20*format.TimeEntrySize {
 		t.Fatalf("the index files have %d and %d bytes, want at least 20 entries in each", len(want[0]), len(want[1]))
 	}
 
@@ -305,7 +307,7 @@ func TestIndexFilesDoNotDependOnTheWayOfWriting(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
 		if damaged {
 			b := bytes.Clone(want[0])
-			b[5*offsetEntrySize+7] ^= 1
+			b[5*format.OffsetEntrySize+7] ^= 1
 			if err := vfs.WriteFile(dir.FS, s.Path+IndexSuffix, b); err != nil {
 				t.Fatal(err)
 			}
@@ -399,7 +401,7 @@ func TestADamagedIndexEntryIsDamage(t *testing.T) {
 		// The damaged entry must not be the last one. The last entry is checked before the file is
 		// used, so no read would meet the damage.
 		const entry = 5
-		b[entry*offsetEntrySize+flip.at] ^= flip.bit
+		b[entry*format.OffsetEntrySize+flip.at] ^= flip.bit
 		if err := vfs.WriteFile(dir.FS, s.Path+IndexSuffix, b); err != nil {
 			t.Fatal(err)
 		}
@@ -470,7 +472,7 @@ func TestAFailedIndexRepairIsTriedAgain(t *testing.T) {
 		}
 		return false, x.Repair()
 	}
-	for suffix, at := range map[string]int{IndexSuffix: 2*offsetEntrySize + 3, TimeIndexSuffix: 2*timeEntrySize + 7} {
+	for suffix, at := range map[string]int{IndexSuffix: 2*format.OffsetEntrySize + 3, TimeIndexSuffix: 2*format.TimeEntrySize + 7} {
 		b, err := vfs.ReadFile(dir.FS, s.Path+suffix, 1<<20)
 		if err != nil {
 			t.Fatal(err)

@@ -2,7 +2,6 @@ package wal
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -15,13 +14,14 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // fileNamePrefix is the beginning of a file's name. A number follows, which does not show the order
 // of the files, because they are reused.
-const fileNamePrefix = "kraftgo.wal."
+const fileNamePrefix = format.WALPrefix
 
 // zeroWriteBytes is how many bytes of a new file are written at once. A group that is written at
 // the same time waits for that write. When a megabyte of the new file was written at once, a group
@@ -352,10 +352,8 @@ func readFileNumber(fsys vfs.FS, name string) (uint64, error) {
 		}
 		return 0, err
 	}
-	if binary.BigEndian.Uint32(b[:]) != magic {
-		return 0, nil
-	}
-	return binary.BigEndian.Uint64(b[16:]), nil
+	h, _, _, _ := format.ParseWALHeader(b[:])
+	return h.File, nil
 }
 
 func isNotExist(err error) bool { return err != nil && errors.Is(err, fs.ErrNotExist) }

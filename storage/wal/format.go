@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"math"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -12,9 +13,8 @@ import (
 // write. A group has entries. An entry has bytes of a segment, or is a void, which cancels earlier
 // entries.
 const (
-	magic         = 0x4b47574c // "KGWL"
-	blockSize     = 4096
-	headerSize    = 64
+	blockSize     = format.WALBlockSize
+	headerSize    = format.WALHeaderSize
 	writeHeadSize = 1 + 16 + 4 + 8 + 4 + 4 // size of an entryWrite without the segment's bytes
 	voidSize      = 1 + 16 + 4             // size of an entryVoid
 	voidBelowSize = voidSize + 8           // size of an entryVoidBelow
@@ -30,49 +30,14 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// header is the header of a group.
-type header struct {
-	length  int // in bytes, with the header, without the padding
-	entries int // number of entries
-	// file is the number of the file. It is 1 for the first file that the write-ahead log began to
-	// fill, 2 for the second one, and so on.
-	file  uint64
-	index uint64 // of the group within the file
-	// lowestFile is the lowest number of a file that Replay must read. All bytes in files with
-	// lower numbers were synced in the logs' own files.
-	lowestFile uint64
-}
-
 // roundUp returns the size of the blocks that n bytes need.
 func roundUp(n int) int { return (n + blockSize - 1) &^ (blockSize - 1) }
 
-// seal writes the header into a group whose entries are complete.
-func (h *header) seal(b []byte, directoryID wire.UUID) {
-	be := binary.BigEndian
-	be.PutUint32(b, magic)
-	be.PutUint32(b[8:], uint32(h.length))
-	be.PutUint32(b[12:], uint32(h.entries))
-	be.PutUint64(b[16:], h.file)
-	be.PutUint64(b[24:], h.index)
-	be.PutUint64(b[32:], h.lowestFile)
-	copy(b[40:56], directoryID[:])
-	clear(b[56:headerSize])
-	be.PutUint32(b[4:], crc32.Checksum(b[8:h.length], castagnoli))
-}
-
-// parseHeader reads the header that seal has written. ok is false if b does not begin with a
+// parseHeader reads the header of a group. ok is false if b does not begin with a
 // complete group, or if the group was written for another log directory.
-func parseHeader(b []byte, directoryID wire.UUID) (h header, ok bool) {
-	be := binary.BigEndian
-	if len(b) < headerSize || be.Uint32(b) != magic {
-		return h, false
-	}
-	h.length, h.entries = int(be.Uint32(b[8:])), int(be.Uint32(b[12:]))
-	if h.length < headerSize || h.length > len(b) || wire.UUID(b[40:56]) != directoryID {
-		return h, false
-	}
-	h.file, h.index, h.lowestFile = be.Uint64(b[16:]), be.Uint64(b[24:]), be.Uint64(b[32:])
-	return h, crc32.Checksum(b[8:h.length], castagnoli) == be.Uint32(b[4:])
+func parseHeader(b []byte, directoryID wire.UUID) (h format.WALHeader, ok bool) {
+	h, directory, checksum, ok := format.ParseWALHeader(b)
+	return h, ok && directory == directoryID && h.Length <= len(b) && crc32.Checksum(b[format.WALCoveredAt:h.Length], castagnoli) == checksum
 }
 
 // appendKey appends what all entries begin with: the kind, and the partition.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -119,7 +120,7 @@ func listFilesToReplay(fsys vfs.FS, dir string, directoryID wire.UUID) ([]number
 			return nil, err
 		}
 		lowestFile, hasGroup := uint64(0), false
-		if err := eachGroup(buf, directoryID, func(h header, _ []byte) error { lowestFile, hasGroup = h.lowestFile, true; return nil }); err != nil {
+		if err := eachGroup(buf, directoryID, func(h format.WALHeader, _ []byte) error { lowestFile, hasGroup = h.LowestFile, true; return nil }); err != nil {
 			return nil, err
 		}
 		if hasGroup {
@@ -132,11 +133,11 @@ func listFilesToReplay(fsys vfs.FS, dir string, directoryID wire.UUID) ([]number
 
 // eachEntry calls f with each entry of a file.
 func eachEntry(b []byte, name string, directoryID wire.UUID, f func(Entry)) error {
-	return eachGroup(b, directoryID, func(h header, b []byte) error {
-		for range h.entries {
+	return eachGroup(b, directoryID, func(h format.WALHeader, b []byte) error {
+		for range h.Entries {
 			e, rest, ok := nextEntry(b)
 			if !ok {
-				return fmt.Errorf("%s: the header of group %d says %d entries, but not all can be read, though the checksum is right", name, h.index, h.entries)
+				return fmt.Errorf("%s: the header of group %d says %d entries, but not all can be read, though the checksum is right", name, h.Index, h.Entries)
 			}
 			f(e)
 			b = rest
@@ -147,18 +148,18 @@ func eachEntry(b []byte, name string, directoryID wire.UUID, f func(Entry)) erro
 
 // eachGroup calls f with each group of a file. It stops at the first group that is not complete,
 // or that belongs to an earlier use of the file.
-func eachGroup(b []byte, directoryID wire.UUID, f func(h header, entries []byte) error) error {
+func eachGroup(b []byte, directoryID wire.UUID, f func(h format.WALHeader, entries []byte) error) error {
 	number := uint64(0)
 	for index := uint64(0); len(b) > 0; index++ {
 		h, ok := parseHeader(b, directoryID)
-		if !ok || h.index != index || index > 0 && h.file != number {
+		if !ok || h.Index != index || index > 0 && h.File != number {
 			return nil
 		}
-		number = h.file
-		if err := f(h, b[headerSize:h.length]); err != nil {
+		number = h.File
+		if err := f(h, b[headerSize:h.Length]); err != nil {
 			return err
 		}
-		b = b[min(roundUp(h.length), len(b)):]
+		b = b[min(roundUp(h.Length), len(b)):]
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -329,7 +330,7 @@ func (l *Log) takeGroupLocked() *group {
 }
 
 // finishWriteLocked updates the state after the write of a group. err is the error of that write.
-func (l *Log) finishWriteLocked(g *group, h header, err error) {
+func (l *Log) finishWriteLocked(g *group, h format.WALHeader, err error) {
 	for i := range g.lastAdds {
 		if c := g.lastAdds[i].client; c.group == g {
 			c.group = nil
@@ -337,8 +338,8 @@ func (l *Log) finishWriteLocked(g *group, h header, err error) {
 	}
 	if err != nil {
 		l.failLocked(err)
-	} else if h.lowestFile > l.mu.lowestFile {
-		l.mu.lowestFile = h.lowestFile
+	} else if h.LowestFile > l.mu.lowestFile {
+		l.mu.lowestFile = h.LowestFile
 		l.mu.closedClients = slices.DeleteFunc(l.mu.closedClients, l.forgetLocked)
 	}
 }
@@ -372,7 +373,7 @@ func (l *Log) forgetLocked(c *Client) bool {
 
 // placeLocked assigns a group its place in a file, and returns the file and the group's header. It
 // begins the next file if the current one has no room.
-func (l *Log) placeLocked(g *group) (*file, header) {
+func (l *Log) placeLocked(g *group) (*file, format.WALHeader) {
 	size := int64(roundUp(g.used))
 	if i := len(l.mu.files) - 1; i < 0 || l.mu.files[i].used+size > l.mu.files[i].size {
 		next := l.freeFileLocked(g.used) // fitsLocked has made sure that there is one
@@ -385,7 +386,7 @@ func (l *Log) placeLocked(g *group) (*file, header) {
 		l.requestFileLocked()
 	}
 	f := l.mu.files[len(l.mu.files)-1]
-	h := header{length: g.used, entries: g.entries, file: f.number, index: f.groups, lowestFile: l.mu.files[0].number}
+	h := format.WALHeader{Length: g.used, Entries: g.entries, File: f.number, Index: f.groups, LowestFile: l.mu.files[0].number}
 	for i := range g.lastAdds {
 		c := g.lastAdds[i].client
 		f.adds[c], c.lastFile = c.added, f.number
@@ -396,10 +397,10 @@ func (l *Log) placeLocked(g *group) (*file, header) {
 }
 
 // write writes a group to the place in f that placeLocked has assigned, and makes it durable.
-func (g *group) write(f *file, h header, directoryID wire.UUID) error {
+func (g *group) write(f *file, h format.WALHeader, directoryID wire.UUID) error {
 	size := roundUp(g.used)
 	clear(g.buf[g.used:size])
-	h.seal(g.buf, directoryID)
+	h.Seal(g.buf, directoryID)
 	if err := vfs.WriteSync(f.disk, g.buf[:size], f.used-int64(size)); err != nil {
 		return fmt.Errorf("write-ahead log: %w", err)
 	}

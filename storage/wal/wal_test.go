@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -403,16 +404,16 @@ func FuzzReplay(f *testing.F) {
 	g.used += writeHeadSize + 3
 	appendKey(g.buf[:g.used], entryVoid, partition1)
 	g.used += voidSize
-	h := header{length: g.used, entries: 2, file: 1, lowestFile: 1}
-	h.seal(g.buf, testDirectoryID)
+	h := format.WALHeader{Length: g.used, Entries: 2, File: 1, LowestFile: 1}
+	h.Seal(g.buf, testDirectoryID)
 	f.Add(g.buf[:4096], true)
 	f.Add(g.buf[:100], false)
 	f.Fuzz(func(t *testing.T, b []byte, fixChecksum bool) {
 		if fixChecksum && len(b) >= headerSize {
 			// Give b a valid header, so that Replay also parses the entries.
-			h := header{length: len(b), entries: int(b[15]), file: 1, lowestFile: 1} // b[12:16] is the number of entries
+			h := format.WALHeader{Length: len(b), Entries: int(b[15]), File: 1, LowestFile: 1} // b[12:16] is the number of entries
 			b = slices.Clone(b)
-			h.seal(b, testDirectoryID)
+			h.Seal(b, testDirectoryID)
 		}
 		fs := testFS(t)
 		w, err := fs.Create("/d/" + fileNamePrefix + "1")
