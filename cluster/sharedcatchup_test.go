@@ -16,7 +16,7 @@ func TestCatchUpsAreSharedAndPaced(t *testing.T) {
 		calls := 0
 		s := newSharedCatchUp(func(context.Context) error {
 			begun := time.Now()
-			time.Sleep(time.Millisecond)
+			<-time.After(time.Millisecond)
 			mu.Lock()
 			defer mu.Unlock()
 			lastBegun = begun
@@ -25,7 +25,7 @@ func TestCatchUpsAreSharedAndPaced(t *testing.T) {
 		})
 		var callers sync.WaitGroup
 		for range 10_000 {
-			time.Sleep(300 * time.Microsecond)
+			<-time.After(300 * time.Microsecond)
 			callers.Go(func() {
 				arrived := time.Now()
 				err := s.wait(t.Context())
