@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/clean"
+	"github.com/kraftgo/kraftgo/storage/pace"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -36,7 +37,7 @@ type cleaner struct {
 	d       *Disk
 	ended   sync.WaitGroup // waits for the goroutines
 	stopped chan struct{}  // closed by stop
-	rate    rateLimit
+	rate    pace.Limiter
 
 	// No other lock is taken while mu is locked.
 	mu struct {
@@ -68,7 +69,7 @@ func (d *Disk) SetCleaner(o CleanerOptions) {
 		return
 	}
 	c.mu.options = o
-	c.rate.set(o.BytesPerSecond)
+	c.rate.SetRate(o.BytesPerSecond)
 	close(c.mu.changed)
 	c.mu.changed = make(chan struct{})
 	if d.options.Schedule != nil || isClosed(c.stopped) {

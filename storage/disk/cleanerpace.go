@@ -1,29 +1,15 @@
 package disk
 
 import (
-	"sync"
 	"time"
 )
 
 // pacer returns a function that is called after each portion of a cleaning. The function waits for
-// as long as the rate limit requires, or as [clientPauses] says if that is longer. A change of the
-// cleaner's options ends the wait.
+// as long as the rate limit requires, or as [clientPauses] says if that is longer.
 func (c *cleaner) pacer() func(read, written int) error {
 	pauses := clientPauses{appendedBytes: c.d.maintainer.appendedBytes.Load(), resumedAt: time.Now()}
 	return func(read, written int) error {
-		// The channel is taken before the wait is computed, so that it shows every later change.
-		c.mu.Lock()
-		changed := c.mu.changed
-		c.mu.Unlock()
-		now := time.Now()
-		wait := max(c.rate.reserve(read+written, now), pauses.endPortion(now, written > 0, c.d.maintainer.appendedBytes.Load()))
-		if wait > 0 {
-			select {
-			case <-time.After(wait):
-			case <-changed:
-			case <-c.stopped:
-			}
-		}
+		c.rate.Wait(read+written, pauses.endPortion(time.Now(), written > 0, c.d.maintainer.appendedBytes.Load()), c.stopped)
 		if isClosed(c.stopped) {
 			return errCleanerStopped
 		}
@@ -80,35 +66,4 @@ func (p *clientPauses) endPortion(now time.Time, wasWritten bool, appendedBytes 
 func (p *clientPauses) resume(now time.Time) {
 	p.owed = max(p.owed-now.Sub(p.endedAt), -maxPauseCredit)
 	p.resumedAt = now
-}
-
-// rateLimit spreads bytes over time.
-type rateLimit struct {
-	mu     sync.Mutex
-	rate   float64   // bytes a second
-	freeAt time.Time // until then, the bytes that were counted so far use up the rate
-}
-
-// set changes the rate. The bytes that were counted at another rate delay no later ones.
-func (l *rateLimit) set(rate float64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if rate != l.rate {
-		l.rate, l.freeAt = rate, time.Time{}
-	}
-}
-
-// reserve counts bytes, and returns how long the caller must wait before it goes on. It does not
-// wait itself.
-func (l *rateLimit) reserve(bytes int, now time.Time) time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.rate <= 0 {
-		return 0
-	}
-	if l.freeAt.Before(now) {
-		l.freeAt = now
-	}
-	l.freeAt = l.freeAt.Add(time.Duration(min(float64(bytes)/l.rate, 3600) * float64(time.Second)))
-	return l.freeAt.Sub(now)
 }

@@ -47,7 +47,7 @@ func TestTheCleanerWorksWithTheHighestSettings(t *testing.T) {
 func TestAHigherRateWakesTheCleaner(t *testing.T) {
 	d, l := openDirtyLog(t, compactedOptions(newFS(t)))
 	d.SetCleaner(CleanerOptions{Threads: 1, BytesPerSecond: 0.1, Backoff: time.Hour})
-	wait.Until(t, "the cleaner waits for its rate", func() bool { return d.cleaner.rate.reserve(0, time.Now()) > time.Minute })
+	wait.Until(t, "the cleaner waits for its rate", func() bool { delay, _ := d.cleaner.rate.Delay(0); return delay > time.Minute })
 	d.SetCleaner(CleanerOptions{Threads: 1, BytesPerSecond: 1e9, Backoff: time.Hour})
 	wait.Until(t, "the log is cleaned", func() bool { return l.CleanedTo() > 0 })
 }

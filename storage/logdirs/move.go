@@ -196,31 +196,13 @@ func (s *Set) workingAt(path string) *disk.Disk {
 // maxCopyPause bounds the pause after each portion that is copied.
 const maxCopyPause = 100 * time.Millisecond
 
-// rateCheckInterval is how often a move that waits looks whether its rate was changed.
-const rateCheckInterval = time.Second
-
 // pace waits after n bytes were copied in the time `took`.
 func (s *Set) pace(ctx context.Context, n int, took time.Duration) {
-	for waited := time.Duration(0); ctx.Err() == nil; waited += rateCheckInterval {
-		s.mu.RLock()
-		rate := s.moveRate
-		s.mu.RUnlock()
-		pause := min(took, maxCopyPause)
-		if rate > 0 {
-			pause = max(pause, time.Duration(float64(n)/rate*float64(time.Second))-took)
-		}
-		if wait(ctx, min(pause-waited, rateCheckInterval)); pause-waited <= rateCheckInterval {
-			return
-		}
-	}
+	s.moveRate.Wait(n, min(took, maxCopyPause), ctx.Done())
 }
 
 // SetMoveRate limits how many bytes a second are copied between directories; 0: there is no limit.
-func (s *Set) SetMoveRate(bytesPerSecond float64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.moveRate = bytesPerSecond
-}
+func (s *Set) SetMoveRate(bytesPerSecond float64) { s.moveRate.SetRate(bytesPerSecond) }
 
 // Moving is a replica that moves to another directory.
 type Moving struct {

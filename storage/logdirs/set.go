@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/pace"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -77,7 +78,7 @@ type Set struct {
 	moves     map[wire.TopicIDPartition]*move // those that were requested, and have not ended
 	copying   *move                           // the one that runs; nil: none
 	lastMove  chan struct{}                   // closed when the newest move has ended; nil: there was none
-	moveRate  float64                         // see SetMoveRate
+	moveRate  pace.Limiter                    // has a lock of its own
 	// cleaned and scrubbed have the counts of the disks that were closed. They are kept here
 	// because the disk of a directory that is opened again counts from zero.
 	cleaned  storage.Cleaned
