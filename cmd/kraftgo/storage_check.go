@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 )
 
@@ -146,21 +147,8 @@ const progressInterval = 5 * time.Second
 func (p *checkPrinter) progress(at inspect.Progress) {
 	if now := p.now(); now.Sub(p.lastShown) >= progressInterval {
 		p.lastShown = now
-		fmt.Fprintf(p.c.App.ErrWriter, "%s of %s, %d of %d partitions checked, now %s\n", formatBytes(at.Bytes), formatBytes(at.TotalBytes), at.Done, at.Partitions, at.Partition)
+		fmt.Fprintf(p.c.App.ErrWriter, "%s of %s, %d of %d partitions checked, now %s\n", operate.FormatBytes(at.Bytes), operate.FormatBytes(at.TotalBytes), at.Done, at.Partitions, at.Partition)
 	}
-}
-
-// formatBytes returns a size with a unit.
-func formatBytes(n int64) string {
-	switch {
-	case n >= 10<<30:
-		return fmt.Sprintf("%d GiB", n>>30)
-	case n >= 10<<20:
-		return fmt.Sprintf("%d MiB", n>>20)
-	case n >= 10<<10:
-		return fmt.Sprintf("%d KiB", n>>10)
-	}
-	return fmt.Sprintf("%d bytes", n)
 }
 
 // finish prints what the check has read, and the next steps. If there is damage, it returns an
@@ -175,7 +163,7 @@ func (p *checkPrinter) finish(r inspect.Report) error {
 		if r.Damaged == 0 {
 			result = ": no damage"
 		}
-		fmt.Fprintf(p.c.App.ErrWriter, "checked %d partitions with %d segments, %s%s\n", r.Partitions, r.Segments, formatBytes(r.Bytes), result)
+		fmt.Fprintf(p.c.App.ErrWriter, "checked %d partitions with %d segments, %s%s\n", r.Partitions, r.Segments, operate.FormatBytes(r.Bytes), result)
 		printSteps(p.c.App.ErrWriter, p.steps)
 	}
 	if p.err != nil {

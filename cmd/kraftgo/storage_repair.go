@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/wire"
@@ -67,7 +68,7 @@ func storageRepair(c *cli.Context) error {
 		return err
 	}
 	if len(plans) == 0 {
-		fmt.Fprintf(c.App.ErrWriter, "checked %d partitions with %d segments, %s: nothing to repair\n", report.Partitions, report.Segments, formatBytes(report.Bytes))
+		fmt.Fprintf(c.App.ErrWriter, "checked %d partitions with %d segments, %s: nothing to repair\n", report.Partitions, report.Segments, operate.FormatBytes(report.Bytes))
 		return nil
 	}
 	p.isKafka = report.IsKafka

@@ -234,7 +234,7 @@ func TestStorageCheckShowsProgress(t *testing.T) {
 		p.progress(inspect.Progress{Partition: fmt.Sprintf("t-%d", i), Done: i, Partitions: 12, Bytes: int64(i) << 30, TotalBytes: 12 << 30})
 		now = now.Add(time.Second)
 	}
-	want := "5120 MiB of 12 GiB, 5 of 12 partitions checked, now t-5\n10 GiB of 12 GiB, 10 of 12 partitions checked, now t-10\n"
+	want := "5.37 GB of 12.9 GB, 5 of 12 partitions checked, now t-5\n10.7 GB of 12.9 GB, 10 of 12 partitions checked, now t-10\n"
 	if got := errs.String(); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
