@@ -336,6 +336,9 @@ func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h b
 			err = w.log.checkPlace(h, next, s.End())
 			next = h.NextOffset()
 		}
+		if err == nil && h.NextOffset() <= from && !mutant.SkipMisplacedBatch.On() {
+			err = h.CheckCRC() // of the other batches, visit verifies it
+		}
 		if err != nil {
 			return fmt.Errorf("%s at position %d: %w", s.LogName, position, err)
 		}

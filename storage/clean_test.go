@@ -318,3 +318,30 @@ func TestPowerCutsDuringACleaning(t *testing.T) {
 	}
 	t.Logf("%d power cuts", powerCuts)
 }
+
+// A cleaning never removes a damaged batch: it fails, and the log is whole once the bit is restored.
+func TestACleaningDropsNoBatchWithAFlippedBit(t *testing.T) {
+	for bit := range batch.HeaderSize * 8 {
+		c := newCompactedLog(t, testFS(t), 1)
+		for range 30 {
+			c.append()
+		}
+		if err := c.log.Roll(); err != nil {
+			t.Fatal(err)
+		}
+		c.checkpoint()
+		segments := c.log.currentSegments()
+		s := segments[len(segments)-2]
+		var positions []int64
+		if _, err := s.VisitBatches(s.Base, s.End(), func(_ batch.Header, p int64) error { positions = append(positions, p); return nil }); err != nil {
+			t.Fatal(err)
+		}
+		at := int(positions[len(positions)-2])*8 + bit
+		flipBit(t, c.fs, s.LogName, at)
+		if _, err := c.log.Clean(Cleaning{Limit: c.log.End(), Keys: clean.NewOffsetMap(1<<12, clean.Seed{1, 2})}); err == nil {
+			t.Fatalf("bit %d of byte %d of a header is flipped, and the cleaning has not noticed it", bit%8, bit/8)
+		}
+		flipBit(t, c.fs, s.LogName, at)
+		c.check(fmt.Sprint("bit ", bit))
+	}
+}
