@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"path/filepath"
+	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
@@ -25,6 +26,10 @@ type coordinators struct {
 	producerIDs  *lifecycle.ProducerIDs
 	knownTopics  topicsAtCoordinators // of all brokers to which this one has added partitions of transactions
 }
+
+// followedWithin is how recently the followers of a coordinator must have fetched, if it has no
+// session with the controller. Followers without new records fetch twice a second.
+const followedWithin = 2 * time.Second
 
 // openCoordinators opens the coordinators. They serve no group and no transaction until a
 // leadershipObserver notifies them of a partition that this broker leads.
@@ -52,7 +57,14 @@ func (n *Node) openCoordinators() (err error) {
 		},
 		CatchUp:  n.catchUpMetadata,
 		MayServe: n.agent.Load().MayServeReads,
-		Config:   groupConfig(&n.settings.atStart.Groups),
+		IsCurrent: func(p wire.Partition) bool {
+			if n.agent.Load().Alive() {
+				return true
+			}
+			partition := n.partitions.manager.PartitionByName(control.OffsetsTopic, p)
+			return partition != nil && partition.IsFollowed(followedWithin)
+		},
+		Config: groupConfig(&n.settings.atStart.Groups),
 	})
 	client, id := n.connections.client, n.dir.Broker
 	n.coordinators.producerIDs = lifecycle.NewProducerIDs(func(ctx context.Context) (wire.ProducerID, error) { return client.AllocateProducerIDs(ctx, id) })

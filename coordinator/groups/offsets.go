@@ -267,7 +267,7 @@ func (c *Coordinator) fetchGroup(q *message.OffsetFetchRequestGroup, stable bool
 	c.runOnShard(q.GroupID, func(s *groupShard) {
 		s.AfterWrites(q.GroupID, func() {
 			store, ok := s.Store()
-			if !ok {
+			if !ok || stable && c.opts.IsCurrent != nil && !c.opts.IsCurrent(shard.PartitionOf(q.GroupID, c.opts.Partitions())) {
 				refuse(wire.ErrNotCoordinator)
 				return
 			}

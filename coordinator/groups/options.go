@@ -45,6 +45,9 @@ type Options struct {
 	// always does.
 	CatchUp  func(context.Context) error
 	MayServe func() bool // false: another broker may be the coordinator now. nil: always true
-	Config   Config
-	Now      func() time.Time // nil: time.Now
+	// IsCurrent reports whether this broker has recent proof that it leads a partition. Without it,
+	// consumers get no offsets: old ones would make them process records again. nil: always true.
+	IsCurrent func(wire.Partition) bool
+	Config    Config
+	Now       func() time.Time // nil: time.Now
 }

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -160,4 +162,11 @@ func (p *Partition) LeaderStatus() (s LeaderStatus, ok bool) {
 	return LeaderStatus{
 		Replicas: l.ReplicaCount(), WantedInSync: l.ReplicaCount() - len(l.Assigned().Adding), InSync: len(l.Assigned().InSync), MinInSync: min(p.Settings().MinInSync, l.ReplicaCount()), Followers: l.Followers(),
 	}, true
+}
+
+// IsFollowed reports whether this replica leads, and [replication.Leader.IsFollowed] is true.
+func (p *Partition) IsFollowed(within time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.leader != nil && p.mu.leader.IsFollowed(p.env.Now(), within)
 }
