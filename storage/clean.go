@@ -130,6 +130,9 @@ func (w *cleaningWork) pace(read, written int) error {
 	if w.log.Options().Compaction == nil {
 		return errCompactionOff
 	}
+	if w.log.waitingRepairs.Load() > 0 {
+		return errSegmentsChanged // they are about to, and a cleaning with a low rate may take hours
+	}
 	return nil
 }
 

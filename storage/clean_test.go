@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage/clean"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -344,4 +345,24 @@ func TestACleaningDropsNoBatchWithAFlippedBit(t *testing.T) {
 		flipBit(t, c.fs, s.LogName, at)
 		c.check(fmt.Sprint("bit ", bit))
 	}
+}
+
+func TestACleaningGivesWayToARepair(t *testing.T) {
+	c := newCompactedLog(t, testFS(t), 1)
+	for range 60 {
+		c.append()
+	}
+	c.checkpoint()
+	repaired, portions := make(chan error, 1), 0
+	_, err := c.log.Clean(Cleaning{Limit: c.log.End(), Keys: clean.NewOffsetMap(1<<12, clean.Seed{1, 2}), Pace: func(int, int) error {
+		if portions++; portions == 1 {
+			go func() { _, err := c.log.Repair(1, Repair{}); repaired <- err }() // no segment starts at 1
+			wait.Until(t, "the repair waits", func() bool { return c.log.waitingRepairs.Load() > 0 })
+		}
+		return nil
+	}})
+	if err = errors.Join(err, <-repaired); err != nil || portions != 1 {
+		t.Errorf("the cleaning read %d portions, and the error is %v; want it to end after one", portions, err)
+	}
+	c.check("after the cleaning")
 }

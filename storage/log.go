@@ -85,7 +85,8 @@ type Log struct {
 	}
 
 	// cleaning is held during a whole call of Clean.
-	cleaning sync.Mutex
+	cleaning       sync.Mutex
+	waitingRepairs atomic.Int32 // calls of Repair that wait for cleaning; a cleaning ends for them
 
 	// syncing is held during a whole sync, so that a log has one fdatasync at a time. Truncations,
 	// deletions of records, and Close hold it too, so that none of them runs during a sync.

@@ -81,8 +81,10 @@ var (
 // records of the segment on the other replica, Repair deletes them here too. This log's own
 // retention may never do that, if a timestamp is what is damaged.
 func (l *Log) Repair(base wire.Offset, r Repair) (hasReplaced bool, err error) {
+	l.waitingRepairs.Add(1)
 	l.cleaning.Lock()
 	defer l.cleaning.Unlock()
+	l.waitingRepairs.Add(-1)
 	w := repairer{log: l, read: r.Copy}
 	s, err := w.findSegment(base, r.Limit)
 	if err == nil && s != nil {
