@@ -14,6 +14,7 @@ import (
 // added, and records written and deleted. A new topic may have as many replicas as there are
 // registered brokers. The broker that was down joins the ISRs when it is back.
 func TestRequestsAreServedWhileABrokerIsDown(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	first := kraftgotest.Start(t, map[string]string{"default.replication.factor": "3"})
 	first.Join(nil)
@@ -60,6 +61,7 @@ func TestRequestsAreServedWhileABrokerIsDown(t *testing.T) {
 // with fewer replicas than default.replication.factor. It gets the missing replicas when more
 // brokers have joined.
 func TestATopicCreatedEarlyGetsAllReplicas(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	first := kraftgotest.Start(t, map[string]string{"default.replication.factor": "3"})
 	c := client(t, first, kgo.AllowAutoTopicCreation())

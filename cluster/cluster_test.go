@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // A consumer gets every record that was produced exactly once, and in order. After a restart of the
@@ -45,6 +46,7 @@ func TestProducedRecordsAreConsumedAcrossARestart(t *testing.T) {
 // A group consumes every record once, also when one of its members leaves, and when the broker
 // restarts.
 func TestAGroupConsumesEachRecordOnce(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	n := kraftgotest.Start(t, nil)
 	createTopic(t, n, "t", 6, nil)

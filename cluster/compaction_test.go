@@ -52,6 +52,7 @@ func awaitCleanings(t *testing.T, n *kraftgotest.Node, write func()) {
 // the tombstone and the marker for it. Otherwise it would serve the deleted key when it leads again,
 // and the producer's next commit would commit the aborted records too.
 func TestAReplicaThatWasAwayGetsAllTombstonesAndMarkers(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	first := kraftgotest.Start(t, map[string]string{
 		"log.cleaner.backoff.ms": "20", "log.flush.offset.checkpoint.interval.ms": "100", "transaction.state.log.num.partitions": "1",

@@ -16,6 +16,7 @@ import (
 // A topic for which nobody has named a number gets three replicas as brokers join. A number in the
 // request or in a setting counts as it is.
 func TestADefaultTopicGrowsToThreeReplicas(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	ctx, first := testContext(t), kraftgotest.Start(t, nil)
 	client := manualClient(t, []string{first.Client()})

@@ -23,6 +23,7 @@ import (
 // the metadata of another node, no partition is ever without a leader. A preferred leader that is
 // not in sync cannot be elected.
 func TestAStoppingBrokerHandsOverFirst(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startThree(t)
 	createReplicated(t, nodes[0], "t", 12, nil)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // searchedTraffic searches the traffic between nodes for a text that was sent in clear.
@@ -55,6 +57,7 @@ func (c *searchedConn) Write(b []byte) (int, error) {
 // Records that followers fetch are sent in clear between nodes without a secret, and encrypted
 // between nodes that have one.
 func TestNodesWithASecretEncrypt(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	for _, secret := range [][]byte{nil, []byte("the secret of this cluster")} {
 		traffic := &searchedTraffic{text: []byte("a text that nothing else has")}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -25,6 +26,7 @@ import (
 // If the disk of the only replica is full, producers get KAFKA_STORAGE_ERROR, which they retry. The
 // fault is shown by /readyz and in the response to DescribeLogDirs, until a write succeeds.
 func TestAFullDiskIsReported(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	var full atomic.Bool
 	node := startNodesWithHooks(t, []testHooks{{tuneDisk: func(o *disk.Options) {

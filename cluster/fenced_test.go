@@ -62,6 +62,7 @@ func fetchAt(t *testing.T, c *kgo.Client, broker int32, topicID [16]byte, offset
 // still acknowledges records that all in-sync replicas have, and serves committed records, so that
 // the cluster works without a controller.
 func TestALeaderWithoutASessionOnlyServesWhatTheISRHas(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	settings := map[string]string{"broker.session.timeout.ms": "1000", "broker.heartbeat.interval.ms": "200"}
 	nodes := []*kraftgotest.Node{kraftgotest.Start(t, settings)}

@@ -17,6 +17,7 @@ import (
 // Many Kafka clusters begin with broker id 0, so 0 must not mean "no broker". Broker 0 can found a
 // cluster, lead partitions, stop, and return to the ISRs.
 func TestBrokerZeroIsABrokerLikeOthers(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, map[string]string{"broker.id": "0"})
 	anyID := map[string]string{"broker.id": "-1"} // the controller chooses the id

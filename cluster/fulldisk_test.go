@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -19,6 +20,7 @@ import (
 // If the disk of a partition leader is full and the followers' disks are not, the leader's node
 // hands over its partitions and stops. Producers need only retry.
 func TestANodeWithAFullDiskStops(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	var full atomic.Bool
 	nodes := startNodesWithHooks(t, []testHooks{{tuneDisk: func(o *disk.Options) {

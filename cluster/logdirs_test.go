@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/disk"
@@ -27,6 +28,7 @@ import (
 // first one. When the disk is back, the replicas in the second directory are in sync again, and a
 // partition without another replica has all its records.
 func TestAFailedLogDirectoryTakesOnlyItsReplicasOffline(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	second := filepath.Join(t.TempDir(), "second")
 	var fails atomic.Bool
@@ -181,6 +183,7 @@ func awaitReplica(t *testing.T, ctx context.Context, n *Node, key wire.TopicIDPa
 // The second disk of a node hangs while a replica is being opened there. No metadata can take
 // effect on that node any more, so it hands over its partitions and stops.
 func TestANodeStopsIfItsMetadataWaitsForAHungDisk(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	second := filepath.Join(t.TempDir(), "second")
 	var hangs atomic.Bool

@@ -34,6 +34,7 @@ func committedOffset(t *testing.T, c *kgo.Client) int64 {
 // A single broker creates the topic __consumer_offsets with one replica. The topic gets further
 // replicas when other brokers join. So the committed offsets survive the loss of the first broker.
 func TestTheOffsetsTopicGetsReplicasAsBrokersJoin(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, map[string]string{"offsets.topic.num.partitions": "3"})
 	createTopic(t, a, "t", 1, nil)
@@ -62,6 +63,7 @@ func TestTheOffsetsTopicGetsReplicasAsBrokersJoin(t *testing.T) {
 
 // If a broker does not come back, its replicas are re-created on other brokers.
 func TestReplicasOfALostBrokerAreRecreated(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	settings := map[string]string{"cluster.replica.rebuild.ms": "500", "broker.session.timeout.ms": "1500", "broker.heartbeat.interval.ms": "300"}
 	a := kraftgotest.Start(t, settings)

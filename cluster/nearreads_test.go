@@ -44,6 +44,7 @@ func (f *fetchedBytes) takeBytes() map[int32]int {
 // follower is down. It gets records as soon as they are committed, once and in order. A consumer
 // without a rack, or in a rack without a broker, reads from the leader.
 func TestConsumersReadNearby(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	settings := func(rack string) map[string]string {
 		return map[string]string{

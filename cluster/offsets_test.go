@@ -19,6 +19,7 @@ import (
 // the partition apply it to their own offset stores, and are at most about 1 MiB of the log behind.
 // So when one of them becomes the coordinator, it has little of the log left to read.
 func TestFollowersStoreCommittedOffsets(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	first := kraftgotest.Start(t, nil)
 	nodes := []*kraftgotest.Node{first, first.Join(nil), first.Join(nil)}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -18,6 +19,7 @@ import (
 // replica is down, the reassignment stays pending, also if the controller changes. It ends when the
 // new replica is in sync.
 func TestReassignmentOutlivesTheController(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startNodes(t, 5)
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
@@ -77,6 +79,7 @@ func TestReassignmentOutlivesTheController(t *testing.T) {
 // A broker that was fenced comes back. Soon after its replicas are in sync again, it leads the
 // partitions whose preferred leader it is.
 func TestPreferredLeadersComeBack(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startNodes(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)

@@ -67,6 +67,7 @@ func wantRecoveryError(t *testing.T, dir string, texts ...string) {
 // refused and stop. Once they are set to follow the recovery, they join the cluster again with
 // their partitions.
 func TestAClusterThatLostItsQuorumIsRecovered(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startThree(t)
 	for _, n := range nodes {
@@ -140,6 +141,7 @@ func TestAClusterThatLostItsQuorumIsRecovered(t *testing.T) {
 // was down when the last topic was created. The cluster continues with the metadata of that node.
 // Replicas of a topic that is not in this metadata are kept under another name.
 func TestANodeThatNeverVotedIsRecovered(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startThree(t)
 	for _, n := range nodes {
@@ -196,6 +198,7 @@ func TestANodeThatNeverVotedIsRecovered(t *testing.T) {
 // A node that never voted gets the list of voters from a voter, also while the quorum has no
 // leader. A recovery needs the list, since it must be refused if a majority of the voters is up.
 func TestARecoveryGetsTheVotersFromAVoter(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startThree(t)
 	for _, n := range nodes {
@@ -320,6 +323,7 @@ func TestWrongRecoveriesAreRefused(t *testing.T) {
 // refusal. The node then waits for a node of that recovery, makes no other node stop, and can get
 // its old metadata back.
 func TestAMistypedRecoveryStopsNoNode(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	const invented = "7-AAAAAAAAAAAAAAAAAAAAAA"
 	nodes := startThree(t)

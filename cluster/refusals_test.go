@@ -23,6 +23,7 @@ import (
 // A node does not start with a wrong directory, seed, secret or broker id. The error says what is
 // wrong, and names the next step.
 func TestWrongNodesAreRefused(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, nil)
 	b := a.Join(nil)
@@ -139,6 +140,7 @@ func TestWrongNodesAreRefused(t *testing.T) {
 // the right secret, the member starts, since the other secret may be a new one that the other nodes
 // get later. Otherwise its start fails with an error that names the next step.
 func TestAMemberWithAnotherSecret(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	withRightSecret := func(c *cluster.Config) { c.Secret = []byte("all nodes know this secret") }
 	a := kraftgotest.Start(t, nil, withRightSecret)
@@ -221,6 +223,7 @@ func TestNodesComeBackWithNewAddresses(t *testing.T) {
 // that no seed responds. It joins when a seed responds. Its start ends with an error when its
 // context ends.
 func TestJoiningWaitsForASeed(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	seed := port.Reserve(t)
 	log := &logBuffer{}
@@ -261,6 +264,7 @@ func TestJoiningWaitsForASeed(t *testing.T) {
 // If the broker was down at that time, its next start fails with such an error. With Config.Readmit
 // the broker can come back.
 func TestARemovedBrokerStops(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, map[string]string{"broker.heartbeat.interval.ms": "100"})
 	b, away := a.Join(nil), a.Join(nil)
@@ -301,6 +305,7 @@ func TestARemovedBrokerStops(t *testing.T) {
 // is found again, its node can take the id back in the same way. The new directory does not take
 // over the vote of the old directory, even if the new node has the address of the old one.
 func TestALostDirectoryIsANewNode(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startThree(t)
 	for _, n := range nodes {

@@ -102,6 +102,7 @@ func TestARepeatedRequestGetsTheFirstResponse(t *testing.T) {
 // broker may relay a request twice, if the first attempt got no response. The second attempt must
 // not fail because the first one has already made the change.
 func TestNoRequestFailsWhileControllersChange(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startThree(t)
 	wait.Until(t, "there are three voters", func() bool { return len(voters(t, nodes[0])) == 3 })

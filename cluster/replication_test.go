@@ -55,6 +55,7 @@ func anyFollowerLags(t *testing.T, nodes []*kraftgotest.Node) (found bool) {
 // records that it lacked. Records that were acknowledged meanwhile can be read after all leaders
 // have changed. In the end the logs of all replicas have the same bytes.
 func TestAllReplicasGetTheSameRecords(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	first := kraftgotest.Start(t, map[string]string{"min.insync.replicas": "2"})
 	nodes := []*kraftgotest.Node{first, first.Join(nil), first.Join(nil)}
@@ -128,6 +129,7 @@ func TestAllReplicasGetTheSameRecords(t *testing.T) {
 // waiting at the leader. The follower asks the leader to complete this fetch, which would otherwise
 // wait for 25 s. Then the follower adds the topic to its next fetch.
 func TestANewTopicIsReplicatedAtOnce(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	settings := map[string]string{"replica.fetch.wait.max.ms": "25000", "min.insync.replicas": "3"}
 	a := kraftgotest.Start(t, settings)
@@ -202,6 +204,7 @@ func TestDeletedRecordsAreGoneEverywhere(t *testing.T) {
 // that was down gets the whole batch too, if the leader's log no longer has the next record that
 // this replica needs. In both cases, the replica must not serve the deleted records of the batch.
 func TestReplicasDoNotServeTheDeletedPartOfABatch(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	settings := map[string]string{"min.insync.replicas": "1"}
 	nodes := []*kraftgotest.Node{kraftgotest.Start(t, settings)}

@@ -19,6 +19,7 @@ import (
 // a rebalance of their group. Fetches of thousands of partitions ask to wait for weeks, and get a
 // response earlier.
 func TestWaitingRequestsKeepNoRequestMemory(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	n := kraftgotest.Start(t, map[string]string{"queued.max.request.bytes": "1000000", "group.initial.rebalance.delay.ms": "60000"})
 	createTopic(t, n, "t", 1, nil)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -17,6 +18,7 @@ import (
 // leaders drop what they know of its synced offsets. No records are written after that, so the
 // broker has no new sync to report. Its replica must return to the ISR nevertheless.
 func TestAnIdleReplicaReturnsToTheISRAfterItsBrokerRegisteredAgain(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startNodes(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // metric returns the value of a metric without labels.
@@ -88,6 +89,7 @@ func flipRandomBit(t *testing.T, n *kraftgotest.Node, partition int, random *ran
 // followers. Each is found, and repaired with the records of another replica. No acknowledged
 // record is lost or wrong. SCRUB_FLIPS is the number of flipped bits, and SCRUB_SEED the seed.
 func TestFlippedBitsAreRepairedUnderLoad(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	const partitions = 3
 	flips, _ := strconv.Atoi(os.Getenv("SCRUB_FLIPS"))
@@ -216,6 +218,7 @@ func TestDamageWithoutAnotherReplicaIsReported(t *testing.T) {
 // leader, and notifies the leader. The leader repairs its log with the third replica, and the
 // follower goes on fetching.
 func TestALeaderRepairsDamageThatAFollowerFinds(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := []*kraftgotest.Node{kraftgotest.Start(t, map[string]string{"cluster.disk.scrub.ms": "0", "log.flush.offset.checkpoint.interval.ms": "200"})}
 	nodes = append(nodes, nodes[0].Join(nil), nodes[0].Join(nil))

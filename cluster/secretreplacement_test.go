@@ -120,6 +120,7 @@ func (s *secretCluster) awaitTopic(ctx context.Context, partitions int32) {
 // replaces the secret file of one node after the other. Until the last node has the new secret, all
 // nodes also accept the former one. After that, the former secret is refused.
 func TestTheSecretIsReplacedWhileTheClusterRuns(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	s := startSecretCluster(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.nodes[0].Address().Client, s.nodes[1].Address().Client), kgo.DefaultProduceTopic("t"), kgo.RecordRetries(0), kgo.DisableIdempotentWrite())
@@ -171,6 +172,7 @@ func TestTheSecretIsReplacedWhileTheClusterRuns(t *testing.T) {
 // replaces its secret file. Node 0 has this file in its data directory, and node 1 has it
 // elsewhere. After the restart, both nodes still accept the former secret, and gossip with it.
 func TestNodesRestartWhileTheSecretIsReplaced(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	s := startSecretCluster(t)
 	for i := range 2 {

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -721,6 +722,7 @@ func numberFromEnvironment(name string, byDefault int) int {
 // TestSimulatedMetadata runs SIM_SEEDS seeds, beginning with SIM_FIRST. By default, these are two
 // of each [simFamily].
 func TestSimulatedMetadata(t *testing.T) {
+	wait.Long(t)
 	root, err := os.MkdirTemp("/dev/shm", "kraftgo-sim-")
 	if err != nil {
 		root = t.TempDir()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // If a node is the only voter, a second node that runs from a copy of the first node's directory
@@ -54,6 +55,7 @@ func introduceNodes(t *testing.T, gossip ...string) {
 // A copy of the founder's directory may be from before any other node joined. A node that runs from
 // this copy has no address of another node. So it starts, and stops only when it finds the cluster.
 func TestANodeOfAnOldDirectoryStopsWhenItFindsTheCluster(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, nil)
 	old := copyDirectory(t, a.Dir())

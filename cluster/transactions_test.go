@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/coordinator/transactions"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -18,6 +19,7 @@ import (
 // committed records gets the records of the other transactions, in their order. The coordinators
 // count the committed and the aborted transactions.
 func TestTransactions(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startNodesWithHooks(t, make([]testHooks, 3))
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)

@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // unattendedNode is a node that is started with the same arguments each time, as a supervisor would
@@ -49,6 +50,7 @@ func (u *unattendedNode) start(ctx context.Context, seeds []string, b cluster.Be
 // may do. Together they create one cluster. Later two of them restart with their directories, and
 // the third with an empty one. All three are in the same cluster again.
 func TestNodesThatStartTogetherAreOneCluster(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -66,6 +66,7 @@ func TestTheOnlyVoterStays(t *testing.T) {
 // An operator can remove the vote of a broker, once the broker is cordoned. Another broker then
 // becomes a voter.
 func TestAVoteMovesByRequest(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startThree(t)
 	wait.Until(t, "there are three voters", func() bool { return slices.Equal(voters(t, nodes[0]), []int32{1, 2, 3}) })
@@ -86,6 +87,7 @@ func TestAVoteMovesByRequest(t *testing.T) {
 // An operator can remove the vote of the controller, too. The controller first hands over the
 // leadership of the quorum.
 func TestTheControllersVoteMovesByRequest(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := startThree(t)
 	wait.Until(t, "there are three voters", func() bool { return slices.Equal(voters(t, nodes[0]), []int32{1, 2, 3}) })

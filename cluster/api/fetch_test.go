@@ -28,10 +28,6 @@ func TestAFetchWaitsAlthoughOneOfItsTopicsIsRefused(t *testing.T) {
 		if len(response.Topics) != 2 || response.Topics[0].Partitions[0].ErrorCode != wire.ErrNone || response.Topics[1].Partitions[0].ErrorCode != code {
 			t.Errorf("fetch of the topics \"open\" and %q: got %+v, want no error for the first topic and %v for the second", refused, response.Topics, code)
 		}
-		start = time.Now()
-		b.call(fetchOf(10*time.Second, refused), fetchVersion)
-		if took := time.Since(start); took > 5*time.Second {
-			t.Errorf("fetch of the topic %q alone: the response came after %s, want it at once", refused, took)
-		}
+		b.call(fetchOf(time.Hour, refused), fetchVersion) // alone, the topic is refused at once
 	}
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // Kafka's own tools can use any of three brokers, whether it is the controller or not.
@@ -39,6 +41,8 @@ func TestClientToolsThroughAnyBroker(t *testing.T) {
 // The Go admin client can use any broker, too. When it has changed something through one broker,
 // all brokers return the change.
 func TestAdminThroughAnyBroker(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	f := startTestCluster(t, 3)
 	for i, p := range f.nodes {
 		c, err := kgo.NewClient(kgo.SeedBrokers(p.clientAddr))

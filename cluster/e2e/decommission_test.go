@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // ballastTopic is a topic with data, which takes time to move to other brokers.
@@ -109,12 +110,14 @@ func checkBallast(t *testing.T, admin *kadm.Client, records int) {
 //   - BEFORE_SECONDS: the number of seconds for which latencies are measured before the command;
 //   - THROTTLE: the number of bytes a second to which the copy is limited, for example 50MB.
 func TestDecommissionUnderLoad(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	nodes, admin, records := startFourNodes(t, envInt("DECOMMISSION_MB", 48))
 	w, err := acked.Start(acked.Options{Seeds: clientAddrs(nodes), Topic: "t", Partitions: 12, Rate: envInt("RATE", 50), ValueSize: 100})
 	if err != nil {
 		t.Fatal(err)
 	}
-	pauseFor(t, time.Second) // the client has connected to the brokers by now
+	waitForWrites(t, w)
 	baselineStart := time.Now()
 	pauseFor(t, time.Duration(envInt("BEFORE_SECONDS", 2))*time.Second)
 	victim := nodes[3]
@@ -156,12 +159,14 @@ func TestDecommissionUnderLoad(t *testing.T) {
 // A broker is killed, and not restarted. After the time in cluster.replica.rebuild.ms, its replicas
 // are re-created on other brokers.
 func TestReplicasOfAKilledBrokerAreRecreated(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	nodes, admin, records := startFourNodes(t, envInt("DECOMMISSION_MB", 48), "--set", "cluster.replica.rebuild.ms=3000")
 	w, err := acked.Start(acked.Options{Seeds: clientAddrs(nodes), Topic: "t", Partitions: 12, Rate: envInt("RATE", 50), ValueSize: 100})
 	if err != nil {
 		t.Fatal(err)
 	}
-	pauseFor(t, time.Second)
+	waitForWrites(t, w)
 	victim := nodes[3]
 	lost, inSyncBefore := countReplicas(t, admin, victim.brokerID, "t", ballastTopic)
 	start := time.Now()

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // testCluster is a cluster of nodes that run as processes.
@@ -177,6 +179,8 @@ func medianAndWorst(of []time.Duration) (middle, worst time.Duration) {
 // The controller is killed. Another node becomes the controller, and fences the killed broker and
 // no other. Then the killed broker is restarted. FAILOVER_RUNS is the number of rounds.
 func TestTheControllerIsKilled(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	f := startTestCluster(t, 3)
 	var takeoverTimes, fencedAfter []time.Duration
 	for range failoverRounds(t, 2) {
@@ -206,6 +210,8 @@ func TestTheControllerIsKilled(t *testing.T) {
 // controller is suspended. The killed broker is fenced at once, and the suspended broker when its
 // session has ended. No other broker is fenced.
 func TestABrokerIsKilledOrSuspended(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	session := 3 * time.Second
 	f := startTestCluster(t, 3, "--set", "broker.session.timeout.ms=3000", "--set", "broker.heartbeat.interval.ms=500")
 	var killed, suspended []time.Duration
@@ -251,6 +257,7 @@ func TestABrokerIsKilledOrSuspended(t *testing.T) {
 // While the controller shuts down after SIGTERM, every admin request succeeds, with the usual
 // retries of clients.
 func TestAdminRequestsSucceedWhileTheControllerStops(t *testing.T) {
+	t.Parallel()
 	f := startTestCluster(t, 3)
 	for range failoverRounds(t, 2) {
 		old := f.controller()

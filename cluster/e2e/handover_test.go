@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // setCordoned cordons or uncordons a broker. The parameter via is the node that gets the request.
@@ -42,6 +44,8 @@ func (p *process) signal(s syscall.Signal) {
 // election timeout, and no node can lead. After all three voters run again, the metadata can be
 // changed again. FAILOVER_RUNS is the number of rounds.
 func TestTheQuorumIsHandedOverWhileVotersAreSuspended(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	f := startTestCluster(t, 3)
 	var withOneSuspended, whenAllRun []time.Duration
 	for range failoverRounds(t, 2) {

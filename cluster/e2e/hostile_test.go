@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -70,6 +71,8 @@ func completeFrame(key wire.APIKey, version int16, body []byte) []byte {
 
 // Misbehaving clients send hostileFrames to a listener without authentication.
 func TestHostileBytes(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	l := newHostileLoad(t)
 	l.node = startNodeWithPrefix(t, l.commandPrefix, hostileSettings...)
 	l.good = goodClient(l.ctx, t, "good", kgo.SeedBrokers(l.node.clientAddr))

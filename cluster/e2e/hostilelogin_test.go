@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -21,6 +22,7 @@ import (
 // Clients without a password misbehave at listeners with SASL, in the TLS handshake and in the
 // login.
 func TestHostileClientsBeforeLogin(t *testing.T) {
+	wait.Long(t)
 	l := newHostileLoad(t)
 	s := l.startSecured(t)
 	l.actions = map[string]func(*rand.Rand){}

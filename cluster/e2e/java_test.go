@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // compileJava compiles source files with the jars of an installed client, and returns the class
@@ -34,6 +36,8 @@ func runJavaChecks(t *testing.T, name, consume, topics, codecs, acks, records st
 }
 
 func TestClientJava44(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	runJavaChecks(t, "java44", "consume-2.4", "admin-3.1", "none,gzip,snappy,zstd,lz4", "0,1,all,idempotent", "100000")
 }
 

@@ -18,6 +18,7 @@ import (
 // another cluster to run them on, for example of Apache Kafka. That cluster must not yet have the
 // topics and groups of the jobs.
 func TestDailyJobs(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile("testdata/jobs.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // kgoChecks runs the checks of franz-go against a node. Unlike the other clients, franz-go runs in
@@ -27,6 +29,8 @@ type kgoChecks struct {
 
 // This is twmb/franz-go.
 func TestClientKgo(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	skipUnlessSelected(t, "kgo")
 	p := startNodeForClient(t)
 	c, err := kgo.NewClient(kgo.SeedBrokers(p.clientAddr))

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // producedValues has the values that the producers have sent, and the offsets of the acknowledged
@@ -24,6 +26,8 @@ type producedValues struct {
 // the other with acks=1. At the end, the topic has each acknowledged value at its offset, and no
 // value that was never sent. It has each value of the idempotent producer only once.
 func TestKilledWhileProducing(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	p := startNode(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

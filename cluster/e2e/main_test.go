@@ -1,9 +1,12 @@
 package e2e
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -15,6 +18,10 @@ func TestMain(m *testing.M) {
 	if id := os.Getenv(copierVariable); id != "" {
 		fmt.Fprintln(os.Stderr, "the copier has failed:", runCopier(id, os.Args[1:]))
 		os.Exit(1)
+	}
+	// Most of the time a test waits for its nodes. The flag -parallel overrides this.
+	if err := flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+1)); err != nil {
+		panic(err)
 	}
 	code := m.Run()
 	if dir := filepath.Dir(build.binary); strings.HasPrefix(filepath.Base(dir), "kraftgo-e2e-") && os.Getenv("E2E_BINARY") == "" {

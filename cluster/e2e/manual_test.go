@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // The commands in the README and in some pages of the manual have the output that these pages show.
@@ -26,6 +28,8 @@ import (
 // Each page has its own shell. It runs in a network namespace, where the default ports are free,
 // and in a PID namespace, so that all processes of the page end with the shell.
 func TestManualRunsAsTyped(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	files := map[string]string{"README": "../../README.md"}
 	for _, name := range []string{"tutorial", "transactions", "production", "backup", "security", "securing", "certificates"} {
 		files[name] = "../../cmd/kraftgo/manual/" + name + ".md"

@@ -25,6 +25,7 @@ import (
 // of partitions, 1000 by default. The test logs how long the creation takes, and how soon all
 // brokers know a new topic.
 func TestManyPartitions(t *testing.T) {
+	t.Parallel()
 	partitions := 1000
 	if s := os.Getenv("PARTITIONS"); s != "" {
 		n, err := strconv.Atoi(s)

@@ -155,6 +155,7 @@ func (c *protectedCluster) command(args ...string) (string, error) {
 }
 
 func TestConfigRequestsDoNotReachTheProtection(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	t.Run("founded now", func(t *testing.T) {
 		t.Parallel()

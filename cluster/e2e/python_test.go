@@ -4,9 +4,13 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 func TestClientLibrdkafka(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	python := filepath.Join(requireClient(t, "librdkafka"), "venv", "bin", "python")
 	p := startNodeForClient(t)
 	// The last argument is the number of records in the largest check.

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // 'kraftgo produce' sends the lines of a file while the broker is killed three times and restarted.
@@ -20,6 +22,8 @@ import (
 // test compares by checksum. REAL_INPUT is the file. By default it is some megabytes of Go's source
 // code.
 func TestRealInputThroughKills(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	input := os.Getenv("REAL_INPUT")
 	if input == "" {
 		input = goSource(t, 24<<20)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // runKraftgo runs a kraftgo command until it ends, and returns its output. It is not for commands
@@ -29,6 +31,8 @@ func runKraftgo(t *testing.T, words ...string) (string, error) {
 // the manual describes, the third node serves all acknowledged topics and records. Two new nodes
 // can join it.
 func TestTwoOfThreeMachinesAreLost(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	f := startTestCluster(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -128,6 +128,8 @@ func (s *securedNode) refusals(t *testing.T) []refusal {
 // settings of a Java client or of librdkafka do not turn it on, this client only reports that it
 // cannot connect. In these cases, only the node's log has the reason.
 func TestSecuredClientsAreRefused(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	for name, errorOf := range map[string]func(refusal) string{
 		"kgo":        func(r refusal) string { return r.kgo },
 		"java44":     func(r refusal) string { return r.java44 },

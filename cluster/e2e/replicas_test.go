@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -103,6 +104,8 @@ func controllerIndex(t *testing.T, admin *kadm.Client, nodes []*process) int {
 // longest pause of a partition. FAILOVER_RUNS is the number of rounds, PARTITIONS is the number of
 // partitions, and RATE is the number of records a second for each partition.
 func TestBrokersAreKilledOrStopUnderLoad(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	runs, partitions, rate := envInt("FAILOVER_RUNS", 1), envInt("PARTITIONS", 12), envInt("RATE", 50)
 	for _, c := range []struct {
 		name           string
@@ -127,7 +130,7 @@ func TestBrokersAreKilledOrStopUnderLoad(t *testing.T) {
 			}
 			var longest []time.Duration
 			for range runs {
-				pauseFor(t, 2*time.Second)
+				waitForWrites(t, w)
 				victim := controllerIndex(t, admin, nodes)
 				if !c.endsController {
 					victim = (victim + 1) % len(nodes)
@@ -135,7 +138,7 @@ func TestBrokersAreKilledOrStopUnderLoad(t *testing.T) {
 				before := time.Now()
 				c.end(nodes[victim])
 				waitForWrites(t, w)
-				pauseFor(t, time.Second)
+				waitForWrites(t, w) // the first ones may have been under way at the fault
 				gap, median, p := w.LongestPause(before, time.Now())
 				longest = append(longest, gap)
 				t.Logf("longest pause %s (partition %d), median over the partitions %s", gap.Round(time.Millisecond), p, median.Round(time.Millisecond))
@@ -154,6 +157,8 @@ func TestBrokersAreKilledOrStopUnderLoad(t *testing.T) {
 // resumed, it has an outdated state for a moment. Even then, no acknowledged record is lost or
 // changed.
 func TestABrokerIsSuspendedUnderLoad(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	nodes := startThreeNodes(t)
 	admin := newAdminClient(t, nodes)
 	if _, err := admin.CreateTopic(t.Context(), 12, 3, nil, "t"); err != nil {
@@ -164,7 +169,7 @@ func TestABrokerIsSuspendedUnderLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pauseFor(t, time.Second)
+	waitForWrites(t, w)
 	victim := nodes[controllerIndex(t, admin, nodes)]
 	before := time.Now()
 	if err := victim.cmd.Process.Signal(syscall.SIGSTOP); err != nil {

@@ -276,6 +276,8 @@ func (l *load) end() {
 // ROTATION_RUNS is how often this happens. The first time, and then every second time, the new
 // certificates come from another authority than the old ones.
 func TestKeysAndPasswordsAreReplacedUnderLoad(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	r, login := startRotationCluster(t)
 	login.name = "run-0"
 	l := r.startLoad(login)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // javaClient is the program Steady.java. It has a producer and a consumer of Kafka's Java client,
@@ -152,6 +153,8 @@ func (s *javaClient) stopAndCheck() {
 // The controller is killed, and later the next controller shuts down, while a Java producer and a
 // Java consumer run. They lose no record. TestChaos has more faults, but needs root.
 func TestJavaLosesABroker(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	nodes := startThreeNodes(t)
 	admin := newAdminClient(t, nodes)
 	if _, err := admin.CreateTopic(t.Context(), 6, 3, nil, "java"); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
@@ -30,6 +31,8 @@ type upgradeRun struct {
 // after kill -9. Each node that went back, and in the end every node, has all that was committed,
 // and shows nothing that was aborted or deleted.
 func TestUpgradeUnderLoad(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	older, newer := releasedBinary(t, releaseOfLevel2), binary(t)
 	u := startUpgradeRun(t, older)
 	a, b, c := u.nodes[0], u.nodes[1], u.nodes[2]

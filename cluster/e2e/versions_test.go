@@ -246,6 +246,8 @@ func startMixedCluster(t *testing.T, older string, args ...string) *mixedCluster
 // in every state in between. Whenever one node has another version than the two others, the test
 // calls exercise twice: once with this node as the controller, and once with another controller.
 func TestMixedVersions(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
 	for _, release := range []string{releaseOfLevel1, releaseOfLevel2} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()

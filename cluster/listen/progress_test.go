@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -46,6 +47,7 @@ func (l encryptedListener) Accept() (net.Conn, error) {
 // A client on a slow line needs three times the timeouts for a large request and its response. It
 // is served, since bytes get through all the time.
 func TestSlowClientsAreServed(t *testing.T) {
+	wait.Long(t)
 	o := Options{PartialTimeout: time.Second, WriteTimeout: time.Second, MaxOtherFrame: 8 << 20}
 	handle := func(r *Request) { r.Reply(&bytesResponse{body: make([]byte, 4<<20)}) }
 	t.Run("plain", func(t *testing.T) {

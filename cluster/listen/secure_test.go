@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"math/big"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -245,27 +247,28 @@ func TestClosingDoesNotWaitForTLSClients(t *testing.T) {
 	l := startListener(t, Options{TLS: func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{server}} }}, func(r *Request) {
 		r.ReplyPieces([]Piece{{Bytes: append(wire.AppendInt32(nil, size), make([]byte, size)...)}}, nil)
 	})
-	const clients = 3
+	const clients = 8 // if each close waited for the 5 s of package tls, the deadline below would pass
 	for range clients {
 		if _, err := tls.Client(dial(t, l), &tls.Config{RootCAs: roots, ServerName: "broker"}).Write(bytes.Repeat(heartbeat(1, 10), requests)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	isStuck := func(c *Conn) bool { return c.writeBegunAt.Load() != 0 && !c.canWrite() }
+	isNotStuck := func(c *Conn) bool { return c.writeBegunAt.Load() == 0 || c.canWrite() }
 	conns := l.openConns()
-	for deadline := time.Now().Add(20 * time.Second); len(conns) < clients || !isStuck(conns[0]) || !isStuck(conns[1]) || !isStuck(conns[2]); conns = l.openConns() {
+	for deadline := time.Now().Add(20 * time.Second); len(conns) < clients || slices.ContainsFunc(conns, isNotStuck); conns = l.openConns() {
 		if time.Now().After(deadline) {
 			t.Fatalf("got %d connections after 20 s, want %d whose write waits for the client", len(conns), clients)
 		}
 		<-time.After(time.Millisecond)
 	}
-	begin := time.Now()
-	for _, c := range conns {
-		c.close()
-	}
-	if took := time.Since(begin); took > 4*time.Second {
-		t.Errorf("closing %d connections took %s, want less than 4s", clients, took)
-	}
+	var closed atomic.Int32
+	go func() {
+		for _, c := range conns {
+			c.close()
+			closed.Add(1)
+		}
+	}()
+	wait.Until(t, "the connections are closed", func() bool { return closed.Load() == clients })
 }
 
 // Clients that are not authenticated share a small budget of their own. They take nothing from the

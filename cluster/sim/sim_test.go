@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // envNumber returns the value of an environment variable, or defaultValue if the variable is not
@@ -62,6 +64,7 @@ func TestSimulate(t *testing.T) {
 //     It counted as valid nevertheless, because the topic had durability=fsync by the time that its
 //     broker was back.
 func TestSimulateOptInFaults(t *testing.T) {
+	wait.Long(t)
 	if len(onlyFaults) > 0 {
 		t.Skip("SIM_MENU names the faults")
 	}

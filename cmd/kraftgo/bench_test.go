@@ -7,11 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate/loadtest"
 )
 
 // Each measurement makes a topic of its own, reports what it has measured, and deletes the topic.
 func TestBench(t *testing.T) {
+	wait.Long(t)
 	startBroker(t, nil)
 	for _, what := range []string{"produce", "consume", "latency"} {
 		var r loadtest.Result

@@ -58,6 +58,9 @@ func readBundle(t *testing.T, name string) map[string]string {
 // A bundle of a cluster with logins has what helps to find a fault, and none of the secrets that
 // are in settings, in users, in the client's properties, in records and in logs.
 func TestBundleHasNoSecrets(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	node := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secure = true })
 	login := filepath.Join(node.Dir(), "admin.properties")
 	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", node.Client())

@@ -6,12 +6,15 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // 'cluster check' has every node measure its disk, its clock, its limits and the network to the
 // other nodes, and finds settings that do not fit together. It leaves no files of its own in the
 // log directories.
 func TestClusterCheck(t *testing.T) {
+	wait.Long(t)
 	one := startBroker(t, nil)
 	two := one.Join(nil)
 	one.Join(nil)

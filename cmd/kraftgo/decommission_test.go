@@ -95,6 +95,9 @@ func alterTopicMeanwhile(t *testing.T, nodes []*kraftgotest.Node, topic string) 
 // The controller can be decommissioned like any other broker. It hands over the leadership of the
 // quorum as soon as it is cordoned. Requests to the controller succeed meanwhile.
 func TestTheControllerIsDecommissioned(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	one := startBroker(t, nil)
 	others := []*kraftgotest.Node{one.Join(nil), one.Join(nil), one.Join(nil)}
 	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", others[0].Client())
@@ -118,6 +121,9 @@ func TestTheControllerIsDecommissioned(t *testing.T) {
 // topic then has two replicas. This is allowed since the cluster, and not a user, had chosen the
 // number three. The cluster adds a third replica again when another broker joins.
 func TestOneOfThreeIsDecommissioned(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	one := startBroker(t, nil)
 	must(t, "", "topic", "create", "t", "--replicas", "1")
 	must(t, "a record\n", "produce", "t")
@@ -157,6 +163,9 @@ func TestOneOfThreeIsDecommissioned(t *testing.T) {
 // A controller hands over the leadership of the quorum even if it is unregistered without having
 // been drained first. The next controller completes the removal.
 func TestTheControllerIsUnregistered(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	one := startBroker(t, nil)
 	others := []*kraftgotest.Node{one.Join(nil), one.Join(nil), one.Join(nil)}
 	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", others[0].Client())
@@ -208,6 +217,9 @@ func TestARefusedDecommissionLeavesNoCordon(t *testing.T) {
 // While a drain moves a replica to another broker, that other broker is lost for good. The cluster
 // then chooses a third broker, and the drain is completed.
 func TestADrainGoesOnWithoutALostBroker(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	one := startBroker(t, map[string]string{"cluster.replica.rebuild.ms": "1000", "broker.session.timeout.ms": "1500", "broker.heartbeat.interval.ms": "300"})
 	nodes := []*kraftgotest.Node{one, one.Join(nil), one.Join(nil), one.Join(nil)}
 	var all []string
@@ -239,6 +251,9 @@ func TestADrainGoesOnWithoutALostBroker(t *testing.T) {
 
 // 'node decommission --watch' moves all replicas off a broker, and then unregisters it.
 func TestDecommission(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	one := startBroker(t, nil)
 	for range 3 {
 		one.Join(nil)

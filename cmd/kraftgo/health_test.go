@@ -15,6 +15,9 @@ import (
 // --wait ends with exit code 2 and the same report while the broker is away, and with 0 when it is
 // back. --watch prints a report for each change.
 func TestHealthWhenABrokerDies(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	one := startBroker(t, nil)
 	two := one.Join(nil)
 	one.Join(nil)

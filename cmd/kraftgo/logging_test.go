@@ -71,6 +71,9 @@ func TestAnErrorIsInTheLogInJSON(t *testing.T) {
 // The controller logs changes of topics and settings, brokers that join, shut down and come back,
 // and why the node is not the controller any more.
 func TestTheControllerLogsChanges(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	log := &lockedBuffer{}
 	logs := func(c *cluster.Config) { c.Log = slog.New(slog.NewTextHandler(log, nil)) }
 	one := startBroker(t, nil)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // asCommand is an environment variable. If it is set, the test binary runs as the command, in a
@@ -210,4 +212,33 @@ func TestEveryCommandHelpsWithAnExample(t *testing.T) {
 			}
 		}
 	}
+}
+
+// inOwnProcess is an environment variable. If it is set, this process runs one test for another.
+const inOwnProcess = "TEST_IN_OWN_PROCESS"
+
+// runsElsewhere starts a test that mostly waits in a process of its own, so that the other tests go
+// on meanwhile. Tests of commands set environment variables, and cannot share a process. If the
+// result is true, that process has ended, and the caller returns.
+func runsElsewhere(t *testing.T) bool {
+	t.Helper()
+	wait.Long(t)
+	if os.Getenv(inOwnProcess) != "" {
+		return false
+	}
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	p := exec.CommandContext(t.Context(), self, "-test.run=^"+t.Name()+"$", "-test.timeout=5m", "-test.v")
+	p.Env, p.Stdout, p.Stderr = append(os.Environ(), inOwnProcess+"=1"), &out, &out
+	if err := p.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Parallel()
+	if err := p.Wait(); err != nil || !strings.Contains(out.String(), "--- PASS: "+t.Name()) {
+		t.Errorf("%v\n%s", err, &out)
+	}
+	return true
 }

@@ -57,6 +57,9 @@ func listNodes(t *testing.T) []operate.Broker {
 // without waiting, and cancelled. A new broker gets its share of the replicas, and a drained one
 // keeps none.
 func TestReassignCommands(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	one := startBroker(t, map[string]string{"broker.rack": "a"})
 	one.Join(map[string]string{"broker.rack": "b"})
 	must(t, "", "topic", "create", "t", "--partitions", "6", "--replicas", "2")
@@ -148,6 +151,9 @@ func TestWrongMoveFlagsChangeNothing(t *testing.T) {
 // limit at the end. Without --watch the limit stays until 'reassign unthrottle'. No limit is set if
 // nothing is copied.
 func TestReassignAtARate(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	one := startBroker(t, nil)
 	one.Join(nil)
 	one.Join(nil)

@@ -11,6 +11,9 @@ import (
 // 'node drain' replaces the replicas of a broker that was removed. A plan of 'reassign plan
 // --spread' replaces them too, and does not move healthy replicas of the same partitions.
 func TestReplicasOfARemovedBrokerAreReplaced(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	one := startBroker(t, nil)
 	one.Join(nil)
 	three := one.Join(nil)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -114,7 +115,13 @@ func TestNohupIgnoresHangup(t *testing.T) {
 	}
 	// With asBlockedNode, the test binary runs as a node that never finishes its shutdown. So the
 	// process ends only by a signal.
-	p := exec.Command("sh", "-c", `trap "" HUP; exec "$0"`, self)
+	if signal.Ignored(syscall.SIGINT) { // as in a background job; the node must not inherit that
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGINT)
+		defer signal.Ignore(syscall.SIGINT)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	p := exec.CommandContext(ctx, "sh", "-c", `trap "" HUP; exec "$0"`, self)
 	p.Env = append(os.Environ(), asBlockedNode+"=1")
 	out, err := p.StdoutPipe()
 	if err != nil {

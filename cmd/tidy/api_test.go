@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/exp/apidiff"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // promisedPackages are the packages whose exported names stay. The manual has the same list, in
@@ -26,6 +28,7 @@ var releases = []string{"c8718d7", "8dde799b"}
 // A program that uses the promised packages of a release compiles with this tree. The types of
 // other packages count too, if the program can reach them through a promised one.
 func TestReleasedAPIStays(t *testing.T) {
+	wait.Long(t)
 	current, _ := loadAPI(t, root)
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {

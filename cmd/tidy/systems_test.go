@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // nodePackages lists packages that only a broker or controller needs. On other systems than Linux,
@@ -37,6 +39,7 @@ type listedPackage struct {
 // reads the declarations of all packages that the command needs, and checks the types in the
 // packages of this module.
 func TestClientCommandsBuildOnOtherSystems(t *testing.T) {
+	wait.Long(t)
 	for _, system := range []string{"darwin", "windows"} {
 		t.Run(system, func(t *testing.T) {
 			t.Parallel()

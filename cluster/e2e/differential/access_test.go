@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -264,6 +265,7 @@ func accessTargets(t *testing.T, address string) (client, admin *target) {
 // Under ACLs, kraftgo allows and refuses requests like Kafka with StandardAuthorizer.
 // accessDifferences has the exceptions.
 func TestAccess(t *testing.T) {
+	wait.Long(t)
 	address := *recordAccess
 	if address == "" {
 		if *record != "" {

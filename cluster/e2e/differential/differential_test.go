@@ -19,6 +19,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -34,6 +35,7 @@ var caseGroups = []caseGroup{
 
 // A kraftgo node responds like Apache Kafka, except for the differences in differences_test.go.
 func TestDifferential(t *testing.T) {
+	wait.Long(t)
 	address := *record
 	if address == "" {
 		address = kraftgotest.Start(t, nodeSettings).Client()
@@ -58,6 +60,7 @@ var twoBrokerEdits = []struct{ pattern, replacement string }{
 // in differences_test.go. It relays some requests to the controller. The controller is cordoned, so
 // all topics are on the broker that gets the requests.
 func TestDifferentialThroughAnotherBroker(t *testing.T) {
+	wait.Long(t)
 	if *record != "" || *accept {
 		t.Skip("responses are recorded only from a cluster of one broker")
 	}

@@ -3,6 +3,7 @@
 package wait
 
 import (
+	"os"
 	"testing"
 	"time"
 )
@@ -24,5 +25,14 @@ func Until(t testing.TB, what string, done func() bool) {
 			t.Fatalf("timed out after %s, waiting until %s", limit, what)
 		}
 		<-time.After(pause)
+	}
+}
+
+// Long marks a test that takes several seconds, so that -short skips it. With TEST_LONG=1 it runs
+// nevertheless: the race detector needs -short only for fewer random operations.
+func Long(t testing.TB) {
+	t.Helper()
+	if testing.Short() && os.Getenv("TEST_LONG") == "" {
+		t.Skip("a long test: skipped by -short")
 	}
 }

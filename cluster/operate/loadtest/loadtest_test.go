@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // Each measurement counts the records that were written or read, with their partitions, and ends
@@ -122,6 +123,7 @@ func TestProduceEndsWithoutBrokers(t *testing.T) {
 // A measurement ends even if the broker refuses all records. Here it does so because only one
 // replica is in sync, and min.insync.replicas is 2.
 func TestProduceEndsWithTooFewReplicasInSync(t *testing.T) {
+	wait.Long(t)
 	defer func(before time.Duration) { warmUpTimeout = before }(warmUpTimeout)
 	broker := kraftgotest.Start(t, map[string]string{"min.insync.replicas": "2"})
 	other := broker.Join(nil)
