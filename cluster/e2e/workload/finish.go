@@ -11,6 +11,11 @@ import (
 // when the faults have ended, so that all replicas can catch up. Writers and checks go on.
 func (w *Workload) StopOperator() {
 	w.operators.stop()
+	w.restoreSettings()
+}
+
+// restoreSettings removes the limits that operations have set.
+func (w *Workload) restoreSettings() {
 	for _, broker := range w.options.Brokers {
 		if err := retry(time.Minute, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -27,7 +32,14 @@ func (w *Workload) StopOperator() {
 // and no open transaction.
 func (w *Workload) Finish() {
 	// The pause between two attempts to repair a segment grows while they fail.
+	restoredAt := time.Now()
 	if err := retry(90*time.Second, func(context.Context) error {
+		// A request of an operation may have reached the controller after StopOperator's. In the
+		// simulation, a slow cleaner then holds up the repairs, which share its goroutine.
+		if time.Since(restoredAt) > 20*time.Second {
+			w.restoreSettings()
+			restoredAt = time.Now()
+		}
 		for _, f := range w.remainingFlips() {
 			return fmt.Errorf("broker %d still has the damaged batch of %s%s", f.replica.broker, f.replica.partition, w.model.trace(f.replica.partition))
 		}
