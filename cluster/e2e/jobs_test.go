@@ -12,12 +12,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // The daily jobs in testdata/jobs.txt print what that file shows. JOBS_SERVERS names the brokers of
 // another cluster to run them on, for example of Apache Kafka. That cluster must not yet have the
 // topics and groups of the jobs.
 func TestDailyJobs(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	text, err := os.ReadFile("testdata/jobs.txt")
 	if err != nil {

@@ -180,6 +180,9 @@ func TestStorageRepair(t *testing.T) {
 // so, an unclean election makes the complete replica on broker 1 the leader. The repaired replica
 // then fetches its records anew.
 func TestRepairedReplicaIsFetchedAnew(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	a := startBroker(t, nil)
 	b := a.Join(nil)
 	must(t, "", "topic", "create", "orders", "--partitions", "1", "--replicas", "2")

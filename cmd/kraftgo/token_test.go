@@ -38,6 +38,9 @@ func TestRemoveToken(t *testing.T) {
 // When a node is ready, its process has no token in its arguments or environment, where other
 // programs could read it. This holds for each way to give the token.
 func TestAProcessDoesNotShowItsToken(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	a := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secret = []byte("all nodes know this secret") })
 	token := strings.TrimSpace(must(t, "", "cluster", "token", "--data", a.Dir()))
 	file := filepath.Join(t.TempDir(), "token")

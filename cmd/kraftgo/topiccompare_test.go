@@ -55,6 +55,9 @@ func replaceInLog(t *testing.T, node *kraftgotest.Node, partition, old, replacem
 }
 
 func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	nodes := startThreeBrokers(t, nil)
 	for topic, policy := range map[string]string{"state": "compact", "events": "delete"} {
 		must(t, "", "topic", "create", topic, "--partitions", "1", "--replicas", "3", "--config", "cleanup.policy="+policy, "--config", "min.insync.replicas=2")
@@ -138,6 +141,9 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 
 // Transactions write and delete keys, while cleaners remove records, tombstones and markers.
 func TestSoundReplicasAgreeUnderLoad(t *testing.T) {
+	if runsElsewhere(t) {
+		return
+	}
 	nodes := startThreeBrokers(t, map[string]string{"log.cleaner.backoff.ms": "20", "log.flush.offset.checkpoint.interval.ms": "50", "transaction.state.log.num.partitions": "2"})
 	must(t, "", "topic", "create", "state", "--partitions", "1", "--replicas", "3", "--config", "cleanup.policy=compact",
 		"--config", "segment.ms=50", "--config", "delete.retention.ms=1", "--config", "min.cleanable.dirty.ratio=0.01")
