@@ -142,6 +142,7 @@ func (n *Node) partitionEnv() replica.Env {
 	start := time.Now()
 	return replica.Env{
 		OnBadRecords:  n.reportBadRecords,
+		OnDamaged:     n.run.requestStop,
 		DescribesLogs: func() bool { return n.metadata.Image().Level() >= metadata.LevelOfLogDescriptions },
 		Broker:        n.dir.Broker, LagMax: n.settings.atStart.Replication.LagMax,
 		Now: func() time.Duration { return time.Since(start) },

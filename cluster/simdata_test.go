@@ -465,9 +465,18 @@ func (d *dataSimulation) checkGroup() {
 // checkEnd waits after the last fault until the cluster has recovered and all is read. It then ends
 // the clients, and checks all that [dataSimulation] promises.
 func (d *dataSimulation) checkEnd(stopReading func()) {
-	d.awaitNoProblem(2*time.Minute, "the workload goes on after the last fault", d.workloadProblem)
+	withRestarts := func(problems ...func() string) func() string {
+		return func() (first string) {
+			d.restartDamaged()
+			for i := 0; first == "" && i < len(problems); i++ {
+				first = problems[i]()
+			}
+			return first
+		}
+	}
+	d.awaitNoProblem(2*time.Minute, "the workload goes on after the last fault", withRestarts(d.workloadProblem))
 	d.workload.Load().Finish()
-	if !d.awaitNoProblem(30*time.Second, "the cluster recovers after the last fault", d.clusterProblem) || !d.awaitNoProblem(30*time.Second, "all replicas are in sync after the last fault", d.syncProblem) {
+	if !d.awaitNoProblem(30*time.Second, "the cluster recovers after the last fault", withRestarts(d.clusterProblem)) || !d.awaitNoProblem(30*time.Second, "all replicas are in sync after the last fault", withRestarts(d.clusterProblem, d.syncProblem)) {
 		return
 	}
 	ctx, cancel := contextFor(60 * time.Second)

@@ -311,6 +311,9 @@ func (d *dataSimulation) causeDataFaults() {
 			endFault(f)
 			return true
 		})
+		if len(active) == 0 {
+			d.restartDamaged()
+		}
 		name, x := names[d.random.IntN(len(names))], d.drawNode()
 		if len(active) >= 2 || time.Now().Before(calmUntil) || slices.ContainsFunc(active, func(f fault) bool { return f.x == x || slices.Contains(exclusiveFaults, f.name) }) || x.currentProcess() == nil {
 			continue
@@ -344,6 +347,18 @@ func (d *dataSimulation) causeDataFaults() {
 		endFault(f)
 	}
 	d.note("all faults have ended")
+}
+
+// restartDamaged starts those nodes again that ask for it, as the program does.
+func (d *dataSimulation) restartDamaged() {
+	for _, x := range d.nodes {
+		if n := x.currentProcess(); n != nil && x.checkFailure(n) {
+			d.note("node %d starts again for a damaged replica", x.number)
+			d.faultCounts["restart for damage"]++
+			x.stop()
+			x.start(asMember)
+		}
+	}
 }
 
 // drawFaults draws the names of the faults that a run has: all of them, or only two to four, which

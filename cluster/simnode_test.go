@@ -271,13 +271,18 @@ func (x *simNode) detach() {
 	}
 }
 
-// checkFailure fails the run if n has reported that it cannot continue.
-func (x *simNode) checkFailure(n *Node) {
+// checkFailure fails the run if n has reported that it cannot continue, unless the reason is a
+// damaged replica, for which it must start again. It reports whether that is the reason.
+func (x *simNode) checkFailure(n *Node) (mustRestart bool) {
 	select {
 	case err := <-n.run.failed:
+		if canRestart, _ := CanStartAgain(err); canRestart && errors.Is(err, replica.ErrDamagedLate) {
+			return true
+		}
 		x.sim.addFailure("node %d failed: %v", x.number, err)
 	default:
 	}
+	return false
 }
 
 // end does what [simNode.stop] does if orderly is true, and what [simNode.kill] does if it is

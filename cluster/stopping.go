@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/kv"
 )
@@ -31,7 +32,7 @@ func CanStartAgain(ended error) (canRestart, diskWasFull bool) {
 		return false, false
 	}
 	diskWasFull = errors.Is(ended, errDiskFull) || storage.IsFull(ended)
-	return diskWasFull || errors.Is(ended, errDiskHangs) || errors.Is(ended, quorum.ErrRestartNeeded) || errors.Is(ended, kv.ErrDamaged), diskWasFull
+	return diskWasFull || errors.Is(ended, errDiskHangs) || errors.Is(ended, quorum.ErrRestartNeeded) || errors.Is(ended, kv.ErrDamaged) || errors.Is(ended, replica.ErrDamagedLate), diskWasFull
 }
 
 // Stop hands over the leaderships of the node, completes the requests that clients have sent, syncs

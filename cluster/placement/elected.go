@@ -1,12 +1,12 @@
 package placement
 
 import (
-	"fmt"
 	"slices"
 	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -57,7 +57,7 @@ func (p *Placement) acceptElected(key wire.TopicIDPartition, leader wire.BrokerI
 		return
 	}
 	if log.DamagedLate() {
-		p.opts.Fail(fmt.Errorf("this broker was elected to lead the partition in %s, but found damage there after its start: %s. Start the broker again: it then reports the damage to the controller, and fetches the replica anew", log.Dir(), log.Suspect()))
+		p.opts.Fail(replica.DamageError(log))
 		return
 	}
 	why, end := log.Suspect(), log.End()

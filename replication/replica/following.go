@@ -72,12 +72,25 @@ type FollowerFetch struct {
 	CleanedTo, RemovedBelow wire.Offset
 }
 
+// ErrDamagedLate means that damage was found after the start of the broker, in a replica that may
+// be elected. The log refuses appends, and must not be emptied while the controller relies on it.
+// Only a new registration of the broker tells the controller, so the broker must start again.
+var ErrDamagedLate = errors.New("a replica that may be elected is damaged; at its next start the broker reports that to the controller, and fetches the replica anew")
+
+// DamageError returns an error that wraps [ErrDamagedLate], and describes the damage in a log.
+func DamageError(log *storage.Log) error {
+	return fmt.Errorf("%w: %s: %s", ErrDamagedLate, log.Dir(), log.Suspect())
+}
+
 // NextFetch returns the next fetch from a leader. The result ok is false if the partition does not
 // follow this leader. If damage was found in the log after it was opened, the fetch begins the
-// replacement of the whole log, unless the cluster relies on this replica.
+// replacement of the whole log, unless the cluster relies on this replica: see [ErrDamagedLate].
 func (p *Partition) NextFetch(leader wire.BrokerID) (request FollowerFetch, ok bool) {
 	at := storage.Receiver{Log: p.log}.Position()
 	damaged := p.log.Suspect() != "" && p.log.Intact() < at.Offset
+	if damaged && p.env.OnDamaged != nil && p.log.DamagedLate() && p.isReliedOn() {
+		p.env.OnDamaged(DamageError(p.log))
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.mu.follower == nil || p.mu.leaderID != leader {

@@ -108,7 +108,8 @@ func TestASuspectReplicaInSyncIsNotEmptied(t *testing.T) {
 // A follower truncates its log. For the truncation it reads a part of the log, and finds damage.
 // The follower must then fetch the whole log again. Otherwise it could join the ISR and be elected,
 // and the other replicas would truncate their intact logs to agree with the damaged one. But if the
-// follower may be elected already, the cluster relies on it, and its log stays as it is.
+// follower may be elected already, the cluster relies on it. Its log then stays as it is, and the
+// broker is told to start again.
 func TestALogInWhichDamageIsFoundIsFetchedAgain(t *testing.T) {
 	for _, eligible := range []bool{false, true} {
 		files, d := newDisk(t)
@@ -116,7 +117,10 @@ func TestALogInWhichDamageIsFoundIsFetchedAgain(t *testing.T) {
 		if err := d.Add(r); err != nil {
 			t.Fatal(err)
 		}
-		p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), NewSingleBrokerEnv(1), d.Log(r.Key()), Settings{MinInSync: 1}, 0)
+		var reported error
+		env := NewSingleBrokerEnv(1)
+		env.OnDamaged = func(err error) { reported = err }
+		p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), env, d.Log(r.Key()), Settings{MinInSync: 1}, 0)
 		handleResponse := func(a replication.Response, records []byte) {
 			t.Helper()
 			q, _ := p.NextFetch(2)
@@ -146,6 +150,9 @@ func TestALogInWhichDamageIsFoundIsFetchedAgain(t *testing.T) {
 		}
 		if q, _ := p.NextFetch(2); (q.Offset < 0) == eligible {
 			t.Errorf("eligible %t: next fetch %+v; want a negative offset, which begins the replacement of the log, only if the replica is not eligible", eligible, q)
+		}
+		if errors.Is(reported, ErrDamagedLate) != eligible {
+			t.Errorf("eligible %t: OnDamaged got %v; want ErrDamagedLate only if the replica is eligible", eligible, reported)
 		}
 		if !eligible {
 			handleResponse(replication.Response{Code: wire.ErrOffsetOutOfRange}, nil)

@@ -52,6 +52,9 @@ type Env struct {
 	// OnBadRecords is called when a leader has sent damaged records. The parameter from is the
 	// offset at which the fetch of these records began. OnBadRecords may be nil.
 	OnBadRecords func(p *Partition, leader wire.BrokerID, from wire.Offset)
+	// OnDamaged is called with an error that wraps [ErrDamagedLate], before each fetch of a follower
+	// that has such damage. OnDamaged may be nil.
+	OnDamaged func(error)
 	// OnReplicated is called after a partition has appended records from its leader. It may be nil.
 	OnReplicated func(p *Partition, bytes int)
 	// DescribesLogs reports whether brokers send each other how far their logs are compacted (see
