@@ -162,7 +162,8 @@ func followHealth(ctx context.Context, c *cli.Context, report func(healthReport)
 			s.renew(ctx)
 			health, err = s.cluster.Health(s.ctx)
 		}
-		if ctx.Err() != nil {
+		// A socket may notice the deadline of ctx before ctx does.
+		if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !time.Now().Before(deadline) {
 			return nil
 		}
 		if err != nil {
