@@ -645,7 +645,7 @@ func damagedLog(t *testing.T, o Options) (fs *vfs.Mem, k *testKeeper, end wire.O
 }
 
 // The records before the damage can be read, even if the index is lost and can be rebuilt only up
-// to the damage. The records of later segments can be read too.
+// to the damage. So can those behind it, or a follower that has the damaged ones could not catch up.
 func TestRecordsAroundDamageAreRead(t *testing.T) {
 	o := Options{SegmentBytes: 2000, IndexInterval: 1}
 	fs, k, _ := damagedLog(t, o)
@@ -658,11 +658,11 @@ func TestRecordsAroundDamageAreRead(t *testing.T) {
 	if n := len(readAll(t, l, 0, 4, 1)); n != 4*size {
 		t.Errorf("read %d bytes before the damage, want 4 batches of %d bytes", n, size)
 	}
-	if _, _, err := l.Read(6, 1000, l.End(), true); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("read past the damage: %v, want ErrCorrupt", err)
+	if _, _, err := l.Read(5, 1000, l.End(), true); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("read the damaged batch: %v, want ErrCorrupt", err)
 	}
-	if n := len(readAll(t, l, l.currentSegments()[1].Base, l.End(), 1)); n == 0 {
-		t.Error("read nothing from the next segment, want its records")
+	if b := readAll(t, l, 6, l.End(), 1); len(b) != 34*size || batch.Header(b).BaseOffset() != 6 {
+		t.Errorf("read %d bytes behind the damage, want 34 batches of %d bytes from offset 6 on", len(b), size)
 	}
 }
 

@@ -83,8 +83,8 @@ func (s *Segment) StartBeforePosition(position int64) (int64, error) {
 // has such an offset, Seek returns the end of the segment. It walks over the batch headers from the
 // last index entry at or before o. The parameter size is how many bytes of the segment may be read.
 //
-// The error wraps ErrCorrupt if one of these batches is out of place. Otherwise a damaged base
-// offset would hide a batch, or show it at another offset.
+// The error wraps ErrCorrupt if one of these batches is out of place, unless a later one begins at
+// o. Otherwise a damaged base offset would hide a batch, or show it at another offset.
 func (s *Segment) Seek(f io.ReaderAt, o wire.Offset, size int64) (Boundary, error) {
 	e, err := s.floorOffset(s.relative(o))
 	if err != nil {
@@ -112,7 +112,27 @@ func (s *Segment) Seek(f io.ReaderAt, o wire.Offset, size int64) (Boundary, erro
 		from = 0
 		err = search()
 	}
+	if errors.Is(err, ErrCorrupt) && found.Position >= 0 {
+		if position, ok := s.seekPastDamage(f, found.Position, o, size); ok {
+			return Boundary{Offset: o, Position: position}, nil
+		}
+	}
 	return found, err
+}
+
+// seekPastDamage returns the position of a batch that begins exactly at o, behind the damaged batch
+// at a position. A follower that has its own copy of the damaged batch can then catch up, and only
+// then can the segment be repaired from that follower.
+func (s *Segment) seekPastDamage(f io.ReaderAt, damaged int64, o wire.Offset, size int64) (position int64, ok bool) {
+	var head [batch.HeaderSize]byte
+	if _, err := f.ReadAt(head[:], damaged); err != nil || batch.Header(head[:]).Size() < batch.HeaderSize {
+		return 0, false
+	}
+	position, err := s.walkInOrder(f, damaged+int64(batch.Header(head[:]).Size()), size, func(h batch.Header, _ int64) bool {
+		ok = h.BaseOffset() == o
+		return h.LastOffset() < o
+	})
+	return position, ok && err == nil
 }
 
 // walkInOrder is Walk with a check of the offsets, which the checksum of a batch does not cover.
