@@ -122,6 +122,10 @@ func (p *producerState) checkSequence(epoch wire.ProducerEpoch, first wire.Seque
 		// The log does not know the producer. The producer's earlier batches may have been deleted,
 		// so its next batch may have any sequence.
 		return wire.ErrNone
+	case epoch == p.epoch && p.keptCount == 0 && v != nil && !v.supportsEpochBump:
+		// The log knows only a marker of this epoch, and the producer's sequences go on across its
+		// transactions. A copy of a log lacks the batches that were deleted before it was made.
+		return wire.ErrNone
 	case epoch != p.epoch && first != 0:
 		return wire.ErrOutOfOrderSequenceNumber
 	case epoch == p.epoch && int64(first) != int64(p.lastSequence())+1 && (first != 0 || p.lastSequence() != math.MaxInt32):

@@ -228,6 +228,19 @@ func TestUnverifiedTransactionIsRefused(t *testing.T) {
 	}
 }
 
+// A replica was copied after a producer's batches were deleted, and has only the marker of its last
+// transaction. If it refused the next batch, a client could change its epoch within a transaction.
+func TestAProducerThatIsKnownOnlyByAMarkerGoesOn(t *testing.T) {
+	for hasEpochForEach, want := range map[bool]wire.ErrorCode{false: wire.ErrNone, true: outOfOrder} {
+		l, _ := testLog(t, testFS(t), &testKeeper{}, Options{VerifyTransactions: true})
+		mustAppend(t, l, txnMarker(1, 3, "commit", 0))
+		guard, _ := l.StartVerification(1, 3, 7, hasEpochForEach)
+		if _, code, err := l.AppendAsLeader(Append{Batches: txnBatch(1, 3, 7).encode(), LeaderEpoch: 1, Guard: guard}); code != want || err != nil {
+			t.Errorf("an epoch for each transaction: %t; sequence 7 gets %v, %v; want %v", hasEpochForEach, code, err, want)
+		}
+	}
+}
+
 // A producer that got no response to its last five batches retries all of them. The log must
 // recognise each batch, and return its offset. That must be so even after several restarts without
 // an append between them. With Kafka's snapshots, which have only the last batch, the log would
