@@ -82,6 +82,16 @@ func (a *applier) findStart() error {
 		}
 		applied = kv.Applied{}
 	}
+	isCurrent, err := a.hasStoreVersion()
+	if err != nil {
+		return err
+	}
+	if applied != (kv.Applied{}) && !isCurrent {
+		if err := a.store.Drop(); err != nil {
+			return err
+		}
+		applied = kv.Applied{}
+	}
 	if applied != (kv.Applied{}) && !a.mayContinue(applied.Next) {
 		a.opts.Log.Info("the log has removed tombstones that the offset store lacks: applying the log from its start", "topic", a.opts.Topic, "partition", a.id.Partition, "applied", applied.Next)
 		if err := a.store.Drop(); err != nil {
@@ -94,6 +104,18 @@ func (a *applier) findStart() error {
 	}
 	a.applied, a.tableBehind = applied, true
 	return nil
+}
+
+// versionKey is the key of Options.StoreVersion in a partition's part of the store.
+var versionKey = []byte{0xff, 0xfe}
+
+// hasStoreVersion reports whether the partition was stored in the version of the options.
+func (a *applier) hasStoreVersion() (bool, error) {
+	if a.opts.StoreVersion == 0 {
+		return true, nil
+	}
+	v, err := a.store.Get(versionKey)
+	return len(v) == 1 && v[0] == a.opts.StoreVersion, err
 }
 
 // mayContinue reports whether a store that has the log up to an offset needs none of the tombstones
@@ -130,8 +152,12 @@ func (a *applier) follow() error {
 	if err != nil {
 		return err
 	}
+	isCurrent, err := a.hasStoreVersion()
+	if err != nil {
+		return err
+	}
 	_, high, _ := a.opts.Journal.Bounds(a.id)
-	if high == 0 || applied.Topic == a.id.Topic && applied.Next >= high || high < a.opts.Journal.Compacted(a.id).RemovedBelow {
+	if high == 0 || applied.Topic == a.id.Topic && (applied.Next > high || applied.Next == high && isCurrent) || high < a.opts.Journal.Compacted(a.id).RemovedBelow {
 		return nil
 	}
 	if err := a.findStart(); err != nil {
@@ -251,6 +277,9 @@ func (a *applier) applyControl(changes *kv.Batch, h batch.Header) error {
 // commit writes changes to the store, together with the position up to which the log is applied
 // after them.
 func (a *applier) commit(changes *kv.Batch, at kv.Applied) error {
+	if a.applied.Topic.IsZero() && a.opts.StoreVersion > 0 {
+		changes.Set(versionKey, []byte{a.opts.StoreVersion})
+	}
 	if err := changes.Commit(at); err != nil {
 		a.tableBehind = true
 		return err

@@ -42,7 +42,8 @@
 //     refused with NOT_COORDINATOR;
 //   - an append fails, or it is not known whether the batch was committed: the requests that wait
 //     for it are refused. The log may still have the batch. So the shard applies the rest of the
-//     log before it reads the store again;
+//     log before it reads the store again. A machine that has changed its state already drops it,
+//     and has it loaded again ([Shard.Lose]);
 //   - the store lost its last writes (power cut): the log is applied again from the offset in the
 //     store;
 //   - the store was written by the first release: [kv.Open] empties it, and the log is applied from

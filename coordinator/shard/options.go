@@ -112,9 +112,12 @@ type Table interface {
 type Options struct {
 	Topic   string   // the internal topic's name
 	StoreID kv.Topic // the internal topic's number in the store
-	Journal Journal
-	Store   *kv.Store // the broker's offset store
-	Log     *slog.Logger
+	// StoreVersion names what the Table puts into the store. A partition that was stored in another
+	// version is applied again from the start of its log. 0: the store has no version.
+	StoreVersion byte
+	Journal      Journal
+	Store        *kv.Store // the broker's offset store
+	Log          *slog.Logger
 	// NewMachine returns the state of a partition that this broker begins to lead.
 	NewMachine func(s *Shard) Machine
 	// NewTable returns the table of a partition, with its part of the store. nil: the store has the

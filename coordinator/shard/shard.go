@@ -31,6 +31,9 @@ type Shard struct {
 	newest      map[string]*pendingBatch      // for each owner (see WriteFor), the newest uncommitted batch that has records of the owner
 	awaiting    map[*awaitingRequest]struct{} // the requests that wait for something outside of the shard
 
+	lost       map[string][]Record // the owners whose state must be loaded again, with their barriers: see Lose
+	nextReload time.Duration       // no lost state is loaded before that time, except for a request
+
 	nextWake    time.Duration // the machine has no work that is due before that time
 	lastWake    time.Duration // when the machine was last woken
 	lastWarning time.Duration // when it was last logged that records were not committed; 0: never
@@ -56,7 +59,7 @@ type task struct {
 func newShard(d *Driver, id wire.TopicIDPartition, epoch wire.LeaderEpoch) *Shard {
 	s := &Shard{
 		applier: newApplier(&d.opts, id), driver: d, epoch: epoch,
-		newest: map[string]*pendingBatch{}, awaiting: map[*awaitingRequest]struct{}{}, nextWake: never,
+		newest: map[string]*pendingBatch{}, awaiting: map[*awaitingRequest]struct{}{}, nextWake: never, lost: map[string][]Record{}, nextReload: never,
 	}
 	s.inbox.changed = make(chan struct{}, 1)
 	return s
@@ -227,6 +230,7 @@ func (s *Shard) wake() {
 	s.lastWake, _ = s.Now()
 	if s.nextWake <= s.lastWake {
 		s.nextWake = never
+		s.reloadLost(s.lastWake)
 		s.machine.Wake()
 		s.flush()
 	}

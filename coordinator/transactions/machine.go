@@ -22,10 +22,7 @@ type machine struct {
 	ongoing map[string]*entry
 	// unsent has the ids that were loaded from the log, and whose transactions need markers. The
 	// next Wake makes the [markerWriter] send these markers.
-	unsent []*entry
-	// lost has the ids whose state must be loaded again, because a record could not be written.
-	lost       map[string]bool
-	nextReload time.Duration // Wake loads no lost id before this time
+	unsent     []*entry
 	nextExpiry time.Duration // when to look for expired ids
 }
 
@@ -43,7 +40,7 @@ type entry struct {
 }
 
 func newMachine(c *Coordinator, s *shard.Shard) *machine {
-	return &machine{Shard: s, c: c, ids: map[string]*entry{}, ongoing: map[string]*entry{}, lost: map[string]bool{}}
+	return &machine{Shard: s, c: c, ids: map[string]*entry{}, ongoing: map[string]*entry{}}
 }
 
 // config returns the present settings.
@@ -130,25 +127,9 @@ func (m *machine) noteDeadline(e *entry) {
 // for another broker.
 const minDeadlineWait = 100 * time.Millisecond
 
-// reloadInterval is the pause after a failed attempt to load a state again.
-const reloadInterval = time.Second
-
-// failedWritePause is the pause between a failed write and the loading of the state. The loaded
-// state may need the same write again, which fails at once while too few replicas are in sync.
-const failedWritePause = 100 * time.Millisecond
-
 // Wake implements [shard.Machine].
 func (m *machine) Wake() {
 	now, wall := m.Now()
-	for name := range m.lost {
-		if now < m.nextReload {
-			m.WakeAt(m.nextReload)
-			break
-		}
-		if !m.IsWriting(name) && !m.reload(name) {
-			m.WakeAt(now + reloadInterval)
-		}
-	}
 	unsent := m.unsent
 	m.unsent = nil
 	for _, e := range unsent {
@@ -223,11 +204,7 @@ func (m *machine) lose(name string) {
 	e := m.ids[name]
 	delete(m.ids, name)
 	delete(m.ongoing, name)
-	m.lost[name] = true
-	if now, _ := m.Now(); m.nextReload <= now {
-		m.nextReload = now + failedWritePause
-	}
-	m.WakeAt(m.nextReload)
+	m.Lose(name)
 	if e != nil {
 		m.c.counts.count(e.transaction, nil)
 		e.isLost.Store(true)
@@ -244,28 +221,19 @@ func (e *entry) release() {
 	}
 }
 
-// reload loads the state of a transactional id from the log, after lose. It must not be called
-// while a record of the id is being written. reload returns false if it fails.
-func (m *machine) reload(name string) bool {
-	store, ok := m.Store()
-	if !ok {
-		return false
-	}
+// Reload implements [shard.Reloader].
+func (m *machine) Reload(store *kv.Partition, name string) error {
 	key := keyOf(name)
 	value, err := store.Get(key)
-	var e *entry
-	if err == nil && value != nil {
-		e, err = decode(key, value)
+	if err != nil || value == nil {
+		return err
 	}
+	e, err := decode(key, value)
 	if err != nil {
-		m.c.opts.Log.Error("could not load a transactional id", "transactional_id", name, "error", err)
-		return false
+		return err
 	}
-	delete(m.lost, name)
-	if e != nil {
-		m.add(e)
-		now, _ := m.Now()
-		m.WakeAt(now)
-	}
-	return true
+	m.add(e)
+	now, _ := m.Now()
+	m.WakeAt(now)
+	return nil
 }

@@ -28,15 +28,9 @@ type request struct {
 
 // handleRequest gets the decision about a request, and carries out this decision.
 func (m *machine) handleRequest(q *request) {
-	if m.lost[q.name] {
-		if m.IsWriting(q.name) {
-			m.AfterWrites(q.name, func() { m.handleRequest(q) }, q.refuse)
-			return
-		}
-		if !m.reload(q.name) {
-			q.refuse(wire.ErrCoordinatorNotAvailable)
-			return
-		}
+	if m.IsLost(q.name) {
+		m.WhenLoaded(q.name, func() { m.handleRequest(q) }, q.refuse)
+		return
 	}
 	e := m.ids[q.name]
 	var t *txn.Transaction
