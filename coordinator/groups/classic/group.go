@@ -182,6 +182,9 @@ func Load(id string, c Config, v *record.GroupMetadataValue, now time.Duration) 
 // ID returns the group's id.
 func (g *Group) ID() string { return g.id }
 
+// Size returns the number of members.
+func (g *Group) Size() int { return len(g.members) }
+
 // State returns the group's state.
 func (g *Group) State() State { return g.state }
 

@@ -12,6 +12,7 @@
 package offset
 
 import (
+	"iter"
 	"time"
 
 	"github.com/kraftgo/kraftgo/wire"
@@ -63,4 +64,15 @@ func Expired(v *record.OffsetCommitValue, o GroupInfo, now wire.Timestamp, reten
 		since = max(since, int64(o.StateChanged))
 	}
 	return int64(now)-since >= int64(retention/time.Millisecond)
+}
+
+// Commit describes a request that commits offsets, as far as a group needs it to allow the request.
+type Commit struct {
+	Member   string
+	Instance *string
+	Epoch    int32 // the member's epoch, or its generation; below 0: the client is no member
+	Version  int16 // of the request
+	// InTransaction says that the request is a TxnOffsetCommit.
+	InTransaction bool
+	Partitions    iter.Seq[wire.TopicIDPartition]
 }
