@@ -36,9 +36,12 @@ var allowedImports = map[string]string{
 	"metadata/feed":    "wire metadata",
 	"metadata/quorum":  "wire storage/vfs metadata metadata/feed",
 
-	"coordinator/groups": `wire wire/batch wire/message wire/record storage/kv coordinator/groups/classic coordinator/groups/offset
-		coordinator/shard`,
-	"coordinator/groups/classic":   "wire wire/message wire/record",
+	"coordinator/groups": `wire wire/batch wire/message wire/record storage/kv coordinator/groups/classic coordinator/groups/consumer
+		coordinator/groups/offset coordinator/shard`,
+	"coordinator/groups/assignor": "wire",
+	"coordinator/groups/classic":  "wire wire/message wire/record",
+	"coordinator/groups/consumer": `wire wire/message wire/mutant wire/record coordinator/groups/assignor coordinator/groups/classic
+		coordinator/groups/offset`,
 	"coordinator/groups/offset":    "wire wire/record",
 	"coordinator/journal":          "wire storage replication/logcopy replication/replica coordinator/shard",
 	"coordinator/shard":            "wire wire/batch storage storage/kv replication/logcopy",
@@ -48,21 +51,23 @@ var allowedImports = map[string]string{
 
 	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv storage/logdirs storage/vfs replication
 		replication/replica metadata metadata/config metadata/control metadata/feed metadata/quorum coordinator/groups
-		coordinator/journal coordinator/shard coordinator/transactions coordinator/transactions/txn cluster/admin
-		cluster/admin/lag cluster/admin/metrics cluster/api cluster/auth cluster/buildinfo cluster/datadir
-		cluster/host/memory cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc
-		cluster/internal/peers/secrets cluster/lifecycle cluster/listen cluster/listen/login cluster/measure
-		cluster/placement cluster/security/escape cluster/security/quota cluster/security/sasl
-		cluster/security/tlskeys cluster/settings`,
+		coordinator/groups/assignor coordinator/journal coordinator/shard coordinator/transactions
+		coordinator/transactions/txn cluster/admin cluster/admin/lag cluster/admin/metrics cluster/api cluster/auth
+		cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/peers/calls
+		cluster/internal/peers/gossip cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle
+		cluster/listen cluster/listen/login cluster/measure cluster/placement cluster/security/escape
+		cluster/security/quota cluster/security/sasl cluster/security/tlskeys cluster/settings`,
 	"cluster/admin":            "",
 	"cluster/admin/dashboards": "",
 	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",
-	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata coordinator/transactions
-		cluster/admin/lag cluster/host/space cluster/listen cluster/measure cluster/security/escape`,
+	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata coordinator/groups
+		coordinator/transactions cluster/admin/lag cluster/host/space cluster/listen cluster/measure
+		cluster/security/escape`,
 	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logdirs replication replication/logcopy
 		replication/replica metadata metadata/config metadata/control metadata/quorum coordinator/groups
-		coordinator/shard cluster/admin/metrics cluster/auth cluster/host/space cluster/lifecycle cluster/listen
-		cluster/measure cluster/security/escape cluster/security/quota cluster/settings`,
+		coordinator/groups/classic coordinator/groups/consumer coordinator/shard cluster/admin/metrics cluster/auth
+		cluster/host/space cluster/lifecycle cluster/listen cluster/measure cluster/security/escape
+		cluster/security/quota cluster/settings`,
 	"cluster/auth":             "metadata",
 	"cluster/buildinfo":        "",
 	"cluster/datadir":          "wire storage/vfs metadata metadata/quorum cluster/security/escape",

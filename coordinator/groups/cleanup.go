@@ -16,7 +16,7 @@ import (
 
 // startCleanup starts to delete expired offsets, and groups that have neither members nor offsets.
 func (s *groupShard) startCleanup() {
-	if !s.cleanupRunning {
+	if !s.cleanupRunning && s.findAllGroups() {
 		s.cleanupRunning = true
 		s.cleanupStep(slices.Collect(maps.Keys(s.groups)))
 	}
@@ -57,16 +57,16 @@ func (s *groupShard) cleanupStep(ids []string) {
 // that have pending offsets.
 func (s *groupShard) cleanupGroup(store *kv.Partition, id string, now classic.StepTime, beingWritten map[string]bool, hasPending bool) (offsetsRead int, err error) {
 	g := s.groups[id]
-	if g == nil || g.State() == classic.PreparingRebalance || g.State() == classic.CompletingRebalance {
+	if g == nil {
+		return 0, nil
+	}
+	groupInfo, mayExpire := g.expiry()
+	if !mayExpire {
 		return 0, nil
 	}
 	// The map subscribed says for each topic whether a member subscribes to it, or may do so. The
 	// check goes through all members, so it is made only once for each topic.
 	kept, subscribed := 0, map[string]bool{}
-	groupInfo := offset.GroupInfo{HadMembers: g.ProtocolType() != "", Empty: g.State() == classic.Empty, StateChanged: g.ChangedAt()}
-	if groupInfo.StateChanged == 0 {
-		groupInfo.StateChanged = wire.NoTimestamp
-	}
 	deletions, err := offsetDeletions(store, id, func(key []byte, v *record.OffsetCommitValue) bool {
 		offsetsRead++
 		if beingWritten[string(key)] || hasPending && s.table.isPending(key) {
@@ -76,9 +76,7 @@ func (s *groupShard) cleanupGroup(store *kv.Partition, id string, now classic.St
 		_, name, _, _ := splitOffsetKey(key)
 		topic := string(name)
 		if _, known := subscribed[topic]; !known {
-			// Only the members of consumer groups say to which topics they subscribe. The members
-			// of other groups may use any topic.
-			subscribed[topic] = g.Subscribed(topic, subscription) || g.ProtocolType() != consumerProtocol && !groupInfo.Empty
+			subscribed[topic] = g.isSubscribed(topic)
 		}
 		o := groupInfo
 		o.IsSubscribed = subscribed[topic]
@@ -92,22 +90,22 @@ func (s *groupShard) cleanupGroup(store *kv.Partition, id string, now classic.St
 		return offsetsRead, err
 	}
 	expired := len(deletions)
-	if groupInfo.Empty && kept == 0 && !hasPending && !g.AwaitsJoin() && !s.IsWriting(id) {
-		s.runEffects(g, g.Stop(wire.ErrGroupIDNotFound))
+	if expired > 0 {
+		s.c.opts.Log.Info("expired offsets deleted", "group", id, "offsets", expired)
+	}
+	onEnd := func(wire.ErrorCode) {} // after a failure, the next clean-up deletes the offsets that are left
+	if groupInfo.Empty && kept == 0 && !hasPending && !awaitsJoin(g) && !s.IsWriting(id) {
+		deletions = append(g.tombstones(), deletions...)
+		g.stop(s, wire.ErrGroupIDNotFound)
 		delete(s.groups, id)
-		deletions = append(deletions, shard.Record{Key: groupKey(id)})
+		onEnd = func(code wire.ErrorCode) {
+			if code != wire.ErrNone {
+				s.lose(id, g.barrier())
+			}
+		}
 	}
 	if len(deletions) > 0 {
-		if expired > 0 {
-			s.c.opts.Log.Info("expired offsets deleted", "group", id, "offsets", expired)
-		}
-		for _, e := range deletions {
-			s.WriteFor(id, []shard.Record{e}, func(code wire.ErrorCode) {
-				if code != wire.ErrNone {
-					s.restoreGroup(id) // the next clean-up deletes the offsets that are left
-				}
-			})
-		}
+		s.WriteBatches(shard.NoProducer, id, deletions, onEnd)
 	}
 	return offsetsRead, nil
 }

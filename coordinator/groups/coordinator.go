@@ -22,7 +22,10 @@ type Coordinator struct {
 	driver  *shard.Driver
 	closing context.Context // ends when Close is called
 	cancel  context.CancelFunc
-	running sync.WaitGroup // goroutines that wait for the controller
+	running sync.WaitGroup // goroutines that wait for the controller, or match regular expressions
+	// resolving has a token while regular expressions are matched, so that this takes one processor.
+	resolving chan struct{}
+	members   atomic.Int64 // of all consumer groups
 }
 
 // New returns a coordinator without partitions.
@@ -33,10 +36,13 @@ func New(o Options) *Coordinator {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	c := &Coordinator{opts: o}
+	if o.GroupSettings == nil {
+		o.GroupSettings = func(string) map[string]string { return nil }
+	}
+	c := &Coordinator{opts: o, resolving: make(chan struct{}, 1)}
 	c.closing, c.cancel = context.WithCancel(context.Background())
 	c.driver = shard.New(shard.Options{
-		Topic: "__consumer_offsets", StoreID: kv.ConsumerOffsets, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Now: o.Now,
+		Topic: "__consumer_offsets", StoreID: kv.ConsumerOffsets, StoreVersion: storeVersion, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Now: o.Now,
 		NewMachine: func(s *shard.Shard) shard.Machine { return newGroupShard(c, s) },
 		NewTable:   func(p *kv.Partition) shard.Table { return newTable(o.Log, p) },
 	})
@@ -95,5 +101,27 @@ func (c *Coordinator) runOnShard(group string, f func(s *groupShard), refuse fun
 		refuse(wire.ErrNotCoordinator)
 		return
 	}
-	c.driver.Submit(shard.PartitionOf(group, n), func(m shard.Machine) { f(m.(*groupShard)) }, refuse)
+	c.driver.Submit(shard.PartitionOf(group, n), func(m shard.Machine) { m.(*groupShard).whenReady(group, f, refuse) }, refuse)
+}
+
+// whenReady calls f when the shard has the state of a group in memory, if there is such a group.
+// If that fails, it calls refuse instead.
+func (s *groupShard) whenReady(id string, f func(s *groupShard), refuse func(code wire.ErrorCode)) {
+	switch {
+	case s.IsLost(id):
+		s.WhenLoaded(id, func() { f(s) }, refuse)
+	case s.findGroup(id):
+		f(s)
+	default:
+		refuse(wire.ErrCoordinatorNotAvailable)
+	}
+}
+
+// whenWritten is whenReady at a time when no record of the group is being written.
+func (s *groupShard) whenWritten(id string, f func(s *groupShard), refuse func(code wire.ErrorCode)) {
+	if s.IsWriting(id) { // more may be written during the wait for these
+		s.AfterWrites(id, func() { s.whenWritten(id, f, refuse) }, refuse)
+		return
+	}
+	s.whenReady(id, f, refuse)
 }

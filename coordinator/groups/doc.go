@@ -1,6 +1,7 @@
-// Package groups is the group coordinator: it runs the groups of package classic. For each partition
-// of __consumer_offsets that this broker leads, it has the groups that hash to the partition.
-// Package shard drives them: it writes and reads the log, and keeps the store.
+// Package groups is the group coordinator: it runs the groups of the packages classic and consumer
+// (KIP-848), through one interface (kind.go). For each partition of __consumer_offsets that this
+// broker leads, it has the groups that hash to the partition. Package shard drives them: it writes
+// and reads the log, and keeps the store.
 //
 // # State
 //
@@ -19,6 +20,8 @@
 // Package shard says what happens when this broker begins or ceases to lead a partition, when an
 // append fails, and when the store does not fit the log. Besides:
 //
+//   - a write of a consumer group fails: the group is dropped, and loaded from the store when it is
+//     known what the log has ([shard.Shard.Lose]). Its members repeat their heartbeats;
 //   - a topic is deleted: its offsets are deleted too. If that fails, or if the partition of
 //     __consumer_offsets has no coordinator at that time, they are deleted later. Until then,
 //     consumers of a new topic with the same name do not resume at offsets of the old topic, since

@@ -54,21 +54,33 @@ func (c *Coordinator) Join(caller Caller, m *message.JoinGroupRequest, reply fun
 		name = *m.GroupInstanceID
 	}
 	j.NewID = newMemberID(name)
-	c.runOnShard(m.GroupID, func(s *groupShard) {
-		g := s.groups[m.GroupID]
-		if g == nil {
-			if m.MemberID != "" {
-				refuse(wire.ErrUnknownMemberID)
-				return
-			}
-			g = classic.New(m.GroupID, s.groupConfig())
-			s.groups[m.GroupID] = g
-		}
-		j.StepTime, j.To = s.now(), s.newToken()
-		s.joins[j.To] = reply
-		g.SetConfig(s.groupConfig())
-		s.runEffects(g, g.Join(j))
-	}, refuse)
+	c.runOnShard(m.GroupID, func(s *groupShard) { s.join(m.GroupID, j, reply, refuse) }, refuse)
+}
+
+// join passes a JoinGroup request to its group, which may be new.
+func (s *groupShard) join(id string, j classic.Join, reply func(*message.JoinGroupResponse), refuse func(wire.ErrorCode)) {
+	j.StepTime = s.now()
+	g, isClassic := s.groups[id].(classicGroup)
+	switch other, isConsumer := s.groups[id].(*consumerGroup); {
+	case isClassic:
+	case isConsumer && !other.isEmpty():
+		s.joinConsumerGroup(other, &j, reply)
+		return
+	case j.Member != "":
+		refuse(wire.ErrUnknownMemberID)
+		return
+	case isConsumer && other.isWriting:
+		s.whenWritten(id, func(*groupShard) { s.join(id, j, reply, refuse) }, refuse)
+		return
+	case isConsumer:
+		g = s.makeClassic(other)
+	default:
+		g = s.addClassic(id)
+	}
+	j.To = s.newToken()
+	s.joins[j.To] = reply
+	g.SetConfig(s.groupConfig())
+	s.runEffects(g, g.Join(j))
 }
 
 // Sync handles a SyncGroup request. The function reply is called when the leader's assignment is
@@ -88,14 +100,22 @@ func (c *Coordinator) Sync(caller Caller, m *message.SyncGroupRequest, reply fun
 		Assignments: m.Assignments,
 	}
 	c.runOnShard(m.GroupID, func(s *groupShard) {
-		g := s.groups[m.GroupID]
-		if g == nil {
+		switch g := s.groups[m.GroupID].(type) {
+		case classicGroup:
+			y.StepTime, y.To = s.now(), s.newToken()
+			s.syncs[y.To] = reply
+			s.runEffects(g, g.Sync(y))
+		case *consumerGroup:
+			a := g.Sync(s.step(m.GroupID), &y)
+			s.afterChanges(g, func(code wire.ErrorCode) {
+				if code != wire.ErrNone {
+					a = message.SyncGroupResponse{ErrorCode: code}
+				}
+				reply(&a)
+			})
+		default:
 			refuse(wire.ErrUnknownMemberID)
-			return
 		}
-		y.StepTime, y.To = s.now(), s.newToken()
-		s.syncs[y.To] = reply
-		s.runEffects(g, g.Sync(y))
 	}, func(code wire.ErrorCode) {
 		if code == wire.ErrCoordinatorLoadInProgress {
 			// Java's consumer does not expect this code in a SyncGroup response, and its poll would
@@ -115,12 +135,15 @@ func (c *Coordinator) Heartbeat(_ Caller, m *message.HeartbeatRequest, reply fun
 		return
 	}
 	c.runOnShard(m.GroupID, func(s *groupShard) {
-		g := s.groups[m.GroupID]
-		if g == nil {
+		switch g := s.groups[m.GroupID].(type) {
+		case classicGroup:
+			answer(g.Heartbeat(s.now(), m.MemberID, m.GroupInstanceID, m.GenerationID))
+		case *consumerGroup:
+			answer(g.ClassicHeartbeat(s.step(m.GroupID), m.MemberID, m.GroupInstanceID, m.GenerationID))
+			s.noteNextDue(g)
+		default:
 			answer(wire.ErrUnknownMemberID)
-			return
 		}
-		answer(g.Heartbeat(s.now(), m.MemberID, m.GroupInstanceID, m.GenerationID))
 	}, func(code wire.ErrorCode) {
 		if code == wire.ErrCoordinatorLoadInProgress {
 			code = wire.ErrNone // the heartbeat cannot be checked yet; the member may be known when the groups are loaded
@@ -151,17 +174,29 @@ func (c *Coordinator) Leave(caller Caller, m *message.LeaveGroupRequest, reply f
 	}
 	c.runOnShard(m.GroupID, func(s *groupShard) {
 		codes := make([]wire.ErrorCode, len(members))
-		g := s.groups[m.GroupID]
 		for i, q := range members {
-			if g == nil {
+			switch g := s.groups[m.GroupID].(type) {
+			case classicGroup:
+				code, effects := g.Leave(s.now(), q.MemberID, q.GroupInstanceID)
+				codes[i] = code
+				s.runEffects(g, effects)
+			case *consumerGroup:
+				codes[i] = g.Leave(q.MemberID, q.GroupInstanceID)
+			default:
 				codes[i] = wire.ErrUnknownMemberID
-				continue
 			}
-			code, effects := g.Leave(s.now(), q.MemberID, q.GroupInstanceID)
-			codes[i] = code
-			s.runEffects(g, effects)
 		}
-		answer(wire.ErrNone, codes)
+		g, isConsumer := s.groups[m.GroupID].(*consumerGroup)
+		if !isConsumer {
+			answer(wire.ErrNone, codes)
+			return
+		}
+		s.afterChanges(g, func(code wire.ErrorCode) {
+			if code != wire.ErrNone {
+				codes = nil
+			}
+			answer(code, codes)
+		})
 	}, func(code wire.ErrorCode) { answer(code, nil) })
 }
 
@@ -169,12 +204,7 @@ func (c *Coordinator) Leave(caller Caller, m *message.LeaveGroupRequest, reply f
 // names it several times. Otherwise a small request that repeats the name of a large group would
 // lead to a huge response.
 func (c *Coordinator) Describe(caller Caller, m *message.DescribeGroupsRequest, reply func(*message.DescribeGroupsResponse)) {
-	seen := make(map[string]bool, len(m.Groups))
-	names := slices.DeleteFunc(slices.Clone(m.Groups), func(id string) bool {
-		repeated := seen[id]
-		seen[id] = true
-		return repeated
-	})
+	names := once(m.Groups)
 	a := &message.DescribeGroupsResponse{Groups: make([]message.DescribeGroupsResponseGroup, len(names))}
 	done := shard.CallAfter(len(names), func() { reply(a) })
 	for i, id := range names {
@@ -203,13 +233,16 @@ const (
 	GroupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 )
 
-func describe(g *classic.Group, id string, version int16) message.DescribeGroupsResponseGroup {
-	if g != nil {
+func describe(g group, id string, version int16) message.DescribeGroupsResponseGroup {
+	if g, isClassic := g.(classicGroup); isClassic {
 		return g.Describe()
 	}
 	a := message.DescribeGroupsResponseGroup{GroupID: id, GroupState: classic.Dead.String()}
 	if version >= 6 {
 		text := "Group " + id + " not found."
+		if g != nil {
+			text = "Group " + id + " is not a classic group."
+		}
 		a.ErrorCode, a.ErrorMessage = wire.ErrGroupIDNotFound, &text
 	}
 	return a
@@ -238,11 +271,16 @@ func (c *Coordinator) List(_ Caller, m *message.ListGroupsRequest, reply func(*m
 	})
 	for _, p := range partitions {
 		c.driver.Submit(p, func(machine shard.Machine) {
+			s := machine.(*groupShard)
+			isComplete := s.findAllGroups()
 			mu.Lock()
-			for id, g := range machine.(*groupShard).groups {
-				if wanted(m.StatesFilter, g.State().String()) && wanted(m.TypesFilter, "classic") {
-					a.Groups = append(a.Groups, message.ListGroupsResponseGroup{GroupID: id, ProtocolType: g.ProtocolType(), GroupState: g.State().String(), GroupType: "classic"})
+			for _, g := range s.groups {
+				if l := g.listed(); wanted(m.StatesFilter, l.GroupState) && wanted(m.TypesFilter, l.GroupType) {
+					a.Groups = append(a.Groups, l)
 				}
+			}
+			if !isComplete {
+				a.ErrorCode = wire.ErrCoordinatorNotAvailable
 			}
 			mu.Unlock()
 			done()
@@ -273,7 +311,7 @@ func (c *Coordinator) Delete(caller Caller, m *message.DeleteGroupsRequest, repl
 		}
 		// Offsets of the group that are being written must be deleted too, but are not in the store
 		// yet. So the deletion waits for them.
-		c.runOnShard(id, func(s *groupShard) { s.AfterWrites(id, func() { s.deleteGroup(id, answer) }, answer) }, answer)
+		c.runOnShard(id, func(s *groupShard) { s.whenWritten(id, func(*groupShard) { s.deleteGroup(id, answer) }, answer) }, answer)
 	}
 }
 
@@ -281,18 +319,15 @@ func (c *Coordinator) Delete(caller Caller, m *message.DeleteGroupsRequest, repl
 func (s *groupShard) deleteGroup(id string, answer func(wire.ErrorCode)) {
 	g := s.groups[id]
 	switch {
-	case s.IsWriting(id): // more offsets were committed during the wait for the earlier ones
-		s.AfterWrites(id, func() { s.deleteGroup(id, answer) }, answer)
-		return
 	case g == nil:
 		answer(wire.ErrGroupIDNotFound)
 		return
-	case g.State() != classic.Empty:
+	case !g.isEmpty():
 		answer(wire.ErrNonEmptyGroup)
 		return
 	}
 	store, ok := s.Store()
-	if !ok {
+	if !ok || !s.findAllGroups() {
 		answer(wire.ErrCoordinatorNotAvailable)
 		return
 	}
@@ -302,11 +337,12 @@ func (s *groupShard) deleteGroup(id string, answer func(wire.ErrorCode)) {
 		answer(wire.ErrCoordinatorNotAvailable)
 		return
 	}
-	s.runEffects(g, g.Stop(wire.ErrGroupIDNotFound))
+	tombstones := g.tombstones()
+	g.stop(s, wire.ErrGroupIDNotFound)
 	delete(s.groups, id)
 	end := func(code wire.ErrorCode) {
 		if code != wire.ErrNone {
-			s.restoreGroup(id)
+			s.lose(id, g.barrier())
 			answer(classic.RefusalOf(code))
 			return
 		}
@@ -318,49 +354,14 @@ func (s *groupShard) deleteGroup(id string, answer func(wire.ErrorCode)) {
 	// Many offsets are both committed and pending. One record deletes both.
 	slices.SortFunc(changes, func(a, b shard.Record) int { return bytes.Compare(a.Key, b.Key) })
 	changes = slices.CompactFunc(changes, func(a, b shard.Record) bool { return bytes.Equal(a.Key, b.Key) })
-	groupDeletion := shard.Record{Key: groupKey(id)}
-	if all := append(changes, groupDeletion); shard.SizeOf(all...) <= s.MaxBatch() {
+	if all := append(changes, tombstones...); shard.SizeOf(all...) <= s.MaxBatch() {
 		s.WriteFor(id, all, end)
 		return
 	}
-	// The deletions need several batches. The record that deletes the group itself is written when
-	// all others are committed. If some of them fail, the group still exists, and can be deleted
-	// again.
-	s.WriteBatches(shard.NoProducer, id, changes, func(code wire.ErrorCode) {
-		switch {
-		case code != wire.ErrNone:
-			end(code)
-		case s.groups[id] != nil:
-			// Meanwhile a new group with this id was created. The record that deletes the old group
-			// is not written, since it could delete the new group too. The record of the new group
-			// replaces the one of the old group.
-			answer(wire.ErrNone)
-		default:
-			s.Write([]shard.Record{groupDeletion}, end)
-		}
-	})
-}
-
-// restoreGroup loads a group again after its deletion has failed. If a new group with the same id
-// exists already, restoreGroup does nothing.
-func (s *groupShard) restoreGroup(id string) {
-	store, ok := s.Store()
-	if s.groups[id] != nil || !ok {
-		return
-	}
-	g := classic.New(id, s.groupConfig())
-	value, err := store.Get(groupKey(id))
-	if err == nil && value != nil {
-		var v record.GroupMetadataValue
-		if _, err = record.Decode(&v, value); err == nil {
-			g = classic.Load(id, s.groupConfig(), &v, s.now().Now)
-		}
-	}
-	if err != nil {
-		s.c.opts.Log.Error("could not restore a group whose deletion failed", "group", id, "error", err)
-	}
-	s.groups[id] = g
-	s.noteNextDue(g)
+	// The deletions need several batches. The records that delete the group itself come first: a new
+	// group with this id may write its own at any time. If some batches fail, the group is loaded
+	// again with the offsets that are left, and can be deleted again.
+	s.WriteBatches(shard.NoProducer, id, append(tombstones, changes...), end)
 }
 
 // offsetDeletions returns the changes that delete those offsets of a group for which f returns

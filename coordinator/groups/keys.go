@@ -81,12 +81,14 @@ func isOffsetKey(key []byte) bool {
 	return ok
 }
 
-func isGroupKey(key []byte) bool {
-	if len(key) < typeSize || binary.BigEndian.Uint16(key) != groupType {
+// isStoredAsItIs reports whether a key is that of a record about a group other than an offset. The
+// negative types are those of the store's own keys.
+func isStoredAsItIs(key []byte) bool {
+	if len(key) < typeSize || int16(binary.BigEndian.Uint16(key)) < groupType {
 		return false
 	}
 	_, rest, ok := cutName(key[typeSize:])
-	return ok && len(rest) == 0
+	return ok && (len(rest) == 0 || binary.BigEndian.Uint16(key) != groupType)
 }
 
 // groupOf returns the name in the key of a group.

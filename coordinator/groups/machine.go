@@ -5,7 +5,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 	"github.com/kraftgo/kraftgo/wire/record"
@@ -20,8 +19,10 @@ type groupShard struct {
 	// may be used after a successful call of Store.
 	table *table
 
-	groups    map[string]*classic.Group
-	lastToken classic.Token // the token of the newest JoinGroup or SyncGroup request
+	groups map[string]group
+	// hasAllGroups says that groups also has those with nothing but offsets; see findGroup.
+	hasAllGroups bool
+	lastToken    classic.Token // the token of the newest JoinGroup or SyncGroup request
 	// joins and syncs have the functions that send the responses to waiting JoinGroup and SyncGroup
 	// requests.
 	joins map[classic.Token]func(*message.JoinGroupResponse)
@@ -42,7 +43,7 @@ type groupShard struct {
 
 func newGroupShard(c *Coordinator, s *shard.Shard) *groupShard {
 	return &groupShard{
-		Shard: s, c: c, table: s.Table().(*table), groups: map[string]*classic.Group{}, nextGroupDue: never, metadataCoversLog: c.opts.CatchUp == nil,
+		Shard: s, c: c, table: s.Table().(*table), groups: map[string]group{}, nextGroupDue: never, metadataCoversLog: c.opts.CatchUp == nil,
 		joins: map[classic.Token]func(*message.JoinGroupResponse){}, syncs: map[classic.Token]func(*message.SyncGroupResponse){},
 	}
 }
@@ -51,52 +52,6 @@ func newGroupShard(c *Coordinator, s *shard.Shard) *groupShard {
 func (s *groupShard) now() classic.StepTime {
 	now, wall := s.Now()
 	return classic.StepTime{Now: now, Wall: wall}
-}
-
-// Load implements [shard.Machine]. It loads the groups from the store. It also creates the groups
-// that have committed or pending offsets, but no record of their own.
-func (s *groupShard) Load(store *kv.Partition) error {
-	err := store.Scan(prefixOf(groupType), func(key, value []byte) error {
-		if s.IsStopped() {
-			return shard.ErrStopped
-		}
-		id := groupOf(key)
-		var v record.GroupMetadataValue
-		if _, err := record.Decode(&v, value); err != nil {
-			s.c.opts.Log.Error("could not load a group", "group", id, "error", err)
-			return nil
-		}
-		s.groups[id] = classic.Load(id, s.groupConfig(), &v, s.now().Now) // the sessions of the members begin now, and not before the log was read
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	err = store.Scan(prefixOf(offsetType), func(key, _ []byte) error {
-		if s.IsStopped() {
-			return shard.ErrStopped
-		}
-		if id, _, _, _ := splitOffsetKey(key); s.groups[string(id)] == nil {
-			s.groups[string(id)] = classic.New(string(id), s.groupConfig())
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	for id := range s.table.groupsWithPending() {
-		if s.groups[id] == nil {
-			s.groups[id] = classic.New(id, s.groupConfig())
-		}
-	}
-	now := s.now().Now
-	s.nextCleanup = now + s.c.config().OffsetsRetentionCheck
-	s.nextTopicCleanup = now // topics may have been deleted while the partition had no coordinator
-	for _, g := range s.groups {
-		s.noteNextDue(g)
-	}
-	s.WakeAt(now)
-	return nil
 }
 
 func (s *groupShard) groupConfig() classic.Config {
@@ -113,9 +68,9 @@ func (s *groupShard) Wake() {
 	now := s.now()
 	if s.nextGroupDue <= now.Now {
 		s.nextGroupDue = never
-		for _, g := range s.groups {
+		for _, g := range s.groups { // a group that changes its kind meanwhile notes its time itself
 			if at, ok := g.NextDue(); ok && at <= now.Now {
-				s.runEffects(g, g.Wake(now))
+				g.wake(s)
 			}
 			s.noteNextDue(g)
 		}
@@ -134,12 +89,13 @@ func (s *groupShard) Wake() {
 // other members.
 func (s *groupShard) Stop() {
 	for _, g := range s.groups {
-		s.runEffects(g, g.Stop(wire.ErrNotCoordinator))
+		g.stop(s, wire.ErrNotCoordinator)
 	}
+	clear(s.groups) // writes that fail after this find no group
 }
 
 // noteNextDue lowers nextGroupDue if the group has work that is due earlier.
-func (s *groupShard) noteNextDue(g *classic.Group) {
+func (s *groupShard) noteNextDue(g group) {
 	if at, ok := g.NextDue(); ok && at < s.nextGroupDue {
 		s.nextGroupDue = at
 		s.WakeAt(at)
@@ -148,7 +104,7 @@ func (s *groupShard) noteNextDue(g *classic.Group) {
 
 // runEffects does what a group has requested from the shard: it sends responses, and writes
 // records.
-func (s *groupShard) runEffects(g *classic.Group, effects []classic.Effect) {
+func (s *groupShard) runEffects(g classicGroup, effects []classic.Effect) {
 	s.noteNextDue(g)
 	for _, e := range effects {
 		switch {

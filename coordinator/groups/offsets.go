@@ -2,10 +2,12 @@ package groups
 
 import (
 	"errors"
+	"iter"
 	"slices"
 	"unicode/utf16"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
+	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
 	"github.com/kraftgo/kraftgo/coordinator/groups/offset"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/storage/kv"
@@ -37,26 +39,26 @@ func (c *Coordinator) commitOffsets(caller Caller, p shard.Producer, m *message.
 	if caller.Version == 0 && !inTransaction {
 		generation = -1
 	}
+	knowsEpochs := inTransaction && caller.Version >= 6 // older producers know only generations
 	c.runOnShard(m.GroupID, func(s *groupShard) {
 		now := s.now()
 		g := s.groups[m.GroupID]
 		if g == nil {
 			if generation >= 0 {
 				code := wire.ErrIllegalGeneration
-				if caller.Version >= 9 && !inTransaction {
+				if caller.Version >= 9 && !inTransaction || knowsEpochs {
 					code = wire.ErrGroupIDNotFound
 				}
 				answerAll(code)
 				return
 			}
-			g = classic.New(m.GroupID, s.groupConfig())
-			s.groups[m.GroupID] = g
+			g = s.addClassic(m.GroupID)
 		}
-		check := g.CheckCommit
-		if inTransaction {
-			check = g.CheckCommitInTransaction
-		}
-		if code := check(now, m.MemberID, m.GroupInstanceID, generation); code != wire.ErrNone {
+		commit := offset.Commit{Member: m.MemberID, Instance: m.GroupInstanceID, Epoch: generation, Version: caller.Version, InTransaction: inTransaction, Partitions: partitionsOf(m)}
+		if code := g.checkCommit(now, &commit); code != wire.ErrNone {
+			if code == wire.ErrStaleMemberEpoch && inTransaction && !knowsEpochs {
+				code = wire.ErrIllegalGeneration
+			}
 			answerAll(code)
 			return
 		}
@@ -85,6 +87,19 @@ func (c *Coordinator) commitOffsets(caller Caller, p shard.Producer, m *message.
 			answerFitting(code)
 		})
 	}, answerAll)
+}
+
+// partitionsOf returns the partitions for which a request commits offsets.
+func partitionsOf(m *message.OffsetCommitRequest) iter.Seq[wire.TopicIDPartition] {
+	return func(yield func(wire.TopicIDPartition) bool) {
+		for _, t := range m.Topics {
+			for _, p := range t.Partitions {
+				if !yield(wire.TopicIDPartition{Topic: t.TopicID, Partition: p.PartitionIndex}) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // commitRefusal returns the error code for a client whose offsets could not be written. A producer
@@ -176,7 +191,7 @@ func (c *Coordinator) FetchOffsets(caller Caller, m *message.OffsetFetchRequest,
 		}
 		return
 	}
-	q := &message.OffsetFetchRequestGroup{GroupID: m.GroupID}
+	q := &message.OffsetFetchRequestGroup{GroupID: m.GroupID, MemberEpoch: -1}
 	if m.Topics != nil || caller.Version < 2 {
 		q.Topics = []message.OffsetFetchRequestGroupTopic{}
 	}
@@ -263,8 +278,19 @@ func (c *Coordinator) fetchGroup(q *message.OffsetFetchRequestGroup, stable bool
 	// If the offsets cannot be read, the code is NOT_COORDINATOR. After this code, Java's consumers
 	// look for the coordinator and retry. After COORDINATOR_NOT_AVAILABLE, those before 3.9 would
 	// fail for good.
-	refuse := func(code wire.ErrorCode) { done(message.OffsetFetchResponseGroup{GroupID: q.GroupID, ErrorCode: code}) }
+	refuse := func(code wire.ErrorCode) {
+		if code == wire.ErrCoordinatorNotAvailable {
+			code = wire.ErrNotCoordinator
+		}
+		done(message.OffsetFetchResponseGroup{GroupID: q.GroupID, ErrorCode: code})
+	}
 	c.runOnShard(q.GroupID, func(s *groupShard) {
+		if g := s.groups[q.GroupID]; g != nil {
+			if code := g.checkFetch(q.MemberID, q.MemberEpoch); code != wire.ErrNone {
+				refuse(code)
+				return
+			}
+		}
 		s.AfterWrites(q.GroupID, func() {
 			store, ok := s.Store()
 			if !ok || stable && c.opts.IsCurrent != nil && !c.opts.IsCurrent(shard.PartitionOf(q.GroupID, c.opts.Partitions())) {
@@ -364,14 +390,14 @@ func (c *Coordinator) DeleteOffsets(_ Caller, m *message.OffsetDeleteRequest, re
 		case g == nil:
 			refuse(wire.ErrGroupIDNotFound)
 			return
-		case g.State() != classic.Empty && g.ProtocolType() != consumerProtocol:
+		case !g.isEmpty() && g.listed().ProtocolType != consumerProtocol:
 			refuse(wire.ErrNonEmptyGroup)
 			return
 		}
 		var changes []shard.Record
 		a := &message.OffsetDeleteResponse{}
 		for _, t := range m.Topics {
-			subscribed := g.State() != classic.Empty && g.Subscribed(t.Name, subscription)
+			subscribed := g.isSubscribed(t.Name)
 			out := message.OffsetDeleteResponseTopic{Name: t.Name}
 			for _, p := range t.Partitions {
 				code := wire.ErrNone
@@ -399,7 +425,7 @@ func (c *Coordinator) DeleteOffsets(_ Caller, m *message.OffsetDeleteRequest, re
 }
 
 // consumerProtocol is the protocol type of groups of consumers.
-const consumerProtocol = "consumer"
+const consumerProtocol = consumer.ProtocolType
 
 // subscription returns the topics to which a consumer subscribes, from the metadata in its
 // JoinGroup request; false if the metadata does not decode.

@@ -16,7 +16,12 @@ type Caller struct {
 	ClientID   string
 	ClientHost string // in Kafka's form: "/127.0.0.1"
 	Version    int16  // of the request
-	// Memory is the memory that is reserved for a JoinGroup request. The coordinator releases it
+	// Connection is higher for a connection that was opened later.
+	Connection uint64
+	// MayDescribe reports whether the client may describe a topic. Any goroutine may call it, also
+	// after the response. nil: it may describe all.
+	MayDescribe func(topic string) bool
+	// Memory is the memory that is reserved for a member. The coordinator releases it
 	// when it keeps nothing of the request any more. It may be nil.
 	Memory classic.Memory
 }
@@ -30,6 +35,7 @@ type Config struct {
 	MaxMetadataBytes      int           // offset.metadata.max.bytes
 	OffsetsRetention      time.Duration // offsets.retention.minutes
 	OffsetsRetentionCheck time.Duration // offsets.retention.check.interval.ms
+	Consumers             ConsumerConfig
 }
 
 // Options are the options of a Coordinator.
@@ -41,6 +47,10 @@ type Options struct {
 	// Topic returns the id of a topic in the newest metadata; zero: there is no such topic. It
 	// shows whether an offset was committed for an earlier topic with the same name.
 	Topic func(name string) wire.TopicID
+	// Topics returns the newest metadata of the topics. Only consumer groups (KIP-848) need it.
+	Topics func() Topics
+	// GroupSettings returns the settings that are set on a group. nil: none has any.
+	GroupSettings func(group string) map[string]string
 	// CatchUp returns when Topic reflects all metadata that was committed before the call. nil: it
 	// always does.
 	CatchUp  func(context.Context) error

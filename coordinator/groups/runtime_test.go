@@ -78,9 +78,9 @@ func (r *testCoordinator) lead(store *kv.Store, topic wire.TopicID, epoch wire.L
 
 // start starts a coordinator that does not lead the partition.
 func (r *testCoordinator) start(store *kv.Store) {
-	r.c = New(Options{Now: r.clock, Journal: r.log, Store: store, Partitions: func() int { return 1 }, Topic: r.topicID, CatchUp: r.catchUp, Config: Config{
+	r.c = New(Options{Now: r.clock, Journal: r.log, Store: store, Partitions: func() int { return 1 }, Topic: r.topicID, Topics: func() Topics { return testTopics{} }, CatchUp: r.catchUp, Config: Config{
 		MinSessionTimeout: time.Second, MaxSessionTimeout: time.Minute, MaxSize: 10, MaxMetadataBytes: 100,
-		OffsetsRetention: time.Hour, OffsetsRetentionCheck: time.Hour,
+		OffsetsRetention: time.Hour, OffsetsRetentionCheck: time.Hour, Consumers: testConsumerConfig,
 	}})
 }
 

@@ -69,13 +69,16 @@ func (t *table) removePending(producer wire.ProducerID, key string) {
 	}
 }
 
-// Apply implements [shard.Table]. It skips records of kinds that kraftgo does not use, and records
-// whose key does not decode.
+// storeVersion rises when the store must have records that an earlier version left out.
+const storeVersion = 1
+
+// Apply implements [shard.Table]. It also stores records of types that kraftgo does not know, since
+// a later version may need them. It skips records whose key does not decode.
 func (t *table) Apply(b *kv.Batch, at shard.Position, r shard.Record) {
-	switch {
-	case isGroupKey(r.Key):
+	switch isOffset := isOffsetKey(r.Key); {
+	case !isOffset && isStoredAsItIs(r.Key):
 		b.Set(r.Key, r.Value)
-	case !isOffsetKey(r.Key):
+	case !isOffset:
 		if _, _, err := record.DecodeGroupKey(r.Key); err != nil {
 			t.log.Error("skipped a record of __consumer_offsets that does not decode", "offset", at.Offset, "error", err)
 		}
