@@ -56,6 +56,7 @@ func (n *Node) openMetadata() (err error) {
 		})
 	n.controlPlane.changeLog.log = n.log
 	n.metadata = feed.NewLocalCopy(feed.Options{Fatal: n.run.fail, Listener: func(image *metadata.Image, records []metadata.Record) {
+		n.coordinators.groupTopics.update(image, records)
 		absences.Follow(time.Now(), image, records)
 		deletions.Follow(image, records)
 		n.security.endSessions(n.security.credentials.follow(image, records))

@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/journal"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/kv"
@@ -24,6 +25,7 @@ type coordinators struct {
 	groups       *groups.Coordinator
 	transactions *transactions.Coordinator
 	producerIDs  *lifecycle.ProducerIDs
+	groupTopics  latestGroupTopics
 	knownTopics  topicsAtCoordinators // of all brokers to which this one has added partitions of transactions
 }
 
@@ -54,6 +56,10 @@ func (n *Node) openCoordinators() (err error) {
 				id = t.ID
 			}
 			return id
+		},
+		Topics: n.coordinators.groupTopics.get,
+		GroupSettings: func(group string) map[string]string {
+			return n.metadata.Image().Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})
 		},
 		CatchUp:  n.catchUpMetadata,
 		MayServe: n.agent.Load().MayServeReads,

@@ -76,9 +76,15 @@ func connectionLimits(c *settings.Clients) listen.Limits {
 
 // groupConfig returns the settings of the coordinator of groups.
 func groupConfig(g *settings.Groups) groups.Config {
+	c := &g.Consumers
 	return groups.Config{
 		InitialRebalanceDelay: g.InitialRebalanceDelay, MinSessionTimeout: g.MinSessionTimeout, MaxSessionTimeout: g.MaxSessionTimeout,
 		MaxSize: g.MaxSize, MaxMetadataBytes: g.MaxMetadataBytes, OffsetsRetention: g.OffsetsRetention, OffsetsRetentionCheck: g.OffsetsRetentionCheck,
+		Consumers: groups.ConsumerConfig{
+			SessionTimeout: c.SessionTimeout, HeartbeatInterval: c.HeartbeatInterval, AssignmentInterval: c.AssignmentInterval, RegexRefresh: c.RegexRefresh,
+			MaxSize: c.MaxSize, Assignors: config.KnownAssignors(c.Assignors),
+			MayUpgrade: c.MigrationPolicy != "downgrade" && c.MigrationPolicy != "disabled", MayDowngrade: c.MigrationPolicy != "upgrade" && c.MigrationPolicy != "disabled",
+		},
 	}
 }
 

@@ -35,8 +35,8 @@ import (
 
 // dataSimulation is one run of a simulated cluster with partitions. It has three to five complete
 // nodes and real clients (franz-go). An idempotent producer writes with acks=all, a reader consumes
-// without a group, and a group has one member, which is replaced now and then. The network and the
-// disks are in memory, where faults can be caused, and the clock is fake. Each seed is one run.
+// without a group, and a group has members of both protocols, which are replaced now and then. The
+// network and the disks are in memory, where faults can be caused, and the clock is fake. Each seed is one run.
 // When all faults have ended, the topic has each acknowledged record exactly once, at the offset
 // that was acknowledged, and the records are in the order in which they were sent. Consumers have
 // never seen two values at one offset, and have skipped no record. The replicas have the same
@@ -84,9 +84,10 @@ type dataSimulation struct {
 }
 
 const (
-	simClient    = "10.0.0.99" // the host of all clients
-	simTopicName = "t"
-	simGroup     = "g"
+	simClient      = "10.0.0.99" // the host of all clients
+	simTopicName   = "t"
+	simGroup       = "g"
+	bystanderTopic = "bystanders" // it has no records
 )
 
 // clientOptions returns the options of a client that connects through the simulated network.
@@ -137,7 +138,8 @@ func (d *dataSimulation) createTopic() bool {
 	ctx, cancel := contextFor(30 * time.Second)
 	defer cancel()
 	r, err := kadm.NewClient(c).CreateTopic(ctx, int32(d.partitions), 3, settings, simTopicName)
-	if err = errors.Join(err, r.Err); err != nil {
+	_, secondErr := kadm.NewClient(c).CreateTopic(ctx, 1, 3, nil, bystanderTopic)
+	if err = errors.Join(err, r.Err, secondErr); err != nil {
 		d.addFailure("create the topic: %v", err)
 	}
 	return err == nil
@@ -197,7 +199,7 @@ func (d *dataSimulation) runGroup(ctx context.Context) {
 	for random := rand.New(rand.NewPCG(d.seed, 3)); ctx.Err() == nil; {
 		m := member{d: d, next: map[int32]kgo.EpochOffset{}}
 		var err error
-		m.client, err = kgo.NewClient(d.consumerOptions(kgo.ConsumerGroup(simGroup), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(6*time.Second), kgo.RebalanceTimeout(5*time.Second), kgo.HeartbeatInterval(time.Second), kgo.OnPartitionsRevoked(m.forgetPartitions), kgo.OnPartitionsLost(m.forgetPartitions))...)
+		m.client, err = kgo.NewClient(d.consumerOptions(append(groupOptions(random), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsRevoked(m.forgetPartitions), kgo.OnPartitionsLost(m.forgetPartitions))...)...)
 		if err != nil {
 			d.addFailure("could not create the client of a group member: %v", err)
 			return
@@ -207,6 +209,33 @@ func (d *dataSimulation) runGroup(ctx context.Context) {
 		cancel()
 		m.client.AllowRebalance()
 		m.client.Close()
+	}
+}
+
+// groupOptions returns the options of a member of the group, with either protocol.
+func groupOptions(random *rand.Rand) []kgo.Opt {
+	options := []kgo.Opt{kgo.ConsumerGroup(simGroup), kgo.DisableAutoCommit(), kgo.SessionTimeout(6 * time.Second), kgo.RebalanceTimeout(5 * time.Second), kgo.HeartbeatInterval(time.Second)}
+	if random.IntN(2) == 0 {
+		return append(options, kgo.ServerSideBalancer())
+	}
+	return options
+}
+
+// runBystanders runs further members one after the other, which read another topic. So the group
+// changes its protocol while it has members.
+func (d *dataSimulation) runBystanders(ctx context.Context) {
+	for random := rand.New(rand.NewPCG(d.seed, 6)); ctx.Err() == nil; {
+		c, err := kgo.NewClient(d.clientOptions(append(groupOptions(random), kgo.ConsumeTopics(bystanderTopic))...)...)
+		if err != nil {
+			d.addFailure("could not create the client of a group member: %v", err)
+			return
+		}
+		bounded, cancel := context.WithTimeout(ctx, time.Duration(3+random.IntN(15))*time.Second)
+		for bounded.Err() == nil {
+			c.PollFetches(bounded)
+		}
+		cancel()
+		c.Close()
 	}
 }
 
@@ -544,6 +573,9 @@ func (d *dataSimulation) runClients() {
 	}
 	reading.Go(func() { d.runGroup(ctx) })
 	reading.Go(func() { d.runReader(ctx) })
+	if d.seed%3 > 0 {
+		reading.Go(func() { d.runBystanders(ctx) })
+	}
 	if d.startWorkload() {
 		defer d.workload.Load().Close()
 		d.runFaults(stop)

@@ -27,6 +27,7 @@ func (d *dataSimulation) drawSettings() func() map[string]string {
 	return func() map[string]string {
 		settings := workload.BrokerSettings(d.random)
 		maps.Copy(settings, shared)
+		settings["group.consumer.session.timeout.ms"] = "6000"
 		// segment.bytes is at least 1 MiB. A small index seals a segment after some kilobytes.
 		settings["log.index.interval.bytes"], settings["log.index.size.max.bytes"] = "300", fmt.Sprint(12*(6<<d.random.IntN(5)))
 		return settings

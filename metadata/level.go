@@ -63,6 +63,10 @@ const LevelOfFoundedSettings int16 = 3
 // that release 0.2 reads only at its start.
 const LevelOfRunningSettings int16 = 3
 
+// LevelOfConsumerGroups is the lowest level at which every broker can coordinate the groups of
+// KIP-848, and at which groups can have settings.
+const LevelOfConsumerGroups int16 = 3
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -86,8 +90,11 @@ var levelOfType = map[RecordType]int16{TypeDelegationToken: 2, TypeRemoveDelegat
 type levelled interface{ level() int16 }
 
 func (c *ConfigRecord) level() int16 {
-	if c.Resource.Type == ResourceCluster {
+	switch c.Resource.Type {
+	case ResourceCluster:
 		return LevelOfFoundedSettings
+	case ResourceGroup:
+		return LevelOfConsumerGroups
 	}
 	return 1
 }

@@ -132,7 +132,12 @@ func (b *Broker) describeResource(image *metadata.Image, q message.DescribeConfi
 		if q.ResourceName == "" {
 			return refuse(wire.ErrInvalidRequest, "Group name must not be empty")
 		}
-		return refuse(wire.ErrInvalidRequest, control.NoGroupSettings)
+		for _, k := range config.All(config.Group) {
+			if wanted(k.Name) {
+				out = append(out, describedConfig(k, b.Settings.GroupValues(image, q.ResourceName, k), false, synonyms, docs))
+			}
+		}
+		return out, nil
 	}
 	return refuse(wire.ErrInvalidRequest, "Unsupported resource type: "+strconv.Itoa(int(q.ResourceType)))
 }
@@ -263,7 +268,9 @@ func (b *Broker) alterAll(r *listen.Request, validateOnly bool, list []resourceA
 				a.refusal = &control.Refusal{Code: wire.ErrInvalidRequest, Message: "Each resource must appear at most once."}
 			} else if a.refusal = a.denial; a.refusal != nil {
 				continue
-			} else if records, a.refusal = a.plan(image); a.refusal == nil {
+			} else if records, a.refusal = a.plan(image); a.refusal != nil {
+				continue
+			} else if a.refusal = b.Settings.CheckGroupLimits(image, a.resource, records); a.refusal == nil {
 				all = append(all, records...)
 			}
 		}

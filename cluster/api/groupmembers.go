@@ -6,6 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -20,6 +21,16 @@ func (b *Broker) mayReadGroup(r *listen.Request, id string) bool {
 // strings of the member.
 const memberBytes = 3 << 10
 
+// holdMember reserves the memory for a member whose metadata and strings have a size. If it returns
+// nil, the caller answers COORDINATOR_LOAD_IN_PROGRESS, after which clients try again.
+func (b *Broker) holdMember(r *listen.Request, group string, size int) classic.Memory {
+	if held := r.Hold(b.GroupMemory, memberBytes+int64(size)); held != nil {
+		return held
+	}
+	b.Log.Warn("no memory for more members of groups", "principal", r.Caller().Principal, "peer", r.RemoteAddr(), "group", group)
+	return nil
+}
+
 // The members of a group wait for one another, sometimes for minutes. A hundred waiting members
 // must not use up all request memory. So the coordinator gets copies of their metadata and
 // assignments, and the body of the request is released.
@@ -33,28 +44,24 @@ var (
 		if m.GroupInstanceID != nil {
 			texts = append(texts, *m.GroupInstanceID)
 		}
-		from, size := coordinatorCaller(r), int64(memberBytes)
+		from, size := coordinatorCaller(r), 0
 		for i := range m.Protocols {
 			texts = append(texts, m.Protocols[i].Name)
-			size += int64(len(m.Protocols[i].Metadata))
+			size += len(m.Protocols[i].Metadata)
 		}
 		for _, s := range texts {
-			size += int64(len(s))
+			size += len(s)
 			if len(s) > math.MaxInt16 { // a record cannot hold a longer string, and Kafka does not accept one
 				r.Reply(&message.JoinGroupResponse{ErrorCode: wire.ErrInvalidRequest, GenerationID: -1, MemberID: m.MemberID})
 				return
 			}
 		}
-		size += int64(len(from.ClientID))
+		size += len(from.ClientID)
 		if b.GroupMemory != nil {
-			held := r.Hold(b.GroupMemory, size)
-			if held == nil {
-				// Clients try again after this error.
-				b.Log.Warn("no memory for more members of groups", "principal", r.Caller().Principal, "peer", r.RemoteAddr(), "group", m.GroupID)
+			if from.Memory = b.holdMember(r, m.GroupID, size); from.Memory == nil {
 				r.Reply(&message.JoinGroupResponse{ErrorCode: wire.ErrCoordinatorLoadInProgress, GenerationID: -1, MemberID: m.MemberID})
 				return
 			}
-			from.Memory = held
 		}
 		for i := range m.Protocols {
 			m.Protocols[i].Metadata = bytes.Clone(m.Protocols[i].Metadata)

@@ -21,6 +21,8 @@ type Groups interface {
 	Sync(c groups.Caller, m *message.SyncGroupRequest, reply func(*message.SyncGroupResponse))
 	Heartbeat(c groups.Caller, m *message.HeartbeatRequest, reply func(*message.HeartbeatResponse))
 	Leave(c groups.Caller, m *message.LeaveGroupRequest, reply func(*message.LeaveGroupResponse))
+	ConsumerHeartbeat(c groups.Caller, m *message.ConsumerGroupHeartbeatRequest, reply func(*message.ConsumerGroupHeartbeatResponse))
+	DescribeConsumers(c groups.Caller, m *message.ConsumerGroupDescribeRequest, reply func(*message.ConsumerGroupDescribeResponse))
 	CommitOffsets(c groups.Caller, m *message.OffsetCommitRequest, reply func(*message.OffsetCommitResponse))
 	CommitOffsetsInTransaction(c groups.Caller, p shard.Producer, m *message.OffsetCommitRequest, reply func(*message.OffsetCommitResponse))
 	EndTransaction(p wire.Partition, m batch.Marker, version int16, reply func(code wire.ErrorCode))

@@ -17,6 +17,8 @@ var handlers = []*handler{
 	needs(leaveGroupHandler, need{auth.Read, auth.Group}),
 	needs(syncGroupHandler, need{auth.Read, auth.Group}),
 	needs(longResponse(describeGroupsHandler), need{auth.Describe, auth.Group}),
+	needs(consumerGroupHeartbeatHandler, need{auth.Read, auth.Group}, need{auth.Describe, auth.Topic}),
+	needs(longResponse(consumerGroupDescribeHandler), need{auth.Describe, auth.Group}, need{auth.Describe, auth.Topic}),
 	needs(longResponse(listGroupsHandler), need{auth.Describe, auth.Cluster}, need{auth.Describe, auth.Group}),
 	openToAll(saslHandshakeHandler),
 	openToAll(apiVersionsHandler),

@@ -23,6 +23,7 @@ type Handler interface {
 // Conn is one client connection.
 type Conn struct {
 	listener    *Listener
+	number      uint64
 	net         net.Conn
 	plainSocket syscall.RawConn // the TCP socket, to read and write; nil: the connection encrypts
 	socket      syscall.RawConn // the TCP socket, also below TLS; nil: not a TCP connection
@@ -387,3 +388,9 @@ func (c *Conn) isClosedLocked() bool {
 		return false
 	}
 }
+
+// lastConnNumber is that of the last connection that any listener has accepted.
+var lastConnNumber atomic.Uint64
+
+// Number returns a number that is higher for a connection that was accepted later.
+func (c *Conn) Number() uint64 { return c.number }

@@ -90,7 +90,7 @@ func (s *Listener) accept() {
 // admit starts to serve a connection. It closes the connection instead if there are too many, or if
 // the listener is closed.
 func (s *Listener) admit(n net.Conn) {
-	c := &Conn{listener: s, net: n, done: make(chan struct{}), wake: make(chan struct{}, 1)}
+	c := &Conn{listener: s, number: lastConnNumber.Add(1), net: n, done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.session, c.endSession = c.ctx, c.cancel
 	if s.opts.Authenticate != nil {

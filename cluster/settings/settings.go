@@ -12,6 +12,7 @@ package settings
 import (
 	"maps"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -116,6 +117,30 @@ type Groups struct {
 	InitialRebalanceDelay, MinSessionTimeout, MaxSessionTimeout time.Duration
 	MaxSize, MaxMetadataBytes                                   int
 	OffsetsRetention, OffsetsRetentionCheck                     time.Duration
+	Consumers                                                   ConsumerGroups
+}
+
+// ConsumerGroups has the settings of the groups of KIP-848.
+type ConsumerGroups struct {
+	SessionTimeout, RegexRefresh          time.Duration
+	HeartbeatInterval, AssignmentInterval time.Duration // 0 unless they are set
+	MaxSize                               int
+	Assignors, MigrationPolicy            string
+}
+
+func consumerGroupsOf(s control.Settings, m *metadata.Image) ConsumerGroups {
+	duration := func(name string) time.Duration { return config.Milliseconds(s.Int(m, name)) }
+	ifSet := func(name string) time.Duration {
+		if s.BrokerValues(m, config.Lookup(config.Broker, name))[0].Source == control.SourceDefault {
+			return 0
+		}
+		return duration(name)
+	}
+	return ConsumerGroups{
+		SessionTimeout: duration("group.consumer.session.timeout.ms"), RegexRefresh: duration("group.consumer.regex.refresh.interval.ms"),
+		HeartbeatInterval: ifSet("group.consumer.heartbeat.interval.ms"), AssignmentInterval: ifSet("group.consumer.assignment.interval.ms"),
+		MaxSize: int(s.Int(m, "group.consumer.max.size")), Assignors: s.Text(m, "group.consumer.assignors"), MigrationPolicy: strings.ToLower(s.Text(m, "group.consumer.migration.policy")),
+	}
 }
 
 // Cleaner has the settings of the cleaner of compacted logs.
@@ -183,7 +208,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			InitialRebalanceDelay: duration("group.initial.rebalance.delay.ms"), MinSessionTimeout: duration("group.min.session.timeout.ms"),
 			MaxSessionTimeout: duration("group.max.session.timeout.ms"), MaxSize: number("group.max.size"), MaxMetadataBytes: number("offset.metadata.max.bytes"),
 			OffsetsRetention:      config.Milliseconds(60_000 * s.Int(m, "offsets.retention.minutes")),
-			OffsetsRetentionCheck: duration("offsets.retention.check.interval.ms"),
+			OffsetsRetentionCheck: duration("offsets.retention.check.interval.ms"), Consumers: consumerGroupsOf(s, m),
 		},
 		Cleaner: cleanerOf(s, m), Scrubber: Scrubber{Interval: duration("cluster.disk.scrub.ms")}, LogLevel: s.Text(m, "log.level"),
 	}

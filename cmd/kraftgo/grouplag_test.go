@@ -120,7 +120,7 @@ func TestAMemberThatHangsBeforeItsFirstCommit(t *testing.T) {
 	defer response.Body.Close()
 	metrics, err := io.ReadAll(response.Body)
 	got := regexp.MustCompile(`.*consumergroup="slow".*`).FindAllString(string(metrics), -1)
-	if want := []string{`kraftgo_group_uncommitted_records{consumergroup="slow",topic="t"} 3`}; err != nil || !slices.Equal(got, want) {
+	if want := []string{`kraftgo_group_members{consumergroup="slow",state="Stable",type="classic"} 1`, `kraftgo_group_uncommitted_records{consumergroup="slow",topic="t"} 3`}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got the series %q, %v; want %q", got, err, want)
 	}
 }

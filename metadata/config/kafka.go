@@ -122,7 +122,7 @@ var settingsWithoutEffect = []struct {
 		{Name: "remote.log.storage.manager.class.path", Type: String, NullDefault: true},
 		{Name: "remote.log.storage.manager.impl.prefix", Type: String, Default: "rsm.config."},
 	}},
-	{Ignored, "there are no share groups yet", []Key{
+	{Ignored, noShareGroups, []Key{
 		{Name: "errors.deadletterqueue.auto.create.topics.enable", Type: Boolean, Default: "false", Dynamic: ClusterWide},
 		{Name: "errors.deadletterqueue.topic.name.prefix", Type: String, Default: "dlq.", Dynamic: ClusterWide},
 		{Name: "group.share.assignment.interval.ms", Type: Int, Default: "1000", Min: 0, Max: maxInt, Dynamic: ClusterWide},
@@ -165,7 +165,7 @@ var settingsWithoutEffect = []struct {
 		{Name: "share.coordinator.write.timeout.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt},
 		{Name: "share.fetch.purgatory.purge.interval.requests", Type: Int, Default: "1000"},
 	}},
-	{Ignored, "there are no streams groups yet", []Key{
+	{Ignored, noStreamsGroups, []Key{
 		{Name: "group.streams.acceptable.recovery.lag", Type: Long, Default: "10000", Min: 0, Max: maxLong, Internal: true},
 		{Name: "group.streams.assignment.interval.ms", Type: Int, Default: "1000", Min: 0, Max: maxInt, Dynamic: ClusterWide},
 		{Name: "group.streams.assignor.offload.enable", Type: Boolean, Default: "true", Dynamic: ClusterWide, Internal: true},
@@ -189,22 +189,8 @@ var settingsWithoutEffect = []struct {
 		{Name: "group.streams.task.offset.interval.ms", Type: Int, Default: "60000", Min: 1, Max: maxInt, Internal: true},
 		{Name: "group.streams.topology.description.plugin.class", Type: Class, NullDefault: true},
 	}},
-	{Ignored, "groups use the classic protocol", []Key{
-		{Name: "group.consumer.assignment.interval.ms", Type: Int, Default: "1000", Min: 0, Max: maxInt, Dynamic: ClusterWide},
+	{Ignored, "an assignment is computed in the heartbeat that needs it", []Key{
 		{Name: "group.consumer.assignor.offload.enable", Type: Boolean, Default: "true", Dynamic: ClusterWide, Internal: true},
-		{Name: "group.consumer.assignors", Type: List, Default: "uniform,range"},
-		{Name: "group.consumer.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt},
-		{Name: "group.consumer.max.assignment.interval.ms", Type: Int, Default: "15000", Min: 0, Max: maxInt},
-		{Name: "group.consumer.max.heartbeat.interval.ms", Type: Int, Default: "15000", Min: 1, Max: maxInt},
-		{Name: "group.consumer.max.session.timeout.ms", Type: Int, Default: "60000", Min: 1, Max: maxInt},
-		{Name: "group.consumer.max.size", Type: Int, Default: "2147483647", Min: 1, Max: maxInt},
-		{Name: "group.consumer.migration.policy", Type: String, Default: "bidirectional"},
-		{Name: "group.consumer.min.assignment.interval.ms", Type: Int, Default: "0", Min: 0, Max: maxInt},
-		{Name: "group.consumer.min.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt},
-		{Name: "group.consumer.min.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt},
-		{Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", Min: 10000, Max: maxInt, Internal: true},
-		{Name: "group.consumer.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt},
-		{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic,consumer,streams", OneOf: []string{"consumer", "classic", "share", "streams"}},
 	}},
 	{Ignored, "a request that adds partitions waits in the coordinator until the last transaction is complete, so brokers do not repeat such a request after a pause", []Key{
 		{Name: "add.partitions.to.txn.retry.backoff.max.ms", Type: Int, Default: "100", Min: 0, Max: maxInt},
@@ -309,7 +295,7 @@ var settingsWithoutEffect = []struct {
 	}},
 }
 
-// allKeys returns the settings in mainSettings, securityKeys and settingsWithoutEffect.
+// allKeys returns the settings in mainSettings, securityKeys, settingsWithoutEffect and groupKeys.
 func allKeys() []Key {
 	all := append(append([]Key(nil), mainSettings...), securityKeys...)
 	for _, group := range settingsWithoutEffect {
@@ -318,7 +304,7 @@ func allKeys() []Key {
 			all = append(all, k)
 		}
 	}
-	return all
+	return append(all, groupKeys(all)...)
 }
 
 // ignoredNames are names in server.properties files that Kafka 4.4 ignores. They are settings of

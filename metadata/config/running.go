@@ -1,6 +1,9 @@
 package config
 
-import "strconv"
+import (
+	"strconv"
+	"strings"
+)
 
 // runningSettings are the broker settings that can be changed while brokers run, although Kafka and
 // release 0.2 read them only at the start.
@@ -11,6 +14,7 @@ import "strconv"
 //     settings must not reach;
 //   - broker.session.timeout.ms and broker.heartbeat.interval.ms are the terms of a lease, and a
 //     broker that is cut off would not learn that its lease has become shorter;
+//   - group.coordinator.rebalance.protocols has a successor that can change: the feature group.version;
 //   - log.flush.scheduler.interval.ms is only the default of log.flush.interval.ms, which can change.
 var runningSettings = []string{
 	"auto.create.topics.enable", "delete.topic.enable", "num.partitions", "default.replication.factor",
@@ -26,6 +30,10 @@ var runningSettings = []string{
 	"max.incremental.fetch.session.cache.slots",
 
 	"group.initial.rebalance.delay.ms", "group.min.session.timeout.ms", "group.max.session.timeout.ms", "group.max.size",
+	"group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
+	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",
+	"group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms", "group.consumer.max.size",
+	"group.consumer.assignors", "group.consumer.migration.policy", "group.consumer.regex.refresh.interval.ms",
 	"offset.metadata.max.bytes", "offsets.retention.minutes", "offsets.retention.check.interval.ms",
 	"offsets.topic.num.partitions", "offsets.topic.replication.factor", "offsets.topic.segment.bytes",
 
@@ -55,6 +63,10 @@ func (k *Key) CheckRunningValue(value string) error {
 		strict.NotZero = true
 	case "offsets.topic.segment.bytes", "transaction.state.log.segment.bytes": // or the topic cannot be created
 		strict.Min = Lookup(Topic, "segment.bytes").Min
+	case "group.consumer.assignors":
+		strict.OneOf = Assignors
+	case "group.consumer.migration.policy":
+		strict.OneOf, value = []string{"bidirectional", "upgrade", "downgrade", "disabled"}, strings.ToLower(value)
 	case "connections.max.idle.ms":
 		if ms, err := strconv.ParseInt(k.Canonical(value), 10, 64); err == nil && ms >= 0 && ms < minRunningIdleMs {
 			return &InvalidValueError{Name: k.Name, Value: value, Want: "Value must be -1, or at least " + strconv.Itoa(minRunningIdleMs)}

@@ -22,6 +22,7 @@ const (
 	SourceStatic        Source = 4 // given when the broker started
 	SourceDefault       Source = 5
 	SourceClientMetrics Source = 7 // set on a subscription of client metrics
+	SourceGroup         Source = 8
 )
 
 // Value is the value of a setting, and its source. Null means that the setting has no value.
@@ -163,6 +164,8 @@ func (s Settings) CurrentValueFunc(m *metadata.Image) CurrentValue {
 		switch {
 		case r.Type == metadata.ResourceTopic:
 			return s.TopicText(m, r.Name, name)
+		case r.Type == metadata.ResourceGroup:
+			return s.GroupValues(m, r.Name, config.Lookup(config.Group, name))[0].Value
 		case r.Type == metadata.ResourceBroker && r != ownResource(s.Broker):
 			return settingsOf(m, r).Text(m, name)
 		}

@@ -19,8 +19,20 @@ const TransactionVersion = "transaction.version"
 
 const highestTransactionVersion = 2
 
+// GroupVersion is Kafka's feature for the protocol of groups. With level 1, consumers can use that of
+// KIP-848.
+const GroupVersion = "group.version"
+
+// followingFeatures are the features that rise to their highest level when kraftgo.version reaches
+// the level that they need.
+var followingFeatures = []struct {
+	name           string
+	highest, needs int16
+}{{TransactionVersion, highestTransactionVersion, metadata.LevelOfTransactions}, {GroupVersion, 1, metadata.LevelOfConsumerGroups}}
+
 // supportedRanges has the features that this program supports, sorted by name.
 var supportedRanges = []metadata.FeatureRange{
+	{Name: GroupVersion, Min: 0, Max: 1},
 	{Name: metadata.VersionFeature, Min: 1, Max: metadata.MaxLevel},
 	{Name: metadataVersion, Min: 7, Max: 33},
 	{Name: TransactionVersion, Min: 0, Max: highestTransactionVersion},
@@ -65,14 +77,14 @@ type FeatureUpdate struct {
 }
 
 // UpdateFeatures plans the new levels of the features in a request. If one of the updates is
-// refused, none takes effect. Only the level of transaction.version can be lowered. If a feature is
+// refused, none takes effect. Only transaction.version and group.version can be lowered. If a feature is
 // updated twice in a request, the last update counts. The parameter self is the id of the broker
 // that is the controller.
 //
 // Clients can use transactions from a certain level of kraftgo.version on
 // ([metadata.LevelOfTransactions]). When kraftgo.version rises to this level or above, the plan
 // also sets transaction.version to its highest level, unless the request itself updates
-// transaction.version.
+// transaction.version. The same holds for group.version and [metadata.LevelOfConsumerGroups].
 func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpdate) ([]metadata.Record, *Refusal) {
 	last := map[string]int{}
 	for i, u := range updates {
@@ -94,9 +106,14 @@ func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpda
 		if u.Name == metadata.VersionFeature && u.Level >= metadata.LevelOfFoundedSettings {
 			records = append(records, moveProtection(m)...)
 		}
-		if _, isUpdated := last[TransactionVersion]; u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfTransactions && u.Level >= metadata.LevelOfTransactions && !isUpdated {
-			records = append(records, featureRecord(TransactionVersion, highestTransactionVersion))
+		for _, f := range followingFeatures {
+			if _, isUpdated := last[f.name]; u.Name == metadata.VersionFeature && m.Level() < f.needs && u.Level >= f.needs && !isUpdated {
+				records = append(records, featureRecord(f.name, f.highest))
+			}
 		}
+	}
+	if after := m.With(records...); after.Features()[GroupVersion] > 0 && after.Level() < metadata.LevelOfConsumerGroups {
+		return nil, refuse(wire.ErrInvalidUpdateVersion, "Invalid update version 1 for feature %s: %v", GroupVersion, &metadata.LevelTooLowError{Needs: metadata.LevelOfConsumerGroups, Finalized: m.Level()})
 	}
 	return records, nil
 }
@@ -137,7 +154,7 @@ func (u FeatureUpdate) refusalReason(m *metadata.Image, self wire.BrokerID) stri
 		return invalid("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
 	case u.Level > present && u.Type != Upgrade:
 		return invalid("Can't downgrade to a newer version.")
-	case u.Name == TransactionVersion:
+	case u.Name == TransactionVersion, u.Name == GroupVersion:
 		return ""
 	case u.Level < present && u.Type == UnsafeDowngrade:
 		return fmt.Sprintf("Unsupported %s downgrade from %d to %d. Unsafe metadata downgrade is not supported in this version.", u.Name, present, u.Level)

@@ -2,6 +2,7 @@ package control
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"sort"
 	"strconv"
@@ -174,9 +175,6 @@ func scopeOf(t metadata.ResourceType) config.Scope {
 	return config.Broker
 }
 
-// NoGroupSettings is the message with which the settings of groups are refused.
-const NoGroupSettings = "kraftgo has no settings of groups yet: they come with the group protocol of KIP-848"
-
 func checkResource(m *metadata.Image, r metadata.Resource) *Refusal {
 	switch r.Type {
 	case metadata.ResourceTopic:
@@ -208,7 +206,12 @@ func checkResource(m *metadata.Image, r metadata.Resource) *Refusal {
 		if r.Name == "" {
 			return refuse(wire.ErrInvalidRequest, "Default group resources are not allowed.")
 		}
-		return refuse(wire.ErrInvalidRequest, "%s", NoGroupSettings)
+		if m.Level() < metadata.LevelOfConsumerGroups {
+			return refuse(wire.ErrInvalidRequest, "Groups cannot have settings yet: %v", &metadata.LevelTooLowError{Needs: metadata.LevelOfConsumerGroups, Finalized: m.Level()})
+		}
+		if len(r.Name) > math.MaxInt16 {
+			return refuse(wire.ErrInvalidRequest, "The id of a group has at most %d bytes.", math.MaxInt16)
+		}
 	default:
 		return refuse(wire.ErrInvalidRequest, "Unsupported config resource type %d.", r.Type)
 	}
@@ -253,6 +256,12 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 	}
 	if r.Type == metadata.ResourceClientMetrics {
 		return checkClientMetrics(k, value)
+	}
+	if r.Type == metadata.ResourceGroup {
+		if err := k.Check(value); err != nil {
+			return refuse(wire.ErrInvalidConfig, "%v", err)
+		}
+		return nil
 	}
 	if k.Dynamic == config.ReadOnly {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s)", name)

@@ -287,6 +287,8 @@ var accessCases = append([]accessCase{
 	{message.KeyDescribeGroups, "", onGroup(opDescribe), func(x *accessEnv) {
 		x.do(&message.DescribeGroupsRequest{Groups: []string{x.testedGroup, x.otherGroup}, IncludeAuthorizedOperations: true})
 	}},
+	{message.KeyConsumerGroupHeartbeat, "", bothGrants(onGroup(opRead), onTopic(opDescribe)), accessConsumerHeartbeat},
+	{message.KeyConsumerGroupDescribe, "", bothGrants(onGroup(opDescribe), onTopic(opDescribe)), accessConsumerDescribe},
 	{message.KeyListGroups, "", onGroup(opDescribe), func(x *accessEnv) { x.do(&message.ListGroupsRequest{}) }},
 	{message.KeyListGroups, "on-cluster", onCluster(opDescribe), func(x *accessEnv) { x.do(&message.ListGroupsRequest{}) }},
 	{message.KeySASLHandshake, "", nil, func(x *accessEnv) { x.do(&message.SASLHandshakeRequest{Mechanism: "PLAIN"}) }},
@@ -377,7 +379,6 @@ var accessCases = append([]accessCase{
 // accessDifferences has the cases in which kraftgo responds otherwise than Kafka under ACLs, and
 // why it does. The pattern [ap]* matches the states "allowed" and "prefixed".
 var accessDifferences = []difference{
-	{"kraftgo has no settings of groups yet, and responds with INVALID_REQUEST", []string{"DescribeConfigs-group/[ap]*", "IncrementalAlterConfigs-group/[ap]*"}},
 	{"the response to AddPartitionsToTxn has the topics in the order of the request; in Kafka's response, topics with the same error are together", []string{"AddPartitionsToTxn/[ap]*"}},
 	{
 		"the response to FindCoordinator waits until the topic __transaction_state exists; Kafka responds with COORDINATOR_NOT_AVAILABLE, and creates it afterwards",

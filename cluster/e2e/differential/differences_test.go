@@ -19,7 +19,7 @@ var differences = []difference{
 			"metadata/partitions-empty-name/*", "offsets/isolation-3/highest", "produce/codec-5/*", "produce/codec-7/*",
 			"acls/create-operation-0/*", "acls/create-operation-any/*", "acls/create-pattern-0/*", "acls/create-pattern-any/*", "acls/create-pattern-match/*",
 			"acls/create-permission-0/*", "acls/create-permission-any/*", "acls/create-type-0/*", "acls/create-type-any/*", "acls/filter-operation-0/*",
-			"acls/filter-pattern-0/*", "acls/filter-permission-0/*", "acls/filter-type-0/*", "scram/alter-no-password/*",
+			"acls/filter-pattern-0/*", "acls/filter-permission-0/*", "acls/filter-type-0/*", "scram/alter-no-password/*", "consumers/fetch-unknown-member/*",
 			"produce/codec-says-gzip-is-plain/*", "produce/codec-says-zstd-is-plain/highest", "produce/null-records/*",
 		},
 	},
@@ -28,10 +28,12 @@ var differences = []difference{
 		[]string{"configs/describe-broker-some/*"},
 	},
 	{
-		"kraftgo has no settings of groups yet, and responds with INVALID_REQUEST",
-		[]string{
-			"configs/alter-group/*", "configs/describe-group/*",
-		},
+		"a static member may join again with its own member id, as it does after it was fenced or a response was lost; Kafka refuses it until its session has ended",
+		[]string{"consumers/static-join-again/*"},
+	},
+	{
+		"a group that becomes classic again always rebalances; Kafka does not if a static member has only replaced its predecessor",
+		[]string{"consumers/downgrade-by-static/*"},
 	},
 	{
 		"kraftgo's settings and synonyms differ from Kafka's: kraftgo has the setting durability, which Kafka does not have, and Kafka sets min.insync.replicas for the cluster by itself (KIP-966), which kraftgo does not do",

@@ -30,7 +30,7 @@ var (
 )
 
 var caseGroups = []caseGroup{
-	produceCases, sequenceCases, fetchCases, offsetsCases, topicCases, configCases, metadataCases, groupCases, commitCases, clusterCases, electionCases, cordonCases, featureCases, quotaCases, scramCases, aclCases, voterCases, versionCases, saslCases,
+	produceCases, sequenceCases, fetchCases, offsetsCases, topicCases, configCases, metadataCases, groupCases, consumerCases, commitCases, clusterCases, electionCases, cordonCases, featureCases, quotaCases, scramCases, aclCases, voterCases, versionCases, saslCases,
 }
 
 // A kraftgo node responds like Apache Kafka, except for the differences in differences_test.go.

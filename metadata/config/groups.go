@@ -1,0 +1,85 @@
+package config
+
+import (
+	"slices"
+	"strings"
+)
+
+// consumerGroupSettings are the broker settings for consumer groups (KIP-848).
+var consumerGroupSettings = []Key{
+	{Name: "group.consumer.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt, Doc: "After how long without a heartbeat a member of a consumer group is removed, in milliseconds."},
+	{Name: "group.consumer.min.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt, Doc: "The lowest consumer.session.timeout.ms that can be set on a group."},
+	{Name: "group.consumer.max.session.timeout.ms", Type: Int, Default: "60000", Min: 1, Max: maxInt, Doc: "The highest consumer.session.timeout.ms that can be set on a group."},
+	{Name: "group.consumer.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt, Doc: "The time between two heartbeats of a member, in milliseconds. Unless it is set, the broker chooses a shorter one."},
+	{Name: "group.consumer.min.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt, Doc: "The lowest consumer.heartbeat.interval.ms that can be set on a group."},
+	{Name: "group.consumer.max.heartbeat.interval.ms", Type: Int, Default: "15000", Min: 1, Max: maxInt, Doc: "The highest consumer.heartbeat.interval.ms that can be set on a group."},
+	{Name: "group.consumer.assignment.interval.ms", Type: Int, Default: "1000", Min: 0, Max: maxInt, Dynamic: ClusterWide, Doc: "The least time between two assignments of a group, in milliseconds. Unless it is set, there is no delay."},
+	{Name: "group.consumer.min.assignment.interval.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Doc: "The lowest consumer.assignment.interval.ms that can be set on a group."},
+	{Name: "group.consumer.max.assignment.interval.ms", Type: Int, Default: "15000", Min: 0, Max: maxInt, Doc: "The highest consumer.assignment.interval.ms that can be set on a group."},
+	{Name: "group.consumer.max.size", Type: Int, Default: "2147483647", Min: 1, Max: maxInt, Doc: "The maximum number of members of a consumer group."},
+	{Name: "group.consumer.assignors", Type: List, Default: "uniform,range", Doc: "The assignors that members can ask for, of uniform and range. The first is the default."},
+	{Name: "group.consumer.migration.policy", Type: String, Default: "bidirectional", Doc: "In which direction a group with members can change its protocol: bidirectional, upgrade, downgrade or disabled."},
+	{Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", Min: 10000, Max: maxInt, Internal: true, Doc: "How often regular expressions are matched again although no topic or ACL has changed, in milliseconds."},
+	{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic,consumer,streams", OneOf: []string{"consumer", "classic", "share", "streams"}, Doc: "Without consumer, this broker refuses group.protocol=consumer. The other elements have no effect."},
+}
+
+// Assignors are the names of the assignors that brokers have.
+var Assignors = []string{"uniform", "range"}
+
+// KnownAssignors returns those elements of a value of group.consumer.assignors that name one of
+// [Assignors], also as Kafka's Java class. If there are none, it returns all.
+func KnownAssignors(value string) (known []string) {
+	for _, name := range SplitList(value) {
+		name = strings.TrimSuffix(strings.TrimPrefix(strings.ToLower(name), "org.apache.kafka.coordinator.group.assignor."), "assignor")
+		if slices.Contains(Assignors, name) && !slices.Contains(known, name) {
+			known = append(known, name)
+		}
+	}
+	if known == nil {
+		return Assignors
+	}
+	return known
+}
+
+const (
+	noShareGroups   = "there are no share groups yet"
+	noStreamsGroups = "there are no streams groups yet"
+)
+
+// groupKeys returns the settings of groups, and consumerGroupSettings. The parameter others has the
+// other broker settings. Most settings of groups are a broker setting without "group." before it.
+func groupKeys(others []Key) []Key {
+	out := slices.Clone(consumerGroupSettings)
+	for i := range out {
+		out[i].Scope = Broker
+	}
+	brokers := slices.Concat(out, others)
+	inherit := func(name, ofBroker string) Key {
+		k := brokers[slices.IndexFunc(brokers, func(k Key) bool { return k.Name == ofBroker })]
+		k.Name, k.Scope, k.Dynamic, k.Synonyms = name, Group, ReadOnly, []Synonym{{ofBroker, 1}}
+		if k.Support != InForce {
+			k.Support = NotBuilt
+		}
+		return k
+	}
+	for name := range strings.FieldsSeq(`consumer.session.timeout.ms consumer.heartbeat.interval.ms consumer.assignment.interval.ms
+		share.session.timeout.ms share.heartbeat.interval.ms share.assignment.interval.ms share.delivery.count.limit
+		share.partition.max.record.locks share.record.lock.duration.ms streams.session.timeout.ms streams.heartbeat.interval.ms
+		streams.assignment.interval.ms streams.initial.rebalance.delay.ms streams.num.standby.replicas streams.rack.aware.assignment.tags`) {
+		out = append(out, inherit(name, "group."+name))
+	}
+	assignor := inherit("streams.assignor.name", "group.streams.assignors")
+	assignor.Type = String
+	out = append(out, assignor)
+	for _, k := range []Key{
+		{Name: "share.auto.offset.reset", Type: String, Default: "latest"},
+		{Name: "share.isolation.level", Type: String, Default: "read_uncommitted"},
+		{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true"},
+		{Name: "errors.deadletterqueue.topic.name", Type: String},
+		{Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false"},
+	} {
+		k.Scope, k.Support, k.Reason, k.Doc = Group, NotBuilt, noShareGroups, "A setting of Kafka."
+		out = append(out, k)
+	}
+	return out
+}

@@ -1,0 +1,49 @@
+package control
+
+import (
+	"strings"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// GroupValues is [Settings.TopicValues] for a setting of a group. The group need not exist.
+func (s Settings) GroupValues(m *metadata.Image, group string, k *config.Key) []Value {
+	var out []Value
+	if v, ok := m.Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})[k.Name]; ok {
+		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceGroup})
+	}
+	if len(k.Synonyms) == 0 {
+		return append(out, Value{Name: k.Name, Value: k.Default, Source: SourceDefault})
+	}
+	return append(out, s.BrokerValues(m, config.Lookup(config.Broker, k.Synonyms[0].Name))...)
+}
+
+// CheckGroupLimits refuses the planned change of a group's settings if a new value is outside of the
+// limits that this broker has for it, or if sessions would end between two heartbeats. It accepts the
+// records of all other resources.
+func (s Settings) CheckGroupLimits(m *metadata.Image, r metadata.Resource, records []metadata.Record) *Refusal {
+	if r.Type != metadata.ResourceGroup || len(records) == 0 {
+		return nil
+	}
+	after := m.With(records...)
+	number := func(name string) int64 {
+		return mustInt(s.GroupValues(after, r.Name, config.Lookup(config.Group, name))[0].Value)
+	}
+	for _, record := range records {
+		c := record.(*metadata.ConfigRecord)
+		if rest, ok := strings.CutPrefix(c.Name, "consumer."); ok && c.Value != nil {
+			low, high := s.Int(m, "group.consumer.min."+rest), s.Int(m, "group.consumer.max."+rest)
+			if n := number(c.Name); n < low || n > high {
+				return refuse(wire.ErrInvalidConfig, "%s must be in the range %d to %d inclusive.", c.Name, low, high)
+			}
+		}
+	}
+	const session, heartbeat = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
+	isChosenByBroker := s.GroupValues(after, r.Name, config.Lookup(config.Group, heartbeat))[0].Source == SourceDefault
+	if !isChosenByBroker && number(session) <= number(heartbeat) {
+		return refuse(wire.ErrInvalidConfig, "%s must be greater than %s", session, heartbeat)
+	}
+	return nil
+}
