@@ -149,6 +149,46 @@ type GroupMember struct {
 	Client     string             `json:"client"`
 	Host       string             `json:"host"`
 	Assignment map[string][]int32 `json:"assignment"`
+	// The rest is set only in a group of the type [ConsumerGroup].
+	Target   map[string][]int32 `json:"target,omitempty"`   // what it has when the rebalance is over
+	Protocol GroupType          `json:"protocol,omitempty"` // classic while the group is being migrated
+	Progress MemberProgress     `json:"progress,omitempty"`
+}
+
+// MemberProgress says how far a member is on the way to its target.
+type MemberProgress string
+
+// The values of MemberProgress.
+const (
+	MemberDone    MemberProgress = "done"
+	MemberHoldsUp MemberProgress = "holds-up" // it has not asked since the target changed, or has not given up partitions
+	MemberWaits   MemberProgress = "waits"    // for partitions of others
+	MemberAway    MemberProgress = "away"     // a static member has stopped, and keeps its partitions until its session ends
+)
+
+func newConsumerMember(m kadm.ConsumerGroupMember, targetEpoch int32) GroupMember {
+	out := newGroupMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, m.Assignment)
+	out.Target, out.Protocol, out.Progress = sortedPartitions(m.TargetAssignment), ConsumerGroup, MemberDone
+	if m.MemberType == 0 {
+		out.Protocol = ClassicGroup
+	}
+	switch {
+	case m.MemberEpoch < 0:
+		out.Progress = MemberAway
+	case m.MemberEpoch < targetEpoch:
+		out.Progress = MemberHoldsUp
+	case !maps.EqualFunc(out.Assignment, out.Target, slices.Equal):
+		out.Progress = MemberWaits
+	}
+	return out
+}
+
+func sortedPartitions(set kadm.TopicsSet) map[string][]int32 {
+	out := map[string][]int32{}
+	for topic, partitions := range set {
+		out[topic] = slices.Sorted(maps.Keys(partitions))
+	}
+	return out
 }
 
 // GroupPartition is a partition for which the group has committed an offset, or that is assigned to
@@ -263,7 +303,7 @@ func (c *Client) describeWithoutOffsets(ctx context.Context, group Group) (Group
 		}
 		out.State, out.Assignor, out.Coordinator = g.State, g.AssignorName, g.Coordinator.NodeID
 		for _, m := range g.Members {
-			out.Members = append(out.Members, newGroupMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, m.Assignment))
+			out.Members = append(out.Members, newConsumerMember(m, g.AssignmentEpoch))
 		}
 	case ShareGroup:
 		answers, err := c.admin.DescribeShareGroups(ctx, group.Group)
@@ -315,12 +355,9 @@ func (c *Client) groupMembers(ctx context.Context, names []string) map[string][]
 }
 
 func newGroupMember(id string, instance *string, client, host string, assignment kadm.TopicsSet) GroupMember {
-	out := GroupMember{Member: id, Client: client, Host: host, Assignment: map[string][]int32{}}
+	out := GroupMember{Member: id, Client: client, Host: host, Assignment: sortedPartitions(assignment)}
 	if instance != nil {
 		out.Instance = *instance
-	}
-	for topic, partitions := range assignment {
-		out.Assignment[topic] = slices.Sorted(maps.Keys(partitions))
 	}
 	return out
 }

@@ -27,8 +27,8 @@ func configValueCommands() []*cli.Command {
 			Action:      configGet,
 		},
 		{
-			Name: "set", Usage: "change settings of topics and running brokers, and those of groups in Apache Kafka", UsageText: "kraftgo config set RESOURCE SETTING=VALUE... [flags]",
-			Description: example("  kraftgo config set topic orders retention.ms=3600000\n  kraftgo config set brokers log.retention.ms=86400000") + resourceHelp,
+			Name: "set", Usage: "change settings of topics, groups and running brokers", UsageText: "kraftgo config set RESOURCE SETTING=VALUE... [flags]",
+			Description: example("  kraftgo config set topic orders retention.ms=3600000\n  kraftgo config set brokers log.retention.ms=86400000\n  kraftgo config set group billing consumer.session.timeout.ms=60000") + resourceHelp,
 			Flags:       connectionFlags(), Action: configSet,
 		},
 		{

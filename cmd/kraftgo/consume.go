@@ -64,6 +64,7 @@ func consumeCommand() *cli.Command {
 			&cli.StringFlag{Name: "from", Usage: "begin at `PLACE`: start, end, offset:N or a time", DefaultText: "see above"},
 			&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
 			&cli.StringFlag{Name: "group", Usage: "consume as a member of `GROUP`, and commit to it"},
+			&cli.StringFlag{Name: "group-protocol", Value: "classic", Usage: "the `PROTOCOL` of this member: classic, or consumer (KIP-848)"},
 			&cli.IntFlag{Name: "count", Usage: "end after `N` records", DefaultText: "no limit"},
 			&cli.IntFlag{Name: "last", Usage: "only the last `N` records, then end", DefaultText: "all"},
 			&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "go on for ever"},
@@ -86,6 +87,7 @@ type consumeRun struct {
 	topics        []string // names; regular expressions if regex is true
 	partitions    []int32
 	group         string
+	groupProtocol operate.GroupType
 	regex         bool
 	readCommitted bool // isolation level read_committed: leave out records of open and aborted transactions
 	from          operate.Position
@@ -147,6 +149,9 @@ func (r *consumeRun) do(c *cli.Context) error {
 		return err
 	}
 	defer s.close()
+	if err := r.checkGroupProtocol(s); err != nil {
+		return err
+	}
 	err = r.prepare(s)
 	if len(r.leaderless) > 0 {
 		fmt.Fprintf(c.App.ErrWriter, "kraftgo: records are missing, since these partitions have no leader: %s. They can be read again when a broker with a replica is back\n", operate.FormatNames(r.leaderless))
@@ -223,8 +228,8 @@ func newConsumeRun(c *cli.Context, topics []string, now time.Time) (*consumeRun,
 	if len(run.partitions) > 0 && (run.group != "" || run.regex) {
 		return nil, errors.New("--partition does not go with --group or --regex")
 	}
-	if c.IsSet("group") && run.group == "" {
-		return nil, errors.New("--group is empty")
+	if err := run.readGroupFlags(c); err != nil {
+		return nil, err
 	}
 	if run.regex {
 		for i, expression := range run.topics {
@@ -358,16 +363,7 @@ func (r *consumeRun) options(c *cli.Context) []kgo.Opt {
 		out = append(out, kgo.ConsumePartitions(chosen))
 	}
 	if r.group != "" {
-		// Records are marked once they are printed, and only marked records are committed. A
-		// rebalance waits until fetched records are printed and marked.
-		commit := func(ctx context.Context, client *kgo.Client, _ map[string][]int32) {
-			if err := client.CommitMarkedOffsets(ctx); err != nil {
-				fmt.Fprintln(c.App.ErrWriter, "kraftgo: commit before a rebalance:", err)
-			}
-		}
-		out = append(out, kgo.ConsumerGroup(r.group), kgo.AutoCommitMarks(), kgo.AutoCommitInterval(time.Second),
-			kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsRevoked(commit),
-			kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { r.assigned.Store(true) }))
+		out = append(out, r.groupOptions(c)...)
 	}
 	return out
 }

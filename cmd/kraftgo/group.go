@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -67,6 +65,7 @@ func groupCommand() *cli.Command {
 				Flags:       connectionFlags(),
 				Action:      groupDelete,
 			},
+			groupKickCommand(),
 		},
 	}
 }
@@ -240,14 +239,7 @@ func printGroups(t *table, groups []operate.GroupDescription, withLag bool) {
 			t.addRow("behind", behind)
 		}
 		t.startTable()
-		t.addRow("MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT")
-		for _, m := range g.Members {
-			var parts []string
-			for _, topic := range slices.Sorted(maps.Keys(m.Assignment)) {
-				parts = append(parts, topic+":"+operate.FormatIDs(m.Assignment[topic]))
-			}
-			t.addRow(m.Member, m.Instance, m.Client, m.Host, strings.Join(parts, ";"))
-		}
+		printMembers(t, g)
 		t.startTable()
 		heads := []any{"TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "OWNER"}
 		if withLag {

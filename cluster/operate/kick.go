@@ -1,0 +1,67 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// FindMembers returns the members of a group that have the given member ids or instance ids, or all
+// members if there are no names. It is an error if the group has no such member.
+func (c *Client) FindMembers(ctx context.Context, group string, names ...string) ([]GroupMember, error) {
+	groups, err := c.listGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(groups, func(g Group) bool { return g.Group == group })
+	if i < 0 {
+		return nil, c.refuseUnlistedGroup(ctx, group)
+	}
+	d, err := c.describeWithoutOffsets(ctx, groups[i])
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(d.Members, func(m GroupMember) bool { return m.hasName(name) }) {
+			return nil, refuse("group %s has no member %s; 'kraftgo group describe' shows its members", group, name)
+		}
+	}
+	return slices.DeleteFunc(d.Members, func(m GroupMember) bool { return len(names) > 0 && !slices.ContainsFunc(names, m.hasName) }), nil
+}
+
+func (m GroupMember) hasName(name string) bool {
+	return name != "" && (m.Member == name || m.Instance == name)
+}
+
+// Kick removes members from a group, so that others get their partitions at once. A member that is
+// alive joins again. One that has left meanwhile is no error.
+func (c *Client) Kick(ctx context.Context, group string, members []GroupMember) error {
+	if len(members) == 0 {
+		return nil
+	}
+	request := kmsg.NewPtrLeaveGroupRequest()
+	request.Group = group
+	for _, m := range members {
+		entry := kmsg.NewLeaveGroupRequestMember()
+		entry.MemberID, entry.Reason = m.Member, new("removed by an operator")
+		if m.Instance != "" {
+			entry.InstanceID = &m.Instance
+		}
+		request.Members = append(request.Members, entry)
+	}
+	doing := "remove members from group " + group
+	response, err := request.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return WrapError(doing, err)
+	}
+	errs := []error{wrapCode(doing, response.ErrorCode, nil)}
+	for _, m := range response.Members {
+		if m.ErrorCode != kerr.UnknownMemberID.Code {
+			errs = append(errs, wrapCode("remove member "+m.MemberID, m.ErrorCode, nil))
+		}
+	}
+	return errors.Join(errs...)
+}

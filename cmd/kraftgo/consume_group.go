@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+// readGroupFlags checks --group, and reads --group-protocol.
+func (r *consumeRun) readGroupFlags(c *cli.Context) error {
+	r.groupProtocol = operate.GroupType(c.String("group-protocol"))
+	switch {
+	case c.IsSet("group") && r.group == "":
+		return errors.New("--group is empty")
+	case !c.IsSet("group-protocol"):
+	case r.group == "":
+		return errors.New("--group-protocol needs --group")
+	case r.groupProtocol != operate.ClassicGroup && r.groupProtocol != operate.ConsumerGroup:
+		return fmt.Errorf("--group-protocol %q: want classic or consumer", r.groupProtocol)
+	}
+	return nil
+}
+
+// checkGroupProtocol refuses a protocol that the cluster does not have. The client would silently
+// use the classic one.
+func (r *consumeRun) checkGroupProtocol(s *session) error {
+	if r.groupProtocol != operate.ConsumerGroup {
+		return nil
+	}
+	features, err := s.cluster.Features(s.ctx)
+	if f := features.Feature("group.version"); err == nil && (f == nil || f.Finalized < 1) {
+		return refuse("the cluster does not have --group-protocol consumer: its feature group.version is off. 'kraftgo cluster upgrade status' shows whether an upgrade waits to be finalized")
+	}
+	return err
+}
+
+// groupOptions returns the options of a client that is a member of the group. Records are marked
+// once they are printed, and only marked records are committed. A rebalance waits until fetched
+// records are printed and marked.
+func (r *consumeRun) groupOptions(c *cli.Context) []kgo.Opt {
+	commit := func(ctx context.Context, client *kgo.Client, _ map[string][]int32) {
+		if err := client.CommitMarkedOffsets(ctx); err != nil {
+			fmt.Fprintln(c.App.ErrWriter, "kraftgo: commit before a rebalance:", err)
+		}
+	}
+	out := []kgo.Opt{
+		kgo.ConsumerGroup(r.group), kgo.AutoCommitMarks(), kgo.AutoCommitInterval(time.Second), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsRevoked(commit),
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { r.assigned.Store(true) }),
+	}
+	if r.groupProtocol == operate.ConsumerGroup {
+		out = append(out, kgo.ServerSideBalancer())
+	}
+	return out
+}

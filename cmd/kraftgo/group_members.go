@@ -1,0 +1,79 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+func groupKickCommand() *cli.Command {
+	return &cli.Command{
+		Name: "kick", Usage: "remove members from a group, so that others get their partitions", UsageText: "kraftgo group kick GROUP MEMBER... [flags]",
+		Description: example("  kraftgo group kick billing billing-pod-2\n  kraftgo group kick billing --all --dry-run") +
+			"\n\nMEMBER is a member id or an instance id, as 'kraftgo group describe' shows them. A member that is alive joins again; " +
+			"until it notices that it was removed, it may process the same records as the next owner of its partitions.",
+		Flags:  connectionFlags(&cli.BoolFlag{Name: "all", Usage: "remove all members"}, &cli.BoolFlag{Name: "dry-run", Usage: "only show who would be removed"}),
+		Action: groupKick,
+	}
+}
+
+func groupKick(c *cli.Context) error {
+	names, err := readNames(c, "group", 1, 0)
+	if err != nil {
+		return err
+	}
+	group, names := names[0], c.Args().Tail()
+	if c.Bool("all") == (len(names) > 0) {
+		return errors.New("want either members or --all after the group; 'kraftgo group describe' shows the members")
+	}
+	noteDefaultProfile(c)
+	return withSession(c, func(s *session) error {
+		members, err := s.cluster.FindMembers(s.ctx, group, names...)
+		verb := "would remove"
+		if err == nil && !c.Bool("dry-run") {
+			verb, err = "removed", s.cluster.Kick(s.ctx, group, members)
+		}
+		if err != nil {
+			return err
+		}
+		if len(members) == 0 {
+			fmt.Fprintf(c.App.Writer, "group %s has no members\n", escape.Name(group))
+		}
+		for _, m := range members {
+			fmt.Fprintf(c.App.Writer, "%s member %s\n", verb, escape.Name(m.Member))
+		}
+		return nil
+	})
+}
+
+// printMembers prints the members of a group. For a consumer group (KIP-848) it adds what each is to
+// get, and who holds up a rebalance.
+func printMembers(t *table, g operate.GroupDescription) {
+	heads := []any{"MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT"}
+	if g.Type == operate.ConsumerGroup {
+		heads = append(heads, "TARGET", "PROTOCOL", "PROGRESS")
+	}
+	t.addRow(heads...)
+	for _, m := range g.Members {
+		row := []any{m.Member, m.Instance, m.Client, m.Host, formatAssignment(m.Assignment)}
+		if g.Type == operate.ConsumerGroup {
+			row = append(row, formatAssignment(m.Target), m.Protocol, m.Progress)
+		}
+		t.addRow(row...)
+	}
+}
+
+func formatAssignment(assignment map[string][]int32) string {
+	var parts []string
+	for _, topic := range slices.Sorted(maps.Keys(assignment)) {
+		parts = append(parts, topic+":"+operate.FormatIDs(assignment[topic]))
+	}
+	return strings.Join(parts, ";")
+}
