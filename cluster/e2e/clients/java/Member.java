@@ -1,0 +1,29 @@
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.common.serialization.StringDeserializer;
+
+// A member of a group that prints the value of each record, until its standard input ends.
+// Arguments: BOOTSTRAP GROUP TOPIC PROTOCOL.
+public class Member {
+    static volatile boolean ended;
+
+    public static void main(String[] args) throws Exception {
+        Map<String, Object> settings = Map.of("bootstrap.servers", args[0], "group.id", args[1], "group.protocol", args[3], "auto.offset.reset", "earliest");
+        new Thread(() -> {
+            try {
+                System.in.readAllBytes();
+            } catch (java.io.IOException e) {
+                e.printStackTrace();
+            }
+            ended = true;
+        }).start();
+        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+            consumer.subscribe(List.of(args[2]));
+            while (!ended) {
+                consumer.poll(Duration.ofMillis(100)).forEach(r -> System.out.println(r.value()));
+            }
+        }
+    }
+}
