@@ -17,8 +17,9 @@ import (
 // that come meanwhile for the next one.
 type consumerGroup struct {
 	*consumer.Group
-	replaced  []shard.Record // delete the classic group that this one replaces; the next batch has them
-	isWriting bool
+	replaced    []shard.Record // delete the classic group that this one replaces; the next batch has them
+	isWriting   bool
+	hasRemovals bool // wake has removed members whose tombstones wait for the next batch
 	// afterThis and afterNext wait for the batch that is being written, and for the next one.
 	afterThis, afterNext []func(wire.ErrorCode)
 	changedAt            time.Duration // when the last batch was begun
@@ -59,7 +60,12 @@ func (g *consumerGroup) barrier() []shard.Record {
 }
 
 func (g *consumerGroup) wake(s *groupShard) {
+	if g.hasRemovals { // the next batch must not grow without a limit
+		g.Postpone(s.now().Now)
+		return
+	}
 	for _, r := range g.Wake(s.step(g.ID())) {
+		g.hasRemovals = true
 		s.c.opts.Log.Info("a member was removed from its group", "group", g.ID(), "member", r.Member, "reason", r.Reason)
 	}
 	s.afterChanges(g, func(wire.ErrorCode) {})
@@ -113,17 +119,18 @@ func (s *groupShard) afterChanges(g *consumerGroup, f func(wire.ErrorCode)) {
 // writeChanges writes the next batch of a group. If only classic members are left, the batch makes
 // it a classic group.
 func (s *groupShard) writeChanges(g *consumerGroup) {
-	id, config := g.ID(), s.c.config()
+	id := g.ID()
 	g.isWriting, g.changedAt, g.afterThis, g.afterNext = true, s.now().Now, g.afterNext, nil
+	g.hasRemovals = false
 	var records []shard.Record
-	var successor *record.GroupMetadataValue
-	if g.IsAllClassic() && config.Consumers.MayDowngrade && g.Size() <= config.MaxSize {
-		successor = g.Downgrade(s.step(id))
-		records = append(encode(g.Tombstones()), shard.Record{Key: groupKey(id), Value: record.Append(nil, successor, groupMetadataVersion)})
+	successor, successorRecord := s.successorOf(g)
+	if successor != nil {
+		records, s.downgrading[id] = append(encode(g.Tombstones()), successorRecord), true
 	} else {
 		records, g.replaced = append(g.replaced, encode(g.TakeRecords())...), nil
 	}
-	s.WriteFor(id, records, func(code wire.ErrorCode) {
+	s.WriteWhole(id, records, func(code wire.ErrorCode) {
+		delete(s.downgrading, id)
 		waiting := g.afterThis
 		g.isWriting, g.afterThis = false, nil
 		if code != wire.ErrNone {
@@ -139,10 +146,21 @@ func (s *groupShard) writeChanges(g *consumerGroup) {
 	if successor != nil {
 		s.c.opts.Log.Info("a group uses the classic protocol again", "group", id, "members", g.Size())
 		g.stop(s, wire.ErrCoordinatorNotAvailable)
-		next := classicGroup{classic.Load(id, s.groupConfig(), successor, s.now().Now)}
-		s.add(next)
-		s.runEffects(next, next.Rebalance(s.now()))
+		s.loadClassic(id, successor)
 	}
+}
+
+// successorOf returns the classic group that replaces a consumer group now, or nil.
+func (s *groupShard) successorOf(g *consumerGroup) (*record.GroupMetadataValue, shard.Record) {
+	if config := s.c.config(); !g.IsAllClassic() || !config.Consumers.MayDowngrade || g.Size() > config.MaxSize {
+		return nil, shard.Record{}
+	}
+	v := g.Downgrade(s.step(g.ID()))
+	r := shard.Record{Key: groupKey(g.ID()), Value: record.Append(nil, v, groupMetadataVersion)}
+	if shard.SizeOf(r) > s.MaxBatch() { // it could not write its next generation
+		return nil, shard.Record{}
+	}
+	return v, r
 }
 
 // refusalOfWrite is [classic.RefusalOf] for a write of the shard, which may also have ended.

@@ -33,7 +33,12 @@ func (c *Coordinator) ConsumerHeartbeat(caller Caller, m *message.ConsumerGroupH
 		rand.Read(id[:]) // never fails
 		m.MemberID = id.String()
 	}
-	c.runOnShard(m.GroupID, func(s *groupShard) {
+	var serve func(s *groupShard)
+	serve = func(s *groupShard) {
+		if s.downgrading[m.GroupID] { // if that fails, a new consumer group would be merged with the old one
+			s.AfterWrites(m.GroupID, func() { s.whenReady(m.GroupID, serve, refuse) }, refuse)
+			return
+		}
 		step := s.step(m.GroupID)
 		g, refusal := s.groupForHeartbeat(step, m)
 		var a *message.ConsumerGroupHeartbeatResponse
@@ -60,7 +65,8 @@ func (c *Coordinator) ConsumerHeartbeat(caller Caller, m *message.ConsumerGroupH
 			}
 			reply(a)
 		})
-	}, refuse)
+	}
+	c.runOnShard(m.GroupID, serve, refuse)
 }
 
 // release releases memory, unless it is nil.
@@ -141,7 +147,7 @@ func (s *groupShard) joinConsumerGroup(g *consumerGroup, j *classic.Join, reply 
 // makeClassic replaces an empty consumer group, none of whose records is being written, by a classic
 // one. The offsets stay.
 func (s *groupShard) makeClassic(g *consumerGroup) classicGroup {
-	s.WriteFor(g.ID(), g.tombstones(), func(code wire.ErrorCode) {
+	s.WriteWhole(g.ID(), g.tombstones(), func(code wire.ErrorCode) {
 		if code != wire.ErrNone {
 			s.lose(g.ID(), g.barrier())
 		}

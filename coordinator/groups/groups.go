@@ -24,6 +24,7 @@ func newMemberID(name string) string {
 	if _, err := rand.Read(u[:]); err != nil {
 		panic("runtime: no randomness: " + err.Error())
 	}
+	name = name[:min(len(name), 32_000)] // a record holds no string above 32,767 bytes
 	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80
 	return fmt.Sprintf("%s-%x-%x-%x-%x-%x", name, u[:4], u[4:6], u[6:8], u[8:10], u[10:])
 }

@@ -90,9 +90,19 @@ func (s *groupShard) loadGroups(store *kv.Partition, prefix []byte) error {
 		s.countMembers(g, g.Size())
 	}
 	for id, v := range classics {
-		s.add(classicGroup{classic.Load(id, s.groupConfig(), v, s.now().Now)})
+		s.loadClassic(id, v)
 	}
 	return nil
+}
+
+// loadClassic adds the classic group of a record. Only the record of a downgrade has members and no
+// leader. It lacks the partitions of the member that has left, so the group rebalances.
+func (s *groupShard) loadClassic(id string, v *record.GroupMetadataValue) {
+	g := classicGroup{classic.Load(id, s.groupConfig(), v, s.now().Now)}
+	s.add(g)
+	if v.Leader == nil && len(v.Members) > 0 {
+		s.runEffects(g, g.Rebalance(s.now()))
+	}
 }
 
 func (s *groupShard) add(g group) {

@@ -19,7 +19,8 @@ type groupShard struct {
 	// may be used after a successful call of Store.
 	table *table
 
-	groups map[string]group
+	groups      map[string]group
+	downgrading map[string]bool // the groups whose change to the classic protocol is being written
 	// hasAllGroups says that groups also has those with nothing but offsets; see findGroup.
 	hasAllGroups bool
 	lastToken    classic.Token // the token of the newest JoinGroup or SyncGroup request
@@ -43,7 +44,7 @@ type groupShard struct {
 
 func newGroupShard(c *Coordinator, s *shard.Shard) *groupShard {
 	return &groupShard{
-		Shard: s, c: c, table: s.Table().(*table), groups: map[string]group{}, nextGroupDue: never, metadataCoversLog: c.opts.CatchUp == nil,
+		Shard: s, c: c, table: s.Table().(*table), groups: map[string]group{}, downgrading: map[string]bool{}, nextGroupDue: never, metadataCoversLog: c.opts.CatchUp == nil,
 		joins: map[classic.Token]func(*message.JoinGroupResponse){}, syncs: map[classic.Token]func(*message.SyncGroupResponse){},
 	}
 }

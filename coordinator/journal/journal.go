@@ -35,7 +35,7 @@ func (j *Journal) Append(p wire.TopicIDPartition, epoch wire.LeaderEpoch, b shar
 		done(-1, wire.ErrNotLeaderOrFollower)
 		return
 	}
-	if len(b.Bytes) > partition.Settings().MaxMessageBytes {
+	if len(b.Bytes) > partition.Settings().MaxMessageBytes && !b.IsOversized {
 		done(-1, wire.ErrRecordListTooLarge)
 		return
 	}

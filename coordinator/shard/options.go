@@ -49,6 +49,8 @@ type Batch struct {
 	// TransactionVersion is the transaction.version (KIP-890) of the transaction that the batch
 	// ends. It has no meaning for other batches.
 	TransactionVersion int16
+	// IsOversized says that the topic's limit for a batch does not apply: see [Shard.WriteWhole].
+	IsOversized bool
 }
 
 // Record is a record of the log.

@@ -14,16 +14,17 @@ import (
 // applied to the store. After that, or when the append has failed, the functions in replies are
 // called.
 type pendingBatch struct {
-	builder   batch.Builder
-	producer  Producer      // in whose transaction the records are
-	marker    *batch.Marker // set if the batch ends a transaction; it then has no other records
-	version   int16         // of the transaction that the batch ends
-	records   []Record
-	owners    []string // the owners of records in the batch, for Shard.newest
-	replies   []func(code wire.ErrorCode)
-	hasResult bool           // the append has ended: last and code are set
-	last      wire.Offset    // offset of the last record, if the batch is committed
-	code      wire.ErrorCode // ErrNone: the batch is committed; else why the append has failed
+	builder     batch.Builder
+	producer    Producer      // in whose transaction the records are
+	marker      *batch.Marker // set if the batch ends a transaction; it then has no other records
+	version     int16         // of the transaction that the batch ends
+	isOversized bool
+	records     []Record
+	owners      []string // the owners of records in the batch, for Shard.newest
+	replies     []func(code wire.ErrorCode)
+	hasResult   bool           // the append has ended: last and code are set
+	last        wire.Offset    // offset of the last record, if the batch is committed
+	code        wire.ErrorCode // ErrNone: the batch is committed; else why the append has failed
 }
 
 // Producer is a transactional producer.
@@ -92,6 +93,19 @@ func (s *Shard) write(p Producer, records []Record, reply func(code wire.ErrorCo
 // of the same owner can wait for these records.
 func (s *Shard) WriteFor(owner string, records []Record, reply func(code wire.ErrorCode)) {
 	s.WriteInTransaction(NoProducer, owner, records, reply)
+}
+
+// maxWholeBytes limits the records of WriteWhole. Every replica reads a batch into memory.
+const maxWholeBytes = 32 << 20
+
+// WriteWhole is WriteFor for records that must be committed together, and that no client can be
+// asked to make smaller. They may be larger than the topic allows, up to maxWholeBytes.
+func (s *Shard) WriteWhole(owner string, records []Record, reply func(code wire.ErrorCode)) {
+	s.WriteFor(owner, records, reply) // large records begin a new batch
+	if size := SizeOf(records...); size+batch.HeaderSize > s.MaxBatch() && size <= maxWholeBytes {
+		s.open.isOversized = true
+		s.flush()
+	}
 }
 
 // WriteInTransaction is WriteFor for records in a producer's transaction. It begins the transaction
@@ -205,7 +219,7 @@ func (s *Shard) flush() {
 // append appends a finished batch to the log.
 func (s *Shard) append(b *pendingBatch, raw []byte) {
 	s.inFlight = append(s.inFlight, b)
-	s.opts.Journal.Append(s.id, s.epoch, Batch{Bytes: raw, Guard: b.producer.Guard, TransactionVersion: b.version}, func(last wire.Offset, code wire.ErrorCode) {
+	s.opts.Journal.Append(s.id, s.epoch, Batch{Bytes: raw, Guard: b.producer.Guard, TransactionVersion: b.version, IsOversized: b.isOversized}, func(last wire.Offset, code wire.ErrorCode) {
 		s.Post(func() { s.appendEnded(b, last, code) })
 	})
 }

@@ -53,7 +53,7 @@ func (g *Group) Assignments(topics Topics) (all [][]byte) {
 // since, or must still give up partitions.
 func (g *Group) HoldingUp() (n int) {
 	for _, m := range g.members {
-		if m.epoch < g.targetEpoch {
+		if m.epoch < g.targetEpoch && m.epoch != StaticLeaveEpoch {
 			n++
 		}
 	}

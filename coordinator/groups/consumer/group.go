@@ -300,11 +300,19 @@ func (g *Group) NextDue() (time.Duration, bool) { return g.nextWake, g.nextWake 
 // Removal names a member that Wake has removed, and the reason.
 type Removal struct{ Member, Reason string }
 
+// maxRemovals limits the members that one call of Wake removes, so that their tombstones fit a batch.
+const maxRemovals = 200
+
+// Postpone makes the next call of Wake due in a moment.
+func (g *Group) Postpone(now time.Duration) { g.nextWake = now + 10*time.Millisecond }
+
 // Wake removes the members whose session has ended, or that have held up a rebalance for too long.
 func (g *Group) Wake(s *Step) (removed []Removal) {
 	g.nextWake = never
 	for _, m := range g.sortedMembers() {
 		switch {
+		case len(removed) == maxRemovals:
+			g.Postpone(s.Now)
 		case m.sessionEnd <= s.Now:
 			removed = append(removed, Removal{m.id, "its session has ended"})
 			g.remove(m)

@@ -70,7 +70,7 @@ func (g *Group) IsAllClassic() bool {
 }
 
 // Downgrade returns the record of a classic group with the members of this one. IsAllClassic must be
-// true. The classic group must rebalance before its members get assignments.
+// true. The record has no leader: the classic group must rebalance first.
 func (g *Group) Downgrade(s *Step) *record.GroupMetadataValue {
 	members := g.sortedMembers()
 	isCommon := func(p record.ConsumerGroupMemberMetadataValueSupportedProtocol) bool {
@@ -78,7 +78,7 @@ func (g *Group) Downgrade(s *Step) *record.GroupMetadataValue {
 	}
 	first := members[0].description.ClassicMemberMetadata.SupportedProtocols
 	protocol := first[max(slices.IndexFunc(first, isCommon), 0)].Name
-	v := &record.GroupMetadataValue{ProtocolType: ProtocolType, Protocol: &protocol, Leader: &members[0].id, CurrentStateTimestamp: int64(s.Wall), Generation: g.targetEpoch}
+	v := &record.GroupMetadataValue{ProtocolType: ProtocolType, Protocol: &protocol, CurrentStateTimestamp: int64(s.Wall), Generation: g.targetEpoch}
 	for _, m := range members {
 		d := &m.description
 		out := record.GroupMetadataValueMemberMetadata{

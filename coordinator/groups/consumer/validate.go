@@ -37,7 +37,7 @@ func Validate(q *message.ConsumerGroupHeartbeatRequest, version int16, assignors
 		return refuse(wire.ErrUnknownServerError, "The subscription has %d bytes, and may have %d. Subscribe with a regular expression.", n, MaxSubscriptionBytes)
 	}
 	if regex := textOf(q.SubscribedTopicRegex); regex != "" {
-		if _, err := Compile(regex); err != nil {
+		if _, err := parse(regex); err != nil {
 			reason := err.Error()
 			if e := (*syntax.Error)(nil); errors.As(err, &e) {
 				reason = e.Code.String()
@@ -80,9 +80,41 @@ func whyInvalid(q *message.ConsumerGroupHeartbeatRequest, version int16) string 
 // Compile compiles a subscription's regular expression, which must match a topic's whole name.
 func Compile(regex string) (*regexp.Regexp, error) {
 	// Alone, it is checked first: the brackets around it could complete one such as "a)(b".
-	parsed, err := syntax.Parse(regex, syntax.Perl)
+	parsed, err := parse(regex)
 	if err != nil {
 		return nil, err
 	}
 	return regexp.Compile(`^(?:` + parsed.String() + `)$`)
+}
+
+// The names of topics are short, and ASCII. An expression beyond these limits can take seconds and
+// hundreds of MiB to parse or to compile.
+const (
+	maxUnicodeParts = 8
+	maxExpandedSize = 50_000
+)
+
+var unicodePart = regexp.MustCompile(`\\[pP]|\\x\{|[^\x00-\x7f]`)
+
+func parse(regex string) (*syntax.Regexp, error) {
+	if len(unicodePart.FindAllStringIndex(regex, maxUnicodeParts+1)) > maxUnicodeParts {
+		return nil, errors.New("too many characters or classes beyond ASCII")
+	}
+	parsed, err := syntax.Parse(regex, syntax.Perl)
+	if err == nil && expandedSize(parsed) > maxExpandedSize {
+		return nil, errors.New("expression too large")
+	}
+	return parsed, err
+}
+
+// expandedSize returns about how many instructions an expression is compiled to.
+func expandedSize(r *syntax.Regexp) int {
+	n := 1
+	if r.Op == syntax.OpLiteral {
+		n = len(r.Rune)
+	}
+	for _, sub := range r.Sub {
+		n += expandedSize(sub)
+	}
+	return n * max(r.Min, r.Max, 1) // the parser limits nested repetitions to 1,000 together
 }

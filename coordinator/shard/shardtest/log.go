@@ -41,7 +41,7 @@ func (l *Log) Append(_ wire.TopicIDPartition, epoch wire.LeaderEpoch, b shard.Ba
 	if l.FailsRandomly {
 		outcome = l.Rand.IntN(4)
 	}
-	if l.AppendsFail || len(b.Bytes) > cmp.Or(l.MaxBatchBytes, 1<<20) {
+	if l.AppendsFail || len(b.Bytes) > cmp.Or(l.MaxBatchBytes, 1<<20) && !b.IsOversized {
 		outcome = failed
 	}
 	last := wire.Offset(-1)
