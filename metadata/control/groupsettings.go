@@ -1,6 +1,7 @@
 package control
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -21,9 +22,12 @@ func (s Settings) GroupValues(m *metadata.Image, group string, k *config.Key) []
 }
 
 // CheckGroupLimits refuses the planned change of a group's settings if a new value is outside of the
-// limits that this broker has for it, or if sessions would end between two heartbeats. It accepts the
-// records of all other resources.
+// limits that this broker has for it, or if sessions would end between two heartbeats. For brokers it
+// makes the same checks of their settings for groups. It accepts the records of other resources.
 func (s Settings) CheckGroupLimits(m *metadata.Image, r metadata.Resource, records []metadata.Record) *Refusal {
+	if r.Type == metadata.ResourceBroker {
+		return s.checkGroupDefaults(m, r, records)
+	}
 	if r.Type != metadata.ResourceGroup || len(records) == 0 {
 		return nil
 	}
@@ -44,6 +48,27 @@ func (s Settings) CheckGroupLimits(m *metadata.Image, r metadata.Resource, recor
 	isChosenByBroker := s.GroupValues(after, r.Name, config.Lookup(config.Group, heartbeat))[0].Source == SourceDefault
 	if !isChosenByBroker && number(session) <= number(heartbeat) {
 		return refuse(wire.ErrInvalidConfig, "%s must be greater than %s", session, heartbeat)
+	}
+	return nil
+}
+
+// checkGroupDefaults is CheckGroupLimits for the settings of one broker, or of all.
+func (s Settings) checkGroupDefaults(m *metadata.Image, r metadata.Resource, records []metadata.Record) *Refusal {
+	const prefix = "group.consumer."
+	if !slices.ContainsFunc(records, func(r metadata.Record) bool { return strings.HasPrefix(r.(*metadata.ConfigRecord).Name, prefix) }) {
+		return nil
+	}
+	after := m.With(records...)
+	s.Broker = settingsOf(m, r).Broker
+	for _, name := range []string{"session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms"} {
+		if low, high := prefix+"min."+name, prefix+"max."+name; s.Int(after, low) > s.Int(after, high) {
+			return refuse(wire.ErrInvalidRequest, "%s must not be above %s, which is %d", low, high, s.Int(after, high))
+		}
+	}
+	const session, heartbeat = prefix + "session.timeout.ms", prefix + "heartbeat.interval.ms"
+	isSet := s.BrokerValues(after, config.Lookup(config.Broker, heartbeat))[0].Source != SourceDefault
+	if isSet && s.Int(after, session) <= s.Int(after, heartbeat) {
+		return refuse(wire.ErrInvalidRequest, "%s must be greater than %s", session, heartbeat)
 	}
 	return nil
 }
