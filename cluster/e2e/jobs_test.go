@@ -149,6 +149,7 @@ func TestDailyJobsHaveAllExamples(t *testing.T) {
 		"backup:9092",               // another cluster
 		"kafka-1:9092",              // another cluster
 		"--registry",                // a schema registry
+		"billing-pod-2",             // needs a static member
 		"--unclean",                 // needs a partition that has lost its leader
 		"config reference",          // asks no cluster
 		"cluster health || echo",    // a job runs cluster health without this script around it

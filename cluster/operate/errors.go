@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -70,7 +71,8 @@ func refuseMissingTopic(name string) error {
 // one.
 func (c *Client) refuseMisspeltTopic(ctx context.Context, name string) error {
 	topics, err := c.admin.ListTopics(ctx)
-	nearest := config.NearestOf(topics.Names(), name, min(len(name)/3, 2))
+	others := slices.DeleteFunc(topics.Names(), func(other string) bool { return other == name }) // the client may have cached the refusal
+	nearest := config.NearestOf(others, name, min(len(name)/3, 2))
 	if err != nil || nearest == "" {
 		return refuseMissingTopic(name)
 	}

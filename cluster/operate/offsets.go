@@ -301,7 +301,7 @@ func (c *Client) ResetOffsets(ctx context.Context, group string, changes []Offse
 			return err
 		}
 		if len(d.Members) > 0 {
-			return refuse("group %s has members (%d): stop them first", group, len(d.Members))
+			return refuse("group %s has members (%d): stop them first, or remove them with 'kraftgo group kick'", group, len(d.Members))
 		}
 	}
 	offsets := kadm.Offsets{}
