@@ -14,6 +14,7 @@
 //	bench quotas                 the rates of users who write and read as fast as their quotas allow
 //	bench compaction             how long the brokers take to compact a log, and what that costs producers
 //	bench transactions           how many transactions producers complete, and when consumers get them
+//	bench groups                 rebalances, idle members, commits, and the takeover of a coordinator
 //	bench footprint              start-up times, idle memory and binary size of kraftgo
 //
 // The commands e2e and acks do not wait for a response before they send the next record (open
@@ -40,10 +41,10 @@ import (
 
 func main() {
 	commands := map[string]func([]string) error{
-		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand,
+		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand, "groups": groupsCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|compare|failover|footprint|idle|growth|quotas|compaction|transactions [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

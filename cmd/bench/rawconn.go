@@ -11,7 +11,7 @@ import (
 )
 
 // rawConn is a connection to a broker without a client library, so that thousands of them cost
-// little. It supports only versions of requests without tagged fields.
+// little.
 type rawConn struct {
 	conn net.Conn
 	sent int32 // requests so far, and the correlation id of the last one
@@ -44,6 +44,9 @@ func (l *rawConn) request(q kmsg.Request, a kmsg.Response) error {
 	body := make([]byte, binary.BigEndian.Uint32(head[:])-4)
 	if _, err := io.ReadFull(l.conn, body); err != nil {
 		return err
+	}
+	if q.IsFlexible() {
+		body = body[1:] // the header has no tagged fields
 	}
 	a.SetVersion(q.GetVersion())
 	return a.ReadFrom(body)
