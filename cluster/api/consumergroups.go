@@ -2,7 +2,6 @@ package api
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -21,7 +20,7 @@ func (b *Broker) whyNoConsumerGroups() *string {
 		return new("Use group.protocol=classic: " + (&metadata.LevelTooLowError{Needs: metadata.LevelOfConsumerGroups, Finalized: image.Level()}).Error())
 	case image.Features()[control.GroupVersion] < 1:
 		return new("Use group.protocol=classic: the feature group.version is 0")
-	case !strings.Contains(b.Settings.StaticText("group.coordinator.rebalance.protocols"), "consumer"):
+	case !b.settingsIn(image).Groups.Consumers.IsOffered:
 		return new("Use group.protocol=classic: the broker's group.coordinator.rebalance.protocols lacks consumer")
 	}
 	return nil

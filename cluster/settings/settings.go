@@ -122,6 +122,7 @@ type Groups struct {
 
 // ConsumerGroups has the settings of the groups of KIP-848.
 type ConsumerGroups struct {
+	IsOffered                             bool
 	SessionTimeout, RegexRefresh          time.Duration
 	HeartbeatInterval, AssignmentInterval time.Duration // 0 unless they are set
 	MaxSize                               int
@@ -137,6 +138,7 @@ func consumerGroupsOf(s control.Settings, m *metadata.Image) ConsumerGroups {
 		return duration(name)
 	}
 	return ConsumerGroups{
+		IsOffered:      strings.Contains(s.Text(m, "group.coordinator.rebalance.protocols"), "consumer"),
 		SessionTimeout: duration("group.consumer.session.timeout.ms"), RegexRefresh: duration("group.consumer.regex.refresh.interval.ms"),
 		HeartbeatInterval: ifSet("group.consumer.heartbeat.interval.ms"), AssignmentInterval: ifSet("group.consumer.assignment.interval.ms"),
 		MaxSize: int(s.Int(m, "group.consumer.max.size")), Assignors: s.Text(m, "group.consumer.assignors"), MigrationPolicy: strings.ToLower(s.Text(m, "group.consumer.migration.policy")),

@@ -14,7 +14,6 @@ import (
 //     settings must not reach;
 //   - broker.session.timeout.ms and broker.heartbeat.interval.ms are the terms of a lease, and a
 //     broker that is cut off would not learn that its lease has become shorter;
-//   - group.coordinator.rebalance.protocols has a successor that can change: the feature group.version;
 //   - log.flush.scheduler.interval.ms is only the default of log.flush.interval.ms, which can change.
 var runningSettings = []string{
 	"auto.create.topics.enable", "delete.topic.enable", "num.partitions", "default.replication.factor",
@@ -33,7 +32,7 @@ var runningSettings = []string{
 	"group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
 	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",
 	"group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms", "group.consumer.max.size",
-	"group.consumer.assignors", "group.consumer.migration.policy", "group.consumer.regex.refresh.interval.ms",
+	"group.consumer.assignors", "group.consumer.migration.policy", "group.consumer.regex.refresh.interval.ms", "group.coordinator.rebalance.protocols",
 	"offset.metadata.max.bytes", "offsets.retention.minutes", "offsets.retention.check.interval.ms",
 	"offsets.topic.num.partitions", "offsets.topic.replication.factor", "offsets.topic.segment.bytes",
 
