@@ -82,8 +82,9 @@ type fetchState struct {
 	maxBytes  int32         // the maximum bytes in the last request
 	inSession bool          // the leader's fetch session has the values of the last request
 	// mustLeaveSession says that the session has this partition from before it was opened again, as
-	// after a move to another log directory. The leader would not respond for it until something
-	// changes. So one request removes it from the session, and the next one adds it again.
+	// after a move to another log directory, or that its last response was ignored. The leader would
+	// not respond for it until something changes. So one request removes it from the session, and
+	// the next one adds it again.
 	mustLeaveSession bool
 	throttle         *Throttle   // counts the bytes of the response; nil: they are not throttled
 	leaderWatermark  wire.Offset // the leader's high watermark in the last response; -1: there was none
@@ -243,7 +244,7 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 	var budget requestBudget
 	for key, s := range f.states {
 		if s.mustLeaveSession {
-			s.mustLeaveSession, f.toForget, m.MaxWaitMs = false, append(f.toForget, key), 0
+			s.mustLeaveSession, s.inSession, f.toForget, m.MaxWaitMs = false, false, append(f.toForget, key), 0
 			due++
 			continue
 		}
@@ -407,7 +408,7 @@ func (f *fetcher) handlePartition(now time.Time, key wire.TopicIDPartition, a *m
 		s.backoff = 0
 		return nil
 	default:
-		s.backoff = 0
+		s.backoff, s.mustLeaveSession = 0, kind == replication.Ignore
 		return nil
 	}
 	s.retryAt = now.Add(s.backoff)
