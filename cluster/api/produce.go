@@ -294,7 +294,11 @@ func (p *produce) fillPartition(a *message.ProduceResponsePartition, i int, o *r
 		return
 	}
 	if o.Code != wire.ErrNone {
-		a.LogStartOffset = p.logStartOfRefusal(i, o.Code)
+		// If the log starts past its last record, franz-go takes a refusal of its sequence or epoch for
+		// harmless. It gets a new epoch, which aborts its transaction, and then commits only the rest.
+		if start := p.logStartOfRefusal(i, o.Code); start == 0 || p.message.TransactionalID == nil {
+			a.LogStartOffset = start
+		}
 		return
 	}
 	a.BaseOffset, a.LogStartOffset = o.Appended.First, p.partitions[i].Log().Start()
