@@ -68,7 +68,8 @@ var consumerGroupDescribeHandler = handleAsync(message.KeyConsumerGroupDescribe,
 		}
 		return out
 	}
-	if b.whyNoConsumerGroups() != nil { // tools then send DescribeGroups
+	// Tools then send DescribeGroups. If the protocol was only turned off, such groups may still exist.
+	if b.Controller.Image().Level() < metadata.LevelOfConsumerGroups {
 		r.Reply(&message.ConsumerGroupDescribeResponse{Groups: refused(m.GroupIDs, wire.ErrUnsupportedVersion, nil)})
 		return
 	}

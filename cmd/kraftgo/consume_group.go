@@ -1,12 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -33,11 +37,16 @@ func (r *consumeRun) checkGroupProtocol(s *session) error {
 	if r.groupProtocol != operate.ConsumerGroup {
 		return nil
 	}
-	features, err := s.cluster.Features(s.ctx)
-	if f := features.Feature("group.version"); err == nil && (f == nil || f.Finalized < 1) {
-		return refuse("the cluster does not have --group-protocol consumer: its feature group.version is off. 'kraftgo cluster upgrade status' shows whether an upgrade waits to be finalized")
+	q := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	q.Group, q.MemberID, q.MemberEpoch = r.group, rand.Text(), -1 // the leave of an unknown member changes nothing
+	a, err := q.RequestWith(s.ctx, s.client)
+	switch {
+	case err != nil:
+		return operate.WrapError("use --group-protocol consumer", err)
+	case a.ErrorCode == kerr.UnsupportedVersion.Code:
+		return refuse("the cluster does not offer --group-protocol consumer. %s", *cmp.Or(a.ErrorMessage, new("Leave the flag out")))
 	}
-	return err
+	return nil
 }
 
 // groupOptions returns the options of a client that is a member of the group. Records are marked

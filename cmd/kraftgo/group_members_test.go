@@ -40,6 +40,9 @@ func TestCommandsForConsumerGroups(t *testing.T) {
 		}
 	}
 	want(`(?s)Reconciling.*next .* t:1 +consumer +waits\nslow .* t:0,1 +t:0 +consumer +holds-up\n`, "", "group", "describe", "g")
+	want("", "", "config", "set", "brokers", "group.coordinator.rebalance.protocols=classic")
+	fails(t, 2, "rebalance.protocols lacks consumer", with("consume", "t", "--group", "h", "--group-protocol", "consumer", "--count", "1")...)
+	want(`g +consumer +Reconciling +2`, "", "group", "list")
 	fails(t, 2, "has members (2)", with("group", "reset", "g", "--topic", "t", "--to", "start", "--execute")...)
 	fails(t, 2, "has no member nobody", with("group", "kick", "g", "slow", "nobody")...)
 	fails(t, 1, "either members or --all", with("group", "kick", "g")...)
