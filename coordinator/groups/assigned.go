@@ -8,10 +8,10 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// Assignment is what the leader of a consumer group has assigned to one member.
+// Assignment is what one member of a group of consumers is assigned.
 type Assignment struct {
 	Group string
-	Data  []byte // as the client has encoded it; must not be changed
+	Data  []byte // in the encoding of the classic protocol; must not be changed
 }
 
 // Assignments returns the assignments of the members of all consumer groups that this broker
