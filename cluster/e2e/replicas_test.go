@@ -52,7 +52,8 @@ func newAdminClient(t *testing.T, nodes []*process, options ...kgo.Opt) *kadm.Cl
 }
 
 // waitUntilInSync waits until every partition of a topic has a leader, and all its replicas are in
-// sync. It returns the topic's partitions.
+// sync. Each leader must answer too, since it may learn of the topic later than other brokers. The
+// function returns the topic's partitions.
 func waitUntilInSync(t *testing.T, admin *kadm.Client, topic string) kadm.PartitionDetails {
 	t.Helper()
 	problem := ""
@@ -70,9 +71,16 @@ func waitUntilInSync(t *testing.T, admin *kadm.Client, topic string) kadm.Partit
 				problem = fmt.Sprintf("partition %d: leader %d, replicas %v, ISR %v", p.Partition, p.Leader, p.Replicas, p.ISR)
 			}
 		}
-		if problem == "" {
+		if problem != "" {
+			continue
+		}
+		ctx, cancel = context.WithTimeout(t.Context(), 5*time.Second)
+		ends, err := admin.ListEndOffsets(ctx, topic)
+		cancel()
+		if err = cmp.Or(err, ends.Error()); err == nil {
 			return topics[topic].Partitions
 		}
+		problem = err.Error()
 	}
 	t.Fatalf("topic %s: not all replicas are in sync after 60 s: %s", topic, problem)
 	return nil
