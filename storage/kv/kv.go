@@ -118,6 +118,9 @@ func clearOldStore(db *pebble.DB) error {
 	return db.DeleteRange([]byte{0}, []byte{kindRecord + 1}, pebble.Sync)
 }
 
+// memTableBytes is the size up to which a memtable grows. The first one has 256 kB.
+const memTableBytes = 8 << 20
+
 func open(dir string, fs *retryFS) (db *pebble.DB, err error) {
 	defer func() {
 		switch p := recover().(type) {
@@ -128,10 +131,14 @@ func open(dir string, fs *retryFS) (db *pebble.DB, err error) {
 			panic(p)
 		}
 	}()
-	cache := pebble.NewCache(8 << 20)
+	cache := pebble.NewCache(2*memTableBytes + 4<<20) // Pebble counts its two memtables against the cache
 	defer cache.Unref()
 	db, err = pebble.Open(dir, &pebble.Options{
-		FS: fs, Cache: cache, MemTableSize: 4 << 20, MaxOpenFiles: 128, L0CompactionThreshold: 2,
+		FS: fs, Cache: cache, MemTableSize: memTableBytes, MaxOpenFiles: 128,
+		// Each flush has keys from all over the store, so a compaction rewrites the whole level below.
+		// It therefore waits for eight flushes (the threshold counts each twice), and that level is small.
+		L0CompactionThreshold: 16, L0StopWritesThreshold: 32, LBaseMaxBytes: 4 << 20,
+		Levels:             [7]pebble.LevelOptions{{BlockSize: 16 << 10}}, // the other levels inherit it
 		FormatMajorVersion: storeFormat, Logger: pebbleLogger{fs},
 		EventListener: &pebble.EventListener{DataCorruption: func(i pebble.DataCorruptionInfo) {
 			if f, err := fs.Create(dir+damagedSuffix, vfs.WriteCategoryUnspecified); err == nil {
