@@ -50,7 +50,7 @@ var consumerGroupHeartbeatHandler = handleAsync(message.KeyConsumerGroupHeartbea
 			return b.Allows(caller, auth.Describe, auth.Resource{Type: auth.Topic, Name: name})
 		}
 	}
-	if b.GroupMemory != nil && (m.MemberEpoch == 0 || m.SubscribedTopicNames != nil) {
+	if b.GroupMemory != nil && (m.MemberEpoch == 0 || m.SubscribedTopicNames != nil || m.SubscribedTopicRegex != nil) {
 		const stringHeader = 16
 		if from.Memory = b.holdMember(r, m.GroupID, len(from.ClientID)+consumer.SubscriptionBytes(m)+stringHeader*len(m.SubscribedTopicNames)); from.Memory == nil {
 			refuse(wire.ErrCoordinatorLoadInProgress, nil)

@@ -145,8 +145,8 @@ func (s *groupShard) writeChanges(g *consumerGroup) {
 	})
 	if successor != nil {
 		s.c.opts.Log.Info("a group uses the classic protocol again", "group", id, "members", g.Size())
+		g.SwapMemory(s.loadClassic(id, successor).Group)
 		g.stop(s, wire.ErrCoordinatorNotAvailable)
-		s.loadClassic(id, successor)
 	}
 }
 

@@ -112,6 +112,7 @@ func (s *groupShard) replace(old group, g *consumerGroup) {
 	s.add(g)
 	if old != nil {
 		if !old.isEmpty() {
+			g.SwapMemory(old.(classicGroup).Group)
 			s.c.opts.Log.Info("a classic group uses the consumer protocol now", "group", g.ID(), "members", g.Size())
 		}
 		g.replaced = old.tombstones()

@@ -97,12 +97,13 @@ func (s *groupShard) loadGroups(store *kv.Partition, prefix []byte) error {
 
 // loadClassic adds the classic group of a record. Only the record of a downgrade has members and no
 // leader. It lacks the partitions of the member that has left, so the group rebalances.
-func (s *groupShard) loadClassic(id string, v *record.GroupMetadataValue) {
+func (s *groupShard) loadClassic(id string, v *record.GroupMetadataValue) classicGroup {
 	g := classicGroup{classic.Load(id, s.groupConfig(), v, s.now().Now)}
 	s.add(g)
 	if v.Leader == nil && len(v.Members) > 0 {
 		s.runEffects(g, g.Rebalance(s.now()))
 	}
+	return g
 }
 
 func (s *groupShard) add(g group) {

@@ -35,3 +35,12 @@ func (g *Group) Rebalance(c StepTime) []Effect {
 	g.startRebalance(c)
 	return g.takeEffects()
 }
+
+// SwapMemory gives a member other memory, and returns what it had. If there is no such member, it
+// returns next.
+func (g *Group) SwapMemory(id string, next Memory) Memory {
+	if m := g.members[id]; m != nil {
+		m.memory, next = next, m.memory
+	}
+	return next
+}

@@ -86,8 +86,10 @@ type member struct {
 	hasTarget            bool
 
 	// The rest is not stored.
-	memory     classic.Memory
-	sessionEnd time.Duration
+	memory classic.Memory
+	// regexMemory covers a regular expression that came in another heartbeat than the names.
+	regexMemory classic.Memory
+	sessionEnd  time.Duration
 	// deadline is when the member is removed unless it has given up its partitions, or, as a classic
 	// member, has sent the JoinGroup or SyncGroup request that is awaited.
 	deadline time.Duration
@@ -111,11 +113,17 @@ func textOf(s *string) string {
 	return *s
 }
 
+// setMemory replaces all memory of a member.
 func (m *member) setMemory(next classic.Memory) {
-	if m.memory != nil {
-		m.memory.Release()
+	replaceMemory(&m.memory, next)
+	replaceMemory(&m.regexMemory, nil)
+}
+
+func replaceMemory(held *classic.Memory, next classic.Memory) {
+	if *held != nil {
+		(*held).Release()
 	}
-	m.memory = next
+	*held = next
 }
 
 // Group is one group.

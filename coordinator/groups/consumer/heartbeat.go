@@ -20,12 +20,26 @@ type Client struct {
 	Memory classic.Memory
 }
 
-// giveMemoryTo replaces the memory of a member, unless that covers topics which the member keeps.
-func (c *Client) giveMemoryTo(m *member, hasTopics bool) {
-	if c.Memory != nil && (hasTopics || m.memory == nil) {
-		m.setMemory(c.Memory)
-		c.Memory = nil
+// giveMemoryTo gives a member the memory for a heartbeat. That covers only the fields of this
+// heartbeat, so memory for names or an expression that the member keeps stays reserved.
+func (c *Client) giveMemoryTo(m *member, q *message.ConsumerGroupHeartbeatRequest) {
+	hasNames, hasRegex := q.SubscribedTopicNames != nil, q.SubscribedTopicRegex != nil
+	switch {
+	case c.Memory == nil:
+		return
+	case !hasNames && m.memory != nil:
+		if !hasRegex {
+			return
+		}
+		replaceMemory(&m.regexMemory, c.Memory)
+	case !hasRegex && m.regex() != "" && m.regexMemory == nil:
+		m.memory, m.regexMemory = c.Memory, m.memory
+	default:
+		if replaceMemory(&m.memory, c.Memory); hasRegex {
+			replaceMemory(&m.regexMemory, nil)
+		}
 	}
+	c.Memory = nil
 }
 
 // Heartbeat handles a ConsumerGroupHeartbeat request that has passed [Validate], and has a member
@@ -40,7 +54,7 @@ func (g *Group) Heartbeat(s *Step, c *Client, q *message.ConsumerGroupHeartbeatR
 	if refusal != nil {
 		return nil, false, refusal
 	}
-	c.giveMemoryTo(m, q.SubscribedTopicNames != nil)
+	c.giveMemoryTo(m, q)
 	before := m.assigned
 	hasNewTopics := g.describe(m, updated(m.description, c, q))
 	g.updateTarget(s)

@@ -94,3 +94,11 @@ func (g *Group) Downgrade(s *Step) *record.GroupMetadataValue {
 	}
 	return v
 }
+
+// SwapMemory exchanges the memory of each member with that of the same member of a classic group.
+// It is called when one of the two groups replaces the other.
+func (g *Group) SwapMemory(other *classic.Group) {
+	for id, m := range g.members {
+		m.memory = other.SwapMemory(id, m.memory)
+	}
+}
