@@ -108,13 +108,13 @@ t-1 [2 3] -> [4 3], 99 bytes: replace: broker 2 was removed
 		"a removed broker, without another broker for its replica": {brokers: withRemoved(usableBrokers("", "", ""), 3), partitions: partitionsOn(ids(1, 2, 3)), goals: MoveGoals{Spread: true}, want: `
 1 replicas of t stay assigned to broker 3: all other brokers that may get replicas have these partitions already
 `},
-		"a new broker gets its share, small replicas first": {brokers: usableBrokers("", "", ""), partitions: partitionsOn(ids(1, 2), ids(2, 1), ids(1, 2), ids(2, 1)), goals: MoveGoals{Spread: true}, want: `
-t-2 [1 2] -> [3 1], 98 bytes: spread: broker 2 had 4 replicas, broker 3 had 1; leaders: broker 1 was the preferred leader of more partitions than broker 3
-t-3 [2 1] -> [2 3], 97 bytes: spread: broker 1 had 4 replicas, broker 3 had 0
+		"a new broker gets its share": {brokers: usableBrokers("", "", ""), partitions: partitionsOn(ids(1, 2), ids(2, 1), ids(1, 2), ids(2, 1)), goals: MoveGoals{Spread: true}, want: `
+t-0 [1 2] -> [1 3], 100 bytes: spread: broker 2 had 4 replicas of the topic, broker 3 had 0
+t-1 [2 1] -> [3 2], 99 bytes: spread: broker 1 had 4 replicas of the topic, broker 3 had 1; leaders: broker 2 was preferred for 2 partitions of the topic, broker 3 for 0
 `},
 		"only the preferred leaders are uneven": {brokers: usableBrokers("", ""), partitions: partitionsOn(ids(1, 2), ids(1, 2), ids(1, 2), ids(1, 2)), goals: MoveGoals{Spread: true}, want: `
-t-0 [1 2] -> [2 1], 0 bytes: leaders: broker 1 was the preferred leader of more partitions than broker 2
-t-1 [1 2] -> [2 1], 0 bytes: leaders: broker 1 was the preferred leader of more partitions than broker 2
+t-2 [1 2] -> [2 1], 0 bytes: leaders: broker 1 was preferred for 3 partitions of the topic, broker 2 for 1
+t-3 [1 2] -> [2 1], 0 bytes: leaders: broker 1 was preferred for 4 partitions of the topic, broker 2 for 0
 `},
 		"racks, while a replica is alone on a rack that gets no more replicas": {brokers: withUnusable(usableBrokers("x", "a", "a", "b"), 1), partitions: partitionsOn(ids(1, 2, 3)), goals: MoveGoals{Racks: true}, want: `
 t-0 [1 2 3] -> [1 2 4], 100 bytes: racks: 2 replicas share rack a, none is in rack b

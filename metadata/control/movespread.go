@@ -1,154 +1,246 @@
 package control
 
 import (
-	"cmp"
 	"fmt"
+	"math"
 	"slices"
-
-	"github.com/kraftgo/kraftgo/wire"
 )
 
-// spreadList is the list of the replicas on one broker, the cheapest to move first. Without these
-// lists, each move would examine all partitions again. A plan for ten times as many partitions
-// would then take a hundred times as long.
-type spreadList struct {
-	entries []spreadEntry // sorted; some of these replicas may have left the broker already
-	// next is the index of the first entry that may be movable. No broker in targets could take the
-	// replicas of the entries before it.
-	next    int
-	changed []spreadEntry   // entries before the index next that may be movable now, since other replicas of their partitions have moved
-	targets []wire.BrokerID // the brokers that could get replicas from this one when the list was last used
-	added   []spreadEntry   // moved to the broker since the list was sorted
-}
-
-// spreadEntry is the replica of a partition in the list of one broker.
-type spreadEntry struct {
-	partition int  // index of the partition in movePlanner.partitions
-	preferred bool // the replica is the preferred leader
-	bytes     int64
-}
-
-func (p *movePlanner) newSpreadEntry(partition, k int) spreadEntry {
-	return spreadEntry{partition: partition, preferred: k == 0, bytes: p.partitions[partition].Bytes}
-}
-
-// compare orders entries by the cost of moving them. Followers come first, since producers do not
-// notice their moves. Among followers, and among leaders, those with fewer bytes come first.
-func (e spreadEntry) compare(o spreadEntry) int {
-	if e.preferred != o.preferred {
-		if o.preferred {
-			return -1
+// spreadReplicas is one round of the goal Spread for replicas. The first begins with the moves that
+// serve both the topics and the bytes, so that a new broker gets its bytes from all topics,
+// and little is copied.
+func (p *movePlanner) spreadReplicas(isFirst bool) {
+	p.setTargets(asReplica)
+	for _, t := range p.topics {
+		if isFirst {
+			p.evenTopic(asReplica, t, true)
 		}
-		return 1
 	}
-	return cmp.Or(cmp.Compare(e.bytes, o.bytes), cmp.Compare(e.partition, o.partition))
+	p.evenBytes()
+	p.evenNumbers(asReplica)
 }
 
-func (p *movePlanner) newSpreadLists() map[wire.BrokerID]*spreadList {
-	out := map[wire.BrokerID]*spreadList{}
-	for _, id := range p.usable {
-		out[id] = &spreadList{}
+// spreadLeaders changes the order of replicas. No records are copied for that.
+func (p *movePlanner) spreadLeaders() {
+	p.setTargets(asLeader)
+	for last := -1; last != p.steps; {
+		last = p.steps
+		p.evenNumbers(asLeader)
 	}
-	for i, q := range p.partitions {
-		for k, id := range q.planned {
-			if l := out[id]; l != nil {
-				l.added = append(l.added, p.newSpreadEntry(i, k))
+}
+
+// evenNumbers evens out each topic, then all topics together, then the write load.
+func (p *movePlanner) evenNumbers(r role) {
+	for _, t := range p.topics {
+		p.evenTopic(r, t, false)
+	}
+	before := p.steps
+	if p.evenOut(&evening{role: r, partitions: p.bySize, total: p.totals()[r]}); p.steps == before {
+		p.evenRates(r) // otherwise another round follows
+	}
+}
+
+func (p *movePlanner) evenTopic(r role, t *planTopic, forBytes bool) {
+	if len(t.partitions) > 1 {
+		p.evenOut(&evening{role: r, partitions: t.partitions, total: t.total[r], topic: t, forBytes: forBytes})
+	}
+}
+
+// quota is the range of numbers that count as a broker's share. The cost of another number is the
+// square of its distance from the range.
+type quota struct{ low, high int64 }
+
+func quotaOf(r role, b *planBroker, total int64) quota {
+	const rounding = 1e-6
+	exact := b.share[r] * float64(total)
+	return quota{int64(exact + rounding), int64(exact + 1 - rounding)}
+}
+
+// toAdd returns how the cost rises from n to n+1.
+func (q quota) toAdd(n int64) int64 {
+	switch {
+	case n < q.low:
+		return 1 - 2*(q.low-n)
+	case n >= q.high:
+		return 2*(n-q.high) + 1
+	}
+	return 0
+}
+
+// toRemove returns how the cost falls from n to n-1.
+func (q quota) toRemove(n int64) int64 { return q.toAdd(n - 1) }
+
+// change returns how the topic's cost rises if one partition's role goes to another broker.
+func (t *planTopic) change(r role, from, to *planBroker) int64 {
+	if len(t.partitions) == 1 {
+		return 0
+	}
+	return quotaOf(r, to, t.total[r]).toAdd(t.countOn(r, to)) - quotaOf(r, from, t.total[r]).toRemove(t.countOn(r, from))
+}
+
+// evening says what [movePlanner.evenOut] evens out.
+type evening struct {
+	role       role
+	partitions []*movingPartition // the smallest first
+	total      int64
+	topic      *planTopic // nil: all topics together
+	// forBytes allows only moves towards the targets for bytes, and does not prefer small replicas.
+	forBytes bool
+}
+
+func (e *evening) count(b *planBroker) int64 {
+	if e.topic == nil {
+		return b.count[e.role]
+	}
+	return e.topic.countOn(e.role, b)
+}
+
+// standing is a broker in an evening: how the cost falls if it gives a partition away, how it rises if
+// it gets one, and the partitions that it had at the beginning.
+type standing struct {
+	*planBroker
+	number, gain, cost int64
+	list               []*movingPartition
+}
+
+func (s *standing) setNumber(e *evening, n int64) {
+	q := quotaOf(e.role, s.planBroker, e.total)
+	s.number, s.gain, s.cost = n, q.toRemove(n), q.toAdd(n)
+}
+
+// evenOut moves roles between brokers while that lowers the cost of their numbers.
+func (p *movePlanner) evenOut(e *evening) {
+	if !p.mayBeUneven(e) {
+		return
+	}
+	givers, takers := p.standings(e)
+	// Level 1 is a move from above a quota to below one. At level 0, one of the two is within its quota.
+	// Moves of level -1 come last, since they make further moves necessary.
+	for level := int64(1); level >= -1; level-- {
+		isDue := func(from, to *standing) bool {
+			return from.gain > to.cost && from != to && max(-1, min(from.gain, -to.cost, 1)) == level
+		}
+		for _, from := range givers {
+			if e.role == asLeader {
+				p.evenLeader(e, from, isDue)
+				continue
+			}
+			for _, to := range takers {
+				if isDue(from, to) {
+					p.evenPair(e, from, to, from.list, isDue)
+				}
 			}
 		}
 	}
-	return out
 }
 
-// moveFrom moves the cheapest movable replica off the broker whose id is the parameter from. The
-// new broker must have at least two replicas fewer than that broker; of several such brokers, the
-// one with the fewest replicas gets the replica. moveFrom returns false if no replica can be moved.
-func (p *movePlanner) moveFrom(from wire.BrokerID, lists map[wire.BrokerID]*spreadList) bool {
-	var targets []wire.BrokerID
-	for _, id := range p.usable {
-		if p.replicaCount[id] <= p.replicaCount[from]-2 {
-			targets = append(targets, id)
-		}
+// standings returns the brokers that may give and those that may take, the neediest first. Among equals,
+// those with more in all give first, and take last.
+func (p *movePlanner) standings(e *evening) (givers, takers []*standing) {
+	for i := range p.scratch {
+		p.scratch[i] = standing{planBroker: p.brokers[i], list: p.scratch[i].list[:0]}
 	}
-	if len(targets) == 0 {
-		return false
+	partitions := e.partitions
+	if e.forBytes {
+		partitions = slices.SortedFunc(slices.Values(partitions), func(a, b *movingPartition) int { return a.order - b.order })
 	}
-	l := lists[from]
-	if len(l.added) > 0 {
-		l.entries = append(l.entries, l.added...)
-		slices.SortFunc(l.entries, spreadEntry.compare)
-		l.entries, l.added = slices.Compact(l.entries), nil
-		l.next, l.changed = 0, nil
-	}
-	if slices.ContainsFunc(targets, func(id wire.BrokerID) bool { return !slices.Contains(l.targets, id) }) {
-		l.next, l.changed = 0, nil
-	}
-	l.targets = targets
-	move := func(e spreadEntry) bool {
-		p.examined++
-		q := p.partitions[e.partition]
-		k := slices.Index(q.planned, from)
-		if k < 0 || e.preferred != (k == 0) { // the replica has left this broker, or has changed its place in the partition's order
-			return false
-		}
-		to := p.spreadTarget(q, k, targets)
-		if to != wire.NoBroker {
-			p.moveForSpread(e.partition, k, to, lists)
-		}
-		return to != wire.NoBroker
-	}
-	slices.SortFunc(l.changed, spreadEntry.compare)
-	for len(l.changed) > 0 {
-		e := l.changed[0]
-		l.changed = l.changed[1:]
-		if move(e) {
-			return true
-		}
-	}
-	for ; l.next < len(l.entries); l.next++ {
-		if move(l.entries[l.next]) {
-			return true
-		}
-	}
-	return false
-}
-
-// spreadTarget returns the broker, out of targets, that gets the replica with index k of a
-// partition; NoBroker if there is none. A broker that has a replica of the partition already cannot
-// get another one. Nor can a broker whose rack has more of the partition's other replicas than the
-// present rack. Of the remaining brokers, the one with the fewest replicas is chosen.
-func (p *movePlanner) spreadTarget(q *movingPartition, k int, targets []wire.BrokerID) wire.BrokerID {
-	from, best := q.planned[k], wire.NoBroker
-	onRack := func(id wire.BrokerID) (n int) { // the partition's replicas on the broker's rack, without the one that moves
-		for _, other := range q.planned {
-			if other != from && p.rack[other] == p.rack[id] {
-				n++
+	for _, q := range partitions {
+		for _, b := range q.holders(e.role) {
+			s := &p.scratch[b.index]
+			if s.number++; !q.Fixed {
+				s.list = append(s.list, q)
 			}
 		}
-		return n
 	}
-	for _, id := range targets {
-		if !slices.Contains(q.planned, id) && onRack(id) <= onRack(from) && (best == wire.NoBroker || p.replicaCount[id] < p.replicaCount[best]) {
-			best = id
+	highest, lowest := int64(math.MinInt64), int64(math.MaxInt64)
+	for i, b := range p.bySurplus {
+		s := &p.scratch[b.index]
+		s.setNumber(e, s.number)
+		highest, lowest = max(highest, s.gain), min(lowest, s.cost)
+		if b.surplus = float64(b.count[e.role]) / max(b.share[e.role], 1e-9); e.role == asReplica && b.byteTarget >= smallBytes {
+			b.surplus = float64(b.bytes) / b.byteTarget
+		}
+		for ; i > 0 && p.bySurplus[i-1].surplus > b.surplus; i-- { // the list is nearly sorted
+			p.bySurplus[i-1], p.bySurplus[i] = b, p.bySurplus[i-1]
 		}
 	}
-	return best
+	givers, takers = p.givers[:0], p.takers[:0]
+	for i, b := range p.bySurplus {
+		if s := &p.scratch[b.index]; s.cost < highest {
+			takers = append(takers, s)
+		}
+		if s := &p.scratch[p.bySurplus[len(p.bySurplus)-1-i].index]; s.gain > lowest && len(s.list) > 0 {
+			givers = append(givers, s)
+		}
+	}
+	slices.SortStableFunc(givers, func(a, b *standing) int { return int(b.gain - a.gain) })
+	slices.SortStableFunc(takers, func(a, b *standing) int { return int(a.cost - b.cost) })
+	p.givers, p.takers = givers, takers
+	return givers, takers
 }
 
-// moveForSpread moves the replica with index k of the partition with index i. It updates the lists
-// of all brokers with a replica of the partition, since these replicas may have become movable.
-func (p *movePlanner) moveForSpread(i, k int, to wire.BrokerID, lists map[wire.BrokerID]*spreadList) {
-	q := p.partitions[i]
-	from := q.planned[k]
-	p.moveReplica(q, k, to, fmt.Sprintf("spread: broker %d had %d replicas, broker %d had %d", from, p.replicaCount[from], to, p.replicaCount[to]))
-	for at, id := range q.planned {
-		l, e := lists[id], p.newSpreadEntry(i, at)
-		if l == nil {
+// evenLeader offers each partition of a leader to its followers, since no other broker can take it.
+func (p *movePlanner) evenLeader(e *evening, from *standing, isDue func(from, to *standing) bool) {
+	for i, q := range from.list {
+		var best *standing
+		for _, b := range q.planned[1:] {
+			if to := &p.scratch[b.index]; b.isUsable && isDue(from, to) && (best == nil || to.cost < best.cost) && !slices.Contains(q.Led, b.Broker) &&
+				(e.topic != nil || q.topic.change(asLeader, from.planBroker, b) <= 0) {
+				best = to
+			}
+		}
+		if best != nil {
+			p.evenPair(e, from, best, from.list[i:i+1], isDue)
+		}
+	}
+}
+
+// evenPair moves roles in a list from one broker to another one for as long as that is due.
+func (p *movePlanner) evenPair(e *evening, from, to *standing, list []*movingPartition, isDue func(from, to *standing) bool) {
+	f, t := from.planBroker, to.planBroker
+	for _, q := range list {
+		switch room := min(float64(f.bytes)-f.byteTarget, t.byteTarget-float64(t.bytes)); {
+		case e.forBytes && room < 0:
+			return
+		case e.forBytes && float64(q.Bytes) > room, !p.mayShift(e.role, q, f, t):
+			continue
+		case e.role == asReplica && p.byteChange(f, t, q.Bytes) > 0:
+			return // larger ones would do more harm
+		case e.topic == nil && q.topic.change(e.role, f, t) > 0:
 			continue
 		}
-		if id == to {
-			l.added = append(l.added, e)
-		} else if place, found := slices.BinarySearchFunc(l.entries, e, spreadEntry.compare); found && place < l.next {
-			l.changed = append(l.changed, e)
+		format, of := "spread: broker %d had %d replicas %s, broker %d had %d", "of the topic"
+		if e.role == asLeader {
+			format = "leaders: broker %d was preferred for %d partitions %s, broker %d for %d"
+		}
+		if e.topic == nil {
+			of = "in all"
+		}
+		p.move(e.role, q, f, t, fmt.Sprintf(format, f.Broker, from.number, of, t.Broker, to.number))
+		from.setNumber(e, from.number-1)
+		if to.setNumber(e, to.number+1); !isDue(from, to) {
+			return
 		}
 	}
+}
+
+// mayBeUneven is false if no move can lower the cost. For a small topic, it counts on few brokers.
+func (p *movePlanner) mayBeUneven(e *evening) bool {
+	gain := func(b *planBroker) int64 { return quotaOf(e.role, b, e.total).toRemove(e.count(b)) }
+	cost := func(b *planBroker) int64 { return quotaOf(e.role, b, e.total).toAdd(e.count(b)) }
+	highest, lowest := int64(math.MinInt64), int64(math.MaxInt64)
+	if len(e.partitions) <= fewPartitions {
+		for _, q := range e.partitions {
+			for _, b := range q.holders(e.role) {
+				if b.isUsable {
+					highest = max(highest, gain(b))
+				}
+			}
+		}
+		return highest > 0 || slices.ContainsFunc(p.usable, func(b *planBroker) bool { return quotaOf(e.role, b, e.total).low > 0 && cost(b) < highest })
+	}
+	for _, b := range p.usable {
+		highest, lowest = max(highest, gain(b)), min(lowest, cost(b))
+	}
+	return highest > lowest
 }
