@@ -51,6 +51,11 @@ func (b calledBroker) ReplicaStates(epoch wire.BrokerEpoch, list []wire.TopicIDP
 	return placement.ReplicaStates(b.handlers.Disk, list), nil
 }
 
+// Load implements [calls.Broker].
+func (b calledBroker) Load() control.LoadReport {
+	return placement.Load(b.handlers.Disk, b.handlers.Controller.Image(), b.handlers.ID)
+}
+
 // Serve implements [calls.Broker].
 func (b calledBroker) Serve(ctx context.Context, r message.Request, version int16) (message.Response, error) {
 	return b.handlers.ServeBroker(ctx, r, version)

@@ -63,7 +63,7 @@ func (l *changeLog) logChanges(m *metadata.Image, records []metadata.Record) {
 				l.log.Info("partitions added", "topic", t.Name, "partitions", len(m.TopicByID(r.Topic).Partitions))
 			}
 		case *metadata.ConfigRecord:
-			if isController {
+			if isController && r.Resource.Type != metadata.ResourceBalance {
 				l.logSetting(r)
 			}
 		case *metadata.Feature:

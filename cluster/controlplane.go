@@ -124,7 +124,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	controller := lifecycle.NewController(n.quorum, deletions)
 	supervisor := lifecycle.NewSupervisor(lifecycle.SupervisorOptions{
 		Controller: controller, Quorum: n.quorum, Self: n.dir.ID, SessionTimeout: n.settings.atStart.Membership.SessionTimeout,
-		Probe: client.Probe, ReplicaStates: client.ReplicaStates, AwaitMetadata: client.AwaitMetadata,
+		Probe: client.Probe, ReplicaStates: client.ReplicaStates, AwaitMetadata: client.AwaitMetadata, Load: client.Load,
 		Absences: absences, Settings: n.settings.Settings, Log: n.log, Now: time.Now,
 	})
 	n.controlPlane.controller, n.controlPlane.supervisor = controller, supervisor

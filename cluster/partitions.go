@@ -121,6 +121,9 @@ func (n *Node) openPartitions() error {
 		return err
 	}
 	n.partitions.placementBegun.Store(true)
+	if len(n.partitions.storage.Directories()) > 1 {
+		n.run.background.Go(func() { p.EvenOutDirectories(n.run.ctx) })
+	}
 	return nil
 }
 

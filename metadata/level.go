@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -67,6 +68,10 @@ const LevelOfRunningSettings int16 = 3
 // KIP-848, and at which groups can have settings.
 const LevelOfConsumerGroups int16 = 3
 
+// LevelOfBalancer is the lowest level at which every broker reports its load to the controller, and at
+// which the balancer can have settings and notes.
+const LevelOfBalancer int16 = 3
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -95,6 +100,9 @@ func (c *ConfigRecord) level() int16 {
 		return LevelOfFoundedSettings
 	case ResourceGroup:
 		return LevelOfConsumerGroups
+	}
+	if c.Resource.Type == ResourceBalance || c.Name == "balance" || strings.HasPrefix(c.Name, "cluster.balance.") {
+		return LevelOfBalancer
 	}
 	return 1
 }

@@ -172,6 +172,8 @@ const (
 	// ResourceCluster is not one of Kafka's types, and no request can name it. It has the defaults
 	// of broker settings with which the cluster was founded.
 	ResourceCluster ResourceType = -1
+	// ResourceBalance is not one of Kafka's types either. It has the notes of the balancer.
+	ResourceBalance ResourceType = -2
 )
 
 // Resource is the topic, broker, group or subscription of client metrics to which a setting

@@ -55,6 +55,7 @@ func (b *Broker) alterLogDir(dir, topic string, index wire.Partition) wire.Error
 	var key wire.TopicIDPartition
 	if t := b.Controller.Image().Topic(topic); t != nil {
 		key = wire.TopicIDPartition{Topic: t.ID, Partition: index}
+		b.Disk.Pin(wire.TopicPartition{Topic: topic, Partition: index})
 	}
 	// This looks for the log of the replica, and not for the open partition: while an earlier move
 	// ends, the partition is closed for a moment, but its log is still there.

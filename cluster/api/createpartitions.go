@@ -47,7 +47,9 @@ var createPartitionsHandler = handle(message.KeyCreatePartitions, func(b *Broker
 				out.ErrorCode, out.ErrorMessage = refusal.Code, textOrNil(refusal.Message)
 				continue
 			}
-			all = append(all, records...)
+			if all = append(all, records...); q.Assignment != nil {
+				all = append(all, control.NoteManual(image, image.Topic(t.Name).ID)...)
+			}
 			defaults.MaxPartitions -= len(records)
 		}
 		if m.ValidateOnly {

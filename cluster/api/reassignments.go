@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -25,7 +26,7 @@ var alterReassignmentsHandler = handle(message.KeyAlterPartitionReassignments, f
 			return b.Settings.TopicText(image, topic, "unclean.leader.election.enable") == "true"
 		}
 		records, refusals = control.Reassign(image, list, !m.AllowReplicationFactorChange, allowsUnclean)
-		return records
+		return append(records, control.NoteReassignments(image, list, refusals, m.IsPlanned)...)
 	}, func(failure *control.Refusal) message.Response { return reassignmentResponse(m, failure, refusals) })
 })
 
@@ -70,8 +71,19 @@ var listReassignmentsHandler = handle(message.KeyListPartitionReassignments, fun
 		}
 	}
 	image := b.Controller.Image()
+	if m.WithBalancer && b.Supervisor != nil {
+		if status := b.Supervisor.BalancerStatus(); status != nil {
+			text, _ := json.Marshal(status) // it has only texts and numbers
+			response.Balancer = string(text)
+		}
+	}
 	if m.Topics == nil {
-		image.Topics(func(t *metadata.Topic) bool { add(t, func(wire.Partition) bool { return true }); return true })
+		// Kafka's kafka-reassign-partitions refuses a plan while this list has anything. The balancer's
+		// moves must not have that effect.
+		image.Topics(func(t *metadata.Topic) bool {
+			add(t, func(p wire.Partition) bool { return m.WithBalancer || !control.IsBalancing(image, t, p) })
+			return true
+		})
 		return response
 	}
 	for _, q := range m.Topics {

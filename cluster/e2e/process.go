@@ -231,8 +231,9 @@ func (p *process) stop() {
 
 // tail keeps the last 64 KiB that were written to it.
 type tail struct {
-	mu sync.Mutex
-	b  []byte
+	mu       sync.Mutex
+	b        []byte
+	keepsAll atomic.Bool // there is no limit
 }
 
 var _ io.Writer = (*tail)(nil)
@@ -241,7 +242,7 @@ func (w *tail) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.b = append(w.b, p...)
-	if over := len(w.b) - 64<<10; over > 0 {
+	if over := len(w.b) - 64<<10; over > 0 && !w.keepsAll.Load() {
 		w.b = w.b[over:]
 	}
 	return len(p), nil

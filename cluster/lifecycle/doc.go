@@ -8,7 +8,8 @@
 //     the [Controller]. It keeps the brokers' sessions, fences brokers that died, and unfences
 //     those that are ready. It chooses the voters of the metadata quorum, finds leaders for
 //     partitions that lost theirs, moves leadership back to preferred leaders, and replaces
-//     replicas that were lost with their brokers. It also removes expired delegation tokens.
+//     replicas that were lost with their brokers. It also runs the balancer, and removes expired
+//     delegation tokens.
 //   - [ProducerIDs] hands out producer ids, from blocks that it gets from the controller.
 //
 // Every broker has a Controller and a Supervisor, but they work only on the broker that is the

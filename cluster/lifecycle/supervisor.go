@@ -33,10 +33,13 @@ type SupervisorOptions struct {
 	ReplicaStates func(ctx context.Context, b *metadata.BrokerInfo, partitions []wire.TopicIDPartition) ([]control.ReplicaState, error)
 	// AwaitMetadata waits until the metadata up to an index has taken effect on a broker.
 	AwaitMetadata func(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) error
-	Absences      *Absences // noted by this node since it started
-	Settings      control.Settings
-	Log           *slog.Logger
-	Now           func() time.Time
+	// Load gets a broker's report for the balancer. It has the effects of the metadata up to the index. If Load
+	// is nil, the balancer does not run.
+	Load     func(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) (control.LoadReport, error)
+	Absences *Absences // noted by this node since it started
+	Settings control.Settings
+	Log      *slog.Logger
+	Now      func() time.Time
 }
 
 // Supervisor does the controller's own work: it keeps the brokers' sessions, fences brokers that
@@ -67,6 +70,8 @@ type Supervisor struct {
 	// These count the heartbeats in which the broker's hash of the metadata was equal to the
 	// controller's hash at the same index, and those in which the two differed.
 	equalHashes, differentHashes atomic.Int64
+
+	balancerStatus atomic.Pointer[control.BalancerStatus]
 }
 
 // NewSupervisor returns a Supervisor that does nothing until [Supervisor.SetTerm] is called.
@@ -127,6 +132,9 @@ func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 	running.Go(func() { l.repairPartitions(ctx) })
 	running.Go(func() { l.removeExpiredTokens(ctx) })
 	running.Go(func() { l.callFenced(ctx) })
+	if l.opts.Load != nil {
+		running.Go(func() { l.balance(ctx) })
+	}
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {

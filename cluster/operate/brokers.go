@@ -40,6 +40,8 @@ type Broker struct {
 	// Version is the version and commit of kraftgo that the broker runs. [Client.FindVersions] sets
 	// it. Brokers of Apache Kafka do not report theirs.
 	Version string `json:"version,omitempty"`
+	// Bytes is the size of its replicas. [Client.FindSizes] sets it.
+	Bytes *int64 `json:"bytes,omitempty"`
 
 	// Unreachable says that the broker is not fenced, and did not answer.
 	Unreachable bool `json:"-"`

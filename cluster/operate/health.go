@@ -59,7 +59,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	if err != nil {
 		return Health{}, err
 	}
-	moves, err := c.Reassignments(ctx)
+	moves, balancer, err := listMoves(ctx, c.kafka)
 	if err != nil {
 		moves = nil // replicas that are being added then count as not in sync
 	}
@@ -69,6 +69,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	s.UnprotectedTopics = c.unprotectedTopics(ctx, &s)
 	s.ProtectiveSettings = c.protectiveSettings(ctx, &s)
 	h := AssessHealth(s, moves, dirs)
+	h.Notes = append(h.Notes, balancer.notes()...)
 	c.addCertificateProblems(ctx, &h, s.Brokers)
 	return h, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -21,6 +22,13 @@ const (
 	faultTag           = 10_000 // why clients cannot write the partition, or cannot read it
 	compactionFaultTag = 10_001 // why the broker cannot compact the partition
 	removalDelayTag    = 10_002 // why the leader keeps expired tombstones and markers
+)
+
+// These are such fields of a directory.
+const (
+	fileSystemTag = 10_000
+	capacityTag   = 10_001
+	freeingTag    = 10_002
 )
 
 // LogDir is a log directory, as its broker describes it.
@@ -38,6 +46,9 @@ type LogDir struct {
 	// RemovalDelays names the replicas because of which partitions that the broker leads keep expired
 	// tombstones and transaction markers.
 	RemovalDelays []PartitionFault
+
+	bytes int64              // of its replicas
+	disk  control.DiskInPlan // zero if the directory gets no replicas, or its size is not known
 }
 
 // PartitionFault says what is wrong with the replica of a partition. Only brokers of kraftgo report
@@ -83,9 +94,13 @@ func newLogDirs(broker int32, response *kmsg.DescribeLogDirsResponse) []LogDir {
 	var out []LogDir
 	for _, from := range response.Dirs {
 		dir := LogDir{Broker: broker, Path: from.Dir, Err: kerr.ErrorForCode(from.ErrorCode), FreeBytes: from.UsableBytes, TotalBytes: from.TotalBytes}
+		if dir.Err == nil && from.TotalBytes > 0 && !from.IsCordoned {
+			dir.disk = diskOf(&from)
+		}
 		for _, t := range from.Topics {
 			dir.Topics = append(dir.Topics, t.Topic)
 			for _, p := range t.Partitions {
+				dir.bytes += p.Size
 				p.UnknownTags.Each(func(tag uint32, value []byte) {
 					r := wire.NewReader(value)
 					fault := PartitionFault{TopicPartition{t.Topic, p.Partition}, r.String(true)}
@@ -104,6 +119,32 @@ func newLogDirs(broker int32, response *kmsg.DescribeLogDirsResponse) []LogDir {
 		out = append(out, dir)
 	}
 	return out
+}
+
+func diskOf(dir *kmsg.DescribeLogDirsResponseDir) control.DiskInPlan {
+	disk := control.DiskInPlan{Total: dir.TotalBytes, Free: dir.UsableBytes}
+	dir.UnknownTags.Each(func(tag uint32, value []byte) {
+		switch r := wire.NewReader(value); tag {
+		case fileSystemTag:
+			disk.ID = r.String(true)
+		case capacityTag:
+			disk.Total = r.Int64()
+		case freeingTag:
+			disk.Freeing = r.Int64()
+		}
+	})
+	return disk
+}
+
+// FindSizes sets Bytes of the brokers that are alive and answer.
+func (c *Client) FindSizes(ctx context.Context, brokers []*Broker) {
+	for _, d := range c.logDirsOf(ctx, brokers) {
+		b := brokers[slices.IndexFunc(brokers, func(b *Broker) bool { return b.ID == d.Broker })]
+		if b.Bytes == nil {
+			b.Bytes = new(int64)
+		}
+		*b.Bytes += d.bytes
+	}
 }
 
 // problems returns a problem if the broker cannot use the directory, and one for each reason why

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Assignment says which replicas a partition is to have.
@@ -34,6 +37,9 @@ type MoveOptions struct {
 	// BytesPerSecond limits how much is copied from each broker, and how much to each broker. A
 	// value below 1 stands for no limit.
 	BytesPerSecond int64
+	// IsPlanned says that a planner has chosen the replicas. Otherwise the balancer of a kraftgo cluster
+	// may take the topics as assigned by hand, and leave them alone from then on.
+	IsPlanned bool
 }
 
 // atATimeOrDefault returns atATime, or DefaultAtATime if atATime is below 1.
@@ -80,7 +86,7 @@ func (c *Client) moveReplicas(ctx context.Context, list []Assignment, o MoveOpti
 		report(NothingToMove{})
 		return false, nil
 	}
-	run := &moveRun{client: c, atATime: atATimeOrDefault(o.AtATime), report: report, waiting: list, total: len(list),
+	run := &moveRun{client: c, isPlanned: o.IsPlanned, atATime: atATimeOrDefault(o.AtATime), report: report, waiting: list, total: len(list),
 		mismatched: map[TopicPartition]time.Time{}, leaderless: map[TopicPartition]time.Time{}}
 	move := run.beginAll
 	if o.Wait {
@@ -101,7 +107,7 @@ func (r *moveRun) begin(ctx context.Context, list []Assignment) (refusal, err er
 	for _, a := range list {
 		request.Assign(a.Topic, a.Partition, a.Replicas)
 	}
-	changed, refusal, err := r.client.alterAssignments(ctx, request)
+	changed, refusal, err := r.client.alterAssignments(ctx, request, r.isPlanned)
 	r.begun = r.begun || changed
 	return refusal, err
 }
@@ -137,25 +143,43 @@ func (c *Client) CancelMoves(ctx context.Context, partitions kadm.TopicsSet) (at
 	if attempted == 0 {
 		return 0, nil
 	}
-	_, refusal, err := c.alterAssignments(ctx, request)
+	_, refusal, err := c.alterAssignments(ctx, request, true)
 	return attempted, cmp.Or(err, refusal)
 }
 
 // alterAssignments begins or cancels reassignments. The result changed says that the cluster
 // accepted at least one, or may have. The result refusal names some that the cluster refused. If
 // err is not nil, it is not known which were accepted.
-func (c *Client) alterAssignments(ctx context.Context, request kadm.AlterPartitionAssignmentsReq) (changed bool, refusal, err error) {
-	answers, err := c.admin.AlterPartitionAssignments(ctx, request)
+func (c *Client) alterAssignments(ctx context.Context, wanted kadm.AlterPartitionAssignmentsReq, isPlanned bool) (changed bool, refusal, err error) {
+	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	request.TimeoutMillis = int32(RequestTimeout.Milliseconds())
+	if isPlanned {
+		request.UnknownTags.Set(balancerTag, []byte{1})
+	}
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: name}
+		for _, p := range slices.Sorted(maps.Keys(wanted[name])) {
+			topic.Partitions = append(topic.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p, Replicas: wanted[name][p]})
+		}
+		request.Topics = append(request.Topics, topic)
+	}
+	response, err := request.RequestWith(ctx, c.kafka)
 	if err != nil {
 		return true, nil, WrapError("reassign", err)
 	}
+	text := func(s *string) string { return *cmp.Or(s, new("")) }
+	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
+		return true, nil, WrapAnswer("reassign", err, text(response.ErrorMessage))
+	}
 	var refusals []error
-	for _, a := range answers.Sorted() {
-		if a.Err == nil {
-			changed = true
-			continue
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				refusals = append(refusals, WrapAnswer("reassign "+TopicPartition{t.Topic, p.Partition}.String(), err, text(p.ErrorMessage)))
+			} else {
+				changed = true
+			}
 		}
-		refusals = append(refusals, WrapAnswer("reassign "+TopicPartition{a.Topic, a.Partition}.String(), a.Err, a.ErrMessage))
 	}
 	return changed, joinErrors(refusals), nil
 }

@@ -17,6 +17,9 @@ type Layout struct {
 	// ListsFenced says that a broker that is not in Brokers was removed; see [Survey].
 	ListsFenced bool
 	Sizes       ReplicaSizes
+
+	disks map[int32]control.DiskInPlan // by broker; nil: not known
+	rates map[TopicPartition]int64     // bytes a second; nil: not known
 }
 
 // Layout requests the state from which moves are planned.
@@ -30,7 +33,7 @@ func (c *Client) Layout(ctx context.Context) (*Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Layout{PartitionStates: states, Brokers: s.Brokers, ListsFenced: s.ListsFenced, Sizes: c.ReplicaSizes(ctx, nil)}, nil
+	return &Layout{PartitionStates: states, Brokers: s.Brokers, ListsFenced: s.ListsFenced, Sizes: c.ReplicaSizes(ctx, nil), disks: c.disksOf(ctx, s.Brokers)}, nil
 }
 
 // isRegistered reports whether the cluster lists a broker.
@@ -56,7 +59,7 @@ func (l *Layout) replicasOfUnlisted() map[int32]int {
 // Goals say what a plan is for. At least one of Drain, Spread and Racks is set.
 type Goals struct {
 	Drain  []int32  // brokers that are to hold no replicas
-	Spread bool     // brokers hold equally many replicas, and are preferred leaders equally often
+	Spread bool     // no disk is too full, and each broker has its share of the bytes, replicas, leaders and write load
 	Racks  bool     // the replicas of a partition are on as many racks as there are
 	Topics []string // plan for these alone; nil: for all
 }
@@ -65,6 +68,7 @@ type Goals struct {
 type Plan struct {
 	Moves    []Move
 	Problems []string // goals that cannot be reached, and why
+	Brokers  []BrokerChange
 }
 
 // Move is a partition that gets other replicas.
@@ -90,6 +94,9 @@ func (c *Client) PlanMoves(ctx context.Context, goals Goals) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
+	if goals.Spread {
+		l.rates = c.writeRates(ctx, l.Sizes)
+	}
 	return l.Plan(goals)
 }
 
@@ -102,7 +109,7 @@ func (l *Layout) Plan(goals Goals) (Plan, error) {
 		}
 	}
 	onlyDrains := len(goals.Drain) > 0 && !goals.Spread && !goals.Racks
-	return l.plan(goals, func(p TopicPartition) bool {
+	return l.plan(goals, 0, func(p TopicPartition) bool {
 		if onlyDrains && !slices.ContainsFunc(l.Partitions[p].Replicas, func(id int32) bool { return slices.Contains(goals.Drain, id) }) {
 			return false // it keeps its replicas, also those on removed brokers
 		}
@@ -123,7 +130,7 @@ type drainPlan struct {
 // planDrain plans how the replicas leave a broker.
 func (l *Layout) planDrain(id int32) drainPlan {
 	holds := func(p TopicPartition) bool { return slices.Contains(l.Partitions[p].Replicas, id) }
-	d := drainPlan{Plan: l.plan(Goals{Drain: []int32{id}}, holds)}
+	d := drainPlan{Plan: l.plan(Goals{Drain: []int32{id}}, 0, holds)}
 	for p := range l.Partitions {
 		if holds(p) {
 			d.replicas++
@@ -145,29 +152,31 @@ func (l *Layout) planDrain(id int32) drainPlan {
 // assignment with a removed broker. Second, the planner counts every replica that is not replaced
 // as a healthy one, so it would place the other replicas as if the lost ones still existed. If
 // ListsFenced is false, a broker that is not listed is perhaps only down. It keeps its replicas
-// unless it is to be drained.
-func (l *Layout) plan(goals Goals, wanted func(TopicPartition) bool) Plan {
+// unless it is to be drained. The parameter count is the new number of replicas, or 0.
+func (l *Layout) plan(goals Goals, count int, wanted func(TopicPartition) bool) Plan {
 	var brokers []control.BrokerInPlan
 	for _, b := range l.Brokers {
 		brokers = append(brokers, control.BrokerInPlan{
-			Broker: wire.BrokerID(b.ID), Rack: b.Rack, Usable: b.isAlive() && !b.Cordoned, Drain: slices.Contains(goals.Drain, b.ID),
+			Broker: wire.BrokerID(b.ID), Rack: b.Rack, Usable: b.isAlive() && !b.Cordoned, Drain: slices.Contains(goals.Drain, b.ID), Disk: l.disks[b.ID],
 		})
 	}
 	for id := range l.replicasOfUnlisted() {
-		replace := l.ListsFenced && (goals.Spread || goals.Racks || len(goals.Drain) > 0)
+		replace := l.ListsFenced && (goals.Spread || goals.Racks || len(goals.Drain) > 0 || count > 0)
 		brokers = append(brokers, control.BrokerInPlan{Broker: wire.BrokerID(id), Removed: true, Drain: slices.Contains(goals.Drain, id) || replace})
 	}
 	var partitions []control.PartitionInPlan
 	for at, p := range l.Partitions {
-		if !wanted(at) {
-			continue
+		isWanted := wanted(at)
+		if !isWanted && goals.Spread {
+			continue // the wanted topics are evened out among themselves
 		}
 		replicas := p.Replicas
 		if r, moving := l.Reassignments[at]; moving {
 			replicas = r.Target()
 		}
 		partitions = append(partitions, control.PartitionInPlan{
-			Topic: at.Topic, Partition: wire.Partition(at.Partition), Replicas: brokerIDs(replicas), Bytes: l.Sizes.Largest(at),
+			Topic: at.Topic, Partition: wire.Partition(at.Partition), Replicas: brokerIDs(replicas), Bytes: l.Sizes.Largest(at), Rate: l.rates[at],
+			Fixed: !isWanted, Count: count, Behind: brokerIDs(without(replicas, p.InSync)),
 		})
 	}
 	plan := newPlan(control.PlanMoves(brokers, partitions, control.MoveGoals{Racks: goals.Racks, Spread: goals.Spread}))
@@ -176,6 +185,7 @@ func (l *Layout) plan(goals Goals, wanted func(TopicPartition) bool) Plan {
 		// partitions already.
 		plan.Problems = []string{"there is no other broker that may be given replicas: it would have to be alive and not cordoned"}
 	}
+	plan.Brokers = l.brokerChanges(plan.Moves)
 	return plan
 }
 

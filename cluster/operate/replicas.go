@@ -218,14 +218,21 @@ func (c *Client) Reassignments(ctx context.Context) (map[TopicPartition]Reassign
 }
 
 func listReassignments(ctx context.Context, broker kmsg.Requestor) (map[TopicPartition]Reassignment, error) {
+	moves, _, err := listMoves(ctx, broker)
+	return moves, err
+}
+
+// listMoves returns all reassignments, and the status of the balancer if the cluster has one.
+func listMoves(ctx context.Context, broker kmsg.Requestor) (map[TopicPartition]Reassignment, *Balancer, error) {
 	request := kmsg.NewPtrListPartitionReassignmentsRequest()
+	request.UnknownTags.Set(balancerTag, []byte{1})
 	request.TimeoutMillis = int32(RequestTimeout.Milliseconds())
 	response, err := request.RequestWith(ctx, broker)
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}
 	if err != nil {
-		return nil, WrapError("list reassignments", err)
+		return nil, nil, WrapError("list reassignments", err)
 	}
 	out := map[TopicPartition]Reassignment{}
 	for _, t := range response.Topics {
@@ -233,7 +240,7 @@ func listReassignments(ctx context.Context, broker kmsg.Requestor) (map[TopicPar
 			out[TopicPartition{t.Topic, p.Partition}] = Reassignment{p.Replicas, p.AddingReplicas, p.RemovingReplicas}
 		}
 	}
-	return out, nil
+	return out, readBalancer(response), nil
 }
 
 // ReplicaSizes has the size of each replica in bytes, by partition and broker id. Replicas whose

@@ -247,9 +247,10 @@ func (c *changes) add(r metadata.Record) {
 	case *metadata.Feature:
 		c.settingsChanged = true // some settings have an effect only from a certain feature level on
 	case *metadata.ConfigRecord:
-		if r.Resource.Type == metadata.ResourceTopic {
+		switch r.Resource.Type {
+		case metadata.ResourceTopic:
 			c.topics = append(c.topics, r.Resource.Name)
-		} else {
+		case metadata.ResourceBroker, metadata.ResourceCluster:
 			c.settingsChanged = true
 		}
 	}

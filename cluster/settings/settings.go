@@ -110,6 +110,7 @@ type Controller struct {
 	ImbalanceCheckInterval time.Duration
 	ImbalancePercent       int
 	ReplicaRebuildAfter    time.Duration
+	Balancer               control.BalancerSettings
 }
 
 // Groups has the settings of the coordinator of groups.
@@ -205,6 +206,11 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			Voters: number("cluster.voters"), AutoRebalance: s.Bool(m, "auto.leader.rebalance.enable"),
 			ImbalanceCheckInterval: time.Duration(number("leader.imbalance.check.interval.seconds")) * time.Second,
 			ImbalancePercent:       number("leader.imbalance.per.broker.percentage"), ReplicaRebuildAfter: duration("cluster.replica.rebuild.ms"),
+			Balancer: control.BalancerSettings{
+				IsEnabled: s.Bool(m, "cluster.balance.enable"), Delay: duration("cluster.balance.delay.ms"), ElectsLeaders: s.Bool(m, "auto.leader.rebalance.enable"),
+				BalanceLimits:  control.BalanceLimits{TolerancePercent: number("cluster.balance.tolerance.percent"), DiskPercent: number("cluster.balance.disk.percent")},
+				ToleranceBytes: s.Int(m, "cluster.balance.tolerance.bytes"),
+			},
 		},
 		Groups: Groups{
 			InitialRebalanceDelay: duration("group.initial.rebalance.delay.ms"), MinSessionTimeout: duration("group.min.session.timeout.ms"),

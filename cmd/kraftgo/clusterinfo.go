@@ -31,6 +31,7 @@ func clusterCommand() *cli.Command {
 			},
 			healthCommand(),
 			checkCommand(),
+			balanceCommand(),
 			bundleCommand(),
 			upgradeCommand(),
 			recoverCommand(),

@@ -68,11 +68,16 @@ func nodeList(c *cli.Context) error {
 			fmt.Fprintf(c.App.ErrWriter, "kraftgo: %v. What follows may be out of date.\n", survey.QuorumErr)
 		}
 		s.cluster.FindVersions(s.ctx, survey.Brokers)
+		s.cluster.FindSizes(s.ctx, survey.Brokers)
 		return printData(c, survey.Brokers, func(t *table) {
 			// The column OFFLINE counts the broker's replicas whose partition has no leader.
-			t.addRow("BROKER", "ADDRESS", "RACK", "STATE", "QUORUM", "LEADS", "HOLDS", "OFFLINE", "VERSION")
+			t.addRow("BROKER", "ADDRESS", "RACK", "STATE", "QUORUM", "LEADS", "HOLDS", "OFFLINE", "VERSION", "BYTES")
 			for _, b := range survey.Brokers {
-				t.addRow(b.ID, b.Address(), b.Rack, formatState(b), b.Quorum, b.Leads, b.ReplicaCount, b.LeaderlessReplicas, b.Version)
+				size := ""
+				if b.Bytes != nil {
+					size = operate.FormatBytes(*b.Bytes)
+				}
+				t.addRow(b.ID, b.Address(), b.Rack, formatState(b), b.Quorum, b.Leads, b.ReplicaCount, b.LeaderlessReplicas, b.Version, size)
 			}
 		})
 	})

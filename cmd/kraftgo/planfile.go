@@ -2,12 +2,12 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -18,8 +18,15 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
+// givenPlan is a plan that was read from a file.
+type givenPlan struct {
+	assignments []operate.Assignment
+	dirs        []operate.ReplicaDir
+	isPlanned   bool // 'reassign plan' has written it
+}
+
 // readPlan reads the plan that the argument of the command names.
-func readPlan(c *cli.Context) ([]operate.Assignment, error) {
+func readPlan(c *cli.Context) (*givenPlan, error) {
 	files, err := readNames(c, "file", 1, 1)
 	if err != nil {
 		return nil, err
@@ -33,14 +40,11 @@ func readPlan(c *cli.Context) ([]operate.Assignment, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the plan: %w", err)
 	}
-	list, notes, err := parsePlan(text)
+	plan, err := parsePlan(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", files[0], err)
 	}
-	for _, n := range notes {
-		fmt.Fprintln(c.App.ErrWriter, "note:", n)
-	}
-	return list, nil
+	return plan, nil
 }
 
 // planEntry is an entry of a plan as it is read. Topic and Partition are pointers, so that a
@@ -54,57 +58,60 @@ type planEntry struct {
 
 // parsePlan reads a plan in the form of Kafka's kafka-reassign-partitions. Like Kafka's tool it
 // ignores unknown fields. But an unknown field is an error if its name is probably a misspelling of
-// a known one. The caller puts the name of the file before the text of an error. The notes say
-// which parts of the plan are ignored, and the caller prints them for the user.
-func parsePlan(text []byte) (list []operate.Assignment, notes []string, err error) {
+// a known one. The caller puts the name of the file before the text of an error.
+func parsePlan(text []byte) (*givenPlan, error) {
 	if text = records.DecodeText(text); bytes.IndexByte(text, 0) >= 0 {
-		return nil, nil, errors.New("is no plan: it is UTF-16 without a byte-order mark, or not a text file; save it as UTF-8")
+		return nil, errors.New("is no plan: it is UTF-16 without a byte-order mark, or not a text file; save it as UTF-8")
 	}
 	if !utf8.Valid(text) {
-		return nil, nil, errors.New("is no plan: it is not UTF-8; save it as UTF-8")
+		return nil, errors.New("is no plan: it is not UTF-8; save it as UTF-8")
 	}
 	f := struct {
 		Version    int         `json:"version"`
 		Partitions []planEntry `json:"partitions"`
+		Planned    any         `json:"planned"`
 	}{Version: 1} // Kafka's tool assumes this version too if a plan has none
 	if err := json.Unmarshal(text, &f); err != nil {
-		return nil, nil, fmt.Errorf("is no plan: %w", explainPlanError(text, err))
+		return nil, fmt.Errorf("is no plan: %w", explainPlanError(text, err))
 	}
 	if err := checkFields(text); err != nil {
-		return nil, nil, fmt.Errorf("is no plan: %w", err)
+		return nil, fmt.Errorf("is no plan: %w", err)
 	}
 	if f.Version != 1 {
-		return nil, nil, fmt.Errorf("has version %d, this kraftgo knows 1", f.Version)
+		return nil, fmt.Errorf("has version %d, this kraftgo knows 1", f.Version)
 	}
 	var present struct{ Partitions, Topics json.RawMessage }
 	switch err := json.Unmarshal(text, &present); {
 	case err != nil:
-		return nil, nil, fmt.Errorf("is no plan: %w", err)
+		return nil, fmt.Errorf("is no plan: %w", err)
 	case present.Partitions == nil && present.Topics != nil:
-		return nil, nil, errors.New("is no plan: it lists topics, as for 'kafka-reassign-partitions --generate'. 'kraftgo reassign plan --spread --topic TOPIC' makes a plan for a topic")
+		return nil, errors.New("is no plan: it lists topics, as for 'kafka-reassign-partitions --generate'. 'kraftgo reassign plan --spread --topic TOPIC' makes a plan for a topic")
 	case present.Partitions == nil:
-		return nil, nil, errors.New("is no plan: it has no field partitions")
+		return nil, errors.New("is no plan: it has no field partitions")
 	}
 	seen := map[operate.TopicPartition]bool{}
-	partitionsWithDirs := 0
+	plan := &givenPlan{isPlanned: f.Planned == true}
 	for i, p := range f.Partitions {
 		if p.Topic == nil || p.Partition == nil {
-			return nil, nil, fmt.Errorf("is no plan: entry %d of its partitions has no topic, or no partition", i+1)
+			return nil, fmt.Errorf("is no plan: entry %d of its partitions has no topic, or no partition", i+1)
 		}
 		at := operate.TopicPartition{Topic: *p.Topic, Partition: *p.Partition}
 		if seen[at] || len(p.Replicas) == 0 {
-			return nil, nil, fmt.Errorf("is no plan: partition %s stands there twice, or without replicas", at)
+			return nil, fmt.Errorf("is no plan: partition %s stands there twice, or without replicas", at)
 		}
 		seen[at] = true
-		list = append(list, operate.Assignment{Topic: *p.Topic, Partition: *p.Partition, Replicas: p.Replicas})
-		if slices.ContainsFunc(p.LogDirs, func(d string) bool { return d != "any" }) {
-			partitionsWithDirs++
+		plan.assignments = append(plan.assignments, operate.Assignment{Topic: *p.Topic, Partition: *p.Partition, Replicas: p.Replicas})
+		for k, path := range p.LogDirs {
+			switch {
+			case path == "any":
+			case len(p.LogDirs) != len(p.Replicas):
+				return nil, fmt.Errorf("is no plan: partition %s has %d replicas and %d log_dirs; give a path or \"any\" for each replica", at, len(p.Replicas), len(p.LogDirs))
+			default:
+				plan.dirs = append(plan.dirs, operate.ReplicaDir{TopicPartition: at, Broker: p.Replicas[k], Path: cmp.Or(strings.TrimRight(path, "/"), path)})
+			}
 		}
 	}
-	if partitionsWithDirs > 0 {
-		notes = append(notes, fmt.Sprintf("log_dirs of %d partitions are ignored, since brokers choose the directories", partitionsWithDirs))
-	}
-	return list, notes, nil
+	return plan, nil
 }
 
 // The fields of a plan and of its entries.

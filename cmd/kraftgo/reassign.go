@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strconv"
 
@@ -24,7 +25,7 @@ func reassignCommand() *cli.Command {
 					"\n\nNothing is changed. Kafka's kafka-reassign-partitions can also read the file of --out.",
 				Flags: connectionFlags(formatFlag(),
 					repeatedFlag("drain", "leave nothing on `BROKER`"),
-					&cli.BoolFlag{Name: "spread", Usage: "even out how many partitions brokers hold and lead, for example after a new broker has joined"},
+					&cli.BoolFlag{Name: "spread", Usage: "give each broker its share of the bytes, replicas and leaders, for example after a new broker has joined"},
 					&cli.BoolFlag{Name: "racks", Usage: "put the replicas of a partition on as many racks as there are"},
 					repeatedFlag("topic", "plan for this `TOPIC` only"),
 					&cli.StringFlag{Name: "out", Usage: "write the plan to `FILE`, for 'reassign apply'"},
@@ -34,7 +35,7 @@ func reassignCommand() *cli.Command {
 			{
 				Name: "apply", Usage: "carry out a plan", UsageText: "kraftgo reassign apply FILE [flags]",
 				Description: example("  kraftgo reassign apply plan.json --watch --throttle 20MB") +
-					"\n\nFILE is '-' for standard input. Without --watch all moves are begun at once, and 'reassign status' shows how far they are.",
+					"\n\nFILE is '-' for standard input. Without --watch all moves are begun at once, and 'reassign status' shows how far they are.\nlog_dirs in the plan chooses the log directory of each replica.",
 				Flags:  connectionFlags(moveCommandFlags()...),
 				Action: endOnSignal(reassignApply),
 			},
@@ -70,14 +71,16 @@ func rateFlag() cli.Flag {
 type planFile struct {
 	Version    int                  `json:"version"`
 	Partitions []operate.Assignment `json:"partitions"`
+	Planned    bool                 `json:"planned"` // Kafka's tool ignores it; see operate.MoveOptions.IsPlanned
 }
 
 // planReport is a plan as 'reassign plan' prints it.
 type planReport struct {
-	Moves    []operate.Move `json:"moves"`
-	Problems []string       `json:"problems"`
-	Bytes    int64          `json:"bytes"`
-	Seconds  float64        `json:"seconds"` // an estimate for 'reassign apply --watch' at the rate of --rate
+	Moves    []operate.Move         `json:"moves"`
+	Problems []string               `json:"problems"`
+	Bytes    int64                  `json:"bytes"`
+	Seconds  float64                `json:"seconds"` // an estimate for 'reassign apply --watch' at the rate of --rate
+	Brokers  []operate.BrokerChange `json:"brokers"`
 }
 
 // newPlanReport returns the report about a plan. The parameter rate is how many bytes a second each
@@ -85,7 +88,7 @@ type planReport struct {
 func newPlanReport(p operate.Plan, rate int64) planReport {
 	return planReport{
 		Moves: append([]operate.Move{}, p.Moves...), Problems: append([]string{}, p.Problems...),
-		Bytes: p.Bytes(), Seconds: p.EstimateSeconds(rate, operate.DefaultAtATime),
+		Bytes: p.Bytes(), Seconds: p.EstimateSeconds(rate, operate.DefaultAtATime), Brokers: p.Brokers,
 	}
 }
 
@@ -95,6 +98,14 @@ func (r planReport) print(t *table) {
 	}
 	for _, m := range r.Moves {
 		t.addRow(m.Topic, m.Partition, operate.FormatIDs(m.From), operate.FormatIDs(m.To), operate.FormatBytes(m.Bytes), m.Why)
+	}
+}
+
+// printBrokers prints what each broker holds before and after the plan.
+func (r planReport) printBrokers(w io.Writer) {
+	for _, b := range r.Brokers {
+		fmt.Fprintf(w, "broker %d: %s -> %s, %d -> %d replicas, %d -> %d leaders\n", b.Broker, operate.FormatBytes(b.Before.Bytes), operate.FormatBytes(b.After.Bytes),
+			b.Before.Replicas, b.After.Replicas, b.Before.Leaders, b.After.Leaders)
 	}
 }
 
@@ -123,7 +134,7 @@ func reassignPlan(c *cli.Context) error {
 			return err
 		}
 		if name := c.String("out"); name != "" {
-			text, err := json.MarshalIndent(planFile{Version: 1, Partitions: plan.Assignments()}, "", "  ")
+			text, err := json.MarshalIndent(planFile{Version: 1, Partitions: plan.Assignments(), Planned: true}, "", "  ")
 			if err == nil {
 				err = os.WriteFile(name, append(text, '\n'), 0o666)
 			}
@@ -133,6 +144,7 @@ func reassignPlan(c *cli.Context) error {
 		}
 		report := newPlanReport(plan, rate)
 		err = printData(c, report, report.print)
+		report.printBrokers(c.App.ErrWriter)
 		for _, p := range report.Problems {
 			fmt.Fprintln(c.App.ErrWriter, "note:", p)
 		}
@@ -142,7 +154,7 @@ func reassignPlan(c *cli.Context) error {
 }
 
 func reassignApply(c *cli.Context) error {
-	list, err := readPlan(c)
+	plan, err := readPlan(c)
 	if err != nil {
 		return err
 	}
@@ -152,8 +164,35 @@ func reassignApply(c *cli.Context) error {
 	}
 	noteDefaultProfile(c)
 	return withSession(c, func(s *session) error {
-		return s.cluster.MoveReplicas(c.Context, list, options, s.moveReporter(c, options))
+		options.IsPlanned = plan.isPlanned
+		if len(plan.dirs) == 0 {
+			return s.cluster.MoveReplicas(c.Context, plan.assignments, options, s.moveReporter(c, options))
+		}
+		return applyWithDirs(c, s, plan, options)
 	})
+}
+
+// applyWithDirs carries out a plan that has log_dirs. The brokers learn the directories first, so that
+// they create new replicas there.
+func applyWithDirs(c *cli.Context, s *session, plan *givenPlan, options operate.MoveOptions) error {
+	if err := s.cluster.CheckReplicaDirs(s.ctx, plan.dirs); err != nil {
+		return err
+	}
+	if err := s.cluster.MoveReplicaDirs(s.ctx, plan.dirs); err != nil {
+		return err
+	}
+	if err := s.cluster.MoveReplicas(c.Context, plan.assignments, options, s.moveReporter(c, options)); err != nil {
+		return err
+	}
+	if !options.Wait {
+		fmt.Fprintf(c.App.ErrWriter, "%d replicas go to the log directories that the plan names\n", len(plan.dirs))
+		return nil
+	}
+	if err := s.cluster.AwaitReplicaDirs(c.Context, plan.dirs); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.App.ErrWriter, "%d replicas are in the log directories that the plan names\n", len(plan.dirs))
+	return nil
 }
 
 func reassignStatus(c *cli.Context) error {

@@ -43,13 +43,15 @@ func topicCommand() *cli.Command {
 				Action: topicDescribe,
 			},
 			{
-				Name: "alter", Usage: "add partitions, change settings", UsageText: "kraftgo topic alter NAME [flags]",
-				Description: example("  kraftgo topic alter orders --partitions 12\n  kraftgo topic alter orders --config retention.ms=3600000 --delete-config segment.ms"),
-				Flags: connectionFlags(
+				Name: "alter", Usage: "add partitions, change settings or the number of replicas", UsageText: "kraftgo topic alter NAME [flags]",
+				Description: example("  kraftgo topic alter orders --partitions 12\n  kraftgo topic alter orders --config retention.ms=3600000 --delete-config segment.ms\n  kraftgo topic alter orders --replicas 2 --watch") +
+					"\n\n--replicas spreads each partition over the racks. --watch, --at-a-time and --throttle are for its moves.",
+				Flags: connectionFlags(moveCommandFlags(
+					&cli.IntFlag{Name: "replicas", Usage: "how many `REPLICAS` each partition is to have, more or fewer than now"},
 					&cli.IntFlag{Name: "partitions", Usage: "how many `PARTITIONS` the topic is to have, more than now"},
 					repeatedFlag("config", "set a setting, `KEY=VALUE`"),
-					repeatedFlag("delete-config", "return the setting `KEY` to its default")),
-				Action: topicAlter,
+					repeatedFlag("delete-config", "return the setting `KEY` to its default"))...),
+				Action: endOnSignal(topicAlter),
 			},
 			trimCommand(),
 			copyCommand(),
@@ -222,16 +224,41 @@ func topicAlter(c *cli.Context) error {
 	switch {
 	case c.IsSet("partitions") && (partitions < 1 || partitions > 1<<30):
 		return fmt.Errorf("--partitions %d: want a number from 1", partitions)
-	case !c.IsSet("partitions") && len(changes) == 0:
-		return errors.New("nothing to alter: give --partitions, --config or --delete-config")
+	case c.IsSet("replicas") && (c.Int("replicas") < 1 || c.Int("replicas") > 1<<15-1):
+		return fmt.Errorf("--replicas %d: want a number from 1", c.Int("replicas"))
+	case !c.IsSet("replicas") && (c.IsSet("watch") || c.IsSet("throttle") || c.IsSet("at-a-time")):
+		return errors.New("--watch, --at-a-time and --throttle need --replicas")
+	case !c.IsSet("partitions") && !c.IsSet("replicas") && len(changes) == 0:
+		return errors.New("nothing to alter: give --partitions, --replicas, --config or --delete-config")
 	}
 	return withChange(c, func(s *session) error {
 		if err := s.cluster.AlterTopic(s.ctx, topics[0], changes, partitions); err != nil {
 			return err
 		}
+		if c.IsSet("replicas") {
+			if err := alterReplicas(c, s, topics[0]); err != nil && (partitions > 0 || len(changes) > 0) {
+				return fmt.Errorf("%w. The other changes were made", err)
+			} else if err != nil {
+				return err
+			}
+		}
 		fmt.Fprintf(c.App.Writer, "altered topic %s\n", topics[0])
 		return nil
 	})
+}
+
+// alterReplicas moves the partitions of a topic to the number of replicas that --replicas has.
+func alterReplicas(c *cli.Context, s *session, topic string) error {
+	options, err := moveOptions(c)
+	if err != nil {
+		return err
+	}
+	plan, err := s.cluster.PlanReplicas(s.ctx, topic, c.Int("replicas"))
+	if err != nil {
+		return err
+	}
+	options.IsPlanned = true
+	return s.cluster.MoveReplicas(c.Context, plan.Assignments(), options, s.moveReporter(c, options))
 }
 
 func topicDelete(c *cli.Context) error {

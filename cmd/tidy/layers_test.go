@@ -97,7 +97,7 @@ var allowedImports = map[string]string{
 	"cluster/operate/loadtest": "",
 	"cluster/operate/records":  "cluster/schemas cluster/security/escape",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
-		metadata/control cluster/settings`,
+		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":          "",
 	"cluster/security/escape":  "",
 	"cluster/security/quota":   "metadata",

@@ -39,7 +39,10 @@ const ReplicasSetting = "default.replication.factor"
 // FoundedDefaults returns the records with the defaults of a new cluster that differ from those of
 // Kafka, and of clusters that earlier releases have founded.
 func FoundedDefaults() []metadata.Record {
-	return []metadata.Record{&metadata.ConfigRecord{Resource: wholeCluster, Name: ReplicasSetting, Value: new("3")}}
+	return []metadata.Record{
+		&metadata.ConfigRecord{Resource: wholeCluster, Name: ReplicasSetting, Value: new("3")},
+		&metadata.ConfigRecord{Resource: wholeCluster, Name: "cluster.balance.enable", Value: new("true")},
+	}
 }
 
 // Protect plans that every node enforces ACLs with these super users, unless it is started with

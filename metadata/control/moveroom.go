@@ -11,15 +11,18 @@ import (
 // DiskInPlan is the room for the replicas of a broker. The zero value says that it is not known.
 type DiskInPlan struct {
 	// ID is the same for brokers that share their file systems; "": this one shares none.
-	ID          string
-	Total, Free int64 // bytes
+	ID    string `json:"ID"`
+	Total int64  `json:"Total"` // bytes
+	Free  int64  `json:"Free"`
+	// Freeing is what this broker will free soon, since it has deleted replicas. A plan counts it as free.
+	Freeing int64 `json:"Freeing"`
 }
 
 // CombineDisks returns the file systems of a broker's log directories as one disk.
 func CombineDisks(dirs []DiskInPlan) (sum DiskInPlan) {
 	var ids []string
 	for _, d := range dirs {
-		if d.ID == "" || !slices.Contains(ids, d.ID) {
+		if sum.Freeing += d.Freeing; d.ID == "" || !slices.Contains(ids, d.ID) {
 			ids, sum.Total, sum.Free = append(ids, d.ID), sum.Total+d.Total, sum.Free+d.Free
 		}
 	}
@@ -59,6 +62,9 @@ func (p *movePlanner) measureDisks() {
 		}
 		d.minFree = d.total / 100 * int64(100-p.limits.DiskPercent)
 		d.spareFree = d.minFree + d.total/100*sparePercent
+	}
+	for _, b := range p.brokers {
+		b.disk.free += b.Disk.Freeing
 	}
 	areKnown := !slices.ContainsFunc(p.usable, func(b *planBroker) bool { return b.disk.total <= 0 })
 	for _, b := range p.usable {

@@ -143,6 +143,9 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 	for p, replicas := range assignment {
 		records = append(records, newPartition(m, t.ID, wire.Partition(p), replicas))
 	}
+	if len(t.Assignment) > 0 {
+		records = append(records, NoteManual(m, t.ID)...)
+	}
 	a.Configs = map[string]string{}
 	for _, c := range configs {
 		records = append(records, &metadata.ConfigRecord{Resource: metadata.Resource{Type: metadata.ResourceTopic, Name: t.Name}, Name: c.Name, Value: c.Value})

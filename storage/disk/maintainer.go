@@ -39,8 +39,9 @@ type maintainer struct {
 
 // scheduledRemoval is a directory to remove at a certain time.
 type scheduledRemoval struct {
-	dir string
-	at  time.Time
+	dir   string
+	at    time.Time
+	bytes int64 // of its records; 0 if that is not known
 }
 
 // scheduledMaintenance says when maintainLog is to run for a replica.
@@ -160,11 +161,23 @@ func (d *Disk) markDirtyIfOpen(key wire.TopicIDPartition) {
 
 // removeLater schedules the removal of the directory of a deleted replica. The directory has a new
 // name already. Until the removal, an operator can give it the old name again.
-func (m *maintainer) removeLater(dir string, after time.Duration) {
+func (m *maintainer) removeLater(dir string, after time.Duration, bytes int64) {
 	m.mu.Lock()
-	m.mu.removals = append(m.mu.removals, scheduledRemoval{dir, m.d.options.Now().Add(after)})
+	m.mu.removals = append(m.mu.removals, scheduledRemoval{dir, m.d.options.Now().Add(after), bytes})
 	m.mu.Unlock()
 	m.wakeUp()
+}
+
+// FreeingBytes returns how much of the disk becomes free soon, since replicas were deleted.
+func (d *Disk) FreeingBytes() int64 {
+	m := &d.maintainer
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	sum := d.freer.waitingBytes.Load()
+	for _, r := range m.mu.removals {
+		sum += r.bytes
+	}
+	return sum
 }
 
 // takeRemovalsLocked returns the directories that are due for removal, and deletes them from the

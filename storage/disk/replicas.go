@@ -308,7 +308,7 @@ func (d *Disk) SetAside(key wire.TopicIDPartition) error {
 	// Some records may be only in the write-ahead log.
 	checkpoint := func(l *storage.Log) error { _, err := l.Checkpoint(); return err }
 	name := func(r Replica) string { return d.uniqueName(r, asideSuffix) }
-	return d.remove([]wire.TopicIDPartition{key}, false, checkpoint, name, func(string, time.Duration) {})
+	return d.remove([]wire.TopicIDPartition{key}, false, checkpoint, name, func(string, time.Duration, int64) {})
 }
 
 // remove takes replicas out of use, in these steps:
@@ -322,13 +322,14 @@ func (d *Disk) SetAside(key wire.TopicIDPartition) error {
 // If the directory does not hold one of the replicas, remove still removes the others, and then
 // returns an error. The parameter makesRoom means that the renamed directories may be removed at
 // once if the disk is full.
-func (d *Disk) remove(keys []wire.TopicIDPartition, makesRoom bool, prepare func(*storage.Log) error, newName func(Replica) string, afterRename func(dir string, removalDelay time.Duration)) error {
+func (d *Disk) remove(keys []wire.TopicIDPartition, makesRoom bool, prepare func(*storage.Log) error, newName func(Replica) string, afterRename func(dir string, removalDelay time.Duration, bytes int64)) error {
 	var errs []error
 	var removals []string
 	var removed []wire.TopicIDPartition
 	type renamedDir struct {
 		path         string
 		removalDelay time.Duration
+		bytes        int64
 	}
 	var renamed []renamedDir
 	for _, key := range keys {
@@ -346,6 +347,7 @@ func (d *Disk) remove(keys []wire.TopicIDPartition, makesRoom bool, prepare func
 			errs = append(errs, ErrUnknownReplica)
 			continue
 		}
+		bytes := r.log.Size()
 		r.log.Abandon()
 		r.keeper.stopWrites()
 		removals, removed = append(removals, format.RemovalText(key)), append(removed, key)
@@ -357,7 +359,7 @@ func (d *Disk) remove(keys []wire.TopicIDPartition, makesRoom bool, prepare func
 			d.markFailed(err)
 			return fmt.Errorf("rename %s: %w", from, err)
 		}
-		renamed = append(renamed, renamedDir{to, r.log.Options().FileDeleteDelay})
+		renamed = append(renamed, renamedDir{to, r.log.Options().FileDeleteDelay, bytes})
 	}
 	if len(renamed) > 0 {
 		if err := d.options.FS.SyncDir(d.options.Dir); err != nil {
@@ -367,7 +369,7 @@ func (d *Disk) remove(keys []wire.TopicIDPartition, makesRoom bool, prepare func
 	}
 	defer func() {
 		for _, l := range renamed {
-			afterRename(l.path, l.removalDelay)
+			afterRename(l.path, l.removalDelay, l.bytes)
 		}
 	}()
 	writeRemovals := func() error {
@@ -428,7 +430,7 @@ func (d *Disk) scheduleDeletedRemovals() error {
 	}
 	for _, name := range names {
 		if deletedPattern.MatchString(name) {
-			d.maintainer.removeLater(d.options.Dir+"/"+name, removalDelay)
+			d.maintainer.removeLater(d.options.Dir+"/"+name, removalDelay, 0)
 		}
 	}
 	return nil

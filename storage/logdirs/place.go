@@ -100,6 +100,23 @@ func (s *Set) Prefer(replica wire.TopicPartition, path string) {
 	s.preferred[replica.String()] = path
 }
 
+// FreeingBytes is [disk.Disk.FreeingBytes] for the directory at a path.
+func (s *Set) FreeingBytes(path string) int64 {
+	if d := s.workingAt(path); d != nil {
+		return d.FreeingBytes()
+	}
+	return 0
+}
+
+// Pin notes that a client has chosen the directory of a replica. The broker forgets that when it stops.
+func (s *Set) Pin(replica wire.TopicPartition) { s.pinned.Store(replica, true) }
+
+// IsPinned reports whether [Set.Pin] was called for a replica.
+func (s *Set) IsPinned(replica wire.TopicPartition) bool {
+	_, ok := s.pinned.Load(replica)
+	return ok
+}
+
 // Delete calls [disk.Disk.Delete] for the directories that have the replicas.
 func (s *Set) Delete(keys ...wire.TopicIDPartition) error {
 	if len(s.others) == 0 {

@@ -78,6 +78,7 @@ type Set struct {
 	moves     map[wire.TopicIDPartition]*move // those that were requested, and have not ended
 	copying   *move                           // the one that runs; nil: none
 	lastMove  chan struct{}                   // closed when the newest move has ended; nil: there was none
+	pinned    sync.Map                        // has the wire.TopicPartition of each call of Pin
 	moveRate  pace.Limiter                    // has a lock of its own
 	// cleaned and scrubbed have the counts of the disks that were closed. They are kept here
 	// because the disk of a directory that is opened again counts from zero.

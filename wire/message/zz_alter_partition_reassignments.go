@@ -8,11 +8,15 @@ import "github.com/kraftgo/kraftgo/wire"
 //
 // AlterPartitionReassignments starts or cancels reassignments of replicas (KIP-455).
 //
+// IsPlanned is a field of kraftgo: a planner has chosen the replicas, so the topics do not count as
+// assigned by hand.
+//
 // v1: whether the number of replicas may change (KIP-860).
 type AlterPartitionReassignmentsRequest struct {
 	TimeoutMs                    int32 // default 60000
 	AllowReplicationFactorChange bool  // v1, default true
 	Topics                       []AlterPartitionReassignmentsRequestTopic
+	IsPlanned                    bool // tag 10000
 }
 
 // AlterPartitionReassignmentsRequestTopic is a part of [AlterPartitionReassignmentsRequest].
@@ -75,7 +79,18 @@ func (m *AlterPartitionReassignmentsRequest) decode(r *wire.Reader, version int1
 		}
 		m.Topics = s
 	}
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *AlterPartitionReassignmentsRequest) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.IsPlanned = r.Bool()
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -88,7 +103,12 @@ func (m *AlterPartitionReassignmentsRequest) Size(version int16) int {
 	for i := range m.Topics {
 		n += m.Topics[i].size(version)
 	}
-	n++
+	n++ // fewer than 128 tagged fields
+	if m.IsPlanned {
+		size := 0
+		size += 1
+		n += wire.SizeTag(10000, size)
+	}
 	return n
 }
 
@@ -102,7 +122,22 @@ func (m *AlterPartitionReassignmentsRequest) AppendTo(b []byte, version int16) [
 	for i := range m.Topics {
 		b = m.Topics[i].appendTo(b, version)
 	}
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *AlterPartitionReassignmentsRequest) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.IsPlanned {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.IsPlanned {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendBool(b, m.IsPlanned)
+	}
 	return b
 }
 

@@ -11,8 +11,10 @@ import "github.com/kraftgo/kraftgo/wire"
 //
 // Fault is a field of kraftgo: the reason why clients cannot write to the partition or read it.
 // CompactionFault is another: the reason why the broker cannot compact its replica. RemovalDelay
-// names the replicas because of which the partition's leader keeps expired tombstones. Kafka does not
-// use tags as high as these, and its clients skip tags that they do not know.
+// names the replicas because of which the partition's leader keeps expired tombstones. FileSystem
+// is the same for directories on one file system, and Capacity is its size without the reserve for
+// root. FreeingBytes belong to deleted replicas whose files are still there. Kafka does not use
+// tags as high as these, and its clients skip tags that they do not know.
 //
 // v3: an error for the whole response. v4: the space of the disk (KIP-827). v5: cordoned
 // directories (KIP-1066).
@@ -142,12 +144,15 @@ type DescribeLogDirsResponse struct {
 
 // DescribeLogDirsResponseResult is a part of [DescribeLogDirsResponse].
 type DescribeLogDirsResponseResult struct {
-	ErrorCode   wire.ErrorCode
-	LogDir      string
-	Topics      []DescribeLogDirsResponseTopic
-	TotalBytes  int64 // v4+, default -1
-	UsableBytes int64 // v4+, default -1
-	IsCordoned  bool  // v5
+	ErrorCode    wire.ErrorCode
+	LogDir       string
+	Topics       []DescribeLogDirsResponseTopic
+	TotalBytes   int64  // v4+, default -1
+	UsableBytes  int64  // v4+, default -1
+	IsCordoned   bool   // v5
+	FileSystem   string // v2+, tag 10000
+	Capacity     int64  // v2+, tag 10001
+	FreeingBytes int64  // v2+, tag 10002
 }
 
 // DescribeLogDirsResponseTopic is a part of [DescribeLogDirsResponse].
@@ -292,7 +297,22 @@ func (m *DescribeLogDirsResponseResult) decode(r *wire.Reader, version int16) {
 		m.IsCordoned = r.Bool()
 	}
 	if flex {
-		r.SkipTags()
+		m.decodeTags(r, version)
+	}
+}
+
+func (m *DescribeLogDirsResponseResult) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.FileSystem = r.String(true)
+		case t.Tag == 10001:
+			m.Capacity = r.Int64()
+		case t.Tag == 10002:
+			m.FreeingBytes = r.Int64()
+		default:
+			r.SkipTag()
+		}
 	}
 }
 
@@ -312,7 +332,22 @@ func (m *DescribeLogDirsResponseResult) size(version int16) int {
 		n += 1
 	}
 	if flex {
-		n++
+		n++ // fewer than 128 tagged fields
+		if m.FileSystem != "" {
+			size := 0
+			size += wire.SizeString(m.FileSystem, true)
+			n += wire.SizeTag(10000, size)
+		}
+		if m.Capacity != 0 {
+			size := 0
+			size += 8
+			n += wire.SizeTag(10001, size)
+		}
+		if m.FreeingBytes != 0 {
+			size := 0
+			size += 8
+			n += wire.SizeTag(10002, size)
+		}
 	}
 	return n
 }
@@ -333,7 +368,40 @@ func (m *DescribeLogDirsResponseResult) appendTo(b []byte, version int16) []byte
 		b = wire.AppendBool(b, m.IsCordoned)
 	}
 	if flex {
-		b = append(b, 0)
+		b = m.appendTags(b, version)
+	}
+	return b
+}
+
+func (m *DescribeLogDirsResponseResult) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.FileSystem != "" {
+		tags++
+	}
+	if m.Capacity != 0 {
+		tags++
+	}
+	if m.FreeingBytes != 0 {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.FileSystem != "" {
+		size := 0
+		size += wire.SizeString(m.FileSystem, true)
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendString(b, m.FileSystem, true)
+	}
+	if m.Capacity != 0 {
+		size := 0
+		size += 8
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendInt64(b, m.Capacity)
+	}
+	if m.FreeingBytes != 0 {
+		size := 0
+		size += 8
+		b = wire.AppendTag(b, 10002, size)
+		b = wire.AppendInt64(b, m.FreeingBytes)
 	}
 	return b
 }

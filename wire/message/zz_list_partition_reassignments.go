@@ -7,9 +7,13 @@ import "github.com/kraftgo/kraftgo/wire"
 // ListPartitionReassignmentsRequest is the request of key 46 (ListPartitionReassignments), version 0.
 //
 // ListPartitionReassignments returns the reassignments in progress (KIP-455).
+//
+// The tagged fields are kraftgo's own. A request for all topics gets the moves of the balancer only
+// if it has WithBalancer. Balancer then is the balancer's status as JSON.
 type ListPartitionReassignmentsRequest struct {
-	TimeoutMs int32                                    // default 60000
-	Topics    []ListPartitionReassignmentsRequestTopic // nil is null
+	TimeoutMs    int32                                    // default 60000
+	Topics       []ListPartitionReassignmentsRequestTopic // nil is null
+	WithBalancer bool                                     // tag 10000
 }
 
 // ListPartitionReassignmentsRequestTopic is a part of [ListPartitionReassignmentsRequest].
@@ -59,7 +63,18 @@ func (m *ListPartitionReassignmentsRequest) decode(r *wire.Reader, version int16
 	} else if n == 0 {
 		m.Topics = []ListPartitionReassignmentsRequestTopic{}
 	}
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *ListPartitionReassignmentsRequest) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.WithBalancer = r.Bool()
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -69,7 +84,12 @@ func (m *ListPartitionReassignmentsRequest) Size(version int16) int {
 	for i := range m.Topics {
 		n += m.Topics[i].size(version)
 	}
-	n++
+	n++ // fewer than 128 tagged fields
+	if m.WithBalancer {
+		size := 0
+		size += 1
+		n += wire.SizeTag(10000, size)
+	}
 	return n
 }
 
@@ -80,7 +100,22 @@ func (m *ListPartitionReassignmentsRequest) AppendTo(b []byte, version int16) []
 	for i := range m.Topics {
 		b = m.Topics[i].appendTo(b, version)
 	}
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *ListPartitionReassignmentsRequest) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.WithBalancer {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.WithBalancer {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendBool(b, m.WithBalancer)
+	}
 	return b
 }
 
@@ -116,6 +151,7 @@ type ListPartitionReassignmentsResponse struct {
 	ErrorCode      wire.ErrorCode
 	ErrorMessage   *string
 	Topics         []ListPartitionReassignmentsResponseTopic
+	Balancer       string // tag 10000
 }
 
 // ListPartitionReassignmentsResponseTopic is a part of [ListPartitionReassignmentsResponse].
@@ -170,7 +206,18 @@ func (m *ListPartitionReassignmentsResponse) decode(r *wire.Reader, version int1
 		}
 		m.Topics = s
 	}
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *ListPartitionReassignmentsResponse) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.Balancer = r.String(true)
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -181,7 +228,12 @@ func (m *ListPartitionReassignmentsResponse) Size(version int16) int {
 	for i := range m.Topics {
 		n += m.Topics[i].size(version)
 	}
-	n++
+	n++ // fewer than 128 tagged fields
+	if m.Balancer != "" {
+		size := 0
+		size += wire.SizeString(m.Balancer, true)
+		n += wire.SizeTag(10000, size)
+	}
 	return n
 }
 
@@ -194,7 +246,22 @@ func (m *ListPartitionReassignmentsResponse) AppendTo(b []byte, version int16) [
 	for i := range m.Topics {
 		b = m.Topics[i].appendTo(b, version)
 	}
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *ListPartitionReassignmentsResponse) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.Balancer != "" {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.Balancer != "" {
+		size := 0
+		size += wire.SizeString(m.Balancer, true)
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendString(b, m.Balancer, true)
+	}
 	return b
 }
 

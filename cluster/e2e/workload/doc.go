@@ -11,7 +11,8 @@
 //   - Groups commit offsets, and are deleted (groups.go).
 //   - Topics are created, written to at once, grown and deleted (topics.go).
 //   - An operator reassigns partitions, elects leaders, moves replicas between log directories,
-//     deletes records, and changes the speed of cleaners and of replication (operator.go).
+//     deletes records, and changes the speed of cleaners and of replication (operator.go). It piles
+//     partitions up on some brokers, and the balancer spreads them again (balance.go).
 //   - Bits flip in the files of logs (damage.go).
 //
 // # What is checked

@@ -15,7 +15,17 @@ func (w *Workload) StopOperator() {
 }
 
 // restoreSettings removes the limits that operations have set.
+// It also pauses the balancer, since the last checks need replicas that stay.
 func (w *Workload) restoreSettings() {
+	if slices.Contains(w.options.Operations, "unbalance") {
+		if err := retry(time.Minute, func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+			defer cancel()
+			return w.enableBalancer(ctx, false)
+		}); err != nil {
+			w.report(ruleRecovers, "balancer", "%v", err)
+		}
+	}
 	for _, broker := range w.options.Brokers {
 		if err := retry(time.Minute, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, requestTimeout)

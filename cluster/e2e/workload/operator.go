@@ -19,6 +19,7 @@ import (
 var operations = map[string]func(ctx context.Context, w *Workload, random *rand.Rand) error{
 	"reassign":       reassign,
 	"drain":          drain,
+	"unbalance":      unbalance,
 	"elect":          elect,
 	"move":           moveReplicas,
 	"delete records": deleteRecords,

@@ -2,7 +2,17 @@
 // it for each log directory.
 package space
 
-import "golang.org/x/sys/unix"
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
 
 // Of returns the size of the file system on which a directory is, and how many bytes this process
 // can still write to that file system.
@@ -12,4 +22,30 @@ func Of(dir string) (total, usable int64, err error) {
 		return 0, 0, err
 	}
 	return int64(s.Blocks) * s.Bsize, int64(s.Bavail) * s.Bsize, nil
+}
+
+// FileSystem is the room on a file system.
+type FileSystem struct {
+	// ID is the same for all directories on it, also in other processes and containers of the machine.
+	ID string
+	// Capacity is what is used and what is Free, without the reserve for root. df counts in the same way.
+	Capacity, Free int64
+}
+
+var bootID = sync.OnceValue(func() string {
+	if text, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil {
+		return string(text)
+	}
+	return rand.Text()
+})
+
+// Describe returns the file system on which a directory is.
+func Describe(dir string) (FileSystem, error) {
+	var s unix.Statfs_t
+	var file unix.Stat_t
+	if err := errors.Join(unix.Statfs(dir, &s), unix.Stat(dir, &file)); err != nil {
+		return FileSystem{}, err
+	}
+	id := sha256.Sum256(fmt.Append(nil, bootID(), file.Dev))
+	return FileSystem{ID: hex.EncodeToString(id[:8]), Capacity: int64(s.Blocks-s.Bfree+s.Bavail) * s.Bsize, Free: int64(s.Bavail) * s.Bsize}, nil
 }

@@ -1,5 +1,8 @@
 # AlterPartitionReassignments starts or cancels reassignments of replicas (KIP-455).
 #
+# IsPlanned is a field of kraftgo: a planner has chosen the replicas, so the topics do not count as
+# assigned by hand.
+#
 # v1: whether the number of replicas may change (KIP-860).
 api 45 AlterPartitionReassignments 0-1 flexible 0+
 
@@ -11,6 +14,7 @@ request
     Partitions  []Partition
       PartitionIndex  partition
       Replicas        []broker?
+  IsPlanned                     bool     0+ tag 10000
 
 response
   ThrottleTimeMs                int32

@@ -1,4 +1,7 @@
 # ListPartitionReassignments returns the reassignments in progress (KIP-455).
+#
+# The tagged fields are kraftgo's own. A request for all topics gets the moves of the balancer only
+# if it has WithBalancer. Balancer then is the balancer's status as JSON.
 api 46 ListPartitionReassignments 0 flexible 0+
 
 request
@@ -6,6 +9,7 @@ request
   Topics     []Topic?
     Name              string
     PartitionIndexes  []partition
+  WithBalancer  bool  0+ tag 10000
 
 response
   ThrottleTimeMs  int32
@@ -18,3 +22,4 @@ response
       Replicas          []broker
       AddingReplicas    []broker
       RemovingReplicas  []broker
+  Balancer        string    0+ tag 10000

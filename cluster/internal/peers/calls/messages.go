@@ -33,6 +33,7 @@ const (
 	callSend
 	callMeasure
 	callUnread
+	callLoad
 )
 
 // The codes of errors between brokers.

@@ -99,6 +99,13 @@ func (c *Client) ReplicaStates(ctx context.Context, b *metadata.BrokerInfo, list
 	return states, c.callBroker(ctx, b, callReplicas, replicasRequest{b.Epoch, list}, &states)
 }
 
+// Load returns a broker's report for the balancer, when the metadata up to an index has taken effect
+// there. Brokers know this call from [metadata.LevelOfBalancer] on.
+func (c *Client) Load(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) (r control.LoadReport, err error) {
+	err = c.callBroker(ctx, b, callLoad, index, &r)
+	return r, err
+}
+
 // AwaitMetadata returns after the metadata up to an index has taken effect on a broker.
 func (c *Client) AwaitMetadata(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) error {
 	var applied wire.Index

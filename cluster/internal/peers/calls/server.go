@@ -41,6 +41,8 @@ type Broker interface {
 	// ReplicaStates returns the state of replicas on this node. It returns an error if the node is
 	// not registered with this broker epoch any more.
 	ReplicaStates(epoch wire.BrokerEpoch, list []wire.TopicIDPartition) ([]control.ReplicaState, error)
+	// Load returns this broker's report for the balancer.
+	Load() control.LoadReport
 	// Serve serves a request that another broker sends for a transaction: WriteTxnMarkers or
 	// AddPartitionsToTxn.
 	Serve(ctx context.Context, r message.Request, version int16) (message.Response, error)
@@ -121,6 +123,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return s.serveSnapshot(body)
 	case callReplicas:
 		return serveJSON(ctx, body, s.serveReplicas)
+	case callLoad:
+		return serveJSON(ctx, body, s.serveLoad)
 	case callAwaitMetadata:
 		return serveJSON(ctx, body, s.serveAwaitMetadata)
 	case callQuorum:
@@ -237,6 +241,17 @@ func (s *Server) serveReplicas(_ context.Context, q replicasRequest) ([]control.
 		return nil, fmt.Errorf("this broker does not serve clients yet, and cannot report the state of its replicas for epoch %d", q.Epoch)
 	}
 	return b.ReplicaStates(q.Epoch, q.Partitions)
+}
+
+func (s *Server) serveLoad(ctx context.Context, index wire.Index) (control.LoadReport, error) {
+	if _, err := s.serveAwaitMetadata(ctx, index); err != nil {
+		return control.LoadReport{}, err
+	}
+	b := s.opts.Broker()
+	if b == nil {
+		return control.LoadReport{}, errors.New("this broker does not serve clients yet")
+	}
+	return b.Load(), nil
 }
 
 // serveAwaitMetadata returns after the metadata up to an index has taken effect on this node. It

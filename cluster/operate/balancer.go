@@ -1,0 +1,82 @@
+package operate
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// balancerTag is the number of a tagged field of kraftgo. In a ListPartitionReassignments request it asks
+// for the moves of the balancer too, and in the response it has the balancer's status. In an
+// AlterPartitionReassignments request it says that a planner has chosen the replicas.
+const balancerTag = 10_000
+
+// Balancer says what the balancer of a kraftgo cluster does.
+type Balancer struct {
+	State  string `json:"state"` // off, waiting, moving or balanced
+	Reason string `json:"reason"`
+	// Moves and Bytes are what is under way or planned.
+	Moves     int      `json:"moves"`
+	Bytes     int64    `json:"bytes"`
+	LeftAlone int      `json:"leftAlone"` // topics that were assigned by hand, or have opted out
+	Problems  []string `json:"problems"`  // disks on which it cannot make room
+}
+
+// String returns the status as a sentence.
+func (b Balancer) String() string {
+	work := fmt.Sprintf("%d partitions with %s to copy", b.Moves, FormatBytes(b.Bytes))
+	switch state := control.BalancerState(b.State); {
+	case state == control.BalancerBalanced:
+		return "the balancer has nothing to do"
+	case state == control.BalancerMoving:
+		return fmt.Sprintf("the balancer moves %s, because %s", work, b.Reason)
+	case b.Moves > 0:
+		return fmt.Sprintf("the balancer is %s, and has planned %s: %s", b.State, work, b.Reason)
+	}
+	return fmt.Sprintf("the balancer is %s: %s", b.State, b.Reason)
+}
+
+// Balancer requests the status of the balancer. The result is nil if the cluster reports none: its
+// controller runs Apache Kafka or an older kraftgo, or is being elected.
+func (c *Client) Balancer(ctx context.Context) (*Balancer, error) {
+	_, status, err := listMoves(ctx, c.kafka)
+	return status, err
+}
+
+// readBalancer returns the status in a response, or nil.
+func readBalancer(response *kmsg.ListPartitionReassignmentsResponse) (status *Balancer) {
+	response.UnknownTags.Each(func(tag uint32, value []byte) {
+		if r := wire.NewReader(value); tag == balancerTag && json.Unmarshal([]byte(r.String(true)), &status) != nil {
+			status = nil
+		}
+	})
+	return status
+}
+
+// EnableBalancer turns the balancer on or off for all brokers. Moves that are under way go on.
+func (c *Client) EnableBalancer(ctx context.Context, on bool) error {
+	return c.ChangeSettings(ctx, Resource{Type: kmsg.ConfigResourceTypeBroker}, []SettingChange{{Name: "cluster.balance.enable", Value: new(strconv.FormatBool(on))}})
+}
+
+// Balancing is the kind of the notes about the balancer.
+const Balancing ProblemKind = "balancing"
+
+// notes returns what the health of the cluster says about the balancer, which may be nil.
+func (b *Balancer) notes() (out []Problem) {
+	if b == nil {
+		return nil
+	}
+	if b.Moves > 0 {
+		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: b.String(), Next: "nothing is to be done; 'kraftgo cluster balance pause' stops it"})
+	}
+	for _, text := range b.Problems {
+		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: text, Next: "add a broker or a disk, or delete records with 'kraftgo topic trim' or a shorter retention.ms"})
+	}
+	return out
+}

@@ -1,0 +1,128 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// ReplicaDir is the log directory in which a broker is to keep its replica of a partition.
+type ReplicaDir struct {
+	TopicPartition
+	Broker int32
+	Path   string
+}
+
+// CheckReplicaDirs returns an error if a broker has no such log directory, or does not answer.
+func (c *Client) CheckReplicaDirs(ctx context.Context, list []ReplicaDir) error {
+	dirs, err := c.LogDirs(ctx)
+	if err != nil {
+		return err
+	}
+	paths := map[int32][]string{}
+	for _, d := range dirs {
+		if d.Err == nil {
+			paths[d.Broker] = append(paths[d.Broker], d.Path)
+		}
+	}
+	for _, r := range list {
+		switch have := paths[r.Broker]; {
+		case have == nil:
+			return refuse("partition %s is to be in a log directory of broker %d, which does not report its directories; start the broker, or write \"any\" in log_dirs", r.TopicPartition, r.Broker)
+		case !slices.Contains(have, r.Path):
+			return refuse("partition %s is to be in %s on broker %d, whose working log directories are %s", r.TopicPartition, r.Path, r.Broker, strings.Join(have, ", "))
+		}
+	}
+	return nil
+}
+
+// MoveReplicaDirs begins to move replicas to log directories of their brokers. A broker that does not
+// have a replica yet will create it in the directory, unless it is restarted first.
+func (c *Client) MoveReplicaDirs(ctx context.Context, list []ReplicaDir) error {
+	byBroker := map[int32]map[TopicPartition]ReplicaDir{}
+	for _, r := range list {
+		if byBroker[r.Broker] == nil {
+			byBroker[r.Broker] = map[TopicPartition]ReplicaDir{}
+		}
+		byBroker[r.Broker][r.TopicPartition] = r
+	}
+	var refusals []error
+	for _, broker := range slices.Sorted(maps.Keys(byBroker)) {
+		var request kadm.AlterReplicaLogDirsReq
+		for at, r := range byBroker[broker] {
+			request.Add(r.Path, kadm.TopicsSet{at.Topic: {at.Partition: {}}})
+		}
+		answers, err := c.admin.AlterBrokerReplicaLogDirs(ctx, broker, request)
+		if err != nil {
+			return WrapError(fmt.Sprintf("move replicas between the log directories of broker %d", broker), err)
+		}
+		for _, a := range answers.Sorted() {
+			r := byBroker[broker][TopicPartition{a.Topic, a.Partition}]
+			if a.Err != nil && !errors.Is(a.Err, kerr.ReplicaNotAvailable) {
+				refusals = append(refusals, WrapError(fmt.Sprintf("move %s to %s on broker %d", r.TopicPartition, r.Path, broker), a.Err))
+			}
+		}
+	}
+	return joinErrors(refusals)
+}
+
+// AwaitReplicaDirs returns when the replicas are in their directories. It begins a move again, once, if
+// the broker has forgotten it or has given it up.
+func (c *Client) AwaitReplicaDirs(ctx context.Context, list []ReplicaDir) error {
+	idleChecks := 0 // in a row, at which a replica was neither in its place nor moving
+	isRepeated := false
+	for list = slices.Clone(list); ; {
+		idle, err := c.checkDirMoves(ctx, &list)
+		if idleChecks++; err == nil && len(idle) == 0 {
+			idleChecks = 0
+		}
+		switch {
+		case len(list) == 0:
+			return nil
+		case ctx.Err() != nil:
+			return refuse("interrupted: %d replicas are not in their log directories yet. Their moves go on", len(list))
+		case idleChecks > int(maxMismatchTime/checkInterval) && err != nil:
+			return err
+		case idleChecks > int(maxMismatchTime/checkInterval):
+			return refuse("broker %d does not move %s to %s; its log says why", idle[0].Broker, idle[0].TopicPartition, idle[0].Path)
+		case idleChecks == 2 && err == nil && !isRepeated:
+			isRepeated = true
+			if err := c.MoveReplicaDirs(ctx, idle); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-time.After(checkInterval):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// checkDirMoves removes the complete moves from a list, and returns those that are not under way.
+func (c *Client) checkDirMoves(ctx context.Context, list *[]ReplicaDir) (idle []ReplicaDir, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
+	set := kadm.TopicsSet{}
+	for _, r := range *list {
+		set.Add(r.Topic, r.Partition)
+	}
+	all, err := c.admin.DescribeAllLogDirs(ctx, set)
+	if err != nil && len(all) == 0 {
+		return nil, WrapError("describe the log directories", err)
+	}
+	*list = slices.DeleteFunc(*list, func(r ReplicaDir) bool {
+		p, ok := all[r.Broker][r.Path].Topics[r.Topic][r.Partition]
+		if !ok {
+			idle = append(idle, r)
+		}
+		return ok && !p.IsFuture
+	})
+	return idle, nil
+}

@@ -1,0 +1,110 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/metadata/control"
+)
+
+// BrokerChange is what a broker holds before and after a plan.
+type BrokerChange struct {
+	Broker int32    `json:"broker"`
+	Before Holdings `json:"before"`
+	After  Holdings `json:"after"`
+}
+
+// Holdings is what a broker holds. Each replica counts with the size of its partition's largest one.
+type Holdings struct {
+	Bytes    int64 `json:"bytes"`
+	Replicas int   `json:"replicas"`
+	Leaders  int   `json:"leaders"` // partitions of which it is the preferred leader
+}
+
+// brokerChanges returns what each listed broker holds of all topics. Moves that are under way count as
+// complete.
+func (l *Layout) brokerChanges(moves []Move) []BrokerChange {
+	held := map[int32]Holdings{}
+	add := func(replicas []int32, bytes int64, sign int) {
+		for k, id := range replicas {
+			h := held[id]
+			h.Bytes, h.Replicas = h.Bytes+int64(sign)*bytes, h.Replicas+sign
+			if k == 0 {
+				h.Leaders += sign
+			}
+			held[id] = h
+		}
+	}
+	for at, p := range l.Partitions {
+		if r, isMoving := l.Reassignments[at]; isMoving {
+			p.Replicas = r.Target()
+		}
+		add(p.Replicas, l.Sizes.Largest(at), 1)
+	}
+	before := maps.Clone(held)
+	for _, m := range moves {
+		add(m.From, m.replicaBytes, -1)
+		add(m.To, m.replicaBytes, 1)
+	}
+	out := []BrokerChange{}
+	for _, b := range l.Brokers {
+		out = append(out, BrokerChange{b.ID, before[b.ID], held[b.ID]})
+	}
+	return out
+}
+
+// disksOf returns the disks of the brokers that report them.
+func (c *Client) disksOf(ctx context.Context, brokers []*Broker) map[int32]control.DiskInPlan {
+	var mu sync.Mutex
+	out := map[int32]control.DiskInPlan{}
+	requestEachBroker(ctx, brokers, (*Broker).isAlive, func(ctx context.Context, b *Broker) {
+		request := kmsg.NewPtrDescribeLogDirsRequest()
+		request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no partitions
+		response, err := requestTo[*kmsg.DescribeLogDirsResponse](ctx, c, b.ID, request)
+		if err != nil {
+			return
+		}
+		var disks []control.DiskInPlan
+		for _, d := range newLogDirs(b.ID, response) {
+			if d.disk.Total > 0 {
+				disks = append(disks, d.disk)
+			}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		out[b.ID] = control.CombineDisks(disks)
+	})
+	return out
+}
+
+// A partition's write rate is estimated from its records of the last writeWindow. A plan does without
+// the rates that are not known within rateTimeout.
+const (
+	writeWindow = 10 * time.Minute
+	rateTimeout = 3 * time.Second
+)
+
+// writeRates returns how many bytes a second are written to partitions.
+func (c *Client) writeRates(ctx context.Context, sizes ReplicaSizes) map[TopicPartition]int64 {
+	ctx, cancel := context.WithTimeout(ctx, rateTimeout)
+	defer cancel()
+	// After an error, the results have the partitions of the brokers that have answered.
+	starts, _ := c.admin.ListStartOffsets(ctx)
+	recent, _ := c.admin.ListOffsetsAfterMilli(ctx, time.Now().Add(-writeWindow).UnixMilli())
+	ends, _ := c.admin.ListEndOffsets(ctx)
+	rates := map[TopicPartition]int64{}
+	ends.Each(func(end kadm.ListedOffset) {
+		start, hasStart := starts.Lookup(end.Topic, end.Partition)
+		first, hasFirst := recent.Lookup(end.Topic, end.Partition)
+		if at := (TopicPartition{end.Topic, end.Partition}); hasStart && hasFirst && cmp.Or(start.Err, first.Err, end.Err) == nil && first.Offset >= start.Offset && first.Offset < end.Offset {
+			rates[at] = int64(float64(sizes.Largest(at)) * float64(end.Offset-first.Offset) / float64(end.Offset-start.Offset) / writeWindow.Seconds())
+		}
+	})
+	return rates
+}

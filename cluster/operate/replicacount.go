@@ -1,0 +1,30 @@
+package operate
+
+import (
+	"context"
+	"slices"
+)
+
+// PlanReplicas plans that each partition of a topic has a number of replicas, on as many racks as
+// possible. It changes nothing. It refuses to go below the topic's min.insync.replicas.
+func (c *Client) PlanReplicas(ctx context.Context, topic string, count int) (Plan, error) {
+	if count < 1 {
+		return Plan{}, refuse("a partition needs at least 1 replica, and not %d", count)
+	}
+	if _, err := c.Topic(ctx, topic); err != nil {
+		return Plan{}, err
+	}
+	l, err := c.Layout(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	plan := l.plan(Goals{}, count, func(p TopicPartition) bool { return p.Topic == topic })
+	if len(plan.Problems) > 0 {
+		return Plan{}, refuse("topic %s cannot have %d replicas: %s. Let more brokers join, or ask for fewer replicas", topic, count, plan.Problems[0])
+	}
+	isLower := slices.ContainsFunc(plan.Moves, func(m Move) bool { return len(m.To) < len(m.From) })
+	if least := c.minInSync(ctx, []string{topic})[topic]; isLower && count < least {
+		return Plan{}, refuse("topic %s has %s=%d, so it needs %d replicas; to lower both, add --config %s=%d", topic, minInSyncSetting, least, least, minInSyncSetting, count)
+	}
+	return plan, nil
+}

@@ -1,0 +1,147 @@
+package control
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// The balancer keeps two kinds of notes in the metadata, so that the next controller has them too. They
+// are settings of resources of the type [metadata.ResourceBalance]:
+//
+//   - TOPIC-ID has manualKey if replicas of the topic were assigned by hand;
+//   - TOPIC-ID:PARTITION has moveKey, with a moveNote as JSON, if the balancer has moved the partition.
+const (
+	manualKey = "manual"
+	moveKey   = "move"
+)
+
+// BalanceSetting is the topic setting that says whether the balancer may move the topic.
+const BalanceSetting = "balance"
+
+// moveMemory is for how long after its last move a partition does not return to a broker.
+const moveMemory = 24 * time.Hour
+
+// moveNote is what the balancer remembers of its moves of a partition.
+type moveNote struct {
+	At   int64           `json:"at"`   // when the last one began, in seconds since 1970
+	To   []wire.BrokerID `json:"to"`   // of the last one
+	Seen []wire.BrokerID `json:"seen"` // brokers that had a replica, or were to get one
+	Led  []wire.BrokerID `json:"led"`  // former preferred leaders
+}
+
+func topicNotes(id wire.TopicID) metadata.Resource {
+	return metadata.Resource{Type: metadata.ResourceBalance, Name: id.String()}
+}
+
+func partitionNotes(id wire.TopicID, p wire.Partition) metadata.Resource {
+	return metadata.Resource{Type: metadata.ResourceBalance, Name: fmt.Sprintf("%s:%d", id, p)}
+}
+
+// readMoveNote returns the zero note if there is none.
+func readMoveNote(m *metadata.Image, r metadata.Resource) (n moveNote) {
+	if text, ok := m.Config(r)[moveKey]; ok && json.Unmarshal([]byte(text), &n) != nil {
+		return moveNote{}
+	}
+	return n
+}
+
+func (n moveNote) record(r metadata.Resource) metadata.Record {
+	text, _ := json.Marshal(n) // it has only numbers
+	return &metadata.ConfigRecord{Resource: r, Name: moveKey, Value: new(string(text))}
+}
+
+// eachNoted calls f for each resource with notes. The partition is -1 for a topic's, and t is nil if
+// the topic was deleted.
+func eachNoted(m *metadata.Image, f func(r metadata.Resource, t *metadata.Topic, p wire.Partition)) {
+	for _, name := range m.ConfigResources(metadata.ResourceBalance) {
+		text, number, hasNumber := strings.Cut(name, ":")
+		id, _ := wire.ParseUUID(text) // no topic has the zero id
+		p, _ := strconv.ParseInt(number, 10, 32)
+		if !hasNumber {
+			p = -1
+		}
+		f(metadata.Resource{Type: metadata.ResourceBalance, Name: name}, m.TopicByID(wire.TopicID(id)), wire.Partition(p))
+	}
+}
+
+// IsBalancing reports whether a partition is being reassigned by the balancer.
+func IsBalancing(m *metadata.Image, t *metadata.Topic, i wire.Partition) bool {
+	p := &t.Partitions[i]
+	return p.Reassigning() && slices.Equal(readMoveNote(m, partitionNotes(t.ID, i)).To, without(p.Replicas, p.Removing))
+}
+
+// IsLeftAlone reports whether the balancer must not move a topic.
+func IsLeftAlone(m *metadata.Image, t *metadata.Topic) bool {
+	switch strings.TrimSpace(m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: t.Name})[BalanceSetting]) {
+	case "always":
+		return false
+	case "never":
+		return true
+	}
+	return m.Config(topicNotes(t.ID)) != nil
+}
+
+// NoteManual plans the note that replicas of a topic are assigned by hand, unless it exists already or
+// the cluster's level is too low for it.
+func NoteManual(m *metadata.Image, id wire.TopicID) []metadata.Record {
+	if m.Level() < metadata.LevelOfBalancer || m.Config(topicNotes(id)) != nil {
+		return nil
+	}
+	return []metadata.Record{&metadata.ConfigRecord{Resource: topicNotes(id), Name: manualKey, Value: new("true")}}
+}
+
+// NoteReassignments plans the notes for a client's reassignments, which [Reassign] has decided. They
+// are not the balancer's. Unless a planner has made them, their topics count as assigned by hand.
+func NoteReassignments(m *metadata.Image, list []Reassignment, refusals []*Refusal, arePlanned bool) (records []metadata.Record) {
+	isNoted := map[string]bool{}
+	for i, q := range list {
+		if refusals[i] != nil {
+			continue
+		}
+		t := m.Topic(q.Topic)
+		r := partitionNotes(t.ID, q.Partition)
+		if n := readMoveNote(m, r); n.To != nil {
+			n.To = nil
+			records = append(records, n.record(r))
+		}
+		if !arePlanned && !isNoted[q.Topic] && choosesBrokers(m, &t.Partitions[q.Partition], q.Replicas) {
+			isNoted[q.Topic], records = true, append(records, NoteManual(m, t.ID)...)
+		}
+	}
+	return records
+}
+
+// choosesBrokers reports whether new replicas say where a partition belongs. A cancellation does not,
+// nor another number of replicas, nor a move off brokers that are cordoned or down.
+func choosesBrokers(m *metadata.Image, p *metadata.PartitionInfo, replicas []wire.BrokerID) bool {
+	had := without(p.Replicas, p.Removing)
+	left := without(had, replicas)
+	if len(left) == 0 {
+		return len(replicas) == len(had) && replicas[0] != had[0]
+	}
+	return len(without(replicas, had)) > 0 && slices.ContainsFunc(left, func(id wire.BrokerID) bool {
+		b := m.Broker(id)
+		return b != nil && b.Live() && !Cordoned(m, b)
+	})
+}
+
+// ForgetBalanceNotes plans the removal of the notes about deleted topics, and about old moves.
+func ForgetBalanceNotes(m *metadata.Image, now time.Time) (records []metadata.Record) {
+	eachNoted(m, func(r metadata.Resource, t *metadata.Topic, p wire.Partition) {
+		switch {
+		case p < 0 && t == nil:
+			records = append(records, &metadata.ConfigRecord{Resource: r, Name: manualKey})
+		case p < 0:
+		case t == nil || !IsBalancing(m, t, p) && now.Sub(time.Unix(readMoveNote(m, r).At, 0)) > moveMemory:
+			records = append(records, &metadata.ConfigRecord{Resource: r, Name: moveKey})
+		}
+	})
+	return records
+}

@@ -1,0 +1,319 @@
+package control
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// BalancerSettings are the broker settings cluster.balance.*.
+type BalancerSettings struct {
+	IsEnabled bool
+	// Delay is for how long the brokers must be unchanged, and an imbalance must last, before
+	// partitions move. A full disk does not wait for it.
+	Delay time.Duration
+	BalanceLimits
+	ToleranceBytes int64 // a smaller imbalance of bytes is no reason for moves
+	ElectsLeaders  bool  // a new preferred leader is elected at once
+}
+
+// SurveyInterval returns the time between two reports of a broker.
+func (s BalancerSettings) SurveyInterval() time.Duration {
+	return min(max(s.Delay/10, time.Second), 30*time.Second)
+}
+
+// BalancerState says what the balancer does.
+type BalancerState string
+
+// The states of the balancer.
+const (
+	BalancerOff      BalancerState = "off"
+	BalancerWaiting  BalancerState = "waiting"
+	BalancerMoving   BalancerState = "moving"
+	BalancerBalanced BalancerState = "balanced"
+)
+
+// BalancerStatus is what the balancer does, and why.
+type BalancerStatus struct {
+	State  BalancerState `json:"state"`
+	Reason string        `json:"reason"`
+	// Moves and Bytes are what is under way or planned. The state is "waiting" with no moves while the
+	// balancer does not know whether any are needed.
+	Moves     int      `json:"moves"`
+	Bytes     int64    `json:"bytes"`
+	LeftAlone int      `json:"leftAlone"` // topics that were assigned by hand, or have opted out
+	Problems  []string `json:"problems"`  // goals that cannot be reached
+}
+
+// Balancer decides when the controller moves replicas by itself. It lives for one term of a controller.
+// Its driver calls [Balancer.Observe] every second, then [Balancer.Plan] if a survey is due, and then
+// commits the records of [Balancer.Advance].
+type Balancer struct {
+	loads loads
+
+	brokers     string    // their ids and epochs at the last look
+	steadySince time.Time // since when no broker has changed, and no operator has moved anything
+	obstacle    string    // why nothing may move now
+	silent      string    // why the last survey is not complete
+	observed    wire.Index
+	running     []wire.TopicIDPartition // the balancer's moves that are under way
+	awaited     []wire.TopicIDPartition // its moves after which the preferred leader is not elected yet
+	leftAlone   int
+
+	surveyedAt time.Time
+	driftSince time.Time // zero: the cluster is in balance
+	reason     string    // of the drift, or of the queue
+	queue      []Move
+	pending    BalancerStatus // the size of the plan that waits for the delay, and its problems
+}
+
+// Observe looks at the metadata, and reports whether the driver shall ask the brokers for their loads.
+func (b *Balancer) Observe(now time.Time, m *metadata.Image, s BalancerSettings) (isSurveyDue bool) {
+	if !s.IsEnabled || m.Level() < metadata.LevelOfBalancer {
+		*b = Balancer{}
+		return false
+	}
+	if b.observed != m.Index() || b.steadySince.IsZero() {
+		b.observe(now, m)
+	}
+	return b.obstacle == "" && now.Sub(b.surveyedAt) >= s.SurveyInterval()
+}
+
+func (b *Balancer) observe(now time.Time, m *metadata.Image) {
+	var brokers []byte
+	b.observed, b.obstacle, b.running, b.leftAlone = m.Index(), "", b.running[:0], 0
+	isUnsteady := false
+	m.Brokers(func(x *metadata.BrokerInfo) bool {
+		brokers = fmt.Append(brokers, x.Broker, x.Epoch, Cordoned(m, x), ";")
+		if !x.Live() {
+			b.obstacle, isUnsteady = fmt.Sprintf("broker %d is down", x.Broker), true
+		}
+		return true
+	})
+	m.Topics(func(t *metadata.Topic) bool {
+		if IsLeftAlone(m, t) {
+			b.leftAlone++
+		}
+		for i := range wire.Partition(len(t.Partitions)) {
+			p := &t.Partitions[i]
+			switch {
+			case IsBalancing(m, t, i):
+				b.running = append(b.running, wire.TopicIDPartition{Topic: t.ID, Partition: i})
+			case p.Reassigning() && !isUnsteady:
+				b.obstacle, isUnsteady = fmt.Sprintf("another reassignment of %s:%d is under way", t.Name, i), true
+			}
+			if b.obstacle == "" && len(p.ISR) < len(p.Replicas) && len(without(p.Replicas, union(p.ISR, p.Adding))) > 0 {
+				b.obstacle = fmt.Sprintf("a replica of %s:%d is behind", t.Name, i)
+			}
+		}
+		return true
+	})
+	if isUnsteady {
+		brokers = nil
+	}
+	if b.brokers != string(brokers) || isUnsteady {
+		b.brokers, b.steadySince, b.queue, b.surveyedAt, b.pending = string(brokers), now, nil, time.Time{}, BalancerStatus{}
+	}
+	for _, id := range b.running {
+		if !slices.Contains(b.awaited, id) {
+			b.awaited = append(b.awaited, id)
+		}
+	}
+}
+
+// Plan takes the reports of the brokers. If that begins a round of moves, it returns the reason.
+func (b *Balancer) Plan(now time.Time, m *metadata.Image, s BalancerSettings, reports map[wire.BrokerID]LoadReport) (reason string) {
+	b.surveyedAt, b.silent = now, ""
+	for _, x := range m.Live() {
+		if _, ok := reports[x.Broker]; !ok {
+			b.silent = fmt.Sprintf("broker %d does not report its replicas", x.Broker)
+			return ""
+		}
+	}
+	b.loads.update(now, m, reports)
+	brokers, partitions := b.loads.forPlan(m)
+	if room := PlanMoves(brokers, partitions, MoveGoals{Room: true, Limits: s.BalanceLimits}); len(room.Moves) > 0 {
+		if b.queue, b.pending.Problems = room.Moves, room.Problems; b.reason == diskReason {
+			return ""
+		}
+		b.reason = diskReason
+		return b.reason
+	}
+	if len(b.queue)+len(b.running) > 0 {
+		return ""
+	}
+	plan := PlanMoves(brokers, partitions, MoveGoals{Racks: true, Spread: true, Limits: s.BalanceLimits})
+	b.pending = BalancerStatus{Problems: plan.Problems}
+	if b.reason = drift(plan, s); b.reason == "" {
+		b.driftSince = time.Time{}
+		return ""
+	}
+	if b.driftSince.IsZero() {
+		b.driftSince = now
+	}
+	if now.Sub(b.driftSince) < s.Delay || now.Sub(b.steadySince) < s.Delay {
+		b.pending.Moves, b.pending.Bytes = len(plan.Moves), bytesOf(plan.Moves)
+		return ""
+	}
+	b.queue, b.driftSince = plan.Moves, time.Time{}
+	rank := func(m Move) int {
+		if m.MendsRacks {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(b.queue, func(x, y Move) int { return rank(x) - rank(y) })
+	return b.reason
+}
+
+const diskReason = "a disk is too full"
+
+func bytesOf(moves []Move) (sum int64) {
+	for i := range moves {
+		sum += moves[i].BytesToCopy
+	}
+	return sum
+}
+
+// A broker gets this many replicas at a time, of large partitions and of small ones. The last number
+// limits what one step begins in all, including changes of the leader.
+const (
+	largeMovesPerBroker = 2
+	smallMovesPerBroker = 10
+	movesPerStep        = 200
+)
+
+// HasWork reports whether [Balancer.Advance] may return records.
+func (b *Balancer) HasWork() bool { return len(b.queue)+len(b.awaited) > 0 }
+
+// Advance plans the next moves, and elections after complete ones. If the records are not committed,
+// the next plan has these moves again.
+func (b *Balancer) Advance(now time.Time, m *metadata.Image, s BalancerSettings) (records []metadata.Record, begun []Move) {
+	if b.Observe(now, m, s); b.obstacle != "" || b.silent != "" || b.steadySince.IsZero() {
+		return nil, nil
+	}
+	elected := b.takeCompleted(m)
+	if s.ElectsLeaders && len(elected) > 0 {
+		records, _ = ElectPreferred(m, elected)
+	}
+	if len(records) > 0 {
+		return records, nil // a move must be planned from the partition's state after its election
+	}
+	slots := b.slotsInUse(m)
+	var list []Reassignment
+	b.queue = slices.DeleteFunc(b.queue, func(move Move) bool {
+		if len(begun) == movesPerStep || !slots.areFree(move) {
+			return false
+		}
+		t := m.Topic(move.Topic)
+		if t == nil || b.loads.of(t.ID, move.Partition).bytes < 0 || !slices.Equal(t.Partitions[move.Partition].Replicas, move.Replicas) || IsLeftAlone(m, t) || !slots.haveRoom(move, s) {
+			return true // it is outdated
+		}
+		slots.take(without(move.To, move.Replicas), move.Bytes)
+		r := partitionNotes(t.ID, move.Partition)
+		n := readMoveNote(m, r)
+		n.At, n.To, n.Seen = now.Unix(), move.To, union(n.Seen, union(move.Replicas, move.To))
+		if move.To[0] != move.Replicas[0] {
+			n.Led = union(n.Led, move.Replicas[:1])
+		}
+		records, begun = append(records, n.record(r)), append(begun, move)
+		list = append(list, Reassignment{Topic: move.Topic, Partition: move.Partition, Replicas: move.To})
+		b.awaited = append(b.awaited, wire.TopicIDPartition{Topic: t.ID, Partition: move.Partition})
+		return true
+	})
+	return append(records, reassignUnchecked(m, list)...), begun
+}
+
+// takeCompleted returns the partitions whose moves have ended as planned since the last call.
+func (b *Balancer) takeCompleted(m *metadata.Image) (list []wire.TopicPartition) {
+	b.awaited = slices.DeleteFunc(b.awaited, func(id wire.TopicIDPartition) bool {
+		t := m.TopicByID(id.Topic)
+		if t != nil && IsBalancing(m, t, id.Partition) {
+			return false
+		}
+		if t != nil && slices.Equal(t.Partitions[id.Partition].Replicas, readMoveNote(m, partitionNotes(t.ID, id.Partition)).To) {
+			list = append(list, wire.TopicPartition{Topic: t.Name, Partition: id.Partition})
+		}
+		return true
+	})
+	return list
+}
+
+// moveSlots counts what brokers are getting.
+type moveSlots struct {
+	loads        *loads
+	large, small map[wire.BrokerID]int
+	arriving     map[string]int64 // bytes, by diskKey
+}
+
+func (b *Balancer) slotsInUse(m *metadata.Image) *moveSlots {
+	s := &moveSlots{&b.loads, map[wire.BrokerID]int{}, map[wire.BrokerID]int{}, map[string]int64{}}
+	for _, id := range b.running {
+		s.take(m.TopicByID(id.Topic).Partitions[id.Partition].Adding, b.loads.of(id.Topic, id.Partition).bytes)
+	}
+	return s
+}
+
+func (s *moveSlots) take(brokers []wire.BrokerID, bytes int64) {
+	for _, id := range brokers {
+		if s.arriving[s.loads.diskKey(id)] += bytes; bytes < smallBytes {
+			s.small[id]++
+		} else {
+			s.large[id]++
+		}
+	}
+}
+
+func (s *moveSlots) areFree(m Move) bool {
+	return !slices.ContainsFunc(m.To, func(id wire.BrokerID) bool {
+		return !slices.Contains(m.Replicas, id) && (m.Bytes < smallBytes && s.small[id] >= smallMovesPerBroker || m.Bytes >= smallBytes && s.large[id] >= largeMovesPerBroker)
+	})
+}
+
+// haveRoom reports whether the new replicas still fit. The plan may be old, and it may count on room
+// that another of its moves has not made yet.
+func (s *moveSlots) haveRoom(m Move, settings BalancerSettings) bool {
+	return !slices.ContainsFunc(without(m.To, m.Replicas), func(id wire.BrokerID) bool {
+		d, key := s.loads.disks[id], s.loads.diskKey(id)
+		free := d.Free - s.arriving[key]
+		staysOnDisk := slices.ContainsFunc(without(m.Replicas, m.To), func(from wire.BrokerID) bool { return s.loads.diskKey(from) == key })
+		if d.Total <= 0 || (staysOnDisk || m.MendsRacks) && m.Bytes <= free/2 {
+			return false
+		}
+		return free-m.Bytes < d.Total/100*int64(100-settings.DiskPercent)
+	})
+}
+
+// Status returns what the balancer does.
+func (b *Balancer) Status(m *metadata.Image, s BalancerSettings) BalancerStatus {
+	out := BalancerStatus{State: BalancerWaiting, LeftAlone: b.leftAlone, Problems: append([]string{}, b.pending.Problems...), Moves: len(b.queue) + len(b.running), Bytes: bytesOf(b.queue)}
+	for _, id := range b.running {
+		out.Bytes += max(0, b.loads.of(id.Topic, id.Partition).bytes)
+	}
+	switch {
+	case !s.IsEnabled:
+		out.State, out.Reason = BalancerOff, "cluster.balance.enable is false"
+	case m.Level() < metadata.LevelOfBalancer:
+		out.State, out.Reason = BalancerOff, "the upgrade is not finalized"
+	case b.obstacle != "" || b.silent != "":
+		out.Reason = cmp.Or(b.obstacle, b.silent)
+	case out.Moves > 0:
+		out.State, out.Reason = BalancerMoving, cmp.Or(b.reason, "an earlier controller has begun it")
+	case b.surveyedAt.IsZero():
+		out.Reason = "the brokers have not reported their replicas yet"
+	case b.pending.Moves > 0:
+		begin := b.driftSince
+		if b.steadySince.After(begin) {
+			begin = b.steadySince
+		}
+		out.Moves, out.Bytes = b.pending.Moves, b.pending.Bytes
+		out.Reason = fmt.Sprintf("%s; moves begin after %s if that lasts", b.reason, begin.Add(s.Delay).UTC().Format("15:04:05 MST"))
+	default:
+		out.State = BalancerBalanced
+	}
+	return out
+}
