@@ -10,6 +10,7 @@ func balanceCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "balance",
 		Usage: "show, pause and resume the balancer, which moves replicas by itself",
+		Description: example("  kraftgo cluster balance status"),
 		Subcommands: []*cli.Command{
 			{
 				Name: "status", Usage: "show what the balancer does, and why", UsageText: "kraftgo cluster balance status [flags]",
