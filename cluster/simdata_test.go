@@ -543,6 +543,9 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 	for _, n := range d.faultCounts {
 		total += n
 	}
+	d.mu.Lock()
+	d.operator.acknowledged["moves of the balancer"] = strings.Count(d.log.String(), "the balancer moves")
+	d.mu.Unlock()
 	d.t.Logf("seed %d: %d records acknowledged, %d failed (%v), %d deleted, %d commits; faults %v; actions of the operator %v; workload %v", d.seed, v.Acked, v.Failed, v.LastError, v.Deleted, d.readers.commits, d.faultCounts, d.operator.acknowledged, d.workload.Load().Counts())
 	if v.Acked < 150 || d.readers.commits < 5 || total < 3 {
 		d.addFailure("%d acknowledged records, %d commits and %d faults; want at least 150, 5 and 3 for the run to mean anything", v.Acked, d.readers.commits, total)
