@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -55,7 +56,7 @@ func reassignmentResponse(m *message.AlterPartitionReassignmentsRequest, failure
 }
 
 // The response leaves out partitions that are not being reassigned, and unknown ones.
-var listReassignmentsHandler = handle(message.KeyListPartitionReassignments, func(b *Broker, _ *listen.Request, m *message.ListPartitionReassignmentsRequest) message.Response {
+var listReassignmentsHandler = handle(message.KeyListPartitionReassignments, func(b *Broker, r *listen.Request, m *message.ListPartitionReassignmentsRequest) message.Response {
 	response := &message.ListPartitionReassignmentsResponse{}
 	add := func(t *metadata.Topic, wanted func(wire.Partition) bool) {
 		out := message.ListPartitionReassignmentsResponseTopic{Name: t.Name}
@@ -73,6 +74,14 @@ var listReassignmentsHandler = handle(message.KeyListPartitionReassignments, fun
 	image := b.Controller.Image()
 	if m.WithBalancer && b.Supervisor != nil {
 		if status := b.Supervisor.BalancerStatus(); status != nil {
+			status := *status
+			status.LeftAlone = []string{}
+			image.Topics(func(t *metadata.Topic) bool {
+				if control.IsLeftAlone(image, t) && b.mayQuietly(r, auth.Describe, auth.Topic, t.Name) {
+					status.LeftAlone = append(status.LeftAlone, t.Name)
+				}
+				return true
+			})
 			text, _ := json.Marshal(status) // it has only texts and numbers
 			response.Balancer = string(text)
 		}
@@ -80,8 +89,9 @@ var listReassignmentsHandler = handle(message.KeyListPartitionReassignments, fun
 	if m.Topics == nil {
 		// Kafka's kafka-reassign-partitions refuses a plan while this list has anything. The balancer's
 		// moves must not have that effect.
+		isKafkasTool := coordinatorCaller(r).ClientID == "reassign-partitions-tool"
 		image.Topics(func(t *metadata.Topic) bool {
-			add(t, func(p wire.Partition) bool { return m.WithBalancer || !control.IsBalancing(image, t, p) })
+			add(t, func(p wire.Partition) bool { return !isKafkasTool || !control.IsBalancing(image, t, p) })
 			return true
 		})
 		return response

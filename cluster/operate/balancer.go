@@ -13,7 +13,7 @@ import (
 )
 
 // balancerTag is the number of a tagged field of kraftgo. In a ListPartitionReassignments request it asks
-// for the moves of the balancer too, and in the response it has the balancer's status. In an
+// for the balancer's status, and in the response it has that. In an
 // AlterPartitionReassignments request it says that a planner has chosen the replicas.
 const balancerTag = 10_000
 
@@ -24,8 +24,8 @@ type Balancer struct {
 	// Moves and Bytes are what is under way or planned.
 	Moves     int      `json:"moves"`
 	Bytes     int64    `json:"bytes"`
-	LeftAlone int      `json:"leftAlone"` // topics that were assigned by hand, or have opted out
-	Problems  []string `json:"problems"`  // disks on which it cannot make room
+	LeftAlone []string `json:"leftAlone"` // topics that were assigned by hand, or have opted out
+	Problems  []string `json:"problems"`  // goals that it cannot reach for lack of room
 }
 
 // String returns the status as a sentence.

@@ -123,6 +123,6 @@ func (h *Health) assessSingleReplicas(s *Survey) {
 	if names := slices.Sorted(maps.Keys(found)); len(names) > 0 {
 		h.add(Problem{Kind: TopicsUnreplicated, Severity: Note, Broker: NoBroker, Topics: names,
 			Text: fmt.Sprintf("%d topics have one replica, and lose records with its broker: %s", len(names), FormatNames(names)),
-			Next: "give their partitions more replicas, with a plan for 'kraftgo reassign apply plan.json'"})
+			Next: "give their partitions more replicas: 'kraftgo topic alter TOPIC --replicas 3'"})
 	}
 }

@@ -6,8 +6,9 @@ import (
 )
 
 // PlanReplicas plans that each partition of a topic has a number of replicas, on as many racks as
-// possible. It changes nothing. It refuses to go below the topic's min.insync.replicas.
-func (c *Client) PlanReplicas(ctx context.Context, topic string, count int) (Plan, error) {
+// possible. It changes nothing. It refuses to go below min.insync.replicas: the value least, or the
+// topic's if least is 0.
+func (c *Client) PlanReplicas(ctx context.Context, topic string, count, least int) (Plan, error) {
 	if count < 1 {
 		return Plan{}, refuse("a partition needs at least 1 replica, and not %d", count)
 	}
@@ -23,8 +24,11 @@ func (c *Client) PlanReplicas(ctx context.Context, topic string, count int) (Pla
 		return Plan{}, refuse("topic %s cannot have %d replicas: %s. Let more brokers join, or ask for fewer replicas", topic, count, plan.Problems[0])
 	}
 	isLower := slices.ContainsFunc(plan.Moves, func(m Move) bool { return len(m.To) < len(m.From) })
-	if least := c.minInSync(ctx, []string{topic})[topic]; isLower && count < least {
-		return Plan{}, refuse("topic %s has %s=%d, so it needs %d replicas; to lower both, add --config %s=%d", topic, minInSyncSetting, least, least, minInSyncSetting, count)
+	if least == 0 {
+		least = c.minInSync(ctx, []string{topic})[topic]
+	}
+	if isLower && count < least {
+		return Plan{}, refuse("with %d replicas, topic %s would acknowledge records on fewer than its %s=%d; to lower both, add --config %s=%d", count, topic, minInSyncSetting, least, minInSyncSetting, count)
 	}
 	return plan, nil
 }

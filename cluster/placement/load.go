@@ -96,13 +96,14 @@ func (p *Placement) moveBetweenDirectories(b *control.DirectoryBalancer, m *meta
 	if !ok {
 		return false
 	}
-	from, to := states[move.Replicas[0]].Path, states[move.To[0]].Path
+	key := wire.TopicIDPartition{Topic: m.Topic(move.Topic).ID, Partition: move.Partition}
+	from, to := set.DirOf(key), states[move.To[0]].Path
 	reason := "the directories are uneven"
 	if move.MakesRoom {
 		reason = "the disk is too full"
 	}
 	p.opts.Log.Info("the balancer moves a replica to another log directory", "topic", move.Topic, "partition", move.Partition, "from", from, "to", to, "bytes", move.Bytes, "reason", reason)
-	err := set.Move(wire.TopicIDPartition{Topic: m.Topic(move.Topic).ID, Partition: move.Partition}, to)
+	err := set.Move(key, to)
 	if err != nil {
 		p.opts.Log.Warn("could not move a replica to another log directory", "topic", move.Topic, "partition", move.Partition, "error", err)
 	}

@@ -4,12 +4,14 @@ import (
 	"fmt"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 func balanceCommand() *cli.Command {
 	return &cli.Command{
-		Name:  "balance",
-		Usage: "show, pause and resume the balancer, which moves replicas by itself",
+		Name:        "balance",
+		Usage:       "show, pause and resume the balancer, which moves replicas by itself",
 		Description: example("  kraftgo cluster balance status"),
 		Subcommands: []*cli.Command{
 			{
@@ -54,8 +56,8 @@ func balanceStatus(c *cli.Context) error {
 			for _, p := range b.Problems {
 				t.addRow(p)
 			}
-			if b.LeftAlone > 0 {
-				t.addRow(fmt.Sprintf("it leaves %d topics alone, which were assigned by hand or have balance=never; the topic setting balance=always includes one", b.LeftAlone))
+			if len(b.LeftAlone) > 0 {
+				t.addRow(fmt.Sprintf("it leaves %d topics alone, which were assigned by hand or have balance=never: %s", len(b.LeftAlone), operate.FormatNames(b.LeftAlone)))
 			}
 		})
 	})

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -232,6 +235,11 @@ func topicAlter(c *cli.Context) error {
 		return errors.New("nothing to alter: give --partitions, --replicas, --config or --delete-config")
 	}
 	return withChange(c, func(s *session) error {
+		if c.IsSet("replicas") && (partitions > 0 || len(changes) > 0) { // a refusal must come before the other changes
+			if _, err := s.cluster.PlanReplicas(s.ctx, topics[0], c.Int("replicas"), newMinInSync(changes)); err != nil {
+				return err
+			}
+		}
 		if err := s.cluster.AlterTopic(s.ctx, topics[0], changes, partitions); err != nil {
 			return err
 		}
@@ -247,13 +255,24 @@ func topicAlter(c *cli.Context) error {
 	})
 }
 
+// newMinInSync returns min.insync.replicas after some changes: 0 if it stays, and 1 if it is not known.
+func newMinInSync(changes []kadm.AlterConfig) (n int) {
+	for _, change := range changes {
+		if change.Name == "min.insync.replicas" {
+			n, _ = strconv.Atoi(strings.TrimSpace(*cmp.Or(change.Value, new("1")))) // the cluster refuses what is no number
+			n = max(n, 1)
+		}
+	}
+	return n
+}
+
 // alterReplicas moves the partitions of a topic to the number of replicas that --replicas has.
 func alterReplicas(c *cli.Context, s *session, topic string) error {
 	options, err := moveOptions(c)
 	if err != nil {
 		return err
 	}
-	plan, err := s.cluster.PlanReplicas(s.ctx, topic, c.Int("replicas"))
+	plan, err := s.cluster.PlanReplicas(s.ctx, topic, c.Int("replicas"), 0)
 	if err != nil {
 		return err
 	}

@@ -24,9 +24,7 @@ type leftDirectories struct {
 // Next returns the move to make now, if any. The ids of the directories must stay the same. As between
 // brokers, a full disk does not wait for the delay, and a replica does not return for the sake of balance.
 func (b *DirectoryBalancer) Next(now time.Time, dirs []BrokerInPlan, replicas []PartitionInPlan, s BalancerSettings) (move Move, ok bool) {
-	if !slices.ContainsFunc(dirs, func(d BrokerInPlan) bool { return d.Disk.ID != dirs[0].Disk.ID }) {
-		return Move{}, false // they are on one file system
-	}
+	dirs, standsFor := oneForEachFileSystem(dirs)
 	for key, l := range b.left {
 		if now.Sub(l.at) > moveMemory {
 			delete(b.left, key)
@@ -34,19 +32,22 @@ func (b *DirectoryBalancer) Next(now time.Time, dirs []BrokerInPlan, replicas []
 	}
 	for i := range replicas {
 		q := &replicas[i]
-		q.Left = b.left[wire.TopicPartition{Topic: q.Topic, Partition: q.Partition}].list
+		left := b.left[wire.TopicPartition{Topic: q.Topic, Partition: q.Partition}]
+		q.Replicas, q.Left = []wire.BrokerID{standsFor[q.Replicas[0]]}, left.list
+		q.Fixed = q.Fixed || now.Sub(left.at) < directoryPause
 	}
 	plan := PlanMoves(dirs, replicas, MoveGoals{Room: true, Limits: s.BalanceLimits})
 	if len(plan.Moves) == 0 {
 		plan = b.planSpread(now, dirs, replicas, s)
 	}
+	plan.Moves = slices.DeleteFunc(plan.Moves, func(m Move) bool { // the plan may count on room that is not free yet
+		to := dirs[slices.IndexFunc(dirs, func(d BrokerInPlan) bool { return d.Broker == m.To[0] })].Disk
+		return to.Free-m.Bytes < to.Total/100*int64(100-s.DiskPercent)
+	})
 	if len(plan.Moves) == 0 {
 		return Move{}, false
 	}
 	move = slices.MaxFunc(plan.Moves, func(x, y Move) int { return cmp.Compare(x.Bytes, y.Bytes) })
-	if to := dirs[slices.IndexFunc(dirs, func(d BrokerInPlan) bool { return d.Broker == move.To[0] })]; move.Bytes > to.Disk.Free/2 && to.Disk.Freeing > 0 {
-		return Move{}, false // its room is not free yet
-	}
 	if b.left == nil {
 		b.left = map[wire.TopicPartition]leftDirectories{}
 	}
@@ -76,4 +77,23 @@ func (b *DirectoryBalancer) planSpread(now time.Time, dirs []BrokerInPlan, repli
 		return plan
 	}
 	return MovePlan{}
+}
+
+// directoryPause is the least time between two moves of a replica. The first may have failed.
+const directoryPause = 10 * time.Minute
+
+// oneForEachFileSystem leaves out the usable directories that share a file system with an earlier one. The
+// result standsFor has, for each directory, the one that takes its place.
+func oneForEachFileSystem(all []BrokerInPlan) (dirs []BrokerInPlan, standsFor map[wire.BrokerID]wire.BrokerID) {
+	standsFor = map[wire.BrokerID]wire.BrokerID{}
+	for _, d := range all {
+		i := slices.IndexFunc(dirs, func(o BrokerInPlan) bool { return d.Usable && o.Usable && o.Disk.ID == d.Disk.ID })
+		if i < 0 {
+			i, dirs = len(dirs), append(dirs, d)
+		} else {
+			dirs[i].Disk.Freeing += d.Disk.Freeing
+		}
+		standsFor[d.Broker] = dirs[i].Broker
+	}
+	return dirs, standsFor
 }

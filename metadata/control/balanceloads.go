@@ -82,7 +82,7 @@ func (l *loads) forPlan(m *metadata.Image) (brokers []BrokerInPlan, partitions [
 			notes[wire.TopicIDPartition{Topic: t.ID, Partition: p}] = readMoveNote(m, r)
 		}
 	})
-	arriving := map[string]int64{} // bytes, by diskKey
+	arriving, leaving := map[wire.BrokerID]int64{}, map[wire.BrokerID]int64{} // bytes
 	partitions = make([]PartitionInPlan, 0, m.PartitionCount())
 	m.Topics(func(t *metadata.Topic) bool {
 		isLeftAlone := IsLeftAlone(m, t)
@@ -92,10 +92,10 @@ func (l *loads) forPlan(m *metadata.Image) (brokers []BrokerInPlan, partitions [
 			if p.Reassigning() {
 				q.Replicas, q.Fixed = without(p.Replicas, p.Removing), true
 				for _, id := range p.Adding {
-					arriving[l.diskKey(id)] += q.Bytes
+					arriving[id] += q.Bytes
 				}
 				for _, id := range p.Removing {
-					arriving[l.diskKey(id)] -= q.Bytes
+					leaving[id] += q.Bytes
 				}
 			}
 			if n, ok := notes[wire.TopicIDPartition{Topic: t.ID, Partition: i}]; ok {
@@ -107,7 +107,7 @@ func (l *loads) forPlan(m *metadata.Image) (brokers []BrokerInPlan, partitions [
 	})
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		disk, isReported := l.disks[b.Broker]
-		disk.Free -= arriving[l.diskKey(b.Broker)]
+		disk.Arriving, disk.Freeing = arriving[b.Broker], disk.Freeing+leaving[b.Broker]
 		brokers = append(brokers, BrokerInPlan{Broker: b.Broker, Rack: rackOf(b), Usable: isReported && b.Live() && !Cordoned(m, b), Disk: disk})
 		return true
 	})

@@ -45,7 +45,7 @@ type BalancerStatus struct {
 	// balancer does not know whether any are needed.
 	Moves     int      `json:"moves"`
 	Bytes     int64    `json:"bytes"`
-	LeftAlone int      `json:"leftAlone"` // topics that were assigned by hand, or have opted out
+	LeftAlone []string `json:"leftAlone"` // topics that were assigned by hand, or have opted out; the caller sets it
 	Problems  []string `json:"problems"`  // goals that cannot be reached
 }
 
@@ -54,6 +54,8 @@ type BalancerStatus struct {
 // commits the records of [Balancer.Advance].
 type Balancer struct {
 	loads loads
+	// arrived has, by diskKey, the bytes of the moves that ran at the last survey or have begun since.
+	arrived map[string]int64
 
 	brokers     string    // their ids and epochs at the last look
 	steadySince time.Time // since when no broker has changed, and no operator has moved anything
@@ -62,7 +64,6 @@ type Balancer struct {
 	observed    wire.Index
 	running     []wire.TopicIDPartition // the balancer's moves that are under way
 	awaited     []wire.TopicIDPartition // its moves after which the preferred leader is not elected yet
-	leftAlone   int
 
 	surveyedAt time.Time
 	driftSince time.Time // zero: the cluster is in balance
@@ -85,7 +86,7 @@ func (b *Balancer) Observe(now time.Time, m *metadata.Image, s BalancerSettings)
 
 func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 	var brokers []byte
-	b.observed, b.obstacle, b.running, b.leftAlone = m.Index(), "", b.running[:0], 0
+	b.observed, b.obstacle, b.running = m.Index(), "", b.running[:0]
 	isUnsteady := false
 	m.Brokers(func(x *metadata.BrokerInfo) bool {
 		brokers = fmt.Append(brokers, x.Broker, x.Epoch, Cordoned(m, x), ";")
@@ -95,9 +96,6 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 		return true
 	})
 	m.Topics(func(t *metadata.Topic) bool {
-		if IsLeftAlone(m, t) {
-			b.leftAlone++
-		}
 		for i := range wire.Partition(len(t.Partitions)) {
 			p := &t.Partitions[i]
 			switch {
@@ -135,6 +133,10 @@ func (b *Balancer) Plan(now time.Time, m *metadata.Image, s BalancerSettings, re
 		}
 	}
 	b.loads.update(now, m, reports)
+	b.arrived = map[string]int64{}
+	for _, id := range b.running {
+		b.countArrival(m.TopicByID(id.Topic).Partitions[id.Partition].Adding, b.loads.of(id.Topic, id.Partition).bytes)
+	}
 	brokers, partitions := b.loads.forPlan(m)
 	if room := PlanMoves(brokers, partitions, MoveGoals{Room: true, Limits: s.BalanceLimits}); len(room.Moves) > 0 {
 		if b.queue, b.pending.Problems = room.Moves, room.Problems; b.reason == diskReason {
@@ -196,7 +198,7 @@ func (b *Balancer) Advance(now time.Time, m *metadata.Image, s BalancerSettings)
 	if b.Observe(now, m, s); b.obstacle != "" || b.silent != "" || b.steadySince.IsZero() {
 		return nil, nil
 	}
-	elected := b.takeCompleted(m)
+	elected := b.takeCompleted(now, m)
 	if s.ElectsLeaders && len(elected) > 0 {
 		records, _ = ElectPreferred(m, elected)
 	}
@@ -210,10 +212,11 @@ func (b *Balancer) Advance(now time.Time, m *metadata.Image, s BalancerSettings)
 			return false
 		}
 		t := m.Topic(move.Topic)
-		if t == nil || b.loads.of(t.ID, move.Partition).bytes < 0 || !slices.Equal(t.Partitions[move.Partition].Replicas, move.Replicas) || IsLeftAlone(m, t) || !slots.haveRoom(move, s) {
+		if t == nil || b.loads.of(t.ID, move.Partition).bytes < 0 || !slices.Equal(t.Partitions[move.Partition].Replicas, move.Replicas) || IsLeftAlone(m, t) || !b.hasRoom(move, s) {
 			return true // it is outdated
 		}
 		slots.take(without(move.To, move.Replicas), move.Bytes)
+		b.countArrival(without(move.To, move.Replicas), move.Bytes)
 		r := partitionNotes(t.ID, move.Partition)
 		n := readMoveNote(m, r)
 		n.At, n.To, n.Seen = now.Unix(), move.To, union(n.Seen, union(move.Replicas, move.To))
@@ -228,8 +231,9 @@ func (b *Balancer) Advance(now time.Time, m *metadata.Image, s BalancerSettings)
 	return append(records, reassignUnchecked(m, list)...), begun
 }
 
-// takeCompleted returns the partitions whose moves have ended as planned since the last call.
-func (b *Balancer) takeCompleted(m *metadata.Image) (list []wire.TopicPartition) {
+// takeCompleted returns the partitions whose moves have ended as planned since the last call. If a client
+// has cancelled or replaced one, the plan is dropped.
+func (b *Balancer) takeCompleted(now time.Time, m *metadata.Image) (list []wire.TopicPartition) {
 	b.awaited = slices.DeleteFunc(b.awaited, func(id wire.TopicIDPartition) bool {
 		t := m.TopicByID(id.Topic)
 		if t != nil && IsBalancing(m, t, id.Partition) {
@@ -237,21 +241,19 @@ func (b *Balancer) takeCompleted(m *metadata.Image) (list []wire.TopicPartition)
 		}
 		if t != nil && slices.Equal(t.Partitions[id.Partition].Replicas, readMoveNote(m, partitionNotes(t.ID, id.Partition)).To) {
 			list = append(list, wire.TopicPartition{Topic: t.Name, Partition: id.Partition})
+		} else if t != nil {
+			b.queue, b.steadySince = nil, now
 		}
 		return true
 	})
 	return list
 }
 
-// moveSlots counts what brokers are getting.
-type moveSlots struct {
-	loads        *loads
-	large, small map[wire.BrokerID]int
-	arriving     map[string]int64 // bytes, by diskKey
-}
+// moveSlots counts the replicas that brokers are getting.
+type moveSlots struct{ large, small map[wire.BrokerID]int }
 
 func (b *Balancer) slotsInUse(m *metadata.Image) *moveSlots {
-	s := &moveSlots{&b.loads, map[wire.BrokerID]int{}, map[wire.BrokerID]int{}, map[string]int64{}}
+	s := &moveSlots{map[wire.BrokerID]int{}, map[wire.BrokerID]int{}}
 	for _, id := range b.running {
 		s.take(m.TopicByID(id.Topic).Partitions[id.Partition].Adding, b.loads.of(id.Topic, id.Partition).bytes)
 	}
@@ -260,7 +262,7 @@ func (b *Balancer) slotsInUse(m *metadata.Image) *moveSlots {
 
 func (s *moveSlots) take(brokers []wire.BrokerID, bytes int64) {
 	for _, id := range brokers {
-		if s.arriving[s.loads.diskKey(id)] += bytes; bytes < smallBytes {
+		if bytes < smallBytes {
 			s.small[id]++
 		} else {
 			s.large[id]++
@@ -274,23 +276,28 @@ func (s *moveSlots) areFree(m Move) bool {
 	})
 }
 
-// haveRoom reports whether the new replicas still fit. The plan may be old, and it may count on room
-// that another of its moves has not made yet.
-func (s *moveSlots) haveRoom(m Move, settings BalancerSettings) bool {
+func (b *Balancer) countArrival(brokers []wire.BrokerID, bytes int64) {
+	for _, id := range brokers {
+		b.arrived[b.loads.diskKey(id)] += bytes
+	}
+}
+
+// hasRoom reports whether the new replicas fit now. The plan may be old, and it may count on room that
+// other moves have not made yet, or that deleted files still take.
+func (b *Balancer) hasRoom(m Move, s BalancerSettings) bool {
 	return !slices.ContainsFunc(without(m.To, m.Replicas), func(id wire.BrokerID) bool {
-		d, key := s.loads.disks[id], s.loads.diskKey(id)
-		free := d.Free - s.arriving[key]
-		staysOnDisk := slices.ContainsFunc(without(m.Replicas, m.To), func(from wire.BrokerID) bool { return s.loads.diskKey(from) == key })
-		if d.Total <= 0 || (staysOnDisk || m.MendsRacks) && m.Bytes <= free/2 {
-			return false
+		d, key := b.loads.disks[id], b.loads.diskKey(id)
+		least := d.Total / 100 * int64(100-s.DiskPercent)
+		if slices.ContainsFunc(without(m.Replicas, m.To), func(from wire.BrokerID) bool { return b.loads.diskKey(from) == key }) {
+			least /= 3
 		}
-		return free-m.Bytes < d.Total/100*int64(100-settings.DiskPercent)
+		return !(&planDisk{total: d.Total, free: d.Free, mostFree: d.MostFree, arriving: b.arrived[key]}).keeps(least, m.Bytes)
 	})
 }
 
 // Status returns what the balancer does.
 func (b *Balancer) Status(m *metadata.Image, s BalancerSettings) BalancerStatus {
-	out := BalancerStatus{State: BalancerWaiting, LeftAlone: b.leftAlone, Problems: append([]string{}, b.pending.Problems...), Moves: len(b.queue) + len(b.running), Bytes: bytesOf(b.queue)}
+	out := BalancerStatus{State: BalancerWaiting, Problems: append([]string{}, b.pending.Problems...), Moves: len(b.queue) + len(b.running), Bytes: bytesOf(b.queue)}
 	for _, id := range b.running {
 		out.Bytes += max(0, b.loads.of(id.Topic, id.Partition).bytes)
 	}

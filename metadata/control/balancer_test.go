@@ -191,6 +191,9 @@ func TestTheBalancerDoesNotUndoACancellation(t *testing.T) {
 	b.run(70*time.Second, false)
 	i := b.running[0].Partition
 	b.reassign(false, Reassignment{"t", i, nil})
+	if n := b.run(59*time.Second, true); n > 0 {
+		t.Errorf("%d moves began within the delay after the cancellation", n)
+	}
 	b.run(time.Hour, true)
 	if p := b.image().Topic("t").Partitions[i]; slices.Contains(p.Replicas, 4) || bytesOf(b.begun) < 18*100e6 {
 		t.Errorf("partition %d is on %v, and %d bytes were planned; want other partitions on broker 4", i, p.Replicas, bytesOf(b.begun))
@@ -213,7 +216,8 @@ func TestAFullDiskDoesNotWaitForTheDelay(t *testing.T) {
 
 func TestDirectoriesAreEvenedOutAcrossFileSystemsOnly(t *testing.T) {
 	for _, second := range []string{"a", "b"} {
-		dirs := []BrokerInPlan{{Broker: 0, Usable: true, Disk: DiskInPlan{"a", 1e12, 9e11, 0}}, {Broker: 1, Usable: true, Disk: DiskInPlan{second, 1e12, 9e11, 0}}}
+		dirs := []BrokerInPlan{{Broker: 0, Usable: true, Disk: DiskInPlan{ID: "a", Total: 1e12, Free: 9e11}}, {Broker: 1, Usable: true, Disk: DiskInPlan{ID: second, Total: 1e12, Free: 9e11}}}
+		dirs = append(dirs, BrokerInPlan{Broker: 2, Usable: true, Disk: dirs[0].Disk})
 		var replicas []PartitionInPlan
 		for i := range wire.Partition(10) {
 			replicas = append(replicas, PartitionInPlan{Topic: "t", Partition: i, Replicas: ids(0), Bytes: 1e9, Fixed: i == 9})
@@ -222,7 +226,7 @@ func TestDirectoriesAreEvenedOutAcrossFileSystemsOnly(t *testing.T) {
 		moves := 0
 		for s := range int64(600) {
 			if m, ok := b.Next(time.Unix(1e9+s, 0), dirs, replicas, BalancerSettings{Delay: time.Minute, BalanceLimits: BalanceLimits{10, 85}}); ok {
-				if replicas[m.Partition].Replicas, moves = m.To, moves+1; s < 60 || m.Fixed {
+				if replicas[m.Partition].Replicas, moves = m.To, moves+1; s < 60 || m.Fixed || m.To[0] == 2 {
 					t.Errorf("got the move %+v after %d s", m, s)
 				}
 			}
@@ -230,5 +234,29 @@ func TestDirectoriesAreEvenedOutAcrossFileSystemsOnly(t *testing.T) {
 		if want := map[string]int{"a": 0, "b": 5}[second]; moves != want {
 			t.Errorf("file systems a and %s: got %d moves, want %d", second, moves, want)
 		}
+	}
+}
+
+// The files of a moved replica stay for a while, and the next report is up to 30 s away.
+func TestMovesWithinOneFileSystemDoNotFillIt(t *testing.T) {
+	b := newBalanced(t)
+	b.settings.Delay = 5 * time.Minute
+	for id := range wire.BrokerID(4) {
+		b.disks[id+1] = DiskInPlan{ID: "one", Total: 9e9, Free: 1.5e9}
+	}
+	if n := b.run(329*time.Second, true); n == 0 || bytesOf(b.begun) > 1.05e9 {
+		t.Errorf("%d moves with %d bytes began between two reports; want a twentieth of the disk left free", n, bytesOf(b.begun))
+	}
+}
+
+// The disk has 63 % now, with most of the two running copies. It will have less than 70 %.
+func TestARunningCopyDoesNotMakeADiskTooFull(t *testing.T) {
+	b := newBalanced(t)
+	b.run(70*time.Second, false)
+	b.reassign(true, Reassignment{"t", 23, ids(3, 1, 4)})
+	b.setISR(23, ids(3, 1, 2, 4))
+	b.disks[4] = DiskInPlan{Total: 800e6, Free: 300e6}
+	if b.run(30*time.Second, false); slices.ContainsFunc(b.begun, func(m Move) bool { return m.MakesRoom }) {
+		t.Errorf("got the moves %+v, want none that make room", b.begun)
 	}
 }

@@ -24,7 +24,9 @@ func (p *movePlanner) bestBroker(q *movingPartition, from *planBroker) (best *pl
 		if best != nil && rank[0] > bestRank[0] || slices.Contains(q.planned, b) {
 			continue
 		}
-		if !b.disk.hasRoom(q.Bytes, nil) {
+		if !b.disk.keeps(b.disk.minFree, q.Bytes) {
+			rank[1] = 2
+		} else if !b.disk.hasRoom(q.Bytes, nil) {
 			rank[1] = 1
 		}
 		if from != nil && b.rack != from.rack {
@@ -59,6 +61,10 @@ func (p *movePlanner) changeCounts() {
 			if to == nil {
 				short = append(short, q.Topic)
 				break
+			}
+			if !to.disk.keeps(to.disk.minFree/3, q.Bytes) {
+				p.problems = append(p.problems, fmt.Sprintf("the disk of broker %d has no room for a replica of %s:%d", to.Broker, q.Topic, q.Partition))
+				return
 			}
 			q.tally(-1)
 			q.planned = append(q.planned, to)
@@ -172,6 +178,7 @@ func listTopics(names []string) string {
 // restoreRacks moves replicas that share a rack to racks without a replica of their partition,
 // followers first.
 func (p *movePlanner) restoreRacks() {
+	p.rackless = nil
 	var racks []int // that have a usable broker
 	for _, b := range p.usable {
 		if !slices.Contains(racks, b.rack) {
@@ -185,8 +192,8 @@ func (p *movePlanner) restoreRacks() {
 }
 
 // moveToNewRack moves one replica that shares a rack to a rack without a replica of the partition.
-// The result is false if there is no such move. Racks come before the limit for disks, but the
-// replica must not take more than half of what is free.
+// The result is false if there is no such move. It may use the spare room of a disk, but makes none
+// too full.
 func (p *movePlanner) moveToNewRack(q *movingPartition) bool {
 	var from *planBroker
 	for _, b := range slices.Backward(q.planned) {
@@ -199,7 +206,11 @@ func (p *movePlanner) moveToNewRack(q *movingPartition) bool {
 		return false
 	}
 	to := p.bestBroker(q, from)
-	if to == nil || q.onRack(to.rack, nil) > 0 || !to.disk.hasRoom(q.Bytes, nil) && q.Bytes > to.disk.free/2 {
+	if to == nil || q.onRack(to.rack, nil) > 0 {
+		return false
+	}
+	if !to.disk.keeps(to.disk.minFree, q.Bytes) && !to.disk.hasRoom(q.Bytes, from.disk) {
+		p.rackless = append(p.rackless, q.Topic)
 		return false
 	}
 	q.mendsRacks = true

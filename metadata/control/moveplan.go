@@ -1,6 +1,9 @@
 package control
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -115,6 +118,9 @@ func PlanMoves(brokers []BrokerInPlan, partitions []PartitionInPlan, goals MoveG
 	}
 	if goals.Spread {
 		p.spreadLeaders()
+	}
+	if n := len(p.rackless); n > 0 {
+		p.problems = append(p.problems, fmt.Sprintf("%d partitions of %s keep replicas that share a rack: the disks in the other racks have no room", n, listTopics(slices.Compact(p.rackless))))
 	}
 	if goals.Room || goals.Spread {
 		p.noteFullDisks()

@@ -35,8 +35,9 @@ type movePlanner struct {
 	bySurplus      []*planBroker // the usable ones
 
 	problems []string
-	steps    int // number of moves so far
-	examined int // number of checks whether a move is allowed; a test checks that it is not too high
+	rackless []string // the topic of each partition whose racks cannot be mended for lack of room
+	steps    int      // number of moves so far
+	examined int      // number of checks whether a move is allowed; a test checks that it is not too high
 }
 
 // planBroker is a broker with what it holds after all moves that were planned so far.

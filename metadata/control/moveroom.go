@@ -16,6 +16,11 @@ type DiskInPlan struct {
 	Free  int64  `json:"Free"`
 	// Freeing is what this broker will free soon, since it has deleted replicas. A plan counts it as free.
 	Freeing int64 `json:"Freeing"`
+	// MostFree is what is free on the emptiest of several file systems; 0 if there is only one.
+	MostFree int64 `json:"MostFree"`
+	// Arriving is the size of the replicas that the broker is copying. Free may lack a part of it already,
+	// so it keeps further replicas away, but does not make the disk too full.
+	Arriving int64 `json:"-"`
 }
 
 // CombineDisks returns the file systems of a broker's log directories as one disk.
@@ -25,6 +30,10 @@ func CombineDisks(dirs []DiskInPlan) (sum DiskInPlan) {
 		if sum.Freeing += d.Freeing; d.ID == "" || !slices.Contains(ids, d.ID) {
 			ids, sum.Total, sum.Free = append(ids, d.ID), sum.Total+d.Total, sum.Free+d.Free
 		}
+		sum.MostFree = max(sum.MostFree, d.Free, 1)
+	}
+	if len(ids) < 2 {
+		sum.MostFree = 0
 	}
 	if slices.Sort(ids); !slices.Contains(ids, "") {
 		sum.ID = strings.Join(ids, " ")
@@ -34,7 +43,7 @@ func CombineDisks(dirs []DiskInPlan) (sum DiskInPlan) {
 
 // planDisk is a disk after all moves that were planned so far.
 type planDisk struct {
-	total, free int64
+	total, free, mostFree, arriving int64
 	// A disk with less than minFree is too full. It gets no replicas that leave less than spareFree,
 	// which is more, so that the next writes do not make it too full.
 	minFree, spareFree int64
@@ -49,7 +58,12 @@ func (d *planDisk) isTooFull() bool { return d.total > 0 && d.free < d.minFree }
 // hasRoom reports whether the disk may get a replica that leaves the disk from, which may be nil.
 // Within one disk, the replica needs room only while it is copied.
 func (d *planDisk) hasRoom(bytes int64, from *planDisk) bool {
-	return d.total <= 0 || d.free-bytes >= d.spareFree || d == from && bytes <= d.free/4
+	return d.keeps(d.spareFree, bytes) || d == from && d.keeps(d.minFree/3, bytes)
+}
+
+// keeps reports whether the disk still has some free bytes after it has got a replica.
+func (d *planDisk) keeps(free, bytes int64) bool {
+	return d.total <= 0 || d.free-d.arriving-bytes >= free && (d.mostFree == 0 || bytes <= d.mostFree/2)
 }
 
 // measureDisks sets the figures of the disks, and the weights of the usable brokers. All weights are
@@ -58,13 +72,14 @@ func (p *movePlanner) measureDisks() {
 	for _, b := range p.brokers {
 		d := b.disk
 		if b.Disk.Total > 0 || d.total == 0 {
-			d.total, d.free = b.Disk.Total, b.Disk.Free
+			d.total, d.free, d.mostFree = b.Disk.Total, b.Disk.Free, b.Disk.MostFree
 		}
 		d.minFree = d.total / 100 * int64(100-p.limits.DiskPercent)
 		d.spareFree = d.minFree + d.total/100*sparePercent
 	}
 	for _, b := range p.brokers {
 		b.disk.free += b.Disk.Freeing
+		b.disk.arriving += b.Disk.Arriving
 	}
 	areKnown := !slices.ContainsFunc(p.usable, func(b *planBroker) bool { return b.disk.total <= 0 })
 	for _, b := range p.usable {

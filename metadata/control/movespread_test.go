@@ -146,6 +146,16 @@ func TestAFullDiskShedsReplicasToOtherDisksOnly(t *testing.T) {
 	}
 }
 
+func TestAReplicaMustFitIntoOneOfSeveralDisks(t *testing.T) {
+	brokers, partitions := usableBrokers("", ""), partitionsOn(ids(1), ids(1))
+	partitions[0].Bytes, partitions[1].Bytes = 350e9, 350e9
+	brokers[0].Disk = DiskInPlan{Total: 4e12, Free: 3e12}
+	brokers[1].Disk = CombineDisks(slices.Repeat([]DiskInPlan{{Total: 1e12, Free: 300e9}}, 4))
+	if plan := PlanMoves(brokers, partitions, allGoals); len(plan.Moves) > 0 {
+		t.Errorf("got\n%swant no move", printMoves(plan))
+	}
+}
+
 func TestBusyPartitionsAreExchangedForQuietOnes(t *testing.T) {
 	var partitions []PartitionInPlan
 	for i := range 16 {
@@ -214,16 +224,18 @@ func TestBalancePlansKeepTheirRules(t *testing.T) {
 			}
 			return len(seen)
 		}
-		mendsRacks := false
+		keptFree := int64(20) // percent
 		for _, m := range plan.Moves {
 			if m.Fixed || racksOf(m.To) < racksOf(m.Replicas) || len(union(nil, m.To)) != len(m.Replicas) || len(intersect(m.To, m.Left)) > 0 && !m.MakesRoom && !m.MendsRacks {
 				t.Fatalf("the move %+v breaks a rule", m)
 			}
-			mendsRacks = mendsRacks || m.MendsRacks
+			if m.MendsRacks {
+				keptFree = 15
+			}
 		}
 		after := c.after(plan)
 		for i, b := range after.brokers {
-			if d := b.Disk; d.Total > 0 && !mendsRacks && d.Free < min(c.brokers[i].Disk.Free, d.Total/100*20) {
+			if d := b.Disk; d.Total > 0 && d.Free < min(c.brokers[i].Disk.Free, d.Total/100*keptFree) {
 				t.Fatalf("the disk of broker %d was %+v, and becomes %+v", b.Broker, c.brokers[i].Disk, d)
 			}
 		}

@@ -8,8 +8,8 @@ import "github.com/kraftgo/kraftgo/wire"
 //
 // ListPartitionReassignments returns the reassignments in progress (KIP-455).
 //
-// The tagged fields are kraftgo's own. A request for all topics gets the moves of the balancer only
-// if it has WithBalancer. Balancer then is the balancer's status as JSON.
+// The tagged fields are kraftgo's own. If the request has WithBalancer, Balancer is the status of
+// the balancer as JSON.
 type ListPartitionReassignmentsRequest struct {
 	TimeoutMs    int32                                    // default 60000
 	Topics       []ListPartitionReassignmentsRequestTopic // nil is null

@@ -1,7 +1,7 @@
 # ListPartitionReassignments returns the reassignments in progress (KIP-455).
 #
-# The tagged fields are kraftgo's own. A request for all topics gets the moves of the balancer only
-# if it has WithBalancer. Balancer then is the balancer's status as JSON.
+# The tagged fields are kraftgo's own. If the request has WithBalancer, Balancer is the status of
+# the balancer as JSON.
 api 46 ListPartitionReassignments 0 flexible 0+
 
 request
