@@ -21,6 +21,9 @@
 //   - this node hands over the leadership to a voter whose process or machine is suspended: the
 //     voter does not take over, so this node still leads. Requests wait for an election timeout at
 //     most, and then this node serves them. The next handover is to another voter;
+//   - the leader's process dies: its connections end, the other voters find that nothing listens at
+//     its address, and stand for election at once, in turn;
+//   - the leader is silent: an election begins after twice [Options.ElectionTimeout];
 //   - a command has an unknown record: the feed.LocalCopy calls its Fatal function, and the node
 //     must stop;
 //   - on the leader, a write to the log fails or hangs: raft steps down, proposals fail, and

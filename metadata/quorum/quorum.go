@@ -58,7 +58,7 @@ type Options struct {
 	Fatal  func(error)
 	Logger *slog.Logger
 
-	ElectionTimeout   time.Duration // how long a member waits for a message from the leader before it begins an election [750 ms]
+	ElectionTimeout   time.Duration // how long a member waits for a first leader, and half of how long a leader may be silent [750 ms]
 	WriteDeadline     time.Duration // how long a write to the log may take before the disk counts as failed [5 s]
 	SnapshotThreshold uint64        // log entries between snapshots [8192]
 	SnapshotInterval  time.Duration // the time between two checks whether a snapshot is due [120 s]
@@ -87,7 +87,7 @@ type Quorum struct {
 	raftEnded    chan struct{}  // closed when all of raft's goroutines have ended
 	stop         chan struct{}  // closed by Close
 	isClosing    atomic.Bool    // Close was called
-	watchEnded   chan struct{}  // closed when watchLeadership has ended
+	watchEnded   chan struct{}  // closed when watchLeadership and watchLeader have ended
 
 	mu struct {
 		sync.Mutex
@@ -121,7 +121,13 @@ func Open(opts Options) (*Quorum, error) {
 	if err := q.startRaft(); err != nil {
 		return nil, errors.Join(err, q.guarded.close(), store.Close())
 	}
-	go q.watchLeadership()
+	go func() {
+		defer close(q.watchEnded)
+		var watching sync.WaitGroup
+		watching.Go(q.watchLeader)
+		q.watchLeadership()
+		watching.Wait()
+	}()
 	return q, nil
 }
 
@@ -173,8 +179,8 @@ func (q *Quorum) startRaft() error {
 	cfg.Logger = logger
 	cfg.NoLegacyTelemetry = true
 	cfg.ShutdownOnRemove = false
-	cfg.HeartbeatTimeout, cfg.ElectionTimeout = q.opts.ElectionTimeout, q.opts.ElectionTimeout
-	cfg.LeaderLeaseTimeout = q.opts.ElectionTimeout * 2 / 3
+	cfg.HeartbeatTimeout, cfg.ElectionTimeout = q.opts.patience(), q.opts.patience()
+	cfg.LeaderLeaseTimeout = q.opts.patience()
 	// A follower gets a new commit index together with the next entries. If there are none, it gets
 	// the index alone after this time. Brokers do not depend on this, since they fetch commands
 	// from the leader as soon as they are committed. With a shorter time, the leader would send
@@ -238,7 +244,6 @@ func (q *Quorum) stopRaft(why error) {
 // watchLeadership runs in a goroutine of its own until Close is called. It keeps leaderTerm up to
 // date, and calls [Options.OnLeadership] and [Options.OnFollowing].
 func (q *Quorum) watchLeadership() {
-	defer close(q.watchEnded)
 	// LeaderCh alone is not enough. It does not report that another node begins to lead. And if
 	// this node loses the leadership and soon gets it again, LeaderCh may report only the latter.
 	tick := time.NewTicker(50 * time.Millisecond)

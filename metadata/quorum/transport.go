@@ -111,8 +111,8 @@ func (t *transport) Close() error {
 
 // campaign makes this node's raft stand for election at once, as a TimeoutNow request does (section
 // 3.10 of the Raft thesis). The parameter self is this node's id. raft must be running already.
-// This is for the only member of a quorum. Since no other node can lead, it need not wait for the
-// election timeout.
+// This is for the only member of a quorum, and for a voter whose leader is dead. Neither need wait for
+// the election timeout.
 func (t *transport) campaign(self raft.ServerID) {
 	unread := make(chan raft.RPCResponse, 1) // has room for raft's response, which is not needed
 	select {
@@ -155,6 +155,7 @@ type streamLayer struct {
 	address raft.ServerAddress
 	ctx     context.Context // canceled by closeAll
 	cancel  context.CancelFunc
+	lost    chan struct{} // a token: an accepted connection has ended
 
 	mu   sync.Mutex // a leaf lock: no other lock of this package is taken while mu is held
 	open map[*stream]struct{}
@@ -163,7 +164,8 @@ type streamLayer struct {
 // stream is a connection between raft and another member.
 type stream struct {
 	net.Conn
-	layer *streamLayer
+	layer      *streamLayer
+	isAccepted bool
 }
 
 // Close implements net.Conn.
@@ -171,11 +173,17 @@ func (c *stream) Close() error {
 	c.layer.mu.Lock()
 	delete(c.layer.open, c)
 	c.layer.mu.Unlock()
+	if c.isAccepted {
+		select {
+		case c.layer.lost <- struct{}{}:
+		default:
+		}
+	}
 	return c.Conn.Close()
 }
 
 func newStreamLayer(s Streams, address raft.ServerAddress) *streamLayer {
-	l := &streamLayer{streams: s, address: address, open: map[*stream]struct{}{}}
+	l := &streamLayer{streams: s, address: address, lost: make(chan struct{}, 1), open: map[*stream]struct{}{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -186,7 +194,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.track(conn)
+	return s.track(conn, true)
 }
 
 // Close implements net.Listener.
@@ -207,13 +215,13 @@ func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	if err != nil {
 		return nil, err
 	}
-	return s.track(conn)
+	return s.track(conn, false)
 }
 
 // track adds a connection to the open ones. After closeAll, it closes the connection instead, and
 // returns errClosed.
-func (s *streamLayer) track(conn net.Conn) (net.Conn, error) {
-	c := &stream{conn, s}
+func (s *streamLayer) track(conn net.Conn, isAccepted bool) (net.Conn, error) {
+	c := &stream{conn, s, isAccepted}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {

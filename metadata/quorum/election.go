@@ -1,0 +1,145 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// raft looks at its leader's silence only now and then, and so takes one to three timeouts to notice
+// it. The code in this file begins elections sooner: at once if the leader's process is dead, and
+// after exactly one timeout if the leader is silent. The voters take turns, so that they do not split
+// the vote.
+
+// patience returns for how long a leader may be silent. A pause of a second must not cause an election.
+func (o *Options) patience() time.Duration { return 2 * o.ElectionTimeout }
+
+// turn returns the time between the turns of two voters.
+func (o *Options) turn() time.Duration { return o.ElectionTimeout / 5 }
+
+// watchLeader runs until Close is called.
+func (q *Quorum) watchLeader() {
+	opened := time.Now()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-q.stop:
+			return
+		case <-q.trans.streams.lost:
+			q.replaceDeadLeader()
+			continue
+		case <-timer.C:
+		}
+		// A node that has heard of no leader since its start has none to be patient with.
+		due := opened.Add(q.opts.ElectionTimeout)
+		if last := q.raft.LastContact(); !last.IsZero() {
+			due = last.Add(q.opts.patience())
+		}
+		if time.Until(due) <= 0 && q.raft.State() == raft.Follower {
+			leader, _, _ := q.Leader() // zero after an error
+			rank, votes := q.rankAfter(leader)
+			if due = due.Add(time.Duration(rank) * q.opts.turn()); votes && time.Until(due) <= 0 {
+				q.checkSilence()
+			}
+		}
+		if wait := time.Until(due); wait > 0 {
+			timer.Reset(wait)
+		} else {
+			timer.Reset(q.opts.ElectionTimeout)
+		}
+	}
+}
+
+// rankAfter returns this node's place among the voters other than a leader.
+func (q *Quorum) rankAfter(leader wire.UUID) (rank int, votes bool) {
+	members, _ := q.members() // none after an error
+	members = slices.DeleteFunc(members, func(m Member) bool { return !m.Votes || m.ID == leader })
+	rank = slices.IndexFunc(members, func(m Member) bool { return m.ID == q.opts.ID })
+	return max(rank, 0), rank >= 0
+}
+
+// checkSilence makes raft check now whether its leader has been silent for too long, which it does when
+// its timeout was lowered. The election then begins with a pre-vote, and so deposes no leader that a
+// majority still hears.
+func (q *Quorum) checkSilence() {
+	c := q.raft.ReloadableConfig()
+	for _, timeout := range []time.Duration{q.opts.patience() + 1, q.opts.patience()} {
+		c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
+		_ = q.raft.ReloadConfig(c) // the values are valid
+	}
+}
+
+// replaceDeadLeader is called when a connection from another member has ended. If the leader's process
+// is dead, this node stands for election in its turn, unless there is a new leader by then.
+func (q *Quorum) replaceDeadLeader() {
+	term := q.Term()
+	leader, address, err := q.Leader()
+	rank, votes := q.rankAfter(leader)
+	if err != nil || leader.IsZero() || leader == q.opts.ID || !votes || !q.isDead(leader, address) {
+		return
+	}
+	q.pause(time.Duration(rank) * q.opts.turn())
+	if q.Term() != term { // another voter has stood, and fails only if its log is too short
+		q.pause(q.opts.turn())
+	}
+	if now, _, _ := q.Leader(); q.Term() <= term+1 && (now.IsZero() || now == leader && q.Term() == term) && q.raft.State() == raft.Follower && !q.isClosing.Load() {
+		q.opts.Logger.Info("the controller is dead; this node stands for election", "address", address)
+		q.trans.campaign(raft.ServerID(q.opts.ID.String()))
+	}
+}
+
+// isDead reports whether no process listens at the address of a member. A process that is being killed
+// may still accept a connection and reset it, so that is tried again.
+func (q *Quorum) isDead(id wire.UUID, address string) bool {
+	if q.opts.Resolve != nil {
+		if moved, ok := q.opts.Resolve(id); ok {
+			address = moved
+		}
+	}
+	ctx, cancel := context.WithTimeout(q.trans.streams.ctx, q.opts.ElectionTimeout)
+	defer cancel()
+	for try := 0; try < 7 && ctx.Err() == nil && !q.isClosing.Load(); try++ {
+		c, err := q.opts.Streams.Dial(ctx, address, id)
+		if err == nil {
+			_ = c.Close() // nothing was sent
+			return false
+		}
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			return true
+		}
+		q.pause(4 * time.Millisecond << try)
+	}
+	return false
+}
+
+// pause waits for the time d, or until Close is called.
+func (q *Quorum) pause(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-q.stop:
+	}
+}
+
+// IsHeard reports whether a majority of the voters has answered this leader so recently that no other
+// node can have been elected since, unless this one was taken for dead. The time is shorter than the
+// election timeout of every release.
+func (q *Quorum) IsHeard() bool {
+	members, err := q.members()
+	voters, answers := 0, 0
+	for _, m := range members {
+		if !m.Votes {
+			continue
+		}
+		if voters++; m.ID == q.opts.ID || time.Since(q.trans.followers.get(raft.ServerID(m.ID.String())).lastAnsweredRequest) < q.opts.ElectionTimeout*2/3 {
+			answers++
+		}
+	}
+	return err == nil && 2*answers > voters
+}
