@@ -123,7 +123,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	client := calls.NewClient(calls.ClientOptions{Addresses: addresses, Connection: n.connectionOptions(), Quorum: n.quorum, Metadata: n.metadata, Stopping: n.run.ctx})
 	controller := lifecycle.NewController(n.quorum, deletions)
 	supervisor := lifecycle.NewSupervisor(lifecycle.SupervisorOptions{
-		Controller: controller, Quorum: n.quorum, Self: n.dir.ID, SessionTimeout: n.settings.atStart.Membership.SessionTimeout,
+		Controller: controller, Quorum: n.quorum, Self: n.dir.ID, SessionTimeout: n.settings.atStart.Membership.SessionTimeout, UsesLeases: n.settings.atStart.Membership.UsesLeases,
 		Probe: client.Probe, ReplicaStates: client.ReplicaStates, AwaitMetadata: client.AwaitMetadata, Load: client.Load,
 		Absences: absences, Settings: n.settings.Settings, Log: n.log, Now: time.Now,
 	})

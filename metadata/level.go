@@ -72,6 +72,10 @@ const LevelOfConsumerGroups int16 = 3
 // which the balancer can have settings and notes.
 const LevelOfBalancer int16 = 3
 
+// LevelOfLeases is the lowest level at which every broker can end its session early, so that the
+// controller may fence a silent one early.
+const LevelOfLeases int16 = 3
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.

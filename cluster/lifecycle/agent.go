@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,7 @@ type AgentOptions struct {
 	OnGiveUp          func(error)
 	HeartbeatInterval time.Duration
 	SessionTimeout    time.Duration // from a broker's last heartbeat until the controller fences it
+	UsesLeases        bool          // no operator has set the two, so the agent takes a lease when the controller asks for it
 	Log               *slog.Logger
 }
 
@@ -53,6 +55,7 @@ type Agent struct {
 	isReady        atomic.Bool  // the broker can serve once it is unfenced
 	lastResponseAt atomic.Int64 // when the last response to a heartbeat arrived, in nanoseconds since start
 	start          time.Time
+	lease          time.Duration // 0: the broker has none; only the goroutine of the method run uses it
 
 	// These fields show whether another broker may have become the leader of this broker's
 	// partitions. They are read without a lock. Times are in nanoseconds since start.
@@ -270,6 +273,8 @@ func (a *Agent) run(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
+		case err == nil && !soon && a.lease > 0:
+			wait = leaseInterval
 		case err == nil && !soon:
 			wait = a.opts.HeartbeatInterval
 		case err == nil:
@@ -305,6 +310,9 @@ func (a *Agent) giveUp(err error) {
 func (a *Agent) updateSession(sent time.Duration, response HeartbeatResponse) {
 	now := time.Since(a.start)
 	a.lastResponseAt.Store(int64(now))
+	if response.WantsLease && a.opts.UsesLeases {
+		a.lease = shortLease
+	}
 	if response.Fenced {
 		a.sessionEnd.Store(min(a.sessionEnd.Load(), int64(now)))
 		return
@@ -314,7 +322,7 @@ func (a *Agent) updateSession(sent time.Duration, response HeartbeatResponse) {
 		// if they read the end of the new session, they also read this index.
 		a.catchUpIndex.Store(int64(response.Applied))
 	}
-	a.sessionEnd.Store(int64(sent + a.opts.SessionTimeout))
+	a.sessionEnd.Store(int64(sent + cmp.Or(a.lease, a.opts.SessionTimeout)))
 }
 
 // step registers the broker if it is not registered, and otherwise sends one heartbeat. The result
@@ -326,7 +334,11 @@ func (a *Agent) step(ctx context.Context) (soon bool, err error) {
 	if giveUpReason != nil {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(a.opts.HeartbeatInterval, time.Second))
+	timeout := max(a.opts.HeartbeatInterval, time.Second)
+	if a.lease > 0 && epoch != 0 && !shutdown && a.Alive() {
+		timeout = time.Second // the controller may have been replaced, and the lease leaves time for a second try
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var refusal *control.Refusal
 	if epoch == 0 {
@@ -352,6 +364,7 @@ func (a *Agent) step(ctx context.Context) (soon bool, err error) {
 	state := a.opts.State()
 	response, err := a.opts.Heartbeat(ctx, HeartbeatRequest{
 		Broker: broker, Epoch: epoch, Applied: a.opts.Applied(), State: state, LogEnd: a.opts.LogEnd(), WantUnfence: a.isReady.Load() && !shutdown, WantShutdown: shutdown,
+		LeaseMs: a.lease.Milliseconds(),
 	})
 	switch {
 	case errors.As(err, &refusal) && refusal.Code == wire.ErrBrokerIDNotRegistered:

@@ -21,6 +21,9 @@
 // it from the arrival of the heartbeat. The broker counts it from the time when it sent the last
 // heartbeat that was answered. So for the broker, the session ends earlier.
 //
+// Unless an operator has set the session, brokers also have a shorter lease from level 3 on. A broker that
+// answers neither with heartbeats nor to probes is fenced when its lease ends (leases.go).
+//
 // Sessions are in the controller's memory. A new controller gives every broker a full session. This
 // includes the previous controller. Since it answered its own heartbeats until shortly before the
 // election, it may still count itself as alive, and must not be fenced yet. A broker that died

@@ -38,6 +38,8 @@ type HeartbeatRequest struct {
 	WantUnfence bool `json:"WantUnfence"`
 	// The broker shuts down as soon as its leaderships have moved to other brokers.
 	WantShutdown bool `json:"WantShutdown"`
+	// LeaseMs is set if the broker counts itself as alive only for that long after each heartbeat.
+	LeaseMs int64 `json:"LeaseMs,omitempty"`
 }
 
 // HeartbeatResponse has the state of the broker as the controller sees it.
@@ -51,6 +53,9 @@ type HeartbeatResponse struct {
 	// Differs is set if the broker's hash of the metadata (State in the request) is not the
 	// controller's at the same index. It has the controller's hash. The broker must stop.
 	Differs *StateHash `json:"Differs"`
+	// WantsLease says that the broker is to use [shortLease] from now on, unless an operator has set its
+	// session. It is set from [metadata.LevelOfLeases] on.
+	WantsLease bool `json:"WantsLease,omitempty"`
 }
 
 // StateHash is the hash of the metadata at an index.

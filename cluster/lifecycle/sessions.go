@@ -27,6 +27,9 @@ type session struct {
 	lastHeartbeat  time.Time
 	mustNotExtend  bool // correctForSuspension must not extend the session before the next heartbeat
 	isBeingFenced  bool // the change that fences the broker is being committed
+
+	lease             time.Duration // 0: the broker has none; see leases.go
+	heardAt, probedAt time.Time     // heardAt is of its last heartbeat, or of its last answer to a probe
 }
 
 // newSessions gives every broker that is not fenced a full session. The parameter absences has the
@@ -60,6 +63,7 @@ func (s *sessions) correctForSuspension(now time.Time, maxGap time.Duration) {
 			if !n.deadSince.IsZero() {
 				n.deadSince = n.deadSince.Add(gap)
 			}
+			n.heardAt = now // endsAt still holds
 		}
 	}
 	s.lastCheck = now

@@ -23,6 +23,7 @@ type SupervisorOptions struct {
 	Quorum         *quorum.Quorum
 	Self           wire.UUID // the id of this node's data directory
 	SessionTimeout time.Duration
+	UsesLeases     bool // no operator has set the session of this node's broker
 	// Probe dials a broker, and reports whether the process that registered as b is alive. That
 	// process is certainly dead if no process listens at the broker's address, or if another
 	// process listens there. An error means that the result is not clear.
@@ -94,6 +95,10 @@ func (l *Supervisor) SetTerm(term wire.Term) {
 	l.sessions = nil
 	if term != 0 {
 		l.sessions = newSessions(l.opts.Now(), l.opts.SessionTimeout, l.opts.Quorum.Image(), l.opts.Absences)
+		// A session that a controller gave before that level has ended by now.
+		if l.wantsLeases(l.opts.Quorum.Image()) && l.opts.Absences.hasHadLeasesFor(l.opts.Now(), l.opts.SessionTimeout) {
+			l.sessions.assumeLeases(l.opts.Now())
+		}
 	}
 	l.mu.Unlock()
 	if term == 0 {
@@ -148,6 +153,7 @@ func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 		case <-l.wakeFencing:
 		case <-tick.C:
 		}
+		l.probeSilent(ctx, &running)
 		l.fenceExpired(ctx)
 	}
 }
@@ -373,12 +379,12 @@ func (l *Supervisor) TakeOffline(ctx context.Context, r TakeOfflineRequest) (wir
 	return l.opts.Quorum.Image().Index(), err
 }
 
-// confirmLeadership makes sure, after a suspension, that this node is still the controller. Without
-// this check, the node would go on answering heartbeats until raft notices that there is a new
+// confirmLeadership makes sure that this node is still the controller, after a suspension or while the
+// voters are silent. Without this check, the node would go on answering heartbeats until raft notices that there is a new
 // leader.
 func (l *Supervisor) confirmLeadership(ctx context.Context) error {
 	now := time.Since(l.start)
-	if !l.suspensions.suspendedAfter(time.Duration(l.confirmedAt.Load()), now) {
+	if !l.suspensions.suspendedAfter(time.Duration(l.confirmedAt.Load()), now) && l.opts.Quorum.IsHeard() {
 		return nil
 	}
 	if err := l.opts.Quorum.Barrier(ctx); err != nil {
@@ -408,6 +414,9 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 	l.mu.Lock()
 	s := l.currentSessionsLocked()
 	inTime := s != nil && s.heartbeat(l.opts.Now(), r.Broker, r.Epoch, r.LogEnd)
+	if inTime && l.opts.UsesLeases {
+		s.noteLease(l.opts.Now(), r.Broker, time.Duration(r.LeaseMs)*time.Millisecond)
+	}
 	l.mu.Unlock()
 	if s == nil {
 		return HeartbeatResponse{}, quorum.ErrNotLeader
@@ -432,7 +441,7 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 		return HeartbeatResponse{}, err
 	}
 	image = l.opts.Quorum.Image()
-	response := HeartbeatResponse{Applied: image.Index(), Fenced: true, Soon: l.needsLogEnd(r.Broker, r.LogEnd, image)}
+	response := HeartbeatResponse{Applied: image.Index(), Fenced: true, Soon: l.needsLogEnd(r.Broker, r.LogEnd, image), WantsLease: l.wantsLeases(image)}
 	if b = image.Broker(r.Broker); b != nil && b.Epoch == r.Epoch {
 		response.Fenced = b.Fenced
 		response.ShouldShutdown = b.Fenced && r.WantShutdown

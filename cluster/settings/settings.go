@@ -41,6 +41,7 @@ type Broker struct {
 // read only when the node starts.
 type Membership struct {
 	HeartbeatInterval, SessionTimeout, ShutdownTimeout time.Duration
+	UsesLeases                                         bool // neither of the first two is set
 }
 
 // Replication has the settings of leaders and followers.
@@ -167,7 +168,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 	return &Broker{
 		Membership: Membership{
 			HeartbeatInterval: duration("broker.heartbeat.interval.ms"), SessionTimeout: duration("broker.session.timeout.ms"),
-			ShutdownTimeout: duration("controlled.shutdown.timeout.ms"),
+			ShutdownTimeout: duration("controlled.shutdown.timeout.ms"), UsesLeases: s.Static["broker.heartbeat.interval.ms"]+s.Static["broker.session.timeout.ms"] == "",
 		},
 		Replication: Replication{
 			Fetchers: number("num.replica.fetchers"), FetchWaitMax: duration("replica.fetch.wait.max.ms"), FetchBackoff: duration("replica.fetch.backoff.ms"),

@@ -32,6 +32,7 @@ var outages = []outage{
 	{name: "SIGTERM of a broker", signal: syscall.SIGTERM},
 	{name: "SIGTERM of the controller", signal: syscall.SIGTERM, controller: true},
 	{name: "SIGSTOP of a broker", signal: syscall.SIGSTOP},
+	{name: "SIGSTOP of the controller", signal: syscall.SIGSTOP, controller: true},
 	{name: "hung disk of a broker", diskHangs: true},
 }
 
@@ -154,7 +155,7 @@ func (f *failover) measureOnce(dir, name string, e outage) (gap time.Duration, v
 	if err != nil {
 		return 0, v, err
 	}
-	pause(5 * time.Second)
+	pause(8 * time.Second)
 	victim, err := findController(ctx, c)
 	if err != nil {
 		return 0, v, err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
@@ -64,7 +65,10 @@ func fill(t *testing.T, v reflect.Value, last *int64) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fill(t, v.Field(i), last)
+			// Such a field is of a later level, and is not sent before that.
+			if !strings.Contains(v.Type().Field(i).Tag.Get("json"), "omitempty") {
+				fill(t, v.Field(i), last)
+			}
 		}
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
