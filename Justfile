@@ -130,6 +130,10 @@ bench-quotas *ARGS: build
 bench-footprint *ARGS: build
     go run ./cmd/bench footprint -kraftgo bin/kraftgo {{ARGS}}
 
+# the controller of 10, 30 and 100 brokers with 2,000 partitions each, in simulated time (the last needs 16 GB)
+bench-scale *BROKERS="10 30 100":
+    for n in {{BROKERS}}; do SCALE_BROKERS=$n GOMEMLIMIT=15GiB go test ./cluster -count 1 -run 'TestScale$' -v -timeout 3h; done
+
 # what runs before a change lands
 ci:
     .ci/run

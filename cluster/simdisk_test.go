@@ -81,6 +81,9 @@ func (d *simDisk) prepareStart(x *simNode, n *Node) []func() error {
 		o.WALBytes, o.WALFileBytes = 256<<10, 16<<10
 	}
 	startMaintenance := func() error {
+		if x.sim.isLarge { // these loops poll, which a real node does not
+			return nil
+		}
 		d.maintenance.Go(func() { d.runMaintenance(n) })
 		d.maintenance.Go(func() { d.runCleanerAndScrubber(n) })
 		return nil

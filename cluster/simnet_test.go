@@ -31,6 +31,8 @@ type simNet struct {
 	streams   map[*simStream]struct{}
 	detached  map[string]bool // the hosts whose process has ended; its goroutines may still run
 
+	sent sync.Map // by host: an *atomic.Int64 with the bytes that it has sent
+
 	metadataLags map[string]time.Duration // by receiving host: see delayMetadata
 }
 
@@ -40,6 +42,15 @@ func newSimNet(random *rand.Rand) *simNet {
 		random: random, cuts: map[[2]string]int{}, listeners: map[string]*simListener{}, sockets: map[string]*simSocket{}, streams: map[*simStream]struct{}{}, detached: map[string]bool{},
 		metadataLags: map[string]time.Duration{},
 	}
+}
+
+// sentBy returns the counter of the bytes that a host has sent.
+func (n *simNet) sentBy(host string) *atomic.Int64 {
+	counter, ok := n.sent.Load(host)
+	if !ok {
+		counter, _ = n.sent.LoadOrStore(host, new(atomic.Int64))
+	}
+	return counter.(*atomic.Int64)
 }
 
 // delay returns a random time for the next message, between half and one and a half of the latency.
@@ -411,6 +422,7 @@ func (c *simConn) Write(p []byte) (int, error) {
 	if c.hasDialled {
 		c.markMetadata(p)
 	}
+	c.out.net.sentBy(c.out.from).Add(int64(len(p)))
 	return c.out.write(p)
 }
 
@@ -489,6 +501,7 @@ func (s *simSocket) WriteTo(p []byte, to net.Addr) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	n.sentBy(s.host).Add(int64(len(p)))
 	if n.isDetached(s.host) || n.isCut(s.host, host) || n.dropsDatagram() {
 		return len(p), nil
 	}

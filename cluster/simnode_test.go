@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"runtime/pprof"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -186,6 +188,11 @@ func (x *simNode) start(kind startKind) {
 		},
 		applied: func(m *metadata.Image) { s.checkImage(x, m) },
 	})
+	maps.Copy(n.config.Settings, s.settings)
+	if s.isLarge {
+		n.config.Settings["broker.rack"], n.testHooks.applied = fmt.Sprint(x.number%scaleRacks), nil
+		n.testHooks.tuneQuorum = func(o *quorum.Options) { o.Store, o.Snapshots = x.store, x.snapshots }
+	}
 	n.testHooks.onLeadership = func(term wire.Term) { s.noteController(x, n.dir.ID, term) }
 	steps := []func() error{n.openDirectory, func() error { return x.openSockets(n) }, n.openMetadata, n.joinGossip, func() error { return x.openLogs(n) }, n.register, func() error { return x.serve(n) }}
 	if x.disk != nil {
@@ -196,6 +203,7 @@ func (x *simNode) start(kind startKind) {
 	x.process.Store(n)
 	go func() {
 		defer close(up)
+		pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("node", fmt.Sprint(x.number)))) // its goroutines inherit this
 		for _, step := range steps {
 			if err := step(); err != nil {
 				if n.run.ctx.Err() == nil {

@@ -49,7 +49,11 @@ type simulation struct {
 	net         *simNet
 	root        string // the directory with the data directories of the nodes
 	nodes       []*simNode
-	faultCounts map[string]int // by name: how many faults were caused
+	faultCounts map[string]int    // by name: how many faults were caused
+	settings    map[string]string // of all nodes
+	// isLarge is set for the runs that measure costs. Their nodes have racks and raft's own settings, and
+	// do nothing only for the sake of checks.
+	isLarge bool
 
 	mu          sync.Mutex                   // no other lock is taken under it
 	log         bytes.Buffer                 // the logs of all nodes
@@ -137,7 +141,7 @@ func (s *simulation) noteController(x *simNode, directory wire.UUID, term wire.T
 func (s *simulation) gossipAddresses(except *simNode) []string {
 	var out []string
 	for _, x := range s.nodes {
-		if x != except {
+		if x != except && (!s.isLarge || x.number <= 3) {
 			out = append(out, x.host+":9094")
 		}
 	}
