@@ -29,7 +29,7 @@ func groupMeasurements(rounds int, length time.Duration) []groupMeasurement {
 	return []groupMeasurement{
 		{"rebalance of 10", 1, 30, nil, func(b *broker, _ *kadm.Client) (string, error) { return measureRebalances(b, 10, rounds) }},
 		{"rebalance of 100", 1, 300, nil, func(b *broker, _ *kadm.Client) (string, error) { return measureRebalances(b, 100, rounds) }},
-		{"idle members", 1, 100, nil, func(b *broker, _ *kadm.Client) (string, error) { return measureIdleMembers(b, 10_000, length) }},
+		{"idle members", 1, 100, []string{"max.connections=11000", "max.connections.per.ip=11000"}, func(b *broker, _ *kadm.Client) (string, error) { return measureIdleMembers(b, 10_000, length) }},
 		{"takeover of 100,000", 3, 100, oneCoordinator, func(b *broker, a *kadm.Client) (string, error) { return measureGroupTakeover(b, a, 1000) }},
 		{"takeover of 1,000,000", 3, 100, oneCoordinator, func(b *broker, a *kadm.Client) (string, error) { return measureGroupTakeover(b, a, 10_000) }},
 		{"commits", 1, 1, nil, func(b *broker, _ *kadm.Client) (string, error) { return measureCommits(b, length) }},
