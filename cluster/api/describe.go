@@ -45,6 +45,9 @@ var describeLogDirsHandler = handle(message.KeyDescribeLogDirs, func(b *Broker, 
 		if total, usable, err := space.Of(d.Path); err == nil {
 			dir.TotalBytes, dir.UsableBytes = total, usable
 		}
+		if !m.WithDisks {
+			continue
+		}
 		if fs, err := space.Describe(d.Path); err == nil {
 			dir.FileSystem, dir.Capacity, dir.FreeingBytes = fs.ID, fs.Capacity, b.Disk.FreeingBytes(d.Path)
 		}

@@ -24,8 +24,9 @@ const (
 	removalDelayTag    = 10_002 // why the leader keeps expired tombstones and markers
 )
 
-// These are such fields of a directory.
+// These are such fields of a directory, and the field of the request that asks for them.
 const (
+	withDisksTag  = 10_000
 	fileSystemTag = 10_000
 	capacityTag   = 10_001
 	freeingTag    = 10_002

@@ -66,6 +66,7 @@ func (c *Client) disksOf(ctx context.Context, brokers []*Broker) map[int32]contr
 	requestEachBroker(ctx, brokers, (*Broker).isAlive, func(ctx context.Context, b *Broker) {
 		request := kmsg.NewPtrDescribeLogDirsRequest()
 		request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no partitions
+		request.UnknownTags.Set(withDisksTag, []byte{1})
 		response, err := requestTo[*kmsg.DescribeLogDirsResponse](ctx, c, b.ID, request)
 		if err != nil {
 			return

@@ -13,13 +13,15 @@ import "github.com/kraftgo/kraftgo/wire"
 // CompactionFault is another: the reason why the broker cannot compact its replica. RemovalDelay
 // names the replicas because of which the partition's leader keeps expired tombstones. FileSystem
 // is the same for directories on one file system, and Capacity is its size without the reserve for
-// root. FreeingBytes belong to deleted replicas whose files are still there. Kafka does not use
+// root. FreeingBytes belong to deleted replicas whose files are still there. These three
+// are sent for WithDisks. Kafka does not use
 // tags as high as these, and its clients skip tags that they do not know.
 //
 // v3: an error for the whole response. v4: the space of the disk (KIP-827). v5: cordoned
 // directories (KIP-1066).
 type DescribeLogDirsRequest struct {
-	Topics []DescribeLogDirsRequestTopic // nil is null
+	Topics    []DescribeLogDirsRequestTopic // nil is null
+	WithDisks bool                          // v2+, tag 10000
 }
 
 // DescribeLogDirsRequestTopic is a part of [DescribeLogDirsRequest].
@@ -69,7 +71,18 @@ func (m *DescribeLogDirsRequest) decode(r *wire.Reader, version int16) {
 		m.Topics = []DescribeLogDirsRequestTopic{}
 	}
 	if flex {
-		r.SkipTags()
+		m.decodeTags(r, version)
+	}
+}
+
+func (m *DescribeLogDirsRequest) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.WithDisks = r.Bool()
+		default:
+			r.SkipTag()
+		}
 	}
 }
 
@@ -82,7 +95,12 @@ func (m *DescribeLogDirsRequest) Size(version int16) int {
 		n += m.Topics[i].size(version)
 	}
 	if flex {
-		n++
+		n++ // fewer than 128 tagged fields
+		if m.WithDisks {
+			size := 0
+			size += 1
+			n += wire.SizeTag(10000, size)
+		}
 	}
 	return n
 }
@@ -95,7 +113,22 @@ func (m *DescribeLogDirsRequest) AppendTo(b []byte, version int16) []byte {
 		b = m.Topics[i].appendTo(b, version)
 	}
 	if flex {
-		b = append(b, 0)
+		b = m.appendTags(b, version)
+	}
+	return b
+}
+
+func (m *DescribeLogDirsRequest) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.WithDisks {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.WithDisks {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendBool(b, m.WithDisks)
 	}
 	return b
 }

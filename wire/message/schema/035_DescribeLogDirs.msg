@@ -5,7 +5,8 @@
 # CompactionFault is another: the reason why the broker cannot compact its replica. RemovalDelay
 # names the replicas because of which the partition's leader keeps expired tombstones. FileSystem
 # is the same for directories on one file system, and Capacity is its size without the reserve for
-# root. FreeingBytes belong to deleted replicas whose files are still there. Kafka does not use
+# root. FreeingBytes belong to deleted replicas whose files are still there. These three
+# are sent for WithDisks. Kafka does not use
 # tags as high as these, and its clients skip tags that they do not know.
 #
 # v3: an error for the whole response. v4: the space of the disk (KIP-827). v5: cordoned
@@ -16,6 +17,7 @@ request
   Topics  []Topic?
     Topic       string
     Partitions  []partition
+  WithDisks  bool  2+ tag 10000
 
 response
   ThrottleTimeMs  int32
