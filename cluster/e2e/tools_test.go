@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // tools runs Kafka's own command line tools. The script peer starts them, and also runs the real
@@ -143,7 +145,7 @@ func TestClientTools(t *testing.T) {
 		t.Errorf("add an ACL on a cluster that does not enforce ACLs: got %v, %s; want an error that there is no authorizer", err, text)
 	}
 	k.run("", "FeatureCommand", withServer("describe"), []string{`kraftgo.version\s+SupportedMinVersion: 1\s+SupportedMaxVersion: \d+\s+FinalizedVersionLevel: \d+`, `metadata.version`})
-	k.run("", "FeatureCommand", withServer("upgrade", "--feature", "kraftgo.version=2"), []string{"kraftgo.version was upgraded to 2"})
+	k.run("", "FeatureCommand", withServer("upgrade", "--feature", fmt.Sprint("kraftgo.version=", metadata.MaxLevel)), []string{fmt.Sprint("kraftgo.version was upgraded to ", metadata.MaxLevel)})
 	if text, err := k.tryRun("", "FeatureCommand", withServer("upgrade", "--feature", "kraftgo.version=999")...); err == nil || !strings.Contains(text, "only supports versions") {
 		t.Errorf("upgrade kraftgo.version to an unknown level: got %v, %s; want an error", err, text)
 	}
