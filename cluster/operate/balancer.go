@@ -72,7 +72,7 @@ func (b *Balancer) notes() (out []Problem) {
 	if b == nil {
 		return nil
 	}
-	if b.Moves > 0 {
+	if control.BalancerState(b.State) == control.BalancerMoving || b.Bytes >= 1<<20 { // a plan for a few leaders is not worth a note
 		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: b.String(), Next: "nothing is to be done; 'kraftgo cluster balance pause' stops it"})
 	}
 	for _, text := range b.Problems {

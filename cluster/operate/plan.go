@@ -137,7 +137,7 @@ func (l *Layout) planDrain(id int32) drainPlan {
 		}
 	}
 	if len(d.Problems) > 0 {
-		d.stuckErr = refuse("broker %d cannot be emptied: %s. Let another broker join, or assign fewer replicas with 'kraftgo topic alter TOPIC --replicas N'", id, d.Problems[0])
+		d.stuckErr = refuse("broker %d cannot be emptied: %s. Let another broker join, or assign fewer replicas with 'kraftgo topic alter TOPIC --replicas 2'", id, d.Problems[0])
 		// The broker stays in the cluster then, so internal topics keep the replicas that it serves.
 		if slices.ContainsFunc(l.Brokers, func(b *Broker) bool { return b.ID == id && b.isAlive() }) {
 			d.Moves = slices.DeleteFunc(d.Moves, func(m Move) bool { return len(m.To) < len(m.From) })

@@ -82,7 +82,7 @@ const ProtectionLost = "kraftgo.protection.lost"
 // classes that these include). If Kafka does not have a setting, its Doc says so.
 var mainSettings = []Key{
 	// Topic settings.
-	{Name: "balance", Scope: Topic, Type: String, Default: "auto", OneOf: []string{"auto", "always", "never"}, Internal: true, Doc: "Whether the balancer may move the topic's replicas and leaders. auto: unless replicas were assigned by hand. (kraftgo's own)"},
+	{Name: "balance", Scope: Topic, Type: String, Default: "auto", OneOf: []string{"auto", "always", "never"}, Doc: "Whether the balancer may move the topic's replicas and leaders. auto: unless replicas were assigned by hand. (kraftgo's own)"},
 	{Name: "cleanup.policy", Scope: Topic, Type: List, Default: "delete", OneOf: []string{"compact", "delete"}, Synonyms: synonym("log.cleanup.policy"), Doc: "What happens to old segments: delete by retention, compact by key, or both."},
 	{Name: "compression.gzip.level", Scope: Topic, Type: Int, Default: "-1", Min: -1, Max: 9, NotZero: true, Synonyms: synonym("compression.gzip.level"), Doc: "The gzip level when the broker compresses: 1 to 9, or -1 for the codec's default."},
 	{Name: "compression.lz4.level", Scope: Topic, Type: Int, Default: "9", Min: 1, Max: 17, Synonyms: synonym("compression.lz4.level"), Doc: "The lz4 level when the broker compresses."},

@@ -36,7 +36,7 @@ var differences = []difference{
 		[]string{"consumers/downgrade-by-static/*"},
 	},
 	{
-		"kraftgo's settings and synonyms differ from Kafka's: kraftgo has the setting durability, which Kafka does not have, and Kafka sets min.insync.replicas for the cluster by itself (KIP-966), which kraftgo does not do",
+		"kraftgo's settings and synonyms differ from Kafka's: kraftgo has the settings durability and balance, which Kafka does not have, and Kafka sets min.insync.replicas for the cluster by itself (KIP-966), which kraftgo does not do",
 		[]string{
 			"configs/describe-broker-default/*", "configs/describe-no-keys/*", "configs/describe-topic/*", "topics/configs/highest",
 		},
