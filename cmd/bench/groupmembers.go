@@ -116,7 +116,7 @@ func measureIdleMembers(b *broker, members int, length time.Duration) (string, e
 	done := make(chan error, 1)
 	go func() {
 		done <- inLoops(b.addr, members, func(i int, c *rawConn) error {
-			pause(rand.N(length / 3))
+			time.Sleep(rand.N(length / 3))
 			return beatUntil(c, i, &beats, &ended)
 		})
 	}()
@@ -130,7 +130,8 @@ func measureIdleMembers(b *broker, members int, length time.Duration) (string, e
 	return result, errors.Join(err, afterErr, <-done)
 }
 
-// beatUntil is member number i. It acknowledges each assignment at once.
+// beatUntil is member number i. It acknowledges each assignment at once. It does not wait with
+// pause, which would take a second file descriptor for each member.
 func beatUntil(c *rawConn, i int, beats *atomic.Int64, ended *atomic.Bool) error {
 	q := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	q.Version, q.Group, q.MemberID, q.RebalanceTimeoutMillis = 1, fmt.Sprint("g", i/100), fmt.Sprint("member-", i), 60_000
@@ -141,7 +142,7 @@ func beatUntil(c *rawConn, i int, beats *atomic.Int64, ended *atomic.Bool) error
 			return err
 		}
 		if err := kerr.ErrorForCode(a.ErrorCode); kerr.IsRetriable(err) {
-			pause(time.Second)
+			time.Sleep(time.Second)
 			continue
 		} else if err != nil {
 			return err
@@ -149,7 +150,7 @@ func beatUntil(c *rawConn, i int, beats *atomic.Int64, ended *atomic.Bool) error
 		beats.Add(1)
 		q.MemberEpoch, q.RebalanceTimeoutMillis, q.SubscribedTopicNames, q.Topics = a.MemberEpoch, -1, nil, nil
 		if a.Assignment == nil {
-			pause(time.Duration(a.HeartbeatIntervalMillis) * time.Millisecond)
+			time.Sleep(time.Duration(a.HeartbeatIntervalMillis) * time.Millisecond)
 			continue
 		}
 		q.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
