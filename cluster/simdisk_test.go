@@ -77,7 +77,11 @@ func (d *simDisk) prepareStart(x *simNode, n *Node) []func() error {
 				d.onDamage(n, key, damage)
 			}
 		}
-		o.Schedule, o.RetentionInterval = d.sync, time.Second
+		runSync, all := (*storage.Log).RunSync, vfs.NewAllSyncer(o.FS, o.Dir)
+		if x.number == 3 { // only one node, since a sync of everything leaves a power cut less to lose
+			runSync = func(l *storage.Log) bool { return len(storage.RunFirstSyncs([]*storage.Log{l}, all.SyncAll)) > 0 }
+		}
+		o.Schedule, o.RetentionInterval = func(l *storage.Log) { d.sync(l, runSync) }, time.Second
 		o.WALBytes, o.WALFileBytes = 256<<10, 16<<10
 	}
 	startMaintenance := func() error {
@@ -115,9 +119,9 @@ func (d *simDisk) bootID() string {
 
 // sync syncs a log after a random delay, in a goroutine. While syncs hang, it waits for the end of
 // that fault.
-func (d *simDisk) sync(l *storage.Log) {
+func (d *simDisk) sync(l *storage.Log, runSync func(*storage.Log) bool) {
 	go func() {
-		for mustSync := true; mustSync; mustSync = l.RunSync() {
+		for mustSync := true; mustSync; mustSync = runSync(l) {
 			d.mu.Lock()
 			maxDelay := d.maxSyncDelay
 			d.mu.Unlock()

@@ -348,6 +348,7 @@ func (l *Log) createLogFileLocked(s *logSegment) (segment.Writer, error) {
 	}
 	w, err := s.Create()
 	if err == nil {
+		l.isNew.Store(!l.mu.dirDurable)
 		return w, nil
 	}
 	// The new directory is removed. Otherwise the next sync would write partition.metadata into it,

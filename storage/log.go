@@ -64,6 +64,7 @@ type Log struct {
 
 	// syncState says whether a sync is requested or runs: see syncIdle and the constants after it.
 	syncState atomic.Int32
+	isNew     atomic.Bool // see IsNew
 	// writebackDue means that enough bytes were appended since the last run of startWriteback, and
 	// that startWriteback should run again. The log waits until the write-ahead log has made these
 	// bytes durable, and then requests a sync. RunSync has nothing to sync in this case, and only

@@ -249,6 +249,7 @@ func (w *syncWork) isNeeded() bool { return w.dirty || len(w.sealed) > 0 || w.di
 func (l *Log) finishSyncLocked(w syncWork) {
 	if w.dirNew {
 		l.mu.dirDurable = true
+		l.isNew.Store(false)
 	}
 	// All names in the directory are durable now, unless a file was created or renamed while the
 	// sync ran.

@@ -26,7 +26,7 @@ import (
 func growthCommand(args []string) error {
 	flags := flag.NewFlagSet("growth", flag.ContinueOnError)
 	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
-	only := flags.String("only", "", "make only those of the four measurements whose names have this text; the names are: topics, offsets, members of a group, groups")
+	only := flags.String("only", "", "make only those of the five measurements whose names have this text; the names are: topics, partitions, offsets, members of a group, groups")
 	most := flags.Int("most", 30, "the largest multiple of the usual size")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -36,7 +36,7 @@ func growthCommand(args []string) error {
 	}
 	fmt.Printf("ratio: the time that the work took, divided by the time that it took at the previous size\n%-48s %8s %10s %8s %14s\n", "work", "size", "took", "ratio", "others waited")
 	for _, g := range []growth{
-		{"topics", 1000, (*growingNode).measureTopics}, {"offsets", 3000, (*growingNode).measureOffsets}, {"members of a group", 100, (*growingNode).measureMembers}, {"groups", 300, (*growingNode).measureGroups},
+		{"topics", 1000, (*growingNode).measureTopics}, {"partitions", 1000, (*growingNode).measurePartitions}, {"offsets", 3000, (*growingNode).measureOffsets}, {"members of a group", 100, (*growingNode).measureMembers}, {"groups", 300, (*growingNode).measureGroups},
 	} {
 		if !strings.Contains(g.name, *only) {
 			continue
@@ -238,6 +238,25 @@ func (g *growingNode) measureTopics(size int) error {
 		}
 	}
 	return nil
+}
+
+// measurePartitions writes a record to each partition of a new topic, twice.
+func (g *growingNode) measurePartitions(size int) error {
+	topic := fmt.Sprint("p", size)
+	if _, err := g.admin.CreateTopic(context.Background(), int32(size), 1, nil, topic); err != nil {
+		return err
+	}
+	write := func() error {
+		records := make([]*kgo.Record, size)
+		for i := range records {
+			records[i] = &kgo.Record{Topic: topic, Partition: int32(i), Value: []byte("x")}
+		}
+		return g.client.ProduceSync(context.Background(), records...).FirstErr()
+	}
+	if err := g.measureRow("the first record to each new partition", size, write); err != nil {
+		return err
+	}
+	return g.measureRow("the second record to each", size, write)
 }
 
 // measureOffsets measures a node with the given number of committed offsets. They are all in one

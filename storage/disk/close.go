@@ -39,7 +39,7 @@ func (d *Disk) Close() error {
 	} else {
 		d.eachReplica(func(r *replica) error { r.log.Abandon(); return nil })
 	}
-	d.syncers.ended.Wait()
+	d.syncers.close()
 	d.freer.stop()
 	if d.wal != nil {
 		err = errors.Join(err, d.wal.Close())

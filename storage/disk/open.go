@@ -36,7 +36,7 @@ func Open(o Options) (*Disk, Report, error) {
 	if err != nil {
 		return nil, Report{}, fmt.Errorf("log directory %s: %w", o.Dir, err)
 	}
-	d.lock = lock
+	d.lock, d.syncers.all = lock, vfs.NewAllSyncer(o.FS, o.Dir)
 	report, err := d.open()
 	if err != nil {
 		if vfs.IsSyncError(err) {
@@ -56,7 +56,7 @@ func (d *Disk) closeAfterFailedOpen() {
 	for _, r := range d.mu.replicas {
 		r.log.Abandon()
 	}
-	d.syncers.ended.Wait()
+	d.syncers.close()
 	d.freer.stop()
 	if d.wal != nil {
 		d.wal.Close()

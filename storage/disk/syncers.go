@@ -1,67 +1,110 @@
 package disk
 
 import (
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // syncers syncs logs, several at a time. Its goroutines start when there is work, and end when
 // there is none.
+//
+// New logs wait in a queue of their own, so that thousands of them do not delay the others. When
+// more of them wait than there are syncers, one goroutine syncs them together.
 type syncers struct {
 	limit int
+	// all is for new logs; nil: each is synced alone. Nothing else uses it, because of two calls at
+	// the same time only one would report a failed write.
+	all   vfs.AllSyncer
 	ended sync.WaitGroup
 
 	// No other lock is taken while mu is locked.
 	mu struct {
 		sync.Mutex
-		waiting []*storage.Log // oldest first
-		running int            // number of goroutines
+		waiting     []*storage.Log // oldest first
+		waitingNew  []*storage.Log // oldest first
+		syncsAllNew bool           // a goroutine syncs new logs together; no other takes one
+		running     int            // number of goroutines
 	}
 }
+
+// maxLogsSyncedTogether limits how long the first of many new logs waits for the last.
+const maxLogsSyncedTogether = 1000
 
 // schedule implements storage.Config.Schedule.
 func (s *syncers) schedule(l *storage.Log) {
 	s.mu.Lock()
-	s.mu.waiting = append(s.mu.waiting, l)
-	start := s.mu.running < s.limit
-	if start {
+	defer s.mu.Unlock()
+	if s.all == nil || !l.IsNew() {
+		s.mu.waiting = append(s.mu.waiting, l)
+	} else if s.mu.waitingNew = append(s.mu.waitingNew, l); s.mu.syncsAllNew {
+		return
+	}
+	s.startLocked(1)
+}
+
+// startLocked starts n goroutines, as far as the limit allows.
+func (s *syncers) startLocked(n int) {
+	for ; n > 0 && s.mu.running < s.limit; n-- {
 		s.mu.running++
 		s.ended.Add(1)
-	}
-	s.mu.Unlock()
-	if start {
 		go s.run()
 	}
 }
 
-// takeNext removes the log that waits longest from the queue, and returns it. If none waits, it
-// returns nil, and the calling goroutine must end. Taking a log moves all others forward, which is
-// cheap, since the queue is mostly short.
-func (s *syncers) takeNext() *storage.Log {
+// takeNext returns one log, or many new ones. If it returns neither, the calling goroutine must
+// end. Taking a log moves all others forward, which is cheap, since the queue is mostly short.
+func (s *syncers) takeNext() (one *storage.Log, together []*storage.Log) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.mu.waiting) == 0 {
-		s.mu.running--
-		return nil
+	queue := &s.mu.waiting
+	if n := len(s.mu.waitingNew); n > 0 && !s.mu.syncsAllNew {
+		if queue = &s.mu.waitingNew; n > s.limit {
+			together = slices.Clone((*queue)[:min(n, maxLogsSyncedTogether)])
+			*queue, s.mu.syncsAllNew = slices.Delete(*queue, 0, len(together)), true
+			return nil, together
+		}
 	}
-	l := s.mu.waiting[0]
-	n := copy(s.mu.waiting, s.mu.waiting[1:])
-	s.mu.waiting[n] = nil
-	s.mu.waiting = s.mu.waiting[:n]
-	return l
+	if len(*queue) == 0 {
+		s.mu.running--
+		return nil, nil
+	}
+	one = (*queue)[0]
+	*queue = slices.Delete(*queue, 0, 1)
+	return one, nil
 }
 
+// run syncs logs until none waits. If another sync of a log was requested while one ran, the other
+// logs come first.
 func (s *syncers) run() {
 	defer s.ended.Done()
-	for l := s.takeNext(); l != nil; l = s.takeNext() {
-		if l.RunSync() { // another sync was requested while this one ran; the other logs come first
+	for {
+		switch l, together := s.takeNext(); {
+		case together != nil:
+			more := storage.RunFirstSyncs(together, s.all.SyncAll)
+			s.mu.Lock()
+			s.mu.waiting, s.mu.syncsAllNew = append(s.mu.waiting, more...), false
+			s.startLocked(len(more) + len(s.mu.waitingNew))
+			s.mu.Unlock()
+		case l == nil:
+			return
+		case l.RunSync():
 			s.mu.Lock()
 			s.mu.waiting = append(s.mu.waiting, l)
 			s.mu.Unlock()
 		}
+	}
+}
+
+// close waits for the goroutines. The logs are closed, and request no further sync.
+func (s *syncers) close() {
+	s.ended.Wait()
+	if s.all != nil {
+		_ = s.all.Close() // nothing was written through it
 	}
 }
 

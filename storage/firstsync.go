@@ -1,0 +1,110 @@
+package storage
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/segment"
+)
+
+// IsNew reports whether an append has created the log's directory, and no sync has made the
+// directory durable yet. It takes no lock, so [Config.Schedule] may call it.
+func (l *Log) IsNew() bool { return l.isNew.Load() }
+
+// firstSync is the sync of a log whose directory is not durable yet. It holds Log.syncing.
+type firstSync struct {
+	l    *Log
+	work syncWork
+	file *segment.File
+	err  error
+}
+
+// RunFirstSyncs calls [Log.RunSync] for many logs, and returns those for which the result is true.
+// The first sync of a log alone waits for the disk six times. Here all new logs share two calls of
+// syncAll, which makes all files and names durable that were written before the call, and their
+// calls of [Keeper].Begin are made at the same time. If syncAll fails, all new logs are closed.
+func RunFirstSyncs(logs []*Log, syncAll func() error) (more []*Log) {
+	var shared []*firstSync
+	var others []*Log
+	for _, l := range logs {
+		if s := l.beginFirstSync(); s != nil {
+			shared = append(shared, s)
+		} else {
+			others = append(others, l)
+		}
+	}
+	if len(shared) > 0 {
+		performFirstSyncs(shared, syncAll)
+	}
+	for _, s := range shared {
+		_ = s.l.endSync(s.work, s.file, s.err) // an error closes the log
+		s.l.syncing.Unlock()
+		if !s.l.syncState.CompareAndSwap(syncRunning, syncIdle) {
+			more = append(more, s.l)
+		}
+	}
+	// These wait for their locks, which is safe only now that no other log is locked.
+	for _, l := range others {
+		if l.RunSync() {
+			more = append(more, l)
+		}
+	}
+	return more
+}
+
+// beginFirstSync returns nil, and changes nothing, if the log needs a sync of its own.
+func (l *Log) beginFirstSync() *firstSync {
+	if !l.syncing.TryLock() {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.checkOpenLocked() != nil || !l.mu.dirMade || l.mu.dirDurable || len(l.mu.unsynced) > 0 || len(l.mu.snapshots) > 0 || l.config.TopicID.IsZero() {
+		l.syncing.Unlock()
+		return nil
+	}
+	l.syncState.Store(syncRunning)
+	s := &firstSync{l: l}
+	s.work, s.file = l.takeSyncWorkLocked()
+	return s
+}
+
+// performFirstSyncs keeps the order of performSync: partition.metadata gets its name when its
+// content is durable, and the keeper hears of the files when their names are.
+func performFirstSyncs(all []*firstSync, syncAll func() error) {
+	for _, step := range []func(*Log) error{(*Log).writeUnnamedOwner, (*Log).nameOwner} {
+		for _, s := range all {
+			if s.err == nil {
+				s.err = step(s.l)
+			}
+		}
+		if err := syncAll(); err != nil {
+			for _, s := range all {
+				s.err = errors.Join(s.err, err)
+			}
+			return
+		}
+	}
+	var keepers sync.WaitGroup
+	for _, s := range all {
+		if s.err == nil {
+			keepers.Go(func() { s.err = s.l.config.Keeper.Begin() })
+		}
+	}
+	keepers.Wait()
+}
+
+func (l *Log) ownerPath() string { return l.config.Dir + "/" + format.OwnerFile }
+
+// writeUnnamedOwner writes the content of partition.metadata to a temporary file, which Open removes.
+func (l *Log) writeUnnamedOwner() error {
+	f, err := l.config.FS.Create(l.ownerPath() + ".tmp")
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(format.EncodeOwner(l.config.TopicID, l.config.Partition), 0)
+	return errors.Join(err, f.Close())
+}
+
+func (l *Log) nameOwner() error { return l.config.FS.Rename(l.ownerPath()+".tmp", l.ownerPath()) }
