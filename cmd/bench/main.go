@@ -15,6 +15,7 @@
 //	bench compaction             how long the brokers take to compact a log, and what that costs producers
 //	bench transactions           how many transactions producers complete, and when consumers get them
 //	bench groups                 rebalances, idle members, commits, and the takeover of a coordinator
+//	bench overhead               CPU for a record, beside a loop that only checks, appends and answers (bench bare-loop)
 //	bench footprint              start-up times, idle memory and binary size of kraftgo
 //
 // The commands e2e and acks do not wait for a response before they send the next record (open
@@ -42,9 +43,10 @@ import (
 func main() {
 	commands := map[string]func([]string) error{
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand, "groups": groupsCommand,
+		"overhead": overheadCommand, "bare-loop": bareLoopCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|overhead [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {
