@@ -102,10 +102,10 @@ func (r *scaleRun) run(brokers, partitions int) {
 	r.pause(time.Minute) // the balancer has made a plan
 	x := r.controller()
 	r.lose(x)
-	r.pause(10 * time.Second)
+	r.pause(time.Minute) // the new controller has built its state
 	before := liveHeap()
 	x.kill()
-	r.pause(10 * time.Second)
+	r.pause(time.Minute) // until then, timers refer to the old one
 	fmt.Printf("| lose the controller, whose heap had %d MB | | %s | | | |\n", (before-liveHeap())>>20, r.leadersAfter)
 	r.start(x, asMember)
 	r.awaitInSync()
