@@ -79,7 +79,9 @@ func (d *simDisk) prepareStart(x *simNode, n *Node) []func() error {
 		}
 		runSync, all := (*storage.Log).RunSync, vfs.NewAllSyncer(o.FS, o.Dir)
 		if x.number == 3 { // only one node, since a sync of everything leaves a power cut less to lose
-			runSync = func(l *storage.Log) bool { return len(storage.RunFirstSyncs([]*storage.Log{l}, all.SyncAll)) > 0 }
+			runSync = func(l *storage.Log) bool {
+				return len(storage.RunFirstSyncs([]*storage.Log{l}, all.SyncAll)) > 0 && l.RunSync()
+			}
 		}
 		o.Schedule, o.RetentionInterval = func(l *storage.Log) { d.sync(l, runSync) }, time.Second
 		o.WALBytes, o.WALFileBytes = 256<<10, 16<<10

@@ -20,18 +20,18 @@ type firstSync struct {
 	err  error
 }
 
-// RunFirstSyncs calls [Log.RunSync] for many logs, and returns those for which the result is true.
+// RunFirstSyncs runs the requested syncs of many new logs. It returns the logs for which the caller
+// must still call [Log.RunSync]: those that need a sync of their own, or have requested another.
 // The first sync of a log alone waits for the disk six times. Here all new logs share two calls of
 // syncAll, which makes all files and names durable that were written before the call, and their
 // calls of [Keeper].Begin are made at the same time. If syncAll fails, all new logs are closed.
 func RunFirstSyncs(logs []*Log, syncAll func() error) (more []*Log) {
 	var shared []*firstSync
-	var others []*Log
 	for _, l := range logs {
 		if s := l.beginFirstSync(); s != nil {
 			shared = append(shared, s)
 		} else {
-			others = append(others, l)
+			more = append(more, l)
 		}
 	}
 	if len(shared) > 0 {
@@ -42,12 +42,6 @@ func RunFirstSyncs(logs []*Log, syncAll func() error) (more []*Log) {
 		s.l.syncing.Unlock()
 		if !s.l.syncState.CompareAndSwap(syncRunning, syncIdle) {
 			more = append(more, s.l)
-		}
-	}
-	// These wait for their locks, which is safe only now that no other log is locked.
-	for _, l := range others {
-		if l.RunSync() {
-			more = append(more, l)
 		}
 	}
 	return more

@@ -13,8 +13,8 @@ import (
 // syncers syncs logs, several at a time. Its goroutines start when there is work, and end when
 // there is none.
 //
-// New logs wait in a queue of their own, so that thousands of them do not delay the others. When
-// more of them wait than there are syncers, one goroutine syncs them together.
+// New logs wait in a queue of their own, so that thousands of them do not delay the others. The
+// queues take turns. When many new logs wait, one goroutine syncs them together.
 type syncers struct {
 	limit int
 	// all is for new logs; nil: each is synced alone. Nothing else uses it, because of two calls at
@@ -28,9 +28,14 @@ type syncers struct {
 		waiting     []*storage.Log // oldest first
 		waitingNew  []*storage.Log // oldest first
 		syncsAllNew bool           // a goroutine syncs new logs together; no other takes one
+		wasNew      bool           // the last log that was taken alone was new
 		running     int            // number of goroutines
 	}
 }
+
+// minLogsSyncedTogether is high, because a sync of the file system also waits for all else that was
+// written to it. Tests change this number.
+var minLogsSyncedTogether = 200
 
 // maxLogsSyncedTogether limits how long the first of many new logs waits for the last.
 const maxLogsSyncedTogether = 1000
@@ -61,13 +66,18 @@ func (s *syncers) startLocked(n int) {
 func (s *syncers) takeNext() (one *storage.Log, together []*storage.Log) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	newLogs := len(s.mu.waitingNew)
+	if s.mu.syncsAllNew {
+		newLogs = 0
+	}
+	if newLogs >= minLogsSyncedTogether {
+		together = slices.Clone(s.mu.waitingNew[:min(newLogs, maxLogsSyncedTogether)])
+		s.mu.waitingNew, s.mu.syncsAllNew = slices.Delete(s.mu.waitingNew, 0, len(together)), true
+		return nil, together
+	}
 	queue := &s.mu.waiting
-	if n := len(s.mu.waitingNew); n > 0 && !s.mu.syncsAllNew {
-		if queue = &s.mu.waitingNew; n > s.limit {
-			together = slices.Clone((*queue)[:min(n, maxLogsSyncedTogether)])
-			*queue, s.mu.syncsAllNew = slices.Delete(*queue, 0, len(together)), true
-			return nil, together
-		}
+	if s.mu.wasNew = newLogs > 0 && (!s.mu.wasNew || len(*queue) == 0); s.mu.wasNew {
+		queue = &s.mu.waitingNew
 	}
 	if len(*queue) == 0 {
 		s.mu.running--

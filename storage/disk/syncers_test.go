@@ -17,6 +17,9 @@ import (
 // syncer waits in the first of them until all were written to. fault is called for the later operations.
 func writeToNewLogs(t *testing.T, mem *vfs.Mem, n int, fault func(d *Disk, op vfs.Op, name string) error) (*Disk, []Replica) {
 	t.Helper()
+	original := minLogsSyncedTogether
+	minLogsSyncedTogether = 2
+	defer func() { minLogsSyncedTogether = original }()
 	var d *Disk
 	var isWriting, isWritten atomic.Bool
 	var written sync.WaitGroup
