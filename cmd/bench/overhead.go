@@ -39,12 +39,17 @@ func overheadCommand(args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, bare.stop()) }()
+	filler := &ballast{}
+	defer filler.remove()
 	fmt.Print("| record | kraftgo, us: min / median / max | bare loop | ratio |\n|---|---|---|---|\n")
 	for _, size := range []int{100, 1024} {
 		var costs [2][]float64
 		var ratios []float64
 		for pair := range *pairs {
 			for _, i := range []int{pair % 2, 1 - pair%2} {
+				if err := filler.fill(); err != nil {
+					return err
+				}
 				cost, err := []*broker{ours, bare}[i].microsecondsPerRecord(size)
 				if err != nil {
 					return err
