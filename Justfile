@@ -126,6 +126,10 @@ bench-growth *ARGS: build
 bench-quotas *ARGS: build
     go run ./cmd/bench quotas -kraftgo bin/kraftgo {{ARGS}}
 
+# rebalances, idle members, commits and takeovers of consumer groups (needs Java and Maven)
+bench-groups *ARGS: build
+    go run ./cmd/bench groups -kraftgo bin/kraftgo {{ARGS}}
+
 # start-up times, idle memory, size of the binary
 bench-footprint *ARGS: build
     go run ./cmd/bench footprint -kraftgo bin/kraftgo {{ARGS}}
