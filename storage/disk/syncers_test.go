@@ -21,11 +21,14 @@ func writeToNewLogs(t *testing.T, mem *vfs.Mem, n int, fault func(d *Disk, op vf
 	minLogsSyncedTogether = 2
 	defer func() { minLogsSyncedTogether = original }()
 	var d *Disk
-	var isWriting, isWritten atomic.Bool
+	var isWritten atomic.Bool
+	syncerWaits := make(chan struct{})
+	noteWait := sync.OnceFunc(func() { close(syncerWaits) })
 	var written sync.WaitGroup
 	written.Add(1)
 	o := options(vfs.Inject(mem, func(op vfs.Op, name string) error {
-		if isWriting.Load() && op == vfs.OpSync && (name == "/d" || strings.HasSuffix(name, ".log")) {
+		if op == vfs.OpSync && strings.HasPrefix(name, "/d/t-0/") {
+			noteWait()
 			written.Wait()
 		}
 		if isWritten.Load() {
@@ -42,12 +45,12 @@ func writeToNewLogs(t *testing.T, mem *vfs.Mem, n int, fault func(d *Disk, op vf
 	if err := d.Add(list...); err != nil {
 		t.Fatal(err)
 	}
-	isWriting.Store(true)
 	for range 2 {
 		for _, r := range list {
 			if _, code, err := d.Log(r.Key()).AppendAsLeader(storage.Append{Batches: oneBatch()}); code != 0 || err != nil {
-				t.Errorf("AppendAsLeader returned %v, %v; want success", code, err)
+				t.Fatalf("AppendAsLeader returned %v, %v; want success", code, err)
 			}
+			<-syncerWaits
 		}
 	}
 	isWritten.Store(true)
@@ -60,14 +63,14 @@ func writeToNewLogs(t *testing.T, mem *vfs.Mem, n int, fault func(d *Disk, op vf
 func TestNewLogsShareTheirSyncs(t *testing.T) {
 	var syncs atomic.Int64
 	d, list := writeToNewLogs(t, newFS(t), 1500, func(_ *Disk, op vfs.Op, name string) error {
-		if op == vfs.OpSync && (name == "/d" || strings.HasPrefix(name, "/d/t-")) {
+		if op == vfs.OpSync && strings.HasPrefix(name, "/d/t-") {
 			syncs.Add(1)
 		}
 		return nil
 	})
 	defer d.Close()
-	if n := syncs.Load(); n > 150 {
-		t.Errorf("the files of %d new logs took %d syncs, want at most 150", len(list), n)
+	if n := syncs.Load(); n > 10 {
+		t.Errorf("the files of %d new logs took %d syncs of their own, want only those of the first log", len(list), n)
 	}
 	for _, r := range list {
 		if err := d.Log(r.Key()).Sync(); err != nil || d.Log(r.Key()).IsNew() {
@@ -127,7 +130,7 @@ func TestNewLogsAreNotDurableAfterTheirSharedSyncFailed(t *testing.T) {
 		return nil
 	})
 	defer d.Close()
-	for _, r := range list[1:] { // the first may have had a sync of its own
+	for _, r := range list[1:] { // the first had a sync of its own
 		if l := d.Log(r.Key()); l != nil && (l.Durable() > 0 || l.Err() == nil) {
 			t.Errorf("%s is durable up to %d, and has the error %v; want it closed", r.DirName(), l.Durable(), l.Err())
 		}
