@@ -49,10 +49,11 @@ func TestAnUpgradeWaitsForTheDowngradeBeforeIt(t *testing.T) {
 		r.log.DelayCommits()
 		go r.beat("new", -1)
 		synctest.Wait()
-		before, joined := r.log.End, make(chan wire.ErrorCode)
+		_, before, _ := r.log.Bounds(wire.TopicIDPartition{})
+		joined := make(chan wire.ErrorCode)
 		go func() { joined <- r.beat("next", 0).ErrorCode }()
 		synctest.Wait()
-		if r.log.End != before {
+		if _, end, _ := r.log.Bounds(wire.TopicIDPartition{}); end != before {
 			r.t.Error("the upgrade was written while the downgrade was not committed")
 		}
 		if code := <-joined; code != wire.ErrNone {
