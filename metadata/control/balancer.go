@@ -64,6 +64,8 @@ type Balancer struct {
 	observed    wire.Index
 	running     []wire.TopicIDPartition // the balancer's moves that are under way
 	awaited     []wire.TopicIDPartition // its moves after which the preferred leader is not elected yet
+	progressAt  time.Time               // when a move last began or ended, or the queue was filled
+	isStalled   bool                    // no move has begun or ended for stallLimit
 
 	surveyedAt time.Time
 	driftSince time.Time // zero: the cluster is in balance
@@ -86,7 +88,8 @@ func (b *Balancer) Observe(now time.Time, m *metadata.Image, s BalancerSettings)
 
 func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 	var brokers []byte
-	b.observed, b.obstacle, b.running = m.Index(), "", b.running[:0]
+	before := b.running
+	b.observed, b.obstacle, b.running = m.Index(), "", nil
 	isUnsteady := false
 	m.Brokers(func(x *metadata.BrokerInfo) bool {
 		brokers = fmt.Append(brokers, x.Broker, x.Epoch, Cordoned(m, x), ";")
@@ -110,6 +113,9 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 		}
 		return true
 	})
+	if isUnsteady || !slices.Equal(before, b.running) {
+		b.progressAt, b.isStalled = now, false
+	}
 	if isUnsteady {
 		brokers = nil
 	}
@@ -145,7 +151,10 @@ func (b *Balancer) Plan(now time.Time, m *metadata.Image, s BalancerSettings, re
 		b.reason = diskReason
 		return b.reason
 	}
-	if len(b.queue)+len(b.running) > 0 {
+	if len(b.running) > 0 && now.Sub(b.progressAt) >= stallLimit {
+		b.isStalled, b.queue = true, nil
+	}
+	if len(b.queue) > 0 || len(b.running) > 0 && !b.isStalled {
 		return ""
 	}
 	plan := PlanMoves(brokers, partitions, MoveGoals{Racks: true, Spread: true, Limits: s.BalanceLimits})
@@ -161,7 +170,7 @@ func (b *Balancer) Plan(now time.Time, m *metadata.Image, s BalancerSettings, re
 		b.pending.Moves, b.pending.Bytes = len(plan.Moves), bytesOf(plan.Moves)
 		return ""
 	}
-	b.queue, b.driftSince = plan.Moves, time.Time{}
+	b.queue, b.driftSince, b.progressAt = plan.Moves, time.Time{}, now
 	rank := func(m Move) int {
 		if m.MendsRacks {
 			return 0
@@ -173,6 +182,10 @@ func (b *Balancer) Plan(now time.Time, m *metadata.Image, s BalancerSettings, re
 }
 
 const diskReason = "a disk is too full"
+
+// After stallLimit without progress, the balancer plans again beside the moves that are under way. It
+// does not cancel them, since a large copy may only be slow.
+const stallLimit = time.Hour
 
 func bytesOf(moves []Move) (sum int64) {
 	for i := range moves {
@@ -308,6 +321,10 @@ func (b *Balancer) Status(m *metadata.Image, s BalancerSettings) BalancerStatus 
 		out.State, out.Reason = BalancerOff, "the upgrade is not finalized"
 	case b.obstacle != "" || b.silent != "":
 		out.Reason = cmp.Or(b.obstacle, b.silent)
+	case b.isStalled && m.TopicByID(b.running[0].Topic) != nil:
+		out.State = BalancerMoving
+		out.Reason = fmt.Sprintf("%s; the move of %s:%d has taken over an hour: 'kraftgo reassign status' shows its progress, and 'kraftgo reassign cancel' ends it",
+			cmp.Or(b.reason, "it has planned so"), m.TopicByID(b.running[0].Topic).Name, b.running[0].Partition)
 	case out.Moves > 0:
 		out.State, out.Reason = BalancerMoving, cmp.Or(b.reason, "an earlier controller has begun it")
 	case b.surveyedAt.IsZero():

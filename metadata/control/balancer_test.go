@@ -260,3 +260,29 @@ func TestARunningCopyDoesNotMakeADiskTooFull(t *testing.T) {
 		t.Errorf("got the moves %+v, want none that make room", b.begun)
 	}
 }
+
+func TestAStuckMoveDoesNotStopTheBalancer(t *testing.T) {
+	b := newBalanced(t)
+	b.run(2*time.Minute, false)
+	stuck := b.running[0].Partition
+	runBeside := func(d time.Duration) (begun int) {
+		for range d / time.Second {
+			for _, id := range b.running {
+				if id.Partition != stuck {
+					b.setISR(id.Partition, b.image().Topic("t").Partitions[id.Partition].Replicas)
+				}
+			}
+			begun += b.run(time.Second, false)
+		}
+		return begun
+	}
+	runBeside(stallLimit + 5*time.Minute)
+	b.wantStatus(BalancerMoving, "has taken over an hour")
+	b.disks[1] = DiskInPlan{Total: 1e12, Free: 9e11, MostFree: 9e11}
+	for id := range wire.BrokerID(3) {
+		b.disks[id+2] = DiskInPlan{Total: 4e12, Free: 3e12, MostFree: 3e12}
+	}
+	if runBeside(10*time.Minute) == 0 {
+		t.Error("no move began beside the stuck one; want broker 1 to shed replicas, since its disk is small")
+	}
+}
