@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -148,8 +149,22 @@ func reassignPlan(c *cli.Context) error {
 		for _, p := range report.Problems {
 			fmt.Fprintln(c.App.ErrWriter, "note:", p)
 		}
+		if topics := leftAloneIn(s, plan); len(topics) > 0 && (goals.Spread || goals.Racks) {
+			fmt.Fprintf(c.App.ErrWriter, "note: the plan moves topics that were assigned by hand or have balance=never: %s; --topic limits it to others\n", operate.FormatNames(topics))
+		}
 		fmt.Fprintf(c.App.ErrWriter, "%s at %s/s into each broker\n", planSummary(plan, rate, operate.DefaultAtATime), operate.FormatBytes(rate))
 		return err
+	})
+}
+
+// leftAloneIn returns the topics of a plan that the balancer would not move.
+func leftAloneIn(s *session, plan operate.Plan) []string {
+	b, _ := s.cluster.Balancer(s.ctx) // nil after an error; the plan is right without the note
+	if b == nil {
+		return nil
+	}
+	return slices.DeleteFunc(b.LeftAlone, func(topic string) bool {
+		return !slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return m.Topic == topic })
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -71,6 +72,11 @@ func TestReassignCommands(t *testing.T) {
 	fails(t, 1, "--rate", "reassign", "plan", "--spread", "--rate", "fast")
 	fails(t, 2, "broker 9 is not registered", "reassign", "plan", "--drain", "9")
 	fails(t, 2, "topic none does not exist", "reassign", "plan", "--spread", "--topic", "none")
+	must(t, "", "config", "set", "topic", "t", "balance=never")
+	wait.Until(t, "a plan points out the topic that has opted out", func() bool {
+		_, stderr, _ := command("", "reassign", "plan", "--spread")
+		return strings.Contains(stderr, "or have balance=never: t;")
+	})
 	file := filepath.Join(t.TempDir(), "plan.json")
 	shown, stderr, code := command("", "reassign", "plan", "--spread", "--out", file)
 	if code != 0 || !strings.Contains(shown, "spread: ") || !strings.Contains(stderr, "are copied, about 1s at 50 MB/s") {
