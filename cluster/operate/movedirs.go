@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,23 @@ type ReplicaDir struct {
 	TopicPartition
 	Broker int32
 	Path   string
+}
+
+// ReplicaDirs returns the directories in which the replicas of some partitions are, sorted by partition
+// and broker. Brokers that do not answer, or do not let this client see their disks, are left out.
+func (c *Client) ReplicaDirs(ctx context.Context, partitions kadm.TopicsSet) (out []ReplicaDir) {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	all, _ := c.admin.DescribeAllLogDirs(ctx, partitions) // has the brokers that did answer
+	for _, dirs := range all {
+		dirs.EachPartition(func(p kadm.DescribedLogDirPartition) {
+			if !p.IsFuture {
+				out = append(out, ReplicaDir{TopicPartition{p.Topic, p.Partition}, p.Broker, p.Dir})
+			}
+		})
+	}
+	slices.SortFunc(out, func(a, b ReplicaDir) int { return cmp.Or(a.Compare(b.TopicPartition), cmp.Compare(a.Broker, b.Broker)) })
+	return out
 }
 
 // CheckReplicaDirs returns an error if a broker has no such log directory, or does not answer.

@@ -6,6 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -54,9 +56,17 @@ func timeText(t *time.Time) string {
 // detailedTopic is an entry of 'topic describe --details'.
 type detailedTopic struct {
 	operate.TopicDescription
-	Settings []operate.Setting       `json:"settings"` // those that differ from their defaults
-	Sizes    []operate.PartitionSize `json:"sizes"`
-	Problems []string                `json:"problems"`
+	Settings    []operate.Setting       `json:"settings"` // those that differ from their defaults
+	Sizes       []operate.PartitionSize `json:"sizes"`
+	Problems    []string                `json:"problems"`
+	Directories []replicaDirectory      `json:"directories"`
+}
+
+// replicaDirectory is the log directory of a replica.
+type replicaDirectory struct {
+	Partition int32  `json:"partition"`
+	Broker    int32  `json:"broker"`
+	Path      string `json:"path"`
 }
 
 // addDetails looks up the details of described topics.
@@ -69,9 +79,14 @@ func addDetails(s *session, topics []operate.TopicDescription) ([]detailedTopic,
 	if err != nil {
 		return nil, err
 	}
+	partitions := kadm.TopicsSet{}
+	for at := range sizes {
+		partitions.Add(at.Topic, at.Partition)
+	}
+	dirs := s.cluster.ReplicaDirs(s.ctx, partitions)
 	out := []detailedTopic{}
 	for _, t := range topics {
-		d := detailedTopic{TopicDescription: t, Settings: []operate.Setting{}, Problems: []string{}}
+		d := detailedTopic{TopicDescription: t, Settings: []operate.Setting{}, Problems: []string{}, Directories: []replicaDirectory{}}
 		settings, err := s.cluster.Settings(s.ctx, operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: t.Topic})
 		if err != nil {
 			return nil, err
@@ -83,6 +98,11 @@ func addDetails(s *session, topics []operate.TopicDescription) ([]detailedTopic,
 		}
 		for _, p := range t.Partitions {
 			d.Sizes = append(d.Sizes, sizes[operate.TopicPartition{Topic: t.Topic, Partition: p.Partition}])
+		}
+		for _, r := range dirs {
+			if r.Topic == t.Topic {
+				d.Directories = append(d.Directories, replicaDirectory{r.Partition, r.Broker, r.Path})
+			}
 		}
 		problems, err := s.cluster.TopicProblems(s.ctx, t.Topic)
 		if err != nil {
@@ -107,6 +127,13 @@ func printDetails(t *table, d *detailedTopic) {
 	t.addRow("SETTING", "VALUE", "FROM")
 	for _, s := range d.Settings {
 		t.addRow(s.Name, valueText(s), s.Source)
+	}
+	if len(d.Directories) > 0 {
+		t.startTable()
+		t.addRow("PARTITION", "BROKER", "DIRECTORY")
+		for _, r := range d.Directories {
+			t.addRow(r.Partition, r.Broker, r.Path)
+		}
 	}
 	if len(d.Problems) > 0 {
 		t.startTable()

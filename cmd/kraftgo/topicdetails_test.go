@@ -31,7 +31,7 @@ func TestTopicDetails(t *testing.T) {
 		t.Errorf("t is %+v, want 2 records from %s to %s", got, first, last)
 	}
 	got := must(t, "", "topic", "describe", "t", "--details")
-	for _, want := range []string{"max.message.bytes 50000 topic", "retention.ms 360000000 file", "\n0 0 0 0 0 - -\n", "\n1 0 2 2 "} {
+	for _, want := range []string{"max.message.bytes 50000 topic", "retention.ms 360000000 file", "\n0 0 0 0 0 - -\n", "\n1 0 2 2 ", "PARTITION BROKER DIRECTORY\n", "\n1 1 /"} {
 		if !strings.Contains(strings.Join(strings.FieldsFunc(got, func(r rune) bool { return r == ' ' }), " "), want) {
 			t.Errorf("the description is\n%s\nwant %q in it", got, want)
 		}
