@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -113,7 +114,7 @@ func TestWeakPasswordsAreRefused(t *testing.T) {
 		"Password123!": "first that are guessed", "123456789": "first that are guessed", "two\nlines of text": "line break",
 		"correct horse": "", "\u00e4\u00f6\u00fc\u00df-1234": "",
 	} {
-		err := checkPassword("alice-smith", password)
+		err := syntax.CheckPassword("alice-smith", password)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: got the error %v, want %q", password, err, want)
 		}
@@ -255,33 +256,33 @@ func TestBrokersWithoutACLsSayHowToTurnThemOn(t *testing.T) {
 // The words of 'acl grant' become ACLs, or an error that says what is wrong.
 func TestACLWords(t *testing.T) {
 	for _, c := range []struct {
-		in   aclWords
+		in   syntax.ACLWords
 		want string // the ACLs, or the error
 	}{
-		{aclWords{words: strings.Fields("alice read,Describe topic orders-*")}, "User:alice may read topic orders-*; User:alice may describe topic orders-*"},
-		{aclWords{words: strings.Fields("* all group *"), deny: true}, "User:* may not do everything with group *"},
-		{aclWords{words: strings.Fields("User:a write transactional-id x*"), literal: true}, "User:a may write transactional-id x* --literal"},
-		{aclWords{words: strings.Fields("a create-tokens user bob")}, "User:a may create-tokens user User:bob"},
-		{aclWords{words: strings.Fields("a describe-tokens user *")}, "User:a may describe-tokens user *"},
-		{aclWords{words: strings.Fields("a alter-configs cluster"), host: "::1"}, "User:a may alter-configs cluster from ::1"},
-		{aclWords{words: strings.Fields("a produce topic t"), create: true}, "User:a may write topic t; User:a may describe topic t; User:a may create topic t"},
-		{aclWords{words: strings.Fields("a consume topic t"), group: "g*"}, "User:a may read topic t; User:a may describe topic t; User:a may read group g*"},
-		{aclWords{words: strings.Fields("CN=a:b,O=c read topic t")}, "User:CN=a:b,O=c may read topic t"},
-		{aclWords{words: strings.Fields("a consume topic t")}, "--group"},
-		{aclWords{words: strings.Fields("a produce group g")}, "goes with a topic"},
-		{aclWords{words: strings.Fields("a read topic t"), create: true}, "--create goes with produce"},
-		{aclWords{words: strings.Fields("a read topic t"), host: "db1"}, "no names of hosts"},
-		{aclWords{words: strings.Fields("a raed topic t")}, "did you mean read?"},
-		{aclWords{words: strings.Fields("a prodce topic t")}, "did you mean produce?"},
-		{aclWords{words: strings.Fields("a consum topic t")}, "did you mean consume?"},
-		{aclWords{words: strings.Fields("a subscribe topic t")}, "want all, produce, consume, read"},
-		{aclWords{words: strings.Fields("a produce,delete topic t")}, "produce stands alone"},
-		{aclWords{words: strings.Fields("a write group t")}, `no "write" on a group; want all, read`},
-		{aclWords{words: strings.Fields("a read topics t")}, "did you mean topic?"},
-		{aclWords{words: strings.Fields("a read topic")}, "which topic?"},
-		{aclWords{words: strings.Fields("a describe cluster c")}, "left over"},
+		{syntax.ACLWords{Words: strings.Fields("alice read,Describe topic orders-*")}, "User:alice may read topic orders-*; User:alice may describe topic orders-*"},
+		{syntax.ACLWords{Words: strings.Fields("* all group *"), Deny: true}, "User:* may not do everything with group *"},
+		{syntax.ACLWords{Words: strings.Fields("User:a write transactional-id x*"), Literal: true}, "User:a may write transactional-id x* --literal"},
+		{syntax.ACLWords{Words: strings.Fields("a create-tokens user bob")}, "User:a may create-tokens user User:bob"},
+		{syntax.ACLWords{Words: strings.Fields("a describe-tokens user *")}, "User:a may describe-tokens user *"},
+		{syntax.ACLWords{Words: strings.Fields("a alter-configs cluster"), Host: "::1"}, "User:a may alter-configs cluster from ::1"},
+		{syntax.ACLWords{Words: strings.Fields("a produce topic t"), Create: true}, "User:a may write topic t; User:a may describe topic t; User:a may create topic t"},
+		{syntax.ACLWords{Words: strings.Fields("a consume topic t"), Group: "g*"}, "User:a may read topic t; User:a may describe topic t; User:a may read group g*"},
+		{syntax.ACLWords{Words: strings.Fields("CN=a:b,O=c read topic t")}, "User:CN=a:b,O=c may read topic t"},
+		{syntax.ACLWords{Words: strings.Fields("a consume topic t")}, "--group"},
+		{syntax.ACLWords{Words: strings.Fields("a produce group g")}, "goes with a topic"},
+		{syntax.ACLWords{Words: strings.Fields("a read topic t"), Create: true}, "--create goes with produce"},
+		{syntax.ACLWords{Words: strings.Fields("a read topic t"), Host: "db1"}, "no names of hosts"},
+		{syntax.ACLWords{Words: strings.Fields("a raed topic t")}, "did you mean read?"},
+		{syntax.ACLWords{Words: strings.Fields("a prodce topic t")}, "did you mean produce?"},
+		{syntax.ACLWords{Words: strings.Fields("a consum topic t")}, "did you mean consume?"},
+		{syntax.ACLWords{Words: strings.Fields("a subscribe topic t")}, "want all, produce, consume, read"},
+		{syntax.ACLWords{Words: strings.Fields("a produce,delete topic t")}, "produce stands alone"},
+		{syntax.ACLWords{Words: strings.Fields("a write group t")}, `no "write" on a group; want all, read`},
+		{syntax.ACLWords{Words: strings.Fields("a read topics t")}, "did you mean topic?"},
+		{syntax.ACLWords{Words: strings.Fields("a read topic")}, "which topic?"},
+		{syntax.ACLWords{Words: strings.Fields("a describe cluster c")}, "left over"},
 	} {
-		list, err := c.in.acls()
+		list, err := c.in.ACLs()
 		var texts []string
 		for _, a := range list {
 			texts = append(texts, a.String())

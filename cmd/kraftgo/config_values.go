@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
 const resourceSyntax = "topic NAME, group NAME, broker ID, or brokers (all of them)"
@@ -116,7 +117,7 @@ func configSet(c *cli.Context) error {
 		if !ok || name == "" {
 			return fmt.Errorf("%q: want SETTING=VALUE", word)
 		}
-		if value, err = withoutUnit(name, value); err != nil {
+		if value, err = syntax.WithoutUnit(name, value); err != nil {
 			return err
 		}
 		changes = append(changes, operate.SettingChange{Name: name, Value: &value})

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
 // pollTimeout is how long a run with --until or --last waits for records in one poll. Compaction
@@ -245,7 +246,7 @@ func newConsumeRun(c *cli.Context, topics []string, now time.Time) (*consumeRun,
 			from = "start"
 		}
 	}
-	if run.from, err = parsePosition(from, now); err != nil {
+	if run.from, err = syntax.ParsePosition(from, now); err != nil {
 		return nil, fmt.Errorf("--from %w", err)
 	}
 	noteLocalTime(c, "from", from)
@@ -255,7 +256,7 @@ func newConsumeRun(c *cli.Context, topics []string, now time.Time) (*consumeRun,
 // readEndFlags reads the flags --until and --last.
 func (r *consumeRun) readEndFlags(c *cli.Context, now time.Time) error {
 	if c.IsSet("until") {
-		p, err := parsePosition(c.String("until"), now)
+		p, err := syntax.ParsePosition(c.String("until"), now)
 		if err != nil {
 			return fmt.Errorf("--until %w", err)
 		}

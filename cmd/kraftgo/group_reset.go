@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
@@ -107,7 +108,7 @@ func readReset(c *cli.Context, group string) (r operate.OffsetReset, err error) 
 	}
 	switch {
 	case c.IsSet("to"):
-		to, err := parsePosition(c.String("to"), time.Now())
+		to, err := syntax.ParsePosition(c.String("to"), time.Now())
 		if err != nil {
 			return r, fmt.Errorf("--to %w", err)
 		}

@@ -4,13 +4,12 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
 // moveCommandFlags returns the flags of a command that moves replicas: its own, and then those that
@@ -45,7 +44,7 @@ func throttleRate(value string) (int64, error) {
 	if value == "" {
 		return 0, nil
 	}
-	rate, err := parseBytes(value)
+	rate, err := syntax.ParseBytes(value)
 	if err != nil {
 		return 0, fmt.Errorf("--throttle: %w", err)
 	}
@@ -128,23 +127,4 @@ func printMoveProgress(w io.Writer, p operate.MoveProgress) {
 func planSummary(p operate.Plan, bytesPerSecond int64, atATime int) string {
 	d := time.Duration(math.Ceil(p.EstimateSeconds(bytesPerSecond, atATime))) * time.Second
 	return fmt.Sprintf("%d partitions change, %s are copied, about %s", len(p.Moves), operate.FormatBytes(p.Bytes()), d)
-}
-
-// parseBytes reads a number of bytes in a flag: 500, 50MB, 1.5 GB. It accepts what
-// operate.FormatBytes returns.
-func parseBytes(text string) (int64, error) {
-	word := strings.ToUpper(strings.ReplaceAll(text, " ", ""))
-	factor := 1.0
-	for i, unit := range []string{"K", "M", "G", "T"} {
-		for _, suffix := range []string{unit + "B", unit} {
-			if rest, ok := strings.CutSuffix(word, suffix); ok && factor == 1 {
-				word, factor = rest, math.Pow(1000, float64(i+1))
-			}
-		}
-	}
-	n, err := strconv.ParseFloat(strings.TrimSuffix(word, "B"), 64)
-	if err != nil || n <= 0 || n*factor > math.MaxInt64/2 {
-		return 0, fmt.Errorf("%q is no number of bytes: want such as 500000 or 50MB", text)
-	}
-	return int64(n * factor), nil
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -86,7 +87,7 @@ func settingsOf(c *cli.Context) (map[string]string, error) {
 		return nil, err
 	}
 	for name, value := range out {
-		if out[name], err = withoutUnit(name, value); err != nil {
+		if out[name], err = syntax.WithoutUnit(name, value); err != nil {
 			return nil, err
 		}
 	}

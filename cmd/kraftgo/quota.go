@@ -3,33 +3,14 @@ package main
 import (
 	"errors"
 	"fmt"
-	"math"
-	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/quota"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
-
-// quotaKind is a kind of quota, with the flag that sets it.
-type quotaKind struct {
-	flag   string
-	key    string // of the quota in Kafka's protocol
-	usage  string // of the flag
-	parse  func(string) (float64, error)
-	format func(float64) string
-}
-
-var quotaKinds = []quotaKind{
-	{"produce", quota.ProduceBytes, "`BYTES` a second that are written, such as 10MB", parseRate, formatRate},
-	{"fetch", quota.FetchBytes, "`BYTES` a second that are read", parseRate, formatRate},
-	{"requests", quota.RequestPercentage, "share of a broker's time, in `PERCENT` of one processor: 50%", parsePercent, formatPercent},
-	{"topic-changes", quota.ControllerMutation, "`PARTITIONS` a second that are created or deleted", parseCount, formatCount},
-	{"connections", quota.ConnectionRate, "new `CONNECTIONS` a second, for an address", parseCount, formatCount},
-}
 
 // entityFlags returns the flags that say which clients a quota is for, followed by those in the
 // parameter more.
@@ -46,9 +27,9 @@ func entityFlags(more ...cli.Flag) []cli.Flag {
 
 func quotaCommand() *cli.Command {
 	var valueFlags, removeFlags []cli.Flag
-	for _, k := range quotaKinds {
-		valueFlags = append(valueFlags, &cli.StringFlag{Name: k.flag, Usage: k.usage})
-		removeFlags = append(removeFlags, &cli.BoolFlag{Name: k.flag, Usage: "remove this quota; without such flags all are removed"})
+	for _, k := range syntax.QuotaKinds {
+		valueFlags = append(valueFlags, &cli.StringFlag{Name: k.Flag, Usage: k.Usage})
+		removeFlags = append(removeFlags, &cli.BoolFlag{Name: k.Flag, Usage: "remove this quota; without such flags all are removed"})
 	}
 	return &cli.Command{
 		Name:  "quota",
@@ -116,15 +97,6 @@ func entityOf(c *cli.Context) (operate.QuotaEntity, error) {
 	return out, nil
 }
 
-// checkQuotaFlag returns an error if brokers do not have this kind of quota for the clients.
-func checkQuotaFlag(k quotaKind, entity operate.QuotaEntity) error {
-	_, hasAddress := entity[operate.QuotaAddress]
-	if hasAddress != (k.key == quota.ConnectionRate) {
-		return fmt.Errorf("--%s does not go with these clients: an address has only the quota --connections, and users and client ids have only the others", k.flag)
-	}
-	return nil
-}
-
 func quotaSet(c *cli.Context) error {
 	entity, err := entityOf(c)
 	if err != nil {
@@ -132,19 +104,19 @@ func quotaSet(c *cli.Context) error {
 	}
 	values := map[string]float64{}
 	var limits []string // for the output
-	for _, k := range quotaKinds {
-		if !c.IsSet(k.flag) {
+	for _, k := range syntax.QuotaKinds {
+		if !c.IsSet(k.Flag) {
 			continue
 		}
-		if err := checkQuotaFlag(k, entity); err != nil {
+		if err := syntax.CheckQuotaFlag(k, entity); err != nil {
 			return err
 		}
-		value, err := k.parse(c.String(k.flag))
+		value, err := k.Parse(c.String(k.Flag))
 		if err != nil {
-			return fmt.Errorf("--%s: %w", k.flag, err)
+			return fmt.Errorf("--%s: %w", k.Flag, err)
 		}
-		values[k.key] = value
-		limits = append(limits, k.flag+" "+k.format(value))
+		values[k.Key] = value
+		limits = append(limits, k.Flag+" "+k.Format(value))
 	}
 	if len(values) == 0 {
 		return errors.New("no limit is given: want --produce, --fetch, --requests or --topic-changes; for an address --connections")
@@ -164,12 +136,12 @@ func quotaRemove(c *cli.Context) error {
 		return err
 	}
 	var keys []string
-	for _, k := range quotaKinds {
-		if c.Bool(k.flag) {
-			if err := checkQuotaFlag(k, entity); err != nil {
+	for _, k := range syntax.QuotaKinds {
+		if c.Bool(k.Flag) {
+			if err := syntax.CheckQuotaFlag(k, entity); err != nil {
 				return err
 			}
-			keys = append(keys, k.key)
+			keys = append(keys, k.Key)
 		}
 	}
 	return withChange(c, func(s *session) error {
@@ -180,9 +152,9 @@ func quotaRemove(c *cli.Context) error {
 		if len(removed.Values) == 0 {
 			return refuse("nothing was removed: there is no such quota of %s. 'kraftgo quota list' shows those that there are", entity)
 		}
-		for _, k := range quotaKinds {
-			if value, ok := removed.Values[k.key]; ok {
-				fmt.Fprintf(c.App.Writer, "removed: %s, %s %s\n", entity, k.flag, k.format(value))
+		for _, k := range syntax.QuotaKinds {
+			if value, ok := removed.Values[k.Key]; ok {
+				fmt.Fprintf(c.App.Writer, "removed: %s, %s %s\n", entity, k.Flag, k.Format(value))
 			}
 		}
 		return nil
@@ -203,16 +175,16 @@ func quotaList(c *cli.Context) error {
 		}
 		return printData(c, list, func(t *table) {
 			head := []any{"CLIENTS"}
-			for _, k := range quotaKinds {
-				head = append(head, strings.ToUpper(k.flag))
+			for _, k := range syntax.QuotaKinds {
+				head = append(head, strings.ToUpper(k.Flag))
 			}
 			t.addRow(head...)
 			for _, q := range list {
 				row := []any{q.Entity}
-				for _, k := range quotaKinds {
+				for _, k := range syntax.QuotaKinds {
 					cell := ""
-					if value, ok := q.Values[k.key]; ok {
-						cell = k.format(value)
+					if value, ok := q.Values[k.Key]; ok {
+						cell = k.Format(value)
 					}
 					row = append(row, cell)
 				}
@@ -250,45 +222,12 @@ func quotaResolve(c *cli.Context) error {
 				for i, e := range q.Over {
 					over[i] = e.String()
 				}
-				for _, k := range quotaKinds {
-					if k.key == q.Key {
-						t.addRow(k.flag, k.format(q.Value), q.SetOn, q.SharedBy, strings.Join(over, ", "))
+				for _, k := range syntax.QuotaKinds {
+					if k.Key == q.Key {
+						t.addRow(k.Flag, k.Format(q.Value), q.SetOn, q.SharedBy, strings.Join(over, ", "))
 					}
 				}
 			}
 		})
 	})
 }
-
-// parseRate parses a number of bytes a second, with or without a unit.
-func parseRate(text string) (float64, error) {
-	n, err := parseBytes(text)
-	return float64(n), err
-}
-
-// formatRate returns a number of bytes a second in a form that parseRate accepts, without rounding.
-func formatRate(value float64) string {
-	for _, unit := range []struct {
-		name string
-		size float64
-	}{{"GB", 1e9}, {"MB", 1e6}, {"KB", 1e3}} {
-		if value >= unit.size && math.Mod(value, unit.size/10) == 0 {
-			return formatCount(value/unit.size) + unit.name
-		}
-	}
-	return formatCount(value)
-}
-
-func parsePercent(text string) (float64, error) { return parseCount(strings.TrimSuffix(text, "%")) }
-
-func formatPercent(value float64) string { return formatCount(value) + "%" }
-
-func parseCount(text string) (float64, error) {
-	n, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
-	if err != nil || !(n > 0) || math.IsInf(n, 0) {
-		return 0, fmt.Errorf("%q: want a number above 0", text)
-	}
-	return n, nil
-}
-
-func formatCount(value float64) string { return strconv.FormatFloat(value, 'f', -1, 64) }

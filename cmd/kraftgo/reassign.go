@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
 func reassignCommand() *cli.Command {
@@ -125,7 +126,7 @@ func reassignPlan(c *cli.Context) error {
 	if len(goals.Drain) == 0 && !goals.Spread && !goals.Racks {
 		return errors.New("what for? Give --drain BROKER, --spread or --racks")
 	}
-	rate, err := parseBytes(c.String("rate"))
+	rate, err := syntax.ParseBytes(c.String("rate"))
 	if err != nil {
 		return fmt.Errorf("--rate: %w", err)
 	}

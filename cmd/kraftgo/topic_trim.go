@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
 func trimCommand() *cli.Command {
@@ -34,7 +36,7 @@ func topicTrim(c *cli.Context) error {
 	if !c.IsSet("until") {
 		return errors.New("how far? Give --until PLACE")
 	}
-	until, err := parsePosition(c.String("until"), time.Now())
+	until, err := syntax.ParsePosition(c.String("until"), time.Now())
 	if err != nil {
 		return fmt.Errorf("--until %w", err)
 	}

@@ -96,6 +96,7 @@ var allowedImports = map[string]string{
 		cluster/security/quota`,
 	"cluster/operate/loadtest": "",
 	"cluster/operate/records":  "cluster/schemas cluster/security/escape",
+	"cluster/operate/syntax":   "metadata/config cluster/auth cluster/operate cluster/operate/records cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":          "",
@@ -110,7 +111,7 @@ var allowedImports = map[string]string{
 	"cmd/bench": "storage/vfs cluster/e2e/acked cluster/security/tlskeys",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/admin/dashboards cluster/auth
 		cluster/buildinfo cluster/host/memory cluster/measure cluster/operate cluster/operate/loadtest
-		cluster/operate/records cluster/schemas cluster/security/escape cluster/security/quota cluster/security/sasl
+		cluster/operate/records cluster/operate/syntax cluster/schemas cluster/security/escape cluster/security/sasl
 		cluster/security/tlskeys`,
 	"cmd/release": "",
 	"cmd/tidy":    "",

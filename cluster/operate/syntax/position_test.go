@@ -1,4 +1,4 @@
-package main
+package syntax
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
-// parsePosition reads offsets and times in all forms. A number that is probably not in milliseconds
+// ParsePosition reads offsets and times in all forms. A number that is probably not in milliseconds
 // is an error, unless timestamp: stands before it.
 func TestParsePosition(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000).In(time.FixedZone("", 2*3600))
@@ -38,13 +38,13 @@ func TestParsePosition(t *testing.T) {
 		{"-10m", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000 - 600_000}},
 		{"-2d", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000 - 2*86_400_000}},
 	} {
-		got, err := parsePosition(c.text, now)
+		got, err := ParsePosition(c.text, now)
 		if err != nil || got != c.want {
 			t.Errorf("%s: got the position %+v and the error %v, want %+v", c.text, got, err, c.want)
 		}
 	}
 	for _, text := range []string{"", "offset:", "offset:-1", "offset:x", "-5", "10m", "--10m", "yesterday", "2023-13-14", "2023-11-14 22:13:20 IST", "2023-11-14 22:13:20+1", "2023-11-14 25:13Z", "1700000000", "1700000000000000", "1700000000000000000"} {
-		if got, err := parsePosition(text, now); err == nil {
+		if got, err := ParsePosition(text, now); err == nil {
 			t.Errorf("%q was read as the position %+v, want an error", text, got)
 		}
 	}

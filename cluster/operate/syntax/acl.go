@@ -1,0 +1,193 @@
+package syntax
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+// OperationsOn has the operations that Kafka checks for each type of resource, besides ALL.
+var OperationsOn = map[auth.ResourceType][]auth.Operation{
+	auth.Topic:           {auth.Read, auth.Write, auth.Create, auth.Describe, auth.Delete, auth.Alter, auth.DescribeConfigs, auth.AlterConfigs},
+	auth.Group:           {auth.Read, auth.Describe, auth.Delete, auth.DescribeConfigs, auth.AlterConfigs},
+	auth.Cluster:         {auth.Create, auth.ClusterAction, auth.DescribeConfigs, auth.AlterConfigs, auth.IdempotentWrite, auth.Alter, auth.Describe},
+	auth.TransactionalID: {auth.Describe, auth.Write, auth.TwoPhaseCommit},
+	auth.DelegationToken: {auth.Describe},
+	auth.UserResource:    {auth.CreateTokens, auth.DescribeTokens},
+}
+
+// principalWithType matches a principal that is given with its type, such as User:alice.
+var principalWithType = regexp.MustCompile(`^[A-Z][A-Za-z]*:.`)
+
+// PrincipalOf returns the principal that an argument stands for: the argument itself if it has a
+// type, or else the user of that name.
+func PrincipalOf(word string) string {
+	if principalWithType.MatchString(word) {
+		return word
+	}
+	return auth.User(word).String()
+}
+
+// ResourceTypeOf returns the type of resource that an argument names.
+func ResourceTypeOf(word string) (auth.ResourceType, error) {
+	if kind, ok := auth.ParseResourceType(word); ok && OperationsOn[kind] != nil {
+		return kind, nil
+	}
+	var known []string
+	for _, k := range []auth.ResourceType{auth.Topic, auth.Group, auth.Cluster, auth.TransactionalID, auth.DelegationToken, auth.UserResource} {
+		known = append(known, operate.CommandWord(k))
+	}
+	if meant := config.NearestOf(known, word, 2); meant != "" {
+		return 0, fmt.Errorf("no resource %q; did you mean %s?", word, meant)
+	}
+	return 0, fmt.Errorf("no resource %q; want %s", word, strings.Join(known, ", "))
+}
+
+// ResourceOf returns the resource that arguments name. The arguments are the type and the name of
+// the resource, or only the type for the cluster.
+func ResourceOf(words []string) (auth.Resource, error) {
+	kind, err := ResourceTypeOf(words[0])
+	if err != nil {
+		return auth.Resource{}, err
+	}
+	if kind == auth.Cluster {
+		if len(words) > 1 {
+			return auth.Resource{}, fmt.Errorf("%q is left over: there is one cluster, without a name", words[1])
+		}
+		return auth.ClusterResource, nil
+	}
+	if len(words) < 2 || words[1] == "" {
+		return auth.Resource{}, fmt.Errorf("which %[1]s? Give its name after the word %[1]s", operate.CommandWord(kind))
+	}
+	name := words[1]
+	if kind == auth.UserResource && name != "*" {
+		// For the tokens of a user, brokers compare the name in an ACL with the whole principal,
+		// such as User:bob.
+		name = PrincipalOf(name)
+	}
+	return auth.Resource{Type: kind, Name: name}, nil
+}
+
+// These words stand for the operations that a producer or a consumer needs. With a topic, grant and
+// revoke accept them in place of operations.
+const (
+	produceWord = "produce"
+	consumeWord = "consume"
+)
+
+// OperationsOf parses operations with commas between them, for a type of resource. The parameter
+// shorthands has the words that the command accepts in place of operations. It is only used for
+// errors, which list these words too.
+func OperationsOf(text string, resourceType auth.ResourceType, shorthands ...string) ([]auth.Operation, error) {
+	var out []auth.Operation
+	for word := range strings.SplitSeq(text, ",") {
+		op, ok := auth.ParseOperation(strings.TrimSpace(word))
+		if ok && (op == auth.OpAll || slices.Contains(OperationsOn[resourceType], op)) {
+			if !slices.Contains(out, op) {
+				out = append(out, op)
+			}
+			continue
+		}
+		if slices.Contains(shorthands, word) {
+			return nil, fmt.Errorf("%s stands alone, without commas: use the command once more for the other operations", word)
+		}
+		known := append([]string{"all"}, shorthands...)
+		for _, op := range OperationsOn[resourceType] {
+			known = append(known, operate.CommandWord(op))
+		}
+		if meant := config.NearestOf(known, word, 2); meant != "" {
+			return nil, fmt.Errorf("no operation %q; did you mean %s?", word, meant)
+		}
+		return nil, fmt.Errorf("there is no %q on a %s; want %s", word, operate.CommandWord(resourceType), strings.Join(known, ", "))
+	}
+	return out, nil
+}
+
+// ACLWords has the arguments and flags of grant and revoke.
+type ACLWords struct {
+	// Words has a user, operations, a type of resource and, except for the cluster, the resource's
+	// name.
+	Words                 []string
+	Deny, Create, Literal bool
+	Host, Group           string
+}
+
+// ACLs returns the ACLs that the arguments and flags stand for.
+func (w ACLWords) ACLs() ([]operate.ACL, error) {
+	resource, err := ResourceOf(w.Words[2:])
+	if err != nil {
+		return nil, err
+	}
+	shorthand := strings.ToLower(w.Words[1])
+	switch {
+	case w.Create && shorthand != produceWord:
+		return nil, errors.New("--create goes with produce; otherwise name the operation create")
+	case w.Group != "" && shorthand != consumeWord:
+		return nil, errors.New("--group goes with consume; rules for a group alone end with: group NAME")
+	case (shorthand == produceWord || shorthand == consumeWord) && resource.Type != auth.Topic:
+		return nil, fmt.Errorf("%s goes with a topic: %s topic NAME", shorthand, shorthand)
+	}
+	template := operate.ACL{Principal: PrincipalOf(w.Words[0]), Deny: w.Deny, Host: operate.AnyHost}
+	if w.Host != "" && w.Host != operate.AnyHost {
+		if template.Host, err = ParseHost(w.Host, true); err != nil {
+			return nil, err
+		}
+	}
+	var out []operate.ACL
+	add := func(target auth.Resource, operations ...auth.Operation) {
+		a := template
+		a.Type, a.Name = target.Type, target.Name
+		if prefix, ok := strings.CutSuffix(target.Name, "*"); ok && prefix != "" && !w.Literal {
+			a.Name, a.Prefix = prefix, true
+		}
+		for _, a.Operation = range operations {
+			out = append(out, a)
+		}
+	}
+	switch shorthand {
+	case produceWord:
+		add(resource, auth.Write, auth.Describe)
+		if w.Create {
+			add(resource, auth.Create)
+		}
+	case consumeWord:
+		if w.Group == "" {
+			return nil, errors.New("consume as which group? Give --group NAME, or --group '*' for every one")
+		}
+		add(resource, auth.Read, auth.Describe)
+		add(auth.Resource{Type: auth.Group, Name: w.Group}, auth.Read)
+	default:
+		var shorthands []string
+		if resource.Type == auth.Topic {
+			shorthands = []string{produceWord, consumeWord}
+		}
+		operations, err := OperationsOf(shorthand, resource.Type, shorthands...)
+		if err != nil {
+			return nil, err
+		}
+		add(resource, operations...)
+	}
+	return out, nil
+}
+
+// ParseHost returns an address in the form in which brokers compare it. If mayBeNetwork is true,
+// the text may also be a network, which is returned unchanged.
+func ParseHost(text string, mayBeNetwork bool) (string, error) {
+	if address, err := netip.ParseAddr(text); err == nil {
+		return address.String(), nil
+	}
+	if _, err := netip.ParsePrefix(text); err == nil && mayBeNetwork {
+		return text, nil
+	}
+	if mayBeNetwork {
+		return "", fmt.Errorf("--host %s: want an IP address or a network such as 10.0.0.0/8; brokers know no names of hosts", text)
+	}
+	return "", fmt.Errorf("--host %s: want an IP address", text)
+}

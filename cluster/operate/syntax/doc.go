@@ -1,0 +1,4 @@
+// Package syntax parses what people type: positions in a log, sizes, settings with units, the words
+// of an ACL, quotas and new passwords. The kraftgo command and the console both use it, so that they
+// accept the same input. Errors name the flags of the command.
+package syntax
