@@ -27,7 +27,7 @@ type need struct {
 // needs sets the permissions that a handler checks, each for all of its requests or for some of
 // them.
 func needs(h *handler, list ...need) *handler {
-	h.needs = list
+	h.needs = append(h.needs, list...)
 	return h
 }
 

@@ -50,7 +50,7 @@ var handlers = []*handler{
 	needsCluster(auth.Alter, servedByController(electLeadersHandler)),
 	needs(servedByControllerUnless(concernsOnlyLoggers, incrementalAlterConfigsHandler), need{auth.AlterConfigs, auth.Topic}, need{auth.AlterConfigs, auth.Cluster}, need{auth.AlterConfigs, auth.Group}),
 	needsCluster(auth.Alter, servedByController(alterReassignmentsHandler)),
-	needsCluster(auth.Describe, servedByController(longResponse(listReassignmentsHandler))),
+	needsCluster(auth.Describe, needs(servedByController(longResponse(listReassignmentsHandler)), need{auth.Describe, auth.Topic})),
 	needs(offsetDeleteHandler, need{auth.Delete, auth.Group}, need{auth.Read, auth.Topic}),
 	needsCluster(auth.DescribeConfigs, longResponse(describeClientQuotasHandler)),
 	needsCluster(auth.AlterConfigs, servedByController(alterClientQuotasHandler)),
