@@ -48,15 +48,13 @@ type Observations struct {
 // disturb each other. Check calls onNode before each node begins. The parameter properties has the
 // settings of a producer or consumer that uses the cluster; nil: there is no client to check.
 func (c *Client) Check(ctx context.Context, properties map[string]string, onNode func(broker int32)) (Checkup, error) {
-	s, err := c.Survey(ctx)
+	o, err := c.Observe(ctx)
 	if err != nil {
 		return Checkup{}, err
 	}
-	o := Observations{Survey: s, ClientProperties: properties}
-	o.TopicSettings = c.settingsOfTopics(ctx, slices.Sorted(maps.Keys(s.Topics)), checkedTopicSettings)
-	o.BrokerSettings = c.settingsOfBrokers(ctx, s.Brokers)
-	for _, b := range s.Brokers {
-		if s.answers(b.ID) && s.isKraftgo() {
+	o.ClientProperties = properties
+	for _, b := range o.Brokers {
+		if o.answers(b.ID) && o.isKraftgo() {
 			onNode(b.ID)
 			if r, ok := c.measureNode(ctx, b.ID); ok {
 				o.Nodes = append(o.Nodes, r)
@@ -64,6 +62,16 @@ func (c *Client) Check(ctx context.Context, properties map[string]string, onNode
 		}
 	}
 	return Checkup{Findings: o.Assess(), Nodes: o.Nodes}, nil
+}
+
+// Observe requests what [Client.Check] needs, except for the measurements of the nodes, which take seconds.
+func (c *Client) Observe(ctx context.Context) (o Observations, err error) {
+	if o.Survey, err = c.Survey(ctx); err != nil {
+		return o, err
+	}
+	o.TopicSettings = c.settingsOfTopics(ctx, slices.Sorted(maps.Keys(o.Topics)), checkedTopicSettings)
+	o.BrokerSettings = c.settingsOfBrokers(ctx, o.Brokers)
+	return o, nil
 }
 
 // Assess returns what should be changed, the worst first. It sends no requests.

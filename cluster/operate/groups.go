@@ -23,6 +23,7 @@ const (
 	ClassicGroup  GroupType = "classic"
 	ConsumerGroup GroupType = "consumer" // KIP-848
 	ShareGroup    GroupType = "share"
+	StreamsGroup  GroupType = "streams" // KIP-1071
 )
 
 // Group is an entry in the list of groups.
@@ -266,22 +267,27 @@ func (c *Client) DescribeAllGroups(ctx context.Context) ([]GroupDescription, err
 func (c *Client) describeGroups(ctx context.Context, groups []Group) ([]GroupDescription, error) {
 	out := []GroupDescription{}
 	for _, g := range groups {
-		d, err := c.describeWithoutOffsets(ctx, g)
+		d, err := c.DescribeGroup(ctx, g)
 		if err != nil {
 			return nil, err
-		}
-		if d.Type != ShareGroup {
-			if err := c.addOffsets(ctx, &d); err != nil {
-				return nil, err
-			}
 		}
 		out = append(out, d)
 	}
 	return out, nil
 }
 
-// describeWithoutOffsets describes a group, but leaves its Offsets empty.
-func (c *Client) describeWithoutOffsets(ctx context.Context, group Group) (GroupDescription, error) {
+// DescribeGroup describes a group whose name and type are known. Unlike [Client.DescribeGroups], it does
+// not need an answer from every broker.
+func (c *Client) DescribeGroup(ctx context.Context, g Group) (GroupDescription, error) {
+	d, err := c.DescribeMembers(ctx, g)
+	if err == nil && d.Type != ShareGroup {
+		err = c.addOffsets(ctx, &d)
+	}
+	return d, err
+}
+
+// DescribeMembers is [Client.DescribeGroup] without the Offsets.
+func (c *Client) DescribeMembers(ctx context.Context, group Group) (GroupDescription, error) {
 	out := GroupDescription{Group: group.Group, Type: group.Type, State: group.State, Members: []GroupMember{}, Offsets: []GroupPartition{}}
 	doing := "describe group " + group.Group
 	switch group.Type {
@@ -315,6 +321,8 @@ func (c *Client) describeWithoutOffsets(ctx context.Context, group Group) (Group
 		for _, m := range g.Members {
 			out.Members = append(out.Members, newGroupMember(m.MemberID, nil, m.ClientID, m.ClientHost, m.Assignment))
 		}
+	case StreamsGroup:
+		return out, c.describeStreamsGroup(ctx, &out)
 	}
 	return out, nil
 }

@@ -20,7 +20,7 @@ func (c *Client) FindMembers(ctx context.Context, group string, names ...string)
 	if i < 0 {
 		return nil, c.refuseUnlistedGroup(ctx, group)
 	}
-	d, err := c.describeWithoutOffsets(ctx, groups[i])
+	d, err := c.DescribeMembers(ctx, groups[i])
 	if err != nil {
 		return nil, err
 	}

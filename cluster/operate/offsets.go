@@ -296,7 +296,7 @@ func (c *Client) ResetOffsets(ctx context.Context, group string, changes []Offse
 		return err
 	}
 	if i := slices.IndexFunc(groups, func(g Group) bool { return g.Group == group }); i >= 0 {
-		d, err := c.describeWithoutOffsets(ctx, groups[i])
+		d, err := c.DescribeMembers(ctx, groups[i])
 		if err != nil {
 			return err
 		}
