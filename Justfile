@@ -130,13 +130,23 @@ bench-quotas *ARGS: build
 bench-groups *ARGS: build
     go run ./cmd/bench groups -kraftgo bin/kraftgo {{ARGS}}
 
+# the console with 10,000 topics and groups and a topic of 2 GB, and what it costs while it is not opened
+bench-console *ARGS: build
+    go run ./cmd/bench console -kraftgo bin/kraftgo {{ARGS}}
+
+# pictures of all pages of the console in bin/screenshots, and the one of the README (needs Chromium)
+screenshots SECONDS="300":
+    mkdir -p bin/screenshots cluster/admin/console/testdata
+    CONSOLE_SCREENSHOTS=$PWD/bin/screenshots CONSOLE_SECONDS={{SECONDS}} go test ./cluster/admin/console -count 1 -run Screenshots -timeout 2h
+    cp bin/screenshots/overview-light.png cluster/admin/console/testdata/overview.png
+
 # start-up times, idle memory, size of the binary
 bench-footprint *ARGS: build
     go run ./cmd/bench footprint -kraftgo bin/kraftgo {{ARGS}}
 
-# the controller of 10, 30 and 100 brokers with 2,000 partitions each, in simulated time (the last needs 16 GB)
+# the controller of 10, 30 and 100 brokers with 2,000 partitions each, in simulated time (the last needs 20 GB)
 bench-scale *BROKERS="10 30 100":
-    for n in {{BROKERS}}; do SCALE_BROKERS=$n GOMEMLIMIT=15GiB go test ./cluster -count 1 -run 'TestScale$' -v -timeout 3h; done
+    for n in {{BROKERS}}; do SCALE_BROKERS=$n GOMEMLIMIT=18GiB go test ./cluster -count 1 -run 'TestScale$' -v -timeout 3h; done
 
 # what runs before a change lands
 ci:

@@ -23,12 +23,14 @@ import (
 const protocolMapSetting = "listener.security.protocol.map"
 
 // restrictiveSettings are the settings of listeners that admit fewer clients than their defaults, or
-// give them other names, and those of the audit log. Each is kept if it is omitted, unless it had the value in this map.
+// give them other names, and those of the audit log and the console. Each is kept if it is omitted, unless
+// it had the value in this map.
 var restrictiveSettings = map[string]string{
 	"ssl.client.auth": "none", "ssl.enabled.protocols": "", "ssl.cipher.suites": "", "ssl.principal.mapping.rules": "DEFAULT",
 	"connections.max.reauth.ms": "0", "sasl.kerberos.principal.to.local.rules": "DEFAULT",
 	"sasl.oauthbearer.expected.audience": "", "sasl.oauthbearer.expected.issuer": "", "sasl.oauthbearer.sub.claim.name": "sub",
 	"sasl.enabled.mechanisms": "", "audit.log.file": "", "audit.log.events": "",
+	"console.enable": "true", "console.read.only": "false", "console.export.enable": "true",
 }
 
 // lastStart is what the data directory has of the last start.

@@ -44,7 +44,7 @@ func TestOnlySettingsOfOneNodeAndOfSecurityNeedARestart(t *testing.T) {
 		connections.max.reauth.ms connection.failed.authentication.delay.ms`)
 	for _, k := range config.All(config.Broker) {
 		family, _, _ := strings.Cut(k.Name, ".")
-		wantFixed := slices.Contains(fixed, k.Name) || slices.Contains([]string{"ssl", "sasl", "delegation", "audit", "config"}, family)
+		wantFixed := slices.Contains(fixed, k.Name) || slices.Contains([]string{"ssl", "sasl", "delegation", "audit", "config", "console"}, family)
 		if isFixed := k.Dynamic == config.ReadOnly; k.Support == config.InForce && isFixed != wantFixed {
 			t.Errorf("%s needs a restart: %v, want %v", k.Name, isFixed, wantFixed)
 		}

@@ -103,7 +103,7 @@ func startWithHooks(ctx context.Context, c Config, hooks testHooks) (*Node, erro
 	n := newNode(c, hooks)
 	defer context.AfterFunc(ctx, n.run.cancel)()
 	n.run.starting.Store(true)
-	for _, step := range []func() error{n.openDirectory, n.bindSockets, n.openMetadata, n.joinGossip, n.openStorage, n.register, n.openPartitions, n.serve} {
+	for _, step := range []func() error{n.openDirectory, n.bindSockets, n.openMetadata, n.joinGossip, n.openStorage, n.register, n.openPartitions, n.serve, n.openConsole} {
 		if err := step(); err != nil {
 			ctx, cancel := context.WithTimeout(context.Background(), abortTimeout)
 			defer cancel()
@@ -137,6 +137,7 @@ func (n *Node) Failed() <-chan error { return n.run.failed }
 type Address struct {
 	Cluster, Client, Internal, Gossip, Admin string
 	Broker                                   wire.BrokerID
+	Console                                  string // its URL; "": it is turned off
 }
 
 // Address returns the addresses at which clients, other nodes and operators reach this node.
@@ -144,6 +145,9 @@ func (n *Node) Address() Address {
 	a := Address{Cluster: n.dir.Cluster, Broker: n.dir.Broker, Client: n.sockets.endpoints[0].advertise, Internal: n.sockets.internalAddr, Gossip: n.sockets.gossipAddr}
 	if n.admin != nil {
 		a.Admin = n.admin.Addr()
+	}
+	if n.admin != nil && n.admin.HasConsole() {
+		a.Console = consoleURL(a.Admin, n.config.Settings["admin.security.protocol"] == "SASL_SSL")
 	}
 	return a
 }

@@ -76,6 +76,10 @@ const LevelOfBalancer int16 = 3
 // controller may fence a silent one early.
 const LevelOfLeases int16 = 3
 
+// LevelOfConsole is the lowest level at which every broker accepts the connections that a node's console
+// opens for a browser.
+const LevelOfConsole int16 = 3
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.

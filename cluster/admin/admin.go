@@ -1,6 +1,7 @@
 // Package admin is the node's HTTP listener for operators. It serves metrics, health, readiness and
 // profiles.
 //
+//	/              the console, which has a login of its own; see [Server.SetConsole]
 //	/metrics       Prometheus text format
 //	/healthz       200 while the process responds
 //	/readyz        200 while the state of the whole cluster permits an operator to stop one of
@@ -27,6 +28,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -41,11 +43,12 @@ type readiness struct{ cluster, node, synced func() error }
 
 // Server is the HTTP listener. It serves from the call of [Serve] until [Server.Close].
 type Server struct {
-	net   net.Listener
-	http  *http.Server
-	ended chan error                // gets the result of http.Serve
-	ready atomic.Pointer[readiness] // nil: not ready
-	mux   *http.ServeMux
+	net     net.Listener
+	http    *http.Server
+	ended   chan error                // gets the result of http.Serve
+	ready   atomic.Pointer[readiness] // nil: not ready
+	mux     *http.ServeMux
+	console atomic.Pointer[http.Handler] // nil: there is none
 	// hasLogin says that callers log in.
 	hasLogin bool
 }
@@ -84,11 +87,28 @@ func Serve(l net.Listener, metrics *prometheus.Registry, log *slog.Logger, p Pro
 		l = tls.NewListener(l, p.TLS)
 	}
 	s.http = &http.Server{
-		Handler: checkHost(p.requireLogin(mux, log), p.Hosts), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
+		Handler: s.withConsole(checkHost(p.requireLogin(mux, log), p.Hosts)), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), // most of these lines are about failed TLS handshakes
 	}
 	go func() { s.ended <- s.http.Serve(l) }()
 	return s
+}
+
+// SetConsole makes h serve all paths that are not this package's own. It must protect them itself.
+func (s *Server) SetConsole(h http.Handler) { s.console.Store(&h) }
+
+// HasConsole reports whether SetConsole was called.
+func (s *Server) HasConsole() bool { return s.console.Load() != nil }
+
+func (s *Server) withConsole(own http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		first, _, _ := strings.Cut(strings.TrimPrefix(path.Clean(r.URL.Path), "/"), "/")
+		if h := s.console.Load(); h != nil && !slices.Contains([]string{"metrics", "healthz", "readyz", "debug"}, first) {
+			(*h).ServeHTTP(w, r)
+			return
+		}
+		own.ServeHTTP(w, r)
+	})
 }
 
 // requireLogin serves h to callers that log in. It logs failed logins, and answers them after a

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"encoding/json"
 	"strconv"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
@@ -26,6 +28,12 @@ var describeClusterHandler = handle(message.KeyDescribeCluster, func(b *Broker, 
 	a.ClusterID, a.ControllerID = image.ClusterID(), b.controllerID(image, r.Listener())
 	if m.IncludeClusterAuthorizedOperations {
 		a.ClusterAuthorizedOperations = b.allowedClusterOperations(r)
+	}
+	if m.WithHistory && b.mayClusterQuietly(r, auth.Describe) {
+		text, _ := json.Marshal(b.Metrics.History(func(group, topic string) bool { // it has only finite numbers
+			return b.mayQuietly(r, auth.Describe, auth.Group, group) && b.mayQuietly(r, auth.Describe, auth.Topic, topic)
+		}))
+		a.History = string(text)
 	}
 	image.Brokers(func(i *metadata.BrokerInfo) bool {
 		e, ok := listenerEndpoint(i, r.Listener())

@@ -83,13 +83,17 @@ func (s *Listener) accept() {
 			case <-s.stop:
 			}
 		}
-		s.admit(c)
+		s.admit(c, s.opts.TLS != nil)
 	}
 }
 
+// AdmitEncrypted serves a connection that was accepted elsewhere, and needs no TLS of this listener. The
+// listener's limits and authentication apply.
+func (s *Listener) AdmitEncrypted(c net.Conn) { s.admit(c, false) }
+
 // admit starts to serve a connection. It closes the connection instead if there are too many, or if
 // the listener is closed.
-func (s *Listener) admit(n net.Conn) {
+func (s *Listener) admit(n net.Conn, usesTLS bool) {
 	c := &Conn{listener: s, number: lastConnNumber.Add(1), net: n, done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.session, c.endSession = c.ctx, c.cancel
@@ -123,7 +127,7 @@ func (s *Listener) admit(n net.Conn) {
 	if s.opts.Authenticate != nil {
 		c.authentication = s.opts.Authenticate(c)
 	}
-	if s.opts.TLS != nil {
+	if usesTLS {
 		c.startTLS()
 	}
 	s.mu.conns[c] = struct{}{}

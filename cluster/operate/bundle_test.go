@@ -1,4 +1,4 @@
-package operate
+package operate_test
 
 import (
 	"strings"
@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // A log directory that works has no error in the bundle.
@@ -16,8 +17,8 @@ func TestBundleOfAHealthyBroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	b := CollectBundle(t.Context(), NewClient(c), BundleOptions{})
-	if text := string(b.contents["log-directories.json"]); !strings.Contains(text, `"Err": ""`) {
+	b := operate.CollectBundle(t.Context(), operate.NewClient(c), operate.BundleOptions{})
+	if text := string(b.Contents("log-directories.json")); !strings.Contains(text, `"Err": ""`) {
 		t.Errorf("the log directories are %s, want one without an error", text)
 	}
 }

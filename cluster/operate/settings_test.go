@@ -1,4 +1,4 @@
-package operate
+package operate_test
 
 import (
 	"sync"
@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // A topic can be so new that the broker does not know it yet. Then settingsOfTopics requests its
@@ -32,8 +33,8 @@ func TestSettingsOfANewTopic(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	got := NewClient(client).settingsOfTopics(t.Context(), []string{"new"}, []string{minInSyncSetting})
-	if got["new"][minInSyncSetting] != "1" {
+	got := operate.SettingsOfTopics(operate.NewClient(client), t.Context(), []string{"new"}, []string{"min.insync.replicas"})
+	if got["new"]["min.insync.replicas"] != "1" {
 		t.Errorf("got %v, want the settings of the topic that was created after the first response", got)
 	}
 }

@@ -24,9 +24,10 @@ import (
 // broker is what is measured: a running broker of kraftgo or Apache Kafka, or a cluster of several
 // brokers, which is measured as if it were one broker.
 type broker struct {
-	name string // kraftgo or kafka
-	addr string // HOST:PORT of each broker, with commas between them
-	pids []int  // process id of each broker
+	name  string // kraftgo or kafka
+	addr  string // HOST:PORT of each broker, with commas between them
+	admin string // HOST:PORT of the admin listener of a single kraftgo
+	pids  []int  // process id of each broker
 	// authority is the file with the authority that clients must trust; empty: they do not use TLS.
 	authority string
 	stop      func() error
@@ -153,7 +154,7 @@ func pinWords(cpu int) []string {
 	return []string{"taskset", "-c", strconv.Itoa(cpu)}
 }
 
-var readyLine = regexp.MustCompile(`client=(\S+)`)
+var readyLine = regexp.MustCompile(`client=(\S+).* admin=(\S+)`)
 
 // startKraftgo starts a node of kraftgo with its data in dir, and waits until it is ready. The
 // first of args is the command, such as init or start. The node is pinned to a CPU unless cpu is
@@ -181,7 +182,7 @@ func startKraftgo(binary, dir string, cpu int, args ...string) (*broker, error) 
 		return nil, errors.Join(fmt.Errorf("kraftgo is not ready: %q: %w: %s", line, err, &stderr), cmd.Process.Kill())
 	}
 	addr, _, _ := strings.Cut(m[1], ",")
-	return &broker{name: "kraftgo", addr: addr, pids: []int{cmd.Process.Pid}, stop: func() error {
+	return &broker{name: "kraftgo", addr: addr, admin: m[2], pids: []int{cmd.Process.Pid}, stop: func() error {
 		return errors.Join(cmd.Process.Signal(syscall.SIGTERM), ignoreExit(cmd.Wait()))
 	}}, nil
 }

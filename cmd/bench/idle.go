@@ -40,7 +40,7 @@ func idleCommand(args []string) (err error) {
 		if err != nil {
 			return err
 		}
-		share, pss, err := measureIdle(b, *partitions, *settle, *measure)
+		share, pss, err := measureIdle(b, *partitions, 3, *settle, *measure)
 		if err := errors.Join(err, b.stop()); err != nil {
 			return err
 		}
@@ -52,14 +52,14 @@ func idleCommand(args []string) (err error) {
 // measureIdle creates a topic, and then measures the cluster. The parameter settle is the time
 // between the two, and the parameter measure is how long the measurement takes. measureIdle returns
 // which share of one core the cluster uses, and the cluster's memory in bytes.
-func measureIdle(b *broker, partitions int, settle, measure time.Duration) (share float64, pss int64, err error) {
+func measureIdle(b *broker, partitions int, replicas int16, settle, measure time.Duration) (share float64, pss int64, err error) {
 	c, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(b.addr, ",")...))
 	if err != nil {
 		return 0, 0, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	_, err = kadm.NewClient(c).CreateTopic(ctx, int32(partitions), 3, nil, "idle")
+	_, err = kadm.NewClient(c).CreateTopic(ctx, int32(partitions), replicas, nil, "idle")
 	c.Close()
 	if err != nil {
 		return 0, 0, err

@@ -43,10 +43,10 @@ import (
 func main() {
 	commands := map[string]func([]string) error{
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand, "groups": groupsCommand,
-		"overhead": overheadCommand, "bare-loop": bareLoopCommand,
+		"overhead": overheadCommand, "console": consoleCommand, "bare-loop": bareLoopCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|overhead [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|overhead|console [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

@@ -477,6 +477,9 @@ func flagsToRepeat(c *cli.Context) (flags string) {
 
 func printFounded(w io.Writer, a cluster.Address, dir string, secure bool) {
 	fmt.Fprintf(w, "\nCluster %s is founded.\n  bootstrap server  %s\n  data directory    %s\n", a.Cluster, a.Client, absolutePath(dir))
+	if a.Console != "" {
+		fmt.Fprintf(w, "  console           %s\n", a.Console)
+	}
 	clusterFlag := "-b " + escape.Word(a.Client)
 	if secure {
 		clusterFlag = "--command-config " + escape.Word(filepath.Join(dir, cluster.AdminProperties))

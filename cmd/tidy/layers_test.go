@@ -52,17 +52,19 @@ var allowedImports = map[string]string{
 	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv storage/logdirs storage/vfs replication
 		replication/replica metadata metadata/config metadata/control metadata/feed metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/journal coordinator/shard coordinator/transactions
-		coordinator/transactions/txn cluster/admin cluster/admin/lag cluster/admin/metrics cluster/api cluster/auth
-		cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/peers/calls
+		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics
+		cluster/api cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/peers/calls
 		cluster/internal/peers/gossip cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle
-		cluster/listen cluster/listen/login cluster/measure cluster/placement cluster/security/escape
+		cluster/listen cluster/listen/login cluster/measure cluster/placement cluster/schemas cluster/security/escape
 		cluster/security/quota cluster/security/sasl cluster/security/tlskeys cluster/settings`,
-	"cluster/admin":            "",
+	"cluster/admin": "",
+	"cluster/admin/console": `wire wire/batch cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax cluster/schemas
+		cluster/security/escape`,
 	"cluster/admin/dashboards": "",
 	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",
-	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata coordinator/groups
-		coordinator/transactions cluster/admin/lag cluster/host/space cluster/listen cluster/measure
-		cluster/security/escape`,
+	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata metadata/control
+		coordinator/groups coordinator/transactions cluster/admin/lag cluster/host/space cluster/listen
+		cluster/measure cluster/security/escape`,
 	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logdirs replication replication/logcopy
 		replication/replica metadata metadata/config metadata/control metadata/quorum coordinator/groups
 		coordinator/groups/classic coordinator/groups/consumer coordinator/shard cluster/admin/metrics cluster/auth
@@ -109,10 +111,10 @@ var allowedImports = map[string]string{
 		replication/replica metadata metadata/control`,
 
 	"cmd/bench": "storage/vfs cluster/e2e/acked cluster/security/tlskeys",
-	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/admin/dashboards cluster/auth
-		cluster/buildinfo cluster/host/memory cluster/measure cluster/operate cluster/operate/loadtest
-		cluster/operate/records cluster/operate/syntax cluster/schemas cluster/security/escape cluster/security/sasl
-		cluster/security/tlskeys`,
+	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/admin/console
+		cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/measure cluster/operate
+		cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
+		cluster/security/escape cluster/security/sasl cluster/security/tlskeys`,
 	"cmd/release": "",
 	"cmd/tidy":    "",
 	"cmd/wiregen": "",

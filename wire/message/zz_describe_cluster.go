@@ -9,10 +9,14 @@ import "github.com/kraftgo/kraftgo/wire"
 // DescribeCluster returns the cluster id, the controller and the brokers (KIP-700).
 //
 // v1: brokers or controllers (KIP-919). v2: fenced brokers (KIP-1073).
+//
+// The tagged fields are kraftgo's own. If the request has WithHistory, History has the broker's figures
+// of the last hour as JSON.
 type DescribeClusterRequest struct {
 	IncludeClusterAuthorizedOperations bool
 	EndpointType                       int8 // v1+, default 1
 	IncludeFencedBrokers               bool // v2
+	WithHistory                        bool // tag 10000
 }
 
 // APIKey returns KeyDescribeCluster.
@@ -53,7 +57,18 @@ func (m *DescribeClusterRequest) decode(r *wire.Reader, version int16) {
 	if version == 2 {
 		m.IncludeFencedBrokers = r.Bool()
 	}
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *DescribeClusterRequest) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.WithHistory = r.Bool()
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -65,7 +80,12 @@ func (m *DescribeClusterRequest) Size(version int16) int {
 	if version == 2 {
 		n += 1
 	}
-	n++
+	n++ // fewer than 128 tagged fields
+	if m.WithHistory {
+		size := 0
+		size += 1
+		n += wire.SizeTag(10000, size)
+	}
 	return n
 }
 
@@ -78,7 +98,22 @@ func (m *DescribeClusterRequest) AppendTo(b []byte, version int16) []byte {
 	if version == 2 {
 		b = wire.AppendBool(b, m.IncludeFencedBrokers)
 	}
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *DescribeClusterRequest) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.WithHistory {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.WithHistory {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendBool(b, m.WithHistory)
+	}
 	return b
 }
 
@@ -91,7 +126,8 @@ type DescribeClusterResponse struct {
 	ClusterID                   string
 	ControllerID                wire.BrokerID // default -1
 	Brokers                     []DescribeClusterResponseBroker
-	ClusterAuthorizedOperations int32 // default -2147483648
+	ClusterAuthorizedOperations int32  // default -2147483648
+	History                     string // tag 10000
 }
 
 // DescribeClusterResponseBroker is a part of [DescribeClusterResponse].
@@ -153,7 +189,18 @@ func (m *DescribeClusterResponse) decode(r *wire.Reader, version int16) {
 		m.Brokers = s
 	}
 	m.ClusterAuthorizedOperations = r.Int32()
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *DescribeClusterResponse) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.History = r.String(true)
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -168,7 +215,12 @@ func (m *DescribeClusterResponse) Size(version int16) int {
 	for i := range m.Brokers {
 		n += m.Brokers[i].size(version)
 	}
-	n++
+	n++ // fewer than 128 tagged fields
+	if m.History != "" {
+		size := 0
+		size += wire.SizeString(m.History, true)
+		n += wire.SizeTag(10000, size)
+	}
 	return n
 }
 
@@ -187,7 +239,22 @@ func (m *DescribeClusterResponse) AppendTo(b []byte, version int16) []byte {
 		b = m.Brokers[i].appendTo(b, version)
 	}
 	b = wire.AppendInt32(b, m.ClusterAuthorizedOperations)
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.History != "" {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.History != "" {
+		size := 0
+		size += wire.SizeString(m.History, true)
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendString(b, m.History, true)
+	}
 	return b
 }
 

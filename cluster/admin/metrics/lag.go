@@ -9,7 +9,10 @@ import (
 
 // AddLagMetrics adds metrics of how far groups are behind. The function lags returns the lags of
 // the groups that this broker coordinates. So each group is in the metrics of one broker.
-func (m *Metrics) AddLagMetrics(lags func() []lag.Lag) { m.Registry.MustRegister(lagCollector(lags)) }
+func (m *Metrics) AddLagMetrics(lags func() []lag.Lag) {
+	m.lags = lags
+	m.Registry.MustRegister(m.lags)
+}
 
 // lagCollector collects the lags at each scrape. A series ends when its group has no offsets and no
 // assigned partitions in the topic any more.

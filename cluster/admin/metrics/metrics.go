@@ -27,6 +27,10 @@ type Metrics struct {
 	connections                 *prometheus.GaugeVec
 	ProducedBytes, FetchedBytes prometheus.Counter
 	syncs                       prometheus.Summary
+
+	history history
+	traffic trafficMetrics // set by AddPartitionMetrics
+	lags    lagCollector   // set by AddLagMetrics
 }
 
 // New returns the metrics of a node that serves the requests with these keys, all at zero.

@@ -11,7 +11,8 @@ import (
 // AddPartitionMetrics adds metrics that are read from the partitions and the metadata at each
 // scrape.
 func (m *Metrics) AddPartitionMetrics(partitions *replica.Manager, image func() *metadata.Image) {
-	m.Registry.MustRegister(replicaMetrics{partitions}, trafficMetrics{partitions, image}, imageMetrics{image})
+	m.traffic = trafficMetrics{partitions, image}
+	m.Registry.MustRegister(replicaMetrics{partitions}, m.traffic, imageMetrics{image})
 	rate := func(name, help string, t *replica.Throttle) {
 		m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, t.MeasuredByteRate))
 	}

@@ -1,12 +1,16 @@
 # DescribeCluster returns the cluster id, the controller and the brokers (KIP-700).
 #
 # v1: brokers or controllers (KIP-919). v2: fenced brokers (KIP-1073).
+#
+# The tagged fields are kraftgo's own. If the request has WithHistory, History has the broker's figures
+# of the last hour as JSON.
 api 60 DescribeCluster 0-2 flexible 0+
 
 request
   IncludeClusterAuthorizedOperations  bool
   EndpointType                        int8  1+ = 1
   IncludeFencedBrokers                bool  2+
+  WithHistory                         bool  0+ tag 10000
 
 response
   ThrottleTimeMs               int32
@@ -22,3 +26,4 @@ response
     Rack      string?
     IsFenced  bool     2+
   ClusterAuthorizedOperations  int32     = -2147483648
+  History                      string    0+ tag 10000

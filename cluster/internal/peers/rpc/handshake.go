@@ -23,10 +23,11 @@ type Kind byte
 
 // The kinds of stream.
 const (
-	KindRaft  Kind = 0x80 + iota // the transport of raft
-	KindRPC                      // calls
-	KindFetch                    // fetches of followers, in the protocol of Kafka
-	kindEnd                      // the number after the last kind
+	KindRaft    Kind = 0x80 + iota // the transport of raft
+	KindRPC                        // calls
+	KindFetch                      // fetches of followers, in the protocol of Kafka
+	KindConsole                    // requests that a console makes for a browser; only from metadata.LevelOfConsole on
+	kindEnd                        // the number after the last kind
 )
 
 // Identity is what a node says of itself in a handshake. If the cluster has a secret, only a node

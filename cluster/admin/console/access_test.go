@@ -1,0 +1,273 @@
+package console_test
+
+import (
+	"crypto/rand"
+	"crypto/rsa"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/admin/console"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+)
+
+// Each route that shows data is requested by a user with all rights, one without any, one without a login, and a
+// page of another origin. TestChangesNeedTheRightAndTheOrigin has the routes of changes.
+func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	w := startWorld(t, 2, true, nil)
+	w.fill()
+	w.openTransaction(hostileTxn, "single")
+	w.addUser("nobody")
+	w.addUser("viewer", "describe topic orders")
+	w.addUser("somebody", "read topic hidden-prefix*")
+	w.check(w.cluster.SetQuotas(w.ctx, map[string]*string{"user": new("limited")}, map[string]float64{"consumer_byte_rate": 1e6}))
+	admin, nobody, viewer, stranger := w.logIn("admin", w.password), w.logIn("nobody", userPassword), w.logIn("viewer", userPassword), w.newUser(w.url)
+	type probe struct {
+		path    string
+		secrets []string
+	}
+	probes := map[string]probe{
+		"GET /{$}":                     {"/", []string{"Produce latency", "single"}},
+		"GET /topics":                  {"/topics", []string{"orders", "single"}},
+		"GET /topics/{topic}":          {"/topics/orders", []string{"retention.ms", hostileGroup, "121"}},
+		"GET /topics/{topic}/records":  {"/topics/orders/records", []string{"key119"}},
+		"GET /topics/{topic}/record":   {"/topics/orders/record?partition=2&offset=39", []string{"key119"}},
+		"GET /topics/{topic}/download": {"/topics/orders/download?partition=2&offset=39&part=key", []string{"key119"}},
+		"GET /topics/{topic}/export":   {"/topics/orders/export?format=CSV", []string{"key119"}},
+		"GET /groups":                  {"/groups", []string{hostileGroup}},
+		"GET /group":                   {withQuery("/group", "name", hostileGroup), []string{"orders", "classic"}},
+		"GET /brokers":                 {"/brokers", []string{w.nodes[0].Dir(), "controller in epoch"}},
+		"GET /security":                {"/security?who=somebody&what=read&type=topic&name=hidden-prefix1", []string{"User:somebody", "Yes: ", "viewer", "limited"}},
+		"GET /transactions":            {"/transactions", []string{hostileTxn}},
+		"GET /change/{kind}":           {"/change/add-partitions?topic=single", []string{"It has 1 now"}},
+	}
+	for _, route := range console.Routes() {
+		method, path, _ := strings.Cut(route, " ")
+		p, ok := probes[route]
+		if method == http.MethodPost {
+			path = strings.Replace(path, "{kind}", "create-topic", 1)
+			if r := stranger.do(path, values()); r.path != "/login" {
+				t.Errorf("%s without a login leads to %s, want /login", route, r.path)
+			}
+			admin.headers = map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}
+			if r := admin.do(path, values()); r.status != http.StatusForbidden {
+				t.Errorf("%s from another origin has status %d, want 403", route, r.status)
+			}
+			continue
+		}
+		if admin.headers = nil; !ok {
+			t.Fatalf("%s has no probe", route)
+		}
+		if r := admin.want(p.path, p.secrets...); !strings.Contains(r.header.Get("Content-Security-Policy"), "default-src 'none'") || r.header.Get("X-Frame-Options") != "DENY" {
+			t.Errorf("%s has the headers %v, want a policy and no framing", route, r.header)
+		}
+		users := map[string]*user{"nobody": nobody, "a stranger": stranger}
+		if slices.Contains(p.secrets, "key119") {
+			users["a user who may only describe the topic"] = viewer
+		}
+		for name, u := range users {
+			if r := u.do(p.path, nil); slices.ContainsFunc(p.secrets, func(s string) bool { return strings.Contains(r.text(), s) }) {
+				t.Errorf("%s shows %s one of %q: %s", route, name, p.secrets, r.text())
+			}
+		}
+		for _, admin.headers = range []map[string]string{{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "image"}, {"Sec-Fetch-Site": "same-site", "Sec-Fetch-Dest": "iframe"}, {"Host": "evil.example"}} {
+			if r := admin.do(p.path, nil); r.status != http.StatusForbidden {
+				t.Errorf("%s with %v has status %d, want 403", route, admin.headers, r.status)
+			}
+		}
+	}
+	admin.headers = nil
+	nobody.do("/measure", values())
+	nobody.want("/", "with measurements of 0 nodes")
+	for _, path := range []string{"/login", "/logout"} {
+		admin.headers = map[string]string{"Origin": "https://evil.example"}
+		if r := admin.do(path, values("user", "nobody", "password", userPassword)); r.status != http.StatusForbidden {
+			t.Errorf("%s from another origin has status %d, want 403", path, r.status)
+		}
+	}
+	admin.headers = nil
+	if r := admin.do("/metrics", nil); r.status != http.StatusUnauthorized || r.header.Get("WWW-Authenticate") == "" {
+		t.Errorf("/metrics with the console's cookie has status %d, want 401 and the Basic login", r.status)
+	}
+}
+
+// ACLs and the audit log see the browser's address, also on brokers other than the console's.
+func TestBrokersSeeTheAddressOfTheBrowser(t *testing.T) {
+	t.Parallel()
+	audit := filepath.Join(t.TempDir(), "audit")
+	w := startWorld(t, 2, true, map[string]string{"audit.log.file": audit})
+	w.createTopic("t", 2, 1)
+	w.produce(&kgo.Record{Topic: "t", Value: []byte("first")}, &kgo.Record{Topic: "t", Partition: 1, Value: []byte("second")})
+	w.addUser("here", "read topic t from 127.0.0.7")
+	w.addUser("there", "read topic t from 127.0.0.1")
+	var cookie string
+	for name, mayRead := range map[string]bool{"here": true, "there": false} {
+		u := w.newUser(w.url)
+		u.http.Transport.(*http.Transport).DialContext = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 7)}}).DialContext
+		u.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+		cookie = u.do("/login", values("user", name, "password", userPassword)).header.Get("Set-Cookie")
+		if mayRead {
+			u.want("/topics/t/records", "first", "second")
+		} else {
+			u.want("/topics/t/records", "No ACL allows you this")
+		}
+	}
+	wait.Until(t, "the audit log has the denial with the browser's address", func() bool {
+		text, _ := os.ReadFile(audit) // empty until the first event
+		return slices.ContainsFunc(strings.Split(string(text), "\n"), func(line string) bool { return strings.Contains(line, "there") && strings.Contains(line, "127.0.0.7") })
+	})
+	if !strings.Contains(cookie, "HttpOnly; Secure; SameSite=Lax") {
+		t.Errorf("the cookie is %q, want HttpOnly, Secure and SameSite", cookie)
+	}
+	thief := w.newUser(w.url)
+	if thief.headers = map[string]string{"Cookie": strings.Split(cookie, ";")[0]}; thief.do("/", nil).path != "/login" {
+		t.Error("the cookie works from another address")
+	}
+}
+
+func TestLoginsEndAndAreLimited(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, true, map[string]string{"offsets.topic.replication.factor": "1"})
+	w.addUser("alice")
+	var sessions []*user
+	for range 9 {
+		sessions = append(sessions, w.logIn("alice", userPassword))
+	}
+	if first, second := sessions[0].do("/", nil).path, sessions[1].do("/", nil).path; first != "/login" || second != "/" {
+		t.Errorf("after nine logins, the first two sessions lead to %s and %s; want only the first ended", first, second)
+	}
+	w.check(w.cluster.DeletePassword(w.ctx, "alice", "SCRAM-SHA-256"))
+	wait.Until(t, "the broker refuses the user", func() bool { return !w.accepts("alice", userPassword) })
+	if r := sessions[8].do("/topics", nil); r.path != "/login" {
+		t.Errorf("a removed user gets %s, want /login", r.path)
+	}
+	u := w.newUser(w.url)
+	if r := u.do("/login?next=//evil.example", values("user", "admin", "password", w.password)); r.path != "/" {
+		t.Errorf("a login leads to %s, want /", r.path)
+	}
+	for i, want := range []int{401, 401, 401, 401, 401, 429} {
+		if r := u.do("/login", values("user", "admin", "password", fmt.Sprint("guess", i))); r.status != want {
+			t.Errorf("guess %d has status %d, want %d", i, r.status, want)
+		}
+	}
+}
+
+// The node has no anonymous listener and no TLS, and takes OAuth tokens.
+func TestLoginWithAToken(t *testing.T) {
+	t.Parallel()
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	keys := filepath.Join(t.TempDir(), "keys.json")
+	if err != nil || os.WriteFile(keys, fmt.Appendf(nil, `{"keys":[{"kty":"RSA","kid":"k","e":"AQAB","n":%q}]}`, base64.RawURLEncoding.EncodeToString(key.N.Bytes())), 0o600) != nil {
+		t.Fatal("could not write the keys:", err)
+	}
+	node := kraftgotest.Start(t, map[string]string{
+		"listeners": "SASL_PLAINTEXT://" + port.Reserve(t), "sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": "file://" + keys,
+		"sasl.oauthbearer.expected.audience": "kafka", "sasl.oauthbearer.expected.issuer": "issuer",
+	})
+	w := &world{T: t, ctx: t.Context()}
+	u := w.newUser("http://" + node.Admin())
+	if r := u.do("/topics", nil); r.path != "/login" || !strings.Contains(r.body, `name="token"`) || strings.Contains(r.body, `name="password"`) {
+		t.Errorf("got %s: %s; want a login with a token alone", r.path, r.text())
+	}
+	for _, lifetime := range []time.Duration{-time.Hour, time.Hour} {
+		token := jwt.NewWithClaims(jwt.SigningMethodRS256, jwt.MapClaims{"sub": "robot", "aud": "kafka", "iss": "issuer", "iat": time.Now().Add(-2 * time.Hour).Unix(), "exp": time.Now().Add(lifetime).Unix()})
+		token.Header["kid"] = "k"
+		text, err := token.SignedString(key)
+		w.check(err)
+		if r := u.do("/login", values("token", text)); (r.path == "/" && strings.Contains(r.text(), "robot")) != (lifetime > 0) {
+			t.Errorf("a token that ends in %s leads to %s: %s", lifetime, r.path, r.text())
+		}
+	}
+}
+
+func TestWhoGetsInWithoutALogin(t *testing.T) {
+	t.Parallel()
+	node := kraftgotest.Start(t, nil)
+	connect := func(string) []kgo.Opt { return []kgo.Opt{kgo.SeedBrokers(node.Client())} }
+	anonymous, login := console.Entrance{Connect: connect}, console.Entrance{Connect: connect, Mechanisms: []string{"PLAIN"}}
+	for _, c := range []struct {
+		entrances         []console.Entrance
+		isOpen            bool
+		from, proxy, want string
+	}{
+		{[]console.Entrance{anonymous}, false, "127.0.0.1:1", "", "Topics"},
+		{[]console.Entrance{anonymous}, false, "10.0.0.1:1", "", "for its own machine"},
+		{[]console.Entrance{anonymous}, false, "127.0.0.1:1", "10.0.0.1", "for its own machine"},
+		{[]console.Entrance{anonymous}, true, "10.0.0.1:1", "", "Topics"},
+		{[]console.Entrance{login, anonymous}, false, "[::1]:1", "", "Topics"},
+		{[]console.Entrance{login, anonymous}, false, "10.0.0.1:1", "", "A login needs TLS"},
+		{[]console.Entrance{login}, true, "127.0.0.1:1", "", "Use your Kafka login"},
+		{[]console.Entrance{login}, true, "10.0.0.1:1", "", "A login needs TLS"},
+		{nil, true, "127.0.0.1:1", "", "cannot log you in"},
+	} {
+		handler, err := console.New(console.Options{Entrances: c.entrances, AllowsRemoteAnonymous: c.isOpen, Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var body []byte
+		for path := "/topics"; path != ""; {
+			r, out := httptest.NewRequest(http.MethodGet, "http://localhost:9644"+path, nil), httptest.NewRecorder()
+			r.RemoteAddr = c.from
+			r.Header.Set("X-Forwarded-For", c.proxy)
+			handler.ServeHTTP(out, r)
+			path = out.Header().Get("Location")
+			body, _ = io.ReadAll(out.Body)
+		}
+		if handler.Close(); !strings.Contains(string(body), c.want) {
+			t.Errorf("%+v: got %s", c, response{body: string(body)}.text())
+		}
+	}
+}
+
+func TestATokenWorksOnce(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, false, nil)
+	url, tokens := w.serveOwn(console.Options{})
+	first, second, token := w.newUser(url), w.newUser(url), <-tokens
+	for i, c := range []struct {
+		u    *user
+		path string
+		want int
+	}{{first, "/topics", 401}, {first, "/?token=", 401}, {first, "/?token=" + token, 200}, {first, "/topics", 200}, {second, "/?token=" + token, 401}, {second, "/login", 401}} {
+		if r := c.u.do(c.path, nil); r.status != c.want {
+			t.Errorf("request %d, %s, has status %d, want %d", i, c.path, r.status, c.want)
+		}
+	}
+	if r := second.do("/?token="+<-tokens, nil); r.status != http.StatusOK {
+		t.Errorf("the next token has status %d, want 200", r.status)
+	}
+}
+
+func TestSettingsTurnPartsOff(t *testing.T) {
+	t.Parallel()
+	node := kraftgotest.Start(t, map[string]string{"console.read.only": "true", "console.export.enable": "false", "console.hosts": "console.example"})
+	off := node.Join(map[string]string{"console.enable": "false"})
+	w := &world{T: t, ctx: t.Context()}
+	u := w.newUser("http://" + node.Admin())
+	u.headers = map[string]string{"Host": "console.example:9644"}
+	for path, want := range map[string]int{"/": 200, "/change/create-topic": 403, "/topics/t/export?format=CSV": 403, "/topics/t/download?partition=0&offset=0": 403, "/nothing": 404, "/metrics": 403} {
+		if r := u.do(path, nil); r.status != want {
+			t.Errorf("%s has status %d, want %d", path, r.status, want)
+		}
+	}
+	if r := w.newUser("http://"+off.Admin()).do("/", nil); r.status != http.StatusNotFound || off.Node().Address().Console != "" {
+		t.Errorf("a console that is off has status %d and the URL %q, want 404 and none", r.status, off.Node().Address().Console)
+	}
+}

@@ -1,0 +1,130 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+// movesChange returns the change that begins the moves of a plan.
+func (v *visit) movesChange(plan operate.Plan, command string) *change {
+	if len(plan.Moves) == 0 {
+		return &change{summary: "No partition has to move.", notes: plan.Problems}
+	}
+	t := newTable("", "Topic", "#Partition", "Replicas now", "Afterwards", "#To copy", "Reason")
+	for _, m := range plan.Moves {
+		t.add(text(m.Topic), plainNumber(m.Partition), text(operate.FormatIDs(m.From)), text(operate.FormatIDs(m.To)), size(m.Bytes), text(m.Why))
+	}
+	return &change{
+		summary: fmt.Sprintf("The replicas of %s will change, with %s to copy. All moves begin at once; the command can do a few at a time, with --watch.", plural(len(plan.Moves), "partition"), operate.FormatBytes(plan.Bytes())),
+		notes:   plan.Problems, preview: t, button: "Begin the moves", Done: "The moves have begun.", next: "/brokers", Command: command,
+		apply: func(ctx context.Context) error {
+			now, err := v.cluster.PartitionStates(ctx)
+			if err != nil {
+				return err
+			}
+			for _, m := range plan.Moves {
+				at := operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}
+				if r, isMoving := now.Reassignments[at]; !slices.Equal(now.Partitions[at].Replicas, m.From) && !(isMoving && slices.Equal(r.Target(), m.From)) {
+					return fmt.Errorf("the replicas of %s have changed since the review, so nothing was moved; begin again", at)
+				}
+			}
+			return v.cluster.MoveReplicas(ctx, plan.Assignments(), operate.MoveOptions{IsPlanned: true}, nil)
+		},
+	}
+}
+
+func planBalance(ctx context.Context, v *visit, _ url.Values) (*change, error) {
+	plan, err := v.cluster.PlanMoves(ctx, operate.Goals{Spread: true, Racks: true})
+	c := v.movesChange(plan, v.command("reassign plan", nil, "--spread --racks --out plan.json")+" &&\n"+v.command("reassign apply", []string{"plan.json"}))
+	if b, _ := v.cluster.Balancer(ctx); b != nil { // nil after an error
+		leftAlone := slices.DeleteFunc(b.LeftAlone, func(topic string) bool {
+			return !slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return m.Topic == topic })
+		})
+		if len(leftAlone) > 0 {
+			c.notes = append(c.notes, "The plan moves topics that were assigned by hand or have balance=never: "+operate.FormatNames(leftAlone))
+		}
+	}
+	return c, err
+}
+
+func (v *visit) brokerParam() (int32, error) {
+	id, err := parseNumber("broker", v.param("broker"), 0, 1<<31-1)
+	return int32(id), err
+}
+
+func planDrain(ctx context.Context, v *visit, _ url.Values) (*change, error) {
+	id, err := v.brokerParam()
+	if err != nil {
+		return nil, err
+	}
+	plan, err := v.cluster.PlanMoves(ctx, operate.Goals{Drain: []int32{id}})
+	c := v.movesChange(plan, "")
+	if len(plan.Moves) == 0 && len(plan.Problems) > 0 {
+		c.summary = "No replica can leave this broker. Let another broker join, or give its topics fewer replicas."
+		return c, err
+	}
+	c.summary = "The broker will be cordoned, and gets no new replicas until it is uncordoned. " + c.summary
+	c.button, c.confirm, c.next, c.Command = "Drain", itoa(id), "/brokers", v.command("node drain", []string{itoa(id)})
+	c.Done = fmt.Sprintf("Broker %d is cordoned, and its replicas are moving.", id)
+	c.apply = func(ctx context.Context) error { return v.cluster.Drain(ctx, id, operate.MoveOptions{}, nil) }
+	return c, err
+}
+
+func planUncordon(_ context.Context, v *visit, _ url.Values) (*change, error) {
+	id, err := v.brokerParam()
+	return &change{
+		summary: "The broker will get new replicas again.", button: "Uncordon", Done: fmt.Sprintf("Broker %d is not cordoned any more.", id), next: "/brokers",
+		Command: v.command("node uncordon", []string{itoa(id)}), apply: func(ctx context.Context) error { return v.cluster.Uncordon(ctx, id) },
+	}, err
+}
+
+func planElect(ctx context.Context, v *visit, _ url.Values) (*change, error) {
+	m, err := v.metadata(ctx)
+	t, partitions := newTable("", "Topic", "#Partition", "#Leader now", "#Preferred"), kadm.TopicsSet{}
+	for _, topic := range m.Topics.Sorted() {
+		for _, p := range topic.Partitions.Sorted() {
+			if len(p.Replicas) > 0 && p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) {
+				t.add(text(p.Topic), plainNumber(p.Partition), plainNumber(p.Leader), plainNumber(p.Replicas[0]))
+				partitions.Add(p.Topic, p.Partition)
+			}
+		}
+	}
+	if len(t.Rows) == 0 {
+		return &change{summary: "Each partition is led by its preferred replica, or that replica is not in sync."}, err
+	}
+	c := &change{summary: "The preferred replica will lead " + plural(len(t.Rows), "partition") + " again.", preview: t, button: "Elect", next: "/brokers", Command: v.command("topic elect", nil, "--all")}
+	c.apply = func(ctx context.Context) error {
+		result, err := v.cluster.ElectLeaders(ctx, partitions, false)
+		if c.Done = "Elected " + plural(result.Elected, "leader") + "."; err != nil {
+			return err
+		}
+		return result.Err
+	}
+	return c, err
+}
+
+func planCancelMoves(ctx context.Context, v *visit, _ url.Values) (*change, error) {
+	moves, err := v.cluster.MovesUnderWay(ctx)
+	if len(moves) == 0 {
+		return &change{summary: "No partition is being moved."}, err
+	}
+	t, partitions := newTable("", "Topic", "#Partition", "Adding", "#Copied"), kadm.TopicsSet{}
+	for _, m := range moves {
+		t.add(text(m.Topic), plainNumber(m.Partition), text(operate.FormatIDs(m.Adding)), size(m.Copied))
+		partitions.Add(m.Topic, m.Partition)
+	}
+	return &change{
+		summary: "These partitions will keep the replicas that they had.", preview: t, button: "Cancel the moves", Done: "The moves were cancelled.", next: "/brokers",
+		Command: v.command("reassign cancel", nil, "--all"),
+		apply: func(ctx context.Context) error {
+			_, err := v.cluster.CancelMoves(ctx, partitions)
+			return err
+		},
+	}, err
+}

@@ -1,0 +1,116 @@
+package console
+
+import (
+	"time"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+func brokersPage(v *visit) {
+	v.show(&page{
+		Section: "Brokers", Title: "Brokers", Actions: []link{{Text: "Elect preferred leaders", URL: changeURL("elect")}, {Text: "Balance", URL: changeURL("balance")}},
+		Parts: []*part{
+			{ID: "brokers", load: v.brokerList},
+			{ID: "moves", Title: "Moves", Actions: []link{{Text: "Cancel all", URL: changeURL("cancel-moves")}}, load: v.moves},
+			{ID: "disks", Title: "Disks", load: v.disks},
+			{ID: "quorum", Title: "Metadata quorum", load: v.quorum},
+		},
+	})
+}
+
+func (v *visit) brokerList(ctx context.Context) (*content, error) {
+	s, err := v.cluster.Survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	answering := slices.DeleteFunc(slices.Clone(s.Brokers), func(b *operate.Broker) bool { return b.Unreachable })
+	var call sync.WaitGroup
+	call.Go(func() {
+		defer v.console.survive(nil)
+		v.cluster.FindVersions(ctx, answering)
+	})
+	v.cluster.FindSizes(ctx, answering)
+	call.Wait()
+	c := &content{Table: newTable("", "#Broker", "State", "Address", "Rack", "Quorum", "#Leaders", "#Replicas", "#Size", "Version", "")}
+	for _, b := range s.Brokers {
+		state, action := badge("alive", "good"), link{Text: "Drain", URL: changeURL("drain", "broker", itoa(b.ID))}
+		switch {
+		case b.State == operate.StateFenced:
+			state = badge("down", "critical")
+		case b.Unreachable:
+			state = badge("no answer", "critical")
+			c.Notes = append(c.Notes, fmt.Sprintf("Broker %d does not answer: %s", b.ID, b.UnreachableWhy))
+		case b.Cordoned:
+			state, action = badge("cordoned", "warning"), link{Text: "Uncordon", URL: changeURL("uncordon", "broker", itoa(b.ID))}
+		}
+		role := text(string(b.Quorum))
+		if b.Quorum == operate.RoleLeader {
+			role = badge("controller", "note")
+		}
+		c.Table.add(plainNumber(b.ID), state, cell{Text: b.Address(), Tone: "mono"}, text(cmp.Or(b.Rack, "-")), role, count(b.Leads), count(b.ReplicaCount), optional(b.Bytes, size),
+			cell{Text: cmp.Or(b.Version, "-"), Tone: "muted"}, links(action))
+	}
+	return c, nil
+}
+
+func (v *visit) moves(ctx context.Context) (*content, error) {
+	moves, err := v.cluster.MovesUnderWay(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &content{Table: newTable("No partition is being moved.", "Topic", "#Partition", "Adding", "Removing", "Copied")}
+	if b, _ := v.cluster.Balancer(ctx); b != nil { // nil after an error
+		text := b.String()
+		c.Text, c.Notes = strings.ToUpper(text[:1])+text[1:]+".", b.Problems
+	}
+	for _, m := range moves {
+		c.Table.add(topicCell(m.Topic), plainNumber(m.Partition), text(operate.FormatIDs(m.Adding)), text(operate.FormatIDs(m.Removing)),
+			meter(m.Copied, m.TotalBytes, operate.FormatBytes(m.Copied)+" of "+operate.FormatBytes(m.TotalBytes)))
+	}
+	return c, nil
+}
+
+func (v *visit) disks(ctx context.Context) (*content, error) {
+	dirs, err := v.cluster.LogDirs(ctx)
+	t := newTable("No broker has reported its disks. That needs the right to describe the cluster.", "#Broker", "Directory", "Disk used", "#Free", "#Topics")
+	for _, d := range dirs {
+		used, free := unknown, unknown
+		switch {
+		case d.Err != nil:
+			used = badge("failed: "+d.Err.Error(), "critical")
+		case d.TotalBytes > 0:
+			label := fmt.Sprintf("%.0f%% of %s", 100*float64(d.TotalBytes-d.FreeBytes)/float64(d.TotalBytes), operate.FormatBytes(d.TotalBytes))
+			used, free = meter(d.TotalBytes-d.FreeBytes, d.TotalBytes, label), size(d.FreeBytes)
+		}
+		t.add(plainNumber(d.Broker), cell{Text: d.Path, Tone: "mono"}, used, free, count(len(d.Topics)))
+	}
+	return &content{Table: t}, err
+}
+
+func (v *visit) quorum(ctx context.Context) (*content, error) {
+	q, err := v.cluster.Quorum(ctx)
+	t := newTable("", "#Node", "Role", "#Log end", "#Entries behind", "#Last heard")
+	for _, r := range q.Replicas {
+		role := text(string(r.Role))
+		if r.Role == operate.RoleLeader {
+			role = badge(fmt.Sprintf("controller in epoch %d", q.Epoch), "note")
+		}
+		end, lag, heard := unknown, unknown, unknown
+		if r.LogEnd >= 0 {
+			end, lag = plainNumber(r.LogEnd), count(r.Lag)
+		}
+		if silence := time.Since(r.LastFetch); !r.LastFetch.IsZero() {
+			if heard = text("just now"); silence > 3*time.Second {
+				heard = badge(formatMillis(float64(silence.Milliseconds()))+" ago", "warning")
+			}
+		}
+		t.add(plainNumber(r.Node), role, end, lag, heard)
+	}
+	return &content{Table: t}, err
+}

@@ -1,0 +1,213 @@
+package console
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// browse finds the next records of a page, in the order of their times, without reading much more than it shows.
+//
+// Each partition is a lane with a range of offsets that were not looked at. The next record is the best among
+// the lanes' first matches. So a lane is read only while it has no match waiting. A log can only be read
+// forward, so a lane that goes backward reads a window at the end of its range, and then one before that.
+type browse struct {
+	scanner
+	lanes      []*lane
+	isBackward bool
+	matches    func(*kgo.Record) bool // may change the record
+	isSearch   bool
+}
+
+type lane struct {
+	span
+	low, high int64       // the range
+	found     []recordRow // in the order of showing; they are outside the range
+	keep      int         // matches of one read
+
+	hits          []recordRow // of the present read, by offset
+	hasDropped    bool        // hits has lost its first ones
+	isOpen        bool        // a window is being read
+	window        int64       // offsets of the next one
+	bytesOfOffset float64     // in the last one; 0: not known
+}
+
+func (b *browse) addLane(partition, leader int32, low, high int64) {
+	l := &lane{span: span{partition: partition, leader: leader, limit: 32 << 10}, low: low, high: max(low, high)}
+	l.visit = func(r *kgo.Record) bool {
+		size := len(r.Key) + len(r.Value)
+		if !b.matches(r) {
+			return true
+		}
+		if len(l.hits) == l.keep {
+			l.hits, l.hasDropped = l.hits[1:], true
+		}
+		l.hits = append(l.hits, newRecordRow(r, size))
+		return b.isBackward || len(l.hits) < l.keep
+	}
+	b.lanes = append(b.lanes, l)
+}
+
+// run returns up to n records. After the budget it returns what it has, and isOrdered is false if some
+// partitions may have records that belong before those.
+func (b *browse) run(ctx context.Context, n int, budget time.Duration) (rows []recordRow, isOrdered bool) {
+	for _, l := range b.lanes {
+		l.keep = min(max(2*n/len(b.lanes), 2), n)
+		if l.window = int64(l.keep); b.isSearch {
+			l.window, l.limit = 256, 256<<10
+		}
+	}
+	begin, hasProgress := time.Now(), false
+	for isOrdered = true; len(rows) < n; {
+		needy := slices.DeleteFunc(slices.Clone(b.lanes), func(l *lane) bool { return len(l.found) > 0 || l.low >= l.high || l.err != nil })
+		if len(needy) > 0 && ctx.Err() == nil && (!hasProgress || time.Since(begin) < budget) {
+			hasProgress = b.read(ctx, needy) || hasProgress
+			continue
+		}
+		isOrdered = isOrdered && len(needy) == 0
+		var best *lane
+		for _, l := range b.lanes {
+			if len(l.found) > 0 && (best == nil || l.found[0].millis != best.found[0].millis && l.found[0].millis > best.found[0].millis == b.isBackward) {
+				best = l
+			}
+		}
+		if best == nil {
+			break
+		}
+		rows, best.found = append(rows, best.found[0]), best.found[1:]
+	}
+	// Matches that are not shown go back into their range.
+	for _, l := range b.lanes {
+		if len(l.found) > 0 && b.isBackward {
+			l.high = l.found[0].Offset + 1
+		} else if len(l.found) > 0 {
+			l.low = l.found[0].Offset
+		}
+	}
+	return rows, isOrdered
+}
+
+// read fetches once for some lanes, and reports whether the range of one has become smaller.
+func (b *browse) read(ctx context.Context, lanes []*lane) (hasProgress bool) {
+	share := min(max(roundBytes/len(lanes), 32<<10), 4<<20)
+	var spans []*span
+	for _, l := range lanes {
+		if spans = append(spans, &l.span); l.isOpen {
+			l.limit = max(l.limit, min(2*l.limit, share))
+			continue
+		}
+		l.next, l.end, l.floor, l.bytes, l.hasDropped, l.isOpen = l.low, l.high, l.low, 0, false, b.isBackward
+		if b.isBackward && l.bytesOfOffset > 0 {
+			l.window = max(min(l.window, int64(float64(share)/l.bytesOfOffset)), 1)
+			l.limit = int(float64(l.window)*l.bytesOfOffset*1.1) + 32<<10
+		}
+		if b.isBackward {
+			l.next = max(l.low, l.high-l.window)
+		}
+		l.begin = l.next
+	}
+	b.fetch(ctx, spans)
+	for _, l := range lanes {
+		switch {
+		case !b.isBackward:
+			hasProgress = hasProgress || l.next > l.low
+			l.low, l.limit = l.next, max(l.limit, min(4*l.limit, share))
+		case l.next < l.end:
+			continue
+		default:
+			l.bytesOfOffset, l.window = float64(l.bytes)/float64(l.end-l.begin), min(4*l.window, 1<<40)
+			if l.high, l.isOpen, hasProgress = l.begin, false, true; l.hasDropped {
+				l.high = l.hits[0].Offset
+			}
+			slices.Reverse(l.hits)
+		}
+		if l.found, l.hits = l.hits, nil; len(l.found) == l.keep {
+			l.keep = min(4*l.keep, rowsPerPage)
+		}
+	}
+	return hasProgress
+}
+
+// left returns how many offsets were not looked at, in the lanes that can be read.
+func (b *browse) left() (sum int64) {
+	for _, l := range b.lanes {
+		if l.err == nil {
+			sum += l.high - l.low
+		}
+	}
+	return sum
+}
+
+// problem returns the notes about lanes that have failed, or an error if the user may not read the topic.
+func (b *browse) problem() (notes []string, _ error) {
+	partitions := map[string][]string{} // by reason
+	for _, l := range b.lanes {
+		if lacksRight(l.err) {
+			return nil, l.err
+		}
+		if l.err != nil {
+			partitions[l.err.Error()] = append(partitions[l.err.Error()], itoa(l.partition))
+		}
+	}
+	for reason, list := range partitions {
+		notes = append(notes, fmt.Sprintf("Records of the partitions %s are missing: %s.", strings.Join(list[:min(len(list), 20)], ", "), strings.TrimSuffix(reason, ".")))
+	}
+	if slices.Sort(notes); b.skipped != nil {
+		notes = append(notes, "Some "+b.skipped.Error())
+	}
+	return notes, nil
+}
+
+// cursor has an offset for some partitions.
+type cursor map[int32]int64
+
+// maxCursorInURL keeps URLs well below the limits of servers and proxies.
+const maxCursorInURL = 2000
+
+// encodeCursor returns a cursor for a URL. A long one stays in the session, and the URL gets its id after a dot.
+func (s *session) encodeCursor(c cursor) string {
+	var data []byte
+	for _, partition := range slices.Sorted(maps.Keys(c)) {
+		data = binary.AppendUvarint(binary.AppendUvarint(data, uint64(partition)), uint64(c[partition]))
+	}
+	text := base64.RawURLEncoding.EncodeToString(data)
+	if len(text) > maxCursorInURL {
+		return "." + s.cursors.add(text)
+	}
+	return text
+}
+
+var errCursor = errors.New("this link to a page of records is damaged or out of date; begin again with the tab Records")
+
+func (s *session) decodeCursor(text string) (cursor, error) {
+	if id, ok := strings.CutPrefix(text, "."); ok {
+		if text, ok = s.cursors.get(id, false); !ok {
+			return nil, errCursor
+		}
+	}
+	data, err := base64.RawURLEncoding.DecodeString(text)
+	c := cursor{}
+	for err == nil && len(data) > 0 {
+		var pair [2]uint64
+		for i := range pair {
+			var n int
+			if pair[i], n = binary.Uvarint(data); n <= 0 || pair[i] >= []uint64{1 << 31, 1 << 63}[i] {
+				return nil, errCursor
+			}
+			data = data[n:]
+		}
+		c[int32(pair[0])] = int64(pair[1])
+	}
+	if err != nil {
+		return nil, errCursor
+	}
+	return c, nil
+}

@@ -1,0 +1,174 @@
+package console
+
+import (
+	"context"
+	"embed"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/schemas"
+)
+
+//go:embed web
+var web embed.FS
+
+// Entrance is a listener through which the console reaches its cluster.
+type Entrance struct {
+	// Connect returns the options of a client for the browser with an address and port. The first seed
+	// must be a broker that is up whenever the console is.
+	Connect      func(browser string) []kgo.Opt
+	Mechanisms   []string // of SASL; empty: the listener needs no login, or Connect has one
+	CommandFlags string   // with which a kraftgo command reaches the listener
+}
+
+// Options configure a console.
+type Options struct {
+	Entrances []Entrance
+	// OnToken, if set, makes a token the only way in. It is called with the first token, and with a new
+	// one whenever one was used. Sessions then use the first entrance, whose user is TokenUser.
+	OnToken   func(token string)
+	TokenUser string
+	// AllowsRemoteAnonymous lets browsers on other machines use an entrance without a login.
+	AllowsRemoteAnonymous bool
+	Hosts                 []string // names of this machine, besides localhost and its own
+	IsReadOnly            bool
+	ForbidsExport         bool
+	Registry              *schemas.Options // nil: records are not decoded
+	Unavailable           func() error     // returns why the console cannot serve now; may be nil
+	Log                   *slog.Logger
+}
+
+const (
+	maxPages           = 16 // requests in work
+	maxPagesPerSession = 4
+	maxReads           = 3 // of records; maxSearches and maxExports come on top
+	maxExports         = 1
+	turnTimeout        = 10 * time.Second // a request waits so long for its turn
+	partTimeout        = 12 * time.Second
+	brokerTimeout      = 3 * time.Second
+	responseTimeout    = time.Minute
+	maxFormBytes       = 4 << 20
+)
+
+// maxSearches leaves half of the processors to the broker. A search keeps one busy.
+func maxSearches() int { return min(max(runtime.GOMAXPROCS(0)/2, 1), 4) }
+
+// Console is an [http.Handler]. Until its first request it has no goroutine and no connection.
+type Console struct {
+	opts     Options
+	handler  func() http.Handler
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
+	sessions sessions
+	logins   loginLimits
+
+	pages, reads, searches, exports, measurements turns
+	decoders                                      sync.Pool // of *schemas.Decoder
+}
+
+// New returns a console. It fails only if the options of the registry are wrong.
+func New(o Options) (*Console, error) {
+	if o.Registry != nil {
+		if _, err := schemas.NewDecoder(*o.Registry); err != nil {
+			return nil, err
+		}
+	}
+	machine, _ := os.Hostname()
+	o.Hosts = append([]string{"localhost", machine}, o.Hosts...)
+	c := &Console{
+		opts: o, pages: make(turns, maxPages), reads: make(turns, maxReads), searches: make(turns, maxSearches()),
+		exports: make(turns, maxExports), measurements: make(turns, 1), logins: loginLimits{running: make(turns, maxLogins)},
+	}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.handler = sync.OnceValue(c.newHandler)
+	if o.OnToken != nil {
+		c.renewToken()
+	}
+	return c, nil
+}
+
+// pageRoutes has the routes that show something.
+var pageRoutes = map[string]func(*visit){
+	"GET /{$}":                     overviewPage,
+	"GET /topics":                  topicsPage,
+	"GET /topics/{topic}":          topicPage,
+	"GET /topics/{topic}/records":  recordsPage,
+	"GET /topics/{topic}/record":   recordPage,
+	"GET /topics/{topic}/download": downloadRecord,
+	"GET /topics/{topic}/export":   exportRecords,
+	"GET /groups":                  groupsPage,
+	"GET /group":                   groupPage,
+	"GET /brokers":                 brokersPage,
+	"GET /security":                securityPage,
+	"GET /transactions":            transactionsPage,
+	"POST /measure":                measureNodes,
+	"GET /change/{kind}":           changeForm,
+	"POST /change/{kind}":          reviewChange,
+	"POST /apply":                  applyChange,
+}
+
+func (c *Console) newHandler() http.Handler {
+	mux := http.NewServeMux()
+	for pattern, serve := range pageRoutes {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { c.serveSession(w, r, serve) })
+	}
+	for _, name := range []string{"console.css", "console.js", "icon.svg"} {
+		mux.HandleFunc("GET /static/"+name, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Cache-Control", "max-age=31536000, immutable") // the URL has assetVersion
+			http.ServeFileFS(w, r, web, "web/"+name)
+		})
+	}
+	mux.HandleFunc("GET /login", c.loginForm)
+	mux.HandleFunc("POST /login", c.logIn)
+	mux.HandleFunc("POST /logout", c.logOut)
+	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
+		refuse(w, http.StatusNotFound, "There is no such page", "The overview has links to all pages.")
+	})
+	return c.guard(mux)
+}
+
+// ServeHTTP implements [http.Handler].
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) { c.handler().ServeHTTP(w, r) }
+
+// Close ends all sessions and their requests.
+func (c *Console) Close() {
+	c.sessions.mu.Lock()
+	c.cancel()
+	c.sessions.mu.Unlock()
+	c.sessions.running.Wait()
+}
+
+// survive must be deferred by each goroutine that reads what brokers or browsers have sent. The console
+// runs inside a broker, which a panic must not end. The parameter err may be nil.
+func (c *Console) survive(err *error) {
+	if reason := recover(); reason != nil {
+		c.opts.Log.Error("the console panicked", "reason", reason, "stack", string(debug.Stack()))
+		if err != nil {
+			*err = fmt.Errorf("the console has a fault here (%v); its log has the details", reason)
+		}
+	}
+}
+
+// turns bounds how many goroutines do something at a time.
+type turns chan struct{}
+
+// take waits for a turn. After it has returned true, the caller must call release.
+func (t turns) take(ctx context.Context) bool {
+	select {
+	case t <- struct{}{}:
+		return true
+	case <-time.After(turnTimeout):
+	case <-ctx.Done():
+	}
+	return false
+}
+
+func (t turns) release() { <-t }

@@ -1,0 +1,25 @@
+// Package console is the web console. It is a client of any Kafka cluster, and has no rights of its own:
+// each session has a Kafka client with its user's login, and all that a page shows or does is a request
+// of that client.
+//
+//	request -> guard (host, origin) -> session (cookie, or anonymous) -> page or change
+//
+// A page is a list of parts, which load at the same time. A part that fails shows its error, and one that
+// is slow is sent later in the same response. The script in web/ puts late parts in their places, and
+// requests the page again every few seconds. Links and forms work without it.
+//
+// A change has two steps. The first checks the form and makes a plan, which the session keeps, and shows it
+// with the command that does the same. The second carries out exactly that plan, once.
+//
+// Records are read in steps of about a second. Each step ends with a cursor, which has an offset for each
+// partition. A search or a live tail is a series of such requests, so none outlives its page or its login.
+//
+// # What if
+//
+//   - a broker does not answer: requests to single brokers end after brokerTimeout, and the part says
+//     what is missing;
+//   - a user is removed, or its password changes: the broker closes its connections. Each request begins
+//     with a Kafka request, which then fails to log in, and ends the session;
+//   - too many pages or reads run: further ones wait for their turn, and then get status 503;
+//   - code of a page panics: the part or request fails, and the node goes on.
+package console

@@ -1,0 +1,215 @@
+package console
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+)
+
+// An export is refused if it would have to read more than maxExportedOffsets. If it passes one of the other limits,
+// its connection is broken off, so that the browser reports a failure and keeps no file that looks whole.
+const (
+	maxExportedOffsets = 10_000_000
+	maxExportBytes     = 1 << 30
+	exportTimeout      = 5 * time.Minute
+)
+
+var errExporting = errors.New("another export or download runs; try again when it has ended")
+
+const jsonLines, commaSeparated = "JSON Lines", "CSV"
+
+func exportRecords(v *visit) {
+	if !v.mayExport() {
+		return
+	}
+	topic, format := v.r.PathValue("topic"), v.param("format")
+	if format != jsonLines && format != commaSeparated {
+		p, _ := v.newTopicPage("Records")
+		p.Parts = []*part{{ID: "export", Title: "Export", IsStatic: true, load: func(ctx context.Context) (*content, error) { return v.exportForm(ctx, topic) }}}
+		v.show(p)
+		return
+	}
+	ctx, cancel := context.WithTimeout(v.r.Context(), exportTimeout)
+	defer cancel()
+	e, err := v.planExport(ctx, topic)
+	if err == nil && !v.console.exports.take(ctx) {
+		err = errExporting
+	}
+	if err != nil {
+		refuse(v.w, statusOf(err), "The records cannot be exported", explain(err))
+		return
+	}
+	defer v.console.exports.release()
+	setDeadline(v.w, exportTimeout)
+	v.beginFile(topic + map[string]string{jsonLines: ".jsonl", commaSeparated: ".csv"}[format])
+	out := &countingWriter{Writer: v.w}
+	if err := v.writeExport(ctx, e, format, out); err != nil && out.bytes == 0 {
+		v.w.Header().Del("Content-Disposition")
+		refuse(v.w, statusOf(err), "The records cannot be exported", explain(err))
+	} else if err != nil {
+		v.console.opts.Log.Warn("an export of the console was broken off", "topic", topic, "user", v.user, "reason", err)
+		panic(http.ErrAbortHandler)
+	}
+}
+
+type export struct {
+	recordQuery
+	topic   kadm.TopicDetail
+	ranges  []logRange
+	offsets int64
+}
+
+func (v *visit) planExport(ctx context.Context, topic string) (e export, err error) {
+	if e.recordQuery, err = v.recordQuery(); err != nil {
+		return e, err
+	}
+	if e.topic, err = v.topic(ctx, topic); err != nil {
+		return e, err
+	}
+	var notes []string
+	if e.ranges, notes, err = v.ranges(ctx, e.topic, e.recordQuery); len(notes) > 0 {
+		return e, errors.New(strings.Join(notes, " "))
+	}
+	for _, r := range e.ranges {
+		e.offsets += r.end - r.start
+	}
+	if e.offsets > maxExportedOffsets {
+		err = fmt.Errorf("the export would read %s, and the console reads at most %s; choose a later From or one partition, or run: %s",
+			plural(e.offsets, "record"), formatCount(maxExportedOffsets), v.exportCommand(e))
+	}
+	return e, err
+}
+
+func (v *visit) exportCommand(e export) string {
+	return v.command("consume", []string{e.topic.Topic}, append(slices.Clone(e.flags), "--until end --format json")...)
+}
+
+func (v *visit) exportForm(ctx context.Context, topic string) (*content, error) {
+	e, err := v.planExport(ctx, topic)
+	f := &form{Action: v.r.URL.EscapedPath(), IsQuery: true, Button: "Download", Fields: []field{{Name: "format", Label: "Format", Options: []string{jsonLines, commaSeparated}}}}
+	for _, name := range queryParams {
+		f.Fields = append(f.Fields, field{Name: name, Kind: "hidden", Value: v.param(name)})
+	}
+	return &content{
+		Text: fmt.Sprintf("The file gets the matching ones of %s, the oldest of each partition first. It may have 1 GiB, and take five minutes. JSON Lines has the exact bytes, "+
+			"and 'kraftgo produce --input json' reads it. CSV is for spreadsheets: it has decoded data, and an apostrophe before what would be a formula.", plural(e.offsets, "record")),
+		Command: v.exportCommand(e), Form: f,
+	}, err
+}
+
+type countingWriter struct {
+	io.Writer
+	bytes int64
+}
+
+func (w *countingWriter) Write(b []byte) (int, error) {
+	if w.bytes += int64(len(b)); w.bytes > maxExportBytes {
+		return 0, errors.New("the file would have more than 1 GiB")
+	}
+	return w.Writer.Write(b)
+}
+
+func (v *visit) writeExport(ctx context.Context, e export, format string, to io.Writer) (err error) {
+	out := bufio.NewWriterSize(to, 64<<10)
+	lines := json.NewEncoder(out)
+	if lines.SetEscapeHTML(false); format == commaSeparated {
+		_, err = out.WriteString("\ufeffpartition,offset,time,key,value,headers,base64\r\n")
+	}
+	d, release := v.console.newDecoder()
+	defer release()
+	visit := func(r *kgo.Record) bool {
+		key, value := r.Key, r.Value
+		if format == commaSeparated || !e.filter.IsEmpty() {
+			d.decode(ctx, r)
+		}
+		switch err = cmp.Or(err, ctx.Err()); {
+		case err != nil || !e.filter.Matches(r):
+		case format == commaSeparated:
+			_, err = out.WriteString(csvRow(r))
+		default:
+			r.Key, r.Value = key, value
+			line := jsonRecord(r)
+			line.Topic, line.Offset, line.Timestamp = r.Topic, &r.Offset, records.JSONValue(itoa(r.Timestamp.UnixMilli()))
+			err = lines.Encode(line)
+		}
+		return err == nil
+	}
+	var spans []*span
+	for _, r := range e.ranges {
+		spans = append(spans, &span{partition: r.Partition, leader: r.Leader, next: r.start, floor: r.start, end: r.end, limit: 1 << 20, visit: visit})
+	}
+	for sc := (&scanner{session: v.session, topic: e.topic, isCommitted: e.isCommitted}); err == nil; {
+		if spans = slices.DeleteFunc(spans, func(s *span) bool { return s.next >= s.end }); len(spans) == 0 {
+			return out.Flush()
+		}
+		sc.fetch(ctx, spans)
+		for _, s := range spans {
+			err = cmp.Or(err, s.err, sc.skipped)
+		}
+	}
+	return err
+}
+
+// jsonRecord returns a record as 'kraftgo produce --input json' takes it, without its time.
+func jsonRecord(r *kgo.Record) (line records.JSONRecord) {
+	if r.Partition != records.AnyPartition {
+		line.Partition = &r.Partition
+	}
+	line.Key, line.KeyBase64 = records.BytesJSON(r.Key)
+	line.Value, line.ValueBase64 = records.BytesJSON(r.Value)
+	for _, h := range r.Headers {
+		header := records.JSONHeader{Key: h.Key}
+		header.Value, header.ValueBase64 = records.BytesJSON(h.Value)
+		line.Headers = append(line.Headers, header)
+	}
+	return line
+}
+
+// csvRow returns a record for a spreadsheet. The last cell names the cells that are in base64.
+func csvRow(r *kgo.Record) string {
+	cells, encoded := []string{itoa(r.Partition), itoa(r.Offset), csvCell(r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z"))}, []string{}
+	for i, data := range [][]byte{r.Key, r.Value} {
+		text := string(data)
+		if !isText(data) {
+			text, encoded = base64.StdEncoding.EncodeToString(data), append(encoded, []string{"key", "value"}[i])
+		}
+		cells = append(cells, csvCell(text))
+	}
+	headers := ""
+	if len(r.Headers) > 0 {
+		headers = asJSON(jsonRecord(&kgo.Record{Headers: r.Headers}).Headers)
+	}
+	return strings.Join(append(cells, csvCell(headers), strings.Join(encoded, " ")), ",") + "\r\n"
+}
+
+var (
+	// formulaStart matches where a spreadsheet may begin a formula. One that expects semicolons or tabs splits
+	// a line there, and ignores quotes that do not begin a cell.
+	formulaStart = regexp.MustCompile(`(^|[;\t\r\n])([ "]*[=+@-])`)
+	plainDecimal = regexp.MustCompile(`^-\d+(\.\d+)?$`)
+)
+
+func csvCell(text string) string {
+	if strings.ContainsAny(text, "=+@-") && !plainDecimal.MatchString(text) {
+		text = formulaStart.ReplaceAllString(text, "$1'$2")
+	}
+	if text != "" && strings.ContainsAny(text[:1], "\t\r\n") {
+		text = "'" + text
+	}
+	return `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
+}

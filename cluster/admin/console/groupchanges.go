@@ -1,0 +1,95 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+func resetFields(context.Context, *visit) ([]field, error) {
+	return []field{
+		{Name: "to", Label: "Go on from", Example: "start", Hint: positionHint},
+		{Name: "topic", Label: "Topic", Example: "all in which the group has offsets"},
+		{Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
+	}, nil
+}
+
+func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) {
+	group := v.param("group")
+	to, word, err := parsePosition(form.Get("to"))
+	partitions, flags, partitionErr := parsePartition(form.Get("partition"))
+	if err = cmp.Or(err, partitionErr); err != nil {
+		return nil, err
+	}
+	g, err := v.findGroup(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	if g.Type == operate.ShareGroup {
+		return nil, errors.New("the console does not reset share groups; Kafka's kafka-share-groups does")
+	}
+	reset, topics := operate.OffsetReset{To: &to, Partitions: partitions}, "--all-topics"
+	if topic := strings.TrimSpace(form.Get("topic")); topic != "" {
+		reset.Topics, topics = []string{topic}, flag("topic", topic)
+	}
+	changes, err := v.cluster.PlanOffsetReset(ctx, group, reset)
+	t := newTable("", "Topic", "#Partition", "#Committed", "#Afterwards", "Effect")
+	for _, c := range changes {
+		effect := cell{Text: "none", Tone: "muted"}
+		switch {
+		case c.Committed == nil:
+			effect = text("first offset")
+		case c.New < *c.Committed:
+			effect = badge("reads "+plural(*c.Committed-c.New, "record")+" again", "note")
+		case c.New > *c.Committed:
+			effect = badge("skips "+plural(c.New-*c.Committed, "record"), "warning")
+		}
+		t.add(text(c.Topic), plainNumber(c.Partition), optional(c.Committed, plainNumber), plainNumber(c.New), effect)
+	}
+	c := &change{
+		summary: "The group's offsets will be replaced.", preview: t, button: "Reset offsets", confirm: group, Done: "The offsets of " + plural(len(changes), "partition") + " were reset.",
+		next: groupCell(group).URL, Command: v.command("group reset", []string{group}, append(flags, topics, flag("to", word), "--execute")...),
+		apply: func(ctx context.Context) error { return v.cluster.ResetOffsets(ctx, group, changes) },
+	}
+	if !strings.EqualFold(g.State, "empty") && g.State != "" {
+		c.notes = []string{"The group has members. Stop them first, or the reset is refused."}
+	}
+	return c, err
+}
+
+func planKick(ctx context.Context, v *visit, _ url.Values) (*change, error) {
+	group := v.param("group")
+	names, flags := v.r.URL.Query()["member"], []string(nil)
+	if len(names) == 0 {
+		flags = []string{"--all"}
+	}
+	members, err := v.cluster.FindMembers(ctx, group, names...)
+	if len(members) == 0 {
+		return &change{summary: "The group has no members."}, err
+	}
+	t := newTable("", "Client", "Host", "Member", "Assignment")
+	for _, m := range members {
+		t.add(text(m.Client), text(strings.TrimPrefix(m.Host, "/")), cell{Text: m.Member, Tone: "mono"}, text(formatAssignment(m.Assignment)))
+	}
+	return &change{
+		summary: "These members will be removed, and others get their partitions. A member that is alive joins again.", preview: t, button: "Kick", confirm: group,
+		Done: "Removed " + plural(len(members), "member") + ".", next: groupCell(group).URL, Command: v.command("group kick", append([]string{group}, names...), flags...),
+		apply: func(ctx context.Context) error { return v.cluster.Kick(ctx, group, members) },
+	}, err
+}
+
+func planDeleteGroup(ctx context.Context, v *visit, _ url.Values) (*change, error) {
+	g, err := v.findGroup(ctx, v.param("group"))
+	return &change{
+		summary: "The group will be deleted with its offsets. If its consumers come back, they begin where their auto.offset.reset says.",
+		button:  "Delete group", confirm: g.Group, Done: "Group " + g.Group + " was deleted.", next: "/groups", Command: v.command("group delete", []string{g.Group}),
+		apply: func(ctx context.Context) error {
+			answers, err := v.cluster.DeleteGroups(ctx, g.Group)
+			return cmp.Or(err, answers[g.Group])
+		},
+	}, err
+}

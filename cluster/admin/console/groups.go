@@ -1,0 +1,229 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+func groupCell(name string) cell { return cell{Text: name, URL: withParams("/group", "name", name)} }
+
+func groupState(state string) cell {
+	switch strings.ToLower(state) {
+	case "":
+		return unknown
+	case "stable":
+		return badge(state, "good")
+	case "empty", "dead":
+		return badge(state, "note")
+	}
+	return badge(state, "warning")
+}
+
+func groupsPage(v *visit) {
+	v.show(&page{Section: "Groups", Title: "Groups", Parts: []*part{{ID: "groups", Filter: "groups", load: v.groupList}}})
+}
+
+func (v *visit) groupList(ctx context.Context) (*content, error) {
+	m, err := v.metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	groups, notes := v.listGroups(ctx, m.Brokers)
+	notes = append(notes, v.addCommitted(ctx, groups, m.Topics)...)
+	read := kadm.TopicDetails{}
+	for _, g := range groups {
+		for at := range g.committed {
+			read[at.Topic] = m.Topics[at.Topic]
+		}
+	}
+	ends, endNotes := v.listOffsets(ctx, read, logEnd, false)
+	t := newTable("There are no groups that you may see. A group appears when its first consumer joins.", "Group", "Type", "State", "Topics", "~#Members", "#Lag", "~#Behind")
+	byName := map[string]*listedGroup{}
+	for _, g := range groups {
+		topics := map[string]bool{}
+		for at := range g.committed {
+			topics[at.Topic] = true
+		}
+		kind := string(g.Type)
+		if g.Type == operate.ClassicGroup && g.Protocol != "" && g.Protocol != "consumer" {
+			kind += " (" + g.Protocol + ")"
+		}
+		byName[g.Group.Group] = g
+		t.add(text(g.Group.Group), text(kind), groupState(g.State), text(operate.FormatNames(slices.Sorted(maps.Keys(topics)))), unknown, optional(g.lag(ends, ""), count), unknown)
+	}
+	t.complete = func(ctx context.Context, rows [][]cell) { v.completeGroups(ctx, rows, byName) }
+	return &content{Notes: slices.Concat(notes, endNotes), Table: t}, nil
+}
+
+// completeGroups adds links, members and the time behind to rows of the list. What is not known in time stays open.
+func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[string]*listedGroup) {
+	const name, members, lag, behind = 0, 4, 5, 6
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	var lagging []string
+	var calls sync.WaitGroup
+	for _, row := range rows {
+		g := byName[row[name].Text]
+		row[name] = groupCell(g.Group.Group)
+		if row[lag].number > 0 {
+			lagging = append(lagging, g.Group.Group)
+		} else if row[lag].number == 0 {
+			row[behind] = age(0)
+		}
+		if strings.EqualFold(g.State, "empty") {
+			row[members] = count(0)
+			continue
+		}
+		calls.Go(func() {
+			defer v.console.survive(nil)
+			if d, err := v.cluster.DescribeMembers(ctx, g.Group); err == nil {
+				row[members] = count(len(d.Members))
+			}
+		})
+	}
+	lags, _ := v.cluster.GroupLags(ctx, lagging...) // nil after an error
+	calls.Wait()
+	for _, row := range rows {
+		if l := lags[row[name].Text]; l.BehindMillis > 0 {
+			row[behind] = age(l.BehindMillis)
+		}
+	}
+}
+
+// findGroup returns the group with a name. The brokers list only groups that the user may describe.
+func (s *session) findGroup(ctx context.Context, name string) (operate.Group, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
+	defer cancel()
+	m, err := s.metadata(ctx, "__consumer_offsets") // for the brokers
+	if err != nil {
+		return operate.Group{}, err
+	}
+	groups, notes := s.listGroups(ctx, m.Brokers)
+	if i := slices.IndexFunc(groups, func(g *listedGroup) bool { return g.Group.Group == name }); i >= 0 {
+		return groups[i].Group, nil
+	}
+	return operate.Group{}, fmt.Errorf("%s", strings.Join(append([]string{"There is no group of this name that you may describe."}, notes...), " "))
+}
+
+// describeGroup returns a group with its lag in records and in time.
+func (s *session) describeGroup(ctx context.Context, g operate.Group) (operate.GroupDescription, error) {
+	d, err := s.cluster.DescribeGroup(ctx, g)
+	if err == nil && g.Type == operate.ShareGroup {
+		err = s.addShareLag(ctx, &d)
+	}
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+		defer cancel()
+		_ = s.cluster.AddBehindMillis(ctx, []operate.GroupDescription{d}) // the times stay unknown
+	}
+	return d, err
+}
+
+// addShareLag sets the offsets of a share group to its start offsets.
+func (s *session) addShareLag(ctx context.Context, d *operate.GroupDescription) error {
+	g := &listedGroup{Group: operate.Group{Group: d.Group, Type: d.Type}, coordinator: d.Coordinator}
+	if notes := s.addShareOffsets(ctx, []*listedGroup{g}); len(notes) > 0 || len(g.committed) == 0 {
+		return nil // the members are still of use
+	}
+	names := map[string]bool{}
+	for at := range g.committed {
+		names[at.Topic] = true
+	}
+	m, err := s.metadata(ctx, slices.Collect(maps.Keys(names))...)
+	ends, _ := s.listOffsets(ctx, m.Topics, logEnd, false) // the lag stays unknown
+	for _, at := range slices.SortedFunc(maps.Keys(g.committed), operate.TopicPartition.Compare) {
+		p := operate.GroupPartition{Topic: at.Topic, Partition: at.Partition, Committed: new(g.committed[at])}
+		if end, ok := ends[at]; ok {
+			p.End, p.Lag = &end, new(max(0, end-*p.Committed))
+		}
+		d.Offsets = append(d.Offsets, p)
+	}
+	return err
+}
+
+func groupPage(v *visit) {
+	name := v.param("name")
+	listed := shared(func(ctx context.Context) (operate.Group, error) { return v.findGroup(ctx, name) })
+	described := shared(func(ctx context.Context) (operate.GroupDescription, error) {
+		g, err := listed(ctx)
+		if err != nil {
+			return operate.GroupDescription{}, err
+		}
+		return v.describeGroup(ctx, g)
+	})
+	v.show(&page{
+		Section: "Groups", Title: name,
+		Actions: []link{{"Reset offsets", changeURL("reset", "group", name), ""}, {"Delete", changeURL("delete-group", "group", name), "danger"}},
+		Parts: []*part{
+			{ID: "summary", IsBare: true, load: with(described, v.groupSummary)},
+			{ID: "partitions", Title: "Partitions", Filter: "partitions", load: with(described, groupPartitions)},
+			{ID: "members", Title: "Members", Actions: []link{{"Kick all", changeURL("kick", "group", name), "danger"}}, load: with(listed, v.groupMembers)},
+		},
+	})
+}
+
+func (v *visit) groupSummary(_ context.Context, d operate.GroupDescription) (*content, error) {
+	lag := d.Lag()
+	records, behind := v.watch.noteGroup(operate.Group{Group: d.Group, Type: d.Type}, lag, true)
+	c := &content{
+		Facts: []fact{
+			{Label: "State", Value: d.State, Hint: string(d.Type) + " group", Tone: groupState(d.State).Tone},
+			{Label: "Members", Value: formatCount(int64(len(d.Members))), Hint: cmp.Or(d.Assignor, "no assignor")},
+			{Label: "Partitions", Value: formatCount(int64(len(d.Offsets))), Hint: "assigned or with an offset"},
+			{Label: "Coordinator", Value: "broker " + itoa(d.Coordinator), URL: "/brokers"},
+		},
+		Charts: []chart{newChart("Lag in records, since your first look", records, formatAmount), newChart("Age of the oldest unread record", behind, formatMillis)},
+	}
+	if lag.Uncommitted > 0 {
+		c.Notes = []string{"Partitions with " + plural(lag.Uncommitted, "record") + " have no committed offset, and do not count for the lag."}
+	}
+	return c, nil
+}
+
+func groupPartitions(_ context.Context, d operate.GroupDescription) (*content, error) {
+	clients := map[string]string{}
+	for _, m := range d.Members {
+		clients[m.Member] = cmp.Or(m.Instance, m.Client, m.Member) + " at " + strings.TrimPrefix(m.Host, "/")
+	}
+	t := newTable("The group has no offsets and no assigned partitions that you may see.", "Topic", "#Partition", "#Committed", "#End", "#Lag", "#Behind", "Member", "")
+	for _, p := range d.Offsets {
+		var next cell
+		if p.Lag != nil && *p.Lag > 0 {
+			next = links(link{Text: "Unread", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))})
+		}
+		t.add(topicCell(p.Topic), plainNumber(p.Partition), optional(p.Committed, plainNumber), optional(p.End, plainNumber), optional(p.Lag, count), optional(p.BehindMillis, age), text(clients[p.Owner]), next)
+	}
+	return &content{Table: t}, nil
+}
+
+func formatAssignment(assignment map[string][]int32) string {
+	var topics []string
+	for _, topic := range slices.Sorted(maps.Keys(assignment)) {
+		topics = append(topics, topic+": "+strings.ReplaceAll(operate.FormatIDs(assignment[topic]), ",", ", "))
+	}
+	return strings.Join(topics, "; ")
+}
+
+func (v *visit) groupMembers(ctx context.Context, g operate.Group) (*content, error) {
+	d, err := v.cluster.DescribeMembers(ctx, g)
+	t := newTable("The group has no members now.", "Client", "Host", "Member", "Assignment", "", "")
+	slices.SortFunc(d.Members, func(a, b operate.GroupMember) int { return strings.Compare(a.Member, b.Member) })
+	for _, m := range d.Members {
+		var progress cell
+		if m.Progress != "" && m.Progress != operate.MemberDone {
+			progress = badge(string(m.Progress), "warning")
+		}
+		t.add(text(m.Client), text(strings.TrimPrefix(m.Host, "/")), cell{Text: cmp.Or(m.Instance, m.Member), Tone: "mono"}, text(formatAssignment(m.Assignment)), progress,
+			links(link{"Kick", changeURL("kick", "group", d.Group, "member", m.Member), "danger"}))
+	}
+	return &content{Table: t}, err
+}

@@ -1,0 +1,77 @@
+package console
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+// guard refuses requests that another site may have caused, and bounds the others.
+func (c *Console) guard(next http.Handler) http.Handler {
+	origins := http.NewCrossOriginProtection()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		for name, value := range map[string]string{
+			"Content-Security-Policy": contentPolicy, "X-Frame-Options": "DENY", "X-Content-Type-Options": "nosniff", "Referrer-Policy": "same-origin",
+			"Cross-Origin-Opener-Policy": "same-origin", "Cross-Origin-Resource-Policy": "same-origin", "Cache-Control": "no-store",
+		} {
+			w.Header().Set(name, value)
+		}
+		setDeadline(w, responseTimeout)
+		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+		var unavailable error
+		if c.opts.Unavailable != nil && !strings.HasPrefix(r.URL.Path, "/static/") {
+			unavailable = c.opts.Unavailable()
+		}
+		switch {
+		case !c.isOwnHost(r.Host):
+			http.Error(w, fmt.Sprintf("host %q: use the address of this machine, or the name localhost; a node takes further names from the setting console.hosts", r.Host), http.StatusForbidden)
+		case origins.Check(r) != nil || isForeignFetch(r):
+			refuse(w, http.StatusForbidden, "This request came from another site", "Open the console itself, and try again there.")
+		case unavailable != nil:
+			refuse(w, http.StatusServiceUnavailable, "The console is not available yet", unavailable.Error())
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+// setDeadline bounds a request, whose browser could otherwise keep its turn by not sending or not reading.
+func setDeadline(w http.ResponseWriter, d time.Duration) {
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Now().Add(d)) // both fail only on a connection that is closed
+	_ = control.SetWriteDeadline(time.Now().Add(d))
+}
+
+// isOwnHost guards against DNS rebinding, which needs a name in the Host header.
+func (c *Console) isOwnHost(host string) bool {
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		host = h
+	}
+	_, err := netip.ParseAddr(strings.Trim(host, "[]"))
+	return err == nil || host != "" && slices.ContainsFunc(c.opts.Hosts, func(own string) bool { return strings.EqualFold(own, host) })
+}
+
+// isForeignFetch reports whether a page of another origin has made a request by itself. It could not read
+// the response, but could keep the console busy, or measure its times. A link to the console is allowed.
+func isForeignFetch(r *http.Request) bool {
+	site := r.Header.Get("Sec-Fetch-Site")
+	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"
+}
+
+// browserOf returns the IP address from which a request came.
+func browserOf(r *http.Request) netip.Addr {
+	address, _ := netip.ParseAddrPort(r.RemoteAddr)
+	return address.Addr().Unmap()
+}
+
+// isLocal reports whether a request is from this machine, and not passed on by a proxy on it.
+func isLocal(r *http.Request) bool {
+	return browserOf(r).IsLoopback() && !slices.ContainsFunc([]string{"Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via"}, func(name string) bool { return r.Header.Get(name) != "" })
+}

@@ -1,0 +1,247 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+func overviewPage(v *visit) {
+	metadata := shared(func(ctx context.Context) (kadm.Metadata, error) { return v.metadata(ctx) })
+	checked := v.lastCheckup()
+	v.show(&page{Section: "Overview", Title: "Overview", Parts: []*part{
+		{ID: "summary", IsBare: true, load: with(metadata, v.summary)},
+		{ID: "health", Title: "Health", load: v.health},
+		{ID: "traffic", IsBare: true, load: with(metadata, v.traffic)},
+		{ID: "check", Title: "Check of the setup", IsStatic: checked == nil, load: func(ctx context.Context) (*content, error) { return v.findings(ctx, checked) }},
+	}})
+}
+
+// with returns the load of a part that begins with a result which it shares with others.
+func with[T any](get func(context.Context) (T, error), show func(context.Context, T) (*content, error)) func(context.Context) (*content, error) {
+	return func(ctx context.Context) (*content, error) {
+		value, err := get(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return show(ctx, value)
+	}
+}
+
+func (v *visit) summary(ctx context.Context, m kadm.Metadata) (*content, error) {
+	var topics, partitions int
+	state := replicaState{holders: map[int32]bool{}}
+	for _, t := range m.Topics {
+		if partitions += len(t.Partitions); !t.IsInternal {
+			topics++
+		}
+		state.add(t)
+	}
+	brokers := fact{Label: "Brokers", Value: itoa(len(m.Brokers)), Hint: "alive", URL: "/brokers"}
+	if down := len(state.holders) - len(slices.DeleteFunc(m.Brokers.NodeIDs(), func(id int32) bool { return !state.holders[id] })); down > 0 {
+		brokers.Hint, brokers.Tone = fmt.Sprintf("alive, and %d down", down), "critical"
+	}
+	status := state.badge()
+	c := &content{Facts: []fact{
+		brokers,
+		{Label: "Topics", Value: formatCount(int64(topics)), Hint: "without internal ones", URL: "/topics"},
+		{Label: "Partitions", Value: formatCount(int64(partitions)), Hint: "of all topics, " + status.Text, Tone: status.Tone, URL: "/topics?internal=1&topics.sort=state"},
+		{Label: "Cluster", Value: m.Cluster, Tone: "mono"},
+	}}
+	if topics == 0 {
+		c.Steps = v.firstSteps(ctx)
+	}
+	return c, nil
+}
+
+// firstSteps returns what a user without topics can do.
+func (v *visit) firstSteps(ctx context.Context) []step {
+	if isRestricted, _ := v.cluster.IsRestricted(ctx); isRestricted { // false after an error
+		return []step{{Title: "You may see no topic", Text: "The cluster has none, or no ACL lets you describe one. A super user allows it:", Command: "kraftgo acl grant USER describe,read topic TOPIC"}}
+	}
+	create := step{Title: "1. Create a topic", Text: "This cluster is empty. Records go into topics.", Command: v.command("topic create", []string{"orders"}, "--partitions 6")}
+	if !v.console.opts.IsReadOnly {
+		create.Link = link{"Create topic", changeURL("create-topic"), "primary"}
+	}
+	return []step{
+		create,
+		{Title: "2. Write a record", Text: "With any Kafka client, on the topic's page, or in a terminal.", Command: "echo hello | " + v.command("produce", []string{"orders"})},
+		{Title: "3. Read it", Text: "As a group, whose lag then shows under Groups.", Command: v.command("consume", []string{"orders"}, "--group billing")},
+	}
+}
+
+func (v *visit) health(ctx context.Context) (*content, error) {
+	h, err := v.cluster.Health(ctx)
+	c := &content{Problems: append(h.Problems, h.Notes...)}
+	if h.Healthy() {
+		c.Good = "No problems found."
+	}
+	return c, err
+}
+
+// historyTag is the number of a tagged field of kraftgo. In a DescribeCluster request it asks for the broker's
+// figures of the last hour, and in the response it has them.
+const historyTag = 10_000
+
+// histories returns the rows of each broker that gives this user its history: see metrics.History.
+func (s *session) histories(ctx context.Context, brokers kadm.BrokerDetails) (out [][][6]float64, notes []string) {
+	responses, notes := askEach[*kmsg.DescribeClusterResponse](ctx, s, "figures", toAll(brokers, func() kmsg.Request {
+		r := kmsg.NewPtrDescribeClusterRequest()
+		r.UnknownTags.Set(historyTag, []byte{1})
+		return r
+	}))
+	for _, r := range responses {
+		r.UnknownTags.Each(func(tag uint32, value []byte) {
+			var rows [][6]float64
+			if text := wire.NewReader(value); tag == historyTag && json.Unmarshal([]byte(text.String(true)), &rows) == nil {
+				out = append(out, rows)
+			}
+		})
+	}
+	return out, notes
+}
+
+// combineHistories returns the five series of the cluster. Rates are added up, and of the others the largest
+// counts. The newest row waits until all brokers can have it.
+func combineHistories(histories [][][6]float64, now time.Time) (series [5][]point) {
+	byTime := map[int64][6]float64{}
+	for _, rows := range histories {
+		for i, row := range rows {
+			if i > 0 && row[0] == rows[i-1][0] {
+				continue
+			}
+			if sum, ok := byTime[int64(row[0])]; ok {
+				row = [6]float64{row[0], row[1] + sum[1], row[2] + sum[2], row[3] + sum[3], max(row[4], sum[4]), max(row[5], sum[5])}
+			}
+			byTime[int64(row[0])] = row
+		}
+	}
+	for _, at := range slices.Sorted(maps.Keys(byTime)) {
+		if now.Sub(time.Unix(at, 0)).Abs() < time.Second {
+			continue
+		}
+		row := byTime[at]
+		for i, value := range row[1:] {
+			if value < 0 {
+				value = math.NaN()
+			}
+			series[i] = append(series[i], point{time.Unix(at, 0), value})
+		}
+	}
+	return series
+}
+
+func (v *visit) traffic(ctx context.Context, m kadm.Metadata) (*content, error) {
+	histories, notes := v.histories(ctx, m.Brokers)
+	if len(histories) > 0 {
+		s := combineHistories(histories, time.Now())
+		perSecond := func(x float64) string { return formatBytes(x) + "/s" }
+		return &content{Notes: notes, Text: "Of the " + plural(len(histories), "broker") + " whose figures have arrived, since each one's start, without internal topics.", Charts: []chart{
+			newChart("Records written per second", s[0], formatAmount), newChart("Written", s[1], perSecond), newChart("Read", s[2], perSecond),
+			newChart("Produce latency, p99 of the slowest broker", s[3], formatMillis), newChart("Largest lag of a group in a topic, in records", s[4], formatAmount),
+		}}, nil
+	}
+	v.watch.mu.Lock()
+	isNew := len(v.watch.records) == 0
+	v.watch.mu.Unlock()
+	if isNew {
+		if err := v.sampleCluster(ctx); err != nil {
+			return nil, err
+		}
+	}
+	v.watch.mu.Lock()
+	defer v.watch.mu.Unlock()
+	return &content{
+		Text:   "From the offsets that you may see, since your first look. Bytes and latency need kraftgo's brokers, and the right to describe the cluster.",
+		Charts: []chart{newChart("Records written per second", v.watch.records, formatAmount), newChart("Largest lag of a group, in records", v.watch.lag, formatAmount)},
+	}, nil
+}
+
+// checkup is the state of a check in which the nodes measure themselves.
+type checkup struct {
+	at       time.Time
+	progress string // "": it has ended
+	result   operate.Checkup
+	err      error
+}
+
+func (s *session) lastCheckup() *checkup {
+	s.watch.mu.Lock()
+	defer s.watch.mu.Unlock()
+	if c := s.watch.checkup; c != nil && time.Since(c.at) < recentLifetime {
+		return c
+	}
+	return nil
+}
+
+func (s *session) setCheckup(c checkup) {
+	s.watch.mu.Lock()
+	defer s.watch.mu.Unlock()
+	c.at, s.watch.checkup = time.Now(), &c
+}
+
+func (v *visit) findings(ctx context.Context, measured *checkup) (*content, error) {
+	c := &content{Form: &form{Action: "/measure", Button: "Measure disks, clocks and network"}}
+	switch {
+	case measured == nil:
+		o, err := v.cluster.Observe(ctx)
+		if err != nil {
+			return nil, err
+		}
+		c.Problems = slices.DeleteFunc(o.Assess(), func(p operate.Problem) bool { return p.Kind == "not-measured" })
+	case measured.progress != "":
+		return &content{Text: measured.progress}, nil
+	case measured.err != nil:
+		c.Error = explain(measured.err)
+	default:
+		c.Problems = slices.Clone(measured.result.Findings)
+		c.Text = fmt.Sprintf("'kraftgo cluster check' at %s UTC, with measurements of %s.", measured.at.UTC().Format("15:04"), plural(len(measured.result.Nodes), "node"))
+	}
+	// The part "health" has these.
+	c.Problems = slices.DeleteFunc(c.Problems, func(p operate.Problem) bool {
+		return slices.Contains([]operate.ProblemKind{"not-well", operate.SingleVoter, operate.UpgradePending, operate.VersionsDiffer}, p.Kind)
+	})
+	if len(c.Problems) == 0 && c.Error == "" {
+		c.Good = "Nothing to change."
+	}
+	return c, nil
+}
+
+// measureNodes begins 'kraftgo cluster check'. It has a client of its own, since a broker answers the requests of
+// a connection in order.
+func measureNodes(v *visit) {
+	s, c := v.session, v.console
+	if !c.measurements.take(v.r.Context()) {
+		refuse(v.w, http.StatusServiceUnavailable, "The nodes are being measured", "Try again when that has ended.")
+		return
+	}
+	s.setCheckup(checkup{progress: "The check begins."})
+	go func() {
+		defer c.measurements.release()
+		var out checkup
+		defer func() { s.setCheckup(out) }()
+		defer c.survive(&out.err)
+		ctx, cancel := context.WithTimeout(s.ctx, recentLifetime)
+		defer cancel()
+		var client *kgo.Client
+		if client, out.err = kgo.NewClient(s.options...); out.err == nil {
+			defer client.Close()
+			out.result, out.err = operate.NewClient(client).Check(ctx, nil, func(broker int32) {
+				s.setCheckup(checkup{progress: fmt.Sprintf("Broker %d measures its disks and its network.", broker)})
+			})
+		}
+	}()
+	http.Redirect(v.w, v.r, "/#check", http.StatusSeeOther)
+}

@@ -1,0 +1,103 @@
+package console
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+func TestListsAreFilteredSortedAndPagedByTheURL(t *testing.T) {
+	for query, want := range map[string]string{
+		"":                               "50 rows from n0: 1 to 50 of 120",
+		"x.page=3":                       "20 rows from n100: 101 to 120 of 120",
+		"x.page=99&x.sort=-size":         "20 rows from n19: 101 to 120 of 120",
+		"x.sort=-name":                   "50 rows from n99: 1 to 50 of 120",
+		"x.filter=N11&x.sort=-size":      "11 rows from n119: ",
+		"x.page=-4&x.sort=none&y.page=2": "50 rows from n0: 1 to 50 of 120",
+	} {
+		list := newTable("", "Name", "#Size")
+		for i := range 120 {
+			list.add(text(fmt.Sprint("n", i)), size(int64(i)*999))
+		}
+		list.arrange(t.Context(), readTableQuery(&url.URL{RawQuery: query}, "x"))
+		if got := fmt.Sprintf("%d rows from %s: %s", len(list.Rows), list.Rows[0][0].Text, list.Summary); got != want {
+			t.Errorf("%q: got %s, want %s", query, got, want)
+		}
+	}
+}
+
+func TestRatesComeFromTwoLooks(t *testing.T) {
+	var w watch
+	at, begin := operate.TopicPartition{Topic: "t"}, time.Now()
+	for _, c := range []struct{ second, end, want int64 }{{0, 100, -1}, {2, 120, 10}, {3, 900, 10}, {7, 170, 10}, {12, 5, -1}, {14, 5, 0}, {500, 9, -1}} {
+		rate, ok := w.rates(offsets{at: c.end}, begin.Add(time.Duration(c.second)*time.Second))[at]
+		if ok != (c.want >= 0) || ok && rate != float64(c.want) {
+			t.Errorf("%+v: got %v, %v", c, rate, ok)
+		}
+	}
+}
+
+func TestHistoriesOfBrokersAreCombined(t *testing.T) {
+	series := combineHistories([][][6]float64{{{10, 1, 2, 3, -1, 0}, {20, 1, 2, 3, 5, 7}, {30, 1, 1, 1, 1, 1}}, {{10, 4, 4, 4, -1, 0}, {20, 4, 4, 4, 9, 2}}}, time.Unix(30, 1e6))
+	var got []float64
+	for _, s := range series {
+		got = append(got, s[0].value, s[len(s)-1].value)
+	}
+	if want := []float64{5, 5, 6, 6, 7, 7, math.NaN(), 9, 0, 7}; fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if c := newChart("", series[3], formatMillis); c.Line != "M600.0,10.0 h0" || c.Now != "9 ms" {
+		t.Errorf("the chart of a gap and a point is %+v", c)
+	}
+}
+
+func TestFailedLoginsAreCountedByNetwork(t *testing.T) {
+	var l loginLimits
+	now := time.Now()
+	for i := range maxFailedLogins + 1 {
+		address := netip.MustParseAddr(fmt.Sprint("2001:db8::", i+1))
+		if l.begin(address, now) {
+			l.forgive(address) // a login with the right password takes back no guess
+		}
+		if got := l.begin(address, now); got != (i < maxFailedLogins) {
+			t.Errorf("guess %d is allowed: %v", i, got)
+		}
+	}
+	if !l.begin(netip.MustParseAddr("2001:db8:1::1"), now) || !l.begin(netip.MustParseAddr("2001:db8::1"), now.Add(loginWindow)) {
+		t.Error("another network, or the same one a minute later, may not log in")
+	}
+}
+
+// FuzzInput gives any text to the code that reads what browsers and producers send.
+func FuzzInput(f *testing.F) {
+	for _, seed := range []string{"", "AAUBBw", "//evil", `/\evil`, "/%2fevil", "/\t/evil", `{"a":[1,{"b":null}],"":""}`, "a;=1", "\n@x", `";"-1+x`, "-1.5", "\x80\x80\x80\x80\x80"} {
+		f.Add(seed)
+	}
+	formula := regexp.MustCompile(`(^|[;\t\r\n])[ "]*[=+@]`)
+	f.Fuzz(func(t *testing.T, text string) {
+		s := &session{}
+		if c, err := s.decodeCursor(text); err == nil {
+			if again, err := s.decodeCursor(s.encodeCursor(c)); err != nil || fmt.Sprint(again) != fmt.Sprint(c) {
+				t.Errorf("the cursor %v comes back as %v, %v", c, again, err)
+			}
+		}
+		if target := localTarget(text); target[0] != '/' || strings.HasPrefix(target, "//") || strings.ContainsAny(strings.Split(target, "?")[0], "\\\t\n") {
+			t.Errorf("a login leads to %q", target)
+		}
+		if cell := csvCell(text); formula.MatchString(cell) {
+			t.Errorf("the cell %s has a formula", cell)
+		}
+		newSnippet([]byte(text), 4)
+		if v := newDataView([]byte(text), len(text), false); v.Tree != nil && !json.Valid([]byte(text)) {
+			t.Error("a tree of something that is no JSON")
+		}
+	})
+}

@@ -1,0 +1,149 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+func produceFields(context.Context, *visit) ([]field, error) {
+	return []field{
+		{Name: "key", Label: "Key", Example: "none"}, {Name: "value", Label: "Value", Kind: "textarea", Hint: "Text in UTF-8. It is sent as it is, without a schema."},
+		{Name: "null", Label: "No value: a tombstone, which deletes the key in a compacted topic", Kind: "checkbox"},
+		{Name: "headers", Label: "Headers", Kind: "textarea", Hint: "One NAME=VALUE on each line."}, {Name: "partition", Label: "Partition", Kind: "number", Example: "by the key"},
+	}, nil
+}
+
+func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error) {
+	// Browsers send each line break of a text area as CR LF.
+	r := &kgo.Record{Topic: v.param("topic"), Partition: records.AnyPartition, Value: []byte(strings.ReplaceAll(form.Get("value"), "\r\n", "\n"))}
+	if key := form.Get("key"); key != "" {
+		r.Key = []byte(key)
+	}
+	if form.Get("null") != "" {
+		if len(r.Value) > 0 {
+			return nil, errors.New("a tombstone has no value: clear one of the two")
+		}
+		r.Value = nil
+	}
+	headers, err := parsePairs("headers", form.Get("headers"))
+	for _, h := range headers {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
+	}
+	partitions, _, partitionErr := parsePartition(form.Get("partition"))
+	if err = cmp.Or(err, partitionErr); err != nil {
+		return nil, err
+	}
+	if partitions != nil {
+		r.Partition = partitions[0]
+	}
+	c, err := v.writeChange(ctx, r)
+	if err == nil {
+		c.apply = func(ctx context.Context) error { return v.write(ctx, c, r) }
+	}
+	return c, err
+}
+
+// maxCommandBytes is the size of the largest record that a command has in its text.
+const maxCommandBytes = 8 << 10
+
+// writeChange returns the change for a record, without its function apply.
+func (v *visit) writeChange(ctx context.Context, r *kgo.Record) (*change, error) {
+	t, err := v.topic(ctx, r.Topic)
+	if err != nil {
+		return nil, err
+	}
+	if int(r.Partition) >= len(t.Partitions) {
+		return nil, fmt.Errorf("there is no partition %d; %s has 0 to %d", r.Partition, t.Topic, len(t.Partitions)-1)
+	}
+	c := &change{summary: "This record will be written to " + r.Topic + ".", preview: newTable("", "Key", "Value", "#Headers", "Partition"), button: "Write"}
+	key, value, partition := newSnippet(r.Key, 120), newSnippet(r.Value, 300), "by the key"
+	if r.Partition >= 0 {
+		partition = itoa(r.Partition)
+	}
+	c.preview.add(cell{Text: key.Text, Tone: cmp.Or(key.Tone, "mono")}, cell{Text: value.Text, Tone: cmp.Or(value.Tone, "mono")}, count(len(r.Headers)), text(partition))
+	if r.Value == nil {
+		c.confirm = r.Topic
+	}
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value) + 20
+	}
+	if size > maxCommandBytes {
+		c.Command = v.command("produce", []string{r.Topic}, "--input json --file record.json")
+		return c, nil
+	}
+	var line strings.Builder
+	e := json.NewEncoder(&line)
+	e.SetEscapeHTML(false)
+	err = e.Encode(jsonRecord(r))
+	text := strings.NewReplacer(`'`, `\u0027`, `"partition":null,`, "").Replace(escape.JSON(strings.TrimSpace(line.String())))
+	c.Command = `printf '%s\n' '` + text + "' |\n" + v.command("produce", []string{r.Topic}, "--input json")
+	return c, err
+}
+
+// write sends a record with a client of its own, whose end also ends the attempts.
+func (s *session) write(ctx context.Context, c *change, r *kgo.Record) error {
+	options := append(slices.Clip(s.options), kgo.ProducerBatchMaxBytes(maxPlainBytes), kgo.RecordDeliveryTimeout(15*time.Second))
+	if r.Partition >= 0 {
+		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
+	client, err := kgo.NewClient(options...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	done := make(chan error, 1)
+	client.Produce(ctx, r, func(_ *kgo.Record, err error) { done <- err })
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kgo.ErrRecordTimeout) {
+		return errors.New("the record was not acknowledged in time, and may or may not be written; the topic's page shows its problems")
+	}
+	if err == nil {
+		c.Done, c.next = fmt.Sprintf("The record was written to partition %d, at offset %d.", r.Partition, r.Offset), recordURL("record", r.Topic, r.Partition, r.Offset)
+	}
+	return operate.WrapError("write to "+r.Topic, err)
+}
+
+func sendAgainFields(_ context.Context, v *visit) ([]field, error) {
+	return []field{{Name: "target", Label: "To the topic", Value: v.param("topic"), Hint: "The copy has the same key, value and headers, and a new time. In the same topic it goes to the same partition."}}, nil
+}
+
+// planSendAgain keeps only the record's place, and reads it again later: a session may have several plans.
+func planSendAgain(ctx context.Context, v *visit, form url.Values) (c *change, err error) {
+	source, target := v.param("topic"), strings.TrimSpace(form.Get("target"))
+	withCopy := func(ctx context.Context, use func(*kgo.Record) error) error {
+		return v.withRecord(ctx, source, func(r *kgo.Record) error {
+			if target != source {
+				r.Partition = records.AnyPartition
+			}
+			return use(&kgo.Record{Topic: target, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
+		})
+	}
+	err = withCopy(ctx, func(r *kgo.Record) (err error) {
+		c, err = v.writeChange(ctx, r)
+		return err
+	})
+	if err == nil {
+		c.apply = func(ctx context.Context) error {
+			return withCopy(ctx, func(r *kgo.Record) error { return v.write(ctx, c, r) })
+		}
+	}
+	return c, err
+}

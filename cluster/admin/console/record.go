@@ -1,0 +1,157 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"mime"
+	"net/http"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func (v *visit) recordParams() (partition int32, offset int64, _ error) {
+	p, err := parseNumber("partition", v.param("partition"), 0, 1<<31-1)
+	offset, offsetErr := parseNumber("offset", v.param("offset"), 0, 1<<62)
+	return int32(p), offset, cmp.Or(err, offsetErr)
+}
+
+// readRecord returns a copy of the record that the URL names. The caller must have a turn of reads or exports.
+func (v *visit) readRecord(ctx context.Context, topic string) (found *kgo.Record, _ error) {
+	partition, offset, err := v.recordParams()
+	if err != nil {
+		return nil, err
+	}
+	t, err := v.topic(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	ranges, notes, err := v.ranges(ctx, t, recordQuery{partitions: []int32{partition}})
+	if len(ranges) == 0 {
+		return nil, cmp.Or(err, fmt.Errorf("%s", append(notes, "")[0]))
+	}
+	if r := ranges[0]; offset < r.start || offset >= r.end {
+		return nil, fmt.Errorf("there is no record at offset %d: partition %d begins at %d, and its next record gets %d", offset, partition, r.start, r.end)
+	}
+	s := &span{partition: partition, leader: ranges[0].Leader, next: offset, begin: offset, floor: offset, end: offset + 1, limit: 1}
+	s.visit = func(r *kgo.Record) bool {
+		found = &kgo.Record{Topic: topic, Partition: partition, Offset: offset, Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Headers: slices.Clone(r.Headers)}
+		for i := range found.Headers {
+			found.Headers[i].Value = bytes.Clone(found.Headers[i].Value)
+		}
+		return false
+	}
+	sc := &scanner{session: v.session, topic: t}
+	for s.next < s.end && s.err == nil {
+		sc.fetch(ctx, []*span{s})
+	}
+	if found == nil {
+		return nil, cmp.Or(s.err, sc.skipped, fmt.Errorf("there is no record at offset %d: compaction has removed it, or it is the marker of a transaction", offset))
+	}
+	return found, nil
+}
+
+// withRecord calls use with the URL's record. It keeps its turn meanwhile, since the record may be large.
+func (v *visit) withRecord(ctx context.Context, topic string, use func(*kgo.Record) error) error {
+	if !v.console.reads.take(ctx) {
+		return errBusy
+	}
+	defer v.console.reads.release()
+	r, err := v.readRecord(ctx, topic)
+	if err != nil {
+		return err
+	}
+	return use(r)
+}
+
+func recordPage(v *visit) {
+	p, topic := v.newTopicPage("Records")
+	place := []string{"partition", v.param("partition"), "offset", v.param("offset")}
+	p.Actions = []link{
+		{Text: "Records from here", URL: withParams("/topics/"+topic+"/records", "partition", place[1], "from", place[3])},
+		{Text: "Send again", URL: changeURL("send-again", append(place, "topic", topic)...)},
+	}
+	views := shared(func(ctx context.Context) (out [4]*content, err error) {
+		err = v.withRecord(ctx, topic, func(r *kgo.Record) error {
+			out = v.describeRecord(ctx, r)
+			return nil
+		})
+		return out, err
+	})
+	for i, title := range []string{"", "Key", "Value", "Headers"} {
+		x := &part{ID: []string{"place", "key", "value", "headers"}[i], Title: title, IsBare: i == 0, IsStatic: true}
+		x.load = with(views, func(_ context.Context, all [4]*content) (*content, error) { return all[i], nil })
+		if (x.ID == "key" || x.ID == "value") && !v.console.opts.ForbidsExport {
+			x.Actions = []link{{Text: "Download", URL: withParams("/topics/"+topic+"/download", append(slices.Clone(place), "part", x.ID)...)}}
+		}
+		p.Parts = append(p.Parts, x)
+	}
+	v.show(p)
+}
+
+// describeRecord returns the contents for a record's place, key, value and headers.
+func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
+	d, release := v.console.newDecoder()
+	defer release()
+	keyBytes, valueBytes := len(r.Key), len(r.Value)
+	isKeyDecoded, isValueDecoded := d.decode(ctx, r)
+	headers := newTable("It has none.", "Name", "Value")
+	for _, h := range r.Headers {
+		value := newSnippet(h.Value, 1000)
+		headers.add(text(newSnippet([]byte(h.Key), 200).Text), cell{Text: value.Text, Tone: cmp.Or(value.Tone, "mono")})
+	}
+	return [4]*content{
+		{Notes: d.notes(), Facts: []fact{
+			{Label: "Partition", Value: itoa(r.Partition)}, {Label: "Offset", Value: itoa(r.Offset)},
+			{Label: "Size", Value: formatBytes(float64(keyBytes + valueBytes))}, {Label: "Time (UTC)", Value: formatTime(r.Timestamp.UnixMilli()), Tone: "mono"},
+		}},
+		{Data: newDataView(r.Key, keyBytes, isKeyDecoded)}, {Data: newDataView(r.Value, valueBytes, isValueDecoded)}, {Table: headers},
+	}
+}
+
+// mayExport answers the request, and returns false, if the console offers no files.
+func (v *visit) mayExport() bool {
+	if v.console.opts.ForbidsExport {
+		refuse(v.w, http.StatusForbidden, "This console exports no records", "It was started with console.export.enable=false, or with --no-export.")
+	}
+	return !v.console.opts.ForbidsExport
+}
+
+// beginFile makes the response a download. A browser never shows or runs that.
+func (v *visit) beginFile(name string) {
+	v.w.Header().Set("Content-Type", "application/octet-stream")
+	v.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+}
+
+func downloadRecord(v *visit) {
+	if !v.mayExport() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(v.r.Context(), partTimeout)
+	defer cancel()
+	if !v.console.exports.take(ctx) { // a slow browser must not keep a turn of reads
+		refuse(v.w, http.StatusServiceUnavailable, "The console is busy", errExporting.Error())
+		return
+	}
+	defer v.console.exports.release()
+	r, err := v.readRecord(ctx, v.r.PathValue("topic"))
+	if err != nil {
+		refuse(v.w, statusOf(err), "The record cannot be read", explain(err))
+		return
+	}
+	part, data := "value", r.Value
+	if v.param("part") == "key" {
+		part, data = "key", r.Key
+	}
+	v.beginFile(fmt.Sprintf("%s-%d-%d-%s.bin", r.Topic, r.Partition, r.Offset, part))
+	_, _ = v.w.Write(data) // fails if the browser is gone
+}
+
+func statusOf(err error) int {
+	if lacksRight(err) {
+		return http.StatusForbidden
+	}
+	return http.StatusUnprocessableEntity
+}

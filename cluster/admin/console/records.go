@@ -1,0 +1,307 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp/syntax"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+)
+
+const (
+	pageBudget   = 3 * time.Second
+	searchBudget = time.Second // of one step
+	// maxExpressionSteps bounds what a regular expression can cost for each byte of a record.
+	maxExpressionSteps = 300
+)
+
+// recordList is a page of records, or a step of a search or a tail.
+type recordList struct {
+	Rows     []recordRow
+	Empty    string
+	Status   string
+	Progress string // of a search, from 0 to 1
+	Pages    []link
+	Search   string // the URL of a search's next step
+	Tail     string // that of a tail's
+}
+
+type recordRow struct {
+	Partition       int32
+	Offset          int64
+	Time, URL, Size string
+	Key, Value      snippet
+	Headers         int
+	millis          int64
+}
+
+func newRecordRow(r *kgo.Record, size int) recordRow {
+	return recordRow{Partition: r.Partition, Offset: r.Offset, millis: r.Timestamp.UnixMilli(), Size: formatBytes(float64(size)), Key: newSnippet(r.Key, 120), Value: newSnippet(r.Value, 300), Headers: len(r.Headers)}
+}
+
+func recordURL(page, topic string, partition int32, offset int64, more ...string) string {
+	return withParams("/topics/"+topic+"/"+page, append([]string{"partition", itoa(partition), "offset", itoa(offset)}, more...)...)
+}
+
+// recordQuery says which records of a topic a URL asks for.
+type recordQuery struct {
+	from        *operate.Position // nil: the newest first
+	partitions  []int32           // nil: all
+	filter      records.Filter
+	isCommitted bool
+	flags       []string // of 'kraftgo consume' for the same
+}
+
+// queryParams are the parameters of a recordQuery.
+var queryParams = []string{"from", "partition", "key", "value", "header", "committed"}
+
+func (v *visit) recordQuery() (q recordQuery, err error) {
+	if q.partitions, q.flags, err = parsePartition(v.param("partition")); err != nil {
+		return q, err
+	}
+	if text := strings.TrimSpace(v.param("from")); text != "" && text != "newest" {
+		from, word, err := parsePosition(text)
+		if err != nil {
+			return q, err
+		}
+		q.from, q.flags = &from, append(q.flags, flag("from", word))
+	}
+	if q.isCommitted = v.param("committed") != ""; q.isCommitted {
+		q.flags = append(q.flags, "--isolation read_committed")
+	}
+	for _, name := range []string{"key", "value", "header"} {
+		text, header := v.param(name), ""
+		if text == "" {
+			continue
+		}
+		if q.flags = append(q.flags, flag(name, text)); name == "header" {
+			var hasValue bool
+			if header, text, hasValue = strings.Cut(text, "="); !hasValue {
+				return q, errors.New("header: want NAME=TEXT or NAME=/EXPRESSION/; NAME=// finds any value")
+			}
+		}
+		if err := checkExpression(text); err != nil {
+			return q, fmt.Errorf("%s: %w", name, err)
+		}
+		pattern, err := records.ParsePattern(name, text, name == "value")
+		switch {
+		case err != nil:
+			return q, errors.New(strings.TrimPrefix(err.Error(), "--"))
+		case name == "key":
+			q.filter.Key = pattern
+		case name == "value":
+			q.filter.Value = pattern
+		default:
+			q.filter.Headers = []records.HeaderPattern{{Name: header, Value: pattern}}
+		}
+	}
+	return q, nil
+}
+
+// checkExpression refuses a pattern that is a long regular expression, such as /(.?){1000}x/.
+func checkExpression(pattern string) error {
+	if len(pattern) < 2 || pattern[0] != '/' || pattern[len(pattern)-1] != '/' {
+		return nil
+	}
+	parsed, err := syntax.Parse(pattern[1:len(pattern)-1], syntax.Perl)
+	if err != nil {
+		return err
+	}
+	if len(pattern) <= 4*maxExpressionSteps {
+		if program, err := syntax.Compile(parsed.Simplify()); err == nil && len(program.Inst) <= maxExpressionSteps {
+			return nil
+		}
+	}
+	return errors.New("the expression is too long for the console; shorten it, or use 'kraftgo consume'")
+}
+
+// logRange is the part of a partition that a query covers.
+type logRange struct {
+	kadm.PartitionDetail
+	start, end int64
+}
+
+// ranges returns those of the partitions whose leaders answer. The notes name the others.
+func (s *session) ranges(ctx context.Context, t kadm.TopicDetail, q recordQuery) (out []logRange, notes []string, _ error) {
+	if q.partitions != nil {
+		p, ok := t.Partitions[q.partitions[0]]
+		if !ok {
+			return nil, nil, fmt.Errorf("there is no partition %d; the topic has 0 to %d", q.partitions[0], len(t.Partitions)-1)
+		}
+		t.Partitions = kadm.PartitionDetails{p.Partition: p}
+	}
+	topics := kadm.TopicDetails{t.Topic: t}
+	starts, ends, notes := s.bounds(ctx, topics, q.isCommitted)
+	var atTime offsets
+	if q.from != nil && q.from.Kind == operate.AtTime {
+		atTime, _ = s.listOffsets(ctx, topics, max(q.from.Value, 0), q.isCommitted) // has the same notes
+	}
+	var missing []int32
+	for _, p := range t.Partitions.Sorted() {
+		start, hasStart := starts.of(t.Topic, p.Partition)
+		end, ok := ends.of(t.Topic, p.Partition)
+		from := start
+		switch {
+		case q.from == nil || !ok:
+		case q.from.Kind == operate.AtOffset:
+			from = q.from.Value
+		case q.from.Kind == operate.AtEnd:
+			from = end
+		case q.from.Kind == operate.AtTime:
+			if from, ok = atTime.of(t.Topic, p.Partition); from < 0 {
+				from = end
+			}
+		}
+		if ok && hasStart {
+			out = append(out, logRange{p, min(max(from, start), end), end})
+		} else {
+			missing = append(missing, p.Partition)
+		}
+	}
+	if len(missing) > 0 {
+		notes = append(notes, fmt.Sprintf("The records of %s are missing, since no leader answers: %s.", plural(len(missing), "partition"), operate.FormatIDs(missing[:min(len(missing), 20)])))
+	}
+	return out, notes, nil
+}
+
+func recordsPage(v *visit) {
+	p, topic := v.newTopicPage("Records")
+	path := "/topics/" + topic
+	var query []string
+	for _, name := range queryParams {
+		query = append(query, name, v.param(name))
+	}
+	live := link{Text: "Live tail", URL: withParams(path+"/records", append(slices.Clone(query), "from", "", "live", "1")...)}
+	if v.param("live") != "" {
+		live = link{Text: "Stop the tail", URL: withParams(path+"/records", query...), Style: "current"}
+	}
+	p.Actions = []link{live, {"Write a record", changeURL("produce", "topic", topic), "primary"}}
+	if !v.console.opts.ForbidsExport {
+		p.Actions = slices.Insert(p.Actions, 1, link{Text: "Export", URL: withParams(path+"/export", query...)})
+	}
+	f := &form{Action: path + "/records", IsQuery: true, Button: "Show", Fields: []field{
+		{Name: "from", Label: "From", Example: "newest", Hint: positionHint}, {Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
+		{Name: "key", Label: "Key is", Example: "text or /regex/"}, {Name: "value", Label: "Value contains", Example: "text or /regex/"},
+		{Name: "header", Label: "Header", Example: "name=text"}, {Name: "committed", Label: "Committed only", Kind: "checkbox"},
+	}}
+	for i := range f.Fields {
+		f.Fields[i].Value = v.param(f.Fields[i].Name)
+	}
+	p.Parts = []*part{
+		{ID: "query", IsStatic: true, load: fixed(&content{Form: f})},
+		{ID: "records", IsStatic: true, load: func(ctx context.Context) (*content, error) { return v.recordList(ctx, topic) }},
+	}
+	v.show(p)
+}
+
+var errBusy = errors.New("the console reads as many records as it may at a time; try again in a moment")
+
+// recordList reads a page. The parameter cursor says where the last page or step has ended, and the
+// parameter after where the last step of a tail has begun.
+func (v *visit) recordList(ctx context.Context, topic string) (*content, error) {
+	q, err := v.recordQuery()
+	position, cursorErr := v.decodeCursor(v.param("cursor"))
+	after, afterErr := v.decodeCursor(v.param("after"))
+	if err = cmp.Or(err, cursorErr, afterErr); err != nil {
+		return nil, err
+	}
+	t, err := v.topic(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	ranges, notes, err := v.ranges(ctx, t, q)
+	if err != nil {
+		return nil, err
+	}
+	b := &browse{scanner: scanner{session: v.session, topic: t, isCommitted: q.isCommitted}, isBackward: q.from == nil, isSearch: !q.filter.IsEmpty()}
+	turn, budget := v.console.reads, pageBudget
+	if b.isSearch {
+		turn, budget = v.console.searches, searchBudget
+	}
+	if !turn.take(ctx) {
+		return nil, errBusy
+	}
+	defer turn.release()
+	d, release := v.console.newDecoder()
+	defer release()
+	b.matches = func(r *kgo.Record) bool {
+		if ctx.Err() != nil { // an expression may take long for a large batch
+			return false
+		}
+		d.decode(ctx, r)
+		return q.filter.Matches(r)
+	}
+	var total int64
+	for _, r := range ranges {
+		low, high := max(r.start, after[r.Partition]), r.end
+		if at, ok := position[r.Partition]; ok && b.isBackward {
+			high = min(high, at)
+		} else if ok {
+			low = max(low, at)
+		}
+		b.addLane(r.Partition, r.Leader, low, high)
+		total, after[r.Partition] = total+r.end-r.start, max(r.end, after[r.Partition])
+	}
+	rows, isOrdered := b.run(ctx, rowsPerPage, budget)
+	failures, err := b.problem()
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	if notes = slices.Concat(notes, failures, d.notes()); !isOrdered && !b.isSearch {
+		notes = append(notes, "There was not time to read all partitions, so records of the next page may belong before these.")
+	}
+	for i := range rows {
+		rows[i].Time, rows[i].URL = formatTime(rows[i].millis), recordURL("record", topic, rows[i].Partition, rows[i].Offset)
+	}
+	list := &recordList{Rows: rows, Empty: "There are no records here."}
+	if v.param("live") != "" && b.isBackward {
+		v.describeTail(list, b, after)
+	} else {
+		v.describePage(list, b, position, total)
+	}
+	return &content{Notes: notes, Records: list}, nil
+}
+
+func (v *visit) describeTail(list *recordList, b *browse, ends cursor) {
+	list.Empty, list.Status = "Waiting for records.", "Live"
+	if left := b.left(); left > 0 && v.param("after") != "" {
+		list.Status = "Live; " + plural(left, "record") + " of the last second were passed over"
+	}
+	list.Tail = changeParams(v.r.URL, "after", v.encodeCursor(ends))
+}
+
+func (v *visit) describePage(list *recordList, b *browse, position cursor, total int64) {
+	for _, l := range b.lanes {
+		if position[l.partition] = l.low; b.isBackward {
+			position[l.partition] = l.high
+		}
+	}
+	first, more := link{Text: "Newest"}, link{Text: "Older"}
+	if list.Status = "Newest first"; !b.isBackward {
+		list.Status, first.Text, more.Text = "Oldest first", "First", "Newer"
+	}
+	if v.param("cursor") != "" {
+		first.URL = changeParams(v.r.URL, "cursor", "")
+	}
+	left := b.left()
+	if left > 0 {
+		more.URL = changeParams(v.r.URL, "cursor", v.encodeCursor(position))
+	}
+	if b.isSearch {
+		list.Status = fmt.Sprintf("Searched %s of %s", formatCount(total-left), plural(total, "record"))
+		list.Progress, list.Search, more.Text = meter(total-left, total, "").Meter, more.URL, "Search on"
+		if list.Empty = "No record matches."; left > 0 {
+			list.Empty = "No match so far."
+		}
+	}
+	list.Pages = []link{first, more}
+}

@@ -1,0 +1,218 @@
+package console_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/admin/console"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+// pageThrough follows the pages of a list of records, and returns "partition:offset" of each.
+func (u *user) pageThrough(path string) (places []string) {
+	for range 1000 {
+		r := u.do(path, nil)
+		if strings.Contains(r.body, `class="message critical`) {
+			u.Fatal(r.text())
+		}
+		for _, link := range r.find(`href="/topics/\w+/record\?([^"]*)"`) {
+			var partition, offset int
+			_, err := fmt.Sscanf(link, "offset=%d&partition=%d", &offset, &partition)
+			u.check(err)
+			places = append(places, fmt.Sprint(partition, ":", offset))
+		}
+		next := r.find(`href="([^"]*)">(?:Older|Newer|Search on)<`)
+		if len(next) == 0 {
+			return places
+		}
+		path = next[0]
+	}
+	u.Fatal("the pages do not end")
+	return nil
+}
+
+// Pages and searches in both directions have each record once and in the order of their times, whatever the batches are.
+func TestPagesOfRecordsMatchAModel(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 2, false, nil)
+	w.createTopic("t", 5, 1)
+	random, begin := rand.New(rand.NewPCG(4, 3)), time.Now().Add(10*time.Minute).Truncate(time.Second) // after the times of the markers
+	type entry struct {
+		*kgo.Record
+		isAborted bool
+	}
+	var model []entry
+	var producers []*kgo.Client
+	for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.ZstdCompression(), kgo.Lz4Compression(), kgo.SnappyCompression()} {
+		producers = append(producers, w.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec), kgo.TransactionalID(fmt.Sprint("p", i))))
+	}
+	for range 40 {
+		var records []*kgo.Record
+		isAborted, size := random.IntN(4) == 0, []int{10, 10, 500, 60_000}[random.IntN(4)]
+		for range 1 + random.IntN(70) {
+			r := &kgo.Record{Topic: "t", Partition: int32(min(random.IntN(7), 3)), Timestamp: begin.Add(time.Duration(len(model)) * time.Second), Key: fmt.Append(nil, "k", random.IntN(8)), Value: make([]byte, random.IntN(size))}
+			records, model = append(records, r), append(model, entry{r, isAborted})
+		}
+		p := producers[random.IntN(len(producers))]
+		w.check(p.BeginTransaction())
+		w.check(p.ProduceSync(w.ctx, records...).FirstErr())
+		w.check(p.EndTransaction(w.ctx, kgo.TransactionEndTry(!isAborted)))
+		w.eventually("the markers are written", func() error {
+			stable, _ := w.cluster.EndOffsets(w.ctx, true, "t")
+			if i := slices.IndexFunc(records, func(r *kgo.Record) bool { return stable["t"][r.Partition] <= r.Offset }); i >= 0 {
+				return io.ErrNoProgress
+			}
+			return nil
+		})
+	}
+	steps, err := w.cluster.PlanTrim(w.ctx, "t", operate.Position{Kind: operate.AtOffset, Value: 33}, []int32{3})
+	w.check(err)
+	w.check(w.cluster.Trim(w.ctx, steps))
+	u := w.newUser(w.url)
+	for query, matches := range map[string]func(entry) bool{
+		"":                        func(entry) bool { return true },
+		"committed=1":             func(e entry) bool { return !e.isAborted },
+		"key=k3":                  func(e entry) bool { return string(e.Key) == "k3" },
+		"partition=3&key=/[12]$/": func(e entry) bool { return e.Partition == 3 && (e.Key[1] == '1' || e.Key[1] == '2') },
+		"from=start&committed=1":  func(e entry) bool { return !e.isAborted },
+		"from=100&key=k0":         func(e entry) bool { return e.Offset >= 100 && string(e.Key) == "k0" },
+		"from=" + begin.Add(700*time.Second).UTC().Format("2006-01-02T15:04:05"): func(e entry) bool { return !e.Timestamp.Before(begin.Add(700 * time.Second)) },
+	} {
+		var want []string
+		for _, e := range model {
+			if matches(e) && (e.Partition != 3 || e.Offset >= 33) {
+				want = append(want, fmt.Sprint(e.Partition, ":", e.Offset))
+			}
+		}
+		exported := strings.Count(u.do("/topics/t/export?format=JSON+Lines&"+query, nil).body, "\n")
+		if !strings.Contains(query, "from") {
+			slices.Reverse(want)
+		}
+		// A step of a search that runs out of time is not ordered with the next.
+		got := u.pageThrough("/topics/t/records?" + query)
+		if strings.Contains(query, "key") {
+			slices.Sort(got)
+			slices.Sort(want)
+		}
+		if !slices.Equal(got, want) || exported != len(want) || len(want) == 0 {
+			t.Errorf("%q: the pages have %d records and the export %d, want %d:\n%v\n%v", query, len(got), exported, len(want), got, want)
+		}
+	}
+}
+
+func TestOddRecordsAreShownCutAndExportedWhole(t *testing.T) {
+	t.Parallel()
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"schema":%q}`, `{"type":"record","name":"R","fields":[{"name":"city","type":"string"}]}`)
+	}))
+	defer registry.Close()
+	w := startWorld(t, 1, false, map[string]string{"console.schema.registry.url": registry.URL})
+	w.createTopic("t", 1, 1, "max.message.bytes=20000000")
+	cases := []struct{ value, want string }{
+		{strings.Repeat("large ", 10<<20/6), "shown cut"},
+		{strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000), "shown cut"},
+		{strings.Repeat(`{"a":`, 100_000), "shown cut"},
+		{"[" + strings.Repeat("1,", 200_000) + "1]", "200,001 items"},
+		{"\x00\x01\x02\xff", "00 01 02 ff"},
+		{"\x00\x00\x00\x00\x07\x08Oslo", `"city" : "Oslo"`},
+		{`{"n":12345678901234567890,"n":"\u202e"}`, `12345678901234567890 "n" : "\u202e"`},
+		{"=cmd|' /C calc'!A0", "=cmd"},
+	}
+	for _, c := range cases {
+		w.produce(&kgo.Record{Topic: "t", Value: []byte(c.value)})
+	}
+	u := w.newUser(w.url)
+	lines := strings.Split(u.do("/topics/t/export?format=JSON+Lines", nil).body, "\n")
+	for i, c := range cases {
+		place := fmt.Sprintf("?partition=0&offset=%d", i)
+		if r := u.want("/topics/t/record"+place, c.want, "Download"); len(r.body) > 500<<10 {
+			t.Errorf("the page of record %d has %d bytes", i, len(r.body))
+		}
+		var line struct {
+			Value       string
+			ValueBase64 []byte
+		}
+		w.check(json.Unmarshal([]byte(lines[i]), &line))
+		if r := u.do("/topics/t/download"+place, nil); r.body != c.value || line.Value+string(line.ValueBase64) != c.value || !strings.HasPrefix(r.header.Get("Content-Disposition"), "attachment") {
+			t.Errorf("the download or export of record %d differs from it, or is no attachment", i)
+		}
+	}
+	u.want("/topics/t/records?value=Oslo", `{"city":"Oslo"}`)
+	u.want("/topics/t/records?value=/(.%3F){1000}x/", "too long")
+	u.want("/topics/t/records?cursor=_", "damaged")
+	u.want("/topics/t/record?partition=0&offset=99", "no record at offset 99")
+	rows, err := csv.NewReader(strings.NewReader(u.do("/topics/t/export?format=CSV&from=4", nil).body)).ReadAll()
+	if w.check(err); len(rows) != 5 || rows[1][4]+" "+rows[1][6] != "AAEC/w== value" || rows[2][4] != `{"city":"Oslo"}` || rows[4][4] != "'"+cases[7].value {
+		t.Errorf("the CSV has %q", rows)
+	}
+}
+
+// stalledConn is a connection to a broker that has stopped answering.
+type stalledConn struct {
+	net.Conn
+	isStalled *atomic.Bool
+}
+
+func (c stalledConn) Write(b []byte) (int, error) {
+	if c.isStalled.Load() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func TestASilentBrokerCostsOnlyItsPart(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	w := startWorld(t, 2, false, map[string]string{"offsets.topic.num.partitions": "8"})
+	w.createTopic("t", 2, 1)
+	for i := range 20 {
+		w.produce(&kgo.Record{Topic: "t", Partition: int32(i % 2), Value: bytes.Repeat([]byte("x"), 9)})
+		w.commit(fmt.Sprint("group", i), "t", 1)
+	}
+	var isStalled atomic.Bool
+	w.options = append(w.options, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err == nil && address == w.nodes[1].Client() {
+			c = stalledConn{c, &isStalled}
+		}
+		return c, err
+	}))
+	url, tokens := w.serveOwn(console.Options{})
+	isStalled.Store(true)
+	var pages sync.WaitGroup
+	for path, texts := range map[string][]string{
+		"/":                 {"broker 2", "The figures of broker 2 are missing", "Records written per second"},
+		"/topics":           {"The offsets of broker 2 are missing", "t in sync 2 1 10"},
+		"/topics/t/records": {"The records of 1 partition are missing", "xxxxxxxxx"},
+		"/groups":           {"The groups of broker 2 are missing", "classic Empty"},
+		"/brokers":          {"no answer", w.nodes[0].Dir()},
+	} {
+		u := w.newUser(url)
+		u.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+		u.do("/?token="+<-tokens, nil)
+		pages.Go(func() {
+			shown := u.do(path, nil).text()
+			if slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(shown, text) }) {
+				t.Errorf("%s lacks one of %q: %s", path, texts, shown)
+			}
+		})
+	}
+	pages.Wait()
+}

@@ -1,0 +1,297 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+// The requests in this file are for lists. Unlike those of package operate, they return what the other
+// brokers have answered if one does not, with a note, and their number does not grow with the list.
+
+// metadata returns the brokers that are alive, and the given topics or all. If a broker is slow, a second one
+// is asked too.
+func (s *session) metadata(ctx context.Context, topics ...string) (kadm.Metadata, error) {
+	type answer struct {
+		m   kadm.Metadata
+		err error
+	}
+	answers := make(chan answer, 2)
+	ask := func() {
+		m, err := s.admin.Metadata(ctx, topics...)
+		answers <- answer{m, err}
+	}
+	go ask()
+	for again := time.After(time.Second); ; {
+		select {
+		case a := <-answers:
+			return a.m, operate.WrapError("list brokers and topics", a.err)
+		case <-again:
+			go ask()
+		}
+	}
+}
+
+// topic returns a topic, or an error if it does not exist.
+func (s *session) topic(ctx context.Context, name string) (kadm.TopicDetail, error) {
+	if name == "" {
+		return kadm.TopicDetail{}, errors.New("which topic? Give its name")
+	}
+	m, err := s.metadata(ctx, name)
+	if t, ok := m.Topics[name]; err != nil || ok && t.Err == nil {
+		return t, err
+	}
+	return s.cluster.Topic(ctx, name) // for its error
+}
+
+// askEach sends requests to brokers at the same time. The notes name the brokers that did not answer.
+func askEach[R kmsg.Response](ctx context.Context, s *session, what string, requests map[int32]kmsg.Request) (responses map[int32]R, notes []string) {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	responses = map[int32]R{}
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	for id, request := range requests {
+		calls.Go(func() {
+			response, err := s.kafka.Broker(int(id)).RetriableRequest(ctx, request)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				notes = append(notes, operate.WrapError(fmt.Sprintf("The %s of broker %d are missing", what, id), err).Error())
+			} else {
+				responses[id] = response.(R)
+			}
+		})
+	}
+	calls.Wait()
+	slices.Sort(notes)
+	return responses, notes
+}
+
+func toAll(brokers kadm.BrokerDetails, request func() kmsg.Request) map[int32]kmsg.Request {
+	out := map[int32]kmsg.Request{}
+	for _, b := range brokers {
+		out[b.NodeID] = request()
+	}
+	return out
+}
+
+// offsets has an offset for each partition whose leader has answered.
+type offsets map[operate.TopicPartition]int64
+
+func (o offsets) of(topic string, partition int32) (int64, bool) {
+	offset, ok := o[operate.TopicPartition{Topic: topic, Partition: partition}]
+	return offset, ok
+}
+
+// These stand in place of a time in ListOffsets.
+const logEnd, logStart = -1, -2
+
+// listOffsets returns the offsets at a time in all partitions of some topics. The offset is -1 if no record is
+// that new.
+func (s *session) listOffsets(ctx context.Context, topics kadm.TopicDetails, millis int64, isCommitted bool) (offsets, []string) {
+	requests := map[int32]kmsg.Request{}
+	for name, t := range topics {
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				continue
+			}
+			if requests[p.Leader] == nil {
+				r := kmsg.NewPtrListOffsetsRequest()
+				if requests[p.Leader] = r; isCommitted {
+					r.IsolationLevel = 1
+				}
+			}
+			r := requests[p.Leader].(*kmsg.ListOffsetsRequest)
+			if n := len(r.Topics); n == 0 || r.Topics[n-1].Topic != name {
+				r.Topics = append(r.Topics, kmsg.ListOffsetsRequestTopic{Topic: name})
+			}
+			partition := kmsg.NewListOffsetsRequestTopicPartition()
+			partition.Partition, partition.Timestamp = p.Partition, millis
+			last := &r.Topics[len(r.Topics)-1]
+			last.Partitions = append(last.Partitions, partition)
+		}
+	}
+	responses, notes := askEach[*kmsg.ListOffsetsResponse](ctx, s, "offsets", requests)
+	out := offsets{}
+	for _, r := range responses {
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 {
+					out[operate.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+				}
+			}
+		}
+	}
+	return out, notes
+}
+
+// bounds returns the starts and ends of all partitions of some topics.
+func (s *session) bounds(ctx context.Context, topics kadm.TopicDetails, isCommitted bool) (starts, ends offsets, notes []string) {
+	var call sync.WaitGroup
+	call.Go(func() { starts, _ = s.listOffsets(ctx, topics, logStart, isCommitted) }) // has the same notes
+	ends, notes = s.listOffsets(ctx, topics, logEnd, isCommitted)
+	call.Wait()
+	return starts, ends, notes
+}
+
+// partitionBytes returns the size of each partition's largest replica, in one topic or in all if it is nil.
+func (s *session) partitionBytes(ctx context.Context, brokers kadm.BrokerDetails, topic *kadm.TopicDetail) offsets {
+	responses, _ := askEach[*kmsg.DescribeLogDirsResponse](ctx, s, "sizes", toAll(brokers, func() kmsg.Request { // other replicas have the size
+		r := kmsg.NewPtrDescribeLogDirsRequest()
+		if topic != nil {
+			r.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: topic.Topic, Partitions: topic.Partitions.Numbers()}}
+		}
+		return r
+	}))
+	out := offsets{}
+	for _, r := range responses {
+		for _, d := range r.Dirs {
+			for _, t := range d.Topics {
+				for _, p := range t.Partitions {
+					at := operate.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+					out[at] = max(out[at], p.Size)
+				}
+			}
+		}
+	}
+	return out
+}
+
+// listedGroup is a group with its coordinator, and the offsets that addCommitted sets.
+type listedGroup struct {
+	operate.Group
+	coordinator int32
+	committed   offsets // nil: not known
+}
+
+// listGroups returns the groups, sorted by name.
+func (s *session) listGroups(ctx context.Context, brokers kadm.BrokerDetails) (groups []*listedGroup, notes []string) {
+	responses, notes := askEach[*kmsg.ListGroupsResponse](ctx, s, "groups", toAll(brokers, func() kmsg.Request { return kmsg.NewPtrListGroupsRequest() }))
+	for _, id := range slices.Sorted(maps.Keys(responses)) {
+		if err := kerr.ErrorForCode(responses[id].ErrorCode); err != nil {
+			notes = append(notes, fmt.Sprintf("Groups of broker %d may be missing: %v", id, err))
+		}
+		for _, g := range responses[id].Groups {
+			kind := cmp.Or(operate.GroupType(strings.ToLower(g.GroupType)), operate.ClassicGroup)
+			groups = append(groups, &listedGroup{Group: operate.Group{Group: g.Group, Type: kind, State: g.GroupState, Protocol: g.ProtocolType}, coordinator: id})
+		}
+	}
+	slices.SortFunc(groups, func(a, b *listedGroup) int { return strings.Compare(a.Group.Group, b.Group.Group) })
+	return groups, notes
+}
+
+// addCommitted sets the committed offsets of groups, and the start offsets of share groups.
+func (s *session) addCommitted(ctx context.Context, groups []*listedGroup, topics kadm.TopicDetails) (notes []string) {
+	byName, requests := map[string]*listedGroup{}, map[int32]kmsg.Request{}
+	for _, g := range groups {
+		if byName[g.Group.Group] = g; g.Type == operate.ShareGroup {
+			continue
+		}
+		if requests[g.coordinator] == nil {
+			requests[g.coordinator] = kmsg.NewPtrOffsetFetchRequest()
+		}
+		group := kmsg.NewOffsetFetchRequestGroup()
+		group.Group = g.Group.Group
+		r := requests[g.coordinator].(*kmsg.OffsetFetchRequest)
+		r.Groups = append(r.Groups, group)
+	}
+	names := make(map[[16]byte]string, len(topics))
+	for name, t := range topics {
+		names[t.ID] = name
+	}
+	responses, notes := askEach[*kmsg.OffsetFetchResponse](ctx, s, "committed offsets", requests)
+	for id, r := range responses {
+		if r.Version < 8 { // Kafka before 3.0 takes one group in a request
+			s.addCommittedSingly(ctx, slices.DeleteFunc(slices.Clone(groups), func(g *listedGroup) bool { return g.coordinator != id }))
+			continue
+		}
+		for _, answer := range r.Groups {
+			g := byName[answer.Group]
+			if g == nil || answer.ErrorCode != 0 {
+				continue
+			}
+			g.committed = offsets{}
+			for _, t := range answer.Topics {
+				for _, p := range t.Partitions {
+					if name := cmp.Or(t.Topic, names[t.TopicID]); p.ErrorCode == 0 && p.Offset >= 0 && name != "" {
+						g.committed[operate.TopicPartition{Topic: name, Partition: p.Partition}] = p.Offset
+					}
+				}
+			}
+		}
+	}
+	return append(notes, s.addShareOffsets(ctx, groups)...)
+}
+
+func (s *session) addCommittedSingly(ctx context.Context, groups []*listedGroup) {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	for _, g := range groups {
+		if fetched, err := s.admin.FetchOffsets(ctx, g.Group.Group); err == nil {
+			g.committed = offsets{}
+			fetched.Each(func(o kadm.OffsetResponse) {
+				if o.Err == nil && o.At >= 0 {
+					g.committed[operate.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o.At
+				}
+			})
+		}
+	}
+}
+
+// addShareOffsets is addCommitted for the share groups among groups.
+func (s *session) addShareOffsets(ctx context.Context, groups []*listedGroup) (notes []string) {
+	byName, requests := map[string]*listedGroup{}, map[int32]kmsg.Request{}
+	for _, g := range groups {
+		if g.Type != operate.ShareGroup {
+			continue
+		}
+		if byName[g.Group.Group] = g; requests[g.coordinator] == nil {
+			requests[g.coordinator] = kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+		}
+		r := requests[g.coordinator].(*kmsg.DescribeShareGroupOffsetsRequest)
+		r.Groups = append(r.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.Group.Group})
+	}
+	responses, notes := askEach[*kmsg.DescribeShareGroupOffsetsResponse](ctx, s, "offsets of share groups", requests)
+	for _, r := range responses {
+		for _, answer := range r.Groups {
+			g := byName[answer.GroupID]
+			if g == nil || answer.ErrorCode != 0 {
+				continue
+			}
+			g.committed = offsets{}
+			for _, t := range answer.Topics {
+				for _, p := range t.Partitions {
+					if p.ErrorCode == 0 && p.StartOffset >= 0 {
+						g.committed[operate.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.StartOffset
+					}
+				}
+			}
+		}
+	}
+	return notes
+}
+
+// lag returns how many records a group has not read in a topic, or in all if topic is "". The result is nil if
+// the group has no offset there whose partition's end is known.
+func (g *listedGroup) lag(ends offsets, topic string) (sum *int64) {
+	for at, committed := range g.committed {
+		if end, ok := ends[at]; ok && (topic == "" || at.Topic == topic) {
+			sum = cmp.Or(sum, new(int64))
+			*sum += max(0, end-committed)
+		}
+	}
+	return sum
+}

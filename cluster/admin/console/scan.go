@@ -1,0 +1,246 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+const (
+	roundBytes    = 16 << 20 // that one round of fetches asks of all brokers together
+	maxPlainBytes = 64 << 20 // of the records of a batch, after decompression
+	maxHeaders    = 10_000   // of a record; each costs far more memory than its two bytes
+)
+
+// span is a range of a partition that a scanner reads from its beginning to its end.
+type span struct {
+	partition, leader int32
+	next, end         int64 // what is left of the range
+	// The first batch may begin before next. Its records from floor on are visited too, and begin is
+	// lowered to them. So the range before this one need not read that batch again.
+	begin, floor int64
+	limit        int   // bytes of the next fetch
+	bytes        int64 // of the batches that were read
+	err          error // why the rest cannot be read
+	// visit gets each record, which is valid until it returns. If it returns false, the fetch ends after that record.
+	visit func(*kgo.Record) bool
+}
+
+// scanner fetches records with requests of its own. A consumer of the client library would need further
+// connections, read ahead, and decompress without a limit.
+type scanner struct {
+	*session
+	topic       kadm.TopicDetail
+	isCommitted bool
+	skipped     error // the first batch that could not be shown
+
+	scratch []byte
+	record  kgo.Record
+	headers []batch.RecordHeader
+}
+
+// fetch reads once from each span, and returns when all leaders have answered or failed.
+func (sc *scanner) fetch(ctx context.Context, spans []*span) {
+	byLeader := map[int32][]*span{}
+	for _, s := range spans {
+		byLeader[s.leader] = append(byLeader[s.leader], s)
+	}
+	type answer struct {
+		leader   int32
+		response kmsg.Response
+		err      error
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
+	defer cancel()
+	answers := make(chan answer, len(byLeader))
+	for leader, list := range byLeader {
+		request := sc.newFetch(list, max(roundBytes/len(byLeader), 1<<20))
+		go func() {
+			response, err := sc.kafka.Broker(int(leader)).RetriableRequest(ctx, request)
+			answers <- answer{leader, response, err}
+		}()
+	}
+	for range byLeader {
+		a := <-answers
+		if a.err == nil {
+			a.err = sc.readResponse(a.response.(*kmsg.FetchResponse), byLeader[a.leader])
+		}
+		for _, s := range byLeader[a.leader] {
+			s.err = cmp.Or(s.err, operate.WrapError(fmt.Sprintf("fetch from broker %d", a.leader), a.err))
+		}
+	}
+}
+
+func (sc *scanner) newFetch(spans []*span, limit int) *kmsg.FetchRequest {
+	request := kmsg.NewPtrFetchRequest()
+	if request.MaxBytes, request.SessionEpoch = int32(limit), -1; sc.isCommitted {
+		request.IsolationLevel = 1
+	}
+	topic := kmsg.FetchRequestTopic{Topic: sc.topic.Topic, TopicID: sc.topic.ID}
+	for _, s := range spans {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = s.partition, s.next, int32(min(s.limit, limit))
+		topic.Partitions = append(topic.Partitions, p)
+	}
+	request.Topics = []kmsg.FetchRequestTopic{topic}
+	return request
+}
+
+func (sc *scanner) readResponse(response *kmsg.FetchResponse, spans []*span) error {
+	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
+		return err
+	}
+	answers := map[int32]*kmsg.FetchResponseTopicPartition{}
+	for _, t := range response.Topics {
+		for i := range t.Partitions {
+			answers[t.Partitions[i].Partition] = &t.Partitions[i]
+		}
+	}
+	hasProgress := false
+	for _, s := range spans {
+		before := s.next
+		switch p := answers[s.partition]; {
+		case p == nil:
+		case p.ErrorCode == kerr.OffsetOutOfRange.Code && p.LogStartOffset > s.next: // retention has passed the range
+			s.next = p.LogStartOffset
+		case p.ErrorCode != 0:
+			s.err = operate.WrapError("fetch", kerr.ErrorForCode(p.ErrorCode))
+		default:
+			if sc.readBatches(s, p); s.next == before {
+				s.limit = min(s.limit*4, roundBytes) // its next batch is larger
+			}
+		}
+		hasProgress = hasProgress || s.next > before || s.err != nil
+	}
+	// A broker sends at least one batch if it has any, unless a quota holds it back. So compaction has left
+	// nothing in these ranges, or a new leader does not show it yet.
+	if !hasProgress && response.ThrottleMillis == 0 {
+		for _, s := range spans {
+			if p := answers[s.partition]; p == nil || p.HighWatermark < s.end {
+				s.err = errors.New("its leader has changed; try again")
+			} else {
+				s.next = s.end
+			}
+		}
+	}
+	return nil
+}
+
+// readBatches visits the records of all whole batches in a response.
+func (sc *scanner) readBatches(s *span, p *kmsg.FetchResponseTopicPartition) {
+	aborted := p.AbortedTransactions
+	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
+	aborting := map[int64]bool{} // by producer
+	for rest := p.RecordBatches; len(rest) > 16 && s.next < s.end; {
+		size := batch.Overhead + int(binary.BigEndian.Uint32(rest[8:]))
+		if size > len(rest) {
+			return
+		}
+		data := rest[:size]
+		rest = rest[size:]
+		h, err := batch.Parse(data)
+		if errors.Is(err, batch.ErrMagic) {
+			if !sc.readOldFormat(s, data) {
+				return
+			}
+			continue
+		}
+		if err == nil {
+			err = h.CheckCRC()
+		}
+		if err != nil {
+			s.err = fmt.Errorf("offset %d is damaged: %w", s.next, err)
+			return
+		}
+		for ; len(aborted) > 0 && aborted[0].FirstOffset <= int64(h.LastOffset()); aborted = aborted[1:] {
+			aborting[aborted[0].ProducerID] = true
+		}
+		s.begin, s.bytes = min(s.begin, max(s.floor, int64(h.BaseOffset()))), s.bytes+int64(size)
+		if h.Control() {
+			if m, err := batch.ParseMarker(h); err == nil && !m.Commit {
+				delete(aborting, int64(h.ProducerID()))
+			}
+		} else if !(h.Transactional() && aborting[int64(h.ProducerID())]) && !sc.readRecords(s, h) {
+			return
+		}
+		s.next = max(s.next, min(int64(h.NextOffset()), s.end))
+		s.floor = s.next
+	}
+}
+
+// readRecords returns false if the span's visit has.
+func (sc *scanner) readRecords(s *span, h batch.Header) bool {
+	plain, err := h.Plain(sc.scratch, maxPlainBytes)
+	if err == nil {
+		if h.Codec() != batch.CodecNone {
+			sc.scratch = plain
+		}
+		var r batch.Record
+		records := h.Iterate(plain)
+		for records.Next(&r) && int64(r.Offset) < s.end {
+			if int64(r.Offset) < s.floor {
+				continue
+			}
+			if r.HeaderCount() > maxHeaders {
+				err = fmt.Errorf("a record has %d headers", r.HeaderCount())
+				continue
+			}
+			out := &sc.record
+			out.Topic, out.Partition, out.Offset, out.Timestamp = sc.topic.Topic, s.partition, int64(r.Offset), time.UnixMilli(int64(r.Timestamp))
+			out.Key, out.Value, out.Headers = r.Key, r.Value, out.Headers[:0]
+			sc.headers = r.Headers(sc.headers[:0])
+			for _, header := range sc.headers {
+				out.Headers = append(out.Headers, kgo.RecordHeader{Key: string(header.Key), Value: header.Value})
+			}
+			if !s.offer(out) {
+				return false
+			}
+		}
+		err = cmp.Or(err, records.Err())
+	}
+	if err != nil && sc.skipped == nil {
+		sc.skipped = fmt.Errorf("records at offset %d of partition %d are left out (%w); try 'kraftgo consume'", h.BaseOffset(), s.partition, err)
+	}
+	return true
+}
+
+// offer visits a record, and moves the span past it if that ends the fetch.
+func (s *span) offer(r *kgo.Record) bool {
+	offset := r.Offset
+	if s.visit(r) {
+		return true
+	}
+	s.next, s.floor = offset+1, offset+1
+	return false
+}
+
+// readOldFormat is readRecords for a message of format 0 or 1, which only old logs of Apache Kafka have.
+func (sc *scanner) readOldFormat(s *span, message []byte) bool {
+	p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: s.floor, Topic: sc.topic.Topic, Partition: s.partition},
+		&kmsg.FetchResponseTopicPartition{Partition: s.partition, RecordBatches: message}, kgo.DefaultDecompressor(), nil)
+	if s.err, s.bytes = p.Err, s.bytes+int64(len(message)); s.err != nil {
+		return false
+	}
+	for _, r := range p.Records {
+		if s.begin = min(s.begin, r.Offset); r.Offset < s.end && !s.offer(r) {
+			return false
+		}
+	}
+	s.next = max(s.next, min(next, s.end))
+	s.floor = s.next
+	return true
+}

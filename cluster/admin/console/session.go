@@ -1,0 +1,241 @@
+package console
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+const (
+	maxSessions        = 64
+	maxSessionsPerUser = 8 // all anonymous sessions count as one user's
+	idleTimeout        = time.Hour
+	maxSessionAge      = 12 * time.Hour
+)
+
+// session is a user at one address. All anonymous browsers at an address share one.
+type session struct {
+	console  *Console
+	id       string // the value of its cookie; "": it is anonymous
+	user     string // "": it is anonymous, or not known
+	hasLogin bool   // it has logged in with a password or an OAuth token
+	browser  netip.Addr
+	flags    string // see [Entrance.CommandFlags]
+	began    time.Time
+	pages    turns
+	ctx      context.Context // ends with the session
+	end      context.CancelFunc
+
+	options []kgo.Opt
+	kafka   *kgo.Client
+	admin   *kadm.Client
+	cluster *operate.Client
+
+	plans, results recent[*change]
+	cursors        recent[string] // those that are too long for a URL
+	watch          watch
+
+	lastUsed time.Time // guarded by sessions.mu
+}
+
+type sessions struct {
+	running sync.WaitGroup // a goroutine for each session
+	mu      sync.Mutex
+	list    []*session
+	token   string // see [Options.OnToken]
+}
+
+// newSession returns a session that is not in the list yet. The caller must pass it to addSession, or close
+// its client.
+func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (s *session, err error) {
+	s = &session{console: c, browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerSession)}
+	s.options = slices.Concat(e.Connect(r.RemoteAddr), more, []kgo.Opt{
+		kgo.ClientID("kraftgo-console"), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(brokerTimeout),
+	})
+	if s.kafka, err = kgo.NewClient(s.options...); err != nil {
+		return nil, err
+	}
+	s.admin, s.cluster = kadm.NewClient(s.kafka), operate.NewClient(s.kafka)
+	return s, nil
+}
+
+var errTooManySessions = errors.New("the console has too many sessions; try again later, or use that of another node")
+
+// addSession begins a session. If its user has too many, the one that was used longest ago ends. The
+// sessions of other users never end for it. An anonymous session is dropped if its address has one by now.
+func (c *Console) addSession(s *session) (*session, error) {
+	all := &c.sessions
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.list = slices.DeleteFunc(all.list, func(o *session) bool { return o.ctx.Err() != nil })
+	own := slices.DeleteFunc(slices.Clone(all.list), func(o *session) bool { return o.user != s.user })
+	if i := slices.IndexFunc(own, func(o *session) bool { return o.id == s.id && o.browser == s.browser }); i >= 0 {
+		s.kafka.Close()
+		return own[i], nil
+	}
+	switch {
+	case c.ctx.Err() != nil:
+		s.kafka.Close()
+		return nil, errors.New("the console is stopping")
+	case len(own) >= maxSessionsPerUser || len(all.list) >= maxSessions && len(own) > 0:
+		slices.MinFunc(own, func(a, b *session) int { return a.lastUsed.Compare(b.lastUsed) }).end()
+	case len(all.list) >= maxSessions:
+		s.kafka.Close()
+		return nil, errTooManySessions
+	}
+	s.ctx, s.end = context.WithCancel(c.ctx)
+	s.lastUsed, all.list = time.Now(), append(all.list, s)
+	all.running.Go(s.run)
+	return s, nil
+}
+
+// run takes the samples of a session, and closes it at its end.
+func (s *session) run() {
+	all := &s.console.sessions
+	defer func() {
+		s.end()
+		s.kafka.Close()
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		all.list = slices.DeleteFunc(all.list, func(o *session) bool { return o == s })
+	}()
+	for rest := sampleInterval; ; {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-time.After(rest):
+		}
+		all.mu.Lock()
+		isIdle := time.Since(s.lastUsed) > idleTimeout
+		all.mu.Unlock()
+		if isIdle || s.hasLogin && time.Since(s.began) > maxSessionAge {
+			return
+		}
+		begin := time.Now()
+		s.takeSamples()
+		rest = min(max(sampleInterval, 10*time.Since(begin)), time.Minute) // samples of a large cluster take long
+	}
+}
+
+// findSession returns the session with an id at an address, or nil.
+func (c *Console) findSession(id string, browser netip.Addr) *session {
+	c.sessions.mu.Lock()
+	defer c.sessions.mu.Unlock()
+	for _, s := range c.sessions.list {
+		if isSameSecret(s.id, id) && s.browser == browser && s.ctx.Err() == nil {
+			s.lastUsed = time.Now()
+			return s
+		}
+	}
+	return nil
+}
+
+// checkLogin sends a request with the session's login, and ends the session if the broker refuses that.
+func (s *session) checkLogin(ctx context.Context) error {
+	if !s.hasLogin {
+		return nil
+	}
+	err := ping(ctx, s.kafka)
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		s.end()
+	}
+	return err
+}
+
+func ping(ctx context.Context, client *kgo.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, partTimeout)
+	defer cancel()
+	_, err := client.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrApiVersionsRequest())
+	return err
+}
+
+// visit is a request of a session.
+type visit struct {
+	*session
+	w http.ResponseWriter
+	r *http.Request // its context ends with the session too
+}
+
+// serveSession calls serve if the request has a session, or may have an anonymous one.
+func (c *Console) serveSession(w http.ResponseWriter, r *http.Request, serve func(*visit)) {
+	s := c.sessionOf(w, r)
+	if s == nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	defer context.AfterFunc(c.ctx, func() { setDeadline(w, 0) })()
+	for _, t := range []turns{s.pages, c.pages} {
+		if !t.take(ctx) {
+			refuse(w, http.StatusServiceUnavailable, "The console is busy", "Too many pages are loading. Try again in a moment.")
+			return
+		}
+		defer t.release()
+	}
+	switch err := s.checkLogin(ctx); {
+	case s.ctx.Err() != nil:
+		redirectToLogin(w, r)
+	case err != nil:
+		refuse(w, http.StatusServiceUnavailable, "Your login could not be checked", operate.WrapError("ask this node", err).Error())
+	default:
+		serve(&visit{s, w, r.WithContext(ctx)})
+	}
+}
+
+// param returns a parameter of the URL.
+func (v *visit) param(name string) string { return v.r.URL.Query().Get(name) }
+
+// recent keeps a few values under random ids, for some minutes.
+type recent[T any] struct {
+	mu   sync.Mutex
+	list []recentValue[T]
+}
+
+type recentValue[T any] struct {
+	id    string
+	value T
+	at    time.Time
+}
+
+const (
+	recentLifetime = 15 * time.Minute
+	maxRecent      = 8
+)
+
+func (r *recent[T]) add(value T) (id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.list) == maxRecent {
+		r.list = slices.Delete(r.list, 0, 1)
+	}
+	id = rand.Text()
+	r.list = append(r.list, recentValue[T]{id, value, time.Now()})
+	return id
+}
+
+// get returns a value, and removes it if remove is true.
+func (r *recent[T]) get(id string, remove bool) (value T, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.list = slices.DeleteFunc(r.list, func(v recentValue[T]) bool {
+		isOld := time.Since(v.at) > recentLifetime
+		if v.id == id && !isOld {
+			value, ok = v.value, true
+		}
+		return isOld || v.id == id && remove
+	})
+	return value, ok
+}

@@ -1,0 +1,238 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+)
+
+const settingsHint = "One NAME=VALUE on each line. Times and sizes may have units, as in retention.ms=7d."
+
+func createTopicFields(context.Context, *visit) ([]field, error) {
+	return []field{
+		{Name: "name", Label: "Name", Example: "orders"},
+		{Name: "partitions", Label: "Partitions", Kind: "number", Example: "the broker's default", Hint: "At most this many members of a group can read at a time. You can add more later, but not remove any."},
+		{Name: "replicas", Label: "Replicas", Kind: "number", Example: "the broker's default"},
+		{Name: "settings", Label: "Settings", Kind: "textarea", Example: "cleanup.policy=compact", Hint: settingsHint},
+	}, nil
+}
+
+// parseSettings returns the settings of a form, without units.
+func parseSettings(text string) (map[string]*string, error) {
+	pairs, err := parsePairs("settings", text)
+	out := map[string]*string{}
+	for _, pair := range pairs {
+		value, unitErr := syntax.WithoutUnit(pair[0], pair[1])
+		if out[pair[0]] != nil {
+			unitErr = fmt.Errorf("settings: %s is there twice; remove one line", pair[0])
+		}
+		out[pair[0]], err = &value, cmp.Or(err, unitErr)
+	}
+	return out, err
+}
+
+func planCreateTopic(_ context.Context, v *visit, form url.Values) (*change, error) {
+	name := strings.TrimSpace(form.Get("name"))
+	if name == "" {
+		return nil, errors.New("the topic needs a name")
+	}
+	numbers, flags := map[string]int64{"partitions": -1, "replicas": -1}, []string{}
+	for _, label := range []string{"partitions", "replicas"} {
+		if text := strings.TrimSpace(form.Get(label)); text != "" {
+			n, err := parseNumber(label, text, 1, map[string]int64{"partitions": 1<<31 - 1, "replicas": 1<<15 - 1}[label])
+			if err != nil {
+				return nil, err
+			}
+			numbers[label], flags = n, append(flags, flag(label, itoa(n)))
+		}
+	}
+	settings, err := parseSettings(form.Get("settings"))
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		flags = append(flags, flag("config", key+"="+*settings[key]))
+	}
+	return &change{
+		summary: "Topic " + name + " will be created.", button: "Create topic", Done: "Topic " + name + " was created.",
+		Command: v.command("topic create", []string{name}, flags...), next: topicURL(name),
+		apply: func(ctx context.Context) error {
+			answers, err := v.cluster.CreateTopics(ctx, operate.NewTopic{Partitions: int32(numbers["partitions"]), Replicas: int16(numbers["replicas"]), Configs: settings}, name)
+			if err = cmp.Or(err, answers[name]); err == nil {
+				v.awaitTopic(ctx, name)
+			}
+			return err
+		},
+	}, err
+}
+
+// awaitTopic waits a little until a broker knows a new topic.
+func (s *session) awaitTopic(ctx context.Context, name string) {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	for ctx.Err() == nil {
+		if m, err := s.metadata(ctx, name); err != nil || !errors.Is(m.Topics[name].Err, kerr.UnknownTopicOrPartition) {
+			return
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// alterTopicFields also has the settings as they were shown. Only what the user has edited is changed, and not
+// what another client has changed meanwhile.
+func alterTopicFields(ctx context.Context, v *visit) ([]field, error) {
+	settings, err := v.cluster.Settings(ctx, topicResource(v.param("topic")))
+	var lines strings.Builder
+	for _, s := range settings {
+		if s.Source == "topic" && s.Value != nil {
+			fmt.Fprintf(&lines, "%s=%s\n", s.Name, *s.Value)
+		}
+	}
+	return []field{
+		{Name: "settings", Label: "The topic's own settings", Kind: "textarea", Value: lines.String(), Example: "retention.ms=7d", Hint: settingsHint + " Remove a line to get the default again."},
+		{Name: "shown", Kind: "hidden", Value: lines.String()},
+	}, err
+}
+
+func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, error) {
+	name := v.param("topic")
+	wanted, err := parseSettings(form.Get("settings"))
+	shown, shownErr := parseSettings(form.Get("shown"))
+	if err = cmp.Or(err, shownErr); err != nil {
+		return nil, err
+	}
+	settings, err := v.cluster.Settings(ctx, topicResource(name))
+	if err != nil {
+		return nil, err
+	}
+	c := &change{summary: "These settings will change.", preview: newTable("", "Setting", "Now", "Afterwards"), button: "Change settings", Done: "The settings were changed.", next: topicURL(name)}
+	var changes []operate.SettingChange
+	var flags []string
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(wanted)), maps.Keys(shown))))) {
+		now, after := unknown, cell{Text: "the default", Tone: "muted"}
+		switch value := wanted[key]; {
+		case value == nil:
+			flags = append(flags, flag("delete-config", key))
+		case shown[key] == nil || *shown[key] != *value:
+			after, flags = cell{Text: *value, Tone: "mono"}, append(flags, flag("config", key+"="+*value))
+		default:
+			continue
+		}
+		if i := slices.IndexFunc(settings, func(s operate.Setting) bool { return s.Name == key && s.Value != nil }); i >= 0 {
+			now = cell{Text: *settings[i].Value, Tone: "mono"}
+		}
+		if strings.Contains(key, "retention.") || key == "cleanup.policy" {
+			c.confirm, c.summary = name, "These settings will change. They decide which records are deleted, and that cannot be undone."
+		}
+		changes = append(changes, operate.SettingChange{Name: key, Value: wanted[key]})
+		c.preview.add(text(key), now, after)
+	}
+	if len(changes) == 0 {
+		return nil, errors.New("no setting was edited")
+	}
+	c.Command = v.command("topic alter", []string{name}, flags...)
+	c.apply = func(ctx context.Context) error { return v.cluster.ChangeSettings(ctx, topicResource(name), changes) }
+	return c, nil
+}
+
+func partitionsFields(ctx context.Context, v *visit) ([]field, error) {
+	t, err := v.topic(ctx, v.param("topic"))
+	return []field{{Name: "partitions", Label: "Partitions in all", Kind: "number", Value: itoa(len(t.Partitions) + 1), Hint: "It has " + itoa(len(t.Partitions)) + " now."}}, err
+}
+
+func planPartitions(ctx context.Context, v *visit, form url.Values) (*change, error) {
+	t, err := v.topic(ctx, v.param("topic"))
+	if err != nil {
+		return nil, err
+	}
+	n, err := parseNumber("partitions", form.Get("partitions"), int64(len(t.Partitions))+1, 1<<31-1)
+	return &change{
+		summary: fmt.Sprintf("The topic will have %d partitions instead of %d. They cannot be removed again, and new records of a key may go to another partition than its old ones.", n, len(t.Partitions)),
+		button:  "Add partitions", Done: fmt.Sprintf("The topic has %d partitions now.", n), next: topicURL(t.Topic),
+		Command: v.command("topic alter", []string{t.Topic}, flag("partitions", itoa(n))),
+		apply:   func(ctx context.Context) error { return v.cluster.AlterTopic(ctx, t.Topic, nil, int(n)) },
+	}, err
+}
+
+func replicasFields(ctx context.Context, v *visit) ([]field, error) {
+	t, err := v.topic(ctx, v.param("topic"))
+	return []field{{Name: "replicas", Label: "Replicas of each partition", Kind: "number", Value: itoa(t.Partitions.NumReplicas())}}, err
+}
+
+func planReplicas(ctx context.Context, v *visit, form url.Values) (*change, error) {
+	name := v.param("topic")
+	n, err := parseNumber("replicas", form.Get("replicas"), 1, 1<<15-1)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := v.cluster.PlanReplicas(ctx, name, int(n), 0)
+	c := v.movesChange(plan, v.command("topic alter", []string{name}, flag("replicas", itoa(n))))
+	if slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return len(m.To) < len(m.From) }) {
+		c.confirm, c.summary = name, c.summary+" The replicas that are dropped are deleted."
+	}
+	return c, err
+}
+
+func trimFields(context.Context, *visit) ([]field, error) {
+	return []field{
+		{Name: "until", Label: "Delete the records before", Example: "-7d", Hint: positionHint},
+		{Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
+	}, nil
+}
+
+func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
+	name := v.param("topic")
+	until, word, err := parsePosition(form.Get("until"))
+	partitions, flags, partitionErr := parsePartition(form.Get("partition"))
+	if err = cmp.Or(err, partitionErr); err != nil {
+		return nil, err
+	}
+	steps, err := v.cluster.PlanTrim(ctx, name, until, partitions)
+	t, sum := newTable("", "#Partition", "#First offset now", "#Afterwards", "#Records deleted"), int64(0)
+	for _, s := range steps {
+		t.add(plainNumber(s.Partition), plainNumber(s.Start), plainNumber(s.New), count(s.New-s.Start))
+		sum += s.New - s.Start
+	}
+	if sum == 0 {
+		return &change{summary: "No record is before that place."}, err
+	}
+	return &change{
+		summary: plural(sum, "record") + " will be deleted for good.", preview: t, button: "Delete records", confirm: name, Done: "The topic was trimmed by " + plural(sum, "record") + ".", next: topicURL(name),
+		Command: v.command("topic trim", []string{name}, append(flags, flag("until", word), "--execute")...),
+		apply:   func(ctx context.Context) error { return v.cluster.Trim(ctx, steps) },
+	}, err
+}
+
+func planDeleteTopic(ctx context.Context, v *visit, _ url.Values) (*change, error) {
+	t, err := v.topic(ctx, v.param("topic"))
+	if err != nil {
+		return nil, err
+	}
+	if t.IsInternal {
+		return nil, errors.New("the brokers keep the state of groups or transactions in this topic, so the console does not delete it; 'kraftgo topic delete' does")
+	}
+	f, err := v.figures(ctx, t.Topic)
+	records, _, _ := f.sum(t.Partitions.Sorted()...)
+	return &change{
+		summary: fmt.Sprintf("The topic will be deleted for good, with its %s, its records (%s) and the offsets of its groups.", plural(len(t.Partitions), "partition"), records.Text),
+		button:  "Delete topic", confirm: t.Topic, Done: "Topic " + t.Topic + " was deleted.", next: "/topics", Command: v.command("topic delete", []string{t.Topic}),
+		apply: func(ctx context.Context) error {
+			if now, err := v.topic(ctx, t.Topic); err != nil || now.ID != t.ID {
+				return cmp.Or(err, errors.New("the topic was deleted and created again since the review; the new one is kept"))
+			}
+			answers, err := v.cluster.DeleteTopics(ctx, t.Topic)
+			return cmp.Or(err, answers[t.Topic])
+		},
+	}, err
+}

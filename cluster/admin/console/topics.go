@@ -1,0 +1,272 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+func topicURL(name string) string { return withParams("/topics/" + name) }
+
+func topicCell(name string) cell { return cell{Text: name, URL: topicURL(name)} }
+
+// replicaState counts the partitions that lack something.
+type replicaState struct {
+	leaderless, behind int
+	holders            map[int32]bool // the brokers that have replicas; nil: they are not collected
+}
+
+func (s *replicaState) add(t kadm.TopicDetail) {
+	for _, p := range t.Partitions {
+		switch {
+		case p.Leader < 0:
+			s.leaderless++
+		case len(p.ISR) < len(p.Replicas):
+			s.behind++
+		}
+		for _, id := range p.Replicas {
+			if s.holders != nil {
+				s.holders[id] = true
+			}
+		}
+	}
+}
+
+func (s *replicaState) badge() cell {
+	switch {
+	case s.leaderless > 0:
+		return badge(formatCount(int64(s.leaderless))+" without leader", "critical")
+	case s.behind > 0:
+		return badge(formatCount(int64(s.behind))+" not in sync", "warning")
+	}
+	return badge("in sync", "good")
+}
+
+// topicFigures has the offsets, sizes and rates of some topics.
+type topicFigures struct {
+	kadm.Metadata
+	starts, ends, bytes offsets
+	rates               map[operate.TopicPartition]float64
+	notes               []string
+}
+
+// figures returns those of one topic, or of all if name is "".
+func (s *session) figures(ctx context.Context, name string) (f topicFigures, err error) {
+	var only *kadm.TopicDetail
+	if name == "" {
+		f.Metadata, err = s.metadata(ctx)
+	} else if f.Metadata, err = s.metadata(ctx, name); err == nil {
+		if only = new(f.Topics[name]); only.Err != nil {
+			_, err = s.cluster.Topic(ctx, name)
+			err = cmp.Or(err, only.Err)
+		}
+	}
+	if err != nil {
+		return f, err
+	}
+	var call sync.WaitGroup
+	call.Go(func() { f.bytes = s.partitionBytes(ctx, f.Brokers, only) })
+	now := time.Now()
+	f.starts, f.ends, f.notes = s.bounds(ctx, f.Topics, false)
+	f.rates = s.watch.rates(f.ends, now)
+	call.Wait()
+	return f, nil
+}
+
+// sum returns the records, the size and the rate of some partitions together.
+func (f *topicFigures) sum(partitions ...kadm.PartitionDetail) (records, bytes, rate cell) {
+	records, bytes, rate = unknown, unknown, unknown
+	var sumRecords, sumBytes int64
+	var sumRate float64
+	var hasRecords, hasBytes, hasRate bool
+	for _, p := range partitions {
+		at := operate.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+		start, hasStart := f.starts[at]
+		if end, ok := f.ends[at]; ok && hasStart {
+			sumRecords, hasRecords = sumRecords+max(0, end-start), true
+		}
+		if n, ok := f.bytes[at]; ok {
+			sumBytes, hasBytes = sumBytes+n, true
+		}
+		if r, ok := f.rates[at]; ok {
+			sumRate, hasRate = sumRate+r, true
+		}
+	}
+	if hasRecords {
+		records = count(sumRecords)
+	}
+	if hasBytes {
+		bytes = size(sumBytes)
+	}
+	if hasRate {
+		rate = cell{Text: formatAmount(sumRate), number: sumRate}
+	}
+	return records, bytes, rate
+}
+
+func topicsPage(v *visit) {
+	withInternal := v.param("internal") != ""
+	toggle := link{Text: "Show internal", URL: changeParams(v.r.URL, "internal", "1")}
+	if withInternal {
+		toggle = link{Text: "Hide internal", URL: changeParams(v.r.URL, "internal", "")}
+	}
+	v.show(&page{Section: "Topics", Title: "Topics", Actions: []link{{"Create topic", changeURL("create-topic"), "primary"}}, Parts: []*part{{
+		ID: "topics", Filter: "topics", Actions: []link{toggle},
+		load: func(ctx context.Context) (*content, error) {
+			f, err := v.figures(ctx, "")
+			if err != nil {
+				return nil, err
+			}
+			t := newTable("There are no topics that you may see.", "Topic", "State", "#Partitions", "#Replicas", "#Records", "#Size", "#Records/s", "")
+			for _, topic := range f.Topics.Sorted() {
+				if topic.IsInternal && !withInternal {
+					continue
+				}
+				var state replicaState
+				state.add(topic)
+				records, bytes, rate := f.sum(topic.Partitions.Sorted()...)
+				t.add(cell{Text: topic.Topic}, state.badge(), count(len(topic.Partitions)), count(topic.Partitions.NumReplicas()), records, bytes, rate, cell{})
+			}
+			t.complete = func(_ context.Context, rows [][]cell) {
+				for _, row := range rows {
+					row[0].URL = topicURL(row[0].Text)
+					row[len(row)-1] = links(link{Text: "Records", URL: row[0].URL + "/records"})
+				}
+			}
+			return &content{Notes: f.notes, Table: t}, nil
+		},
+	}}})
+}
+
+// newTopicPage returns a page with the title and tabs of the URL's topic.
+func (v *visit) newTopicPage(tab string) (p *page, topic string) {
+	topic = v.r.PathValue("topic")
+	p = &page{Section: "Topics", Title: topic, Tabs: []link{{Text: "Topic", URL: topicURL(topic)}, {Text: "Records", URL: topicURL(topic) + "/records"}}}
+	for i := range p.Tabs {
+		if p.Tabs[i].Text == tab {
+			p.Tabs[i].Style = "current"
+		}
+	}
+	return p, topic
+}
+
+func topicPage(v *visit) {
+	p, name := v.newTopicPage("Topic")
+	p.Actions = []link{
+		{"Add partitions", changeURL("add-partitions", "topic", name), ""}, {"Change replicas", changeURL("change-replicas", "topic", name), ""},
+		{"Trim", changeURL("trim", "topic", name), "danger"}, {"Delete", changeURL("delete-topic", "topic", name), "danger"},
+	}
+	figures := shared(func(ctx context.Context) (topicFigures, error) { return v.figures(ctx, name) })
+	p.Parts = []*part{
+		{ID: "summary", IsBare: true, load: with(figures, func(ctx context.Context, f topicFigures) (*content, error) { return v.topicSummary(ctx, &f, name), nil })},
+		{ID: "partitions", Title: "Partitions", load: with(figures, func(_ context.Context, f topicFigures) (*content, error) { return partitionsOf(&f, name), nil })},
+		{ID: "groups", Title: "Groups that read it", load: with(figures, func(ctx context.Context, f topicFigures) (*content, error) { return v.readersOf(ctx, &f, name), nil })},
+		{
+			ID: "settings", Title: "Settings", Filter: "settings", Actions: []link{{Text: "Change settings", URL: changeURL("alter-topic", "topic", name)}},
+			load: with(figures, func(ctx context.Context, _ topicFigures) (*content, error) { return v.settingsOf(ctx, name) }),
+		},
+	}
+	v.show(p)
+}
+
+func (v *visit) topicSummary(ctx context.Context, f *topicFigures, name string) *content {
+	t := f.Topics[name]
+	var state replicaState
+	state.add(t)
+	status := state.badge()
+	records, bytes, rate := f.sum(t.Partitions.Sorted()...)
+	c := &content{Notes: f.notes, Facts: []fact{
+		{Label: "Partitions", Value: formatCount(int64(len(t.Partitions))), Hint: plural(t.Partitions.NumReplicas(), "replica") + " each, " + status.Text, Tone: status.Tone},
+		{Label: "Records", Value: records.Text, Hint: "from first to last offset", URL: topicURL(name) + "/records"},
+		{Label: "Size", Value: bytes.Text, Hint: "of one replica"}, {Label: "Records per second", Value: rate.Text, Hint: "in the last seconds"},
+	}}
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	var err error
+	if c.Problems, err = v.cluster.TopicProblems(ctx, name); err != nil && !lacksRight(err) {
+		c.Notes = append(slices.Clip(c.Notes), "Problems may be missing: "+err.Error())
+	}
+	return c
+}
+
+func partitionsOf(f *topicFigures, name string) *content {
+	t := newTable("", "#Partition", "State", "#Leader", "Replicas", "In sync", "#Start", "#End", "#Size", "#Records/s", "")
+	for _, p := range f.Topics[name].Partitions.Sorted() {
+		state, leader := badge("in sync", "good"), plainNumber(p.Leader)
+		switch {
+		case p.Leader < 0:
+			state, leader = badge("no leader", "critical"), unknown
+		case len(p.ISR) < len(p.Replicas):
+			state = badge("lacks broker "+operate.FormatIDs(slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.ISR, id) })), "warning")
+		}
+		offset := func(o offsets) cell {
+			if n, ok := o.of(name, p.Partition); ok {
+				return plainNumber(n)
+			}
+			return unknown
+		}
+		_, bytes, rate := f.sum(p)
+		t.add(plainNumber(p.Partition), state, leader, text(operate.FormatIDs(p.Replicas)), text(operate.FormatIDs(slices.Sorted(slices.Values(p.ISR)))), offset(f.starts), offset(f.ends), bytes, rate,
+			links(link{Text: "Records", URL: withParams("/topics/"+name+"/records", "partition", itoa(p.Partition))}))
+	}
+	return &content{Table: t}
+}
+
+func (v *visit) readersOf(ctx context.Context, f *topicFigures, name string) *content {
+	groups, notes := v.listGroups(ctx, f.Brokers)
+	notes = append(notes, v.addCommitted(ctx, groups, f.Topics)...)
+	t := newTable("No group that you may see has committed offsets in this topic.", "Group", "Type", "State", "#Lag")
+	for _, g := range groups {
+		for at := range g.committed {
+			if at.Topic == name {
+				t.add(groupCell(g.Group.Group), text(string(g.Type)), groupState(g.State), optional(g.lag(f.ends, name), count))
+				break
+			}
+		}
+	}
+	return &content{Notes: notes, Table: t}
+}
+
+func topicResource(name string) operate.Resource {
+	return operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: name}
+}
+
+func (v *visit) settingsOf(ctx context.Context, name string) (*content, error) {
+	settings, err := v.cluster.Settings(ctx, topicResource(name))
+	t := newTable("", "Setting", "Value", "", "Source")
+	rank := func(s operate.Setting) int {
+		return -slices.Index([]string{"file", "brokers", "broker", "topic"}, s.Source)
+	}
+	slices.SortStableFunc(settings, func(a, b operate.Setting) int { return rank(a) - rank(b) })
+	for _, s := range settings {
+		value, source := unknown, cell{Text: s.Source, Tone: "muted"}
+		if s.Value != nil {
+			value = cell{Text: *s.Value, Tone: "mono"}
+		}
+		if s.Source != "default" {
+			source = badge(s.Source, "note")
+		}
+		t.add(text(s.Name), value, cell{Text: readableValue(s.Name, value.Text), Tone: "muted"}, source)
+	}
+	return &content{Table: t}, err
+}
+
+// readableValue returns a time or a size with a larger unit; "" for other settings.
+func readableValue(name, value string) string {
+	n, err := parseNumber(name, value, 1000, 1<<53)
+	switch {
+	case err == nil && strings.HasSuffix(name, ".ms"):
+		return formatMillis(float64(n))
+	case err == nil && strings.HasSuffix(name, ".bytes"):
+		return formatBytes(float64(n))
+	}
+	return ""
+}

@@ -1,0 +1,250 @@
+package console_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/admin/console"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+)
+
+func TestEveryKindOfChangeHasAnAction(t *testing.T) {
+	var kinds []string
+	for _, a := range new(world).actions() {
+		kinds = append(kinds, a.kind)
+	}
+	if slices.Sort(kinds); !slices.Equal(kinds, console.ChangeKinds()) {
+		t.Errorf("the actions are %v, want %v", kinds, console.ChangeKinds())
+	}
+}
+
+func TestBrowserOnThreeNodes(t *testing.T) {
+	chromium(t)
+	t.Parallel()
+	w := startWorld(t, 3, false, nil)
+	b := w.openBrowser()
+	b.open("/")
+	b.want("1. Create a topic", "kraftgo topic create orders --partitions 6 -b "+w.nodes[0].Client())
+	b.tour()
+	b.open("/")
+	b.follow("#check button", "Measure")
+	b.want("with measurements of 3 nodes")
+
+	w.createTopic("lonely", 3, 1)
+	w.produce(&kgo.Record{Topic: "lonely", Value: []byte("alive")}, &kgo.Record{Topic: "lonely", Partition: 1, Value: []byte("alive")}, &kgo.Record{Topic: "lonely", Partition: 2, Value: []byte("alive")})
+	w.nodes[2].Stop()
+	for path, texts := range map[string][]string{
+		"/": {"1 down", "broker 3", "Records written per second"}, "/topics": {"1 without leader", "orders"}, "/topics/lonely": {"no leader", "retention.ms"},
+		"/topics/lonely/records": {"alive", "The records of 1 partition are missing"}, "/groups": {hostileMember}, "/brokers": {"down", "controller"},
+	} {
+		b.open(path)
+		b.want(texts...)
+	}
+}
+
+func TestBrowserOnASecureCluster(t *testing.T) {
+	chromium(t)
+	t.Parallel()
+	w := startWorld(t, 3, true, nil)
+	b := w.openBrowser()
+	b.open("/groups")
+	b.submit("form", values("user", "admin", "password", "wrong"))
+	b.want("The cluster refuses this login")
+	b.submit("form", values("password", w.password))
+	b.want("There are no groups")
+	if cookies := b.eval("document.cookie"); cookies != "" {
+		t.Errorf("scripts can read the cookies %q", cookies)
+	}
+	b.tour()
+	w.addUser(hostileUser, "read topic orders")
+	b.open("/security")
+	b.submit("#can form", values("who", hostileUser, "what", "read", "name", "orders"))
+	b.want("Yes: ", "may read topic orders")
+	b.submit("#can form", values("what", "write"))
+	b.want("No: ")
+	b.follow("button", "Log out")
+	b.submit("form", values("user", hostileUser, "password", userPassword))
+	b.want(hostileUser, "Overview")
+	w.check(w.cluster.DeletePassword(w.ctx, hostileUser, "SCRAM-SHA-256"))
+	wait.Until(t, "the open page goes to the login", func() bool {
+		at, _ := chromedp.Run(b.tab, chromedp.Location()) // fails while the page loads
+		return strings.HasSuffix(at, "/login")
+	})
+}
+
+// CONSOLE_BOOTSTRAP is the address of an empty cluster with the brokers 1 to 3, such as Apache Kafka's. Its
+// internal topics must have two replicas.
+func TestBrowserOnAnotherCluster(t *testing.T) {
+	address := os.Getenv("CONSOLE_BOOTSTRAP")
+	if address == "" {
+		t.Skip("needs CONSOLE_BOOTSTRAP")
+	}
+	w := (&world{T: t, ctx: t.Context(), options: []kgo.Opt{kgo.SeedBrokers(strings.Split(address, ",")...)}}).connect()
+	var tokens chan string
+	w.url, tokens = w.serveOwn(console.Options{})
+	b := w.openBrowser()
+	b.open("/?token=" + <-tokens)
+	b.tour()
+}
+
+// tour visits all pages, and makes all changes.
+func (b *browser) tour() {
+	b.fill()
+	b.open("/")
+	b.want("Health", "Records written per second", "Largest lag", "Check of the setup")
+	b.follow("nav a", "Topics")
+	b.want("orders", "single", "121")
+	b.do(chromedp.KeyEvent("/"), chromedp.KeyEvent("\bord")) // chromedp types the slash although the script prevents that
+	wait.Until(b.T, "the filter leaves one row", func() bool { return b.rows() == 1 && strings.Contains(b.eval("location.search"), "topics.filter=ord") })
+	b.follow("td a", "orders")
+	b.want(hostileGroup, "retention.ms", "in sync")
+	b.follow("#groups td a", hostileGroup)
+	b.want(hostileGroup, "Lag in records, since your first look\n34")
+	b.browseRecords()
+	b.join("modern", "orders", kgo.ServerSideBalancer())
+	b.open("/groups")
+	b.want("modern\tconsumer\tStable", hostileGroup+"\tclassic\tEmpty\torders\t0\t34")
+	b.follow("td a", "modern")
+	b.want("client"+hostile, "orders: 0, 1, 2")
+	b.follow("nav a", "Brokers")
+	b.want("controller", "No partition is being moved", "% of ")
+	b.run(func(a action) {
+		b.open(a.page)
+		b.follow(fmt.Sprintf(`a[href="/change/%[1]s"], a[href^="/change/%[1]s?"]`, a.kind), a.row)
+		if a.form != nil {
+			b.submit("#change form", a.form)
+		}
+		b.want("The same in a terminal", "kraftgo ")
+		if a.confirm != "" {
+			b.submit("#change form", values("confirm", "something else"))
+			if b.want("That is not the name", a.confirm); a.isDone() {
+				b.Fatalf("%s was done without its confirmation", a.kind)
+			}
+			b.submit("#change form", values("confirm", a.confirm))
+		} else {
+			b.submit("#change form", values())
+		}
+		if b.want(); !strings.Contains(b.eval(`document.querySelector("#result")?.innerText`), "kraftgo ") {
+			b.Fatalf("after %s, the page shows no result:\n%s", a.kind, b.eval("document.body.innerText"))
+		}
+	})
+}
+
+func (b *browser) browseRecords() {
+	b.open("/topics/orders/records")
+	b.want("key"+hostile, "value"+hostile, "key119")
+	b.follow(".pages a", "Older")
+	b.follow(".pages a", "Older")
+	if b.want("key0"); b.rows() != 21 {
+		b.Errorf("the third page has %d records, want 21", b.rows())
+	}
+	b.submit("#query form", values("header", "other=x"))
+	b.want("No record matches", "Searched 121 of 121 records")
+	b.submit("#query form", values("header", "", "value", `/"n":11\d/`, "from", "start"))
+	if b.want("key110", "key119"); b.rows() != 10 {
+		b.Errorf("the search finds %d records, want 10", b.rows())
+	}
+	b.follow("td a", "key112")
+	b.want("{ 1 field }", `"n": 112`)
+	b.open("/topics/orders/record?partition=0&offset=40")
+	b.want("key"+hostile, "value"+hostile, "name"+hostile, "header"+hostile)
+	b.open("/topics/orders/records")
+	b.follow("a", "Export")
+	b.want("matching ones of 121 records")
+	b.open("/topics/orders/records?partition=1")
+	b.follow("a", "Live tail")
+	b.produce(&kgo.Record{Topic: "orders", Partition: 1, Value: []byte("late" + hostile)})
+	b.want("late" + hostile)
+}
+
+// The commands that the console shows have the effect of its buttons.
+func TestShownCommandsDoTheSame(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	dir := t.TempDir()
+	if out, err := exec.Command("go", "build", "-o", dir, "../../../cmd/kraftgo").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	w := startWorld(t, 3, true, nil)
+	w.check(os.Symlink(filepath.Join(w.nodes[0].Dir(), cluster.AdminProperties), filepath.Join(dir, "client.properties")))
+	w.fill()
+	u := w.logIn("admin", w.password)
+	w.run(func(a action) {
+		link := u.linkOf(a)
+		var commands []string
+		w.eventually(a.kind+" shows a command", func() error {
+			r := u.review(link, a)
+			if commands = r.find(`(?s)<pre>(.*?)</pre>`); len(commands) != 1 {
+				return fmt.Errorf("the review is: %s", r.text())
+			}
+			return nil
+		})
+		shell := exec.CommandContext(w.ctx, "bash", "-c", commands[0])
+		shell.Dir, shell.Stdin, shell.Env = dir, strings.NewReader(a.form.Get("password")), []string{"PATH=" + dir, "HOME=" + dir}
+		if out, err := shell.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", commands[0], err, out)
+		}
+	})
+}
+
+// No change works for a user without the right, from another origin, or in a read-only console.
+func TestChangesNeedTheRightAndTheOrigin(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	w := startWorld(t, 3, true, nil)
+	w.fill()
+	w.addUser("nobody")
+	w.addUser("viewer", "describe,describe-configs cluster", "describe,describe-configs topic *", "describe group *", "describe transactional-id *")
+	admin, nobody, viewer := w.logIn("admin", w.password), w.logIn("nobody", userPassword), w.logIn("viewer", userPassword)
+	url, tokens := w.serveOwn(console.Options{IsReadOnly: true})
+	reader := w.newUser(url)
+	reader.do("/?token="+<-tokens, nil)
+	w.run(func(a action) {
+		link := admin.linkOf(a)
+		if r := reader.do(a.page, nil); r.status != http.StatusOK || strings.Contains(r.body, `"/change/`) {
+			t.Errorf("%s of a read-only console has status %d, or links to changes", a.page, r.status)
+		}
+		var plan response
+		wait.Until(t, a.kind+" has a plan", func() bool { plan = admin.review(link, a); return applyForm(plan, "") != nil })
+		for _, r := range []response{reader.do(link, nil), reader.do(link, values()), reader.do("/apply", applyForm(plan, a.confirm))} {
+			if r.status != http.StatusForbidden {
+				t.Errorf("%s in a read-only console has status %d, want 403", a.kind, r.status)
+			}
+		}
+		for name, u := range map[string]*user{"nobody": nobody, "viewer": viewer} {
+			if r := u.do("/apply", applyForm(plan, a.confirm)); r.status != http.StatusGone {
+				t.Errorf("%s with the plan of another user has status %d, want 410", a.kind, r.status)
+			}
+			if form := applyForm(u.review(link, a), a.confirm); form != nil {
+				if r := u.do("/apply", form); r.status != http.StatusUnprocessableEntity {
+					t.Errorf("%s as %s has status %d, want 422: %s", a.kind, name, r.status, r.text())
+				}
+			}
+		}
+		for name, value := range map[string]string{"Origin": "https://evil.example", "Sec-Fetch-Site": "same-site"} {
+			admin.headers = map[string]string{name: value}
+			if r := admin.do("/apply", applyForm(plan, a.confirm)); r.status != http.StatusForbidden {
+				t.Errorf("%s with %s: %s has status %d, want 403", a.kind, name, value, r.status)
+			}
+		}
+		if admin.headers = nil; a.isDone() {
+			t.Fatalf("%s was done without the right", a.kind)
+		}
+		if r := admin.do("/apply", applyForm(plan, a.confirm)); r.status != http.StatusOK {
+			t.Fatalf("%s as admin has status %d: %s", a.kind, r.status, r.text())
+		}
+		if r := admin.do("/apply", applyForm(plan, a.confirm)); r.status != http.StatusGone {
+			t.Errorf("%s has status %d when its plan is sent again, want 410", a.kind, r.status)
+		}
+	})
+}

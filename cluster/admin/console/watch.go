@@ -1,0 +1,152 @@
+package console
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+const (
+	sampleInterval   = 10 * time.Second
+	maxWatchedGroups = 10
+)
+
+// watch has what a session has seen earlier, from which pages get rates and histories. A page shows them only
+// after a new request for the same data has succeeded.
+type watch struct {
+	mu         sync.Mutex
+	ends       map[operate.TopicPartition]endSample
+	groups     []*watchedGroup // the one looked at last is at the end
+	hasCluster bool            // records and lag are sampled, since the brokers give this user no history
+	records    []point
+	lag        []point
+	checkup    *checkup
+}
+
+// endSample is the end of a partition at a time, and its rate before that; -1: not known.
+type endSample struct {
+	at     time.Time
+	offset int64
+	rate   float64
+}
+
+type watchedGroup struct {
+	group           operate.Group
+	lookedAt        time.Time
+	records, behind []point
+}
+
+// addPoint appends a point, unless the last one is very recent, and drops those that are an hour old.
+func addPoint(list []point, value float64) []point {
+	now := time.Now()
+	if n := len(list); n > 0 && now.Sub(list[n-1].at) < sampleInterval/4 {
+		return list
+	}
+	for len(list) > 0 && now.Sub(list[0].at) > time.Hour {
+		list = list[1:]
+	}
+	return append(list, point{now, value})
+}
+
+// rates takes the ends of partitions, and returns the records per second of those that it has seen within the
+// last two minutes.
+func (w *watch) rates(ends offsets, now time.Time) map[operate.TopicPartition]float64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.ends == nil {
+		w.ends = make(map[operate.TopicPartition]endSample, len(ends))
+	}
+	for at, e := range w.ends {
+		if now.Sub(e.at) > 2*time.Minute {
+			delete(w.ends, at)
+		}
+	}
+	out := map[operate.TopicPartition]float64{}
+	for at, offset := range ends {
+		e, ok := w.ends[at]
+		switch seconds := now.Sub(e.at).Seconds(); {
+		case !ok || offset < e.offset && seconds >= 1:
+			e = endSample{now, offset, -1}
+		case seconds >= 4 || seconds >= 1 && e.rate < 0:
+			e = endSample{now, offset, float64(offset-e.offset) / seconds}
+		}
+		if w.ends[at] = e; e.rate >= 0 {
+			out[at] = e.rate
+		}
+	}
+	return out
+}
+
+// noteGroup adds a group's lag to its history, and returns that. With isLook, it begins or renews the watch.
+func (w *watch) noteGroup(g operate.Group, lag operate.GroupLag, isLook bool) (records, behind []point) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	i := slices.IndexFunc(w.groups, func(o *watchedGroup) bool { return o.group.Group == g.Group })
+	x := &watchedGroup{}
+	if i >= 0 {
+		x = w.groups[i]
+	}
+	if isLook {
+		x.group, x.lookedAt = g, time.Now()
+		w.groups = append(slices.DeleteFunc(w.groups, func(o *watchedGroup) bool { return o == x }), x)
+		w.groups = w.groups[max(0, len(w.groups)-maxWatchedGroups):]
+	}
+	x.records, x.behind = addPoint(x.records, float64(lag.Records)), addPoint(x.behind, float64(lag.BehindMillis))
+	return x.records, x.behind
+}
+
+// takeSamples adds a point to each history of the session. After an error, the history has a gap.
+func (s *session) takeSamples() {
+	defer s.console.survive(nil)
+	ctx, cancel := context.WithTimeout(s.ctx, partTimeout)
+	defer cancel()
+	s.watch.mu.Lock()
+	s.watch.groups = slices.DeleteFunc(s.watch.groups, func(g *watchedGroup) bool { return time.Since(g.lookedAt) > idleTimeout })
+	var groups []operate.Group
+	for _, g := range s.watch.groups {
+		groups = append(groups, g.group)
+	}
+	hasCluster := s.watch.hasCluster
+	s.watch.mu.Unlock()
+	if !hasCluster && len(groups) == 0 || s.checkLogin(ctx) != nil {
+		return
+	}
+	for _, g := range groups {
+		if d, err := s.describeGroup(ctx, g); err == nil {
+			s.watch.noteGroup(g, d.Lag(), false)
+		}
+	}
+	if hasCluster {
+		_ = s.sampleCluster(ctx) // the overview shows the error
+	}
+}
+
+// sampleCluster adds the rate of all topics, and the largest lag, to the session's history.
+func (s *session) sampleCluster(ctx context.Context) error {
+	m, err := s.metadata(ctx)
+	if err != nil {
+		return err
+	}
+	m.Topics.FilterInternal()
+	groups, _ := s.listGroups(ctx, m.Brokers) // the health names brokers that do not answer
+	s.addCommitted(ctx, groups, m.Topics)
+	ends, _ := s.listOffsets(ctx, m.Topics, logEnd, false)
+	rates, sum, largest := s.watch.rates(ends, time.Now()), 0.0, int64(0)
+	for _, rate := range rates {
+		sum += rate
+	}
+	for _, g := range groups {
+		if lag := g.lag(ends, ""); lag != nil {
+			largest = max(largest, *lag)
+		}
+	}
+	s.watch.mu.Lock()
+	defer s.watch.mu.Unlock()
+	if s.watch.hasCluster, s.watch.lag = true, addPoint(s.watch.lag, float64(largest)); len(rates) > 0 || len(ends) == 0 {
+		s.watch.records = addPoint(s.watch.records, sum)
+	}
+	return nil
+}

@@ -1,0 +1,210 @@
+// The script of the console. It never builds HTML from text: all elements come from the server's templates.
+"use strict";
+
+(() => {
+  const refreshMillis = 5000;
+  const tailMillis = 1000;
+  const searchRows = 50; // a search pauses when it has found so many
+  const tailRows = 200;
+
+  const root = document.documentElement;
+  root.classList.add("has-script");
+  const theme = localStorage.getItem("theme");
+  if (theme === "light" || theme === "dark") root.classList.add(theme);
+
+  /** @type {(scope: ParentNode, selector: string) => HTMLElement | null} */
+  const find = (scope, selector) => scope.querySelector(selector);
+  /** @type {(scope: ParentNode, selector: string) => HTMLElement[]} */
+  const findAll = (scope, selector) => [...scope.querySelectorAll(selector)].filter((e) => e instanceof HTMLElement);
+  /** @type {(millis: number) => Promise<void>} */
+  const pause = (millis) => new Promise((resolve) => setTimeout(resolve, millis));
+
+  /** Moves the parts that came late to their places. @param {Document} page */
+  function placeLateParts(page) {
+    for (const body of findAll(page, "[data-late]:has(+ hr)")) {
+      const place = find(page, `#${body.dataset.late} > .body`);
+      delete body.dataset.late;
+      place?.replaceWith(body);
+    }
+  }
+
+  /**
+   * Requests a page. The result is null if the console does not answer.
+   * @param {string} url
+   * @param {Record<string, string>} [headers]
+   */
+  async function load(url, headers) {
+    let page = null;
+    try {
+      const response = await fetch(url, { headers });
+      if (response.redirected || response.status === 401) {
+        location.reload(); // the session has ended
+      } else if (response.ok) {
+        page = new DOMParser().parseFromString(await response.text(), "text/html");
+        placeLateParts(page);
+      }
+    } catch {
+      // The message below says so.
+    }
+    find(document, "#offline")?.toggleAttribute("hidden", page !== null);
+    return page;
+  }
+
+  /** Reports whether a new version of an element would take something from the user. @param {HTMLElement} element */
+  function isInUse(element) {
+    const selection = getSelection();
+    return find(element, ":focus-visible, .chart:hover, :active") !== null || (selection?.isCollapsed === false && selection.containsNode(element, true));
+  }
+
+  let refreshes = 0;
+
+  /** Replaces the parts that change. @param {boolean} isAsked by the user, so that nothing is held back */
+  async function refresh(isAsked) {
+    const number = ++refreshes;
+    const page = await load(location.href, { "Console-Refresh": "1" });
+    if (page === null || number !== refreshes) return;
+    for (const part of findAll(document, "section[data-live]")) {
+      const old = find(part, ".body");
+      const body = find(page, `#${part.id} > .body`);
+      if (old === null || body === null || old.isEqualNode(body) || (!isAsked && isInUse(old))) continue;
+      const left = find(old, ".scroll")?.scrollLeft ?? 0;
+      old.replaceWith(body);
+      find(body, ".scroll")?.scrollTo({ left });
+    }
+  }
+
+  async function refreshForever() {
+    // Rates need a second look, so the first one comes early.
+    for (await pause(1500); ; await pause(refreshMillis)) {
+      if (!document.hidden) await refresh(false);
+    }
+  }
+
+  /**
+   * Requests the next step of a search or tail, and shows its status and messages. It returns the step's rows,
+   * or null after a failure.
+   * @param {HTMLElement} list
+   * @param {"search" | "tail"} kind
+   */
+  async function step(list, kind) {
+    const page = await load(list.dataset[kind] ?? "");
+    const body = page && find(page, "#records > .body");
+    if (!body) return null;
+    for (const message of findAll(document, "#records .message")) message.remove();
+    list.before(...findAll(body, ".message"));
+    const next = find(body, ".records");
+    if (next === null) return null;
+    list.dataset[kind] = next.dataset[kind];
+    const rows = findAll(next, "tbody tr");
+    for (const selector of [".status", ".pages", ".empty"]) find(list, selector)?.replaceWith(find(next, selector) ?? "");
+    find(list, ".empty")?.toggleAttribute("hidden", rows.length + findAll(list, "tbody tr").length > 0);
+    return rows;
+  }
+
+  /** @param {HTMLElement} list */
+  async function search(list) {
+    const stop = find(list, "[data-stop]");
+    const rows = find(list, "tbody");
+    if (stop === null || rows === null) return;
+    stop.addEventListener("click", () => (stop.hidden = true));
+    for (stop.hidden = false; !stop.hidden && list.dataset.search && rows.children.length < searchRows; ) {
+      const found = await step(list, "search");
+      if (found === null) break;
+      rows.append(...found);
+    }
+    stop.hidden = true;
+  }
+
+  /** @param {HTMLElement} list */
+  async function tail(list) {
+    for (;;) {
+      await pause(tailMillis);
+      if (document.hidden || isInUse(list)) continue;
+      const found = (await step(list, "tail")) ?? [];
+      for (const row of found) row.classList.add("new");
+      find(list, "tbody")?.prepend(...found);
+      for (const row of findAll(list, "tbody tr").slice(tailRows)) row.remove();
+    }
+  }
+
+  /** Shows the value of a chart under the pointer. @param {PointerEvent} event */
+  function showReading(event) {
+    const chart = event.target instanceof Element ? event.target.closest(".chart") : null;
+    const plot = chart?.querySelector("svg")?.getBoundingClientRect();
+    if (!(chart instanceof HTMLElement) || !plot) return;
+    const x = (600 * (event.clientX - plot.left)) / plot.width;
+    const points = (chart.dataset.points ?? "").split(";").filter(Boolean).map((p) => p.split("|"));
+    const nearest = points.reduce((a, b) => (Math.abs(Number(b[0]) - x) < Math.abs(Number(a[0]) - x) ? b : a));
+    const isLeaving = event.type === "pointerout";
+    chart.querySelector(".pointer")?.setAttribute("d", isLeaving ? "" : `M${nearest[0]} 0v100`);
+    find(chart, ".reading")?.replaceChildren(isLeaving ? "" : `${nearest[1]} UTC`);
+  }
+
+  /** @param {MouseEvent} event */
+  async function onClick(event) {
+    const target = event.target;
+    if (!(target instanceof HTMLElement)) return;
+    if (target.matches("[data-theme]")) {
+      const isDark = root.classList.contains("dark") || (!root.classList.contains("light") && matchMedia("(prefers-color-scheme: dark)").matches);
+      root.classList.toggle("dark", !isDark);
+      root.classList.toggle("light", isDark);
+      localStorage.setItem("theme", isDark ? "light" : "dark");
+    } else if (target.matches("[data-copy]") && target.previousElementSibling) {
+      // Without TLS, browsers offer no clipboard to pages from other machines. The selection is left for the keys.
+      getSelection()?.selectAllChildren(target.previousElementSibling);
+      await navigator.clipboard?.writeText(target.previousElementSibling.textContent ?? "");
+      target.textContent = navigator.clipboard ? "Copied" : "Selected";
+    } else if (getSelection()?.isCollapsed && !target.closest("a")) {
+      const row = target.closest(".records tbody tr");
+      if (row) find(row, "a")?.click();
+    }
+  }
+
+  let filterTimer = 0;
+
+  /** Filters a list while the user types. @param {Event} event */
+  function onInput(event) {
+    const input = event.target;
+    if (!(input instanceof HTMLInputElement) || !input.closest(".filter")) return;
+    clearTimeout(filterTimer);
+    filterTimer = window.setTimeout(() => {
+      const url = new URL(location.href);
+      url.searchParams.set(input.name, input.value);
+      url.searchParams.delete(input.name.replace(/filter$/, "page"));
+      history.replaceState(null, "", url);
+      void refresh(true);
+    }, 200);
+  }
+
+  /** @param {KeyboardEvent} event */
+  function onKey(event) {
+    const filter = find(document, ".filter input[type=search], .query input[name=value]");
+    if (event.key === "/" && filter && !(event.target instanceof Element && event.target.matches("input, textarea, select"))) {
+      event.preventDefault();
+      filter.focus();
+    }
+  }
+
+  document.addEventListener("click", onClick);
+  document.addEventListener("input", onInput);
+  document.addEventListener("keydown", onKey);
+  document.addEventListener("pointermove", showReading);
+  document.addEventListener("pointerout", showReading);
+  // A second click on a change's button would report that its plan is used.
+  document.addEventListener("submit", (event) => {
+    if (event.target instanceof HTMLFormElement && event.target.getAttribute("action") === "/apply") event.submitter?.setAttribute("disabled", "");
+  });
+
+  const arrivals = new MutationObserver(() => placeLateParts(document));
+  arrivals.observe(root, { childList: true, subtree: true });
+  document.addEventListener("DOMContentLoaded", () => {
+    arrivals.disconnect();
+    placeLateParts(document);
+    if (/[?&]done=/.test(location.search)) history.replaceState(null, "", location.href.replace(/done=\w+&?/, "").replace(/[?&]$/, ""));
+    find(document, ".fields :is(input:not([type=hidden]), textarea)")?.focus();
+    const list = find(document, ".records");
+    if (list?.dataset.search) void search(list);
+    if (list?.dataset.tail) void tail(list);
+    if (find(document, "section[data-live]")) void refreshForever();
+  });
+})();

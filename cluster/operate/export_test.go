@@ -1,0 +1,7 @@
+package operate
+
+// Tests with nodes are in package operate_test, since a node's console imports this package.
+
+var SettingsOfTopics = (*Client).settingsOfTopics
+
+func (b *Bundle) Contents(name string) []byte { return b.contents[name] }
