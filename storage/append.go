@@ -32,6 +32,10 @@ type Append struct {
 	// for other batches. From version 2 on, the marker's epoch must be above that of the
 	// transaction's records.
 	TransactionVersion int16
+	// AwaitsEarlierBatches refuses a batch once, with NOT_ENOUGH_REPLICAS, if the log does not know its
+	// producer and its sequence is not 0. It may have overtaken the producer's first batch, which could
+	// never be appended after it. A client sends it again only after its earlier batches.
+	AwaitsEarlierBatches bool
 }
 
 // Appended is the result of an append.

@@ -165,6 +165,7 @@ type producerTable struct {
 	states    map[wire.ProducerID]*producerState
 	verifying map[wire.ProducerID]*verification
 	lastGuard VerificationGuard
+	refused   map[wire.ProducerID][]wire.Sequence // see [Append.AwaitsEarlierBatches]
 	// cleanedTo is that of the log, while batches are copied or read again. A batch below it opens
 	// no transaction: it is committed or empty, and compaction may have removed its marker.
 	cleanedTo wire.Offset
@@ -229,6 +230,9 @@ func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset
 			if code := p.checkSequence(epoch, h.BaseSequence(), v); code != wire.ErrNone {
 				return earlier, false, code
 			}
+			if a.AwaitsEarlierBatches && p.epoch == noProducerEpoch && t.refuseOnce(p.id, h.BaseSequence()) {
+				return earlier, false, wire.ErrNotEnoughReplicas
+			}
 		}
 		if p.transactionStart != noOffset && !h.Transactional() {
 			return earlier, false, wire.ErrInvalidTxnState
@@ -245,6 +249,29 @@ func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset
 		s.begun = append(s.begun, openTransaction{first: first, id: p.id})
 	}
 	return earlier, false, wire.ErrNone
+}
+
+// These bound producerTable.refused. Past them, a batch is accepted at once.
+const (
+	maxRefusedProducers = 256
+	maxRefusedBatches   = 16 // of a producer; clients have at most five in flight
+)
+
+// refuseOnce reports whether a batch of an unknown producer has to be sent again.
+func (t *producerTable) refuseOnce(id wire.ProducerID, first wire.Sequence) bool {
+	refused := t.refused[id]
+	switch {
+	case first == 0 || slices.Contains(refused, first) || len(refused) == maxRefusedBatches:
+		delete(t.refused, id)
+		return false
+	case refused == nil && len(t.refused) == maxRefusedProducers:
+		t.refused = nil // most have given up
+		return false
+	case t.refused == nil:
+		t.refused = map[wire.ProducerID][]wire.Sequence{}
+	}
+	t.refused[id] = append(refused, first)
+	return true
 }
 
 // stageMarker checks a control batch, and stages the end of the producer's transaction. The

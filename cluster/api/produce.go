@@ -198,7 +198,7 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 		guard = p.verified[i].guard
 	}
 	p.broker.Metrics.ProducedBytes.Add(float64(len(result.Batch)))
-	partition.Append(wait, i, acks, storage.Append{Batches: result.Batch, Guard: guard})
+	partition.Append(wait, i, acks, storage.Append{Batches: result.Batch, Guard: guard, AwaitsEarlierBatches: true})
 }
 
 // respond completes the request. It is called when every partition has its outcome.

@@ -68,6 +68,10 @@ var differences = []difference{
 		[]string{"sequence/duplicate-older-than-five/*"},
 	},
 	{
+		"a batch with a sequence above 0, of a producer that the partition does not know, is refused once with an error after which clients retry; Kafka appends it, and then refuses the earlier batch that it may have overtaken",
+		[]string{"sequence/first-not-0/*", "sequence/unknown-producer/*"},
+	},
+	{
 		"with durability=fsync the high watermark rises after the sync, so a record with acks=0 is visible a moment later",
 		[]string{"produce/acks-0/*"},
 	},
