@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -186,6 +187,11 @@ func (l *Layout) plan(goals Goals, count int, wanted func(TopicPartition) bool) 
 		plan.Problems = []string{"there is no other broker that may be given replicas: it would have to be alive and not cordoned"}
 	}
 	plan.Brokers = l.brokerChanges(plan.Moves)
+	for _, b := range plan.Brokers {
+		if d := l.disks[b.Broker]; goals.Spread && b.After.Replicas == 0 && d.Total > 0 && d.Free+d.Freeing < d.Total/5 && !slices.Contains(goals.Drain, b.Broker) {
+			plan.Problems = append(plan.Problems, fmt.Sprintf("broker %d gets no replicas, and its disk is over 80%% full, which is the limit for a plan; make room there", b.Broker))
+		}
+	}
 	return plan
 }
 

@@ -136,3 +136,13 @@ func TestMoveStatusCountsCopiedBytes(t *testing.T) {
 		t.Errorf("got %+v, want 30 of 200 bytes copied", got)
 	}
 }
+
+func TestAPlanSaysWhyAnEmptyBrokerGetsNothing(t *testing.T) {
+	l := layoutOf(2, []int32{1}, []int32{1}, []int32{1}, []int32{1})
+	for free, want := range map[int64]int{17e9: 1, 50e9: 0} {
+		l.disks = map[int32]control.DiskInPlan{1: {Total: 100e9, Free: 50e9}, 2: {Total: 100e9, Free: free}}
+		if plan, err := l.Plan(Goals{Spread: true}); err != nil || len(plan.Problems) != want || (len(plan.Moves) == 0) != (want == 1) {
+			t.Errorf("with %d bytes free: got %+v, %v; want moves or %d problems", free, plan, err, want)
+		}
+	}
+}
