@@ -57,7 +57,7 @@ func newAvroDecoder(text string, needed []source, o output) (decodeFunc, error) 
 	d.hasNamedUnion = simplifier.hasNamedUnion
 	if root := d.schema.Root(); root.Type == "bytes" && root.LogicalType == "" {
 		// Confluent's serializers write such a value without its length.
-		return func(data []byte) ([]byte, error) { return appendAvro(nil, data) }, nil
+		return func(data []byte) ([]byte, error) { return d.output.appendAvro(nil, data) }, nil
 	}
 	return d.decode, nil
 }
@@ -92,7 +92,7 @@ func (d *avroDecoder) decode(data []byte) ([]byte, error) {
 	// any number of them, and the number must be limited. The limit is far above what real data
 	// has, which is less than one value for each byte. Only records in records add some values,
 	// since such a record counts as a value, and so does each of its fields.
-	d.valuesLeft = 4*len(data) + 1<<16
+	d.valuesLeft = min(4*len(data)+1<<16, d.output.textLimit()/2) // a value has two characters at least
 	var value any
 	var options []avro.Opt
 	if d.output.unionBranches {
@@ -109,7 +109,7 @@ func (d *avroDecoder) decode(data []byte) ([]byte, error) {
 	case d.hasNamedUnion && !d.output.unionBranches:
 		d.output.warn(HiddenBranch, "its schema has a union of several named types, and the text does not say which one a value has")
 	}
-	return appendAvro(nil, value)
+	return d.output.appendAvro(nil, value)
 }
 
 // options returns what the library needs to parse a schema for this decoder.

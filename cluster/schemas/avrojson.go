@@ -20,8 +20,8 @@ type rawJSON []byte
 
 // appendAvro appends the JSON text of a value that [avroDecoder] has decoded, or that was built from
 // the same types.
-func appendAvro(dst []byte, v any) ([]byte, error) {
-	if len(dst) > maxTextBytes {
+func (o output) appendAvro(dst []byte, v any) ([]byte, error) {
+	if len(dst) > o.textLimit() {
 		return nil, errTooLarge
 	}
 	switch v := v.(type) {
@@ -50,36 +50,36 @@ func appendAvro(dst []byte, v any) ([]byte, error) {
 	case avro.Duration:
 		return appendString(dst, v.String()), nil
 	case []any:
-		return appendList(dst, v)
+		return o.appendList(dst, v)
 	case map[string]any:
-		return appendObject(dst, slices.Sorted(maps.Keys(v)), v)
+		return o.appendObject(dst, slices.Sorted(maps.Keys(v)), v)
 	case avroRecord:
-		return appendObject(dst, v.fields, v.values)
+		return o.appendObject(dst, v.fields, v.values)
 	}
 	return nil, fmt.Errorf("could not print a value of the Go type %T", v)
 }
 
-func appendList(dst []byte, list []any) (_ []byte, err error) {
+func (o output) appendList(dst []byte, list []any) (_ []byte, err error) {
 	dst = append(dst, '[')
 	for i, item := range list {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if dst, err = appendAvro(dst, item); err != nil {
+		if dst, err = o.appendAvro(dst, item); err != nil {
 			return nil, err
 		}
 	}
 	return append(dst, ']'), nil
 }
 
-func appendObject(dst []byte, names []string, values map[string]any) (_ []byte, err error) {
+func (o output) appendObject(dst []byte, names []string, values map[string]any) (_ []byte, err error) {
 	dst = append(dst, '{')
 	for i, name := range names {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
 		dst = append(appendString(dst, name), ':')
-		if dst, err = appendAvro(dst, values[name]); err != nil {
+		if dst, err = o.appendAvro(dst, values[name]); err != nil {
 			return nil, err
 		}
 	}

@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -49,7 +50,10 @@ const (
 type output struct {
 	unionBranches bool
 	onWarning     func(*Error) // may be nil
+	maxTextBytes  int
 }
+
+func (o output) textLimit() int { return cmp.Or(o.maxTextBytes, maxTextBytes) }
 
 func (o output) warn(reason Reason, text string) {
 	if o.onWarning != nil {
@@ -76,7 +80,7 @@ func (e *Error) Error() string {
 func (e *Error) Unwrap() error { return e.cause }
 
 // errTooLarge is returned for data whose text would be too large.
-var errTooLarge = &Error{Reason: TooLarge, text: fmt.Sprintf("it is too large to print: it would take more than %d MiB as JSON, or has far more values than bytes", maxTextBytes>>20)}
+var errTooLarge = &Error{Reason: TooLarge, text: fmt.Sprintf("it is too large to print: its JSON would pass the limit, by default %d MiB, or it has far more values than bytes", maxTextBytes>>20)}
 
 // decodeFunc returns the JSON text of data that has a certain schema.
 type decodeFunc func(data []byte) ([]byte, error)

@@ -65,7 +65,7 @@ func (d *protobufDecoder) decode(data []byte) ([]byte, error) {
 	if err != nil {
 		var value any
 		if value, err = d.messageValue(message, 0); err == nil {
-			text, err = appendAvro(nil, value)
+			text, err = d.output.appendAvro(nil, value)
 		}
 		if err != nil {
 			return nil, err

@@ -23,7 +23,7 @@ func (d *protobufDecoder) marshal(m protoreflect.Message) ([]byte, error) {
 	return protojson.MarshalOptions{Resolver: d.types, AllowPartial: true, EmitDefaultValues: true}.Marshal(m.Interface())
 }
 
-// messageValue returns a message as a value for [appendAvro].
+// messageValue returns a message as a value for [output.appendAvro].
 func (d *protobufDecoder) messageValue(m protoreflect.Message, depth int) (any, error) {
 	if text, err := d.marshal(m); err == nil {
 		return rawJSON(text), nil

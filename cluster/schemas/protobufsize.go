@@ -20,7 +20,7 @@ const maxNestedAny = 8
 func (d *protobufDecoder) measure(m protoreflect.Message, size, depth int) (int, error) {
 	size += d.emptySize(m.Descriptor())
 	d.hasUnknown = d.hasUnknown || len(m.GetUnknown()) > 0
-	if size > maxTextBytes {
+	if size > d.output.textLimit() {
 		return size, errTooLarge
 	}
 	if m.Descriptor().FullName() == "google.protobuf.Any" {
@@ -36,7 +36,7 @@ func (d *protobufDecoder) measure(m protoreflect.Message, size, depth int) (int,
 				size += len(name.Name())
 			}
 		}
-		if err == nil && size > maxTextBytes {
+		if err == nil && size > d.output.textLimit() {
 			err = errTooLarge
 		}
 		return err == nil

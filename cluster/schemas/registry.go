@@ -48,6 +48,8 @@ type Options struct {
 	UnionBranches bool
 	// Warn is called during the decoding of data whose text may mislead. It may be nil.
 	Warn func(*Error)
+	// MaxTextBytes limits the text of one key or value; 0: 256 MiB.
+	MaxTextBytes int
 }
 
 // registry is a client of a schema registry.
@@ -58,7 +60,7 @@ type registry struct {
 }
 
 func newRegistry(o Options) (*registry, error) {
-	out := &registry{output: output{o.UnionBranches, o.Warn}}
+	out := &registry{output: output{o.UnionBranches, o.Warn, o.MaxTextBytes}}
 	for _, text := range o.URLs {
 		u, err := url.Parse(text)
 		// If a password has a slash in it, url.Parse reads the slash as the end of the host. The
