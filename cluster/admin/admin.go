@@ -31,6 +31,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,7 @@ type Server struct {
 	ready   atomic.Pointer[readiness] // nil: not ready
 	mux     *http.ServeMux
 	console atomic.Pointer[http.Handler] // nil: there is none
+	conns   sync.Map                     // its keys are the open connections
 	// hasLogin says that callers log in.
 	hasLogin bool
 }
@@ -88,6 +90,13 @@ func Serve(l net.Listener, metrics *prometheus.Registry, log *slog.Logger, p Pro
 	}
 	s.http = &http.Server{
 		Handler: s.withConsole(checkHost(p.requireLogin(mux, log), p.Hosts)), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
+		ConnState: func(c net.Conn, state http.ConnState) {
+			if state == http.StateNew {
+				s.conns.Store(c, nil)
+			} else if state == http.StateClosed || state == http.StateHijacked {
+				s.conns.Delete(c)
+			}
+		},
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), // most of these lines are about failed TLS handshakes
 	}
 	go func() { s.ended <- s.http.Serve(l) }()
@@ -256,6 +265,10 @@ func (s *Server) isLocal(r *http.Request) bool {
 // Close stops serving. It waits until running requests have ended. If ctx ends before that, it
 // closes the connections of the requests that still run.
 func (s *Server) Close(ctx context.Context) error {
+	// Shutdown would wait for a request whose body never comes.
+	for c := range s.conns.Range {
+		_ = c.(net.Conn).SetReadDeadline(time.Now().Add(time.Second)) // fails if it is closed
+	}
 	err := s.http.Shutdown(ctx)
 	if err != nil {
 		err = errors.Join(err, s.http.Close())
