@@ -41,6 +41,8 @@ func TestOmittedSettingsStayIfTheyWereSafer(t *testing.T) {
 		{last: "cluster.acls=enforced super.users=User:ANONYMOUS allow.everyone.if.no.acl.found=true", want: "cluster.acls=enforced"},
 		{last: "cluster.acls=enforced", given: "cluster.acls=off"},
 		{last: "cluster.acls=stored"},
+		{last: "console.enable=false console.read.only=true console.remote.anonymous.enable=true", want: "console.enable=false console.read.only=true"},
+		{last: "console.export.enable=false", given: "console.export.enable=true"},
 		{last: "sasl.enabled.mechanisms=GSSAPI audit.log.file=audit", want: "sasl.enabled.mechanisms=GSSAPI audit.log.file=audit"},
 		{last: "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN"},
 		{listeners: "SSL:SSL", last: "listener.name.ssl.connections.max.reauth.ms=99000", given: "connections.max.reauth.ms=5000"},

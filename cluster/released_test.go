@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -80,9 +81,23 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 					t.Fatal(err)
 				}
 				checkReleased(t, n)
+				checkNoConsoleYet(t, n)
 				stopNode(t, n)
 			}
 		})
+	}
+}
+
+// The console's connections begin at level 3.
+func checkNoConsoleYet(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	r, err := http.Get(n.Address().Console)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Body.Close()
+	if page, _ := io.ReadAll(r.Body); r.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(page), "upgrade finalize") {
+		t.Errorf("the console has status %d, want 503 and the next step:\n%s", r.StatusCode, page)
 	}
 }
 

@@ -3,6 +3,7 @@ package console_test
 import (
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/tls"
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,6 +26,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
 // Each route that shows data is requested by a user with all rights, one without any, one without a login, and a
@@ -58,6 +61,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		"GET /transactions":            {"/transactions", []string{hostileTxn}},
 		"GET /change/{kind}":           {"/change/add-partitions?topic=single", []string{"It has 1 now"}},
 	}
+	probes["GET /review"] = probe{"/review?" + applyForm(admin.do("/change/delete-topic?topic=single", nil), "").Encode(), []string{"for good"}}
 	for _, route := range console.Routes() {
 		method, path, _ := strings.Cut(route, " ")
 		p, ok := probes[route]
@@ -269,5 +273,85 @@ func TestSettingsTurnPartsOff(t *testing.T) {
 	}
 	if r := w.newUser("http://"+off.Admin()).do("/", nil); r.status != http.StatusNotFound || off.Node().Address().Console != "" {
 		t.Errorf("a console that is off has status %d and the URL %q, want 404 and none", r.status, off.Node().Address().Console)
+	}
+}
+
+func TestAPlanIsNotAppliedToAnotherTopicOfItsName(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, false, nil)
+	u := w.newUser(w.url)
+	var plans []response
+	for range 2 {
+		_, err := w.admin.DeleteTopics(w.ctx, "t")
+		w.check(err)
+		w.createTopic("t", 1, 1)
+		w.check(w.client().ProduceSync(w.ctx, &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr())
+		if plans == nil {
+			plans = []response{u.do("/change/trim?topic=t", values("until", "end")), u.do("/change/delete-topic?topic=t", nil), u.do("/change/send-again?topic=t&partition=0&offset=0", values("target", "t"))}
+		}
+	}
+	<-time.After(200 * time.Millisecond) // for the console's cache of metadata
+	for i, plan := range plans {
+		if r := u.do("/apply", applyForm(plan, []string{"t", "t", ""}[i])); !strings.Contains(r.text(), "created again since the review") {
+			t.Errorf("plan %d: %s", i, r.text())
+		}
+	}
+}
+
+// Forms that never arrive hold up neither other users nor the stop of the node, whose failure would fail the test.
+func TestStalledFormsHoldUpOnlyTheirUser(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, true, nil)
+	w.addUser("slow")
+	at, _ := url.Parse(w.url)
+	var cookies []*http.Cookie
+	for range 8 {
+		cookies = append(cookies, w.logIn("slow", userPassword).http.Jar.Cookies(at)[0])
+	}
+	for i, cookie := range cookies {
+		for _, path := range []string{"/apply", "/apply", "/apply", []string{"/login", "/healthz", "/nothing"}[i%3]} {
+			c, err := tls.Dial("tcp", at.Host, w.tls)
+			w.check(err)
+			defer c.Close()
+			fmt.Fprintf(c, "POST %s HTTP/1.1\r\nHost: %s\r\nCookie: %s\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 9\r\n\r\n", path, at.Host, cookie)
+		}
+	}
+	if r := w.logIn("admin", w.password).do("/topics", nil); r.status != http.StatusOK {
+		t.Errorf("another user gets status %d, want 200", r.status)
+	}
+	w.nodes[0].Stop()
+}
+
+func TestWrongFormsAreRefusedBeforeTheReviewAndKept(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, false, map[string]string{"offsets.topic.replication.factor": "1"})
+	w.createTopic("t", 1, 1)
+	w.commit("g", "t", 0)
+	u := w.newUser(w.url)
+	for _, c := range [][4]string{
+		{"create-topic", "name", "a b", "INVALID_TOPIC"}, {"create-topic", "name", "t", "already exists"}, {"alter-topic?topic=t", "settings", "retention.ms=soon", "soon"},
+		{"alter-topic?topic=t", "settings", "retention.ms", "NAME=VALUE"}, {"trim?topic=t", "until", "yesterday", "none of these"}, {"add-partitions?topic=t", "partitions", "1", "from 2"},
+		{"produce?topic=t", "partition", "4", "no partition 4"}, {"reset?group=g", "partition", "9", "partition"}, {"set-quota", "user", "alice", "no limit"},
+	} {
+		r := u.do("/change/"+c[0], values(c[1], c[2], "to", "end"))
+		if problem := strings.Join(r.find(`role="alert">(.*)`), ""); r.status != http.StatusUnprocessableEntity || !strings.Contains(problem, c[3]) || !strings.Contains(r.body, c[2]) {
+			t.Errorf("%q: got status %d and %q; want 422, the error and the form", c, r.status, problem)
+		}
+	}
+	if r := u.do("/change/produce?topic=t", values("value", strings.Repeat("x", 1<<20))); r.status != http.StatusRequestEntityTooLarge {
+		t.Errorf("a form over the limit has status %d, want 413", r.status)
+	}
+}
+
+// The console must not be a way around a listener's demand for a certificate.
+func TestAListenerThatNeedsACertificateIsNoEntrance(t *testing.T) {
+	t.Parallel()
+	other, err := tlskeys.NewAuthority(time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := startWorld(t, 1, true, map[string]string{"listener.name.sasl_ssl.ssl.client.auth": "required", "ssl.truststore.type": "PEM", "ssl.truststore.certificates": string(other.CertificatePEM())})
+	if r := w.newUser(w.url).do("/login", values("user", "admin", "password", w.password)); r.status != http.StatusForbidden || !strings.Contains(r.text(), "certificate") {
+		t.Errorf("got status %d: %s; want 403", r.status, r.text())
 	}
 }

@@ -1,7 +1,6 @@
 package console_test
 
 import (
-	"bytes"
 	"crypto/rand"
 	"fmt"
 	"net/url"
@@ -194,7 +193,9 @@ func (w *world) brokerActions() []action {
 		{kind: "cancel-moves", page: "/brokers", prepare: func() {
 			w.createTopic("slow", 1, 1)
 			for range 30 {
-				w.produce(&kgo.Record{Topic: "slow", Value: bytes.Repeat([]byte(rand.Text()), 10_000)})
+				value := make([]byte, 500_000)
+				rand.Read(value)
+				w.produce(&kgo.Record{Topic: "slow", Value: value})
 			}
 			from := w.partitions("slow")[0].Leader
 			w.check(w.cluster.MoveReplicas(w.ctx, []operate.Assignment{{Topic: "slow", Replicas: []int32{from%3 + 1}}}, operate.MoveOptions{BytesPerSecond: 1000}, nil))

@@ -17,8 +17,15 @@ func (v *visit) movesChange(plan operate.Plan, command string) *change {
 		return &change{summary: "No partition has to move.", notes: plan.Problems}
 	}
 	t := newTable("", "Topic", "#Partition", "Replicas now", "Afterwards", "#To copy", "Reason")
+	var shrinking []string
 	for _, m := range plan.Moves {
+		if len(m.To) < len(m.From) {
+			shrinking = append(shrinking, m.Topic)
+		}
 		t.add(text(m.Topic), plainNumber(m.Partition), text(operate.FormatIDs(m.From)), text(operate.FormatIDs(m.To)), size(m.Bytes), text(m.Why))
+	}
+	if slices.Sort(shrinking); len(shrinking) > 0 {
+		plan.Problems = append(plan.Problems, "These topics will have fewer replicas: "+operate.FormatNames(slices.Compact(shrinking)))
 	}
 	return &change{
 		summary: fmt.Sprintf("The replicas of %s will change, with %s to copy. All moves begin at once; the command can do a few at a time, with --watch.", plural(len(plan.Moves), "partition"), operate.FormatBytes(plan.Bytes())),
@@ -64,12 +71,16 @@ func planDrain(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 		return nil, err
 	}
 	plan, err := v.cluster.PlanMoves(ctx, operate.Goals{Drain: []int32{id}})
+	// A broker that is alive and cannot be emptied keeps its replicas of internal topics too.
+	if b, _ := v.cluster.Broker(ctx, id); len(plan.Problems) > 0 && b != nil && b.State == operate.StateAlive { // nil if it was removed
+		plan.Moves = slices.DeleteFunc(plan.Moves, func(m operate.Move) bool { return len(m.To) < len(m.From) })
+	}
 	c := v.movesChange(plan, "")
 	if len(plan.Moves) == 0 && len(plan.Problems) > 0 {
 		c.summary = "No replica can leave this broker. Let another broker join, or give its topics fewer replicas."
 		return c, err
 	}
-	c.summary = "The broker will be cordoned, and gets no new replicas until it is uncordoned. " + c.summary
+	c.summary = "The broker will be cordoned, and gets no new replicas until it is uncordoned. " + c.summary + " The drain plans again, and so takes replicas along that come meanwhile."
 	c.button, c.confirm, c.next, c.Command = "Drain", itoa(id), "/brokers", v.command("node drain", []string{itoa(id)})
 	c.Done = fmt.Sprintf("Broker %d is cordoned, and its replicas are moving.", id)
 	c.apply = func(ctx context.Context) error { return v.cluster.Drain(ctx, id, operate.MoveOptions{}, nil) }

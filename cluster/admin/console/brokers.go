@@ -1,13 +1,13 @@
 package console
 
 import (
-	"time"
 	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )

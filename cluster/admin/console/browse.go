@@ -25,6 +25,7 @@ type browse struct {
 	isBackward bool
 	matches    func(*kgo.Record) bool // may change the record
 	isSearch   bool
+	wanted     []byte // see newRecordRow
 }
 
 type lane struct {
@@ -50,7 +51,7 @@ func (b *browse) addLane(partition, leader int32, low, high int64) {
 		if len(l.hits) == l.keep {
 			l.hits, l.hasDropped = l.hits[1:], true
 		}
-		l.hits = append(l.hits, newRecordRow(r, size))
+		l.hits = append(l.hits, newRecordRow(r, size, b.wanted))
 		return b.isBackward || len(l.hits) < l.keep
 	}
 	b.lanes = append(b.lanes, l)
@@ -62,7 +63,7 @@ func (b *browse) run(ctx context.Context, n int, budget time.Duration) (rows []r
 	for _, l := range b.lanes {
 		l.keep = min(max(2*n/len(b.lanes), 2), n)
 		if l.window = int64(l.keep); b.isSearch {
-			l.window, l.limit = 256, 256<<10
+			l.window = 2 // an expression may be slow
 		}
 	}
 	begin, hasProgress := time.Now(), false
@@ -114,16 +115,19 @@ func (b *browse) read(ctx context.Context, lanes []*lane) (hasProgress bool) {
 		}
 		l.begin = l.next
 	}
-	b.fetch(ctx, spans)
+	begin, growth := time.Now(), int64(4)
+	if b.fetch(ctx, spans); time.Since(begin) > searchBudget/4 { // a window shows nothing until it is complete
+		growth = 1
+	}
 	for _, l := range lanes {
 		switch {
 		case !b.isBackward:
 			hasProgress = hasProgress || l.next > l.low
-			l.low, l.limit = l.next, max(l.limit, min(4*l.limit, share))
+			l.low, l.limit = l.next, max(l.limit, min(int(growth)*l.limit, share))
 		case l.next < l.end:
 			continue
 		default:
-			l.bytesOfOffset, l.window = float64(l.bytes)/float64(l.end-l.begin), min(4*l.window, 1<<40)
+			l.bytesOfOffset, l.window = float64(l.bytes)/float64(l.end-l.begin), min(growth*l.window, 1<<40)
 			if l.high, l.isOpen, hasProgress = l.begin, false, true; l.hasDropped {
 				l.high = l.hits[0].Offset
 			}
@@ -180,7 +184,7 @@ func (s *session) encodeCursor(c cursor) string {
 	}
 	text := base64.RawURLEncoding.EncodeToString(data)
 	if len(text) > maxCursorInURL {
-		return "." + s.cursors.add(text)
+		return "." + s.cursors.add(text, len(text))
 	}
 	return text
 }

@@ -1,15 +1,19 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
@@ -23,35 +27,36 @@ type changeKind struct {
 	// fields returns the form with its first values. If it is nil, the change needs no form.
 	fields func(context.Context, *visit) ([]field, error)
 	// plan checks the form, and changes nothing.
-	plan func(context.Context, *visit, url.Values) (*change, error)
+	plan  func(context.Context, *visit, url.Values) (*change, error)
+	grant string // the words of 'kraftgo acl grant' after the user, for one who is refused
 }
 
 var changeKinds = map[string]changeKind{
-	"create-topic":    {"Topics", "Create a topic", "", createTopicFields, planCreateTopic},
-	"alter-topic":     {"Topics", "Change the settings of", "topic", alterTopicFields, planAlterTopic},
-	"add-partitions":  {"Topics", "Add partitions to", "topic", partitionsFields, planPartitions},
-	"change-replicas": {"Topics", "Change the replicas of", "topic", replicasFields, planReplicas},
-	"trim":            {"Topics", "Trim", "topic", trimFields, planTrim},
-	"delete-topic":    {"Topics", "Delete topic", "topic", nil, planDeleteTopic},
-	"produce":         {"Topics", "Write a record to", "topic", produceFields, planProduce},
-	"send-again":      {"Topics", "Send again a record of", "topic", sendAgainFields, planSendAgain},
-	"reset":           {"Groups", "Reset the offsets of", "group", resetFields, planReset},
-	"kick":            {"Groups", "Remove members from", "group", nil, planKick},
-	"delete-group":    {"Groups", "Delete group", "group", nil, planDeleteGroup},
-	"drain":           {"Brokers", "Drain broker", "broker", nil, planDrain},
-	"uncordon":        {"Brokers", "Uncordon broker", "broker", nil, planUncordon},
-	"balance":         {"Brokers", "Balance the brokers", "", nil, planBalance},
-	"elect":           {"Brokers", "Elect the preferred leaders", "", nil, planElect},
-	"cancel-moves":    {"Brokers", "Cancel all moves", "", nil, planCancelMoves},
-	"add-user":        {"Security", "Add a user", "", addUserFields, planAddUser},
-	"set-password":    {"Security", "Change the password of", "user", changePasswordFields, planPassword},
-	"remove-user":     {"Security", "Remove user", "user", nil, planRemoveUser},
-	"grant":           {"Security", "Add an ACL", "", grantFields, planGrant},
-	"revoke":          {"Security", "Revoke an ACL", "", nil, planRevoke},
-	"set-quota":       {"Security", "Set a quota", "", quotaFields, planQuota},
-	"remove-quota":    {"Security", "Remove quotas", "", nil, planRemoveQuota},
-	"abort":           {"Transactions", "Abort transaction", "id", nil, planAbort},
-	"abort-hanging":   {"Transactions", "Abort a hanging transaction in", "topic", nil, planAbortHanging},
+	"create-topic":    {"Topics", "Create a topic", "", createTopicFields, planCreateTopic, "create,describe topic TOPIC"},
+	"alter-topic":     {"Topics", "Change the settings of", "topic", alterTopicFields, planAlterTopic, "describe,alter-configs topic TOPIC"},
+	"add-partitions":  {"Topics", "Add partitions to", "topic", partitionsFields, planPartitions, "alter topic TOPIC"},
+	"change-replicas": {"Topics", "Change the replicas of", "topic", replicasFields, planReplicas, "alter cluster"},
+	"trim":            {"Topics", "Trim", "topic", trimFields, planTrim, "delete topic TOPIC"},
+	"delete-topic":    {"Topics", "Delete topic", "topic", nil, planDeleteTopic, "delete topic TOPIC"},
+	"produce":         {"Topics", "Write a record to", "topic", produceFields, planProduce, "produce topic TOPIC"},
+	"send-again":      {"Topics", "Send again a record of", "topic", sendAgainFields, planSendAgain, "read,write topic TOPIC"},
+	"reset":           {"Groups", "Reset the offsets of", "group", resetFields, planReset, "consume topic TOPIC --group GROUP"},
+	"kick":            {"Groups", "Remove members from", "group", nil, planKick, "read group GROUP"},
+	"delete-group":    {"Groups", "Delete group", "group", nil, planDeleteGroup, "delete group GROUP"},
+	"drain":           {"Brokers", "Drain broker", "broker", nil, planDrain, "alter,alter-configs cluster"},
+	"uncordon":        {"Brokers", "Uncordon broker", "broker", nil, planUncordon, "describe,alter-configs cluster"},
+	"balance":         {"Brokers", "Balance the brokers", "", nil, planBalance, "alter cluster"},
+	"elect":           {"Brokers", "Elect the preferred leaders", "", nil, planElect, "alter cluster"},
+	"cancel-moves":    {"Brokers", "Cancel all moves", "", nil, planCancelMoves, "alter cluster"},
+	"add-user":        {"Security", "Add a user", "", addUserFields, planAddUser, "alter cluster"},
+	"set-password":    {"Security", "Change the password of", "user", changePasswordFields, planPassword, "alter cluster"},
+	"remove-user":     {"Security", "Remove user", "user", nil, planRemoveUser, "alter cluster"},
+	"grant":           {"Security", "Add an ACL", "", grantFields, planGrant, "alter cluster"},
+	"revoke":          {"Security", "Revoke an ACL", "", nil, planRevoke, "alter cluster"},
+	"set-quota":       {"Security", "Set a quota", "", quotaFields, planQuota, "alter-configs cluster"},
+	"remove-quota":    {"Security", "Remove quotas", "", nil, planRemoveQuota, "alter-configs cluster"},
+	"abort":           {"Transactions", "Abort transaction", "id", nil, planAbort, "write transactional-id ID"},
+	"abort-hanging":   {"Transactions", "Abort a hanging transaction in", "topic", nil, planAbortHanging, "read topic TOPIC"},
 }
 
 // change is a plan that waits for its confirmation.
@@ -66,10 +71,14 @@ type change struct {
 	next    string                      // the URL of the next page
 	apply   func(context.Context) error // nil: there is nothing to do. It may set Done and next
 
+	topics   []string // that the plan is for, besides the one in the URL
+	topicIDs map[string]kadm.TopicID
+
 	// For the form that is shown again after an error.
-	url  *url.URL
-	kind string
-	form url.Values
+	url     *url.URL
+	kind    string
+	form    url.Values
+	failure error
 }
 
 func changeURL(kind string, namesAndValues ...string) string {
@@ -123,25 +132,38 @@ func (v *visit) showForm(kind string, typed url.Values, problem error) {
 	}
 	v.showChange(status, kind, func(ctx context.Context) (*content, error) {
 		if k.fields == nil {
-			return nil, problem
+			return nil, v.withGrant(k, problem)
 		}
 		fields, err := k.fields(ctx, v)
-		f := &form{Action: v.r.URL.RequestURI(), Button: "Review", Cancel: v.backURL(k), Fields: fields}
+		f := &form{Action: changeParams(v.r.URL, "edit", ""), Button: "Review", Cancel: v.backURL(k), Fields: fields}
 		if problem != nil {
-			f.Error = explain(problem)
-			for i := range fields {
-				if fields[i].Kind != "password" {
-					fields[i].Value = typed.Get(fields[i].Name)
-				}
+			f.Error = explain(v.withGrant(k, problem))
+		}
+		for i := range fields {
+			if typed != nil && fields[i].Kind != "password" {
+				fields[i].Value = typed.Get(fields[i].Name)
 			}
 		}
-		return &content{Form: f}, err
+		return &content{Form: f}, v.withGrant(k, err)
 	})
 }
 
+// withGrant replaces a broker's refusal by the right that a change needs. Brokers do not name it.
+func (v *visit) withGrant(k changeKind, err error) error {
+	if !lacksRight(err) {
+		return err
+	}
+	names := strings.NewReplacer("TOPIC", escape.Word(cmp.Or(v.param("topic"), "TOPIC")), "GROUP", escape.Word(cmp.Or(v.param("group"), "GROUP")), " ID", " "+escape.Word(v.param("id")))
+	return fmt.Errorf("no ACL allows you this. A super user allows it with 'kraftgo acl grant %s %s'", escape.Word(cmp.Or(v.user, "USER")), names.Replace(k.grant))
+}
+
+// changeForm shows a new form or, with the parameter edit, that of an earlier plan.
 func changeForm(v *visit) {
-	switch kind, ok := v.knownKind(); {
+	kind, ok := v.knownKind()
+	switch earlier, _ := v.plans.get(v.param("edit"), false); {
 	case !ok:
+	case earlier != nil && earlier.kind == kind && (earlier.failure != nil || changeKinds[kind].fields != nil):
+		v.showForm(kind, earlier.form, earlier.failure)
 	case changeKinds[kind].fields == nil:
 		reviewChange(v)
 	default:
@@ -149,78 +171,122 @@ func changeForm(v *visit) {
 	}
 }
 
-// readForm answers the request, and returns false, if its form cannot be read.
-func (v *visit) readForm() bool {
-	err := v.r.ParseForm()
+// readForm answers the request, and returns false, if it has a form that cannot be read.
+func readForm(w http.ResponseWriter, r *http.Request) bool {
+	if r.Method != http.MethodPost {
+		return true
+	}
+	err := r.ParseForm()
 	if tooLarge := new(http.MaxBytesError); errors.As(err, &tooLarge) {
-		refuse(v.w, http.StatusRequestEntityTooLarge, "The form is too large", "It may have 4 MiB. Go back, or write large records with 'kraftgo produce'.")
+		refuse(w, http.StatusRequestEntityTooLarge, "The form is too large", fmt.Sprintf("It may have %d KiB. Go back and shorten it, or use the kraftgo command.", tooLarge.Limit>>10))
 	} else if err != nil {
-		refuse(v.w, http.StatusBadRequest, "The form is damaged", err.Error())
+		refuse(w, http.StatusBadRequest, "The form is damaged", err.Error())
 	}
 	return err == nil
 }
 
 func reviewChange(v *visit) {
 	kind, ok := v.knownKind()
-	if !ok || !v.readForm() {
+	if !ok {
 		return
 	}
 	ctx, cancel := context.WithTimeout(v.r.Context(), operate.RequestTimeout)
 	defer cancel()
 	c, err := changeKinds[kind].plan(ctx, v, v.r.PostForm)
+	if err == nil && c.apply != nil {
+		if changeKinds[kind].subject == "topic" {
+			c.topics = append(c.topics, v.param("topic"))
+		}
+		c.topicIDs, err = v.topicIDs(ctx, c.topics)
+	}
 	if err != nil {
 		v.showForm(kind, v.r.PostForm, err)
 		return
 	}
 	c.url, c.kind, c.form = v.r.URL, kind, v.r.PostForm
+	bytes := 3 * int(max(v.r.ContentLength, maxFormBytes/8)) // the form, what was parsed from it, and the command
 	if c.preview != nil {
+		bytes += 200 * len(c.preview.Rows)
 		c.preview.isFixed = true
 		c.preview.arrange(ctx, nil)
 	}
-	v.showReview(http.StatusOK, c, v.plans.add(c), "")
+	if id := v.plans.add(c, bytes); v.r.Method == http.MethodPost { // a browser cannot go back to the response of a form
+		http.Redirect(v.w, v.r, withParams("/review", "plan", id), http.StatusSeeOther)
+	} else {
+		v.showReview(c, id, "")
+	}
 }
 
-func (v *visit) showReview(status int, c *change, id, problem string) {
+// findPlan returns a plan, and makes its URL that of the visit. If it returns nil, it has answered the request.
+func (v *visit) findPlan(id string, remove bool) *change {
+	c, ok := v.plans.get(id, remove)
+	if !ok || c.failure != nil || remove && c.apply == nil {
+		v.showWithStatus(http.StatusGone, &page{Title: "This plan is used or out of date", Parts: []*part{{
+			ID: "change", IsStatic: true, load: fixed(&content{Text: "A plan is carried out once, within 15 minutes. Look at the present state, and begin again if you need to."}),
+		}}})
+		return nil
+	}
+	v.r = v.r.Clone(v.r.Context())
+	v.r.URL = c.url
+	return c
+}
+
+func reviewPage(v *visit) {
+	id, problem := v.param("plan"), ""
+	if v.param("unconfirmed") != "" {
+		problem = "That is not the name. Nothing was changed."
+	}
+	if c := v.findPlan(id, false); c != nil {
+		v.showReview(c, id, problem)
+	}
+}
+
+func (v *visit) showReview(c *change, id, problem string) {
 	body := &content{Text: c.summary, Notes: c.notes}
 	if c.apply != nil {
 		body.Command, body.Form = c.Command, &form{
 			Action: "/apply", Button: c.button, Cancel: v.backURL(changeKinds[c.kind]), Error: problem, IsDangerous: c.confirm != "",
 			Fields: []field{{Name: "plan", Kind: "hidden", Value: id}},
 		}
+		if changeKinds[c.kind].fields != nil {
+			body.Form.Edit = changeParams(c.url, "edit", id)
+		}
 		if c.preview != nil {
 			body.Table = &table{Columns: c.preview.Columns, Rows: c.preview.Rows, Summary: c.preview.Summary, isFixed: true}
 		}
 	}
 	if c.confirm != "" && c.apply != nil {
-		body.Form.Fields = append(body.Form.Fields, field{Name: "confirm", Label: "To confirm, type " + escape.Line(c.confirm)})
+		body.Form.Fields = append(body.Form.Fields, field{Name: "confirm", Label: "To confirm, type " + escape.Line(c.confirm), Complete: "off"})
 	}
-	v.showChange(status, c.kind, fixed(body))
+	v.showChange(http.StatusOK, c.kind, fixed(body))
 }
 
 func applyChange(v *visit) {
-	if !v.mayChange() || !v.readForm() {
+	if !v.mayChange() {
 		return
 	}
 	id := v.r.PostFormValue("plan")
-	c, ok := v.plans.get(id, false)
-	if ok {
-		v.r = v.r.Clone(v.r.Context())
-		v.r.URL = c.url
-		if strings.TrimSpace(v.r.PostFormValue("confirm")) != strings.TrimSpace(escape.Line(c.confirm)) {
-			v.showReview(http.StatusUnprocessableEntity, c, id, "That is not the name. Nothing was changed.")
-			return
-		}
-		_, ok = v.plans.get(id, true)
+	if c, ok := v.plans.get(id, false); ok && strings.TrimSpace(v.r.PostFormValue("confirm")) != strings.TrimSpace(escape.Line(c.confirm)) {
+		http.Redirect(v.w, v.r, withParams("/review", "plan", id, "unconfirmed", "1"), http.StatusSeeOther)
+		return
 	}
-	if !ok || c.apply == nil {
-		refuse(v.w, http.StatusGone, "This plan is used or out of date", "A plan is carried out once, within 15 minutes. Look at the present state, and begin again if you need to.")
+	c := v.findPlan(id, true)
+	if c == nil {
 		return
 	}
 	// A change of several requests must not stop halfway because the browser has left.
 	ctx, cancel := context.WithTimeout(v.ctx, operate.RequestTimeout)
 	defer cancel()
-	if err := c.apply(ctx); err != nil {
-		v.showForm(c.kind, c.form, err)
+	ids, err := v.topicIDs(ctx, c.topics)
+	if err == nil && !maps.Equal(ids, c.topicIDs) {
+		err = errors.New("a topic was deleted and created again since the review, so nothing was changed")
+	}
+	if err == nil {
+		err = c.apply(ctx)
+	}
+	if err != nil {
+		failed := v.plans.add(&change{kind: c.kind, form: c.form, failure: err}, len(c.form.Encode()))
+		http.Redirect(v.w, v.r, changeParams(c.url, "edit", failed), http.StatusSeeOther)
 		return
 	}
 	// The next page may ask a broker that learns of the change a moment later.
@@ -229,7 +295,20 @@ func applyChange(v *visit) {
 	case <-ctx.Done():
 	}
 	next, _ := url.Parse(c.next) // the console has made it
-	http.Redirect(v.w, v.r, changeParams(next, "done", v.results.add(&change{Command: c.Command, Done: c.Done})), http.StatusSeeOther)
+	http.Redirect(v.w, v.r, changeParams(next, "done", v.results.add(&change{Command: c.Command, Done: c.Done}, len(c.Command))), http.StatusSeeOther)
+}
+
+// topicIDs returns the ids by which a plan notices that its topics are other ones with the same names.
+func (s *session) topicIDs(ctx context.Context, names []string) (map[string]kadm.TopicID, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	m, err := s.metadata(ctx, slices.Compact(slices.Sorted(slices.Values(names)))...)
+	ids := map[string]kadm.TopicID{}
+	for name, t := range m.Topics {
+		ids[name], err = t.ID, cmp.Or(err, operate.WrapError("look up topic "+name, t.Err))
+	}
+	return ids, err
 }
 
 // parseNumber reads a whole number from least to most.
@@ -262,15 +341,22 @@ func parsePosition(text string) (p operate.Position, word string, err error) {
 	if t, ok := syntax.ParseLocalTime(word, time.UTC); ok {
 		word = t.Format(time.RFC3339Nano)
 	}
-	p, err = syntax.ParsePosition(word, time.Now().UTC())
+	if p, err = syntax.ParsePosition(word, time.Now().UTC()); err != nil && !strings.Contains(err.Error(), "probably") {
+		err = fmt.Errorf("the place %q is none of these: %s", text, positionHint)
+	}
 	return p, word, err
 }
+
+const maxPairs = 200
 
 // parsePairs reads lines of the form NAME=VALUE.
 func parsePairs(label, text string) (pairs [][2]string, _ error) {
 	for line := range strings.Lines(text) {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
+		}
+		if len(pairs) == maxPairs {
+			return nil, fmt.Errorf("%s: the console takes at most %d lines", label, maxPairs)
 		}
 		name, value, ok := strings.Cut(line, "=")
 		if name = strings.TrimSpace(name); !ok || name == "" {

@@ -47,15 +47,16 @@ type Options struct {
 }
 
 const (
-	maxPages           = 16 // requests in work
-	maxPagesPerSession = 4
+	maxPages           = 18 // requests in work
+	maxPagesPerUser    = 6
 	maxReads           = 3 // of records; maxSearches and maxExports come on top
 	maxExports         = 1
 	turnTimeout        = 10 * time.Second // a request waits so long for its turn
 	partTimeout        = 12 * time.Second
 	brokerTimeout      = 3 * time.Second
 	responseTimeout    = time.Minute
-	maxFormBytes       = 4 << 20
+	maxFormBytes       = 64 << 10
+	maxRecordFormBytes = 1 << 20
 )
 
 // maxSearches leaves half of the processors to the broker. A search keeps one busy.
@@ -77,6 +78,8 @@ type Console struct {
 // New returns a console. It fails only if the options of the registry are wrong.
 func New(o Options) (*Console, error) {
 	if o.Registry != nil {
+		o.Registry = new(*o.Registry)
+		o.Registry.MaxTextBytes = maxDecodedText
 		if _, err := schemas.NewDecoder(*o.Registry); err != nil {
 			return nil, err
 		}
@@ -112,6 +115,7 @@ var pageRoutes = map[string]func(*visit){
 	"POST /measure":                measureNodes,
 	"GET /change/{kind}":           changeForm,
 	"POST /change/{kind}":          reviewChange,
+	"GET /review":                  reviewPage,
 	"POST /apply":                  applyChange,
 }
 

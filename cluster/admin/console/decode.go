@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -9,8 +10,11 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 )
 
-// maxDecodedBytes bounds the keys and values that are decoded, since their text can be much larger.
-const maxDecodedBytes = 1 << 20
+// Each byte of a key or value can become hundreds in memory while it is decoded.
+const (
+	maxDecodedBytes = 256 << 10
+	maxDecodedText  = maxTreeBytes
+)
 
 // decoder turns the keys and values of one request's records into JSON, with the schemas of the registry.
 type decoder struct {
@@ -45,7 +49,11 @@ func (d *decoder) decodePart(ctx context.Context, r *kgo.Record, data *[]byte, s
 			part.SchemaHeader = h.Value
 		}
 	}
-	if *data == nil || len(*data) > maxDecodedBytes || part.SchemaHeader == nil && (len(*data) < 5 || (*data)[0] > 1) {
+	if *data == nil || part.SchemaHeader == nil && (len(*data) < 5 || (*data)[0] > 1) {
+		return false
+	}
+	if len(*data) > maxDecodedBytes {
+		d.failure = cmp.Or(d.failure, errors.New("the console decodes at most 256 KiB of a record; 'kraftgo consume --registry' decodes more"))
 		return false
 	}
 	part.Subject = r.Topic + suffix

@@ -105,9 +105,13 @@ func (v *visit) exportForm(ctx context.Context, topic string) (*content, error) 
 	for _, name := range queryParams {
 		f.Fields = append(f.Fields, field{Name: name, Kind: "hidden", Value: v.param(name)})
 	}
+	chosen := plural(e.offsets, "record")
+	if !e.filter.IsEmpty() {
+		chosen = "those of " + chosen + " that match your search"
+	}
 	return &content{
-		Text: fmt.Sprintf("The file gets the matching ones of %s, the oldest of each partition first. It may have 1 GiB, and take five minutes. JSON Lines has the exact bytes, "+
-			"and 'kraftgo produce --input json' reads it. CSV is for spreadsheets: it has decoded data, and an apostrophe before what would be a formula.", plural(e.offsets, "record")),
+		Text: fmt.Sprintf("The file gets %s, the oldest of each partition first. It may have 1 GiB, and take five minutes. JSON Lines has the exact bytes, "+
+			"and 'kraftgo produce --input json' reads it. CSV is for spreadsheets: it has decoded data, and an apostrophe before what would be a formula.", chosen),
 		Command: v.exportCommand(e), Form: f,
 	}, err
 }
@@ -138,7 +142,7 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 			d.decode(ctx, r)
 		}
 		switch err = cmp.Or(err, ctx.Err()); {
-		case err != nil || !e.filter.Matches(r):
+		case err != nil || !e.filter.MatchesWithin(ctx, r):
 		case format == commaSeparated:
 			_, err = out.WriteString(csvRow(r))
 		default:
@@ -155,6 +159,9 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 	}
 	for sc := (&scanner{session: v.session, topic: e.topic, isCommitted: e.isCommitted}); err == nil; {
 		if spans = slices.DeleteFunc(spans, func(s *span) bool { return s.next >= s.end }); len(spans) == 0 {
+			if err = ctx.Err(); err != nil { // the last match may have been cut short
+				return err
+			}
 			return out.Flush()
 		}
 		sc.fetch(ctx, spans)
@@ -188,7 +195,9 @@ func csvRow(r *kgo.Record) string {
 		if !isText(data) {
 			text, encoded = base64.StdEncoding.EncodeToString(data), append(encoded, []string{"key", "value"}[i])
 		}
-		cells = append(cells, csvCell(text))
+		if cells = append(cells, csvCell(text)); data == nil {
+			cells[len(cells)-1] = ""
+		}
 	}
 	headers := ""
 	if len(r.Headers) > 0 {

@@ -12,7 +12,7 @@ import (
 
 func resetFields(context.Context, *visit) ([]field, error) {
 	return []field{
-		{Name: "to", Label: "Go on from", Example: "start", Hint: positionHint},
+		{Name: "to", Label: "Go on from", Hint: positionHint},
 		{Name: "topic", Label: "Topic", Example: "all in which the group has offsets"},
 		{Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 	}, nil
@@ -37,12 +37,15 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 		reset.Topics, topics = []string{topic}, flag("topic", topic)
 	}
 	changes, err := v.cluster.PlanOffsetReset(ctx, group, reset)
+	if err == nil && len(changes) == 0 {
+		return nil, errors.New("no partition is chosen: check the partition, or name a topic")
+	}
 	t := newTable("", "Topic", "#Partition", "#Committed", "#Afterwards", "Effect")
 	for _, c := range changes {
 		effect := cell{Text: "none", Tone: "muted"}
 		switch {
 		case c.Committed == nil:
-			effect = text("first offset")
+			effect = text("the group had no offset here")
 		case c.New < *c.Committed:
 			effect = badge("reads "+plural(*c.Committed-c.New, "record")+" again", "note")
 		case c.New > *c.Committed:
@@ -54,6 +57,9 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 		summary: "The group's offsets will be replaced.", preview: t, button: "Reset offsets", confirm: group, Done: "The offsets of " + plural(len(changes), "partition") + " were reset.",
 		next: groupCell(group).URL, Command: v.command("group reset", []string{group}, append(flags, topics, flag("to", word), "--execute")...),
 		apply: func(ctx context.Context) error { return v.cluster.ResetOffsets(ctx, group, changes) },
+	}
+	for _, offset := range changes {
+		c.topics = append(c.topics, offset.Topic)
 	}
 	if !strings.EqualFold(g.State, "empty") && g.State != "" {
 		c.notes = []string{"The group has members. Stop them first, or the reset is refused."}

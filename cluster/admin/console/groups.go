@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -58,7 +59,7 @@ func (v *visit) groupList(ctx context.Context) (*content, error) {
 			kind += " (" + g.Protocol + ")"
 		}
 		byName[g.Group.Group] = g
-		t.add(text(g.Group.Group), text(kind), groupState(g.State), text(operate.FormatNames(slices.Sorted(maps.Keys(topics)))), unknown, optional(g.lag(ends, ""), count), unknown)
+		t.add(text(g.Group.Group), text(kind), groupState(g.State), text(operate.FormatNames(slices.Sorted(maps.Keys(topics)))), unknown, g.lag(ends, ""), unknown)
 	}
 	t.complete = func(ctx context.Context, rows [][]cell) { v.completeGroups(ctx, rows, byName) }
 	return &content{Notes: slices.Concat(notes, endNotes), Table: t}, nil
@@ -76,7 +77,7 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 		row[name] = groupCell(g.Group.Group)
 		if row[lag].number > 0 {
 			lagging = append(lagging, g.Group.Group)
-		} else if row[lag].number == 0 {
+		} else if row[lag].Text == "0" {
 			row[behind] = age(0)
 		}
 		if strings.EqualFold(g.State, "empty") {
@@ -171,9 +172,9 @@ func groupPage(v *visit) {
 	})
 }
 
-func (v *visit) groupSummary(_ context.Context, d operate.GroupDescription) (*content, error) {
+func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*content, error) {
 	lag := d.Lag()
-	records, behind := v.watch.noteGroup(operate.Group{Group: d.Group, Type: d.Type}, lag, true)
+	records, behind := v.watch.noteGroup(d, true)
 	c := &content{
 		Facts: []fact{
 			{Label: "State", Value: d.State, Hint: string(d.Type) + " group", Tone: groupState(d.State).Tone},
@@ -183,10 +184,31 @@ func (v *visit) groupSummary(_ context.Context, d operate.GroupDescription) (*co
 		},
 		Charts: []chart{newChart("Lag in records, since your first look", records, formatAmount), newChart("Age of the oldest unread record", behind, formatMillis)},
 	}
+	if records, _ := lagOf(d); math.IsNaN(records) {
+		c.Notes = append(c.Notes, "The lag is not known, since the leaders of some partitions do not answer.")
+	}
+	if n := v.countUnread(ctx, d); n > 0 {
+		c.Text = "The group has neither an offset nor a member for " + plural(n, "partition") + " of its topics, which do not count for the lag."
+	}
 	if lag.Uncommitted > 0 {
-		c.Notes = []string{"Partitions with " + plural(lag.Uncommitted, "record") + " have no committed offset, and do not count for the lag."}
+		c.Notes = append(c.Notes, "Partitions with "+plural(lag.Uncommitted, "record")+" have no committed offset, and do not count for the lag.")
 	}
 	return c, nil
+}
+
+// countUnread returns how many partitions of a group's topics are not among its offsets; 0 if that is not known.
+func (s *session) countUnread(ctx context.Context, d operate.GroupDescription) (n int) {
+	listed := map[string]int{}
+	for _, p := range d.Offsets {
+		listed[p.Topic]++
+	}
+	if len(listed) > 0 {
+		m, _ := s.metadata(ctx, slices.Collect(maps.Keys(listed))...) // empty after an error
+		for name, t := range m.Topics {
+			n += max(0, len(t.Partitions)-listed[name])
+		}
+	}
+	return n
 }
 
 func groupPartitions(_ context.Context, d operate.GroupDescription) (*content, error) {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -24,7 +25,12 @@ func (c *Console) guard(next http.Handler) http.Handler {
 			w.Header().Set(name, value)
 		}
 		setDeadline(w, responseTimeout)
-		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+		defer context.AfterFunc(c.ctx, func() { setDeadline(w, 0) })()
+		limit := int64(maxFormBytes)
+		if r.URL.Path == "/change/produce" {
+			limit = maxRecordFormBytes
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, limit)
 		var unavailable error
 		if c.opts.Unavailable != nil && !strings.HasPrefix(r.URL.Path, "/static/") {
 			unavailable = c.opts.Unavailable()

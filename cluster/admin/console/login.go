@@ -154,8 +154,12 @@ func (c *Console) mayLogIn(w http.ResponseWriter, r *http.Request) bool {
 }
 
 func (c *Console) loginForm(w http.ResponseWriter, r *http.Request) {
+	problem := ""
+	if _, err := r.Cookie(cookieOf(r, "").Name); err == nil && c.sessionByCookie(r) == nil {
+		problem = "Your session has ended: by its age, a restart of the node, or a change of your user."
+	}
 	if c.mayLogIn(w, r) {
-		c.showLogin(w, r, http.StatusOK, "")
+		c.showLogin(w, r, http.StatusOK, problem)
 	}
 }
 
@@ -174,7 +178,6 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 	if !c.mayLogIn(w, r) {
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, maxLoginBytes)
 	if err := r.ParseForm(); err != nil {
 		c.showLogin(w, r, http.StatusBadRequest, "The form is damaged, or longer than 64 KiB.")
 		return
@@ -271,7 +274,6 @@ func (c *Console) logOut(w http.ResponseWriter, r *http.Request) {
 
 const (
 	maxLogins          = 2 // under way; each may cost a processor for some milliseconds
-	maxLoginBytes      = 64 << 10
 	maxFailedLogins    = 5 // of an address within loginWindow
 	loginWindow        = time.Minute
 	maxLoggedAddresses = 10_000

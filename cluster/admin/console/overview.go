@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -42,10 +44,11 @@ func with[T any](get func(context.Context) (T, error), show func(context.Context
 
 func (v *visit) summary(ctx context.Context, m kadm.Metadata) (*content, error) {
 	var topics, partitions int
+	var first string
 	state := replicaState{holders: map[int32]bool{}}
 	for _, t := range m.Topics {
 		if partitions += len(t.Partitions); !t.IsInternal {
-			topics++
+			topics, first = topics+1, t.Topic
 		}
 		state.add(t)
 	}
@@ -57,34 +60,47 @@ func (v *visit) summary(ctx context.Context, m kadm.Metadata) (*content, error) 
 	c := &content{Facts: []fact{
 		brokers,
 		{Label: "Topics", Value: formatCount(int64(topics)), Hint: "without internal ones", URL: "/topics"},
-		{Label: "Partitions", Value: formatCount(int64(partitions)), Hint: "of all topics, " + status.Text, Tone: status.Tone, URL: "/topics?internal=1&topics.sort=state"},
+		{Label: "Partitions", Value: formatCount(int64(partitions)), Hint: "with internal ones; " + status.Text, Tone: status.Tone, URL: "/topics?internal=1&topics.sort=state"},
 		{Label: "Cluster", Value: m.Cluster, Tone: "mono"},
 	}}
-	if topics == 0 {
-		c.Steps = v.firstSteps(ctx)
+	if _, hasGroups := m.Topics["__consumer_offsets"]; topics == 0 || topics == 1 && !hasGroups {
+		c.Steps = v.firstSteps(ctx, first)
 	}
 	return c, nil
 }
 
-// firstSteps returns what a user without topics can do.
-func (v *visit) firstSteps(ctx context.Context) []step {
-	if isRestricted, _ := v.cluster.IsRestricted(ctx); isRestricted { // false after an error
-		return []step{{Title: "You may see no topic", Text: "The cluster has none, or no ACL lets you describe one. A super user allows it:", Command: "kraftgo acl grant USER describe,read topic TOPIC"}}
+// firstSteps returns what a user can do in a cluster with one topic, or with none if topic is "".
+func (v *visit) firstSteps(ctx context.Context, topic string) []step {
+	if isRestricted, _ := v.cluster.IsRestricted(ctx); isRestricted && topic != "" { // false after an error
+		return nil
+	} else if isRestricted {
+		return []step{{Title: "You may see no topic", Text: "The cluster has none, or no ACL lets you describe one. A super user allows it:", Command: v.command("acl grant", []string{cmp.Or(v.user, "USER"), "read", "topic", "TOPIC"})}}
 	}
-	create := step{Title: "1. Create a topic", Text: "This cluster is empty. Records go into topics.", Command: v.command("topic create", []string{"orders"}, "--partitions 6")}
+	name := []string{cmp.Or(topic, "orders")}
+	steps := []step{
+		{Title: "1. Create a topic", Text: "This cluster is empty. Records go into topics.", Command: v.command("topic create", name, "--partitions 6")},
+		{Title: "2. Write a record", Text: "With any Kafka client, on the topic's page, or in a terminal.", Command: "echo hello | " + v.command("produce", name)},
+		{Title: "3. Read it", Text: "As a group, whose lag then shows under Groups.", Command: v.command("consume", name, "--group billing")},
+	}
+	if topic != "" {
+		return steps[1:]
+	}
 	if !v.console.opts.IsReadOnly {
-		create.Link = link{"Create topic", changeURL("create-topic"), "primary"}
+		steps[0].Link = link{"Create topic", changeURL("create-topic"), "primary"}
 	}
-	return []step{
-		create,
-		{Title: "2. Write a record", Text: "With any Kafka client, on the topic's page, or in a terminal.", Command: "echo hello | " + v.command("produce", []string{"orders"})},
-		{Title: "3. Read it", Text: "As a group, whose lag then shows under Groups.", Command: v.command("consume", []string{"orders"}, "--group billing")},
-	}
+	return steps
 }
 
 func (v *visit) health(ctx context.Context) (*content, error) {
 	h, err := v.cluster.Health(ctx)
+	found := len(h.Problems)
+	h.Problems = slices.DeleteFunc(h.Problems, func(p operate.Problem) bool {
+		return p.Kind == operate.QuorumUnknown && strings.Contains(p.Text, "AUTHORIZATION_FAILED")
+	})
 	c := &content{Problems: append(h.Problems, h.Notes...)}
+	if len(h.Problems) < found {
+		c.Text = "You may not describe the cluster, so only its brokers and your topics were checked."
+	}
 	if h.Healthy() {
 		c.Good = "No problems found."
 	}
@@ -148,7 +164,7 @@ func (v *visit) traffic(ctx context.Context, m kadm.Metadata) (*content, error) 
 	if len(histories) > 0 {
 		s := combineHistories(histories, time.Now())
 		perSecond := func(x float64) string { return formatBytes(x) + "/s" }
-		return &content{Notes: notes, Text: "Of the " + plural(len(histories), "broker") + " whose figures have arrived, since each one's start, without internal topics.", Charts: []chart{
+		return &content{Notes: notes, Text: "The charts have the figures of " + plural(len(histories), "broker") + ", each since its start, and leave out internal topics.", Charts: []chart{
 			newChart("Records written per second", s[0], formatAmount), newChart("Written", s[1], perSecond), newChart("Read", s[2], perSecond),
 			newChart("Produce latency, p99 of the slowest broker", s[3], formatMillis), newChart("Largest lag of a group in a topic, in records", s[4], formatAmount),
 		}}, nil
@@ -194,6 +210,9 @@ func (s *session) setCheckup(c checkup) {
 
 func (v *visit) findings(ctx context.Context, measured *checkup) (*content, error) {
 	c := &content{Form: &form{Action: "/measure", Button: "Measure disks, clocks and network"}}
+	if v.console.opts.IsReadOnly {
+		c.Form = nil
+	}
 	switch {
 	case measured == nil:
 		o, err := v.cluster.Observe(ctx)
@@ -223,6 +242,9 @@ func (v *visit) findings(ctx context.Context, measured *checkup) (*content, erro
 // a connection in order.
 func measureNodes(v *visit) {
 	s, c := v.session, v.console
+	if !v.mayChange() { // the nodes write to their disks
+		return
+	}
 	if !c.measurements.take(v.r.Context()) {
 		refuse(v.w, http.StatusServiceUnavailable, "The nodes are being measured", "Try again when that has ended.")
 		return
@@ -236,7 +258,7 @@ func measureNodes(v *visit) {
 		ctx, cancel := context.WithTimeout(s.ctx, recentLifetime)
 		defer cancel()
 		var client *kgo.Client
-		if client, out.err = kgo.NewClient(s.options...); out.err == nil {
+		if client, out.err = kgo.NewClient(append(slices.Clip(s.options), kgo.RequestTimeoutOverhead(operate.RequestTimeout))...); out.err == nil {
 			defer client.Close()
 			out.result, out.err = operate.NewClient(client).Check(ctx, nil, func(broker int32) {
 				s.setCheckup(checkup{progress: fmt.Sprintf("Broker %d measures its disks and its network.", broker)})

@@ -48,19 +48,20 @@ type part struct {
 
 // content is the body of a part. The template shows the fields that are set, in this order.
 type content struct {
-	Error    string
-	Notes    []string // what is missing, and why
-	Good     string
-	Text     string
-	Facts    []fact
-	Problems []operate.Problem
-	Charts   []chart
-	Table    *table
-	Records  *recordList
-	Data     *dataView
-	Steps    []step
-	Command  string
-	Form     *form
+	Error     string
+	IsMissing bool     // another part shows the error
+	Notes     []string // what is missing, and why
+	Good      string
+	Text      string
+	Facts     []fact
+	Problems  []operate.Problem
+	Charts    []chart
+	Table     *table
+	Records   *recordList
+	Data      *dataView
+	Steps     []step
+	Command   string
+	Form      *form
 }
 
 type fact struct{ Label, Value, Hint, Tone, URL string }
@@ -77,9 +78,10 @@ type link struct {
 }
 
 type form struct {
-	Action, Button, Cancel, Error string
-	IsQuery, IsDangerous          bool // a query uses GET
-	Fields                        []field
+	Action, Button, Error string
+	Edit, Cancel          string // URLs
+	IsQuery, IsDangerous  bool   // a query uses GET
+	Fields                []field
 }
 
 type field struct {
@@ -186,13 +188,27 @@ func (v *visit) showWithStatus(status int, p *page) {
 			late = nil
 		}
 	}
+	shown := map[string]bool{}
+	withoutRepetition := func(c *content) *content {
+		if c == nil || c.Error == "" {
+			return c
+		}
+		if shown[c.Error] {
+			return &content{IsMissing: true}
+		}
+		shown[c.Error] = true
+		return c
+	}
+	for _, x := range p.Parts {
+		x.Content = withoutRepetition(x.Content)
+	}
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	v.w.WriteHeader(status)
 	c.render(v.w, "page", p)
 	for ; left > 0; left-- {
 		_ = http.NewResponseController(v.w).Flush() // after an error, the parts end with the request
 		l := <-done
-		l.part.Content = l.content
+		l.part.Content = withoutRepetition(l.content)
 		c.render(v.w, "late", l.part)
 	}
 	c.render(v.w, "end", nil)

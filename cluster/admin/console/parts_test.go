@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -11,7 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 )
 
 func TestListsAreFilteredSortedAndPagedByTheURL(t *testing.T) {
@@ -100,4 +104,32 @@ func FuzzInput(f *testing.F) {
 			t.Error("a tree of something that is no JSON")
 		}
 	})
+}
+
+func TestLargePlansDisplaceOthers(t *testing.T) {
+	var r recent[int]
+	for i := range 20 {
+		r.add(i, 100)
+	}
+	if len(r.list) != maxRecent || r.list[0].value != 12 {
+		t.Errorf("got %v, want the last %d", r.list, maxRecent)
+	}
+	if r.add(20, maxRecentBytes); len(r.list) != 1 {
+		t.Errorf("%d values are kept beside a large one, want none", len(r.list)-1)
+	}
+}
+
+func TestLongExpressionsAreRefusedOrInterrupted(t *testing.T) {
+	for pattern, want := range map[string]bool{`/"status": *"(failed|late)"/`: true, `/[0-9a-f]{32}/`: true, `/(?:a?a?a?){1000}/`: false, `/((a{9}){9}){9}/`: false, `/(/`: false} {
+		if err := checkExpression(pattern); (err == nil) != want {
+			t.Errorf("%s: got %v", pattern, err)
+		}
+	}
+	pattern, _ := records.ParsePattern("value", `/\pL{280}\d/`, true)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	// The match is at the end, which takes minutes to reach.
+	if (&records.Filter{Value: pattern}).MatchesWithin(ctx, &kgo.Record{Value: []byte(strings.Repeat("a", 20<<20) + "1")}) {
+		t.Error("the match went on after its context had ended")
+	}
 }

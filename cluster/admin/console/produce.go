@@ -68,12 +68,16 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record) (*change, error)
 	if int(r.Partition) >= len(t.Partitions) {
 		return nil, fmt.Errorf("there is no partition %d; %s has 0 to %d", r.Partition, t.Topic, len(t.Partitions)-1)
 	}
-	c := &change{summary: "This record will be written to " + r.Topic + ".", preview: newTable("", "Key", "Value", "#Headers", "Partition"), button: "Write"}
+	c := &change{summary: "This record will be written to " + r.Topic + ".", preview: newTable("", "Key", "Value", "Headers", "Partition"), button: "Write"}
 	key, value, partition := newSnippet(r.Key, 120), newSnippet(r.Value, 300), "by the key"
 	if r.Partition >= 0 {
 		partition = itoa(r.Partition)
 	}
-	c.preview.add(cell{Text: key.Text, Tone: cmp.Or(key.Tone, "mono")}, cell{Text: value.Text, Tone: cmp.Or(value.Tone, "mono")}, count(len(r.Headers)), text(partition))
+	var headers []string
+	for _, h := range r.Headers {
+		headers = append(headers, newSnippet([]byte(h.Key), 60).Text+"="+newSnippet(h.Value, 60).Text)
+	}
+	c.preview.add(cell{Text: key.Text, Tone: cmp.Or(key.Tone, "mono")}, cell{Text: value.Text, Tone: cmp.Or(value.Tone, "mono")}, text(operate.FormatNames(headers)), text(partition))
 	if r.Value == nil {
 		c.confirm = r.Topic
 	}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -44,8 +45,14 @@ type recordRow struct {
 	millis          int64
 }
 
-func newRecordRow(r *kgo.Record, size int) recordRow {
-	return recordRow{Partition: r.Partition, Offset: r.Offset, millis: r.Timestamp.UnixMilli(), Size: formatBytes(float64(size)), Key: newSnippet(r.Key, 120), Value: newSnippet(r.Value, 300), Headers: len(r.Headers)}
+// newRecordRow shows the value from a little before the text in the parameter wanted.
+func newRecordRow(r *kgo.Record, size int, wanted []byte) recordRow {
+	value := newSnippet(r.Value, 300)
+	if at := bytes.Index(r.Value, wanted); at > 30 {
+		value = newSnippet(r.Value[len(cutText(r.Value, at-15)):], 300)
+		value.Text = "... " + value.Text
+	}
+	return recordRow{Partition: r.Partition, Offset: r.Offset, millis: r.Timestamp.UnixMilli(), Size: formatBytes(float64(size)), Key: newSnippet(r.Key, 120), Value: value, Headers: len(r.Headers)}
 }
 
 func recordURL(page, topic string, partition int32, offset int64, more ...string) string {
@@ -109,25 +116,41 @@ func (v *visit) recordQuery() (q recordQuery, err error) {
 
 // checkExpression refuses a pattern that is a long regular expression, such as /(.?){1000}x/.
 func checkExpression(pattern string) error {
+	if len(pattern) > 3 && pattern[0] == '/' && strings.HasSuffix(pattern, "/i") {
+		return errors.New("to ignore case, write /(?i)text/")
+	}
 	if len(pattern) < 2 || pattern[0] != '/' || pattern[len(pattern)-1] != '/' {
 		return nil
 	}
-	parsed, err := syntax.Parse(pattern[1:len(pattern)-1], syntax.Perl)
-	if err != nil {
-		return err
-	}
 	if len(pattern) <= 4*maxExpressionSteps {
-		if program, err := syntax.Compile(parsed.Simplify()); err == nil && len(program.Inst) <= maxExpressionSteps {
-			return nil
+		parsed, err := syntax.Parse(pattern[1:len(pattern)-1], syntax.Perl)
+		if err != nil || stepsOf(parsed) <= maxExpressionSteps {
+			return err
 		}
 	}
 	return errors.New("the expression is too long for the console; shorten it, or use 'kraftgo consume'")
+}
+
+// stepsOf estimates the size of an expression's program. Compiling a large one would itself take much memory.
+func stepsOf(e *syntax.Regexp) int {
+	steps := 0
+	for _, sub := range e.Sub {
+		steps += stepsOf(sub)
+	}
+	switch e.Op {
+	case syntax.OpLiteral:
+		return len(e.Rune)
+	case syntax.OpRepeat:
+		return steps*max(e.Min, e.Max, 1) + max(e.Max-e.Min, 1)
+	}
+	return steps + 1
 }
 
 // logRange is the part of a partition that a query covers.
 type logRange struct {
 	kadm.PartitionDetail
 	start, end int64
+	logStart   int64
 }
 
 // ranges returns those of the partitions whose leaders answer. The notes name the others.
@@ -162,7 +185,7 @@ func (s *session) ranges(ctx context.Context, t kadm.TopicDetail, q recordQuery)
 			}
 		}
 		if ok && hasStart {
-			out = append(out, logRange{p, min(max(from, start), end), end})
+			out = append(out, logRange{p, min(max(from, start), end), end, start})
 		} else {
 			missing = append(missing, p.Partition)
 		}
@@ -189,7 +212,7 @@ func recordsPage(v *visit) {
 		p.Actions = slices.Insert(p.Actions, 1, link{Text: "Export", URL: withParams(path+"/export", query...)})
 	}
 	f := &form{Action: path + "/records", IsQuery: true, Button: "Show", Fields: []field{
-		{Name: "from", Label: "From", Example: "newest", Hint: positionHint}, {Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
+		{Name: "from", Label: "From", Example: "newest", Hint: "From takes " + positionHint + " A search tells upper from lower case, unless it is like /(?i)text/."}, {Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 		{Name: "key", Label: "Key is", Example: "text or /regex/"}, {Name: "value", Label: "Value contains", Example: "text or /regex/"},
 		{Name: "header", Label: "Header", Example: "name=text"}, {Name: "committed", Label: "Committed only", Kind: "checkbox"},
 	}}
@@ -222,7 +245,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	if err != nil {
 		return nil, err
 	}
-	b := &browse{scanner: scanner{session: v.session, topic: t, isCommitted: q.isCommitted}, isBackward: q.from == nil, isSearch: !q.filter.IsEmpty()}
+	b := &browse{scanner: scanner{session: v.session, topic: t, isCommitted: q.isCommitted}, isBackward: q.from == nil, isSearch: !q.filter.IsEmpty(), wanted: []byte(v.param("value"))}
 	turn, budget := v.console.reads, pageBudget
 	if b.isSearch {
 		turn, budget = v.console.searches, searchBudget
@@ -238,7 +261,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 			return false
 		}
 		d.decode(ctx, r)
-		return q.filter.Matches(r)
+		return q.filter.MatchesWithin(ctx, r)
 	}
 	var total int64
 	for _, r := range ranges {
@@ -246,13 +269,16 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 		if at, ok := position[r.Partition]; ok && b.isBackward {
 			high = min(high, at)
 		} else if ok {
-			low = max(low, at)
+			low = max(r.logStart, at) // not r.start, which has moved on if it is a time ago
 		}
 		b.addLane(r.Partition, r.Leader, low, high)
-		total, after[r.Partition] = total+r.end-r.start, max(r.end, after[r.Partition])
+		total += r.end - min(r.start, low)
 	}
 	rows, isOrdered := b.run(ctx, rowsPerPage, budget)
 	failures, err := b.problem()
+	if b.isSearch && ctx.Err() != nil {
+		err = errors.New("a step of this search takes too long; simplify the expression, or use 'kraftgo consume'")
+	}
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
@@ -264,6 +290,11 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	}
 	list := &recordList{Rows: rows, Empty: "There are no records here."}
 	if v.param("live") != "" && b.isBackward {
+		for i, l := range b.lanes {
+			if l.err == nil {
+				after[l.partition] = max(ranges[i].end, after[l.partition])
+			}
+		}
 		v.describeTail(list, b, after)
 	} else {
 		v.describePage(list, b, position, total)
@@ -298,7 +329,7 @@ func (v *visit) describePage(list *recordList, b *browse, position cursor, total
 	}
 	if b.isSearch {
 		list.Status = fmt.Sprintf("Searched %s of %s", formatCount(total-left), plural(total, "record"))
-		list.Progress, list.Search, more.Text = meter(total-left, total, "").Meter, more.URL, "Search on"
+		list.Progress, list.Search, more.Text = meter(total-left, total, "").Meter, more.URL, "Find more"
 		if list.Empty = "No record matches."; left > 0 {
 			list.Empty = "No match so far."
 		}

@@ -3,6 +3,7 @@ package console_test
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
@@ -38,7 +40,7 @@ func (u *user) pageThrough(path string) (places []string) {
 			u.check(err)
 			places = append(places, fmt.Sprint(partition, ":", offset))
 		}
-		next := r.find(`href="([^"]*)">(?:Older|Newer|Search on)<`)
+		next := r.find(`href="([^"]*)">(?:Older|Newer|Find more)<`)
 		if len(next) == 0 {
 			return places
 		}
@@ -119,7 +121,11 @@ func TestPagesOfRecordsMatchAModel(t *testing.T) {
 
 func TestOddRecordsAreShownCutAndExportedWhole(t *testing.T) {
 	t.Parallel()
-	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "/8") { // each byte becomes a long name
+			fmt.Fprintf(w, `{"schema":%q}`, `{"type":"array","items":{"type":"record","name":"R","fields":[{"name":"`+strings.Repeat("n", 240)+`","type":"int"}]}}`)
+			return
+		}
 		fmt.Fprintf(w, `{"schema":%q}`, `{"type":"record","name":"R","fields":[{"name":"city","type":"string"}]}`)
 	}))
 	defer registry.Close()
@@ -154,12 +160,14 @@ func TestOddRecordsAreShownCutAndExportedWhole(t *testing.T) {
 			t.Errorf("the download or export of record %d differs from it, or is no attachment", i)
 		}
 	}
+	w.produce(&kgo.Record{Topic: "t", Value: append(binary.AppendVarint([]byte{0, 0, 0, 0, 8}, 9000), make([]byte, 9001)...)})
+	u.want("/topics/t/record?partition=0&offset=8", "too large to print")
 	u.want("/topics/t/records?value=Oslo", `{"city":"Oslo"}`)
 	u.want("/topics/t/records?value=/(.%3F){1000}x/", "too long")
 	u.want("/topics/t/records?cursor=_", "damaged")
 	u.want("/topics/t/record?partition=0&offset=99", "no record at offset 99")
 	rows, err := csv.NewReader(strings.NewReader(u.do("/topics/t/export?format=CSV&from=4", nil).body)).ReadAll()
-	if w.check(err); len(rows) != 5 || rows[1][4]+" "+rows[1][6] != "AAEC/w== value" || rows[2][4] != `{"city":"Oslo"}` || rows[4][4] != "'"+cases[7].value {
+	if w.check(err); len(rows) != 6 || rows[1][4]+" "+rows[1][6] != "AAEC/w== value" || rows[2][4] != `{"city":"Oslo"}` || rows[4][4] != "'"+cases[7].value {
 		t.Errorf("the CSV has %q", rows)
 	}
 }
@@ -199,7 +207,7 @@ func TestASilentBrokerCostsOnlyItsPart(t *testing.T) {
 	var pages sync.WaitGroup
 	for path, texts := range map[string][]string{
 		"/":                 {"broker 2", "The figures of broker 2 are missing", "Records written per second"},
-		"/topics":           {"The offsets of broker 2 are missing", "t in sync 2 1 10"},
+		"/topics":           {"The offsets of broker 2 are missing", "t in sync 2 1 at least 10"},
 		"/topics/t/records": {"The records of 1 partition are missing", "xxxxxxxxx"},
 		"/groups":           {"The groups of broker 2 are missing", "classic Empty"},
 		"/brokers":          {"no answer", w.nodes[0].Dir()},
@@ -215,4 +223,64 @@ func TestASilentBrokerCostsOnlyItsPart(t *testing.T) {
 		})
 	}
 	pages.Wait()
+}
+
+// Brokers send empty answers to a consumer over its quota, and compaction leaves gaps. Neither may cost a record.
+func TestQuotasAndCompactionHideNoRecord(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	w := startWorld(t, 1, false, map[string]string{"log.cleaner.backoff.ms": "10"})
+	w.createTopic("t", 1, 1, "cleanup.policy=compact", "segment.ms=1", "min.cleanable.dirty.ratio=0.01")
+	for i := range 600 {
+		w.produce(&kgo.Record{Topic: "t", Key: fmt.Append(nil, []int{0, i}[min(i%200/140, 1)]), Value: []byte("v")})
+	}
+	u := w.newUser(w.url)
+	wait.Until(t, "the pages have the newest record of each key", func() bool {
+		w.produce(&kgo.Record{Topic: "t", Key: []byte("0"), Value: []byte("v")})
+		found := len(u.pageThrough("/topics/t/records"))
+		if found < 181 {
+			t.Fatalf("the pages have %d records, want at least 181", found)
+		}
+		return found < 200
+	})
+
+	// This connection empties every second response to a fetch, as a broker does for a quota.
+	var fetches atomic.Int64
+	w.options = append(w.options, kgo.MaxVersions(kversion.V2_5_0()), kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, address)
+		return rewritingConn{c, func(request []byte) {
+			if request[5] == 1 && fetches.Add(1)%2 == 1 {
+				binary.BigEndian.PutUint64(request[len(request)-26:], uint64(w.offset(operate.AtEnd, "t"))) // the offset of its only partition
+			}
+		}}, err
+	}))
+	url, tokens := w.serveOwn(console.Options{})
+	limited := w.newUser(url)
+	limited.do("/?token="+<-tokens, nil)
+	if lines := strings.Count(limited.do("/topics/t/export?format=JSON+Lines", nil).body, "\n"); lines < 181 || fetches.Load() < 2 {
+		t.Errorf("the export has %d records after %d fetches, want at least 181 after 2", lines, fetches.Load())
+	}
+}
+
+type rewritingConn struct {
+	net.Conn
+	rewrite func(request []byte)
+}
+
+func (c rewritingConn) Write(b []byte) (int, error) {
+	c.rewrite(b)
+	return c.Conn.Write(b)
+}
+
+func TestPagesFromTheEndDoNotMoveOn(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, false, nil)
+	w.createTopic("t", 1, 1)
+	for range 9 {
+		w.produce(&kgo.Record{Topic: "t"})
+	}
+	// The cursor has offset 5 of partition 0.
+	if got := w.newUser(w.url).pageThrough("/topics/t/records?from=end&cursor=AAU"); len(got) != 4 {
+		t.Errorf("got %v, want the records from the cursor on", got)
+	}
 }

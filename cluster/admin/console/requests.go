@@ -284,14 +284,18 @@ func (s *session) addShareOffsets(ctx context.Context, groups []*listedGroup) (n
 	return notes
 }
 
-// lag returns how many records a group has not read in a topic, or in all if topic is "". The result is nil if
-// the group has no offset there whose partition's end is known.
-func (g *listedGroup) lag(ends offsets, topic string) (sum *int64) {
+// lag returns how many records a group has not read in a topic, or in all if topic is "".
+func (g *listedGroup) lag(ends offsets, topic string) cell {
+	var sum int64
+	var known, all int
 	for at, committed := range g.committed {
-		if end, ok := ends[at]; ok && (topic == "" || at.Topic == topic) {
-			sum = cmp.Or(sum, new(int64))
-			*sum += max(0, end-committed)
+		if topic != "" && at.Topic != topic {
+			continue
+		}
+		all++
+		if end, ok := ends[at]; ok {
+			sum, known = sum+max(0, end-committed), known+1
 		}
 	}
-	return sum
+	return partialSum(count(sum), known, all)
 }

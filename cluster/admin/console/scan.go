@@ -22,6 +22,9 @@ const (
 	roundBytes    = 16 << 20 // that one round of fetches asks of all brokers together
 	maxPlainBytes = 64 << 20 // of the records of a batch, after decompression
 	maxHeaders    = 10_000   // of a record; each costs far more memory than its two bytes
+
+	maxEmptyAnswers  = 30
+	emptyAnswerPause = 50 * time.Millisecond
 )
 
 // span is a range of a partition that a scanner reads from its beginning to its end.
@@ -33,6 +36,7 @@ type span struct {
 	begin, floor int64
 	limit        int   // bytes of the next fetch
 	bytes        int64 // of the batches that were read
+	emptyAnswers int   // in a row, without a throttle
 	err          error // why the rest cannot be read
 	// visit gets each record, which is valid until it returns. If it returns false, the fetch ends after that record.
 	visit func(*kgo.Record) bool
@@ -62,20 +66,20 @@ func (sc *scanner) fetch(ctx context.Context, spans []*span) {
 		response kmsg.Response
 		err      error
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
+	waiting, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
 	defer cancel()
 	answers := make(chan answer, len(byLeader))
 	for leader, list := range byLeader {
 		request := sc.newFetch(list, max(roundBytes/len(byLeader), 1<<20))
 		go func() {
-			response, err := sc.kafka.Broker(int(leader)).RetriableRequest(ctx, request)
+			response, err := sc.kafka.Broker(int(leader)).RetriableRequest(waiting, request)
 			answers <- answer{leader, response, err}
 		}()
 	}
 	for range byLeader {
 		a := <-answers
 		if a.err == nil {
-			a.err = sc.readResponse(a.response.(*kmsg.FetchResponse), byLeader[a.leader])
+			a.err = sc.readResponse(ctx, a.response.(*kmsg.FetchResponse), byLeader[a.leader])
 		}
 		for _, s := range byLeader[a.leader] {
 			s.err = cmp.Or(s.err, operate.WrapError(fmt.Sprintf("fetch from broker %d", a.leader), a.err))
@@ -98,7 +102,7 @@ func (sc *scanner) newFetch(spans []*span, limit int) *kmsg.FetchRequest {
 	return request
 }
 
-func (sc *scanner) readResponse(response *kmsg.FetchResponse, spans []*span) error {
+func (sc *scanner) readResponse(ctx context.Context, response *kmsg.FetchResponse, spans []*span) error {
 	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
 		return err
 	}
@@ -109,43 +113,58 @@ func (sc *scanner) readResponse(response *kmsg.FetchResponse, spans []*span) err
 		}
 	}
 	hasProgress := false
+	var starts offsets
 	for _, s := range spans {
 		before := s.next
 		switch p := answers[s.partition]; {
 		case p == nil:
-		case p.ErrorCode == kerr.OffsetOutOfRange.Code && p.LogStartOffset > s.next: // retention has passed the range
-			s.next = p.LogStartOffset
+		case p.ErrorCode == kerr.OffsetOutOfRange.Code:
+			if starts == nil {
+				starts, _ = sc.listOffsets(ctx, kadm.TopicDetails{sc.topic.Topic: sc.topic}, logStart, false) // the error below stands in for the notes
+			}
+			if start, _ := starts.of(sc.topic.Topic, s.partition); start > s.next { // retention has passed the range
+				s.next, s.floor = min(start, s.end), start
+			} else {
+				s.err = operate.WrapError("fetch", kerr.OffsetOutOfRange)
+			}
 		case p.ErrorCode != 0:
 			s.err = operate.WrapError("fetch", kerr.ErrorForCode(p.ErrorCode))
 		default:
-			if sc.readBatches(s, p); s.next == before {
+			if sc.readBatches(ctx, s, p); s.next == before {
 				s.limit = min(s.limit*4, roundBytes) // its next batch is larger
 			}
 		}
 		hasProgress = hasProgress || s.next > before || s.err != nil
 	}
-	// A broker sends at least one batch if it has any, unless a quota holds it back. So compaction has left
-	// nothing in these ranges, or a new leader does not show it yet.
-	if !hasProgress && response.ThrottleMillis == 0 {
-		for _, s := range spans {
-			if p := answers[s.partition]; p == nil || p.HighWatermark < s.end {
-				s.err = errors.New("its leader has changed; try again")
-			} else {
-				s.next = s.end
-			}
+	// A broker sends at least one batch if it has any, unless a quota holds that back, or it has just become the
+	// leader. So an empty answer does not show that the range is empty.
+	for _, s := range spans {
+		if s.emptyAnswers++; hasProgress || response.ThrottleMillis > 0 {
+			s.emptyAnswers = 0
+		} else if s.emptyAnswers == maxEmptyAnswers {
+			s.err = fmt.Errorf("its leader sends nothing from offset %d on; try again", s.next)
+		}
+	}
+	if !hasProgress {
+		select {
+		case <-time.After(emptyAnswerPause):
+		case <-ctx.Done():
 		}
 	}
 	return nil
 }
 
 // readBatches visits the records of all whole batches in a response.
-func (sc *scanner) readBatches(s *span, p *kmsg.FetchResponseTopicPartition) {
+func (sc *scanner) readBatches(ctx context.Context, s *span, p *kmsg.FetchResponseTopicPartition) {
 	aborted := p.AbortedTransactions
 	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
 	aborting := map[int64]bool{} // by producer
 	for rest := p.RecordBatches; len(rest) > 16 && s.next < s.end; {
+		if s.err = ctx.Err(); s.err != nil {
+			return
+		}
 		size := batch.Overhead + int(binary.BigEndian.Uint32(rest[8:]))
 		if size > len(rest) {
 			return

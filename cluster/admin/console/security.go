@@ -43,7 +43,7 @@ func (v *visit) accessCheck(ctx context.Context) (*content, error) {
 	case access.Allowed:
 		c.Good = "Yes: " + access.Reason
 	default:
-		c.Problems = []operate.Problem{{Severity: "no", Text: "No: " + access.Reason, Why: access.Doubt}}
+		c.Problems = []operate.Problem{{Severity: "no", Text: access.Reason, Why: access.Doubt}}
 	}
 	return c, nil
 }

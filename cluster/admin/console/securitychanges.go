@@ -169,13 +169,16 @@ func (v *visit) aclCommand(name string, w syntax.ACLWords) string {
 	return v.command(name, w.Words, flags...)
 }
 
-func planGrant(_ context.Context, v *visit, form url.Values) (*change, error) {
+func planGrant(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	get := func(name string) string { return strings.TrimSpace(form.Get(name)) }
 	if get("who") == "" {
 		return nil, errors.New("for which user? Give its name, or * for all")
 	}
 	words := syntax.ACLWords{Words: append([]string{get("who"), get("what")}, resourceWordsOf(get("type"), get("name"))...), Deny: get("deny") != "", Host: get("client"), Group: get("group")}
 	list, err := words.ACLs()
+	if err != nil { // it names flags
+		return nil, errors.New(strings.NewReplacer("--group NAME, or --group '*'", "its name, or *", "--group", "a group", "--host", "the client's IP").Replace(err.Error()))
+	}
 	t := newTable("", "Rule")
 	for _, a := range list {
 		t.add(text(a.String()))
@@ -183,6 +186,9 @@ func planGrant(_ context.Context, v *visit, form url.Values) (*change, error) {
 	c := &change{
 		summary: "These ACLs will be added.", preview: t, button: "Add", Done: "The ACLs were added.", next: "/security", Command: v.aclCommand("acl grant", words),
 		apply: func(ctx context.Context) error { return v.cluster.AddACLs(ctx, list...) },
+	}
+	if known, err := v.cluster.Users(ctx, get("who")); err == nil && len(known) == 0 && get("who") != "*" {
+		c.notes = []string{"No user of this name has a password. That is right if it logs in otherwise, or is added later."}
 	}
 	if words.Deny {
 		c.confirm = get("who")

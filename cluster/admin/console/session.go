@@ -34,7 +34,7 @@ type session struct {
 	browser  netip.Addr
 	flags    string // see [Entrance.CommandFlags]
 	began    time.Time
-	pages    turns
+	pages    turns           // shared by the sessions of a user
 	ctx      context.Context // ends with the session
 	end      context.CancelFunc
 
@@ -60,9 +60,10 @@ type sessions struct {
 // newSession returns a session that is not in the list yet. The caller must pass it to addSession, or close
 // its client.
 func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (s *session, err error) {
-	s = &session{console: c, browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerSession)}
+	s = &session{console: c, browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerUser)}
 	s.options = slices.Concat(e.Connect(r.RemoteAddr), more, []kgo.Opt{
 		kgo.ClientID("kraftgo-console"), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(brokerTimeout),
+		kgo.RequestTimeoutOverhead(2 * brokerTimeout), // the client ignores contexts while it sets up a connection
 	})
 	if s.kafka, err = kgo.NewClient(s.options...); err != nil {
 		return nil, err
@@ -95,6 +96,9 @@ func (c *Console) addSession(s *session) (*session, error) {
 		s.kafka.Close()
 		return nil, errTooManySessions
 	}
+	if len(own) > 0 {
+		s.pages = own[0].pages
+	}
 	s.ctx, s.end = context.WithCancel(c.ctx)
 	s.lastUsed, all.list = time.Now(), append(all.list, s)
 	all.running.Go(s.run)
@@ -123,6 +127,7 @@ func (s *session) run() {
 		if isIdle || s.hasLogin && time.Since(s.began) > maxSessionAge {
 			return
 		}
+		s.plans.get("", false) // drops the old ones
 		begin := time.Now()
 		s.takeSamples()
 		rest = min(max(sampleInterval, 10*time.Since(begin)), time.Minute) // samples of a large cluster take long
@@ -177,13 +182,16 @@ func (c *Console) serveSession(w http.ResponseWriter, r *http.Request, serve fun
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	defer context.AfterFunc(c.ctx, func() { setDeadline(w, 0) })()
 	for _, t := range []turns{s.pages, c.pages} {
 		if !t.take(ctx) {
 			refuse(w, http.StatusServiceUnavailable, "The console is busy", "Too many pages are loading. Try again in a moment.")
 			return
 		}
 		defer t.release()
+		// A browser that sends its form slowly holds up only its own user.
+		if t == s.pages && !readForm(w, r) {
+			return
+		}
 	}
 	switch err := s.checkLogin(ctx); {
 	case s.ctx.Err() != nil:
@@ -208,21 +216,24 @@ type recentValue[T any] struct {
 	id    string
 	value T
 	at    time.Time
+	bytes int
 }
 
 const (
 	recentLifetime = 15 * time.Minute
 	maxRecent      = 8
+	maxRecentBytes = 1 << 20 // unless there is only one value
 )
 
-func (r *recent[T]) add(value T) (id string) {
+func (r *recent[T]) add(value T, bytes int) (id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.list) == maxRecent {
-		r.list = slices.Delete(r.list, 0, 1)
+	first, sum := len(r.list), bytes
+	for ; first > 0 && len(r.list)-first < maxRecent-1 && sum+r.list[first-1].bytes <= maxRecentBytes; first-- {
+		sum += r.list[first-1].bytes
 	}
 	id = rand.Text()
-	r.list = append(r.list, recentValue[T]{id, value, time.Now()})
+	r.list = append(slices.Delete(r.list, 0, first), recentValue[T]{id, value, time.Now(), bytes})
 	return id
 }
 

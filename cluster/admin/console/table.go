@@ -82,7 +82,7 @@ func (t *table) arrange(ctx context.Context, q *tableQuery) {
 	all := len(t.Rows)
 	if t.isFixed {
 		if all > 2*rowsPerPage {
-			t.Rows, t.Summary = t.Rows[:2*rowsPerPage], fmt.Sprintf("The first %d of %s", 2*rowsPerPage, formatCount(int64(all)))
+			t.Rows, t.Summary = slices.Clone(t.Rows[:2*rowsPerPage]), fmt.Sprintf("The first %d of %s", 2*rowsPerPage, formatCount(int64(all)))
 		}
 		return
 	}
@@ -175,6 +175,17 @@ func optional(n *int64, format func(int64) cell) cell {
 		return unknown
 	}
 	return format(*n)
+}
+
+// partialSum marks a sum of which only some terms are known.
+func partialSum(sum cell, known, all int) cell {
+	if known == 0 {
+		return unknown
+	}
+	if known < all {
+		sum.Text = "at least " + sum.Text
+	}
+	return sum
 }
 
 func meter(part, whole int64, label string) cell {

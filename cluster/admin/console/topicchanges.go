@@ -8,10 +8,13 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
@@ -21,10 +24,10 @@ const settingsHint = "One NAME=VALUE on each line. Times and sizes may have unit
 
 func createTopicFields(context.Context, *visit) ([]field, error) {
 	return []field{
-		{Name: "name", Label: "Name", Example: "orders"},
+		{Name: "name", Label: "Name"},
 		{Name: "partitions", Label: "Partitions", Kind: "number", Example: "the broker's default", Hint: "At most this many members of a group can read at a time. You can add more later, but not remove any."},
 		{Name: "replicas", Label: "Replicas", Kind: "number", Example: "the broker's default"},
-		{Name: "settings", Label: "Settings", Kind: "textarea", Example: "cleanup.policy=compact", Hint: settingsHint},
+		{Name: "settings", Label: "Settings", Kind: "textarea", Hint: settingsHint},
 	}, nil
 }
 
@@ -42,7 +45,7 @@ func parseSettings(text string) (map[string]*string, error) {
 	return out, err
 }
 
-func planCreateTopic(_ context.Context, v *visit, form url.Values) (*change, error) {
+func planCreateTopic(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	name := strings.TrimSpace(form.Get("name"))
 	if name == "" {
 		return nil, errors.New("the topic needs a name")
@@ -60,6 +63,11 @@ func planCreateTopic(_ context.Context, v *visit, form url.Values) (*change, err
 	settings, err := parseSettings(form.Get("settings"))
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		flags = append(flags, flag("config", key+"="+*settings[key]))
+	}
+	if err == nil {
+		var answers kadm.CreateTopicResponses
+		answers, err = v.admin.ValidateCreateTopics(ctx, int32(numbers["partitions"]), int16(numbers["replicas"]), settings, name)
+		err = operate.WrapAnswer("create topic "+name, cmp.Or(err, answers[name].Err), answers[name].ErrMessage)
 	}
 	return &change{
 		summary: "Topic " + name + " will be created.", button: "Create topic", Done: "Topic " + name + " was created.",
@@ -100,7 +108,7 @@ func alterTopicFields(ctx context.Context, v *visit) ([]field, error) {
 		}
 	}
 	return []field{
-		{Name: "settings", Label: "The topic's own settings", Kind: "textarea", Value: lines.String(), Example: "retention.ms=7d", Hint: settingsHint + " Remove a line to get the default again."},
+		{Name: "settings", Label: "The topic's own settings", Kind: "textarea", Value: lines.String(), Hint: settingsHint + " Remove a line to get the default again."},
 		{Name: "shown", Kind: "hidden", Value: lines.String()},
 	}, err
 }
@@ -119,6 +127,7 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 	c := &change{summary: "These settings will change.", preview: newTable("", "Setting", "Now", "Afterwards"), button: "Change settings", Done: "The settings were changed.", next: topicURL(name)}
 	var changes []operate.SettingChange
 	var flags []string
+	var checked []kadm.AlterConfig
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(wanted)), maps.Keys(shown))))) {
 		now, after := unknown, cell{Text: "the default", Tone: "muted"}
 		switch value := wanted[key]; {
@@ -132,8 +141,16 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 		if i := slices.IndexFunc(settings, func(s operate.Setting) bool { return s.Name == key && s.Value != nil }); i >= 0 {
 			now = cell{Text: *settings[i].Value, Tone: "mono"}
 		}
-		if strings.Contains(key, "retention.") || key == "cleanup.policy" {
-			c.confirm, c.summary = name, "These settings will change. They decide which records are deleted, and that cannot be undone."
+		if key == "cleanup.policy" || strings.Contains(key, "retention.") && !keepsMore(now.Text, after.Text) {
+			c.confirm, c.notes = name, []string{"With these settings the brokers may delete records at once, which cannot be undone."}
+		}
+		for _, value := range []*cell{&now, &after} {
+			if readable := readableValue(key, value.Text); readable != "" {
+				value.Text += " (" + readable + ")"
+			}
+		}
+		if checked = append(checked, kadm.AlterConfig{Name: key, Value: wanted[key]}); wanted[key] == nil {
+			checked[len(checked)-1].Op = kadm.DeleteConfig
 		}
 		changes = append(changes, operate.SettingChange{Name: key, Value: wanted[key]})
 		c.preview.add(text(key), now, after)
@@ -143,7 +160,18 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 	}
 	c.Command = v.command("topic alter", []string{name}, flags...)
 	c.apply = func(ctx context.Context) error { return v.cluster.ChangeSettings(ctx, topicResource(name), changes) }
-	return c, nil
+	answers, err := v.admin.ValidateAlterTopicConfigs(ctx, checked, name)
+	for _, answer := range answers {
+		err = cmp.Or(err, operate.WrapAnswer("change the settings", answer.Err, answer.ErrMessage))
+	}
+	return c, err
+}
+
+// keepsMore reports whether a limit of retention is raised. -1 stands for no limit.
+func keepsMore(now, after string) bool {
+	a, errA := strconv.ParseInt(now, 10, 64)
+	b, errB := strconv.ParseInt(after, 10, 64)
+	return errA == nil && errB == nil && (b == -1 || a >= 0 && b >= a)
 }
 
 func partitionsFields(ctx context.Context, v *visit) ([]field, error) {
@@ -179,14 +207,14 @@ func planReplicas(ctx context.Context, v *visit, form url.Values) (*change, erro
 	plan, err := v.cluster.PlanReplicas(ctx, name, int(n), 0)
 	c := v.movesChange(plan, v.command("topic alter", []string{name}, flag("replicas", itoa(n))))
 	if slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return len(m.To) < len(m.From) }) {
-		c.confirm, c.summary = name, c.summary+" The replicas that are dropped are deleted."
+		c.confirm = name
 	}
 	return c, err
 }
 
 func trimFields(context.Context, *visit) ([]field, error) {
 	return []field{
-		{Name: "until", Label: "Delete the records before", Example: "-7d", Hint: positionHint},
+		{Name: "until", Label: "Delete the records before", Hint: positionHint},
 		{Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 	}, nil
 }
@@ -228,9 +256,6 @@ func planDeleteTopic(ctx context.Context, v *visit, _ url.Values) (*change, erro
 		summary: fmt.Sprintf("The topic will be deleted for good, with its %s, its records (%s) and the offsets of its groups.", plural(len(t.Partitions), "partition"), records.Text),
 		button:  "Delete topic", confirm: t.Topic, Done: "Topic " + t.Topic + " was deleted.", next: "/topics", Command: v.command("topic delete", []string{t.Topic}),
 		apply: func(ctx context.Context) error {
-			if now, err := v.topic(ctx, t.Topic); err != nil || now.ID != t.ID {
-				return cmp.Or(err, errors.New("the topic was deleted and created again since the review; the new one is kept"))
-			}
 			answers, err := v.cluster.DeleteTopics(ctx, t.Topic)
 			return cmp.Or(err, answers[t.Topic])
 		},

@@ -3,7 +3,9 @@ package console
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -83,33 +85,24 @@ func (s *session) figures(ctx context.Context, name string) (f topicFigures, err
 
 // sum returns the records, the size and the rate of some partitions together.
 func (f *topicFigures) sum(partitions ...kadm.PartitionDetail) (records, bytes, rate cell) {
-	records, bytes, rate = unknown, unknown, unknown
 	var sumRecords, sumBytes int64
 	var sumRate float64
-	var hasRecords, hasBytes, hasRate bool
+	var withRecords, withBytes, withRate int
 	for _, p := range partitions {
 		at := operate.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 		start, hasStart := f.starts[at]
 		if end, ok := f.ends[at]; ok && hasStart {
-			sumRecords, hasRecords = sumRecords+max(0, end-start), true
+			sumRecords, withRecords = sumRecords+max(0, end-start), withRecords+1
 		}
 		if n, ok := f.bytes[at]; ok {
-			sumBytes, hasBytes = sumBytes+n, true
+			sumBytes, withBytes = sumBytes+n, withBytes+1
 		}
 		if r, ok := f.rates[at]; ok {
-			sumRate, hasRate = sumRate+r, true
+			sumRate, withRate = sumRate+r, withRate+1
 		}
 	}
-	if hasRecords {
-		records = count(sumRecords)
-	}
-	if hasBytes {
-		bytes = size(sumBytes)
-	}
-	if hasRate {
-		rate = cell{Text: formatAmount(sumRate), number: sumRate}
-	}
-	return records, bytes, rate
+	all := len(partitions)
+	return partialSum(count(sumRecords), withRecords, all), partialSum(size(sumBytes), withBytes, all), partialSum(cell{Text: formatAmount(sumRate), number: sumRate}, withRate, all)
 }
 
 func topicsPage(v *visit) {
@@ -227,7 +220,7 @@ func (v *visit) readersOf(ctx context.Context, f *topicFigures, name string) *co
 	for _, g := range groups {
 		for at := range g.committed {
 			if at.Topic == name {
-				t.add(groupCell(g.Group.Group), text(string(g.Type)), groupState(g.State), optional(g.lag(f.ends, name), count))
+				t.add(groupCell(g.Group.Group), text(string(g.Type)), groupState(g.State), g.lag(f.ends, name))
 				break
 			}
 		}
@@ -261,11 +254,15 @@ func (v *visit) settingsOf(ctx context.Context, name string) (*content, error) {
 
 // readableValue returns a time or a size with a larger unit; "" for other settings.
 func readableValue(name, value string) string {
-	n, err := parseNumber(name, value, 1000, 1<<53)
+	n, err := strconv.ParseInt(value, 10, 64)
+	isTime, isSize := strings.HasSuffix(name, ".ms"), strings.HasSuffix(name, ".bytes")
 	switch {
-	case err == nil && strings.HasSuffix(name, ".ms"):
+	case err != nil || !isTime && !isSize:
+	case n == math.MaxInt64 || n == -1 && strings.Contains(name, "retention."):
+		return "no limit"
+	case n > 0 && isTime:
 		return formatMillis(float64(n))
-	case err == nil && strings.HasSuffix(name, ".bytes"):
+	case n > 0:
 		return formatBytes(float64(n))
 	}
 	return ""

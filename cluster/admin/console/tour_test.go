@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 	"os"
@@ -44,7 +45,7 @@ func TestBrowserOnThreeNodes(t *testing.T) {
 	w.produce(&kgo.Record{Topic: "lonely", Value: []byte("alive")}, &kgo.Record{Topic: "lonely", Partition: 1, Value: []byte("alive")}, &kgo.Record{Topic: "lonely", Partition: 2, Value: []byte("alive")})
 	w.nodes[2].Stop()
 	for path, texts := range map[string][]string{
-		"/": {"1 down", "broker 3", "Records written per second"}, "/topics": {"1 without leader", "orders"}, "/topics/lonely": {"no leader", "retention.ms"},
+		"/": {"1 down", "broker 3", "Records written per second"}, "/topics": {"1 without leader", "at least 2", "orders"}, "/topics/lonely": {"no leader", "retention.ms"},
 		"/topics/lonely/records": {"alive", "The records of 1 partition are missing"}, "/groups": {hostileMember}, "/brokers": {"down", "controller"},
 	} {
 		b.open(path)
@@ -71,7 +72,7 @@ func TestBrowserOnASecureCluster(t *testing.T) {
 	b.submit("#can form", values("who", hostileUser, "what", "read", "name", "orders"))
 	b.want("Yes: ", "may read topic orders")
 	b.submit("#can form", values("what", "write"))
-	b.want("No: ")
+	b.want("no\n")
 	b.follow("button", "Log out")
 	b.submit("form", values("user", hostileUser, "password", userPassword))
 	b.want(hostileUser, "Overview")
@@ -125,6 +126,10 @@ func (b *browser) tour() {
 			b.submit("#change form", a.form)
 		}
 		b.want("The same in a terminal", "kraftgo ")
+		if a.kind == "produce" {
+			b.follow("#change a", "Edit")
+			b.submit("#change form", values())
+		}
 		if a.confirm != "" {
 			b.submit("#change form", values("confirm", "something else"))
 			if b.want("That is not the name", a.confirm); a.isDone() {
@@ -160,11 +165,28 @@ func (b *browser) browseRecords() {
 	b.want("key"+hostile, "value"+hostile, "name"+hostile, "header"+hostile)
 	b.open("/topics/orders/records")
 	b.follow("a", "Export")
-	b.want("matching ones of 121 records")
+	b.want("gets 121 records")
+	b.stopSearch()
 	b.open("/topics/orders/records?partition=1")
 	b.follow("a", "Live tail")
 	b.produce(&kgo.Record{Topic: "orders", Partition: 1, Value: []byte("late" + hostile)})
 	b.want("late" + hostile)
+}
+
+// stopSearch stops a search that would take minutes.
+func (b *browser) stopSearch() {
+	b.createTopic("words", 1, 1)
+	var records []*kgo.Record
+	for range 1000 {
+		records = append(records, &kgo.Record{Topic: "words", Value: bytes.Repeat([]byte("a"), 20_000)})
+	}
+	b.check(b.client(kgo.ProducerBatchMaxBytes(30_000)).ProduceSync(b.ctx, records...).FirstErr())
+	b.open(withQuery("/topics/words/records", "value", `/\pL{250}\d/`))
+	b.want("No match so far", "of 1,000 records", "Stop")
+	b.eval(`document.querySelector("[data-stop]").click()`)
+	b.want("stopped", "Find more")
+	_, err := b.admin.DeleteTopic(b.ctx, "words")
+	b.check(err)
 }
 
 // The commands that the console shows have the effect of its buttons.

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -80,8 +81,24 @@ func (w *watch) rates(ends offsets, now time.Time) map[operate.TopicPartition]fl
 	return out
 }
 
+// lagOf returns the lag of a group in records and milliseconds. Each is NaN if that of a partition is not known.
+func lagOf(d operate.GroupDescription) (records, millis float64) {
+	records, millis = float64(d.Lag().Records), float64(d.Lag().BehindMillis)
+	for _, p := range d.Offsets {
+		if p.Committed != nil && p.Lag == nil {
+			records = math.NaN()
+		}
+		if p.Committed != nil && p.BehindMillis == nil {
+			millis = math.NaN()
+		}
+	}
+	return records, millis
+}
+
 // noteGroup adds a group's lag to its history, and returns that. With isLook, it begins or renews the watch.
-func (w *watch) noteGroup(g operate.Group, lag operate.GroupLag, isLook bool) (records, behind []point) {
+func (w *watch) noteGroup(d operate.GroupDescription, isLook bool) (records, behind []point) {
+	g := operate.Group{Group: d.Group, Type: d.Type}
+	lag, millis := lagOf(d)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	i := slices.IndexFunc(w.groups, func(o *watchedGroup) bool { return o.group.Group == g.Group })
@@ -94,7 +111,7 @@ func (w *watch) noteGroup(g operate.Group, lag operate.GroupLag, isLook bool) (r
 		w.groups = append(slices.DeleteFunc(w.groups, func(o *watchedGroup) bool { return o == x }), x)
 		w.groups = w.groups[max(0, len(w.groups)-maxWatchedGroups):]
 	}
-	x.records, x.behind = addPoint(x.records, float64(lag.Records)), addPoint(x.behind, float64(lag.BehindMillis))
+	x.records, x.behind = addPoint(x.records, lag), addPoint(x.behind, millis)
 	return x.records, x.behind
 }
 
@@ -116,7 +133,7 @@ func (s *session) takeSamples() {
 	}
 	for _, g := range groups {
 		if d, err := s.describeGroup(ctx, g); err == nil {
-			s.watch.noteGroup(g, d.Lag(), false)
+			s.watch.noteGroup(d, false)
 		}
 	}
 	if hasCluster {
@@ -134,18 +151,16 @@ func (s *session) sampleCluster(ctx context.Context) error {
 	groups, _ := s.listGroups(ctx, m.Brokers) // the health names brokers that do not answer
 	s.addCommitted(ctx, groups, m.Topics)
 	ends, _ := s.listOffsets(ctx, m.Topics, logEnd, false)
-	rates, sum, largest := s.watch.rates(ends, time.Now()), 0.0, int64(0)
+	rates, sum, largest := s.watch.rates(ends, time.Now()), 0.0, 0.0
 	for _, rate := range rates {
 		sum += rate
 	}
 	for _, g := range groups {
-		if lag := g.lag(ends, ""); lag != nil {
-			largest = max(largest, *lag)
-		}
+		largest = max(largest, g.lag(ends, "").number)
 	}
 	s.watch.mu.Lock()
 	defer s.watch.mu.Unlock()
-	if s.watch.hasCluster, s.watch.lag = true, addPoint(s.watch.lag, float64(largest)); len(rates) > 0 || len(ends) == 0 {
+	if s.watch.hasCluster, s.watch.lag = true, addPoint(s.watch.lag, largest); len(rates) > 0 || len(ends) == 0 {
 		s.watch.records = addPoint(s.watch.records, sum)
 	}
 	return nil

@@ -2,8 +2,11 @@ package records
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"io"
 	"regexp"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -50,12 +53,32 @@ func (p *Pattern) Exact() ([]byte, bool) {
 	return p.text, true
 }
 
-func (p *Pattern) matches(b []byte) bool {
+// longText is the length from which an expression can take a noticeable time.
+const longText = 16 << 10
+
+// endingReader ends early when its context does.
+type endingReader struct {
+	*bytes.Reader
+	ctx context.Context
+}
+
+func (r endingReader) ReadRune() (rune, int, error) {
+	if r.Len()%1024 < utf8.UTFMax && r.ctx.Err() != nil {
+		return 0, 0, io.EOF
+	}
+	return r.Reader.ReadRune()
+}
+
+func (p *Pattern) matches(ctx context.Context, b []byte) bool {
 	switch {
 	case p == nil:
 		return true
 	case b == nil: // a record without a key or a value
 		return false
+	case p.expression != nil && ctx.Err() != nil:
+		return false
+	case p.expression != nil && len(b) > longText && ctx.Done() != nil:
+		return p.expression.MatchReader(endingReader{bytes.NewReader(b), ctx})
 	case p.expression != nil:
 		return p.expression.Match(b)
 	case p.isSubstring:
@@ -68,14 +91,17 @@ func (p *Pattern) matches(b []byte) bool {
 func (f *Filter) IsEmpty() bool { return f.Key == nil && f.Value == nil && len(f.Headers) == 0 }
 
 // Matches reports whether a record matches all patterns.
-func (f *Filter) Matches(r *kgo.Record) bool {
-	if !f.Key.matches(r.Key) || !f.Value.matches(r.Value) {
+func (f *Filter) Matches(r *kgo.Record) bool { return f.MatchesWithin(context.Background(), r) }
+
+// MatchesWithin is Matches, but returns soon after ctx has ended. Its result then means nothing.
+func (f *Filter) MatchesWithin(ctx context.Context, r *kgo.Record) bool {
+	if !f.Key.matches(ctx, r.Key) || !f.Value.matches(ctx, r.Value) {
 		return false
 	}
 	for _, want := range f.Headers {
 		found := false
 		for _, h := range r.Headers {
-			found = found || h.Key == want.Name && want.Value.matches(h.Value)
+			found = found || h.Key == want.Name && want.Value.matches(ctx, h.Value)
 		}
 		if !found {
 			return false

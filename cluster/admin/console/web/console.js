@@ -6,6 +6,7 @@
   const tailMillis = 1000;
   const searchRows = 50; // a search pauses when it has found so many
   const tailRows = 200;
+  const maxNotes = 5;
 
   const root = document.documentElement;
   root.classList.add("has-script");
@@ -46,8 +47,15 @@
     } catch {
       // The message below says so.
     }
-    find(document, "#offline")?.toggleAttribute("hidden", page !== null);
+    showOutage(page === null ? "The console does not answer." : "");
     return page;
+  }
+
+  /** @param {string} reason for which the page is not updated; "": it is */
+  function showOutage(reason) {
+    const message = find(document, "#offline");
+    message?.toggleAttribute("hidden", reason === "");
+    message?.replaceChildren(`This page shows what it last knew, and tries again. ${reason}`);
   }
 
   /** Reports whether a new version of an element would take something from the user. @param {HTMLElement} element */
@@ -63,6 +71,11 @@
     const number = ++refreshes;
     const page = await load(location.href, { "Console-Refresh": "1" });
     if (page === null || number !== refreshes) return;
+    const hasData = ".facts, .charts, table, .empty:not(.missing)";
+    if (find(page, hasData) === null && find(document, hasData) !== null) {
+      showOutage(find(page, ".message.critical")?.textContent ?? "");
+      return;
+    }
     for (const part of findAll(document, "section[data-live]")) {
       const old = find(part, ".body");
       const body = find(page, `#${part.id} > .body`);
@@ -90,8 +103,10 @@
     const page = await load(list.dataset[kind] ?? "");
     const body = page && find(page, "#records > .body");
     if (!body) return null;
-    for (const message of findAll(document, "#records .message")) message.remove();
-    list.before(...findAll(body, ".message"));
+    // Notes about records that were left out stay, since later steps do not repeat them.
+    for (const message of findAll(document, "#records .message.critical")) message.remove();
+    const shown = findAll(document, "#records .message").map((m) => m.textContent);
+    list.before(...findAll(body, ".message").filter((m) => m.matches(".critical") || (shown.length < maxNotes && !shown.includes(m.textContent))));
     const next = find(body, ".records");
     if (next === null) return null;
     list.dataset[kind] = next.dataset[kind];
@@ -113,6 +128,7 @@
       rows.append(...found);
     }
     stop.hidden = true;
+    if (list.dataset.search) find(list, ".status")?.append("; stopped");
   }
 
   /** @param {HTMLElement} list */
@@ -120,7 +136,11 @@
     for (;;) {
       await pause(tailMillis);
       if (document.hidden || isInUse(list)) continue;
-      const found = (await step(list, "tail")) ?? [];
+      const found = await step(list, "tail");
+      if (found === null) {
+        find(list, ".status")?.replaceChildren("Interrupted; trying again");
+        continue;
+      }
       for (const row of found) row.classList.add("new");
       find(list, "tbody")?.prepend(...found);
       for (const row of findAll(list, "tbody tr").slice(tailRows)) row.remove();
@@ -192,6 +212,7 @@
   document.addEventListener("pointerout", showReading);
   // A second click on a change's button would report that its plan is used.
   document.addEventListener("submit", (event) => {
+    if (event.target instanceof HTMLElement && event.target.matches(".filter")) event.preventDefault(); // onInput has done it
     if (event.target instanceof HTMLFormElement && event.target.getAttribute("action") === "/apply") event.submitter?.setAttribute("disabled", "");
   });
 
@@ -201,7 +222,7 @@
     arrivals.disconnect();
     placeLateParts(document);
     if (/[?&]done=/.test(location.search)) history.replaceState(null, "", location.href.replace(/done=\w+&?/, "").replace(/[?&]$/, ""));
-    find(document, ".fields :is(input:not([type=hidden]), textarea)")?.focus();
+    find(document, "#change .fields :is(input:not([type=hidden]), textarea, button), .alone input")?.focus({ preventScroll: true });
     const list = find(document, ".records");
     if (list?.dataset.search) void search(list);
     if (list?.dataset.tail) void tail(list);
