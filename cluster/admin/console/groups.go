@@ -188,7 +188,7 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 		c.Notes = append(c.Notes, "The lag is not known, since the leaders of some partitions do not answer.")
 	}
 	if n := v.countUnread(ctx, d); n > 0 {
-		c.Text = "The group has neither an offset nor a member for " + plural(n, "partition") + " of its topics, which do not count for the lag."
+		c.Text = "The lag leaves out " + plural(n, "partition") + " of these topics in which the group has no offset."
 	}
 	if lag.Uncommitted > 0 {
 		c.Notes = append(c.Notes, "Partitions with "+plural(lag.Uncommitted, "record")+" have no committed offset, and do not count for the lag.")
