@@ -32,7 +32,8 @@ type lane struct {
 	span
 	low, high int64       // the range
 	found     []recordRow // in the order of showing; they are outside the range
-	keep      int         // matches of one read
+	shown     int
+	keep      int // matches of one read
 
 	hits          []recordRow // of the present read, by offset
 	hasDropped    bool        // hits has lost its first ones
@@ -76,14 +77,14 @@ func (b *browse) run(ctx context.Context, n int, budget time.Duration) (rows []r
 		isOrdered = isOrdered && len(needy) == 0
 		var best *lane
 		for _, l := range b.lanes {
-			if len(l.found) > 0 && (best == nil || l.found[0].millis != best.found[0].millis && l.found[0].millis > best.found[0].millis == b.isBackward) {
+			if len(l.found) > 0 && (best == nil || b.goesFirst(l, best)) {
 				best = l
 			}
 		}
 		if best == nil {
 			break
 		}
-		rows, best.found = append(rows, best.found[0]), best.found[1:]
+		rows, best.found, best.shown = append(rows, best.found[0]), best.found[1:], best.shown+1
 	}
 	// Matches that are not shown go back into their range.
 	for _, l := range b.lanes {
@@ -94,6 +95,14 @@ func (b *browse) run(ctx context.Context, n int, budget time.Duration) (rows []r
 		}
 	}
 	return rows, isOrdered
+}
+
+// goesFirst compares the next records of two lanes. Lanes take turns among the records of one millisecond.
+func (b *browse) goesFirst(l, other *lane) bool {
+	if l.found[0].millis == other.found[0].millis {
+		return l.shown < other.shown
+	}
+	return (l.found[0].millis > other.found[0].millis) == b.isBackward
 }
 
 // read fetches once for some lanes, and reports whether the range of one has become smaller.

@@ -1,3 +1,5 @@
+//go:build !race
+
 package console_test
 
 import (
@@ -15,6 +17,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
+
+// The files with a browser are left out of builds for the race detector, for which chromedp compiles slowly.
 
 // chromium returns the path of the browser, or skips the test. CI sets KRAFTGO_BROWSER=required.
 func chromium(t *testing.T) string {

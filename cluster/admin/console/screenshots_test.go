@@ -1,3 +1,5 @@
+//go:build !race
+
 package console_test
 
 import (
@@ -77,7 +79,7 @@ func (b *browser) shoot(dir, name, path string) {
 func (w *world) keepBusy() (stop func()) {
 	rates := map[string]float64{"orders": 60, "payments": 25, "page-views": 220, "inventory": 4, "shipments": 9} // in a tenth of a second
 	for name, rate := range rates {
-		w.createTopic(name, 3+3*int32(rate/60), 3, "retention.ms=259200000")
+		w.createTopic(name, 3+3*int32(rate/60), 3, "retention.ms=259200000", "segment.ms=43200000")
 	}
 	w.addUser("billing", "read topic orders", "read group invoicing")
 	w.addUser("storefront", "produce topic orders", "write topic page-* from 10.0.0.0/8")

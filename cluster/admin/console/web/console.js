@@ -88,8 +88,11 @@
 
   async function refreshForever() {
     // Rates need a second look, so the first one comes early.
-    for (await pause(1500); ; await pause(refreshMillis)) {
+    for (await pause(1500); ; ) {
+      const begin = performance.now();
       if (!document.hidden) await refresh(false);
+      // A page that is costly, as in a large cluster, is updated less often.
+      await pause(Math.min(Math.max(refreshMillis, 15 * (performance.now() - begin)), 4 * refreshMillis));
     }
   }
 
