@@ -17,7 +17,7 @@
 // # What if
 //
 //   - a broker does not answer: requests to single brokers end after brokerTimeout, and the part says
-//     what is missing;
+//     what is missing. Requests that any broker can answer avoid it for some seconds;
 //   - a user is removed, or its password changes: the broker closes its connections. Each request begins
 //     with a Kafka request, which then fails to log in, and ends the session;
 //   - too many pages or reads run: further ones wait for their turn, and then get status 503;

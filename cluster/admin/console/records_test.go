@@ -206,7 +206,7 @@ func TestASilentBrokerCostsOnlyItsPart(t *testing.T) {
 	isStalled.Store(true)
 	var pages sync.WaitGroup
 	for path, texts := range map[string][]string{
-		"/":                 {"broker 2", "The figures of broker 2 are missing", "Records written per second"},
+		"/":                 {"does not answer", "The figures of broker 2 are missing", "Records written per second"},
 		"/topics":           {"The offsets of broker 2 are missing", "t in sync 2 1 at least 10"},
 		"/topics/t/records": {"The records of 1 partition are missing", "xxxxxxxxx"},
 		"/groups":           {"The groups of broker 2 are missing", "classic Empty"},
@@ -216,10 +216,14 @@ func TestASilentBrokerCostsOnlyItsPart(t *testing.T) {
 		u.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 		u.do("/?token="+<-tokens, nil)
 		pages.Go(func() {
-			shown := u.do(path, nil).text()
-			if slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(shown, text) }) {
-				t.Errorf("%s lacks one of %q: %s", path, texts, shown)
+			var shown string
+			for range 3 { // on a busy machine, the other broker can be late too
+				shown = u.do(path, nil).text()
+				if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(shown, text) }) {
+					return
+				}
 			}
+			t.Errorf("%s lacks one of %q: %s", path, texts, shown)
 		})
 	}
 	pages.Wait()

@@ -63,8 +63,10 @@ func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (s *s
 	s = &session{console: c, browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerUser)}
 	s.options = slices.Concat(e.Connect(r.RemoteAddr), more, []kgo.Opt{
 		kgo.ClientID("kraftgo-console"), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(brokerTimeout),
-		kgo.RequestTimeoutOverhead(2 * brokerTimeout), // the client ignores contexts while it sets up a connection
 	})
+	if s.options, err = avoidingSilent(s.options, c.opts.OnToken == nil); err != nil {
+		return nil, err
+	}
 	if s.kafka, err = kgo.NewClient(s.options...); err != nil {
 		return nil, err
 	}
