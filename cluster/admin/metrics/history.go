@@ -45,7 +45,8 @@ func (m *Metrics) RecordHistory(ctx context.Context) {
 	var lags []lag.Lag
 	for i := 0; ; i++ {
 		m.history.add(time.Now(), m.clientTraffic(), m.observer.byKey[message.KeyProduce].measured.Load(), lags)
-		if i%samplesPerLag == 0 {
+		// Not at the start, when groups are still loading: scrapes would get that result too.
+		if i%samplesPerLag == samplesPerLag-1 {
 			lags = largestLags(m.lags())
 		}
 		select {
