@@ -127,8 +127,8 @@ func TestNamesFromClientsStayText(t *testing.T) {
 	}
 }
 
-// commandsWithoutNames print no names from clients, and take seconds or write the user's files.
-var commandsWithoutNames = []string{"bench", "profile", "cluster bundle", "cluster check", "cluster restart"}
+// commandsWithoutNames print no names from clients, and take seconds, run until they are stopped or write the user's files.
+var commandsWithoutNames = []string{"bench", "console", "profile", "cluster bundle", "cluster check", "cluster restart"}
 
 func TestExportedGroupsAreNoFormulas(t *testing.T) {
 	node := startBroker(t, nil)
