@@ -154,7 +154,8 @@ func (v *visit) withGrant(k changeKind, err error) error {
 		return err
 	}
 	names := strings.NewReplacer("TOPIC", escape.Word(cmp.Or(v.param("topic"), "TOPIC")), "GROUP", escape.Word(cmp.Or(v.param("group"), "GROUP")), " ID", " "+escape.Word(v.param("id")))
-	return fmt.Errorf("no ACL allows you this. A super user allows it with 'kraftgo acl grant %s %s'", escape.Word(cmp.Or(v.user, "USER")), names.Replace(k.grant))
+	grant := names.Replace(k.grant)
+	return fmt.Errorf("no ACL allows you this. A super user allows it with 'kraftgo acl grant %s %s'", escape.Word(cmp.Or(v.user, "USER")), grant)
 }
 
 // changeForm shows a new form or, with the parameter edit, that of an earlier plan.

@@ -69,7 +69,7 @@ type piece struct {
 	IsCommand bool
 }
 
-var quotedCommand = regexp.MustCompile(`'kraftgo [^']*'`)
+var quotedCommand = regexp.MustCompile(`'kraftgo\s[^']*'`)
 
 // splitCommands splits a sentence at the commands in it, so that a page can set them in another font.
 func splitCommands(sentence string) (out []piece) {
