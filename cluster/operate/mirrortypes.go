@@ -1,0 +1,176 @@
+package operate
+
+import "time"
+
+// MirrorOptions says what a mirror copies, and from where.
+type MirrorOptions struct {
+	Servers []string `json:"servers"` // brokers of the source, as HOST:PORT
+	// Topics and Groups are regular expressions that must match a whole name. "": all.
+	Topics string `json:"topics"`
+	Groups string `json:"groups"`
+	ACLs   bool   `json:"acls"`
+	Quotas bool   `json:"quotas"`
+	// FollowDeletes makes the mirror follow a trimmed log start and a shortened retention.
+	FollowDeletes  bool  `json:"followDeletes"`
+	BytesPerSecond int64 `json:"bytesPerSecond"` // that each broker may fetch; 0: no limit
+	// Reverse makes the mirror continue the topics that exist here, if the source has taken them over
+	// from this cluster in a planned cut-over.
+	Reverse bool `json:"reverse"`
+}
+
+// MirrorState is the state of a mirror, or of one of its topics.
+type MirrorState string
+
+// The states of mirrors and their topics.
+const (
+	MirrorFollowing  MirrorState = "following"
+	MirrorPaused     MirrorState = "paused"
+	MirrorStopped    MirrorState = "stopped"     // of a topic: one of its partitions cannot go on
+	MirrorSwitching  MirrorState = "switching"   // of a topic: a cut-over or failover has begun, and has not ended
+	MirrorCutOver    MirrorState = "cut-over"    // writable here, and nothing was missing
+	MirrorFailedOver MirrorState = "failed-over" // writable here, with what had been copied
+)
+
+// IsWritable reports whether the state is one after a cut-over or a failover.
+func (s MirrorState) IsWritable() bool { return s == MirrorCutOver || s == MirrorFailedOver }
+
+// Mirror is the status of a mirror. It never has the login for the source.
+type Mirror struct {
+	Name string `json:"name"`
+	MirrorOptions
+	State         MirrorState   `json:"state"`
+	SourceCluster string        `json:"sourceCluster"` // its id
+	TopicStates   []MirrorTopic `json:"topicStates"`   // sorted by name; only those that the client may describe
+	GroupCount    int           `json:"groupCount"`    // groups whose offsets are followed
+	// Problems has what keeps the mirror from working, such as a wrong password. It tries again by itself.
+	Problems   []string        `json:"problems"`
+	NotCarried []MirrorOmitted `json:"notCarried"`
+	// MissingUsers have a password at the source, and none here.
+	MissingUsers []string `json:"missingUsers"`
+}
+
+// MirrorOmitted is something that a mirror does not copy.
+type MirrorOmitted struct {
+	Kind   string `json:"kind"` // topic, setting, group, acl, quota or users
+	Name   string `json:"name"` // of a setting: the name of its topic
+	Reason string `json:"reason"`
+}
+
+// MirrorTopic is the status of a topic of a mirror.
+type MirrorTopic struct {
+	Topic      string      `json:"topic"`
+	State      MirrorState `json:"state"`
+	Partitions int         `json:"partitions"`
+	// These say how far the topic is behind its source, as far as that is known. RecordsBehind counts
+	// offsets. BytesBehind is estimated from the size of what was copied. MillisBehind is the time since the
+	// partition that is furthest behind had all that the source had.
+	RecordsBehind int64 `json:"recordsBehind"`
+	BytesBehind   int64 `json:"bytesBehind"`
+	MillisBehind  int64 `json:"millisBehind"`
+	// Problems has the partitions that are stopped, or cannot be copied at the moment.
+	Problems []MirrorPartitionProblem `json:"problems"`
+
+	// The rest is set after a cut-over or failover.
+
+	Ends        []int64             `json:"ends,omitempty"`    // by partition: the copy is complete below this offset
+	Aborted     []MirrorTransaction `json:"aborted,omitempty"` // by the failover
+	LateRecords int64               `json:"lateRecords"`       // that the source has past Ends
+	SourceID    string              `json:"sourceId"`          // the topic's id at the source; "": it reports none
+}
+
+// MirrorPartitionProblem says why a partition is not copied, or differs from its source.
+type MirrorPartitionProblem struct {
+	Partition int32 `json:"partition"`
+	// IsStopped means that the log no longer fits that of the source, so waiting does not help.
+	IsStopped bool   `json:"stopped"`
+	Reason    string `json:"reason"`
+}
+
+// MirrorTransaction is a transaction of the source that was open in the copy of a partition.
+type MirrorTransaction struct {
+	Partition   int32 `json:"partition"`
+	ProducerID  int64 `json:"producerId"`
+	FirstOffset int64 `json:"firstOffset"`
+}
+
+// MirrorPlan is what a new mirror copies.
+type MirrorPlan struct {
+	SourceCluster string               `json:"sourceCluster"`
+	Topics        []MirrorPlannedTopic `json:"topics"`
+	Groups        []string             `json:"groups"`
+	ACLs          int                  `json:"acls"`
+	Quotas        int                  `json:"quotas"`
+	// Bytes is the room that all replicas need here. -1: the source does not report its sizes.
+	Bytes         int64           `json:"bytes"`
+	MissingRights []string        `json:"missingRights"` // of the mirror's user at the source
+	NotCarried    []MirrorOmitted `json:"notCarried"`
+	MissingUsers  []string        `json:"missingUsers"`
+}
+
+// MirrorPlannedTopic is a topic of a [MirrorPlan].
+type MirrorPlannedTopic struct {
+	Topic      string `json:"topic"`
+	Partitions int    `json:"partitions"`
+	Replicas   int    `json:"replicas"` // here
+	Bytes      int64  `json:"bytes"`    // of one replica of all partitions; -1: not known
+}
+
+// MirrorSwitch is the result of an attempt at a cut-over or failover. It has succeeded for all its topics if
+// Refusals and Waiting are empty, and otherwise for none.
+type MirrorSwitch struct {
+	Refusals []string      `json:"refusals"` // what an operator must change first
+	Waiting  []string      `json:"waiting"`  // what passes by itself
+	Topics   []MirrorTopic `json:"topics"`   // that are writable now
+	Groups   []string      `json:"groups"`   // whose last offsets a cut-over has copied
+	// NotCarried and MissingUsers are those of [Mirror].
+	NotCarried   []MirrorOmitted `json:"notCarried"`
+	MissingUsers []string        `json:"missingUsers"`
+}
+
+// MirrorComparison is the result of comparing a topic with its source.
+type MirrorComparison struct {
+	Topic       string                   `json:"topic"`
+	Batches     int64                    `json:"batches"` // that were compared
+	Bytes       int64                    `json:"bytes"`
+	Pending     int                      `json:"pending"`     // partitions whose comparison has not ended
+	Differences []MirrorPartitionProblem `json:"differences"` // IsStopped is false if the partition could not be compared
+}
+
+// MirrorAction is what a [MirrorRequest] asks for.
+type MirrorAction string
+
+// The actions. MirrorActionStatus needs the right to describe the cluster, and the others to alter it.
+const (
+	MirrorActionStatus   MirrorAction = "status"
+	MirrorActionCreate   MirrorAction = "create"
+	MirrorActionAlter    MirrorAction = "alter"
+	MirrorActionPause    MirrorAction = "pause"
+	MirrorActionResume   MirrorAction = "resume"
+	MirrorActionDelete   MirrorAction = "delete"
+	MirrorActionCutOver  MirrorAction = "cutover"
+	MirrorActionFailOver MirrorAction = "failover"
+	MirrorActionVerify   MirrorAction = "verify"
+)
+
+// MirrorRequest is what the methods for mirrors send to the controller, as JSON. A request may be sent twice.
+type MirrorRequest struct {
+	Action  MirrorAction   `json:"action"`
+	Name    string         `json:"name"`
+	ID      string         `json:"id,omitempty"` // random; the same in all requests of one creation or comparison
+	Options *MirrorOptions `json:"options,omitempty"`
+	// Login has Kafka's client properties for the source, with the contents of files in place of their
+	// names. With MirrorActionAlter, nil keeps the present ones.
+	Login  map[string]string `json:"login"`
+	Topics []string          `json:"topics,omitempty"` // none: all of the mirror
+	DryRun bool              `json:"dryRun,omitempty"`
+	Quiet  time.Duration     `json:"quiet,omitempty"` // see [CutOverOptions]
+}
+
+// MirrorResponse is the controller's response to a [MirrorRequest].
+type MirrorResponse struct {
+	Refusal     string             `json:"refusal,omitempty"`
+	Mirrors     []Mirror           `json:"mirrors,omitempty"`
+	Plan        *MirrorPlan        `json:"plan,omitempty"`
+	Switch      *MirrorSwitch      `json:"switch,omitempty"`
+	Comparisons []MirrorComparison `json:"comparisons,omitempty"`
+}
