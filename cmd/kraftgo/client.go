@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 )
 
 const (
@@ -226,7 +227,7 @@ func connectTo(parent context.Context, s settings, timeout time.Duration) (*sess
 	ctx, cancel := context.WithTimeout(parent, timeout)
 	defer cancel()
 	if err := client.Ping(ctx); err != nil {
-		if noToken := (tokenError{}); errors.As(err, &noToken) {
+		if noToken := (clientlogin.TokenError{}); errors.As(err, &noToken) {
 			client.Close()
 			return nil, refuse("could not log in: %w", noToken)
 		}

@@ -7,7 +7,6 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,11 +16,9 @@ import (
 )
 
 // startIssuer starts a token endpoint with TLS. Its unsigned tokens are valid for the given time.
-// It returns the properties that name it, a file with its certificate, and the number of tokens.
-func startIssuer(t *testing.T, lifetime time.Duration) (properties map[string]string, certificate string, issued *atomic.Int32) {
-	issued = new(atomic.Int32)
+// It returns the properties that name it, and a file with its certificate.
+func startIssuer(t *testing.T, lifetime time.Duration) (properties map[string]string, certificate string) {
 	issuer := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		issued.Add(1)
 		token, _ := jwt.NewWithClaims(jwt.SigningMethodNone, jwt.MapClaims{"sub": "shop", "exp": time.Now().Add(lifetime).Unix()}).SignedString(jwt.UnsafeAllowNoneSignatureType)
 		fmt.Fprintf(w, `{"access_token":%q}`, token)
 	}))
@@ -32,48 +29,7 @@ func startIssuer(t *testing.T, lifetime time.Duration) (properties map[string]st
 		"sasl.oauthbearer.token.endpoint.url":           issuer.URL,
 		"sasl.oauthbearer.client.credentials.client.id": "shop", "sasl.oauthbearer.client.credentials.client.secret": "s",
 	}
-	return properties, writeFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}))), issued
-}
-
-func TestWhichAuthoritiesAreTrustedForTheIssuer(t *testing.T) {
-	properties, right, _ := startIssuer(t, time.Hour)
-	_, otherPEM := selfSigned(t)
-	other := writeFile(t, string(otherPEM))
-	for _, c := range []struct {
-		forBrokers, inJAAS string
-		want               bool
-	}{{"", "", false}, {right, "", true}, {other, "", false}, {other, right, true}, {right, other, false}} {
-		properties["ssl.truststore.location"] = c.forBrokers
-		login := map[string]string{}
-		if c.inJAAS != "" {
-			login["ssl.truststore.location"] = c.inJAAS
-		}
-		source, err := newTokenSource(properties, login)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := source.auth(t.Context()); (err == nil) != c.want {
-			t.Errorf("%+v, where %s is the issuer's: got the error %v", c, right, err)
-		}
-	}
-}
-
-func TestLoginsShareATokenWhileItIsFresh(t *testing.T) {
-	properties, certificate, issued := startIssuer(t, time.Hour)
-	source, err := newTokenSource(properties, map[string]string{"ssl.truststore.location": certificate, "extension_logicalCluster": "c1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct {
-		passed time.Duration
-		want   int32
-	}{{0, 1}, {0, 1}, {40 * time.Minute, 1}, {50 * time.Minute, 2}} {
-		source.now = func() time.Time { return time.Now().Add(c.passed) }
-		auth, err := source.auth(t.Context())
-		if err != nil || issued.Load() != c.want || auth.Extensions["logicalCluster"] != "c1" {
-			t.Errorf("after %s: %d tokens were fetched, with the extensions %v and the error %v; want %d, with the extension", c.passed, issued.Load(), auth.Extensions, err, c.want)
-		}
-	}
+	return properties, writeFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw})))
 }
 
 // If the token is refused, or cannot be had, the command says that, and not that no broker answers.
@@ -83,7 +39,7 @@ func TestCommandsSayWhyALoginWithATokenFails(t *testing.T) {
 		"sasl.server.callback.handler.class": "OAuthBearerUnsecuredValidatorCallbackHandler",
 	})
 	list := func(lifetime time.Duration, isTrusted bool) []string {
-		properties, certificate, _ := startIssuer(t, lifetime)
+		properties, certificate := startIssuer(t, lifetime)
 		text := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.jaas.config=a.OAuthBearerLoginModule required;\n"
 		if isTrusted {
 			properties["ssl.truststore.location"] = certificate

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -166,15 +167,6 @@ func (p clientProperties) translateLogin() error {
 		p["sasl.mechanism"], p["sasl.kerberos.service.name"] = cmp.Or(p["sasl.mechanism"], sasl.GSSAPI), cmp.Or(p["sasl.kerberos.service.name"], "kafka")
 		options["useTicketCache"] = fmt.Sprint(options["keyTab"] == "")
 	}
-	p["sasl.jaas.config"] = formatJAAS("librdkafka."+loginModules[p["sasl.mechanism"]], options)
+	p["sasl.jaas.config"] = clientlogin.JAASConfig("librdkafka", p["sasl.mechanism"], options)
 	return nil
-}
-
-// formatJAAS returns a value of sasl.jaas.config.
-func formatJAAS(module string, options map[string]string) string {
-	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
-	for _, name := range slices.Sorted(maps.Keys(options)) {
-		module += ` "` + quote(name) + `"="` + quote(options[name]) + `"`
-	}
-	return strings.Replace(module, " ", " required ", 1) + ";"
 }

@@ -13,24 +13,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
+	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // supportedProperties are the client properties of Kafka that have an effect on all commands.
-var supportedProperties = []string{
-	"bootstrap.servers", "client.id", "client.rack", "security.protocol", "sasl.mechanism", "sasl.jaas.config",
-	"sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.scope", "sasl.oauthbearer.client.credentials.client.id",
-	"sasl.oauthbearer.client.credentials.client.secret", "sasl.kerberos.service.name", "sasl.login.callback.handler.class",
-	"ssl.truststore.location", "ssl.truststore.type", "ssl.truststore.password", "ssl.truststore.certificates",
-	"ssl.keystore.location", "ssl.keystore.type", "ssl.keystore.password", "ssl.keystore.key", "ssl.keystore.certificate.chain",
-	"ssl.key.password", "ssl.endpoint.identification.algorithm", "ssl.enabled.protocols", "ssl.cipher.suites",
-}
+var supportedProperties = append([]string{"bootstrap.servers", "client.id", "client.rack"}, clientlogin.Properties...)
 
 // harmlessProperties are properties of Kafka's producers, consumers and admin clients about timing,
 // buffers and the program itself. Many files have them. They are ignored, since the result of a
 // command does not depend on them.
-var harmlessProperties = strings.Fields(`
+var harmlessProperties = append(strings.Fields(`
 	allow.auto.create.topics auto.commit.interval.ms auto.include.jmx.reporter batch.size bootstrap.controllers
 	bootstrap.resolve.timeout.ms buffer.memory buffer.memory.allocation.strategy check.crcs client.dns.lookup
 	compression.gzip.level compression.lz4.level compression.zstd.level connections.max.idle.ms default.api.timeout.ms
@@ -45,13 +38,13 @@ var harmlessProperties = strings.Fields(`
 	partitioner.ignore.keys partitioner.rack.aware receive.buffer.bytes reconnect.backoff.max.ms reconnect.backoff.ms
 	request.timeout.ms retries retry.backoff.max.ms retry.backoff.ms security.providers send.buffer.bytes
 	session.timeout.ms share.acknowledgement.mode share.acquire.mode socket.connection.setup.timeout.max.ms
-	socket.connection.setup.timeout.ms ssl.protocol transaction.timeout.ms transaction.two.phase.commit.enable
+	socket.connection.setup.timeout.ms transaction.timeout.ms transaction.two.phase.commit.enable
 	transactional.id value.deserializer value.serializer
 	sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin sasl.kerberos.ticket.renew.jitter
 	sasl.kerberos.ticket.renew.window.factor sasl.login.connect.timeout.ms sasl.login.read.timeout.ms
 	sasl.login.refresh.buffer.seconds sasl.login.refresh.min.period.seconds sasl.login.refresh.window.factor
-	sasl.login.refresh.window.jitter sasl.login.retry.backoff.max.ms sasl.login.retry.backoff.ms sasl.oauthbearer.method
-	ssl.keymanager.algorithm ssl.trustmanager.algorithm`)
+	sasl.login.refresh.window.jitter sasl.login.retry.backoff.max.ms sasl.login.retry.backoff.ms sasl.oauthbearer.method`),
+	clientlogin.HarmlessTLSProperties...)
 
 // flagProperties has, for each command, properties and the flags that mean the same. If the user
 // has not set such a flag, the command uses the value of the property.
@@ -218,32 +211,12 @@ func propertyOptions(properties map[string]string, warnings io.Writer) ([]kgo.Op
 	if rack := properties["client.rack"]; rack != "" {
 		out = append(out, kgo.Rack(rack))
 	}
-	protocol := strings.ToUpper(properties["security.protocol"])
-	if protocol == "" {
-		protocol = "PLAINTEXT"
+	login, notes, err := clientlogin.Options(properties)
+	for _, note := range notes {
+		fmt.Fprintln(warnings, "kraftgo:", note)
 	}
-	if !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
-		return nil, fmt.Errorf("security.protocol=%s: want PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", protocol)
+	if err != nil {
+		return nil, err
 	}
-	if strings.HasSuffix(protocol, "SSL") {
-		config, notes, err := tlskeys.ClientConfig(properties)
-		if err != nil {
-			return nil, err
-		}
-		for _, note := range notes {
-			fmt.Fprintln(warnings, "kraftgo:", note)
-		}
-		if strings.EqualFold(properties["enable.ssl.certificate.verification"], "false") {
-			fmt.Fprintln(warnings, "kraftgo: enable.ssl.certificate.verification=false is ignored; name the brokers' authority in ssl.ca.location")
-		}
-		out = append(out, kgo.DialTLSConfig(config))
-	}
-	if strings.HasPrefix(protocol, "SASL") {
-		option, err := saslOption(properties)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, option)
-	}
-	return out, nil
+	return append(out, login...), nil
 }

@@ -101,12 +101,13 @@ var allowedImports = map[string]string{
 	"cluster/operate/syntax":   "metadata/config cluster/auth cluster/operate cluster/operate/records cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
-	"cluster/schemas":          "",
-	"cluster/security/escape":  "",
-	"cluster/security/quota":   "metadata",
-	"cluster/security/sasl":    "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys",
-	"cluster/security/tlskeys": "metadata/config",
-	"cluster/settings":         "metadata metadata/config metadata/control",
+	"cluster/schemas":              "",
+	"cluster/security/clientlogin": "cluster/security/sasl cluster/security/tlskeys",
+	"cluster/security/escape":      "",
+	"cluster/security/quota":       "metadata",
+	"cluster/security/sasl":        "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys",
+	"cluster/security/tlskeys":     "metadata/config",
+	"cluster/settings":             "metadata metadata/config metadata/control",
 	"cluster/sim": `wire wire/batch wire/mutant storage storage/disk storage/vfs replication replication/logcopy
 		replication/replica metadata metadata/control`,
 
@@ -114,7 +115,7 @@ var allowedImports = map[string]string{
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/admin/console
 		cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/measure cluster/operate
 		cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
-		cluster/security/escape cluster/security/sasl cluster/security/tlskeys`,
+		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/tlskeys`,
 	"cmd/release": "",
 	"cmd/tidy":    "",
 	"cmd/wiregen": "",

@@ -1,4 +1,4 @@
-package main
+package clientlogin
 
 import (
 	"fmt"
@@ -39,7 +39,7 @@ func TestTokensForLogins(t *testing.T) {
 		{"", "", "", "want the URL where clients get their tokens"},
 	} {
 		properties := map[string]string{"sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url": c.url, "sasl.jaas.config": module + c.login + ";"}
-		_, err := saslOption(properties)
+		_, err := saslOption(properties, false)
 		token := ""
 		if err == nil {
 			source, sourceErr := newTokenSource(properties, loginOptions(t, properties["sasl.jaas.config"]))

@@ -1,4 +1,4 @@
-package main
+package clientlogin
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -39,32 +40,24 @@ type tokenSource struct {
 // unknownTokenLifetime is assumed for a token if neither it nor its issuer says when it expires.
 const unknownTokenLifetime = time.Minute
 
-// tokenError is the reason why a client has no token.
-type tokenError struct{ error }
+// TokenError is the reason why a client has no token.
+type TokenError struct{ error }
 
 // newTokenSource returns the source for a client's properties, and the options of its login module.
 func newTokenSource(properties, login map[string]string) (*tokenSource, error) {
-	const setting = "sasl.oauthbearer.token.endpoint.url"
-	endpoint, err := url.Parse(properties[setting])
+	endpoint, err := url.Parse(properties[endpointProperty])
 	if err != nil || endpoint.Scheme != "file" && endpoint.Scheme != "http" && endpoint.Scheme != "https" {
-		return nil, fmt.Errorf("%s=%s: want the URL where clients get their tokens, or file:///PATH of a file with a token", setting, properties[setting])
+		return nil, fmt.Errorf("%s=%s: want the URL where clients get their tokens, or file:///PATH of a file with a token", endpointProperty, properties[endpointProperty])
 	}
-	s := &tokenSource{endpoint: endpoint, extensions: map[string]string{}, now: time.Now, credentials: clientcredentials.Config{
+	s := &tokenSource{endpoint: endpoint, extensions: tokenExtensions(login), now: time.Now, credentials: clientcredentials.Config{
 		ClientID:     cmp.Or(properties["sasl.oauthbearer.client.credentials.client.id"], login["clientId"]),
 		ClientSecret: cmp.Or(properties["sasl.oauthbearer.client.credentials.client.secret"], login["clientSecret"]),
 		Scopes:       strings.Fields(cmp.Or(properties["sasl.oauthbearer.scope"], login["scope"])),
 		TokenURL:     endpoint.String(), AuthStyle: oauth2.AuthStyleInHeader,
 	}}
-	forIssuer := tlskeys.Settings{}
-	for name, value := range login {
-		if extension, ok := strings.CutPrefix(name, "extension_"); ok {
-			s.extensions[extension] = value
-		} else if strings.HasPrefix(name, "ssl.") {
-			if err := checkProperty(name); err != nil {
-				return nil, fmt.Errorf("sasl.jaas.config: %w", err)
-			}
-			forIssuer[name] = value
-		}
+	forIssuer, err := issuerSettings(login)
+	if err != nil {
+		return nil, err
 	}
 	if endpoint.Scheme == "file" {
 		return s, nil
@@ -88,6 +81,32 @@ func newTokenSource(properties, login map[string]string) (*tokenSource, error) {
 	return s, nil
 }
 
+// tokenExtensions returns the extensions among the options of a login module.
+func tokenExtensions(login map[string]string) map[string]string {
+	out := map[string]string{}
+	for name, value := range login {
+		if extension, ok := strings.CutPrefix(name, "extension_"); ok {
+			out[extension] = value
+		}
+	}
+	return out
+}
+
+// issuerSettings returns the settings for TLS among the options of a login module.
+func issuerSettings(login map[string]string) (tlskeys.Settings, error) {
+	out := tlskeys.Settings{}
+	for name, value := range login {
+		if !strings.HasPrefix(name, "ssl.") {
+			continue
+		}
+		if !slices.Contains(Properties, name) && !slices.Contains(HarmlessTLSProperties, name) {
+			return nil, fmt.Errorf("sasl.jaas.config: %s is not a property that kraftgo supports", name)
+		}
+		out[name] = value
+	}
+	return out, nil
+}
+
 // jsonAnswers marks every response as JSON. Kafka's client ignores the content type, and package
 // oauth2 would read JSON that is sent as text/plain as a form.
 type jsonAnswers struct{ http.RoundTripper }
@@ -105,7 +124,7 @@ func (t jsonAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
 func (s *tokenSource) auth(ctx context.Context) (oauth.Auth, error) {
 	token, err := s.currentToken(ctx)
 	if err != nil {
-		return oauth.Auth{}, tokenError{fmt.Errorf("get a token from %s: %w", s.endpoint.Redacted(), err)}
+		return oauth.Auth{}, TokenError{fmt.Errorf("get a token from %s: %w", s.endpoint.Redacted(), err)}
 	}
 	return oauth.Auth{Token: token, Extensions: s.extensions}, nil
 }
