@@ -33,7 +33,7 @@ const (
 // older than h.
 func (l *Log) findDuplicateLocked(h batch.Header) (earlier format.KeptBatch, found bool) {
 	p := l.mu.producers.states[h.ProducerID()]
-	if p == nil || p.keptCount == 0 || p.epoch != h.ProducerEpoch() || h.Control() {
+	if p == nil || p.isMirrored || p.keptCount == 0 || p.epoch != h.ProducerEpoch() || h.Control() {
 		return earlier, false
 	}
 	oldest := p.batches[0]
@@ -97,6 +97,10 @@ func (l *Log) findDuplicateInSegmentLocked(s *logSegment, end wire.Offset, h bat
 				return false
 			}
 			if x.ProducerID() != h.ProducerID() || x.Control() {
+				return true
+			}
+			if x.LeaderEpoch().IsMirrored() { // another cluster's producer
+				done = true
 				return true
 			}
 			if x.ProducerEpoch() == h.ProducerEpoch() && x.BaseSequence() == h.BaseSequence() && x.LastSequence() == h.LastSequence() {

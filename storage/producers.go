@@ -33,9 +33,12 @@ const (
 // producerState is what the log knows of one producer id. batches[:keptCount] are the last batches
 // of that producer, the newest last, all of the same epoch.
 type producerState struct {
-	id               wire.ProducerID
-	epoch            wire.ProducerEpoch // noProducerEpoch: unknown
-	keptCount        uint8
+	id        wire.ProducerID
+	epoch     wire.ProducerEpoch // noProducerEpoch: unknown
+	keptCount uint8
+	// isMirrored says that a mirror has copied the producer's last batch. The id is then one of another
+	// cluster, and a producer of this cluster may have it too.
+	isMirrored       bool
 	coordinatorEpoch int32
 	lastTimestamp    wire.Timestamp
 	transactionStart wire.Offset // of the open transaction; noOffset: none
@@ -209,6 +212,14 @@ func (t *producerTable) stageProducer(s *staging, id wire.ProducerID) *producerS
 // true, the batch was appended before, and earlier describes that append.
 func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset, a *Append, requireVerified bool) (earlier format.KeptBatch, duplicate bool, code wire.ErrorCode) {
 	p := t.stageProducer(s, h.ProducerID())
+	leaderEpoch := a.LeaderEpoch
+	if a.Origin == fromLeader {
+		leaderEpoch = h.LeaderEpoch()
+	}
+	if p.isMirrored && !leaderEpoch.IsMirrored() && p.transactionStart == noOffset {
+		*p = newProducerState(p.id)
+	}
+	p.isMirrored = leaderEpoch.IsMirrored()
 	if h.Control() {
 		return earlier, false, stageMarker(s, p, h, first, a)
 	}
@@ -380,13 +391,17 @@ type Producer struct {
 	TransactionStart wire.Offset // of the open transaction; -1: none
 }
 
+func (p *producerState) describe() Producer {
+	return Producer{
+		ID: p.id, Epoch: p.epoch, LastSequence: p.lastSequence(), LastTimestamp: p.lastTimestamp,
+		CoordinatorEpoch: p.coordinatorEpoch, TransactionStart: p.transactionStart,
+	}
+}
+
 func (t *producerTable) list() []Producer {
 	list := make([]Producer, 0, len(t.states))
 	for _, p := range t.states {
-		list = append(list, Producer{
-			ID: p.id, Epoch: p.epoch, LastSequence: p.lastSequence(), LastTimestamp: p.lastTimestamp,
-			CoordinatorEpoch: p.coordinatorEpoch, TransactionStart: p.transactionStart,
-		})
+		list = append(list, p.describe())
 	}
 	slices.SortFunc(list, func(a, b Producer) int { return cmp.Compare(a.ID, b.ID) })
 	return list

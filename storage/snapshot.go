@@ -15,7 +15,7 @@ func (t *producerTable) encodeSnapshot() []byte {
 		for _, p := range t.states {
 			if !yield(format.Producer{
 				ID: p.id, Epoch: p.epoch, CoordinatorEpoch: p.coordinatorEpoch, LastTimestamp: p.lastTimestamp,
-				TransactionStart: p.transactionStart, Batches: p.batches[:p.keptCount], WroteAt: p.wroteAt,
+				TransactionStart: p.transactionStart, Batches: p.batches[:p.keptCount], WroteAt: p.wroteAt, IsMirrored: p.isMirrored,
 			}) {
 				return
 			}
@@ -31,7 +31,7 @@ func (t *producerTable) loadSnapshot(b []byte, nowMs, expireMs int64) error {
 	err := format.VisitSnapshot(b, nowMs, func(stored format.Producer) {
 		p := &producerState{
 			id: stored.ID, epoch: stored.Epoch, coordinatorEpoch: stored.CoordinatorEpoch, lastTimestamp: stored.LastTimestamp,
-			transactionStart: stored.TransactionStart, wroteAt: stored.WroteAt,
+			transactionStart: stored.TransactionStart, wroteAt: stored.WroteAt, isMirrored: stored.IsMirrored,
 		}
 		p.keptCount = uint8(copy(p.batches[:], stored.Batches))
 		if p.expired(nowMs, expireMs) {

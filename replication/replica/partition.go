@@ -24,6 +24,8 @@ type Settings struct {
 	Level             int   // compression level of Codec
 	Compact           bool  // cleanup.policy has compact
 	Delete            bool  // cleanup.policy has delete
+	// Mirror is the name of the mirror that alone may write to the partition, or "".
+	Mirror string
 	// ThrottledLeader has the partitions whose replicas on this broker are throttled while they
 	// lead, and ThrottledFollower those that are throttled while they follow. Nil means none.
 	ThrottledLeader, ThrottledFollower *replication.ThrottledPartitions

@@ -200,11 +200,7 @@ func (p *Partition) append(epoch wire.LeaderEpoch, out *Outcome, acks Acks, a *s
 		out.Code = wire.ErrKafkaStorageError
 	}
 	p.countAppend(out)
-	if storage.IsFull(out.Err) && p.env.OnFull != nil {
-		if s, leads := p.LeaderStatus(); leads && s.InSync > 1 {
-			p.env.OnFull(p)
-		}
-	}
+	p.reportFull(out.Err)
 	return leadership, wire.ErrNone
 }
 

@@ -58,6 +58,7 @@ type Producer struct {
 	TransactionStart wire.Offset // of the open transaction; -1: none
 	Batches          []KeptBatch // the newest last
 	WroteAt          int64       // in Unix milliseconds
+	IsMirrored       bool        // a mirror has copied its last batch
 }
 
 // EncodeSnapshot returns the content of a snapshot with n producers.
@@ -66,7 +67,14 @@ func EncodeSnapshot(n int, producers iter.Seq[Producer]) []byte {
 	binary.BigEndian.PutUint16(b, snapshotVersion)
 	b = wire.AppendInt32(b, int32(n))
 	older, times := make([]byte, 0, n), make([]byte, 0, 8*n)
+	var mirrored []byte // nil: no producer is
 	for p := range producers {
+		if p.IsMirrored {
+			if mirrored == nil {
+				mirrored = make([]byte, n)
+			}
+			mirrored[len(times)/8] = 1
+		}
 		newest, rest := KeptBatch{LastOffset: -1, LastSequence: wire.NoSequence}, p.Batches
 		if last := len(rest) - 1; last >= 0 {
 			newest, rest = rest[last], rest[:last]
@@ -88,7 +96,7 @@ func EncodeSnapshot(n int, producers iter.Seq[Producer]) []byte {
 		}
 		times = wire.AppendInt64(times, p.WroteAt)
 	}
-	b = append(append(b, older...), times...)
+	b = append(append(append(b, older...), times...), mirrored...)
 	binary.BigEndian.PutUint32(b[snapshotCRCAt:], crc32.Checksum(b[snapshotCountAt:], castagnoli))
 	return b
 }
@@ -102,6 +110,10 @@ func VisitSnapshot(b []byte, wroteAt int64, visit func(Producer)) error {
 		return err
 	}
 	var batches [MaxKeptBatches]KeptBatch
+	mirrored := wire.NewReader(nil)
+	if n := entries.Remaining() / snapshotEntrySize; times.Remaining() > 8*n {
+		mirrored = wire.NewReader(b[len(b)-n:])
+	}
 	for entries.Remaining() > 0 {
 		p := Producer{ID: wire.ProducerID(entries.Int64()), Epoch: wire.ProducerEpoch(entries.Int16()), Batches: batches[:0], WroteAt: wroteAt}
 		newest := KeptBatch{LastSequence: wire.Sequence(entries.Int32()), LastOffset: wire.Offset(entries.Int64()), Delta: entries.Int32()}
@@ -117,13 +129,14 @@ func VisitSnapshot(b []byte, wroteAt int64, visit func(Producer)) error {
 		if times.Remaining() > 0 {
 			p.WroteAt = times.Int64()
 		}
+		p.IsMirrored = mirrored.Remaining() > 0 && mirrored.Bool()
 		visit(p)
 	}
 	return nil
 }
 
-// splitSnapshot verifies a snapshot, and returns readers of its three parts. The last one or two
-// may be empty.
+// splitSnapshot verifies a snapshot, and returns readers of its first three parts. The second and
+// third may be empty, and the reader of the third also has the fourth.
 func splitSnapshot(b []byte) (entries, older, times wire.Reader, err error) {
 	if len(b) < snapshotEntriesAt {
 		return entries, older, times, fmt.Errorf("it has %d bytes, fewer than the header of a snapshot", len(b))
@@ -148,7 +161,7 @@ func splitSnapshot(b []byte) (entries, older, times wire.Reader, err error) {
 		}
 		r.Raw(count * olderBatchSize)
 	}
-	if r.Err() != nil || r.Remaining() != 0 && r.Remaining() != 8*n {
+	if r.Err() != nil || r.Remaining() != 0 && r.Remaining() != 8*n && r.Remaining() != 9*n {
 		return entries, older, times, errors.New("its length does not fit the number of its producers")
 	}
 	timesAt := len(b) - r.Remaining()
