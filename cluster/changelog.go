@@ -63,7 +63,7 @@ func (l *changeLog) logChanges(m *metadata.Image, records []metadata.Record) {
 				l.log.Info("partitions added", "topic", t.Name, "partitions", len(m.TopicByID(r.Topic).Partitions))
 			}
 		case *metadata.ConfigRecord:
-			if isController && r.Resource.Type != metadata.ResourceBalance {
+			if isController && r.Resource.Type > metadata.ResourceBalance { // not the notes of the balancer and of mirrors
 				l.logSetting(r)
 			}
 		case *metadata.Feature:

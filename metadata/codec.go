@@ -279,7 +279,11 @@ func (p *PartitionChange) appendTo(b []byte) []byte {
 	b = appendBrokers(b, p.ISR)
 	b = wire.AppendInt32(b, int32(p.Leader))
 	b = appendBrokers(wire.AppendBool(b, p.BumpLeaderEpoch), p.Replicas)
-	return appendUnsynced(appendBrokers(appendBrokers(appendBrokers(appendBrokers(b, p.Adding), p.Removing), p.ELR), p.LastKnownELR), p.Unsynced)
+	b = appendBrokers(appendBrokers(appendBrokers(appendBrokers(b, p.Adding), p.Removing), p.ELR), p.LastKnownELR)
+	if p.LeastLeaderEpoch != 0 {
+		return wire.AppendInt32(wire.AppendBool(b, p.Unsynced), int32(p.LeastLeaderEpoch))
+	}
+	return appendUnsynced(b, p.Unsynced)
 }
 
 func (p *PartitionChange) decode(r *wire.Reader) {
@@ -288,6 +292,9 @@ func (p *PartitionChange) decode(r *wire.Reader) {
 	p.Replicas = readBrokers(r)
 	p.Adding, p.Removing, p.ELR, p.LastKnownELR = readBrokers(r), readBrokers(r), readBrokers(r), readBrokers(r)
 	p.Unsynced = r.Remaining() > 0 && r.Bool()
+	if r.Remaining() > 0 {
+		p.LeastLeaderEpoch = wire.LeaderEpoch(r.Int32())
+	}
 }
 
 // Type implements [Record].

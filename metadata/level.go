@@ -80,6 +80,10 @@ const LevelOfLeases int16 = 3
 // opens for a browser.
 const LevelOfConsole int16 = 3
 
+// LevelOfMirrors is the lowest level at which every broker can keep partitions as copies of those of
+// another cluster.
+const LevelOfMirrors int16 = 3
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -108,9 +112,18 @@ func (c *ConfigRecord) level() int16 {
 		return LevelOfFoundedSettings
 	case ResourceGroup:
 		return LevelOfConsumerGroups
+	case ResourceMirror, ResourceMirroredTopic, ResourceMirroredAccess:
+		return LevelOfMirrors
 	}
 	if c.Resource.Type == ResourceBalance || c.Name == "balance" || strings.HasPrefix(c.Name, "cluster.balance.") {
 		return LevelOfBalancer
+	}
+	return 1
+}
+
+func (p *PartitionChange) level() int16 {
+	if p.LeastLeaderEpoch != 0 {
+		return LevelOfMirrors
 	}
 	return 1
 }

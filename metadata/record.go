@@ -148,6 +148,8 @@ type PartitionChange struct {
 	ISR             []wire.BrokerID
 	Leader          wire.BrokerID
 	BumpLeaderEpoch bool
+	// LeastLeaderEpoch becomes the leader epoch if that is lower. It needs [LevelOfMirrors].
+	LeastLeaderEpoch wire.LeaderEpoch
 
 	Replicas          []wire.BrokerID // nil: the replicas stay as they are
 	Adding, Removing  []wire.BrokerID
@@ -174,6 +176,11 @@ const (
 	ResourceCluster ResourceType = -1
 	// ResourceBalance is not one of Kafka's types either. It has the notes of the balancer.
 	ResourceBalance ResourceType = -2
+	// These are not Kafka's types either. They have the definitions of mirrors, the notes about their topics,
+	// and those about the ACLs and quotas that they have copied.
+	ResourceMirror         ResourceType = -3
+	ResourceMirroredTopic  ResourceType = -4
+	ResourceMirroredAccess ResourceType = -5
 )
 
 // Resource is the topic, broker, group or subscription of client metrics to which a setting

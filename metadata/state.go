@@ -227,6 +227,7 @@ func (s *State) applyPartitionChange(r *PartitionChange) {
 	if r.BumpLeaderEpoch {
 		p.LeaderEpoch++
 	}
+	p.LeaderEpoch = max(p.LeaderEpoch, r.LeastLeaderEpoch)
 }
 
 func (s *State) applyConfig(r *ConfigRecord) {

@@ -248,7 +248,7 @@ func (c *changes) add(r metadata.Record) {
 		c.settingsChanged = true // some settings have an effect only from a certain feature level on
 	case *metadata.ConfigRecord:
 		switch r.Resource.Type {
-		case metadata.ResourceTopic:
+		case metadata.ResourceTopic, metadata.ResourceMirroredTopic:
 			c.topics = append(c.topics, r.Resource.Name)
 		case metadata.ResourceBroker, metadata.ResourceCluster:
 			c.settingsChanged = true

@@ -67,7 +67,7 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 			Durability: durability, MinInSync: int(number("min.insync.replicas")), MaxMessageBytes: int(number("max.message.bytes")),
 			LogAppendTime:     s.TopicText(m, topic, "message.timestamp.type") == "LogAppendTime",
 			TimestampBeforeMs: number("message.timestamp.before.max.ms"), TimestampAfterMs: number("message.timestamp.after.max.ms"),
-			Codec: codec, Level: level, Compact: slices.Contains(policies, "compact"), Delete: deletes,
+			Codec: codec, Level: level, Compact: slices.Contains(policies, "compact"), Delete: deletes, Mirror: control.MirrorOf(m, topic),
 			ThrottledLeader:   replication.ParseThrottled(s.TopicText(m, topic, "leader.replication.throttled.replicas"), s.Broker),
 			ThrottledFollower: replication.ParseThrottled(s.TopicText(m, topic, "follower.replication.throttled.replicas"), s.Broker),
 		},
