@@ -1,0 +1,91 @@
+package groups
+
+import (
+	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
+	"github.com/kraftgo/kraftgo/coordinator/groups/offset"
+	"github.com/kraftgo/kraftgo/coordinator/shard"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/record"
+)
+
+// MirroredOffset is an offset that a group has committed in another cluster.
+type MirroredOffset struct {
+	Topic       string           `json:"Topic"`
+	TopicID     wire.TopicID     `json:"TopicID"` // in this cluster
+	Partition   wire.Partition   `json:"Partition"`
+	Offset      wire.Offset      `json:"Offset"` // -1: it is deleted, unless the group has had members here
+	LeaderEpoch wire.LeaderEpoch `json:"LeaderEpoch"`
+	Metadata    string           `json:"Metadata"`
+	// IsChanged says that the group has just committed this offset there. Otherwise the offset does not replace
+	// a higher one if the group has had members here: they may have moved, and read on.
+	IsChanged bool `json:"IsChanged"`
+}
+
+// ErrAhead is the result of [Coordinator.CopyOffsets] for a group without members that keeps a higher offset. Its other
+// offsets are committed.
+const ErrAhead = wire.ErrOffsetOutOfRange
+
+// CopyOffsets commits those of the offsets that differ from the group's. It calls reply when they are
+// committed, or with an error: NON_EMPTY_GROUP if some differ, and the group has members.
+func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, reply func(wire.ErrorCode)) {
+	c.runOnShard(id, func(s *groupShard) {
+		s.AfterWrites(id, func() {
+			changes, result := s.mirroredChanges(id, offsets)
+			if len(changes) == 0 {
+				reply(result)
+				return
+			}
+			if s.groups[id] == nil {
+				s.addClassic(id)
+			}
+			s.WriteBatches(shard.NoProducer, id, changes, func(code wire.ErrorCode) {
+				if code != wire.ErrNone {
+					result = classic.RefusalOf(code)
+				}
+				reply(result)
+			})
+		}, reply)
+	}, reply)
+}
+
+// mirroredChanges returns the records for [Coordinator.CopyOffsets].
+func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset) (changes []shard.Record, result wire.ErrorCode) {
+	var info offset.GroupInfo
+	g := s.groups[id]
+	if g != nil {
+		info, _ = g.expiry()
+	}
+	store, ok := s.Store()
+	if !ok || s.IsWriting(id) || s.IsLost(id) {
+		return nil, wire.ErrCoordinatorLoadInProgress
+	}
+	for _, o := range offsets {
+		key := offsetKey(id, o.Topic, o.Partition)
+		value, err := store.Get(key)
+		if err != nil {
+			return nil, wire.ErrNotCoordinator
+		}
+		if o.Offset < 0 {
+			if value != nil && !info.HadMembers {
+				changes = append(changes, shard.Record{Key: key})
+			}
+			continue
+		}
+		if value != nil {
+			old, err := decodeOffset(value)
+			if err == nil && !offset.Stale(&old, o.TopicID) &&
+				(old.Offset == o.Offset && old.Metadata == o.Metadata && old.LeaderEpoch == o.LeaderEpoch || old.Offset >= o.Offset && info.HadMembers && !o.IsChanged) {
+				if old.Offset > o.Offset && g.isEmpty() {
+					result = ErrAhead
+				}
+				continue
+			}
+		}
+		if g != nil && !g.isEmpty() || s.table.isPending(key) {
+			return nil, wire.ErrNonEmptyGroup
+		}
+		v := record.OffsetCommitValue{TopicID: o.TopicID, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: int64(s.now().Wall), ExpireTimestamp: -1}
+		changes = append(changes, shard.Record{Key: key, Value: record.Append(nil, &v, offset.Version(&v))})
+	}
+	return changes, result
+}
