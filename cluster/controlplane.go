@@ -68,6 +68,9 @@ func (n *Node) openMetadata() (err error) {
 		if p := n.partitions.placement.Load(); p != nil {
 			p.Apply(image, records)
 		}
+		if s := n.mirrors.Load(); s != nil {
+			s.MetadataChanged()
+		}
 	}})
 	store, damage, err := feed.OpenStore(dir, n.metadata)
 	if err != nil {
@@ -131,6 +134,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	n.connections.client = client
 	n.connections.server = calls.NewServer(calls.ServerOptions{
 		Client: client, Metadata: n.metadata, Controller: supervisor, ProducerIDs: controller.AllocateProducerIDs, Broker: n.calledBroker, Partitions: n.partitions.opened, Secrets: n.connections.secrets.State,
+		Mirror:   n.serveMirrorCall,
 		CheckLog: func(key wire.TopicIDPartition, at wire.Offset) { n.partitions.storage.CheckLog(key, at) },
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/feed"
@@ -52,6 +53,7 @@ type Node struct {
 	agent        atomic.Pointer[lifecycle.Agent] // registers the broker, and sends its heartbeats
 	coordinators coordinators
 	clients      clients
+	mirrors      atomic.Pointer[mirror.Service] // nil: the node does not serve clients yet
 }
 
 // testHooks has what tests replace in a node: its network, its disks, and what is called at some

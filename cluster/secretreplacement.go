@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
+	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/feed"
 )
@@ -118,6 +119,9 @@ func (r *secretReplacer) continueReplacement() error {
 	case secrets.UseNewest:
 		return r.changeSecrets(datadir.Secrets{Known: ring.All(), Gossip: newest}, func() { ring.UseForGossip(newest) })
 	case secrets.KeepNewest:
+		if name := mirror.NeedsFormerSecret(r.metadata.Image(), ring); name != "" {
+			return fmt.Errorf("the controller has not yet encrypted the login of mirror %s with the new secret", name)
+		}
 		err := r.changeSecrets(datadir.Secrets{Known: [][]byte{newest}, Gossip: newest}, ring.KeepNewest)
 		if err == nil {
 			r.connections.listener.CloseOutdated()

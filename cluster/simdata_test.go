@@ -58,6 +58,8 @@ import (
 // more on topics of its own, and checks every replica of them during the faults
 // (simworkload_test.go). A new feature adds its operations and invariants to that package.
 //
+// In some runs a second cluster mirrors all topics (simmirror_test.go).
+//
 // The faults are in simfaults_test.go. A run has only those faults from which the topic's
 // durability protects acknowledged records. No process is suspended, and no disk fills up or
 // returns errors: the tests of cluster/sim and cluster/e2e cause such faults.
@@ -596,10 +598,22 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	if !ok {
 		return
 	}
+	var mirror *simMirror
+	if d.hasMirror() {
+		mirror = d.startMirror()
+		defer mirror.close()
+	}
 	d.causeDataFaults()
 	d.workload.Load().StopOperator()
 	endOperator()
 	d.checkEnd(stopReading)
+	d.mu.Lock()
+	hasPassed := len(d.failures) == 0
+	d.mu.Unlock()
+	if mirror != nil && hasPassed {
+		d.workload.Load().Close()
+		mirror.checkEnd()
+	}
 }
 
 // simulateData makes one run. The directories of its nodes are below root.

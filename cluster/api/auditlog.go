@@ -169,6 +169,9 @@ func describeChange(before *metadata.Image, newPartitions map[string]int, r meta
 		if r.Resource.Type == metadata.ResourceBroker {
 			return describeBrokerSetting(r)
 		}
+		if r.Resource.Type == metadata.ResourceMirror || r.Resource.Type == metadata.ResourceMirroredTopic {
+			return describeMirrorChange(r)
+		}
 		if r.Resource.Type != metadata.ResourceTopic {
 			return "", "", nil
 		}

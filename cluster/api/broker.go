@@ -47,6 +47,7 @@ type Broker struct {
 	Disk               *logdirs.Set
 	Groups             Groups
 	Transactions       Transactions
+	Mirrors            MirrorServer   // nil: requests about mirrors are ignored, as Kafka does
 	GroupMemory        *listen.Budget // limits the memory for members of groups; nil: no limit
 	Metrics            *metrics.Metrics
 	Faults             *Faults

@@ -35,6 +35,11 @@ var createPartitionsHandler = handle(message.KeyCreatePartitions, func(b *Broker
 				out.ErrorCode, out.ErrorMessage = topicNotAuthorized.Code, textOrNil(topicNotAuthorized.Message)
 				continue
 			}
+			if mirror := control.MirrorOf(image, t.Name); mirror != "" {
+				refusal := control.RefuseMirrored(mirror)
+				out.ErrorCode, out.ErrorMessage = refusal.Code, textOrNil(refusal.Message)
+				continue
+			}
 			q := control.NewPartitions{Name: t.Name, Count: t.Count, Seed: rand.Uint64()}
 			if t.Assignments != nil {
 				q.Assignment = [][]wire.BrokerID{}

@@ -82,7 +82,7 @@ func (b *Broker) resolveDeletion(topic string, n wire.Partition, before wire.Off
 	if code != wire.ErrNone {
 		return nil, 0, code
 	}
-	if !p.Settings().Delete { // the topic's cleanup.policy does not have delete
+	if s := p.Settings(); !s.Delete || s.Mirror != "" { // its cleanup.policy does not have delete, or it follows its source
 		return nil, 0, wire.ErrPolicyViolation
 	}
 	high := p.HighWatermark()

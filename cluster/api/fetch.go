@@ -315,7 +315,7 @@ func (f *fetch) readTarget(o *fetched, t *replica.FetchTarget) {
 	log := p.Log()
 	high := p.HighWatermark()
 	stable := log.LastStableOffset(high)
-	switch c := logcopy.Compare(replication.Position{Offset: t.Offset, LastEpoch: t.LastEpoch}, log.EpochEndOffset); {
+	switch c := f.compareEpochs(log, t); {
 	case c.Unknown:
 		o.code = f.outOfRangeCode()
 		return
@@ -365,6 +365,15 @@ func (f *fetch) readTarget(o *fetched, t *replica.FetchTarget) {
 	if o.size > 0 {
 		o.offsetCount = int64(slice.End() - t.Offset)
 	}
+}
+
+// compareEpochs compares the position of a target with the log.
+func (f *fetch) compareEpochs(log *storage.Log, t *replica.FetchTarget) logcopy.Comparison {
+	at := replication.Position{Offset: t.Offset, LastEpoch: t.LastEpoch}
+	if f.follower == wire.NoBroker {
+		return logcopy.Compare(at, log.EpochEndForClients)
+	}
+	return logcopy.Compare(at, log.EpochEndOffset)
 }
 
 // readRecords reads the batches of a target. It adds to o what must fit these batches: the aborted

@@ -249,7 +249,7 @@ var offsetForLeaderEpochHandler = handle(message.KeyOffsetForLeaderEpoch, func(b
 			} else if epoch, _ := p.LedEpoch(); q.LeaderEpoch > epoch && !check.confirms(p, epoch) {
 				a.ErrorCode = wire.ErrNotLeaderOrFollower
 			} else {
-				a.LeaderEpoch, a.EndOffset = p.Log().EpochEndOffset(q.LeaderEpoch)
+				a.LeaderEpoch, a.EndOffset = p.Log().EpochEndForClients(q.LeaderEpoch)
 			}
 			out.Partitions = append(out.Partitions, a)
 		}

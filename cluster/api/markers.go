@@ -22,6 +22,15 @@ var writeTxnMarkersHandler = handleAsync(message.KeyWriteTxnMarkers, func(b *Bro
 		r.Reply(a)
 		return
 	}
+	for _, q := range m.Markers {
+		for _, t := range q.Topics {
+			if control.MirrorOf(b.Controller.Image(), t.Name) != "" { // the transaction must end at the source
+				a, _ := newMarkersResponse(m, wire.ErrPolicyViolation)
+				r.Reply(a)
+				return
+			}
+		}
+	}
 	b.writeMarkers(m, func(a *message.WriteTxnMarkersResponse) { r.Reply(a) })
 })
 
@@ -118,6 +127,10 @@ func (b *Broker) writeMarker(wait *replica.ProduceWait, i int, p wire.TopicParti
 	partition, code := b.findPartition(p.Topic, wire.TopicID{}, false, p.Partition)
 	if code != wire.ErrNone {
 		wait.Refuse(i, code)
+		return
+	}
+	if needsNoMarker(partition, m.ProducerID) {
+		wait.Refuse(i, b.confirmNoMarker(partition, m.ProducerID))
 		return
 	}
 	var builder batch.Builder

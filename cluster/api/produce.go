@@ -167,6 +167,12 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 		return
 	}
 	s := partition.Settings()
+	if s.Mirror != "" {
+		// Clients show the message of INVALID_RECORD, and do not retry. Those before Kafka 2.4 do not know the code.
+		p.refusals[i] = &batch.Refusal{Code: wire.ErrInvalidRecord, Message: control.RefuseMirrored(s.Mirror).Message}
+		wait.Refuse(i, wire.ErrInvalidRecord)
+		return
+	}
 	o := batch.Options{
 		TopicPartition: partition.Name, ProduceVersion: version, Now: wire.Timestamp(now),
 		TimestampBeforeMax: s.TimestampBeforeMs, TimestampAfterMax: s.TimestampAfterMs,

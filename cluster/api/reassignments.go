@@ -15,6 +15,12 @@ import (
 // The response is sent when the reassignments have begun, not when they are complete (KIP-455).
 // Since version 1 a request can forbid that the number of replicas changes (KIP-860).
 var alterReassignmentsHandler = handle(message.KeyAlterPartitionReassignments, func(b *Broker, r *listen.Request, m *message.AlterPartitionReassignmentsRequest) message.Response {
+	if m.Mirror != "" {
+		text, failure := b.serveMirror(r, m.Mirror, true)
+		response := reassignmentResponse(&message.AlterPartitionReassignmentsRequest{}, failure, nil)
+		response.Mirror = text
+		return response
+	}
 	var list []control.Reassignment
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
@@ -34,7 +40,7 @@ var alterReassignmentsHandler = handle(message.KeyAlterPartitionReassignments, f
 // reassignmentResponse returns the response. The parameter refusals has one element for each
 // partition, in the order of the request; nil: the partition was not refused. If the change as a
 // whole failed, the response has only that failure.
-func reassignmentResponse(m *message.AlterPartitionReassignmentsRequest, failure *control.Refusal, refusals []*control.Refusal) message.Response {
+func reassignmentResponse(m *message.AlterPartitionReassignmentsRequest, failure *control.Refusal, refusals []*control.Refusal) *message.AlterPartitionReassignmentsResponse {
 	response := &message.AlterPartitionReassignmentsResponse{AllowReplicationFactorChange: m.AllowReplicationFactorChange}
 	if failure != nil {
 		response.ErrorCode, response.ErrorMessage = failure.Code, textOrNil(failure.Message)
@@ -58,6 +64,13 @@ func reassignmentResponse(m *message.AlterPartitionReassignmentsRequest, failure
 // The response leaves out partitions that are not being reassigned, and unknown ones.
 var listReassignmentsHandler = handle(message.KeyListPartitionReassignments, func(b *Broker, r *listen.Request, m *message.ListPartitionReassignmentsRequest) message.Response {
 	response := &message.ListPartitionReassignmentsResponse{}
+	if m.Mirror != "" {
+		var failure *control.Refusal
+		if response.Mirror, failure = b.serveMirror(r, m.Mirror, false); failure != nil {
+			response.ErrorCode, response.ErrorMessage = failure.Code, textOrNil(failure.Message)
+		}
+		return response
+	}
 	add := func(t *metadata.Topic, wanted func(wire.Partition) bool) {
 		out := message.ListPartitionReassignmentsResponseTopic{Name: t.Name}
 		for i := range t.Partitions {

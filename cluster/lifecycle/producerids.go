@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -18,6 +19,7 @@ type ProducerIDs struct {
 	// for the same block, each until its own context ends.
 	lock      chan struct{}
 	next, end wire.ProducerID
+	least     atomic.Int64 // see DiscardBelow
 }
 
 // NewProducerIDs returns the source of producer ids for one broker. The function fetch gets a new
@@ -48,7 +50,7 @@ func (p *ProducerIDs) Next(ctx context.Context) (wire.ProducerID, error) {
 		return wire.NoProducerID, fmt.Errorf("wait for a block of producer ids: %w", ctx.Err())
 	}
 	defer func() { <-p.lock }()
-	if p.next == p.end {
+	if p.next == p.end || int64(p.next) < p.least.Load() {
 		first, err := p.fetchBlock(ctx)
 		if err != nil {
 			return wire.NoProducerID, err
@@ -59,3 +61,7 @@ func (p *ProducerIDs) Next(ctx context.Context) (wire.ProducerID, error) {
 	p.next++
 	return id, nil
 }
+
+// DiscardBelow makes Next fetch a new block if the present one is below an id. The controller must
+// allocate no ids below it any more.
+func (p *ProducerIDs) DiscardBelow(id wire.ProducerID) { p.least.Store(int64(id)) }

@@ -71,6 +71,9 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	h := AssessHealth(s, moves, dirs)
 	h.Notes = append(h.Notes, balancer.notes()...)
 	c.addCertificateProblems(ctx, &h, s.Brokers)
+	if balancer != nil { // a controller of kraftgo has just answered
+		c.addMirrorProblems(ctx, &h)
+	}
 	return h, nil
 }
 

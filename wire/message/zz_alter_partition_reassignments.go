@@ -9,14 +9,15 @@ import "github.com/kraftgo/kraftgo/wire"
 // AlterPartitionReassignments starts or cancels reassignments of replicas (KIP-455).
 //
 // IsPlanned is a field of kraftgo: a planner has chosen the replicas, so the topics do not count as
-// assigned by hand.
+// assigned by hand. So is Mirror, with a request about a mirror and its response, as JSON.
 //
 // v1: whether the number of replicas may change (KIP-860).
 type AlterPartitionReassignmentsRequest struct {
 	TimeoutMs                    int32 // default 60000
 	AllowReplicationFactorChange bool  // v1, default true
 	Topics                       []AlterPartitionReassignmentsRequestTopic
-	IsPlanned                    bool // tag 10000
+	IsPlanned                    bool   // tag 10000
+	Mirror                       string // tag 10001
 }
 
 // AlterPartitionReassignmentsRequestTopic is a part of [AlterPartitionReassignmentsRequest].
@@ -87,6 +88,8 @@ func (m *AlterPartitionReassignmentsRequest) decodeTags(r *wire.Reader, version 
 		switch {
 		case t.Tag == 10000:
 			m.IsPlanned = r.Bool()
+		case t.Tag == 10001:
+			m.Mirror = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -108,6 +111,11 @@ func (m *AlterPartitionReassignmentsRequest) Size(version int16) int {
 		size := 0
 		size += 1
 		n += wire.SizeTag(10000, size)
+	}
+	if m.Mirror != "" {
+		size := 0
+		size += wire.SizeString(m.Mirror, true)
+		n += wire.SizeTag(10001, size)
 	}
 	return n
 }
@@ -131,12 +139,21 @@ func (m *AlterPartitionReassignmentsRequest) appendTags(b []byte, version int16)
 	if m.IsPlanned {
 		tags++
 	}
+	if m.Mirror != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.IsPlanned {
 		size := 0
 		size += 1
 		b = wire.AppendTag(b, 10000, size)
 		b = wire.AppendBool(b, m.IsPlanned)
+	}
+	if m.Mirror != "" {
+		size := 0
+		size += wire.SizeString(m.Mirror, true)
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendString(b, m.Mirror, true)
 	}
 	return b
 }
@@ -214,6 +231,7 @@ type AlterPartitionReassignmentsResponse struct {
 	ErrorCode                    wire.ErrorCode
 	ErrorMessage                 *string
 	Topics                       []AlterPartitionReassignmentsResponseTopic
+	Mirror                       string // tag 10001
 }
 
 // AlterPartitionReassignmentsResponseTopic is a part of [AlterPartitionReassignmentsResponse].
@@ -276,7 +294,18 @@ func (m *AlterPartitionReassignmentsResponse) decode(r *wire.Reader, version int
 		}
 		m.Topics = s
 	}
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *AlterPartitionReassignmentsResponse) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10001:
+			m.Mirror = r.String(true)
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -290,7 +319,12 @@ func (m *AlterPartitionReassignmentsResponse) Size(version int16) int {
 	for i := range m.Topics {
 		n += m.Topics[i].size(version)
 	}
-	n++
+	n++ // fewer than 128 tagged fields
+	if m.Mirror != "" {
+		size := 0
+		size += wire.SizeString(m.Mirror, true)
+		n += wire.SizeTag(10001, size)
+	}
 	return n
 }
 
@@ -306,7 +340,22 @@ func (m *AlterPartitionReassignmentsResponse) AppendTo(b []byte, version int16) 
 	for i := range m.Topics {
 		b = m.Topics[i].appendTo(b, version)
 	}
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *AlterPartitionReassignmentsResponse) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.Mirror != "" {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.Mirror != "" {
+		size := 0
+		size += wire.SizeString(m.Mirror, true)
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendString(b, m.Mirror, true)
+	}
 	return b
 }
 

@@ -10,10 +10,13 @@ import "github.com/kraftgo/kraftgo/wire"
 //
 // The tagged fields are kraftgo's own. If the request has WithBalancer, Balancer is the status of
 // the balancer as JSON.
+//
+// Mirror is a field of kraftgo, with a request for the status of mirrors and its response, as JSON.
 type ListPartitionReassignmentsRequest struct {
 	TimeoutMs    int32                                    // default 60000
 	Topics       []ListPartitionReassignmentsRequestTopic // nil is null
 	WithBalancer bool                                     // tag 10000
+	Mirror       string                                   // tag 10001
 }
 
 // ListPartitionReassignmentsRequestTopic is a part of [ListPartitionReassignmentsRequest].
@@ -71,6 +74,8 @@ func (m *ListPartitionReassignmentsRequest) decodeTags(r *wire.Reader, version i
 		switch {
 		case t.Tag == 10000:
 			m.WithBalancer = r.Bool()
+		case t.Tag == 10001:
+			m.Mirror = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -89,6 +94,11 @@ func (m *ListPartitionReassignmentsRequest) Size(version int16) int {
 		size := 0
 		size += 1
 		n += wire.SizeTag(10000, size)
+	}
+	if m.Mirror != "" {
+		size := 0
+		size += wire.SizeString(m.Mirror, true)
+		n += wire.SizeTag(10001, size)
 	}
 	return n
 }
@@ -109,12 +119,21 @@ func (m *ListPartitionReassignmentsRequest) appendTags(b []byte, version int16) 
 	if m.WithBalancer {
 		tags++
 	}
+	if m.Mirror != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.WithBalancer {
 		size := 0
 		size += 1
 		b = wire.AppendTag(b, 10000, size)
 		b = wire.AppendBool(b, m.WithBalancer)
+	}
+	if m.Mirror != "" {
+		size := 0
+		size += wire.SizeString(m.Mirror, true)
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendString(b, m.Mirror, true)
 	}
 	return b
 }
@@ -152,6 +171,7 @@ type ListPartitionReassignmentsResponse struct {
 	ErrorMessage   *string
 	Topics         []ListPartitionReassignmentsResponseTopic
 	Balancer       string // tag 10000
+	Mirror         string // tag 10001
 }
 
 // ListPartitionReassignmentsResponseTopic is a part of [ListPartitionReassignmentsResponse].
@@ -214,6 +234,8 @@ func (m *ListPartitionReassignmentsResponse) decodeTags(r *wire.Reader, version 
 		switch {
 		case t.Tag == 10000:
 			m.Balancer = r.String(true)
+		case t.Tag == 10001:
+			m.Mirror = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -233,6 +255,11 @@ func (m *ListPartitionReassignmentsResponse) Size(version int16) int {
 		size := 0
 		size += wire.SizeString(m.Balancer, true)
 		n += wire.SizeTag(10000, size)
+	}
+	if m.Mirror != "" {
+		size := 0
+		size += wire.SizeString(m.Mirror, true)
+		n += wire.SizeTag(10001, size)
 	}
 	return n
 }
@@ -255,12 +282,21 @@ func (m *ListPartitionReassignmentsResponse) appendTags(b []byte, version int16)
 	if m.Balancer != "" {
 		tags++
 	}
+	if m.Mirror != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.Balancer != "" {
 		size := 0
 		size += wire.SizeString(m.Balancer, true)
 		b = wire.AppendTag(b, 10000, size)
 		b = wire.AppendString(b, m.Balancer, true)
+	}
+	if m.Mirror != "" {
+		size := 0
+		size += wire.SizeString(m.Mirror, true)
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendString(b, m.Mirror, true)
 	}
 	return b
 }

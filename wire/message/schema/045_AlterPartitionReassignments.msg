@@ -1,7 +1,7 @@
 # AlterPartitionReassignments starts or cancels reassignments of replicas (KIP-455).
 #
 # IsPlanned is a field of kraftgo: a planner has chosen the replicas, so the topics do not count as
-# assigned by hand.
+# assigned by hand. So is Mirror, with a request about a mirror and its response, as JSON.
 #
 # v1: whether the number of replicas may change (KIP-860).
 api 45 AlterPartitionReassignments 0-1 flexible 0+
@@ -15,6 +15,7 @@ request
       PartitionIndex  partition
       Replicas        []broker?
   IsPlanned                     bool     0+ tag 10000
+  Mirror                        string   0+ tag 10001
 
 response
   ThrottleTimeMs                int32
@@ -27,3 +28,4 @@ response
       PartitionIndex  partition
       ErrorCode       error
       ErrorMessage    string?
+  Mirror                        string   0+ tag 10001

@@ -2,6 +2,8 @@
 #
 # The tagged fields are kraftgo's own. If the request has WithBalancer, Balancer is the status of
 # the balancer as JSON.
+#
+# Mirror is a field of kraftgo, with a request for the status of mirrors and its response, as JSON.
 api 46 ListPartitionReassignments 0 flexible 0+
 
 request
@@ -10,6 +12,7 @@ request
     Name              string
     PartitionIndexes  []partition
   WithBalancer  bool  0+ tag 10000
+  Mirror        string  0+ tag 10001
 
 response
   ThrottleTimeMs  int32
@@ -23,3 +26,4 @@ response
       AddingReplicas    []broker
       RemovingReplicas  []broker
   Balancer        string    0+ tag 10000
+  Mirror          string    0+ tag 10001

@@ -34,6 +34,7 @@ const (
 	callMeasure
 	callUnread
 	callLoad
+	callMirror
 )
 
 // The codes of errors between brokers.

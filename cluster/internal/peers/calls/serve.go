@@ -61,3 +61,16 @@ func (s *Server) serveRequest(ctx context.Context, r message.Request, version in
 	}
 	return b.Serve(ctx, r, version)
 }
+
+// Mirror sends a request of package mirror to a broker, which may be this one, and returns the response.
+// Brokers know this call from [metadata.LevelOfMirrors] on.
+func (c *Client) Mirror(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error) {
+	if b.Directory == c.opts.Addresses.Self {
+		return c.local.opts.Mirror(ctx, request)
+	}
+	connection, err := c.connectionTo(connectionKey{Target: Target{b.Directory, b.Internal}, longCalls: true})
+	if err != nil {
+		return nil, err
+	}
+	return connection.Call(ctx, callMirror, request)
+}

@@ -64,6 +64,8 @@ type ServerOptions struct {
 	// damaged, it is repaired. CheckLog does not block.
 	CheckLog func(wire.TopicIDPartition, wire.Offset)
 	Secrets  func() secrets.State
+	// Mirror serves a call of [Client.Mirror].
+	Mirror func(ctx context.Context, request []byte) ([]byte, error)
 }
 
 // Server serves the calls of other brokers. It is an [rpc.Handler], and any goroutine may use it.
@@ -137,6 +139,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return s.serveUnread(body)
 	case callSend:
 		return s.serveSend(ctx, body)
+	case callMirror:
+		return s.opts.Mirror(ctx, body)
 	case callMeasure:
 		return nil, nil // the other broker measures how long the call takes
 	case callSecrets:

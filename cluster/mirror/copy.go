@@ -1,0 +1,426 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+const (
+	// A partition that has failed waits from minRetryPause to maxRetryPause, the longer the longer it has failed.
+	minRetryPause = 100 * time.Millisecond
+	maxRetryPause = 3 * time.Second
+	// problemDelay is how long something must fail before the status says so. Elections take less.
+	problemDelay = 2 * time.Second
+	// windowBytes is half of what a partition may append before its replicas have acknowledged it.
+	windowBytes = 8 << 20
+	// holdPause is the time after which a partition looks again whether its replicas or the controller are ready.
+	holdPause = 20 * time.Millisecond
+	// emptyEndDelay is how long a compacted source must have sent nothing below its high watermark before
+	// these offsets count as removed.
+	emptyEndDelay = 10 * time.Second
+)
+
+// trouble is why something fails, and since when.
+type trouble struct {
+	reason string
+	since  time.Time // zero: nothing fails
+}
+
+func (t *trouble) note(reason string) {
+	if t.reason = reason; t.since.IsZero() {
+		t.since = time.Now()
+	}
+}
+
+// lasting returns the reason, or "" if it may be that of a short fault.
+func (t *trouble) lasting() string {
+	if time.Since(t.since) < problemDelay {
+		return ""
+	}
+	return t.reason
+}
+
+func (t *trouble) pause() time.Duration {
+	return min(max(time.Since(t.since)/2, minRetryPause), maxRetryPause)
+}
+
+// partitionCopy is a mirrored partition that this broker leads, in one leader epoch.
+type partitionCopy struct {
+	partition *replica.Partition
+	epoch     wire.LeaderEpoch
+	sourceID  wire.TopicID
+	createdAt time.Time
+
+	mu             sync.Mutex
+	isReleased     bool    // nothing may be appended any more
+	puller         *puller // nil: the partition waits for a route until retryAt
+	route          route
+	retryAt        time.Time
+	followsDeletes bool // of the mirror, when the route was set
+	version        int  // rises when a response to an earlier fetch must be ignored
+
+	end wire.Offset // of the log
+	// isVerified says that the source's log, in the epoch of the route, is known to continue this one.
+	isVerified bool
+	skipTo     wire.Offset // the source's log start, while that is at or above end; else 0
+	wasEmpty   bool        // the source was seen without any record, so the copy must begin at offset 0
+	trouble    trouble
+	isStopped  bool // trouble is that the logs do not fit
+	isFinal    bool // and that is not checked again
+
+	sourceStart, sourceEnd, sourceStable wire.Offset
+	emptySince                           time.Time // see emptyEndDelay
+	// currentAt is a time at which the source had no record that this log lacks now; zero: none is known. It
+	// becomes goalAt when the log has reached goal.
+	currentAt, goalAt time.Time
+	goal              wire.Offset
+
+	windowMark    wire.Offset // the replicas must have windowMark before a further window is appended
+	windowBytes   int
+	copiedBytes   int64
+	copiedOffsets int64
+
+	audit auditState
+}
+
+func newPartitionCopy(p *replica.Partition, epoch wire.LeaderEpoch, sourceID wire.TopicID) *partitionCopy {
+	c := &partitionCopy{partition: p, epoch: epoch, sourceID: sourceID, createdAt: time.Now(), end: p.Log().End(), route: route{-1, wire.NoLeaderEpoch}}
+	if c.end == 0 {
+		c.currentAt = c.createdAt // an empty log needs no tombstone that is removed already
+	}
+	return c
+}
+
+// distrust makes the next fetch verify the end of the log again.
+func (c *partitionCopy) distrust() {
+	c.isVerified, c.skipTo, c.emptySince = false, 0, time.Time{}
+	c.end = c.partition.Log().End()
+	c.version++
+}
+
+// fail makes the partition look for its route again after a pause.
+func (c *partitionCopy) fail(reason string) {
+	if c.isStopped {
+		reason = c.trouble.reason // it still holds
+	}
+	c.trouble.note(reason)
+	c.puller, c.retryAt = nil, time.Now().Add(c.trouble.pause())
+	c.distrust()
+}
+
+// stop is fail for logs that do not fit. A broker with outdated metadata can make it seem so. Therefore the
+// partition tries again, unless isFinal is set.
+func (c *partitionCopy) stop(isFinal bool, format string, args ...any) {
+	if !c.isStopped {
+		c.trouble = trouble{}
+	}
+	c.isStopped = false
+	c.fail(fmt.Sprintf(format, args...))
+	if c.isStopped = true; isFinal {
+		c.isFinal, c.trouble.since = true, time.Now().Add(-problemDelay)
+	}
+}
+
+// fetchOffset returns the offset of the next fetch.
+func (c *partitionCopy) fetchOffset() wire.Offset {
+	if c.skipTo > 0 {
+		return c.skipTo
+	}
+	if !c.isVerified && c.end > c.partition.Log().Start() {
+		return c.end - 1
+	}
+	return c.end
+}
+
+// isHeld reports whether the partition must wait for its replicas, or for the note about its audit.
+func (c *partitionCopy) isHeld() bool {
+	if c.windowBytes >= windowBytes {
+		if c.partition.HighWatermark() < c.windowMark {
+			return true
+		}
+		c.windowMark, c.windowBytes = c.end, 0
+	}
+	return c.audit.holdsCopy()
+}
+
+// handleOutOfRange handles a fetch from outside the source's log, which has the offsets [start, end).
+func (c *partitionCopy) handleOutOfRange(start, end wire.Offset) {
+	c.sourceStart, c.sourceEnd = start, end
+	switch {
+	case end < c.end:
+		c.stop(false, "the source has lost records: its log ends at offset %d, and the copy at %d", end, c.end)
+	case start > c.fetchOffset():
+		c.skipTo = start
+		c.version++
+	default:
+		c.fail("")
+	}
+}
+
+// handleResponse appends the records of a response to a fetch that was sent at sentAt. It returns their size.
+func (c *partitionCopy) handleResponse(a *kmsg.FetchResponseTopicPartition, sentAt time.Time) int {
+	if code := wire.ErrorCode(a.ErrorCode); code != wire.ErrNone {
+		c.fail(sourceError("read the partition", kerr.ErrorForCode(a.ErrorCode)).Error())
+		return 0
+	}
+	c.sourceStart, c.sourceEnd, c.sourceStable = wire.Offset(max(a.LogStartOffset, 0)), wire.Offset(a.HighWatermark), wire.Offset(a.LastStableOffset)
+	list, size, err := wholeBatches(a.RecordBatches, c.fetchOffset())
+	if errors.Is(err, errOldFormat) {
+		c.stop(true, "%v", err)
+		return 0
+	} else if err != nil {
+		c.fail(err.Error())
+		return 0
+	}
+	m := replica.Mirrored{Epoch: c.epoch, End: c.end, Batches: a.RecordBatches[:size]}
+	isDoubtful := false // the source may have removed the last batch of the copy
+	if !c.isVerified {
+		var fits bool
+		if fits, isDoubtful = c.verify(list, &m); !fits {
+			return 0
+		}
+	}
+	if len(list) > 0 && list[0].NextOffset() <= c.end { // the batch that was compared
+		m.Batches, list = m.Batches[len(list[0]):], list[1:]
+	}
+	if len(list) > 0 && list[0].BaseOffset() < c.end {
+		c.stop(true, "the source has other records: the copy ends at offset %d, within a batch of the source", c.end)
+		return 0
+	}
+	if (isDoubtful || hasGap(list, max(c.end, m.Begin))) && !c.mayPassGap() {
+		c.distrust()
+		return 0
+	}
+	if !c.append(m) {
+		return 0
+	}
+	c.isVerified, c.skipTo, c.isStopped, c.trouble = true, 0, false, trouble{}
+	c.noteProgress(sentAt)
+	return len(m.Batches)
+}
+
+// verify reports whether the batches of a response continue the log. If the log has never had a record, verify
+// sets in m where it begins.
+func (c *partitionCopy) verify(list []batch.Header, m *replica.Mirrored) (fits, isDoubtful bool) {
+	log := c.partition.Log()
+	first := c.sourceStart // the offset from which the source has all batches
+	if len(list) > 0 {
+		first = min(first, list[0].BaseOffset())
+	}
+	switch {
+	case len(list) == 0 && c.sourceStart > c.end && c.sourceEnd > c.sourceStart:
+		return false, false // the response had no room for the first batch, or compaction has left none: see noteSilence
+	case c.end == 0 && (first == 0 || !c.wasEmpty):
+		c.wasEmpty = c.wasEmpty || c.sourceEnd == 0
+		m.Begin, m.Start = first, c.sourceStart
+		return true, false
+	case first > c.end:
+		if !c.skipDeleted(first, len(list) > 0) {
+			return false, false
+		}
+		m.End = c.end
+		return true, false
+	case c.sourceEnd < c.end:
+		c.fail(fmt.Sprintf("the source has acknowledged its records only up to offset %d, and the copy ends at %d", c.sourceEnd, c.end))
+		return false, false
+	case log.Start() == c.end:
+		m.Start = c.sourceStart // which may lie within the first batch
+		return true, false
+	case c.sourceStart >= c.end:
+		return true, false // the logs have no record in common
+	case len(list) == 0:
+		return false, false // the response had no room for the batch, or compaction has left none: see noteSilence
+	case list[0].BaseOffset() >= c.end:
+		return true, true
+	}
+	own, err := readBatches(log, c.end-1, c.end, 1)
+	if err != nil {
+		c.fail(fmt.Sprint("could not read the last batch of the copy: ", err))
+		return false, false
+	}
+	if len(own) == 0 {
+		return true, true
+	}
+	if text := difference(own[0], list[0]); text != "" {
+		c.stop(true, "the source has other records: %s", text)
+		return false, false
+	}
+	return true, false
+}
+
+// skipDeleted lets the log go on at the offset first, since the source has deleted the records before it. If the
+// mirror may not do that, it stops the partition, and returns false.
+//
+// The markers of the open transactions may be among the deleted records. So these transactions are aborted, at
+// offsets of the gap. One that goes on at the source is opened again by its next batch.
+func (c *partitionCopy) skipDeleted(first wire.Offset, hasBatches bool) bool {
+	log := c.partition.Log()
+	// Kafka Streams deletes the records of a repartition topic as soon as it has processed them.
+	isScratch := strings.HasSuffix(c.partition.Name.Topic, "-repartition") && log.Options().RetentionAge < 0
+	markers, err := abortMarkers(log, c.end)
+	if !c.followsDeletes && !isScratch || err != nil || c.end+wire.Offset(len(markers)) > first {
+		c.stop(false, "the source has deleted the records from offset %d to %d before they were copied; with --follow-deletes, the mirror would go on without them", c.end, first-1)
+		return false
+	}
+	if !hasBatches && c.end+wire.Offset(len(markers)) < first {
+		h, err := batch.Empty(first-1, first, c.epoch)
+		if markers = append(markers, h); err != nil {
+			c.fail(err.Error())
+			return false
+		}
+	}
+	return c.append(replica.Mirrored{Epoch: c.epoch, End: c.end, Batches: slices.Concat(markers...)})
+}
+
+// abortMarkers returns a marker for each open transaction of a log, with the offsets from end on.
+func abortMarkers(log *storage.Log, end wire.Offset) (markers []batch.Header, _ error) {
+	for i, t := range log.OpenTransactions() {
+		h, err := batch.BuildMarker(new(batch.Builder), batch.Marker{ProducerID: t.ID, ProducerEpoch: t.Epoch, CoordinatorEpoch: max(t.CoordinatorEpoch, 0)}, wire.Timestamp(time.Now().UnixMilli()), wire.NoLeaderEpoch)
+		if err != nil {
+			return nil, err
+		}
+		h.SetBaseOffset(end + wire.Offset(i))
+		markers = append(markers, h)
+	}
+	return markers, nil
+}
+
+// readBatches reads batches of a log, at least one if the range has any.
+func readBatches(log *storage.Log, from, upTo wire.Offset, maxBytes int) ([]batch.Header, error) {
+	slice, code, err := log.Read(from, maxBytes, upTo, true)
+	if code != wire.ErrNone {
+		return nil, code
+	}
+	if err != nil || slice.Len() == 0 {
+		return nil, err
+	}
+	defer slice.Release()
+	records := make([]byte, slice.Len())
+	if _, err := slice.ReadInto(records); err != nil {
+		return nil, err
+	}
+	list, _, err := wholeBatches(records, from)
+	if err != nil {
+		return nil, fmt.Errorf("the records from offset %d on are damaged here", from)
+	}
+	return list, nil
+}
+
+// append changes the log, and reports whether that has succeeded.
+func (c *partitionCopy) append(m replica.Mirrored) bool {
+	if m.Begin == 0 && len(m.Batches) == 0 && m.Start <= c.partition.Log().Start() {
+		return true
+	}
+	if len(m.Batches) == 0 {
+		m.Start = min(m.Start, max(m.Begin, c.end))
+	}
+	if err := c.partition.AppendMirrored(m); err != nil {
+		c.fail(fmt.Sprint("could not append here: ", err))
+		return false
+	}
+	end := c.partition.Log().End()
+	if len(m.Batches) > 0 {
+		end = lastBatch(m.Batches).NextOffset() // a record of a client must not pass for a copied one
+	} else if m.Begin == 0 {
+		end = c.end
+	}
+	c.copiedBytes, c.copiedOffsets = c.copiedBytes+int64(len(m.Batches)), c.copiedOffsets+int64(end-max(c.end, m.Begin))
+	c.end, c.windowBytes, c.emptySince = end, c.windowBytes+len(m.Batches), time.Time{}
+	return true
+}
+
+func lastBatch(batches []byte) batch.Header {
+	for size := batch.Header(batches).Size(); size < len(batches); size = batch.Header(batches).Size() {
+		batches = batches[size:]
+	}
+	return batches
+}
+
+// noteProgress is called after a response to a fetch that was sent at sentAt, also if it has left the
+// partition out since nothing has changed.
+func (c *partitionCopy) noteProgress(sentAt time.Time) {
+	if c.end >= c.goal {
+		if c.goalAt.After(c.currentAt) {
+			c.currentAt = c.goalAt
+		}
+		c.goal, c.goalAt = c.sourceEnd, sentAt
+	}
+	if c.end >= c.sourceEnd {
+		c.currentAt = sentAt
+	}
+}
+
+// noteSilence is called after a response that had room for records of the partition, and has none. Kafka
+// before 4.0 can remove the last batches of a compacted log. An empty batch then takes the copy to the same end.
+func (c *partitionCopy) noteSilence() {
+	if c.sourceEnd < c.end || c.isVerified && c.sourceEnd == c.end || !c.partition.Settings().Compact {
+		return
+	}
+	if c.emptySince.IsZero() {
+		c.emptySince = time.Now()
+	}
+	if time.Since(c.emptySince) < emptyEndDelay || !c.mayPassGap() {
+		return
+	}
+	if c.sourceStart > c.end && c.end > 0 && !c.skipDeleted(c.sourceStart, false) {
+		return
+	}
+	if c.sourceEnd > c.end {
+		h, err := batch.Empty(c.sourceEnd-1, c.sourceEnd, c.epoch)
+		if err != nil || !c.append(replica.Mirrored{Epoch: c.epoch, End: c.end, Batches: h}) {
+			return
+		}
+	}
+	c.isVerified, c.skipTo, c.isStopped, c.trouble = true, 0, false, trouble{}
+}
+
+// checkTransactions stops the partition if it has all that the source has, and a transaction is open only here.
+func (c *partitionCopy) checkTransactions() {
+	if c.end != c.sourceEnd || c.sourceStable <= c.sourceStart {
+		return
+	}
+	if open := c.partition.Log().OpenTransactions(); len(open) > 0 && open[0].TransactionStart < c.sourceStable {
+		c.stop(true, "the source has removed the marker of the transaction that producer %d began at offset %d before it was copied", open[0].ID, open[0].TransactionStart)
+	}
+}
+
+// followStart deletes the records that the source has deleted.
+func (c *partitionCopy) followStart() {
+	if start := min(c.sourceStart, c.partition.HighWatermark()); start > c.partition.Log().Start() {
+		c.append(replica.Mirrored{Epoch: c.epoch, End: c.end, Start: start})
+	}
+}
+
+// describe adds what the copy knows to the status of its partition.
+func (c *partitionCopy) describe(s *partitionStatus) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.checkRetention()
+	s.SourceEnd, s.IsVerified, s.IsAuditDue, s.IsAudited = c.sourceEnd, c.isVerified, c.audit.isDue(), c.audit.isClean()
+	s.Problem = c.trouble.lasting()
+	s.IsStopped = c.isStopped && s.Problem != ""
+	if c.copiedOffsets > 0 {
+		s.OffsetBytes = max(c.copiedBytes/c.copiedOffsets, 1)
+	} else if log := c.partition.Log(); s.End > log.Start() {
+		s.OffsetBytes = max(log.Size()/int64(s.End-log.Start()), 1)
+	}
+	if !c.isVerified || c.end < c.sourceEnd {
+		since := c.currentAt
+		if since.IsZero() {
+			since = c.createdAt
+		}
+		s.MillisBehind = max(time.Since(since).Milliseconds(), 1)
+	}
+}

@@ -1,0 +1,127 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+// plan asks the source what a new mirror would copy.
+func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan, error) {
+	src, err := s.connect(d)
+	if err != nil {
+		return nil, err
+	}
+	defer src.client.Close()
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout+callTimeout)
+	defer cancel()
+	all, clusterID, err := src.metadata(ctx, nil, true)
+	if err != nil {
+		return nil, err
+	}
+	m := s.image()
+	if clusterID == m.ClusterID() {
+		return nil, errors.New("the source is this cluster: name the other one with --from")
+	}
+	chosen, err := s.selectTopics(ctx, m, d, src, all)
+	if err != nil {
+		return nil, err
+	}
+	plan := &operate.MirrorPlan{SourceCluster: clusterID, Topics: []operate.MirrorPlannedTopic{}, MissingRights: []string{}, NotCarried: append([]operate.MirrorOmitted{}, chosen.notCarried...)}
+	lacks := func(right string, names []string) {
+		if len(names) > 0 {
+			plan.MissingRights = append(plan.MissingRights, right+" "+listed(names))
+		}
+	}
+	topics := slices.Concat(chosen.fresh, chosen.returning)
+	isChosen := map[string]bool{}
+	var names, unreadable []string
+	for _, t := range topics {
+		if names, isChosen[t.name] = append(names, t.name), true; !t.mayRead {
+			unreadable = append(unreadable, t.name)
+		}
+	}
+	lacks("Read on the topics", unreadable)
+	settings, problems, err := src.settings(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	var denied []string
+	for _, p := range problems {
+		denied = append(denied, p.topic)
+	}
+	lacks("DescribeConfigs on the topics", denied)
+	for _, t := range chosen.fresh {
+		_, omitted := s.settingsFor(m, t.name, settings[t.name], true)
+		plan.NotCarried = append(plan.NotCarried, omitted...)
+	}
+	// The rest only informs. A broker of the source that is down must not keep the mirror from being created.
+	ctx, cancel = context.WithTimeout(ctx, sourceTimeout/2)
+	defer cancel()
+	found := src.groups(ctx, d, func(topic string) bool { return isChosen[topic] }, &offsetMemory{}, false)
+	plan.Groups, plan.NotCarried, denied = append([]string{}, found.names()...), append(plan.NotCarried, found.notCarried...), nil
+	for _, p := range found.problems {
+		denied = append(denied, p.group)
+	}
+	if lacks("Describe on the groups", denied); found.err != nil {
+		plan.NotCarried = append(plan.NotCarried, operate.MirrorOmitted{Kind: "group", Reason: fmt.Sprint("the list of groups may be incomplete: ", found.err)})
+	}
+	if d.ACLs {
+		acls, err := src.acls(ctx)
+		_, omitted := planACLs(m, d.name, acls)
+		if plan.ACLs, plan.NotCarried = len(acls)-len(omitted), append(plan.NotCarried, omitted...); isDenial(err) {
+			plan.MissingRights = append(plan.MissingRights, "Describe on the cluster, for ACLs")
+		} else if errors.Is(err, kerr.SecurityDisabled) {
+			plan.NotCarried = append(plan.NotCarried, noACLs)
+		}
+	}
+	if d.Quotas {
+		quotas, err := src.cluster.Quotas(ctx)
+		_, omitted := planQuotas(m, d.name, quotas)
+		if plan.Quotas, plan.NotCarried = len(quotas), append(plan.NotCarried, omitted...); isDenial(err) {
+			plan.MissingRights = append(plan.MissingRights, "DescribeConfigs on the cluster, for quotas")
+		}
+	}
+	users, _ := missingUsers(ctx, m, src)
+	plan.MissingUsers, plan.NotCarried = append([]string{}, users.names...), append(plan.NotCarried, users.notCarried...)
+	sizes := src.sizes(ctx)
+	for _, t := range topics {
+		p := operate.MirrorPlannedTopic{Topic: t.name, Partitions: len(t.partitions), Replicas: min(int(s.replicasFor(m, t)), brokerCount(m)), Bytes: sizes[t.name]}
+		if here := m.Topic(t.name); here != nil { // it has most of the records already
+			p.Replicas = len(here.Partitions[0].Replicas)
+		} else {
+			plan.Bytes += p.Bytes * int64(p.Replicas)
+		}
+		if sizes == nil {
+			p.Bytes, plan.Bytes = -1, -1
+		}
+		plan.Topics = append(plan.Topics, p)
+	}
+	return plan, nil
+}
+
+// sizes returns the size of each topic without further replicas, or nil if no broker reports sizes.
+func (s *source) sizes(ctx context.Context) map[string]int64 {
+	all, _ := s.admin.DescribeAllLogDirs(ctx, nil) // other replicas stand in for those of a broker that is down
+	largest := map[operate.TopicPartition]int64{}
+	all.Each(func(d kadm.DescribedLogDir) {
+		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
+			at := operate.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+			largest[at] = max(largest[at], p.Size)
+		})
+	})
+	if len(largest) == 0 {
+		return nil
+	}
+	sizes := map[string]int64{}
+	for p, size := range largest {
+		sizes[p.Topic] += size
+	}
+	return sizes
+}

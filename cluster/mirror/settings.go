@@ -1,0 +1,199 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/control"
+)
+
+const (
+	cleanupPolicy = "cleanup.policy"
+	minInSync     = "min.insync.replicas" // a default of the source is followed only if it is higher than that here
+)
+
+var (
+	// dataSettings decide which records a topic accepts and keeps. They get the value that is in force at the
+	// source, also if that is a default of its brokers.
+	dataSettings = []string{
+		cleanupPolicy, "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms", "max.message.bytes",
+		"compression.type", "message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
+	}
+	// ownSettings stay if they are set only here.
+	ownSettings = []string{"durability", control.BalanceSetting}
+)
+
+// isThrottle reports whether a setting names brokers, which are others here.
+func isThrottle(name string) bool { return strings.HasSuffix(name, ".replication.throttled.replicas") }
+
+// sourceSettings has those settings of a topic of the source that a mirror follows.
+type sourceSettings map[string]sourceSetting
+
+type sourceSetting struct {
+	value   string
+	isOfOwn bool // it is set on the topic
+}
+
+// topicsPerDescription bounds a DescribeConfigs request, whose response has about 2 kB for each topic.
+const topicsPerDescription = 500
+
+// settings returns the settings of topics. Topics that are deleted are left out, and so are those of the problems.
+func (s *source) settings(ctx context.Context, topics []string) (all map[string]sourceSettings, problems []problem, err error) {
+	all = map[string]sourceSettings{}
+	for names := range slices.Chunk(topics, topicsPerDescription) {
+		request := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range names {
+			request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+		}
+		response, err := request.RequestWith(ctx, s.client)
+		if err != nil {
+			return nil, nil, sourceError("describe the settings of topics", err)
+		}
+		for _, r := range response.Resources {
+			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+				if err != kerr.UnknownTopicOrPartition {
+					problems = append(problems, problem{text: sourceError("describe the settings of topic "+r.ResourceName, err).Error(), topic: r.ResourceName})
+				}
+				continue
+			}
+			settings := sourceSettings{}
+			for _, c := range r.Configs {
+				if isOfOwn := c.Source == kmsg.ConfigSourceDynamicTopicConfig; c.Value != nil && (isOfOwn || c.Name == minInSync || slices.Contains(dataSettings, c.Name)) {
+					settings[c.Name] = sourceSetting{*c.Value, isOfOwn}
+				}
+			}
+			all[r.ResourceName] = settings
+		}
+	}
+	return all, problems, nil
+}
+
+// settingsFor returns all settings that a topic must have here, and the reasons for those that differ from the source.
+func (s *Service) settingsFor(m *metadata.Image, topic string, theirs sourceSettings, mayDeleteMore bool) (values map[string]string, omitted []operate.MirrorOmitted) {
+	omit := func(format string, args ...any) {
+		omitted = append(omitted, operate.MirrorOmitted{Kind: "setting", Name: topic, Reason: fmt.Sprintf(format, args...)})
+	}
+	byDefault := func(name string) string { return s.opts.Settings.TopicText(m, "", name) }
+	present := m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic})
+	values = map[string]string{}
+	keep := func(name string) {
+		if value, ok := present[name]; ok {
+			values[name] = value
+		} else {
+			delete(values, name)
+		}
+	}
+	for name := range present {
+		if isThrottle(name) || slices.Contains(ownSettings, name) {
+			keep(name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(theirs)) {
+		switch k, v := config.Lookup(config.Topic, name), theirs[name]; {
+		case isThrottle(name):
+		case k == nil:
+			omit("%s=%s: kraftgo does not have this setting", name, v.value)
+		case k.Check(v.value) != nil:
+			keep(name)
+			omit("%s=%s: %v", name, v.value, k.Check(v.value))
+		case name == minInSync && !v.isOfOwn:
+			if n, _ := strconv.ParseInt(v.value, 10, 64); n > s.opts.Settings.TopicInt(m, "", name) {
+				values[name] = v.value
+			}
+		case v.isOfOwn || k.Canonical(v.value) != byDefault(name):
+			values[name] = v.value
+		}
+	}
+	keepsAll := false
+	for _, name := range dataSettings {
+		now, next := s.opts.Settings.TopicText(m, topic, name), byDefault(name)
+		if value, ok := values[name]; ok {
+			next = config.Lookup(config.Topic, name).Canonical(value)
+		}
+		if mayDeleteMore || !deletesMore(name, now, next) {
+			continue
+		}
+		if keep(name); name == cleanupPolicy {
+			// A policy that the source has dropped would delete records that the source keeps.
+			shared := slices.DeleteFunc(config.SplitList(now), func(policy string) bool { return !hasPolicy(next, policy) })
+			if keepsAll = len(shared) == 0; keepsAll {
+				values[name], now = "delete", "delete with unlimited retention"
+			}
+		}
+		omit("%s=%s: it stays %s here, since the mirror deletes no records without --follow-deletes", name, next, now)
+	}
+	if keepsAll {
+		values["retention.ms"], values["retention.bytes"] = "-1", "-1"
+	}
+	return values, omitted
+}
+
+func hasPolicy(list, policy string) bool { return slices.Contains(config.SplitList(list), policy) }
+
+// deletesMore reports whether a topic keeps fewer records if a setting changes from now to next.
+func deletesMore(name, now, next string) bool {
+	switch name {
+	case cleanupPolicy:
+		return slices.ContainsFunc(config.SplitList(next), func(policy string) bool { return !hasPolicy(now, policy) })
+	case "retention.ms", "retention.bytes", "min.compaction.lag.ms":
+		before, _ := strconv.ParseInt(now, 10, 64) // the values are checked
+		after, _ := strconv.ParseInt(next, 10, 64)
+		return after >= 0 && (before < 0 || after < before)
+	}
+	return false
+}
+
+// followSettings gives the mirrored topics the settings of their sources.
+func (w *steward) followSettings(ctx context.Context, d *definition, src *source) (f finding, err error) {
+	names := namesOf(readOnlyTopics(w.service.image(), w.name))
+	f.pause = 5*time.Second + time.Duration(len(names))*30*time.Millisecond
+	settings, problems, err := src.settings(ctx, names)
+	if err != nil {
+		return f, err
+	}
+	var found sourceTopics // nil: it is not checked yet that the settings are those of the same topics
+	var changed []string
+	plan := func(m *metadata.Image) (records []metadata.Record) {
+		f.problems, f.notCarried, changed = slices.Clone(problems), nil, nil
+		for _, name := range names {
+			t, ok := topicOf(m, w.name, name)
+			theirs, isKnown := settings[name]
+			if !ok || !isKnown || t.isWritable() {
+				continue
+			}
+			values, omitted := w.service.settingsFor(m, name, theirs, d.FollowDeletes)
+			f.notCarried = append(f.notCarried, omitted...)
+			resource := metadata.Resource{Type: metadata.ResourceTopic, Name: name}
+			if there, _, _ := found.of(name, t.sourceID()); maps.Equal(values, m.Config(resource)) || found != nil && there == nil {
+				continue
+			}
+			var list []control.Setting
+			for key, value := range values {
+				list = append(list, control.Setting{Name: key, Value: &value})
+			}
+			more, refusal := control.ReplaceConfigs(m, resource, list)
+			if records, changed = append(records, more...), append(changed, name); refusal != nil {
+				f.notCarried = append(f.notCarried, operate.MirrorOmitted{Kind: "setting", Name: name, Reason: refusal.Message})
+			}
+		}
+		return append(records, control.AdaptToSettings(m, records)...)
+	}
+	if len(plan(w.service.image())) == 0 {
+		return f, nil
+	}
+	if found, err = src.topics(ctx, changed); err == nil {
+		err = w.change(ctx, d, plan)
+	}
+	return f, err
+}

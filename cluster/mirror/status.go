@@ -1,0 +1,237 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
+	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	// A status waits endsTimeout for the ends of the source. It uses the same ones for endsLifetime, and does not
+	// ask again for endsRetryPause if it has got none.
+	endsTimeout    = 2 * time.Second
+	endsLifetime   = 200 * time.Millisecond
+	endsRetryPause = 10 * time.Second
+	// maxListed bounds the problems of a topic, and the names in one sentence.
+	maxListed = 10
+)
+
+// sourceEnds has the high watermarks that the source has last reported. A value is never changed.
+type sourceEnds struct {
+	offsets    map[wire.TopicPartition]wire.Offset
+	validUntil time.Time
+}
+
+// routesOf returns the routes of those partitions of the source that belong to topics of a mirror.
+func routesOf(found sourceTopics, topics []topic) map[wire.TopicPartition]route {
+	routes := map[wire.TopicPartition]route{}
+	for _, t := range topics {
+		if there, _, _ := found.of(t.Name, t.sourceID()); there != nil {
+			for i, r := range there.partitions {
+				routes[wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}] = r
+			}
+		}
+	}
+	return routes
+}
+
+// sourceEnds returns the ends of the source's partitions, as far as they are known.
+func (w *steward) sourceEnds(ctx context.Context, d *definition, topics []topic) map[wire.TopicPartition]wire.Offset {
+	w.mu.Lock()
+	ends := w.ends
+	w.mu.Unlock()
+	if time.Now().Before(ends.validUntil) || len(topics) == 0 {
+		return ends.offsets
+	}
+	ctx, cancel := context.WithTimeout(ctx, endsTimeout)
+	defer cancel()
+	next := sourceEnds{offsets: ends.offsets, validUntil: time.Now().Add(endsRetryPause)}
+	if src, err := w.sourceFor(d); err == nil {
+		if found, err := src.topics(ctx, namesOf(topics)); err == nil {
+			routes := routesOf(found, topics)
+			for _, t := range topics {
+				for i := range t.Partitions {
+					// A source that mirrors the topic back has no records of its own.
+					if p := (wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}); t.isWritable() && routes[p].epoch.IsMirrored() {
+						delete(routes, p)
+					}
+				}
+			}
+			next.offsets, _ = src.offsets(ctx, routes, watermark) // the leaders here report those that are missing
+			next.validUntil = time.Now().Add(endsLifetime)
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ends = next
+	return next.offsets
+}
+
+// status returns the status of the mirror, without what the caller may not describe.
+func (w *steward) status(ctx context.Context, by Caller) (operate.Mirror, bool) {
+	m := w.service.image()
+	d := readDefinition(m, w.name)
+	if d == nil {
+		return operate.Mirror{}, false
+	}
+	out := operate.Mirror{Name: w.name, MirrorOptions: d.MirrorOptions, State: cmp.Or(d.Ended, operate.MirrorFollowing), SourceCluster: d.SourceCluster, TopicStates: []operate.MirrorTopic{}, Problems: []string{}}
+	if d.IsPaused && d.Ended == "" {
+		out.State = operate.MirrorPaused
+	}
+	topics := topicsOf(m, w.name)
+	ends := w.sourceEnds(ctx, d, topics)
+	late := map[string]int64{}
+	topics = slices.DeleteFunc(topics, func(t topic) bool { return !by.MayDescribe(auth.Topic, t.Name) })
+	final := map[string][]wire.Offset{}
+	for _, t := range topics {
+		if t.isWritable() {
+			final[t.Name] = readList[wire.Offset](t, endsKey)
+		}
+	}
+	for p, end := range ends {
+		if copied, ok := final[p.Topic]; ok {
+			if int(p.Partition) < len(copied) {
+				end -= copied[p.Partition]
+			}
+			late[p.Topic] += int64(max(end, 0))
+		}
+	}
+	statuses := w.service.askLeaders(ctx, m, call{Kind: callStatus, Mirror: w.name}, slices.DeleteFunc(slices.Clone(topics), topic.isWritable))
+	for _, t := range topics {
+		state := describeTopic(t, statuses, ends)
+		if state.LateRecords = late[t.Name]; state.State == operate.MirrorFollowing && d.IsPaused {
+			state.State = operate.MirrorPaused
+		}
+		out.TopicStates = append(out.TopicStates, state)
+	}
+	out.Problems = append(out.Problems, statuses.problems...)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for t := range taskCount {
+		// If the source is out of reach, all tasks fail. The first says why.
+		if text := w.troubles[t].lasting(); text != "" && out.State == operate.MirrorFollowing && (t == topicsTask || w.troubles[topicsTask].reason == "") {
+			out.Problems = append(out.Problems, text)
+		}
+		for _, p := range w.findings[t].problems {
+			if out.State == operate.MirrorFollowing && (p.topic == "" || by.MayDescribe(auth.Topic, p.topic)) && (p.group == "" || by.MayDescribe(auth.Group, p.group)) {
+				out.Problems = append(out.Problems, p.text)
+			}
+		}
+	}
+	out.GroupCount = len(w.findings[offsetsTask].names)
+	out.NotCarried, out.MissingUsers = w.omittedLocked(m, by)
+	return out, true
+}
+
+// omittedLocked returns what the tasks have found to be missing here.
+func (w *steward) omittedLocked(m *metadata.Image, by Caller) (notCarried []operate.MirrorOmitted, users []string) {
+	notCarried, users = []operate.MirrorOmitted{}, []string{}
+	for _, f := range w.findings {
+		for _, o := range f.notCarried {
+			switch {
+			case (o.Kind == "topic" || o.Kind == "setting") && !by.MayDescribe(auth.Topic, o.Name):
+			case o.Kind == "group" && !by.MayDescribe(auth.Group, o.Name):
+			case o.Kind == "quota" && !by.MayDescribeQuotas:
+			default:
+				notCarried = append(notCarried, o)
+			}
+		}
+	}
+	for _, name := range w.findings[usersTask].names {
+		if len(m.CredentialsOf(name)) == 0 {
+			users = append(users, name)
+		}
+	}
+	return notCarried, users
+}
+
+// describeTopic returns the status of a topic from those of its partitions, and the ends of the source.
+func describeTopic(t topic, statuses leaderStatuses, ends map[wire.TopicPartition]wire.Offset) operate.MirrorTopic {
+	out := operate.MirrorTopic{Topic: t.Name, State: operate.MirrorFollowing, Partitions: len(t.Partitions), Problems: []operate.MirrorPartitionProblem{}, SourceID: t.note[sourceIDKey]}
+	if t.isWritable() {
+		out.State, out.Ends, out.Aborted = operate.MirrorState(t.note[control.MirrorWritableKey]), readList[int64](t, endsKey), readList[operate.MirrorTransaction](t, abortedKey)
+		return out
+	}
+	for i := range t.Partitions {
+		end, hasEnd := ends[wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}]
+		p := statuses.of(t.Name, i)
+		if p == nil {
+			out.Problems = append(out.Problems, operate.MirrorPartitionProblem{Partition: int32(i), Reason: "its leader here is missing, or does not answer"})
+			continue
+		}
+		behind := int64(max(end, p.SourceEnd, p.Watermark) - p.Watermark)
+		out.RecordsBehind, out.BytesBehind = out.RecordsBehind+behind, out.BytesBehind+behind*p.OffsetBytes
+		if behind > 0 || !hasEnd || p.Problem != "" {
+			out.MillisBehind = max(out.MillisBehind, p.MillisBehind)
+		}
+		if p.Problem != "" {
+			out.Problems = append(out.Problems, operate.MirrorPartitionProblem{Partition: int32(i), IsStopped: p.IsStopped, Reason: p.Problem})
+		}
+		if p.IsStopped {
+			out.State = operate.MirrorStopped
+		}
+	}
+	slices.SortStableFunc(out.Problems, func(a, b operate.MirrorPartitionProblem) int {
+		if a.IsStopped == b.IsStopped {
+			return 0
+		} else if a.IsStopped {
+			return -1
+		}
+		return 1
+	})
+	if out.Problems = out.Problems[:min(len(out.Problems), maxListed)]; !t.isFollowing() {
+		out.State = operate.MirrorSwitching
+	}
+	return out
+}
+
+// Stats returns the state of all mirrors. It sends no request.
+func (s *Service) Stats() (all []metrics.MirrorStats) {
+	s.mu.Lock()
+	followers := slices.Collect(maps.Values(s.followers))
+	s.mu.Unlock()
+	m := s.image()
+	for _, f := range followers {
+		d := readDefinition(m, f.name)
+		if d == nil {
+			continue
+		}
+		stats := metrics.MirrorStats{Mirror: f.name, IsPaused: d.IsPaused, CopiedBytes: f.copiedBytes.Load(), Topics: map[string]metrics.MirrorLag{}}
+		for _, c := range f.allCopies() {
+			p := partitionStatus{End: c.partition.Log().End()}
+			c.describe(&p)
+			t := stats.Topics[c.partition.Name.Topic]
+			stats.Topics[c.partition.Name.Topic] = metrics.MirrorLag{Records: t.Records + int64(max(p.SourceEnd-p.End, 0)), Behind: max(t.Behind, time.Duration(p.MillisBehind)*time.Millisecond)}
+			if p.IsStopped {
+				stats.Stopped++
+			} else if p.Problem != "" {
+				stats.Failing++
+			}
+		}
+		f.mu.Lock()
+		if f.problem != "" {
+			stats.Failing += len(f.copies)
+		}
+		f.mu.Unlock()
+		if w := s.steward(f.name); w != nil && !d.IsPaused && d.Ended == "" {
+			w.mu.Lock()
+			for t := range taskCount {
+				if stats.Failing += len(w.findings[t].problems); w.troubles[t].lasting() != "" {
+					stats.Failing++
+				}
+			}
+			w.mu.Unlock()
+		}
+		all = append(all, stats)
+	}
+	return all
+}

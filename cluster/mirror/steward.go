@@ -1,0 +1,265 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	// taskTimeout bounds one run of a task.
+	taskTimeout = time.Minute
+	// A task that has failed runs again after taskRetryPause, and no task waits longer than maxTaskPause.
+	taskRetryPause = 2 * time.Second
+	maxTaskPause   = 5 * time.Minute
+)
+
+// A task is one thing that a steward follows.
+type task int
+
+const (
+	topicsTask task = iota
+	auditsTask
+	offsetsTask
+	settingsTask
+	accessTask
+	usersTask
+	taskCount
+)
+
+// finding is the result of a task.
+type finding struct {
+	problems   []problem
+	notCarried []operate.MirrorOmitted
+	names      []string      // the groups that are followed, or the users that are missing
+	pause      time.Duration // until the next run; it grows with what the task has to read
+}
+
+// problem is a fault, and the topic or group that it names, if any.
+type problem struct {
+	text         string
+	topic, group string
+}
+
+// steward does the controller's work for one mirror.
+type steward struct {
+	service *Service
+	name    string
+	cancel  context.CancelFunc
+	ctx     context.Context
+	woken   chan struct{}
+	// turn holds a token while a task or a request that changes the mirror runs. It guards offsets and dueAt.
+	turn    chan struct{}
+	offsets offsetMemory
+	dueAt   [taskCount]time.Time
+
+	mu         sync.Mutex
+	definition *definition // for which source was made
+	source     *source
+	interrupt  context.CancelFunc // ends the task that has the turn; nil: none has
+	findings   [taskCount]finding
+	troubles   [taskCount]trouble
+	ends       sourceEnds
+}
+
+func startSteward(s *Service, name string) *steward {
+	w := &steward{service: s, name: name, woken: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	w.ctx, w.cancel = context.WithCancel(s.ctx)
+	s.running.Go(func() {
+		for w.ctx.Err() == nil {
+			sleep(w.ctx, w.runDueTasks(), w.woken)
+		}
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.source != nil {
+			w.source.client.Close()
+		}
+	})
+	return w
+}
+
+// sourceFor returns the client for a definition.
+func (w *steward) sourceFor(d *definition) (*source, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err := w.ctx.Err(); err != nil {
+		return nil, err
+	}
+	if w.source == nil || w.definition.login != d.login || !slices.Equal(w.definition.Servers, d.Servers) || w.definition.Request != d.Request {
+		s, err := w.service.connect(d)
+		if err != nil {
+			return nil, err
+		}
+		if w.source != nil {
+			w.source.client.Close()
+		}
+		w.source, w.definition = s, d
+	}
+	return w.source, nil
+}
+
+// takeTurn interrupts the task that runs, and waits until none does. The caller calls release.
+func (w *steward) takeTurn(ctx context.Context) (release func(), err error) {
+	for {
+		w.mu.Lock()
+		if w.interrupt != nil {
+			w.interrupt()
+		}
+		w.mu.Unlock()
+		select {
+		case w.turn <- struct{}{}:
+			return func() { <-w.turn }, nil
+		case <-time.After(minRetryPause):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// runDueTasks returns the time until the next task is due.
+func (w *steward) runDueTasks() time.Duration {
+	s := w.service
+	if len(resealRecords(s.image(), s.opts.Secrets, w.name)) > 0 {
+		ctx, cancel := context.WithTimeout(w.ctx, callTimeout)
+		_ = s.opts.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record { return resealRecords(m, s.opts.Secrets, w.name) }) // repeated until it succeeds
+		cancel()
+	}
+	pause := taskRetryPause
+	for t := range taskCount {
+		select {
+		case w.turn <- struct{}{}:
+		case <-w.ctx.Done():
+			return 0
+		}
+		if d := readDefinition(s.image(), w.name); d != nil && !d.IsPaused && d.Ended == "" {
+			if !time.Now().Before(w.dueAt[t]) {
+				ctx, cancel := context.WithTimeout(w.ctx, taskTimeout)
+				w.setInterrupt(cancel)
+				_ = w.runTask(ctx, t, d) // the status has the error
+				w.setInterrupt(nil)
+				cancel()
+			}
+			pause = min(pause, time.Until(w.dueAt[t]))
+		}
+		<-w.turn
+	}
+	return max(pause, minRetryPause)
+}
+
+func (w *steward) setInterrupt(cancel context.CancelFunc) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.interrupt = cancel
+}
+
+// runTask runs a task, and keeps its result for the status. The caller has the turn.
+func (w *steward) runTask(ctx context.Context, t task, d *definition) error {
+	var f finding
+	s, err := w.sourceFor(d)
+	if err == nil {
+		f, err = [taskCount]func(context.Context, *definition, *source) (finding, error){
+			w.followTopics, w.noteAudits, w.followOffsets, w.followSettings, w.followAccess, w.findMissingUsers,
+		}[t](ctx, d, s)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case errors.Is(ctx.Err(), context.Canceled):
+		return ctx.Err()
+	case err != nil:
+		if w.troubles[t].since.IsZero() && t == topicsTask {
+			w.service.opts.Log.Warn("a mirror cannot follow its source, and tries again", "mirror", w.name, "error", err)
+		}
+		w.troubles[t].note(err.Error())
+		w.dueAt[t] = time.Now().Add(taskRetryPause)
+	default:
+		w.findings[t], w.troubles[t], w.dueAt[t] = f, trouble{}, time.Now().Add(min(f.pause, maxTaskPause))
+	}
+	return err
+}
+
+var errChanged = errors.New("the mirror was changed meanwhile")
+
+// change commits the records that plan returns, unless the mirror has changed since d was read. If plan returns
+// none for the present image, nothing is sent to the quorum.
+func (w *steward) change(ctx context.Context, d *definition, plan func(*metadata.Image) []metadata.Record) error {
+	if len(plan(w.service.image())) == 0 {
+		return nil
+	}
+	isCurrent := true
+	err := w.service.opts.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
+		if isCurrent = d.isCurrent(m); !isCurrent {
+			return nil
+		}
+		return plan(m)
+	})
+	if err == nil && !isCurrent {
+		err = errChanged
+	}
+	return err
+}
+
+// noteAudits keeps in the metadata which partitions need an audit, so that their next leaders know it.
+func (w *steward) noteAudits(ctx context.Context, d *definition, _ *source) (finding, error) {
+	m := w.service.image()
+	topics := slices.DeleteFunc(readOnlyTopics(m, w.name), func(t topic) bool {
+		return t.note[auditKey] == "" && !hasPolicy(w.service.opts.Settings.TopicText(m, t.Name, cleanupPolicy), "compact")
+	})
+	statuses := w.service.askLeaders(ctx, m, call{Kind: callAudits, Mirror: w.name}, topics)
+	return finding{pause: 2*time.Second + time.Duration(len(topics))*2*time.Millisecond}, w.change(ctx, d, func(m *metadata.Image) (records []metadata.Record) {
+		for _, asked := range topics {
+			t, ok := topicOf(m, w.name, asked.Name)
+			if !ok || t.ID != asked.ID || t.isWritable() {
+				continue
+			}
+			due := map[wire.Partition]bool{}
+			for _, p := range readList[wire.Partition](t, auditKey) {
+				due[p] = true
+			}
+			for i := range t.Partitions {
+				if p := statuses.of(t.Name, i); p != nil && p.IsAuditDue {
+					due[p.Partition] = true
+				} else if p != nil && p.Epoch == t.Partitions[i].LeaderEpoch {
+					delete(due, p.Partition)
+				}
+			}
+			records = append(records, setValues(m, noteResource(t.Name), map[string]string{auditKey: listText(slices.Sorted(maps.Keys(due)))})...)
+		}
+		return records
+	})
+}
+
+// findMissingUsers finds the users that have a password at the source, and none here.
+func (w *steward) findMissingUsers(ctx context.Context, _ *definition, s *source) (finding, error) {
+	return missingUsers(ctx, w.service.image(), s)
+}
+
+func missingUsers(ctx context.Context, m *metadata.Image, s *source) (finding, error) {
+	f := finding{pause: 30 * time.Second}
+	users, err := s.cluster.Users(ctx)
+	if err != nil { // some sources do not have the request, and the list is only a hint
+		f.notCarried = []operate.MirrorOmitted{{Kind: "users", Reason: "the source does not list its users, so those that are missing here are not known: " + err.Error()}}
+		if !isDenial(err) {
+			f.pause = 5 * time.Second
+		}
+	}
+	for _, u := range users {
+		if len(m.CredentialsOf(u.Name)) == 0 {
+			f.names = append(f.names, u.Name)
+		}
+	}
+	return f, nil
+}
+
+// isMirrorable reports whether a topic of the source has records of clients.
+func isMirrorable(t *sourceTopic) bool {
+	return !t.isInternal && !control.InternalTopic(t.name) && !slices.Contains([]string{"__share_group_state", "__remote_log_metadata", "__cluster_metadata"}, t.name)
+}

@@ -1,0 +1,480 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	defaultQuiet = 2 * time.Second
+	maxQuiet     = 15 * time.Second
+)
+
+// attempt is one attempt at a cut-over or failover. Its methods that return a bool report whether it goes on.
+type attempt struct {
+	*steward
+	ctx        context.Context
+	request    *operate.MirrorRequest
+	by         Caller
+	definition *definition
+	topics     []topic // that are to become writable, sorted by name
+	result     operate.MirrorSwitch
+	expired    []operate.MirrorOmitted // see checkStarts
+	err        error
+}
+
+// switchTopics serves a request for a cut-over or failover. The caller has the turn.
+func (w *steward) switchTopics(ctx context.Context, q *operate.MirrorRequest, by Caller) (*operate.MirrorSwitch, error) {
+	a := &attempt{steward: w, ctx: ctx, request: q, by: by, definition: readDefinition(w.service.image(), w.name)}
+	a.result = operate.MirrorSwitch{Refusals: []string{}, Waiting: []string{}, Topics: []operate.MirrorTopic{}, Groups: []string{}}
+	if a.definition == nil {
+		return nil, w.service.refuseMissing(w.name)
+	}
+	if q.Quiet < 0 || q.Quiet > maxQuiet {
+		return nil, fmt.Errorf("the quiet time is %s: want at most %s", q.Quiet, maxQuiet)
+	}
+	isDone := a.chooseTopics() && len(a.topics) == 0 && (len(q.Topics) > 0 || a.definition.Ended != "")
+	if !isDone && a.err == nil && q.Action == operate.MirrorActionCutOver {
+		isDone = a.cutOver()
+	} else if !isDone && a.err == nil {
+		isDone = a.failOver()
+	}
+	m := w.service.image()
+	if isDone {
+		w.service.awaitBrokers(ctx, w.name)
+		topics, _ := chooseTopics(m, q) // one that was deleted just now needs no report
+		for _, t := range topics {
+			a.result.Topics = append(a.result.Topics, describeTopic(t, leaderStatuses{}, nil))
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	a.result.NotCarried, a.result.MissingUsers = w.omittedLocked(m, by)
+	a.result.NotCarried = append(a.result.NotCarried, a.expired...)
+	return &a.result, a.err
+}
+
+func (a *attempt) chooseTopics() bool {
+	a.topics, a.err = chooseTopics(a.service.image(), a.request)
+	a.topics = slices.DeleteFunc(a.topics, topic.isWritable)
+	return a.err == nil
+}
+
+func (a *attempt) refuse(texts ...string) bool {
+	a.result.Refusals = append(a.result.Refusals, texts...)
+	return len(a.result.Refusals) == 0
+}
+
+func (a *attempt) wait(format string, args ...any) bool {
+	a.result.Waiting = append(a.result.Waiting, fmt.Sprintf(format, args...))
+	return false
+}
+
+// check is for the error of a request to the source, or to a broker here. Most such errors pass.
+func (a *attempt) check(err error) bool {
+	switch {
+	case err == nil:
+		return true
+	case isDenial(err) || isLoginRefusal(err):
+		return a.refuse(err.Error())
+	}
+	return a.wait("%v", err)
+}
+
+// cutOver makes the topics writable if the source is quiet, and nothing is missing.
+func (a *attempt) cutOver() bool {
+	d := a.definition
+	if d.IsPaused {
+		return a.refuse("the mirror is paused: run 'kraftgo mirror resume' first")
+	}
+	for _, t := range a.topics {
+		if t.note[switchKey] == aborting {
+			return a.refuse(fmt.Sprintf("the failover of %s has begun: complete it with 'kraftgo mirror failover'", t.Name))
+		}
+	}
+	src, err := a.sourceFor(d)
+	if err != nil {
+		return a.refuse(err.Error())
+	}
+	if !a.request.DryRun && !a.thaw(a.ctx) || !a.follow(topicsTask) || !a.chooseTopics() {
+		return false
+	}
+	first, err := src.sample(a.ctx, d, a.topics, &a.offsets)
+	quietUntil := time.Now().Add(cmp.Or(a.request.Quiet, defaultQuiet))
+	if !a.check(err) || !a.follow(auditsTask, settingsTask, accessTask, usersTask) {
+		return false
+	}
+	sleep(a.ctx, time.Until(quietUntil), nil)
+	last, err := src.sample(a.ctx, d, a.topics, &a.offsets)
+	if !a.check(err) {
+		return false
+	}
+	readers, err := src.readers(a.ctx, &last.sourceGroups, a.topics)
+	if a.refuse(last.refusals(a.topics, &first)...); len(readers) > 0 {
+		a.refuse(fmt.Sprintf("the groups %s still have members at the source: stop their consumers", listed(readers)))
+	}
+	if !a.refuse() || !a.check(err) || !a.isComplete(callConfirm, &last) {
+		return false
+	}
+	if a.result.Groups = append(a.result.Groups, last.names()...); a.request.DryRun || !a.copyLastOffsets(&last) {
+		return false
+	}
+	// The source may get a record at any time. So the last check is made when nothing is copied any more.
+	if a.freeze() && a.isComplete(callSettle, &last) {
+		again, err := src.sample(a.ctx, d, a.topics, &a.offsets)
+		if a.check(err) && a.refuse(again.refusals(a.topics, &last)...) && a.hasAllPartitions(&again) && a.hasAllTopics(src) && a.makeWritable(operate.MirrorCutOver, func(t topic) map[string]string {
+			ends := make([]wire.Offset, len(t.Partitions))
+			for i := range ends {
+				ends[i] = last.ends[wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}]
+			}
+			return addList(map[string]string{}, endsKey, ends)
+		}) {
+			return true
+		}
+	}
+	ctx, cancel := context.WithTimeout(a.steward.ctx, callTimeout) // also if the client has gone
+	defer cancel()
+	a.thaw(ctx)
+	return false
+}
+
+// follow runs tasks. A problem that one finds is a refusal, unless it is about another topic.
+func (a *attempt) follow(tasks ...task) bool {
+	for _, t := range tasks {
+		if !a.check(a.runTask(a.ctx, t, a.definition)) {
+			return false
+		}
+		a.mu.Lock()
+		problems := a.findings[t].problems
+		a.mu.Unlock()
+		for _, p := range problems {
+			if len(a.request.Topics) == 0 || slices.Contains(a.request.Topics, p.topic) {
+				a.refuse(p.text)
+			}
+		}
+	}
+	return a.refuse()
+}
+
+// hasAllPartitions reports whether the source has no partitions that the topics lack.
+func (a *attempt) hasAllPartitions(s *sample) bool {
+	for _, t := range a.topics {
+		if there := s.topics[t.Name]; there == nil || len(there.partitions) != len(t.Partitions) {
+			return a.wait("%s has another number of partitions at the source", t.Name)
+		}
+	}
+	return true
+}
+
+// hasAllTopics reports whether the source has no further topic that a cut-over of all would leave behind.
+func (a *attempt) hasAllTopics(src *source) bool {
+	if len(a.request.Topics) > 0 {
+		return true
+	}
+	all, err := src.topics(a.ctx, nil)
+	if !a.check(err) {
+		return false
+	}
+	chosen, err := a.service.selectTopics(a.ctx, a.service.image(), a.definition, src, all)
+	if pending := slices.Concat(chosen.fresh, chosen.returning, chosen.incomplete); len(pending) > 0 {
+		return a.wait("topic %s is new at the source, or not fully known there", pending[0].name)
+	}
+	return a.check(err)
+}
+
+// checkStarts reports the records that retention has deleted here and not yet at the source. It refuses if a group has
+// still to read them.
+func (a *attempt) checkStarts(s *sample, statuses leaderStatuses) {
+	a.expired = nil
+	for _, name := range slices.SortedFunc(maps.Keys(s.starts), func(x, y wire.TopicPartition) int { return cmp.Compare(x.String(), y.String()) }) {
+		if p := statuses.partitions[name]; p != nil && p.Start > s.starts[name] {
+			a.expired = append(a.expired, operate.MirrorOmitted{Kind: "topic", Name: name.Topic, Reason: fmt.Sprintf("retention has deleted the offsets %d to %d of partition %d here, which the source still has", s.starts[name], p.Start-1, name.Partition)})
+		}
+	}
+	for at, o := range s.positions {
+		if p := statuses.partitions[at.TopicPartition]; p != nil && o != deleted && max(o.offset, s.starts[at.TopicPartition]) < p.Start && len(a.result.Refusals) < maxListed {
+			a.refuse(fmt.Sprintf("group %s has still to read %s from offset %d on, and retention here has deleted up to %d: let it read on at the source, or delete it there", at.group, at.TopicPartition, o.offset, p.Start-1))
+		}
+	}
+}
+
+// ask sends a call to the leaders of the topics, and waits if one of them does not answer.
+func (a *attempt) ask(kind callKind) (leaderStatuses, bool) {
+	m := a.service.image()
+	var silent []string
+	for i, t := range a.topics {
+		now, ok := topicOf(m, a.name, t.Name)
+		if !ok || now.ID != t.ID || len(now.Partitions) != len(t.Partitions) {
+			return leaderStatuses{}, a.wait("%s was changed meanwhile", t.Name)
+		}
+		a.topics[i] = now
+	}
+	statuses := a.service.askLeaders(a.ctx, m, call{Kind: kind, Mirror: a.name}, a.topics)
+	for _, t := range a.topics {
+		for i := range t.Partitions {
+			if statuses.of(t.Name, i) == nil {
+				silent = append(silent, fmt.Sprint(t.Name, "-", i))
+			}
+		}
+	}
+	if len(silent) > 0 {
+		return statuses, a.wait("%s have no leader here that answers", listed(silent))
+	}
+	return statuses, true
+}
+
+// isComplete reports whether all replicas here end where the source does. With callConfirm, their last batches must
+// also be those of the source.
+func (a *attempt) isComplete(kind callKind, s *sample) bool {
+	statuses, ok := a.ask(kind)
+	if !ok || !a.hasAllPartitions(s) {
+		return false
+	}
+	a.checkStarts(s, statuses)
+	var behind, unconfirmed, audited []string
+	missing, problem := wire.Offset(0), ""
+	for _, t := range a.topics {
+		for i := range t.Partitions {
+			name := wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}
+			switch p, end := statuses.partitions[name], s.ends[name]; {
+			case p.IsStopped:
+				if len(a.result.Refusals) < maxListed {
+					a.refuse(fmt.Sprintf("%s has stopped: %s. %s", name, p.Problem, keepOrDelete))
+				}
+			case p.Watermark < end:
+				behind, missing, problem = append(behind, name.String()), missing+end-p.Watermark, cmp.Or(problem, p.Problem)
+			case p.End != end || len(p.Open) > 0 || kind == callConfirm && !p.IsVerified:
+				unconfirmed, problem = append(unconfirmed, name.String()), cmp.Or(problem, p.Problem)
+			case p.IsAuditDue:
+				audited = append(audited, name.String())
+			}
+		}
+	}
+	if len(behind) > 0 {
+		a.wait("%d records are still to be copied, in %s", missing, listed(behind))
+	}
+	if len(unconfirmed) > 0 {
+		a.wait("%s are being compared with the source", listed(unconfirmed))
+	}
+	if len(audited) > 0 {
+		a.wait("the keys of %s are being compared with the source", listed(audited))
+	}
+	if problem != "" {
+		a.wait("%s", problem)
+	}
+	return len(a.result.Refusals)+len(a.result.Waiting) == 0
+}
+
+func (a *attempt) hasTopic(name string) bool {
+	_, ok := slices.BinarySearchFunc(a.topics, name, func(t topic, name string) int { return cmp.Compare(t.Name, name) })
+	return ok
+}
+
+// copyLastOffsets commits the offsets of a sample. One that lies past the end of its partition gets that end.
+func (a *attempt) copyLastOffsets(s *sample) bool {
+	for p, now := range s.positions {
+		if end, ok := s.ends[p.TopicPartition]; !ok {
+			delete(s.positions, p)
+		} else if now.offset > end {
+			defer func() { s.positions[p] = now }()
+			s.positions[p] = position{end, wire.NoLeaderEpoch, now.metadata}
+		}
+	}
+	a.offsets.update(a.service.image(), s.positions, false)
+	for p, k := range a.offsets.known {
+		if _, ok := s.positions[p]; ok {
+			k.isCopied = false
+		} else if a.hasTopic(p.Topic) {
+			delete(a.offsets.known, p)
+		}
+	}
+	busy, ahead, err := a.copyOffsets(a.ctx, func(topic string, _ *knownOffset) bool { return a.hasTopic(topic) })
+	if len(busy) > 0 {
+		return a.refuse(fmt.Sprintf("the groups %s have members here, and lack offsets of the source: stop those members, so that the offsets can be copied", listed(busy)))
+	}
+	if len(ahead) > 0 {
+		return a.refuse(fmt.Sprintf("the groups %s have read further here than at the source. After a trial, delete them here; if they have moved, start their consumers here, or delete the groups at the source", listed(ahead)))
+	}
+	for p := range s.positions {
+		if k := a.offsets.known[p]; err == nil && (k == nil || !k.isCopied) {
+			err = errors.New("the offsets of some groups are not copied yet")
+		}
+	}
+	return a.check(err)
+}
+
+// failOver makes the topics writable with what they have.
+func (a *attempt) failOver() bool {
+	if a.request.DryRun {
+		statuses, ok := a.ask(callStatus)
+		for _, t := range a.topics {
+			if ok {
+				t.note = failoverNote(t, statuses)
+				t.note[control.MirrorWritableKey] = string(operate.MirrorFailedOver)
+				a.result.Topics = append(a.result.Topics, describeTopic(t, statuses, nil))
+			}
+		}
+		return false
+	}
+	if !a.freeze() {
+		return false
+	}
+	statuses, ok := a.settle()
+	if !ok {
+		return false
+	}
+	if !slices.ContainsFunc(a.topics, func(t topic) bool { return t.note[switchKey] == aborting }) {
+		// Offsets that were ahead of the copy can now go as far as it has come. If this fails, they stay lower.
+		ctx, cancel := context.WithTimeout(a.ctx, callTimeout)
+		_, _, _ = a.copyOffsets(ctx, func(topic string, k *knownOffset) bool {
+			return a.hasTopic(topic) && !k.isCopied && k.position != deleted
+		})
+		cancel()
+	}
+	if !a.changeNotes(func(t topic) (map[string]string, error) {
+		if t.isFollowing() {
+			return nil, errChanged
+		}
+		return failoverNote(t, statuses), nil
+	}) {
+		return false
+	}
+	if statuses, ok = a.settle(); !ok {
+		return false
+	}
+	for name, p := range statuses.partitions {
+		if len(p.Open) > 0 {
+			return a.wait("the transactions in %s are being aborted", name)
+		}
+	}
+	return a.makeWritable(operate.MirrorFailedOver, func(topic) map[string]string { return map[string]string{} })
+}
+
+// failoverNote returns what the note of a topic must have before its transactions are aborted.
+func failoverNote(t topic, statuses leaderStatuses) map[string]string {
+	if t.note[switchKey] == aborting { // some may be aborted already
+		return maps.Clone(t.note)
+	}
+	var ends []wire.Offset
+	var open []operate.MirrorTransaction
+	for i := range t.Partitions {
+		p := statuses.of(t.Name, i)
+		ends, open = append(ends, p.End), append(open, p.Open...)
+	}
+	return addList(addList(map[string]string{switchKey: aborting}, endsKey, ends), abortedKey, open)
+}
+
+// settle waits until the replicas of the frozen topics have all that their leaders have.
+func (a *attempt) settle() (leaderStatuses, bool) {
+	statuses, ok := a.ask(callSettle)
+	var behind []string
+	for name, p := range statuses.partitions {
+		if p.Watermark != p.End {
+			behind = append(behind, name.String())
+		}
+	}
+	if slices.Sort(behind); ok && len(behind) > 0 {
+		return statuses, a.wait("too few replicas here have the last records of %s; 'kraftgo cluster health' says why", listed(behind))
+	}
+	return statuses, ok
+}
+
+// changeNotes changes the notes of the topics, in one change of the metadata.
+func (a *attempt) changeNotes(edit func(topic) (map[string]string, error)) bool {
+	return a.commit(func(m *metadata.Image, t topic) ([]metadata.Record, error) {
+		values, err := edit(t)
+		return setValues(m, noteResource(t.Name), values), err
+	}, nil)
+}
+
+// commit makes one change with the records that plan returns for each topic. end, which may be nil, changes the mirror.
+func (a *attempt) commit(plan func(*metadata.Image, topic) ([]metadata.Record, error), end func(*metadata.Image, *definition) error) bool {
+	err := a.service.changeDefinition(a.ctx, a.name, a.by, func(m *metadata.Image, d *definition) (records []metadata.Record, err error) {
+		for _, t := range a.topics {
+			now, ok := topicOf(m, a.name, t.Name)
+			if !ok || now.ID != t.ID || len(now.Partitions) != len(t.Partitions) || now.isWritable() {
+				return nil, errChanged
+			}
+			more, err := plan(m, now)
+			if err != nil {
+				return nil, err
+			}
+			records = append(records, more...)
+		}
+		if end != nil {
+			err = end(m, d)
+		}
+		return records, err
+	})
+	if errors.Is(err, errChanged) {
+		return a.wait("%v", err)
+	}
+	a.err = err
+	return err == nil
+}
+
+func (a *attempt) freeze() bool {
+	return a.changeNotes(func(t topic) (map[string]string, error) {
+		return map[string]string{switchKey: cmp.Or(t.note[switchKey], frozen)}, nil
+	})
+}
+
+// thaw lets the copying of frozen topics go on.
+func (a *attempt) thaw(ctx context.Context) bool {
+	if len(thawRecords(a.service.image(), a.topics)) == 0 {
+		return true
+	}
+	err := a.service.commit(ctx, a.by, func(m *metadata.Image) ([]metadata.Record, error) { return thawRecords(m, a.topics), nil })
+	a.err = cmp.Or(a.err, err)
+	return err == nil
+}
+
+func thawRecords(m *metadata.Image, topics []topic) (records []metadata.Record) {
+	for _, t := range topics {
+		if control.MirrorNote(m, t.Name)[switchKey] == frozen {
+			records = append(records, setValues(m, noteResource(t.Name), map[string]string{switchKey: ""})...)
+		}
+	}
+	return records
+}
+
+// makeWritable ends the mirroring of the frozen topics. more returns further values for the note of each.
+func (a *attempt) makeWritable(state operate.MirrorState, more func(topic) map[string]string) bool {
+	isDone := a.commit(func(m *metadata.Image, t topic) (records []metadata.Record, _ error) {
+		if t.isFollowing() {
+			return nil, errChanged
+		}
+		for i := range t.Partitions {
+			// After an unclean election, the leader may lack records that were found to be there.
+			if asked, _ := slices.BinarySearchFunc(a.topics, t.Name, func(t topic, name string) int { return cmp.Compare(t.Name, name) }); a.topics[asked].Partitions[i].LeaderEpoch != t.Partitions[i].LeaderEpoch {
+				return nil, errChanged
+			}
+			records = append(records, control.RaiseLeaderEpoch(t.Topic, wire.Partition(i), t.Partitions[i].LeaderEpoch.NextRange(false)))
+		}
+		values := more(t)
+		values[control.MirrorWritableKey], values[switchKey], values[auditKey] = string(state), "", ""
+		return append(records, setValues(m, noteResource(t.Name), values)...), nil
+	}, func(m *metadata.Image, d *definition) error {
+		if len(a.request.Topics) > 0 {
+			return nil
+		}
+		if d.Ended = state; len(readOnlyTopics(m, a.name)) != len(a.topics) {
+			return errChanged
+		}
+		return nil
+	})
+	if isDone {
+		a.service.opts.Log.Info("mirrored topics are writable", "mirror", a.name, "state", state, "topics", listed(namesOf(a.topics)))
+	}
+	return isDone
+}

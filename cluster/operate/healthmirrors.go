@@ -1,0 +1,58 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+// The kinds of problems and notes about mirrors.
+const (
+	MirrorFailing     ProblemKind = "mirror-failing" // it tries again by itself
+	MirrorHalted      ProblemKind = "mirror-halted"  // topics are not copied until an operator acts
+	MirrorLateRecords ProblemKind = "mirror-late-records"
+	MirrorIsPaused    ProblemKind = "mirror-paused"
+)
+
+// addMirrorProblems adds what the status of the mirrors shows, if the cluster reports one.
+func (c *Client) addMirrorProblems(ctx context.Context, h *Health) {
+	ctx, cancel := context.WithTimeout(ctx, slowResponseTimeout)
+	defer cancel()
+	mirrors, _ := c.Mirrors(ctx)
+	for _, m := range mirrors {
+		add := func(list *[]Problem, kind ProblemKind, severity Severity, topics []string, text string) {
+			nameWord := escape.Word(m.Name)
+			*list = append(*list, Problem{Kind: kind, Severity: severity, Broker: NoBroker, Topics: topics, Text: escape.Line("mirror " + m.Name + " " + text), Next: "'kraftgo mirror status " + nameWord + "' shows more"})
+		}
+		var failing, halted, late []string
+		var whyFailing, whyHalted string
+		for _, t := range m.TopicStates {
+			switch {
+			case t.State == MirrorSwitching:
+				halted, whyHalted = append(halted, t.Topic), t.Topic+": a cut-over or failover has begun, and has not ended"
+			case t.State == MirrorStopped:
+				halted, whyHalted = append(halted, t.Topic), t.Topic+": "+t.Problems[0].Reason
+			case len(t.Problems) > 0:
+				failing, whyFailing = append(failing, t.Topic), t.Topic+": "+t.Problems[0].Reason
+			case t.LateRecords > 0 && t.State == MirrorCutOver:
+				late = append(late, t.Topic)
+			}
+		}
+		if len(m.Problems) > 0 {
+			add(&h.Problems, MirrorFailing, Warning, nil, "fails: "+m.Problems[0])
+		} else if len(failing) > 0 {
+			add(&h.Problems, MirrorFailing, Warning, failing, fmt.Sprintf("fails to copy %d topics, such as %s", len(failing), whyFailing))
+		}
+		if len(halted) > 0 {
+			add(&h.Problems, MirrorHalted, Warning, halted, fmt.Sprintf("does not copy %d topics, such as %s", len(halted), whyHalted))
+		}
+		if len(late) > 0 {
+			add(&h.Problems, MirrorLateRecords, Warning, late, fmt.Sprintf("was cut over, but a producer has written to %d topics of its source since, such as %s", len(late), late[0]))
+		}
+		if m.State == MirrorPaused {
+			add(&h.Notes, MirrorIsPaused, Note, nil, "is paused")
+		}
+	}
+	sortBySeverity(h.Problems)
+}
