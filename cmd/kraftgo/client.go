@@ -151,7 +151,10 @@ var listenerPrefix = regexp.MustCompile(`^[\w.-]+://`)
 
 // serverList splits the value of --bootstrap-server into addresses. An address without a port gets
 // port 9092. As in Kafka's clients, the name of a listener before an address has no effect.
-func serverList(list string) ([]string, error) {
+func serverList(list string) ([]string, error) { return serverListOf("--bootstrap-server", list) }
+
+// serverListOf is serverList for the value of another flag, which its errors name.
+func serverListOf(flag, list string) ([]string, error) {
 	var out []string
 	for _, address := range strings.Split(list, ",") {
 		address = strings.TrimSpace(address)
@@ -162,23 +165,23 @@ func serverList(list string) ([]string, error) {
 			address = address[len(prefix):]
 		}
 		if strings.Contains(address, "/") {
-			return nil, fmt.Errorf("--bootstrap-server %s: want HOST:PORT", address)
+			return nil, fmt.Errorf("%s %s: want HOST:PORT", flag, address)
 		}
 		_, port, err := net.SplitHostPort(address)
 		if err == nil && !isPort(port) {
-			return nil, fmt.Errorf("--bootstrap-server %s: %q is no port; want HOST:PORT, as in 127.0.0.1:9092", address, port)
+			return nil, fmt.Errorf("%s %s: %q is no port; want HOST:PORT, as in 127.0.0.1:9092", flag, address, port)
 		}
 		if err != nil {
 			full := net.JoinHostPort(strings.Trim(address, "[]"), "9092")
 			if strings.Contains(address, ":") && net.ParseIP(strings.Trim(address, "[]")) == nil {
-				return nil, fmt.Errorf("--bootstrap-server %s: want HOST:PORT", address)
+				return nil, fmt.Errorf("%s %s: want HOST:PORT", flag, address)
 			}
 			address = full
 		}
 		out = append(out, address)
 	}
 	if len(out) == 0 {
-		return nil, errors.New("--bootstrap-server is empty: want HOST:PORT")
+		return nil, errors.New(flag + " is empty: want HOST:PORT")
 	}
 	return out, nil
 }

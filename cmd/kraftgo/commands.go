@@ -7,7 +7,7 @@ func commands() []*cli.Command {
 	return []*cli.Command{
 		devCommand(), initCommand(), joinCommand(), startCommand(), runCommand(), configCommand(),
 		topicCommand(), produceCommand(), consumeCommand(), groupCommand(), txnCommand(), userCommand(), aclCommand(), quotaCommand(),
-		consoleCommand(), clusterCommand(), nodeCommand(), reassignCommand(), metricsCommand(), benchCommand(), storageCommand(), certCommand(), profileCommand(), completionCommand(), completeCommand(),
+		consoleCommand(), clusterCommand(), nodeCommand(), reassignCommand(), mirrorCommand(), metricsCommand(), benchCommand(), storageCommand(), certCommand(), profileCommand(), completionCommand(), completeCommand(),
 		versionCommand(), manualCommand(), helpCommand(),
 	}
 }

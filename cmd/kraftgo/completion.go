@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
@@ -68,12 +69,14 @@ var flagValues = map[string][]string{
 }
 
 // argumentKinds has, for each command that takes names as arguments, the kind of these names:
-// topics, groups, transactional ids, shells, pages of the manual or profiles.
+// topics, groups, transactional ids, mirrors, shells, pages of the manual or profiles.
 var argumentKinds = map[string]string{
 	"topic describe": "topic", "topic alter": "topic", "topic delete": "topic", "topic copy": "topic", "topic compare": "topic", "topic trim": "topic", "topic elect": "topic", "produce": "topic", "consume": "topic",
 	"group describe": "group", "group reset": "group", "group delete": "group", "group export": "group", "completion": "shell", "manual": "page",
 	"bench produce": "topic", "bench consume": "topic", "bench latency": "topic",
 	"txn describe": "transactional-id", "txn abort": "transactional-id", "txn hanging": "topic",
+	"mirror alter": "mirror", "mirror status": "mirror", "mirror pause": "mirror", "mirror resume": "mirror", "mirror verify": "mirror",
+	"mirror cutover": "mirror", "mirror failover": "mirror", "mirror delete": "mirror",
 	"profile set": "profile", "profile show": "profile", "profile use": "profile", "profile remove": "profile",
 }
 
@@ -143,15 +146,19 @@ func valuesOf(c *cli.Context, name string, given map[string]bool, path []string)
 		return []string{"bash", "fish", "zsh"}
 	case "page":
 		return manualPages
-	case "topic", "group", "transactional-id":
+	case "topic", "group", "transactional-id", "mirror":
 		return fetchNames(c, name, given)
-	case "profile":
+	case "profile", "from-profile":
 		profiles, err := openProfiles()
 		if err != nil {
 			return nil
 		}
 		names, _ := profiles.names() // none if there is an error
 		return names
+	case "from":
+		if len(path) > 0 && path[0] == "mirror" { // an address, and no place in a log
+			return nil
+		}
 	case "format", "output":
 		if slices.Equal(path, []string{"consume"}) {
 			return []string{"raw", "json"}
@@ -161,8 +168,8 @@ func valuesOf(c *cli.Context, name string, given map[string]bool, path []string)
 	return flagValues[name]
 }
 
-// fetchNames asks a broker for the names of all topics, groups or transactional ids: the parameter
-// kind is topic, group or transactional-id. It returns nil if no answer comes within a second. The
+// fetchNames asks a broker for the names of all topics, groups, transactional ids or mirrors: the parameter
+// kind is topic, group, transactional-id or mirror. It returns nil if no answer comes within a second. The
 // parameter given has the names of the connection flags that are among the words to complete.
 func fetchNames(c *cli.Context, kind string, given map[string]bool) []string {
 	if err := chooseProfile(c, func(flag string) bool { return given[flag] }); err != nil {
@@ -186,6 +193,13 @@ func fetchNames(c *cli.Context, kind string, given map[string]bool) []string {
 			return nil
 		}
 		return topics.Names()
+	case "mirror":
+		mirrors, _ := operate.NewClient(client).Mirrors(ctx) // none after an error
+		var names []string
+		for _, m := range mirrors {
+			names = append(names, m.Name)
+		}
+		return names
 	case "transactional-id":
 		ids, err := kadm.NewClient(client).ListTransactions(ctx, nil, nil)
 		if err != nil {

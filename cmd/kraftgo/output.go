@@ -53,6 +53,19 @@ func printResult(c *cli.Context, data any, format string, args ...any) error {
 	return err
 }
 
+// printNote prints a line on standard error, whatever --format is.
+func printNote(c *cli.Context, format string, args ...any) {
+	fmt.Fprintln(c.App.ErrWriter, escape.Line(fmt.Sprintf(format, args...)))
+}
+
+// counted returns a number with its noun: 1 topic, 2 topics.
+func counted[N int | int64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
+
 // table prints rows of aligned cells. It prints an empty cell as "-", so that scripts can split
 // lines at blanks. It escapes cells that have control characters.
 type table struct{ w *tabwriter.Writer }
@@ -69,6 +82,11 @@ func (t *table) addRow(cells ...any) {
 		}
 	}
 	fmt.Fprintln(t.w, strings.Join(words, "\t"))
+}
+
+// addLine prints a sentence, which is no part of a column.
+func (t *table) addLine(format string, args ...any) {
+	fmt.Fprintln(t.w, escape.Line(fmt.Sprintf(format, args...)))
 }
 
 // numberText returns the cell for a number; "" if it is not known.

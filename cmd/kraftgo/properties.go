@@ -196,13 +196,21 @@ func checkProperty(key string) error {
 	return nil
 }
 
+// checkProperties returns the first error of checkProperty.
+func checkProperties(properties map[string]string) error {
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		if err := checkProperty(key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // propertyOptions returns the options of the client library for Kafka's client properties. Warnings
 // about keys and certificates are written to the second parameter.
 func propertyOptions(properties map[string]string, warnings io.Writer) ([]kgo.Opt, error) {
-	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		if err := checkProperty(key); err != nil {
-			return nil, err
-		}
+	if err := checkProperties(properties); err != nil {
+		return nil, err
 	}
 	var out []kgo.Opt
 	if id := properties["client.id"]; id != "" {

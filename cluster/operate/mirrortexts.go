@@ -1,0 +1,73 @@
+package operate
+
+import (
+	"strings"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+// Summary says in words what a mirror with these options copies.
+func (o MirrorOptions) Summary() string {
+	chosen := func(kind, expression string) string {
+		if expression == "" {
+			return "all " + kind
+		}
+		return kind + " that match " + expression
+	}
+	parts := []string{chosen("topics", o.Topics), chosen("groups", o.Groups)}
+	if o.ACLs {
+		parts = append(parts, "ACLs")
+	}
+	if o.Quotas {
+		parts = append(parts, "quotas")
+	}
+	if o.FollowDeletes {
+		parts = append(parts, "deletions")
+	}
+	text := strings.Join(parts, ", ")
+	if o.BytesPerSecond > 0 {
+		text += "; at most " + FormatBytes(o.BytesPerSecond) + "/s for each broker"
+	}
+	return text
+}
+
+// RecordsBehind returns the sum of RecordsBehind over the topics.
+func (m Mirror) RecordsBehind() (n int64) {
+	for _, t := range m.TopicStates {
+		n += t.RecordsBehind
+	}
+	return n
+}
+
+// ProblemCount counts the problems of the mirror and of its partitions, and the topics with late records.
+func (m Mirror) ProblemCount() int {
+	n := len(m.Problems)
+	for _, t := range m.TopicStates {
+		if n += len(t.Problems); t.LateRecords > 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// TimeBehind returns MillisBehind, rounded to a tenth of a second, or from a minute on to a second.
+func (t MirrorTopic) TimeBehind() time.Duration {
+	d := time.Duration(t.MillisBehind) * time.Millisecond
+	if d < time.Minute {
+		return d.Round(100 * time.Millisecond)
+	}
+	return d.Round(time.Second)
+}
+
+// String returns what is not copied and why, in one line.
+func (o MirrorOmitted) String() string {
+	what := o.Kind
+	if o.Kind == "setting" {
+		what = "a setting of topic"
+	}
+	if o.Name != "" {
+		what += " " + escape.Name(o.Name)
+	}
+	return escape.Line(what + ": " + o.Reason)
+}

@@ -1,0 +1,217 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+const mirrorStatusHelp = `Example:
+
+  kraftgo mirror status
+  kraftgo mirror status old --watch
+
+The exit code is 2 if a mirror has a problem, or the source has got records after a cut-over. RECORDS counts offsets, and
+BYTES is an estimate. With --format json, it prints one mirror if NAME is given and otherwise a list; with --watch, each
+report is a line.`
+
+// mirrorWatchInterval is the time between two requests of 'mirror status --watch'.
+const mirrorWatchInterval = 2 * time.Second
+
+// maxShownProblems is how many problems of a topic's partitions a table shows. JSON has all.
+const maxShownProblems = 5
+
+func mirrorListCommand() *cli.Command {
+	return &cli.Command{
+		Name: "list", Aliases: []string{"ls"}, Usage: "list the mirrors", UsageText: "kraftgo mirror list [flags]",
+		Description: example("  kraftgo mirror list"),
+		Flags:       connectionFlags(formatFlag()),
+		Action:      mirrorList,
+	}
+}
+
+func mirrorStatusCommand() *cli.Command {
+	return &cli.Command{
+		Name: "status", Usage: "show how far each topic is behind, and what is not copied", UsageText: "kraftgo mirror status [NAME] [--watch] [flags]",
+		Description: mirrorStatusHelp,
+		Flags:       connectionFlags(&cli.BoolFlag{Name: "watch", Usage: "go on, and print the status again whenever it has changed"}, formatFlag()),
+		Action:      mirrorStatus,
+	}
+}
+
+func mirrorList(c *cli.Context) error {
+	if err := checkFormatAndNoArguments(c); err != nil {
+		return err
+	}
+	return withSession(c, func(s *session) error {
+		list, err := s.cluster.Mirrors(s.ctx)
+		if err != nil {
+			return err
+		}
+		return printData(c, list, func(t *table) {
+			t.addRow("MIRROR", "STATE", "SOURCE", "TOPICS", "GROUPS", "RECORDS BEHIND", "PROBLEMS")
+			for _, m := range list {
+				t.addRow(m.Name, m.State, strings.Join(m.Servers, ","), len(m.TopicStates), m.GroupCount, m.RecordsBehind(), m.ProblemCount())
+			}
+		})
+	})
+}
+
+// fetchMirrors returns the named mirror, or all if name is "". The result data is what --format json prints.
+func fetchMirrors(ctx context.Context, cluster *operate.Client, name string) (list []operate.Mirror, data any, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if name == "" {
+		list, err = cluster.Mirrors(ctx)
+		return list, list, err
+	}
+	m, err := cluster.Mirror(ctx, name)
+	return []operate.Mirror{m}, m, err
+}
+
+func mirrorStatus(c *cli.Context) error {
+	if _, err := readNames(c, "mirror", 0, 1); err != nil {
+		return err
+	}
+	if err := checkFormat(c); err != nil {
+		return err
+	}
+	return withSession(c, func(s *session) error {
+		if c.Bool("watch") {
+			return watchMirrors(c, s)
+		}
+		list, data, err := fetchMirrors(c.Context, s.cluster, c.Args().First())
+		if err != nil {
+			return err
+		}
+		if err := printData(c, data, func(t *table) { addMirrors(t, list) }); err != nil {
+			return err
+		}
+		for _, m := range list {
+			if n := m.ProblemCount(); n > 0 {
+				return refuse("mirror %s has %s", escape.Name(m.Name), counted(n, "problem"))
+			}
+		}
+		return nil
+	})
+}
+
+// watchMirrors prints the status whenever it has changed. Only an error of the first request ends it, since
+// an operator also watches while brokers restart.
+func watchMirrors(c *cli.Context, s *session) error {
+	var last any // the data or the error text that was printed last
+	for {
+		list, data, err := fetchMirrors(c.Context, s.cluster, c.Args().First())
+		if s.stopNotice(); err != nil {
+			data = err.Error()
+		}
+		switch {
+		case c.Context.Err() != nil:
+			return nil
+		case err != nil && last == nil:
+			return err
+		case reflect.DeepEqual(data, last):
+		case err != nil:
+			printNote(c, "kraftgo: %v; trying again", err)
+		case c.String("format") == "json":
+			e := json.NewEncoder(jsonOutput(c))
+			e.SetEscapeHTML(false)
+			if err := e.Encode(data); err != nil {
+				return err
+			}
+		default:
+			t := newTable(c)
+			if last != nil {
+				t.startTable()
+			}
+			t.addRow(time.Now().Format(time.DateTime))
+			addMirrors(t, list)
+			if err := t.flush(); err != nil {
+				return err
+			}
+		}
+		last = data
+		select {
+		case <-time.After(mirrorWatchInterval):
+		case <-c.Context.Done():
+		}
+	}
+}
+
+func addMirrors(t *table, list []operate.Mirror) {
+	if len(list) == 0 {
+		t.addLine("there are no mirrors; 'kraftgo mirror create' makes one")
+	}
+	for i, m := range list {
+		if i > 0 {
+			t.startTable()
+		}
+		addMirror(t, m)
+	}
+}
+
+func addMirror(t *table, m operate.Mirror) {
+	t.addRow("mirror", m.Name)
+	t.addRow("state", m.State)
+	t.addRow("source", fmt.Sprintf("%s (cluster %s)", strings.Join(m.Servers, ","), m.SourceCluster))
+	t.addRow("copies", escape.Line(m.Summary()))
+	t.addRow("groups", m.GroupCount)
+	if len(m.TopicStates) > 0 {
+		t.startTable()
+		t.addRow("TOPIC", "STATE", "PARTITIONS", "RECORDS BEHIND", "BYTES", "TIME")
+	}
+	for _, topic := range m.TopicStates {
+		if topic.State.IsWritable() {
+			t.addRow(topic.Topic, topic.State, topic.Partitions, "", "", "")
+		} else {
+			t.addRow(topic.Topic, topic.State, topic.Partitions, topic.RecordsBehind, operate.FormatBytes(topic.BytesBehind), topic.TimeBehind())
+		}
+	}
+	if m.ProblemCount()+len(m.NotCarried)+len(m.MissingUsers) > 0 {
+		t.startTable()
+	}
+	for _, problem := range m.Problems {
+		t.addLine("problem: %s", problem)
+	}
+	for _, topic := range m.TopicStates {
+		addPartitionProblems(t, topic.Topic, topic.Problems, "is stopped", "is not copied now")
+		if topic.LateRecords > 0 {
+			t.addLine("%s: the source has %s that this cluster lacks, past the offsets of the switch; stop its producers, and 'kraftgo topic copy' can bring the records",
+				topic.Topic, counted(topic.LateRecords, "record"))
+		}
+		addAborted(t, topic, "was")
+	}
+	addOmissions(t, m.NotCarried, m.MissingUsers)
+}
+
+// addPartitionProblems prints the first problems of a topic. The last two parameters say what a problem
+// means with IsStopped, and without.
+func addPartitionProblems(t *table, topic string, problems []operate.MirrorPartitionProblem, stopped, passing string) {
+	for i, p := range problems {
+		if i == maxShownProblems {
+			t.addLine("%s: %d more; --format json lists all", topic, len(problems)-i)
+			return
+		}
+		meaning := passing
+		if p.IsStopped {
+			meaning = stopped
+		}
+		t.addLine("%s %s: %s", operate.TopicPartition{Topic: topic, Partition: p.Partition}, meaning, p.Reason)
+	}
+}
+
+// addAborted prints the transactions that a failover aborts. The parameter verb is "was" or "would be".
+func addAborted(t *table, topic operate.MirrorTopic, verb string) {
+	for _, a := range topic.Aborted {
+		t.addLine("%s: the transaction of producer %d from offset %d %s aborted; the source may have committed it",
+			operate.TopicPartition{Topic: topic.Topic, Partition: a.Partition}, a.ProducerID, a.FirstOffset, verb)
+	}
+}
