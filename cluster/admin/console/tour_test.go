@@ -86,7 +86,7 @@ func TestBrowserOnASecureCluster(t *testing.T) {
 }
 
 // CONSOLE_BOOTSTRAP is the address of an empty cluster with the brokers 1 to 3, such as Apache Kafka's. Its
-// internal topics must have two replicas.
+// internal topics must have two replicas, and a fifth of its disks must be usable.
 func TestBrowserOnAnotherCluster(t *testing.T) {
 	address := os.Getenv("CONSOLE_BOOTSTRAP")
 	if address == "" {
