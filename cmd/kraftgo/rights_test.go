@@ -68,7 +68,10 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		"txn describe ID",
 		"config get topic TOPIC", "config get brokers", "config diff topic TOPIC topic TOPIC",
 		"config set topic TOPIC retention.ms=100000", "config set brokers log.retention.ms=100000000", "config unset topic TOPIC retention.ms",
+		"mirror create TARGET --from FROM --topics none", "mirror list --format json", "mirror status MIRROR", "mirror alter MIRROR --rate 1MB", "mirror pause MIRROR", "mirror resume MIRROR",
+		"mirror verify MIRROR", "mirror cutover MIRROR --quiet 10ms", "mirror failover MIRROR --yes", "mirror delete MIRROR",
 	}
+	source := kraftgotest.Start(t, nil).Client()
 	for name := range neededRights {
 		if !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, name+" ") }) {
 			t.Errorf("no line tests the rights of %q", name)
@@ -83,7 +86,14 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 			must(t, "", "topic", "create", name, "--partitions", "1")
 			must(t, "a\n", "produce", name, "--transactional-id", name)
 			must(t, "", "group", "reset", name, "--topic", name, "--to", "end", "--execute")
-			names := []string{"USER", name, "TOPIC", name, "SOURCE", name, "GROUP", name, "ID", name, "TARGET", name + "-new", "'", ""}
+			names := []string{"USER", name, "TOPIC", name, "SOURCE", name, "GROUP", name, "ID", name, "TARGET", name + "-new", "'", "", "MIRROR", name, "FROM", source}
+			if strings.Contains(line, "MIRROR") {
+				must(t, "", "topic", "create", name+"-copy", "-b", source)
+				must(t, "", "mirror", "create", name, "--from", source, "--topics", name+"-copy")
+			}
+			if strings.HasPrefix(line, "mirror delete") {
+				must(t, "", "mirror", "failover", name, "--yes")
+			}
 			// In these lines, the argument that the grant calls TOPIC or GROUP does not exist yet.
 			if strings.HasPrefix(line, "topic create") {
 				names = append([]string{"TOPIC", name + "-new"}, names...)

@@ -1,0 +1,252 @@
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+// startSource starts a cluster with three records in the topic orders, of which the group billing has read two.
+func startSource(t *testing.T) *kraftgotest.Node {
+	t.Helper()
+	source := kraftgotest.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
+	must(t, "", "topic", "create", "orders", "--partitions", "1", "-b", source.Client())
+	must(t, "a\nb\nc\n", "produce", "orders", "-b", source.Client())
+	must(t, "", "group", "reset", "billing", "--topic", "orders", "--to", "offset:2", "--yes", "-b", source.Client())
+	return source
+}
+
+// wantTexts fails the test unless output has all texts. The number of blanks does not matter.
+func wantTexts(t *testing.T, output string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(strings.Join(strings.Fields(output), " "), text) {
+			t.Errorf("got\n%s\nwant %q in it", output, text)
+		}
+	}
+}
+
+// waitForOutput repeats a command until its standard output has a text, and returns its results.
+func waitForOutput(t *testing.T, text string, args ...string) (stdout, stderr string, code int) {
+	t.Helper()
+	defer func() {
+		if t.Failed() {
+			t.Logf("the last output: %s%s", stdout, stderr)
+		}
+	}()
+	wait.Until(t, strings.Join(args, " ")+" prints "+text, func() bool {
+		stdout, stderr, code = command("", args...)
+		return strings.Contains(strings.Join(strings.Fields(stdout), " "), text)
+	})
+	return stdout, stderr, code
+}
+
+// openTransaction leaves a transaction open in a topic of a node.
+func openTransaction(t *testing.T, node *kraftgotest.Node, topic string) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(node.Client()), kgo.TransactionalID("open"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	if err = client.BeginTransaction(); err == nil {
+		err = client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("open")}).FirstErr()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client
+}
+
+var readOrders = []string{"consume", "orders", "--from", "start", "--until", "end", "--isolation", "read_uncommitted"}
+
+func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
+	source, target := startSource(t), startBroker(t, nil)
+	must(t, "", "user", "add", "ann", "--generate", "--out", filepath.Join(t.TempDir(), "ann"), "-b", source.Client())
+	wantTexts(t, must(t, "", "mirror", "create", "old", "--from", source.Client(), "--dry-run"), "orders 1 1", "1 topic, 1 group", "missing user: ann")
+	if got := must(t, "", "mirror", "list", "--format", "json"); got != "[]\n" {
+		t.Errorf("after a dry run the mirrors are %s, want []", got)
+	}
+	must(t, "", "mirror", "create", "old", "--from-config", writeFile(t, "bootstrap.servers="+source.Client()))
+	waitForOutput(t, "a b c", readOrders...)
+	waitForOutput(t, "orders following 1 0 0 B", "mirror", "status")
+	wantTexts(t, must(t, "", "mirror", "list"), "old following "+source.Client()+" 1")
+	wantTexts(t, must(t, "", "mirror", "verify", "old"), "orders", "equal")
+	wantTexts(t, must(t, "", "__complete", "--", "mirror", "pause", ""), "old")
+	if _, stderr, code := command("x\n", "produce", "orders"); code != 2 || !strings.Contains(stderr, "old") {
+		t.Errorf("a write to a mirrored topic: exit %d, %s; want 2 and the mirror's name", code, stderr)
+	}
+	fails(t, 2, "old", "mirror", "delete", "old")
+	fails(t, 2, "does not exist", "mirror", "cutover", "other")
+
+	producer := openTransaction(t, source, "orders")
+	if stdout, stderr, code := command("", "mirror", "cutover", "old", "--quiet", "100ms"); code != 2 || !strings.Contains(stdout, "refused: ") || !strings.Contains(stderr, "transaction") {
+		t.Errorf("a cut-over with an open transaction: exit %d, %s%s; want 2 and a refusal", code, stdout, stderr)
+	}
+	if err := producer.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+		t.Fatal(err)
+	}
+	waitForOutput(t, "nothing is missing", "mirror", "cutover", "old", "--quiet", "100ms", "--dry-run")
+	wantTexts(t, must(t, "", "mirror", "status", "old"), "orders following")
+	wantTexts(t, must(t, "", "mirror", "cutover", "old", "--quiet", "100ms"),
+		"topic orders is writable", "group billing goes on", "bootstrap.servers="+target.Client(), "'kraftgo user add ann'")
+	must(t, "d\n", "produce", "orders")
+	wantTexts(t, must(t, "", "group", "export", "billing"), "orders,0,2")
+
+	must(t, "late\n", "produce", "orders", "-b", source.Client())
+	if _, stderr, code := waitForOutput(t, "the source has 1 record that", "mirror", "status", "old"); code != 2 {
+		t.Errorf("the status with a late record: exit %d, %s; want 2", code, stderr)
+	}
+	must(t, "", "mirror", "delete", "old")
+	wantTexts(t, must(t, "", readOrders...), "a b c open d")
+}
+
+func TestAlterChangesOnlyWhatItsFlagsName(t *testing.T) {
+	source := startSource(t)
+	startBroker(t, nil)
+	must(t, "", "mirror", "create", "old", "--from", source.Client(), "--topics", "ord.*", "--groups", "b.*", "--quotas", "--follow-deletes", "--rate", "5MB")
+	want := operate.MirrorOptions{Servers: []string{source.Client()}, Topics: "ord.*", Groups: "b.*", Quotas: true, FollowDeletes: true, BytesPerSecond: 5e6}
+	for _, c := range []struct {
+		flags  string
+		change func()
+	}{
+		{"--rate 1MB", func() { want.BytesPerSecond = 1e6 }},
+		{"--quotas=false --topics orders|more", func() { want.Quotas, want.Topics = false, "orders|more" }},
+		{"--rate 0 --groups=", func() { want.BytesPerSecond, want.Groups = 0, "" }},
+	} {
+		must(t, "", append([]string{"mirror", "alter", "old"}, strings.Fields(c.flags)...)...)
+		c.change()
+		if got := parse[[]operate.Mirror](t, must(t, "", "mirror", "list", "--format", "json"))[0].MirrorOptions; !reflect.DeepEqual(got, want) {
+			t.Errorf("after %s: got %+v, want %+v", c.flags, got, want)
+		}
+	}
+	must(t, "", "mirror", "pause", "old")
+	wantTexts(t, must(t, "", "mirror", "list"), "old paused")
+	must(t, "", "mirror", "resume", "old")
+	wantTexts(t, must(t, "", "mirror", "list"), "old following")
+}
+
+func TestAFailoverShowsItsLossesAndNeedsYes(t *testing.T) {
+	source := startSource(t)
+	startBroker(t, nil)
+	openTransaction(t, source, "orders")
+	must(t, "", "mirror", "create", "old", "--from", source.Client())
+	waitForOutput(t, "a b c open", readOrders...)
+	source.Stop()
+	if _, stderr, code := waitForOutput(t, "problem: ", "mirror", "status", "old"); code != 2 {
+		t.Errorf("the status without a source: exit %d, %s; want 2", code, stderr)
+	}
+	wantTexts(t, must(t, "", "mirror", "failover", "old", "--dry-run"), "orders 0 4", "from offset 3 would be aborted")
+	stdout, stderr, code := command("old\n", "mirror", "failover", "old")
+	if wantTexts(t, stdout+stderr, "would be aborted", "--yes"); code != 1 {
+		t.Errorf("a failover in a script without --yes: exit %d, want 1", code)
+	}
+	if m := parse[[]operate.Mirror](t, must(t, "", "mirror", "list", "--format", "json"))[0]; m.TopicStates[0].State.IsWritable() {
+		t.Fatalf("got %+v without --yes, want the topic still mirrored", m)
+	}
+	r := parse[switchResult](t, must(t, "", "mirror", "failover", "old", "--yes", "--format", "json"))
+	if len(r.Topics) != 1 || !slices.Equal(r.Topics[0].Ends, []int64{4}) || len(r.Topics[0].Aborted) != 1 || r.DryRun || r.BootstrapServers == "" {
+		t.Errorf("got %+v, want orders complete below 4, with one aborted transaction", r)
+	}
+	must(t, "d\n", "produce", "orders")
+	waitForOutput(t, "a b c d", "consume", "orders", "--from", "start", "--until", "end", "--isolation", "read_committed")
+}
+
+// The brokers log in to the source without the files that the command has read.
+func TestAMirrorOfASecureCluster(t *testing.T) {
+	secure := func(c *cluster.Config) { c.Secure = true }
+	source, target := kraftgotest.Start(t, nil, secure), kraftgotest.Start(t, nil, secure)
+	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", target.Client())
+	t.Setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(target.Dir(), cluster.AdminProperties))
+	atSource := func(stdin, line string) {
+		must(t, stdin, append(strings.Fields(line), "-b", source.Client(), "--command-config", filepath.Join(source.Dir(), cluster.AdminProperties))...)
+	}
+	login := filepath.Join(t.TempDir(), "mirror.properties")
+	atSource("", "topic create orders --partitions 1")
+	atSource("a\n", "produce orders")
+	atSource("", "user add mirror --generate --out "+login)
+	atSource("", "acl grant mirror describe topic *")
+	create := []string{"mirror", "create", "old", "--from", source.Client(), "--from-config", login}
+	if stdout, stderr, code := command("", append(create, "--dry-run")...); code != 2 || !strings.Contains(stdout, "missing right at the source") {
+		t.Errorf("a dry run without the right to read: exit %d, %s%s; want 2 and the right", code, stdout, stderr)
+	}
+	atSource("", "acl grant mirror read,describe-configs topic *")
+	atSource("", "acl grant mirror describe group *")
+	atSource("", "acl grant mirror describe cluster")
+	must(t, "", append(create, "--dry-run")...)
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	must(t, "", "profile", "set", "source", "-b", source.Client(), "--command-config", login)
+	must(t, "", "mirror", "create", "old", "--from-profile", "source")
+	if err := os.Remove(login); err != nil {
+		t.Fatal(err)
+	}
+	waitForOutput(t, "a", readOrders...)
+	fails(t, 2, "login", "mirror", "alter", "old", "--from", target.Client())
+}
+
+func TestWatchingAMirrorPrintsItsChanges(t *testing.T) {
+	source := startSource(t)
+	startBroker(t, nil)
+	must(t, "", "mirror", "create", "old", "--from", source.Client())
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var stdout, stderr lockedBuffer
+	done := make(chan error, 1)
+	go func() {
+		done <- newApp(nil, &stdout, &stderr).RunContext(ctx, strings.Fields("kraftgo mirror status --watch --format json old"))
+	}()
+	wait.Until(t, "the first report is printed", func() bool { return strings.Contains(stdout.String(), `"state":"following"`) })
+	must(t, "", "mirror", "pause", "old")
+	wait.Until(t, "the pause is printed", func() bool { return strings.Contains(stdout.String(), `"state":"paused"`) })
+	stop()
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+	for line := range strings.Lines(stdout.String()) {
+		parse[operate.Mirror](t, line)
+	}
+}
+
+func TestNamesFromASourceStayText(t *testing.T) {
+	source := startSource(t)
+	startBroker(t, nil)
+	must(t, "", "group", "reset", plainHostileName, "--topic", "orders", "--to", "start", "--yes", "-b", source.Client())
+	must(t, "", "mirror", "create", "old", "--from", source.Client(), "--groups", "(?s).*|\x1b\nforged")
+	waitForOutput(t, "a b c", readOrders...)
+	for _, line := range []string{"mirror alter old --rate 1MB", "mirror status", "mirror cutover old --quiet 100ms"} {
+		stdout, stderr, _ := command("", strings.Fields(line)...)
+		checkStaysText(t, line, stdout+stderr)
+		wantTexts(t, stdout+stderr, "forged")
+	}
+}
+
+func TestWrongMirrorFlagsSendNoRequest(t *testing.T) {
+	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", "127.0.0.1:1")
+	for line, want := range map[string]string{
+		"create":                                    "which mirror?",
+		"create m":                                  "Give --from HOST:PORT",
+		"create m --from 127.0.0.1:x":               `--from 127.0.0.1:x: "x" is no port`,
+		"create m --from 127.0.0.1:1 --topics *":    "want a regular expression",
+		"create m --from-config a --from-profile b": "only one",
+		"create m --from-config " + writeFile(t, "security.protocol=SSL\nssl.truststore.location=/nothing/such"): "/nothing/such",
+		"create m --from-config " + writeFile(t, "bootstrap.server=127.0.0.1:1"):                                 "did you mean bootstrap.servers",
+		"alter m":                    "what is to change?",
+		"alter m --rate fast":        "or 0 for no limit",
+		"cutover m --quiet 1m":       "at most 15s",
+		"failover m --yes --dry-run": "only one",
+		"pause m other":              "left over",
+	} {
+		fails(t, 1, want, strings.Fields("mirror "+line)...)
+	}
+}
