@@ -37,6 +37,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	w := startWorld(t, 2, true, nil)
 	w.fill()
 	w.openTransaction(hostileTxn, "single")
+	w.startMirror()
 	w.addUser("nobody")
 	w.addUser("viewer", "describe topic orders")
 	w.addUser("somebody", "read topic hidden-prefix*")
@@ -59,6 +60,8 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		"GET /brokers":                 {"/brokers", []string{w.nodes[0].Dir(), "controller in epoch"}},
 		"GET /security":                {"/security?who=somebody&what=read&type=topic&name=hidden-prefix1", []string{"User:somebody", "Yes: ", "viewer", "limited"}},
 		"GET /transactions":            {"/transactions", []string{hostileTxn}},
+		"GET /mirrors":                 {"/mirrors", []string{"following"}},
+		"GET /mirror":                  {"/mirror?name=old", []string{"following", "rescued", hostileUser}},
 		"GET /change/{kind}":           {"/change/add-partitions?topic=single", []string{"It has 1 now"}},
 	}
 	probes["GET /review"] = probe{"/review?" + applyForm(admin.do("/change/delete-topic?topic=single", nil), "").Encode(), []string{"for good"}}

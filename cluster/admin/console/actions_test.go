@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -92,7 +93,7 @@ func (w *world) broker3() operate.Broker {
 }
 
 func (w *world) actions() []action {
-	return slices.Concat(w.topicActions(), w.groupActions(), w.securityActions(), w.brokerActions())
+	return slices.Concat(w.topicActions(), w.groupActions(), w.securityActions(), w.brokerActions(), w.mirrorActions())
 }
 
 func (w *world) topicActions() []action {
@@ -215,6 +216,41 @@ func (w *world) brokerActions() []action {
 				return err
 			})
 		}, isDone: func() bool { return w.broker3().ReplicaCount > 0 && !w.isMoving() }},
+	}
+}
+
+// startMirror starts another cluster, and the mirror "old" of it. Its topics are "copied" and "rescued". It has
+// the user hostileUser, and a transaction that is open in "rescued".
+func (w *world) startMirror() {
+	source := startWorld(w.T, 1, false, map[string]string{"offsets.topic.replication.factor": "1", "transaction.state.log.replication.factor": "1"})
+	source.createTopic("copied", 2, 1)
+	source.createTopic("rescued", 1, 1)
+	source.produce(&kgo.Record{Topic: "copied", Value: []byte("first")}, &kgo.Record{Topic: "rescued", Value: []byte("first")})
+	source.openTransaction(hostileTxn, "rescued")
+	w.check(source.cluster.SetPassword(w.ctx, hostileUser, userPassword, operate.Credential{Mechanism: operate.ScramSHA256, Iterations: 4096}))
+	_, err := w.cluster.CreateMirror(w.ctx, "old", operate.MirrorOptions{Servers: []string{source.nodes[0].Client()}, Groups: regexp.QuoteMeta(hostileGroup)}, map[string]string{}, false)
+	w.check(err)
+	wait.Until(w.T, "the mirror has all records", func() bool { return w.offset(operate.AtEnd, "copied") == 1 && w.offset(operate.AtEnd, "rescued") == 2 })
+}
+
+func (w *world) mirrorActions() []action {
+	const page = "/mirror?name=old"
+	// is reports the state of the mirror, or of one of its topics.
+	is := func(topic string, state operate.MirrorState) func() bool {
+		return func() bool {
+			m, err := w.cluster.Mirror(w.ctx, "old")
+			return err == nil && (topic == "" && m.State == state || slices.ContainsFunc(m.TopicStates, func(t operate.MirrorTopic) bool { return t.Topic == topic && t.State == state }))
+		}
+	}
+	return []action{
+		{kind: "pause-mirror", page: page, needs: "kraftgo", prepare: w.startMirror, isDone: is("", operate.MirrorPaused)},
+		{kind: "resume-mirror", page: page, needs: "kraftgo", isDone: is("", operate.MirrorFollowing)},
+		{kind: "cut-over", page: page, row: "copied", needs: "kraftgo", isDone: is("copied", operate.MirrorCutOver)},
+		{kind: "fail-over", page: page, confirm: "old", needs: "kraftgo", isDone: is("rescued", operate.MirrorFailedOver)},
+		{kind: "delete-mirror", page: page, confirm: "old", needs: "kraftgo", isDone: func() bool {
+			list, err := w.cluster.Mirrors(w.ctx)
+			return err == nil && len(list) == 0
+		}},
 	}
 }
 

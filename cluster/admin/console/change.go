@@ -57,6 +57,11 @@ var changeKinds = map[string]changeKind{
 	"remove-quota":    {"Security", "Remove quotas", "", nil, planRemoveQuota, "alter-configs cluster"},
 	"abort":           {"Transactions", "Abort transaction", "id", nil, planAbort, "write transactional-id ID"},
 	"abort-hanging":   {"Transactions", "Abort a hanging transaction in", "topic", nil, planAbortHanging, "read topic TOPIC"},
+	"pause-mirror":    {"Mirrors", "Pause mirror", "mirror", nil, planPauseMirror, "alter cluster"},
+	"resume-mirror":   {"Mirrors", "Resume mirror", "mirror", nil, planResumeMirror, "alter cluster"},
+	"cut-over":        {"Mirrors", "Cut over from mirror", "mirror", nil, planCutOver, "alter cluster"},
+	"fail-over":       {"Mirrors", "Fail over from mirror", "mirror", nil, planFailOver, "alter cluster"},
+	"delete-mirror":   {"Mirrors", "Delete mirror", "mirror", nil, planDeleteMirror, "alter cluster"},
 }
 
 // change is a plan that waits for its confirmation.
@@ -115,6 +120,8 @@ func (v *visit) backURL(k changeKind) string {
 		return topicURL(v.param("topic"))
 	case k.section == "Groups":
 		return groupCell(v.param("group")).URL
+	case k.section == "Mirrors":
+		return mirrorURL(v.param("mirror"))
 	}
 	return "/" + strings.ToLower(k.section)
 }

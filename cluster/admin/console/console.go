@@ -112,6 +112,8 @@ var pageRoutes = map[string]func(*visit){
 	"GET /brokers":                 brokersPage,
 	"GET /security":                securityPage,
 	"GET /transactions":            transactionsPage,
+	"GET /mirrors":                 mirrorsPage,
+	"GET /mirror":                  mirrorPage,
 	"POST /measure":                measureNodes,
 	"GET /change/{kind}":           changeForm,
 	"POST /change/{kind}":          reviewChange,

@@ -134,6 +134,7 @@ var sections = []section{
 	{"Brokers", "/brokers", "M4 4h16v6H4zM4 14h16v6H4zM7.5 7h.01M7.5 17h.01"},
 	{"Security", "/security", "M12 3l8 3v6c0 4.5-3.5 7.5-8 9-4.5-1.5-8-4.5-8-9V6z"},
 	{"Transactions", "/transactions", "M4 8h15l-4-4M20 16H5l4 4"},
+	{"Mirrors", "/mirrors", "M9 9h11v11H9zM15 5.5V4H4v11h1.5"},
 }
 
 func (c *Console) render(w io.Writer, name string, data any) {

@@ -34,6 +34,8 @@ func TestScreenshots(t *testing.T) {
 	b.shoot(dir, "login", "/login")
 	b.submit("form", values("user", "admin", "password", w.password))
 	b.shoot(dir, "empty", "/")
+	b.shoot(dir, "no-mirrors", "/mirrors")
+	w.startMirror()
 	stop := w.keepBusy()
 	defer stop()
 	b.open("/group?name=invoicing")
@@ -42,12 +44,13 @@ func TestScreenshots(t *testing.T) {
 		{"overview", "/"}, {"topics", "/topics"}, {"topic", "/topics/orders"}, {"records", "/topics/orders/records"}, {"search", "/topics/orders/records?value=refunded&key=/7$/"},
 		{"record", "/topics/orders/record?partition=1&offset=12"}, {"groups", "/groups"}, {"group", "/group?name=invoicing"}, {"brokers", "/brokers"},
 		{"security", "/security?who=billing&what=read&type=topic&name=orders"}, {"transactions", "/transactions"}, {"create", "/change/create-topic"}, {"kick", "/change/kick?group=invoicing"},
+		{"mirrors", "/mirrors"}, {"mirror", "/mirror?name=old"}, {"cut-over", "/change/cut-over?mirror=old"}, {"fail-over", "/change/fail-over?mirror=old"},
 	}
 	for _, p := range pages {
 		b.shoot(dir, p[0], p[1])
 	}
 	b.do(chromedp.EmulateViewport(390, 800))
-	for _, p := range pages[:4] {
+	for _, p := range append(pages[:4:4], pages[14]) {
 		b.shoot(dir, "narrow-"+p[0], p[1])
 	}
 	b.do(chromedp.EmulateViewport(1360, 900))

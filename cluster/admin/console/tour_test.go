@@ -4,6 +4,7 @@ package console_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -19,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 func TestEveryKindOfChangeHasAnAction(t *testing.T) {
@@ -121,8 +123,17 @@ func (b *browser) tour() {
 	b.want("client"+hostile, "orders: 0, 1, 2")
 	b.follow("nav a", "Brokers")
 	b.want("controller", "No partition is being moved", "% of ")
+	b.follow("nav a", "Mirrors")
+	if len(b.nodes) > 0 {
+		b.want("There are no mirrors", "kraftgo mirror create old --from")
+	} else if _, err := b.cluster.Mirrors(b.ctx); errors.Is(err, operate.ErrNoMirrors) {
+		b.want("Mirrors need kraftgo")
+	}
 	b.run(func(a action) {
 		b.open(a.page)
+		if a.kind == "delete-mirror" {
+			b.want("rescued\tfailed-over", hostileUser, "the failover has aborted that of producer")
+		}
 		b.follow(fmt.Sprintf(`a[href="/change/%[1]s"], a[href^="/change/%[1]s?"]`, a.kind), a.row)
 		if a.form != nil {
 			b.submit("#change form", a.form)
