@@ -27,7 +27,7 @@ report is a line.`
 const mirrorWatchInterval = 2 * time.Second
 
 // maxShownProblems is how many problems of a topic's partitions a table shows. JSON has all.
-const maxShownProblems = 5
+const maxShownProblems = 10
 
 func mirrorListCommand() *cli.Command {
 	return &cli.Command{

@@ -205,7 +205,11 @@ func addCutover(t *table, r switchResult) {
 		return
 	}
 	for _, topic := range r.Topics {
-		t.addLine("topic %s is writable", topic.Topic)
+		if topic.State == operate.MirrorFailedOver {
+			t.addLine("topic %s is writable since its failover, and may lack records", topic.Topic)
+		} else {
+			t.addLine("topic %s is writable", topic.Topic)
+		}
 	}
 	for _, group := range r.Groups {
 		t.addLine("group %s goes on where it has stopped", escape.Name(group))
