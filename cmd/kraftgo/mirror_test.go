@@ -84,7 +84,7 @@ func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
 	wantTexts(t, must(t, "", "mirror", "list"), "old following "+source.Client()+" 1")
 	wantTexts(t, must(t, "", "mirror", "verify", "old"), "orders", "equal")
 	wantTexts(t, must(t, "", "__complete", "--", "mirror", "pause", ""), "old")
-	if _, stderr, code := command("x\n", "produce", "orders"); code != 2 || !strings.Contains(stderr, "old") {
+	if _, stderr, code := command("x\n", "produce", "orders"); code != 2 || !strings.Contains(stderr, "mirror old") {
 		t.Errorf("a write to a mirrored topic: exit %d, %s; want 2 and the mirror's name", code, stderr)
 	}
 	fails(t, 2, "old", "mirror", "delete", "old")

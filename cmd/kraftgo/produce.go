@@ -14,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
 const produceHelp = `Example:
@@ -270,7 +272,16 @@ func (p *produceRun) refusal(failure error) error {
 		return err
 	}
 	if errors.Is(failure, kerr.InvalidRecord) {
-		return refuse("produce to %s: %w If the topic is compacted (cleanup.policy=compact), each record needs a key: see --key and --key-separator", p.topic, failure)
+		mirror, err := mirrorOf(operate.NewClient(p.client), p.topic)
+		if mirror != "" {
+			return refuse("produce to %s: it is a read-only copy that mirror %s keeps. Write to its source, or make it writable with 'kraftgo mirror cutover %s'",
+				p.topic, mirror, escape.Argument(mirror))
+		}
+		other := ""
+		if lacksRight(err) {
+			other = ". A topic that a mirror copies refuses all records"
+		}
+		return refuse("produce to %s: %w If the topic is compacted (cleanup.policy=compact), each record needs a key: see --key and --key-separator%s", p.topic, failure, other)
 	}
 	return refuse("produce to %s: %w", p.topic, failure)
 }
