@@ -98,7 +98,7 @@ func suggestionsOfFile(files *token.FileSet, file *ast.File) (out []suggestion) 
 		case *ast.ValueSpec:
 			return !strings.HasSuffix(n.Names[0].Name, "Help")
 		case *ast.CallExpr:
-			if name := types.ExprString(n.Fun); name == "example" || name == "Derive" { // a help text, or the label of a key
+			if name := types.ExprString(n.Fun); name == "example" || name == "Derive" || name == "secrets.Derive" { // a help text, or the label of a key
 				return false
 			}
 			for i, arg := range n.Args {
