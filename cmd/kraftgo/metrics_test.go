@@ -9,6 +9,7 @@ import (
 	"text/template"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/dashboards"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -27,6 +28,9 @@ func TestQueriesNameMetricsThatBrokersExport(t *testing.T) {
 	must(t, "a\nb\n", "produce", "t")
 	must(t, "c\n", "produce", "t", "--transactional-id", "x")
 	must(t, "", "consume", "t", "--from", "start", "--until", "end", "--group", "g")
+	source := kraftgotest.Start(t, nil)
+	must(t, "", "topic", "create", "mirrored", "-b", source.Client())
+	must(t, "", "mirror", "create", "m", "--from", source.Client())
 	response, err := http.Get("http://" + node.Admin() + "/metrics")
 	if err != nil {
 		t.Fatal(err)

@@ -55,8 +55,8 @@ var allowedImports = map[string]string{
 		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics
 		cluster/api cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/peers/calls
 		cluster/internal/peers/gossip cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle
-		cluster/listen cluster/listen/login cluster/measure cluster/placement cluster/schemas cluster/security/escape
-		cluster/security/quota cluster/security/sasl cluster/security/tlskeys cluster/settings`,
+		cluster/listen cluster/listen/login cluster/measure cluster/mirror cluster/placement cluster/schemas
+		cluster/security/escape cluster/security/quota cluster/security/sasl cluster/security/tlskeys cluster/settings`,
 	"cluster/admin": "",
 	"cluster/admin/console": `wire wire/batch cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax cluster/schemas
 		cluster/security/escape`,
@@ -94,6 +94,9 @@ var allowedImports = map[string]string{
 	"cluster/listen":                 "wire wire/message replication/burst cluster/auth cluster/host/socket",
 	"cluster/listen/login":           "wire wire/message cluster/listen cluster/security/sasl",
 	"cluster/measure":                "cluster/host/memory",
+	"cluster/mirror": `wire wire/batch storage replication/replica metadata metadata/config metadata/control metadata/quorum
+		coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth cluster/internal/peers/secrets
+		cluster/lifecycle cluster/operate cluster/security/clientlogin`,
 	"cluster/operate": `wire metadata metadata/config metadata/control cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota`,
 	"cluster/operate/loadtest": "",
