@@ -1,16 +1,26 @@
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 // A member of a group that prints the value of each record, until its standard input ends.
-// Arguments: BOOTSTRAP GROUP TOPIC PROTOCOL.
+// Arguments: BOOTSTRAP GROUP TOPIC PROTOCOL [FILE], where FILE has further properties.
 public class Member {
     static volatile boolean ended;
 
     public static void main(String[] args) throws Exception {
-        Map<String, Object> settings = Map.of("bootstrap.servers", args[0], "group.id", args[1], "group.protocol", args[3], "auto.offset.reset", "earliest");
+        Properties settings = new Properties();
+        if (args.length > 4) {
+            try (var file = Files.newBufferedReader(Path.of(args[4]))) {
+                settings.load(file);
+            }
+        }
+        settings.putAll(Map.of("bootstrap.servers", args[0], "group.id", args[1], "group.protocol", args[3]));
+        settings.putIfAbsent("auto.offset.reset", "earliest");
         new Thread(() -> {
             try {
                 System.in.readAllBytes();

@@ -1,3 +1,5 @@
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Properties;
@@ -15,11 +17,17 @@ import org.apache.kafka.streams.state.KeyValueStore;
  * Words counts the words in the lines of the topic "lines" exactly once, in a persistent store of
  * Kafka Streams. It writes each new count of a word to the topic "counts", as text.
  *
- * <p>Arguments: SERVERS STATE-DIRECTORY. SIGTERM ends the program.
+ * <p>Arguments: SERVERS STATE-DIRECTORY [FILE], where FILE has further properties. SIGTERM ends the
+ * program.
  */
 public final class Words {
     public static void main(String[] args) throws Exception {
         Properties p = new Properties();
+        if (args.length > 2) {
+            try (var file = Files.newBufferedReader(Path.of(args[2]))) {
+                p.load(file);
+            }
+        }
         p.put("application.id", "words");
         p.put("bootstrap.servers", args[0]);
         p.put("state.dir", args[1]);
