@@ -97,6 +97,11 @@ flips COUNT="200":
 decommission MB="2048":
     DECOMMISSION_MB={{MB}} BEFORE_SECONDS=20 go test ./cluster/e2e -count 1 -run 'TestDecommissionUnderLoad|TestReplicasOfAKilledBrokerAreRecreated' -v -timeout 60m
 
+# applications move from three brokers of Kafka (4.4 or 2.8) with MB megabytes to kraftgo; brokers are killed and the link is cut for SECONDS (needs Java, Maven and Python)
+mirror MB="2000" SECONDS="0" KAFKA="4.4":
+    cluster/e2e/clients/install tools connect kafka28 java44 librdkafka
+    MIRROR_MB={{MB}} MIRROR_FAULT_SECONDS={{SECONDS}} MIRROR_KAFKA={{KAFKA}} go test ./cluster/e2e -count 1 -run TestMirrorFromKafka -v -timeout 180m
+
 # every fuzz target for a time
 fuzz TIME="60s":
     .ci/fuzz {{TIME}}
@@ -129,6 +134,11 @@ bench-quotas *ARGS: build
 # rebalances, idle members, commits and takeovers of consumer groups (needs Java and Maven)
 bench-groups *ARGS: build
     go run ./cmd/bench groups -kraftgo bin/kraftgo {{ARGS}}
+
+# a mirror from Kafka beside MirrorMaker 2, with 10,000 idle partitions, and its cut-over (needs Java and Maven)
+bench-mirror *ARGS: build
+    cluster/e2e/clients/install connect
+    go run ./cmd/bench mirror -kraftgo bin/kraftgo {{ARGS}}
 
 # the console with 10,000 topics and groups and a topic of 2 GB, and what it costs while it is not opened
 bench-console *ARGS: build

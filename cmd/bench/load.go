@@ -201,6 +201,7 @@ func endToEndCommand(args []string) error {
 	l := newLoad("e2e")
 	rate := l.Int("rate", 1000, "records a second")
 	seconds := l.Int("seconds", 20, "how long, after two seconds of warm-up")
+	copiedTo := l.String("copied-to", "", "bootstrap server of a cluster to which the topic is copied, and from which it is read")
 	if err := l.Parse(args); err != nil {
 		return err
 	}
@@ -225,7 +226,7 @@ func endToEndCommand(args []string) error {
 	if err := l.createTopic(ctx, producer); err != nil {
 		return err
 	}
-	consumer, err := l.client(kgo.ConsumeTopics(l.topic)) // from the start: nothing is missed
+	consumer, err := l.client(kgo.ConsumeTopics(l.topic), kgo.SeedBrokers(strings.Split(cmp.Or(*copiedTo, l.seed), ",")...)) // from the start: nothing is missed
 	if err != nil {
 		return err
 	}
