@@ -188,6 +188,9 @@ var alertFaults = map[string]alertFault{
 	"KraftgoCompactionFails":           {`(uncleanable_partitions_count) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoCertificateExpires":        {`$`, `kraftgo_certificate_expiry_timestamp_seconds{listener="SSL"} 864000` + "\n", "listener SSL", nil},
 	"KraftgoCertificateRefused":        {`$`, `kraftgo_certificate_replacement_refused{listener="SSL"} 1` + "\n", "listener SSL", nil},
+	"KraftgoMirrorStopped":             {`$`, `kraftgo_mirror_stopped_partitions{mirror="old"} 2` + "\n", "2 partitions of mirror old", nil},
+	"KraftgoMirrorFailing":             {`$`, `kraftgo_mirror_failures{mirror="old"} 1` + "\n", "mirror old", nil},
+	"KraftgoMirrorBehind":              {`$`, `kraftgo_mirror_lag_seconds{mirror="old",topic="orders"} 4000` + "\n", "mirror old is 4000 s behind", nil},
 	"KraftgoVersionsDiffer":            {`$`, `kraftgo_build_info{version="0.0",commit="0"} 1` + "\n", "2 versions", nil},
 }
 
