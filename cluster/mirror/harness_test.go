@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -121,6 +122,15 @@ func (s *site) create(topic string, partitions int32, settings ...string) {
 	}
 	_, err := s.admin.CreateTopic(s.ctx, partitions, -1, values, topic)
 	s.check(err)
+	for _, n := range s.nodes {
+		s.await("each broker has "+topic, func() string {
+			response, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(s.ctx, s.client.Broker(int(n.Broker())))
+			if err != nil || len(response.Topics[0].Partitions) == 0 {
+				return fmt.Sprint("broker ", n.Broker(), " lacks it; error ", err)
+			}
+			return ""
+		})
+	}
 }
 
 func (s *site) delete(topic string) {
@@ -172,7 +182,14 @@ func (s *site) tryWrite(topic string, w writer, records ...string) (int64, error
 
 func (s *site) write(topic string, records ...string) int64 {
 	s.Helper()
-	offset, err := s.tryWrite(topic, writer{}, records...)
+	var offset int64
+	var err error
+	s.await("the leader has opened "+topic, func() string {
+		if offset, err = s.tryWrite(topic, writer{}, records...); errors.Is(err, kerr.NotLeaderForPartition) {
+			return err.Error()
+		}
+		return ""
+	})
 	s.check(err)
 	return offset
 }
