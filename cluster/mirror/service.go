@@ -84,8 +84,7 @@ func (s *Service) Run() {
 		}
 		sleep(s.ctx, pause, s.changed)
 	}
-	s.reconciling.Lock() // a reconcile that is under way may still start goroutines
-	defer s.reconciling.Unlock()
+	s.reconcile() // it only waits for one that is under way, which may still start goroutines
 	s.running.Wait()
 	for range maxScans {
 		(<-s.scans).close()

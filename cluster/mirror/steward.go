@@ -78,9 +78,10 @@ func startSteward(s *Service, name string) *steward {
 			sleep(w.ctx, w.runDueTasks(), w.woken)
 		}
 		w.mu.Lock()
-		defer w.mu.Unlock()
-		if w.source != nil {
-			w.source.client.Close()
+		last := w.source
+		w.mu.Unlock()
+		if last != nil {
+			last.client.Close()
 		}
 	})
 	return w
