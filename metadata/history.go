@@ -86,6 +86,10 @@ func (s *State) BeginHistory(id HistoryID, highestTerm wire.Term) wire.Term {
 			p := &updated.Partitions[i]
 			p.Leader, p.ISR, p.ELR, p.LastKnownELR = wire.NoBroker, nil, nil, p.Replicas
 			p.LeaderEpoch += historyEpochStep
+			if m.Config(Resource{ResourceMirroredTopic, t.Name}) != nil && p.LeaderEpoch.IsMirrored() {
+				// The lost history may have made the partition writable, which moves its epoch to the next range.
+				p.LeaderEpoch = max(p.LeaderEpoch, p.LeaderEpoch.NextRange(true))
+			}
 			p.Epoch += historyEpochStep
 		}
 		s.putTopic(&updated)

@@ -33,7 +33,7 @@ const (
 	maxMirrors      = 64
 	// The first mirror of a cluster moves its producer ids to a random place from firstOwnProducerID to
 	// lastOwnProducerID. A producer that comes from the source with its id then meets none with the same.
-	firstOwnProducerID = 1 << 40
+	firstOwnProducerID = 1 << 48 // above what recoveries of the metadata add
 	lastOwnProducerID  = 1 << 52 // JavaScript's numbers have 53 bits
 )
 
