@@ -21,8 +21,6 @@ type auditState struct {
 	isWaiting bool      // a gap waits for isNoted
 	isRunning bool
 	retryAt   time.Time
-	// reliedOn is the delete.retention.ms because of which a gap was taken for harmless; 0: none was.
-	reliedOn time.Duration
 }
 
 func (a *auditState) isDue() bool     { return !a.dueAt.IsZero() }
@@ -30,10 +28,10 @@ func (a *auditState) isClean() bool   { return a.hasPassed && !a.isDue() }
 func (a *auditState) holdsCopy() bool { return a.isWaiting && !a.isNoted }
 
 func (a *auditState) setNoted(isNoted bool) {
-	if a.isNoted = isNoted; isNoted && !a.hasPassed && !a.isDue() {
-		a.dueAt = time.Now() // for a gap that an earlier leader has appended
+	if isNoted && !a.isNoted {
+		a.dueAt = time.Now() // also for a gap of an earlier leader, or one that was taken for harmless
 	}
-	a.isWaiting = a.isWaiting && !isNoted
+	a.isNoted, a.isWaiting = isNoted, a.isWaiting && !isNoted
 }
 
 // mayBegin reports whether an audit is due, and the replicas have what the source had at the time of the gap.
@@ -45,24 +43,13 @@ func (a *auditState) mayBegin(c *partitionCopy) bool {
 // delete.retention.ms meanwhile.
 const maxTrustedLag = time.Minute
 
-// checkRetention makes an audit due if the source turns out to keep tombstones for less time than was assumed.
-func (c *partitionCopy) checkRetention() {
-	if c.audit.reliedOn == 0 {
-		return
-	}
-	if compaction := c.partition.Log().Options().Compaction; compaction != nil && compaction.DeleteRetention < c.audit.reliedOn {
-		c.audit.dueAt, c.audit.reliedOn = time.Now(), 0
-	}
-}
-
 // mayPassGap reports whether the copy may go on past offsets that the source has no records for.
 func (c *partitionCopy) mayPassGap() bool {
 	compaction := c.partition.Log().Options().Compaction
 	if compaction == nil || c.end == 0 {
 		return true
 	}
-	if time.Since(c.currentAt) < min(compaction.DeleteRetention/2, maxTrustedLag) {
-		c.audit.reliedOn = compaction.DeleteRetention
+	if !c.audit.isNoted && time.Since(c.currentAt) < min(compaction.DeleteRetention/2, maxTrustedLag) {
 		return true
 	}
 	c.audit.dueAt, c.audit.isWaiting = time.Now(), !c.audit.isNoted

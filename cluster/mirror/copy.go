@@ -407,7 +407,6 @@ func (c *partitionCopy) followStart() {
 func (c *partitionCopy) describe(s *partitionStatus) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.checkRetention()
 	s.SourceEnd, s.IsVerified, s.IsAuditDue, s.IsAudited = c.sourceEnd, c.isVerified, c.audit.isDue(), c.audit.isClean()
 	s.Problem = c.trouble.lasting()
 	s.IsStopped = c.isStopped && s.Problem != ""

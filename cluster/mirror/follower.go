@@ -214,7 +214,7 @@ func (l *link) afterResponse(c *partitionCopy, sentAt time.Time, isSilent bool) 
 	if c.followsDeletes {
 		c.followStart()
 	}
-	if c.checkRetention(); c.audit.mayBegin(c) {
+	if c.audit.mayBegin(c) {
 		c.audit.isRunning = true
 		l.running.Go(func() { l.runAudit(c) })
 	}

@@ -139,6 +139,13 @@ func (s *Service) settingsFor(m *metadata.Image, topic string, theirs sourceSett
 	return values, omitted
 }
 
+// keepsTombstonesLess reports whether the source of a compacted topic has a lower delete.retention.ms than it has.
+func (s *Service) keepsTombstonesLess(m *metadata.Image, topic string, theirs sourceSettings) bool {
+	const name = "delete.retention.ms"
+	n, err := strconv.ParseInt(theirs[name].value, 10, 64)
+	return err == nil && n < s.opts.Settings.TopicInt(m, topic, name) && hasPolicy(s.opts.Settings.TopicText(m, topic, cleanupPolicy), "compact")
+}
+
 func hasPolicy(list, policy string) bool { return slices.Contains(config.SplitList(list), policy) }
 
 // deletesMore reports whether a topic keeps fewer records if a setting changes from now to next.
@@ -183,6 +190,14 @@ func (w *steward) followSettings(ctx context.Context, d *definition, src *source
 				list = append(list, control.Setting{Name: key, Value: &value})
 			}
 			more, refusal := control.ReplaceConfigs(m, resource, list)
+			if len(more) > 0 && w.service.keepsTombstonesLess(m, name, theirs) {
+				// A gap may have passed for harmless by the former value.
+				all := make([]int, len(t.Partitions))
+				for i := range all {
+					all[i] = i
+				}
+				more = append(more, setValues(m, noteResource(name), map[string]string{auditKey: listText(all)})...)
+			}
 			if records, changed = append(records, more...), append(changed, name); refusal != nil {
 				f.notCarried = append(f.notCarried, operate.MirrorOmitted{Kind: "setting", Name: name, Reason: refusal.Message})
 			}

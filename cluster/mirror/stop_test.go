@@ -204,4 +204,6 @@ func TestTombstoneRetentionThatWasLoweredDuringAPause(t *testing.T) {
 	source.awaitRemoval("t", "gone")
 	target.resume()
 	target.awaitText("has removed tombstones", target.status)
+	target.nodes[0].Restart()
+	target.awaitText("has removed tombstones", target.status)
 }
