@@ -32,6 +32,8 @@ const (
 	// callCompare begins or continues a comparison with the source, and waits for its end.
 	callCompare callKind = "compare"
 	callOffsets callKind = "offsets"
+	// callGroups returns the offsets that the broker's groups have in the topics, whose names are sorted.
+	callGroups callKind = "groups"
 )
 
 const (
@@ -57,9 +59,10 @@ type groupOffsets struct {
 
 // reply is the response to a call.
 type reply struct {
-	Problem    string            `json:"Problem,omitempty"` // why the broker cannot connect to the source
-	Partitions []partitionStatus `json:"Partitions,omitempty"`
-	Codes      []wire.ErrorCode  `json:"Codes,omitempty"` // for each of Groups
+	Problem    string                   `json:"Problem,omitempty"` // why the broker cannot connect to the source
+	Partitions []partitionStatus        `json:"Partitions,omitempty"`
+	Codes      []wire.ErrorCode         `json:"Codes,omitempty"` // for each of Groups
+	Committed  []groups.CommittedOffset `json:"Committed,omitempty"`
 }
 
 // partitionStatus is a partition as its leader reports it.
@@ -94,6 +97,13 @@ func (s *Service) ServeBroker(ctx context.Context, request []byte) ([]byte, erro
 	}
 	if q.Kind == callOffsets {
 		return json.Marshal(reply{Codes: s.commitOffsets(ctx, &q)})
+	}
+	if q.Kind == callGroups {
+		all, err := s.opts.Groups.Committed(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply{Committed: slices.DeleteFunc(all, func(o groups.CommittedOffset) bool { _, ok := slices.BinarySearch(q.Topics, o.Topic); return !ok })})
 	}
 	if q.Kind == callSettle || q.Kind == callConfirm {
 		s.retryLater()

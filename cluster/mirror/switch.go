@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -30,6 +31,7 @@ type attempt struct {
 	topics     []topic // that are to become writable, sorted by name
 	result     operate.MirrorSwitch
 	expired    []operate.MirrorOmitted // see checkStarts
+	ownGroups  []operate.MirrorOmitted
 	err        error
 }
 
@@ -60,7 +62,7 @@ func (w *steward) switchTopics(ctx context.Context, q *operate.MirrorRequest, by
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	a.result.NotCarried, a.result.MissingUsers = w.omittedLocked(m, by)
-	a.result.NotCarried = append(a.result.NotCarried, a.expired...)
+	a.result.NotCarried = append(append(a.result.NotCarried, a.expired...), a.ownGroups...)
 	return &a.result, a.err
 }
 
@@ -126,7 +128,7 @@ func (a *attempt) cutOver() bool {
 	if !a.refuse() || !a.check(err) || !a.isComplete(callConfirm, &last) {
 		return false
 	}
-	if a.result.Groups = append(a.result.Groups, last.names()...); a.request.DryRun || !a.copyLastOffsets(&last) {
+	if a.result.Groups = append(a.result.Groups, last.names()...); a.request.DryRun || !a.copyLastOffsets(&last) || !a.findOwnGroups(&last) {
 		return false
 	}
 	// The source may get a record at any time. So the last check is made when nothing is copied any more.
@@ -309,6 +311,28 @@ func (a *attempt) copyLastOffsets(s *sample) bool {
 		if k := a.offsets.known[p]; err == nil && (k == nil || !k.isCopied) {
 			err = errors.New("the offsets of some groups are not copied yet")
 		}
+	}
+	return a.check(err)
+}
+
+// findOwnGroups reports the groups that have an offset here, and none at the source. The source may have deleted it
+// while no controller knew it, or the group may be one of this cluster.
+func (a *attempt) findOwnGroups(s *sample) bool {
+	m, calls := a.service.image(), map[wire.BrokerID]*call{}
+	for _, b := range m.Unfenced() {
+		calls[b.Broker] = &call{Kind: callGroups, Topics: namesOf(a.topics)}
+	}
+	replies, err := a.service.callBrokers(a.ctx, m, calls)
+	own := map[string]string{}
+	for _, r := range replies {
+		for _, o := range r.Committed {
+			if at, ok := s.positions[groupPartition{o.Group, wire.TopicPartition{Topic: o.Topic, Partition: o.Partition}}]; (!ok || at == deleted) && a.by.MayDescribe(auth.Group, o.Group) {
+				own[o.Group] = o.Topic
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(own)) {
+		a.ownGroups = append(a.ownGroups, operate.MirrorOmitted{Kind: "group", Name: name, Reason: fmt.Sprintf("it goes on at its offset here in %s, for which none was found at the source; delete the group here if it is to begin anew", own[name])})
 	}
 	return a.check(err)
 }

@@ -241,3 +241,20 @@ func TestCutOverWaitsForTheCoordinatorsOfTheSource(t *testing.T) {
 		t.Errorf("the offset after the cut-over is %s, want 1", got)
 	}
 }
+
+func TestCutOverNamesOffsetsThatOnlyThisClusterHas(t *testing.T) {
+	source, target := newSites(t)
+	source.create("t", 1)
+	source.write("t", "a=1")
+	source.commit("g", "t", 1)
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitText("<1 m>", func() string { return target.committed("g", "t") })
+	target.nodes[0].Stop()
+	_, err := source.DeleteGroups(source.ctx, "g")
+	source.check(err)
+	target.nodes[0].Start()
+	target.awaitText("<1 m>", func() string { return target.committed("g", "t") })
+	if result := target.cutOver(); !strings.Contains(fmt.Sprint(result.NotCarried), "group g it goes on at its offset here") {
+		t.Errorf("the cut-over returns %+v, want that it names the group g", result)
+	}
+}
