@@ -2,15 +2,14 @@ package api
 
 import (
 	"context"
-	"crypto/rand"
 	mrand "math/rand/v2"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -77,7 +76,7 @@ func (b *Broker) AutoCreateTopics(ctx context.Context, names ...string) error {
 
 // autoCreatedTopic returns a topic as it is created on first use.
 func (b *Broker) autoCreatedTopic(image *metadata.Image, name string) control.NewTopic {
-	t := control.NewTopic{Name: name, Partitions: -1, Replicas: -1, ID: newUUID(), Seed: mrand.Uint64(), AllowFewerReplicas: true}
+	t := control.NewTopic{Name: name, Partitions: -1, Replicas: -1, ID: lifecycle.NewUUID(), Seed: mrand.Uint64(), AllowFewerReplicas: true}
 	s := &b.settingsIn(image).Topics
 	switch name {
 	case control.OffsetsTopic:
@@ -93,18 +92,4 @@ func (b *Broker) autoCreatedTopic(image *metadata.Image, name string) control.Ne
 		}
 	}
 	return t
-}
-
-// newUUID returns a random id. It is not zero, and its text does not begin with "-", which a
-// command would read as a flag.
-func newUUID() wire.UUID {
-	for {
-		var u wire.UUID
-		if _, err := rand.Read(u[:]); err != nil {
-			panic("api: no randomness: " + err.Error())
-		}
-		if !u.IsZero() && u.String()[0] != '-' {
-			return u
-		}
-	}
 }

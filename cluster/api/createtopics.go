@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -79,7 +80,7 @@ func (b *Broker) creatableTopics(r *listen.Request, m *message.CreateTopicsReque
 
 // newTopicOf converts a topic of the request.
 func newTopicOf(t message.CreateTopicsRequestTopic) control.NewTopic {
-	n := control.NewTopic{Name: t.Name, Partitions: t.NumPartitions, Replicas: t.ReplicationFactor, ID: newUUID(), Seed: rand.Uint64()}
+	n := control.NewTopic{Name: t.Name, Partitions: t.NumPartitions, Replicas: t.ReplicationFactor, ID: lifecycle.NewUUID(), Seed: rand.Uint64()}
 	for _, p := range t.Assignments {
 		n.Assignment = append(n.Assignment, control.ManualPartition{Partition: p.PartitionIndex, Brokers: p.BrokerIDs})
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -47,7 +48,7 @@ var createDelegationTokenHandler = handle(message.KeyCreateDelegationToken, func
 		}
 		owner = auth.Principal{Type: *m.OwnerPrincipalType, Name: *m.OwnerPrincipalName}
 	}
-	token := metadata.DelegationToken{ID: newUUID().String(), Owner: metadata.Principal(owner), Requester: metadata.Principal(caller.Principal)}
+	token := metadata.DelegationToken{ID: lifecycle.NewUUID().String(), Owner: metadata.Principal(owner), Requester: metadata.Principal(caller.Principal)}
 	for _, p := range m.Renewers {
 		token.Renewers = append(token.Renewers, metadata.Principal{Type: p.PrincipalType, Name: p.PrincipalName})
 	}

@@ -61,7 +61,7 @@ func (l *link) runAudit(c *partitionCopy) {
 	began := time.Now()
 	var text string
 	err := l.scan(l.ctx, func(s *source) (err error) {
-		text, err = findDeletedKeys(l.ctx, c.partition, sourceScan{source: s, pace: l.pace, name: c.partition.Name, id: c.sourceID, committed: true}, maxAuditKeys)
+		text, err = findDeletedKeys(l.ctx, c.partition, sourceScan{source: s, pace: l.follower.pace, name: c.partition.Name, id: c.sourceID, committed: true}, maxAuditKeys)
 		return err
 	})
 	c.mu.Lock()

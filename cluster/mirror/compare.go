@@ -61,7 +61,7 @@ func (f *follower) compare(id string, d *definition, t topic, p *replica.Partiti
 	f.service.running.Go(func() {
 		var text string
 		err := f.service.withScanClient(run.ctx, d, func(s *source) (err error) {
-			scan := sourceScan{source: s, pace: (&link{definition: d}).pace, name: p.Name, id: t.sourceID()}
+			scan := sourceScan{source: s, pace: f.pace, name: p.Name, id: t.sourceID()}
 			text, err = compareBatches(run.ctx, p, scan, upTo, func(size int) {
 				all.mu.Lock()
 				defer all.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/storage/pace"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -19,6 +20,7 @@ type follower struct {
 	name        string
 	copiedBytes atomic.Int64
 	comparisons comparisons
+	limiter     pace.Limiter // of fetches, audits and comparisons together
 
 	// definition and link are changed with Service.reconciling and mu locked.
 	mu         sync.Mutex
@@ -66,6 +68,9 @@ func (f *follower) reconcile(m *metadata.Image, d *definition) (isComplete bool)
 		c.mu.Unlock()
 	}
 	isChanged := f.definition == nil || d == nil || f.definition.text != d.text || f.definition.login != d.login
+	if isChanged && d != nil {
+		f.limiter.SetRate(float64(d.BytesPerSecond))
+	}
 	if f.definition = d; f.link != nil && (isChanged || len(f.copies) == 0) {
 		f.closeLink()
 	}
@@ -116,9 +121,6 @@ type link struct {
 	cancel     context.CancelFunc
 	unrouted   chan struct{} // signalled when a partition may need a route
 	running    sync.WaitGroup
-
-	mu       sync.Mutex // a leaf lock
-	nextByte time.Time  // when the rate allows the next fetch
 }
 
 func startLink(f *follower, d *definition, s *source) *link {
@@ -228,18 +230,9 @@ func (l *link) limitBytes(most int) int {
 	return most
 }
 
-// pace waits until the rate allows more after a response of this size.
-func (l *link) pace(ctx context.Context, size int) {
-	rate := l.definition.BytesPerSecond
-	if rate == 0 || size == 0 {
-		return
+// pace waits until the mirror's rate allows more after a response of this size.
+func (f *follower) pace(ctx context.Context, size int) {
+	if size > 0 {
+		f.limiter.Wait(size, 0, ctx.Done())
 	}
-	l.mu.Lock()
-	if earliest := time.Now().Add(-time.Second / 2); l.nextByte.Before(earliest) {
-		l.nextByte = earliest
-	}
-	l.nextByte = l.nextByte.Add(time.Duration(float64(size) / float64(rate) * float64(time.Second)))
-	pause := time.Until(l.nextByte)
-	l.mu.Unlock()
-	sleep(ctx, pause, nil)
 }

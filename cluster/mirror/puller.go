@@ -114,7 +114,7 @@ func (p *puller) run(ctx context.Context) {
 			if time.Since(sentAt) < sourceTimeout/8 {
 				p.maxBytes = min(p.maxBytes*2, maxFetchBytes)
 			}
-			p.link.pace(ctx, p.handleResponse(ctx, request, response, sentAt))
+			p.link.follower.pace(ctx, p.handleResponse(ctx, request, response, sentAt))
 		}
 	}
 }

@@ -2,13 +2,13 @@ package mirror
 
 import (
 	"context"
-	cryptorand "crypto/rand"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -194,7 +194,7 @@ func (w *steward) createTopics(ctx context.Context, d *definition, src *source, 
 		var sources []*sourceTopic
 		for _, t := range topics {
 			if theirs, ok := settings[t.name]; ok && m.Topic(t.name) == nil {
-				q := control.NewTopic{Name: t.name, Partitions: int32(len(t.partitions)), Replicas: s.replicasFor(m, t), AllowFewerReplicas: true, ID: newTopicID(), Seed: rand.Uint64()}
+				q := control.NewTopic{Name: t.name, Partitions: int32(len(t.partitions)), Replicas: s.replicasFor(m, t), AllowFewerReplicas: true, ID: lifecycle.NewUUID(), Seed: rand.Uint64()}
 				values, _ := s.settingsFor(m, t.name, theirs, true)
 				for name, value := range values {
 					q.Configs = append(q.Configs, control.Setting{Name: name, Value: &value})
@@ -233,14 +233,6 @@ func (s *Service) replicasFor(m *metadata.Image, t *sourceTopic) int16 {
 func brokerCount(m *metadata.Image) (n int) {
 	m.Brokers(func(*metadata.BrokerInfo) bool { n++; return true })
 	return n
-}
-
-// newTopicID returns a random id whose text a command does not take for a flag.
-func newTopicID() (id wire.TopicID) {
-	for id.IsZero() || id.String()[0] == '-' {
-		cryptorand.Read(id[:]) // it never fails
-	}
-	return id
 }
 
 // noteRecords plans the note that a mirror has a topic.
