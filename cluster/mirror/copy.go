@@ -184,6 +184,11 @@ func (c *partitionCopy) handleResponse(a *kmsg.FetchResponseTopicPartition, sent
 		c.fail(err.Error())
 		return 0
 	}
+	if len(list) > 0 && list[len(list)-1].NextOffset() > c.sourceEnd {
+		c.fail(fmt.Sprintf("the source has sent a damaged batch, with offsets past its end %d", c.sourceEnd))
+		return 0
+	}
+	list, size, isPlaceUnsure := withoutUnsurePlace(list, size, c.fetchOffset())
 	m := replica.Mirrored{Epoch: c.epoch, End: c.end, Batches: a.RecordBatches[:size]}
 	isDoubtful := false // the source may have removed the last batch of the copy
 	if !c.isVerified {
@@ -207,7 +212,9 @@ func (c *partitionCopy) handleResponse(a *kmsg.FetchResponseTopicPartition, sent
 		return 0
 	}
 	c.isVerified, c.skipTo, c.isStopped, c.trouble = true, 0, false, trouble{}
-	c.noteProgress(sentAt)
+	if c.noteProgress(sentAt); isPlaceUnsure && len(m.Batches) > 0 {
+		c.distrust()
+	}
 	return len(m.Batches)
 }
 

@@ -38,6 +38,19 @@ func wholeBatches(records []byte, from wire.Offset) (list []batch.Header, size i
 	return list, size, nil
 }
 
+// withoutUnsurePlace leaves out the last batch of a fetch from an offset on, if a gap is before it. No checksum covers
+// the offsets of a batch, and only the batch after it would show that they are too high. If the batch is the only
+// one, it stays, and isUnsure is true.
+func withoutUnsurePlace(list []batch.Header, size int, from wire.Offset) (_ []batch.Header, _ int, isUnsure bool) {
+	switch n := len(list); {
+	case n == 1:
+		return list, size, list[0].BaseOffset() > from
+	case n > 1 && list[n-1].BaseOffset() > list[n-2].NextOffset():
+		return list[:n-1], size - len(list[n-1]), false
+	}
+	return list, size, false
+}
+
 // isThinned reports whether compaction has removed records from a batch.
 func isThinned(h batch.Header) bool { return int64(h.Count()) != int64(h.LastOffsetDelta())+1 }
 

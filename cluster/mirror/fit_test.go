@@ -64,3 +64,13 @@ func FuzzWholeBatches(f *testing.F) {
 		}
 	})
 }
+
+func TestBatchAfterAGapNeedsASuccessor(t *testing.T) {
+	first, moved := testBatch(t, 10, "a"), testBatch(t, 15, "b")
+	if list, size, isUnsure := withoutUnsurePlace([]batch.Header{first, moved}, len(first)+len(moved), 10); len(list) != 1 || size != len(first) || isUnsure {
+		t.Errorf("got %d batches of %d bytes, unsure: %t; want only the first", len(list), size, isUnsure)
+	}
+	if list, _, isUnsure := withoutUnsurePlace([]batch.Header{moved}, len(moved), 11); len(list) != 1 || !isUnsure {
+		t.Errorf("got %d batches, unsure: %t; want the batch, to be verified", len(list), isUnsure)
+	}
+}
