@@ -108,7 +108,9 @@ type switchFunc func(context.Context, string, operate.CutOverOptions) (operate.M
 // runSwitch calls do within --timeout, and prints what it waits for.
 func runSwitch(c *cli.Context, s *session, do switchFunc, name string, o operate.CutOverOptions) (switchResult, error) {
 	ctx, cancel := c.Context, func() {}
-	if limit := c.Duration("timeout"); limit > 0 {
+	if limit := c.Duration("timeout"); limit < 0 {
+		return switchResult{}, fmt.Errorf("--timeout %s: want a time above 0, or 0 for no limit", limit)
+	} else if limit > 0 {
 		ctx, cancel = context.WithTimeout(ctx, limit)
 	}
 	defer cancel()

@@ -98,6 +98,9 @@ func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitForOutput(t, "nothing is missing", "mirror", "cutover", "old", "--quiet", "100ms", "--dry-run")
+	if _, stderr, code := command("", "mirror", "cutover", "old", "--timeout", "-1s"); code != 1 || !strings.Contains(stderr, "--timeout -1s") {
+		t.Errorf("a cut-over with a negative timeout ends with %d and %q, want a refusal", code, stderr)
+	}
 	wantTexts(t, must(t, "", "mirror", "status", "old"), "orders following")
 	wantTexts(t, must(t, "", "mirror", "cutover", "old", "--quiet", "100ms"),
 		"topic orders is writable", "group billing goes on", "bootstrap.servers="+target.Client(), "'kraftgo user add ann'")
