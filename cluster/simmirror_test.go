@@ -22,6 +22,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -109,7 +110,7 @@ func (m *simMirror) retry(what string, try func(context.Context) error) bool {
 
 // causeFaults causes one fault after the other, until ctx ends.
 func (m *simMirror) causeFaults(ctx context.Context) {
-	names := []string{"kill", "kill", "stop", "power", "apart", "metadata lag", "hung syncs", "link", "link", "node's link"}
+	names := []string{"kill", "kill", "stop", "power", "wipe", "apart", "metadata lag", "hung syncs", "link", "link", "node's link"}
 	for ctx.Err() == nil {
 		name, x := names[m.random.IntN(len(names))], m.nodes[m.random.IntN(len(m.nodes))]
 		m.note("%s, node %d", name, x.number)
@@ -119,7 +120,17 @@ func (m *simMirror) causeFaults(ctx context.Context) {
 				undo = append(undo, m.cutHosts(y, m.source.others(nil), true, true))
 			}
 		}
-		if fault := dataFaults[name]; fault != nil {
+		if name == "wipe" && m.awaitAllReplicated() { // dataFaults["wipe"] needs a workload
+			x.kill()
+			x.disk.mu.Lock()
+			x.disk.files = vfs.NewMem()
+			x.disk.mu.Unlock()
+			undo = append(undo, func() {
+				x.start(asMember)
+				m.awaitNoProblem(time.Minute, "the emptied node joins", m.clusterProblem)
+				m.awaitAllReplicated()
+			})
+		} else if fault := dataFaults[name]; fault != nil && name != "wipe" {
 			undo = append(undo, fault(m.dataSimulation, x))
 		}
 		m.pause(m.between(200*time.Millisecond, 7*time.Second))

@@ -307,3 +307,22 @@ func TestLogsThatStartWithinABatchShareSmallResponses(t *testing.T) {
 	target.mirror(source, operate.MirrorOptions{BytesPerSecond: 20_000})
 	target.awaitEqual(source, topics...)
 }
+
+func TestMirroredReplicaMovesToAnotherBroker(t *testing.T) {
+	t.Parallel()
+	source, target := newSite(t, 1, nil), newSite(t, 2, map[string]string{"default.replication.factor": "1"})
+	source.create("t", 1)
+	source.write("t", "a=1", "b=2")
+	source.trim("t", 1)
+	end := source.transaction("x", "t", "aborted")
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitEqual(source, "t")
+	other := target.nodes[0].Broker() + target.nodes[1].Broker() - target.describe("t").Partitions[0].Leader
+	target.check(target.MoveReplicas(target.ctx, []operate.Assignment{{Topic: "t", Replicas: []int32{other}}}, operate.MoveOptions{}, nil))
+	target.awaitText(fmt.Sprint([]int32{other}), func() string { return fmt.Sprint(target.describe("t").Partitions[0].Replicas) })
+	end(kgo.TryAbort)
+	source.write("t", "c=3")
+	target.awaitEqual(source, "t")
+	_, err := target.tryWrite("t", writer{}, "x=1")
+	target.wantError(err, "mirror old")
+}

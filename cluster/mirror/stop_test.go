@@ -8,7 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 // wantStopped waits until the status says why a partition has stopped, and checks that the topic is as before.
@@ -164,11 +167,22 @@ func TestMarkerThatWasMissedStopsThePartition(t *testing.T) {
 	target.pause()
 	end(kgo.TryAbort)
 	source.awaitRemoval("t", "aborted")
-	source.write("t", "a=1")
-	source.write("t", "a") // the marker is removed no later than this tombstone
-	source.awaitRemoval("t", ":a=")
+	source.await("the source removes the marker", func() string {
+		source.write("t", "filler=1")
+		q, request := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
+		q.FetchOffset, q.PartitionMaxBytes = 1, 1 // the marker's offset, and one batch
+		request.Topics = []kmsg.FetchRequestTopic{{Topic: "t", TopicID: source.describe("t").TopicID, Partitions: []kmsg.FetchRequestTopicPartition{q}}}
+		response, err := request.RequestWith(source.ctx, source.client.Broker(int(source.nodes[0].Broker())))
+		source.check(err)
+		if h, err := batch.Parse(response.Topics[0].Partitions[0].RecordBatches); err != nil || h.Control() && h.Count() > 0 {
+			return fmt.Sprint("it is there; error ", err)
+		}
+		return ""
+	})
 	target.resume()
-	target.awaitText("the source has removed the marker", target.status)
+	target.awaitText("the source has removed the marker", func() string {
+		return fmt.Sprint(target.status(), "\nhere: ", target.contents("t", true), "\nsource: ", source.contents("t", true))
+	})
 	if text := target.contents("t", true); strings.Contains(text, "aborted") {
 		t.Errorf("a consumer of committed records gets %s", text)
 	}

@@ -254,7 +254,22 @@ func TestCutOverNamesOffsetsThatOnlyThisClusterHas(t *testing.T) {
 	source.check(err)
 	target.nodes[0].Start()
 	target.awaitText("<1 m>", func() string { return target.committed("g", "t") })
-	if result := target.cutOver(); !strings.Contains(fmt.Sprint(result.NotCarried), "group g it goes on at its offset here") {
+	if result := target.cutOver(); !strings.Contains(fmt.Sprint(result.NotCarried), "group g: it goes on at its offset here") {
 		t.Errorf("the cut-over returns %+v, want that it names the group g", result)
+	}
+}
+
+func TestCutOverRefusesIfRetentionHereWasAheadOfAGroup(t *testing.T) {
+	t.Parallel()
+	source, target := newSite(t, 1, map[string]string{"log.retention.check.interval.ms": "3600000"}), newSite(t, 1, map[string]string{"log.retention.check.interval.ms": "100"})
+	source.create("t", 1, "retention.ms=1000")
+	source.write("t", "a=1", "b=2")
+	source.commit("g", "t", 1)
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitText("start 2:", func() string { return target.contents("t", false) })
+	target.wantRefusal("group g has still to read t-0 from offset 1")
+	source.commit("g", "t", 2)
+	if result := target.cutOver(); !strings.Contains(fmt.Sprint(result.NotCarried), "deleted the offsets 0 to 1") {
+		t.Errorf("the cut-over returns %+v, want that it names the deleted offsets", result)
 	}
 }
