@@ -119,13 +119,19 @@ func (p *javaProcess) check() {
 // with the last error. The failure also shows the text what, which describes the condition.
 func eventually(t *testing.T, what string, attempt func() error) {
 	t.Helper()
+	eventuallyWithin(t, 2*time.Minute, what, attempt)
+}
+
+// eventuallyWithin is eventually with another time limit.
+func eventuallyWithin(t *testing.T, limit time.Duration, what string, attempt func() error) {
+	t.Helper()
 	var err error
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); pauseFor(t, 20*time.Millisecond) {
+	for end := time.Now().Add(limit); time.Now().Before(end); pauseFor(t, 20*time.Millisecond) {
 		if err = attempt(); err == nil {
 			return
 		}
 	}
-	t.Fatalf("after 2 minutes, still not: %s: %v", what, err)
+	t.Fatalf("after %v, still not: %s: %v", limit, what, err)
 }
 
 // writeFile writes a file, and returns its name.

@@ -118,9 +118,10 @@ func (k *kafkaSource) checkBrokerCount(want int) error {
 	return err
 }
 
-// waitUntilInSync waits until all brokers respond, and all replicas are in sync.
+// waitUntilInSync waits until all brokers respond, and all replicas are in sync. A broker that
+// was killed reads its logs again before it listens, which takes minutes on a small machine.
 func (k *kafkaSource) waitUntilInSync() {
-	eventually(k.t, "Kafka's brokers are in sync", func() error {
+	eventuallyWithin(k.t, 10*time.Minute, "Kafka's brokers are in sync", func() error {
 		for _, server := range k.servers {
 			c, err := net.DialTimeout("tcp", server, time.Second)
 			if err != nil {
