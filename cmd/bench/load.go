@@ -120,9 +120,12 @@ func (l *load) createTopic(ctx context.Context, c *kgo.Client) error {
 
 // randomValues returns 64 random values for records, so that no codec and no file system can
 // compress them much. The records have these values in turn.
-func randomValues(size int) [][]byte {
+func randomValues(size int) [][]byte { return manyRandomValues(size, 64) }
+
+// manyRandomValues returns count random values. A codec finds no repetition in a batch of fewer records.
+func manyRandomValues(size, count int) [][]byte {
 	r := rand.New(rand.NewPCG(1, 2))
-	out := make([][]byte, 64)
+	out := make([][]byte, count)
 	for i := range out {
 		out[i] = make([]byte, size)
 		for j := range out[i] {
@@ -135,6 +138,7 @@ func randomValues(size int) [][]byte {
 // produceCommand writes records as fast as the broker takes them.
 func produceCommand(args []string) error {
 	l := newLoad("produce")
+	values := l.Int("values", 64, "how many different values the records have")
 	if err := l.Parse(args); err != nil {
 		return err
 	}
@@ -147,7 +151,7 @@ func produceCommand(args []string) error {
 	if err := l.createTopic(ctx, c); err != nil {
 		return err
 	}
-	data := randomValues(l.size)
+	data := manyRandomValues(l.size, max(*values, 1))
 	var mu sync.Mutex
 	var failed error
 	start, startCPU := time.Now(), ownCPU()

@@ -209,7 +209,7 @@ func (m *mirrorBench) measureRates() error {
 		compression     string
 	}{{1024, m.megabytes, "none"}, {100, m.megabytes / 4, "lz4"}} {
 		topic, records := fmt.Sprint("rate-", load.size), load.megabytes*1e6/load.size
-		if _, err := m.source.run(-1, "produce", "-topic", topic, "-partitions", "12", "-size", strconv.Itoa(load.size), "-records", strconv.Itoa(records), "-compression", load.compression); err != nil {
+		if _, err := m.source.run(-1, "produce", "-topic", topic, "-partitions", "12", "-size", strconv.Itoa(load.size), "-records", strconv.Itoa(records), "-compression", load.compression, "-values", "20000"); err != nil {
 			return err
 		}
 		syscall.Sync() // else the first run shares the disk with Kafka's records
