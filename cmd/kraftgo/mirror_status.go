@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"time"
 
@@ -76,19 +75,6 @@ func fetchMirrors(ctx context.Context, cluster *operate.Client, name string) (li
 	}
 	m, err := cluster.Mirror(ctx, name)
 	return []operate.Mirror{m}, m, err
-}
-
-// mirrorOf returns the mirror because of which a topic is not writable, or "".
-func mirrorOf(cluster *operate.Client, topic string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), reachTimeout)
-	defer cancel()
-	list, err := cluster.Mirrors(ctx)
-	for _, m := range list {
-		if slices.ContainsFunc(m.TopicStates, func(t operate.MirrorTopic) bool { return t.Topic == topic && !t.State.IsWritable() }) {
-			return m.Name, nil
-		}
-	}
-	return "", err
 }
 
 func mirrorStatus(c *cli.Context) error {

@@ -87,6 +87,9 @@ func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
 	if _, stderr, code := command("x\n", "produce", "orders"); code != 2 || !strings.Contains(stderr, "mirror old") {
 		t.Errorf("a write to a mirrored topic: exit %d, %s; want 2 and the mirror's name", code, stderr)
 	}
+	must(t, "", "topic", "create", "local")
+	must(t, "x\n", "produce", "local")
+	fails(t, 2, "read-only copy that mirror old keeps", "topic", "copy", "local", "orders")
 	fails(t, 2, "old", "mirror", "delete", "old")
 	fails(t, 2, "does not exist", "mirror", "cutover", "other")
 

@@ -272,7 +272,7 @@ func (p *produceRun) refusal(failure error) error {
 		return err
 	}
 	if errors.Is(failure, kerr.InvalidRecord) {
-		mirror, err := mirrorOf(operate.NewClient(p.client), p.topic)
+		mirror, err := operate.NewClient(p.client).MirrorOf(context.Background(), p.topic)
 		if mirror != "" {
 			return refuse("produce to %s: it is a read-only copy that mirror %s keeps. Write to its source, or make it writable with 'kraftgo mirror cutover %s'",
 				p.topic, mirror, escape.Argument(mirror))

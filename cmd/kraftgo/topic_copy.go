@@ -287,15 +287,19 @@ func (s *copySink) flush() error {
 	if s.mustAwait {
 		return s.finish()
 	}
+	return s.explainFailure()
+}
+
+// explainFailure returns why the first record has failed, or nil if none has.
+func (s *copySink) explainFailure() error {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.failure
+	failure := s.mu.failure
+	s.mu.Unlock()
+	return operate.NewClient(s.client).ExplainRefusedWrite(s.ctx, s.topic, failure)
 }
 
 // finish implements [recordSink]. It waits until all records are acknowledged or have failed.
 func (s *copySink) finish() error {
 	err := s.client.Flush(s.ctx)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return cmp.Or(s.mu.failure, err)
+	return cmp.Or(s.explainFailure(), err)
 }

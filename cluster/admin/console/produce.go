@@ -122,7 +122,7 @@ func (s *session) write(ctx context.Context, c *change, r *kgo.Record) error {
 	if err == nil {
 		c.Done, c.next = fmt.Sprintf("The record was written to partition %d, at offset %d.", r.Partition, r.Offset), recordURL("record", r.Topic, r.Partition, r.Offset)
 	}
-	return operate.WrapError("write to "+r.Topic, err)
+	return s.cluster.ExplainRefusedWrite(ctx, r.Topic, operate.WrapError("write to "+r.Topic, err))
 }
 
 func sendAgainFields(_ context.Context, v *visit) ([]field, error) {

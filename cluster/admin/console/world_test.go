@@ -295,3 +295,19 @@ func values(namesAndValues ...string) url.Values {
 	}
 	return out
 }
+
+func startSingleNode(t *testing.T) (*world, *user) {
+	w := startWorld(t, 1, false, map[string]string{"offsets.topic.replication.factor": "1"})
+	return w, w.newUser(w.url)
+}
+
+// wantText fails the test unless a response has a status and some texts, and no markup of hostile.
+func (u *user) wantText(r response, status int, texts ...string) response {
+	u.Helper()
+	for _, text := range texts {
+		if r.status != status || !strings.Contains(r.text(), text) || strings.Contains(r.body, "<img src=x") {
+			u.Fatalf("%s has status %d, want %d, %q and escaped names: %s", r.path, r.status, status, text, r.text())
+		}
+	}
+	return r
+}
