@@ -1,0 +1,215 @@
+package share
+
+import (
+	"iter"
+
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// Batch is a batch of the log.
+type Batch struct {
+	First, Last wire.Offset
+	IsSkipped   bool // it has nothing to deliver: it is a marker, aborted or empty
+}
+
+// Log is what one fetch may read of a partition.
+type Log interface {
+	// Batch returns the first batch that ends at or after an offset; false: there is none now. The
+	// offset is never lower than in the last call.
+	Batch(from wire.Offset) (Batch, bool)
+	// Send adds the batch that was returned last to the response, unless it is there. It returns false if
+	// there is no room for it.
+	Send() bool
+}
+
+// Request is what a member asks for.
+type Request struct {
+	Member     string
+	MaxRecords int64
+	// IsExact makes MaxRecords a strict limit (KIP-1206). Otherwise the last batch is delivered whole.
+	IsExact bool
+	// BatchSize is the number of records at which a range of the response ends with its batch.
+	BatchSize int64
+}
+
+// Delivery is a range of the response.
+type Delivery struct {
+	First, Last wire.Offset
+	Count       int16
+}
+
+// Grant has the records that a member gets. They must be stored as acquired before they are sent.
+// Their locks begin with [Queue.Confirm].
+type Grant struct {
+	id         uint64
+	Deliveries []Delivery
+	Records    int64
+}
+
+// candidates yields the records that may be delivered now. The last range has no end.
+func (q *Queue) candidates(c *Config) iter.Seq[span] {
+	limit := endless
+	if q.IsFull(c) {
+		limit = q.start() + wire.Offset(c.MaxLocks) - 1
+	}
+	return func(yield func(span) bool) {
+		for _, s := range q.spans {
+			if s.Last = min(s.Last, limit); s.Len() <= 0 || s.State == Available && s.Due == 0 && !yield(s) {
+				return
+			}
+		}
+		if q.end <= limit {
+			yield(span{Range: Range{First: q.end, Last: limit}})
+		}
+	}
+}
+
+func (q *Queue) inFlight() (n int64) {
+	for i := range q.spans {
+		if q.spans[i].State == Acquired {
+			n += q.spans[i].Len()
+		}
+	}
+	return n
+}
+
+// Next returns the offset at which the next delivery would begin; false: none may begin now.
+func (q *Queue) Next(c *Config) (wire.Offset, bool) {
+	if q.inFlight() < c.MaxLocks {
+		for s := range q.candidates(c) {
+			return s.First, true
+		}
+	}
+	return 0, false
+}
+
+// suspects returns how many records that have failed several times may be delivered together, and
+// without others. So one bad record does not take others with it. 0: they are not suspect.
+func (s *span) suspects(c *Config) int64 {
+	half, size := max(2, (c.MaxDeliveries+1)/2), s.setSize
+	if size == 0 {
+		size = s.Len()
+	}
+	switch {
+	case s.Deliveries < half:
+		return 0
+	case s.Deliveries >= c.MaxDeliveries-1:
+		return 1
+	}
+	return max(1, size>>(s.Deliveries-half+1))
+}
+
+// acquisition is the state of one call of Acquire.
+type acquisition struct {
+	Request
+	log Log
+	// No further batch is begun at wanted records, and none is continued at most.
+	wanted, most int64
+	sentTo       wire.Offset // the end of the last batch in the response
+	grant        Grant
+	edits        []edit
+}
+
+// Acquire gives a member the first records that are due.
+func (q *Queue) Acquire(c *Config, r Request, log Log) Grant {
+	room := c.MaxLocks - q.inFlight()
+	a := acquisition{Request: r, log: log, wanted: min(r.MaxRecords, room), most: room + c.MaxLocks, sentTo: -1}
+	if r.IsExact {
+		a.most = min(a.most, r.MaxRecords)
+	}
+	for s := range q.candidates(c) {
+		suspects := s.suspects(c)
+		if suspects > 0 && a.grant.Records > 0 {
+			break
+		}
+		if most := a.most; suspects > 0 {
+			a.most = min(most, suspects)
+			if !a.take(s.Range) || a.grant.Records > 0 {
+				break
+			}
+			a.most = most
+		} else if !a.take(s.Range) {
+			break
+		}
+	}
+	if len(a.edits) == 0 {
+		return Grant{}
+	}
+	if last := a.edits[len(a.edits)-1].last; last >= q.end {
+		q.spans, q.end = append(q.spans, span{Range: Range{First: q.end, Last: last}}), last+1
+	}
+	q.version++
+	q.lastGrant++
+	a.grant.id = q.lastGrant
+	q.rewrite(a.edits, func(s *span, e *edit) bool {
+		s.State, s.member, s.grant, s.Due = Acquired, r.Member, q.lastGrant, Never
+		if s.Deliveries++; s.setSize == 0 {
+			s.setSize = int64(e.last-e.first) + 1
+		}
+		return e.action != Gap
+	})
+	return a.grant
+}
+
+// take adds the records of a range to the grant. It reports whether it has reached the range's end.
+func (a *acquisition) take(r Range) bool {
+	for from := r.First; from <= r.Last; {
+		if a.grant.Records >= a.most || a.grant.Records >= a.wanted && from > a.sentTo {
+			return false
+		}
+		b, ok := a.log.Batch(from)
+		if !ok {
+			return false
+		}
+		if b.First > from { // compaction has removed the batches before it
+			b = Batch{First: from, Last: b.First - 1, IsSkipped: true}
+		}
+		last := min(b.Last, r.Last)
+		if b.IsSkipped {
+			a.edits = append(a.edits, edit{from, last, Gap})
+		} else if a.log.Send() {
+			last, a.sentTo = min(last, from+wire.Offset(a.most-a.grant.Records)-1), b.Last
+			a.add(Delivery{from, last, r.Deliveries + 1})
+		} else {
+			return false
+		}
+		from = last + 1
+	}
+	return true
+}
+
+func (a *acquisition) add(d Delivery) {
+	a.grant.Records += int64(d.Last-d.First) + 1
+	if n := len(a.grant.Deliveries); n > 0 {
+		if previous := &a.grant.Deliveries[n-1]; previous.Last+1 == d.First && previous.Count == d.Count && (a.IsExact || int64(d.First-previous.First) < a.BatchSize) {
+			previous.Last, a.edits[len(a.edits)-1].last = d.Last, d.Last
+			return
+		}
+	}
+	a.grant.Deliveries, a.edits = append(a.grant.Deliveries, d), append(a.edits, edit{d.First, d.Last, Accept})
+}
+
+// Confirm begins the locks of a grant, whose records are sent now.
+func (q *Queue) Confirm(now wire.Timestamp, c *Config, g Grant) {
+	for i := range q.spans {
+		if s := &q.spans[i]; s.grant == g.id && g.id != 0 {
+			s.grant, s.Due = 0, lockEnd(now, c)
+		}
+	}
+}
+
+// lockEnd adds a millisecond, since now is rounded down.
+func lockEnd(now wire.Timestamp, c *Config) wire.Timestamp {
+	return now + wire.Timestamp(c.LockDuration) + 1
+}
+
+// Undo takes back a grant whose records are not sent. That is no delivery.
+func (q *Queue) Undo(g Grant) {
+	q.version++
+	q.rewrite(everything, func(s *span, _ *edit) bool {
+		if s.grant == g.id && g.id != 0 {
+			s.State, s.member, s.grant, s.Due, s.Deliveries = Available, "", 0, 0, s.Deliveries-1
+		}
+		return true
+	})
+}

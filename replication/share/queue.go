@@ -1,0 +1,255 @@
+package share
+
+import (
+	"math"
+
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/mutant"
+)
+
+// Config has the settings of a group. Times are in milliseconds.
+type Config struct {
+	LockDuration   int64
+	MaxDeliveries  int16
+	MaxLocks       int64 // no further batch is delivered while so many records are acquired
+	MaxRanges      int
+	MayRenew       bool
+	HasDeadLetters bool
+	// RetryDelay is how long a record waits after its first delivery. It doubles with each further
+	// one, as long as it is below MaxRetryDelay.
+	RetryDelay, MaxRetryDelay int64
+}
+
+// delay returns how long a record waits after a number of deliveries.
+func (c *Config) delay(deliveries int16) wire.Timestamp {
+	return wire.Timestamp(min(c.RetryDelay<<min(max(deliveries-1, 0), 30), max(c.RetryDelay, c.MaxRetryDelay)))
+}
+
+// Never is a time that is not reached.
+const Never = wire.Timestamp(math.MaxInt64)
+
+// endless is above every offset, and can still be incremented.
+const endless = wire.Offset(math.MaxInt64 - 1)
+
+// span is a range with what is not stored of it.
+type span struct {
+	Range
+	member  string // who has acquired the records
+	grant   uint64 // of a delivery that is not sent yet; else 0
+	setSize int64  // how many records were delivered with these at first; 0: not known
+}
+
+// Queue has the unfinished records of one group in one partition.
+type Queue struct {
+	end          wire.Offset
+	spans, spare []span
+	dead, lost   int64
+	version      int64
+	lastGrant    uint64
+}
+
+// New returns the queue that continues a stored one.
+func New(c *Config, p Progress) *Queue {
+	q := &Queue{end: p.End, dead: p.Dead, lost: p.Lost}
+	for _, r := range p.Ranges {
+		if r.State == Acquired {
+			r.State, r.Deliveries = Available, min(r.Deliveries, c.MaxDeliveries-1)
+		}
+		q.spans = appendSpan(q.spans, span{Range: r})
+	}
+	return q
+}
+
+// Version returns a number that rises when the result of [Queue.Progress] may have changed.
+func (q *Queue) Version() int64 { return q.version }
+
+// Progress returns what must be stored.
+func (q *Queue) Progress() Progress {
+	p := Progress{End: q.end, Dead: q.dead, Lost: q.lost, Ranges: make([]Range, 0, len(q.spans))}
+	for i := range q.spans {
+		r := q.spans[i].Range
+		if r.State == Acquired {
+			if r.Due = 0; mutant.ForgetAcquired.On() {
+				continue
+			}
+		}
+		if n := len(p.Ranges); n > 0 && continues(p.Ranges[n-1], r) {
+			p.Ranges[n-1].Last = r.Last
+		} else {
+			p.Ranges = append(p.Ranges, r)
+		}
+	}
+	return p
+}
+
+func (q *Queue) start() wire.Offset {
+	if len(q.spans) > 0 {
+		return q.spans[0].First
+	}
+	return q.end
+}
+
+// IsFull reports whether the queue has so many ranges that it delivers only its first records.
+func (q *Queue) IsFull(c *Config) bool { return len(q.spans) >= c.MaxRanges }
+
+// IsIdle reports whether no record is acquired or dead. Such a queue can be made again from its
+// progress without a loss.
+func (q *Queue) IsIdle() bool {
+	for i := range q.spans {
+		if q.spans[i].State != Available {
+			return false
+		}
+	}
+	return true
+}
+
+// continues reports whether b follows a, and is in the same state.
+func continues(a, b Range) bool {
+	return a.Last+1 == b.First && a.State == b.State && a.Deliveries == b.Deliveries && a.Due == b.Due && a.IsGone == b.IsGone
+}
+
+func appendSpan(spans []span, s span) []span {
+	if n := len(spans); n > 0 {
+		if last := &spans[n-1]; continues(last.Range, s.Range) && last.member == s.member && last.grant == s.grant {
+			last.Last, last.setSize = s.Last, max(last.setSize, s.setSize)
+			return spans
+		}
+	}
+	return append(spans, s)
+}
+
+// edit names offsets, and what happens to them.
+type edit struct {
+	first, last wire.Offset
+	action      Action
+}
+
+var everything = []edit{{0, endless, Gap}}
+
+// rewrite calls apply for each part of a span that an edit covers. If that returns false, the part is
+// finished. The edits are ascending and do not overlap. However many there are, it takes one pass.
+func (q *Queue) rewrite(edits []edit, apply func(s *span, e *edit) bool) {
+	out := q.spare[:0]
+	var part span // apply makes it escape, so there is one for all
+	for _, s := range q.spans {
+		for s.First <= s.Last {
+			for len(edits) > 0 && edits[0].last < s.First {
+				edits = edits[1:]
+			}
+			part = s
+			isKept := true
+			switch {
+			case len(edits) == 0:
+			case edits[0].first > s.First:
+				part.Last = min(s.Last, edits[0].first-1)
+			default:
+				part.Last = min(s.Last, edits[0].last)
+				isKept = apply(&part, &edits[0])
+			}
+			if s.First = part.Last + 1; isKept {
+				out = appendSpan(out, part)
+			}
+		}
+	}
+	q.spans, q.spare = out, q.spans
+}
+
+// fail ends a delivery without success. It reports whether the records are still not finished.
+func (q *Queue) fail(now wire.Timestamp, c *Config, s *span) bool {
+	if s.Deliveries >= c.MaxDeliveries {
+		return q.kill(c, s, Exhausted)
+	}
+	q.version++
+	s.State, s.member, s.Due = Available, "", 0
+	if delay := c.delay(s.Deliveries); delay > 0 {
+		s.Due = now + delay
+	}
+	return true
+}
+
+// kill makes records dead. It reports whether they wait for a letter.
+func (q *Queue) kill(c *Config, s *span, cause State) bool {
+	q.version++
+	q.dead += s.Len()
+	s.State, s.member, s.Due = cause, "", 0
+	return c.HasDeadLetters
+}
+
+// Release ends all deliveries to a member as failed.
+func (q *Queue) Release(now wire.Timestamp, c *Config, member string) {
+	q.rewrite(everything, func(s *span, _ *edit) bool {
+		return s.State != Acquired || s.member != member || s.grant != 0 || q.fail(now, c, s)
+	})
+}
+
+// Advance ends the locks and delays whose time is over, and gives up the records below the start of the
+// log. It must be called before each other change.
+func (q *Queue) Advance(now wire.Timestamp, c *Config, logStart wire.Offset) {
+	isDue := false
+	for i := range q.spans {
+		s := &q.spans[i]
+		if s.State == Available && s.Due != 0 { // the setting may be lower now, or the last leader's clock was ahead
+			s.Due = min(s.Due, now+c.delay(s.Deliveries))
+		}
+		isDue = isDue || s.Due != 0 && s.Due <= now
+	}
+	if isDue {
+		q.rewrite(everything, func(s *span, _ *edit) bool {
+			if s.Due == 0 || s.Due > now {
+				return true
+			}
+			s.Due = 0
+			return s.State != Acquired || q.fail(now, c, s)
+		})
+	}
+	if logStart <= q.start() {
+		return
+	}
+	q.rewrite([]edit{{first: 0, last: logStart - 1}}, func(s *span, _ *edit) bool {
+		if s.State == Acquired || s.IsGone { // a member may still accept the former
+			return true
+		}
+		q.version++
+		q.lost += s.Len()
+		s.IsGone = true
+		return s.State.IsDead()
+	})
+	if q.end < logStart {
+		q.version++
+		q.lost, q.end = q.lost+int64(logStart-q.end), logStart
+	}
+}
+
+// NextDue returns when the next lock or delay ends, or [Never].
+func (q *Queue) NextDue() wire.Timestamp {
+	next := Never
+	for i := range q.spans {
+		if due := q.spans[i].Due; due != 0 {
+			next = min(next, due)
+		}
+	}
+	return next
+}
+
+// DeadRecords returns the first ranges of dead records, with at most a number of offsets in all.
+func (q *Queue) DeadRecords(most int64) (dead []Range) {
+	for i := 0; i < len(q.spans) && most > 0; i++ {
+		if r := q.spans[i].Range; r.State.IsDead() {
+			r.Last = min(r.Last, r.First+wire.Offset(most-1))
+			dead, most = append(dead, r), most-r.Len()
+		}
+	}
+	return dead
+}
+
+// Bury finishes dead records whose letters are written: those of the ranges that are below an offset.
+func (q *Queue) Bury(dead []Range, below wire.Offset) {
+	var edits []edit
+	for _, r := range dead {
+		if r.First < below {
+			edits = append(edits, edit{first: r.First, last: min(r.Last, below-1)})
+		}
+	}
+	q.version++
+	q.rewrite(edits, func(s *span, _ *edit) bool { return !s.State.IsDead() })
+}
