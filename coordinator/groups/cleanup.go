@@ -118,7 +118,13 @@ func (s *groupShard) startTopicCleanup() {
 		return
 	}
 	s.topicCleanupRunning, s.hasDoubtfulOffset = true, false
+	s.forgetDeletedTopics()
 	s.topicCleanupStep(nil)
+}
+
+func (s *groupShard) retryTopicCleanup() {
+	s.nextTopicCleanup = min(s.nextTopicCleanup, s.now().Now+topicCleanupRetryInterval)
+	s.WakeAt(s.nextTopicCleanup)
 }
 
 // maxOffsetsPerStep is about how many offsets a clean-up reads before the shard serves requests
@@ -133,10 +139,7 @@ const maxOffsetsPerStep = 500
 // already, and have committed offsets. A deletion that fails is retried. Otherwise an offset that
 // was written without a topic id would count as one of the next topic with that name.
 func (s *groupShard) topicCleanupStep(from []byte) {
-	retryLater := func() {
-		s.nextTopicCleanup = min(s.nextTopicCleanup, s.now().Now+topicCleanupRetryInterval)
-		s.WakeAt(s.nextTopicCleanup)
-	}
+	retryLater := s.retryTopicCleanup
 	store, ok := s.Store()
 	if !ok {
 		s.topicCleanupRunning = false

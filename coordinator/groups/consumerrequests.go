@@ -86,6 +86,8 @@ func (s *groupShard) groupForHeartbeat(step *consumer.Step, m *message.ConsumerG
 	switch old := s.groups[m.GroupID].(type) {
 	case *consumerGroup:
 		return old, nil
+	case *shareGroup:
+		return notFound("Group %s is not a consumer group.")
 	case classicGroup:
 		switch {
 		case m.MemberEpoch != 0:

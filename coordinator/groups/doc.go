@@ -1,6 +1,6 @@
-// Package groups is the group coordinator: it runs the groups of the packages classic and consumer
-// (KIP-848), through one interface (kind.go). For each partition of __consumer_offsets that this
-// broker leads, it has the groups that hash to the partition. Package shard drives them: it writes
+// Package groups is the group coordinator: it runs the groups of the packages classic, consumer
+// (KIP-848) and sharegroup (KIP-932), through one interface (kind.go). For each partition of
+// __consumer_offsets that this broker leads, it has the groups that hash to the partition. Package shard drives them: it writes
 // and reads the log, and keeps the store.
 //
 // # State
@@ -15,12 +15,16 @@
 // OffsetFetch request that requires stable offsets gets UNSTABLE_OFFSET_COMMIT for these
 // partitions.
 //
+// A share group has no offsets, but one record for each partition, with all of its unfinished records.
+// The partition's leader sends that record ([Coordinator.StoreShares]). Since it lies beside the group, a
+// reset or a deletion needs only one shard.
+//
 // # What if
 //
 // Package shard says what happens when this broker begins or ceases to lead a partition, when an
 // append fails, and when the store does not fit the log. Besides:
 //
-//   - a write of a consumer group fails: the group is dropped, and loaded from the store when it is
+//   - a write of a consumer or share group fails: the group is dropped, and loaded from the store when it is
 //     known what the log has ([shard.Shard.Lose]). Its members repeat their heartbeats;
 //   - a topic is deleted: its offsets are deleted too. If that fails, or if the partition of
 //     __consumer_offsets has no coordinator at that time, they are deleted later. Until then,

@@ -64,6 +64,9 @@ func (s *groupShard) join(id string, j classic.Join, reply func(*message.JoinGro
 	g, isClassic := s.groups[id].(classicGroup)
 	switch other, isConsumer := s.groups[id].(*consumerGroup); {
 	case isClassic:
+	case isShareGroup(s.groups[id]):
+		refuse(wire.ErrInconsistentGroupProtocol)
+		return
 	case isConsumer && !other.isEmpty():
 		s.joinConsumerGroup(other, &j, reply)
 		return

@@ -78,3 +78,8 @@ func awaitsJoin(g group) bool {
 	c, ok := g.(classicGroup)
 	return ok && c.AwaitsJoin()
 }
+
+func isShareGroup(g group) bool {
+	_, ok := g.(*shareGroup)
+	return ok
+}

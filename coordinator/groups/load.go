@@ -51,7 +51,8 @@ func (s *groupShard) Reload(store *kv.Partition, id string) error {
 // members begin now, and not before the log was read.
 func (s *groupShard) loadGroups(store *kv.Partition, prefix []byte) error {
 	loaders, classics := map[string]*consumer.Loader{}, map[string]*record.GroupMetadataValue{}
-	for _, recordType := range append(slices.Clone(consumer.RecordTypes), groupType) {
+	shares := map[string]*shareGroup{}
+	for _, recordType := range slices.Concat(consumer.RecordTypes, []uint16{groupType}, shareRecordTypes) {
 		err := store.Scan(append(prefixOf(recordType), prefix...), func(key, value []byte) error {
 			if s.IsStopped() {
 				return shard.ErrStopped
@@ -66,6 +67,11 @@ func (s *groupShard) loadGroups(store *kv.Partition, prefix []byte) error {
 				s.c.opts.Log.Error("could not load a record of a group", "group", id, "type", recordType, "error", err)
 			case recordType == groupType:
 				classics[id] = v.(*record.GroupMetadataValue)
+			case recordType >= shareRecordTypes[0]:
+				if shares[id] == nil {
+					shares[id] = newShareGroup(id)
+				}
+				shares[id].load(s, consumer.Record{Key: k, Value: v})
 			default:
 				if loaders[id] == nil {
 					loaders[id] = consumer.NewLoader(id)
@@ -91,6 +97,12 @@ func (s *groupShard) loadGroups(store *kv.Partition, prefix []byte) error {
 	}
 	for id, v := range classics {
 		s.loadClassic(id, v)
+	}
+	for id, g := range shares {
+		if s.groups[id] == nil { // else these are the remains of a deletion that failed in part
+			s.add(g)
+			s.countShareMembers(g)
+		}
 	}
 	return nil
 }

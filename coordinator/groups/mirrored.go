@@ -52,6 +52,9 @@ func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, reply fun
 func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset) (changes []shard.Record, result wire.ErrorCode) {
 	var info offset.GroupInfo
 	g := s.groups[id]
+	if isShareGroup(g) {
+		return nil, wire.ErrInconsistentGroupProtocol
+	}
 	if g != nil {
 		info, _ = g.expiry()
 	}

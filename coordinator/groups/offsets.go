@@ -387,7 +387,7 @@ func (c *Coordinator) DeleteOffsets(_ Caller, m *message.OffsetDeleteRequest, re
 	c.runOnShard(m.GroupID, func(s *groupShard) {
 		g := s.groups[m.GroupID]
 		switch {
-		case g == nil:
+		case g == nil || isShareGroup(g):
 			refuse(wire.ErrGroupIDNotFound)
 			return
 		case !g.isEmpty() && g.listed().ProtocolType != consumerProtocol:

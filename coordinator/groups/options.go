@@ -36,6 +36,7 @@ type Config struct {
 	OffsetsRetention      time.Duration // offsets.retention.minutes
 	OffsetsRetentionCheck time.Duration // offsets.retention.check.interval.ms
 	Consumers             ConsumerConfig
+	Shares                ShareConfig
 }
 
 // Options are the options of a Coordinator.
@@ -47,10 +48,11 @@ type Options struct {
 	// Topic returns the id of a topic in the newest metadata; zero: there is no such topic. It
 	// shows whether an offset was committed for an earlier topic with the same name.
 	Topic func(name string) wire.TopicID
-	// Topics returns the newest metadata of the topics. Only consumer groups (KIP-848) need it.
+	// Topics returns the newest metadata of the topics. Classic groups do not need it.
 	Topics func() Topics
 	// GroupSettings returns the settings that are set on a group. nil: none has any.
 	GroupSettings func(group string) map[string]string
+	ShareLeaders  ShareLeaders // only share groups need it
 	// CatchUp returns when Topic reflects all metadata that was committed before the call. nil: it
 	// always does.
 	CatchUp  func(context.Context) error

@@ -23,6 +23,12 @@ func NewGroupRecord(recordType int16) (Key, Data) {
 		return new(ConsumerGroupTargetAssignmentMemberKey), new(ConsumerGroupTargetAssignmentMemberValue)
 	case 8:
 		return new(ConsumerGroupCurrentMemberAssignmentKey), new(ConsumerGroupCurrentMemberAssignmentValue)
+	case 10000:
+		return new(ShareGroupKey), new(ShareGroupValue)
+	case 10001:
+		return new(ShareMemberKey), new(ShareMemberValue)
+	case 10002:
+		return new(SharePartitionKey), new(SharePartitionValue)
 	case 16:
 		return new(ConsumerGroupRegularExpressionKey), new(ConsumerGroupRegularExpressionValue)
 	}

@@ -1,0 +1,124 @@
+package sharegroup
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"hash/fnv"
+	"maps"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/record"
+)
+
+func compareIDs(a, b wire.TopicID) int { return bytes.Compare(a[:], b[:]) }
+
+func isSame(a, b assignment) bool {
+	return slices.EqualFunc(a, b, func(a, b record.ShareMemberValueAssigned) bool {
+		return a.TopicID == b.TopicID && slices.Equal(a.Partitions, b.Partitions)
+	})
+}
+
+// NoteTopics raises the group's epoch if its topics have changed, and no assignment is due anyway. It
+// reports whether the topics or the subscriptions may have changed since the last call.
+func (g *Group) NoteTopics(s *Step) bool {
+	version := s.Topics.Version()
+	if version == g.topicsVersion {
+		return false
+	}
+	h := fnv.New64a()
+	for _, name := range g.Topics() {
+		if t, exists := s.Topics.Topic(name); exists {
+			h.Write(binary.BigEndian.AppendUint32(t.ID[:], uint32(t.Partitions))) //nolint:errcheck // a hash returns no error
+		}
+	}
+	if hash := int64(h.Sum64()); hash != g.MetadataHash {
+		if g.Epoch == g.AssignmentEpoch {
+			g.RaiseEpoch()
+		}
+		g.MetadataHash, g.isChanged = hash, true
+	}
+	g.topicsVersion = version
+	return true
+}
+
+// updateTargets computes what each member should have, if that is due.
+func (g *Group) updateTargets(s *Step) {
+	if g.hasTargets && (g.Epoch == g.AssignmentEpoch || s.Now < g.assignedAt+s.AssignmentInterval) {
+		return
+	}
+	var all []*taker
+	for _, id := range slices.Sorted(maps.Keys(g.members)) {
+		all = append(all, &taker{member: g.members[id]})
+	}
+	for _, name := range g.Topics() {
+		t, exists := s.Topics.Topic(name)
+		if !exists {
+			continue
+		}
+		var takers []*taker
+		for _, k := range all {
+			if _, ok := slices.BinarySearch(k.SubscribedTopicNames, name); ok {
+				k.had, k.has, takers = partitionsOf(k.target, t.ID), nil, append(takers, k)
+			}
+		}
+		spread(t.Partitions, takers)
+		for _, k := range takers {
+			k.next = append(k.next, record.ShareMemberValueAssigned{TopicID: t.ID, Partitions: k.has})
+		}
+	}
+	for _, k := range all {
+		slices.SortFunc(k.next, func(a, b record.ShareMemberValueAssigned) int { return compareIDs(a.TopicID, b.TopicID) })
+		if g.Epoch == g.AssignmentEpoch && !isSame(k.next, k.target) { // the targets were lost with the last coordinator
+			g.RaiseEpoch()
+		}
+		k.target = k.next
+	}
+	g.isChanged = g.isChanged || g.AssignmentEpoch != g.Epoch
+	g.AssignmentEpoch, g.assignedAt, g.hasTargets = g.Epoch, s.Now, true
+}
+
+// taker is a member while the targets are computed.
+type taker struct {
+	*member
+	next     assignment
+	had, has []wire.Partition // of the topic that is being spread
+	load     int              // the partitions that it has of all topics so far
+}
+
+// spread gives each partition of a topic to the same number of members: the lowest with which each
+// member has one. Members keep what they had, as far as the result stays even.
+func spread(partitions int, takers []*taker) {
+	sharing := (len(takers) + partitions - 1) / partitions
+	each, extra := partitions*sharing/len(takers), partitions*sharing%len(takers)
+	holders := make([]int, partitions)
+	give := func(k *taker, p wire.Partition) {
+		k.has, k.load = append(k.has, p), k.load+1
+		holders[p]++
+	}
+	for _, k := range takers {
+		for _, p := range k.had {
+			if int(p) < partitions && holders[p] < sharing && (len(k.has) < each || len(k.has) == each && extra > 0) {
+				if give(k, p); len(k.has) > each {
+					extra--
+				}
+			}
+		}
+	}
+	for p := range wire.Partition(partitions) {
+		for holders[p] < sharing {
+			var best *taker
+			for _, k := range takers {
+				// With more partitions than members none is shared, and otherwise the lists are short.
+				if (best == nil || cmp.Or(len(k.has)-len(best.has), k.load-best.load) < 0) && (sharing == 1 || !slices.Contains(k.has, p)) {
+					best = k
+				}
+			}
+			give(best, p)
+		}
+	}
+	for _, k := range takers {
+		slices.Sort(k.has)
+	}
+}
