@@ -84,6 +84,10 @@ const LevelOfConsole int16 = 3
 // another cluster.
 const LevelOfMirrors int16 = 3
 
+// LevelOfShareGroups is the level from which there are share groups. Earlier programs would not load their
+// records, and do not know the calls between their leaders and coordinators.
+const LevelOfShareGroups int16 = 3
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.

@@ -120,6 +120,7 @@ type Groups struct {
 	MaxSize, MaxMetadataBytes                                   int
 	OffsetsRetention, OffsetsRetentionCheck                     time.Duration
 	Consumers                                                   ConsumerGroups
+	Shares                                                      ShareGroups
 }
 
 // ConsumerGroups has the settings of the groups of KIP-848.
@@ -133,17 +134,41 @@ type ConsumerGroups struct {
 
 func consumerGroupsOf(s control.Settings, m *metadata.Image) ConsumerGroups {
 	duration := func(name string) time.Duration { return config.Milliseconds(s.Int(m, name)) }
-	ifSet := func(name string) time.Duration {
-		if s.BrokerValues(m, config.Lookup(config.Broker, name))[0].Source == control.SourceDefault {
-			return 0
-		}
-		return duration(name)
-	}
+	ifSet := func(name string) time.Duration { return durationIfSet(s, m, name) }
 	return ConsumerGroups{
 		IsOffered:      strings.Contains(s.Text(m, "group.coordinator.rebalance.protocols"), "consumer"),
 		SessionTimeout: duration("group.consumer.session.timeout.ms"), RegexRefresh: duration("group.consumer.regex.refresh.interval.ms"),
 		HeartbeatInterval: ifSet("group.consumer.heartbeat.interval.ms"), AssignmentInterval: ifSet("group.consumer.assignment.interval.ms"),
 		MaxSize: int(s.Int(m, "group.consumer.max.size")), Assignors: s.Text(m, "group.consumer.assignors"), MigrationPolicy: strings.ToLower(s.Text(m, "group.consumer.migration.policy")),
+	}
+}
+
+// durationIfSet returns the value of a setting in milliseconds, or 0 if it has its default.
+func durationIfSet(s control.Settings, m *metadata.Image, name string) time.Duration {
+	if s.BrokerValues(m, config.Lookup(config.Broker, name))[0].Source == control.SourceDefault {
+		return 0
+	}
+	return config.Milliseconds(s.Int(m, name))
+}
+
+// ShareGroups has the settings of the groups of KIP-932.
+type ShareGroups struct {
+	SessionTimeout, LockDuration          time.Duration
+	HeartbeatInterval, AssignmentInterval time.Duration // 0 unless they are set
+	MaxDeliveries, MaxLocks               int64
+	MaxSize, MaxSessions, MaxRanges       int
+	DeadLetterPrefix                      string
+	CreatesDeadLetterTopics               bool
+}
+
+func shareGroupsOf(s control.Settings, m *metadata.Image) ShareGroups {
+	number := func(name string) int64 { return s.Int(m, "group.share."+name) }
+	return ShareGroups{
+		SessionTimeout: config.Milliseconds(number("session.timeout.ms")), LockDuration: config.Milliseconds(number("record.lock.duration.ms")),
+		HeartbeatInterval: durationIfSet(s, m, "group.share.heartbeat.interval.ms"), AssignmentInterval: durationIfSet(s, m, "group.share.assignment.interval.ms"),
+		MaxDeliveries: number("delivery.count.limit"), MaxLocks: number("partition.max.record.locks"),
+		MaxSize: int(number("max.size")), MaxSessions: int(number("max.share.sessions")), MaxRanges: int(s.Int(m, "cluster.share.max.ranges")),
+		DeadLetterPrefix: s.Text(m, "errors.deadletterqueue.topic.name.prefix"), CreatesDeadLetterTopics: s.Bool(m, "errors.deadletterqueue.auto.create.topics.enable"),
 	}
 }
 
@@ -217,7 +242,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			InitialRebalanceDelay: duration("group.initial.rebalance.delay.ms"), MinSessionTimeout: duration("group.min.session.timeout.ms"),
 			MaxSessionTimeout: duration("group.max.session.timeout.ms"), MaxSize: number("group.max.size"), MaxMetadataBytes: number("offset.metadata.max.bytes"),
 			OffsetsRetention:      config.Milliseconds(60_000 * s.Int(m, "offsets.retention.minutes")),
-			OffsetsRetentionCheck: duration("offsets.retention.check.interval.ms"), Consumers: consumerGroupsOf(s, m),
+			OffsetsRetentionCheck: duration("offsets.retention.check.interval.ms"), Consumers: consumerGroupsOf(s, m), Shares: shareGroupsOf(s, m),
 		},
 		Cleaner: cleanerOf(s, m), Scrubber: Scrubber{Interval: duration("cluster.disk.scrub.ms")}, LogLevel: s.Text(m, "log.level"),
 	}

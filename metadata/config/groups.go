@@ -41,15 +41,12 @@ func KnownAssignors(value string) (known []string) {
 	return known
 }
 
-const (
-	noShareGroups   = "there are no share groups yet"
-	noStreamsGroups = "there are no streams groups yet"
-)
+const noStreamsGroups = "there are no streams groups yet"
 
-// groupKeys returns the settings of groups, and consumerGroupSettings. The parameter others has the
+// groupKeys returns the settings of groups, and those of brokers for them. The parameter others has the
 // other broker settings. Most settings of groups are a broker setting without "group." before it.
 func groupKeys(others []Key) []Key {
-	out := slices.Clone(consumerGroupSettings)
+	out := slices.Concat(consumerGroupSettings, shareBrokerSettings)
 	for i := range out {
 		out[i].Scope = Broker
 	}
@@ -71,14 +68,8 @@ func groupKeys(others []Key) []Key {
 	assignor := inherit("streams.assignor.name", "group.streams.assignors")
 	assignor.Type = String
 	out = append(out, assignor)
-	for _, k := range []Key{
-		{Name: "share.auto.offset.reset", Type: String, Default: "latest"},
-		{Name: "share.isolation.level", Type: String, Default: "read_uncommitted"},
-		{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true"},
-		{Name: "errors.deadletterqueue.topic.name", Type: String},
-		{Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false"},
-	} {
-		k.Scope, k.Support, k.Reason, k.Doc = Group, NotBuilt, noShareGroups, "A setting of Kafka."
+	for _, k := range shareGroupSettings {
+		k.Scope = Group
 		out = append(out, k)
 	}
 	return out

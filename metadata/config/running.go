@@ -46,6 +46,11 @@ func init() {
 		k := Lookup(Broker, name)
 		k.Dynamic, k.WasReadOnly = ClusterWide, true
 	}
+	for _, setting := range shareBrokerSettings {
+		if k := Lookup(Broker, setting.Name); k.Dynamic == ReadOnly {
+			k.Dynamic, k.WasReadOnly = ClusterWide, true
+		}
+	}
 }
 
 // minRunningIdleMs is the lowest connections.max.idle.ms that can be set while brokers run. With

@@ -23,18 +23,29 @@ const highestTransactionVersion = 2
 // KIP-848.
 const GroupVersion = "group.version"
 
+// ShareVersion is Kafka's feature for share groups (KIP-932). With [ShareVersionOfDeadLetters] they
+// write dead letters.
+const (
+	ShareVersion              = "share.version"
+	ShareVersionOfDeadLetters = 2
+)
+
 // followingFeatures are the features that rise to their highest level when kraftgo.version reaches
 // the level that they need.
 var followingFeatures = []struct {
 	name           string
 	highest, needs int16
-}{{TransactionVersion, highestTransactionVersion, metadata.LevelOfTransactions}, {GroupVersion, 1, metadata.LevelOfConsumerGroups}}
+}{
+	{TransactionVersion, highestTransactionVersion, metadata.LevelOfTransactions}, {GroupVersion, 1, metadata.LevelOfConsumerGroups},
+	{ShareVersion, ShareVersionOfDeadLetters, metadata.LevelOfShareGroups},
+}
 
 // supportedRanges has the features that this program supports, sorted by name.
 var supportedRanges = []metadata.FeatureRange{
 	{Name: GroupVersion, Min: 0, Max: 1},
 	{Name: metadata.VersionFeature, Min: 1, Max: metadata.MaxLevel},
 	{Name: metadataVersion, Min: 7, Max: 33},
+	{Name: ShareVersion, Min: 0, Max: ShareVersionOfDeadLetters},
 	{Name: TransactionVersion, Min: 0, Max: highestTransactionVersion},
 }
 
@@ -77,14 +88,14 @@ type FeatureUpdate struct {
 }
 
 // UpdateFeatures plans the new levels of the features in a request. If one of the updates is
-// refused, none takes effect. Only transaction.version and group.version can be lowered. If a feature is
-// updated twice in a request, the last update counts. The parameter self is the id of the broker
+// refused, none takes effect. Only transaction.version, group.version and share.version can be lowered.
+// If a feature is updated twice in a request, the last update counts. The parameter self is the id of the broker
 // that is the controller.
 //
 // Clients can use transactions from a certain level of kraftgo.version on
 // ([metadata.LevelOfTransactions]). When kraftgo.version rises to this level or above, the plan
 // also sets transaction.version to its highest level, unless the request itself updates
-// transaction.version. The same holds for group.version and [metadata.LevelOfConsumerGroups].
+// transaction.version. The same holds for group.version and share.version, with their levels.
 func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpdate) ([]metadata.Record, *Refusal) {
 	last := map[string]int{}
 	for i, u := range updates {
@@ -112,8 +123,11 @@ func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpda
 			}
 		}
 	}
-	if after := m.With(records...); after.Features()[GroupVersion] > 0 && after.Level() < metadata.LevelOfConsumerGroups {
-		return nil, refuse(wire.ErrInvalidUpdateVersion, "Invalid update version 1 for feature %s: %v", GroupVersion, &metadata.LevelTooLowError{Needs: metadata.LevelOfConsumerGroups, Finalized: m.Level()})
+	after := m.With(records...)
+	for _, f := range followingFeatures {
+		if level := after.Features()[f.name]; f.name != TransactionVersion && level > 0 && after.Level() < f.needs {
+			return nil, refuse(wire.ErrInvalidUpdateVersion, "Invalid update version %d for feature %s: %v", level, f.name, &metadata.LevelTooLowError{Needs: f.needs, Finalized: m.Level()})
+		}
 	}
 	return records, nil
 }
@@ -154,7 +168,7 @@ func (u FeatureUpdate) refusalReason(m *metadata.Image, self wire.BrokerID) stri
 		return invalid("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
 	case u.Level > present && u.Type != Upgrade:
 		return invalid("Can't downgrade to a newer version.")
-	case u.Name == TransactionVersion, u.Name == GroupVersion:
+	case u.Name == TransactionVersion, u.Name == GroupVersion, u.Name == ShareVersion:
 		return ""
 	case u.Level < present && u.Type == UnsafeDowngrade:
 		return fmt.Sprintf("Unsupported %s downgrade from %d to %d. Unsafe metadata downgrade is not supported in this version.", u.Name, present, u.Level)

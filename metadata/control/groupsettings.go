@@ -37,38 +37,55 @@ func (s Settings) CheckGroupLimits(m *metadata.Image, r metadata.Resource, recor
 	}
 	for _, record := range records {
 		c := record.(*metadata.ConfigRecord)
-		if rest, ok := strings.CutPrefix(c.Name, "consumer."); ok && c.Value != nil {
-			low, high := s.Int(m, "group.consumer.min."+rest), s.Int(m, "group.consumer.max."+rest)
+		if kind, rest, _ := strings.Cut(c.Name, "."); slices.Contains(limitedSettings[kind], rest) && c.Value != nil {
+			low, high := s.Int(m, "group."+kind+".min."+rest), s.Int(m, "group."+kind+".max."+rest)
 			if n := number(c.Name); n < low || n > high {
 				return refuse(wire.ErrInvalidConfig, "%s must be in the range %d to %d inclusive.", c.Name, low, high)
 			}
 		}
 	}
-	const session, heartbeat = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
-	isChosenByBroker := s.GroupValues(after, r.Name, config.Lookup(config.Group, heartbeat))[0].Source == SourceDefault
-	if !isChosenByBroker && number(session) <= number(heartbeat) {
-		return refuse(wire.ErrInvalidConfig, "%s must be greater than %s", session, heartbeat)
+	for _, kind := range groupKinds {
+		session, heartbeat := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
+		isChosenByBroker := s.GroupValues(after, r.Name, config.Lookup(config.Group, heartbeat))[0].Source == SourceDefault
+		if !isChosenByBroker && number(session) <= number(heartbeat) {
+			return refuse(wire.ErrInvalidConfig, "%s must be greater than %s", session, heartbeat)
+		}
+	}
+	const delay, maxDelay = "kraftgo.share.retry.delay.ms", "kraftgo.share.retry.max.delay.ms"
+	if number(maxDelay) > 0 && number(maxDelay) < number(delay) {
+		return refuse(wire.ErrInvalidConfig, "%s must be 0, or at least %s, which is %d", maxDelay, delay, number(delay))
 	}
 	return nil
 }
 
+// limitedSettings has, for each of groupKinds, the settings for which brokers have a lowest and a highest value.
+var (
+	groupKinds      = []string{"consumer", "share"}
+	limitedSettings = map[string][]string{
+		"consumer": {"session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms"},
+		"share":    {"session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms", "record.lock.duration.ms", "delivery.count.limit", "partition.max.record.locks"},
+	}
+)
+
 // checkGroupDefaults is CheckGroupLimits for the settings of one broker, or of all.
 func (s Settings) checkGroupDefaults(m *metadata.Image, r metadata.Resource, records []metadata.Record) *Refusal {
-	const prefix = "group.consumer."
-	if !slices.ContainsFunc(records, func(r metadata.Record) bool { return strings.HasPrefix(r.(*metadata.ConfigRecord).Name, prefix) }) {
-		return nil
-	}
-	after := m.With(records...)
-	s.Broker = settingsOf(m, r).Broker
-	for _, name := range []string{"session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms"} {
-		if low, high := prefix+"min."+name, prefix+"max."+name; s.Int(after, low) > s.Int(after, high) {
-			return refuse(wire.ErrInvalidRequest, "%s must not be above %s, which is %d", low, high, s.Int(after, high))
+	for _, kind := range groupKinds {
+		prefix := "group." + kind + "."
+		if !slices.ContainsFunc(records, func(r metadata.Record) bool { return strings.HasPrefix(r.(*metadata.ConfigRecord).Name, prefix) }) {
+			continue
 		}
-	}
-	const session, heartbeat = prefix + "session.timeout.ms", prefix + "heartbeat.interval.ms"
-	isSet := s.BrokerValues(after, config.Lookup(config.Broker, heartbeat))[0].Source != SourceDefault
-	if isSet && s.Int(after, session) <= s.Int(after, heartbeat) {
-		return refuse(wire.ErrInvalidRequest, "%s must be greater than %s", session, heartbeat)
+		after := m.With(records...)
+		s.Broker = settingsOf(m, r).Broker
+		for _, name := range limitedSettings[kind] {
+			if low, high := prefix+"min."+name, prefix+"max."+name; s.Int(after, low) > s.Int(after, high) {
+				return refuse(wire.ErrInvalidRequest, "%s must not be above %s, which is %d", low, high, s.Int(after, high))
+			}
+		}
+		session, heartbeat := prefix+"session.timeout.ms", prefix+"heartbeat.interval.ms"
+		isSet := s.BrokerValues(after, config.Lookup(config.Broker, heartbeat))[0].Source != SourceDefault
+		if isSet && s.Int(after, session) <= s.Int(after, heartbeat) {
+			return refuse(wire.ErrInvalidRequest, "%s must be greater than %s", session, heartbeat)
+		}
 	}
 	return nil
 }

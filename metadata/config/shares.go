@@ -1,0 +1,83 @@
+package config
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// These are the names of a group's dead letter topic, and of the setting with which a topic allows that use.
+const (
+	DeadLetterTopic    = "errors.deadletterqueue.topic.name"
+	DeadLettersEnabled = "errors.deadletterqueue.group.enable"
+)
+
+// shareBrokerSettings are the broker settings for share groups (KIP-932).
+var shareBrokerSettings = []Key{
+	{Name: "group.share.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt, Doc: "After how long without a heartbeat a member of a share group is removed, in milliseconds."},
+	{Name: "group.share.min.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt, Doc: "The lowest share.session.timeout.ms that can be set on a group."},
+	{Name: "group.share.max.session.timeout.ms", Type: Int, Default: "60000", Min: 1, Max: maxInt, Doc: "The highest share.session.timeout.ms that can be set on a group."},
+	{Name: "group.share.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt, Doc: "The time between two heartbeats of a member, in milliseconds. Unless it is set, the broker chooses a shorter one."},
+	{Name: "group.share.min.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt, Doc: "The lowest share.heartbeat.interval.ms that can be set on a group."},
+	{Name: "group.share.max.heartbeat.interval.ms", Type: Int, Default: "15000", Min: 1, Max: maxInt, Doc: "The highest share.heartbeat.interval.ms that can be set on a group."},
+	{Name: "group.share.assignment.interval.ms", Type: Int, Default: "1000", Min: 0, Max: maxInt, Dynamic: ClusterWide, Doc: "The least time between two assignments of a group, in milliseconds. Unless it is set, there is no delay."},
+	{Name: "group.share.min.assignment.interval.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Doc: "The lowest share.assignment.interval.ms that can be set on a group."},
+	{Name: "group.share.max.assignment.interval.ms", Type: Int, Default: "15000", Min: 0, Max: maxInt, Doc: "The highest share.assignment.interval.ms that can be set on a group."},
+	{Name: "group.share.record.lock.duration.ms", Type: Int, Default: "30000", Min: 1000, Max: 3600000, Doc: "How long a member has for a record before it is delivered again, in milliseconds."},
+	{Name: "group.share.min.record.lock.duration.ms", Type: Int, Default: "15000", Min: 1000, Max: 30000, Doc: "The lowest share.record.lock.duration.ms that can be set on a group."},
+	{Name: "group.share.max.record.lock.duration.ms", Type: Int, Default: "60000", Min: 30000, Max: 3600000, Doc: "The highest share.record.lock.duration.ms that can be set on a group."},
+	{Name: "group.share.delivery.count.limit", Type: Int, Default: "5", Min: 2, Max: 10, Doc: "After how many failed deliveries a record is dead."},
+	{Name: "group.share.min.delivery.count.limit", Type: Int, Default: "2", Min: 2, Max: 5, Doc: "The lowest share.delivery.count.limit that can be set on a group."},
+	{Name: "group.share.max.delivery.count.limit", Type: Int, Default: "10", Min: 5, Max: 25, Doc: "The highest share.delivery.count.limit that can be set on a group."},
+	{Name: "group.share.partition.max.record.locks", Type: Int, Default: "2000", Min: 100, Max: 10000, Doc: "At how many records in flight a partition delivers no further batch to a group."},
+	{Name: "group.share.min.partition.max.record.locks", Type: Int, Default: "100", Min: 100, Max: 2000, Doc: "The lowest share.partition.max.record.locks that can be set on a group."},
+	{Name: "group.share.max.partition.max.record.locks", Type: Int, Default: "4000", Min: 2000, Max: 10000, Doc: "The highest share.partition.max.record.locks that can be set on a group."},
+	{Name: "group.share.max.size", Type: Int, Default: "200", Min: 1, Max: 1000, Doc: "The maximum number of members of a share group."},
+	{Name: "group.share.max.share.sessions", Type: Int, Default: "2000", Min: 1, Max: maxInt, Doc: "How many members of share groups can fetch from a broker."},
+	{Name: "errors.deadletterqueue.topic.name.prefix", Type: String, Default: "dlq.", Dynamic: ClusterWide, Doc: "How the name of a dead letter topic must begin."},
+	{Name: "errors.deadletterqueue.auto.create.topics.enable", Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "Whether a missing dead letter topic is created for its first letter."},
+	{Name: "cluster.share.max.ranges", Type: Int, Default: "5000", Min: 10, Max: 20000, Doc: "At how many ranges of unfinished records a partition delivers only its first ones to a share group. (kraftgo's own)"},
+}
+
+// shareGroupSettings are those settings of share groups that no broker setting has the default for.
+var shareGroupSettings = []Key{
+	{Name: "share.auto.offset.reset", Type: String, Default: "latest", Verify: verifyOffsetReset, Doc: "Where the group begins in a topic: latest, earliest, or a time ago, such as by_duration:PT1H."},
+	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", OneOf: []string{"read_committed", "read_uncommitted"}, Doc: "With read_committed, the records of aborted and open transactions are not delivered."},
+	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Doc: "Whether a member may renew the lock of a record."},
+	{Name: DeadLetterTopic, Type: String, Verify: verifyDeadLetterTopic, Doc: "The topic that gets a letter for each dead record. Empty: dead records are only counted."},
+	{Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false", Doc: "Whether a dead letter has the key, value and headers of its record."},
+	{Name: "kraftgo.share.retry.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Doc: "How long a record waits before it is delivered again, in milliseconds. (kraftgo's own)"},
+	{Name: "kraftgo.share.retry.max.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Doc: "The delay doubles with each delivery, up to so many milliseconds. 0: it stays the same. (kraftgo's own)"},
+}
+
+var resetDurationForm = regexp.MustCompile(`^by_duration:(?i:P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:[.,]\d{0,9})?)S)?)?)$`)
+
+// ResetDuration returns the time in a value of share.auto.offset.reset, such as "by_duration:P1DT12H". A time
+// above 200 years counts as that.
+func ResetDuration(value string) (_ time.Duration, ok bool) {
+	parts := resetDurationForm.FindStringSubmatch(value)
+	if parts == nil || strings.ContainsAny(value[len(value)-1:], "PpTt") {
+		return 0, false
+	}
+	seconds := 0.0
+	for i, unit := range []float64{24 * 3600, 3600, 60, 1} {
+		n, _ := strconv.ParseFloat(strings.Replace(parts[i+1], ",", ".", 1), 64) // 0 if the part is missing
+		seconds += n * unit
+	}
+	return time.Duration(min(seconds, 200*365*24*3600) * float64(time.Second)), true
+}
+
+func verifyOffsetReset(value string) string {
+	if _, ok := ResetDuration(value); ok || value == "earliest" || value == "latest" {
+		return ""
+	}
+	return "Invalid value `" + value + "` for configuration share.auto.offset.reset. The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'."
+}
+
+func verifyDeadLetterTopic(name string) string {
+	if strings.HasPrefix(name, "__") {
+		return "DLQ topic name must not start with '__'"
+	}
+	return ""
+}
