@@ -71,6 +71,9 @@ func (n *Node) openMetadata() (err error) {
 		if s := n.mirrors.Load(); s != nil {
 			s.MetadataChanged()
 		}
+		if s := n.shares.Load(); s != nil {
+			s.MetadataChanged()
+		}
 	}})
 	store, damage, err := feed.OpenStore(dir, n.metadata)
 	if err != nil {
@@ -135,6 +138,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	n.connections.server = calls.NewServer(calls.ServerOptions{
 		Client: client, Metadata: n.metadata, Controller: supervisor, ProducerIDs: controller.AllocateProducerIDs, Broker: n.calledBroker, Partitions: n.partitions.opened, Secrets: n.connections.secrets.State,
 		Mirror:   n.serveMirrorCall,
+		Shares:   n.serveShareCall,
 		CheckLog: func(key wire.TopicIDPartition, at wire.Offset) { n.partitions.storage.CheckLog(key, at) },
 	})
 }

@@ -61,8 +61,9 @@ func (n *Node) openCoordinators() (err error) {
 		GroupSettings: func(group string) map[string]string {
 			return n.metadata.Image().Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})
 		},
-		CatchUp:  n.catchUpMetadata,
-		MayServe: n.agent.Load().MayServeReads,
+		ShareLeaders: shareLeaders{n},
+		CatchUp:      n.catchUpMetadata,
+		MayServe:     n.agent.Load().MayServeReads,
 		IsCurrent: func(p wire.Partition) bool {
 			if n.agent.Load().Alive() {
 				return true

@@ -80,6 +80,9 @@ func groupConfig(g *settings.Groups) groups.Config {
 	return groups.Config{
 		InitialRebalanceDelay: g.InitialRebalanceDelay, MinSessionTimeout: g.MinSessionTimeout, MaxSessionTimeout: g.MaxSessionTimeout,
 		MaxSize: g.MaxSize, MaxMetadataBytes: g.MaxMetadataBytes, OffsetsRetention: g.OffsetsRetention, OffsetsRetentionCheck: g.OffsetsRetentionCheck,
+		Shares: groups.ShareConfig{
+			SessionTimeout: g.Shares.SessionTimeout, HeartbeatInterval: g.Shares.HeartbeatInterval, AssignmentInterval: g.Shares.AssignmentInterval, MaxSize: g.Shares.MaxSize,
+		},
 		Consumers: groups.ConsumerConfig{
 			SessionTimeout: c.SessionTimeout, HeartbeatInterval: c.HeartbeatInterval, AssignmentInterval: c.AssignmentInterval, RegexRefresh: c.RegexRefresh,
 			MaxSize: c.MaxSize, Assignors: config.KnownAssignors(c.Assignors),

@@ -95,6 +95,9 @@ func (n *Node) close(ctx context.Context) error {
 	if n.clients.handlers != nil && n.partitions.manager != nil {
 		n.clients.handlers.StopWaiting()
 	}
+	if s := n.shares.Load(); s != nil {
+		s.Close()
+	}
 	if n.coordinators.transactions != nil {
 		n.coordinators.transactions.Close()
 	}

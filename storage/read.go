@@ -37,6 +37,13 @@ func (s *Slice) End() wire.Offset { return s.found.End }
 // batches below upTo.
 func (s *Slice) Left() (bytes int64, later bool) { return s.found.OmittedBytes, s.hasLater }
 
+// Part returns the bytes between two positions, which must be those of batches, as a slice of its own. The
+// caller releases both slices.
+func (s *Slice) Part(from, to int64) Slice {
+	s.found.File.Acquire() // cannot fail, since s uses the file
+	return Slice{found: segment.Range{File: s.found.File, Position: s.found.Position + from, Size: to - from}}
+}
+
 // ReadInto copies the start of the range to dst, as many bytes as fit, and returns their number.
 func (s *Slice) ReadInto(dst []byte) (int, error) {
 	return s.ReadAt(dst[:min(int64(len(dst)), s.found.Size)], 0)

@@ -4,11 +4,13 @@ import (
 	"context"
 	mrand "math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -90,6 +92,17 @@ func (b *Broker) autoCreatedTopic(image *metadata.Image, name string) control.Ne
 			{Name: "cleanup.policy", Value: new("compact")}, {Name: "compression.type", Value: new("uncompressed")}, {Name: "segment.bytes", Value: new(s.TransactionSegmentSize)},
 			{Name: "min.insync.replicas", Value: new(s.TransactionMinInSync)}, {Name: "unclean.leader.election.enable", Value: new("false")},
 		}
+	default:
+		if shares := &b.settingsIn(image).Groups.Shares; shares.CreatesDeadLetterTopics && strings.HasPrefix(name, shares.DeadLetterPrefix) && isDeadLetterTopic(image, name) {
+			t.Configs = []control.Setting{{Name: config.DeadLettersEnabled, Value: new("true")}}
+		}
 	}
 	return t
+}
+
+// isDeadLetterTopic reports whether the settings of a group name a topic for its dead letters.
+func isDeadLetterTopic(image *metadata.Image, name string) bool {
+	return slices.ContainsFunc(image.ConfigResources(metadata.ResourceGroup), func(group string) bool {
+		return strings.TrimSpace(image.Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})[config.DeadLetterTopic]) == name
+	})
 }

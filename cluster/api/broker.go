@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/settings"
+	"github.com/kraftgo/kraftgo/cluster/shares"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
@@ -47,6 +48,7 @@ type Broker struct {
 	Disk               *logdirs.Set
 	Groups             Groups
 	Transactions       Transactions
+	Shares             *shares.Service
 	Mirrors            MirrorServer   // nil: requests about mirrors are ignored, as Kafka does
 	GroupMemory        *listen.Budget // limits the memory for members of groups; nil: no limit
 	Metrics            *metrics.Metrics

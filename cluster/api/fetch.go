@@ -70,7 +70,7 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 	}
 	f.maxBytes = max(0, min(int(m.MaxBytes), b.settingsIn(b.Controller.Image()).Clients.FetchMaxBytes))
 	if f.follower == wire.NoBroker {
-		f.limitByQuota()
+		f.maxBytes, f.isOverQuota = b.limitByQuota(r, f.maxBytes)
 	}
 	if f.version < firstVersionOfFormat2 {
 		f.maxBytes = min(f.maxBytes, maxConvertedPerRequest)

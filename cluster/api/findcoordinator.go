@@ -51,7 +51,10 @@ func (b *Broker) findCoordinator(r *listen.Request, keyType int8, key string, ma
 	case keyType == coordinatorShare && !b.mayCluster(r, auth.ClusterAction):
 		return refuse(clusterNotAuthorized.Code, clusterNotAuthorized.Message)
 	case keyType == coordinatorShare:
-		return refuse(wire.ErrInvalidRequest, "This kraftgo has no coordinator of share groups yet.")
+		var ok bool // the state of a share group is with the group
+		if key, ok = groupOfShareKey(key); !ok || r.Header.Version < 6 {
+			return refuse(wire.ErrInvalidRequest, "")
+		}
 	case keyType != coordinatorGroup && keyType != coordinatorTransaction:
 		return refuse(wire.ErrInvalidRequest, "Unknown coordinator type.")
 	}

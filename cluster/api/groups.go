@@ -6,6 +6,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -23,6 +24,10 @@ type Groups interface {
 	Leave(c groups.Caller, m *message.LeaveGroupRequest, reply func(*message.LeaveGroupResponse))
 	ConsumerHeartbeat(c groups.Caller, m *message.ConsumerGroupHeartbeatRequest, reply func(*message.ConsumerGroupHeartbeatResponse))
 	DescribeConsumers(c groups.Caller, m *message.ConsumerGroupDescribeRequest, reply func(*message.ConsumerGroupDescribeResponse))
+	ShareHeartbeat(c groups.Caller, m *message.ShareGroupHeartbeatRequest, reply func(*message.ShareGroupHeartbeatResponse))
+	DescribeShares(c groups.Caller, m *message.ShareGroupDescribeRequest, reply func(*message.ShareGroupDescribeResponse))
+	ShareStates(group string, reply func([]groups.ShareState, wire.ErrorCode))
+	DeleteShares(group string, topics map[wire.TopicID]bool, reply func(found map[wire.TopicID]bool, _ consumer.Refusal))
 	CommitOffsets(c groups.Caller, m *message.OffsetCommitRequest, reply func(*message.OffsetCommitResponse))
 	CommitOffsetsInTransaction(c groups.Caller, p shard.Producer, m *message.OffsetCommitRequest, reply func(*message.OffsetCommitResponse))
 	EndTransaction(p wire.Partition, m batch.Marker, version int16, reply func(code wire.ErrorCode))

@@ -173,18 +173,7 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 		wait.Refuse(i, wire.ErrInvalidRecord)
 		return
 	}
-	o := batch.Options{
-		TopicPartition: partition.Name, ProduceVersion: version, Now: wire.Timestamp(now),
-		TimestampBeforeMax: s.TimestampBeforeMs, TimestampAfterMax: s.TimestampAfterMs,
-		Compacted: s.Compact, MaxMessageBytes: s.MaxMessageBytes, MaxPlainBytes: maxPlainBytes(s.MaxMessageBytes),
-		ErrorsLeft: &p.errorsLeft,
-	}
-	if s.LogAppendTime {
-		o.TimestampType = batch.LogAppendTime
-	}
-	if s.Codec != replica.CodecProducer {
-		o.Recompress, o.Codec, o.Level = true, batch.Codec(s.Codec), s.Level
-	}
+	o := validationOptions(partition, s, version, now, &p.errorsLeft)
 	result, refusal := batch.Validate(q.Records, &o)
 	if refusal != nil {
 		p.refusals[i] = refusal
@@ -205,6 +194,23 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 	}
 	p.broker.Metrics.ProducedBytes.Add(float64(len(result.Batch)))
 	partition.Append(wait, i, acks, storage.Append{Batches: result.Batch, Guard: guard, AwaitsEarlierBatches: true})
+}
+
+// validationOptions returns how a partition with some settings checks a batch.
+func validationOptions(p *replica.Partition, s *replica.Settings, version int16, now int64, errorsLeft *int) batch.Options {
+	o := batch.Options{
+		TopicPartition: p.Name, ProduceVersion: version, Now: wire.Timestamp(now),
+		TimestampBeforeMax: s.TimestampBeforeMs, TimestampAfterMax: s.TimestampAfterMs,
+		Compacted: s.Compact, MaxMessageBytes: s.MaxMessageBytes, MaxPlainBytes: maxPlainBytes(s.MaxMessageBytes),
+		ErrorsLeft: errorsLeft,
+	}
+	if s.LogAppendTime {
+		o.TimestampType = batch.LogAppendTime
+	}
+	if s.Codec != replica.CodecProducer {
+		o.Recompress, o.Codec, o.Level = true, batch.Codec(s.Codec), s.Level
+	}
+	return o
 }
 
 // respond completes the request. It is called when every partition has its outcome.

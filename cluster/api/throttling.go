@@ -61,20 +61,30 @@ func (b *Broker) spendProduced(r *listen.Request, bytes int) int32 {
 // The consumer waits for about as long afterwards. Kafka's limit is ten seconds by default.
 const maxQuotaPerFetch = 5 * time.Second
 
-// limitByQuota limits the records of a consumer's fetch. If the consumer has to wait, it gets none,
+// limitByQuota limits the bytes of a consumer's fetch. If the consumer has to wait, it gets none,
 // and the response is sent at once.
-func (f *fetch) limitByQuota() {
-	q := f.broker.Quotas.fetched
-	limit, ok := q.limitOf(f.broker.Controller.Image(), f.request)
+func (b *Broker) limitByQuota(r *listen.Request, maxBytes int) (_ int, isOverQuota bool) {
+	q := b.Quotas.fetched
+	limit, ok := q.limitOf(b.Controller.Image(), r)
 	if !ok {
-		return
+		return maxBytes, false
 	}
-	if f.isOverQuota = q.meters.WaitTime(f.broker.Now(), limit) > 0; f.isOverQuota {
-		f.maxBytes = 0
-		return
+	if q.meters.WaitTime(b.Now(), limit) > 0 {
+		return 0, true
 	}
 	// With a limit of 0 bytes, a fetch would not wait for new records.
-	f.maxBytes = int(min(float64(f.maxBytes), max(1, limit.Rate*maxQuotaPerFetch.Seconds())))
+	return int(min(float64(maxBytes), max(1, limit.Rate*maxQuotaPerFetch.Seconds()))), false
+}
+
+// spendDelivered is spendFetched for a member of a share group. Its records are acquired, so they are sent
+// in any case.
+func (b *Broker) spendDelivered(r *listen.Request, size int) int32 {
+	b.Metrics.FetchedBytes.Add(float64(size))
+	q := b.Quotas.fetched
+	if limit, ok := q.limitOf(b.Controller.Image(), r); ok {
+		return throttleMs(q.meters.Spend(b.Now(), limit, float64(size)))
+	}
+	return 0
 }
 
 // spendFetched notes that a consumer gets the records in the results, and returns for how many

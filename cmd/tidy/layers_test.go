@@ -29,6 +29,7 @@ var allowedImports = map[string]string{
 	"replication/logcopy": "wire wire/mutant",
 	"replication/replica": `wire wire/batch wire/message wire/mutant storage storage/disk storage/logdirs replication replication/burst
 		replication/logcopy`,
+	"replication/share": "wire wire/mutant",
 
 	"metadata":         "wire",
 	"metadata/config":  "",
@@ -36,18 +37,20 @@ var allowedImports = map[string]string{
 	"metadata/feed":    "wire metadata",
 	"metadata/quorum":  "wire storage/vfs metadata metadata/feed",
 
-	"coordinator/groups": `wire wire/batch wire/message wire/record storage/kv coordinator/groups/classic coordinator/groups/consumer
-		coordinator/groups/offset coordinator/shard`,
+	"coordinator/groups": `wire wire/batch wire/message wire/record storage/kv replication/share coordinator/groups/assignor
+		coordinator/groups/classic coordinator/groups/consumer coordinator/groups/offset coordinator/groups/sharegroup
+		coordinator/shard`,
 	"coordinator/groups/assignor": "wire",
 	"coordinator/groups/classic":  "wire wire/message wire/record",
 	"coordinator/groups/consumer": `wire wire/message wire/mutant wire/record coordinator/groups/assignor coordinator/groups/classic
 		coordinator/groups/offset`,
-	"coordinator/groups/offset":    "wire wire/record",
-	"coordinator/journal":          "wire storage replication/logcopy replication/replica coordinator/shard",
-	"coordinator/shard":            "wire wire/batch storage storage/kv replication/logcopy",
-	"coordinator/shard/shardtest":  "wire wire/batch replication/logcopy coordinator/shard",
-	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
-	"coordinator/transactions/txn": "wire wire/message wire/record",
+	"coordinator/groups/offset":     "wire wire/record",
+	"coordinator/groups/sharegroup": "wire wire/message wire/record coordinator/groups/classic coordinator/groups/consumer",
+	"coordinator/journal":           "wire storage replication/logcopy replication/replica coordinator/shard",
+	"coordinator/shard":             "wire wire/batch storage storage/kv replication/logcopy",
+	"coordinator/shard/shardtest":   "wire wire/batch replication/logcopy coordinator/shard",
+	"coordinator/transactions":      "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
+	"coordinator/transactions/txn":  "wire wire/message wire/record",
 
 	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv storage/logdirs storage/vfs replication
 		replication/replica metadata metadata/config metadata/control metadata/feed metadata/quorum coordinator/groups
@@ -56,7 +59,8 @@ var allowedImports = map[string]string{
 		cluster/api cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/peers/calls
 		cluster/internal/peers/gossip cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle
 		cluster/listen cluster/listen/login cluster/measure cluster/mirror cluster/placement cluster/schemas
-		cluster/security/escape cluster/security/quota cluster/security/sasl cluster/security/tlskeys cluster/settings`,
+		cluster/security/escape cluster/security/quota cluster/security/sasl cluster/security/tlskeys cluster/settings
+		cluster/shares`,
 	"cluster/admin": "",
 	"cluster/admin/console": `wire wire/batch cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax cluster/schemas
 		cluster/security/escape`,
@@ -66,10 +70,11 @@ var allowedImports = map[string]string{
 		coordinator/groups coordinator/transactions cluster/admin/lag cluster/host/space cluster/listen
 		cluster/measure cluster/security/escape`,
 	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logdirs replication replication/logcopy
-		replication/replica metadata metadata/config metadata/control metadata/quorum coordinator/groups
-		coordinator/groups/classic coordinator/groups/consumer coordinator/shard cluster/admin/metrics cluster/auth
-		cluster/host/space cluster/lifecycle cluster/listen cluster/measure cluster/security/escape
-		cluster/security/quota cluster/settings`,
+		replication/replica replication/share metadata metadata/config metadata/control metadata/quorum
+		coordinator/groups coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer
+		coordinator/groups/sharegroup coordinator/shard cluster/admin/metrics cluster/auth cluster/host/space
+		cluster/lifecycle cluster/listen cluster/measure cluster/security/escape cluster/security/quota
+		cluster/settings cluster/shares`,
 	"cluster/auth":             "metadata",
 	"cluster/buildinfo":        "",
 	"cluster/datadir":          "wire storage/vfs metadata metadata/quorum cluster/security/escape",
@@ -111,6 +116,9 @@ var allowedImports = map[string]string{
 	"cluster/security/sasl":        "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys",
 	"cluster/security/tlskeys":     "metadata/config",
 	"cluster/settings":             "metadata metadata/config metadata/control",
+	"cluster/shares": `wire wire/batch wire/mutant storage storage/segment replication/replica replication/share metadata
+		metadata/config metadata/control coordinator/groups coordinator/groups/assignor coordinator/groups/consumer
+		coordinator/shard cluster/settings`,
 	"cluster/sim": `wire wire/batch wire/mutant storage storage/disk storage/vfs replication replication/logcopy
 		replication/replica metadata metadata/control`,
 

@@ -9,8 +9,11 @@ import "github.com/kraftgo/kraftgo/wire"
 // DescribeShareGroupOffsets returns the offsets at which share groups start to read (KIP-932).
 //
 // v1: the lag (KIP-1226).
+//
+// WithDetails and Details are kraftgo's own. Details has the records in each state, as JSON.
 type DescribeShareGroupOffsetsRequest struct {
-	Groups []DescribeShareGroupOffsetsRequestGroup
+	Groups      []DescribeShareGroupOffsetsRequestGroup
+	WithDetails bool // tag 10000
 }
 
 // DescribeShareGroupOffsetsRequestGroup is a part of [DescribeShareGroupOffsetsRequest].
@@ -62,7 +65,18 @@ func (m *DescribeShareGroupOffsetsRequest) decode(r *wire.Reader, version int16)
 		}
 		m.Groups = s
 	}
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *DescribeShareGroupOffsetsRequest) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.WithDetails = r.Bool()
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -72,7 +86,12 @@ func (m *DescribeShareGroupOffsetsRequest) Size(version int16) int {
 	for i := range m.Groups {
 		n += m.Groups[i].size(version)
 	}
-	n++
+	n++ // fewer than 128 tagged fields
+	if m.WithDetails {
+		size := 0
+		size += 1
+		n += wire.SizeTag(10000, size)
+	}
 	return n
 }
 
@@ -82,7 +101,22 @@ func (m *DescribeShareGroupOffsetsRequest) AppendTo(b []byte, version int16) []b
 	for i := range m.Groups {
 		b = m.Groups[i].appendTo(b, version)
 	}
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *DescribeShareGroupOffsetsRequest) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.WithDetails {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.WithDetails {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendBool(b, m.WithDetails)
+	}
 	return b
 }
 
@@ -184,6 +218,7 @@ type DescribeShareGroupOffsetsResponsePartition struct {
 	Lag            int64 // v1, default -1
 	ErrorCode      wire.ErrorCode
 	ErrorMessage   *string
+	Details        string // tag 10000
 }
 
 // APIKey returns KeyDescribeShareGroupOffsets.
@@ -381,7 +416,18 @@ func (m *DescribeShareGroupOffsetsResponsePartition) decode(r *wire.Reader, vers
 	}
 	m.ErrorCode = wire.ErrorCode(r.Int16())
 	m.ErrorMessage = r.NullableString(true)
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *DescribeShareGroupOffsetsResponsePartition) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.Details = r.String(true)
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 func (m *DescribeShareGroupOffsetsResponsePartition) size(version int16) int {
@@ -390,7 +436,12 @@ func (m *DescribeShareGroupOffsetsResponsePartition) size(version int16) int {
 		n += 8
 	}
 	n += wire.SizeNullableString(m.ErrorMessage, true)
-	n++
+	n++ // fewer than 128 tagged fields
+	if m.Details != "" {
+		size := 0
+		size += wire.SizeString(m.Details, true)
+		n += wire.SizeTag(10000, size)
+	}
 	return n
 }
 
@@ -403,7 +454,22 @@ func (m *DescribeShareGroupOffsetsResponsePartition) appendTo(b []byte, version 
 	}
 	b = wire.AppendInt16(b, int16(m.ErrorCode))
 	b = wire.AppendNullableString(b, m.ErrorMessage, true)
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *DescribeShareGroupOffsetsResponsePartition) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.Details != "" {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.Details != "" {
+		size := 0
+		size += wire.SizeString(m.Details, true)
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendString(b, m.Details, true)
+	}
 	return b
 }
 

@@ -116,6 +116,11 @@ func (m *Metrics) CountFetchCode(code wire.ErrorCode, n int) {
 	m.observer.byKey[message.KeyFetch].stats().addErrors(code, n)
 }
 
+// CountShareFetchCode is CountFetchCode for a ShareFetch request.
+func (m *Metrics) CountShareFetchCode(code wire.ErrorCode) {
+	m.observer.byKey[message.KeyShareFetch].stats().addErrors(code, 1)
+}
+
 // windowPart is half of the five minutes that the quantiles cover at most, if there are enough
 // scrapes.
 const windowPart = 150 * time.Second

@@ -69,7 +69,8 @@ type connectionKey struct {
 	// apiKey is set if the connection is used only by [Client.Send], and only for requests of the
 	// Kafka protocol with this API key. Requests with different keys need different connections,
 	// since one may wait for another. For example, AddPartitionsToTxn for a new transaction waits
-	// until WriteTxnMarkers has written the markers of the last one.
+	// until WriteTxnMarkers has written the markers of the last one. [Client.Shares] uses the key of
+	// ShareFetch.
 	apiKey wire.APIKey
 }
 

@@ -35,6 +35,7 @@ const (
 	callUnread
 	callLoad
 	callMirror
+	callShares
 )
 
 // The codes of errors between brokers.

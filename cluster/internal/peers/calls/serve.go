@@ -74,3 +74,13 @@ func (c *Client) Mirror(ctx context.Context, b *metadata.BrokerInfo, request []b
 	}
 	return connection.Call(ctx, callMirror, request)
 }
+
+// Shares sends a request of package shares to another broker, and returns the response. Brokers know this
+// call from [metadata.LevelOfShareGroups] on.
+func (c *Client) Shares(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error) {
+	connection, err := c.connectionTo(connectionKey{Target: Target{b.Directory, b.Internal}, apiKey: message.KeyShareFetch})
+	if err != nil {
+		return nil, err
+	}
+	return connection.Call(ctx, callShares, request)
+}

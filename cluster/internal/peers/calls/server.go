@@ -66,6 +66,8 @@ type ServerOptions struct {
 	Secrets  func() secrets.State
 	// Mirror serves a call of [Client.Mirror].
 	Mirror func(ctx context.Context, request []byte) ([]byte, error)
+	// Shares serves a call of [Client.Shares].
+	Shares func(ctx context.Context, request []byte) ([]byte, error)
 }
 
 // Server serves the calls of other brokers. It is an [rpc.Handler], and any goroutine may use it.
@@ -141,6 +143,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return s.serveSend(ctx, body)
 	case callMirror:
 		return s.opts.Mirror(ctx, body)
+	case callShares:
+		return s.opts.Shares(ctx, body)
 	case callMeasure:
 		return nil, nil // the other broker measures how long the call takes
 	case callSecrets:

@@ -1,0 +1,69 @@
+package metrics
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+// ShareStats has the records of a share group in a topic.
+type ShareStats struct {
+	Group, Topic                                        string
+	Waiting, InFlight, Delayed, Dead, DeadPending, Lost int64
+	OldestAge                                           time.Duration
+	Problems                                            int
+	// IsComplete is false if a leader has not answered. Waiting, Lost and OldestAge may be too low then, and
+	// are left out.
+	IsComplete bool
+}
+
+// AddShareMetrics adds the metrics of the share groups that this broker coordinates.
+func (m *Metrics) AddShareMetrics(stats func() []ShareStats) {
+	m.Registry.MustRegister(shareCollector(stats))
+}
+
+type shareCollector func() []ShareStats
+
+func shareDesc(name, help string) *prometheus.Desc {
+	return prometheus.NewDesc("kraftgo_share_"+name, help, []string{"group", "topic"}, nil)
+}
+
+var (
+	shareWaiting     = shareDesc("records_waiting", "Records that a share group has not got yet, or gets again.")
+	shareInFlight    = shareDesc("records_in_flight", "Records that members of a share group hold.")
+	shareDelayed     = shareDesc("records_delayed", "Records that wait for the delay before their next delivery.")
+	shareDeadPending = shareDesc("dead_letters_pending", "Dead records whose letters are not written yet.")
+	shareOldest      = shareDesc("oldest_record_age_seconds", "Age of the oldest record that a share group has not finished; 0 if there is none.")
+	shareProblems    = shareDesc("partitions_with_problem", "Partitions whose dead letters cannot be written, or that have too many ranges of unfinished records.")
+	shareDead        = shareDesc("records_dead_total", "Records that were rejected, or whose last delivery has failed.")
+	shareLost        = shareDesc("records_lost_total", "Offsets that were deleted before their delivery or dead letter.")
+)
+
+// Describe implements [prometheus.Collector].
+func (shareCollector) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{shareWaiting, shareInFlight, shareDelayed, shareDeadPending, shareOldest, shareProblems, shareDead, shareLost} {
+		ch <- d
+	}
+}
+
+// Collect implements [prometheus.Collector].
+func (c shareCollector) Collect(ch chan<- prometheus.Metric) {
+	for _, s := range c() {
+		group := escape.Name(s.Group)
+		add := func(d *prometheus.Desc, kind prometheus.ValueType, value float64) {
+			ch <- prometheus.MustNewConstMetric(d, kind, value, group, s.Topic)
+		}
+		add(shareInFlight, prometheus.GaugeValue, float64(s.InFlight))
+		add(shareDelayed, prometheus.GaugeValue, float64(s.Delayed))
+		add(shareDeadPending, prometheus.GaugeValue, float64(s.DeadPending))
+		add(shareProblems, prometheus.GaugeValue, float64(s.Problems))
+		add(shareDead, prometheus.CounterValue, float64(s.Dead))
+		if s.IsComplete {
+			add(shareWaiting, prometheus.GaugeValue, float64(s.Waiting))
+			add(shareOldest, prometheus.GaugeValue, s.OldestAge.Seconds())
+			add(shareLost, prometheus.CounterValue, float64(s.Lost))
+		}
+	}
+}

@@ -1,0 +1,22 @@
+// Package shares serves share groups (KIP-932) on the leaders of partitions. For each group and led
+// partition it drives a queue of package replication/share. The group's coordinator stores the queue's
+// whole state as one record (package coordinator/groups).
+//
+//	request -> session -> acknowledge, acquire -> one call to the coordinator -> committed -> response
+//
+// Neither records nor the result of an acknowledgement are sent before the state that has them is
+// committed. A group has one call at a time, for all its partitions on this broker. So the requests that
+// come meanwhile share the next call, and its sync.
+//
+// # What if
+//
+//   - another broker leads the partition: it opens the state, and gets a new token. Calls with the old
+//     token are refused, and the old leader drops its queue. A reset or a deletion does the same;
+//   - the coordinator is away: the call is repeated. After five seconds an acknowledgement gets
+//     REQUEST_TIMED_OUT, and may still take effect. Records that were not sent are taken back;
+//   - the log has lost records in an unclean election: the state has the leader epoch of its last record,
+//     and is cut where the log differs. So the new records at these offsets are delivered;
+//   - a dead letter cannot be written: its record stays dead, the state says why, and the leader tries
+//     again. A letter is written twice if the leader fails before it has stored that it is written;
+//   - a new leader gets no fetch: the coordinator reminds it of acquired and dead records.
+package shares

@@ -1,0 +1,261 @@
+package shares
+
+import (
+	"context"
+	"time"
+
+	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	// openWait is how long a fetch without records waits for the state of a partition, even if the client
+	// asks for less.
+	openWait = 500 * time.Millisecond
+	// checkInterval is how often the coordinator is asked whether the state of a fetched queue was reset.
+	checkInterval = 5 * time.Second
+)
+
+// attempt is the result of one pass over the partitions of a fetch.
+type attempt struct {
+	hasRecords bool
+	isOpening  bool // a queue waits for its state
+	hasMore    bool // a log was not read to its end
+	hasError   bool // the client must learn of an error at once
+}
+
+// fetch acquires records, and waits until there are some, or the time is over.
+func (e *exchange) fetch(targets []target, added map[wire.TopicIDPartition]bool) {
+	began := time.Now()
+	e.checkStates(targets, added)
+	for {
+		isLate := time.Since(began) >= e.MaxWait
+		a := e.acquire(targets, isLate)
+		e.s.store(e.Group)
+		if a.hasRecords && (e.confirm(targets) || e.storing.Err() != nil) || a.hasError {
+			return
+		}
+		wait := e.MaxWait - time.Since(began)
+		if a.isOpening || a.hasRecords || a.hasMore {
+			wait = max(wait, openWait-time.Since(began))
+		}
+		if isLate && wait <= 0 || e.Connection.Err() != nil || e.s.ctx.Err() != nil {
+			return
+		}
+		if !a.hasMore && !a.hasRecords && wait > 0 {
+			e.wait(targets, wait)
+		}
+		if !e.s.isOpen(e.session) {
+			return
+		}
+		if e.storing != nil { // the wait for records does not count
+			e.endStoring()
+			e.storing = nil
+		}
+		e.settings = e.s.settingsOf(e.Group)
+	}
+}
+
+// checkStates asks the coordinator whether the states are still the group's. That writes nothing. Without
+// it, a queue that has delivered all records would never learn of a reset. Members come after a reset, so
+// the fetch waits for the answer for the partitions that are new in its session.
+func (e *exchange) checkStates(targets []target, added map[wire.TopicIDPartition]bool) {
+	now, tickets := time.Now(), map[*queue]int64(nil)
+	e.s.mu.Lock()
+	for i := range targets {
+		q := e.s.findLocked(e.Group, targets[i].ID)
+		if q == nil || q.storedTicket != q.ticket {
+			continue
+		}
+		if added[targets[i].ID] || now.Sub(q.storedAt) >= checkInterval {
+			q.drawTicketLocked()
+		}
+		if added[targets[i].ID] {
+			if tickets == nil {
+				tickets = map[*queue]int64{}
+			}
+			tickets[q] = q.ticket
+		}
+	}
+	e.s.mu.Unlock()
+	if tickets == nil {
+		return
+	}
+	e.s.store(e.Group)
+	ctx, cancel := context.WithTimeout(e.Connection, openWait)
+	defer cancel()
+	for q, ticket := range tickets {
+		q.awaitStored(ctx, ticket)
+	}
+}
+
+// acquire makes one pass over the partitions. Each request of a session begins with another one.
+func (e *exchange) acquire(targets []target, isLate bool) (a attempt) {
+	refused, checked, checkedCode := 0, wire.TopicID{}, wire.ErrUnknownTopicID
+	for i := range targets {
+		t := &targets[i]
+		if t.ID.Topic != checked {
+			checked, checkedCode = t.ID.Topic, e.CheckTopic(t.ID.Topic)
+		}
+		switch e.findQueue(t, checkedCode); t.Code {
+		case wire.ErrNone:
+		case wire.ErrTopicAuthorizationFailed, wire.ErrUnknownTopicID, wire.ErrUnknownTopicOrPartition, wire.ErrGroupIDNotFound:
+			refused++ // clients keep such partitions, and would fetch in a busy loop
+		default:
+			a.hasError = true
+		}
+	}
+	a.hasError = a.hasError || refused == len(targets)
+	request, bytesLeft := e.Request.Request, e.MaxBytes
+	if e.MinBytes > 1 && !isLate && !a.hasError && e.bytesToDeliver(targets) < int64(min(e.MinBytes, e.MaxBytes)) {
+		return a
+	}
+	for k := 0; k < len(targets) && (!a.hasRecords || request.MaxRecords > 0 && bytesLeft > 0); k++ {
+		t := &targets[(k+int(e.Epoch))%len(targets)]
+		q := t.queue
+		if q == nil {
+			continue
+		}
+		var isOpen bool
+		t.ticket, isOpen = q.step(e.settings, func(wire.Timestamp) {
+			q.usedAt = time.Now()
+			limit := t.highWatermark
+			if e.settings.readsCommitted {
+				limit = t.partition.Log().LastStableOffset(limit)
+			}
+			if next, ok := q.machine.Next(&e.settings.Config); !ok || next >= limit || bytesLeft <= 0 {
+				return
+			}
+			r := newReader(q, limit, e.settings.readsCommitted, bytesLeft, !a.hasRecords)
+			t.grant = q.machine.Acquire(&e.settings.Config, request, r)
+			t.Records, bytesLeft, a.hasMore = r.finish(), r.bytesLeft, a.hasMore || r.hasMore
+			if r.err != nil && t.grant.Records == 0 {
+				if t.Code, a.hasError = t.partition.CheckLeads(q.epoch), true; t.Code == wire.ErrNone {
+					t.Code = wire.ErrKafkaStorageError
+					e.s.opts.Logs.ReadFailed(t.partition, r.from, r.err)
+				}
+			}
+		})
+		request.MaxRecords -= t.grant.Records
+		a.hasRecords, a.isOpening = a.hasRecords || t.grant.Records > 0, a.isOpening || !isOpen
+	}
+	return a
+}
+
+// findQueue sets the queue of a target, or its code. It notes what [exchange.wait] compares with.
+func (e *exchange) findQueue(t *target, topicCode wire.ErrorCode) {
+	previous := t.queue
+	if t.queue = nil; t.Code == wire.ErrGroupIDNotFound {
+		return
+	}
+	if t.Code = topicCode; t.Code == wire.ErrNone {
+		t.partition, t.Code = e.s.opts.Logs.LedPartition(t.ID)
+	}
+	if t.Code != wire.ErrNone {
+		return
+	}
+	if previous != nil {
+		e.s.mu.Lock()
+		if previous.dropped != wire.ErrFencedStateEpoch { // after a reset the queue is opened again
+			t.Code = previous.dropped
+		}
+		e.s.mu.Unlock()
+		if t.Code != wire.ErrNone {
+			return
+		}
+	}
+	if t.queue = e.s.queueOf(e.Group, t.partition); t.queue == nil {
+		t.Code = wire.ErrNotLeaderOrFollower
+		return
+	}
+	t.highWatermark = t.partition.HighWatermark()
+	e.s.mu.Lock()
+	t.wakeups = t.queue.wakeups
+	e.s.mu.Unlock()
+}
+
+// bytesToDeliver estimates the bytes that count for MinBytes.
+func (e *exchange) bytesToDeliver(targets []target) (n int64) {
+	for i := range targets {
+		if q := targets[i].queue; q != nil {
+			q.step(e.settings, func(wire.Timestamp) {
+				if next, ok := q.machine.Next(&e.settings.Config); ok && next < targets[i].highWatermark {
+					n += q.partition.Log().BytesFrom(next)
+				}
+			})
+		}
+	}
+	return n
+}
+
+// confirm waits until the grants are stored, and takes back those that are not. It reports whether any
+// records are left to send.
+func (e *exchange) confirm(targets []target) (hasRecords bool) {
+	for i := range targets {
+		if t := &targets[i]; t.grant.Records > 0 && e.awaitStored(t.queue, t.ticket) == wire.ErrNone {
+			t.Deliveries = t.grant.Deliveries
+		}
+	}
+	for i := range targets {
+		t := &targets[i]
+		if t.grant.Records == 0 {
+			continue
+		}
+		t.queue.step(e.settings, func(now wire.Timestamp) {
+			// If the session is closed after this check, its release has the turn after this one.
+			if t.Deliveries != nil && e.Connection.Err() == nil && e.s.isOpen(e.session) {
+				t.queue.machine.Confirm(now, &e.settings.Config, t.grant)
+				t.partition.Traffic().RecordsOut.Add(t.grant.Records)
+				for k := range t.Records {
+					t.partition.Traffic().BytesOut.Add(int64(t.Records[k].Len()))
+				}
+				hasRecords = true
+				return
+			}
+			t.queue.machine.Undo(t.grant)
+			for k := range t.Records {
+				t.Records[k].Release()
+			}
+			t.Records, t.Deliveries = nil, nil
+		})
+		t.grant = share.Grant{}
+	}
+	return hasRecords
+}
+
+// wait returns when a partition may have records for the fetch, or after a time.
+func (e *exchange) wait(targets []target, timeout time.Duration) {
+	wake := make(chan struct{}, 1)
+	logs := replica.NewFetchWait(true, func() { signal(wake) })
+	eachQueue := func(f func(*target)) {
+		for i := range targets {
+			if targets[i].queue != nil {
+				f(&targets[i])
+			}
+		}
+	}
+	eachQueue(func(t *target) { logs.Watch(t.partition, t.highWatermark) })
+	if !logs.Start(timeout) {
+		return
+	}
+	e.s.mu.Lock()
+	eachQueue(func(t *target) {
+		if t.queue.waiting == nil {
+			t.queue.waiting = map[chan struct{}]struct{}{}
+		}
+		if t.queue.waiting[wake] = struct{}{}; t.queue.wakeups != t.wakeups || t.queue.dropped != wire.ErrNone {
+			signal(wake)
+		}
+	})
+	e.s.mu.Unlock()
+	select {
+	case <-wake:
+	case <-e.Connection.Done():
+	case <-e.s.ctx.Done():
+	}
+	logs.Cancel()
+	e.s.mu.Lock()
+	eachQueue(func(t *target) { delete(t.queue.waiting, wake) })
+	e.s.mu.Unlock()
+}

@@ -1,0 +1,93 @@
+package shares
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
+	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// Status is the state of a group in a partition, for operators. Its JSON is sent to clients.
+type Status struct {
+	Partition wire.TopicIDPartition `json:"-"`
+	Start     wire.Offset           `json:"-"` // -1: it is not looked up yet
+	// IsComplete is false if the leader has not answered. The records that were never delivered are not
+	// counted then.
+	IsComplete bool `json:"-"`
+	share.Counts
+	Oldest  wire.Timestamp `json:"oldest"` // of the first unfinished record
+	Problem string         `json:"problem"`
+}
+
+// statusTimeout is how long a description waits for the leaders.
+const statusTimeout = 2 * time.Second
+
+// Statuses returns the status for each state of some groups.
+func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Status {
+	var list []lookup
+	var progress []share.Progress
+	out := make([][]Status, len(all))
+	for i, g := range all {
+		for k := range g.States {
+			p, err := progressOf(&g.States[k])
+			status := Status{Partition: g.States[k].Partition, Start: p.Start(), Oldest: wire.NoTimestamp, Problem: g.States[k].Problem}
+			if err != nil {
+				status.Problem = fmt.Sprintf("the stored state does not decode (%v); reset the group in this partition", err)
+			}
+			out[i], progress, list = append(out[i], status), append(progress, p), append(list, lookup{Partition: status.Partition, Offset: max(status.Start, 0)})
+		}
+	}
+	positions, now := s.look(ctx, list, statusTimeout, false), wire.Timestamp(time.Now().UnixMilli())
+	for i, g := range all {
+		readsCommitted := s.settingsOf(g.Group).readsCommitted
+		for k := range out[i] {
+			status, p, at := &out[i][k], &progress[0], positions[0]
+			progress, positions = progress[1:], positions[1:]
+			if status.IsComplete = at.Code == wire.ErrNone && p.End >= 0; !status.IsComplete {
+				status.Counts = p.Count(now, min(p.End, 0), p.End)
+				continue
+			}
+			if readsCommitted {
+				at.End = at.Stable
+			}
+			if status.Counts = p.Count(now, at.Start, at.End); status.Lag() > 0 {
+				status.Oldest = at.Time
+			}
+		}
+	}
+	return out
+}
+
+// resetTimeout is how long a reset waits for the leaders.
+const resetTimeout = 3 * time.Second
+
+// Reset sets start offsets of a group that this broker coordinates. A negative one leaves the start to the
+// group's settings again. It returns the refusals of single partitions, or that of the whole request.
+func (s *Service) Reset(ctx context.Context, group string, offsets map[wire.TopicIDPartition]wire.Offset) (map[wire.TopicIDPartition]share.Refusal, consumer.Refusal) {
+	var list []lookup
+	starts, refusals := map[wire.TopicIDPartition]groups.ShareStart{}, map[wire.TopicIDPartition]share.Refusal{}
+	for id, offset := range offsets {
+		if offset < 0 {
+			starts[id] = groups.ShareStart{Offset: -1, LogEpoch: wire.NoLeaderEpoch, At: latest}
+		} else {
+			list = append(list, lookup{Partition: id, Offset: offset})
+		}
+	}
+	for i, p := range s.look(ctx, list, resetTimeout, true) {
+		switch id := list[i].Partition; {
+		case p.Code != wire.ErrNone:
+			refusals[id] = share.Refusal{Code: wire.ErrLeaderNotAvailable, Message: "The partition's leader has not confirmed the offset. Try again when it is available."}
+		case p.Offset > p.End: // the group would skip the records up to there
+			refusals[id] = share.Refusal{Code: wire.ErrOffsetOutOfRange, Message: fmt.Sprintf("Offset %d is beyond the end of the partition, which is %d.", p.Offset, p.End)}
+		default:
+			starts[id] = groups.ShareStart{Offset: p.Offset, LogEpoch: p.LogEpoch}
+		}
+	}
+	done := make(chan consumer.Refusal, 1)
+	s.opts.Groups.ResetShares(group, starts, func(r consumer.Refusal) { done <- r })
+	return refusals, <-done
+}

@@ -1,0 +1,233 @@
+package shares
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// group has the queues of one share group on this broker. Service.mu guards it.
+type group struct {
+	id        string
+	queues    map[wire.TopicIDPartition]*queue
+	unstored  []*queue // for the next call
+	isStoring bool     // a goroutine makes the calls
+	called    wire.BrokerID
+	endCall   context.CancelFunc // of the running call; nil: there is none
+}
+
+// queue drives the queue of a group in a partition, for one leader epoch.
+type queue struct {
+	s         *Service
+	group     *group
+	partition *replica.Partition
+	epoch     wire.LeaderEpoch
+	opener    int64
+	created   time.Time
+
+	// turn has a token while a goroutine uses the fields up to the next gap. It may read the log meanwhile.
+	turn                       chan struct{}
+	machine                    *share.Queue // nil: the coordinator has not sent the state yet
+	token, sequence            int64
+	seenVersion                int64       // of the machine, when sequence last rose
+	next                       wire.Offset // of the machine, after the last turn; -1: none
+	usedAt                     time.Time
+	isWritingLetters           bool
+	letterProblem, sentProblem string
+
+	// Service.mu guards the rest. A ticket is stored when a call that began after it was drawn has succeeded.
+	ticket, storedTicket int64
+	storedAt             time.Time
+	isUnstored           bool          // the queue is in group.unstored
+	stored               chan struct{} // is closed when storedTicket or dropped changes; nil: no one waits
+	dropped              wire.ErrorCode
+	wakeups              int64 // counts the changes that may give a waiting fetch something
+	waiting              map[chan struct{}]struct{}
+	timer                *time.Timer
+	timerAt              wire.Timestamp
+}
+
+// queueOf returns the queue of a group in a partition, or nil if this broker does not lead it. A new
+// queue is opened by the next call of [Service.store].
+func (s *Service) queueOf(id string, p *replica.Partition) *queue {
+	epoch, leads := p.LedEpoch()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !leads || s.ctx.Err() != nil {
+		return nil
+	}
+	if q := s.findLocked(id, p.ID); q != nil {
+		if q.partition == p && q.epoch >= epoch {
+			return q
+		}
+		s.dropLocked(q, wire.ErrNotLeaderOrFollower)
+	}
+	g := s.groups[id]
+	if g == nil {
+		g = &group{id: id, queues: map[wire.TopicIDPartition]*queue{}}
+		s.groups[id] = g
+	}
+	now := time.Now()
+	q := &queue{s: s, group: g, partition: p, epoch: epoch, opener: rand.Int64() | 1, created: now, usedAt: now, turn: make(chan struct{}, 1), timerAt: share.Never}
+	g.queues[p.ID] = q
+	q.drawTicketLocked()
+	return q
+}
+
+func (s *Service) findLocked(group string, id wire.TopicIDPartition) *queue {
+	if g := s.groups[group]; g != nil {
+		return g.queues[id]
+	}
+	return nil
+}
+
+// dropLocked forgets a queue. The requests that wait for its state get the code.
+func (s *Service) dropLocked(q *queue, code wire.ErrorCode) {
+	if q.dropped != wire.ErrNone {
+		return
+	}
+	q.dropped = code
+	if q.timer != nil {
+		q.timer.Stop()
+	}
+	q.notifyStoredLocked()
+	q.wakeLocked()
+	delete(q.group.queues, q.partition.ID)
+	s.forgetIfUnusedLocked(q.group)
+}
+
+func (s *Service) forgetIfUnusedLocked(g *group) {
+	if len(g.queues) == 0 && !g.isStoring {
+		delete(s.groups, g.id)
+	}
+}
+
+// drawTicketLocked puts the queue into the next call to the coordinator.
+func (q *queue) drawTicketLocked() {
+	if q.ticket++; !q.isUnstored {
+		q.isUnstored, q.group.unstored = true, append(q.group.unstored, q)
+	}
+}
+
+func (q *queue) notifyStoredLocked() {
+	if q.stored != nil {
+		close(q.stored)
+		q.stored = nil
+	}
+}
+
+func (q *queue) wakeLocked() {
+	q.wakeups++
+	for c := range q.waiting {
+		signal(c)
+	}
+}
+
+// awaitStored returns ErrNone when a ticket is stored.
+func (q *queue) awaitStored(ctx context.Context, ticket int64) wire.ErrorCode {
+	for {
+		q.s.mu.Lock()
+		isStored, dropped := q.storedTicket >= ticket, q.dropped
+		if !isStored && q.stored == nil {
+			q.stored = make(chan struct{})
+		}
+		stored := q.stored
+		q.s.mu.Unlock()
+		switch {
+		case isStored:
+			return wire.ErrNone
+		case dropped != wire.ErrNone:
+			return dropped
+		}
+		select {
+		case <-stored:
+		case <-ctx.Done():
+			return wire.ErrRequestTimedOut
+		}
+	}
+}
+
+// now returns the time of day on a clock that does not jump while the queue exists.
+func (q *queue) now() wire.Timestamp {
+	return wire.Timestamp(q.created.Add(time.Since(q.created)).UnixMilli())
+}
+
+// step calls f with the queue's turn, unless the queue is not open. It returns the ticket that covers
+// the queue's state afterwards. The caller must call [Service.store] soon.
+func (q *queue) step(c *groupSettings, f func(now wire.Timestamp)) (ticket int64, isOpen bool) {
+	q.turn <- struct{}{}
+	defer func() { <-q.turn }()
+	if q.machine == nil {
+		return 0, false
+	}
+	now := q.now()
+	q.machine.Advance(now, &c.Config, q.partition.Log().Start())
+	f(now)
+	return q.endStep(now, c), true
+}
+
+// idleTimeout is how long a queue without acquired or dead records is kept after its last fetch.
+const idleTimeout = 5 * time.Minute
+
+// endStep arranges for all that follows from a step: storing, waking fetches, dead letters and the timer.
+func (q *queue) endStep(now wire.Timestamp, c *groupSettings) (ticket int64) {
+	isChanged := q.machine.Version() != q.seenVersion
+	if isChanged {
+		q.seenVersion = q.machine.Version()
+		q.sequence++
+	}
+	next, ok := q.machine.Next(&c.Config)
+	if !ok {
+		next = -1
+	}
+	hasNews := ok && (isChanged || next != q.next) && next < q.partition.HighWatermark()
+	q.next = next
+	if !q.isWritingLetters && len(q.machine.DeadRecords(1)) > 0 {
+		q.isWritingLetters = true
+		q.s.spawn(q.writeLetters)
+	}
+	due := min(q.machine.NextDue(), now+wire.Timestamp(idleTimeout.Milliseconds()))
+
+	q.s.mu.Lock()
+	defer q.s.mu.Unlock()
+	if isChanged {
+		q.drawTicketLocked()
+	}
+	if hasNews {
+		q.wakeLocked()
+	}
+	if wait := time.Duration(due-now) * time.Millisecond; due < q.timerAt && q.dropped == wire.ErrNone {
+		if q.timerAt = due; q.timer == nil {
+			q.timer = time.AfterFunc(wait, func() { q.s.spawn(q.onTimer) })
+		} else {
+			q.timer.Reset(wait)
+		}
+	}
+	return q.ticket
+}
+
+func (q *queue) onTimer() {
+	q.step(q.s.settingsOf(q.group.id), func(wire.Timestamp) {
+		isUnused := time.Since(q.usedAt) >= idleTimeout && q.machine.IsIdle() && q.machine.Version() == q.seenVersion
+		q.s.mu.Lock()
+		defer q.s.mu.Unlock()
+		if q.timerAt = share.Never; isUnused && q.storedTicket == q.ticket && len(q.waiting) == 0 {
+			q.s.dropLocked(q, wire.ErrFencedStateEpoch)
+		}
+	})
+	q.s.store(q.group.id)
+}
+
+// problem returns what keeps the queue from its work, for an operator.
+func (q *queue) problem(c *groupSettings) string {
+	if q.letterProblem == "" && q.machine.IsFull(&c.Config) {
+		return fmt.Sprintf("the partition has %d ranges of unfinished records, and delivers no later records until the first ones are finished; "+
+			"mend why they fail, or raise cluster.share.max.ranges", c.MaxRanges)
+	}
+	return q.letterProblem
+}

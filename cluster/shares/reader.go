@@ -1,0 +1,208 @@
+package shares
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/segment"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+const (
+	// maxSteps limits the batches that one pass over a partition looks at. A long aborted transaction must
+	// not keep other requests from the queue.
+	maxSteps = 20_000
+	// maxWalk is the distance in offsets from which a batch is found with the index.
+	maxWalk = 64
+	// maxHoleBytes is how many unwanted bytes between two batches are sent along, to save a system call.
+	maxHoleBytes = 4 << 10
+	// After a batch below smallBatchBytes, windowBytes are read for the next headers together.
+	smallBatchBytes = 2 << 10
+	windowBytes     = 32 << 10
+	// committedReadBytes limits the part of the log whose aborted transactions are looked up together.
+	committedReadBytes = 1 << 20
+)
+
+var windows = sync.Pool{New: func() any { return new([windowBytes]byte) }}
+
+// reader implements [share.Log]. It reads only the headers of batches, and collects the ranges of files
+// that the response has.
+type reader struct {
+	queue          *queue
+	limit          wire.Offset
+	readsCommitted bool
+	bytesLeft      int
+	mayExceed      bool // the response has no batch yet, so the next one is sent whatever its size
+
+	slice   storage.Slice
+	aborted []storage.AbortedTransaction // in the slice, and not begun before the current batch
+	inAbort map[wire.ProducerID]bool     // the producers whose open transaction is aborted
+
+	buffer   *[windowBytes]byte
+	window   []byte
+	windowAt int64
+
+	current        share.Batch
+	position, size int64 // of the current batch in the slice; size 0: there is none
+	runAt, runEnd  int64 // the part of the slice that is sent, and not in parts yet
+	parts          []storage.Slice
+
+	steps   int
+	hasMore bool
+	from    wire.Offset // of the last call
+	err     error
+}
+
+func newReader(q *queue, limit wire.Offset, readsCommitted bool, maxBytes int, mayExceed bool) *reader {
+	return &reader{queue: q, limit: limit, readsCommitted: readsCommitted, bytesLeft: maxBytes, mayExceed: mayExceed, buffer: windows.Get().(*[windowBytes]byte)}
+}
+
+// Batch implements [share.Log].
+func (r *reader) Batch(from wire.Offset) (share.Batch, bool) {
+	for r.from = from; r.size == 0 || r.current.Last < from; r.steps++ {
+		if r.hasMore = r.steps >= maxSteps; r.hasMore || r.err != nil || from >= r.limit {
+			return share.Batch{}, false
+		}
+		expected := r.current.Last + 1
+		if r.position += r.size; r.size == 0 || r.position >= int64(r.slice.Len()) || from-expected > maxWalk {
+			if !r.seek(from) {
+				return share.Batch{}, false
+			}
+			expected = from
+		}
+		if r.err = r.readBatch(expected); r.err != nil {
+			return share.Batch{}, false
+		}
+	}
+	return r.current, true
+}
+
+// seek replaces the slice by one that begins with an offset. It returns false if there is none.
+func (r *reader) seek(from wire.Offset) bool {
+	r.endSlice()
+	r.position, r.size, r.window = 0, 0, nil
+	var code wire.ErrorCode
+	if log := r.queue.partition.Log(); r.readsCommitted {
+		r.slice, r.aborted, code, r.err = log.ReadCommitted(from, committedReadBytes, r.limit, true)
+		slices.SortFunc(r.aborted, func(a, b storage.AbortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+		clear(r.inAbort)
+	} else {
+		r.slice, code, r.err = log.Read(from, math.MaxInt, r.limit, true)
+	}
+	r.hasMore = code == wire.ErrOffsetOutOfRange && from < r.queue.partition.Log().Start() // retention has just deleted it
+	return r.slice.Len() > 0
+}
+
+// headerAt returns the header at a position of the slice. It is valid until the next call.
+func (r *reader) headerAt(position int64) (batch.Header, error) {
+	if position < r.windowAt || position+batch.HeaderSize > r.windowAt+int64(len(r.window)) {
+		n := int64(batch.HeaderSize)
+		if r.size > 0 && r.size < smallBatchBytes {
+			n = max(n, min(windowBytes, int64(r.slice.Len())-position))
+		}
+		r.window, r.windowAt = r.buffer[:n], position
+		if _, err := r.slice.ReadAt(r.window, position); err != nil {
+			return nil, err
+		}
+	}
+	return batch.ParseHead(r.window[position-r.windowAt:])
+}
+
+// readBatch makes the batch at the position the current one. It should begin at an offset, or before it
+// if it is the first of the slice.
+//
+// Offsets that are skipped are never delivered. So whatever leads to that is checked: a batch without
+// records by its checksum, and offsets after a hole, which no checksum covers, by the next batch.
+func (r *reader) readBatch(expected wire.Offset) error {
+	h, err := r.headerAt(r.position)
+	if err != nil {
+		return err
+	}
+	b := share.Batch{First: h.BaseOffset(), Last: h.LastOffset(), IsSkipped: h.Control() || h.Count() == 0}
+	producer, isTransactional, isControl := h.ProducerID(), h.Transactional(), h.Control()
+	r.size = int64(h.Size())
+	end, next := r.position+r.size, r.slice.End()
+	if b.First > expected && end < int64(r.slice.Len()) {
+		if h, err = r.headerAt(end); err != nil {
+			return err
+		}
+		next = h.BaseOffset()
+	}
+	if end > int64(r.slice.Len()) || b.Last < max(b.First, expected) || b.Last >= next || r.position > 0 && b.First < expected {
+		return fmt.Errorf("%w: a batch with the offsets %d to %d is where offset %d should be", segment.ErrCorrupt, b.First, b.Last, expected)
+	}
+	if b.IsSkipped {
+		if err := r.checkBatch(); err != nil {
+			return err
+		}
+	}
+	for ; len(r.aborted) > 0 && r.aborted[0].FirstOffset <= b.Last; r.aborted = r.aborted[1:] {
+		if r.inAbort == nil {
+			r.inAbort = map[wire.ProducerID]bool{}
+		}
+		r.inAbort[r.aborted[0].ProducerID] = true
+	}
+	if isControl {
+		delete(r.inAbort, producer)
+	}
+	b.IsSkipped = b.IsSkipped || isTransactional && r.inAbort[producer]
+	r.current = b
+	return nil
+}
+
+// checkBatch checks the checksum of the batch at the position.
+func (r *reader) checkBatch() error {
+	raw := r.window[min(max(r.position-r.windowAt, 0), int64(len(r.window))):]
+	if r.position < r.windowAt || int64(len(raw)) < r.size {
+		raw = make([]byte, r.size)
+		if _, err := r.slice.ReadAt(raw, r.position); err != nil {
+			return err
+		}
+	}
+	if err := batch.Header(raw[:r.size]).CheckCRC(); err != nil {
+		return fmt.Errorf("%w: %w", segment.ErrCorrupt, err)
+	}
+	return nil
+}
+
+// Send implements [share.Log].
+func (r *reader) Send() bool {
+	end := r.position + r.size
+	if r.runEnd == end {
+		return true
+	}
+	if r.runEnd == 0 || r.position-r.runEnd > maxHoleBytes {
+		r.endRun()
+		r.runAt, r.runEnd = r.position, r.position
+	}
+	if end-r.runEnd > int64(r.bytesLeft) && !r.mayExceed {
+		return false
+	}
+	r.bytesLeft, r.runEnd, r.mayExceed = r.bytesLeft-int(end-r.runEnd), end, false
+	return true
+}
+
+func (r *reader) endRun() {
+	if r.runEnd > r.runAt {
+		r.parts = append(r.parts, r.slice.Part(r.runAt, r.runEnd))
+	}
+	r.runAt, r.runEnd = 0, 0
+}
+
+func (r *reader) endSlice() {
+	r.endRun()
+	r.slice.Release()
+}
+
+// finish returns the batches to send. The reader reads nothing afterwards.
+func (r *reader) finish() []storage.Slice {
+	r.endSlice()
+	windows.Put(r.buffer)
+	return r.parts
+}

@@ -1,0 +1,185 @@
+package shares
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kraftgo/kraftgo/coordinator/groups/assignor"
+	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/mutant"
+)
+
+// Request is a ShareFetch or a ShareAcknowledge request.
+type Request struct {
+	Group      string
+	Epoch      int32
+	IsRenewal  bool
+	Partitions []Acknowledged // each once
+	// Connection ends when the client may get no response any more. That closes a session which it opened.
+	Connection context.Context
+	// CheckTopic returns ErrNone if the client may read a topic.
+	CheckTopic func(wire.TopicID) wire.ErrorCode
+
+	IsFetch bool
+	share.Request
+	Forgotten          []wire.TopicIDPartition
+	MaxWait            time.Duration
+	MinBytes, MaxBytes int
+}
+
+// Acknowledged is a partition in a request.
+type Acknowledged struct {
+	ID               wire.TopicIDPartition
+	Acknowledgements []share.Acknowledgement
+}
+
+// Result is a partition in a response.
+type Result struct {
+	ID           wire.TopicIDPartition
+	Code         wire.ErrorCode // of the fetch
+	Acknowledged share.Refusal
+	Records      []storage.Slice // the caller releases them
+	Deliveries   []share.Delivery
+}
+
+// Response is the response to a request.
+type Response struct {
+	Code         wire.ErrorCode
+	LockDuration int32    // in milliseconds
+	Results      []Result // sorted
+}
+
+// exchange is the state of one request.
+type exchange struct {
+	*Request
+	s        *Service
+	session  *session
+	settings *groupSettings
+	targets  []target // sorted
+	// storing ends when the request has waited long enough for the coordinator; nil: it has not waited.
+	storing    context.Context
+	endStoring context.CancelFunc
+}
+
+// target is a partition of the request or of its session.
+type target struct {
+	Result
+	isFetched  bool
+	isReported bool // the response has it, even without records or an error
+
+	acknowledged               *queue // waits for acknowledgedTicket
+	queue                      *queue // waits for ticket, if there is a grant
+	grant                      share.Grant
+	acknowledgedTicket, ticket int64
+
+	// These are from the last attempt to acquire.
+	partition     *replica.Partition
+	highWatermark wire.Offset
+	wakeups       int64
+}
+
+// storeTimeout is how long a request waits for the coordinator.
+const storeTimeout = 5 * time.Second
+
+// Serve serves a request. It may wait for records and for the coordinator.
+func (s *Service) Serve(r *Request) Response {
+	session, partitions, added, code := s.openSession(r)
+	if code != wire.ErrNone {
+		return Response{Code: code}
+	}
+	e := &exchange{Request: r, s: s, session: session, settings: s.settingsOf(r.Group)}
+	if !r.IsFetch || r.IsRenewal {
+		partitions = nil
+	}
+	e.targets = make([]target, len(partitions))
+	for i, id := range partitions {
+		e.targets[i] = target{Result: Result{ID: id}, isFetched: true, isReported: added[id]}
+	}
+	for _, p := range r.Partitions {
+		if len(p.Acknowledgements) == 0 {
+			continue
+		}
+		i, ok := slices.BinarySearchFunc(partitions, p.ID, assignor.Compare)
+		if !ok {
+			i, e.targets = len(e.targets), append(e.targets, target{Result: Result{ID: p.ID}})
+		}
+		e.acknowledge(&e.targets[i], p.Acknowledgements)
+	}
+	var released map[*queue]int64
+	if r.Epoch == CloseEpoch {
+		released = s.release(session.sessionKey, e.settings)
+	}
+	if len(partitions) > 0 {
+		e.fetch(e.targets[:len(partitions)], added)
+	}
+	s.store(r.Group)
+	for q, ticket := range released { // so that a description after the response has no records in flight
+		e.awaitStored(q, ticket)
+	}
+	a := Response{LockDuration: int32(e.settings.LockDuration)}
+	for i := range e.targets {
+		t := &e.targets[i]
+		if t.acknowledged != nil && !mutant.ConfirmBeforeStore.On() {
+			switch t.Acknowledged.Code = e.awaitStored(t.acknowledged, t.acknowledgedTicket); t.Acknowledged.Code {
+			case wire.ErrFencedStateEpoch, wire.ErrGroupIDNotFound:
+				t.Acknowledged = share.Refusal{Code: wire.ErrInvalidRecordState, Message: "The group was reset or deleted after the delivery."}
+			}
+		}
+		if t.isReported || t.Code != wire.ErrNone || len(t.Deliveries) > 0 {
+			a.Results = append(a.Results, t.Result)
+		}
+	}
+	if e.storing != nil {
+		e.endStoring()
+	}
+	slices.SortFunc(a.Results, func(a, b Result) int { return assignor.Compare(a.ID, b.ID) })
+	return a
+}
+
+func (e *exchange) awaitStored(q *queue, ticket int64) wire.ErrorCode {
+	if e.storing == nil {
+		e.storing, e.endStoring = context.WithTimeout(e.Connection, storeTimeout)
+	}
+	return q.awaitStored(e.storing, ticket)
+}
+
+// find returns a partition that this broker leads, and that the client may read.
+func (e *exchange) find(id wire.TopicIDPartition) (*replica.Partition, wire.ErrorCode) {
+	if code := e.CheckTopic(id.Topic); code != wire.ErrNone {
+		return nil, code
+	}
+	return e.s.opts.Logs.LedPartition(id)
+}
+
+func (e *exchange) acknowledge(t *target, list []share.Acknowledgement) {
+	t.isReported = true
+	p, code := e.find(t.ID)
+	if code == wire.ErrNone && !share.AreValid(list, e.IsRenewal) {
+		code = wire.ErrInvalidRequest
+	}
+	if t.Acknowledged.Code = code; code != wire.ErrNone {
+		return
+	}
+	// As in Kafka, if this broker has delivered nothing of the partition.
+	t.Acknowledged = share.Refusal{Code: wire.ErrUnknownTopicOrPartition, Message: "This server does not host this topic-partition."}
+	e.s.mu.Lock()
+	q := e.s.findLocked(e.Group, t.ID)
+	e.s.mu.Unlock()
+	if q == nil || q.partition != p || p.CheckLeads(q.epoch) != wire.ErrNone {
+		return
+	}
+	t.acknowledgedTicket, _ = q.step(e.settings, func(now wire.Timestamp) {
+		if t.Acknowledged = q.machine.Acknowledge(now, &e.settings.Config, e.Member, list); t.Acknowledged.Code == wire.ErrNone {
+			t.acknowledged = q
+		}
+		if e.IsRenewal && t.acknowledged != nil { // only the coordinator can tell that no other leader has the records
+			e.s.mu.Lock()
+			q.drawTicketLocked()
+			e.s.mu.Unlock()
+		}
+	})
+}
