@@ -140,7 +140,7 @@ type GroupDescription struct {
 	Assignor    string           `json:"assignor"`
 	Coordinator int32            `json:"coordinator"`
 	Members     []GroupMember    `json:"members"`
-	Offsets     []GroupPartition `json:"offsets"` // sorted by topic and partition; empty for a share group
+	Offsets     []GroupPartition `json:"offsets"` // sorted by topic and partition
 }
 
 // GroupMember is a member with the partitions that are assigned to it.
@@ -193,7 +193,8 @@ func sortedPartitions(set kadm.TopicsSet) map[string][]int32 {
 }
 
 // GroupPartition is a partition for which the group has committed an offset, or that is assigned to
-// a member.
+// a member. In a share group, Committed is the start offset, below which all records are finished,
+// and Lag counts the records that are not finished.
 type GroupPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -206,6 +207,10 @@ type GroupPartition struct {
 	Owner        string `json:"owner,omitempty"` // the member that the partition is assigned to
 	// Uncommitted is the number of records in the partition if Committed is nil, and otherwise 0.
 	Uncommitted int64 `json:"uncommitted,omitempty"`
+	// Share and Problem are set only in a share group of kraftgo. BehindMillis is then set too if
+	// a record is not finished.
+	Share   *ShareRecords `json:"share,omitempty"`
+	Problem string        `json:"problem,omitempty"` // why records cannot be finished, with the next step
 }
 
 // DescribeGroups describes groups, in the order of names. It is an error if one does not exist.
@@ -280,8 +285,13 @@ func (c *Client) describeGroups(ctx context.Context, groups []Group) ([]GroupDes
 // not need an answer from every broker.
 func (c *Client) DescribeGroup(ctx context.Context, g Group) (GroupDescription, error) {
 	d, err := c.DescribeMembers(ctx, g)
-	if err == nil && d.Type != ShareGroup {
+	if err != nil {
+		return d, err
+	}
+	if d.Type != ShareGroup {
 		err = c.addOffsets(ctx, &d)
+	} else if d.Offsets, err = c.sharePartitions(ctx, d.Group); err == nil {
+		err = c.addShareEnds(ctx, d.Offsets)
 	}
 	return d, err
 }

@@ -74,6 +74,9 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	if balancer != nil { // a controller of kraftgo has just answered
 		c.addMirrorProblems(ctx, &h)
 	}
+	if s.isKraftgo() {
+		c.addShareProblems(ctx, &h, &s)
+	}
 	return h, nil
 }
 

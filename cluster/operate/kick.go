@@ -42,6 +42,9 @@ func (c *Client) Kick(ctx context.Context, group string, members []GroupMember) 
 	if len(members) == 0 {
 		return nil
 	}
+	if c.IsShareGroup(ctx, group) {
+		return c.kickShareMembers(ctx, group, members)
+	}
 	request := kmsg.NewPtrLeaveGroupRequest()
 	request.Group = group
 	for _, m := range members {

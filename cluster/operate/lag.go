@@ -22,6 +22,8 @@ type GroupLag struct {
 	// Uncommitted counts all records in the partitions that are assigned to members, and for which the
 	// group has never committed. How many of them the members have read or skipped is not known.
 	Uncommitted int64 `json:"uncommitted,omitempty"`
+	// Share is set only for a share group of kraftgo.
+	Share *ShareRecords `json:"share,omitempty"`
 }
 
 // GroupLags returns the lags of some groups, by name. Groups whose offsets cannot be read are left
@@ -61,6 +63,10 @@ func (g GroupDescription) Lag() GroupLag { return sumLag(g.Offsets) }
 func sumLag(partitions []GroupPartition) (sum GroupLag) {
 	for _, p := range partitions {
 		sum.Uncommitted += p.Uncommitted
+		if p.Share != nil {
+			sum.Share = cmp.Or(sum.Share, &ShareRecords{})
+			sum.Share.add(*p.Share)
+		}
 		if p.Lag != nil {
 			sum.Records += *p.Lag
 		}
@@ -122,7 +128,7 @@ func (c *Client) addUncommitted(ctx context.Context, partitions []GroupPartition
 func (c *Client) addBehindMillis(ctx context.Context, partitions []GroupPartition) error {
 	unread := map[partitionOffset]bool{}
 	for _, p := range partitions {
-		if p.Lag != nil && *p.Lag > 0 {
+		if p.Lag != nil && *p.Lag > 0 && !p.hasReportedAge() {
 			unread[partitionOffset{TopicPartition{p.Topic, p.Partition}, *p.Committed}] = true
 		}
 	}
@@ -133,17 +139,20 @@ func (c *Client) addBehindMillis(ctx context.Context, partitions []GroupPartitio
 	now := time.Now().UnixMilli()
 	for i := range partitions {
 		p := &partitions[i]
-		if p.Committed == nil {
+		if p.Committed == nil || p.hasReportedAge() {
 			continue
 		}
-		if at, ok := times[partitionOffset{TopicPartition{p.Topic, p.Partition}, *p.Committed}]; ok {
-			p.BehindMillis = new(max(now-at, 0))
-		} else if p.Lag != nil && *p.Lag == 0 {
+		if p.Lag != nil && *p.Lag == 0 {
 			p.BehindMillis = new(int64)
+		} else if at, ok := times[partitionOffset{TopicPartition{p.Topic, p.Partition}, *p.Committed}]; ok {
+			p.BehindMillis = new(max(now-at, 0))
 		}
 	}
 	return nil
 }
+
+// hasReportedAge reports whether BehindMillis comes from the coordinator of a share group.
+func (p GroupPartition) hasReportedAge() bool { return p.Share != nil && p.BehindMillis != nil }
 
 // partitionOffset is an offset, with the partition that it belongs to.
 type partitionOffset struct {

@@ -168,9 +168,13 @@ func (c *Client) checkPartitions(ctx context.Context, topics []string, partition
 	return nil
 }
 
-// committedOffsets returns the committed offsets of a group. A group that does not exist has none.
+// committedOffsets returns the committed offsets of a group, or the start offsets of a share group. A
+// group that does not exist has none.
 func (c *Client) committedOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
 	committed, err := c.admin.FetchOffsets(ctx, group)
+	if len(committed) == 0 && c.IsShareGroup(ctx, group) {
+		return c.startOffsets(ctx, group)
+	}
 	return committed, WrapError("look up the offsets of group "+group, err)
 }
 
@@ -289,13 +293,16 @@ func newOffsetChanges(offsets PartitionOffsets, committed kadm.OffsetResponses, 
 
 // ResetOffsets commits the new offsets of a plan. It is an error if the group has members. Members
 // may still join after ResetOffsets has checked this. Then the group coordinator refuses the new
-// offsets.
+// offsets. For a share group that exists, it calls [Client.ResetShareOffsets].
 func (c *Client) ResetOffsets(ctx context.Context, group string, changes []OffsetChange) error {
 	groups, err := c.listGroups(ctx)
 	if err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(groups, func(g Group) bool { return g.Group == group }); i >= 0 {
+		if groups[i].Type == ShareGroup {
+			return c.ResetShareOffsets(ctx, group, changes)
+		}
 		d, err := c.DescribeMembers(ctx, groups[i])
 		if err != nil {
 			return err

@@ -1,0 +1,68 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+// ShareGroupBlocked is the kind of problem of a share group that cannot write its dead letters, or
+// whose partitions wait at the limit of their stored ranges.
+const ShareGroupBlocked ProblemKind = "share-group-blocked"
+
+// addShareProblems adds the problems that coordinators report for their share groups. Without share
+// groups, it sends one request to each broker.
+func (c *Client) addShareProblems(ctx context.Context, h *Health, s *Survey) {
+	var mu sync.Mutex // guards problems
+	var problems []Problem
+	requestEachBroker(ctx, s.Brokers, func(b *Broker) bool { return s.answers(b.ID) }, func(ctx context.Context, b *Broker) {
+		request := kmsg.NewPtrListGroupsRequest()
+		request.TypesFilter = []string{string(ShareGroup)}
+		response, err := requestTo[*kmsg.ListGroupsResponse](ctx, c, b.ID, request)
+		if err != nil {
+			return
+		}
+		var names []string
+		for _, g := range response.Groups {
+			if strings.EqualFold(g.GroupType, string(ShareGroup)) {
+				names = append(names, g.Group)
+			}
+		}
+		for batch := range slices.Chunk(names, maxGroupsPerRequest) {
+			for name, o := range c.requestShareOffsets(ctx, b.ID, batch) {
+				mu.Lock()
+				problems = append(problems, GroupDescription{Group: name, Offsets: o.partitions}.Problems()...)
+				mu.Unlock()
+			}
+		}
+	})
+	sortByText(problems)
+	h.Problems = append(h.Problems, problems...)
+	sortBySeverity(h.Problems)
+}
+
+// Problems returns the problems of a share group: one for each reason that its partitions have.
+func (g GroupDescription) Problems() []Problem {
+	byReason := map[string][]TopicPartition{}
+	for _, p := range g.Offsets {
+		if p.Problem != "" {
+			byReason[p.Problem] = append(byReason[p.Problem], TopicPartition{p.Topic, p.Partition})
+		}
+	}
+	var out []Problem
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		out = append(out, Problem{
+			Kind: ShareGroupBlocked, Severity: Warning, Broker: NoBroker, Partitions: byReason[reason], Why: escape.Line(reason),
+			Text: fmt.Sprintf("share group %s cannot finish records in %s", escape.Name(g.Group), formatPartitions(byReason[reason])),
+			Next: fmt.Sprintf("'kraftgo group describe %s' shows how many records wait", escape.Argument(g.Group)),
+		})
+	}
+	return out
+}

@@ -1,0 +1,294 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ShareRecords counts the records of a share group by their state. Only kraftgo reports them.
+type ShareRecords struct {
+	Waiting  int64 `json:"waiting"` // not delivered yet, or due again; includes Delayed
+	InFlight int64 `json:"inFlight"`
+	Delayed  int64 `json:"delayed"` // wait for their retry
+	Dead     int64 `json:"dead"`    // ever rejected, or delivered too often
+	// DeadPending counts the dead records whose dead letters are not written yet.
+	DeadPending int64 `json:"deadPending"`
+	// Lost counts the offsets that retention has ever deleted before their delivery or dead letter.
+	Lost int64 `json:"lost"`
+}
+
+func (r *ShareRecords) add(other ShareRecords) {
+	r.Waiting += other.Waiting
+	r.InFlight += other.InFlight
+	r.Delayed += other.Delayed
+	r.Dead += other.Dead
+	r.DeadPending += other.DeadPending
+	r.Lost += other.Lost
+}
+
+// shareDetailsTag is a tagged field of DescribeShareGroupOffsets that Apache Kafka ignores. In the
+// request it asks for details. In each partition of the response it has them as JSON.
+const shareDetailsTag = 10000
+
+// readShareDetails sets Share, Problem and BehindMillis from the tagged fields of a partition.
+func (p *GroupPartition) readShareDetails(tags *kmsg.Tags, now time.Time) {
+	tags.Each(func(tag uint32, field []byte) {
+		var d struct {
+			Waiting, Delayed, Dead, Lost, Oldest int64
+			InFlight                             int64 `json:"in_flight"`
+			DeadPending                          int64 `json:"dead_pending"`
+			Problem                              string
+		}
+		_, prefix := binary.Uvarint(field) // the length of a compact string
+		if tag != shareDetailsTag || prefix <= 0 || json.Unmarshal(field[prefix:], &d) != nil {
+			return
+		}
+		p.Share = &ShareRecords{Waiting: d.Waiting, InFlight: d.InFlight, Delayed: d.Delayed, Dead: d.Dead, DeadPending: d.DeadPending, Lost: d.Lost}
+		if p.Problem = d.Problem; d.Oldest >= 0 {
+			p.BehindMillis = new(max(now.UnixMilli()-d.Oldest, 0))
+		}
+	})
+}
+
+// shareOffsets has the partitions of a share group, sorted, or the reason why they are not known.
+type shareOffsets struct {
+	partitions []GroupPartition // without End
+	err        error
+}
+
+// requestShareOffsets asks a coordinator for the partitions of some of its groups. The request names
+// the broker, since the client library drops tagged fields when it looks for coordinators itself.
+func (c *Client) requestShareOffsets(ctx context.Context, coordinator int32, groups []string) map[string]shareOffsets {
+	request := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	request.UnknownTags.Set(shareDetailsTag, []byte{1})
+	for _, name := range groups {
+		request.Groups = append(request.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
+	}
+	out := map[string]shareOffsets{}
+	response, err := c.kafka.Broker(int(coordinator)).RetriableRequest(ctx, request)
+	for _, name := range groups {
+		out[name] = shareOffsets{err: cmp.Or(err, errors.New("the response does not have the group"))}
+	}
+	if err != nil {
+		return out
+	}
+	now := time.Now()
+	for _, g := range response.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
+		o := shareOffsets{partitions: []GroupPartition{}, err: kerr.ErrorForCode(g.ErrorCode)}
+		for _, t := range g.Topics {
+			for i := range t.Partitions {
+				answer, p := &t.Partitions[i], GroupPartition{Topic: t.Topic, Partition: t.Partitions[i].Partition}
+				if answer.ErrorCode == 0 && answer.StartOffset >= 0 {
+					if p.Committed = &answer.StartOffset; response.GetVersion() >= 1 && answer.Lag >= 0 {
+						p.Lag = &answer.Lag
+					}
+				}
+				p.readShareDetails(&answer.UnknownTags, now)
+				o.partitions = append(o.partitions, p)
+			}
+		}
+		slices.SortFunc(o.partitions, func(a, b GroupPartition) int {
+			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+		})
+		out[g.GroupID] = o
+	}
+	return out
+}
+
+// fetchShareOffsets returns an entry for each group. It tries again while a coordinator moves or loads.
+func (c *Client) fetchShareOffsets(ctx context.Context, groups ...string) map[string]shareOffsets {
+	out := map[string]shareOffsets{}
+	for deadline := time.Now().Add(slowResponseTimeout); len(groups) > 0; {
+		byCoordinator := map[int32][]string{}
+		found := c.admin.FindGroupCoordinators(ctx, groups...)
+		for _, name := range groups {
+			if out[name] = (shareOffsets{err: found[name].Err}); found[name].Err == nil {
+				byCoordinator[found[name].NodeID] = append(byCoordinator[found[name].NodeID], name)
+			}
+		}
+		for coordinator, names := range byCoordinator {
+			for batch := range slices.Chunk(names, maxGroupsPerRequest) {
+				maps.Copy(out, c.requestShareOffsets(ctx, coordinator, batch))
+			}
+		}
+		groups = slices.DeleteFunc(slices.Clone(groups), func(name string) bool { return !kerr.IsRetriable(out[name].err) })
+		if len(groups) > 0 && (time.Now().After(deadline) || pause(ctx, retryPause) != nil) {
+			break
+		}
+	}
+	return out
+}
+
+// sharePartitions returns the partitions of a share group, without their ends.
+func (c *Client) sharePartitions(ctx context.Context, group string) ([]GroupPartition, error) {
+	o := c.fetchShareOffsets(ctx, group)[group]
+	return o.partitions, WrapError("look up the offsets of group "+group, o.err)
+}
+
+// addShareEnds sets End of the partitions of share groups, and Lag where the broker has reported none.
+func (c *Client) addShareEnds(ctx context.Context, partitions []GroupPartition) error {
+	reported := slices.Clone(partitions)
+	err := c.addLag(ctx, partitions)
+	for i := range partitions {
+		// The distance from the start offset to the end also counts records that are finished.
+		partitions[i].Lag, partitions[i].Uncommitted = cmp.Or(reported[i].Lag, partitions[i].Lag), 0
+	}
+	return err
+}
+
+// ShareGroupLags is [Client.GroupLags] for share groups.
+func (c *Client) ShareGroupLags(ctx context.Context, groups ...string) (map[string]GroupLag, error) {
+	answers := c.fetchShareOffsets(ctx, groups...)
+	maps.DeleteFunc(answers, func(_ string, o shareOffsets) bool { return o.err != nil })
+	names := slices.Sorted(maps.Keys(answers))
+	var all []GroupPartition
+	for _, name := range names {
+		all = append(all, answers[name].partitions...)
+	}
+	if err := c.addShareEnds(ctx, all); err != nil {
+		return nil, err
+	}
+	if err := c.addBehindMillis(ctx, all); err != nil {
+		return nil, err
+	}
+	out := map[string]GroupLag{}
+	for _, name := range names {
+		n := len(answers[name].partitions)
+		out[name], all = sumLag(all[:n]), all[n:]
+	}
+	return out, nil
+}
+
+// describeShareGroup returns the error code and message with which a share group is described.
+func (c *Client) describeShareGroup(ctx context.Context, group string) (message string, _ error) {
+	request := kmsg.NewPtrShareGroupDescribeRequest()
+	request.GroupIDs = []string{group}
+	for deadline := time.Now().Add(slowResponseTimeout); ; {
+		response, err := request.RequestWith(ctx, c.kafka)
+		if err == nil && len(response.Groups) != 1 {
+			err = kerr.GroupIDNotFound
+		} else if err == nil {
+			message, err = *cmp.Or(response.Groups[0].ErrorMessage, new("")), kerr.ErrorForCode(response.Groups[0].ErrorCode)
+		}
+		// A new cluster has no coordinator until the first request for one has created its topic.
+		if !kerr.IsRetriable(err) || time.Now().After(deadline) || pause(ctx, retryPause) != nil {
+			return message, err
+		}
+	}
+}
+
+// IsShareGroup reports whether a share group of this name exists. It is false if that is not known.
+func (c *Client) IsShareGroup(ctx context.Context, group string) bool {
+	_, err := c.describeShareGroup(ctx, group)
+	return err == nil
+}
+
+// CheckShareGroup reports whether a share group exists. It is an error if none can be created with
+// this name: a group of another type has it, or the cluster has no share groups.
+func (c *Client) CheckShareGroup(ctx context.Context, group string) (exists bool, _ error) {
+	message, err := c.describeShareGroup(ctx, group)
+	if !errors.Is(err, kerr.GroupIDNotFound) {
+		return err == nil, WrapAnswer("look up share group "+group, err, message)
+	}
+	groups, _ := c.listGroups(ctx) // fails if any broker does not answer, and the coordinator checks the type too
+	for _, g := range groups {
+		if g.Group == group && g.Type != ShareGroup {
+			return false, refuse("group %s is a %s group, and cannot become a share group: choose another name", group, g.Type)
+		}
+	}
+	return false, nil
+}
+
+// startOffsets returns the start offsets of a share group as if they were committed offsets. A
+// partition without one has the offset -1.
+func (c *Client) startOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
+	partitions, err := c.sharePartitions(ctx, group)
+	out := kadm.OffsetResponses{}
+	for _, p := range partitions {
+		out.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: p.Topic, Partition: p.Partition, At: *cmp.Or(p.Committed, new(int64(-1)))}})
+	}
+	return out, err
+}
+
+// ResetShareOffsets sets the start offsets of a share group, and creates the group if it does not
+// exist. The partitions forget which records are finished, and their delivery counts. It is an error
+// if the group has members.
+func (c *Client) ResetShareOffsets(ctx context.Context, group string, changes []OffsetChange) error {
+	request := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	request.GroupID = group
+	for _, o := range changes {
+		i := slices.IndexFunc(request.Topics, func(t kmsg.AlterShareGroupOffsetsRequestTopic) bool { return t.Topic == o.Topic })
+		if i < 0 {
+			i, request.Topics = len(request.Topics), append(request.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: o.Topic})
+		}
+		request.Topics[i].Partitions = append(request.Topics[i].Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.New})
+	}
+	doing := "set the start offsets of group " + group
+	response, err := request.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return WrapError(doing, err)
+	}
+	if response.ErrorCode == kerr.NonEmptyGroup.Code {
+		return refuse("%s: %w", doing, &codeWithText{kerr.NonEmptyGroup, "it has members; stop them first, or remove them with 'kraftgo group kick'"})
+	}
+	err = wrapCode(doing, response.ErrorCode, response.ErrorMessage)
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, wrapCode(doing+" in "+TopicPartition{t.Topic, p.Partition}.logName(), p.ErrorCode, p.ErrorMessage))
+		}
+	}
+	return err
+}
+
+// StartShareGroup gives a share group a start offset in those partitions of some topics that have
+// none. It creates the group if necessary. It is an error if there are such partitions, and the group
+// has members.
+func (c *Client) StartShareGroup(ctx context.Context, group string, at Position, topics ...string) error {
+	offsets, err := c.FindOffsets(ctx, at, topics...)
+	if err != nil {
+		return err
+	}
+	findUnstarted := func() ([]OffsetChange, error) {
+		started, err := c.startOffsets(ctx, group)
+		return slices.DeleteFunc(newOffsetChanges(offsets, started, nil), func(o OffsetChange) bool { return o.Committed != nil }), err
+	}
+	changes, err := findUnstarted()
+	if err != nil || len(changes) == 0 {
+		return err
+	}
+	if err = c.ResetShareOffsets(ctx, group, changes); err != nil {
+		// A consumer that was started at the same time may have been faster.
+		if left, again := findUnstarted(); again == nil && len(left) == 0 {
+			return nil
+		}
+	}
+	return err
+}
+
+// kickShareMembers is [Client.Kick] for a share group, which does not take LeaveGroup. It sends for
+// each member the heartbeat with which that would leave.
+func (c *Client) kickShareMembers(ctx context.Context, group string, members []GroupMember) error {
+	var errs []error
+	for _, m := range members {
+		request := kmsg.NewPtrShareGroupHeartbeatRequest()
+		request.GroupID, request.MemberID, request.MemberEpoch = group, m.Member, -1
+		response, err := request.RequestWith(ctx, c.kafka)
+		if err != nil {
+			return WrapError("remove members from group "+group, err)
+		}
+		if response.ErrorCode != kerr.UnknownMemberID.Code {
+			errs = append(errs, wrapCode("remove member "+m.Member, response.ErrorCode, response.ErrorMessage))
+		}
+	}
+	return errors.Join(errs...)
+}
