@@ -1,0 +1,157 @@
+package operate
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+const (
+	deadLetterTopicSetting = "errors.deadletterqueue.topic.name"
+	// letterHeaderPrefix begins the names of the headers that a broker adds to a dead letter.
+	letterHeaderPrefix = "__dlq.errors."
+)
+
+// DeadLetterQuery says where to look for the dead letters of a share group.
+type DeadLetterQuery struct {
+	Topic       string    // "": the group's dead letter topic
+	Partitions  []int32   // of that topic; nil: all
+	From, Until *Position // nil: the start, and the end
+}
+
+// DeadLetters is a fixed part of a dead letter topic, in which the letters of one group count.
+type DeadLetters struct {
+	Group, Topic string
+	Ranges       []OffsetRange // sorted by partition
+	Read         RecordReader  // nil: one without limits for the size of records
+}
+
+// OffsetRange has the offsets of a partition from From to before End.
+type OffsetRange struct {
+	Partition int32
+	From, End int64
+}
+
+// RecordPlace says where a record is.
+type RecordPlace struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// String returns the place as TOPIC:PARTITION@OFFSET.
+func (p RecordPlace) String() string {
+	return TopicPartition{p.Topic, p.Partition}.String() + "@" + strconv.FormatInt(p.Offset, 10)
+}
+
+// DeadLetter says that a share group has given up a record.
+type DeadLetter struct {
+	RecordPlace             // of the letter
+	Timestamp   int64       `json:"timestamp"` // when the letter was written, in milliseconds since 1970
+	Origin      RecordPlace `json:"origin"`    // of the record
+	Deliveries  int         `json:"deliveries"`
+	Reason      string      `json:"reason"`
+	IsCopied    bool        `json:"copied"` // the letter has the content of the record
+	// Record has the key, the value and the headers, without those that the broker has added. It is
+	// nil if they are not copied, and were not read from the origin.
+	Record *kgo.Record `json:"-"`
+	// Unsendable says why Record could not be read from the origin.
+	Unsendable string `json:"unsendable,omitempty"`
+}
+
+// FindDeadLetters returns the offsets that a query stands for now. Letters that are written later are
+// not in the result.
+func (c *Client) FindDeadLetters(ctx context.Context, group string, q DeadLetterQuery) (DeadLetters, error) {
+	out := DeadLetters{Group: group, Topic: q.Topic}
+	if out.Topic == "" {
+		settings, err := c.Settings(ctx, Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: group}, deadLetterTopicSetting)
+		if err != nil {
+			return out, err
+		}
+		if out.Topic = *cmp.Or(settings[0].Value, new("")); out.Topic == "" {
+			return out, refuse("group %s has no dead letter topic; 'kraftgo config set group %s errors.deadletterqueue.topic.name=dlq.TOPIC' gives it one", group, escape.Argument(group))
+		}
+	}
+	if err := c.checkPartitions(ctx, []string{out.Topic}, q.Partitions); err != nil {
+		return out, err
+	}
+	ends, err := c.EndOffsets(ctx, true, out.Topic)
+	from, fromErr := c.FindOffsets(ctx, *cmp.Or(q.From, &Position{Kind: AtStart}), out.Topic)
+	until, untilErr := c.FindOffsets(ctx, *cmp.Or(q.Until, &Position{Kind: AtEnd}), out.Topic)
+	if err = cmp.Or(err, fromErr, untilErr); err != nil {
+		return out, err
+	}
+	for _, p := range slices.Sorted(maps.Keys(ends[out.Topic])) {
+		r := OffsetRange{p, from[out.Topic][p], min(until[out.Topic][p], ends[out.Topic][p])}
+		if r.From < r.End && (len(q.Partitions) == 0 || slices.Contains(q.Partitions, p)) {
+			out.Ranges = append(out.Ranges, r)
+		}
+	}
+	return out, nil
+}
+
+// EachDeadLetter calls visit for the group's letters, in the order of partitions and offsets, until
+// it returns false. Letters of other groups, and records that are no letters, are left out.
+func (c *Client) EachDeadLetter(ctx context.Context, d DeadLetters, visit func(DeadLetter) bool) error {
+	if d.Read == nil {
+		d.Read = c.newRecordReader()
+	}
+	goesOn := true
+	for _, r := range d.Ranges {
+		err := d.Read(ctx, TopicPartition{d.Topic, r.Partition}, r.From, r.End, func(record *kgo.Record) bool {
+			if letter, ok := parseDeadLetter(record, d.Group); ok {
+				goesOn = visit(letter)
+			}
+			return goesOn
+		})
+		if err != nil || !goesOn {
+			return err
+		}
+	}
+	return nil
+}
+
+// parseDeadLetter returns false if a record is no dead letter of the group.
+func parseDeadLetter(r *kgo.Record, group string) (DeadLetter, bool) {
+	// The broker's headers come last, so they replace those of the same names that the record had.
+	fields := map[string]string{}
+	for _, h := range r.Headers {
+		if name, ok := strings.CutPrefix(h.Key, letterHeaderPrefix); ok {
+			fields[name] = string(h.Value)
+		}
+	}
+	partition, partitionErr := strconv.ParseUint(fields["partition"], 10, 31)
+	offset, offsetErr := strconv.ParseUint(fields["offset"], 10, 62)
+	if fields["group"] != group || fields["topic"] == "" || partitionErr != nil || offsetErr != nil {
+		return DeadLetter{}, false
+	}
+	letter := DeadLetter{
+		RecordPlace: RecordPlace{r.Topic, r.Partition, r.Offset}, Timestamp: r.Timestamp.UnixMilli(),
+		Origin: RecordPlace{fields["topic"], int32(partition), int64(offset)}, Reason: fields["message"],
+	}
+	letter.Deliveries, _ = strconv.Atoi(fields["delivery.count"]) // 0: not known
+	if content := letter.copyContent(r); content.Key != nil || content.Value != nil || len(content.Headers) > 0 {
+		letter.Record, letter.IsCopied = content, true
+	}
+	return letter, true
+}
+
+// copyContent returns a copy of a record without the headers of dead letters, at the letter's origin.
+func (l *DeadLetter) copyContent(r *kgo.Record) *kgo.Record {
+	out := &kgo.Record{Topic: l.Origin.Topic, Partition: l.Origin.Partition, Offset: l.Origin.Offset, Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
+	for _, h := range r.Headers {
+		if !strings.HasPrefix(h.Key, letterHeaderPrefix) {
+			out.Headers = append(out.Headers, kgo.RecordHeader{Key: h.Key, Value: bytes.Clone(h.Value)})
+		}
+	}
+	return out
+}
