@@ -72,7 +72,8 @@ var flagValues = map[string][]string{
 // topics, groups, transactional ids, mirrors, shells, pages of the manual or profiles.
 var argumentKinds = map[string]string{
 	"topic describe": "topic", "topic alter": "topic", "topic delete": "topic", "topic copy": "topic", "topic compare": "topic", "topic trim": "topic", "topic elect": "topic", "produce": "topic", "consume": "topic",
-	"group describe": "group", "group reset": "group", "group delete": "group", "group export": "group", "completion": "shell", "manual": "page",
+	"group describe": "group", "group reset": "group", "group delete": "group", "group export": "group", "group dead-letters": "group", "group resend": "group",
+	"completion": "shell", "manual": "page",
 	"bench produce": "topic", "bench consume": "topic", "bench latency": "topic",
 	"txn describe": "transactional-id", "txn abort": "transactional-id", "txn hanging": "topic",
 	"mirror alter": "mirror", "mirror status": "mirror", "mirror pause": "mirror", "mirror resume": "mirror", "mirror verify": "mirror",
@@ -148,6 +149,10 @@ func valuesOf(c *cli.Context, name string, given map[string]bool, path []string)
 		return manualPages
 	case "topic", "group", "transactional-id", "mirror":
 		return fetchNames(c, name, given)
+	case "share":
+		return fetchNames(c, "group", given)
+	case "to-topic", "dead-letter-topic":
+		return fetchNames(c, "topic", given)
 	case "profile", "from-profile":
 		profiles, err := openProfiles()
 		if err != nil {

@@ -30,6 +30,7 @@ const consumeHelp = `Example:
 
   kraftgo consume orders --from start
   kraftgo consume orders --group billing
+  kraftgo consume jobs --share workers
   kraftgo consume orders --last 10
   kraftgo consume orders --from -10m --until end --format '%D %p:%o %k=%v\n'
   kraftgo consume orders --until end --key 4711 --partitioner murmur2
@@ -38,11 +39,15 @@ const consumeHelp = `Example:
 
 Ctrl-C ends the command with exit code 0. With --group, it first commits its offsets, and leaves the group.
 
+With --share, the members of the group work off a queue together, and each record goes to one of them. A record is accepted
+when it has been written to the output. What was fetched but not written is delivered again.
+
 PLACE is start, end, offset:N, or a time: 2026-12-20, 2026-12-20T10:00:00Z, milliseconds since 1970, or -10m for ten
 minutes ago and -2d for two days ago. A time without a zone is local time.
 
 --from is the PLACE at which to begin. The default is start with --until, --last or --group, and end without them.
-A group goes on from its committed offsets, and --from is only for partitions without one.
+A group goes on from its committed offsets, and --from is only for partitions without one. The same holds for
+the start offsets of a share group; without --from, its setting share.auto.offset.reset decides, which is the end by default.
 
 --until is the PLACE at which to end: the record there is not printed. With end, or with a time in the future, the run
 ends with the last record that the topic has when the command starts.
@@ -66,6 +71,7 @@ func consumeCommand() *cli.Command {
 			&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
 			&cli.StringFlag{Name: "group", Usage: "consume as a member of `GROUP`, and commit to it"},
 			&cli.StringFlag{Name: "group-protocol", Value: "classic", Usage: "the `PROTOCOL` of this member: classic, or consumer (KIP-848)"},
+			&cli.StringFlag{Name: "share", Usage: "consume as a member of the share group `GROUP`, and accept what is printed"},
 			&cli.IntFlag{Name: "count", Usage: "end after `N` records", DefaultText: "no limit"},
 			&cli.IntFlag{Name: "last", Usage: "only the last `N` records, then end", DefaultText: "all"},
 			&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "go on for ever"},
@@ -114,6 +120,9 @@ type consumeRun struct {
 }
 
 func consume(c *cli.Context) error {
+	if err := checkShareFlags(c); err != nil {
+		return err
+	}
 	if err := setFlags(c); err != nil {
 		return err
 	}
@@ -136,6 +145,9 @@ func consume(c *cli.Context) error {
 		format = forTerminal(format, c.String("format") == "json")
 	}
 	run.openSink = func(context.Context, *session) (recordSink, error) { return newTextSink(c.App.Writer, format), nil }
+	if group := c.String("share"); group != "" {
+		return (&shareRun{consumeRun: run, c: c, shareGroup: group}).do()
+	}
 	return run.do(c)
 }
 

@@ -19,6 +19,7 @@ func applyFlagConventions(list []*cli.Command) {
 		return findCommand(findCommand(list, parent).Subcommands, name)
 	}
 	addDryRun(find("group", "reset"), "execute")
+	addDryRun(find("group", "resend"), "yes")
 	addDryRun(find("topic", "trim"), "execute")
 	addOut(find("group", "export"), writePublicFile)
 	for _, name := range []string{"scrape", "alerts", "dashboard"} {

@@ -30,7 +30,7 @@ func TestYesConfirmsAndDryRunPreviews(t *testing.T) {
 
 func TestDryRunRefusesFlagsThatAct(t *testing.T) {
 	for _, line := range []string{
-		"group reset g --yes", "group reset g --execute", "topic trim t --yes", "storage repair d --yes",
+		"group reset g --yes", "group reset g --execute", "group resend g --yes", "topic trim t --yes", "storage repair d --yes",
 		"cluster recover --yes", "cluster recover --undo", "cluster recover --follow r",
 	} {
 		fails(t, 1, "--dry-run changes nothing", append(strings.Fields(line), "--dry-run")...)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -38,8 +39,10 @@ func groupCommand() *cli.Command {
 				Name: "reset", Usage: "set new offsets for a group; without --execute only show them", UsageText: "kraftgo group reset GROUP --topic TOPIC --to PLACE [--execute] [flags]",
 				Description: example("  kraftgo group reset billing --topic orders --to start\n  kraftgo group reset billing --topic orders --to -2h --execute\n"+
 					"  kraftgo group reset billing --all-topics --shift -100 --execute\n  kraftgo group reset billing-test --from-group billing --execute\n"+
-					"  kraftgo group reset billing --from-file offsets.csv --execute") +
+					"  kraftgo group reset billing --from-file offsets.csv --execute\n  kraftgo group reset workers --share --topic jobs --to start --execute") +
 					"\n\nThe group must have no members. Offsets outside a partition's log are moved to its nearer end.\n\n" +
+					"A share group gets new start offsets, and all records from there on are delivered anew, also those that were accepted or dead.\n" +
+					"Dead letters that are not written yet are given up.\n\n" +
 					"A file has a line 'topic,partition,offset' for each partition, as 'kraftgo group export' and Kafka's kafka-consumer-groups write it.",
 				Flags: connectionFlags(
 					&cli.StringFlag{Name: "to", Usage: "the new `PLACE`: start, end, offset:N or a time"},
@@ -49,6 +52,7 @@ func groupCommand() *cli.Command {
 					repeatedFlag("topic", "move the offsets in `TOPIC`"),
 					&cli.BoolFlag{Name: "all-topics", Usage: "move the offsets in all topics in which the group has some"},
 					&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
+					&cli.BoolFlag{Name: "share", Usage: "if the group does not exist, create a share group"},
 					&cli.BoolFlag{Name: "execute", Aliases: []string{"yes"}, Usage: "do it"},
 					formatFlag()),
 				Action: groupReset,
@@ -65,7 +69,7 @@ func groupCommand() *cli.Command {
 				Flags:       connectionFlags(),
 				Action:      groupDelete,
 			},
-			groupKickCommand(),
+			groupKickCommand(), deadLettersCommand(), resendCommand(),
 		},
 	}
 }
@@ -105,9 +109,11 @@ type groupWithLag struct {
 
 // printLags prints groups with their lags, those that are furthest behind first.
 func printLags(c *cli.Context, s *session, groups []operate.Group) error {
-	var names []string
+	var names, shares []string
 	for _, g := range groups {
-		if g.Type != operate.ShareGroup {
+		if g.Type == operate.ShareGroup {
+			shares = append(shares, g.Group)
+		} else {
 			names = append(names, g.Group)
 		}
 	}
@@ -115,6 +121,11 @@ func printLags(c *cli.Context, s *session, groups []operate.Group) error {
 	if err != nil {
 		return err
 	}
+	shareLags, err := s.cluster.ShareGroupLags(s.ctx, shares...)
+	if err != nil {
+		return err
+	}
+	maps.Copy(lags, shareLags)
 	out := []groupWithLag{}
 	for _, g := range groups {
 		l := groupWithLag{Group: g}
@@ -128,14 +139,18 @@ func printLags(c *cli.Context, s *session, groups []operate.Group) error {
 		return cmp.Compare(lags[b.Group.Group].BehindMillis, lags[a.Group.Group].BehindMillis)
 	})
 	return printData(c, out, func(t *table) {
-		t.addRow("GROUP", "TYPE", "STATE", "MEMBERS", "LAG", "BEHIND")
+		heads := []any{"GROUP", "TYPE", "STATE", "MEMBERS", "LAG", "BEHIND"}
+		if len(shares) > 0 {
+			heads = append(heads, shareHeads...)
+		}
+		t.addRow(heads...)
 		for _, l := range out {
-			if l.GroupLag == nil {
-				t.addRow(l.Group.Group, l.Type, l.State, l.Members, "", "")
-				continue
+			var records, behind string
+			if l.GroupLag != nil {
+				records, behind = lagCells(*l.GroupLag)
 			}
-			records, behind := lagCells(*l.GroupLag)
-			t.addRow(l.Group.Group, l.Type, l.State, l.Members, records, behind)
+			row := append([]any{l.Group.Group, l.Type, l.State, l.Members, records, behind}, shareCells(lags[l.Group.Group].Share)...)
+			t.addRow(row[:len(heads)]...)
 		}
 	})
 }
@@ -187,8 +202,10 @@ func groupDescribe(c *cli.Context) error {
 			}
 		}
 		out, err := describe(s.ctx, names...)
-		if err == nil && withLag {
-			err = s.cluster.AddBehindMillis(s.ctx, out)
+		for i := 0; i < len(out) && err == nil; i++ {
+			if withLag || out[i].Type == operate.ShareGroup {
+				err = s.cluster.AddBehindMillis(s.ctx, out[i:i+1])
+			}
 		}
 		if err != nil {
 			return err
@@ -233,7 +250,9 @@ func printGroups(t *table, groups []operate.GroupDescription, withLag bool) {
 		t.addRow("state", g.State)
 		t.addRow("assignor", g.Assignor)
 		t.addRow("coordinator", g.Coordinator)
-		if withLag && len(g.Offsets) > 0 {
+		if g.Type == operate.ShareGroup {
+			printShareTotals(t, g)
+		} else if withLag && len(g.Offsets) > 0 {
 			records, behind := lagCells(g.Lag())
 			t.addRow("lag", records)
 			t.addRow("behind", behind)
@@ -241,6 +260,10 @@ func printGroups(t *table, groups []operate.GroupDescription, withLag bool) {
 		t.startTable()
 		printMembers(t, g)
 		t.startTable()
+		if g.Type == operate.ShareGroup {
+			printSharePartitions(t, g)
+			continue
+		}
 		heads := []any{"TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "OWNER"}
 		if withLag {
 			heads = append(heads, "BEHIND")

@@ -32,6 +32,15 @@ func groupReset(c *cli.Context) error {
 	}
 	noteDefaultProfile(c)
 	return withSession(c, func(s *session) error {
+		apply, oldHead := s.cluster.ResetOffsets, "COMMITTED"
+		if c.Bool("share") {
+			if _, err := s.cluster.CheckShareGroup(s.ctx, groups[0]); err != nil {
+				return err
+			}
+		}
+		if c.Bool("share") || s.cluster.IsShareGroup(s.ctx, groups[0]) {
+			apply, oldHead = s.cluster.ResetShareOffsets, "START"
+		}
 		changes, err := s.cluster.PlanOffsetReset(s.ctx, groups[0], reset)
 		if err != nil {
 			return err
@@ -43,12 +52,12 @@ func groupReset(c *cli.Context) error {
 			}
 		}
 		if c.Bool("execute") {
-			if err := s.cluster.ResetOffsets(s.ctx, groups[0], changes); err != nil {
+			if err := apply(s.ctx, groups[0], changes); err != nil {
 				return err
 			}
 		}
 		err = printData(c, changes, func(t *table) {
-			t.addRow("TOPIC", "PARTITION", "COMMITTED", "NEW")
+			t.addRow("TOPIC", "PARTITION", oldHead, "NEW")
 			for _, m := range changes {
 				t.addRow(m.Topic, m.Partition, numberText(m.Committed), m.New)
 			}

@@ -127,6 +127,33 @@ func TestNamesFromClientsStayText(t *testing.T) {
 	}
 }
 
+func TestNamesOfShareGroupsAndTheirLettersStayText(t *testing.T) {
+	startBroker(t, nil)
+	q := newQueue(t)
+	q.group = plainHostileName
+	must(t, hostileName, "produce", q.topic, "--key", hostileName)
+	q.want("group reset GROUP --share --topic TOPIC --to start --yes", 0)
+	q.must("group reset GROUP-other --topic TOPIC --to start --yes")
+	check := func(lines ...string) {
+		t.Helper()
+		for _, line := range lines {
+			stdout, stderr, _ := command("", q.words(line)...)
+			if checkStaysText(t, line, stdout+stderr); !strings.Contains(stdout+stderr, "forged") {
+				t.Errorf("%s printed %q, want the name in it", line, stdout+stderr)
+			}
+		}
+	}
+	check("group dead-letters GROUP", "consume TOPIC --share GROUP-other")
+	q.must("config set group GROUP errors.deadletterqueue.topic.name=LETTERS")
+	q.reject(1)
+	waitForOutput(t, "PROBLEM", "cluster", "health")
+	check("cluster health", "group describe GROUP", "group list --lag")
+	q.useDeadLetters("true")
+	q.awaitLetters(1)
+	q.writeLetter("null", "GROUP", 0, "--header", "__dlq.errors.message="+hostileName)
+	check("group dead-letters GROUP", "group resend GROUP --to-topic TOPIC --yes")
+}
+
 // commandsWithoutNames print no names from clients, and take seconds, run until they are stopped or write the user's files.
 var commandsWithoutNames = []string{"bench", "console", "profile", "cluster bundle", "cluster check", "cluster restart"}
 

@@ -156,6 +156,9 @@ func setFlags(c *cli.Context) error {
 		switch {
 		case value == "" || c.IsSet(flag):
 			continue
+		case c.IsSet("share"):
+			fmt.Fprintf(c.App.ErrWriter, "kraftgo: %s in %s has no effect with --share\n", property, name)
+			continue
 		case property == "group.id" && c.IsSet("partition"):
 			continue // a run that chooses its partitions is no member of a group
 		case property == "auto.offset.reset" && (c.IsSet("partition") || !c.IsSet("group") && properties["group.id"] == ""):

@@ -65,6 +65,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		"topic trim TOPIC --until end --execute", "topic delete TOPIC --yes", "topic elect TOPIC",
 		"topic compare TOPIC", "topic copy SOURCE TARGET", "topic copy SOURCE TARGET --group GROUP",
 		"group describe GROUP", "group export GROUP", "group reset GROUP --topic TOPIC --to start --execute", "group delete GROUP",
+		"consume TOPIC --from start --count 1 --share TARGET", "group dead-letters GROUP", "group resend GROUP --to-topic TARGET --yes",
 		"txn describe ID",
 		"config get topic TOPIC", "config get brokers", "config diff topic TOPIC topic TOPIC",
 		"config set topic TOPIC retention.ms=100000", "config set brokers log.retention.ms=100000000", "config unset topic TOPIC retention.ms",
@@ -91,13 +92,21 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 				must(t, "", "topic", "create", name+"-copy", "-b", source)
 				must(t, "", "mirror", "create", name, "--from", source, "--topics", name+"-copy")
 			}
+			if strings.HasPrefix(line, "group dead-letters") || strings.HasPrefix(line, "group resend") {
+				q := &queue{T: t, topic: name, group: name + "-share", letters: "dlq." + name}
+				q.must("topic create TOPIC-new")
+				q.must("group reset GROUP --share --topic TOPIC --to start --yes")
+				q.useDeadLetters("false")
+				q.writeLetter("null", "TOPIC", 0)
+				names = append([]string{"GROUP", q.group, "LETTERS", q.letters, "ORIGIN", name}, names...)
+			}
 			if strings.HasPrefix(line, "mirror delete") {
 				must(t, "", "mirror", "failover", name, "--yes")
 			}
 			// In these lines, the argument that the grant calls TOPIC or GROUP does not exist yet.
 			if strings.HasPrefix(line, "topic create") {
 				names = append([]string{"TOPIC", name + "-new"}, names...)
-			} else if strings.Contains(line, "--group TARGET") {
+			} else if strings.Contains(line, "--group TARGET") || strings.Contains(line, "--share TARGET") {
 				names = append([]string{"GROUP", name + "-new"}, names...)
 			}
 			words := func(text string) []string { return strings.Fields(strings.NewReplacer(names...).Replace(text)) }
