@@ -38,6 +38,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	w.fill()
 	w.openTransaction(hostileTxn, "single")
 	w.startMirror()
+	w.fillQueue()
 	w.addUser("nobody")
 	w.addUser("viewer", "describe topic orders")
 	w.addUser("somebody", "read topic hidden-prefix*")
@@ -57,6 +58,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		"GET /topics/{topic}/export":   {"/topics/orders/export?format=CSV", []string{"key119"}},
 		"GET /groups":                  {"/groups", []string{hostileGroup}},
 		"GET /group":                   {withQuery("/group", "name", hostileGroup), []string{"orders", "classic"}},
+		"GET /dead-letters":            {withQuery("/dead-letters", "group", hostileShare), []string{"jobs:0@0"}},
 		"GET /brokers":                 {"/brokers", []string{w.nodes[0].Dir(), "controller in epoch"}},
 		"GET /security":                {"/security?who=somebody&what=read&type=topic&name=hidden-prefix1", []string{"User:somebody", "Yes: ", "viewer", "limited"}},
 		"GET /transactions":            {"/transactions", []string{hostileTxn}},

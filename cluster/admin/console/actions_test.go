@@ -22,6 +22,7 @@ import (
 
 const (
 	hostileGroup  = "group" + hostile
+	hostileShare  = "share" + hostile
 	hostileUser   = "user" + hostile
 	hostileTxn    = "txn" + hostile
 	hostileMember = "members" + hostile
@@ -93,7 +94,7 @@ func (w *world) broker3() operate.Broker {
 }
 
 func (w *world) actions() []action {
-	return slices.Concat(w.topicActions(), w.groupActions(), w.securityActions(), w.brokerActions(), w.mirrorActions())
+	return slices.Concat(w.topicActions(), w.groupActions(), w.shareActions(), w.securityActions(), w.brokerActions(), w.mirrorActions())
 }
 
 func (w *world) topicActions() []action {
@@ -141,6 +142,34 @@ func (w *world) groupActions() []action {
 			return err == nil && ends["single"][0] == w.offset(operate.AtEnd, "single")
 		}},
 	}
+}
+
+// fillQueue makes the share group hostileShare on the topic "jobs". It has rejected the first record, whose
+// letter has no copy, and accepted the third. The second is not finished.
+func (w *world) fillQueue() {
+	w.createTopic("jobs", 1, 1)
+	w.createTopic("dlq.jobs", 1, 1, "errors.deadletterqueue.group.enable=true")
+	w.produce(&kgo.Record{Topic: "jobs", Key: []byte("job" + hostile), Value: []byte("poison" + hostile), Headers: []kgo.RecordHeader{{Key: "own"}}}, &kgo.Record{Topic: "jobs"}, &kgo.Record{Topic: "jobs"})
+	w.check(w.cluster.ChangeSettings(w.ctx, operate.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: hostileShare},
+		[]operate.SettingChange{{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")}}))
+	w.eventually("the group has a start", func() error { return w.cluster.StartShareGroup(w.ctx, hostileShare, operate.Position{}, "jobs") })
+	c := w.client(kgo.ShareGroup(hostileShare), kgo.ConsumeTopics("jobs"), kgo.ShareMaxRecords(3), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(20*time.Millisecond))
+	records := c.PollRecords(w.ctx, 3).Records()
+	if len(records) != 3 {
+		w.Fatalf("got %d records, want 3", len(records))
+	}
+	records[0].Ack(kgo.AckReject)
+	records[2].Ack(kgo.AckAccept)
+	w.check(c.FlushAcks(w.ctx))
+	c.Close()
+	wait.Until(w.T, "the dead letter is written", func() bool { return w.offset(operate.AtEnd, "dlq.jobs") == 1 })
+}
+
+func (w *world) shareActions() []action {
+	return []action{{
+		kind: "resend", page: withQuery("/dead-letters", "group", hostileShare), form: values("target", "jobs"), prepare: w.fillQueue,
+		isDone: func() bool { return w.lastOf("jobs", "job"+hostile, "poison"+hostile) },
+	}}
 }
 
 // hangTransaction writes a transactional batch that no coordinator knows. Old versions of Produce let that pass if

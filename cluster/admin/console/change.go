@@ -43,6 +43,7 @@ var changeKinds = map[string]changeKind{
 	"reset":           {"Groups", "Reset the offsets of", "group", resetFields, planReset, "consume topic TOPIC --group GROUP"},
 	"kick":            {"Groups", "Remove members from", "group", nil, planKick, "read group GROUP"},
 	"delete-group":    {"Groups", "Delete group", "group", nil, planDeleteGroup, "delete group GROUP"},
+	"resend":          {"Groups", "Send again the dead letters of", "group", resendFields, planResend, "read,write topic TOPIC"},
 	"drain":           {"Brokers", "Drain broker", "broker", nil, planDrain, "alter,alter-configs cluster"},
 	"uncordon":        {"Brokers", "Uncordon broker", "broker", nil, planUncordon, "describe,alter-configs cluster"},
 	"balance":         {"Brokers", "Balance the brokers", "", nil, planBalance, "alter cluster"},

@@ -109,6 +109,7 @@ var pageRoutes = map[string]func(*visit){
 	"GET /topics/{topic}/export":   exportRecords,
 	"GET /groups":                  groupsPage,
 	"GET /group":                   groupPage,
+	"GET /dead-letters":            deadLettersPage,
 	"GET /brokers":                 brokersPage,
 	"GET /security":                securityPage,
 	"GET /transactions":            transactionsPage,

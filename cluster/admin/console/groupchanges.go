@@ -29,9 +29,6 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	if err != nil {
 		return nil, err
 	}
-	if g.Type == operate.ShareGroup {
-		return nil, errors.New("the console does not reset share groups; Kafka's kafka-share-groups does")
-	}
 	reset, topics := operate.OffsetReset{To: &to, Partitions: partitions}, "--all-topics"
 	if topic := strings.TrimSpace(form.Get("topic")); topic != "" {
 		reset.Topics, topics = []string{topic}, flag("topic", topic)
@@ -40,6 +37,7 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	if err == nil && len(changes) == 0 {
 		return nil, errors.New("no partition is chosen: check the partition, or name a topic")
 	}
+	isShare := g.Type == operate.ShareGroup
 	t := newTable("", "Topic", "#Partition", "#Committed", "#Afterwards", "Effect")
 	for _, c := range changes {
 		effect := cell{Text: "none", Tone: "muted"}
@@ -50,6 +48,8 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 			effect = badge("reads "+plural(*c.Committed-c.New, "record")+" again", "note")
 		case c.New > *c.Committed:
 			effect = badge("skips "+plural(c.New-*c.Committed, "record"), "warning")
+		case isShare:
+			effect = text("keeps its start offset")
 		}
 		t.add(text(c.Topic), plainNumber(c.Partition), optional(c.Committed, plainNumber), plainNumber(c.New), effect)
 	}
@@ -57,6 +57,11 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 		summary: "The group's offsets will be replaced.", preview: t, button: "Reset offsets", confirm: group, Done: "The offsets of " + plural(len(changes), "partition") + " were reset.",
 		next: groupCell(group).URL, Command: v.command("group reset", []string{group}, append(flags, topics, flag("to", word), "--execute")...),
 		apply: func(ctx context.Context) error { return v.cluster.ResetOffsets(ctx, group, changes) },
+	}
+	if isShare {
+		t.Columns[2].Name = "Start"
+		c.summary = "The group's start offsets will be replaced. All records from there on are delivered anew, also those that were accepted or dead. " +
+			"Dead letters that are not written yet are given up."
 	}
 	for _, offset := range changes {
 		c.topics = append(c.topics, offset.Topic)
@@ -90,9 +95,12 @@ func planKick(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 
 func planDeleteGroup(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	g, err := v.findGroup(ctx, v.param("group"))
+	summary := "The group will be deleted with its offsets. If its consumers come back, they begin where their auto.offset.reset says."
+	if g.Type == operate.ShareGroup {
+		summary = "The group will be deleted with the state of its records; its settings and dead letters stay. If its consumers come back, they begin where its share.auto.offset.reset says."
+	}
 	return &change{
-		summary: "The group will be deleted with its offsets. If its consumers come back, they begin where their auto.offset.reset says.",
-		button:  "Delete group", confirm: g.Group, Done: "Group " + g.Group + " was deleted.", next: "/groups", Command: v.command("group delete", []string{g.Group}),
+		summary: summary, button: "Delete group", confirm: g.Group, Done: "Group " + g.Group + " was deleted.", next: "/groups", Command: v.command("group delete", []string{g.Group}),
 		apply: func(ctx context.Context) error {
 			answers, err := v.cluster.DeleteGroups(ctx, g.Group)
 			return cmp.Or(err, answers[g.Group])

@@ -61,6 +61,9 @@ func (v *visit) groupList(ctx context.Context) (*content, error) {
 		byName[g.Group.Group] = g
 		t.add(text(g.Group.Group), text(kind), groupState(g.State), text(operate.FormatNames(slices.Sorted(maps.Keys(topics)))), unknown, g.lag(ends, ""), unknown)
 	}
+	if slices.ContainsFunc(groups, func(g *listedGroup) bool { return g.Type == operate.ShareGroup }) {
+		addShareColumns(t)
+	}
 	t.complete = func(ctx context.Context, rows [][]cell) { v.completeGroups(ctx, rows, byName) }
 	return &content{Notes: slices.Concat(notes, endNotes), Table: t}, nil
 }
@@ -70,14 +73,17 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 	const name, members, lag, behind = 0, 4, 5, 6
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	var lagging []string
+	var lagging, shares []string
 	var calls sync.WaitGroup
 	for _, row := range rows {
 		g := byName[row[name].Text]
 		row[name] = groupCell(g.Group.Group)
-		if row[lag].number > 0 {
+		if g.Type == operate.ShareGroup {
+			shares = append(shares, g.Group.Group)
+		} else if row[lag].number > 0 {
 			lagging = append(lagging, g.Group.Group)
-		} else if row[lag].Text == "0" {
+		}
+		if row[lag].Text == "0" {
 			row[behind] = age(0)
 		}
 		if strings.EqualFold(g.State, "empty") {
@@ -91,10 +97,21 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 			}
 		})
 	}
+	var shareLags map[string]operate.GroupLag
+	calls.Go(func() {
+		defer v.console.survive(nil)
+		shareLags, _ = v.cluster.ShareGroupLags(ctx, shares...) // nil after an error
+	})
 	lags, _ := v.cluster.GroupLags(ctx, lagging...) // nil after an error
 	calls.Wait()
 	for _, row := range rows {
-		if l := lags[row[name].Text]; l.BehindMillis > 0 {
+		l, isShare := shareLags[row[name].Text]
+		if isShare {
+			copy(row[behind+1:], shareCells(l.Share))
+		} else {
+			l = lags[row[name].Text]
+		}
+		if l.BehindMillis > 0 {
 			row[behind] = age(l.BehindMillis)
 		}
 	}
@@ -118,37 +135,12 @@ func (s *session) findGroup(ctx context.Context, name string) (operate.Group, er
 // describeGroup returns a group with its lag in records and in time.
 func (s *session) describeGroup(ctx context.Context, g operate.Group) (operate.GroupDescription, error) {
 	d, err := s.cluster.DescribeGroup(ctx, g)
-	if err == nil && g.Type == operate.ShareGroup {
-		err = s.addShareLag(ctx, &d)
-	}
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 		defer cancel()
 		_ = s.cluster.AddBehindMillis(ctx, []operate.GroupDescription{d}) // the times stay unknown
 	}
 	return d, err
-}
-
-// addShareLag sets the offsets of a share group to its start offsets.
-func (s *session) addShareLag(ctx context.Context, d *operate.GroupDescription) error {
-	g := &listedGroup{Group: operate.Group{Group: d.Group, Type: d.Type}, coordinator: d.Coordinator}
-	if notes := s.addShareOffsets(ctx, []*listedGroup{g}); len(notes) > 0 || len(g.committed) == 0 {
-		return nil // the members are still of use
-	}
-	names := map[string]bool{}
-	for at := range g.committed {
-		names[at.Topic] = true
-	}
-	m, err := s.metadata(ctx, slices.Collect(maps.Keys(names))...)
-	ends, _ := s.listOffsets(ctx, m.Topics, logEnd, false) // the lag stays unknown
-	for _, at := range slices.SortedFunc(maps.Keys(g.committed), operate.TopicPartition.Compare) {
-		p := operate.GroupPartition{Topic: at.Topic, Partition: at.Partition, Committed: new(g.committed[at])}
-		if end, ok := ends[at]; ok {
-			p.End, p.Lag = &end, new(max(0, end-*p.Committed))
-		}
-		d.Offsets = append(d.Offsets, p)
-	}
-	return err
 }
 
 func groupPage(v *visit) {
@@ -184,6 +176,9 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 		},
 		Charts: []chart{newChart("Lag in records, since your first look", records, formatAmount), newChart("Age of the oldest unread record", behind, formatMillis)},
 	}
+	if d.Type == operate.ShareGroup {
+		addShareSummary(c, d)
+	}
 	if records, _ := lagOf(d); math.IsNaN(records) {
 		c.Notes = append(c.Notes, "The lag is not known, since the leaders of some partitions do not answer.")
 	}
@@ -211,7 +206,10 @@ func (s *session) countUnread(ctx context.Context, d operate.GroupDescription) (
 	return n
 }
 
-func groupPartitions(_ context.Context, d operate.GroupDescription) (*content, error) {
+func groupPartitions(ctx context.Context, d operate.GroupDescription) (*content, error) {
+	if d.Type == operate.ShareGroup {
+		return sharePartitions(ctx, d)
+	}
 	clients := map[string]string{}
 	for _, m := range d.Members {
 		clients[m.Member] = cmp.Or(m.Instance, m.Client, m.Member) + " at " + strings.TrimPrefix(m.Host, "/")

@@ -175,6 +175,7 @@ type listedGroup struct {
 	operate.Group
 	coordinator int32
 	committed   offsets // nil: not known
+	unfinished  offsets // the lags that the coordinator of a share group has reported
 }
 
 // listGroups returns the groups, sorted by name.
@@ -271,11 +272,14 @@ func (s *session) addShareOffsets(ctx context.Context, groups []*listedGroup) (n
 			if g == nil || answer.ErrorCode != 0 {
 				continue
 			}
-			g.committed = offsets{}
+			g.committed, g.unfinished = offsets{}, offsets{}
 			for _, t := range answer.Topics {
 				for _, p := range t.Partitions {
 					if p.ErrorCode == 0 && p.StartOffset >= 0 {
-						g.committed[operate.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.StartOffset
+						at := operate.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+						if g.committed[at] = p.StartOffset; r.Version >= 1 && p.Lag >= 0 {
+							g.unfinished[at] = p.Lag
+						}
 					}
 				}
 			}
@@ -293,7 +297,9 @@ func (g *listedGroup) lag(ends offsets, topic string) cell {
 			continue
 		}
 		all++
-		if end, ok := ends[at]; ok {
+		if n, ok := g.unfinished[at]; ok {
+			sum, known = sum+n, known+1
+		} else if end, ok := ends[at]; ok {
 			sum, known = sum+max(0, end-committed), known+1
 		}
 	}

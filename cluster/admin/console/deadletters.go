@@ -1,0 +1,224 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+const (
+	// maxListedOffsets is how many offsets of a dead letter topic its page reads, in all partitions together.
+	maxListedOffsets = 5000
+	// maxResentLetters is how many letters one change takes. It must end within operate.RequestTimeout.
+	maxResentLetters = 1000
+)
+
+func deadLettersURL(group string) string { return withParams("/dead-letters", "group", group) }
+
+// newRecordReader returns a reader with the limits of a scanner. Its user must have a turn of reads.
+func (s *session) newRecordReader() operate.RecordReader {
+	topics := map[string]kadm.TopicDetail{}
+	return func(ctx context.Context, at operate.TopicPartition, from, end int64, visit func(*kgo.Record) bool) (err error) {
+		t, ok := topics[at.Topic]
+		if !ok {
+			if t, err = s.topic(ctx, at.Topic); err != nil {
+				return err
+			}
+			topics[at.Topic] = t
+		}
+		p, ok := t.Partitions[at.Partition]
+		if !ok || p.Leader < 0 {
+			return fmt.Errorf("partition %d of %s has no leader", at.Partition, at.Topic)
+		}
+		goesOn := true
+		sp := &span{partition: at.Partition, leader: p.Leader, next: from, begin: from, floor: from, end: end, limit: int(min(end-from, 1<<10)) << 10}
+		sp.visit = func(r *kgo.Record) bool {
+			goesOn = visit(r)
+			return goesOn
+		}
+		sc := &scanner{session: s, topic: t, isCommitted: true}
+		for goesOn && sp.next < sp.end && sp.err == nil {
+			sc.fetch(ctx, []*span{sp})
+		}
+		return cmp.Or(sp.err, sc.skipped)
+	}
+}
+
+// withLetters calls use with a turn of reads, and with the console's reader in the letters.
+func (s *session) withLetters(ctx context.Context, letters operate.DeadLetters, use func(operate.DeadLetters) error) error {
+	if !s.console.reads.take(ctx) {
+		return errBusy
+	}
+	defer s.console.reads.release()
+	letters.Read = s.newRecordReader()
+	return use(letters)
+}
+
+func deadLettersPage(v *visit) {
+	group := v.param("group")
+	v.show(&page{
+		Section: "Groups", Title: "Dead letters of " + group,
+		Actions: []link{{Text: "The group", URL: groupCell(group).URL}, {Text: "Send again", URL: changeURL("resend", "group", group)}},
+		Parts:   []*part{{ID: "letters", Filter: "letters", IsStatic: true, load: v.deadLetterList}},
+	})
+}
+
+var letterColumns = []string{"Time (UTC)", "Origin", "#Deliveries", "Key", "Value", "Reason", ""}
+
+// letterRow returns the cells of letterColumns, without the last one.
+func letterRow(l operate.DeadLetter) []cell {
+	key, value := cell{}, cell{Text: "not copied", Tone: "muted"}
+	if l.Record != nil {
+		k, v := newSnippet(l.Record.Key, 60), newSnippet(l.Record.Value, 120)
+		key, value = cell{Text: k.Text, Tone: cmp.Or(k.Tone, "mono")}, cell{Text: v.Text, Tone: cmp.Or(v.Tone, "mono")}
+	}
+	// Any producer can write these headers, so their lengths and the topic's name are not trusted.
+	origin := text(newSnippet([]byte(l.Origin.String()), 300).Text)
+	if len(l.Origin.Topic) < 250 && !strings.Contains(l.Origin.Topic, "/") && strings.Trim(l.Origin.Topic, ".") != "" {
+		origin.URL = recordURL("record", l.Origin.Topic, l.Origin.Partition, l.Origin.Offset)
+	}
+	written := cell{Text: formatTime(l.Timestamp), URL: recordURL("record", l.Topic, l.Partition, l.Offset), number: float64(l.Timestamp)}
+	return []cell{written, origin, count(l.Deliveries), key, value, text(newSnippet([]byte(l.Reason), 200).Text)}
+}
+
+func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
+	letters, err := v.cluster.FindDeadLetters(ctx, v.param("group"), operate.DeadLetterQuery{})
+	if err != nil {
+		return nil, err
+	}
+	c := &content{Table: newTable("The group has no letters in "+letters.Topic+".", letterColumns...), Command: v.command("group dead-letters", []string{letters.Group})}
+	for i, r := range letters.Ranges {
+		if from := r.End - max(maxListedOffsets/int64(len(letters.Ranges)), 1); from > r.From {
+			letters.Ranges[i].From = from
+			c.Notes = []string{"Only the newest records of " + letters.Topic + " were read. The command below lists all letters."}
+		}
+	}
+	err = v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
+		return v.cluster.EachDeadLetter(ctx, letters, func(l operate.DeadLetter) bool {
+			again := changeURL("resend", "group", letters.Group, "partition", itoa(l.Partition), "offset", itoa(l.Offset))
+			c.Table.add(append(letterRow(l), links(link{Text: "Send again", URL: again}))...)
+			return true
+		})
+	})
+	if err != nil && len(c.Table.Rows) > 0 {
+		c.Notes, err = append(c.Notes, "Letters are missing: "+explain(err)), nil
+	}
+	slices.Reverse(c.Table.Rows)
+	slices.SortStableFunc(c.Table.Rows, func(a, b []cell) int { return cmp.Compare(b[0].number, a[0].number) })
+	return c, err
+}
+
+func resendFields(_ context.Context, v *visit) ([]field, error) {
+	fields := []field{{Name: "target", Label: "To the topic", Hint: "Every group that reads it gets the records. They keep their key, value and own headers, and get a new time."}}
+	if v.param("offset") == "" {
+		fields = append(fields, field{Name: "from", Label: "Letters from", Example: "start", Hint: positionHint}, field{Name: "until", Label: "Until", Example: "end"})
+	}
+	return fields, nil
+}
+
+// readLetterQuery returns the letter that the URL names, or else those of the form, and the flags that say the same.
+func (v *visit) readLetterQuery(form url.Values) (q operate.DeadLetterQuery, flags []string, err error) {
+	places := map[string]string{"from": form.Get("from"), "until": form.Get("until")}
+	if v.param("offset") != "" {
+		partition, offset, err := v.recordParams()
+		if err != nil {
+			return q, nil, err
+		}
+		q.Partitions, flags = []int32{partition}, []string{flag("partition", itoa(partition))}
+		places["from"], places["until"] = "offset:"+itoa(offset), "offset:"+itoa(offset+1)
+	}
+	readPlace := func(name string) *operate.Position {
+		if strings.TrimSpace(places[name]) == "" {
+			return nil
+		}
+		p, word, parseErr := parsePosition(places[name])
+		flags, err = append(flags, flag(name, word)), cmp.Or(err, parseErr)
+		return &p
+	}
+	q.From, q.Until = readPlace("from"), readPlace("until")
+	return q, flags, err
+}
+
+// planResend keeps only the offsets of the letters, and reads them again later.
+func planResend(ctx context.Context, v *visit, form url.Values) (*change, error) {
+	group, target := v.param("group"), strings.TrimSpace(form.Get("target"))
+	query, flags, err := v.readLetterQuery(form)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := v.topic(ctx, target); err != nil {
+		return nil, err
+	}
+	letters, err := v.cluster.FindDeadLetters(ctx, group, query)
+	if err != nil {
+		return nil, err
+	}
+	c := &change{
+		button: "Send again", next: deadLettersURL(group), topics: []string{target, letters.Topic},
+		Command: v.command("group resend", []string{group}, append(flags, flag("to-topic", target), "--yes")...),
+	}
+	result, err := v.previewResend(ctx, c, letters, target)
+	if err != nil {
+		return nil, err
+	}
+	if result.Sent == 0 {
+		c.summary = "There is no letter to send."
+		return c, nil
+	}
+	for _, warning := range v.cluster.ResendWarnings(ctx, group, target) {
+		c.notes = append(c.notes, "Warning: "+warning+".")
+	}
+	c.summary = plural(result.Sent, "record") + " will be written to " + target + ". The letters stay, and nothing marks them as sent: doing this again sends the same records again."
+	c.apply = func(ctx context.Context) error {
+		return v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
+			result, err := v.cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: target})
+			if c.Done = "Sent " + plural(result.Sent, "record") + " to " + target + "."; result.Unsendable > 0 {
+				c.Done += " " + plural(result.Unsendable, "letter") + " could not be sent."
+			}
+			if err != nil && result.Sent > 0 {
+				return fmt.Errorf("after at least %s, which another try sends again: %w", plural(result.Sent, "record"), err)
+			}
+			return err
+		})
+	}
+	return c, nil
+}
+
+// previewResend sets the preview of a change, and notes about the letters that are not sendable.
+func (v *visit) previewResend(ctx context.Context, c *change, letters operate.DeadLetters, target string) (result operate.ResendResult, err error) {
+	const maxNotes = 10
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c.preview = newTable("", letterColumns[:len(letterColumns)-1]...)
+	seen := 0
+	onLetter := func(l operate.DeadLetter) {
+		switch seen++; {
+		case seen > maxResentLetters:
+			cancel()
+		case l.Record != nil:
+			c.preview.add(letterRow(l)...)
+		case len(c.notes) < maxNotes:
+			c.notes = append(c.notes, newSnippet(fmt.Appendf(nil, "Not sendable: letter %s has no copy of %s, and %s.", l.RecordPlace, l.Origin, l.Unsendable), 1000).Text)
+		}
+	}
+	err = v.withLetters(ctx, letters, func(letters operate.DeadLetters) (err error) {
+		result, err = v.cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: target, IsDryRun: true, OnLetter: onLetter})
+		return err
+	})
+	if seen > maxResentLetters {
+		return result, errors.New("the console sends at most " + plural(maxResentLetters, "letter") + " at a time: choose a shorter range, or use 'kraftgo group resend'")
+	}
+	if more := result.Unsendable - maxNotes; more > 0 {
+		c.notes = append(c.notes, "Not sendable either: "+plural(more, "further letter")+".")
+	}
+	return result, err
+}

@@ -1,0 +1,87 @@
+package console_test
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+func TestShareGroupsAreShownResetAndDeleted(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.fillQueue()
+	w.commit("classic", "jobs", 0)
+	page := withQuery("/group", "name", hostileShare)
+	u.want("/groups", "Behind Waiting In flight Dead", hostileShare+" share Empty jobs 0 1 ", " 1 0 1", " - - -")
+	u.want("/topics/jobs", hostileShare+" share Empty 1")
+	if r := u.want(page, "Waiting 1 ", "In flight 0 ", "Dead 1 see the dead letters", "jobs 0 1 3 1 1 0 1 "); len(r.find(`href="(/dead-letters)\?`)) != 1 {
+		t.Errorf("the page has no link to the dead letters: %s", r.body)
+	}
+
+	reset := action{kind: "reset", page: page, form: values("to", "start")}
+	review := u.wantText(u.review(u.linkOf(reset), reset), http.StatusOK, "delivered anew", "jobs 0 1 0 reads 1 record again")
+	u.wantText(u.do("/apply", applyForm(review, hostileShare)), http.StatusOK, "were reset")
+	u.want(page, "Waiting 3 ")
+
+	_, err := w.admin.DeleteTopic(w.ctx, "dlq.jobs")
+	w.check(err)
+	c := w.client(kgo.ShareGroup(hostileShare), kgo.ConsumeTopics("jobs"))
+	c.PollRecords(w.ctx, 1).Records()[0].Ack(kgo.AckReject)
+	w.check(c.FlushAcks(w.ctx))
+	c.Close()
+	u.want(page, "1 letter not written yet", "cannot finish records in jobs-0")
+	u.want("/", "cannot finish records in jobs-0")
+
+	review = u.wantText(u.do(u.linkOf(action{kind: "delete-group", page: page}), nil), http.StatusOK, "share.auto.offset.reset")
+	u.wantText(u.do("/apply", applyForm(review, hostileShare)), http.StatusOK, "was deleted")
+	if w.cluster.IsShareGroup(w.ctx, hostileShare) {
+		t.Error("the group exists, want it deleted")
+	}
+}
+
+// letter returns a dead letter of hostileShare, as any producer could write it.
+func letter(origin string, offset int, value []byte) *kgo.Record {
+	r := &kgo.Record{Topic: "dlq.jobs", Value: value}
+	for name, value := range map[string]string{"topic": origin, "partition": "0", "offset": fmt.Sprint(offset), "group": hostileShare, "message": "why" + hostile} {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: "__dlq.errors." + name, Value: []byte(value)})
+	}
+	return r
+}
+
+func TestDeadLettersAreSentAsReviewed(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.fillQueue()
+	w.commit(hostileGroup, "jobs", 0)
+	w.produce(letter("jobs", 1, []byte("copy"+hostile)), letter("../../change/delete-topic"+hostile, 0, nil))
+	page := withQuery("/dead-letters", "group", hostileShare)
+	if r := u.wantText(u.do(page, nil), http.StatusOK, "jobs:0@0 1 not copied", "copy"+hostile, "why"+hostile); len(r.find(`href="([^"]*delete-topic)`)) > 0 {
+		t.Errorf("a letter has made a link to a change: %s", r.body)
+	}
+
+	all := action{kind: "resend", page: page, form: values("target", "")}
+	link := u.linkOf(all)
+	u.wantText(u.review(link, all), http.StatusUnprocessableEntity, "which topic?")
+	all.form.Set("target", "jobs")
+	review := u.wantText(u.review(link, all), http.StatusOK, "2 records will be written to jobs", "poison"+hostile, "other groups read jobs", hostileGroup, "Not sendable: letter dlq.jobs:0@2")
+	w.produce(letter("jobs", 2, []byte("after the review")))
+	u.wantText(u.do("/apply", applyForm(review, "")), http.StatusOK, "Sent 2 records to jobs. 1 letter could not be sent.")
+	one := action{kind: "resend", page: page, row: "after the review", form: all.form}
+	review = u.wantText(u.review(u.linkOf(one), one), http.StatusOK, "1 record will be written", "--partition 0 --from offset:3 --until offset:4")
+	u.wantText(u.do("/apply", applyForm(review, "")), http.StatusOK, "Sent 1 record")
+	if end := w.offset(operate.AtEnd, "jobs"); end != 6 {
+		t.Errorf("jobs ends at %d, want 6", end)
+	}
+
+	var many []*kgo.Record
+	for i := range 5000 {
+		many = append(many, letter("jobs", i, []byte("one of many")))
+	}
+	w.produce(many...)
+	u.wantText(u.do(page, nil), http.StatusOK, "Only the newest records", "jobs:0@4999", "of 5,000")
+	u.wantText(u.review(link, all), http.StatusUnprocessableEntity, "at most 1,000 letters")
+}
