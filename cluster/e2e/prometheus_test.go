@@ -138,6 +138,7 @@ func (f *testCluster) generateActivity() {
 	run(records, "produce", "orders", "--key-separator", ":")
 	run("d\n", "produce", "orders", "--transactional-id", "x")
 	run("", "consume", "orders", "--from", "start", "--until", "end", "--group", "g")
+	run("", "consume", "orders", "--from", "start", "--count", "1", "--share", "workers")
 	// The dashboard also shows errors.
 	if _, _, err := runCommand(f.t, commandTimeout, "", binary(f.t), "topic", "describe", "nosuch", "-b", f.nodes[0].clientAddr); err == nil {
 		f.t.Fatal("a topic that does not exist was described")
@@ -191,6 +192,8 @@ var alertFaults = map[string]alertFault{
 	"KraftgoMirrorStopped":             {`$`, `kraftgo_mirror_stopped_partitions{mirror="old"} 2` + "\n", "2 partitions of mirror old", nil},
 	"KraftgoMirrorFailing":             {`$`, `kraftgo_mirror_failures{mirror="old"} 1` + "\n", "mirror old", nil},
 	"KraftgoMirrorBehind":              {`$`, `kraftgo_mirror_lag_seconds{mirror="old",topic="orders"} 4000` + "\n", "mirror old is 4000 s behind", nil},
+	"KraftgoShareRecordsLost":          {`$`, `kraftgo_share_records_lost_total{group="slow",topic="orders"} COUNT` + "\n", "topic orders before share group slow", nil},
+	"KraftgoShareGroupBlocked":         {`$`, `kraftgo_share_partitions_with_problem{group="stuck",topic="orders"} 2` + "\n", "2 partitions of topic orders", nil},
 	"KraftgoVersionsDiffer":            {`$`, `kraftgo_build_info{version="0.0",commit="0"} 1` + "\n", "2 versions", nil},
 }
 

@@ -28,6 +28,7 @@ func TestQueriesNameMetricsThatBrokersExport(t *testing.T) {
 	must(t, "a\nb\n", "produce", "t")
 	must(t, "c\n", "produce", "t", "--transactional-id", "x")
 	must(t, "", "consume", "t", "--from", "start", "--until", "end", "--group", "g")
+	must(t, "", "consume", "t", "--from", "start", "--count", "1", "--share", "workers")
 	source := kraftgotest.Start(t, nil)
 	must(t, "", "topic", "create", "mirrored", "-b", source.Client())
 	must(t, "", "mirror", "create", "m", "--from", source.Client())

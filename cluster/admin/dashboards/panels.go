@@ -1,5 +1,7 @@
 package dashboards
 
+import "slices"
+
 // panel is a part of the dashboard. In its queries, JOB stands for the condition job=~"$job", which
 // selects the cluster that is chosen in the dashboard. RANGE stands for the time over which a rate
 // is computed.
@@ -53,7 +55,7 @@ func dashboardRows() []panelRow {
 		{"Is it well?", healthPanels},
 		{"How much traffic?", trafficPanels},
 		{"How fast?", speedPanels},
-		{"Who is behind?", append(lagPanels, behindPanels...)},
+		{"Who is behind?", slices.Concat(lagPanels, sharePanels, behindPanels)},
 		{"How full?", spacePanels},
 	}
 }
