@@ -21,7 +21,7 @@ import (
 func allData() map[string]Data {
 	all := map[string]Data{}
 	add := func(d Data) { all[reflect.TypeOf(d).Elem().Name()] = d }
-	for recordType := range int16(100) { // all record types have lower numbers
+	for recordType := range int16(10_100) { // all record types have lower numbers
 		for _, records := range []func(int16) (Key, Data){NewGroupRecord, NewTransactionRecord} {
 			if key, value := records(recordType); key != nil {
 				add(key)
@@ -136,7 +136,7 @@ func TestKafkaVectors(t *testing.T) {
 	for name, d := range all {
 		low, high := d.Versions()
 		for version := low; version <= high; version++ {
-			if !seen[fmt.Sprint(name, " ", version)] {
+			if !seen[fmt.Sprint(name, " ", version)] && !strings.HasPrefix(name, "Share") { // these are kraftgo's own
 				t.Errorf("the file has no line for %s version %d", name, version)
 			}
 		}

@@ -1,0 +1,116 @@
+package sharegroup
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kraftgo/kraftgo/coordinator/groups/assignor"
+	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/message"
+	"github.com/kraftgo/kraftgo/wire/record"
+)
+
+// topics has the number of partitions by name. A name has one letter.
+type topics map[string]int
+
+func (t topics) Version() int64              { return int64(t["a"]*1000 + t["b"]) }
+func (t topics) Name(id wire.TopicID) string { return string(id[:1]) }
+func (t topics) Topic(name string) (assignor.Topic, bool) {
+	return assignor.Topic{ID: wire.TopicID{name[0]}, Partitions: t[name]}, t[name] > 0
+}
+
+// reload makes a group from stored records, in the order of their keys.
+func reload(t *testing.T, s *Step, stored map[string][]byte) *Group {
+	g := New("g")
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		k, v, err := record.DecodeGroupKey([]byte(key))
+		if err == nil {
+			_, err = record.Decode(v, stored[key])
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.Load(s, consumer.Record{Key: k, Value: v})
+	}
+	return g
+}
+
+// Members join, leave and expire, topics grow, and the coordinator changes. After one more heartbeat of each
+// member, each knows its partitions, has one of each of its topics, and each partition has a member.
+func TestAllPartitionsAreServed(t *testing.T) {
+	for seed := range uint64(300) {
+		random, all := rand.New(rand.NewPCG(seed, 0)), topics{"a": 1, "b": 3}
+		s := &Step{Topics: all, Config: consumer.Config{SessionTimeout: time.Second, MaxSize: 100}}
+		g, stored := New("g"), map[string][]byte{}
+		epochs, known := map[string]int32{}, map[string][]message.ShareGroupHeartbeatResponseTopicPartitions{}
+		beat := func(id string, epoch int32, names ...string) {
+			q := &message.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: id, MemberEpoch: epoch, SubscribedTopicNames: names}
+			if refusal := g.Heartbeat(s, &consumer.Client{}, q); refusal != nil {
+				t.Fatalf("seed %d: %+v gets %+v", seed, q, refusal)
+			}
+			if delete(epochs, id); epoch >= 0 {
+				g.NoteTopics(s)
+				a, _ := g.Respond(s, q)
+				if epochs[id] = a.MemberEpoch; a.Assignment != nil {
+					known[id] = a.Assignment.TopicPartitions
+				}
+			}
+			for _, r := range g.TakeRecords() {
+				key := string(record.AppendKey(nil, r.Key))
+				if delete(stored, key); r.Value != nil {
+					stored[key] = record.Append(nil, r.Value, 0)
+				}
+			}
+		}
+		for range 40 {
+			id := fmt.Sprint("m", random.IntN(12))
+			switch _, isMember := epochs[id]; random.IntN(6) {
+			case 0:
+				all[[]string{"a", "b"}[random.IntN(2)]] += 1 + random.IntN(3)
+			case 1:
+				g = reload(t, s, stored)
+			case 2:
+				if isMember {
+					beat(id, consumer.LeaveEpoch)
+				}
+			default:
+				beat(id, epochs[id], [][]string{{"a"}, {"b"}, {"b", "a", "x"}}[random.IntN(3)]...)
+			}
+		}
+		for _, id := range slices.Sorted(maps.Keys(epochs)) {
+			beat(id, epochs[id])
+		}
+		for name, partitions := range all {
+			holders, most, least := map[wire.Partition]int{}, 0, partitions
+			for id := range epochs {
+				if i := slices.IndexFunc(known[id], func(t message.ShareGroupHeartbeatResponseTopicPartitions) bool { return t.TopicID[0] == name[0] }); i >= 0 {
+					most, least = max(most, len(known[id][i].Partitions)), min(least, len(known[id][i].Partitions))
+					for _, p := range known[id][i].Partitions {
+						holders[p]++
+					}
+				} else if slices.Contains(g.members[id].SubscribedTopicNames, name) {
+					least = 0
+				}
+			}
+			if g.Subscribed(name) && (len(holders) != partitions || least == 0 || most > least+1) {
+				t.Fatalf("seed %d: topic %s with %d partitions is spread as %v", seed, name, partitions, known)
+			}
+		}
+		if removed := g.Wake(time.Second); len(removed) != len(epochs) || g.State() != "Empty" {
+			t.Fatalf("seed %d: %v of %d members have expired", seed, removed, len(epochs))
+		}
+	}
+}
+
+func TestNewMemberMovesOnlyWhatItGets(t *testing.T) {
+	takers := []*taker{{had: []wire.Partition{0, 2, 4}}, {}, {had: []wire.Partition{1, 3, 5}}}
+	spread(6, takers)
+	if got := fmt.Sprint(takers[0].has, takers[1].has, takers[2].has); got != "[0 2] [4 5] [1 3]" {
+		t.Errorf("the members have %s, want [0 2] [4 5] [1 3]", got)
+	}
+}
