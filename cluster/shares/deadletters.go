@@ -67,7 +67,7 @@ func (q *queue) writeLetters() {
 				q.letterProblem = ""
 			} else if problem := "dead letters cannot be written: " + err.Error(); failures > quietFailures && problem != q.letterProblem {
 				q.letterProblem = problem
-				s.opts.Log.Warn("could not write the dead letters of a share group", "group", q.group.id, "partition", q.partition.Name, "error", err)
+				s.opts.Log.Warn("could not write the dead letters of a share group", "group", q.group.id, "partition", q.name, "error", err)
 				s.mu.Lock()
 				q.drawTicketLocked()
 				s.mu.Unlock()
@@ -90,11 +90,15 @@ func (q *queue) sendLetters(c *groupSettings, dead []share.Range, maxBytes int) 
 	if err != nil {
 		return 0, err
 	}
-	raw, below, err := q.buildLetters(c, dead, maxBytes)
+	partition := q.partition()
+	raw, below, err := q.buildLetters(partition.Log(), c, dead, maxBytes)
+	if code := partition.CheckLeads(q.epoch); err == nil && code != wire.ErrNone { // records may have seemed to be gone
+		return 0, fmt.Errorf("their partition is not available (%s); bring its brokers back", code)
+	}
 	if err != nil {
 		return 0, fmt.Errorf("the record at offset %d cannot be copied (%w); wait for its repair, or turn errors.deadletterqueue.copy.record.enable off", below, err)
 	}
-	to := wire.TopicIDPartition{Topic: t.ID, Partition: q.partition.ID.Partition % wire.Partition(len(t.Partitions))}
+	to := wire.TopicIDPartition{Topic: t.ID, Partition: q.id.Partition % wire.Partition(len(t.Partitions))}
 	a, err := q.s.call(ctx, leaderOf(q.s.opts.Image(), to), &call{Letters: &letters{to, raw}})
 	switch {
 	case err != nil:
@@ -134,10 +138,10 @@ func (s *Service) letterTopic(ctx context.Context, name string) (*metadata.Topic
 
 // buildLetters returns a batch with the letters of the records below an offset. Its headers and texts are
 // those of Kafka (KIP-1191). After an error, the offset is that of the record which has caused it.
-func (q *queue) buildLetters(c *groupSettings, dead []share.Range, maxBytes int) (_ batch.Header, below wire.Offset, err error) {
+func (q *queue) buildLetters(log *storage.Log, c *groupSettings, dead []share.Range, maxBytes int) (_ batch.Header, below wire.Offset, err error) {
 	var b batch.Builder
 	var headers []batch.RecordHeader
-	from, now, count := source{log: q.partition.Log()}, wire.Timestamp(time.Now().UnixMilli()), 0
+	from, now, count := source{log: log}, wire.Timestamp(time.Now().UnixMilli()), 0
 	add := func(name, value string) {
 		headers = append(headers, batch.RecordHeader{Key: []byte("__dlq.errors." + name), Value: []byte(value)})
 	}
@@ -153,8 +157,8 @@ all:
 				}
 			}
 			headers = record.Headers(headers[:0])
-			add("topic", q.partition.Name.Topic)
-			add("partition", strconv.Itoa(int(q.partition.ID.Partition)))
+			add("topic", q.name.Topic)
+			add("partition", strconv.Itoa(int(q.id.Partition)))
 			add("offset", strconv.FormatInt(int64(below), 10))
 			add("group", q.group.id)
 			add("delivery.count", strconv.Itoa(int(r.Deliveries)))

@@ -127,7 +127,7 @@ func (e *exchange) acquire(targets []target, isLate bool) (a attempt) {
 			if next, ok := q.machine.Next(&e.settings.Config); !ok || next >= limit || bytesLeft <= 0 {
 				return
 			}
-			r := newReader(q, limit, e.settings.readsCommitted, bytesLeft, !a.hasRecords)
+			r := newReader(t.partition.Log(), limit, e.settings.readsCommitted, bytesLeft, !a.hasRecords)
 			t.grant = q.machine.Acquire(&e.settings.Config, request, r)
 			t.Records, bytesLeft, a.hasMore = r.finish(), r.bytesLeft, a.hasMore || r.hasMore
 			if r.err != nil && t.grant.Records == 0 {
@@ -181,7 +181,7 @@ func (e *exchange) bytesToDeliver(targets []target) (n int64) {
 		if q := targets[i].queue; q != nil {
 			q.step(e.settings, func(wire.Timestamp) {
 				if next, ok := q.machine.Next(&e.settings.Config); ok && next < targets[i].highWatermark {
-					n += q.partition.Log().BytesFrom(next)
+					n += q.partition().Log().BytesFrom(next)
 				}
 			})
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -23,12 +24,14 @@ type group struct {
 
 // queue drives the queue of a group in a partition, for one leader epoch.
 type queue struct {
-	s         *Service
-	group     *group
-	partition *replica.Partition
-	epoch     wire.LeaderEpoch
-	opener    int64
-	created   time.Time
+	s       *Service
+	group   *group
+	id      wire.TopicIDPartition
+	name    wire.TopicPartition
+	replica atomic.Pointer[replica.Partition]
+	epoch   wire.LeaderEpoch
+	opener  int64
+	created time.Time
 
 	// turn has a token while a goroutine uses the fields up to the next gap. It may read the log meanwhile.
 	turn                       chan struct{}
@@ -62,7 +65,7 @@ func (s *Service) queueOf(id string, p *replica.Partition) *queue {
 		return nil
 	}
 	if q := s.findLocked(id, p.ID); q != nil {
-		if q.partition == p && q.epoch >= epoch {
+		if q.epoch >= epoch {
 			return q
 		}
 		s.dropLocked(q, wire.ErrNotLeaderOrFollower)
@@ -73,10 +76,24 @@ func (s *Service) queueOf(id string, p *replica.Partition) *queue {
 		s.groups[id] = g
 	}
 	now := time.Now()
-	q := &queue{s: s, group: g, partition: p, epoch: epoch, opener: rand.Int64() | 1, created: now, usedAt: now, turn: make(chan struct{}, 1), timerAt: share.Never}
+	q := &queue{s: s, group: g, id: p.ID, name: p.Name, epoch: epoch, opener: rand.Int64() | 1, created: now, usedAt: now, turn: make(chan struct{}, 1), timerAt: share.Never}
+	q.replica.Store(p)
 	g.queues[p.ID] = q
 	q.drawTicketLocked()
 	return q
+}
+
+// partition returns the replica on this broker. A move to another disk replaces it within a leader epoch,
+// and the locks outlast that.
+func (q *queue) partition() *replica.Partition {
+	p := q.replica.Load()
+	if p.CheckLeads(q.epoch) != wire.ErrNone {
+		if next, code := q.s.opts.Logs.LedPartition(q.id); code == wire.ErrNone && next.CheckLeads(q.epoch) == wire.ErrNone {
+			q.replica.Store(next)
+			return next
+		}
+	}
+	return p
 }
 
 func (s *Service) findLocked(group string, id wire.TopicIDPartition) *queue {
@@ -97,7 +114,7 @@ func (s *Service) dropLocked(q *queue, code wire.ErrorCode) {
 	}
 	q.notifyStoredLocked()
 	q.wakeLocked()
-	delete(q.group.queues, q.partition.ID)
+	delete(q.group.queues, q.id)
 	s.forgetIfUnusedLocked(q.group)
 }
 
@@ -166,7 +183,7 @@ func (q *queue) step(c *groupSettings, f func(now wire.Timestamp)) (ticket int64
 		return 0, false
 	}
 	now := q.now()
-	q.machine.Advance(now, &c.Config, q.partition.Log().Start())
+	q.machine.Advance(now, &c.Config, q.partition().Log().Start())
 	f(now)
 	return q.endStep(now, c), true
 }
@@ -185,7 +202,7 @@ func (q *queue) endStep(now wire.Timestamp, c *groupSettings) (ticket int64) {
 	if !ok {
 		next = -1
 	}
-	hasNews := ok && (isChanged || next != q.next) && next < q.partition.HighWatermark()
+	hasNews := ok && (isChanged || next != q.next) && next < q.partition().HighWatermark()
 	q.next = next
 	if !q.isWritingLetters && len(q.machine.DeadRecords(1)) > 0 {
 		q.isWritingLetters = true

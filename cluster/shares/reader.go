@@ -34,7 +34,7 @@ var windows = sync.Pool{New: func() any { return new([windowBytes]byte) }}
 // reader implements [share.Log]. It reads only the headers of batches, and collects the ranges of files
 // that the response has.
 type reader struct {
-	queue          *queue
+	log            *storage.Log
 	limit          wire.Offset
 	readsCommitted bool
 	bytesLeft      int
@@ -59,8 +59,8 @@ type reader struct {
 	err     error
 }
 
-func newReader(q *queue, limit wire.Offset, readsCommitted bool, maxBytes int, mayExceed bool) *reader {
-	return &reader{queue: q, limit: limit, readsCommitted: readsCommitted, bytesLeft: maxBytes, mayExceed: mayExceed, buffer: windows.Get().(*[windowBytes]byte)}
+func newReader(log *storage.Log, limit wire.Offset, readsCommitted bool, maxBytes int, mayExceed bool) *reader {
+	return &reader{log: log, limit: limit, readsCommitted: readsCommitted, bytesLeft: maxBytes, mayExceed: mayExceed, buffer: windows.Get().(*[windowBytes]byte)}
 }
 
 // Batch implements [share.Log].
@@ -88,14 +88,14 @@ func (r *reader) seek(from wire.Offset) bool {
 	r.endSlice()
 	r.position, r.size, r.window = 0, 0, nil
 	var code wire.ErrorCode
-	if log := r.queue.partition.Log(); r.readsCommitted {
-		r.slice, r.aborted, code, r.err = log.ReadCommitted(from, committedReadBytes, r.limit, true)
+	if r.readsCommitted {
+		r.slice, r.aborted, code, r.err = r.log.ReadCommitted(from, committedReadBytes, r.limit, true)
 		slices.SortFunc(r.aborted, func(a, b storage.AbortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 		clear(r.inAbort)
 	} else {
-		r.slice, code, r.err = log.Read(from, math.MaxInt, r.limit, true)
+		r.slice, code, r.err = r.log.Read(from, math.MaxInt, r.limit, true)
 	}
-	r.hasMore = code == wire.ErrOffsetOutOfRange && from < r.queue.partition.Log().Start() // retention has just deleted it
+	r.hasMore = code == wire.ErrOffsetOutOfRange && from < r.log.Start() // retention has just deleted it
 	return r.slice.Len() > 0
 }
 

@@ -58,14 +58,18 @@ type storing struct {
 func (s *Service) storeOnce(g *group, queues []*queue) (ok bool) {
 	settings, c := s.settingsOf(g.id), &call{Group: []byte(g.id)}
 	var sent []storing
+	ok = true
 	for size := 0; len(queues) > 0 && size < maxCallBytes; queues = queues[1:] {
-		if state, ticket, isDropped := queues[0].snapshot(settings); !isDropped {
-			c.Store, sent = append(c.Store, state), append(sent, storing{queues[0], ticket, state.Token == 0})
+		state, ticket, leads := queues[0].snapshot(settings)
+		if q := (storing{queues[0], ticket, state.Token == 0}); leads {
+			c.Store, sent = append(c.Store, state), append(sent, q)
 			size += 300 + len(state.Ranges) + len(state.Problem)
+		} else { // the replica is being moved, or the metadata will show another leader
+			ok = q.endCall(wire.ErrNotLeaderOrFollower) && ok
 		}
 	}
 	if len(sent) == 0 {
-		return true
+		return ok
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, callTimeout)
 	defer cancel()
@@ -77,7 +81,7 @@ func (s *Service) storeOnce(g *group, queues []*queue) (ok bool) {
 	if err != nil {
 		s.opts.Log.Debug("could not store the state of a share group", "group", g.id, "error", err)
 	}
-	ok = true
+	ok = true // a queue that was left out must not slow the others down
 	for i, q := range sent {
 		code := wire.ErrCoordinatorNotAvailable
 		switch {
@@ -104,6 +108,9 @@ func (s *Service) storeOnce(g *group, queues []*queue) (ok bool) {
 func (q storing) endCall(code wire.ErrorCode) bool {
 	q.s.mu.Lock()
 	defer q.s.mu.Unlock()
+	if q.dropped != wire.ErrNone && code != wire.ErrNone {
+		return true
+	}
 	switch code {
 	case wire.ErrNone:
 		q.storedTicket, q.storedAt = q.sentTicket, time.Now()
@@ -126,10 +133,11 @@ func (q storing) endCall(code wire.ErrorCode) bool {
 }
 
 // snapshot returns what the coordinator gets of a queue, and the ticket that this covers.
-func (q *queue) snapshot(c *groupSettings) (state groups.ShareState, ticket int64, isDropped bool) {
+func (q *queue) snapshot(c *groupSettings) (state groups.ShareState, ticket int64, leads bool) {
 	q.turn <- struct{}{}
 	defer func() { <-q.turn }()
-	state.Partition, state.LeaderEpoch, state.Opener = q.partition.ID, q.epoch, q.opener
+	state.Partition, state.LeaderEpoch, state.Opener = q.id, q.epoch, q.opener
+	partition := q.partition()
 	if q.machine != nil {
 		if problem := q.problem(c); problem != q.sentProblem {
 			q.sentProblem = problem
@@ -138,34 +146,33 @@ func (q *queue) snapshot(c *groupSettings) (state groups.ShareState, ticket int6
 		p := q.machine.Progress()
 		state.Token, state.Sequence, state.Problem = q.token, q.sequence, q.sentProblem
 		state.End, state.Ranges, state.Dead, state.Lost = p.End, share.AppendRanges(nil, p.Ranges), p.Dead, p.Lost
-		state.LogEpoch = q.partition.Log().EpochAt(p.End - 1)
+		state.LogEpoch = partition.Log().EpochAt(p.End - 1)
 	}
 	// This comes after the read of the log, which a follower may have cut and continued.
-	leads := q.partition.CheckLeads(q.epoch) == wire.ErrNone
+	leads = partition.CheckLeads(q.epoch) == wire.ErrNone
 	q.s.mu.Lock()
 	defer q.s.mu.Unlock()
-	if q.isUnstored = false; !leads {
-		q.s.dropLocked(q, wire.ErrNotLeaderOrFollower)
-	}
-	return state, q.ticket, q.dropped != wire.ErrNone
+	q.isUnstored = false
+	return state, q.ticket, leads && q.dropped == wire.ErrNone
 }
 
 // open makes the machine from the stored state.
 func (q *queue) open(c *groupSettings, state *groups.ShareState) wire.ErrorCode {
 	p, err := progressOf(state)
 	if err != nil {
-		q.s.opts.Log.Error("the state of a share group does not decode; reset the group in this partition", "group", q.group.id, "partition", q.partition.Name, "error", err)
+		q.s.opts.Log.Error("the state of a share group does not decode; reset the group in this partition", "group", q.group.id, "partition", q.name, "error", err)
 		return wire.ErrKafkaStorageError
 	}
-	log := q.partition.Log()
+	partition := q.partition()
+	log := partition.Log()
 	if p.End < 0 {
 		at := state.StartAt
 		if at == latest {
 			at = c.startAt()
 		}
-		start := q.s.lookHere(lookup{Partition: q.partition.ID, Offset: -1, At: at})
+		start := q.s.lookHere(lookup{Partition: q.id, Offset: -1, At: at})
 		if start.Code != wire.ErrNone {
-			return start.Code
+			return wire.ErrOffsetNotAvailable
 		}
 		p.End = start.Offset
 	} else {
@@ -173,8 +180,11 @@ func (q *queue) open(c *groupSettings, state *groups.ShareState) wire.ErrorCode 
 		if _, ofEpoch := log.EpochEndOffset(state.LogEpoch); ofEpoch >= 0 {
 			end = max(ofEpoch, log.Start())
 		}
+		if code := partition.CheckLeads(q.epoch); code != wire.ErrNone { // only a leader's log says what is lost
+			return wire.ErrNotLeaderOrFollower
+		}
 		if end < p.End {
-			q.s.opts.Log.Warn("a log has lost records that a share group had got; the group continues where they began", "group", q.group.id, "partition", q.partition.Name, "from", end, "to", p.End)
+			q.s.opts.Log.Warn("a log has lost records that a share group had got; the group continues where they began", "group", q.group.id, "partition", q.name, "from", end, "to", p.End)
 			p.Cut(end)
 		}
 	}

@@ -1,0 +1,220 @@
+package shares_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+)
+
+func TestStartAndCountsOutlastARestart(t *testing.T) {
+	s := newSite(t, nil)
+	s.create("t")
+	s.write("old")
+	m := s.join("m")
+	s.write("a")
+	s.node.Restart()
+	m.want("[1:a:1]")
+	s.write("b")
+	s.node.Restart()
+	m.want("[1:a:2 2:b:1]")
+}
+
+func TestRestartKillsNoRecord(t *testing.T) {
+	s := newSite(t, nil)
+	s.create("t")
+	s.setGroup("share.delivery.count.limit=2")
+	m := s.join("m")
+	s.write("a")
+	m.want("[0:a:1]")
+	m.answer(0, release)
+	m.want("[0:a:2]")
+	s.node.Restart()
+	s.await("Waiting:1 InFlight:0 Delayed:0 Dead:0", s.status) // without a fetch
+	m.want("[0:a:2]")
+}
+
+func TestDelayOutlastsARestart(t *testing.T) {
+	s := newSite(t, nil)
+	s.create("t")
+	s.setGroup("kraftgo.share.retry.delay.ms=3600000")
+	m := s.join("m")
+	s.write("a")
+	m.want("[0:a:1]")
+	m.answer(0, release)
+	s.node.Restart()
+	s.write("b")
+	m.want("[1:b:1]")
+	s.await("Waiting:1 InFlight:1 Delayed:1", s.status)
+	s.setGroup("kraftgo.share.retry.delay.ms=1")
+	m.want("[0:a:2]")
+}
+
+// A record that is written after the join is not skipped, although no leader could say where it begins.
+func TestJoinWhileThePartitionIsOffline(t *testing.T) {
+	s, second, _ := newSiteWithTopicElsewhere(t, 1)
+	s.write("old")
+	second.Stop()
+	m := s.join("m")
+	second.Start()
+	s.write("a")
+	m.want("[1:a:1]")
+}
+
+// After an unclean election other records have the offsets that the group has accepted.
+func TestRecordsAfterAnUncleanElectionAreDelivered(t *testing.T) {
+	s, second, third := newSiteWithTopicElsewhere(t, 2)
+	m := s.join("m")
+	s.write("a")
+	third.Stop()
+	s.write("lost", "lost")
+	m.want("[0:a:1 1:lost:1 2:lost:1]")
+	m.answer(0, accept, accept, accept)
+	second.Stop()
+	third.Start()
+	s.set(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable=true")
+	s.client = s.newClient()
+	s.write("b", "c", "d")
+	m.want("[1:b:1 2:c:1 3:d:1]")
+}
+
+// No checksum covers the base offset of a batch. A higher one looks like a hole that compaction has left.
+func TestDamagedBatchIsNotSkipped(t *testing.T) {
+	for name, at := range map[string]int{"base offset": 7, "control flag": 22} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, nil)
+			s.create("t")
+			m := s.join("m")
+			s.write("a", "b", "c")
+			files, _ := filepath.Glob(filepath.Join(s.node.Dir(), "*", "t-0*", "*.log"))
+			if len(files) != 1 {
+				t.Fatalf("the log has the files %v, want one", files)
+			}
+			raw, err := os.ReadFile(files[0])
+			s.check(err)
+			f, err := os.OpenFile(files[0], os.O_WRONLY, 0)
+			s.check(err)
+			defer f.Close()
+			at += 12 + int(raw[11]) // in the second batch
+			_, err = f.WriteAt([]byte{raw[at] ^ map[string]byte{"base offset": 3, "control flag": 0x20}[name]}, int64(at))
+			s.check(err)
+			m.want("[0:a:1]")
+			s.await("KAFKA_STORAGE_ERROR", m.fetch)
+			_, err = f.WriteAt(raw[at:at+1], int64(at))
+			s.check(err)
+			m.want("[1:b:1 2:c:1]")
+		})
+	}
+}
+
+func TestDeadLetterWaitsForItsTopic(t *testing.T) {
+	s := newSite(t, nil)
+	s.create("t")
+	s.setGroup("errors.deadletterqueue.topic.name=dlq.t", "errors.deadletterqueue.copy.record.enable=true")
+	m := s.join("m")
+	s.write("trimmed", "a", strings.Repeat("x", 2000), "b")
+	m.want("[0:trimmed:1 1:a:1 2:xxxxxxxxxx:1 3:b:1]")
+	m.answer(0, reject, reject, reject, accept)
+	s.await("Dead:3 DeadPending:3 Lost:0} dead letters cannot be written: topic dlq.t does not exist", s.status)
+	s.write("c")
+	m.want("[4:c:1]")
+	var below kadm.Offsets
+	below.AddOffset("t", 0, 1, -1)
+	_, err := s.admin.DeleteRecords(s.ctx, below)
+	s.check(err)
+	s.await("DeadPending:3 Lost:1", s.status)
+
+	s.node.Restart() // no member comes back
+	s.create("dlq.t", "max.message.bytes=1000")
+	s.await("topic dlq.t does not allow them", s.status)
+	s.set(kmsg.ConfigResourceTypeTopic, "dlq.t", "errors.deadletterqueue.group.enable=true")
+	s.await("raise its max.message.bytes", s.status)
+	s.set(kmsg.ConfigResourceTypeTopic, "dlq.t", "max.message.bytes=10000")
+	if got, want := s.letters(3), "  0,a header 1,xxxxxxxxxx header 2"; got != want {
+		t.Errorf("the letters are %q, want %q", got, want)
+	}
+	s.await("Dead:3 DeadPending:0 Lost:1} .", func() string { return s.status() + "." })
+}
+
+func TestDeadLetterTopicIsCreated(t *testing.T) {
+	s := newSite(t, map[string]string{"errors.deadletterqueue.auto.create.topics.enable": "true"})
+	s.create("t")
+	s.setGroup("errors.deadletterqueue.topic.name=dlq.t")
+	m := s.join("m")
+	s.write("a")
+	m.want("[0:a:1]")
+	m.answer(0, reject)
+	s.await("Dead:1 DeadPending:0", s.status)
+	if got := s.letters(1); got != "  0" {
+		t.Errorf("the letters are %q, want one for offset 0 without content", got)
+	}
+}
+
+func TestFullPartitionSaysSo(t *testing.T) {
+	s := newSite(t, map[string]string{"cluster.share.max.ranges": "10"})
+	s.create("t")
+	s.setGroup("kraftgo.share.retry.delay.ms=3600000")
+	m := s.join("m")
+	var actions []int8
+	for range 10 {
+		s.write("a", "b")
+		actions = append(actions, release, accept)
+	}
+	s.await("19:b:1]", m.fetch)
+	m.answer(0, actions...)
+	s.await("raise cluster.share.max.ranges", s.status)
+}
+
+func TestTopicThatIsMadeAgainIsReadFromItsStart(t *testing.T) {
+	s := newSite(t, nil)
+	s.create("t")
+	m := s.join("m")
+	s.write("a", "b")
+	m.want("[0:a:1 1:b:1]")
+	_, err := s.admin.DeleteTopic(s.ctx, "t")
+	s.check(err)
+	s.await("UNKNOWN_TOPIC_ID", m.fetch)
+	s.create("t")
+	s.client = s.newClient()
+	s.write("c")
+	s.join("m").want("[0:c:1]")
+}
+
+func TestFetchQuotaThrottlesAMember(t *testing.T) {
+	s := newSite(t, nil)
+	s.create("t")
+	m := s.join("m")
+	s.write(strings.Repeat("x", 100_000), "b")
+	quotas, err := s.admin.AlterClientQuotas(s.ctx, []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 1000}},
+	}})
+	s.check(err)
+	s.check(quotas[0].Err)
+	m.want("[0:xxxxxxxxxx:1]")
+	if got := s.join("other").fetch(); got != "[]" {
+		t.Errorf("a member that is over its quota gets %s", got)
+	}
+}
+
+// newSiteWithTopicElsewhere has the coordinator and the only voter on its first node, and the replicas of t on
+// one or both of two others.
+func newSiteWithTopicElsewhere(t *testing.T, replicas int) (s *site, second, third *kraftgotest.Node) {
+	s = newSite(t, map[string]string{"cluster.voters": "1", "offsets.topic.replication.factor": "1"})
+	s.await("<nil>", func() string { return fmt.Sprint(s.admin.FindGroupCoordinators(s.ctx, "g")["g"].Err) })
+	second, third = s.node.Join(nil), s.node.Join(nil)
+	topic := kmsg.NewCreateTopicsRequestTopic()
+	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", -1, -1
+	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{second.Broker(), third.Broker()}[:replicas]}}
+	topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("1")}}
+	response, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 30_000}).RequestWith(s.ctx, s.client)
+	s.check(err)
+	s.check(kerr.ErrorForCode(response.Topics[0].ErrorCode))
+	return s, second, third
+}
