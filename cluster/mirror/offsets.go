@@ -44,6 +44,7 @@ type position struct {
 	offset   wire.Offset
 	epoch    wire.LeaderEpoch
 	metadata string
+	isShare  bool // it is the start offset of a share group
 }
 
 // deleted is the position of an offset that the source had, and has no more.
@@ -76,7 +77,7 @@ func (g *sourceGroups) names() []string {
 func (s *source) groups(ctx context.Context, d *definition, wanted func(topic string) bool, memory *offsetMemory, stable bool) sourceGroups {
 	out := sourceGroups{positions: map[groupPartition]position{}, unstable: map[string]bool{}}
 	matches := matcher(d.Groups)
-	var names []string
+	var names, shareGroups []string
 	for _, a := range s.client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		response, _ := a.Resp.(*kmsg.ListGroupsResponse)
 		if a.Err == nil {
@@ -92,18 +93,23 @@ func (s *source) groups(ctx context.Context, d *definition, wanted func(topic st
 			}
 			kind := cmp.Or(operate.GroupType(strings.ToLower(g.GroupType)), operate.ClassicGroup)
 			if out.groups = append(out.groups, operate.Group{Group: g.Group, Type: kind, State: g.GroupState, Protocol: g.ProtocolType}); kind == operate.ShareGroup {
-				out.notCarried = append(out.notCarried, operate.MirrorOmitted{Kind: "group", Name: g.Group, Reason: "the positions of share groups are not copied"})
+				shareGroups = append(shareGroups, g.Group)
 			} else {
 				names = append(names, g.Group)
 			}
 		}
 	}
 	slices.SortFunc(out.groups, func(a, b operate.Group) int { return strings.Compare(a.Group, b.Group) })
-	for p := range memory.known { // a group whose coordinator is down is not listed
-		if wanted(p.Topic) && matches(p.group) {
+	for p, k := range memory.known { // a group whose coordinator is down is not listed
+		switch {
+		case !wanted(p.Topic) || !matches(p.group):
+		case k.isOfShareGroup:
+			shareGroups = append(shareGroups, p.group)
+		default:
 			names = append(names, p.group)
 		}
 	}
+	s.addShareGroups(ctx, &out, shareGroups, wanted)
 	slices.Sort(names)
 	if stable {
 		ctx = kadm.RequireStable(ctx)
@@ -131,7 +137,7 @@ func (s *source) groups(ctx context.Context, d *definition, wanted func(topic st
 				case o.Err != nil:
 					out.err = sourceError("read the offsets of groups", o.Err)
 				case o.At >= 0:
-					out.positions[groupPartition{name, wire.TopicPartition{Topic: o.Topic, Partition: wire.Partition(o.Partition)}}] = position{wire.Offset(o.At), wire.LeaderEpoch(o.LeaderEpoch), o.Metadata}
+					out.positions[groupPartition{name, wire.TopicPartition{Topic: o.Topic, Partition: wire.Partition(o.Partition)}}] = position{offset: wire.Offset(o.At), epoch: wire.LeaderEpoch(o.LeaderEpoch), metadata: o.Metadata}
 				}
 			})
 		}
@@ -153,10 +159,11 @@ type offsetMemory struct {
 
 type knownOffset struct {
 	position
-	topic     wire.TopicID // here
-	isChanged bool         // at the source, and that has not been copied
-	isCopied  bool
-	changedAt time.Time
+	topic          wire.TopicID // here
+	isChanged      bool         // at the source, and that has not been copied
+	isCopied       bool
+	changedAt      time.Time
+	isOfShareGroup bool // also when the position is deleted
 }
 
 // update takes the offsets that were just read. isComplete says that they are all that the source has.
@@ -176,10 +183,10 @@ func (o *offsetMemory) update(m *metadata.Image, positions map[groupPartition]po
 	}
 	for p, now := range positions {
 		if t, k := m.Topic(p.Topic), o.known[p]; t != nil && (k == nil || k.topic != t.ID) {
-			o.known[p] = &knownOffset{position: now, topic: t.ID}
+			o.known[p] = &knownOffset{position: now, topic: t.ID, isOfShareGroup: now.isShare}
 		} else if t != nil && k.position != now {
 			k.position, k.isChanged, k.isCopied = now, k.isChanged || k.offset != now.offset, false
-			k.changedAt = time.Now()
+			k.changedAt, k.isOfShareGroup = time.Now(), now.isShare || now == deleted && k.isOfShareGroup
 		}
 	}
 }
@@ -273,7 +280,7 @@ func (w *steward) copyOffsets(ctx context.Context, wanted func(topic string, k *
 		if !wanted(p.Topic, k) || status == nil || !status.IsSettled || status.IsStopped || m.Topic(p.Topic).ID != k.topic {
 			continue
 		}
-		o := groups.MirroredOffset{Topic: p.Topic, TopicID: k.topic, Partition: p.Partition, Offset: k.offset, LeaderEpoch: k.epoch, Metadata: k.metadata, IsChanged: k.isChanged}
+		o := groups.MirroredOffset{Topic: p.Topic, TopicID: k.topic, Partition: p.Partition, Offset: k.offset, LeaderEpoch: k.epoch, Metadata: k.metadata, IsChanged: k.isChanged, IsShare: k.isOfShareGroup}
 		if o.Offset > status.Watermark {
 			o.Offset, o.LeaderEpoch, o.IsChanged = status.Watermark, wire.NoLeaderEpoch, false
 		}
@@ -301,6 +308,9 @@ func (w *steward) copyOffsets(ctx context.Context, wanted func(topic string, k *
 					continue
 				} else if code == groups.ErrAhead {
 					ahead = append(ahead, g.Group)
+				} else if code == wire.ErrInconsistentGroupProtocol {
+					err = fmt.Errorf("group %s is a share group in only one of the two clusters; delete it here", g.Group)
+					continue
 				} else if code != wire.ErrNone {
 					err = code
 					continue

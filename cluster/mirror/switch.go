@@ -289,7 +289,7 @@ func (a *attempt) copyLastOffsets(s *sample) bool {
 			delete(s.positions, p)
 		} else if now.offset > end {
 			defer func() { s.positions[p] = now }()
-			s.positions[p] = position{end, wire.NoLeaderEpoch, now.metadata}
+			s.positions[p] = position{end, wire.NoLeaderEpoch, now.metadata, now.isShare}
 		}
 	}
 	a.offsets.update(a.service.image(), s.positions, false)

@@ -1,9 +1,13 @@
 package groups
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/groups/offset"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
+	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/record"
 )
@@ -19,6 +23,7 @@ type MirroredOffset struct {
 	// IsChanged says that the group has just committed this offset there. Otherwise the offset does not replace
 	// a higher one if the group has had members here: they may have moved, and read on.
 	IsChanged bool `json:"IsChanged"`
+	IsShare   bool `json:"IsShare,omitempty"` // it is the start offset of a share group
 }
 
 // ErrAhead is the result of [Coordinator.CopyOffsets] for a group without members that keeps a higher offset. Its other
@@ -26,10 +31,24 @@ type MirroredOffset struct {
 const ErrAhead = wire.ErrOffsetOutOfRange
 
 // CopyOffsets commits those of the offsets that differ from the group's. It calls reply when they are
-// committed, or with an error: NON_EMPTY_GROUP if some differ, and the group has members.
+// committed, or with an error: NON_EMPTY_GROUP if some differ, and the group has members;
+// INCONSISTENT_GROUP_PROTOCOL if it is a share group in only one of the clusters.
 func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, reply func(wire.ErrorCode)) {
 	c.runOnShard(id, func(s *groupShard) {
 		s.AfterWrites(id, func() {
+			isShare := isShareGroup(s.groups[id]) || s.groups[id] == nil && slices.ContainsFunc(offsets, func(o MirroredOffset) bool { return o.IsShare && o.Offset >= 0 })
+			offsets = slices.DeleteFunc(offsets, func(o MirroredOffset) bool { return o.IsShare != isShare && o.Offset < 0 })
+			switch {
+			case s.IsLost(id):
+				reply(wire.ErrCoordinatorLoadInProgress)
+				return
+			case slices.ContainsFunc(offsets, func(o MirroredOffset) bool { return o.IsShare != isShare }):
+				reply(wire.ErrInconsistentGroupProtocol)
+				return
+			case isShare:
+				s.copyStartOffsets(id, offsets, reply)
+				return
+			}
 			changes, result := s.mirroredChanges(id, offsets)
 			if len(changes) == 0 {
 				reply(result)
@@ -52,9 +71,6 @@ func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, reply fun
 func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset) (changes []shard.Record, result wire.ErrorCode) {
 	var info offset.GroupInfo
 	g := s.groups[id]
-	if isShareGroup(g) {
-		return nil, wire.ErrInconsistentGroupProtocol
-	}
 	if g != nil {
 		info, _ = g.expiry()
 	}
@@ -91,4 +107,39 @@ func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset) (chang
 		changes = append(changes, shard.Record{Key: key, Value: record.Append(nil, &v, offset.Version(&v))})
 	}
 	return changes, result
+}
+
+// copyStartOffsets is [Coordinator.CopyOffsets] for a share group. A partition counts as read here if a
+// leader has opened its state since the last copy.
+func (s *groupShard) copyStartOffsets(id string, offsets []MirroredOffset, reply func(wire.ErrorCode)) {
+	g, _ := s.findShareGroup(id, true)
+	var changed []wire.TopicIDPartition
+	result := wire.ErrNone
+	for _, o := range offsets {
+		key := wire.TopicIDPartition{Topic: o.TopicID, Partition: o.Partition}
+		progress, wasRead := share.Progress{End: -1}, false
+		if p := g.partitions[key]; p != nil {
+			progress.End, wasRead = p.End, p.Token != 0
+			progress.Ranges, _ = share.DecodeRanges(p.Ranges, p.End) // the leader reports the error
+		}
+		switch start := progress.Start(); {
+		case o.Offset == start && progress.End == start || o.Offset < 0 && wasRead:
+		case wasRead && start >= o.Offset && !o.IsChanged:
+			if g.isEmpty() {
+				result = ErrAhead
+			}
+		case !g.isEmpty():
+			reply(wire.ErrNonEmptyGroup)
+			return
+		case o.Offset < 0:
+			delete(g.partitions, key)
+			changed = append(changed, key)
+		case g.reset(s, key, ShareStart{Offset: o.Offset, LogEpoch: wire.NoLeaderEpoch}):
+			changed = append(changed, key)
+		default: // this broker's metadata lacks the topic
+			result = wire.ErrUnknownTopicID
+		}
+	}
+	s.groups[id] = g
+	s.writeShares(g, changed, func(code wire.ErrorCode) { reply(cmp.Or(code, result)) })
 }

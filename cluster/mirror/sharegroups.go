@@ -1,0 +1,69 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// addShareGroups adds the start offsets of share groups, in the topics for which wanted is true. No request
+// tells which records after these offsets are finished.
+func (s *source) addShareGroups(ctx context.Context, out *sourceGroups, names []string, wanted func(topic string) bool) {
+	slices.Sort(names)
+	for chunk := range slices.Chunk(slices.Compact(names), groupsPerRequest) {
+		request := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+		for _, name := range chunk {
+			request.Groups = append(request.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
+		}
+		answered := 0
+		for _, a := range s.client.RequestSharded(ctx, request) {
+			if a.Err != nil {
+				out.err = sourceError("read the offsets of share groups", a.Err)
+				continue
+			}
+			for _, g := range a.Resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
+				answered++
+				out.addShareGroup(&g, wanted)
+			}
+		}
+		if answered < len(chunk) && out.err == nil {
+			out.err = errors.New("the source has not returned the offsets of all share groups")
+		}
+	}
+}
+
+func (out *sourceGroups) addShareGroup(g *kmsg.DescribeShareGroupOffsetsResponseGroup, wanted func(topic string) bool) {
+	switch err := kerr.ErrorForCode(g.ErrorCode); {
+	case errors.Is(err, kerr.GroupIDNotFound):
+	case isDenial(err):
+		out.problems = append(out.problems, problem{text: sourceError("read the offsets of group "+g.GroupID, err).Error(), group: g.GroupID})
+	case err != nil:
+		out.err = sourceError("read the offsets of share groups", err)
+	}
+	var unstarted []string
+	for _, t := range g.Topics {
+		for _, p := range t.Partitions {
+			name := wire.TopicPartition{Topic: t.Topic, Partition: wire.Partition(p.Partition)}
+			switch err := kerr.ErrorForCode(p.ErrorCode); {
+			case !wanted(t.Topic):
+			case err != nil:
+				out.err = sourceError("read the offsets of share groups", err)
+			case p.StartOffset < 0:
+				unstarted = append(unstarted, name.String())
+			default:
+				out.positions[groupPartition{g.GroupID, name}] = position{offset: wire.Offset(p.StartOffset), epoch: wire.NoLeaderEpoch, isShare: true}
+			}
+		}
+	}
+	if len(unstarted) > 0 {
+		out.notCarried = append(out.notCarried, operate.MirrorOmitted{Kind: "group", Name: g.GroupID,
+			Reason: fmt.Sprintf("the source has stored no start offset for %s; unless you reset the group here, its share.auto.offset.reset decides", listed(unstarted))})
+	}
+}

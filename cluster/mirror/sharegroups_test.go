@@ -1,0 +1,60 @@
+package mirror_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
+	source, target := newSites(t)
+	source.create("t", 1)
+	source.write("t", "a=1", "b=2", "c=3")
+	start := func(group string, offset int64) {
+		source.check(source.ResetShareOffsets(source.ctx, group, []operate.OffsetChange{{Topic: "t", New: offset}}))
+	}
+	awaitStart := func(group, want string) {
+		t.Helper()
+		target.awaitText(want, func() string {
+			described, _ := target.DescribeGroup(target.ctx, operate.Group{Group: group, Type: operate.ShareGroup})
+			for _, p := range described.Offsets {
+				return fmt.Sprint("at ", *p.Committed)
+			}
+			return "nowhere"
+		})
+	}
+	read := func(group string) (offsets []int64) {
+		member := target.newClient(kgo.ShareGroup(group), kgo.ConsumeTopics("t"))
+		defer member.Close()
+		for _, r := range member.PollFetches(target.ctx).Records() {
+			r.Ack(kgo.AckAccept)
+			offsets = append(offsets, r.Offset)
+		}
+		target.check(member.FlushAcks(target.ctx))
+		return offsets
+	}
+	for _, group := range []string{"workers", "tried", "gone"} {
+		start(group, 1)
+	}
+	target.mirror(source, operate.MirrorOptions{})
+	awaitStart("tried", "at 1")
+	awaitStart("gone", "at 1")
+	start("workers", 2)
+	awaitStart("workers", "at 2")
+
+	read("tried")
+	target.wantRefusal("the groups tried have read further here")
+	_, err := target.DeleteGroups(target.ctx, "tried")
+	target.check(err)
+	_, err = source.DeleteGroups(source.ctx, "gone")
+	source.check(err)
+	target.cutOver()
+	awaitStart("gone", "nowhere")
+	awaitStart("tried", "at 1")
+	if got := fmt.Sprint(read("workers")); got != "[2]" {
+		t.Errorf("after the cut-over the group gets the offsets %s, want [2]", got)
+	}
+}
