@@ -34,7 +34,7 @@ import (
 //     same value for each key;
 //   - a topic that was failed over has no committed record that the source lacks, and no open transaction;
 //   - only topics whose source has removed something have stopped, and these were failed over;
-//   - the group has the offsets that it has at the source, all replicas are equal, and all topics are writable.
+//   - the groups have the offsets that they have at the source, all replicas are equal, and all topics are writable.
 type simMirror struct {
 	*dataSimulation // the second cluster
 	source          *dataSimulation
@@ -221,6 +221,9 @@ func (m *simMirror) checkEnd() {
 		if t.Topic == simTopicName && t.State == operate.MirrorCutOver {
 			m.retry("compare the offsets", func(ctx context.Context) error { return m.compareOffsets(ctx, source) })
 		}
+		if t.Topic == workload.JobsTopic && t.State == operate.MirrorCutOver {
+			m.retry("compare the start offsets", func(ctx context.Context) error { return m.checkShareGroup(ctx, t) })
+		}
 		m.retry("write to "+t.Topic, func(ctx context.Context) error {
 			r, err := m.client.ProduceSync(ctx, &kgo.Record{Topic: t.Topic, Key: []byte("own")}).First()
 			if err == nil && r.Offset < t.Ends[0] {
@@ -267,6 +270,21 @@ func (m *simMirror) compareOffsets(ctx context.Context, source *kgo.Client) erro
 				m.addFailure("the group has offset %d in partition %d, and %d at the source", got.At, p, o.At)
 			}
 		}
+	}
+	return err
+}
+
+// checkShareGroup checks that the share group is at the ends of a topic, as it is at the source.
+func (m *simMirror) checkShareGroup(ctx context.Context, t operate.MirrorTopic) error {
+	described, err := m.cluster.DescribeGroup(ctx, operate.Group{Group: workload.ShareGroup, Type: operate.ShareGroup})
+	starts := make([]int64, len(t.Ends))
+	for _, p := range described.Offsets {
+		if p.Topic == t.Topic && p.Committed != nil {
+			starts[p.Partition] = *p.Committed
+		}
+	}
+	if err == nil && !slices.Equal(starts, t.Ends) {
+		m.addFailure("the share group starts at %v in %s, which ends at %v", starts, t.Topic, t.Ends)
 	}
 	return err
 }

@@ -106,7 +106,7 @@ func (d *dataSimulation) checkDamageReport(n *Node, key wire.TopicIDPartition, d
 // returns "". Some faults leave it almost no time to work.
 func (d *dataSimulation) workloadProblem() string {
 	counts := d.workload.Load().Counts()
-	for name, least := range map[string]int{"records": 50, "transactions committed": 3, "transactions aborted": 1, "replicas checked": 30, "offsets checked": 3} {
+	for name, least := range map[string]int{"records": 50, "transactions committed": 3, "transactions aborted": 1, "replicas checked": 30, "offsets checked": 3, "deliveries": 50} {
 		if counts[name] < least {
 			return fmt.Sprintf("the workload has %d %s, want at least %d", counts[name], name, least)
 		}

@@ -9,6 +9,8 @@
 //     are committed, aborted or abandoned, and some have the offset of a group. Some writers use
 //     the protocol of Kafka 3.5, and some brokers do not verify their transactions.
 //   - Groups commit offsets, and are deleted (groups.go).
+//   - Members of a share group accept, release, reject or ignore the records of three topics, and die
+//     (queuemember.go). The rules for them and their dead letters are in queue.go.
 //   - Topics are created, written to at once, grown and deleted (topics.go).
 //   - An operator reassigns partitions, elects leaders, moves replicas between log directories,
 //     deletes records, and changes the speed of cleaners and of replication (operator.go). It piles

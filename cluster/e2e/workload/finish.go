@@ -70,6 +70,7 @@ func (w *Workload) Finish() {
 	}
 	w.writers.stop()
 	w.readers.stop()
+	w.acceptAll()
 	if err := retry(30*time.Second, w.deleteForgottenTopics); err != nil {
 		w.report(ruleRecovers, "deletion of topics", "%v", err)
 	}
@@ -91,6 +92,7 @@ func (w *Workload) Finish() {
 			break
 		}
 	}
+	w.finishQueue()
 }
 
 // checkEnds reads all replicas while nothing is written. It returns what is wrong with them, which

@@ -13,20 +13,24 @@ import (
 type rule string
 
 const (
-	ruleMissing     rule = "no acknowledged or committed record is missing"
-	ruleWhole       rule = "a committed transaction is whole"
-	ruleAborted     rule = "no record of an aborted or open transaction is read"
-	ruleDeletedKey  rule = "a deleted key stays deleted"
-	ruleReplaced    rule = "no record replaces an acknowledged one"
-	ruleOneOffset   rule = "a record has one offset"
-	ruleWritten     rule = "only what was written is read"
-	ruleStart       rule = "the log starts where records were deleted"
-	ruleStableRange rule = "the last stable offset is between log start and high watermark"
-	ruleStableMoves rule = "the last stable offset moves on"
-	ruleOffsets     rule = "a group has the offset that it committed, and a deleted group has none"
-	ruleNoDamage    rule = "there is no damage where no bit was flipped"
-	ruleRepaired    rule = "damage is repaired"
-	ruleRecovers    rule = "the cluster works after the faults"
+	ruleMissing      rule = "no acknowledged or committed record is missing"
+	ruleWhole        rule = "a committed transaction is whole"
+	ruleAborted      rule = "no record of an aborted or open transaction is read"
+	ruleDeletedKey   rule = "a deleted key stays deleted"
+	ruleReplaced     rule = "no record replaces an acknowledged one"
+	ruleOneOffset    rule = "a record has one offset"
+	ruleWritten      rule = "only what was written is read"
+	ruleStart        rule = "the log starts where records were deleted"
+	ruleStableRange  rule = "the last stable offset is between log start and high watermark"
+	ruleStableMoves  rule = "the last stable offset moves on"
+	ruleOffsets      rule = "a group has the offset that it committed, and a deleted group has none"
+	ruleNoDamage     rule = "there is no damage where no bit was flipped"
+	ruleRepaired     rule = "damage is repaired"
+	ruleShareLocks   rule = "no leader gives a record to a second member while its lock holds"
+	ruleShareReturns rule = "no record returns after its acknowledgement was confirmed"
+	ruleShareCounts  rule = "the delivery count rises, up to its limit"
+	ruleShareLoses   rule = "each record is accepted, has a dead letter, or is counted as lost"
+	ruleRecovers     rule = "the cluster works after the faults"
 )
 
 // violation is a broken rule, with what has broken it.

@@ -47,8 +47,9 @@ type Workload struct {
 	model    *model
 	groups   groups
 	damage   damage
+	queue    queue
 
-	writers, operators, readers crew
+	writers, operators, readers, members crew
 
 	mu       sync.Mutex // no other lock is taken under it
 	counts   map[string]int
@@ -96,6 +97,8 @@ func BrokerSettings(random *rand.Rand) map[string]string {
 		"offsets.topic.num.partitions":              "2",
 		"transaction.state.log.num.partitions":      "2",
 		"transaction.partition.verification.enable": strconv.FormatBool(random.IntN(3) > 0),
+		"group.share.record.lock.duration.ms":       strconv.Itoa(int(lockDuration.Milliseconds())),
+		"group.share.session.timeout.ms":            "6000",
 		"min.insync.replicas":                       "2",
 	}
 }
@@ -110,7 +113,10 @@ func Start(o Options) (*Workload, error) {
 	}
 	w.admin = kadm.NewClient(w.client)
 	w.admin.SetTimeoutMillis(int32(requestTimeout.Milliseconds()))
-	if err := w.createLastingTopics(); err != nil {
+	if err = w.createLastingTopics(); err == nil {
+		err = w.createQueue()
+	}
+	if err != nil {
 		w.client.Close()
 		return nil, err
 	}
@@ -127,6 +133,10 @@ func Start(o Options) (*Workload, error) {
 	for range 2 { // one operator goes on while the other waits for a broker
 		start(&w.operators, w.runOperator)
 	}
+	start(&w.writers, w.writeJobs)
+	for range 3 {
+		start(&w.members, w.runMembers)
+	}
 	for _, broker := range o.Brokers {
 		w.readers.start(func(ctx context.Context) { w.runReader(ctx, broker) })
 	}
@@ -139,6 +149,7 @@ func (w *Workload) Close() {
 	w.operators.stop()
 	w.writers.stop()
 	w.readers.stop()
+	w.members.stop()
 	w.client.Close()
 }
 

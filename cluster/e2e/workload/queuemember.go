@@ -1,0 +1,225 @@
+package workload
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The first four actions are those of the protocol.
+const (
+	gap int8 = iota
+	accept
+	release
+	reject
+	ignore  // the lock runs out
+	corrupt // the batch is damaged, and is released
+)
+
+// queueMember is a member of the share group. It sends the requests itself, since the rules need to know
+// which broker has answered, and when.
+type queueMember struct {
+	*Workload
+	id       string
+	random   *rand.Rand
+	client   *kgo.Client
+	epoch    int32
+	sessions map[int32]*shareSession // by broker
+}
+
+type shareSession struct {
+	epoch      int32
+	partitions map[partitionName]leader
+	held       []*delivery
+}
+
+type leader struct {
+	kmsg.MetadataResponseTopicPartition
+	topicID [16]byte
+}
+
+// runMembers runs one member after the other, until ctx ends. Half of them die without a word.
+func (w *Workload) runMembers(ctx context.Context, random *rand.Rand) {
+	for ctx.Err() == nil {
+		c, err := w.newClient(kgo.RequestRetries(0))
+		if err != nil {
+			w.report(ruleRecovers, "share group", "%v", err)
+			return
+		}
+		m := &queueMember{Workload: w, id: fmt.Sprint("m", random.Uint32()), random: random, client: c, sessions: map[int32]*shareSession{}}
+		for end := time.Now().Add(milliseconds(random, 3000, 15000)); time.Now().Before(end) && pause(ctx, milliseconds(random, 50, 500)); {
+			m.work(ctx)
+		}
+		for _, s := range m.sessions {
+			m.answer(s.held, false)
+		}
+		if random.IntN(2) == 0 || ctx.Err() != nil {
+			m.epoch = -1
+			m.heartbeat(context.Background())
+		}
+		c.Close()
+	}
+}
+
+func (m *queueMember) heartbeat(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	request := kmsg.ShareGroupHeartbeatRequest{GroupID: ShareGroup, MemberID: m.id, MemberEpoch: m.epoch, SubscribedTopicNames: queueTopics}
+	if response, err := request.RequestWith(ctx, m.client); err == nil {
+		m.epoch = response.MemberEpoch
+	}
+}
+
+// leadersOf returns the leaders of the partitions of some topics.
+func (w *Workload) leadersOf(ctx context.Context, from kmsg.Requestor, topics ...string) (map[partitionName]leader, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	request := kmsg.NewPtrMetadataRequest()
+	for _, name := range topics {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	response, err := request.RequestWith(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	leaders := map[partitionName]leader{}
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			leaders[partitionName{*t.Topic, p.Partition}] = leader{p, t.TopicID}
+		}
+	}
+	return leaders, nil
+}
+
+// work fetches once from each leader. It fetches all partitions, and not only the assigned ones, so that the
+// members compete. It believes any broker's metadata, and so also comes to leaders that were replaced.
+func (m *queueMember) work(ctx context.Context) {
+	m.heartbeat(ctx)
+	leaders, _ := m.leadersOf(ctx, m.client, queueTopics...)
+	for _, broker := range m.options.Brokers {
+		led := maps.Clone(leaders)
+		maps.DeleteFunc(led, func(_ partitionName, l leader) bool { return l.Leader != broker })
+		if m.sessions[broker] == nil {
+			m.sessions[broker] = &shareSession{}
+		}
+		if s := m.sessions[broker]; len(led)+len(s.held) > 0 && !m.fetch(ctx, broker, s, led) {
+			m.answer(s.held, false)
+			delete(m.sessions, broker)
+		}
+	}
+}
+
+// answer notes that the locks of deliveries may end now. It returns those that were given to another before.
+func (m *queueMember) answer(held []*delivery, isSent bool) (taken []*delivery) {
+	m.queue.mu.Lock()
+	defer m.queue.mu.Unlock()
+	for _, d := range held {
+		if d.isAnswered = true; d.wasTaken {
+			taken = append(taken, d)
+		}
+		if isSent && d.action == accept {
+			m.queue.fates[d.offsetName].mayBeAccepted = true
+		}
+	}
+	return taken
+}
+
+// fetch answers what a session holds, and gets new records. It reports whether the session goes on.
+func (m *queueMember) fetch(ctx context.Context, broker int32, s *shareSession, led map[partitionName]leader) bool {
+	request := kmsg.NewPtrShareFetchRequest()
+	request.GroupID, request.MemberID, request.ShareSessionEpoch = new(ShareGroup), &m.id, s.epoch
+	request.MaxWaitMillis, request.MaxRecords, request.BatchSize, request.ShareAcquireMode = 50, 1+m.random.Int32N(60), 10, int8(m.random.IntN(2))
+	all, topics := map[partitionName]leader{}, map[[16]byte]string{}
+	maps.Copy(all, led)
+	for name, l := range s.partitions {
+		if _, ok := led[name]; !ok {
+			all[name] = l
+			request.ForgottenTopicsData = append(request.ForgottenTopicsData, kmsg.ShareFetchRequestForgottenTopicsData{TopicID: l.topicID, Partitions: []int32{name.number}})
+		}
+	}
+	for name, l := range all {
+		p := kmsg.ShareFetchRequestTopicPartition{Partition: name.number}
+		for _, d := range s.held {
+			if action := d.action; d.partitionName == name && action != ignore {
+				if action == corrupt {
+					action = release
+				}
+				p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: d.offset, LastOffset: d.offset, AcknowledgeTypes: []int8{action}})
+			}
+		}
+		request.Topics, topics[l.topicID] = append(request.Topics, kmsg.ShareFetchRequestTopic{TopicID: l.topicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}}), name.topic
+	}
+	answered, sentAt := s.held, time.Now()
+	taken := m.answer(answered, true)
+	bounded, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	response, err := request.RequestWith(bounded, m.client.Broker(int(broker)))
+	if s.held = nil; err != nil || response.ErrorCode != 0 {
+		return false
+	}
+	s.epoch, s.partitions = s.epoch+1, led
+	for _, t := range response.Topics {
+		for i := range t.Partitions {
+			p, name := &t.Partitions[i], partitionName{topics[t.TopicID], t.Partitions[i].Partition}
+			if kerr.ErrorForCode(p.AcknowledgeErrorCode) == nil {
+				m.confirm(name, answered)
+			}
+			s.held = append(s.held, m.receive(p, delivery{offsetName: offsetName{partitionName: name}, broker: broker, leaderEpoch: led[name].LeaderEpoch, sentAt: sentAt, receivedAt: time.Now()})...)
+		}
+	}
+	// The session has lasted since these deliveries. So only a new leader epoch can have ended their locks.
+	for _, d := range taken {
+		if now, err := m.leadersOf(ctx, m.client.Broker(int(broker)), d.topic); err == nil && now[d.partitionName].LeaderEpoch == d.leaderEpoch {
+			m.report(ruleShareLocks, d.partitionName, "broker %d has delivered offset %d again while %s held it since %s", broker, d.offset, m.id, d.sentAt.UTC().Format(timeFormat))
+		}
+	}
+	return true
+}
+
+// confirm notes that the actions for a partition have taken effect.
+func (m *queueMember) confirm(name partitionName, answered []*delivery) {
+	m.queue.mu.Lock()
+	defer m.queue.mu.Unlock()
+	for _, d := range answered {
+		if f := m.queue.fates[d.offsetName]; d.partitionName == name && (d.action == accept || d.action == reject) {
+			f.finishedAt = cmp.Or(f.finishedAt, time.Now())
+		}
+	}
+}
+
+// receive checks the deliveries of a partition, and draws an action for each.
+func (m *queueMember) receive(p *kmsg.ShareFetchResponseTopicPartition, template delivery) (held []*delivery) {
+	got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: p.Records}, decompressor, nil)
+	for _, r := range p.AcquiredRecords {
+		for offset := r.FirstOffset; offset <= r.LastOffset; offset++ {
+			d := new(template)
+			d.offset, d.count = offset, r.DeliveryCount
+			switch {
+			case slices.ContainsFunc(got.Records, func(r *kgo.Record) bool { return r.Offset == offset }):
+				d.action = pick(m.random, []int8{accept, accept, accept, accept, accept, accept, accept, accept, accept, accept, accept, release, release, release, reject, ignore})
+			case got.Err != nil:
+				d.action = corrupt
+			}
+			wrong := m.queue.noteDelivery(d)
+			m.model.with(d.partitionName, func(p *partition) {
+				if r := p.byOffset[offset]; r != nil && d.action != gap && d.action != corrupt && !r.mayBeCommitted() {
+					wrong = broken(ruleAborted, "the share group gets %s", r)
+				}
+			})
+			if wrong != nil {
+				m.report(wrong.rule, d.partitionName, "%s", wrong.text)
+			}
+			m.count("deliveries")
+			held = append(held, d)
+		}
+	}
+	return held
+}
