@@ -312,7 +312,6 @@ func versionRanges(t *testing.T, text string) map[int]versionRange {
 // Some will come later. Others will never be served on a port for clients.
 var notServed = map[int]string{
 	71: "telemetry, which Kafka serves only if a metrics reporter receives it", 72: "telemetry, which Kafka serves only if a metrics reporter receives it",
-	76: "share groups", 77: "share groups", 78: "share groups", 79: "share groups", 90: "share groups", 91: "share groups", 92: "share groups",
 	83: "between Kafka's brokers", 84: "between Kafka's brokers", 85: "between Kafka's brokers", 86: "between Kafka's brokers", 87: "between Kafka's brokers",
 	88: "streams groups", 89: "streams groups", 93: "streams groups", 94: "UnregisterController, for controllers that are not brokers",
 }
