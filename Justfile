@@ -85,6 +85,10 @@ mutant-nodes M="7" SEEDS="8000":
 chaos SECONDS="1200":
     CHAOS_SECONDS={{SECONDS}} go test ./cluster/e2e -count 1 -run 'TestChaos$' -v -timeout 180m
 
+# 20 share consumers that accept, release, reject and die, under the faults of `chaos` (as root; needs iptables and ping)
+chaos-shares SECONDS="600":
+    SHARE_CHAOS_SECONDS={{SECONDS}} go test ./cluster/e2e -count 1 -run TestShareChaos -v -timeout 180m
+
 # damaged logs on one of three nodes, and the death of another
 suspects CASES="100":
     SUSPECT_CASES={{CASES}} SUSPECT_SEED=${SUSPECT_SEED:-$(date +%s)} go test ./cluster/e2e -count 1 -run TestSuspectLogs -v -timeout 60m
@@ -134,6 +138,10 @@ bench-quotas *ARGS: build
 # rebalances, idle members, commits and takeovers of consumer groups (needs Java and Maven)
 bench-groups *ARGS: build
     go run ./cmd/bench groups -kraftgo bin/kraftgo {{ARGS}}
+
+# share groups: rate and CPU, the pause after a broker's death, ten times the groups and records in flight (needs Java and Maven)
+bench-shares *ARGS: build
+    go run ./cmd/bench shares -kraftgo bin/kraftgo {{ARGS}}
 
 # a mirror from Kafka beside MirrorMaker 2, with 10,000 idle partitions, and its cut-over (needs Java and Maven)
 bench-mirror *ARGS: build

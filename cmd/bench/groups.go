@@ -53,11 +53,7 @@ func groupsCommand(args []string) error {
 			continue
 		}
 		err := m.measure(func(dir string) (*broker, error) {
-			var args []string
-			for _, s := range m.settings {
-				args = append(args, "--set", s)
-			}
-			return startKraftgoCluster(*binary, dir+"/n", m.brokers, args...)
+			return startKraftgoCluster(*binary, dir+"/n", m.brokers, setFlags(m.settings...)...)
 		})
 		if err == nil && *script != "" {
 			err = m.measure(func(dir string) (*broker, error) { return startKafka(*script, dir, m.brokers, -1, m.settings...) })

@@ -15,6 +15,7 @@
 //	bench compaction             how long the brokers take to compact a log, and what that costs producers
 //	bench transactions           how many transactions producers complete, and when consumers get them
 //	bench groups                 rebalances, idle members, commits, and the takeover of a coordinator
+//	bench shares                 share groups: rate and CPU, the pause after a broker's death, and what groups and records in flight cost
 //	bench mirror                 a mirror from Kafka beside MirrorMaker 2: rate, CPU and delay; many idle partitions; a cut-over
 //	bench overhead               CPU for a record, beside a loop that only checks, appends and answers (bench bare-loop)
 //	bench footprint              start-up times, idle memory and binary size of kraftgo
@@ -44,10 +45,10 @@ import (
 func main() {
 	commands := map[string]func([]string) error{
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand, "groups": groupsCommand,
-		"overhead": overheadCommand, "console": consoleCommand, "mirror": mirrorCommand, "bare-loop": bareLoopCommand,
+		"shares": sharesCommand, "overhead": overheadCommand, "console": consoleCommand, "mirror": mirrorCommand, "bare-loop": bareLoopCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|overhead|console|mirror [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,7 +15,8 @@ import (
 // little.
 type rawConn struct {
 	conn net.Conn
-	sent int32 // requests so far, and the correlation id of the last one
+	sent int32  // requests so far, and the correlation id of the last one
+	body []byte // of the last response
 }
 
 func dialRaw(addr string) (*rawConn, error) {
@@ -25,7 +27,8 @@ func dialRaw(addr string) (*rawConn, error) {
 	return &rawConn{conn: conn}, nil
 }
 
-// request sends a request, and waits for the response.
+// request sends a request, and waits for the response. Byte slices in the response are valid until
+// the next request.
 func (l *rawConn) request(q kmsg.Request, a kmsg.Response) error {
 	l.sent++
 	if _, err := l.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, q, l.sent)); err != nil {
@@ -41,7 +44,9 @@ func (l *rawConn) request(q kmsg.Request, a kmsg.Response) error {
 	if id := int32(binary.BigEndian.Uint32(head[4:])); id != l.sent {
 		return fmt.Errorf("got the response to request %d, want the response to request %d", id, l.sent)
 	}
-	body := make([]byte, binary.BigEndian.Uint32(head[:])-4)
+	size := int(binary.BigEndian.Uint32(head[:]) - 4)
+	l.body = slices.Grow(l.body[:0], size)
+	body := l.body[:size]
 	if _, err := io.ReadFull(l.conn, body); err != nil {
 		return err
 	}
