@@ -1,6 +1,8 @@
 package differential
 
 import (
+	"slices"
+
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -374,7 +376,7 @@ var accessCases = append([]accessCase{
 	{message.KeyRemoveRaftVoter, "", onCluster(opAlter), func(x *accessEnv) {
 		x.do(newRemoveVoterRequest(x.env, 77, wire.UUID(unknownID), func(m *message.RemoveRaftVoterRequest) { m.ClusterID = ptr("elsewhere") }))
 	}},
-}, transactionCases...)
+}, slices.Concat(transactionCases, shareAccessCases)...)
 
 // accessDifferences has the cases in which kraftgo responds otherwise than Kafka under ACLs, and
 // why it does. The pattern [ap]* matches the states "allowed" and "prefixed".

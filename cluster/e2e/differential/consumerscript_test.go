@@ -20,22 +20,35 @@ import (
 // the heartbeat interval. The run "lowest" sends version 0 of the two requests of KIP-848.
 func script(name, steps string) testcase {
 	return testcase{name, func(e *env) {
-		s := &scriptRun{env: e, group: e.newGroupID("g"), topics: map[string]topic{}, members: map[string]*scriptMember{}}
+		s := newScriptRun(e)
 		s.setOnGroup("consumer.assignment.interval.ms", "0") // or Kafka's answers depend on the time
-		for step := range strings.SplitSeq(steps, ";") {
-			words := strings.Fields(step)
-			o := stepOptions{}
-			for _, w := range words[2:] {
-				key, value, _ := strings.Cut(w, "=")
-				o[key] = value
-			}
-			if s.members[words[0]] == nil {
-				s.members[words[0]] = &scriptMember{id: words[0]}
-			}
-			e.note("%s", strings.Join(words, " "))
-			scriptVerbs[words[1]](s, s.members[words[0]], o)
-		}
+		s.runSteps(steps, func(who, verb string, o stepOptions) { scriptVerbs[verb](s, s.member(who), o) })
 	}}
+}
+
+func newScriptRun(e *env) *scriptRun {
+	return &scriptRun{env: e, group: e.newGroupID("g"), topics: map[string]topic{}, members: map[string]*scriptMember{}}
+}
+
+// runSteps writes each step to the transcript, and calls run for it.
+func (s *scriptRun) runSteps(steps string, run func(who, verb string, o stepOptions)) {
+	for step := range strings.SplitSeq(steps, ";") {
+		words := strings.Fields(step)
+		o := stepOptions{}
+		for _, w := range words[2:] {
+			key, value, _ := strings.Cut(w, "=")
+			o[key] = value
+		}
+		s.note("%s", strings.Join(words, " "))
+		run(words[0], words[1], o)
+	}
+}
+
+func (s *scriptRun) member(name string) *scriptMember {
+	if s.members[name] == nil {
+		s.members[name] = &scriptMember{id: name}
+	}
+	return s.members[name]
 }
 
 type scriptRun struct {

@@ -94,8 +94,7 @@ func TestDifferentialThroughAnotherBroker(t *testing.T) {
 func compare(t *testing.T, address string, edit func(name, text string) string) {
 	target := &target{address: address, runID: "n" + strconv.FormatInt(time.Now().UnixNano()%1e8, 36) + "x"}
 	target.identify(t)
-	used := map[string]bool{}
-	count, equal := 0, 0
+	c := &comparison{differences: differences, wording: wordingDifferences, used: map[string]bool{}}
 	for _, g := range caseGroups {
 		t.Run(g.name, func(t *testing.T) {
 			transcripts := g.run(t, target)
@@ -106,47 +105,60 @@ func compare(t *testing.T, address string, edit func(name, text string) string) 
 				write(t, g.name+".kafka", transcripts)
 				return
 			}
-			kafka, ours := read(t, g.name+".kafka"), read(t, g.name+".ours")
-			acceptedTranscripts := map[string]string{}
-			for _, name := range slices.Sorted(maps.Keys(transcripts)) {
-				count++
-				if transcripts[name] == kafka[name] {
-					equal++
-					if _, ok := ours[name]; ok && !*accept {
-						t.Errorf("%s: the responses are equal to Kafka's; remove the case from %s.ours with -accept", name, g.name)
-					}
-					continue
-				}
-				checkDifference(t, g.name+"/"+name, transcripts[name], kafka[name], ours[name], used, func() { acceptedTranscripts[name] = transcripts[name] })
-			}
-			for name := range kafka {
-				if _, ok := transcripts[name]; !ok {
-					t.Errorf("%s.kafka has a transcript of %s, but there is no such case", g.name, name)
-				}
-			}
-			if *accept {
-				write(t, g.name+".ours", acceptedTranscripts)
-			}
+			c.checkGroup(t, g.name, transcripts)
 		})
 	}
-	t.Logf("%d transcripts compared, %d equal to Kafka's", count, equal)
+	t.Logf("%d transcripts compared, %d equal to Kafka's", c.count, c.equal)
 	if *record == "" && flag.Lookup("test.run").Value.String() == "" {
-		reportUnused(t, used)
+		c.reportUnused(t)
 	}
 }
 
-// reportUnused fails the test for each pattern in differences_test.go that matched no difference
-// from Kafka. The map used has the patterns that matched one.
-func reportUnused(t *testing.T, used map[string]bool) {
-	for _, d := range differences {
+// comparison has the lists of accepted differences for some groups of cases, and the results so far.
+type comparison struct {
+	differences  []difference
+	wording      []string        // cases that differ only in their error messages
+	used         map[string]bool // the patterns that matched a difference
+	count, equal int
+}
+
+// checkGroup compares the transcripts of a group with its files in testdata. With -accept it writes
+// GROUP.ours.
+func (c *comparison) checkGroup(t *testing.T, group string, transcripts map[string]string) {
+	kafka, ours := read(t, group+".kafka"), read(t, group+".ours")
+	acceptedTranscripts := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(transcripts)) {
+		c.count++
+		if transcripts[name] == kafka[name] {
+			c.equal++
+			if _, ok := ours[name]; ok && !*accept {
+				t.Errorf("%s: the responses are equal to Kafka's; remove the case from %s.ours with -accept", name, group)
+			}
+			continue
+		}
+		c.checkDifference(t, group+"/"+name, transcripts[name], kafka[name], ours[name], func() { acceptedTranscripts[name] = transcripts[name] })
+	}
+	for name := range kafka {
+		if _, ok := transcripts[name]; !ok {
+			t.Errorf("%s.kafka has a transcript of %s, but there is no such case", group, name)
+		}
+	}
+	if *accept {
+		write(t, group+".ours", acceptedTranscripts)
+	}
+}
+
+// reportUnused fails the test for each pattern in the lists that matched no difference from Kafka.
+func (c *comparison) reportUnused(t *testing.T) {
+	for _, d := range c.differences {
 		for _, pattern := range d.cases {
-			if !used[pattern] {
+			if !c.used[pattern] {
 				t.Errorf("%s: listed as different (%s), but equal to Kafka", pattern, d.reason)
 			}
 		}
 	}
-	for _, pattern := range wordingDifferences {
-		if !used[pattern] {
+	for _, pattern := range c.wording {
+		if !c.used[pattern] {
 			t.Errorf("%s: listed as worded differently, but equal to Kafka", pattern)
 		}
 	}
@@ -156,24 +168,24 @@ func reportUnused(t *testing.T, used map[string]bool) {
 var messageLine = regexp.MustCompile(`(?m)^ *(BatchIndex)?ErrorMessage: .*\n`)
 
 // checkDifference checks a transcript that differs from Kafka's. If no pattern in
-// differences_test.go matches the name of the case, the test fails. If a pattern matches,
-// checkDifference adds it to the map "used", and calls addAccepted. It also compares the transcript
+// the lists matches the name of the case, the test fails. If a pattern matches,
+// checkDifference adds it to c.used, and calls addAccepted. It also compares the transcript
 // with the parameter ours, the accepted text in GROUP.ours. Unless -accept is set, the test fails
 // if these two differ.
-func checkDifference(t *testing.T, name, transcript, kafka, ours string, used map[string]bool, addAccepted func()) {
+func (c *comparison) checkDifference(t *testing.T, name, transcript, kafka, ours string, addAccepted func()) {
 	t.Helper()
 	matchedPattern := ""
-	for _, d := range differences {
+	for _, d := range c.differences {
 		matchedPattern = firstNonEmpty(matchedPattern, matchingPattern(d.cases, name))
 	}
 	if messageLine.ReplaceAllString(transcript, "") == messageLine.ReplaceAllString(kafka, "") {
-		matchedPattern = firstNonEmpty(matchedPattern, matchingPattern(wordingDifferences, name))
+		matchedPattern = firstNonEmpty(matchedPattern, matchingPattern(c.wording, name))
 	}
 	if matchedPattern == "" {
 		t.Errorf("%s differs from Kafka:\n%s", name, diff(kafka, transcript))
 		return
 	}
-	used[matchedPattern] = true
+	c.used[matchedPattern] = true
 	addAccepted()
 	if !*accept && transcript != ours {
 		t.Errorf("%s: listed as different from Kafka, but also different from the accepted response:\n%s", name, diff(ours, transcript))

@@ -41,9 +41,15 @@
 //
 //	go test ./cluster/e2e/differential -run TestTokens$ -record-tokens 127.0.0.1:29094,127.0.0.1:29194
 //
-// The cases of TestAccess send each request in the highest stable version that kraftgo serves. All
-// other cases run twice: once with these highest versions, and once with the lowest versions that
-// Kafka serves.
+// TestShareGroups has scripts for share groups, which run concurrently. Kafka's transcripts are in
+// testdata/share*.kafka, and the differences in sharedifferences_test.go. They were recorded from a
+// new broker with the settings in shareSettings, and one replica for __share_group_state:
+//
+//	go test ./cluster/e2e/differential -run TestShareGroups -record-shares 127.0.0.1:29092
+//
+// The cases of TestAccess send each request in the highest stable version that kraftgo serves. So do
+// the scripts of TestShareGroups that are not about fetches and acknowledgements. All other cases
+// run twice: once with these highest versions, and once with the lowest versions that Kafka serves.
 //
 // # What if
 //

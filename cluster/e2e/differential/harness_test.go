@@ -43,6 +43,7 @@ var lowestOfKafka = map[wire.APIKey]int16{
 	message.KeyCreateTopics: 2, message.KeyDeleteTopics: 1, message.KeyOffsetForLeaderEpoch: 2, message.KeyDescribeConfigs: 1,
 	message.KeyAlterReplicaLogDirs: 1, message.KeyDescribeLogDirs: 1, message.KeyDescribeACLs: 1, message.KeyCreateACLs: 1, message.KeyDeleteACLs: 1,
 	message.KeyCreateDelegationToken: 1, message.KeyRenewDelegationToken: 1, message.KeyExpireDelegationToken: 1, message.KeyDescribeDelegationToken: 1,
+	message.KeyShareGroupHeartbeat: 1, message.KeyShareGroupDescribe: 1, message.KeyShareFetch: 1, message.KeyShareAcknowledge: 1,
 }
 
 // target is the broker to which the requests go.
@@ -262,7 +263,13 @@ type topic struct {
 // until the leaders of its partitions serve requests.
 func (e *env) createTopic(s string, partitions int32, settings ...string) topic {
 	e.Helper()
-	name := e.unique(s)
+	return e.createNamedTopic(e.unique(s), s, partitions, settings...)
+}
+
+// createNamedTopic is like createTopic, with the topic's whole name. The transcript shows s for the
+// topic's id.
+func (e *env) createNamedTopic(name, s string, partitions int32, settings ...string) topic {
+	e.Helper()
 	t := message.CreateTopicsRequestTopic{Name: name, NumPartitions: partitions, ReplicationFactor: 1}
 	for _, kv := range settings {
 		k, v, _ := strings.Cut(kv, "=")
