@@ -51,8 +51,14 @@ func groupKeys(others []Key) []Key {
 		out[i].Scope = Broker
 	}
 	brokers := slices.Concat(out, others)
+	find := func(name string) Key {
+		return brokers[slices.IndexFunc(brokers, func(k Key) bool { return k.Name == name })]
+	}
 	inherit := func(name, ofBroker string) Key {
-		k := brokers[slices.IndexFunc(brokers, func(k Key) bool { return k.Name == ofBroker })]
+		k := find(ofBroker)
+		if name == "share.delivery.count.limit" { // a group can be allowed more than brokers can have as the default
+			k.Max = find("group.share.max.delivery.count.limit").Max
+		}
 		k.Name, k.Scope, k.Dynamic, k.Synonyms = name, Group, ReadOnly, []Synonym{{ofBroker, 1}}
 		if k.Support != InForce {
 			k.Support = NotBuilt

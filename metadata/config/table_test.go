@@ -29,3 +29,14 @@ func TestBrokerSettingsAreValidDefaultsOfTopics(t *testing.T) {
 		}
 	}
 }
+
+// The default of brokers can be 10 at most, and that must not limit what they can allow a group.
+func TestGroupCanHaveTheHighestDeliveryLimitThatBrokersAllow(t *testing.T) {
+	k := Lookup(Group, "share.delivery.count.limit")
+	if err := k.Check("25"); err != nil {
+		t.Errorf("%s=25: %v; want no error", k.Name, err)
+	}
+	if k.Check("26") == nil {
+		t.Errorf("%s=26 is accepted; want an error", k.Name)
+	}
+}
