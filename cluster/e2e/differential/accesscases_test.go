@@ -386,7 +386,12 @@ var accessDifferences = []difference{
 		"the response to FindCoordinator waits until the topic __transaction_state exists; Kafka responds with COORDINATOR_NOT_AVAILABLE, and creates it afterwards",
 		[]string{"FindCoordinator-transaction/allowed"},
 	},
-	{"kraftgo has no share groups yet: it refuses requests for their coordinators", []string{"FindCoordinator-share/[ap]*"}},
+	{
+		"the state of a share group is with its group; Kafka responds with COORDINATOR_NOT_AVAILABLE until it has created the topic __share_group_state",
+		[]string{"FindCoordinator-share/allowed"},
+	},
+	{assignmentAtOnce, []string{"ShareGroupHeartbeat/[ap]*"}},
+	{"the refusal for a topic that the client may not describe has no topic id; Kafka's has it, and so reveals that the topic exists", []string{"AlterShareGroupOffsets/[ap]*"}},
 	{
 		"if a Metadata request creates a topic, the response already has this topic; Kafka responds with UNKNOWN_TOPIC_OR_PARTITION, and creates the topic afterwards",
 		[]string{"Metadata-create/[ap]*", "Metadata-create-on-cluster/[ap]*"},

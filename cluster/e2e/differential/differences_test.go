@@ -42,6 +42,10 @@ var differences = []difference{
 		},
 	},
 	{
+		"groups have two settings that Kafka does not have, for the delay before a retry",
+		[]string{"configs/describe-group/*"},
+	},
+	{
 		"the response says why a batch was refused; Kafka returns only the error code",
 		[]string{
 			"produce/base-offset-7/highest", "produce/control-batch/highest", "produce/count-0/highest", "produce/count-negative/highest",
@@ -155,7 +159,7 @@ var wordingDifferences = []string{
 	"configs/alter-broker-read-only/*", "configs/alter-broker-text/*", "configs/alter-type-0/*", "configs/alter-type-1/*",
 	"configs/alter-type-3/*", "configs/alter-type-99/*", "configs/describe-type-0/*",
 	"configs/describe-type-1/*", "configs/describe-type-3/*", "configs/describe-type-99/*", "configs/describe-unknown-topic/*",
-	"configs/replace-broker-read-only/*", "configs/replace-type-0/*", "configs/replace-type-3/*", "groups/find-share/highest",
+	"configs/replace-broker-read-only/*", "configs/replace-type-0/*", "configs/replace-type-3/*",
 	"groups/find-type-3/highest", "groups/find-type-negative/highest", "produce/corrupt-crc/highest",
 	"produce/corrupt-value/highest", "produce/cut-batch/highest", "produce/cut-header/highest", "produce/empty-records/highest",
 	"produce/length-negative/highest", "produce/length-small/highest", "produce/magic-0/highest", "produce/magic-1/highest",
