@@ -92,7 +92,7 @@ func (q *queue) sendLetters(c *groupSettings, dead []share.Range, maxBytes int) 
 	}
 	partition := q.partition()
 	raw, below, err := q.buildLetters(partition.Log(), c, dead, maxBytes)
-	if code := partition.CheckLeads(q.epoch); err == nil && code != wire.ErrNone { // records may have seemed to be gone
+	if code := q.checkLeads(partition); err == nil && code != wire.ErrNone { // records may have seemed to be gone
 		return 0, fmt.Errorf("their partition is not available (%s); bring its brokers back", code)
 	}
 	if err != nil {

@@ -85,6 +85,22 @@ func TestRecordsAfterAnUncleanElectionAreDelivered(t *testing.T) {
 	m.want("[1:b:1 2:c:1 3:d:1]")
 }
 
+func TestLocksOutlastTheRemovalOfAFollower(t *testing.T) {
+	s, second, _ := newSiteWithTopicElsewhere(t, 2)
+	m := s.join("m")
+	s.write("a")
+	m.want("[0:a:1]")
+	_, err := s.admin.AlterPartitionAssignments(s.ctx, kadm.AlterPartitionAssignmentsReq{"t": {0: {second.Broker()}}})
+	s.check(err)
+	s.await("epoch 1", func() string {
+		ends, _ := s.admin.ListEndOffsets(s.ctx, "t")
+		return fmt.Sprint("epoch ", ends["t"][0].LeaderEpoch)
+	})
+	s.write("b")
+	s.join("other").want("[1:b:1]")
+	m.answer(0, accept)
+}
+
 // No checksum covers the base offset of a batch. A higher one looks like a hole that compaction has left.
 func TestDamagedBatchIsNotSkipped(t *testing.T) {
 	for name, at := range map[string]int{"base offset": 7, "control flag": 22} {

@@ -131,7 +131,7 @@ func (e *exchange) acquire(targets []target, isLate bool) (a attempt) {
 			t.grant = q.machine.Acquire(&e.settings.Config, request, r)
 			t.Records, bytesLeft, a.hasMore = r.finish(), r.bytesLeft, a.hasMore || r.hasMore
 			if r.err != nil && t.grant.Records == 0 {
-				if t.Code, a.hasError = t.partition.CheckLeads(q.epoch), true; t.Code == wire.ErrNone {
+				if t.Code, a.hasError = q.checkLeads(t.partition), true; t.Code == wire.ErrNone {
 					t.Code = wire.ErrKafkaStorageError
 					e.s.opts.Logs.ReadFailed(t.partition, r.from, r.err)
 				}

@@ -22,14 +22,14 @@ type group struct {
 	endCall   context.CancelFunc // of the running call; nil: there is none
 }
 
-// queue drives the queue of a group in a partition, for one leader epoch.
+// queue drives the queue of a group in a partition, for as long as this broker leads it without a break.
 type queue struct {
 	s       *Service
 	group   *group
 	id      wire.TopicIDPartition
 	name    wire.TopicPartition
 	replica atomic.Pointer[replica.Partition]
-	epoch   wire.LeaderEpoch
+	epoch   atomic.Int32 // the leader epoch
 	opener  int64
 	created time.Time
 
@@ -65,7 +65,7 @@ func (s *Service) queueOf(id string, p *replica.Partition) *queue {
 		return nil
 	}
 	if q := s.findLocked(id, p.ID); q != nil {
-		if q.epoch >= epoch {
+		if q.continueIn(epoch) >= epoch {
 			return q
 		}
 		s.dropLocked(q, wire.ErrNotLeaderOrFollower)
@@ -76,19 +76,36 @@ func (s *Service) queueOf(id string, p *replica.Partition) *queue {
 		s.groups[id] = g
 	}
 	now := time.Now()
-	q := &queue{s: s, group: g, id: p.ID, name: p.Name, epoch: epoch, opener: rand.Int64() | 1, created: now, usedAt: now, turn: make(chan struct{}, 1), timerAt: share.Never}
+	q := &queue{s: s, group: g, id: p.ID, name: p.Name, opener: rand.Int64() | 1, created: now, usedAt: now, turn: make(chan struct{}, 1), timerAt: share.Never}
 	q.replica.Store(p)
+	q.epoch.Store(int32(epoch))
 	g.queues[p.ID] = q
 	q.drawTicketLocked()
 	return q
+}
+
+// continueIn is called with an epoch in which this broker leads the partition, and returns the queue's epoch.
+// The end of a reassignment raises the epoch. If it is the next one, no other broker has led in between, and
+// the locks hold.
+func (q *queue) continueIn(epoch wire.LeaderEpoch) wire.LeaderEpoch {
+	q.epoch.CompareAndSwap(int32(epoch-1), int32(epoch))
+	return wire.LeaderEpoch(q.epoch.Load())
+}
+
+// checkLeads returns ErrNone if a replica leads in the queue's epoch.
+func (q *queue) checkLeads(p *replica.Partition) wire.ErrorCode {
+	if epoch, leads := p.LedEpoch(); !leads || q.continueIn(epoch) != epoch {
+		return wire.ErrNotLeaderOrFollower
+	}
+	return wire.ErrNone
 }
 
 // partition returns the replica on this broker. A move to another disk replaces it within a leader epoch,
 // and the locks outlast that.
 func (q *queue) partition() *replica.Partition {
 	p := q.replica.Load()
-	if p.CheckLeads(q.epoch) != wire.ErrNone {
-		if next, code := q.s.opts.Logs.LedPartition(q.id); code == wire.ErrNone && next.CheckLeads(q.epoch) == wire.ErrNone {
+	if q.checkLeads(p) != wire.ErrNone {
+		if next, code := q.s.opts.Logs.LedPartition(q.id); code == wire.ErrNone && q.checkLeads(next) == wire.ErrNone {
 			q.replica.Store(next)
 			return next
 		}

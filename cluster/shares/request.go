@@ -169,7 +169,7 @@ func (e *exchange) acknowledge(t *target, list []share.Acknowledgement) {
 	e.s.mu.Lock()
 	q := e.s.findLocked(e.Group, t.ID)
 	e.s.mu.Unlock()
-	if q == nil || p.CheckLeads(q.epoch) != wire.ErrNone {
+	if q == nil || q.checkLeads(p) != wire.ErrNone {
 		return
 	}
 	t.acknowledgedTicket, _ = q.step(e.settings, func(now wire.Timestamp) {

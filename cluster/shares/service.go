@@ -113,11 +113,13 @@ func (s *Service) followMetadata() {
 	defer s.mu.Unlock()
 	for _, g := range s.groups {
 		for id, q := range g.queues {
-			switch t := image.TopicByID(id.Topic); {
-			case t == nil:
+			if t := image.TopicByID(id.Topic); t == nil {
 				s.dropLocked(q, wire.ErrUnknownTopicID)
-			case int(id.Partition) < len(t.Partitions) && t.Partitions[id.Partition].LeaderEpoch > q.epoch:
-				s.dropLocked(q, wire.ErrNotLeaderOrFollower)
+			} else if int(id.Partition) < len(t.Partitions) {
+				p := &t.Partitions[id.Partition]
+				if ahead := int32(p.LeaderEpoch) - q.epoch.Load(); ahead > 1 || ahead == 1 && p.Leader != s.opts.Broker {
+					s.dropLocked(q, wire.ErrNotLeaderOrFollower)
+				}
 			}
 		}
 		if g.endCall != nil && g.called != coordinatorOf(image, g.id) {

@@ -136,7 +136,7 @@ func (q storing) endCall(code wire.ErrorCode) bool {
 func (q *queue) snapshot(c *groupSettings) (state groups.ShareState, ticket int64, leads bool) {
 	q.turn <- struct{}{}
 	defer func() { <-q.turn }()
-	state.Partition, state.LeaderEpoch, state.Opener = q.id, q.epoch, q.opener
+	state.Partition, state.LeaderEpoch, state.Opener = q.id, wire.LeaderEpoch(q.epoch.Load()), q.opener
 	partition := q.partition()
 	if q.machine != nil {
 		if problem := q.problem(c); problem != q.sentProblem {
@@ -149,7 +149,7 @@ func (q *queue) snapshot(c *groupSettings) (state groups.ShareState, ticket int6
 		state.LogEpoch = partition.Log().EpochAt(p.End - 1)
 	}
 	// This comes after the read of the log, which a follower may have cut and continued.
-	leads = partition.CheckLeads(q.epoch) == wire.ErrNone
+	leads = q.checkLeads(partition) == wire.ErrNone
 	q.s.mu.Lock()
 	defer q.s.mu.Unlock()
 	q.isUnstored = false
@@ -180,7 +180,7 @@ func (q *queue) open(c *groupSettings, state *groups.ShareState) wire.ErrorCode 
 		if _, ofEpoch := log.EpochEndOffset(state.LogEpoch); ofEpoch >= 0 {
 			end = max(ofEpoch, log.Start())
 		}
-		if code := partition.CheckLeads(q.epoch); code != wire.ErrNone { // only a leader's log says what is lost
+		if code := q.checkLeads(partition); code != wire.ErrNone { // only a leader's log says what is lost
 			return wire.ErrNotLeaderOrFollower
 		}
 		if end < p.End {
