@@ -51,7 +51,7 @@ func (n *Node) serve() error {
 		n.clients.handlers.HasLostProtection = func() bool { return authorizer == nil && n.config.Settings[control.ACLsSetting] == "" }
 		n.run.background.Go(func() { n.security.restoreProtection(n.controlPlane.controller, n.clients.handlers.Settings) })
 	}
-	n.openShares(n.clients.handlers)
+	n.shares.open(n, n.clients.handlers)
 	n.openMirrors(n.clients.handlers)
 	n.clients.listenForClients(&n.sockets, n.connections.listener.Streams(rpc.KindFetch), n.settings.atStart.Clients.QueuedMaxBytes, n.run)
 	n.clients.serving.Store(n.clients.handlers)

@@ -61,7 +61,7 @@ func (n *Node) openCoordinators() (err error) {
 		GroupSettings: func(group string) map[string]string {
 			return n.metadata.Image().Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})
 		},
-		ShareLeaders: shareLeaders{n},
+		ShareLeaders: &n.shares,
 		CatchUp:      n.catchUpMetadata,
 		MayServe:     n.agent.Load().MayServeReads,
 		IsCurrent: func(p wire.Partition) bool {

@@ -17,7 +17,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
-	"github.com/kraftgo/kraftgo/cluster/shares"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/feed"
@@ -55,7 +54,7 @@ type Node struct {
 	coordinators coordinators
 	clients      clients
 	mirrors      atomic.Pointer[mirror.Service] // nil: the node does not serve clients yet
-	shares       atomic.Pointer[shares.Service] // nil: the node does not serve clients yet
+	shares       shareGroups
 }
 
 // testHooks has what tests replace in a node: its network, its disks, and what is called at some

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
@@ -15,45 +16,47 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// openShares starts the service for share groups, which needs the coordinators and the handlers of requests.
-func (n *Node) openShares(handlers *api.Broker) {
+// shareGroups has the service for share groups, once the node serves clients. It implements
+// [groups.ShareLeaders] for the coordinator, which starts before that.
+type shareGroups struct{ atomic.Pointer[shares.Service] }
+
+// open starts the service, which needs the coordinators and the handlers of requests.
+func (g *shareGroups) open(n *Node, handlers *api.Broker) {
 	var live settings.Live
 	handlers.Shares = shares.New(shares.Options{
 		Broker: n.dir.Broker, Log: n.log, Image: n.metadata.Image, Groups: n.coordinators.groups, Logs: api.ShareLogs{Broker: handlers},
 		Settings: func(m *metadata.Image) *settings.ShareGroups { return &live.In(handlers.Settings, m).Groups.Shares },
 		Call:     n.connections.client.Shares, CreateTopics: handlers.Cluster.CreateTopics, MaxSessionPartitions: maxSessionPartitions(memory.Limit()),
 	})
-	n.shares.Store(handlers.Shares)
-	n.metrics.AddShareMetrics(n.shareStats)
+	g.Store(handlers.Shares)
+	n.metrics.AddShareMetrics(func() []metrics.ShareStats {
+		return g.stats(n.run.ctx, n.coordinators.groups.AllShareStates(), n.metadata.Image())
+	})
 }
 
-// serveShareCall serves a call of another broker about share groups.
-func (n *Node) serveShareCall(ctx context.Context, request []byte) ([]byte, error) {
-	s := n.shares.Load()
+// serveCall serves a call of another broker about share groups.
+func (g *shareGroups) serveCall(ctx context.Context, request []byte) ([]byte, error) {
+	s := g.Load()
 	if s == nil {
 		return nil, errors.New("this broker does not serve clients yet")
 	}
 	return s.ServeBroker(ctx, request)
 }
 
-// shareLeaders implements [groups.ShareLeaders]. The coordinator starts before the service.
-type shareLeaders struct{ node *Node }
-
 // Starts is called only for clients, which come after the service.
-func (l shareLeaders) Starts(ctx context.Context, group string, partitions []wire.TopicIDPartition) []groups.ShareStart {
-	return l.node.shares.Load().Starts(ctx, group, partitions)
+func (g *shareGroups) Starts(ctx context.Context, group string, partitions []wire.TopicIDPartition) []groups.ShareStart {
+	return g.Load().Starts(ctx, group, partitions)
 }
 
-func (l shareLeaders) Resume(ctx context.Context, group string, partitions []wire.TopicIDPartition) {
-	if s := l.node.shares.Load(); s != nil {
+func (g *shareGroups) Resume(ctx context.Context, group string, partitions []wire.TopicIDPartition) {
+	if s := g.Load(); s != nil {
 		s.Resume(ctx, group, partitions)
 	}
 }
 
-// shareStats returns the sums for each topic of the share groups that this broker coordinates.
-func (n *Node) shareStats() (stats []metrics.ShareStats) {
-	all, image := n.coordinators.groups.AllShareStates(), n.metadata.Image()
-	for i, statuses := range n.shares.Load().Statuses(n.run.ctx, all) {
+// stats returns the sums for each topic of some groups.
+func (g *shareGroups) stats(ctx context.Context, all []groups.SharedBy, image *metadata.Image) (stats []metrics.ShareStats) {
+	for i, statuses := range g.Load().Statuses(ctx, all) {
 		for k, s := range statuses {
 			t := image.TopicByID(s.Partition.Topic)
 			if t == nil {
