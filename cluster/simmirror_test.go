@@ -187,9 +187,24 @@ func (m *simMirror) switchAll(ctx context.Context) error {
 	return err
 }
 
+// checkTransactions returns an error while the source has a transaction. One without records is open in no
+// partition, and would get its marker after the cut-over.
+func (m *simMirror) checkTransactions(ctx context.Context) error {
+	source, err := kgo.NewClient(m.source.clientOptions()...)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	open, err := kadm.NewClient(source).ListTransactions(ctx, nil, []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
+	if len(open) > 0 {
+		return fmt.Errorf("%v are open", open.TransactionalIDs())
+	}
+	return err
+}
+
 // checkEnd is called when the clients of the source have ended.
 func (m *simMirror) checkEnd() {
-	isSwitched := m.retry("cut over", m.switchAll)
+	isSwitched := m.retry("the source's transactions end", m.checkTransactions) && m.retry("cut over", m.switchAll)
 	m.stopFaults()
 	if !isSwitched || !m.awaitNoProblem(time.Minute, "the second cluster recovers", m.clusterProblem) || !m.awaitNoProblem(time.Minute, "its replicas have the same length", m.lengthProblem) {
 		return

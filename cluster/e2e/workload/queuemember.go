@@ -205,7 +205,7 @@ func (m *queueMember) receive(p *kmsg.ShareFetchResponseTopicPartition, template
 			switch {
 			case slices.ContainsFunc(got.Records, func(r *kgo.Record) bool { return r.Offset == offset }):
 				d.action = pick(m.random, []int8{accept, accept, accept, accept, accept, accept, accept, accept, accept, accept, accept, release, release, release, reject, ignore})
-			case got.Err != nil:
+			case got.Err != nil || m.damage.mayAffect(replicaName{d.broker, d.partitionName}, d.sentAt): // a damaged base offset looks like a gap
 				d.action = corrupt
 			}
 			wrong := m.queue.noteDelivery(d)
