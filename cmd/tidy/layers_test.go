@@ -44,13 +44,14 @@ var allowedImports = map[string]string{
 	"coordinator/groups/classic":  "wire wire/message wire/record",
 	"coordinator/groups/consumer": `wire wire/message wire/mutant wire/record coordinator/groups/assignor coordinator/groups/classic
 		coordinator/groups/offset`,
-	"coordinator/groups/offset":     "wire wire/record",
-	"coordinator/groups/sharegroup": "wire wire/message wire/record coordinator/groups/classic coordinator/groups/consumer",
-	"coordinator/journal":           "wire storage replication/logcopy replication/replica coordinator/shard",
-	"coordinator/shard":             "wire wire/batch storage storage/kv replication/logcopy",
-	"coordinator/shard/shardtest":   "wire wire/batch replication/logcopy coordinator/shard",
-	"coordinator/transactions":      "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
-	"coordinator/transactions/txn":  "wire wire/message wire/record",
+	"coordinator/groups/offset": "wire wire/record",
+	"coordinator/groups/sharegroup": `wire wire/message wire/record coordinator/groups/assignor coordinator/groups/classic
+		coordinator/groups/consumer`,
+	"coordinator/journal":          "wire storage replication/logcopy replication/replica coordinator/shard",
+	"coordinator/shard":            "wire wire/batch storage storage/kv replication/logcopy",
+	"coordinator/shard/shardtest":  "wire wire/batch replication/logcopy coordinator/shard",
+	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
+	"coordinator/transactions/txn": "wire wire/message wire/record",
 
 	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv storage/logdirs storage/vfs replication
 		replication/replica metadata metadata/config metadata/control metadata/feed metadata/quorum coordinator/groups

@@ -18,9 +18,8 @@ var shareDifferences = []difference{
 		[]string{"sharemembers/beat-previous-epoch/*"},
 	},
 	{
-		"each member gets a partition of each of its topics, and all partitions of a topic have the same number of members; " +
-			"Kafka spreads the topics of equal subscriptions together, and after a leave some partitions have fewer members",
-		[]string{"sharemembers/assign-two-topics/*", "sharemembers/assign-eight-members/*"},
+		"all partitions of a topic have the same number of members; in Kafka some have fewer after a leave",
+		[]string{"sharemembers/assign-eight-members/*"},
 	},
 	{
 		"Kafka fails with an uncaught exception (UNKNOWN_SERVER_ERROR, or no response); kraftgo says what is wrong, or that there is no start offset. " +

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/coordinator/groups/assignor"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/record"
 )
@@ -52,21 +53,8 @@ func (g *Group) updateTargets(s *Step) {
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		all = append(all, &taker{member: g.members[id]})
 	}
-	for _, name := range g.Topics() {
-		t, exists := s.Topics.Topic(name)
-		if !exists {
-			continue
-		}
-		var takers []*taker
-		for _, k := range all {
-			if _, ok := slices.BinarySearch(k.SubscribedTopicNames, name); ok {
-				k.had, k.has, takers = partitionsOf(k.target, t.ID), nil, append(takers, k)
-			}
-		}
-		spread(t.Partitions, takers)
-		for _, k := range takers {
-			k.next = append(k.next, record.ShareMemberValueAssigned{TopicID: t.ID, Partitions: k.has})
-		}
+	for _, c := range g.classes(s, all) {
+		c.assign()
 	}
 	for _, k := range all {
 		slices.SortFunc(k.next, func(a, b record.ShareMemberValueAssigned) int { return compareIDs(a.TopicID, b.TopicID) })
@@ -79,15 +67,78 @@ func (g *Group) updateTargets(s *Step) {
 	g.AssignmentEpoch, g.assignedAt, g.hasTargets = g.Epoch, s.Now, true
 }
 
+// class has topics with the same subscribers. They are spread together, as if they were one topic, so that many
+// small topics do not all go to every member.
+type class struct {
+	topics []assignor.Topic
+	takers []*taker
+}
+
+func (g *Group) classes(s *Step, all []*taker) (classes []*class) {
+	bySubscribers := map[string]*class{}
+	for _, name := range g.Topics() {
+		t, exists := s.Topics.Topic(name)
+		if !exists {
+			continue
+		}
+		var key []byte
+		var takers []*taker
+		for i, k := range all {
+			if _, ok := slices.BinarySearch(k.SubscribedTopicNames, name); ok {
+				key, takers = binary.AppendUvarint(key, uint64(i)), append(takers, k)
+			}
+		}
+		c := bySubscribers[string(key)]
+		if c == nil {
+			c = &class{takers: takers}
+			bySubscribers[string(key)], classes = c, append(classes, c)
+		}
+		c.topics = append(c.topics, t)
+	}
+	return classes
+}
+
+// assign numbers the partitions of all topics in a row, and spreads these numbers.
+func (c *class) assign() {
+	for _, k := range c.takers {
+		k.had, k.has = nil, nil
+	}
+	first := wire.Partition(0)
+	for _, t := range c.topics {
+		for _, k := range c.takers {
+			for _, p := range partitionsOf(k.target, t.ID) {
+				if int(p) < t.Partitions { // a recovery of the metadata may have lost partitions
+					k.had = append(k.had, first+p)
+				}
+			}
+		}
+		first += wire.Partition(t.Partitions)
+	}
+	spread(int(first), c.takers)
+	first = 0
+	for _, t := range c.topics {
+		for _, k := range c.takers {
+			var own []wire.Partition
+			for ; len(k.has) > 0 && int(k.has[0]-first) < t.Partitions; k.has = k.has[1:] {
+				own = append(own, k.has[0]-first)
+			}
+			if own != nil {
+				k.next = append(k.next, record.ShareMemberValueAssigned{TopicID: t.ID, Partitions: own})
+			}
+		}
+		first += wire.Partition(t.Partitions)
+	}
+}
+
 // taker is a member while the targets are computed.
 type taker struct {
 	*member
 	next     assignment
-	had, has []wire.Partition // of the topic that is being spread
+	had, has []wire.Partition // of the class that is being spread
 	load     int              // the partitions that it has of all topics so far
 }
 
-// spread gives each partition of a topic to the same number of members: the lowest with which each
+// spread gives each of some partitions to the same number of members: the lowest with which each
 // member has one. Members keep what they had, as far as the result stays even.
 func spread(partitions int, takers []*taker) {
 	sharing := (len(takers) + partitions - 1) / partitions
@@ -99,7 +150,7 @@ func spread(partitions int, takers []*taker) {
 	}
 	for _, k := range takers {
 		for _, p := range k.had {
-			if int(p) < partitions && holders[p] < sharing && (len(k.has) < each || len(k.has) == each && extra > 0) {
+			if holders[p] < sharing && (len(k.has) < each || len(k.has) == each && extra > 0) {
 				if give(k, p); len(k.has) > each {
 					extra--
 				}

@@ -41,7 +41,7 @@ func reload(t *testing.T, s *Step, stored map[string][]byte) *Group {
 }
 
 // Members join, leave and expire, topics grow, and the coordinator changes. After one more heartbeat of each
-// member, each knows its partitions, has one of each of its topics, and each partition has a member.
+// member, each knows its partitions, has about as many as its equals, and each partition has a member.
 func TestAllPartitionsAreServed(t *testing.T) {
 	for seed := range uint64(300) {
 		random, all := rand.New(rand.NewPCG(seed, 0)), topics{"a": 1, "b": 3}
@@ -85,20 +85,26 @@ func TestAllPartitionsAreServed(t *testing.T) {
 		for _, id := range slices.Sorted(maps.Keys(epochs)) {
 			beat(id, epochs[id])
 		}
-		for name, partitions := range all {
-			holders, most, least := map[wire.Partition]int{}, 0, partitions
-			for id := range epochs {
-				if i := slices.IndexFunc(known[id], func(t message.ShareGroupHeartbeatResponseTopicPartitions) bool { return t.TopicID[0] == name[0] }); i >= 0 {
-					most, least = max(most, len(known[id][i].Partitions)), min(least, len(known[id][i].Partitions))
-					for _, p := range known[id][i].Partitions {
-						holders[p]++
+		holders, counts := map[wire.TopicPartition]bool{}, map[string][]int{}
+		for id := range epochs {
+			names, n := g.members[id].SubscribedTopicNames, 0
+			for _, topic := range known[id] {
+				for _, p := range topic.Partitions {
+					if n++; !slices.Contains(names, all.Name(topic.TopicID)) {
+						t.Fatalf("seed %d: %s subscribes to %v, and has %v", seed, id, names, known[id])
 					}
-				} else if slices.Contains(g.members[id].SubscribedTopicNames, name) {
-					least = 0
+					holders[wire.TopicPartition{Topic: all.Name(topic.TopicID), Partition: p}] = true
 				}
 			}
-			if g.Subscribed(name) && (len(holders) != partitions || least == 0 || most > least+1) {
-				t.Fatalf("seed %d: topic %s with %d partitions is spread as %v", seed, name, partitions, known)
+			counts[fmt.Sprint(names)] = append(counts[fmt.Sprint(names)], n)
+		}
+		want := 0
+		for _, name := range g.Topics() {
+			want += all[name]
+		}
+		for _, list := range counts { // each topic can make a difference of one
+			if len(holders) != want || slices.Min(list) == 0 || slices.Max(list) > slices.Min(list)+min(len(counts), 2) {
+				t.Fatalf("seed %d: the topics %v are spread as %v", seed, all, known)
 			}
 		}
 		if removed := g.Wake(time.Second); len(removed) != len(epochs) || g.State() != "Empty" {
