@@ -62,7 +62,8 @@ const (
 // about which brokers are unfenced, which replicas lead, and which replicas are in sync.
 // BeginHistory resets all three: all brokers become fenced, and no partition keeps its leader or
 // its ISR. All replicas of a partition are put into [PartitionInfo.LastKnownELR], since any of them
-// may be the most complete one.
+// may be the most complete one. Mirrors raise leader epochs by more than any step. So the election
+// of the next leader raises the epoch again if a log has a higher one.
 func (s *State) BeginHistory(id HistoryID, highestTerm wire.Term) wire.Term {
 	m := &s.image
 	m.historyID = id

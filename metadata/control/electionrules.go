@@ -97,6 +97,8 @@ type target struct {
 	becomesFsync      bool            // the topic's durability becomes fsync with this plan: older acknowledged records may be unsynced
 	electPreferred    bool            // the preferred replica is to lead, if it can
 	uncleanLeader     wire.BrokerID   // this replica may lead even if it lacks records, if no other can lead; NoBroker: there is none
+
+	leastLeaderEpoch wire.LeaderEpoch // see [electionRules.epochAboveLogs]
 }
 
 // unchanged returns the target that requests no change of p. planChange may still change the
@@ -127,6 +129,7 @@ func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want tar
 	want.completeReassignment(p, minInSync)
 	c := &metadata.PartitionChange{
 		Topic: t.ID, Partition: i, ISR: want.isr, Leader: wire.NoBroker, Replicas: want.replicas, Adding: want.adding, Removing: want.removing,
+		LeastLeaderEpoch: want.leastLeaderEpoch,
 	}
 	isrLargeEnough := len(want.isr) >= min(minInSync, len(want.replicas))
 	if !isrLargeEnough {

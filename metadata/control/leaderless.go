@@ -169,7 +169,9 @@ func ElectLeaderless(m *metadata.Image, unclean func(topic string) bool, s Surve
 		want := unchanged(p)
 		want.uncleanLeader, _, unknown = e.mostComplete(id, e.completeEnough(id, p, c.live, s), s)
 		unknown = filter(unknown, func(other wire.BrokerID) bool { return !s[SurveyKey{id, other, e.m.Broker(other).Epoch}].Unresponsive })
-		return want, want.uncleanLeader != wire.NoBroker && (anyMayLead || requirementMet && len(unknown) == 0)
+		var refusal *Refusal
+		want.leastLeaderEpoch, refusal = e.epochAboveLogs(t, i, s)
+		return want, refusal == nil && want.uncleanLeader != wire.NoBroker && (anyMayLead || requirementMet && len(unknown) == 0)
 	})
 }
 
@@ -256,6 +258,10 @@ func ElectUnclean(m *metadata.Image, list []wire.TopicPartition, s SurveyResults
 				want.uncleanLeader = best
 				break
 			}
+		}
+		var refusal *Refusal
+		if want.leastLeaderEpoch, refusal = e.epochAboveLogs(t, i, s); refusal != nil {
+			return nil, refusal
 		}
 		return e.planChange(t, i, want), nil
 	})

@@ -49,3 +49,33 @@ func RaiseLeaderEpoch(t *metadata.Topic, i wire.Partition, to wire.LeaderEpoch) 
 		Adding: p.Adding, Removing: p.Removing, ELR: p.ELR, LastKnownELR: p.LastKnownELR, Unsynced: p.Unsynced,
 	}
 }
+
+// lostEpochsPerRange is more than the leader epochs that a lost history can have used in a range
+// without leaving one of them in a log.
+const lostEpochsPerRange = 1 << 16
+
+// epochAboveLogs returns the least leader epoch for a partition's next leader, or 0 if the next
+// epoch is high enough.
+//
+// A recovery of the quorum may have lost changes by which mirrors moved the epoch to other ranges.
+// Only the logs know how far it went, and they refuse records with a lower epoch. If the recovery
+// has lost the level of mirrors too, no record can raise the epoch, and the election is refused.
+func (e *electionRules) epochAboveLogs(t *metadata.Topic, i wire.Partition, s SurveyResults) (wire.LeaderEpoch, *Refusal) {
+	p := &t.Partitions[i]
+	highest := p.LeaderEpoch
+	for _, id := range filter(p.Replicas, e.live) {
+		state := s[SurveyKey{wire.TopicIDPartition{Topic: t.ID, Partition: i}, id, e.m.Broker(id).Epoch}]
+		highest = max(highest, state.LastEpoch)
+		for _, start := range state.EpochStarts {
+			highest = max(highest, start.Epoch)
+		}
+	}
+	next := highest.NextRange(MirrorOf(e.m, t.Name) != "")
+	switch {
+	case highest == p.LeaderEpoch || next < 0 || e.m.HistoryID() == metadata.HistoryID{}:
+		return 0, nil
+	case e.m.Level() < metadata.LevelOfMirrors:
+		return 0, refuse(wire.ErrEligibleLeadersNotAvailable, "A mirror has written to the log at level %d, which the recovery of the quorum has lost. Run 'kraftgo cluster upgrade finalize'.", metadata.LevelOfMirrors)
+	}
+	return next + lostEpochsPerRange, nil
+}
