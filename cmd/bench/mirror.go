@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/storage/format"
 )
 
 // mirrorBench measures how topics are copied from one broker of Apache Kafka to one node of kraftgo.
@@ -41,7 +42,7 @@ func mirrorCommand(args []string) (err error) {
 	flags.IntVar(&m.pairs, "pairs", 3, "how often each figure is measured")
 	flags.IntVar(&m.megabytes, "mb", 2000, "megabytes of the records of 1 KiB that are copied; those of 100 B have a quarter of that")
 	flags.IntVar(&m.partitions, "partitions", 10_000, "how many idle partitions, in topics of 100")
-	flags.DurationVar(&m.idle, "idle", time.Minute, "how long idle partitions are left alone, and then measured")
+	flags.DurationVar(&m.idle, "idle", time.Minute, "how long idle partitions are measured")
 	only := flags.String("only", "rate,delay,cutover,idle", "the measurements")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -305,6 +306,23 @@ func (m *mirrorBench) measureCutOver() error {
 	return err
 }
 
+// waitForCheckpoint waits until n partitions have a recovery point above 0. A node begins the
+// checkpoint a minute after a write, and is not idle until it has synced the files of each log.
+func (t *mirrorTarget) waitForCheckpoint(n int) error {
+	return retryFor(15*time.Minute, func() error {
+		pause(time.Second)
+		b, err := os.ReadFile(filepath.Join(t.dir, "data1", "logs", format.RecoveryPointFile))
+		if err != nil {
+			return err
+		}
+		points, err := format.ParseLogOffsets(b)
+		if have := len(slices.DeleteFunc(points, func(p format.LogOffset) bool { return p.Offset == 0 })); have < n {
+			return errors.Join(fmt.Errorf("%d of %d partitions have a checkpoint", have, n), err)
+		}
+		return err
+	})
+}
+
 // measureIdle measures two nodes at the same time: one mirrors the topics, and the other has the
 // same topics and records from a producer.
 func (m *mirrorBench) measureIdle() error {
@@ -318,7 +336,9 @@ func (m *mirrorBench) measureIdle() error {
 		if _, err := mirrored.waitForRecords(100*len(topics), topics...); err != nil || fillErr != nil {
 			return errors.Join(err, fillErr)
 		}
-		pause(m.idle)
+		if err := errors.Join(mirrored.waitForCheckpoint(100*len(topics)), plain.waitForCheckpoint(100*len(topics))); err != nil {
+			return err
+		}
 		var errs []error
 		cpu := func(t *mirrorTarget) float64 { used, err := t.cpu(); errs = append(errs, err); return used }
 		before, begin := []float64{cpu(mirrored), cpu(plain)}, time.Now()

@@ -123,7 +123,7 @@ var allowedImports = map[string]string{
 	"cluster/sim": `wire wire/batch wire/mutant storage storage/disk storage/vfs replication replication/logcopy
 		replication/replica metadata metadata/control`,
 
-	"cmd/bench": "storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
+	"cmd/bench": "storage/vfs storage/format cluster/e2e/acked cluster/operate cluster/security/tlskeys",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/admin/console
 		cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/measure cluster/operate
 		cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
