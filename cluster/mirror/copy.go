@@ -27,10 +27,11 @@ const (
 	windowBytes = 8 << 20
 	// holdPause is the time after which a partition looks again whether its replicas or the controller are ready.
 	holdPause = 20 * time.Millisecond
-	// emptyEndDelay is how long a compacted source must have sent nothing below its high watermark before
-	// these offsets count as removed.
-	emptyEndDelay = 10 * time.Second
 )
+
+// emptyEndDelay is how long a compacted source must have sent nothing below its high watermark before
+// these offsets count as removed. Tests lower it.
+var emptyEndDelay = 10 * time.Second
 
 // trouble is why something fails, and since when.
 type trouble struct {
@@ -81,7 +82,8 @@ type partitionCopy struct {
 	isFinal    bool // and that is not checked again
 
 	sourceStart, sourceEnd, sourceStable wire.Offset
-	emptySince                           time.Time // see emptyEndDelay
+	emptySince                           time.Time   // see emptyEndDelay
+	emptyEnd                             wire.Offset // the end of the log when that delay last passed
 	// currentAt is a time at which the source had no record that this log lacks now; zero: none is known. It
 	// becomes goalAt when the log has reached goal.
 	currentAt, goalAt time.Time
@@ -378,7 +380,11 @@ func (c *partitionCopy) noteSilence() {
 	if c.emptySince.IsZero() {
 		c.emptySince = time.Now()
 	}
-	if time.Since(c.emptySince) < emptyEndDelay || !c.mayPassGap() {
+	// A cut-over has the end verified again at each attempt. If the delay or an audit began anew each
+	// time, no attempt would see the end of either.
+	isAtEnd := c.sourceEnd == c.end
+	isKnown := isAtEnd && c.end > 0 && c.emptyEnd == c.end
+	if !isKnown && time.Since(c.emptySince) < emptyEndDelay || !isAtEnd && !c.mayPassGap() {
 		return
 	}
 	if c.sourceStart > c.end && c.end > 0 && !c.skipDeleted(c.sourceStart, false) {
@@ -390,6 +396,7 @@ func (c *partitionCopy) noteSilence() {
 			return
 		}
 	}
+	c.emptyEnd = c.end
 	c.isVerified, c.skipTo, c.isStopped, c.trouble = true, 0, false, trouble{}
 }
 

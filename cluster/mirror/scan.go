@@ -76,15 +76,18 @@ type sourceScan struct {
 var errNoRecords = errors.New("the source sends no records below its end")
 
 func (s *sourceScan) next(ctx context.Context) (p part, err error) {
-	for begin := time.Now(); !s.isAtEnd; {
+	for begin, emptySince := time.Now(), time.Now(); !s.isAtEnd; {
 		if p, err = s.fetch(ctx); err == nil {
 			break
 		}
 		s.route = nil
+		if !errors.Is(err, errNoRecords) {
+			emptySince = time.Now()
+		} else if time.Since(emptySince) > emptyEndDelay {
+			s.isAtEnd = true // compaction has removed the last batches
+			return p, nil
+		}
 		if time.Since(begin) > scanPatience || !sleep(ctx, 5*minRetryPause, nil) {
-			if errors.Is(err, errNoRecords) && ctx.Err() == nil {
-				s.isAtEnd, err = true, nil // compaction has removed the last batches
-			}
 			break
 		}
 	}
