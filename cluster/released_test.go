@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // unpack extracts a .tar.gz archive into dir.
@@ -82,9 +83,24 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 				}
 				checkReleased(t, n)
 				checkNoConsoleYet(t, n)
+				checkNoMirrorsYet(t, n)
 				stopNode(t, n)
 			}
 		})
+	}
+}
+
+// Mirrors begin at level 3. The request is refused before the source is called.
+func checkNoMirrorsYet(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for _, dryRun := range []bool{true, false} {
+		_, err = operate.NewClient(c).CreateMirror(testContext(t), "old", operate.MirrorOptions{Servers: []string{n.Address().Client}}, nil, dryRun)
+		wantError(t, err, "needs level 3", "kraftgo cluster upgrade finalize")
 	}
 }
 
