@@ -84,7 +84,8 @@ func (l *link) scan(ctx context.Context, f func(*source) error) error {
 }
 
 // maxAuditKeys bounds the memory of an audit, to about 80 MB. A log with more keys is read several times.
-const maxAuditKeys = 2 << 20
+// Tests lower it.
+var maxAuditKeys = 2 << 20
 
 // findDeletedKeys describes the keys that are live in a partition, and that its source has deleted. It returns ""
 // if there are none. The source has deleted a key if it has no record of it at or above the offset here.

@@ -2,5 +2,8 @@ package mirror
 
 import "time"
 
-// Tests of a source without its last batches would otherwise wait for half a minute.
-func init() { emptyEndDelay = 500 * time.Millisecond }
+// MaxAuditKeys is the number of keys that an audit takes in one pass, in tests.
+const MaxAuditKeys = 50
+
+// With the real values, tests would wait for half a minute, or need millions of keys.
+func init() { emptyEndDelay, maxAuditKeys = 500*time.Millisecond, MaxAuditKeys }
