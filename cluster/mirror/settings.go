@@ -146,6 +146,15 @@ func (s *Service) keepsTombstonesLess(m *metadata.Image, topic string, theirs so
 	return err == nil && n < s.opts.Settings.TopicInt(m, topic, name) && hasPolicy(s.opts.Settings.TopicText(m, topic, cleanupPolicy), "compact")
 }
 
+// becomesCompacted reports whether a topic is not compacted, and will be with the settings in values.
+func (s *Service) becomesCompacted(m *metadata.Image, topic string, values map[string]string) bool {
+	next, ok := values[cleanupPolicy]
+	if !ok {
+		next = s.opts.Settings.TopicText(m, "", cleanupPolicy)
+	}
+	return hasPolicy(next, "compact") && !hasPolicy(s.opts.Settings.TopicText(m, topic, cleanupPolicy), "compact")
+}
+
 func hasPolicy(list, policy string) bool { return slices.Contains(config.SplitList(list), policy) }
 
 // deletesMore reports whether a topic keeps fewer records if a setting changes from now to next.
@@ -190,7 +199,7 @@ func (w *steward) followSettings(ctx context.Context, d *definition, src *source
 				list = append(list, control.Setting{Name: key, Value: &value})
 			}
 			more, refusal := control.ReplaceConfigs(m, resource, list)
-			if len(more) > 0 && w.service.keepsTombstonesLess(m, name, theirs) {
+			if len(more) > 0 && (w.service.keepsTombstonesLess(m, name, theirs) || w.service.becomesCompacted(m, name, values)) {
 				// A gap may have passed for harmless by the former value.
 				all := make([]int, len(t.Partitions))
 				for i := range all {
