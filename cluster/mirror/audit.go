@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"maps"
@@ -87,6 +88,9 @@ func (l *link) scan(ctx context.Context, f func(*source) error) error {
 // Tests lower it.
 var maxAuditKeys = 2 << 20
 
+// errKeysInTransaction is the result of an audit that depends on how a transaction ends.
+var errKeysInTransaction = errors.New("the source has deleted keys that have a value here, and an open transaction has written them again; they can be compared when it has ended")
+
 // findDeletedKeys describes the keys that are live in a partition, and that its source has deleted. It returns ""
 // if there are none. The source has deleted a key if it has no record of it at or above the offset here.
 func findDeletedKeys(ctx context.Context, p *replica.Partition, scan sourceScan, maxKeys int) (string, error) {
@@ -100,8 +104,9 @@ func findDeletedKeys(ctx context.Context, p *replica.Partition, scan sourceScan,
 	}
 	seed := maphash.MakeSeed()
 	count, first := 0, wire.Offset(math.MaxInt64)
+	var undecided error
 	for low, high := uint64(0), uint64(math.MaxUint64); ; low, high = high+1, math.MaxUint64 {
-		live, err := liveKeys(ctx, p, seed, low, &high, maxKeys)
+		live, _, err := liveKeys(ctx, p, seed, low, &high, maxKeys)
 		if err != nil {
 			return "", err
 		}
@@ -117,12 +122,16 @@ func findDeletedKeys(ctx context.Context, p *replica.Partition, scan sourceScan,
 		maps.DeleteFunc(live, func(_ uint64, o wire.Offset) bool { return o < theirs.start || o >= theirs.end })
 		if len(live) > 0 {
 			// The copy has gone on meanwhile, and may have got tombstones that the source has removed since.
-			now, err := liveKeys(ctx, p, seed, low, &high, math.MaxInt)
+			now, inTransaction, err := liveKeys(ctx, p, seed, low, &high, math.MaxInt)
 			if err != nil {
 				return "", err
 			}
 			for key, o := range live {
-				if at, ok := now[key]; ok && at == o {
+				switch at, ok := now[key]; {
+				case !ok || at != o:
+				case inTransaction[key]:
+					undecided = errKeysInTransaction
+				default:
 					count, first = count+1, min(first, o)
 				}
 			}
@@ -132,20 +141,24 @@ func findDeletedKeys(ctx context.Context, p *replica.Partition, scan sourceScan,
 		}
 	}
 	if count == 0 {
-		return "", nil
+		return "", undecided
 	}
 	return fmt.Sprintf("the source has removed tombstones before they were copied: %d keys that are deleted there have a value here, the first at offset %d", count, first), nil
 }
 
 // liveKeys returns the offset of the last record of each key that is not deleted, by the key's hash. It takes the
-// hashes from low to high, and lowers high if they are more than maxKeys. A key that an open transaction has
-// written is left out.
-func liveKeys(ctx context.Context, p *replica.Partition, seed maphash.Seed, low uint64, high *uint64, maxKeys int) (map[uint64]wire.Offset, error) {
-	live := map[uint64]wire.Offset{}
+// hashes from low to high, and lowers high if they are more than maxKeys. Records of transactions from the last
+// stable offset on may still be aborted. They do not count, and inTransaction has the live keys among them.
+func liveKeys(ctx context.Context, p *replica.Partition, seed maphash.Seed, low uint64, high *uint64, maxKeys int) (live map[uint64]wire.Offset, inTransaction map[uint64]bool, err error) {
+	live, inTransaction = map[uint64]wire.Offset{}, map[uint64]bool{}
 	stable := p.LastStableOffset()
-	err := visitCommitted(ctx, &localScan{log: p.Log(), upTo: p.Log().End()}, func(_ batch.Header, r *batch.Record) {
+	err = visitCommitted(ctx, &localScan{log: p.Log(), upTo: p.Log().End()}, func(h batch.Header, r *batch.Record) {
 		switch key := maphash.Bytes(seed, r.Key); {
 		case key < low || key > *high || r.Key == nil:
+		case r.Offset >= stable && h.Transactional():
+			if _, ok := live[key]; ok {
+				inTransaction[key] = true
+			}
 		case r.Value == nil || r.Offset >= stable:
 			delete(live, key)
 		default:
@@ -155,5 +168,5 @@ func liveKeys(ctx context.Context, p *replica.Partition, seed maphash.Seed, low 
 			}
 		}
 	})
-	return live, err
+	return live, inTransaction, err
 }

@@ -2,7 +2,10 @@ package mirror_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -40,4 +43,32 @@ func TestTombstoneIsMissedWhileTheSourceBecomesCompacted(t *testing.T) {
 	target.awaitText("filler=1", func() string { return target.contents("t", false) })
 	target.check(target.AlterMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers(), FollowDeletes: true}, nil))
 	target.wantRefusal("has removed tombstones")
+}
+
+func TestOpenTransactionDoesNotHideAMissedTombstone(t *testing.T) {
+	source, target := newSites(t)
+	for _, topic := range []string{"aborted", "committed"} {
+		source.create(topic, 1, "cleanup.policy=compact", "segment.ms=50", "delete.retention.ms=50")
+		source.write(topic, "gone=1")
+	}
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitEqual(source, "aborted", "committed")
+	target.pause()
+	ends := map[string]func(kgo.TransactionEndTry){}
+	for _, topic := range []string{"aborted", "committed"} {
+		source.write(topic, "gone")
+		source.awaitRemoval(topic, "gone")
+		ends[topic] = source.transaction(topic, topic, "gone")
+	}
+	target.resume()
+	for _, topic := range []string{"aborted", "committed"} {
+		target.awaitText("gone=gone", func() string { return target.contents(topic, false) })
+	}
+	if text := target.differences(); strings.Count(text, "an open transaction") != 2 {
+		t.Errorf("verify finds %q, want that an open transaction keeps both topics from being compared", text)
+	}
+	ends["aborted"](kgo.TryAbort)
+	ends["committed"](kgo.TryCommit)
+	target.awaitText("has removed tombstones", target.status)
+	target.cutOver("committed")
 }
