@@ -60,8 +60,9 @@ func (w *steward) sourceEnds(ctx context.Context, d *definition, topics []topic)
 			routes := routesOf(found, topics)
 			for _, t := range topics {
 				for i := range t.Partitions {
-					// A source that mirrors the topic back has no records of its own.
-					if p := (wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}); t.isWritable() && routes[p].epoch.IsMirrored() {
+					// A source with epochs in a higher range has mirrored the topic back, and may have taken it over again.
+					p, own := wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}, t.Partitions[i].LeaderEpoch
+					if theirs := routes[p].epoch; t.isWritable() && theirs > own && !theirs.InSameRange(own) {
 						delete(routes, p)
 					}
 				}

@@ -176,6 +176,13 @@ func TestDirectionIsReversedWithoutCopyingAgain(t *testing.T) {
 			t.Errorf("round %d: the records that are copied back count as late: %+v", round, m)
 		}
 		to.cutOver()
+		if round == 0 {
+			first.write("changed", "late=2") // a status that counts it has the ends after the cut-over
+			second.awaitText("LateRecords:2", second.status)
+			if text := second.status(); strings.Contains(text, "LateRecords:1") {
+				t.Errorf("the records that were copied back count as late after the cut-over: %s", text)
+			}
+		}
 		if to.describe("t").TopicID != id || to.epochEnd("t", epoch) != int64(round+2) || !strings.HasPrefix(to.committed("g", "t"), fmt.Sprint("<", round+2)) {
 			t.Errorf("round %d: the topic is another one, or the epoch ends at %d, or the offset is %s", round, to.epochEnd("t", epoch), to.committed("g", "t"))
 		}
@@ -272,4 +279,17 @@ func TestCutOverRefusesIfRetentionHereWasAheadOfAGroup(t *testing.T) {
 	if result := target.cutOver(); !strings.Contains(fmt.Sprint(result.NotCarried), "deleted the offsets 0 to 1") {
 		t.Errorf("the cut-over returns %+v, want that it names the deleted offsets", result)
 	}
+}
+
+func TestLateRecordsOfASourceThatIsAMirrorItself(t *testing.T) {
+	first, second := newSites(t)
+	third := newSite(t, 1, nil)
+	first.create("t", 1)
+	first.write("t", "a=1")
+	second.mirror(first, operate.MirrorOptions{})
+	second.awaitEqual(first, "t")
+	third.mirror(second, operate.MirrorOptions{})
+	third.cutOver()
+	first.write("t", "late=1")
+	third.awaitText("LateRecords:1", third.status)
 }
