@@ -186,10 +186,24 @@ func addMirror(t *table, m operate.Mirror) {
 		if topic.LateRecords > 0 {
 			t.addLine("%s: the source has %s that this cluster lacks, past the offsets of the switch; stop its producers, and 'kraftgo topic copy' can bring the records",
 				topic.Topic, counted(topic.LateRecords, "record"))
+			t.addLine("%s: copy each partition with --partition P --from offset:N, where P:N is %s", topic.Topic, formatEnds(topic.Ends))
 		}
 		addAborted(t, topic, "was")
 	}
 	addOmissions(t, m.NotCarried, m.MissingUsers)
+}
+
+// formatEnds returns the first offsets of a switch, each after its partition.
+func formatEnds(ends []int64) string {
+	var words []string
+	for partition, end := range ends {
+		if partition == maxShownProblems {
+			words = append(words, "and more; --format json has all as ends")
+			break
+		}
+		words = append(words, fmt.Sprint(partition, ":", end))
+	}
+	return strings.Join(words, ", ")
 }
 
 // addPartitionProblems prints the first problems of a topic. The last two parameters say what a problem

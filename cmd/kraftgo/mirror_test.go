@@ -256,3 +256,18 @@ func TestWrongMirrorFlagsSendNoRequest(t *testing.T) {
 		fails(t, 1, want, strings.Fields("mirror "+line)...)
 	}
 }
+
+func TestLateRecordsAreCopiedFromTheOffsetsInTheStatus(t *testing.T) {
+	source, target := kraftgotest.Start(t, nil), startBroker(t, nil)
+	must(t, "", "topic", "create", "orders", "--partitions", "2", "-b", source.Client())
+	must(t, "a\nb\n", "produce", "orders", "--partition", "0", "-b", source.Client())
+	must(t, "c\n", "produce", "orders", "--partition", "1", "-b", source.Client())
+	must(t, "", "mirror", "create", "old", "--from", source.Client())
+	must(t, "", "mirror", "cutover", "old", "--quiet", "100ms")
+	must(t, "late\n", "produce", "orders", "--partition", "1", "-b", source.Client())
+	waitForOutput(t, "P:N is 0:2, 1:1", "mirror", "status", "old")
+	must(t, "", "topic", "copy", "orders", "orders", "--partition", "1", "--from", "offset:1", "-b", source.Client(), "--to-server", target.Client())
+	if got := slices.Sorted(strings.FieldsSeq(must(t, "", readOrders...))); !slices.Equal(got, []string{"a", "b", "c", "late"}) {
+		t.Errorf("the topic has %q, want each record once", got)
+	}
+}

@@ -47,6 +47,7 @@ func copyCommand() *cli.Command {
 			&cli.StringFlag{Name: "to-command-config", Usage: "read Kafka's client properties for the cluster of TARGET from `FILE`"},
 			&cli.StringFlag{Name: "from", Usage: "begin at `PLACE`: start, end, offset:N or a time", DefaultText: "start"},
 			&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "end"},
+			&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
 			&cli.BoolFlag{Name: "follow", Usage: "go on with new records until Ctrl-C"},
 			&cli.StringFlag{Name: "group", Usage: "read as a member of `GROUP`, and commit to it"},
 			&cli.IntFlag{Name: "count", Usage: "end after `N` records", DefaultText: "no limit"},
