@@ -111,6 +111,9 @@ func (a *attempt) cutOver() bool {
 	if !a.request.DryRun && !a.thaw(a.ctx) || !a.follow(topicsTask) || !a.chooseTopics() {
 		return false
 	}
+	if len(topicsOf(a.service.image(), a.name)) == 0 {
+		return a.refuse("the mirror has no topics: 'kraftgo mirror status' shows which it chooses, and 'kraftgo mirror alter' with --topics changes that")
+	}
 	first, err := src.sample(a.ctx, d, a.topics, &a.offsets)
 	quietUntil := time.Now().Add(cmp.Or(a.request.Quiet, defaultQuiet))
 	if !a.check(err) || !a.follow(auditsTask, settingsTask, accessTask, usersTask) {

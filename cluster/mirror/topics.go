@@ -51,7 +51,7 @@ func (s *Service) selectTopics(ctx context.Context, m *metadata.Image, d *defini
 		case d.Reverse:
 			existing = append(existing, t)
 		default:
-			out.omit(name, "a topic with this name exists here; if that one is deleted, the mirror copies the source's")
+			out.omit(name, "a topic with this name exists here; if that one is deleted before the mirror is cut over, the mirror copies the source's")
 		}
 	}
 	if len(existing) > 0 {

@@ -239,6 +239,9 @@ func addMirrorPlan(t *table, plan operate.MirrorPlan, o operate.MirrorOptions) {
 		room = "all replicas need " + size(plan.Bytes) + " here"
 	}
 	t.addLine("from cluster %s: %s; %s", plan.SourceCluster, strings.Join(parts, ", "), room)
+	if len(plan.Topics) == 0 && o.Topics != "" {
+		t.addLine("no topic is copied now: --topics is a regular expression for whole names, such as 'orders|pay.*'")
+	}
 	for _, right := range plan.MissingRights {
 		t.addLine("missing right at the source: %s", right)
 	}

@@ -167,10 +167,10 @@ func printSwitch(c *cli.Context, r switchResult, addTopics func(*table, switchRe
 		if len(r.Refusals)+len(r.Waiting) > 0 {
 			return
 		}
-		if addTopics(t, r); !r.DryRun {
+		addTopics(t, r)
+		if addOmissions(t, r.NotCarried, r.MissingUsers); !r.DryRun {
 			t.addLine("start the producers and consumers with bootstrap.servers=%s", r.BootstrapServers)
 		}
-		addOmissions(t, r.NotCarried, r.MissingUsers)
 	})
 	switch {
 	case err != nil:

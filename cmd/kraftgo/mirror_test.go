@@ -271,3 +271,12 @@ func TestLateRecordsAreCopiedFromTheOffsetsInTheStatus(t *testing.T) {
 		t.Errorf("the topic has %q, want each record once", got)
 	}
 }
+
+func TestAMirrorWithoutTopicsIsNotCutOver(t *testing.T) {
+	source := startSource(t)
+	startBroker(t, nil)
+	wantTexts(t, must(t, "", "mirror", "create", "old", "--from", source.Client(), "--topics", "orders,state"), "--topics is a regular expression")
+	fails(t, 2, "has no topics", "mirror", "cutover", "old", "--quiet", "100ms")
+	must(t, "", "mirror", "alter", "old", "--topics", "orders|state")
+	wantTexts(t, must(t, "", "mirror", "cutover", "old", "--quiet", "100ms"), "topic orders is writable")
+}
