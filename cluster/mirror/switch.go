@@ -131,7 +131,8 @@ func (a *attempt) cutOver() bool {
 	if !a.refuse() || !a.check(err) || !a.isComplete(callConfirm, &last) {
 		return false
 	}
-	if a.result.Groups = append(a.result.Groups, last.names()...); a.request.DryRun || !a.copyLastOffsets(&last) || !a.findOwnGroups(&last) {
+	// A dry run copies the offsets too, as the mirror does all the time. Only that shows which groups refuse them.
+	if a.result.Groups = append(a.result.Groups, last.names()...); !a.copyLastOffsets(&last) || !a.findOwnGroups(&last) || a.request.DryRun {
 		return false
 	}
 	// The source may get a record at any time. So the last check is made when nothing is copied any more.

@@ -280,3 +280,12 @@ func TestAMirrorWithoutTopicsIsNotCutOver(t *testing.T) {
 	must(t, "", "mirror", "alter", "old", "--topics", "orders|state")
 	wantTexts(t, must(t, "", "mirror", "cutover", "old", "--quiet", "100ms"), "topic orders is writable")
 }
+
+func TestADryRunFindsAGroupThatHasReadFurtherHere(t *testing.T) {
+	source := startSource(t)
+	startBroker(t, nil)
+	must(t, "", "mirror", "create", "old", "--from", source.Client())
+	waitForOutput(t, "orders,0,2", "group", "export", "billing")
+	must(t, "", "consume", "orders", "--group", "billing", "--count", "1")
+	fails(t, 2, "have read further here", "mirror", "cutover", "old", "--quiet", "100ms", "--dry-run")
+}
