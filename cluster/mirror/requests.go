@@ -264,6 +264,8 @@ func (s *Service) alter(ctx context.Context, q *operate.MirrorRequest, by Caller
 		switch {
 		case q.Options == nil:
 			return nil, errors.New("the request lacks the options of the mirror")
+		case d.Ended != "" && q.Options.Summary() != d.MirrorOptions.Summary():
+			return nil, fmt.Errorf("mirror %s copies nothing any more, since all its topics are writable: only its addresses and login can change. Create another mirror for further topics", d.name)
 		case q.Login != nil:
 			if d.login, err = sealLogin(s.opts.Secrets, d.name, q.Login); err != nil {
 				return nil, err

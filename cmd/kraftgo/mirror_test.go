@@ -114,6 +114,8 @@ func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
 	if _, stderr, code := waitForOutput(t, "the source has 1 record that", "mirror", "status", "old"); code != 2 {
 		t.Errorf("the status with a late record: exit %d, %s; want 2", code, stderr)
 	}
+	fails(t, 2, "copies nothing any more", "mirror", "alter", "old", "--topics", "newer")
+	must(t, "", "mirror", "alter", "old", "--from", source.Client())
 	must(t, "", "mirror", "delete", "old")
 	wantTexts(t, must(t, "", readOrders...), "a b c open d")
 }
