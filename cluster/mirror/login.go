@@ -40,7 +40,7 @@ func sealLogin(ring *secrets.Ring, mirror string, login map[string]string) (stri
 	case len(text) > maxLoginBytes:
 		return "", fmt.Errorf("the login has %d bytes with its certificates, and at most %d are stored: use a trust store with only the source's authority", len(text), maxLoginBytes)
 	case secret == nil && clientlogin.HasSecret(login):
-		return "", errors.New("this cluster has no secret with which to encrypt the source's password or key, and any host that reaches its nodes could read them. Found the cluster with 'kraftgo init --secure' or with --secret-file")
+		return "", errors.New("this cluster has no secret with which to encrypt the source's password or key, and any host that reaches its nodes could read them. Stop all nodes and start them with the same --secret-file, or found a cluster with 'kraftgo init --secure'")
 	case secret == nil:
 		return text, nil
 	}

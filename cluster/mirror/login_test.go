@@ -43,6 +43,8 @@ func TestLoginIsEncryptedAndSurvivesANewSecret(t *testing.T) {
 	o := operate.MirrorOptions{Servers: []string{address}}
 	_, err := target.CreateMirror(target.ctx, mirrorName, o, plainLogin("mirror", "wrong"), false)
 	target.wantError(err, "give the right login")
+	_, err = target.CreateMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers()}, plainLogin("mirror", password), false)
+	target.wantError(err, "this port takes no login")
 	plan, err := target.CreateMirror(target.ctx, mirrorName, o, plainLogin("mirror", password), false)
 	if err != nil || fmt.Sprint(plan.MissingRights) != "[Read on the topics t]" {
 		t.Fatalf("the plan is %+v, %v; want that Read is missing", plan, err)

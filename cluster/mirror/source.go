@@ -66,13 +66,15 @@ func sourceError(doing string, err error) error {
 	var closed *kgo.ErrFirstReadEOF
 	switch {
 	case isLoginRefusal(err):
-		next = "; give the right login with --from-config"
+		next = "; give the right login with --from-config of 'kraftgo mirror create' or 'kraftgo mirror alter'"
+	case errors.Is(err, kerr.IllegalSaslState):
+		next = "; this port takes no login: use the source's port for SASL, or leave out --from-config"
 	case errors.As(err, &closed):
 		next = "; --from-config takes the settings for TLS and the login"
 	case isDenial(err):
 		next = "; grant the mirror's user that right at the source"
 	case !errors.As(err, &code):
-		next = "; the brokers here must reach all addresses that the source advertises"
+		next = "; the brokers here must reach the addresses of --from, and all that the source advertises"
 	}
 	return fmt.Errorf("%w%s", operate.WrapError(doing+" at the source", err), next)
 }

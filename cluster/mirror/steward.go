@@ -3,7 +3,9 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -176,6 +178,9 @@ func (w *steward) runTask(ctx context.Context, t task, d *definition) error {
 	case errors.Is(ctx.Err(), context.Canceled):
 		return ctx.Err()
 	case err != nil:
+		if t == topicsTask && errors.As(err, new(net.Error)) {
+			err = fmt.Errorf("%w. If the source is gone, 'kraftgo mirror failover %s' makes the topics writable", err, w.name)
+		}
 		if w.troubles[t].since.IsZero() && t == topicsTask {
 			w.service.opts.Log.Warn("a mirror cannot follow its source, and tries again", "mirror", w.name, "error", err)
 		}

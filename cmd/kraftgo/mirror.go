@@ -195,7 +195,9 @@ func mirrorCreate(c *cli.Context) error {
 	return withChange(c, func(s *session) error {
 		s.stopNotice() // the controller is asking the source
 		plan, err := s.cluster.CreateMirror(s.ctx, name, o, login, c.Bool("dry-run"))
-		if err != nil {
+		if errors.Is(err, operate.ErrNoMirrors) {
+			return fmt.Errorf("%w. That is -b, here %s; --from names the source", err, strings.Join(s.servers, ","))
+		} else if err != nil {
 			return err
 		}
 		if err := printData(c, plan, func(t *table) { addMirrorPlan(t, plan, o) }); err != nil {

@@ -152,7 +152,7 @@ func TestAFailoverShowsItsLossesAndNeedsYes(t *testing.T) {
 	must(t, "", "mirror", "create", "old", "--from", source.Client())
 	waitForOutput(t, "a b c open", readOrders...)
 	source.Stop()
-	if _, stderr, code := waitForOutput(t, "problem: ", "mirror", "status", "old"); code != 2 {
+	if _, stderr, code := waitForOutput(t, "If the source is gone, 'kraftgo mirror failover old'", "mirror", "status", "old"); code != 2 {
 		t.Errorf("the status without a source: exit %d, %s; want 2", code, stderr)
 	}
 	wantTexts(t, must(t, "", "mirror", "failover", "old", "--dry-run"), "orders 0 4", "from offset 3 would be aborted")
