@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -181,8 +182,16 @@ func addMirror(t *table, m operate.Mirror) {
 	for _, problem := range m.Problems {
 		t.addLine("problem: %s", problem)
 	}
+	isShown := map[string]bool{} // the reasons of partitions that are not stopped
 	for _, topic := range m.TopicStates {
-		addPartitionProblems(t, topic.Topic, topic.Problems, "is stopped", "is not copied now")
+		problems := slices.Clone(topic.Problems)
+		for i, p := range problems {
+			if isShown[p.Reason] {
+				problems[i].Reason = "for a reason above"
+			}
+			isShown[p.Reason] = !p.IsStopped
+		}
+		addPartitionProblems(t, topic.Topic, problems, "is stopped", "is not copied now")
 		if topic.LateRecords > 0 {
 			t.addLine("%s: the source has %s that this cluster lacks, past the offsets of the switch; stop its producers, and 'kraftgo topic copy' can bring the records",
 				topic.Topic, counted(topic.LateRecords, "record"))

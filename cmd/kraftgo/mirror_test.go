@@ -291,3 +291,12 @@ func TestADryRunFindsAGroupThatHasReadFurtherHere(t *testing.T) {
 	must(t, "", "consume", "orders", "--group", "billing", "--count", "1")
 	fails(t, 2, "have read further here", "mirror", "cutover", "old", "--quiet", "100ms", "--dry-run")
 }
+
+func TestTheStatusHasAReasonOfManyPartitionsOnce(t *testing.T) {
+	source := startSource(t)
+	must(t, "", "topic", "create", "more", "--partitions", "3", "-b", source.Client())
+	startBroker(t, nil)
+	must(t, "", "mirror", "create", "old", "--from", source.Client())
+	source.Stop()
+	waitForOutput(t, "orders:0 is not copied now: for a reason above", "mirror", "status", "old")
+}
