@@ -166,6 +166,7 @@ func TestMarkerThatWasMissedStopsThePartition(t *testing.T) {
 	target.awaitEqual(source, "t")
 	target.pause()
 	end(kgo.TryAbort)
+	source.awaitText("stable 2", func() string { return source.contents("t", true) }) // the marker has offset 1
 	source.awaitRemoval("t", "aborted")
 	source.await("the source removes the marker", func() string {
 		source.write("t", "filler=1")
