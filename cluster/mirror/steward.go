@@ -251,6 +251,9 @@ func (w *steward) findMissingUsers(ctx context.Context, _ *definition, s *source
 func missingUsers(ctx context.Context, m *metadata.Image, s *source) (finding, error) {
 	f := finding{pause: 30 * time.Second}
 	users, err := s.cluster.Users(ctx)
+	if failure := new(net.OpError); errors.As(err, &failure) && failure.Op == "dial" {
+		return f, err // the last finding stays
+	}
 	if err != nil { // some sources do not have the request, and the list is only a hint
 		f.notCarried = []operate.MirrorOmitted{{Kind: "users", Reason: "the source does not list its users, so those that are missing here are not known: " + err.Error()}}
 		if !isDenial(err) {
