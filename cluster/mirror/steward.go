@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -179,7 +180,7 @@ func (w *steward) runTask(ctx context.Context, t task, d *definition) error {
 		return ctx.Err()
 	case err != nil:
 		if t == topicsTask && errors.As(err, new(net.Error)) {
-			err = fmt.Errorf("%w. If the source is gone, 'kraftgo mirror failover %s' makes the topics writable", err, w.name)
+			err = fmt.Errorf("%w. If the source is gone, 'kraftgo mirror failover %s' makes the topics writable", err, escape.Argument(w.name))
 		}
 		if w.troubles[t].since.IsZero() && t == topicsTask {
 			w.service.opts.Log.Warn("a mirror cannot follow its source, and tries again", "mirror", w.name, "error", err)

@@ -102,7 +102,8 @@ var allowedImports = map[string]string{
 	"cluster/measure":                "cluster/host/memory",
 	"cluster/mirror": `wire wire/batch storage storage/pace replication/replica metadata metadata/config metadata/control
 		metadata/quorum coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth
-		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin`,
+		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin
+		cluster/security/escape`,
 	"cluster/operate": `wire metadata metadata/config metadata/control cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota`,
 	"cluster/operate/loadtest": "",
@@ -123,7 +124,7 @@ var allowedImports = map[string]string{
 	"cluster/sim": `wire wire/batch wire/mutant storage storage/disk storage/vfs replication replication/logcopy
 		replication/replica metadata metadata/control`,
 
-	"cmd/bench": "storage/vfs storage/format cluster/e2e/acked cluster/operate cluster/security/tlskeys",
+	"cmd/bench": "storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/admin/console
 		cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/measure cluster/operate
 		cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
