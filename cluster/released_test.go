@@ -15,7 +15,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -84,6 +86,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 				checkReleased(t, n)
 				checkNoConsoleYet(t, n)
 				checkNoMirrorsYet(t, n)
+				checkNoShareGroupsYet(t, n)
 				stopNode(t, n)
 			}
 		})
@@ -101,6 +104,21 @@ func checkNoMirrorsYet(t *testing.T, n *cluster.Node) {
 	for _, dryRun := range []bool{true, false} {
 		_, err = operate.NewClient(c).CreateMirror(testContext(t), "old", operate.MirrorOptions{Servers: []string{n.Address().Client}}, nil, dryRun)
 		wantError(t, err, "needs level 3", "kraftgo cluster upgrade finalize")
+	}
+}
+
+// Share groups begin at level 3, since the release would not load their records.
+func checkNoShareGroupsYet(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	wantError(t, operate.NewClient(c).ResetShareOffsets(testContext(t), "workers", []operate.OffsetChange{{Topic: "t"}}), "needs level 3")
+	joined, err := (&kmsg.ShareGroupHeartbeatRequest{GroupID: "workers", MemberID: "m", SubscribedTopicNames: []string{"t"}}).RequestWith(testContext(t), c)
+	if err != nil || joined.ErrorCode != kerr.UnsupportedVersion.Code {
+		t.Errorf("a join gets %+v, %v; want UNSUPPORTED_VERSION", joined, err)
 	}
 }
 
