@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -122,7 +123,7 @@ func (b *Broker) refuseShareChange(r *listen.Request, op auth.Operation, group s
 		return consumer.Refusal{Code: wire.ErrUnsupportedVersion, Message: *whyOff}
 	case !b.may(r, op, auth.Group, group):
 		return consumer.Refusal{Code: groupNotAuthorized.Code, Message: groupNotAuthorized.Message}
-	case group == "":
+	case strings.TrimSpace(group) == "": // no member could join it
 		return consumer.Refusal{Code: wire.ErrInvalidGroupID, Message: "The group id is invalid."}
 	}
 	return consumer.Refusal{}

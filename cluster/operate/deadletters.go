@@ -4,15 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
 const (
@@ -32,6 +30,7 @@ type DeadLetterQuery struct {
 type DeadLetters struct {
 	Group, Topic string
 	Ranges       []OffsetRange // sorted by partition
+	Pending      string        // says how many letters are not written yet, and why; "": none
 	Read         RecordReader  // nil: one without limits for the size of records
 }
 
@@ -73,16 +72,19 @@ type DeadLetter struct {
 func (c *Client) FindDeadLetters(ctx context.Context, group string, q DeadLetterQuery) (DeadLetters, error) {
 	out := DeadLetters{Group: group, Topic: q.Topic}
 	if out.Topic == "" {
-		settings, err := c.Settings(ctx, Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: group}, deadLetterTopicSetting)
-		if err != nil {
+		var err error
+		if out.Topic, err = c.deadLetterTopicOf(ctx, group); err != nil {
 			return out, err
-		}
-		if out.Topic = *cmp.Or(settings[0].Value, new("")); out.Topic == "" {
-			return out, refuse("group %s has no dead letter topic; 'kraftgo config set group %s errors.deadletterqueue.topic.name=dlq.TOPIC' gives it one", group, escape.Argument(group))
 		}
 	}
 	if err := c.checkPartitions(ctx, []string{out.Topic}, q.Partitions); err != nil {
+		if problem := c.DeadLetterTopicProblem(ctx, out.Topic); problem != "" && q.Topic == "" && len(q.Partitions) == 0 {
+			return out, refuse("%s", problem)
+		}
 		return out, err
+	}
+	if n, cause := c.PendingLetters(ctx, group, func(TopicPartition) bool { return true }); n > 0 {
+		out.Pending = fmt.Sprintf("dead records without a letter so far: %d; %s", n, cmp.Or(cause, "try again in a moment"))
 	}
 	ends, err := c.EndOffsets(ctx, true, out.Topic)
 	from, fromErr := c.FindOffsets(ctx, *cmp.Or(q.From, &Position{Kind: AtStart}), out.Topic)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
 // Resource is what settings belong to: a topic, a group or a broker. With the type broker and no
@@ -30,7 +32,7 @@ func (r Resource) String() string {
 	case r.Type == kmsg.ConfigResourceTypeTopic:
 		return "topic " + r.Name
 	}
-	return "group " + r.Name
+	return "group " + escape.Name(r.Name)
 }
 
 // Setting is the effective value of a setting.

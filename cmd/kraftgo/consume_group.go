@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
 // readGroupFlags checks --group, and reads --group-protocol.
@@ -34,6 +35,9 @@ func (r *consumeRun) readGroupFlags(c *cli.Context) error {
 // checkGroupProtocol refuses a protocol that the cluster does not have. The client would silently
 // use the classic one.
 func (r *consumeRun) checkGroupProtocol(s *session) error {
+	if r.group != "" && s.cluster.IsShareGroup(s.ctx, r.group) {
+		return refuse("group %s is a share group: use --share in place of --group, or another name", escape.Name(r.group))
+	}
 	if r.groupProtocol != operate.ConsumerGroup {
 		return nil
 	}

@@ -7,13 +7,16 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
@@ -45,7 +48,7 @@ func checkShareFlags(c *cli.Context) error {
 	if !c.IsSet("share") {
 		return nil
 	}
-	if c.String("share") == "" {
+	if strings.TrimSpace(c.String("share")) == "" {
 		return errors.New("--share is empty: want the name of a group")
 	}
 	for _, r := range flagsRefusedWithShare {
@@ -114,7 +117,7 @@ func (r *shareRun) prepareGroup(s *session) error {
 	if err != nil {
 		return err
 	}
-	if !r.c.IsSet("from") && !exists {
+	if !r.c.IsSet("from") && !exists && r.beginsAtTheEnd(s) {
 		fmt.Fprintf(r.c.App.ErrWriter, "kraftgo: group %s is new, and begins where its share.auto.offset.reset says: by default after the records that exist now. 'kraftgo group reset' moves it\n", escape.Name(r.shareGroup))
 	}
 	if !r.c.IsSet("from") || len(details) == 0 {
@@ -128,6 +131,12 @@ func (r *shareRun) prepareGroup(s *session) error {
 		return fmt.Errorf("--from: %w", err)
 	}
 	return nil
+}
+
+// beginsAtTheEnd reports whether the group may skip the records that exist, if it is new.
+func (r *shareRun) beginsAtTheEnd(s *session) bool {
+	settings, err := s.cluster.Settings(s.ctx, operate.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: r.shareGroup}, "share.auto.offset.reset")
+	return err != nil || len(settings) == 0 || settings[0].Value == nil || *settings[0].Value == "latest"
 }
 
 // runMember joins the group, and prints records while the run has room for a whole fetch. When it

@@ -167,6 +167,9 @@ func groupDeadLetters(c *cli.Context) error {
 		for _, l := range list {
 			noteUnsendable(c, l.DeadLetter)
 		}
+		if letters.Pending != "" {
+			printNote(c, "%s", letters.Pending)
+		}
 		return err
 	})
 }
@@ -205,6 +208,9 @@ func groupResend(c *cli.Context) error {
 			return err
 		}
 		report.Warnings = append(report.Warnings, s.cluster.ResendWarnings(s.ctx, group, report.Topic)...)
+		if letters.Pending != "" {
+			report.Warnings = append(report.Warnings, letters.Pending)
+		}
 		s.stopNotice()
 		for _, warning := range report.Warnings {
 			printNote(c, "warning: %s", warning)

@@ -13,7 +13,6 @@ const readAll = ` --from start --until end --format %k=%v:%h\n`
 
 func TestDeadLettersAreListedAndSentAgain(t *testing.T) {
 	q := startQueue(t)
-	q.want("group dead-letters GROUP", 2, "has no dead letter topic")
 	must(t, "k1:a\nk2:b\nk3:c\n", q.words("produce TOPIC --key-separator : --header h=1")...)
 	// The two groups share a dead letter topic, and only one has copies of its records there.
 	other := *q
@@ -111,4 +110,27 @@ func TestManyDeadLettersAreSentOnce(t *testing.T) {
 	if got := q.must("consume TOPIC --from offset:1500 --until end"); sorted(got) != sorted(numberedLines(0, n)) {
 		t.Errorf("got %d records, want each of %d once", strings.Count(got, "\n"), n)
 	}
+}
+
+func TestCommandsSayWhyLettersAreMissing(t *testing.T) {
+	q := startQueue(t)
+	if !q.isKraftgo {
+		t.Skip("Kafka drops such letters")
+	}
+	const set = "config set group GROUP errors.deadletterqueue.topic.name="
+	q.want("group dead-letters GROUP", 2, "there is no share group GROUP")
+	q.fill("a")
+	q.want("group dead-letters GROUP", 2, "has no dead letter topic")
+	q.want("consume TOPIC --group GROUP --group-protocol consumer", 2, "group GROUP is a share group: use --share")
+	q.want("config set group GROUP share.retry.delay.ms=5", 2, "did you mean kraftgo.share.retry.delay.ms?")
+	q.want(set+"TOPIC", 0, `must begin with "dlq."`)
+	q.want(set+"dlq.a/b", 0, "no topic can have the name")
+	q.want(set+"LETTERS", 0, "topic LETTERS does not exist")
+	q.reject(1)
+	q.want("group dead-letters GROUP", 2, "topic create LETTERS --config errors.deadletterqueue.group.enable=true")
+	q.must("topic create LETTERS")
+	q.want(set+"LETTERS", 0, "does not allow dead letters")
+	q.want("group dead-letters GROUP", 0, "dead records without a letter so far: 1")
+	q.want("group resend GROUP --to-topic TOPIC", 0, "dead records without a letter so far: 1")
+	q.want("group reset GROUP --all-topics --to end", 0, "gives up 1 dead letter")
 }

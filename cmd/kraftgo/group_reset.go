@@ -38,14 +38,17 @@ func groupReset(c *cli.Context) error {
 				return err
 			}
 		}
-		if c.Bool("share") || s.cluster.IsShareGroup(s.ctx, groups[0]) {
+		isShare := c.Bool("share") || s.cluster.IsShareGroup(s.ctx, groups[0])
+		if isShare {
 			apply, oldHead = s.cluster.ResetShareOffsets, "START"
 		}
 		changes, err := s.cluster.PlanOffsetReset(s.ctx, groups[0], reset)
 		if err != nil {
 			return err
 		}
-		noteNewGroup(c, s, groups[0], changes)
+		if noteNewGroup(c, s, groups[0], changes); isShare {
+			noteShareReset(c, s, groups[0], changes)
+		}
 		for _, m := range changes {
 			if m.Outside != nil {
 				fmt.Fprintf(c.App.ErrWriter, "note: partition %d of %s has no offset %d, and gets the nearest one, %d\n", m.Partition, m.Topic, *m.Outside, m.New)
@@ -80,10 +83,27 @@ func noteNewGroup(c *cli.Context, s *session, group string, changes []operate.Of
 		return
 	}
 	note := fmt.Sprintf("note: group %s does not exist, and --execute creates it", escape.Name(group))
+	if c.Bool("execute") {
+		note = fmt.Sprintf("note: group %s does not exist, and is created", escape.Name(group))
+	}
 	if nearest != "" {
 		note += fmt.Sprintf("; did you mean %s?", escape.Name(nearest))
 	}
 	fmt.Fprintln(c.App.ErrWriter, note)
+}
+
+// noteShareReset says what the reset of a share group gives up, and whether it would be refused.
+func noteShareReset(c *cli.Context, s *session, group string, changes []operate.OffsetChange) {
+	isReset := map[operate.TopicPartition]bool{}
+	for _, m := range changes {
+		isReset[operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}] = true
+	}
+	if n, _ := s.cluster.PendingLetters(s.ctx, group, func(p operate.TopicPartition) bool { return isReset[p] }); n > 0 {
+		printNote(c, "warning: a reset gives up %s that could not be written", counted(int(n), "dead letter"))
+	}
+	if described, _ := s.cluster.DescribeMembers(s.ctx, operate.Group{Group: group, Type: operate.ShareGroup}); len(described.Members) > 0 && !c.Bool("execute") {
+		printNote(c, "warning: the group has %s, and can be reset only without any", counted(len(described.Members), "member"))
+	}
 }
 
 // readReset returns what the flags say about the reset of a group.

@@ -9,9 +9,9 @@ func TestResetOfAMisspeltGroupHasANote(t *testing.T) {
 	startBroker(t, nil)
 	must(t, "", "topic", "create", "t", "u")
 	for _, c := range []struct{ group, topic, want string }{
-		{"billing", "t", "note: group billing does not exist, and --execute creates it\n"},
+		{"billing", "t", "note: group billing does not exist, and is created\n"},
 		{"billing", "u", ""},
-		{"biling", "t", "note: group biling does not exist, and --execute creates it; did you mean billing?\n"},
+		{"biling", "t", "note: group biling does not exist, and is created; did you mean billing?\n"},
 	} {
 		if _, stderr, code := command("", "group", "reset", c.group, "--topic", c.topic, "--to", "end", "--execute"); code != 0 || stderr != c.want {
 			t.Errorf("%s in %s: exit %d, %q; want 0 and %q", c.group, c.topic, code, stderr, c.want)

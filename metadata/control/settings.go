@@ -241,6 +241,9 @@ func refuseUnknownName(r metadata.Resource, name string) *Refusal {
 		if r.Type == metadata.ResourceClientMetrics {
 			return refuse(wire.ErrInvalidRequest, "Unknown client metrics configuration: %s", name)
 		}
+		if r.Type == metadata.ResourceGroup && config.Lookup(config.Group, "kraftgo."+name) != nil {
+			return refuse(wire.ErrInvalidConfig, "Unknown group config name: %s (did you mean kraftgo.%s?)", name, name)
+		}
 		return refuse(wire.ErrInvalidConfig, "Unknown %s config name: %s", scopeOf(r.Type), name)
 	}
 	return nil

@@ -102,8 +102,13 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 			c.Notes = []string{"Only the newest records of " + letters.Topic + " were read. The command below lists all letters."}
 		}
 	}
+	if letters.Pending != "" {
+		c.Notes = append(c.Notes, "There are "+letters.Pending+".")
+	}
+	areCopied := true
 	err = v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
 		return v.cluster.EachDeadLetter(ctx, letters, func(l operate.DeadLetter) bool {
+			areCopied = areCopied && l.IsCopied
 			again := changeURL("resend", "group", letters.Group, "partition", itoa(l.Partition), "offset", itoa(l.Offset))
 			c.Table.add(append(letterRow(l), links(link{Text: "Send again", URL: again}))...)
 			return true
@@ -111,6 +116,9 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 	})
 	if err != nil && len(c.Table.Rows) > 0 {
 		c.Notes, err = append(c.Notes, "Letters are missing: "+explain(err)), nil
+	}
+	if !areCopied {
+		c.Notes = append(c.Notes, "A record that is not copied is at its origin, as long as retention leaves it there. The command below reads it from there.")
 	}
 	slices.Reverse(c.Table.Rows)
 	slices.SortStableFunc(c.Table.Rows, func(a, b []cell) int { return cmp.Compare(b[0].number, a[0].number) })
