@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
@@ -186,6 +187,25 @@ func TestFullPartitionSaysSo(t *testing.T) {
 	s.await("19:b:1]", m.fetch)
 	m.answer(0, actions...)
 	s.await("raise cluster.share.max.ranges", s.status)
+}
+
+// The state of a partition is one record, which no client can be asked to make smaller.
+func TestStateMayBeLargerThanAMessage(t *testing.T) {
+	s := newSite(t, map[string]string{"message.max.bytes": "1000"})
+	s.create("t", "max.message.bytes=100000")
+	s.setGroup("kraftgo.share.retry.delay.ms=3600000")
+	m := s.join("m")
+	var records []*kgo.Record
+	var actions []int8
+	for range 200 {
+		records, actions = append(records, &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t"}), append(actions, release, accept)
+	}
+	s.check(s.client.ProduceSync(s.ctx, records...).FirstErr())
+	s.await("399::1]", m.fetch)
+	m.answer(0, actions...)
+	s.node.Restart()
+	s.write("a")
+	m.want("[400:a:1]")
 }
 
 func TestTopicThatIsMadeAgainIsReadFromItsStart(t *testing.T) {

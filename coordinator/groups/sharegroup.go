@@ -186,12 +186,15 @@ func (s *groupShard) writeShares(g *shareGroup, changed []wire.TopicIDPartition,
 		}
 		records = append(records, r)
 	}
-	if len(records) > 0 {
-		s.WriteBatches(shard.NoProducer, id, records, func(code wire.ErrorCode) {
-			if code != wire.ErrNone && code != wire.ErrNotCoordinator {
-				s.lose(id, g.barrier())
-			}
-		})
+	left, hasFailed := len(records), false
+	ended := func(code wire.ErrorCode) {
+		hasFailed = hasFailed || code != wire.ErrNone && code != wire.ErrNotCoordinator
+		if left--; left == 0 && hasFailed {
+			s.lose(id, g.barrier())
+		}
+	}
+	for i := range records { // each is complete in itself, and may be larger than the topic allows
+		s.WriteWhole(id, records[i:i+1], ended)
 	}
 	s.AfterWrites(id, func() {
 		if s.groups[id] != group(g) { // one of the writes has failed
