@@ -208,6 +208,24 @@ func TestStateMayBeLargerThanAMessage(t *testing.T) {
 	m.want("[400:a:1]")
 }
 
+// A join fixes the start also if a reset has left it to the group's settings.
+func TestJoinAfterTheStartWasUnset(t *testing.T) {
+	s := newSite(t, nil)
+	s.create("t")
+	s.write("old")
+	response, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+		{Topic: "t", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: -1}}},
+	}}).RequestWith(s.ctx, s.client)
+	s.check(err)
+	s.check(kerr.ErrorForCode(response.ErrorCode))
+	m := s.join("m")
+	s.write("a")
+	if got := m.fetch(); got != "[1:a:1]" { // the state may not be open in time
+		s.write("b")
+		m.want("[1:a:1 2:b:1]")
+	}
+}
+
 func TestTopicThatIsMadeAgainIsReadFromItsStart(t *testing.T) {
 	s := newSite(t, nil)
 	s.create("t")

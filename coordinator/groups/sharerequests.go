@@ -102,7 +102,7 @@ func (s *groupShard) whenStarted(g *shareGroup, f func(*sharegroup.Step), refuse
 	})
 }
 
-// startPartitions gives a group a state in the partitions that lack one. It reports whether it waits for
+// startPartitions gives a group a start in the partitions that lack one. It reports whether it waits for
 // leaders, and calls afterStarts later.
 //
 // A partition begins at its first offset if it is newer than the group's subscription, since none of its
@@ -121,8 +121,8 @@ func (s *groupShard) startPartitions(g *shareGroup, step *sharegroup.Step) (wait
 		for p := range wire.Partition(t.Partitions) {
 			id := wire.TopicIDPartition{Topic: t.ID, Partition: p}
 			switch had, hasState := hadPartitions[t.ID]; {
-			case g.partitions[id] != nil:
-			case wasAwaited && before != t.ID || hasState && int32(p) >= had:
+			case g.hasStart(id):
+			case g.partitions[id] == nil && (wasAwaited && before != t.ID || hasState && int32(p) >= had):
 				g.set(s, id, ShareStart{LogEpoch: wire.NoLeaderEpoch}.state(t.Partitions))
 				added = append(added, id)
 			default:
@@ -146,8 +146,8 @@ func (s *groupShard) startPartitions(g *shareGroup, step *sharegroup.Step) (wait
 			}
 			var started []wire.TopicIDPartition
 			for i, id := range unknown {
-				if g.partitions[id] == nil { // the members may have left, and a reset may have come
-					g.set(s, id, starts[i].state(counts[id.Topic]))
+				if !g.hasStart(id) { // the members may have left, and a reset may have come
+					g.begin(s, id, starts[i].state(counts[id.Topic]))
 					started = append(started, id)
 				}
 			}

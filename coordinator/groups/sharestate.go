@@ -147,12 +147,22 @@ func (g *shareGroup) reset(s *groupShard, key wire.TopicIDPartition, start Share
 	if !exists {
 		return false
 	}
-	v := start.state(t.Partitions)
+	g.begin(s, key, start.state(t.Partitions))
+	return true
+}
+
+// begin replaces the state of a partition in memory by that for a start.
+func (g *shareGroup) begin(s *groupShard, key wire.TopicIDPartition, v record.SharePartitionValue) {
 	if p := g.partitions[key]; p != nil {
 		v.Dead, v.Lost, v.LeaderEpoch, v.TopicPartitions = p.Dead, p.Lost, p.LeaderEpoch, p.TopicPartitions
 	}
 	g.set(s, key, v)
-	return true
+}
+
+// hasStart reports whether a partition has a state whose start is not left to the group's settings.
+func (g *shareGroup) hasStart(key wire.TopicIDPartition) bool {
+	p := g.partitions[key]
+	return p != nil && (p.End >= 0 || p.StartAt != -1)
 }
 
 // DeleteShares deletes the states of a share group without members in some topics. It passes to reply
