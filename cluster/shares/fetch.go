@@ -40,13 +40,13 @@ func (e *exchange) fetch(targets []target, added map[wire.TopicIDPartition]bool)
 		if a.isOpening || a.hasRecords || a.hasMore {
 			wait = max(wait, openWait-time.Since(began))
 		}
-		if isLate && wait <= 0 || e.Connection.Err() != nil || e.s.ctx.Err() != nil {
+		if isLate && wait <= 0 || e.fetching.Err() != nil || e.s.ctx.Err() != nil {
 			return
 		}
 		if !a.hasMore && !a.hasRecords && wait > 0 {
 			e.wait(targets, wait)
 		}
-		if !e.s.isOpen(e.session) {
+		if e.fetching.Err() != nil {
 			return
 		}
 		if e.storing != nil { // the wait for records does not count
@@ -251,7 +251,7 @@ func (e *exchange) wait(targets []target, timeout time.Duration) {
 	e.s.mu.Unlock()
 	select {
 	case <-wake:
-	case <-e.Connection.Done():
+	case <-e.fetching.Done():
 	case <-e.s.ctx.Done():
 	}
 	logs.Cancel()

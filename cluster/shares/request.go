@@ -58,6 +58,7 @@ type exchange struct {
 	*Request
 	s        *Service
 	session  *session
+	fetching context.Context // ends with the connection, the session, or the session's next fetch
 	settings *groupSettings
 	targets  []target // sorted
 	// storing ends when the request has waited long enough for the coordinator; nil: it has not waited.
@@ -87,11 +88,13 @@ const storeTimeout = 5 * time.Second
 
 // Serve serves a request. It may wait for records and for the coordinator.
 func (s *Service) Serve(r *Request) Response {
-	session, partitions, added, code := s.openSession(r)
+	fetching, endFetch := context.WithCancel(r.Connection)
+	defer endFetch()
+	session, partitions, added, code := s.openSession(r, endFetch)
 	if code != wire.ErrNone {
 		return Response{Code: code}
 	}
-	e := &exchange{Request: r, s: s, session: session, settings: s.settingsOf(r.Group)}
+	e := &exchange{Request: r, s: s, session: session, fetching: fetching, settings: s.settingsOf(r.Group)}
 	if !r.IsFetch || r.IsRenewal {
 		partitions = nil
 	}

@@ -24,11 +24,13 @@ type session struct {
 	epoch      int32                   // of the next request
 	partitions []wire.TopicIDPartition // sorted; replaced, and never changed
 	stopWatch  func() bool             // of its connection
+	// endFetch ends the wait of the latest fetch. Each takes memory for all partitions, so only one may wait.
+	endFetch context.CancelFunc
 }
 
 // openSession checks the epoch of a request, and applies the request to its session. A request that is
 // refused changes nothing. The result has the partitions to fetch, of which added are new.
-func (s *Service) openSession(r *Request) (_ *session, partitions []wire.TopicIDPartition, added map[wire.TopicIDPartition]bool, _ wire.ErrorCode) {
+func (s *Service) openSession(r *Request, endFetch context.CancelFunc) (_ *session, partitions []wire.TopicIDPartition, added map[wire.TopicIDPartition]bool, _ wire.ErrorCode) {
 	maxSessions := s.opts.Settings(s.opts.Image()).MaxSessions
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,10 +67,15 @@ func (s *Service) openSession(r *Request) (_ *session, partitions []wire.TopicID
 	if r.Epoch == OpenEpoch {
 		if old != nil { // the member keeps its locks
 			old.stopWatch()
+			old.endFetch()
 		}
-		present = &session{sessionKey: key}
+		present = &session{sessionKey: key, endFetch: func() {}}
 		present.stopWatch = context.AfterFunc(r.Connection, func() { s.spawn(func() { s.connectionClosed(present) }) })
 		s.sessions[key] = present
+	}
+	if r.IsFetch && !r.IsRenewal {
+		present.endFetch()
+		present.endFetch = endFetch
 	}
 	present.partitions, present.epoch = partitions, r.Epoch%math.MaxInt32+1
 	return present, partitions, added, wire.ErrNone
@@ -98,6 +105,7 @@ func updated(partitions []wire.TopicIDPartition, r *Request) (_ []wire.TopicIDPa
 
 func (s *Service) removeLocked(e *session) {
 	e.stopWatch()
+	e.endFetch()
 	s.sessionPartitions -= len(e.partitions)
 	delete(s.sessions, e.sessionKey)
 }
