@@ -30,6 +30,16 @@ type answer struct {
 	Opened    []groups.ShareState `json:"Opened,omitempty"` // for the states of Store without a token
 	Positions []position          `json:"Positions,omitempty"`
 	Refusal   share.Refusal       `json:"Refusal,omitzero"` // of Letters
+
+	openedBytes int
+}
+
+// addOpened adds the state that belongs to a code. If the answer is too large for it, the leader must ask again.
+func (a *answer) addOpened(code int, state groups.ShareState) {
+	if a.openedBytes >= 4*maxCallBytes && a.Codes[code] == wire.ErrNone {
+		a.Codes[code], state = wire.ErrCoordinatorLoadInProgress, groups.ShareState{}
+	}
+	a.Opened, a.openedBytes = append(a.Opened, state), a.openedBytes+len(state.Ranges)+len(state.Problem)
 }
 
 // callTimeout is above the time that a batch may take to be committed.
@@ -93,7 +103,7 @@ func (s *Service) serve(ctx context.Context, c *call) (*answer, error) {
 			return nil, ctx.Err()
 		}
 		for _, i := range opened {
-			a.Opened = append(a.Opened, c.Store[i])
+			a.addOpened(i, c.Store[i])
 		}
 	case c.Look != nil:
 		for _, l := range c.Look {
