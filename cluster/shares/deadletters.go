@@ -28,6 +28,8 @@ const (
 	// These limit the letters of one batch. A single letter may be larger.
 	maxLetters     = 2000
 	maxLetterBytes = 512 << 10
+	// maxSentLetterBytes fit into a call between brokers, which has 16 MiB, as base64.
+	maxSentLetterBytes = 12<<20 - 1<<10
 	// quietFailures is how many attempts in a row may fail before that is a problem. It covers an election.
 	quietFailures  = 3
 	maxLetterPause = 2 * time.Second
@@ -99,7 +101,11 @@ func (q *queue) sendLetters(c *groupSettings, dead []share.Range, maxBytes int) 
 		return 0, fmt.Errorf("the record at offset %d cannot be copied (%w); wait for its repair, or turn errors.deadletterqueue.copy.record.enable off", below, err)
 	}
 	to := wire.TopicIDPartition{Topic: t.ID, Partition: q.id.Partition % wire.Partition(len(t.Partitions))}
-	a, err := q.s.call(ctx, leaderOf(q.s.opts.Image(), to), &call{Letters: &letters{to, raw}})
+	leader := leaderOf(q.s.opts.Image(), to)
+	if len(raw) > maxSentLetterBytes && leader != q.s.opts.Broker {
+		return 0, fmt.Errorf("a letter has %d bytes, and at most %d can go to another broker; turn errors.deadletterqueue.copy.record.enable off", len(raw), maxSentLetterBytes)
+	}
+	a, err := q.s.call(ctx, leader, &call{Letters: &letters{to, raw}})
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("partition %d of topic %s is not available (%w); bring its brokers back", to.Partition, t.Name, err)

@@ -263,12 +263,17 @@ func newSiteWithTopicElsewhere(t *testing.T, replicas int) (s *site, second, thi
 	s = newSite(t, map[string]string{"cluster.voters": "1", "offsets.topic.replication.factor": "1"})
 	s.await("<nil>", func() string { return fmt.Sprint(s.admin.FindGroupCoordinators(s.ctx, "g")["g"].Err) })
 	second, third = s.node.Join(nil), s.node.Join(nil)
+	s.createOn("t", []int32{second.Broker(), third.Broker()}[:replicas]...)
+	return s, second, third
+}
+
+func (s *site) createOn(name string, replicas ...int32) {
+	s.Helper()
 	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", -1, -1
-	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{second.Broker(), third.Broker()}[:replicas]}}
+	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
+	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
 	topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("1")}}
 	response, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 30_000}).RequestWith(s.ctx, s.client)
 	s.check(err)
 	s.check(kerr.ErrorForCode(response.Topics[0].ErrorCode))
-	return s, second, third
 }

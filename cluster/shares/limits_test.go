@@ -3,9 +3,11 @@ package shares_test
 import (
 	"fmt"
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -42,4 +44,23 @@ func TestSessionHasOneWaitingFetch(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLetterThatIsTooLargeForACallSaysSo(t *testing.T) {
+	s, _, _ := newSiteWithTopicElsewhere(t, 1)
+	s.createOn("dlq.t", s.node.Broker())
+	for _, topic := range []string{"t", "dlq.t"} {
+		s.set(kmsg.ConfigResourceTypeTopic, topic, "max.message.bytes=20000000", "errors.deadletterqueue.group.enable=true")
+	}
+	s.setGroup("errors.deadletterqueue.topic.name=dlq.t", "errors.deadletterqueue.copy.record.enable=true")
+	m := s.join("m")
+	large := s.newClient(kgo.ProducerBatchMaxBytes(20_000_000))
+	s.await("<nil>", func() string { // the leader may not have the setting yet
+		return fmt.Sprint(large.ProduceSync(s.ctx, &kgo.Record{Topic: "t", Value: []byte(strings.Repeat("x", 12<<20))}).FirstErr())
+	})
+	m.want("[0:xxxxxxxxxx:1]")
+	m.answer(0, reject)
+	s.await("turn errors.deadletterqueue.copy.record.enable off", s.status)
+	s.setGroup("errors.deadletterqueue.copy.record.enable=false")
+	s.await("Dead:1 DeadPending:0", s.status)
 }
