@@ -205,7 +205,8 @@ func (s *groupShard) writeShares(g *shareGroup, changed []wire.TopicIDPartition,
 	}, f)
 }
 
-// forgetDeletedTopics deletes the state of share groups in topics that do not exist any more.
+// forgetDeletedTopics deletes the state of share groups in topics that do not exist any more, and in
+// partitions that a recovery of the metadata has lost.
 func (s *groupShard) forgetDeletedTopics() {
 	for _, g := range s.groups {
 		g, isShare := g.(*shareGroup)
@@ -215,8 +216,8 @@ func (s *groupShard) forgetDeletedTopics() {
 		var deleted []wire.TopicIDPartition
 		topics := s.c.opts.Topics()
 		for id := range g.partitions {
-			switch {
-			case topics.Name(id.Topic) != "":
+			switch t, _ := topics.Topic(topics.Name(id.Topic)); {
+			case int(id.Partition) < t.Partitions:
 			case s.metadataCoversLog:
 				deleted = append(deleted, id)
 				delete(g.partitions, id)

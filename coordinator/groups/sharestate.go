@@ -140,11 +140,11 @@ func (c *Coordinator) ResetShares(id string, starts map[wire.TopicIDPartition]Sh
 	}, reply)
 }
 
-// reset replaces the state of a partition in memory. It returns false if the topic does not exist.
+// reset replaces the state of a partition in memory. It returns false if this broker does not know the partition.
 func (g *shareGroup) reset(s *groupShard, key wire.TopicIDPartition, start ShareStart) bool {
 	topics := s.c.opts.Topics()
-	t, exists := topics.Topic(topics.Name(key.Topic))
-	if !exists {
+	t, _ := topics.Topic(topics.Name(key.Topic))
+	if int(key.Partition) >= t.Partitions {
 		return false
 	}
 	g.begin(s, key, start.state(t.Partitions))
