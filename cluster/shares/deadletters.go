@@ -93,7 +93,9 @@ func (q *queue) sendLetters(c *groupSettings, dead []share.Range, maxBytes int) 
 		return 0, err
 	}
 	partition := q.partition()
+	q.s.building <- struct{}{}
 	raw, below, err := q.buildLetters(partition.Log(), c, dead, maxBytes)
+	<-q.s.building
 	if code := q.checkLeads(partition); err == nil && code != wire.ErrNone { // records may have seemed to be gone
 		return 0, fmt.Errorf("their partition is not available (%s); bring its brokers back", code)
 	}
@@ -124,6 +126,8 @@ func (s *Service) letterTopic(ctx context.Context, name string) (*metadata.Topic
 	switch settings := s.opts.Settings(image); {
 	case name == "":
 		return nil, errors.New("the group has no dead letter topic any more; set " + config.DeadLetterTopic + ", or reset the group")
+	case control.CheckTopicName(name) != "":
+		return nil, fmt.Errorf("no topic can have the name %q; change the group's %s", name, config.DeadLetterTopic)
 	case !strings.HasPrefix(name, settings.DeadLetterPrefix) || control.InternalTopic(name):
 		return nil, fmt.Errorf("the name of topic %s does not begin with %q; change the group's %s", name, settings.DeadLetterPrefix, config.DeadLetterTopic)
 	case image.Topic(name) == nil && settings.CreatesDeadLetterTopics:

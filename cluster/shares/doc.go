@@ -15,7 +15,8 @@
 //   - the coordinator is away: the call is repeated. After five seconds an acknowledgement gets
 //     REQUEST_TIMED_OUT, and may still take effect. Records that were not sent are taken back;
 //   - the log has lost records in an unclean election: the state has the leader epoch of its last record,
-//     and is cut where the log differs. So the new records at these offsets are delivered;
+//     and is cut where the log differs. So the new records at these offsets are delivered. As for
+//     other consumers, that may miss records which only the new leader had, and which were never committed;
 //   - a dead letter cannot be written: its record stays dead, the state says why, and the leader tries
 //     again. A letter is written twice if the leader fails before it has stored that it is written;
 //   - a new leader gets no fetch: the coordinator reminds it of acquired and dead records.

@@ -48,6 +48,8 @@ type Service struct {
 	cancel          context.CancelFunc
 	running         sync.WaitGroup
 	metadataChanged chan struct{}
+	// building has a token for each queue that builds dead letters, which may decompress a large batch.
+	building chan struct{}
 
 	// mu guards the fields below, and those of groups, sessions and queues that say so. It may be locked
 	// with the turn of a queue, and not the other way round. Nothing waits while it is locked.
@@ -59,7 +61,7 @@ type Service struct {
 
 // New returns a running service.
 func New(o Options) *Service {
-	s := &Service{opts: o, groups: map[string]*group{}, sessions: map[sessionKey]*session{}, metadataChanged: make(chan struct{}, 1)}
+	s := &Service{opts: o, groups: map[string]*group{}, sessions: map[sessionKey]*session{}, metadataChanged: make(chan struct{}, 1), building: make(chan struct{}, 2)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.running.Go(func() {
 		for {

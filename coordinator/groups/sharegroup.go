@@ -214,17 +214,23 @@ func (s *groupShard) forgetDeletedTopics() {
 			continue
 		}
 		var deleted []wire.TopicIDPartition
-		topics := s.c.opts.Topics()
+		topics, letters := s.c.opts.Topics(), int64(0)
 		for id := range g.partitions {
 			switch t, _ := topics.Topic(topics.Name(id.Topic)); {
 			case int(id.Partition) < t.Partitions:
 			case s.metadataCoversLog:
+				p := g.partitions[id]
+				ranges, _ := share.DecodeRanges(p.Ranges, p.End) // it is only for the log
+				letters += (&share.Progress{Ranges: ranges}).Count(0, 0, 0).DeadPending
 				deleted = append(deleted, id)
 				delete(g.partitions, id)
 			default:
 				s.hasDoubtfulOffset = true
 				s.startCatchUp()
 			}
+		}
+		if letters > 0 {
+			s.c.opts.Log.Warn("a topic was deleted before the dead letters of its records were written", "group", g.ID(), "letters", letters)
 		}
 		if len(deleted) > 0 {
 			s.writeShares(g, deleted, func(code wire.ErrorCode) {
