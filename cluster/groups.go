@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
+	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/journal"
@@ -61,9 +62,9 @@ func (n *Node) openCoordinators() (err error) {
 		GroupSettings: func(group string) map[string]string {
 			return n.metadata.Image().Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})
 		},
-		ShareLeaders: &n.shares,
-		CatchUp:      n.catchUpMetadata,
-		MayServe:     n.agent.Load().MayServeReads,
+		ShareLeaders: &n.shares, MaxShareStates: maxSessionPartitions(memory.Limit()),
+		CatchUp:  n.catchUpMetadata,
+		MayServe: n.agent.Load().MayServeReads,
 		IsCurrent: func(p wire.Partition) bool {
 			if n.agent.Load().Alive() {
 				return true

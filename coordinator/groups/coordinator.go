@@ -24,8 +24,9 @@ type Coordinator struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup // goroutines that wait for the controller, or match regular expressions
 	// resolving has a token while regular expressions are matched, so that this takes one processor.
-	resolving chan struct{}
-	members   atomic.Int64 // of all consumer groups
+	resolving   chan struct{}
+	members     atomic.Int64 // of all consumer and share groups
+	shareStates atomic.Int64 // the share groups, and their states of partitions
 }
 
 // New returns a coordinator without partitions.

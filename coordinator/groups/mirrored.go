@@ -112,7 +112,11 @@ func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset) (chang
 // copyStartOffsets is [Coordinator.CopyOffsets] for a share group. A partition counts as read here if a
 // leader has opened its state since the last copy.
 func (s *groupShard) copyStartOffsets(id string, offsets []MirroredOffset, reply func(wire.ErrorCode)) {
-	g, _ := s.findShareGroup(id, true)
+	g, refusal := s.findShareGroup(id, true)
+	if refusal != nil {
+		reply(refusal.Code)
+		return
+	}
 	var changed []wire.TopicIDPartition
 	result := wire.ErrNone
 	for _, o := range offsets {

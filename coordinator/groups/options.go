@@ -53,6 +53,9 @@ type Options struct {
 	// GroupSettings returns the settings that are set on a group. nil: none has any.
 	GroupSettings func(group string) map[string]string
 	ShareLeaders  ShareLeaders // only share groups need it
+	// MaxShareStates is at how many share groups and partitions of these no further group is created. They are in
+	// memory, and never expire. 0: no limit.
+	MaxShareStates int
 	// CatchUp returns when Topic reflects all metadata that was committed before the call. nil: it
 	// always does.
 	CatchUp  func(context.Context) error

@@ -39,7 +39,8 @@ var shareRecordTypes = []uint16{10000, 10001, 10002}
 type shareGroup struct {
 	*sharegroup.Group
 	partitions map[wire.TopicIDPartition]*sharePartition
-	counted    int // members that Coordinator.members has of this group
+	// These are what Coordinator.members and Coordinator.shareStates have of this group.
+	counted, countedStates int
 
 	// awaited has the subscribed topics as they were last seen, with a zero id if they were missing.
 	awaited map[string]wire.TopicID
@@ -129,8 +130,9 @@ func (g *shareGroup) wake(s *groupShard) {
 func (g *shareGroup) stop(s *groupShard, code wire.ErrorCode) {
 	g.Stop()
 	s.c.members.Add(-int64(g.counted))
+	s.c.shareStates.Add(-int64(g.countedStates))
 	waiting := g.afterStarts
-	g.counted, g.afterStarts = 0, nil
+	g.counted, g.countedStates, g.afterStarts = 0, 0, nil
 	for _, f := range waiting {
 		f(code)
 	}
@@ -166,7 +168,8 @@ func (s *groupShard) shareStep(group string) *sharegroup.Step {
 
 func (s *groupShard) countShareMembers(g *shareGroup) {
 	s.c.members.Add(int64(g.Size() - g.counted))
-	g.counted = g.Size()
+	s.c.shareStates.Add(int64(1 + len(g.partitions) - g.countedStates))
+	g.counted, g.countedStates = g.Size(), 1+len(g.partitions)
 }
 
 // writeShares is called after each step of a share group. It writes the changes of its members, and the

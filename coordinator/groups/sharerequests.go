@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
@@ -18,6 +19,9 @@ func (s *groupShard) findShareGroup(id string, mayBeNew bool) (*shareGroup, *con
 	case *shareGroup:
 		return g, nil
 	case nil:
+		if most := int64(s.c.opts.MaxShareStates); mayBeNew && most > 0 && s.c.shareStates.Load() >= most {
+			return nil, &consumer.Refusal{Code: wire.ErrGroupMaxSizeReached, Message: fmt.Sprintf("The coordinator has memory for %d partitions of share groups. Delete share groups that are not used.", most)}
+		}
 		if mayBeNew {
 			return newShareGroup(id), nil
 		}
