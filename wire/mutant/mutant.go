@@ -2,7 +2,7 @@
 // such tests: the explorer in package replication, which tries all orders of events within some
 // bounds, the simulation of a cluster in cluster/sim, and the simulation of real nodes in package
 // cluster. Each mistake was once made in a real replicated log. The mistakes have numbers: M1 is
-// the [Mistake] with the value 1. M21, and those from M31 on, were made in kraftgo itself.
+// the [Mistake] with the value 1. M21 and M31 to M35 were made in kraftgo itself.
 //
 // In a normal build all mistakes are off, and the compiler removes their code. In a build with the
 // tag mutant, the environment variable MUTANT selects one: MUTANT=1 is M1.
@@ -18,7 +18,7 @@
 //     more leaders or more delays than those bounds allow. M22 needs a leader whose log changes
 //     while it sends a response, and the explorer has none.
 //   - The simulation of real nodes finds M1 with one seed in five, and M7 with one in several
-//     hundred. It finds M31 to M35 too; .ci/mutants says how often. The explorer of package
+//     hundred. It finds M31 to M35, M51 and M52 too; .ci/mutants says how often. The explorer of package
 //     replication/logcopy finds M34.
 //
 // If records must be on disk before they are acknowledged (durability=fsync), two of the mistakes
