@@ -2,7 +2,6 @@ package share
 
 import (
 	"slices"
-	"sort"
 
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -104,7 +103,7 @@ func (q *Queue) checkHolder(member string, first, last wire.Offset) Refusal {
 	case last >= q.end:
 		return Refusal{wire.ErrInvalidRequest, "Batch record not found. The last offset in request is past acquired records."}
 	}
-	for i := sort.Search(len(q.spans), func(i int) bool { return q.spans[i].Last >= first }); first <= last; i++ {
+	for i := q.search(first); first <= last; i++ {
 		if i == len(q.spans) || q.spans[i].First > first || q.spans[i].State != Acquired || q.spans[i].grant != 0 {
 			return notAcquired
 		}

@@ -53,7 +53,7 @@ func (q *Queue) candidates(c *Config) iter.Seq[span] {
 		limit = q.start() + wire.Offset(c.MaxLocks) - 1
 	}
 	return func(yield func(span) bool) {
-		for _, s := range q.spans {
+		for _, s := range q.spans[q.summarize().firstDue:] {
 			if s.Last = min(s.Last, limit); s.Len() <= 0 || s.State == Available && s.Due == 0 && !yield(s) {
 				return
 			}
@@ -64,18 +64,9 @@ func (q *Queue) candidates(c *Config) iter.Seq[span] {
 	}
 }
 
-func (q *Queue) inFlight() (n int64) {
-	for i := range q.spans {
-		if q.spans[i].State == Acquired {
-			n += q.spans[i].Len()
-		}
-	}
-	return n
-}
-
 // Next returns the offset at which the next delivery would begin; false: none may begin now.
 func (q *Queue) Next(c *Config) (wire.Offset, bool) {
-	if q.inFlight() < c.MaxLocks {
+	if q.summarize().inFlight < c.MaxLocks {
 		for s := range q.candidates(c) {
 			return s.First, true
 		}
@@ -112,7 +103,7 @@ type acquisition struct {
 
 // Acquire gives a member the first records that are due.
 func (q *Queue) Acquire(c *Config, r Request, log Log) Grant {
-	room := c.MaxLocks - q.inFlight()
+	room := c.MaxLocks - q.summarize().inFlight
 	a := acquisition{Request: r, log: log, wanted: min(r.MaxRecords, room), most: room + c.MaxLocks, sentTo: -1}
 	if r.IsExact {
 		a.most = min(a.most, r.MaxRecords)
@@ -191,9 +182,11 @@ func (a *acquisition) add(d Delivery) {
 
 // Confirm begins the locks of a grant, whose records are sent now.
 func (q *Queue) Confirm(now wire.Timestamp, c *Config, g Grant) {
-	for i := range q.spans {
-		if s := &q.spans[i]; s.grant == g.id && g.id != 0 {
-			s.grant, s.Due = 0, lockEnd(now, c)
+	for _, d := range g.Deliveries {
+		for i := q.search(d.First); i < len(q.spans) && q.spans[i].First <= d.Last; i++ {
+			if s := &q.spans[i]; s.grant == g.id {
+				s.grant, s.Due, q.summary.isCurrent = 0, lockEnd(now, c), false
+			}
 		}
 	}
 }

@@ -112,15 +112,16 @@ const goneFlag = 4
 // AppendRanges appends ranges in their stored form. Each is five unsigned varints: its distance from
 // the offset after the previous one, its length less one, its state, Deliveries and Due.
 func AppendRanges(b []byte, ranges []Range) []byte {
+	b = slices.Grow(b, 6*len(ranges))
 	next := wire.Offset(0)
-	for _, r := range ranges {
+	for i := range ranges {
+		r := &ranges[i]
 		state := uint64(r.State)
 		if r.IsGone {
 			state |= goneFlag
 		}
-		for _, n := range [...]uint64{uint64(r.First - next), uint64(r.Last - r.First), state, uint64(r.Deliveries), uint64(r.Due)} {
-			b = binary.AppendUvarint(b, n)
-		}
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(r.First-next)), uint64(r.Last-r.First))
+		b = binary.AppendUvarint(binary.AppendUvarint(append(b, byte(state)), uint64(r.Deliveries)), uint64(r.Due))
 		next = r.Last + 1
 	}
 	return b

@@ -2,6 +2,8 @@ package share
 
 import (
 	"math"
+	"slices"
+	"sort"
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
@@ -46,6 +48,39 @@ type Queue struct {
 	dead, lost   int64
 	version      int64
 	lastGrant    uint64
+	ranges       []Range // the memory of the last Progress
+	summary      summary
+}
+
+// summary has what each step needs to know of all spans.
+type summary struct {
+	isCurrent           bool
+	inFlight            int64
+	nextDue             wire.Timestamp
+	firstDue, firstDead int // indexes; past the end: there is none
+	hasDelays           bool
+}
+
+// summarize makes one pass over the spans, unless they have not changed since the last one.
+func (q *Queue) summarize() *summary {
+	if q.summary.isCurrent {
+		return &q.summary
+	}
+	sum := summary{isCurrent: true, nextDue: Never, firstDue: len(q.spans), firstDead: len(q.spans)}
+	for i := range q.spans {
+		switch s := &q.spans[i]; {
+		case s.State == Acquired:
+			sum.inFlight, sum.nextDue = sum.inFlight+int64(s.Last-s.First)+1, min(sum.nextDue, s.Due)
+		case s.State.IsDead():
+			sum.firstDead = min(sum.firstDead, i)
+		case s.Due == 0:
+			sum.firstDue = min(sum.firstDue, i)
+		default:
+			sum.hasDelays, sum.nextDue = true, min(sum.nextDue, s.Due)
+		}
+	}
+	q.summary = sum
+	return &q.summary
 }
 
 // New returns the queue that continues a stored one.
@@ -63,23 +98,24 @@ func New(c *Config, p Progress) *Queue {
 // Version returns a number that rises when the result of [Queue.Progress] may have changed.
 func (q *Queue) Version() int64 { return q.version }
 
-// Progress returns what must be stored.
+// Progress returns what must be stored. Its ranges are valid until the next call.
 func (q *Queue) Progress() Progress {
-	p := Progress{End: q.end, Dead: q.dead, Lost: q.lost, Ranges: make([]Range, 0, len(q.spans))}
+	ranges := slices.Grow(q.ranges[:0], len(q.spans))
 	for i := range q.spans {
-		r := q.spans[i].Range
-		if r.State == Acquired {
-			if r.Due = 0; mutant.ForgetAcquired.On() {
-				continue
-			}
+		s := &q.spans[i]
+		if s.State == Acquired && mutant.ForgetAcquired.On() {
+			continue
 		}
-		if n := len(p.Ranges); n > 0 && continues(p.Ranges[n-1], r) {
-			p.Ranges[n-1].Last = r.Last
-		} else {
-			p.Ranges = append(p.Ranges, r)
+		n := len(ranges)
+		if ranges = append(ranges, s.Range); s.State == Acquired {
+			ranges[n].Due = 0
+		}
+		if n > 0 && continues(&ranges[n-1], &ranges[n]) {
+			ranges[n-1].Last, ranges = s.Last, ranges[:n]
 		}
 	}
-	return p
+	q.ranges = ranges
+	return Progress{End: q.end, Dead: q.dead, Lost: q.lost, Ranges: ranges}
 }
 
 func (q *Queue) start() wire.Offset {
@@ -95,22 +131,18 @@ func (q *Queue) IsFull(c *Config) bool { return len(q.spans) >= c.MaxRanges }
 // IsIdle reports whether no record is acquired or dead. Such a queue can be made again from its
 // progress without a loss.
 func (q *Queue) IsIdle() bool {
-	for i := range q.spans {
-		if q.spans[i].State != Available {
-			return false
-		}
-	}
-	return true
+	sum := q.summarize()
+	return sum.inFlight == 0 && sum.firstDead == len(q.spans)
 }
 
 // continues reports whether b follows a, and is in the same state.
-func continues(a, b Range) bool {
+func continues(a, b *Range) bool {
 	return a.Last+1 == b.First && a.State == b.State && a.Deliveries == b.Deliveries && a.Due == b.Due && a.IsGone == b.IsGone
 }
 
 func appendSpan(spans []span, s span) []span {
 	if n := len(spans); n > 0 {
-		if last := &spans[n-1]; continues(last.Range, s.Range) && last.member == s.member && last.grant == s.grant {
+		if last := &spans[n-1]; continues(&last.Range, &s.Range) && last.member == s.member && last.grant == s.grant {
 			last.Last, last.setSize = s.Last, max(last.setSize, s.setSize)
 			return spans
 		}
@@ -129,9 +161,15 @@ var everything = []edit{{0, endless, Gap}}
 // rewrite calls apply for each part of a span that an edit covers. If that returns false, the part is
 // finished. The edits are ascending and do not overlap. However many there are, it takes one pass.
 func (q *Queue) rewrite(edits []edit, apply func(s *span, e *edit) bool) {
+	if len(edits) == 0 {
+		return
+	}
+	// The spans on both sides of the edits may merge with a changed one.
+	from := max(q.search(edits[0].first)-1, 0)
+	to := min(q.search(edits[len(edits)-1].last)+2, len(q.spans))
 	out := q.spare[:0]
 	var part span // apply makes it escape, so there is one for all
-	for _, s := range q.spans {
+	for _, s := range q.spans[from:to] {
 		for s.First <= s.Last {
 			for len(edits) > 0 && edits[0].last < s.First {
 				edits = edits[1:]
@@ -151,7 +189,12 @@ func (q *Queue) rewrite(edits []edit, apply func(s *span, e *edit) bool) {
 			}
 		}
 	}
-	q.spans, q.spare = out, q.spans
+	q.spans, q.spare, q.summary.isCurrent = slices.Replace(q.spans, from, to, out...), out, false
+}
+
+// search returns the index of the first span that ends at or after an offset.
+func (q *Queue) search(o wire.Offset) int {
+	return sort.Search(len(q.spans), func(i int) bool { return q.spans[i].Last >= o })
 }
 
 // fail ends a delivery without success. It reports whether the records are still not finished.
@@ -185,15 +228,13 @@ func (q *Queue) Release(now wire.Timestamp, c *Config, member string) {
 // Advance ends the locks and delays whose time is over, and gives up the records below the start of the
 // log. It must be called before each other change.
 func (q *Queue) Advance(now wire.Timestamp, c *Config, logStart wire.Offset) {
-	isDue := false
-	for i := range q.spans {
-		s := &q.spans[i]
-		if s.State == Available && s.Due != 0 { // the setting may be lower now, or the last leader's clock was ahead
-			s.Due = min(s.Due, now+c.delay(s.Deliveries))
+	for i, hasDelays := 0, q.summarize().hasDelays; hasDelays && i < len(q.spans); i++ {
+		// The setting may be lower now, or the last leader's clock was ahead.
+		if s := &q.spans[i]; s.State == Available && s.Due > now+c.delay(s.Deliveries) {
+			s.Due, q.summary.isCurrent = now+c.delay(s.Deliveries), false
 		}
-		isDue = isDue || s.Due != 0 && s.Due <= now
 	}
-	if isDue {
+	if q.NextDue() <= now {
 		q.rewrite(everything, func(s *span, _ *edit) bool {
 			if s.Due == 0 || s.Due > now {
 				return true
@@ -221,19 +262,11 @@ func (q *Queue) Advance(now wire.Timestamp, c *Config, logStart wire.Offset) {
 }
 
 // NextDue returns when the next lock or delay ends, or [Never].
-func (q *Queue) NextDue() wire.Timestamp {
-	next := Never
-	for i := range q.spans {
-		if due := q.spans[i].Due; due != 0 {
-			next = min(next, due)
-		}
-	}
-	return next
-}
+func (q *Queue) NextDue() wire.Timestamp { return q.summarize().nextDue }
 
 // DeadRecords returns the first ranges of dead records, with at most a number of offsets in all.
 func (q *Queue) DeadRecords(most int64) (dead []Range) {
-	for i := 0; i < len(q.spans) && most > 0; i++ {
+	for i := q.summarize().firstDead; i < len(q.spans) && most > 0; i++ {
 		if r := q.spans[i].Range; r.State.IsDead() {
 			r.Last = min(r.Last, r.First+wire.Offset(most-1))
 			dead, most = append(dead, r), most-r.Len()
