@@ -12,7 +12,7 @@ import (
 const (
 	// openWait is how long a fetch without records waits for the state of a partition, even if the client
 	// asks for less.
-	openWait = 500 * time.Millisecond
+	openWait = 2 * time.Second
 	// checkInterval is how often the coordinator is asked whether the state of a fetched queue was reset.
 	checkInterval = 5 * time.Second
 )
