@@ -196,13 +196,17 @@ func TestDamageWithoutAnotherReplicaIsReported(t *testing.T) {
 			t.Fatal("the damage was not found within a minute")
 		}
 	}
-	response, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, client(t, n).Broker(int(n.Broker())))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var fault string
-	for _, topic := range response.Dirs[0].Topics {
-		topic.Partitions[0].UnknownTags.Each(func(_ uint32, value []byte) { fault += string(value) })
+	// The damage is "being repaired" until the node has looked for another replica.
+	broker, fault := client(t, n).Broker(int(n.Broker())), "being repaired"
+	for tick := time.Tick(20 * time.Millisecond); strings.Contains(fault, "being repaired"); <-tick {
+		response, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, broker)
+		if err != nil {
+			t.Fatalf("%v, after the fault %q", err, fault)
+		}
+		fault = ""
+		for _, topic := range response.Dirs[0].Topics {
+			topic.Partitions[0].UnknownTags.Each(func(_ uint32, value []byte) { fault += string(value) })
+		}
 	}
 	if !strings.Contains(fault, "are damaged on this broker") || !strings.Contains(fault, "--topic t --partition 0 --to offset:") {
 		t.Errorf("DescribeLogDirs returns fault %q, want the damaged range and the next step", fault)
