@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -176,11 +177,12 @@ func (w *Workload) finishQueue() {
 	var lost map[partitionName]int64
 	err := retry(time.Minute, func(ctx context.Context) (err error) { lost, err = w.awaitEmptyQueue(ctx); return err })
 	w.members.stop()
-	letters, present := map[offsetName]string{}, map[offsetName]bool{}
+	letters, present := map[offsetName]string{}, []*kgo.Record{}
 	if err == nil {
 		err = retry(30*time.Second, func(ctx context.Context) error {
+			present = nil
 			return errors.Join(w.readTopic(ctx, lettersTopic, jobsPartitions, func(r *kgo.Record) { letters[originOf(r)] = string(r.Value) }),
-				w.readTopic(ctx, CompactedTopic, tablePartitions, func(r *kgo.Record) { present[offsetName{partitionName{CompactedTopic, r.Partition}, r.Offset}] = true }))
+				w.readTopic(ctx, CompactedTopic, tablePartitions, func(r *kgo.Record) { present = append(present, r) }))
 		})
 	}
 	if err != nil {
@@ -196,10 +198,18 @@ func (w *Workload) finishQueue() {
 			w.report(ruleShareLoses, name.partitionName, "offset %d with %q was not accepted, or its letter has %q", name.offset, value, letter)
 		}
 	}
-	for name := range present {
-		if !isAccountedFor(name) {
+	// An earlier leader may have compacted more than this one. But it had the last value of each key.
+	hasLater := map[string]bool{}
+	for _, r := range slices.Backward(present) {
+		name, key := offsetName{partitionName{CompactedTopic, r.Partition}, r.Offset}, fmt.Sprint(r.Partition, "/", string(r.Key))
+		switch {
+		case isAccountedFor(name):
+		case hasLater[key] || r.Value == nil:
+			w.count("compacted before their delivery")
+		default:
 			w.report(ruleShareLoses, name.partitionName, "offset %d was not accepted, and has no letter", name.offset)
 		}
+		hasLater[key] = true
 	}
 	var missing []int64
 	var start int64
