@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -65,5 +67,22 @@ func (out *sourceGroups) addShareGroup(g *kmsg.DescribeShareGroupOffsetsResponse
 	if len(unstarted) > 0 {
 		out.notCarried = append(out.notCarried, operate.MirrorOmitted{Kind: "group", Name: g.GroupID,
 			Reason: fmt.Sprintf("the source has stored no start offset for %s; unless you reset the group here, its share.auto.offset.reset decides", listed(unstarted))})
+	}
+}
+
+// findRepeatedRecords reports the share groups whose start offsets lie before the ends of a sample. They get all
+// records from there on, though they may have finished some. Kafka's start offset can lie there even if a group
+// has finished all records, since it can be one acknowledgement behind.
+func (a *attempt) findRepeatedRecords(s *sample) {
+	ranges := map[string][]string{}
+	for p, at := range s.positions {
+		if first, end := max(at.offset, s.starts[p.TopicPartition]), s.ends[p.TopicPartition]; at.isShare && first < end && a.by.MayDescribe(auth.Group, p.group) {
+			ranges[p.group] = append(ranges[p.group], fmt.Sprintf("%d to %d of %s", first, end-1, p.TopicPartition))
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(ranges)) {
+		slices.Sort(ranges[group])
+		a.repeated = append(a.repeated, operate.MirrorOmitted{Kind: "group", Name: group,
+			Reason: fmt.Sprintf("it gets the offsets %s here, also those that it has finished at the source; if it has finished all, reset it here with 'kraftgo group reset'", listed(ranges[group]))})
 	}
 }

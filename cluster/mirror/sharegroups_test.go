@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,6 +40,7 @@ func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
 	for _, group := range []string{"workers", "tried", "gone"} {
 		start(group, 1)
 	}
+	start("done", 3)
 	target.mirror(source, operate.MirrorOptions{})
 	awaitStart("tried", "at 1")
 	awaitStart("gone", "at 1")
@@ -51,7 +53,9 @@ func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
 	target.check(err)
 	_, err = source.DeleteGroups(source.ctx, "gone")
 	source.check(err)
-	target.cutOver()
+	if got := fmt.Sprint(target.cutOver().NotCarried); !strings.Contains(got, "group workers: it gets the offsets 2 to 2 of t-0 here") || strings.Contains(got, "group done") || strings.Contains(got, "group gone") {
+		t.Errorf("the cut-over reports %s, want the offsets that the group workers gets, and nothing about the groups done and gone", got)
+	}
 	awaitStart("gone", "nowhere")
 	awaitStart("tried", "at 1")
 	if got := fmt.Sprint(read("workers")); got != "[2]" {

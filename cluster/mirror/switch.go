@@ -32,6 +32,7 @@ type attempt struct {
 	result     operate.MirrorSwitch
 	expired    []operate.MirrorOmitted // see checkStarts
 	ownGroups  []operate.MirrorOmitted
+	repeated   []operate.MirrorOmitted // see findRepeatedRecords
 	err        error
 }
 
@@ -62,7 +63,7 @@ func (w *steward) switchTopics(ctx context.Context, q *operate.MirrorRequest, by
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	a.result.NotCarried, a.result.MissingUsers = w.omittedLocked(m, by)
-	a.result.NotCarried = append(append(a.result.NotCarried, a.expired...), a.ownGroups...)
+	a.result.NotCarried = append(a.result.NotCarried, slices.Concat(a.expired, a.ownGroups, a.repeated)...)
 	return &a.result, a.err
 }
 
@@ -131,6 +132,7 @@ func (a *attempt) cutOver() bool {
 	if !a.refuse() || !a.check(err) || !a.isComplete(callConfirm, &last) {
 		return false
 	}
+	a.findRepeatedRecords(&last)
 	// A dry run copies the offsets too, as the mirror does all the time. Only that shows which groups refuse them.
 	if a.result.Groups = append(a.result.Groups, last.names()...); !a.copyLastOffsets(&last) || !a.findOwnGroups(&last) || a.request.DryRun {
 		return false
