@@ -5,3 +5,6 @@ package operate
 var SettingsOfTopics = (*Client).settingsOfTopics
 
 func (b *Bundle) Contents(name string) []byte { return b.contents[name] }
+
+// DiskPercent returns the limit for disks with which the layout plans.
+func (l *Layout) DiskPercent() int { return l.limits.DiskPercent }

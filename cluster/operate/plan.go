@@ -21,6 +21,8 @@ type Layout struct {
 
 	disks map[int32]control.DiskInPlan // by broker; nil: not known
 	rates map[TopicPartition]int64     // bytes a second; nil: not known
+
+	limits control.BalanceLimits
 }
 
 // Layout requests the state from which moves are planned.
@@ -34,7 +36,9 @@ func (c *Client) Layout(ctx context.Context) (*Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Layout{PartitionStates: states, Brokers: s.Brokers, ListsFenced: s.ListsFenced, Sizes: c.ReplicaSizes(ctx, nil), disks: c.disksOf(ctx, s.Brokers)}, nil
+	l := &Layout{PartitionStates: states, Brokers: s.Brokers, ListsFenced: s.ListsFenced, Sizes: c.ReplicaSizes(ctx, nil), disks: c.disksOf(ctx, s.Brokers)}
+	l.limits.DiskPercent = c.diskLimit(ctx, s.Brokers, l.disks)
+	return l, nil
 }
 
 // isRegistered reports whether the cluster lists a broker.
@@ -180,16 +184,17 @@ func (l *Layout) plan(goals Goals, count int, wanted func(TopicPartition) bool) 
 			Fixed: !isWanted, Count: count, Behind: brokerIDs(without(replicas, p.InSync)),
 		})
 	}
-	plan := newPlan(control.PlanMoves(brokers, partitions, control.MoveGoals{Racks: goals.Racks, Spread: goals.Spread}))
+	plan := newPlan(control.PlanMoves(brokers, partitions, control.MoveGoals{Racks: goals.Racks, Spread: goals.Spread, Limits: l.limits}))
 	if len(plan.Problems) > 0 && !slices.ContainsFunc(brokers, func(b control.BrokerInPlan) bool { return b.Usable && !b.Drain }) {
 		// The planner's own text would mislead here. It says that the other brokers hold these
 		// partitions already.
 		plan.Problems = []string{"there is no other broker that may be given replicas: it would have to be alive and not cordoned"}
 	}
 	plan.Brokers = l.brokerChanges(plan.Moves)
+	limit := l.limits.FillPercent()
 	for _, b := range plan.Brokers {
-		if d := l.disks[b.Broker]; goals.Spread && b.After.Replicas == 0 && d.Total > 0 && d.Free+d.Freeing < d.Total/5 && !slices.Contains(goals.Drain, b.Broker) {
-			plan.Problems = append(plan.Problems, fmt.Sprintf("broker %d gets no replicas, and its disk is over 80%% full, which is the limit for a plan; make room there", b.Broker))
+		if d := l.disks[b.Broker]; goals.Spread && b.After.Replicas == 0 && d.Total > 0 && d.Free+d.Freeing < d.Total/100*int64(100-limit) && !slices.Contains(goals.Drain, b.Broker) {
+			plan.Problems = append(plan.Problems, fmt.Sprintf("broker %d gets no replicas, and its disk is over %d%% full, which is the limit for a plan; make room there", b.Broker, limit))
 		}
 	}
 	return plan

@@ -146,3 +146,18 @@ func TestAPlanSaysWhyAnEmptyBrokerGetsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestPlansKeepToTheDiskLimit(t *testing.T) {
+	for _, c := range []struct {
+		limit, used int
+		problem     string
+	}{{60, 70, "over 55% full"}, {95, 83, ""}, {0, 83, "over 80% full"}} {
+		l := layoutOf(2, []int32{1}, []int32{1}, []int32{1}, []int32{1})
+		l.limits.DiskPercent = c.limit
+		l.disks = map[int32]control.DiskInPlan{1: {Total: 100e9, Free: 50e9}, 2: {Total: 100e9, Free: int64(100-c.used) * 1e9}}
+		plan, err := l.Plan(Goals{Spread: true})
+		if err != nil || !strings.Contains(strings.Join(plan.Problems, "\n"), c.problem) || (len(plan.Moves) > 0) != (c.problem == "") {
+			t.Errorf("limit %d, %d%% used: got %+v, %v; want the problem %q, or moves", c.limit, c.used, plan, err, c.problem)
+		}
+	}
+}

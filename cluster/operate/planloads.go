@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -108,4 +110,32 @@ func (c *Client) writeRates(ctx context.Context, sizes ReplicaSizes) map[TopicPa
 		}
 	})
 	return rates
+}
+
+// diskLimit returns the lowest cluster.balance.disk.percent of the brokers whose disks are known. It returns 0, which
+// stands for the default, if none reports it: Apache Kafka has no such setting, and the user may lack the right.
+func (c *Client) diskLimit(ctx context.Context, brokers []*Broker, disks map[int32]control.DiskInPlan) (lowest int) {
+	const name = "cluster.balance.disk.percent"
+	var mu sync.Mutex // guards lowest
+	requestEachBroker(ctx, brokers, func(b *Broker) bool { return disks[b.ID].Total > 0 }, func(ctx context.Context, b *Broker) {
+		request := kmsg.NewPtrDescribeConfigsRequest()
+		request.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.ID)), ConfigNames: []string{name}}}
+		response, err := requestTo[*kmsg.DescribeConfigsResponse](ctx, c, b.ID, request)
+		if err != nil {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, r := range response.Resources {
+			for _, s := range r.Configs {
+				if s.Name != name || s.Value == nil {
+					continue
+				}
+				if percent, err := strconv.Atoi(strings.TrimSpace(*s.Value)); err == nil && (lowest == 0 || percent < lowest) {
+					lowest = percent
+				}
+			}
+		}
+	})
+	return lowest
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -37,6 +38,21 @@ func TestSettingsOfANewTopic(t *testing.T) {
 	if got["new"]["min.insync.replicas"] != "1" {
 		t.Errorf("got %v, want the settings of the topic that was created after the first response", got)
 	}
+}
+
+func TestALayoutHasTheLowestDiskLimit(t *testing.T) {
+	t.Parallel()
+	first := kraftgotest.Start(t, map[string]string{"cluster.balance.disk.percent": "90"})
+	first.Join(map[string]string{"cluster.balance.disk.percent": "60"})
+	client, err := kgo.NewClient(kgo.SeedBrokers(first.Client()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	wait.Until(t, "a layout has the limit of the second broker", func() bool {
+		l, err := operate.NewClient(client).Layout(t.Context())
+		return err == nil && l.DiskPercent() == 60
+	})
 }
 
 // afterSettings is called after each response to a request for settings.

@@ -171,7 +171,7 @@ func (p *movePlanner) mayShift(r role, q *movingPartition, from, to *planBroker)
 }
 
 func newMovePlanner(brokers []BrokerInPlan, partitions []PartitionInPlan, limits BalanceLimits) *movePlanner {
-	p := &movePlanner{limits: BalanceLimits{cmp.Or(limits.TolerancePercent, 10), cmp.Or(limits.DiskPercent, 85)}}
+	p := &movePlanner{limits: BalanceLimits{cmp.Or(limits.TolerancePercent, 10), cmp.Or(limits.DiskPercent, defaultDiskPercent)}}
 	p.addPartitions(partitions, p.addBrokers(brokers, partitions))
 	for _, b := range p.brokers {
 		b.before = b.load()

@@ -53,6 +53,14 @@ type planDisk struct {
 // sparePercent is the distance between planDisk.minFree and spareFree.
 const sparePercent = 5
 
+// defaultDiskPercent is the default of cluster.balance.disk.percent.
+const defaultDiskPercent = 85
+
+// FillPercent returns how full a plan that spreads replicas may make a disk.
+func (l BalanceLimits) FillPercent() int {
+	return cmp.Or(l.DiskPercent, defaultDiskPercent) - sparePercent
+}
+
 func (d *planDisk) isTooFull() bool { return d.total > 0 && d.free < d.minFree }
 
 // hasRoom reports whether the disk may get a replica that leaves the disk from, which may be nil.
