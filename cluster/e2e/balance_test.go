@@ -22,7 +22,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
-var shortBalanceDelay = []string{"--set", "cluster.balance.delay.ms=1000", "--set", "cluster.balance.tolerance.bytes=1000000"}
+var shortBalanceDelay = []string{"--set", "cluster.balance.delay.ms=1000", "--set", "cluster.balance.tolerance.bytes=1000000", "--set", noDiskLimit}
 
 // fillTopic creates a topic, and writes about as many bytes to each of its partitions.
 func (f *testCluster) fillTopic(name string, partitions int32, replicas int16, bytes int) {

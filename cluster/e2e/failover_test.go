@@ -40,6 +40,10 @@ func startTestCluster(t *testing.T, n int, args ...string) *testCluster {
 	return f
 }
 
+// noDiskLimit is a setting for tests that move replicas or compare the text of 'cluster health'. With the
+// default, both depend on how full the disk with the temporary directories is.
+const noDiskLimit = "cluster.balance.disk.percent=100"
+
 // waitUntil calls done until it returns true, and fails the test after 60 s. The failure shows the
 // text what, which describes the condition.
 func (f *testCluster) waitUntil(what string, done func() bool) {

@@ -28,7 +28,7 @@ func TestDailyJobs(t *testing.T) {
 	}
 	servers := os.Getenv("JOBS_SERVERS")
 	if servers == "" {
-		servers = startTestCluster(t, 3).nodes[0].clientAddr
+		servers = startTestCluster(t, 3, "--set", noDiskLimit).nodes[0].clientAddr
 	}
 	dir, commands := t.TempDir(), t.TempDir()
 	if err := os.Symlink(binary(t), filepath.Join(commands, "kraftgo")); err != nil {

@@ -21,7 +21,11 @@ import (
 // The functions in change may change any part of the configuration.
 func Start(t testing.TB, settings map[string]string, change ...func(*cluster.Config)) *Node {
 	t.Helper()
-	n := &Node{t: t, dir: t.TempDir(), settings: map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "4"}}
+	n := &Node{t: t, dir: t.TempDir(), settings: map[string]string{
+		"group.initial.rebalance.delay.ms": "0",
+		"offsets.topic.num.partitions":     "4",
+		"cluster.balance.disk.percent":     "100", // a test must not depend on how full the machine's disk is
+	}}
 	n.reserve()
 	maps.Copy(n.settings, settings)
 	n.start(func(c *cluster.Config) {

@@ -236,7 +236,6 @@ func (w *world) brokerActions() []action {
 		}, isDone: func() bool { b := w.broker3(); return b.ID == 3 && b.Cordoned && b.ReplicaCount == 0 }},
 		{kind: "uncordon", page: "/brokers", isDone: func() bool { b := w.broker3(); return b.ID == 3 && !b.Cordoned }},
 		{kind: "balance", page: "/brokers", prepare: func() {
-			// A plan puts no replicas on a disk that is over 80% full. The failure then says so.
 			w.eventually("a plan gives broker 3 replicas", func() error {
 				plan, err := w.cluster.PlanMoves(w.ctx, operate.Goals{Spread: true, Racks: true})
 				if err == nil && !slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return slices.Contains(m.To, 3) }) {
