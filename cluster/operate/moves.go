@@ -198,7 +198,7 @@ type MoveStatus struct {
 
 // MovesUnderWay returns the reassignments that are under way, sorted by partition.
 func (c *Client) MovesUnderWay(ctx context.Context) ([]MoveStatus, error) {
-	l, err := c.Layout(ctx)
+	l, err := c.layoutWithoutDisks(ctx)
 	if err != nil {
 		return nil, err
 	}

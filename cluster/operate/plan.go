@@ -27,6 +27,17 @@ type Layout struct {
 
 // Layout requests the state from which moves are planned.
 func (c *Client) Layout(ctx context.Context) (*Layout, error) {
+	l, err := c.layoutWithoutDisks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l.disks = c.disksOf(ctx, l.Brokers)
+	l.limits.DiskPercent = c.diskLimit(ctx, l.Brokers, l.disks)
+	return l, nil
+}
+
+// layoutWithoutDisks is [Client.Layout] for callers that plan nothing. It needs no right to read settings.
+func (c *Client) layoutWithoutDisks(ctx context.Context) (*Layout, error) {
 	s, err := c.listBrokers(ctx)
 	if err != nil {
 		return nil, err
@@ -36,9 +47,7 @@ func (c *Client) Layout(ctx context.Context) (*Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Layout{PartitionStates: states, Brokers: s.Brokers, ListsFenced: s.ListsFenced, Sizes: c.ReplicaSizes(ctx, nil), disks: c.disksOf(ctx, s.Brokers)}
-	l.limits.DiskPercent = c.diskLimit(ctx, s.Brokers, l.disks)
-	return l, nil
+	return &Layout{PartitionStates: states, Brokers: s.Brokers, ListsFenced: s.ListsFenced, Sizes: c.ReplicaSizes(ctx, nil)}, nil
 }
 
 // isRegistered reports whether the cluster lists a broker.

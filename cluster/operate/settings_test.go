@@ -55,6 +55,20 @@ func TestALayoutHasTheLowestDiskLimit(t *testing.T) {
 	})
 }
 
+// The brokers would log a denial each time that a user without the right looks at the moves.
+func TestTheStatusOfMovesReadsNoSettings(t *testing.T) {
+	t.Parallel()
+	fail := afterSettings(func() { t.Error("settings were requested") })
+	client, err := kgo.NewClient(kgo.SeedBrokers(kraftgotest.Start(t, nil).Client()), kgo.WithHooks(fail))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if _, err := operate.NewClient(client).MovesUnderWay(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // afterSettings is called after each response to a request for settings.
 type afterSettings func()
 
