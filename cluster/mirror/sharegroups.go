@@ -83,6 +83,6 @@ func (a *attempt) findRepeatedRecords(s *sample) {
 	for _, group := range slices.Sorted(maps.Keys(ranges)) {
 		slices.Sort(ranges[group])
 		a.repeated = append(a.repeated, operate.MirrorOmitted{Kind: "group", Name: group,
-			Reason: fmt.Sprintf("it gets the offsets %s here, also those that it has finished at the source; if it has finished all, reset it here with 'kraftgo group reset'", listed(ranges[group]))})
+			Reason: fmt.Sprintf("it gets the offsets %s here, also those that it has finished at the source; if it has finished all, reset it here with 'kraftgo group reset' after the cut-over, before any producer writes here", listed(ranges[group]))})
 	}
 }
