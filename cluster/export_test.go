@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"net"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -28,4 +30,10 @@ func (n *Node) StoredResponse(id wire.UUID) ([]byte, bool) { return n.quorum.Rep
 // MeasureLags measures the lags of the groups that this broker coordinates.
 func (n *Node) MeasureLags(ctx context.Context) ([]lag.Lag, error) {
 	return n.newLagMonitor().Measure(ctx)
+}
+
+// StartObserved is [Start] for a node that opens its connections with dial, and calls applied with
+// every new image of the metadata.
+func StartObserved(ctx context.Context, c Config, dial func(context.Context, string) (net.Conn, error), applied func(*metadata.Image)) (*Node, error) {
+	return startWithHooks(ctx, c, testHooks{dial: dial, applied: applied})
 }

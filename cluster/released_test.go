@@ -69,8 +69,8 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 		t.Fatalf("found %d directories of released versions (%v), want two or more", len(archives), err)
 	}
 	for _, archive := range archives {
-		if strings.HasPrefix(filepath.Base(archive), "secure-") {
-			continue // see TestReleasedSecureDirectoriesOpen
+		if strings.Contains(filepath.Base(archive), "-") {
+			continue // see TestReleasedSecureDirectoriesOpen and TestReleasedSitesOpen
 		}
 		name := filepath.Base(filepath.Dir(archive)) + "/" + strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
 		t.Run(name, func(t *testing.T) {
@@ -84,13 +84,32 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 					t.Fatal(err)
 				}
 				checkReleased(t, n)
-				checkNoConsoleYet(t, n)
-				checkNoMirrorsYet(t, n)
-				checkNoShareGroupsYet(t, n)
+				if checkLevel(t, n, levelOfRelease[filepath.Base(filepath.Dir(archive))]) < 3 {
+					checkNoConsoleYet(t, n)
+					checkNoMirrorsYet(t, n)
+					checkNoShareGroupsYet(t, n)
+				}
 				stopNode(t, n)
 			}
 		})
 	}
+}
+
+var levelOfRelease = map[string]int16{"c8718d7": 1, "8dde799b": 2, "e38bbaaf": 3}
+
+// checkLevel checks that a start has not changed the finalized level, and returns that.
+func checkLevel(t *testing.T, n *cluster.Node, want int16) int16 {
+	t.Helper()
+	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	features, err := operate.NewClient(c).Features(testContext(t))
+	if level := features.Feature(operate.LevelFeature); err != nil || level == nil || level.Finalized != want {
+		t.Fatalf("the level is %+v (%v), want %d", level, err, want)
+	}
+	return want
 }
 
 // Mirrors begin at level 3. The request is refused before the source is called.

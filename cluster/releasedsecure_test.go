@@ -46,7 +46,7 @@ func TestReleasedSecureDirectoriesOpen(t *testing.T) {
 					t.Fatal(err)
 				}
 				t.Run(fmt.Sprint("start ", start+1), func(t *testing.T) {
-					r := newReleasedSecure(t, dir, n.Address().Client)
+					r := newReleasedSecure(t, filepath.Join(dir, "data"), n.Address().Client)
 					r.checkLogins()
 					r.checkLogDirectories(dir)
 					r.checkCompacted()
@@ -86,9 +86,9 @@ type releasedSecure struct {
 }
 
 // newReleasedSecure logs in with the password and the authority that the released version has
-// written into admin.properties.
+// written into admin.properties in the data directory dir.
 func newReleasedSecure(t *testing.T, dir, address string) *releasedSecure {
-	text, err := os.ReadFile(filepath.Join(dir, "data", "admin.properties"))
+	text, err := os.ReadFile(filepath.Join(dir, "admin.properties"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,8 +24,9 @@ func main() {
 	binary := flag.String("binary", "", "the released kraftgo")
 	out := flag.String("out", "", "the folder for the archives")
 	secure := flag.Bool("secure", false, "write secure-clean.tar.gz and secure-killed.tar.gz; needs a kraftgo of level 2 or higher")
+	sites := flag.Bool("sites", false, "write sites-clean.tar.gz and sites-killed.tar.gz; needs a kraftgo of level 3 or higher")
 	flag.Parse()
-	if err := makeAll(*binary, *out, *secure); err != nil {
+	if err := makeAll(*binary, *out, *secure, *sites); err != nil {
 		fmt.Fprintln(os.Stderr, "make:", err)
 		os.Exit(1)
 	}
@@ -33,8 +34,9 @@ func main() {
 
 // makeAll writes two archives into the folder out: clean.tar.gz has the data directory of a node
 // that was stopped, and killed.tar.gz that of a node that was killed. If secure is true, the node
-// is the one that secure.go describes, and the names begin with "secure-".
-func makeAll(binary, out string, secure bool) error {
+// is the one that secure.go describes, and the names begin with "secure-". If sites is true,
+// the nodes are those that sites.go describes, and the names begin with "sites-".
+func makeAll(binary, out string, secure, sites bool) error {
 	if binary == "" || out == "" {
 		return errors.New("-binary and -out are needed: the path of the released kraftgo, and the folder for the archives")
 	}
@@ -52,7 +54,13 @@ func makeAll(binary, out string, secure bool) error {
 			name, flags, folders = "secure-"+name, secureFlags(dir), []string{"data", "second"}
 			fill = func(client string) error { return storeSecure(dir, client) }
 		}
-		if err := run(binary, filepath.Join(dir, "data"), flags, fill, stopSignal); err != nil {
+		if sites {
+			name, folders = "sites-"+name, []string{"source", "first", "second"}
+			err = storeSites(binary, dir, stopSignal)
+		} else {
+			err = run(binary, filepath.Join(dir, "data"), flags, fill, stopSignal)
+		}
+		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		tar := exec.Command("tar", append([]string{"--sparse", "-czf", filepath.Join(out, name+".tar.gz"), "-C", dir}, folders...)...)
@@ -66,31 +74,60 @@ func makeAll(binary, out string, secure bool) error {
 // run starts a node with a new cluster in dir, and calls fill with the address of its listener for
 // clients. The parameter stopSignal is the signal with which run then ends the node.
 func run(binary, dir string, flags []string, fill func(client string) error, stopSignal syscall.Signal) error {
-	node := exec.Command(binary, "init", "--data", dir, "--client", "127.0.0.1:0", "--internal", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--admin", "127.0.0.1:0",
-		"--set", "offsets.topic.num.partitions=4", "--set", "offsets.retention.minutes=100000000")
-	node.Args = append(node.Args, flags...)
-	node.Stderr = os.Stderr
-	lines, err := node.StdoutPipe()
+	n, err := start(binary, "init", dir, "127.0.0.1", flags...)
 	if err != nil {
 		return err
 	}
-	if err := node.Start(); err != nil {
-		return err
+	return errors.Join(fill(n.client), n.end(stopSignal))
+}
+
+// node is a process of the released program.
+type node struct {
+	process        *exec.Cmd
+	client, gossip string
+}
+
+// start runs a command that starts a node from dir, on free ports of a host, and waits until the
+// node is ready.
+func start(binary, command, dir, host string, flags ...string) (*node, error) {
+	free := host + ":0"
+	words := []string{command, "--data", dir, "--client", free, "--internal", free, "--gossip", free, "--admin", free,
+		"--set", "offsets.topic.num.partitions=4", "--set", "offsets.retention.minutes=100000000"}
+	n := &node{process: exec.Command(binary, append(words, flags...)...)}
+	n.process.Stderr = os.Stderr
+	lines, err := n.process.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := n.process.Start(); err != nil {
+		return nil, err
 	}
 	ready, err := bufio.NewReader(lines).ReadString('\n')
-	if err == nil {
-		_, rest, _ := strings.Cut(ready, " client=")
-		client, _, _ := strings.Cut(rest, " ")
-		err = fill(client)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("no ready line: %w", err), n.end(syscall.SIGKILL))
 	}
-	if signalError := node.Process.Signal(stopSignal); signalError != nil {
-		return errors.Join(err, signalError)
+	field := func(name string) string {
+		_, rest, _ := strings.Cut(ready, " "+name+"=")
+		value, _, _ := strings.Cut(rest, " ")
+		return strings.TrimSpace(value)
+	}
+	n.client, n.gossip = field("client"), field("gossip")
+	return n, nil
+}
+
+// end ends the node with a signal, unless it has ended.
+func (n *node) end(stopSignal syscall.Signal) error {
+	if n.process.ProcessState != nil {
+		return nil
+	}
+	if err := n.process.Process.Signal(stopSignal); err != nil {
+		return err
 	}
 	// After SIGKILL, Wait always returns an error, which has no meaning here.
-	if exitError := node.Wait(); stopSignal == syscall.SIGTERM && exitError != nil {
-		return errors.Join(err, exitError)
+	if err := n.process.Wait(); stopSignal == syscall.SIGTERM {
+		return err
 	}
-	return err
+	return nil
 }
 
 // store stores topics and records on a node. Then it calls storeRest, which stores everything else.

@@ -47,24 +47,32 @@ type secureNode struct {
 	err     error
 }
 
-// storeSecure stores what level 2 has added. The parameter dir has both log directories, and client
-// is the address of the listener for clients.
-func storeSecure(dir, client string) error {
-	text, err := os.ReadFile(filepath.Join(dir, "data", "admin.properties"))
+// newSecureNode logs in with the administrator's properties in the data directory dir.
+func newSecureNode(ctx context.Context, dir, client string) (*secureNode, error) {
+	text, err := os.ReadFile(filepath.Join(dir, "admin.properties"))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	properties, err := config.ParseProperties(text)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	_, password, _ := strings.Cut(properties["sasl.jaas.config"], `password="`)
 	password, _, _ = strings.Cut(password, `"`)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(properties["ssl.truststore.certificates"]))
+	return &secureNode{ctx: ctx, address: client, tls: &tls.Config{RootCAs: roots}, admin: kgo.SASL(scram.Auth{User: "admin", Pass: password}.AsSha512Mechanism())}, nil
+}
+
+// storeSecure stores what level 2 has added. The parameter dir has both log directories, and client
+// is the address of the listener for clients.
+func storeSecure(dir, client string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	n := &secureNode{ctx: ctx, address: client, tls: &tls.Config{RootCAs: roots}, admin: kgo.SASL(scram.Auth{User: "admin", Pass: password}.AsSha512Mechanism())}
+	n, err := newSecureNode(ctx, filepath.Join(dir, "data"), client)
+	if err != nil {
+		return err
+	}
 	defer func() {
 		for _, c := range n.clients {
 			c.Close()
