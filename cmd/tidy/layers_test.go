@@ -86,6 +86,7 @@ var allowedImports = map[string]string{
 	"cluster/host/memory":      "",
 	"cluster/host/socket":      "",
 	"cluster/host/space":       "",
+	"cluster/internal/golden":  "",
 	"cluster/internal/peers/calls": `wire wire/message storage replication/logcopy replication/replica metadata metadata/control metadata/feed
 		metadata/quorum cluster/auth cluster/datadir cluster/host/socket cluster/internal/peers/gossip
 		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle cluster/listen`,

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"os"
 	"reflect"
-	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/golden"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -52,57 +52,14 @@ var jsonMessages = []struct {
 	{"controller hint", &Target{}},
 }
 
-// fill gives every field of v a value that is not zero and that no other field has. The parameter
-// last is the last value that was used.
-func fill(t *testing.T, v reflect.Value, last *int64) {
-	*last++
-	if h, ok := v.Addr().Interface().(*metadata.Hash); ok {
-		if err := h.UnmarshalText(fmt.Appendf(nil, "%032x", *last)); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	switch v.Kind() {
-	case reflect.Struct:
-		for i := range v.NumField() {
-			// Such a field is of a later level, and is not sent before that.
-			if !strings.Contains(v.Type().Field(i).Tag.Get("json"), "omitempty") {
-				fill(t, v.Field(i), last)
-			}
-		}
-	case reflect.Pointer:
-		v.Set(reflect.New(v.Type().Elem()))
-		fill(t, v.Elem(), last)
-	case reflect.Slice:
-		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
-		fill(t, v.Index(0), last)
-		fill(t, v.Index(1), last)
-	case reflect.Array:
-		for i := range v.Len() {
-			v.Index(i).SetUint(uint64(*last) & 0xff)
-		}
-	case reflect.String:
-		v.SetString(fmt.Sprintf("text %d", *last))
-	case reflect.Bool:
-		v.SetBool(true)
-	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		v.SetUint(uint64(*last))
-	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		v.SetInt(*last)
-	default:
-		t.Fatalf("a message has a field of type %s, which fill does not know: add the type to fill", v.Type())
-	}
-}
-
 // The JSON messages between brokers keep the form that is in the golden file. While a cluster is
 // upgraded, it has nodes of several versions. If one version gave a field another name, the other
 // versions would read zero, without an error.
 func TestMessagesBetweenBrokersKeepTheirForm(t *testing.T) {
-	const golden = "testdata/messages.golden"
+	const file = "testdata/messages.golden"
 	var written bytes.Buffer
 	for _, m := range jsonMessages {
-		var last int64
-		fill(t, reflect.ValueOf(m.value).Elem(), &last)
+		new(golden.Filler).Fill(t, reflect.ValueOf(m.value).Elem())
 		b, err := json.Marshal(m.value)
 		if err != nil {
 			t.Fatal(err)
@@ -114,11 +71,11 @@ func TestMessagesBetweenBrokersKeepTheirForm(t *testing.T) {
 		}
 	}
 	if *rewriteMessages {
-		if err := os.WriteFile(golden, written.Bytes(), 0o644); err != nil {
+		if err := os.WriteFile(file, written.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	released, err := os.ReadFile(golden)
+	released, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}

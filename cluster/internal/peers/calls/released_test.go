@@ -2,88 +2,35 @@ package calls
 
 import (
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
-	"os"
+	"maps"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/internal/golden"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/feed"
+	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/message"
 )
 
-// The files in testdata/8dde799b have messages as that release writes them. They never change.
+// The folders in testdata have messages as the release with that commit writes them. They never change.
 
-// releasedMessages returns the messages in a file of testdata/8dde799b, by their names.
-func releasedMessages(t *testing.T, file string) map[string]string {
-	t.Helper()
-	b, err := os.ReadFile("testdata/8dde799b/" + file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	messages := map[string]string{}
-	for line := range strings.Lines(string(b)) {
-		name, text, _ := strings.Cut(strings.TrimSpace(line), ": ")
-		messages[name] = text
-	}
-	return messages
-}
-
-// Every field of a released JSON message is read, and written again with the same value. A message
-// may have more fields now, which the release ignores.
 func TestReleasedJSONMessagesKeepTheirFields(t *testing.T) {
-	released := releasedMessages(t, "json.golden")
+	messages := []golden.Message{{Name: "described copy question", Value: &describedCopyRequest{}}, {Name: "load answer", Value: &control.LoadReport{}}}
 	for _, m := range jsonMessages {
-		text, ok := released[m.name]
-		if !ok {
-			continue
-		}
-		delete(released, m.name)
-		decoded := reflect.New(reflect.TypeOf(m.value).Elem()).Interface()
-		if err := json.Unmarshal([]byte(text), decoded); err != nil {
-			t.Errorf("%s: %v", m.name, err)
-		}
-		written, err := json.Marshal(decoded)
-		var got, want any
-		if err != nil || json.Unmarshal(written, &got) != nil || json.Unmarshal([]byte(text), &want) != nil || !hasAllFields(got, want) {
-			t.Errorf("%s is written as %s (%v), want all fields of %s", m.name, written, err, text)
-		}
+		messages = append(messages, golden.Message{Name: m.name, Value: m.value})
 	}
-	for name := range released {
-		t.Errorf("jsonMessages lacks the released message %q", name)
-	}
+	golden.CheckJSON(t, messages...)
 }
 
-// hasAllFields reports whether two JSON values are equal, except for fields that only got has.
-func hasAllFields(got, want any) bool {
-	switch want := want.(type) {
-	case map[string]any:
-		fields, _ := got.(map[string]any)
-		for name, value := range want {
-			if !hasAllFields(fields[name], value) {
-				return false
-			}
-		}
-		return true
-	case []any:
-		list, _ := got.([]any)
-		for i := range want {
-			if len(list) != len(want) || !hasAllFields(list[i], want[i]) {
-				return false
-			}
-		}
-		return true
-	}
-	return got == want
-}
-
-// The binary messages of level 2 are written byte for byte as the release writes them, and those of
-// the release are read with all their fields.
+// The binary messages are written byte for byte as the releases write them, and those of the
+// releases are read with all their fields.
 func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 	partition := wire.TopicIDPartition{Topic: wire.UUID{1, 2, 3}, Partition: 4}
 	copied := copyResponse{Copied: storage.Copied{Batches: []byte("batches"), Next: 5, CleanedTo: 6}, total: 70}
@@ -95,9 +42,13 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 	unread := []replica.Unread{{Records: 10, Since: 11}}
 	var commands feed.FetchResponse
 	var chunk feed.Chunk
-	fill(t, reflect.ValueOf(&commands).Elem(), new(int64))
-	fill(t, reflect.ValueOf(&chunk).Elem(), new(int64))
-	released := releasedMessages(t, "binary.golden")
+	new(golden.Filler).Fill(t, reflect.ValueOf(&commands).Elem())
+	new(golden.Filler).Fill(t, reflect.ValueOf(&chunk).Elem())
+	described := copied
+	described.Source = &logcopy.Description{Start: 1, Next: 90, Compaction: logcopy.Compaction{CleanedTo: 80, CleanedEpoch: 3, RemovedBelow: 70}, Epochs: []wire.EpochStart{{Epoch: 2, Start: 1}, {Epoch: 3, Start: 60}}}
+	fetch := message.FetchRequest{DescribeLogs: true, Topics: []message.FetchRequestTopic{{Partitions: []message.FetchRequestPartition{{CleanedTo: 12, RemovedBelow: 11}}}}}
+	released := golden.Read(t, "testdata/8dde799b/binary.golden")
+	maps.Copy(released, golden.Read(t, "testdata/e38bbaaf/binary.golden")) // those that level 3 has added
 	for _, m := range []struct {
 		name    string
 		written []byte
@@ -106,6 +57,8 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 	}{
 		{"sync reports", FollowerLinks{Broker: 2}.encodeReports(3, []replica.Report{{Partition: partition, LeaderEpoch: 5, Durable: 6}}), nil, nil},
 		{"copy records response", copied.encode(), copied, func(b []byte) (any, error) { return decodeCopyResponse(b, false) }},
+		{"described copy response", described.encode(), described, func(b []byte) (any, error) { return decodeCopyResponse(b, true) }},
+		{"fetch of a follower", fetch.AppendTo(nil, 18), nil, nil},
 		{"relay request", relayed.encode(), relayed, func(b []byte) (any, error) { return decodeRelay(b) }},
 		{"unread request", encodeOffsets(offsets), offsets, func(b []byte) (any, error) { return decodeOffsets(b) }},
 		{"unread response", encodeUnread(unread), unread, func(b []byte) (any, error) { return appendUnread(nil, b, 1) }},
@@ -127,6 +80,7 @@ func TestReleasedMethodsKeepTheirNumbers(t *testing.T) {
 	for i, m := range []rpc.Method{
 		callRegister, callHeartbeat, callFetchMetadata, callFetchSnapshot, callRelay, callCreateTopics, callProducerIDs, callAlterPartition, callReplicas, callAwaitMetadata,
 		notifySynced, callNudge, callQuorum, callSecrets, callCopyRecords, callCheckRecords, callTakeOffline, callSend, callMeasure, callUnread,
+		callLoad, callMirror, callShares,
 	} {
 		if int(m) != i+1 {
 			t.Errorf("released method %d has the number %d now", i+1, m)
