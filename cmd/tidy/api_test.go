@@ -23,7 +23,7 @@ var promisedPackages = []string{
 }
 
 // releases are the commits of the released versions.
-var releases = []string{"c8718d7", "8dde799b"}
+var releases = []string{"c8718d7", "8dde799b", "e38bbaaf"}
 
 // A program that uses the promised packages of a release compiles with this tree. The types of
 // other packages count too, if the program can reach them through a promised one.
@@ -52,6 +52,9 @@ func TestReleasedAPIStays(t *testing.T) {
 func extractRelease(t *testing.T, commit string) string {
 	t.Helper()
 	if err := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+		if os.Getenv("CI") == "true" {
+			t.Fatalf("the API cannot be compared, since this checkout has no commit %s (%v); CI needs the whole history: 'git fetch --unshallow'", commit, err)
+		}
 		t.Skipf("SKIPPED: the API is not compared, since this checkout has no commit %s", commit)
 	}
 	dir := t.TempDir()
