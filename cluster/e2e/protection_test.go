@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // protectedCluster was founded with --secure. The user tuner may alter the settings of the cluster,
@@ -177,7 +178,7 @@ func TestConfigRequestsDoNotReachTheProtection(t *testing.T) {
 			t.Fatalf("finalize with an older broker: %v: %s\nwant exit code 0, and the id of that broker", err, out)
 		}
 		c.restart(follower, binary(t))
-		if out, err := c.command("cluster", "upgrade", "finalize"); err != nil || !strings.Contains(out, "3 is finalized") {
+		if out, err := c.command("cluster", "upgrade", "finalize"); err != nil || !strings.Contains(out, fmt.Sprint(metadata.MaxLevel, " is finalized")) {
 			t.Fatalf("finalize: %v: %s", err, out)
 		}
 		c.attack(upgraded)
