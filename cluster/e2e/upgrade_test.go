@@ -26,14 +26,23 @@ type upgradeRun struct {
 	load  *upgradeLoad
 }
 
-// A cluster of the last release, with compacted topics and open transactions, is upgraded node by
+// A cluster of a release, with compacted topics and open transactions, is upgraded node by
 // node under load, and finalized. Before that, nodes go back to the release: after a shutdown, and
 // after kill -9. Each node that went back, and in the end every node, has all that was committed,
 // and shows nothing that was aborted or deleted.
 func TestUpgradeUnderLoad(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
-	older, newer := releasedBinary(t, releaseOfLevel2), binary(t)
+	for _, release := range []string{releaseOfLevel2, releaseOfLevel3} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			testUpgradeUnderLoad(t, release)
+		})
+	}
+}
+
+func testUpgradeUnderLoad(t *testing.T, release string) {
+	older, newer := releasedBinary(t, release), binary(t)
 	u := startUpgradeRun(t, older)
 	a, b, c := u.nodes[0], u.nodes[1], u.nodes[2]
 	kept, dropped := u.beginHeld("kept"), u.beginHeld("dropped")

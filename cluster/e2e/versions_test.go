@@ -5,58 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 )
-
-// These are the commits of the released versions. Clusters can be upgraded from these versions, and
-// downgraded to them.
-const (
-	releaseOfLevel1 = "c8718d7"
-	releaseOfLevel2 = "8dde799b"
-)
-
-// releasedBinary returns the path of a released kraftgo command. The first call on a machine
-// builds it from the Git history of this checkout.
-func releasedBinary(t *testing.T, releasedCommit string) string {
-	t.Helper()
-	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-	if err != nil {
-		t.Skipf("SKIPPED: no cluster of mixed versions is tested, since this is no git checkout: %v", err)
-	}
-	root := strings.TrimSpace(string(top))
-	if err := exec.Command("git", "-C", root, "cat-file", "-e", releasedCommit+"^{commit}").Run(); err != nil {
-		t.Skipf("SKIPPED: no cluster of mixed versions is tested, since this checkout has no commit %s", releasedCommit)
-	}
-	home := filepath.Join(clientsHome(t), "released")
-	program := filepath.Join(home, "kraftgo-"+releasedCommit)
-	if _, err := os.Stat(program); err == nil {
-		return program
-	}
-	source := t.TempDir()
-	archive, built := filepath.Join(source, "source.tar"), fmt.Sprintf("%s.%d", program, os.Getpid())
-	for _, words := range [][]string{
-		{"mkdir", "-p", home},
-		{"git", "-C", root, "archive", "-o", archive, releasedCommit},
-		{"tar", "-xf", archive, "-C", source},
-		{"go", "-C", source, "build", "-o", built, "./cmd/kraftgo"},
-		{"mv", built, program}, // so that an interrupted build leaves no incomplete program
-	} {
-		if out, err := exec.Command(words[0], words[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", strings.Join(words, " "), err, out)
-		}
-	}
-	return program
-}
 
 // mixedCluster is a cluster of three nodes. One of them runs another version of kraftgo than the
 // two others.
@@ -67,6 +27,7 @@ type mixedCluster struct {
 	differingNode *process
 	current       string // path of the kraftgo command of this checkout
 	isOfLevel1    bool   // the released version is the first one
+	isOfLevel3    bool   // the released version has share groups, and groups of KIP-848
 	round         int
 	recordCounts  map[string]int // number of records in each topic
 }
@@ -115,8 +76,8 @@ func (m *mixedCluster) write(ctx context.Context, topic string) error {
 }
 
 // read reads all records of all topics with a new consumer group, and commits. The client connects
-// to the node p first.
-func (m *mixedCluster) read(ctx context.Context, p *process) error {
+// to the node p first, and has further options.
+func (m *mixedCluster) read(ctx context.Context, p *process, options ...kgo.Opt) error {
 	var names []string
 	missing := map[string]bool{}
 	for topic, count := range m.recordCounts {
@@ -125,7 +86,7 @@ func (m *mixedCluster) read(ctx context.Context, p *process) error {
 			missing[fmt.Sprint(topic, " ", i)] = true
 		}
 	}
-	c, err := kgo.NewClient(kgo.SeedBrokers(p.clientAddr), kgo.ConsumeTopics(names...), kgo.ConsumerGroup(fmt.Sprintf("round-%d-%d", m.round, p.brokerID)), kgo.DisableAutoCommit())
+	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(p.clientAddr), kgo.ConsumeTopics(names...), kgo.ConsumerGroup(fmt.Sprintf("round-%d-%d-%d", m.round, p.brokerID, len(options))), kgo.DisableAutoCommit())...)
 	if err != nil {
 		return err
 	}
@@ -165,6 +126,45 @@ func (m *mixedCluster) configure(ctx context.Context, admin *kadm.Client, topic 
 	if err := errors.Join(ofTopic[0].Err, ofBrokers[0].Err); (err == nil) != wantSuccess {
 		return fmt.Errorf("change new settings: want success %v, got error %v", wantSuccess, err)
 	}
+	return nil
+}
+
+// workOff has a new share group reject the record 0 of a topic, and accept all others. It waits for
+// the dead letter. The topic has a leader on each node, so leaders and coordinator differ in version.
+func (m *mixedCluster) workOff(ctx context.Context, admin *kadm.Client, topic string) error {
+	group, letters := "workers-"+topic, "dlq."+topic
+	if _, err := admin.CreateTopic(ctx, 1, 3, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, letters); err != nil {
+		return err
+	}
+	for _, p := range m.nodes { // a broker responds when it has the settings itself
+		if _, err := withClient(p, func(ctx context.Context, c *kgo.Client) (any, error) {
+			return nil, operate.NewClient(c).ChangeSettings(ctx, operate.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: group},
+				[]operate.SettingChange{{Name: "share.auto.offset.reset", Value: new("earliest")}, {Name: "errors.deadletterqueue.topic.name", Value: &letters}})
+		}); err != nil {
+			return err
+		}
+	}
+	c, err := kgo.NewClient(kgo.SeedBrokers(m.differingNode.clientAddr), kgo.ConsumeTopics(topic), kgo.ShareGroup(group), kgo.FetchMaxWait(100*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for seen := map[string]bool{}; len(seen) < m.recordCounts[topic]; {
+		for _, r := range c.PollFetches(ctx).Records() {
+			if seen[string(r.Value)] = true; string(r.Value) == "0" {
+				r.Ack(kgo.AckReject)
+			} else {
+				r.Ack(kgo.AckAccept)
+			}
+		}
+		if err := errors.Join(ctx.Err(), c.FlushAcks(ctx)); err != nil {
+			return fmt.Errorf("after %d records: %w", len(seen), err)
+		}
+	}
+	m.waitUntil("the dead letter is written", func() bool {
+		ends, _ := admin.ListEndOffsets(ctx, letters)
+		return ends[letters][0].Offset > 0
+	})
 	return nil
 }
 
@@ -220,6 +220,10 @@ func (m *mixedCluster) exercise() {
 	for _, p := range m.nodes {
 		must(fmt.Sprintf("read through broker %d", p.brokerID), m.read(ctx, p))
 	}
+	if m.isOfLevel3 {
+		must("read with a group of KIP-848", m.read(ctx, m.differingNode, kgo.ServerSideBalancer()))
+		must("work off a queue", change(func(admin *kadm.Client) error { return m.workOff(ctx, admin, topic) }))
+	}
 }
 
 // startMixedCluster starts three nodes of a released version, with further arguments.
@@ -248,7 +252,7 @@ func startMixedCluster(t *testing.T, older string, args ...string) *mixedCluster
 func TestMixedVersions(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
-	for _, release := range []string{releaseOfLevel1, releaseOfLevel2} {
+	for _, release := range []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			testMixedVersions(t, release)
@@ -259,7 +263,7 @@ func TestMixedVersions(t *testing.T) {
 func testMixedVersions(t *testing.T, release string) {
 	older, newer := releasedBinary(t, release), binary(t)
 	m := startMixedCluster(t, older)
-	m.isOfLevel1 = release == releaseOfLevel1
+	m.isOfLevel1, m.isOfLevel3 = release == releaseOfLevel1, release == releaseOfLevel3
 	start := time.Now()
 	// Each step gives one node another version. Afterwards, the nodes run these versions (old is
 	// the released version, new is the current one):
