@@ -83,10 +83,8 @@ func (w *Workload) changeGroup(ctx context.Context, group string, offset int64) 
 	outcome := &transaction{state: committing}
 	w.groups.add(group, offset, outcome)
 	if offset == noOffset {
-		if response, err := w.admin.DeleteGroup(ctx, group); errors.Join(err, response.Err) == nil {
-			w.model.setState(outcome, committed)
-			w.count("groups deleted")
-		}
+		response, err := w.admin.DeleteGroup(ctx, group)
+		w.settleDeletion(outcome, errors.Join(err, response.Err))
 		return
 	}
 	request, p := kmsg.NewPtrOffsetCommitRequest(), kmsg.NewOffsetCommitRequestTopicPartition()
@@ -95,6 +93,18 @@ func (w *Workload) changeGroup(ctx context.Context, group string, offset int64) 
 	if response, err := request.RequestWith(ctx, w.client); err == nil && len(response.Topics) == 1 && response.Topics[0].Partitions[0].ErrorCode == 0 {
 		w.model.setState(outcome, committed)
 		w.count("offsets committed")
+	}
+}
+
+// settleDeletion notes the result of the only attempt to delete a group.
+func (w *Workload) settleDeletion(outcome *transaction, err error) {
+	switch {
+	case err == nil:
+		w.model.setState(outcome, committed)
+		w.count("groups deleted")
+	case errors.Is(err, kerr.GroupIDNotFound):
+		// It has written nothing. Left undecided, it would excuse the loss of any later offset.
+		w.model.setState(outcome, aborted)
 	}
 }
 
