@@ -39,6 +39,8 @@
 //     watermark waits for it.
 //   - A reassignment adds a replica: the follower pauses between the pieces that it copies, so that
 //     producers are not delayed. [Pacing] makes sure that the copy still ends.
+//   - A follower outside the ISR has caught up, and the durability is replicated: it syncs its copy
+//     before it lets the leader know, since its joining may end a move and delete a durable copy.
 //   - A follower's broker was restarted: the replica cannot join the ISR until it has fetched with
 //     its new broker epoch (KIP-903).
 //   - A follower's disk hangs: records arrive there and are not synced, so the follower lags and

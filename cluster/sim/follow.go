@@ -65,11 +65,15 @@ func (h *localReplica) fetchOnce(loop int) {
 		h.presentLoop = 0
 		return
 	}
+	fetchIn := func(d time.Duration) { p.schedule(d, func() { h.fetchOnce(loop) }) }
+	if h.partition.AwaitsSync() {
+		fetchIn(fetchPause)
+		return
+	}
 	q, ok := h.partition.NextFetch(leader)
 	if !ok {
 		return
 	}
-	fetchIn := func(d time.Duration) { p.schedule(d, func() { h.fetchOnce(loop) }) }
 	if p.broker.world.broker(leader).process == nil { // the leader's process has ended
 		fetchIn(fetchPause)
 		return

@@ -51,6 +51,9 @@ type fetcher struct {
 // may have to wait while a piece is copied.
 const maxPieceBytes = 1 << 20
 
+// maxSyncPoll is the longest time until a fetcher notices the end of a sync that a partition awaits.
+const maxSyncPoll = 50 * time.Millisecond
+
 // timeSharePercent returns the share of the time that the fetcher may use for copying.
 func (f *fetcher) timeSharePercent() int {
 	if !f.copiesAddedReplicas {
@@ -250,6 +253,12 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 		}
 		if wait := s.retryAt.Sub(now); wait > 0 {
 			untilDue = min(untilDue, wait)
+			continue
+		}
+		if s.partition.AwaitsSync() {
+			f.removeFromSession(key, s)
+			s.backoff = min(max(2*s.backoff, 2*time.Millisecond), maxSyncPoll)
+			s.retryAt, untilDue = now.Add(s.backoff), min(untilDue, s.backoff)
 			continue
 		}
 		q, ok := s.partition.NextFetch(f.leader)

@@ -19,6 +19,9 @@ import (
 func (p *Partition) Follow(leader wire.BrokerID, epoch wire.LeaderEpoch, inSync, eligible bool) {
 	p.mu.Lock()
 	follows := p.mu.follower != nil && p.mu.follower.Epoch() == epoch && p.mu.leaderID == leader
+	if !follows || inSync != p.mu.inSync {
+		p.mu.copy = copyProgress{}
+	}
 	p.mu.inSync, p.mu.reliedOn = inSync, inSync || eligible
 	p.mu.Unlock()
 	if follows {
@@ -201,7 +204,9 @@ func (p *Partition) decide(request FollowerFetch, response replication.Response)
 		return false, replication.Action{Kind: replication.Ignore}
 	}
 	validatedBefore, log.IsReliedOn = f.Validated(), p.mu.reliedOn
-	return validatedBefore, f.HandleResponse(request.Epoch, request.Position, response, log)
+	action := f.HandleResponse(request.Epoch, request.Position, response, log)
+	p.noteResponseLocked(action)
+	return validatedBefore, action
 }
 
 // appendFromLeader appends the leader's records, and adopts its log start and high watermark.

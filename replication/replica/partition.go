@@ -133,6 +133,7 @@ type Partition struct {
 		follower *replication.Follower
 		leaderID wire.BrokerID // the leader that this replica follows, or NoBroker
 		inSync   bool          // the metadata has this follower in the ISR
+		copy     copyProgress
 		// reliedOn says that this follower is in the ISR, or may be elected though it is not in the
 		// ISR (KIP-966). Then its log must not be emptied, since the cluster relies on its records.
 		reliedOn bool
