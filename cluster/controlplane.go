@@ -130,16 +130,17 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	controller := lifecycle.NewController(n.quorum, deletions)
 	supervisor := lifecycle.NewSupervisor(lifecycle.SupervisorOptions{
 		Controller: controller, Quorum: n.quorum, Self: n.dir.ID, SessionTimeout: n.settings.atStart.Membership.SessionTimeout, UsesLeases: n.settings.atStart.Membership.UsesLeases,
-		Probe: client.Probe, ReplicaStates: client.ReplicaStates, AwaitMetadata: client.AwaitMetadata, Load: client.Load,
+		Probe: client.Probe, Reach: client.Reach, ReplicaStates: client.ReplicaStates, AwaitMetadata: client.AwaitMetadata, Load: client.Load,
 		Absences: absences, Settings: n.settings.Settings, Log: n.log, Now: time.Now,
 	})
 	n.controlPlane.controller, n.controlPlane.supervisor = controller, supervisor
 	n.connections.client = client
 	n.connections.server = calls.NewServer(calls.ServerOptions{
 		Client: client, Metadata: n.metadata, Controller: supervisor, ProducerIDs: controller.AllocateProducerIDs, Broker: n.calledBroker, Partitions: n.partitions.opened, Secrets: n.connections.secrets.State,
-		Mirror:   n.serveMirrorCall,
-		Shares:   n.shares.serveCall,
-		CheckLog: func(key wire.TopicIDPartition, at wire.Offset) { n.partitions.storage.CheckLog(key, at) },
+		MaxVoters: n.settings.atStart.Controller.Voters,
+		Mirror:    n.serveMirrorCall,
+		Shares:    n.shares.serveCall,
+		CheckLog:  func(key wire.TopicIDPartition, at wire.Offset) { n.partitions.storage.CheckLog(key, at) },
 	})
 }
 

@@ -1,10 +1,11 @@
 package cluster
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
@@ -19,6 +20,7 @@ type readiness struct {
 	self       wire.BrokerID
 	metadata   *feed.LocalCopy
 	quorum     *quorum.Quorum
+	cluster    clusterView
 	agent      *lifecycle.Agent
 	partitions *partitions
 	handlers   *api.Broker
@@ -31,16 +33,16 @@ func (r *readiness) checkRestart() error {
 	if err := r.checkServing(); err != nil {
 		return err
 	}
-	m, self := r.metadata.Image(), r.self
-	// If this broker is a voter and was down for some time, its metadata is up to date soon after
-	// its start, because the broker also fetches metadata from another broker. But its raft log may
-	// still be behind, because the raft leader sends the log to this voter with pauses of up to ten
-	// seconds. In these pauses the leader still sends heartbeats. So ReceivesLog, which needs one
-	// message in two seconds, returns true for every voter that the leader can reach.
-	if last := r.quorum.LastIndex(); last < m.Index() && r.quorum.ReceivesLog(2*time.Second) {
-		return fmt.Errorf("broker %d is a voter, and its raft log is still behind: it ends at index %d, and the metadata at index %d", self, last, m.Index())
+	ctx, cancel := context.WithTimeout(context.Background(), quorumCheckTimeout)
+	defer cancel()
+	c, err := r.askController(ctx)
+	if err != nil {
+		return err
 	}
-	return checkReplicas(m)
+	if err := cmp.Or(checkReached(c.image, c.image.Live()...), checkReplicas(c.image)); err != nil {
+		return err
+	}
+	return r.checkVoters(ctx, c)
 }
 
 // checkServing returns an error while clients cannot use this broker. It does not check the other
@@ -62,21 +64,43 @@ func (r *readiness) checkServing() error {
 	return nil
 }
 
-// newSyncedCheck returns a check that is checkServing, but also fails until the replicas of this
-// broker have been in sync once. A supervisor that waits for it stops the next node only when this
-// one has caught up, and still sends clients to a broker that falls behind later.
+// newSyncedCheck returns a check that is checkServing, but also fails until checkSynced has passed
+// once. A supervisor that waits for it stops the next node only when this one has caught up, and
+// still sends clients to a broker that falls behind later.
 func (r *readiness) newSyncedCheck() func() error {
 	var hasCaughtUp atomic.Bool
 	return func() error {
 		if err := r.checkServing(); err != nil || hasCaughtUp.Load() {
 			return err
 		}
-		if count := countBehind(r.metadata.Image(), r.self); count > 0 {
-			return fmt.Errorf("%d replicas on broker %d have not caught up since its start", count, r.self)
+		if err := r.checkSynced(); err != nil {
+			return err
 		}
 		hasCaughtUp.Store(true)
 		return nil
 	}
+}
+
+// checkSynced returns an error until this broker can be called, has its replicas in sync, and can use
+// its vote if it is to have one.
+func (r *readiness) checkSynced() error {
+	ctx, cancel := context.WithTimeout(context.Background(), quorumCheckTimeout)
+	defer cancel()
+	c, err := r.askController(ctx)
+	if err != nil {
+		return err
+	}
+	self := c.image.Broker(r.self)
+	if self == nil || self.Fenced {
+		return fmt.Errorf("broker %d is fenced", r.self)
+	}
+	if err := checkReached(c.image, self); err != nil {
+		return err
+	}
+	if count := countBehind(c.image, r.self); count > 0 {
+		return fmt.Errorf("%d replicas on broker %d have not caught up since its start", count, r.self)
+	}
+	return r.checkOwnVote(ctx, c, self)
 }
 
 // countBehind returns how many replicas of a broker could be in sync, and are not.

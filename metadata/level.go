@@ -84,6 +84,10 @@ const LevelOfConsole int16 = 3
 // another cluster.
 const LevelOfMirrors int16 = 3
 
+// LevelOfBrokerNotes is the lowest level at which the controller notes which brokers cannot be called,
+// and which are the successors of others. Every broker then calls another one at the controller's request.
+const LevelOfBrokerNotes int16 = 4
+
 // LevelOfShareGroups is the level from which there are share groups. Earlier programs would not load their
 // records, and do not know the calls between their leaders and coordinators.
 const LevelOfShareGroups int16 = 3
@@ -118,6 +122,8 @@ func (c *ConfigRecord) level() int16 {
 		return LevelOfConsumerGroups
 	case ResourceMirror, ResourceMirroredTopic, ResourceMirroredAccess:
 		return LevelOfMirrors
+	case ResourceBrokerNotes:
+		return LevelOfBrokerNotes
 	}
 	if c.Resource.Type == ResourceBalance || c.Name == "balance" || strings.HasPrefix(c.Name, "cluster.balance.") {
 		return LevelOfBalancer

@@ -181,6 +181,8 @@ const (
 	ResourceMirror         ResourceType = -3
 	ResourceMirroredTopic  ResourceType = -4
 	ResourceMirroredAccess ResourceType = -5
+	// ResourceBrokerNotes is not one of Kafka's types either. It has the controller's notes about a broker.
+	ResourceBrokerNotes ResourceType = -6
 )
 
 // Resource is the topic, broker, group or subscription of client metrics to which a setting

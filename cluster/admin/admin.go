@@ -7,7 +7,8 @@
 //	/readyz        200 while the state of the whole cluster permits an operator to stop one of
 //	               its brokers, as in a rolling restart; else 503 with the reason.
 //	               With ?scope=node: 200 while clients can use this broker, whatever the state
-//	               of the others. With ?scope=synced: the same, once its replicas have caught up
+//	               of the others. With ?scope=synced: the same, once it can be called
+//	               and its replicas have caught up
 //	/debug/pprof/  Go's profiles, to callers on this machine only
 //	/debug/...     what [Server.HandleDebug] adds, to callers on this machine only
 //

@@ -7,6 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -35,6 +36,9 @@ var describeClusterHandler = handle(message.KeyDescribeCluster, func(b *Broker, 
 		}))
 		a.History = string(text)
 	}
+	if m.WithNotes && b.mayClusterQuietly(r, auth.Describe) {
+		a.Notes = brokerNotes(image)
+	}
 	image.Brokers(func(i *metadata.BrokerInfo) bool {
 		e, ok := listenerEndpoint(i, r.Listener())
 		if ok && (!i.Fenced || m.IncludeFencedBrokers) {
@@ -44,3 +48,25 @@ var describeClusterHandler = handle(message.KeyDescribeCluster, func(b *Broker, 
 	})
 	return a
 })
+
+// brokerNotes returns the controller's notes about brokers as JSON, or "" if there are none.
+func brokerNotes(m *metadata.Image) string {
+	type note struct {
+		Broker   wire.BrokerID `json:"broker"`
+		Internal string        `json:"internal"`
+		control.Unreached
+	}
+	var notes []note
+	m.Brokers(func(b *metadata.BrokerInfo) bool {
+		n := note{Broker: b.Broker, Internal: b.Internal, Unreached: control.UnreachedNote(m, b)}
+		if len(n.Callers) > 0 {
+			notes = append(notes, n)
+		}
+		return true
+	})
+	if len(notes) == 0 {
+		return ""
+	}
+	text, _ := json.Marshal(notes) // they have only numbers and text
+	return string(text)
+}

@@ -47,6 +47,9 @@
 //   - a connection of a broker breaks, or gossip reports that the broker has gone: the controller
 //     dials it. If no process listens at the broker's address, or another process listens there,
 //     the broker is fenced at once. If the dial gets no answer, the broker keeps its full session;
+//   - a broker's heartbeats arrive, but the controller or another voter cannot call it: the controller
+//     notes that in the metadata, and the broker gets no vote, and no leadership that another can have.
+//     If most voters cannot call the controller, it hands over to one of them (reach.go);
 //   - the controller cannot be reached: the broker goes on trying to register or to send
 //     heartbeats. Once its session has ended ([Agent.Alive]), it refuses records from producers
 //     with acks=0 or acks=1, since another broker may lead the partition by now. It still takes

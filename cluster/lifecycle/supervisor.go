@@ -28,6 +28,9 @@ type SupervisorOptions struct {
 	// process is certainly dead if no process listens at the broker's address, or if another
 	// process listens there. An error means that the result is not clear.
 	Probe func(ctx context.Context, b *metadata.BrokerInfo) (lives bool, err error)
+	// Reach has the caller call the target, for at most the timeout, and returns why that has failed, or
+	// "". An error means that the caller has not answered.
+	Reach func(ctx context.Context, caller, target *metadata.BrokerInfo, timeout time.Duration) (failure string, err error)
 	// ReplicaStates gets the states of replicas from a broker. The result is in the order of
 	// partitions. The call fails if the broker has registered again since b was read from the
 	// metadata.
@@ -137,6 +140,7 @@ func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 	running.Go(func() { l.repairPartitions(ctx) })
 	running.Go(func() { l.removeExpiredTokens(ctx) })
 	running.Go(func() { l.callFenced(ctx) })
+	running.Go(func() { l.watchReach(ctx) })
 	if l.opts.Load != nil {
 		running.Go(func() { l.balance(ctx) })
 	}
@@ -429,12 +433,7 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 	case r.WantShutdown && !b.Fenced:
 		err = l.retireBroker(ctx, r.Broker, r.Epoch)
 	case r.WantUnfence && b.Fenced && !b.ShuttingDown && r.Applied >= wire.Index(b.Epoch):
-		err = l.opts.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
-			if current := m.Broker(r.Broker); current == nil || current.Epoch != r.Epoch {
-				return nil
-			}
-			return control.Unfence(m, r.Broker)
-		})
+		err = l.unfence(ctx, image, b)
 		l.wakeLoops() // the broker may become a voter now
 	}
 	if err != nil {

@@ -86,7 +86,8 @@ type Survey struct {
 	// support the request.
 	QuorumErr error
 
-	withoutListener map[int32]bool // see brokersWithoutListener; only AssessHealth sets it
+	withoutListener map[int32]bool       // see brokersWithoutListener; only AssessHealth sets it
+	notes           map[int32]brokerNote // by broker
 }
 
 // Broker returns the broker with an id, or nil if Brokers does not have it.
@@ -135,6 +136,7 @@ func (c *Client) listBrokers(ctx context.Context) (Survey, error) {
 	const doing = "describe the brokers"
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = true
+	request.UnknownTags.Set(brokerNotesTag, []byte{1})
 	response, err := requestAnyBroker(ctx, func(ctx context.Context) (*kmsg.DescribeClusterResponse, error) {
 		return request.RequestWith(ctx, c.kafka)
 	})
@@ -154,7 +156,7 @@ func (c *Client) listBrokers(ctx context.Context) (Survey, error) {
 // newSurvey returns a Survey without the quorum, from the brokers in a response and the topics of
 // the cluster.
 func newSurvey(response *kmsg.DescribeClusterResponse, topics kadm.TopicDetails) Survey {
-	s := Survey{Topics: topics, ListsFenced: response.Version >= 2}
+	s := Survey{Topics: topics, ListsFenced: response.Version >= 2, notes: readBrokerNotes(response)}
 	byID := map[int32]*Broker{}
 	for _, from := range response.Brokers {
 		b := &Broker{ID: from.NodeID, Host: from.Host, Port: from.Port, State: StateAlive, Quorum: RoleNone}

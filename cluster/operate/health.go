@@ -154,6 +154,7 @@ func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir
 	h.assessListeners(&s)
 	for _, b := range s.Brokers {
 		h.assessBroker(&s, b, dirs)
+		h.assessReach(&s, b)
 	}
 	h.assessPartitions(&s, moves)
 	h.Notes = append(h.Notes, removalNotes(&s, dirs)...)

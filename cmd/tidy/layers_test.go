@@ -97,7 +97,7 @@ var allowedImports = map[string]string{
 	"cluster/kraftgotest":            "cluster cluster/kraftgotest/port",
 	"cluster/kraftgotest/port":       "",
 	"cluster/kraftgotest/wait":       "",
-	"cluster/lifecycle":              "wire metadata metadata/config metadata/control metadata/quorum cluster/settings",
+	"cluster/lifecycle":              "wire wire/mutant metadata metadata/config metadata/control metadata/quorum cluster/settings",
 	"cluster/listen":                 "wire wire/message replication/burst cluster/auth cluster/host/socket",
 	"cluster/listen/login":           "wire wire/message cluster/listen cluster/security/sasl",
 	"cluster/measure":                "cluster/host/memory",

@@ -95,6 +95,8 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 		brokers = fmt.Append(brokers, x.Broker, x.Epoch, Cordoned(m, x), ";")
 		if !x.Live() {
 			b.obstacle, isUnsteady = fmt.Sprintf("broker %d is down", x.Broker), true
+		} else if IsUnreached(m, x) {
+			b.obstacle, isUnsteady = fmt.Sprintf("broker %d cannot be called", x.Broker), true
 		}
 		return true
 	})

@@ -124,7 +124,8 @@ func Unregister(m *metadata.Image, id wire.BrokerID) ([]metadata.Record, *Refusa
 	removal := &metadata.UnregisterBroker{Broker: id, Epoch: b.Epoch}
 	one := []wire.BrokerID{id}
 	e, before := newElectionRules(m.With(removal)), newElectionRules(m)
-	return append([]metadata.Record{removal, &metadata.RemovedBrokerDirectory{Directory: b.Directory, Broker: id}}, e.planChanges(func(t *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+	records := append([]metadata.Record{removal, &metadata.RemovedBrokerDirectory{Directory: b.Directory, Broker: id}}, removeNote(m, id, unreachedKey)...)
+	return append(records, e.planChanges(func(t *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
 		want := unchanged(p)
 		want.isr, want.mayLackRecords, want.becomesFsync = without(p.ISR, one), one, e.becameFsync(before, t.Name)
 		return want, want.becomesFsync || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)

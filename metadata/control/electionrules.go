@@ -25,7 +25,8 @@ type electionRules struct {
 	// only.
 	replicated bool
 
-	topicNames []string // the topics that planChanges goes through; nil: all
+	unreached  []wire.BrokerID // the brokers that cannot be called; see [IsUnreached]
+	topicNames []string        // the topics that planChanges goes through; nil: all
 }
 
 func newElectionRules(m *metadata.Image) *electionRules {
@@ -47,6 +48,9 @@ func newElectionRules(m *metadata.Image) *electionRules {
 			e.minInSync = minInSync
 		}
 		e.replicated = e.replicated || replicated
+		if IsUnreached(m, b) {
+			e.unreached = append(e.unreached, b.Broker)
+		}
 		return true
 	})
 	e.minInSync = max(e.minInSync, 1)
@@ -120,6 +124,7 @@ func unchanged(p *metadata.PartitionInfo) target {
 //     replica in the ELR. If there is none, it is the replica in want.uncleanLeader.
 //   - A broker that is shutting down stays in the ISR, and may lead, only while the ISR has no live
 //     member.
+//   - A broker that cannot be called leads only if no other one can.
 func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want target) *metadata.PartitionChange {
 	p := &t.Partitions[i]
 	minInSync := e.minInSyncOf(t.Name)
@@ -190,22 +195,21 @@ func (w *target) completeReassignment(p *metadata.PartitionInfo, minInSync int) 
 // replica can lead. If the new leader was not in the ISR, it becomes the only member of the ISR.
 func (e *electionRules) electLeader(p *metadata.PartitionInfo, want target, minInSync int, c *metadata.PartitionChange) {
 	inSync := func(id wire.BrokerID) bool { return slices.Contains(c.ISR, id) }
+	mayLead := func(id wire.BrokerID) bool { return inSync(id) && e.unfenced(id) }
 	switch {
-	case want.electPreferred && inSync(c.Replicas[0]) && e.live(c.Replicas[0]):
+	case want.electPreferred && inSync(c.Replicas[0]) && e.live(c.Replicas[0]) && e.reached(c.Replicas[0]):
 		c.Leader = c.Replicas[0]
 		return
-	case inSync(p.Leader) && e.unfenced(p.Leader):
+	case mayLead(p.Leader) && (e.reached(p.Leader) || !slices.ContainsFunc(filter(c.ISR, mayLead), e.reached)):
 		c.Leader = p.Leader
 		return
 	}
-	if k := slices.IndexFunc(c.Replicas, func(id wire.BrokerID) bool { return inSync(id) && e.unfenced(id) }); k >= 0 {
-		c.Leader = c.Replicas[k]
+	if c.Leader = e.firstReached(filter(c.Replicas, mayLead)); c.Leader != wire.NoBroker {
 		return
 	}
 	if len(c.ISR) == 0 {
 		eligible := func(id wire.BrokerID) bool { return slices.Contains(c.ELR, id) && e.live(id) }
-		if k := slices.IndexFunc(c.Replicas, eligible); k >= 0 {
-			c.Leader = c.Replicas[k]
+		if c.Leader = e.firstReached(filter(c.Replicas, eligible)); c.Leader != wire.NoBroker {
 			c.ISR = []wire.BrokerID{c.Leader}
 			if c.ELR = without(c.ELR, c.ISR); min(minInSync, len(c.Replicas)) == 1 {
 				// min.insync.replicas was lowered while there was no leader. The new leader moves

@@ -156,7 +156,7 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 }
 
 // newPartition returns the record of a new partition. Its live replicas are in sync, and the first
-// live replica leads.
+// live replica that can be called leads.
 func newPartition(m *metadata.Image, topic wire.TopicID, p wire.Partition, replicas []wire.BrokerID) *metadata.PartitionRecord {
 	r := &metadata.PartitionRecord{Topic: topic, Partition: p, Replicas: replicas, Leader: wire.NoBroker}
 	for _, id := range replicas {
@@ -165,7 +165,7 @@ func newPartition(m *metadata.Image, topic wire.TopicID, p wire.Partition, repli
 		}
 	}
 	if len(r.ISR) > 0 {
-		r.Leader = r.ISR[0]
+		r.Leader = r.ISR[max(0, slices.IndexFunc(r.ISR, func(id wire.BrokerID) bool { return !IsUnreached(m, m.Broker(id)) }))]
 	}
 	return r
 }

@@ -36,7 +36,8 @@ type QuorumView struct {
 	Members      []QuorumMember
 	Nodes        []QuorumNode // every registered broker
 	Cordoned     map[wire.BrokerID]bool
-	Unresponsive map[wire.UUID]bool // directories of members that cannot take over the leadership now, since they do not respond
+	Unreached    map[wire.BrokerID]bool // brokers that cannot be called, and so get no vote
+	Unresponsive map[wire.UUID]bool     // directories of members that cannot take over the leadership now, since they do not respond
 }
 
 // QuorumStep is one change of the quorum's membership.
@@ -294,8 +295,11 @@ func (q *quorumState) votersPerRack() map[string]int {
 // mayPromote reports whether a staged member can get its vote. It must have caught up with the log,
 // and its broker must not be cordoned, since a cordoned broker is usually about to be removed.
 func (q *quorumState) mayPromote(s QuorumMember) bool {
-	return q.caughtUp(s) && !q.Cordoned[q.brokerOf(s)]
+	return q.caughtUp(s) && !q.isBarred(q.brokerOf(s))
 }
+
+// isBarred reports whether a broker is to get no vote, since it is cordoned or cannot be called.
+func (q *quorumState) isBarred(id wire.BrokerID) bool { return q.Cordoned[id] || q.Unreached[id] }
 
 // demoteDead demotes a voter that has been dead for voterDeadFor, once a staged member can replace
 // it.
@@ -393,7 +397,7 @@ func (q *quorumState) stageBroker() *QuorumStep {
 	var best *QuorumNode
 	for i := range q.Nodes {
 		n := &q.Nodes[i]
-		if n.AliveFor == 0 || n.Address == "" || !growing && n.AliveFor < voterStableFor || q.Cordoned[n.Broker] || !suitable(n) || q.isMember(n.Directory) {
+		if n.AliveFor == 0 || n.Address == "" || !growing && n.AliveFor < voterStableFor || q.isBarred(n.Broker) || !suitable(n) || q.isMember(n.Directory) {
 			continue
 		}
 		if best == nil || racks[n.Rack] < racks[best.Rack] || racks[n.Rack] == racks[best.Rack] && n.Broker < best.Broker {
@@ -416,8 +420,8 @@ func (q *quorumState) removeStaged() *QuorumStep {
 	racks := q.votersPerRack()
 	needed := q.wantedVoters() > len(q.voters) || q.liveVoters() < len(q.voters)
 	for _, s := range q.staged {
-		if n := q.node[s.Directory]; !needed && (!q.sharesRack() || racks[q.rack(s)] > 0) || n == nil || n.AliveFor == 0 && n.DeadFor > voterStableFor || q.Cordoned[n.Broker] {
-			return &QuorumStep{RemoveMember, s.Directory, s.Address, "the member is not needed any more, or its broker is cordoned, dead or not registered"}
+		if n := q.node[s.Directory]; !needed && (!q.sharesRack() || racks[q.rack(s)] > 0) || n == nil || n.AliveFor == 0 && n.DeadFor > voterStableFor || q.isBarred(n.Broker) {
+			return &QuorumStep{RemoveMember, s.Directory, s.Address, "the member is not needed any more, or its broker is cordoned, dead, not registered or cannot be called"}
 		}
 	}
 	return nil

@@ -11,12 +11,13 @@ import "github.com/kraftgo/kraftgo/wire"
 // v1: brokers or controllers (KIP-919). v2: fenced brokers (KIP-1073).
 //
 // The tagged fields are kraftgo's own. If the request has WithHistory, History has the broker's figures
-// of the last hour as JSON.
+// of the last hour as JSON. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
 type DescribeClusterRequest struct {
 	IncludeClusterAuthorizedOperations bool
 	EndpointType                       int8 // v1+, default 1
 	IncludeFencedBrokers               bool // v2
 	WithHistory                        bool // tag 10000
+	WithNotes                          bool // tag 10001
 }
 
 // APIKey returns KeyDescribeCluster.
@@ -65,6 +66,8 @@ func (m *DescribeClusterRequest) decodeTags(r *wire.Reader, version int16) {
 		switch {
 		case t.Tag == 10000:
 			m.WithHistory = r.Bool()
+		case t.Tag == 10001:
+			m.WithNotes = r.Bool()
 		default:
 			r.SkipTag()
 		}
@@ -85,6 +88,11 @@ func (m *DescribeClusterRequest) Size(version int16) int {
 		size := 0
 		size += 1
 		n += wire.SizeTag(10000, size)
+	}
+	if m.WithNotes {
+		size := 0
+		size += 1
+		n += wire.SizeTag(10001, size)
 	}
 	return n
 }
@@ -107,12 +115,21 @@ func (m *DescribeClusterRequest) appendTags(b []byte, version int16) []byte {
 	if m.WithHistory {
 		tags++
 	}
+	if m.WithNotes {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.WithHistory {
 		size := 0
 		size += 1
 		b = wire.AppendTag(b, 10000, size)
 		b = wire.AppendBool(b, m.WithHistory)
+	}
+	if m.WithNotes {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendBool(b, m.WithNotes)
 	}
 	return b
 }
@@ -128,6 +145,7 @@ type DescribeClusterResponse struct {
 	Brokers                     []DescribeClusterResponseBroker
 	ClusterAuthorizedOperations int32  // default -2147483648
 	History                     string // tag 10000
+	Notes                       string // tag 10001
 }
 
 // DescribeClusterResponseBroker is a part of [DescribeClusterResponse].
@@ -197,6 +215,8 @@ func (m *DescribeClusterResponse) decodeTags(r *wire.Reader, version int16) {
 		switch {
 		case t.Tag == 10000:
 			m.History = r.String(true)
+		case t.Tag == 10001:
+			m.Notes = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -220,6 +240,11 @@ func (m *DescribeClusterResponse) Size(version int16) int {
 		size := 0
 		size += wire.SizeString(m.History, true)
 		n += wire.SizeTag(10000, size)
+	}
+	if m.Notes != "" {
+		size := 0
+		size += wire.SizeString(m.Notes, true)
+		n += wire.SizeTag(10001, size)
 	}
 	return n
 }
@@ -248,12 +273,21 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 	if m.History != "" {
 		tags++
 	}
+	if m.Notes != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.History != "" {
 		size := 0
 		size += wire.SizeString(m.History, true)
 		b = wire.AppendTag(b, 10000, size)
 		b = wire.AppendString(b, m.History, true)
+	}
+	if m.Notes != "" {
+		size := 0
+		size += wire.SizeString(m.Notes, true)
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendString(b, m.Notes, true)
 	}
 	return b
 }

@@ -3,7 +3,7 @@
 # v1: brokers or controllers (KIP-919). v2: fenced brokers (KIP-1073).
 #
 # The tagged fields are kraftgo's own. If the request has WithHistory, History has the broker's figures
-# of the last hour as JSON.
+# of the last hour as JSON. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
 api 60 DescribeCluster 0-2 flexible 0+
 
 request
@@ -11,6 +11,7 @@ request
   EndpointType                        int8  1+ = 1
   IncludeFencedBrokers                bool  2+
   WithHistory                         bool  0+ tag 10000
+  WithNotes                           bool  0+ tag 10001
 
 response
   ThrottleTimeMs               int32
@@ -27,3 +28,4 @@ response
     IsFenced  bool     2+
   ClusterAuthorizedOperations  int32     = -2147483648
   History                      string    0+ tag 10000
+  Notes                        string    0+ tag 10001

@@ -36,6 +36,7 @@ const (
 	callLoad
 	callMirror
 	callShares
+	callReach
 )
 
 // The codes of errors between brokers.
@@ -113,6 +114,9 @@ type quorumView struct {
 	// Members are the members of the quorum in the raft log of the broker. The list is empty if the
 	// broker was never a member.
 	Members []quorum.Member `json:"Members"`
+	// These two are set from metadata.LevelOfBrokerNotes on; see [QuorumReport].
+	LogEnd    wire.Index `json:"LogEnd,omitempty"`
+	MaxVoters int        `json:"MaxVoters,omitempty"`
 }
 
 // serveJSON serves a call whose request and response are JSON.

@@ -50,6 +50,8 @@ var jsonMessages = []struct {
 	{"take offline answer", new(wire.Index)},
 	{"refusal", &control.Refusal{}},
 	{"controller hint", &Target{}},
+	{"reach question", &reachRequest{}},
+	{"reach answer", new(string)},
 }
 
 // The JSON messages between brokers keep the form that is in the golden file. While a cluster is

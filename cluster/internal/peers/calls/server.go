@@ -64,6 +64,8 @@ type ServerOptions struct {
 	// damaged, it is repaired. CheckLog does not block.
 	CheckLog func(wire.TopicIDPartition, wire.Offset)
 	Secrets  func() secrets.State
+	// MaxVoters is this broker's cluster.voters.
+	MaxVoters int
 	// Mirror serves a call of [Client.Mirror].
 	Mirror func(ctx context.Context, request []byte) ([]byte, error)
 	// Shares serves a call of [Client.Shares].
@@ -145,6 +147,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return s.opts.Mirror(ctx, body)
 	case callShares:
 		return s.opts.Shares(ctx, body)
+	case callReach:
+		return serveJSON(ctx, body, s.serveReach)
 	case callMeasure:
 		return nil, nil // the other broker measures how long the call takes
 	case callSecrets:
@@ -280,6 +284,9 @@ func (s *Server) serveQuorum(context.Context, struct{}) (quorumView, error) {
 	view := quorumView{Index: s.opts.Metadata.Published(), Members: status.Members}
 	if s.quorum.ReceivesLog(maxLeaderSilence) {
 		view.Leader = status.Leader
+	}
+	if s.opts.Metadata.Image().Level() >= metadata.LevelOfBrokerNotes {
+		view.LogEnd, view.MaxVoters = status.LastIndex, s.opts.MaxVoters
 	}
 	return view, nil
 }

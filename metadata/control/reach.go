@@ -1,0 +1,78 @@
+package control
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// The controller's notes about a broker are settings of a resource of the type
+// [metadata.ResourceBrokerNotes], whose name is the broker's id.
+
+// unreachedKey is the note with an [Unreached] as JSON.
+const unreachedKey = "unreached"
+
+func brokerNotes(id wire.BrokerID) metadata.Resource {
+	return metadata.Resource{Type: metadata.ResourceBrokerNotes, Name: strconv.Itoa(int(id))}
+}
+
+// removeNote plans the removal of a note about a broker, if there is one.
+func removeNote(m *metadata.Image, id wire.BrokerID, key string) []metadata.Record {
+	if _, ok := m.Config(brokerNotes(id))[key]; !ok {
+		return nil
+	}
+	return []metadata.Record{&metadata.ConfigRecord{Resource: brokerNotes(id), Name: key}}
+}
+
+// Unreached says that calls to the internal address of a broker fail, although its heartbeats arrive.
+// The zero value says that they succeed.
+type Unreached struct {
+	Callers []wire.BrokerID `json:"callers"` // the brokers whose calls fail, ascending
+	Reason  string          `json:"reason"`  // the error of the first of them
+}
+
+// IsUnreached reports whether the controller has noted that an unfenced broker cannot be called.
+func IsUnreached(m *metadata.Image, b *metadata.BrokerInfo) bool {
+	_, ok := m.Config(brokerNotes(b.Broker))[unreachedKey]
+	return ok && !b.Fenced
+}
+
+// UnreachedNote returns the note for which [IsUnreached] is true, or else the zero value.
+func UnreachedNote(m *metadata.Image, b *metadata.BrokerInfo) (u Unreached) {
+	if IsUnreached(m, b) {
+		_ = json.Unmarshal([]byte(m.Config(brokerNotes(b.Broker))[unreachedKey]), &u) // NoteReach has written it
+	}
+	return u
+}
+
+// NoteReach plans the note that says who cannot call a broker, or its removal. A broker that cannot be
+// called also gives up each leadership that another member of the ISR can have: its followers may not
+// be able to fetch from it.
+func NoteReach(m *metadata.Image, b *metadata.BrokerInfo, u Unreached) []metadata.Record {
+	if len(u.Callers) == 0 {
+		return removeNote(m, b.Broker, unreachedKey)
+	}
+	if m.Level() < metadata.LevelOfBrokerNotes || slices.Equal(UnreachedNote(m, b).Callers, u.Callers) {
+		return nil
+	}
+	text, _ := json.Marshal(u) // it has only numbers and text
+	note := &metadata.ConfigRecord{Resource: brokerNotes(b.Broker), Name: unreachedKey, Value: new(string(text))}
+	return append([]metadata.Record{note}, newElectionRules(m.With(note)).planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+		return unchanged(p), p.Leader == b.Broker
+	})...)
+}
+
+// firstReached returns the first of the listed brokers that can be called, or else the first one.
+// The result is NoBroker if the list is empty.
+func (e *electionRules) firstReached(list []wire.BrokerID) wire.BrokerID {
+	if len(list) == 0 {
+		return wire.NoBroker
+	}
+	return list[max(0, slices.IndexFunc(list, e.reached))]
+}
+
+// reached reports whether no note says that a broker cannot be called.
+func (e *electionRules) reached(id wire.BrokerID) bool { return !slices.Contains(e.unreached, id) }
