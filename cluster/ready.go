@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/wire"
@@ -81,8 +83,8 @@ func (r *readiness) newSyncedCheck() func() error {
 	}
 }
 
-// checkSynced returns an error until this broker can be called, has its replicas in sync, and can use
-// its vote if it is to have one.
+// checkSynced returns an error until this broker can be called, has its replicas and those of its
+// predecessor in sync, and can use its vote if it is to have one.
 func (r *readiness) checkSynced() error {
 	ctx, cancel := context.WithTimeout(context.Background(), quorumCheckTimeout)
 	defer cancel()
@@ -96,6 +98,9 @@ func (r *readiness) checkSynced() error {
 	}
 	if err := checkReached(c.image, self); err != nil {
 		return err
+	}
+	if why := control.PendingTakeover(c.image, r.self, c.voters); why != "" {
+		return errors.New(why)
 	}
 	if count := countBehind(c.image, r.self); count > 0 {
 		return fmt.Errorf("%d replicas on broker %d have not caught up since its start", count, r.self)

@@ -63,7 +63,30 @@ func (n *Node) register() error {
 	if mutant.DeleteOrphans.On() {
 		return nil
 	}
-	return n.metadata.WaitPublished(n.run.ctx, wire.Index(registered.Epoch))
+	if err := n.metadata.WaitPublished(n.run.ctx, wire.Index(registered.Epoch)); err != nil {
+		return err
+	}
+	logReplacement(&n.config, n.metadata.Image(), n.dir.Broker)
+	return nil
+}
+
+// logReplacement logs which broker this node takes the place of, and what only that broker had.
+func logReplacement(c *Config, m *metadata.Image, self wire.BrokerID) {
+	if c.Replace && c.Join {
+		if sole := control.SoleCopies(m, self); len(sole) > 0 {
+			c.Log.Warn("no other broker had all records of these partitions of the replaced broker; what only it had is lost", "count", len(sole), "partitions", control.NamePartitions(sole))
+		}
+	}
+	m.Brokers(func(b *metadata.BrokerInfo) bool {
+		if s := control.SuccessorOf(m, b); s == nil || s.Broker != self {
+			return true
+		}
+		c.Log.Info("this node has the address of another broker, and takes over its replicas and its vote unless it returns", "predecessor", b.Broker)
+		if sole := control.SoleCopies(m, b.Broker); len(sole) > 0 && b.Fenced {
+			c.Log.Warn("only that broker has all records of these partitions; they wait for its directory", "predecessor", b.Broker, "count", len(sole), "partitions", control.NamePartitions(sole))
+		}
+		return true
+	})
 }
 
 // registration returns the record with which this node registers its broker.

@@ -221,6 +221,12 @@ func (m *Image) RemovedBrokerDirectory(id wire.UUID) *RemovedBrokerDirectory {
 	return d
 }
 
+// WasRemoved reports whether an operator has removed a broker with this id from the cluster.
+func (m *Image) WasRemoved(id wire.BrokerID) (found bool) {
+	m.removed.Ascend(func(d *RemovedBrokerDirectory) bool { found = d.Broker == id; return !found })
+	return found
+}
+
 // Unfenced returns the brokers that are not fenced, sorted by id. Unlike Live, it includes brokers
 // that are shutting down.
 func (m *Image) Unfenced() []*BrokerInfo {

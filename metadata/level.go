@@ -115,6 +115,9 @@ var levelOfType = map[RecordType]int16{TypeDelegationToken: 2, TypeRemoveDelegat
 type levelled interface{ level() int16 }
 
 func (c *ConfigRecord) level() int16 {
+	if c.Name == "cluster.replica.rebuild.second.ms" {
+		return LevelOfBrokerNotes
+	}
 	switch c.Resource.Type {
 	case ResourceCluster:
 		return LevelOfFoundedSettings

@@ -55,11 +55,15 @@ func brokerNotes(m *metadata.Image) string {
 		Broker   wire.BrokerID `json:"broker"`
 		Internal string        `json:"internal"`
 		control.Unreached
+		Successor *wire.BrokerID `json:"successor,omitempty"`
 	}
 	var notes []note
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		n := note{Broker: b.Broker, Internal: b.Internal, Unreached: control.UnreachedNote(m, b)}
-		if len(n.Callers) > 0 {
+		if s := control.SuccessorOf(m, b); s != nil {
+			n.Successor = &s.Broker
+		}
+		if len(n.Callers) > 0 || n.Successor != nil {
 			notes = append(notes, n)
 		}
 		return true

@@ -46,7 +46,7 @@ func (l *Supervisor) stepBalancer(ctx context.Context, b *control.Balancer) {
 	m := l.opts.Quorum.Image()
 	s, reason := l.balancerSettings(m), ""
 	if b.Observe(l.opts.Now(), m, s) {
-		reports := l.surveyLoads(ctx, m)
+		reports := l.surveyLoads(ctx, m, loadTimeout)
 		reason = b.Plan(l.opts.Now(), m, s, reports)
 	}
 	if status := b.Status(m, s); reason != "" {
@@ -92,8 +92,8 @@ func (l *Supervisor) logBalancer(last, now control.BalancerStatus) {
 }
 
 // surveyLoads asks all live brokers for their reports. Those that do not answer are left out.
-func (l *Supervisor) surveyLoads(ctx context.Context, m *metadata.Image) map[wire.BrokerID]control.LoadReport {
-	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+func (l *Supervisor) surveyLoads(ctx context.Context, m *metadata.Image, timeout time.Duration) map[wire.BrokerID]control.LoadReport {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	type answer struct {
 		broker wire.BrokerID

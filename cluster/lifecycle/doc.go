@@ -50,6 +50,8 @@
 //   - a broker's heartbeats arrive, but the controller or another voter cannot call it: the controller
 //     notes that in the metadata, and the broker gets no vote, and no leadership that another can have.
 //     If most voters cannot call the controller, it hands over to one of them (reach.go);
+//   - a node returns with an empty directory: it is a new broker, and the successor of the one that had
+//     its address. It gets that broker's replicas and vote at once (rebuild.go, [control.SuccessorOf]);
 //   - the controller cannot be reached: the broker goes on trying to register or to send
 //     heartbeats. Once its session has ended ([Agent.Alive]), it refuses records from producers
 //     with acks=0 or acks=1, since another broker may lead the partition by now. It still takes

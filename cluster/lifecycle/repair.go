@@ -30,10 +30,6 @@ const (
 	// maxLeadersPerChange is how many preferred leaders one change of the metadata elects at most
 	// when leadership moves back to them, as in Kafka (MAX_ELECTIONS_PER_IMBALANCE).
 	maxLeadersPerChange = 1000
-	// replaceInterval is the time between two searches for lost replicas.
-	replaceInterval = time.Second
-	// maxRebuiltPartitions is how many partitions are copied at a time to replace lost replicas.
-	maxRebuiltPartitions = 50
 )
 
 // repairState is what [Supervisor.repairPartitions] keeps from one run of its loop to the next.
@@ -45,15 +41,10 @@ type repairState struct {
 	silentBrokers silentBrokers
 	balancedIndex wire.Index // index at which no leadership had to move to a preferred leader
 	lastBalance   time.Time
-
-	lastReplace          time.Time
-	replacedIndex        wire.Index                  // index at the last search for replicas to replace
-	lostBrokers          []wire.BrokerID             // the lost brokers at that search
-	unregisteredAbsences map[wire.BrokerID]time.Time // when unregistered brokers that still have replicas became absent
 }
 
-// repairPartitions finds leaders for partitions that lost theirs, moves leadership back to
-// preferred leaders, and replaces lost replicas. It does so until ctx ends.
+// repairPartitions finds leaders for partitions that lost theirs, and moves leadership back to
+// preferred leaders. It does so until ctx ends.
 func (l *Supervisor) repairPartitions(ctx context.Context) {
 	h := repairState{lastBalance: l.opts.Now()}
 	tick := time.NewTicker(repairInterval)
@@ -70,7 +61,6 @@ func (l *Supervisor) repairPartitions(ctx context.Context) {
 			l.findLeaders(ctx, &h, now)
 		}
 		l.balanceLeaders(ctx, &h, now)
-		l.replaceReplicas(ctx, &h, now)
 	}
 }
 
@@ -258,75 +248,6 @@ func (l *Supervisor) balanceLeaders(ctx context.Context, h *repairState, now tim
 	// Until the metadata changes, another check would find nothing. If leaders moved here, the
 	// metadata has changed since m was read, so one more check follows.
 	h.balancedIndex = m.Index()
-}
-
-// replaceReplicas adds the replicas that internal topics still lack, and re-creates replicas that
-// were lost with their brokers.
-func (l *Supervisor) replaceReplicas(ctx context.Context, h *repairState, now time.Time) {
-	if now.Sub(h.lastReplace) < replaceInterval {
-		return
-	}
-	h.lastReplace = now
-	m := l.opts.Quorum.Image()
-	lost := l.lostBrokers(m, h, now)
-	if m.Index() == h.replacedIndex && slices.Equal(lost, h.lostBrokers) {
-		return
-	}
-	for _, p := range []struct {
-		logLine string
-		plan    func(*metadata.Image) []metadata.Record
-	}{
-		{"added replicas to internal topics that had too few", control.AddMissingReplicas},
-		{"re-creating the replicas of lost brokers", func(m *metadata.Image) []metadata.Record {
-			return control.ReplaceLostReplicas(m, lost, maxRebuiltPartitions)
-		}},
-	} {
-		n := len(p.plan(m))
-		if n == 0 {
-			continue
-		}
-		if err := l.opts.Controller.Change(ctx, p.plan); err != nil {
-			if ctx.Err() == nil {
-				l.opts.Log.Warn("could not add or re-create replicas", "error", err)
-			}
-			return
-		}
-		l.opts.Log.Info(p.logLine, "changes", n, "lost", lost)
-	}
-	h.replacedIndex, h.lostBrokers = m.Index(), lost
-}
-
-// lostBrokers returns the ids of the brokers that have been absent for so long that their replicas
-// must be re-created on other brokers, ascending.
-func (l *Supervisor) lostBrokers(m *metadata.Image, h *repairState, now time.Time) []wire.BrokerID {
-	timeout := l.settings.In(l.opts.Settings, m).Controller.ReplicaRebuildAfter
-	if timeout == 0 {
-		return nil
-	}
-	var out []wire.BrokerID
-	l.mu.Lock()
-	if l.sessions != nil {
-		out = l.sessions.deadFor(now, m, timeout)
-	}
-	l.mu.Unlock()
-	if m.Index() != h.replacedIndex { // only a change of the metadata unregisters a broker
-		absent := map[wire.BrokerID]time.Time{}
-		for _, id := range control.UnregisteredReplicaHolders(m) {
-			since, known := h.unregisteredAbsences[id]
-			if !known {
-				since = l.opts.Absences.absentSince(now, id, -1)
-			}
-			absent[id] = since
-		}
-		h.unregisteredAbsences = absent
-	}
-	for id, since := range h.unregisteredAbsences {
-		if now.Sub(since) >= timeout {
-			out = append(out, id)
-		}
-	}
-	slices.Sort(out)
-	return out
 }
 
 // ElectLeaders serves a client's request to elect leaders. If unclean is false, it elects the

@@ -138,6 +138,7 @@ func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 	// and fencing must not wait for them.
 	running.Go(func() { l.maintainQuorum(ctx) })
 	running.Go(func() { l.repairPartitions(ctx) })
+	running.Go(func() { l.rebuild(ctx) })
 	running.Go(func() { l.removeExpiredTokens(ctx) })
 	running.Go(func() { l.callFenced(ctx) })
 	running.Go(func() { l.watchReach(ctx) })
@@ -407,6 +408,9 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 	image := l.opts.Quorum.Image()
 	b := image.Broker(r.Broker)
 	switch {
+	case b == nil && !image.WasRemoved(r.Broker):
+		// After this refusal, the broker registers again.
+		return HeartbeatResponse{}, &control.Refusal{Code: wire.ErrStaleBrokerEpoch, Message: fmt.Sprintf("Broker %d was away, and a successor has taken over its replicas.", r.Broker)}
 	case b == nil:
 		return HeartbeatResponse{}, &control.Refusal{Code: wire.ErrBrokerIDNotRegistered, Message: fmt.Sprintf("Broker %d is not registered.", r.Broker)}
 	case b.Epoch != r.Epoch:
@@ -429,7 +433,11 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 		return HeartbeatResponse{Fenced: true, Applied: image.Index()}, nil // the broker retries soon
 	}
 	var err error
+	if !r.WantShutdown {
+		err = l.endSuccession(ctx, image, b)
+	}
 	switch {
+	case err != nil:
 	case r.WantShutdown && !b.Fenced:
 		err = l.retireBroker(ctx, r.Broker, r.Epoch)
 	case r.WantUnfence && b.Fenced && !b.ShuttingDown && r.Applied >= wire.Index(b.Epoch):

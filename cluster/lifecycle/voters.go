@@ -23,7 +23,7 @@ func (l *Supervisor) quorumView() (control.QuorumView, quorum.Status, bool) {
 	}
 	image := l.opts.Quorum.Image()
 	view := control.QuorumView{Target: l.settings.In(l.opts.Settings, l.opts.Quorum.Image()).Controller.Voters, Self: l.opts.Self, LastIndex: status.LastIndex, Cordoned: map[wire.BrokerID]bool{}, Unresponsive: map[wire.UUID]bool{}}
-	view.Unreached = unreachedBrokers(image)
+	view.Unreached, view.Successors = unreachedBrokers(image), control.Takeovers(image)
 	for _, m := range status.Members {
 		view.Members = append(view.Members, control.QuorumMember{Directory: m.ID, Address: m.Address, Votes: m.Votes})
 		// A member also counts as unresponsive for some time after a handover to it has failed.

@@ -244,6 +244,14 @@ func (s *Survey) describeAbsence(broker int32) string {
 // howToRestore returns how to start a broker that is down, and what to do if the broker is gone for
 // good.
 func (s *Survey) howToRestore(b *Broker) string {
+	if successor := s.notes[b.ID].Successor; successor != nil {
+		next := fmt.Sprintf("wait: broker %d has its address, and takes over its replicas as far as the disks have room (cluster.balance.disk.percent). Then broker %d is removed", *successor, b.ID)
+		if b.LeaderlessReplicas > 0 {
+			next += fmt.Sprintf(". But %d of its partitions have no leader to copy from: start a node from its directory if that still exists, "+
+				"or else give up what only it had with 'kraftgo join --data DIR --token-file FILE --broker-id %d --replace' or by deleting these topics", b.LeaderlessReplicas, b.ID)
+		}
+		return next
+	}
 	start := "start it on " + b.Host
 	if s.isKraftgo() {
 		start += " ('kraftgo start --data DIR')"

@@ -19,10 +19,11 @@ const brokerNotesTag = 10001
 
 // brokerNote is what the controller has noted about a broker.
 type brokerNote struct {
-	Broker   int32   `json:"broker"`
-	Internal string  `json:"internal"` // the address at which other brokers call it
-	Callers  []int32 `json:"callers"`  // the brokers that cannot
-	Reason   string  `json:"reason"`
+	Broker    int32   `json:"broker"`
+	Internal  string  `json:"internal"` // the address at which other brokers call it
+	Callers   []int32 `json:"callers"`  // the brokers that cannot
+	Reason    string  `json:"reason"`
+	Successor *int32  `json:"successor"` // the new broker at its address
 }
 
 // readBrokerNotes returns the notes in a response, by broker. Apache Kafka sends none.

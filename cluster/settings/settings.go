@@ -111,6 +111,7 @@ type Controller struct {
 	ImbalanceCheckInterval time.Duration
 	ImbalancePercent       int
 	ReplicaRebuildAfter    time.Duration
+	SecondReplicaAfter     time.Duration
 	Balancer               control.BalancerSettings
 }
 
@@ -232,6 +233,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			Voters: number("cluster.voters"), AutoRebalance: s.Bool(m, "auto.leader.rebalance.enable"),
 			ImbalanceCheckInterval: time.Duration(number("leader.imbalance.check.interval.seconds")) * time.Second,
 			ImbalancePercent:       number("leader.imbalance.per.broker.percentage"), ReplicaRebuildAfter: duration("cluster.replica.rebuild.ms"),
+			SecondReplicaAfter: secondReplicaAfter(s, m),
 			Balancer: control.BalancerSettings{
 				IsEnabled: s.Bool(m, "cluster.balance.enable"), Delay: duration("cluster.balance.delay.ms"), ElectsLeaders: s.Bool(m, "auto.leader.rebalance.enable"),
 				BalanceLimits:  control.BalanceLimits{TolerancePercent: number("cluster.balance.tolerance.percent"), DiskPercent: number("cluster.balance.disk.percent")},
@@ -297,4 +299,16 @@ func (l *Live) In(s control.Settings, m *metadata.Image) *Broker {
 		l.current.Store(next)
 	}
 	return next.values
+}
+
+// secondReplicaAfter returns the value of [control.SecondReplicaSetting]. Its default is 0 where an
+// operator has said with cluster.replica.rebuild.ms how long to wait for brokers.
+func secondReplicaAfter(s control.Settings, m *metadata.Image) time.Duration {
+	isSet := func(name string) bool {
+		return s.BrokerValues(m, config.Lookup(config.Broker, name))[0].Source != control.SourceDefault
+	}
+	if isSet("cluster.replica.rebuild.ms") && !isSet(control.SecondReplicaSetting) {
+		return 0
+	}
+	return config.Milliseconds(s.Int(m, control.SecondReplicaSetting))
 }

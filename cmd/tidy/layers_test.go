@@ -33,7 +33,7 @@ var allowedImports = map[string]string{
 
 	"metadata":         "wire",
 	"metadata/config":  "",
-	"metadata/control": "wire metadata metadata/config",
+	"metadata/control": "wire wire/mutant metadata metadata/config",
 	"metadata/feed":    "wire metadata",
 	"metadata/quorum":  "wire storage/vfs metadata metadata/feed",
 

@@ -40,6 +40,8 @@ type Damage struct {
 //   - all replicas, if the id was registered from another directory, or if all log directories of
 //     the broker are new.
 //
+// A new broker at the address of another one becomes its successor (see [SuccessorOf]).
+//
 // The registration also has the broker's own min.insync.replicas and log.durability. If the lowest
 // min.insync.replicas of all brokers falls, or if no broker has log.durability=replicated any more,
 // the plan also makes the changes that [AdaptToSettings] would make.
@@ -67,7 +69,7 @@ func Register(m *metadata.Image, r metadata.RegisterBroker, damage Damage) ([]me
 	if byID != nil && byID.Directory != r.Directory && !byID.Fenced {
 		return nil, 0, refuse(wire.ErrDuplicateBrokerRegistration, "Broker %d is registered from another directory and is alive. Give this node another broker id. To replace that broker, stop it first, and then start this node with --replace.", r.Broker)
 	}
-	return append([]metadata.Record{&r}, planReregistration(m, byID, r, damage)...), r.Broker, nil
+	return slices.Concat([]metadata.Record{&r}, noteSuccession(m, &r), planReregistration(m, byID, r, damage)), r.Broker, nil
 }
 
 // checkProtection refuses a broker without an encrypted listener for clients, if the cluster was
@@ -121,15 +123,20 @@ func Unregister(m *metadata.Image, id wire.BrokerID) ([]metadata.Record, *Refusa
 	if b == nil {
 		return nil, refuse(wire.ErrBrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
 	}
+	return slices.Insert(planRemoval(m, b), 1, metadata.Record(&metadata.RemovedBrokerDirectory{Directory: b.Directory, Broker: id})), nil
+}
+
+// planRemoval returns the record that unregisters a broker, followed by the changes that this needs.
+func planRemoval(m *metadata.Image, b *metadata.BrokerInfo) []metadata.Record {
+	id := b.Broker
 	removal := &metadata.UnregisterBroker{Broker: id, Epoch: b.Epoch}
 	one := []wire.BrokerID{id}
 	e, before := newElectionRules(m.With(removal)), newElectionRules(m)
-	records := append([]metadata.Record{removal, &metadata.RemovedBrokerDirectory{Directory: b.Directory, Broker: id}}, removeNote(m, id, unreachedKey)...)
-	return append(records, e.planChanges(func(t *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+	return slices.Concat([]metadata.Record{removal}, removeNote(m, id, unreachedKey), EndSuccession(m, id), e.planChanges(func(t *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
 		want := unchanged(p)
 		want.isr, want.mayLackRecords, want.becomesFsync = without(p.ISR, one), one, e.becameFsync(before, t.Name)
 		return want, want.becomesFsync || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
-	})...), nil
+	}))
 }
 
 // CheckReadmission refuses the registration of a directory whose broker was removed from the
@@ -157,7 +164,11 @@ func CheckReplace(m *metadata.Image, r *metadata.RegisterBroker, wanted bool) *R
 	if wanted || old == nil || !old.Fenced || old.Directory == r.Directory || m.BrokerByDirectory(r.Directory) != nil {
 		return nil
 	}
-	return refuse(wire.ErrDuplicateBrokerRegistration, "Broker %d is registered from another directory, and the node with that directory is down. If that directory is gone for good, start this node once with --replace: it takes the broker's place, and records that no other broker has are lost. Otherwise start the broker from that directory again, or give this node another broker id.", r.Broker)
+	loss := "Other brokers have all its partitions."
+	if sole := SoleCopies(m, r.Broker); len(sole) > 0 {
+		loss = "No other broker has all records of these partitions: " + NamePartitions(sole) + "."
+	}
+	return refuse(wire.ErrDuplicateBrokerRegistration, "Broker %d is registered from another directory, and the node with that directory is down. If that directory is gone for good, start this node once with --replace: it takes the broker's place, and records that no other broker has are lost. Otherwise start the broker from that directory again, or give this node another broker id. %s", r.Broker, loss)
 }
 
 // Unfence plans that a fenced broker can lead and join ISRs again. Before the call, the caller must

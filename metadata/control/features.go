@@ -117,6 +117,9 @@ func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpda
 		if u.Name == metadata.VersionFeature && u.Level >= metadata.LevelOfFoundedSettings {
 			records = append(records, moveProtection(m)...)
 		}
+		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfBrokerNotes && u.Level >= metadata.LevelOfBrokerNotes {
+			records = append(records, notePresumedSuccessors(m)...)
+		}
 		for _, f := range followingFeatures {
 			if _, isUpdated := last[f.name]; u.Name == metadata.VersionFeature && m.Level() < f.needs && u.Level >= f.needs && !isUpdated {
 				records = append(records, featureRecord(f.name, f.highest))

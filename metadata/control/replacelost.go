@@ -1,6 +1,7 @@
 package control
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -14,10 +15,14 @@ type chooser struct {
 	live         []*metadata.BrokerInfo // the live brokers that are not cordoned, sorted by id
 	rack         map[wire.BrokerID]string
 	replicaCount map[wire.BrokerID]int // number of replicas, including those that are being added
+
+	// The caller may set these two before each call of pickBroker.
+	successor wire.BrokerID            // is chosen unless another broker has a better rack; NoBroker: there is none
+	hasRoom   func(wire.BrokerID) bool // nil: all brokers have
 }
 
 func newChooser(m *metadata.Image) *chooser {
-	c := &chooser{live: liveUncordoned(m), rack: map[wire.BrokerID]string{}, replicaCount: map[wire.BrokerID]int{}}
+	c := &chooser{live: liveUncordoned(m), rack: map[wire.BrokerID]string{}, replicaCount: map[wire.BrokerID]int{}, successor: wire.NoBroker}
 	m.Brokers(func(b *metadata.BrokerInfo) bool { c.rack[b.Broker] = rackOf(b); return true })
 	m.Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {
@@ -37,7 +42,7 @@ func newChooser(m *metadata.Image) *chooser {
 // preferred.
 func (c *chooser) pickBroker(others, avoid []wire.BrokerID, rack string) wire.BrokerID {
 	free := func(b *metadata.BrokerInfo) bool {
-		return !slices.Contains(others, b.Broker) && !slices.Contains(avoid, b.Broker)
+		return !slices.Contains(others, b.Broker) && !slices.Contains(avoid, b.Broker) && (c.hasRoom == nil || c.hasRoom(b.Broker))
 	}
 	if !slices.ContainsFunc(c.live, free) {
 		return wire.NoBroker // for example if all brokers have the partition
@@ -52,6 +57,8 @@ func (c *chooser) pickBroker(others, avoid []wire.BrokerID, rack string) wire.Br
 		switch {
 		case perRack[ra] != perRack[rb]:
 			return perRack[ra] < perRack[rb]
+		case a == c.successor || b == c.successor:
+			return a == c.successor
 		case (ra == rack) != (rb == rack):
 			return ra == rack
 		}
@@ -167,69 +174,118 @@ func replicationFactor(t *metadata.Topic) int {
 	return fewest
 }
 
-// ReplaceLostReplicas plans that replicas on lost brokers are replaced by new ones on other
-// brokers. The parameter lost has the lost brokers: those that have been fenced or unregistered for
-// so long that their replicas are to be replaced. The parameter limit is the maximum number of
-// partitions that get new replicas at a time, so that the copying leaves room for clients. A
-// partition without a leader is left as it is, and so is a partition for which there is no other
-// broker. If possible, the new replica is on the rack of the old one.
+// SecondReplicaSetting is the broker setting for the time after which a broker counts for [Rebuild.Away].
+const SecondReplicaSetting = "cluster.replica.rebuild.second.ms"
+
+// Rebuild says which replicas are replaced by new ones on other brokers. Those of a broker with a live
+// successor always are.
+type Rebuild struct {
+	// Lost are the brokers that have been fenced or unregistered for so long that all their replicas
+	// are to be replaced.
+	Lost []wire.BrokerID
+	// Away are the brokers that have been so for a shorter time. A partition of three or more replicas
+	// that has all but one on them gets a second one.
+	Away []wire.BrokerID
+	// Limit is the maximum number of partitions that get new replicas at a time, so that the copying
+	// leaves room for clients.
+	Limit int
+	Room  *Room
+}
+
+// ReplaceLostReplicas is [Rebuild.Plan] with only these two fields.
+func ReplaceLostReplicas(m *metadata.Image, lost []wire.BrokerID, limit int) []metadata.Record {
+	return Rebuild{Lost: lost, Limit: limit}.Plan(m)
+}
+
+// Plan plans that lost replicas are replaced, first those of the partitions that are down to one of
+// three or more. A partition without a leader is left as it is, and so is a partition for which there is no
+// other broker with room. If possible, the new replica is on the successor of the old one's broker, or
+// else on its rack.
 //
 // A reassignment that a client requested is left as it is too, unless one of the requested replicas
 // is on a lost broker. Such a reassignment might never end. So another broker gets this replica. If
 // there is no other broker, one of the replicas that were to be removed stays instead.
-func ReplaceLostReplicas(m *metadata.Image, lost []wire.BrokerID, limit int) []metadata.Record {
-	if len(lost) == 0 {
+func (r Rebuild) Plan(m *metadata.Image) []metadata.Record {
+	successors := Takeovers(m)
+	r.Lost = union(r.Lost, slices.Sorted(maps.Keys(successors)))
+	if r.Away = union(r.Away, r.Lost); len(r.Away) == 0 {
 		return nil
 	}
-	running := 0                        // number of partitions whose lost replicas are being replaced
-	var waiting []wire.TopicIDPartition // partitions with a lost replica that is to be replaced
+	running := 0                                // number of partitions whose lost replicas are being replaced
+	var urgent, waiting []wire.TopicIDPartition // partitions with a replica to replace
 	m.Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			replacing := len(p.Removing) > 0 && len(without(p.Removing, lost)) == 0 // most likely begun by this function
-			switch {
-			case p.Reassigning() && len(intersect(without(p.Replicas, p.Removing), lost)) > 0 && p.Leader != wire.NoBroker:
-				waiting = append(waiting, wire.TopicIDPartition{Topic: t.ID, Partition: wire.Partition(i)}) // a replica that was to stay, or to be added, is lost
-			case replacing && p.Leader != wire.NoBroker: // without a leader nothing is copied, so the partition does not count for the limit
-				running++
-			case p.Reassigning() || p.Leader == wire.NoBroker || len(intersect(p.Replicas, lost)) == 0:
-			default:
+			switch p := &t.Partitions[i]; {
+			case p.Leader == wire.NoBroker: // nothing is copied, so the partition does not count for the limit
+			case len(r.toReplace(p)) > 0 && len(p.ISR) == 1 && len(p.Replicas)-len(p.Adding) > 2:
+				urgent = append(urgent, wire.TopicIDPartition{Topic: t.ID, Partition: wire.Partition(i)})
+			case len(r.toReplace(p)) > 0:
 				waiting = append(waiting, wire.TopicIDPartition{Topic: t.ID, Partition: wire.Partition(i)})
+			case len(p.Removing) > 0 && len(without(p.Removing, r.Away)) == 0: // most likely begun by this function
+				running++
 			}
 		}
 		return true
 	})
-	if len(waiting) == 0 || running >= limit {
+	all := append(urgent, waiting...)
+	if len(all) == 0 || running >= r.Limit {
 		return nil
 	}
 	brokers := newChooser(m)
 	var list []Reassignment
-	for _, id := range waiting {
-		if len(list) == limit-running {
+	for _, id := range all {
+		if len(list) == r.Limit-running {
 			break
 		}
 		t := m.TopicByID(id.Topic)
 		p := &t.Partitions[id.Partition]
-		before := without(p.Replicas, p.Removing)
-		replicas := slices.Clone(before)
-		leaving := without(p.Removing, lost)
-		for k, old := range replicas {
-			if !slices.Contains(lost, old) {
-				continue
-			}
-			next := brokers.pickBroker(without(replicas, lost), union(lost, leaving), brokers.rack[old])
-			if next == wire.NoBroker && len(leaving) > 0 {
-				next, leaving = leaving[0], leaving[1:]
-			}
-			if next != wire.NoBroker {
-				replicas[k] = next
-			}
-		}
-		if !slices.Equal(replicas, before) {
+		if replicas := r.replace(brokers, successors, id, p); !slices.Equal(replicas, without(p.Replicas, p.Removing)) {
 			list = append(list, Reassignment{Topic: t.Name, Partition: id.Partition, Replicas: replicas})
 		}
 	}
 	return reassignUnchecked(m, list)
+}
+
+// toReplace returns the replicas of a partition that are to be replaced now.
+func (r Rebuild) toReplace(p *metadata.PartitionInfo) []wire.BrokerID {
+	if lost := intersect(without(p.Replicas, p.Removing), r.Lost); len(lost) > 0 {
+		return lost
+	}
+	away := intersect(p.Replicas, r.Away)
+	if p.Reassigning() || len(away) < 2 || len(away) < len(p.Replicas)-1 {
+		return nil
+	}
+	// An eligible replica has all committed records, so it is the better one to wait for.
+	return append(without(away, p.ELR), away...)[:1]
+}
+
+// replace returns the replicas that a partition is to have.
+func (r Rebuild) replace(brokers *chooser, successors map[wire.BrokerID]wire.BrokerID, id wire.TopicIDPartition, p *metadata.PartitionInfo) []wire.BrokerID {
+	replicas, lost := without(p.Replicas, p.Removing), r.toReplace(p)
+	leaving := without(p.Removing, r.Lost)
+	brokers.hasRoom = func(b wire.BrokerID) bool { return r.Room.fits(b, id) }
+	for k, old := range replicas {
+		if !slices.Contains(lost, old) {
+			continue
+		}
+		next, hasSuccessor := successors[old]
+		if brokers.successor = next; !hasSuccessor {
+			brokers.successor = wire.NoBroker
+		}
+		if !slices.Contains(leaving, brokers.successor) {
+			next = brokers.pickBroker(without(replicas, lost), union(lost, leaving), brokers.rack[old])
+		}
+		if next == wire.NoBroker && len(leaving) > 0 {
+			next = leaving[0]
+		}
+		if slices.Contains(leaving, next) {
+			replicas[k], leaving = next, without(leaving, []wire.BrokerID{next})
+		} else if next != wire.NoBroker {
+			replicas[k] = next
+			r.Room.take(next, id)
+		}
+	}
+	return replicas
 }
 
 // IsReplacingLost reports whether a partition is being reassigned off brokers that are all

@@ -36,8 +36,9 @@ type QuorumView struct {
 	Members      []QuorumMember
 	Nodes        []QuorumNode // every registered broker
 	Cordoned     map[wire.BrokerID]bool
-	Unreached    map[wire.BrokerID]bool // brokers that cannot be called, and so get no vote
-	Unresponsive map[wire.UUID]bool     // directories of members that cannot take over the leadership now, since they do not respond
+	Unreached    map[wire.BrokerID]bool          // brokers that cannot be called, and so get no vote
+	Successors   map[wire.BrokerID]wire.BrokerID // see [Takeovers]
+	Unresponsive map[wire.UUID]bool              // directories of members that cannot take over the leadership now, since they do not respond
 }
 
 // QuorumStep is one change of the quorum's membership.
@@ -89,7 +90,7 @@ func NextQuorumStep(v QuorumView) *QuorumStep {
 		// not needed any more, and might take the vote of another voter that is still needed.
 		return nil
 	}
-	for _, rule := range []func() *QuorumStep{q.removeUnregistered, q.updateAddress, q.handOverIfCordoned, q.demoteSurplus, q.demoteDead, q.promoteStaged, q.promoteForRack, q.stageBroker, q.removeStaged} {
+	for _, rule := range []func() *QuorumStep{q.removeUnregistered, q.updateAddress, q.handOverIfCordoned, q.demoteSurplus, q.demoteDead, q.promoteStaged, q.promoteForRack, q.stageSuccessor, q.stageBroker, q.removeStaged} {
 		if step := rule(); step != nil {
 			return step
 		}
@@ -122,7 +123,7 @@ func newQuorumState(v QuorumView) *quorumState {
 
 // wantedVoters returns the number of voters that the quorum should have. It is odd.
 func (q *quorumState) wantedVoters() int {
-	n := min(q.Target, len(q.Nodes))
+	n := min(q.Target, len(q.Nodes)-len(q.Successors)) // a predecessor and its successor are one node
 	if n%2 == 0 {
 		n--
 	}
@@ -302,14 +303,36 @@ func (q *quorumState) mayPromote(s QuorumMember) bool {
 func (q *quorumState) isBarred(id wire.BrokerID) bool { return q.Cordoned[id] || q.Unreached[id] }
 
 // demoteDead demotes a voter that has been dead for voterDeadFor, once a staged member can replace
-// it.
+// it. A voter whose successor is that member need not have been dead for long.
 func (q *quorumState) demoteDead() *QuorumStep {
 	if !slices.ContainsFunc(q.staged, q.mayPromote) {
 		return nil
 	}
 	for _, s := range q.voters {
+		if n := q.successorNode(s); n != nil && q.canSpare(s) && slices.ContainsFunc(q.staged, func(m QuorumMember) bool { return m.Directory == n.Directory && q.mayPromote(m) }) {
+			return &QuorumStep{DemoteVoter, s.Directory, s.Address, fmt.Sprintf("broker %d is the successor of broker %d", n.Broker, q.brokerOf(s))}
+		}
 		if n := q.node[s.Directory]; n != nil && n.DeadFor >= voterDeadFor && q.canSpare(s) {
 			return &QuorumStep{DemoteVoter, s.Directory, s.Address, fmt.Sprintf("broker %d has been dead for %s, and another broker can replace it", n.Broker, n.DeadFor.Round(time.Second))}
+		}
+	}
+	return nil
+}
+
+// successorNode returns the successor of a member's broker, or nil.
+func (q *quorumState) successorNode(s QuorumMember) *QuorumNode {
+	id, ok := q.Successors[q.brokerOf(s)]
+	if i := slices.IndexFunc(q.Nodes, func(n QuorumNode) bool { return n.Broker == id }); ok && i >= 0 {
+		return &q.Nodes[i]
+	}
+	return nil
+}
+
+// stageSuccessor makes the successor of a voter a member without a vote, at once.
+func (q *quorumState) stageSuccessor() *QuorumStep {
+	for _, s := range q.voters {
+		if n := q.successorNode(s); n != nil && n.AliveFor > 0 && n.Address != "" && !q.isBarred(n.Broker) && !q.isMember(n.Directory) {
+			return &QuorumStep{StageVoter, n.Directory, n.Address, fmt.Sprintf("broker %d is the successor of the voter %d", n.Broker, q.brokerOf(s))}
 		}
 	}
 	return nil
