@@ -1,10 +1,14 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"slices"
+	"sync"
 
+	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/internal/address"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -16,9 +20,9 @@ func (n *Node) chooseJoinAddresses() error {
 	}
 	own := addressTowards(n.seeds.members[0].Gossip)
 	chosen, err := joinAddresses(n.config.Settings, own, n.config.Authority != nil)
-	for name, address := range chosen {
-		n.log.Info("the cluster is on other machines, so this node listens on an address that they reach", "setting", name, "address", address)
-		n.config.Settings[name] = address
+	for name, value := range chosen {
+		n.log.Info("the cluster is on other machines, so this node listens on an address that they reach", "setting", name, "address", value)
+		n.config.Settings[name] = value
 	}
 	return err
 }
@@ -64,4 +68,26 @@ func addressTowards(peer string) string {
 		return ""
 	}
 	return local.String()
+}
+
+// ownHost returns a function that finds, once, the address at which other nodes reach this machine. It
+// must be called before the addresses of the last start are replaced.
+func ownHost(ctx context.Context, c *Config, dir *datadir.Dir) func() (string, error) {
+	hints := address.Hints{Own: []string{dir.Addresses["advertise-gossip"]}}
+	for _, name := range []string{"internal.advertised.listener", "internal.listener", "gossip.advertised.listener", "gossip.listener"} {
+		hints.Own = append(hints.Own, c.Settings[name])
+	}
+	return sync.OnceValues(func() (string, error) {
+		hints.Peers = slices.Concat(c.Seeds, datadir.KnownPeers(c.Data))
+		machine, err := address.ThisMachine()
+		if err != nil {
+			return "", err
+		}
+		ip, by, err := machine.Choose(ctx, hints)
+		if err != nil {
+			return "", err
+		}
+		c.Log.Info("chose the address of this machine that other nodes get", "address", ip, "by", by)
+		return ip.String(), nil
+	})
 }

@@ -44,7 +44,7 @@ func (s *sockets) closeGossip() error {
 
 // bindSockets binds all ports of the node, and opens the admin listener.
 func (n *Node) bindSockets() (err error) {
-	b := binder{sockets: &n.sockets, settings: n.config.Settings, addresses: n.dir.Addresses, hasSecret: n.HasSecret()}
+	b := binder{sockets: &n.sockets, settings: n.config.Settings, addresses: n.dir.Addresses, hasSecret: n.HasSecret(), ownHost: ownHost(n.run.ctx, &n.config, n.dir)}
 	if n.sockets.endpoints, err = endpoints(b.settings, b.addresses, n.security.authority != nil); err != nil {
 		return n.last.withLastFlags(&n.config, err)
 	}
@@ -106,6 +106,7 @@ type binder struct {
 	addresses map[string]string
 	hasSecret bool
 	claims    claims
+	ownHost   func() (string, error) // returns the address at which other nodes reach this machine
 }
 
 // bind binds all ports, and returns the socket of the admin listener.
@@ -267,7 +268,7 @@ func (b *binder) advertised(listener string) (string, error) {
 			return "", fmt.Errorf("%s.advertised.listener: %w", listener, err)
 		}
 		if givenHost == "" || isEveryAddress(givenHost) { // with this address, other nodes would connect to themselves
-			if own, err := reachableHost(host); err == nil {
+			if own, err := b.reachableHost(host); err == nil {
 				a = net.JoinHostPort(own, givenPort)
 			}
 		}
@@ -280,9 +281,9 @@ func (b *binder) advertised(listener string) (string, error) {
 	} else if a := b.addresses["told."+listener]; a != "" {
 		return a, nil
 	}
-	own, err := reachableHost(host)
+	own, err := b.reachableHost(host)
 	if err != nil {
-		return "", fmt.Errorf("%s listens on every address (%s), and it is not clear which one other nodes can reach: %w; give %s.advertised.listener", listener, bound, err, listener)
+		return "", fmt.Errorf("%s listens on every address (%s), and it is not clear which one other nodes can reach: %w; give --set %s.advertised.listener=HOST:%s", listener, bound, err, listener, port)
 	}
 	return net.JoinHostPort(own, port), nil
 }
@@ -300,34 +301,15 @@ func boundAddress(asked, bound string) string {
 
 // reachableHost returns the host with which other nodes connect to a listener. The parameter host
 // is the one to which the listener is bound.
-func reachableHost(host string) (string, error) {
+func (b *binder) reachableHost(host string) (string, error) {
 	if host != "" && !isEveryAddress(host) {
 		return host, nil
 	}
-	return ownAddress()
+	return b.ownHost()
 }
 
 // isLoopback reports whether only this machine can reach a listener at a host.
 func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
-}
-
-// ownAddress returns the IPv4 address of this machine. It returns an error unless there is exactly
-// one that other machines could reach.
-func ownAddress() (string, error) {
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		return "", err
-	}
-	var found []string
-	for _, a := range addrs {
-		if ip, ok := a.(*net.IPNet); ok && ip.IP.IsGlobalUnicast() && ip.IP.To4() != nil {
-			found = append(found, ip.IP.String())
-		}
-	}
-	if len(found) != 1 {
-		return "", fmt.Errorf("this machine has %d addresses %v", len(found), found)
-	}
-	return found[0], nil
 }

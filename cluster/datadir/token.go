@@ -73,15 +73,24 @@ func knownSeeds(dir string, id *Identity) []string {
 	} else if a := id.Addresses["gossip"]; a != "" {
 		out = append(out, a)
 	}
-	var peers []struct{ Address string }
-	if b, err := os.ReadFile(filepath.Join(dir, "peers.json")); err == nil && json.Unmarshal(b, &peers) == nil {
-		for _, p := range peers {
-			if !slices.Contains(out, p.Address) && len(out) < maxSeeds {
-				out = append(out, p.Address)
-			}
+	for _, peer := range KnownPeers(dir) {
+		if !slices.Contains(out, peer) && len(out) < maxSeeds {
+			out = append(out, peer)
 		}
 	}
 	return out
+}
+
+// KnownPeers returns the gossip addresses of the other nodes that the node of a data directory has
+// last seen.
+func KnownPeers(dir string) (addresses []string) {
+	var peers []struct{ Address string }
+	if b, err := os.ReadFile(filepath.Join(dir, "peers.json")); err == nil && json.Unmarshal(b, &peers) == nil {
+		for _, p := range peers {
+			addresses = append(addresses, p.Address)
+		}
+	}
+	return addresses
 }
 
 // ReadTokenFile reads a token from a file, or a pipe.

@@ -57,7 +57,7 @@ var allowedImports = map[string]string{
 		replication/replica metadata metadata/config metadata/control metadata/feed metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/journal coordinator/shard coordinator/transactions
 		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics
-		cluster/api cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/peers/calls
+		cluster/api cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/address cluster/internal/peers/calls
 		cluster/internal/peers/gossip cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle
 		cluster/listen cluster/listen/login cluster/measure cluster/mirror cluster/placement cluster/schemas
 		cluster/security/escape cluster/security/quota cluster/security/sasl cluster/security/tlskeys cluster/settings
@@ -86,6 +86,7 @@ var allowedImports = map[string]string{
 	"cluster/host/memory":      "",
 	"cluster/host/socket":      "",
 	"cluster/host/space":       "",
+	"cluster/internal/address": "",
 	"cluster/internal/golden":  "",
 	"cluster/internal/peers/calls": `wire wire/message storage replication/logcopy replication/replica metadata metadata/control metadata/feed
 		metadata/quorum cluster/auth cluster/datadir cluster/host/socket cluster/internal/peers/gossip
