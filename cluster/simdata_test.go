@@ -60,17 +60,22 @@ import (
 //
 // In some runs a second cluster mirrors all topics (simmirror_test.go).
 //
-// The faults are in simfaults_test.go. A run has only those faults from which the topic's
-// durability protects acknowledged records. No process is suspended, and no disk fills up or
+// Topics with one replica and with acks=1 are in simsolo_test.go.
+//
+// The faults are in simfaults_test.go, simsurroundings_test.go and simsupervisor_test.go.
+// A run has only those faults from which the topic's durability
+// protects acknowledged records. No process's timers stop, and no disk fills up or
 // returns errors: the tests of cluster/sim and cluster/e2e cause such faults.
 type dataSimulation struct {
 	*simulation
+	surroundings
 	replicatedAtFirst bool // the topic is created with durability=replicated
 	durability        durabilityState
 	partitions        int // of the topic
 	writer            *acked.Writer
 	history           []string // the faults and the actions of the operator, with their times; guarded by simulation.mu
 
+	solo     soloTopics
 	operator operator
 	workload atomic.Pointer[workload.Workload] // nil: it has not started yet
 
@@ -86,7 +91,6 @@ type dataSimulation struct {
 }
 
 const (
-	simClient      = "10.0.0.99" // the host of all clients
 	simTopicName   = "t"
 	simGroup       = "g"
 	bystanderTopic = "bystanders" // it has no records
@@ -134,6 +138,9 @@ func (d *dataSimulation) createTopic() bool {
 	// Segments are short, so that retention.ms can delete some of them during the run.
 	minInSync, segmentMs, replicated := "2", "3000", "replicated"
 	settings := map[string]*string{"min.insync.replicas": &minInSync, "segment.ms": &segmentMs}
+	if d.hasDefaults {
+		delete(settings, "min.insync.replicas")
+	}
 	if d.replicatedAtFirst {
 		settings["durability"] = &replicated
 	}
@@ -510,13 +517,14 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 	if !d.awaitNoProblem(30*time.Second, "the cluster recovers after the last fault", withRestarts(d.clusterProblem)) || !d.awaitNoProblem(30*time.Second, "all replicas are in sync after the last fault", withRestarts(d.clusterProblem, d.syncProblem)) {
 		return
 	}
-	ctx, cancel := contextFor(60 * time.Second)
+	d.checkSoloTopics()
+	ctx, cancel := contextFor(3 * time.Minute)
 	defer cancel()
 	if err := d.writer.Stop(ctx); err != nil {
-		d.addFailure("the writer lacks responses a minute after the last fault: %v", err)
+		d.addFailure("the writer lacks responses minutes after the last fault: %v", err)
 		return
 	}
-	if !d.awaitNoProblem(30*time.Second, "all consumers read to the end", d.readProblem) {
+	if !d.awaitNoProblem(d.groupPatience(), "all consumers read to the end", d.readProblem) {
 		d.failWithGroup()
 		return
 	}
@@ -554,6 +562,15 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 	}
 }
 
+// groupPatience returns how long a group may stand still. A member whose request to leave was lost keeps
+// its partitions for its session, which is 45 s by default.
+func (d *dataSimulation) groupPatience() time.Duration {
+	if d.hasDefaults {
+		return 2 * time.Minute
+	}
+	return 30 * time.Second
+}
+
 // runClients runs the writer, the consumers and the operator while faults are caused, and then
 // checks the end.
 func (d *dataSimulation) runClients() {
@@ -581,9 +598,12 @@ func (d *dataSimulation) runClients() {
 	if d.seed%3 > 0 {
 		reading.Go(func() { d.runBystanders(ctx) })
 	}
-	if d.startWorkload() {
+	if d.startSoloTopics() && d.startWorkload() {
 		defer d.workload.Load().Close()
 		d.runFaults(stop)
+	}
+	if d.solo.stop(); d.solo.client != nil {
+		d.solo.client.Close()
 	}
 	stop()
 	_ = d.writer.Stop(ctx) // if it has not been stopped
@@ -591,7 +611,7 @@ func (d *dataSimulation) runClients() {
 
 // runFaults runs the operators while faults are caused, and then checks the end.
 func (d *dataSimulation) runFaults(stopReading func()) {
-	if !d.wait(20*time.Second, "the group commits", d.clientsWork) {
+	if !d.wait(d.groupPatience(), "the group commits", d.clientsWork) {
 		return
 	}
 	endOperator, ok := d.startOperator()
@@ -603,7 +623,17 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 		mirror = d.startMirror()
 		defer mirror.close()
 	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var finalizing sync.WaitGroup
+	if d.finalizes {
+		finalizing.Go(func() { d.finalize(ctx) })
+	}
+	d.note("the surroundings are %+v", d.surroundings)
+	d.net.setDistances(d.nodeRoundTrip, d.clientRoundTrip)
 	d.causeDataFaults()
+	d.net.setDistances(0, 0)
+	cancel()
+	finalizing.Wait()
 	d.workload.Load().StopOperator()
 	endOperator()
 	d.checkEnd(stopReading)
@@ -624,7 +654,7 @@ func simulateData(t *testing.T, root string, seed uint64) {
 			t: t, seed: seed, random: random, net: newSimNet(rand.New(rand.NewPCG(seed, 2))), root: root, faultCounts: map[string]int{},
 			hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
 		},
-		replicatedAtFirst: seed%2 == 1, partitions: 2 + random.IntN(3),
+		surroundings: drawSurroundings(seed), replicatedAtFirst: seed%2 == 1, partitions: 2 + random.IntN(3),
 	}
 	d.durability.mayBeUnsynced.Store(d.replicatedAtFirst)
 	d.net.latency, d.net.loss = d.between(200*time.Microsecond, 10*time.Millisecond), random.Float64()*0.05
@@ -637,6 +667,9 @@ func simulateData(t *testing.T, root string, seed uint64) {
 	}
 	d.nodes[0].start(asFounder)
 	d.wait(10*time.Second, "the founder serves", d.nodes[0].ready)
+	if d.finalizes {
+		d.lowerLevel()
+	}
 	for _, x := range d.nodes[1:] {
 		x.start(asNewNode)
 	}

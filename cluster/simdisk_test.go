@@ -55,11 +55,6 @@ func (d *simDisk) prepareStart(x *simNode, n *Node) []func() error {
 	d.mu.Unlock()
 	maps.Copy(n.config.Settings, d.settings)
 	n.config.Settings["log.dirs"] = x.logDirs()[1]
-	n.config.Settings["group.initial.rebalance.delay.ms"] = "0"
-	// With min.insync.replicas=1, a leader that is alone in the ISR would acknowledge records that
-	// no other replica has. If this leader then lost its disk, the partition would stay without a
-	// leader until an operator elects one.
-	n.config.Settings["min.insync.replicas"] = "2"
 	n.testHooks.openOffsets = func() (*kv.Store, error) { return kv.OpenFS("/offsets", offsets) }
 	n.testHooks.tuneDisk = func(o *disk.Options) {
 		makeDurably(files, o.Dir)
@@ -98,8 +93,10 @@ func (d *simDisk) prepareStart(x *simNode, n *Node) []func() error {
 }
 
 // logDirs returns the paths of the two log directories of a node with a simDisk.
-func (x *simNode) logDirs() []string {
-	return []string{filepath.Join(x.dir, "logs"), filepath.Join(filepath.Dir(x.dir), "disk2")}
+func (x *simNode) logDirs() []string { return logDirsIn(x.dir) }
+
+func logDirsIn(dataDir string) []string {
+	return []string{filepath.Join(dataDir, "logs"), filepath.Join(filepath.Dir(dataDir), "disk2")}
 }
 
 // makeDurably makes a directory and those above it, and syncs them.

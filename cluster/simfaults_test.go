@@ -156,6 +156,7 @@ func wipe(d *dataSimulation, x *simNode) func() {
 		release()
 		return nil
 	}
+	d.giveUpSoloTopics()
 	// No bit flips for the rest of the run. The metadata may list the emptied replicas as in sync for
 	// a long time, and a flip could then damage the last copy.
 	empty := func() {
@@ -276,10 +277,10 @@ func (d *dataSimulation) note(format string, args ...any) {
 }
 
 // exclusiveFaults are the faults during which there must be no other fault.
-var exclusiveFaults = []string{"blackout", "wipe", "rot"}
+var exclusiveFaults = []string{"blackout", "wipe", "rot", "supervisor", "move and power"}
 
 // outages are the faults during which the other nodes go on without the faulty one.
-var outages = []string{"kill", "stop", "power", "isolate", "apart", "deaf", "mute"}
+var outages = []string{"kill", "stop", "power", "isolate", "apart", "deaf", "mute", "refuse", "firewall", "stale name", "suspend"}
 
 // causeDataFaults causes at least three faults within a minute or less, at most two at the same
 // time. It returns when all of them have ended.
@@ -414,6 +415,13 @@ func (d *dataSimulation) newDisk(maxSyncDelay time.Duration, settings map[string
 		net: d.net, files: vfs.NewMem(), offsets: pebblevfs.NewCrashableMem(), maxSyncDelay: maxSyncDelay, ended: &atomic.Bool{},
 		settings: settings, onDamage: d.checkDamageReport,
 	}
+}
+
+// empty replaces all that is on the disk. No process may use it.
+func (d *simDisk) empty() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.files, d.offsets = vfs.NewMem(), pebblevfs.NewCrashableMem()
 }
 
 // hangSyncs makes syncs wait until the function that it returns is called.

@@ -34,13 +34,17 @@ type simNet struct {
 	sent sync.Map // by host: an *atomic.Int64 with the bytes that it has sent
 
 	metadataLags map[string]time.Duration // by receiving host: see delayMetadata
+
+	gates                          []*simGate           // those that are closed
+	refusedAt                      map[string]time.Time // by listening host: when a gate last refused a connection
+	nodeRoundTrip, clientRoundTrip time.Duration        // see setDistances
 }
 
 // newSimNet returns a network without faults and hosts.
 func newSimNet(random *rand.Rand) *simNet {
 	return &simNet{
 		random: random, cuts: map[[2]string]int{}, listeners: map[string]*simListener{}, sockets: map[string]*simSocket{}, streams: map[*simStream]struct{}{}, detached: map[string]bool{},
-		metadataLags: map[string]time.Duration{},
+		metadataLags: map[string]time.Duration{}, refusedAt: map[string]time.Time{},
 	}
 }
 
@@ -173,11 +177,14 @@ func (n *simNet) dialer(from string) func(ctx context.Context, address string) (
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: tcpAddr(address), Err: err}
 		}
 		select {
-		case <-time.After(n.delay()):
+		case <-time.After(n.delay() + 2*n.distance(from, to)):
 		case <-ctx.Done():
 			return fail(ctx.Err())
 		}
-		for n.isCut(from, to) || n.isCut(to, from) {
+		for gate := n.gateFor(from, address); gate != nil || n.isCut(from, to) || n.isCut(to, from); gate = n.gateFor(from, address) {
+			if gate != nil && gate.refuses {
+				return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
+			}
 			select {
 			case <-time.After(200 * time.Millisecond): // the pause until TCP sends the SYN again
 			case <-ctx.Done():
@@ -193,7 +200,7 @@ func (n *simNet) dialer(from string) func(ctx context.Context, address string) (
 		if l == nil {
 			return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 		}
-		toRemote, toLocal := newSimStream(n, from, to), newSimStream(n, to, from)
+		toRemote, toLocal := newSimStream(n, from, to, from, address), newSimStream(n, to, from, from, address)
 		near := &simConn{in: toLocal, out: toRemote, local: tcpAddr(from + ":40000"), remote: tcpAddr(address), hasDialled: true}
 		far := &simConn{in: toRemote, out: toLocal, local: tcpAddr(address), remote: near.local}
 		select {
@@ -261,6 +268,8 @@ func (l *simListener) Addr() net.Addr { return tcpAddr(l.address) }
 type simStream struct {
 	net      *simNet
 	from, to string
+	// The host that has opened the connection, and the address that it has dialled.
+	dialler, dialled string
 
 	hasMetadata atomic.Bool // see markMetadata
 
@@ -293,8 +302,8 @@ var (
 )
 
 // newSimStream adds a stream between two hosts to the network.
-func newSimStream(n *simNet, from, to string) *simStream {
-	s := &simStream{net: n, from: from, to: to}
+func newSimStream(n *simNet, from, to, dialler, dialled string) *simStream {
+	s := &simStream{net: n, from: from, to: to, dialler: dialler, dialled: dialled}
 	s.cond = sync.NewCond(&s.mu)
 	n.mu.Lock()
 	n.streams[s] = struct{}{}
@@ -367,7 +376,7 @@ func (s *simStream) read(p []byte) (int, error) {
 
 // write writes p, which arrives after the delay of the network. It waits while the buffer is full.
 func (s *simStream) write(p []byte) (int, error) {
-	at := time.Now().Add(s.net.delay() + s.metadataLag())
+	at := time.Now().Add(s.net.delay() + s.net.distance(s.from, s.to) + s.metadataLag())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for {
@@ -506,7 +515,7 @@ func (s *simSocket) WriteTo(p []byte, to net.Addr) (int, error) {
 		return len(p), nil
 	}
 	packet := simPacket{&net.UDPAddr{IP: net.ParseIP(s.host), Port: tcpAddr(s.address).Port}, append([]byte(nil), p...)}
-	time.AfterFunc(n.delay(), func() {
+	time.AfterFunc(n.delay()+n.distance(s.host, host), func() {
 		n.mu.Lock()
 		target := n.sockets[to.String()]
 		n.mu.Unlock()

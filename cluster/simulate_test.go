@@ -119,7 +119,8 @@ func (s *simulation) checkFencedBrokers(m *metadata.Image) {
 			continue
 		}
 		b, agent := m.BrokerByDirectory(n.dir.ID), n.agent.Load()
-		if b != nil && b.Fenced && !b.ShuttingDown && b.Epoch == agent.Epoch() && agent.Alive() {
+		// A broker at whose address a connection is refused is fenced at once, also if it lives.
+		if b != nil && b.Fenced && !b.ShuttingDown && b.Epoch == agent.Epoch() && agent.Alive() && !s.net.wasRefused(x.host, 20*time.Second) {
 			s.addFailure("node %d is fenced at index %d, and its session is still valid", x.number, m.Index())
 		}
 	}

@@ -17,17 +17,26 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// drawSettings returns a function that draws the settings of one broker. In most runs a broker
-// that is cut off leaves the ISR before the fault ends, so that the others go on without it.
+// drawSettings returns a function that draws the settings of one broker. In a run without the
+// defaults, a broker that is cut off leaves the ISR before the fault ends, so that the others go on
+// without it.
 func (d *dataSimulation) drawSettings() func() map[string]string {
-	shared := map[string]string{}
-	if d.random.IntN(6) > 0 {
-		shared = map[string]string{"broker.heartbeat.interval.ms": "500", "broker.session.timeout.ms": "3000", "replica.lag.time.max.ms": "4000"}
-	}
+	brokers := 0
 	return func() map[string]string {
 		settings := workload.BrokerSettings(d.random)
-		maps.Copy(settings, shared)
-		settings["group.consumer.session.timeout.ms"] = "6000"
+		if d.hasDefaults {
+			delete(settings, "min.insync.replicas")
+			delete(settings, "group.consumer.session.timeout.ms")
+			delete(settings, "group.share.session.timeout.ms")
+		} else {
+			maps.Copy(settings, map[string]string{
+				"broker.heartbeat.interval.ms": "500", "broker.session.timeout.ms": "3000", "replica.lag.time.max.ms": "4000",
+				"group.initial.rebalance.delay.ms": "0", "group.consumer.session.timeout.ms": "6000",
+			})
+		}
+		if brokers++; d.racks > 0 {
+			settings["broker.rack"] = fmt.Sprint("rack", brokers%d.racks)
+		}
 		// segment.bytes is at least 1 MiB. A small index seals a segment after some kilobytes.
 		settings["log.index.interval.bytes"], settings["log.index.size.max.bytes"] = "300", fmt.Sprint(12*(6<<d.random.IntN(5)))
 		return settings
@@ -65,8 +74,11 @@ func (d *dataSimulation) startWorkload() bool {
 		Client: d.clientOptions(), Brokers: slices.Sorted(maps.Keys(nodes)), Seed: d.seed, CheckPause: 500 * time.Millisecond,
 		Operations: operations,
 		UseDisk: func(broker int32, use func(vfs.FS, []string)) {
-			if x := nodes[broker]; x.ready() { // a start may rename files
-				use(x.disk.currentFiles(), x.logDirs())
+			for _, x := range d.nodes {
+				// A start may rename files.
+				if n := x.currentProcess(); n != nil && n.clients.serving.Load() != nil && int32(n.dir.Broker) == broker {
+					use(x.disk.currentFiles(), logDirsIn(n.config.Data))
+				}
 			}
 		},
 		Note:   func(format string, args ...any) { d.note("workload: "+format, args...) },

@@ -17,7 +17,7 @@ func unbalance(ctx context.Context, w *Workload, random *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	brokers := shuffled(random, w.options.Brokers)
+	brokers := shuffled(random, w.brokers())
 	var plan kadm.AlterPartitionAssignmentsReq
 	var topics []string
 	for _, p := range all {

@@ -26,7 +26,7 @@ func (w *Workload) restoreSettings() {
 			w.report(ruleRecovers, "balancer", "%v", err)
 		}
 	}
-	for _, broker := range w.options.Brokers {
+	for _, broker := range w.brokers() {
 		if err := retry(time.Minute, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 			defer cancel()
@@ -113,7 +113,7 @@ func (w *Workload) checkEnds(ctx context.Context) (map[partitionName]*violation,
 	for _, name := range w.model.names(func(name partitionName) bool { return !slices.Contains(placed, name) }) {
 		found[name] = broken(ruleMissing, "the partition does not exist")
 	}
-	for _, broker := range w.options.Brokers {
+	for _, broker := range w.brokers() {
 		w.checkBroker(ctx, broker) // some rules need two reads
 		views, stored := w.checkBroker(ctx, broker), w.readReplicas(ctx, broker, internal)
 		for _, p := range all {

@@ -93,8 +93,8 @@ func reassign(ctx context.Context, w *Workload, random *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	count := min(pick(random, []int{2, 3, 3, 3, 3, 3, 3, 4}), len(w.options.Brokers))
-	return w.assign(ctx, kadm.AlterPartitionAssignmentsReq{p.Topic: {p.Partition: shuffled(random, w.options.Brokers)[:count]}})
+	count := min(pick(random, []int{2, 3, 3, 3, 3, 3, 3, 4}), len(w.brokers()))
+	return w.assign(ctx, kadm.AlterPartitionAssignmentsReq{p.Topic: {p.Partition: shuffled(random, w.brokers())[:count]}})
 }
 
 // drain takes the replicas of compacted partitions from a broker, and gives them back some seconds
@@ -112,7 +112,7 @@ func drain(ctx context.Context, w *Workload, random *rand.Rand) error {
 		return errNotPossible
 	}
 	if len(absent) == 0 {
-		absent = w.options.Brokers
+		absent = w.brokers()
 	}
 	broker := pick(random, absent)
 	var away, back kadm.AlterPartitionAssignmentsReq
@@ -196,13 +196,13 @@ const (
 // changeCleaner switches the cleaner of a broker off, slows it down, or lets it run freely.
 func changeCleaner(ctx context.Context, w *Workload, random *rand.Rand) error {
 	settings := pick(random, []map[string]string{{cleanerThreads: "0"}, {cleanerThreads: "", cleanerRate: "30000"}, {cleanerThreads: "", cleanerRate: ""}, {cleanerThreads: "", cleanerRate: ""}})
-	return w.configure(ctx, pick(random, w.options.Brokers), settings)
+	return w.configure(ctx, pick(random, w.brokers()), settings)
 }
 
 // changeThrottle slows down what a broker sends to replicas that are not in sync, or ends that. A
 // slow copy is more likely to see a change of the leader.
 func changeThrottle(ctx context.Context, w *Workload, random *rand.Rand) error {
-	return w.configure(ctx, pick(random, w.options.Brokers), map[string]string{throttleRate: pick(random, []string{"5000", "", ""})})
+	return w.configure(ctx, pick(random, w.brokers()), map[string]string{throttleRate: pick(random, []string{"5000", "", ""})})
 }
 
 // configure changes settings of one broker. An empty value stands for the default.

@@ -104,7 +104,7 @@ func (w *Workload) leadersOf(ctx context.Context, from kmsg.Requestor, topics ..
 func (m *queueMember) work(ctx context.Context) {
 	m.heartbeat(ctx)
 	leaders, _ := m.leadersOf(ctx, m.client, queueTopics...)
-	for _, broker := range m.options.Brokers {
+	for _, broker := range m.brokers() {
 		led := maps.Clone(leaders)
 		maps.DeleteFunc(led, func(_ partitionName, l leader) bool { return l.Leader != broker })
 		if m.sessions[broker] == nil {

@@ -23,10 +23,10 @@ type view struct {
 	stableSince time.Time
 }
 
-// runReader reads and checks all replicas of a broker again and again, until ctx ends.
-func (w *Workload) runReader(ctx context.Context, broker int32) {
+// runReader reads and checks all replicas of the i-th broker again and again, until ctx ends.
+func (w *Workload) runReader(ctx context.Context, i int) {
 	for pause(ctx, w.options.CheckPause) {
-		w.checkBroker(ctx, broker)
+		w.checkBroker(ctx, w.brokers()[i])
 	}
 }
 

@@ -137,11 +137,26 @@ func Start(o Options) (*Workload, error) {
 	for range 3 {
 		start(&w.members, w.runMembers)
 	}
-	for _, broker := range o.Brokers {
-		w.readers.start(func(ctx context.Context) { w.runReader(ctx, broker) })
+	for i := range o.Brokers {
+		w.readers.start(func(ctx context.Context) { w.runReader(ctx, i) })
 	}
 	w.readers.start(w.watchFlips)
 	return w, nil
+}
+
+// brokers returns the present ids of all brokers. The caller must not change the list.
+func (w *Workload) brokers() []int32 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.options.Brokers
+}
+
+// ReplaceBroker is called when a node has returned with empty disks, and so with a new id.
+func (w *Workload) ReplaceBroker(old, successor int32) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.options.Brokers = slices.Clone(w.options.Brokers)
+	w.options.Brokers[slices.Index(w.options.Brokers, old)] = successor
 }
 
 // Close ends all clients and checks.
