@@ -32,6 +32,13 @@ var differences = []difference{
 		[]string{"consumers/static-join-again/*"},
 	},
 	{
+		"any response may be lost: an assignment is sent until the member has reported it, and the previous epoch is accepted without a report. Kafka sends it once, and fences such a member",
+		[]string{
+			"consumers/beat-previous-epoch-null/*", "consumers/beat-previous-epoch-subset/*", "consumers/different-topics/*", "consumers/join-without-id/*",
+			"consumers/revoke-everything/*", "consumers/revoke-not-reported/*", "consumers/revoke-then-other-leaves/*", "consumers/static-away-while-revoking/*",
+		},
+	},
+	{
 		"a group that becomes classic again always rebalances; Kafka does not if a static member has only replaced its predecessor",
 		[]string{"consumers/downgrade-by-static/*"},
 	},

@@ -50,11 +50,17 @@ type client struct {
 	told, uses partitionSet
 	connection uint64 // it opens a new one when it gets no response
 	hasLeft    bool
+	mustReport bool // it was told other partitions since its last report that was answered
 }
+
+// isSilent reports whether a terse client leaves all optional fields out of its heartbeat. Like
+// librdkafka, it reports its partitions only to acknowledge them, and not after a lost response.
+func (c *client) isSilent() bool { return c.epoch != 0 && (!c.mustReport || c.uses != c.told) }
 
 // request is a heartbeat or a commit. In a commit, owned has the partitions.
 type request struct {
 	exists, isCommit bool
+	isSilent         bool // it has no optional field
 	from             int
 	epoch            int32
 	owned            partitionSet
@@ -69,6 +75,7 @@ type world struct {
 	store   map[string]Record // the latest record of each key; a world does not change that of another
 	clients [3]client
 	late    [2]request
+	isTerse bool // see client.isSilent
 	faults  int
 	history *historyStep
 }
@@ -143,6 +150,9 @@ func (w *world) hash(seed maphash.Seed) uint64 {
 	b := appendState(make([]byte, 0, 128), w.group)
 	for _, m := range w.group.sortedMembers() {
 		b = append(b, byte(m.connection), byte(m.doubted))
+		if m.hasReported && w.isTerse { // the others get their assignment with each response
+			b = append(b, 254)
+		}
 	}
 	type state struct {
 		group   string
@@ -157,7 +167,7 @@ func memberID(i int) string { return "abc"[i : i+1] }
 
 func (w *world) heartbeatOf(i int) request {
 	c := &w.clients[i]
-	return request{exists: true, from: i, epoch: c.epoch, owned: c.uses, connection: c.connection}
+	return request{exists: true, isSilent: w.isTerse && c.isSilent(), from: i, epoch: c.epoch, owned: c.uses, connection: c.connection}
 }
 
 // deliver passes a heartbeat to the group.
@@ -165,6 +175,11 @@ func (w *world) deliver(t *testing.T, r request) (*message.ConsumerGroupHeartbea
 	q := &message.ConsumerGroupHeartbeatRequest{
 		GroupID: "g", MemberID: memberID(r.from), MemberEpoch: r.epoch, RebalanceTimeoutMs: 1000, SubscribedTopicNames: []string{"t"},
 		TopicPartitions: []message.ConsumerGroupHeartbeatRequestTopicPartition{{TopicID: topicID, Partitions: r.owned.list()}},
+	}
+	if r.isSilent {
+		q.RebalanceTimeoutMs, q.SubscribedTopicNames, q.TopicPartitions = -1, nil, nil
+	} else if w.isTerse && r.epoch != 0 {
+		q.RebalanceTimeoutMs, q.SubscribedTopicNames = -1, nil
 	}
 	a, _, refusal := w.group.Heartbeat(exploredStep, &Client{Connection: r.connection + 1}, q)
 	w.write(t)
@@ -175,19 +190,20 @@ func (w *world) deliver(t *testing.T, r request) (*message.ConsumerGroupHeartbea
 func (w *world) beat(t *testing.T, i int) *world {
 	c := &w.clients[i]
 	a, refusal := w.deliver(t, w.heartbeatOf(i))
-	if refusal != nil && refusal.Code == wire.ErrFencedMemberEpoch && w.faults > 1 { // it has missed two epochs
-		*c = client{connection: c.connection}
-		return w
-	}
 	if refusal != nil { // only clients that have died are removed here
 		w.fail(t, "a member that follows the protocol gets %v", refusal.Code)
 	}
-	c.epoch, c.told = a.MemberEpoch, 0
-	for _, topic := range a.Assignment.TopicPartitions {
-		for _, p := range topic.Partitions {
-			c.told |= 1 << p
+	told := c.told
+	if a.Assignment != nil {
+		told = 0
+		for _, topic := range a.Assignment.TopicPartitions {
+			for _, p := range topic.Partitions {
+				told |= 1 << p
+			}
 		}
 	}
+	c.mustReport = w.isTerse && (told != c.told || c.mustReport && c.isSilent())
+	c.epoch, c.told = a.MemberEpoch, told
 	for j := range w.clients {
 		if both := w.clients[j].uses & c.told; j != i && both != 0 {
 			w.fail(t, "partitions %v have two owners", both.list())
@@ -284,13 +300,19 @@ func (w *world) steps(t *testing.T, add func(*world)) {
 
 // TestExplore visits all states of a world. No partition has two owners. An owner can always commit,
 // and a former one never overwrites its successor. The records always give the live group. If nothing
-// is left to do, the clients use all partitions.
+// is left to do, the clients use all partitions. No lost response makes a client join again.
 func TestExplore(t *testing.T) {
 	if testing.Short() {
 		*exploredFaults = 1
 	}
+	t.Run("full", func(t *testing.T) { explore(t, false) })
+	t.Run("terse", func(t *testing.T) { explore(t, true) })
+}
+
+func explore(t *testing.T, isTerse bool) {
+	t.Parallel()
 	seed, seen := maphash.MakeSeed(), map[uint64]bool{}
-	for queue := []*world{{group: New("g"), store: map[string]Record{}}}; len(queue) > 0; queue = queue[1:] {
+	for queue := []*world{{group: New("g"), store: map[string]Record{}, isTerse: isTerse}}; len(queue) > 0; queue = queue[1:] {
 		w, isSettled := queue[0], true
 		queue[0] = nil
 		own := w.hash(seed)

@@ -56,6 +56,12 @@ type holdings map[partition]int32
 
 func (h holdings) sorted() []partition { return slices.SortedFunc(maps.Keys(h), assignor.Compare) }
 
+// isExactly reports whether a list has the partitions of h, each once, and no others. It sorts the list.
+func (h holdings) isExactly(list []partition) bool {
+	slices.SortFunc(list, assignor.Compare)
+	return len(list) == len(h) && slices.Equal(list, h.sorted())
+}
+
 // memberState says how far a member is on the way to its target. The numbers are those in records.
 type memberState int8
 
@@ -86,7 +92,8 @@ type member struct {
 	hasTarget            bool
 
 	// The rest is not stored.
-	memory classic.Memory
+	hasReported bool // its last report of its partitions has matched assigned, which has not changed since
+	memory      classic.Memory
 	// regexMemory covers a regular expression that came in another heartbeat than the names.
 	regexMemory classic.Memory
 	sessionEnd  time.Duration

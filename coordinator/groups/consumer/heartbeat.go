@@ -58,21 +58,33 @@ func (g *Group) Heartbeat(s *Step, c *Client, q *message.ConsumerGroupHeartbeatR
 	before := m.assigned
 	hasNewTopics := g.describe(m, updated(m.description, c, q))
 	g.updateTarget(s)
-	g.reconcile(s, m, ownedIn(q), hasNewTopics)
+	owned := ownedIn(q)
+	// A member that has missed the response with its epoch first gets that again. After a further step,
+	// it would be two epochs behind if this response were lost too, and would have to join again.
+	hasMissedEpoch := q.MemberEpoch != 0 && q.MemberEpoch < m.epoch
+	if !hasMissedEpoch {
+		g.reconcile(s, m, owned, hasNewTopics)
+	}
 	g.renewSession(s, m)
 	if m.state == unrevoked {
 		g.startDeadline(s, m)
 	}
 	a = &message.ConsumerGroupHeartbeatResponse{MemberID: new(m.id), MemberEpoch: m.epoch}
-	// A client sends all fields after an error, or when a response was lost.
+	// Any response may be lost, and not every client sends all fields afterwards. So the assignment is
+	// in each response until the member has reported it.
+	if !maps.EqualFunc(before, m.assigned, func(_, _ int32) bool { return true }) {
+		m.hasReported = false
+	} else if owned != nil {
+		m.hasReported = m.assigned.isExactly(owned)
+	}
 	isFull := q.RebalanceTimeoutMs != -1 && (q.SubscribedTopicNames != nil || q.SubscribedTopicRegex != nil) && q.TopicPartitions != nil
-	if q.MemberEpoch == 0 || isFull || !maps.EqualFunc(before, m.assigned, func(_, _ int32) bool { return true }) {
+	if q.MemberEpoch == 0 || isFull || !m.hasReported {
 		a.Assignment = &message.ConsumerGroupHeartbeatResponseAssignment{TopicPartitions: []message.ConsumerGroupHeartbeatResponseTopicPartitions{}}
 		for topic, numbers := range byTopic(m.assigned.sorted()) {
 			a.Assignment.TopicPartitions = append(a.Assignment.TopicPartitions, message.ConsumerGroupHeartbeatResponseTopicPartitions{TopicID: topic, Partitions: numbers})
 		}
 	}
-	return a, m.state != stable || g.targetEpoch < g.epoch || m.regex() != "" && g.resolved[m.regex()] == nil, nil
+	return a, hasMissedEpoch && !g.isReconciled(m) || m.state != stable || g.targetEpoch < g.epoch || m.regex() != "" && g.resolved[m.regex()] == nil, nil
 }
 
 // ownedIn returns the partitions that a member reports as its own; nil: it does not say.
@@ -152,14 +164,15 @@ func (g *Group) findMember(id string, instance *string) (*member, *Refusal) {
 }
 
 // checkEpoch refuses a heartbeat of another epoch. The previous one is accepted from a member that
-// owns nothing but its assignment: the response with its epoch was lost.
+// reports nothing beyond its assignment: the response with its epoch was lost. It need not report
+// anything, since its epoch has risen only after it had given up all other partitions.
 func (m *member) checkEpoch(q *message.ConsumerGroupHeartbeatRequest) *Refusal {
 	const text = "The consumer group member has a %s member epoch (%d) than the one known by the group coordinator (%d). The member must abandon all its partitions and rejoin."
 	isForeign := func(p partition) bool { _, ok := m.assigned[p]; return !ok }
 	switch {
 	case q.MemberEpoch > m.epoch:
 		return refuse(wire.ErrFencedMemberEpoch, text, "greater", q.MemberEpoch, m.epoch)
-	case q.MemberEpoch < m.epoch && (q.MemberEpoch != m.previousEpoch || q.TopicPartitions == nil || slices.ContainsFunc(ownedIn(q), isForeign)):
+	case q.MemberEpoch < m.epoch && (q.MemberEpoch != m.previousEpoch || slices.ContainsFunc(ownedIn(q), isForeign)):
 		return refuse(wire.ErrFencedMemberEpoch, text, "smaller", q.MemberEpoch, m.epoch)
 	}
 	return nil

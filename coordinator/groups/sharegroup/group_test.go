@@ -120,3 +120,28 @@ func TestNewMemberMovesOnlyWhatItGets(t *testing.T) {
 		t.Errorf("the members have %s, want [0 2] [4 5] [1 3]", got)
 	}
 }
+
+// Each of several responses in a row is lost while the group changes.
+func TestLostResponsesCostNoPartitionAndNoRejoin(t *testing.T) {
+	all := topics{"a": 1}
+	s, g := &Step{Topics: all, Config: consumer.Config{SessionTimeout: time.Second, MaxSize: 1}}, New("g")
+	beat := func(epoch int32, names ...string) *message.ShareGroupHeartbeatResponse {
+		q := &message.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: "m", MemberEpoch: epoch, SubscribedTopicNames: names}
+		if refusal := g.Heartbeat(s, &consumer.Client{}, q); refusal != nil {
+			t.Fatalf("a heartbeat in epoch %d gets %+v", epoch, refusal)
+		}
+		g.NoteTopics(s)
+		a, _ := g.Respond(s, q)
+		return a
+	}
+	epoch := beat(0, "a").MemberEpoch
+	for range 3 {
+		all["a"]++
+		g.RaiseEpoch()
+		beat(epoch)
+	}
+	a := beat(beat(epoch).MemberEpoch)
+	if a.Assignment == nil || len(a.Assignment.TopicPartitions[0].Partitions) != 4 {
+		t.Errorf("after two responses that arrive, the member has %+v, want four partitions", a.Assignment)
+	}
+}

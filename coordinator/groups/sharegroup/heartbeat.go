@@ -98,7 +98,8 @@ func (g *Group) Respond(s *Step, q *message.ShareGroupHeartbeatRequest) (*messag
 	g.updateTargets(s)
 	// A member with an older epoch has missed a response, and perhaps its assignment.
 	sendsAssignment := q.SubscribedTopicNames != nil || q.MemberEpoch != m.Epoch
-	if m.Epoch != g.AssignmentEpoch {
+	// It gets no newer epoch yet: if this response were lost too, it would be fenced.
+	if m.Epoch != g.AssignmentEpoch && (q.MemberEpoch == 0 || q.MemberEpoch == m.Epoch) {
 		sendsAssignment = sendsAssignment || !isSame(m.Assigned, m.target)
 		m.Epoch, m.PreviousEpoch, m.Assigned, g.changedMembers[q.MemberID] = g.AssignmentEpoch, m.Epoch, m.target, true
 	}
