@@ -19,6 +19,7 @@ var apiVersionsHandler = handle(message.KeyAPIVersions, func(b *Broker, r *liste
 	if v >= 3 && (!validSoftwareText.MatchString(m.ClientSoftwareName) || !validSoftwareText.MatchString(m.ClientSoftwareVersion)) {
 		return &message.APIVersionsResponse{ErrorCode: wire.ErrInvalidRequest, FinalizedFeaturesEpoch: -1}
 	}
+	r.NoteSoftware(m.ClientSoftwareName)
 	image := b.Controller.Image()
 	// KIP-1242: the client names both the cluster and the node that it wants to reach, or neither.
 	switch {

@@ -44,6 +44,7 @@ var consumerGroupHeartbeatHandler = handleAsync(message.KeyConsumerGroupHeartbea
 	}
 	from := coordinatorCaller(r)
 	from.Connection = r.Conn.Number()
+	from.Software, from.RoundTrip = r.Software()
 	if b.Authorizer != nil {
 		caller := r.Caller()
 		from.MayDescribe = func(name string) bool {

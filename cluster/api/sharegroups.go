@@ -50,6 +50,7 @@ var shareGroupHeartbeatHandler = handleAsync(message.KeyShareGroupHeartbeat, fun
 		return
 	}
 	from := coordinatorCaller(r)
+	from.Software, from.RoundTrip = r.Software()
 	if b.GroupMemory != nil && m.SubscribedTopicNames != nil {
 		const stringHeader = 16
 		if from.Memory = b.holdMember(r, m.GroupID, len(from.ClientID)+sharegroup.SubscriptionBytes(m)+stringHeader*len(m.SubscribedTopicNames)); from.Memory == nil {

@@ -45,6 +45,8 @@ type Conn struct {
 	isRefused      bool         // the connection is closed at setupBeginsAt, and never read
 	throttledUntil atomic.Int64 // in unix nanoseconds; see Throttle
 
+	software software // used by the reader alone
+
 	// State belongs to the handler. Only the reader goroutine may use it.
 	State any
 
@@ -193,6 +195,7 @@ func (c *Conn) readRequests() error {
 		if err != nil {
 			return err
 		}
+		c.software.noteRequest()
 		r := &Request{Conn: c, frame: f}
 		if c.expectsSASLMessage {
 			c.expectsSASLMessage, r.isSASLMessage, r.Body = false, true, f.bytes

@@ -61,7 +61,7 @@ func (c *Coordinator) ConsumerHeartbeat(caller Caller, m *message.ConsumerGroupH
 				return
 			}
 			if m.MemberEpoch >= 0 {
-				a.HeartbeatIntervalMs = int32(s.heartbeatInterval(g, step, isWaiting).Milliseconds())
+				a.HeartbeatIntervalMs = int32(s.heartbeatInterval(g, step, &caller, isWaiting).Milliseconds())
 			}
 			reply(a)
 		})

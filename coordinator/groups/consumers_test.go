@@ -39,7 +39,7 @@ func (r *testCoordinator) beat(member string, epoch int32, change ...func(*messa
 		f(q)
 	}
 	answer := make(chan *message.ConsumerGroupHeartbeatResponse, 1)
-	r.c.ConsumerHeartbeat(Caller{Version: 1}, q, func(a *message.ConsumerGroupHeartbeatResponse) { answer <- a })
+	r.c.ConsumerHeartbeat(Caller{Version: 1, Software: "kgo"}, q, func(a *message.ConsumerGroupHeartbeatResponse) { answer <- a })
 	return <-answer
 }
 
@@ -188,6 +188,23 @@ func TestTheIntervalGrowsWithTheMembersAndWithTheWait(t *testing.T) {
 		{100, true, 0, 20 * time.Millisecond}, {100, true, time.Second, 100 * time.Millisecond}, {100, true, time.Hour, 200 * time.Millisecond},
 	} {
 		if got := chooseInterval(c.members, c.isWaiting, c.unchangedFor); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestOnlyKnownLibrariesGetShortIntervals(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		software                 string
+		roundTrip, session, want time.Duration
+	}{
+		{"kgo", 0, time.Minute, 20 * ms}, {"kraftgo", ms, time.Minute, 20 * ms}, {"apache-kafka-java", 250 * ms, time.Minute, 500 * ms},
+		{"apache-kafka-java", time.Hour, time.Minute, 5000 * ms}, {"apache-kafka-java", time.Second, 3 * time.Second, time.Second},
+		{"librdkafka", 0, time.Minute, 5000 * ms}, {"confluent-kafka-python", 0, time.Minute, 5000 * ms}, {"", 0, time.Minute, 5000 * ms},
+		{"librdkafka", 0, 6 * time.Second, 2000 * ms},
+	} {
+		if got := fitInterval(20*ms, &Caller{Software: c.software, RoundTrip: c.roundTrip}, c.session); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

@@ -16,6 +16,10 @@ type Caller struct {
 	ClientID   string
 	ClientHost string // in Kafka's form: "/127.0.0.1"
 	Version    int16  // of the request
+	// Software is the name that the client's library has given in ApiVersions, or "". RoundTrip is
+	// an estimate for its connection, or 0. Only heartbeats of consumer and share groups have them.
+	Software  string
+	RoundTrip time.Duration
 	// Connection is higher for a connection that was opened later.
 	Connection uint64
 	// MayDescribe reports whether the client may describe a topic. Any goroutine may call it, also

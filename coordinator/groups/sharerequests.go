@@ -3,7 +3,6 @@ package groups
 import (
 	"cmp"
 	"fmt"
-	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
 	"github.com/kraftgo/kraftgo/coordinator/groups/sharegroup"
@@ -80,8 +79,7 @@ func (c *Coordinator) ShareHeartbeat(caller Caller, m *message.ShareGroupHeartbe
 				refuseWith(refusal)
 				return
 			}
-			set := groupSetting(c.opts.GroupSettings(m.GroupID), "share.heartbeat.interval.ms", c.config().Shares.HeartbeatInterval)
-			a.HeartbeatIntervalMs = int32(cmp.Or(set, max(min(chooseInterval(c.members.Load(), false, 0), step.SessionTimeout/3), time.Millisecond)).Milliseconds())
+			a.HeartbeatIntervalMs = int32(s.shareHeartbeatInterval(g, step, &caller).Milliseconds())
 			answer(a)
 		}, refuse)
 	}, refuse)
