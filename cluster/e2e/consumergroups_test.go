@@ -95,23 +95,28 @@ func (r *groupRun) startMember(protocol string) (end func()) {
 
 // startProgram starts a member of the protocol "consumer" from a program in the folder clients.
 func (r *groupRun) startProgram(command ...string) (end func()) {
-	cmd := exec.CommandContext(r.t.Context(), command[0], append(command[1:], r.seeds[0], movingName, movingName, "consumer")...)
+	return startMemberProgram(r.t, append(command, r.seeds[0], movingName, movingName, "consumer"), r.process)
+}
+
+// startMemberProgram starts a program that prints the value of each record, until its input ends.
+func startMemberProgram(t *testing.T, command []string, process func(value string)) (end func()) {
+	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
 	stderr, done := &tail{}, make(chan error, 1)
 	cmd.Stderr = stderr
 	in, _ := cmd.StdinPipe()   // Start fails if this has
 	out, _ := cmd.StdoutPipe() // or this
 	if err := cmd.Start(); err != nil {
-		r.t.Fatal(err)
+		t.Fatal(err)
 	}
 	go func() {
 		for lines := bufio.NewScanner(out); lines.Scan(); {
-			r.process(lines.Text())
+			process(lines.Text())
 		}
 		done <- cmd.Wait()
 	}()
-	r.t.Cleanup(func() {
-		if r.t.Failed() {
-			r.t.Logf("%s wrote to stderr:\n%s", command[0], stderr)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("%s wrote to stderr:\n%s", command[0], stderr)
 		}
 	})
 	return func() {
@@ -119,10 +124,10 @@ func (r *groupRun) startProgram(command ...string) (end func()) {
 		select {
 		case err := <-done:
 			if err != nil {
-				r.t.Fatalf("%s: %v", command[0], err)
+				t.Fatalf("%s: %v", command[0], err)
 			}
 		case <-time.After(time.Minute):
-			r.t.Fatalf("%s does not end", command[0])
+			t.Fatalf("%s does not end", command[0])
 		}
 	}
 }
