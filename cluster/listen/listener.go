@@ -178,7 +178,7 @@ func (s *Listener) removeConn(c *Conn) {
 func (s *Listener) sweep() {
 	defer s.running.Done()
 	period := func() time.Duration {
-		return max(min(s.opts.idleTimeout(), s.opts.WriteTimeout, s.opts.PartialTimeout, s.opts.SetupTimeout)/10, 10*time.Millisecond)
+		return max(min(s.opts.idleTimeout(), s.opts.WriteTimeout, s.opts.PartialTimeout, s.opts.SetupTimeout, 10*time.Second)/10, 10*time.Millisecond)
 	}
 	tick := time.NewTicker(period())
 	defer tick.Stop()

@@ -40,7 +40,7 @@ type Options struct {
 	// listener serves any client.
 	Authenticate func(c *Conn) Authentication
 	// SetupTimeout is how long a connection may take for the TLS handshake and its authentication
-	// together [10 s].
+	// together. The default is the longest that librdkafka and the Java client wait for a connection [30 s].
 	SetupTimeout time.Duration
 	// CertificatePrincipal returns the principal of a client certificate. If the function is nil,
 	// the principal's name is the certificate's whole distinguished name. With Authenticate,
@@ -58,7 +58,7 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.BudgetWait, 10*time.Second)
 	setDefault(&o.PartialTimeout, 30*time.Second)
 	setDefault(&o.SmallFrame, 16<<10)
-	setDefault(&o.SetupTimeout, 10*time.Second)
+	setDefault(&o.SetupTimeout, 30*time.Second)
 	if o.Budget == nil {
 		o.Budget = NewBudget(64 << 20)
 	}
