@@ -139,11 +139,22 @@ var shareFetchHandler = handleAsync(message.KeyShareFetch, func(b *Broker, r *li
 	if q.MaxBytes, isOverQuota = b.limitByQuota(r, min(int(m.MaxBytes), b.settingsIn(b.Controller.Image()).Clients.FetchMaxBytes)); isOverQuota {
 		q.MaxWait = 0
 	}
-	go func() { b.replyToShareFetch(r, b.Shares.Serve(q)) }()
+	software, _ := r.Software()
+	go func() { b.replyToShareFetch(r, b.Shares.Serve(q), software) }()
 })
 
+// shareFetchCode returns the code of a partition for a library, named as in ApiVersions. A member gets
+// GROUP_ID_NOT_FOUND for a moment when its topic is deleted. With that code the Java client throws from
+// poll, and librdkafka reports an error to the application. Both only log the code that Kafka sends.
+func shareFetchCode(code wire.ErrorCode, software string) wire.ErrorCode {
+	if code == wire.ErrGroupIDNotFound && software != "" && software != "kgo" && software != "kraftgo" {
+		return wire.ErrUnknownServerError
+	}
+	return code
+}
+
 // replyToShareFetch encodes the response by hand, so that the records stay in their files until they are sent.
-func (b *Broker) replyToShareFetch(r *listen.Request, a shares.Response) {
+func (b *Broker) replyToShareFetch(r *listen.Request, a shares.Response, software string) {
 	var leaders []wire.BrokerID
 	hints := make([]message.ShareFetchResponseCurrentLeader, len(a.Results))
 	topics, recordBytes, room := 0, 0, 64
@@ -184,7 +195,7 @@ func (b *Broker) replyToShareFetch(r *listen.Request, a shares.Response) {
 			}
 			w = wire.AppendArrayLength(wire.AppendUUID(w, p.ID.Topic), topicEnd-i, true)
 		}
-		w = append(wire.AppendInt16(wire.AppendInt32(w, int32(p.ID.Partition)), int16(p.Code)), 0)
+		w = append(wire.AppendInt16(wire.AppendInt32(w, int32(p.ID.Partition)), int16(shareFetchCode(p.Code, software))), 0)
 		w = wire.AppendNullableString(wire.AppendInt16(w, int16(p.Acknowledged.Code)), textOrNil(p.Acknowledged.Message), true)
 		w = append(wire.AppendInt32(wire.AppendInt32(w, int32(hints[i].LeaderID)), int32(hints[i].LeaderEpoch)), 0)
 		size := 0

@@ -27,3 +27,12 @@ func TestHeartbeatIntervalSuitsTheLibrary(t *testing.T) {
 		})
 	}
 }
+
+func TestFetchWithoutAStateEndsNoJavaConsumer(t *testing.T) {
+	s := newSite(t, nil)
+	s.create("t")
+	for name, want := range map[string]error{"apache-kafka-java": kerr.UnknownServerError, "kraftgo": kerr.GroupIDNotFound} {
+		m := &member{site: s, id: name, client: s.newClient(kgo.SoftwareNameAndVersion(name, "1"))}
+		s.await(want.Error(), m.fetch)
+	}
+}
