@@ -139,7 +139,8 @@ func Takeovers(m *metadata.Image) map[wire.BrokerID]wire.BrokerID {
 
 // PendingTakeover returns what a broker has still to take over from its predecessors, or "" if there is
 // nothing. The parameter voters has the directories of the quorum's voters. A partition without another
-// replica does not count, since no wait would bring it back.
+// replica does not count, since no wait would bring it back. Neither does one that an operator has
+// assigned to both brokers.
 func PendingTakeover(m *metadata.Image, successor wire.BrokerID, voters []wire.UUID) (why string) {
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		if s := SuccessorOf(m, b); s == nil || s.Broker != successor {
@@ -148,7 +149,7 @@ func PendingTakeover(m *metadata.Image, successor wire.BrokerID, voters []wire.U
 		copying, leaderless := 0, 0
 		eachReplicaOf(m, b.Broker, func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) {
 			switch {
-			case len(p.Replicas) == 1, slices.Contains(p.Replicas, successor) && !p.Reassigning():
+			case len(p.Replicas) == 1, slices.Contains(p.ISR, successor) && !slices.Contains(p.Removing, b.Broker):
 			case p.Leader == wire.NoBroker:
 				leaderless++
 			default:

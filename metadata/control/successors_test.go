@@ -138,6 +138,21 @@ func TestAPredecessorThatReturnsKeepsItsReplicas(t *testing.T) {
 	}
 }
 
+// A tool restores an assignment that it has read during the takeover. There is no broker for the fourth
+// replica, and the successor must not wait for one.
+func TestAnAssignmentToBothDoesNotHoldTheSuccessorUp(t *testing.T) {
+	s := newStatefulSet(t, metadata.LevelOfBrokerNotes, 3, partitionWithISR(1, 2, 3))
+	s.fence(3)
+	s.start(9, "C", "c")
+	s.commit(Rebuild{Limit: 9}.Plan(s.image())...)
+	both := s.partition().Replicas
+	s.catchUp()
+	s.commit(reassignUnchecked(s.image(), []Reassignment{{Topic: "t", Replicas: both}})...)
+	if why := PendingTakeover(s.image(), 9, nil); why != "" {
+		t.Errorf("pending is %q, want nothing", why)
+	}
+}
+
 func TestThePredecessorKeepsTheLastCopy(t *testing.T) {
 	for name, c := range map[string]struct {
 		partition *metadata.PartitionRecord
