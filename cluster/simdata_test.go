@@ -549,10 +549,7 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 	d.checkGroup()
 	d.checkDeleted()
 	d.checkRecreatedTopic(ctx)
-	total := 0
-	for _, n := range d.faultCounts {
-		total += n
-	}
+	total := d.countFaults()
 	d.mu.Lock()
 	d.operator.acknowledged["moves of the balancer"] = strings.Count(d.log.String(), "the balancer moves")
 	d.mu.Unlock()
@@ -634,13 +631,14 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	d.net.setDistances(0, 0)
 	cancel()
 	finalizing.Wait()
+	if d.hasFailed() { // the cluster may never recover, and each check would wait for that
+		endOperator()
+		return
+	}
 	d.workload.Load().StopOperator()
 	endOperator()
 	d.checkEnd(stopReading)
-	d.mu.Lock()
-	hasPassed := len(d.failures) == 0
-	d.mu.Unlock()
-	if mirror != nil && hasPassed {
+	if mirror != nil && !d.hasFailed() {
 		d.workload.Load().Close()
 		mirror.checkEnd()
 	}

@@ -293,7 +293,7 @@ func (d *dataSimulation) causeDataFaults() {
 	}
 	var active []fault
 	var calmUntil time.Time // no further fault begins before
-	caused, names := 0, d.drawFaults()
+	names := d.drawFaults()
 	longShare := []float64{0, 0.5, 1, 1}[d.random.IntN(4)] // of the outages that are long, and come alone
 	if d.random.IntN(3) == 0 {
 		x := d.nodes[d.random.IntN(len(d.nodes))]
@@ -304,7 +304,7 @@ func (d *dataSimulation) causeDataFaults() {
 		d.note("ends: %s, node %d", f.name, f.x.number)
 		f.undo()
 	}
-	for end := time.Now().Add(d.between(20*time.Second, 40*time.Second)); time.Now().Before(end) || caused < 3; d.pause(d.between(100*time.Millisecond, 1500*time.Millisecond)) {
+	for end := time.Now().Add(d.between(20*time.Second, 40*time.Second)); (time.Now().Before(end) || d.countFaults() < 3 && time.Since(end) < 5*time.Minute) && !d.hasFailed(); d.pause(d.between(100*time.Millisecond, 1500*time.Millisecond)) {
 		active = slices.DeleteFunc(active, func(f fault) bool {
 			if time.Now().Before(f.until) {
 				return false
@@ -334,7 +334,6 @@ func (d *dataSimulation) causeDataFaults() {
 			continue
 		}
 		d.faultCounts[name]++
-		caused++
 		lasts := d.between(200*time.Millisecond, 8*time.Second)
 		if isLong {
 			// The other nodes have the time to compact what this one misses, and it has the time to
@@ -348,6 +347,21 @@ func (d *dataSimulation) causeDataFaults() {
 		endFault(f)
 	}
 	d.note("all faults have ended")
+}
+
+// countFaults returns how many faults were caused.
+func (d *dataSimulation) countFaults() (total int) {
+	for _, n := range d.faultCounts {
+		total += n
+	}
+	return total
+}
+
+// hasFailed reports whether the run has failed already.
+func (d *dataSimulation) hasFailed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.failures) > 0
 }
 
 // restartDamaged starts those nodes again that ask for it, as the program does.
@@ -467,4 +481,17 @@ func (n *simNet) delayMetadata(host string, by time.Duration) (undo func()) {
 	}
 	add(by)
 	return func() { add(-by) }
+}
+
+// suspendMetadataLags ends the effect of delayMetadata, until undo is called.
+func (n *simNet) suspendMetadataLags() (undo func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	lags := n.metadataLags
+	n.metadataLags = map[string]time.Duration{}
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.metadataLags = lags
+	}
 }

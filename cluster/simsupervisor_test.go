@@ -27,6 +27,8 @@ func supervise(d *dataSimulation, _ *simNode) func() {
 		return nil
 	}
 	defer release()
+	defer d.net.suspendMetadataLags()()
+	d.pause(2 * time.Second) // delayed metadata has arrived
 	if !d.awaitAllReplicated() {
 		return nil
 	}
@@ -42,6 +44,7 @@ func supervise(d *dataSimulation, _ *simNode) func() {
 			d.giveUpSoloTopics()
 		}
 		d.note("the supervisor stops node %d; its disks are lost: %t", x.number, isWiped)
+		d.faultCounts["stop by the supervisor"]++
 		old := int32(x.currentProcess().dir.Broker)
 		x.end(d.random.IntN(3) > 0)
 		if why := d.awaitQuorum(); why != "" {
@@ -61,7 +64,9 @@ func supervise(d *dataSimulation, _ *simNode) func() {
 			break
 		}
 	}
-	d.awaitProbes(true)
+	if !d.hasFailed() {
+		d.awaitProbes(true)
+	}
 	return func() {}
 }
 

@@ -128,7 +128,7 @@ func (d *dataSimulation) finalize(ctx context.Context) {
 		defer cancel()
 		request := kmsg.NewPtrUpdateFeaturesRequest()
 		request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: metadata.VersionFeature, MaxVersionLevel: metadata.MaxLevel, UpgradeType: 1}}
-		if response, err := request.RequestWith(ctx, c); err != nil || response.ErrorCode != 0 {
+		if response, err := request.RequestWith(ctx, c); (err != nil || response.ErrorCode != 0) && !d.hasFailed() {
 			return fmt.Sprint(response, err)
 		}
 		return ""

@@ -66,11 +66,21 @@ func (w *Workload) placements(ctx context.Context) (all []kadm.PartitionDetail, 
 	return all, nil
 }
 
+// settledPlacements is placements without the partitions of a broker that is being replaced. A
+// reassignment to both that broker and its successor would never end.
+func (w *Workload) settledPlacements(ctx context.Context) ([]kadm.PartitionDetail, error) {
+	all, err := w.placements(ctx)
+	brokers := w.brokers()
+	return slices.DeleteFunc(all, func(p kadm.PartitionDetail) bool {
+		return slices.ContainsFunc(p.Replicas, func(b int32) bool { return !slices.Contains(brokers, b) })
+	}), err
+}
+
 func nameOf(p kadm.PartitionDetail) partitionName { return partitionName{p.Topic, p.Partition} }
 
 // pickPartition returns a random partition. It prefers those of the compacted topic.
 func (w *Workload) pickPartition(ctx context.Context, random *rand.Rand) (kadm.PartitionDetail, error) {
-	all, err := w.placements(ctx)
+	all, err := w.settledPlacements(ctx)
 	if random.IntN(3) > 0 {
 		all = slices.DeleteFunc(all, func(p kadm.PartitionDetail) bool { return p.Topic != CompactedTopic })
 	}
@@ -100,7 +110,7 @@ func reassign(ctx context.Context, w *Workload, random *rand.Rand) error {
 // drain takes the replicas of compacted partitions from a broker, and gives them back some seconds
 // later. It prefers a broker that is out of sync, which may miss both changes.
 func drain(ctx context.Context, w *Workload, random *rand.Rand) error {
-	all, err := w.placements(ctx)
+	all, err := w.settledPlacements(ctx)
 	if err != nil {
 		return err
 	}
