@@ -85,6 +85,10 @@ mutant-nodes M="7" SEEDS="8000":
 chaos SECONDS="1200":
     CHAOS_SECONDS={{SECONDS}} go test ./cluster/e2e -count 1 -run 'TestChaos$' -v -timeout 180m
 
+# three real brokers with a round trip of MS between them: no election under load, and the latency and pauses of a producer (as root)
+distance SECONDS="600" MS="70":
+    DISTANCE_SECONDS={{SECONDS}} DISTANCE_MS={{MS}} go test ./cluster/e2e -count 1 -run TestDistantNodes -v -timeout 180m
+
 # 20 share consumers that accept, release, reject and die, under the faults of `chaos` (as root; needs iptables and ping)
 chaos-shares SECONDS="600":
     SHARE_CHAOS_SECONDS={{SECONDS}} go test ./cluster/e2e -count 1 -run TestShareChaos -v -timeout 180m
