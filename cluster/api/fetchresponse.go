@@ -340,6 +340,9 @@ func (f *fetch) downConvert(o *fetched, from wire.Offset) {
 		if errors.Is(err, batch.ErrNoOldForm) {
 			o.code = wire.ErrUnsupportedCompressionType
 		}
+		if errors.Is(err, batch.ErrCRC) {
+			f.broker.Disk.CheckLog(o.partition.ID, from)
+		}
 		f.broker.Log.Warn("could not convert records for an old client", "partition", o.partition.Name, "peer", f.request.RemoteAddr(), "error", err)
 		return
 	}

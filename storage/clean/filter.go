@@ -259,6 +259,7 @@ func (f *Filter) isLastOfProducer(h batch.Header) bool {
 // gets the delete horizon, unless that is [wire.NoTimestamp].
 func (f *Filter) rewrite(h batch.Header, plain []byte, horizon wire.Timestamp, isKept []bool) (batch.Header, error) {
 	f.rewriter.Reset(h, horizon)
+	f.rewriter.Grow(len(plain) + len(plain)/64) // a delete horizon makes the times longer
 	var r batch.Record
 	it := h.Iterate(plain)
 	for i := 0; it.Next(&r); i++ {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/compress"
@@ -70,28 +71,41 @@ func (b *Builder) Append(timestamp wire.Timestamp, key, value []byte, headers []
 	b.buf = appendNullable(b.buf, key)
 	b.buf = appendNullable(b.buf, value)
 	b.buf = wire.AppendVarint(b.buf, int32(len(headers)))
-	for _, h := range headers {
-		b.buf = wire.AppendVarint(b.buf, int32(len(h.Key)))
-		b.buf = append(b.buf, h.Key...)
-		b.buf = appendNullable(b.buf, h.Value)
-	}
+	b.appendHeaders(headers)
 	return nil
 }
 
 // AppendRecord adds a record that was read from another batch. The record gets the next offset,
 // and keeps its timestamp, key, value and headers.
-func (b *Builder) AppendRecord(r *Record) error {
-	size := b.headSize(r.Timestamp) + sizeNullable(r.Key) + sizeNullable(r.Value) +
-		wire.SizeVarint(int32(r.headerCount)) + len(r.headers)
+func (b *Builder) AppendRecord(r *Record) error { return b.AppendRecordWith(r, nil) }
+
+// AppendRecordWith is AppendRecord with further headers after the record's own, which are not
+// decoded. The key of a header must not be nil.
+func (b *Builder) AppendRecordWith(r *Record, more []RecordHeader) error {
+	size, err := b.checkNewRecord(r.Timestamp, r.Key, r.Value, more)
+	if err != nil {
+		return err
+	}
+	size += wire.SizeVarint(int32(r.headerCount+len(more))) - wire.SizeVarint(int32(len(more))) + len(r.headers)
 	if err := b.checkSize(size); err != nil {
 		return err
 	}
+	b.buf = slices.Grow(b.buf, wire.SizeVarint(int32(size))+size)
 	b.appendHead(r.Timestamp, size)
 	b.buf = appendNullable(b.buf, r.Key)
 	b.buf = appendNullable(b.buf, r.Value)
-	b.buf = wire.AppendVarint(b.buf, int32(r.headerCount))
+	b.buf = wire.AppendVarint(b.buf, int32(r.headerCount+len(more)))
 	b.buf = append(b.buf, r.headers...)
+	b.appendHeaders(more)
 	return nil
+}
+
+func (b *Builder) appendHeaders(headers []RecordHeader) {
+	for _, h := range headers {
+		b.buf = wire.AppendVarint(b.buf, int32(len(h.Key)))
+		b.buf = append(b.buf, h.Key...)
+		b.buf = appendNullable(b.buf, h.Value)
+	}
 }
 
 // Count returns the number of records that were added.

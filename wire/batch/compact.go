@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/compress"
@@ -45,6 +46,10 @@ func (h Header) Expand(limit int) (Expanded, error) {
 	return Expanded{plain, buffer}, nil
 }
 
+// HoldsUpOthers reports whether other goroutines may have to wait for Release. That is so only for a
+// large batch.
+func (e Expanded) HoldsUpOthers() bool { return e.buffer != nil && e.buffer.slotsFor != nil }
+
 // Release gives the buffer back to the pool. The records must not be used any more.
 func (e Expanded) Release() {
 	if e.buffer != nil {
@@ -83,6 +88,9 @@ func (w *Rewriter) Reset(h Header, deleteHorizon wire.Timestamp) {
 	w.baseTimestamp, w.maxTimestamp = deleteHorizon, wire.NoTimestamp
 }
 
+// Grow makes room for n more bytes of records, so that a long batch is not copied while it grows.
+func (w *Rewriter) Grow(n int) { w.buf = slices.Grow(w.buf, n) }
+
 // Append adds a record that an [Iterator] has returned for the original batch.
 func (w *Rewriter) Append(r *Record) error {
 	if w.count == 0 && !w.hasHorizon {
@@ -120,7 +128,9 @@ func (w *Rewriter) Finish() (Header, error) {
 		if w.compressed, err = compress.Compress(w.compressed, w.buf[HeaderSize:], codec, compress.DefaultLevel); err != nil {
 			return nil, fmt.Errorf("batch: compress: %w", err)
 		}
-		out = w.compressed
+		if out = w.compressed; cap(w.buf) > maxPooledBytes { // its memory counts only until the original is released
+			w.buf = nil
+		}
 	}
 	if len(out)-Overhead > math.MaxInt32 {
 		return nil, fmt.Errorf("%w: batch of %d bytes", ErrFull, len(out))

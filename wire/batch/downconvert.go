@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"slices"
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/compress"
@@ -20,7 +21,9 @@ var ErrNoOldForm = errors.New("batch: the codec has no form in message formats 0
 // offset `start`, control batches, and the headers of records. It also leaves out the last batch if
 // that is cut short, as it may be in the result of a fetch. The codec stays, except that zstd
 // becomes gzip: the old formats do not have zstd, and every client knows gzip. If the records of a
-// batch have more than limit uncompressed bytes, the error wraps [compress.ErrTooLarge].
+// batch have more than limit uncompressed bytes, the error wraps [compress.ErrTooLarge]. The same
+// holds for its messages, and no further batch is converted once the result has that size. If a batch
+// is damaged, the error wraps [ErrCRC].
 //
 // If a batch cannot be converted, ToLegacy returns the messages of the batches before that one, and
 // no error, so that a consumer gets at least these. If there are no such messages, ToLegacy returns
@@ -30,10 +33,13 @@ func ToLegacy(dst, batches []byte, magic int8, start wire.Offset, limit int) ([]
 		panic(fmt.Sprintf("batch: no conversion to format %d", magic))
 	}
 	initialLength := len(dst)
-	for len(batches) > 0 {
+	for len(batches) > 0 && len(dst)-initialLength < max(limit, 1) {
 		h, rest, err := Next(batches)
 		if errors.Is(err, ErrShort) {
 			break
+		}
+		if err == nil {
+			err = h.CheckCRC() // the messages get checksums of their own, which would hide damage
 		}
 		if err == nil {
 			batches = rest
@@ -61,6 +67,12 @@ func appendLegacy(dst []byte, h Header, magic int8, start wire.Offset, limit int
 	case codec == CodecZstd:
 		codec = CodecGzip
 	}
+	// The records stay expanded until the messages are compressed, so that these are within the budget too.
+	expanded, err := h.Expand(limit)
+	if err != nil {
+		return dst, err
+	}
+	defer expanded.Release()
 	set := dst
 	if codec != CodecNone {
 		buffer := borrowScratch()
@@ -72,14 +84,21 @@ func appendLegacy(dst []byte, h Header, magic int8, start wire.Offset, limit int
 	if magic == 1 && h.TimestampType() == LogAppendTime {
 		w.attributes = timestampTypeBit
 	}
-	var writeError error
-	err := h.forEachRecord(limit, func(r *Record) bool {
+	if codec != CodecNone {
+		most := len(expanded.Records) + int(max(h.Count(), 0))*(Overhead+messageOverhead1)
+		set = slices.Grow(set, min(most, limit))
+	}
+	var r Record
+	it := h.Iterate(expanded.Records)
+	for err == nil && it.Next(&r) {
 		if r.Offset >= start {
-			set, writeError = w.appendMessage(set, r)
+			set, err = w.appendMessage(set, &r)
 		}
-		return writeError == nil
-	})
-	if err = errors.Join(err, writeError); err != nil {
+		if err == nil && codec != CodecNone && len(set) > limit {
+			err = fmt.Errorf("%w: the messages have more than %d bytes", compress.ErrTooLarge, limit)
+		}
+	}
+	if err = errors.Join(err, it.Err()); err != nil {
 		return dst, err
 	}
 	if codec == CodecNone {

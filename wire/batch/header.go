@@ -17,6 +17,7 @@
 //	compact.go    removing records from a batch
 //	legacy.go     reading old message sets; upconvert.go converts from them, and downconvert.go to them
 //	lookup.go     finding a record by its time
+//	scratch.go    the memory budget for decompressed records; stream.go reads a large batch in pieces
 //
 // # Concurrency
 //

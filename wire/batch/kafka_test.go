@@ -77,7 +77,9 @@ func legacyRecords(t testing.TB, set []byte) []decodedRecord {
 		if err := m.checkCRC(); err != nil {
 			t.Fatal(err)
 		}
-		err = visitMessages(&m, plainLimit, func(r *Record) error {
+		buffer := borrowScratch()
+		defer buffer.release()
+		err = visitMessages(&m, buffer, plainLimit, func(r *Record) error {
 			// The bytes of a compressed message are invalid when visitMessages returns.
 			out = append(out, decodedRecord{r.Offset, r.Timestamp, bytes.Clone(r.Key), bytes.Clone(r.Value), nil})
 			return nil

@@ -104,8 +104,9 @@ func parseMessage(entry []byte) (m message, err error) {
 // visitMessages calls visit for each record of an outer message, with its absolute offset and its
 // time. An uncompressed message is itself the only record. A compressed one contains a message set,
 // whose messages are the records. The set must have at most limit uncompressed bytes. visitMessages
-// verifies the checksums of the inner messages. The caller has verified the checksum of m.
-func visitMessages(m *message, limit int, visit func(r *Record) error) error {
+// verifies the checksums of the inner messages. The caller has verified the checksum of m. It
+// releases buffer when it has compressed its own copy of the records, which so is within the budget too.
+func visitMessages(m *message, buffer *scratch, limit int, visit func(r *Record) error) error {
 	if m.codec() == CodecNone {
 		return visit(&Record{Offset: m.offset, Timestamp: m.timestamp, Key: m.key, Value: m.value})
 	}
@@ -115,8 +116,6 @@ func visitMessages(m *message, limit int, visit func(r *Record) error) error {
 	if m.value == nil {
 		return fmt.Errorf("%w: compressed message with a null value (magic = %d)", ErrRecords, m.magic)
 	}
-	buffer := borrowScratch()
-	defer buffer.release()
 	set, err := buffer.decompress(m.value, m.codec(), limit)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -32,6 +33,16 @@ type RecordHeader struct {
 
 // HeaderCount returns the number of headers.
 func (r *Record) HeaderCount() int { return r.headerCount }
+
+// ContentBytes returns the length of the key, the value and the encoded headers.
+func (r *Record) ContentBytes() int { return len(r.Key) + len(r.Value) + len(r.headers) }
+
+// Clone returns a copy of the record that aliases nothing.
+func (r *Record) Clone() Record {
+	c := *r
+	c.Key, c.Value, c.headers = bytes.Clone(r.Key), bytes.Clone(r.Value), bytes.Clone(r.headers)
+	return c
+}
 
 // Headers appends the headers to dst. They alias the batch.
 func (r *Record) Headers(dst []RecordHeader) []RecordHeader {
@@ -77,6 +88,7 @@ func (h Header) Iterate(plain []byte) Iterator {
 // Plain returns the uncompressed records of h, which must be a whole batch. If the batch is not
 // compressed, the result aliases h. Otherwise the records are decompressed, and appended to
 // scratch[:0]. If they have more than limit bytes then, the error wraps [compress.ErrTooLarge].
+// That memory is outside of the shared budget: a node uses [Header.Expand] or [Header.EachRecord].
 func (h Header) Plain(scratch []byte, limit int) ([]byte, error) {
 	if h.Codec() == CodecNone {
 		return h.Records(), nil

@@ -10,6 +10,8 @@ import (
 // until b's next Reset. Keys, values, times, order and codec stay the same. Offsets start at 0. If
 // a compressed set has more than limit uncompressed bytes, the error wraps [compress.ErrTooLarge].
 func FromLegacy(b *Builder, set []byte, limit int) (Header, error) {
+	buffer := borrowScratch()
+	defer buffer.release()
 	first := true
 	b.Reset(Template{})
 	for rest := set; len(rest) > 0; {
@@ -31,7 +33,7 @@ func FromLegacy(b *Builder, set []byte, limit int) (Header, error) {
 			b.template.TimestampType, b.template.LogAppendTime = LogAppendTime, m.timestamp
 		}
 		first, rest = false, following
-		if err := visitMessages(&m, limit, b.AppendRecord); err != nil {
+		if err := visitMessages(&m, buffer, limit, b.AppendRecord); err != nil {
 			return nil, err
 		}
 	}
@@ -63,9 +65,11 @@ func (o *Options) validateLegacy(set []byte, magic int8) (Result, *Refusal) {
 	var b Builder // not pooled: the result aliases its buffer
 	e := recordErrors{errorsLeft: o.ErrorsLeft}
 	b.Reset(t)
+	buffer := borrowScratch()
+	defer buffer.release()
 	index := int32(0)
 	for i := range messages {
-		err := visitMessages(&messages[i], o.MaxPlainBytes, func(r *Record) error {
+		err := visitMessages(&messages[i], buffer, o.MaxPlainBytes, func(r *Record) error {
 			o.checkRecord(&e, index, r, messages[i].hasLogAppendTime())
 			index++
 			return b.AppendRecord(r)

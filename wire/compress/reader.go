@@ -3,6 +3,7 @@ package compress
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 
@@ -20,6 +21,13 @@ const maxStreamBlock = 64 << 20
 // [Decompress]. The reader keeps in memory only what the codec refers back to: a block or a window.
 // The caller must close the reader.
 func NewReader(src []byte, codec Codec) (io.ReadCloser, error) {
+	return NewReaderWithin(src, codec, zstdMaxWindow)
+}
+
+// NewReaderWithin is [NewReader] with a limit for the block or window. If the data needs more, the
+// error of NewReaderWithin or of a read wraps [ErrTooLarge]. A block of LZ4, which has at most 4 MiB,
+// is always allowed.
+func NewReaderWithin(src []byte, codec Codec, limit int) (io.ReadCloser, error) {
 	var r io.Reader
 	var err error
 	switch codec {
@@ -28,14 +36,15 @@ func NewReader(src []byte, codec Codec) (io.ReadCloser, error) {
 	case Gzip:
 		r, err = gzip.NewReader(bytes.NewReader(src))
 	case Snappy:
-		r, err = newSnappyReader(src)
+		r, err = newSnappyReader(src, min(limit, maxStreamBlock))
 	case LZ4:
 		r = lz4.NewReader(bytes.NewReader(src))
 	case Zstd:
 		var d *zstd.Decoder
-		d, err = zstd.NewReader(bytes.NewReader(src), zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdMaxWindow))
+		limit = min(max(limit, zstd.MinWindowSize), zstdMaxWindow)
+		d, err = zstd.NewReader(bytes.NewReader(src), zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(uint64(limit)))
 		if err == nil {
-			return d.IOReadCloser(), nil
+			return zstdStream{d.IOReadCloser(), limit}, nil
 		}
 	default:
 		err = ErrCodec
@@ -46,22 +55,37 @@ func NewReader(src []byte, codec Codec) (io.ReadCloser, error) {
 	return io.NopCloser(r), nil
 }
 
+// zstdStream reports a window that is too large as [ErrTooLarge].
+type zstdStream struct {
+	io.ReadCloser
+	limit int
+}
+
+func (r zstdStream) Read(p []byte) (int, error) {
+	n, err := r.ReadCloser.Read(p)
+	if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) {
+		err = fmt.Errorf("window of zstd: %w", tooLarge(r.limit))
+	}
+	return n, err
+}
+
 // snappyReader decompresses one block at a time.
 type snappyReader struct {
+	limit int    // of a block
 	src   []byte // the blocks that were not decompressed yet
 	block []byte // the current block, decompressed
 	rest  []byte // the part of block that was not returned yet
 }
 
-func newSnappyReader(src []byte) (io.Reader, error) {
+func newSnappyReader(src []byte, limit int) (io.Reader, error) {
 	if len(src) < xerialHeaderSize || string(src[:len(xerialMagic)]) != xerialMagic {
-		block, err := readSnappyBlock(nil, src, maxStreamBlock)
+		block, err := readSnappyBlock(nil, src, limit)
 		return bytes.NewReader(block), err
 	}
 	if oldestCompatible := binary.BigEndian.Uint32(src[len(xerialMagic)+4:]); oldestCompatible > xerialVersion {
 		return nil, corrupt("framing of version %d", oldestCompatible)
 	}
-	return &snappyReader{src: src[xerialHeaderSize:]}, nil
+	return &snappyReader{limit: limit, src: src[xerialHeaderSize:]}, nil
 }
 
 func (r *snappyReader) Read(p []byte) (int, error) {
@@ -83,7 +107,7 @@ func (r *snappyReader) Read(p []byte) (int, error) {
 			return 0, corrupt("block of %d bytes, %d left", size, len(r.src))
 		}
 		var err error
-		if r.block, err = readSnappyBlock(r.block[:0], r.src[:size], maxStreamBlock); err != nil {
+		if r.block, err = readSnappyBlock(r.block[:0], r.src[:size], r.limit); err != nil {
 			return 0, err
 		}
 		r.src, r.rest = r.src[size:], r.block
