@@ -1,6 +1,8 @@
 package cluster_test
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -8,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -51,6 +54,32 @@ func TestLookUpByTimeGoesPastDeletedRecords(t *testing.T) {
 			t.Errorf("time %d: offset %d, want %d", time, got, want)
 		}
 	}
+}
+
+// The answer would have a time that no record has, or the offset of another record.
+func TestLookUpByTimeRefusesADamagedBatch(t *testing.T) {
+	t.Parallel()
+	n := kraftgotest.Start(t, map[string]string{"cluster.disk.scrub.ms": "0"})
+	createTopic(t, n, "t", 1, nil)
+	c := dialRaw(t, n)
+	c.produce("t", 10, 100, 200)
+	f, err := os.OpenFile(filepath.Join(n.Dir(), "logs", "t-0", "00000000000000000000.log"), os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	const inBaseTimestamp = 33
+	if _, err := f.WriteAt([]byte{1}, inBaseTimestamp); err != nil {
+		t.Fatal(err)
+	}
+	var a message.ListOffsetsResponse
+	c.roundTrip(5, &message.ListOffsetsRequest{ReplicaID: wire.NoBroker, Topics: []message.ListOffsetsRequestTopic{
+		{Name: "t", Partitions: []message.ListOffsetsRequestPartition{{CurrentLeaderEpoch: wire.NoLeaderEpoch, Timestamp: 150}}},
+	}}, &a)
+	if p := a.Topics[0].Partitions[0]; p.ErrorCode != wire.ErrKafkaStorageError {
+		t.Fatalf("got %+v, want KAFKA_STORAGE_ERROR", p)
+	}
+	wait.Until(t, "the damage is found", func() bool { return metric(t, n, "kraftgo_log_damage_found_total") == 1 })
 }
 
 // max.message.bytes limits the compressed size of a batch. So a batch is accepted even if its

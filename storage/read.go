@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 // Slice is a range of whole batches in the file of one segment. The file stays open until Release.
@@ -48,6 +49,10 @@ func (s *Slice) Part(from, to int64) Slice {
 func (s *Slice) ReadInto(dst []byte) (int, error) {
 	return s.ReadAt(dst[:min(int64(len(dst)), s.found.Size)], 0)
 }
+
+// ReadBatch returns a copy of the batch of a slice that has only one, and verifies its checksum. The
+// error wraps [ErrCorrupt] if it is damaged.
+func (s *Slice) ReadBatch() (batch.Header, error) { return segment.ReadBatch(s, 0, s.found.Size) }
 
 // ReadAt fills b with the bytes of the range from a position on, or returns an error. The parameter
 // offset is that position in bytes, and not the offset of a record.

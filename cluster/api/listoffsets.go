@@ -198,15 +198,11 @@ func (b *Broker) timestampOffset(p *replica.Partition, limit wire.Offset, a *mes
 		return 0, false
 	}
 	defer slice.Release()
-	raw := make([]byte, slice.Len())
-	if _, err := slice.ReadInto(raw); err != nil {
-		b.Faults.Record("look-up by timestamp", p.Name, err)
-		a.ErrorCode = wire.ErrKafkaStorageError
-		return 0, false
-	}
-	h, err := batch.Parse(raw)
+	h, err := slice.ReadBatch()
 	if err != nil {
-		b.Faults.Record("look-up by timestamp", p.Name, err)
+		head := make(batch.Header, batch.HeaderSize)
+		_, _ = slice.ReadInto(head) // after an error, the first segment is checked
+		b.recordReadFailure("look-up by timestamp", p, head.BaseOffset(), err)
 		a.ErrorCode = wire.ErrKafkaStorageError
 		return 0, false
 	}

@@ -62,6 +62,9 @@ func (r *Scanner) BatchAt(position int64) (batch.Header, error) {
 	if int64(h.Size()) > r.size-position {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, batch.ErrShort)
 	}
+	if err := checkLongBatch(r.f, position, h); err != nil {
+		return nil, err
+	}
 	if b, err = r.fill(position, h.Size()); err != nil {
 		return nil, err
 	}
@@ -105,7 +108,7 @@ func (r *Scanner) FindValidBatch(position int64, base, least, start wire.Offset)
 	return 0, 0, false, nil
 }
 
-// WholeBatch returns the batch at a position, without a check of its content.
+// WholeBatch returns the batch at a position, without a check of its content unless it is very long.
 func (r *Scanner) WholeBatch(position int64) (batch.Header, error) {
 	b, err := r.fill(position, batch.HeaderSize)
 	if err != nil {
@@ -117,6 +120,9 @@ func (r *Scanner) WholeBatch(position int64) (batch.Header, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	if err := checkLongBatch(r.f, position, h); err != nil {
+		return nil, err
 	}
 	size := h.Size()
 	if b, err = r.fill(position, size); err != nil {

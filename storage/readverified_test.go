@@ -1,0 +1,60 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+// readPastDamage reads a log from an offset on, and goes on behind damage.
+func readPastDamage(t *testing.T, l *Log, from wire.Offset, maxBytes int) (batches []batch.Header, damages []*DamageError) {
+	t.Helper()
+	for from < l.End() {
+		b, code, err := l.ReadVerified(from, maxBytes, l.End())
+		if damage := (*DamageError)(nil); errors.As(err, &damage) && damage.From >= from && damage.To > damage.From {
+			damages, from = append(damages, damage), damage.To
+			continue
+		}
+		if err != nil || code != wire.ErrNone || len(b) == 0 {
+			t.Fatalf("a read from %d returns %d bytes, %s, %v; want batches or a damaged range", from, len(b), code, err)
+		}
+		for ; len(b) > 0; b = b[batch.Header(b).Size():] {
+			batches, from = append(batches, b[:batch.Header(b).Size()]), batch.Header(b).NextOffset()
+		}
+	}
+	return batches, damages
+}
+
+// Whichever bit flips, a verified read returns only the batches that were written, and all of them
+// but those in one short range, which it reports.
+func TestAVerifiedReadReturnsNoDamage(t *testing.T) {
+	fs := testFS(t)
+	l, _ := testLog(t, fs, &testKeeper{}, Options{SegmentBytes: 1024, IndexInterval: 200})
+	fillTransactions(t, l, 2)
+	mustAppend(t, l, testBatch{valueBytes: 5, timestamp: 5000})
+	written, damages := readPastDamage(t, l, 0, 1<<20)
+	if len(damages) > 0 || !bytes.Equal(slices.Concat(written...), readAll(t, l, 0, l.End(), 1<<20)) {
+		t.Fatalf("a sound log has the damage %v, or other batches than Read returns", damages)
+	}
+	if b, _, err := l.ReadVerified(1, 1<<20, 3); err != nil || !bytes.Equal(b, slices.Concat(written[1:3]...)) {
+		t.Fatalf("a read of the offsets 1 and 2 returns %d bytes, %v; want their two batches", len(b), err)
+	}
+	for _, s := range l.currentSegments() {
+		for bit := range int(s.Size()) * 8 {
+			flipBit(t, fs, s.LogName, bit)
+			from := wire.Offset(bit % 7)
+			got, damages := readPastDamage(t, l, from, []int{1, 200, 1 << 20}[bit%3])
+			want := slices.DeleteFunc(slices.Clone(written), func(h batch.Header) bool {
+				return h.BaseOffset() < from || len(damages) > 0 && h.BaseOffset() >= damages[0].From && h.BaseOffset() < damages[0].To
+			})
+			if len(damages) > 1 || len(want) < len(written)-int(from)-2 || !bytes.Equal(slices.Concat(got...), slices.Concat(want...)) {
+				t.Fatalf("%s: bit %d of byte %d flipped: from offset %d, got %d batches and the damage %v; want %d batches as written, and at most two damaged", s.LogName, bit%8, bit/8, from, len(got), damages, len(want))
+			}
+			flipBit(t, fs, s.LogName, bit)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package segment
+
+import (
+	"fmt"
+	"hash/crc32"
+	"io"
+
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+// maxTrustedBytes is the length of a batch up to which memory is allocated for it before its checksum
+// is verified. No checksum covers the length, so a flipped bit can make it that of a whole segment.
+const maxTrustedBytes = 4 << 20
+
+// checkedFrom is the first byte of a batch that its checksum covers.
+const checkedFrom = 21
+
+// checkLongBatch verifies the checksum of a batch in pieces, if its header claims more than
+// maxTrustedBytes. The error wraps ErrCorrupt if it is wrong.
+func checkLongBatch(f io.ReaderAt, position int64, h batch.Header) error {
+	if h.Size() <= maxTrustedBytes {
+		return nil
+	}
+	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	if _, err := io.CopyBuffer(sum, io.NewSectionReader(f, position+checkedFrom, int64(h.Size()-checkedFrom)), make([]byte, 256<<10)); err != nil {
+		return err
+	}
+	if sum.Sum32() != h.CRC() {
+		return fmt.Errorf("%w: %w at offset %d, in a batch that claims to have %d bytes", ErrCorrupt, batch.ErrCRC, h.BaseOffset(), h.Size())
+	}
+	return nil
+}
+
+// ReadBatch returns a copy of the batch that has `size` bytes at a position, and verifies its
+// checksum. The error wraps ErrCorrupt if it is damaged.
+func ReadBatch(f io.ReaderAt, position, size int64) (batch.Header, error) {
+	r := io.NewSectionReader(f, position, size)
+	b := make([]byte, min(size, maxTrustedBytes))
+	if _, err := io.ReadFull(r, b); err != nil {
+		return nil, err
+	}
+	h, err := batch.ParseHead(b)
+	if err == nil && int64(h.Size()) != size {
+		err = fmt.Errorf("a batch claims to have %d bytes, and not %d", h.Size(), size)
+	}
+	if err == nil && size > maxTrustedBytes {
+		if err := checkLongBatch(f, position, h); err != nil {
+			return nil, err
+		}
+		b = append(make([]byte, 0, size), b...)[:size]
+		if _, err := io.ReadFull(r, b[maxTrustedBytes:]); err != nil {
+			return nil, err
+		}
+	}
+	if err == nil {
+		err = batch.Header(b).CheckCRC()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	return b, nil
+}
