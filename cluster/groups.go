@@ -23,6 +23,7 @@ import (
 // their state.
 type coordinators struct {
 	store        *kv.Store
+	journal      *journal.Journal
 	groups       *groups.Coordinator
 	transactions *transactions.Coordinator
 	producerIDs  *lifecycle.ProducerIDs
@@ -44,8 +45,9 @@ func (n *Node) openCoordinators() (err error) {
 	if n.coordinators.store, err = open(); err != nil {
 		return err
 	}
+	n.coordinators.journal = journal.New(n.partitions.manager, &coordinatorDamage{directories: n.partitions.directories, searches: map[damagedPlace]*copySearch{}})
 	n.coordinators.groups = groups.New(groups.Options{
-		Journal: journal.New(n.partitions.manager), Store: n.coordinators.store, Log: n.log,
+		Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log,
 		Partitions: func() int {
 			if t := n.metadata.Image().Topic(control.OffsetsTopic); t != nil {
 				return len(t.Partitions)

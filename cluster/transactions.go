@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/settings"
-	"github.com/kraftgo/kraftgo/coordinator/journal"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions"
 	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
@@ -34,7 +33,7 @@ const maxMarkersWait = 500 * time.Millisecond
 func (n *Node) openTransactions() {
 	var live settings.Live
 	n.coordinators.transactions = transactions.New(transactions.Options{
-		Journal: journal.New(n.partitions.manager), Store: n.coordinators.store, Log: n.log,
+		Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log,
 		Partitions: func() int {
 			if t := n.metadata.Image().Topic(control.TransactionTopic); t != nil {
 				return len(t.Partitions)

@@ -47,7 +47,7 @@ var allowedImports = map[string]string{
 	"coordinator/groups/offset": "wire wire/record",
 	"coordinator/groups/sharegroup": `wire wire/message wire/record coordinator/groups/assignor coordinator/groups/classic
 		coordinator/groups/consumer`,
-	"coordinator/journal":          "wire storage replication/logcopy replication/replica coordinator/shard",
+	"coordinator/journal":          "wire wire/mutant storage replication/logcopy replication/replica coordinator/shard",
 	"coordinator/shard":            "wire wire/batch storage storage/kv replication/logcopy",
 	"coordinator/shard/shardtest":  "wire wire/batch replication/logcopy coordinator/shard",
 	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
@@ -120,7 +120,7 @@ var allowedImports = map[string]string{
 	"cluster/security/sasl":        "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys",
 	"cluster/security/tlskeys":     "metadata/config",
 	"cluster/settings":             "metadata metadata/config metadata/control",
-	"cluster/shares": `wire wire/batch wire/mutant storage storage/segment replication/replica replication/share metadata
+	"cluster/shares": `wire wire/batch wire/compress wire/mutant storage storage/segment replication/replica replication/share metadata
 		metadata/config metadata/control coordinator/groups coordinator/groups/assignor coordinator/groups/consumer
 		coordinator/shard cluster/settings`,
 	"cluster/sim": `wire wire/batch wire/mutant storage storage/disk storage/vfs replication replication/logcopy

@@ -318,7 +318,7 @@ func (s *groupShard) readOffsets(store *kv.Partition, q *message.OffsetFetchRequ
 		return store.Scan(offsetsPrefix(q.GroupID), func(key, value []byte) error {
 			_, name, partition, _ := splitOffsetKey(key)
 			topic := string(name)
-			p, ok, err := s.fetchedOffset(topic, partition, value, stable && s.table.isPending(key))
+			p, ok, err := s.fetchedOffset(topic, partition, value, stable && s.table.isPending(key) || s.IsDamaged(key))
 			if err != nil || !ok {
 				return err
 			}
@@ -338,7 +338,7 @@ func (s *groupShard) readOffsets(store *kv.Partition, q *message.OffsetFetchRequ
 			if err != nil {
 				return err
 			}
-			p, _, err := s.fetchedOffset(t.Name, partition, value, stable && s.table.isPending(key))
+			p, _, err := s.fetchedOffset(t.Name, partition, value, stable && s.table.isPending(key) || s.IsDamaged(key))
 			if err != nil {
 				return err
 			}
@@ -352,8 +352,8 @@ func (s *groupShard) readOffsets(store *kv.Partition, q *message.OffsetFetchRequ
 // fetchedOffset returns the response for one partition, from the value in the store. The result ok
 // is false if the store has no offset, or if the offset was committed for an earlier topic with the
 // same name. The offset of an earlier topic may not be deleted yet, but consumers of the new topic
-// must not begin there. If unstable is set, an open transaction may replace the offset, and the
-// response is an error.
+// must not begin there. If unstable is set, an open transaction may replace the offset, or the
+// last commit is damaged, and the response is an error.
 func (s *groupShard) fetchedOffset(topic string, partition wire.Partition, value []byte, unstable bool) (p message.OffsetFetchResponseGroupTopicPartition, ok bool, err error) {
 	p = message.OffsetFetchResponseGroupTopicPartition{PartitionIndex: partition, CommittedOffset: -1, CommittedLeaderEpoch: wire.NoLeaderEpoch, Metadata: new(string)}
 	if unstable {

@@ -123,7 +123,7 @@ func (s *groupShard) startPartitions(g *shareGroup, step *sharegroup.Step) (wait
 		for p := range wire.Partition(t.Partitions) {
 			id := wire.TopicIDPartition{Topic: t.ID, Partition: p}
 			switch had, hasState := hadPartitions[t.ID]; {
-			case g.hasStart(id):
+			case g.hasStart(id), s.IsDamaged(g.keyOf(id)): // a new start could leave records out
 			case g.partitions[id] == nil && (wasAwaited && before != t.ID || hasState && int32(p) >= had):
 				g.set(s, id, ShareStart{LogEpoch: wire.NoLeaderEpoch}.state(t.Partitions))
 				added = append(added, id)

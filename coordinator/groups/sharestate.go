@@ -61,6 +61,8 @@ func (c *Coordinator) StoreShares(id string, states []ShareState, reply func([]w
 		for i := range states {
 			q := &states[i]
 			switch p := g.partitions[q.Partition]; {
+			case s.HasSkippedDamage() && s.IsDamaged(g.keyOf(q.Partition)):
+				codes[i] = wire.ErrCoordinatorNotAvailable
 			case p == nil:
 				codes[i] = wire.ErrGroupIDNotFound
 			case q.LeaderEpoch < p.LeaderEpoch:

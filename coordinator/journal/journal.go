@@ -3,6 +3,7 @@
 package journal
 
 import (
+	"errors"
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
@@ -10,14 +11,26 @@ import (
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )
 
 // Journal is the log in which coordinators store their state: the partitions of __consumer_offsets
 // and __transaction_state. It implements [shard.Journal].
-type Journal struct{ partitions *replica.Manager }
+type Journal struct {
+	partitions *replica.Manager
+	repairs    Repairs
+}
+
+// Repairs deals with damage in the logs. Its methods do not block.
+type Repairs interface {
+	// Check has the segment with an offset checked, and repaired if it is damaged.
+	Check(p wire.TopicIDPartition, at wire.Offset)
+	// Resolve is ResolveDamage of [shard.Journal].
+	Resolve(p wire.TopicIDPartition, from, to wire.Offset) (hasNoCopy bool)
+}
 
 // New returns the journal in the partitions of a broker.
-func New(partitions *replica.Manager) *Journal { return &Journal{partitions} }
+func New(partitions *replica.Manager, repairs Repairs) *Journal { return &Journal{partitions, repairs} }
 
 // commitTimeout is Kafka's offsets.commit.timeout.ms: how long a batch may take to be committed.
 const commitTimeout = 5 * time.Second
@@ -71,12 +84,32 @@ func (j *Journal) Bounds(p wire.TopicIDPartition) (start, highWatermark wire.Off
 }
 
 // Read returns whole committed batches from an offset on, with a total size of about maxBytes. It
-// returns nil at the high watermark.
+// returns nil at the high watermark. The batches are verified, and damage starts a repair.
 func (j *Journal) Read(p wire.TopicIDPartition, from wire.Offset, maxBytes int) ([]byte, error) {
 	partition := j.partition(p)
 	if partition == nil {
 		return nil, wire.ErrNotLeaderOrFollower
 	}
+	if mutant.UnverifiedStore.On() {
+		return readUnverified(partition, from, maxBytes)
+	}
+	batches, code, err := partition.Log().ReadVerified(from, maxBytes, partition.HighWatermark())
+	if damage := (*storage.DamageError)(nil); errors.As(err, &damage) {
+		j.repairs.Check(p, damage.From)
+	}
+	if code != wire.ErrNone {
+		return nil, code
+	}
+	return batches, err
+}
+
+// ResolveDamage lets a replica with a sound copy of a range lead, and reports whether there is none.
+func (j *Journal) ResolveDamage(p wire.TopicIDPartition, from, to wire.Offset) (hasNoCopy bool) {
+	return j.repairs.Resolve(p, from, to)
+}
+
+// readUnverified is the mistake [mutant.UnverifiedStore].
+func readUnverified(partition *replica.Partition, from wire.Offset, maxBytes int) ([]byte, error) {
 	const minOneBatch = true
 	slice, code, err := partition.Log().Read(from, maxBytes, partition.HighWatermark(), minOneBatch)
 	if err != nil {

@@ -32,6 +32,7 @@ type applier struct {
 	// inherited is the state of the log when this applier began with an empty store, or else zero.
 	// The store is a copy of the log, and follows the rule of package logcopy.
 	inherited logcopy.Compaction
+	skipped   *skippedDamage // nil: the store has all of the log up to applied
 
 	stopped chan struct{} // closed by stop
 	ended   chan struct{} // closed when the applier has ended and does not write any more
@@ -102,17 +103,18 @@ func (a *applier) findStart() error {
 	if applied == (kv.Applied{}) {
 		applied.Next, a.inherited = start, a.opts.Journal.Compacted(a.id)
 	}
-	a.applied, a.tableBehind = applied, true
+	a.applied, a.tableBehind, a.skipped = applied, true, nil
 	return nil
 }
 
 // versionKey is the key of Options.StoreVersion in a partition's part of the store.
 var versionKey = []byte{0xff, 0xfe}
 
-// hasStoreVersion reports whether the partition was stored in the version of the options.
+// hasStoreVersion reports whether the partition was stored in the version of the options, and from
+// a log that was verified.
 func (a *applier) hasStoreVersion() (bool, error) {
-	if a.opts.StoreVersion == 0 {
-		return true, nil
+	if isVerified, err := a.store.IsVerified(); !isVerified || err != nil || a.opts.StoreVersion == 0 {
+		return isVerified, err
 	}
 	v, err := a.store.Get(versionKey)
 	return len(v) == 1 && v[0] == a.opts.StoreVersion, err
@@ -244,11 +246,12 @@ func (a *applier) applyBatches(raw []byte, cleanedTo wire.Offset) error {
 // applyRecords adds the changes of one batch of the log. It omits records that are applied already.
 // A batch below cleanedTo is committed, and does not wait for its marker, which may be gone.
 func (a *applier) applyRecords(changes *kv.Batch, h batch.Header, cleanedTo wire.Offset) error {
-	plain, err := h.Plain(nil, maxPlainBytes)
+	expanded, err := h.Expand(maxPlainBytes)
 	if err != nil {
 		return err
 	}
-	it, producer := h.Iterate(plain), h.ProducerID()
+	defer expanded.Release()
+	it, producer := h.Iterate(expanded.Records), h.ProducerID()
 	if h.BaseOffset() < cleanedTo {
 		producer = wire.NoProducerID
 	}
@@ -256,6 +259,7 @@ func (a *applier) applyRecords(changes *kv.Batch, h batch.Header, cleanedTo wire
 	for it.Next(&r) {
 		if r.Offset >= a.applied.Next {
 			a.table.Apply(changes, Position{r.Offset, producer}, Record{r.Key, r.Value})
+			a.skipped.noteRecord(producer, r.Key)
 		}
 	}
 	return it.Err()
@@ -271,6 +275,7 @@ func (a *applier) applyControl(changes *kv.Batch, h batch.Header) error {
 	if err != nil || !t.EndsTransaction() {
 		return err
 	}
+	a.skipped.noteMarker(h.ProducerID(), t == batch.ControlCommit)
 	return a.table.EndTransaction(changes, h.ProducerID(), t == batch.ControlCommit)
 }
 
@@ -280,7 +285,11 @@ func (a *applier) commit(changes *kv.Batch, at kv.Applied) error {
 	if a.applied.Topic.IsZero() && a.opts.StoreVersion > 0 {
 		changes.Set(versionKey, []byte{a.opts.StoreVersion})
 	}
-	if err := changes.Commit(at); err != nil {
+	commit := changes.Commit
+	if a.skipped != nil {
+		commit = changes.CommitUnverified
+	}
+	if err := commit(at); err != nil {
 		a.tableBehind = true
 		return err
 	}

@@ -46,6 +46,11 @@
 //     and has it loaded again ([Shard.Lose]);
 //   - the store lost its last writes (power cut): the log is applied again from the offset in the
 //     store;
+//   - a batch of the log is damaged: the store stops before it, and the log is repaired. A leader
+//     lets a replica with a sound copy lead if that takes long. If there is no such copy, the leader
+//     goes on behind the damage, and its machine refuses the keys that were there ([Shard.IsDamaged]);
+//   - the store has passed over damage, or a release that verified nothing has written to it: the
+//     partition is dropped from the store, and its log applied from the start;
 //   - the store was written by the first release: [kv.Open] empties it, and the log is applied from
 //     its start. The log has all that such a store can have;
 //   - a log is opened, and the store has records past its end (the partition moved away and came

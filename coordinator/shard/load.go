@@ -1,6 +1,11 @@
 package shard
 
-import "time"
+import (
+	"errors"
+	"time"
+
+	"github.com/kraftgo/kraftgo/storage"
+)
 
 // MaxLoadWait is how long a shard may load its state before the waiting requests are refused. Most
 // loads take a few milliseconds. A client retries 100 ms after a refusal, so it loses nothing if
@@ -29,10 +34,10 @@ func (s *Shard) load() bool {
 			if err == nil {
 				return s.startServing()
 			}
-			if err != ErrStopped {
-				s.opts.Log.Error("could not load the state of a coordinator", "topic", s.opts.Topic, "partition", s.id.Partition, "error", err)
+			s.noteFailure("could not load the state of a coordinator", err)
+			if pause = loadRetryInterval; s.isAtDamage {
+				pause = damagePoll
 			}
-			pause = loadRetryInterval
 		}
 		select {
 		case <-s.stopped:
@@ -58,13 +63,16 @@ func (s *Shard) startServing() bool {
 // restore applies the rest of the log to the store, and then loads a new machine from the store.
 func (s *Shard) restore() error {
 	s.storeBehind = true
-	if err := s.findStart(); err != nil {
+	if !s.isAtDamage { // or else what was skipped before that damage would be applied again and again
+		if err := s.findStart(); err != nil {
+			return err
+		}
+	}
+	if err := s.applySoundLog(); err != nil {
 		return err
 	}
-	if err := s.applyLog(); err != nil {
-		return err
-	}
-	s.storeBehind, s.nextWake = false, never
+	s.storeBehind, s.isAtDamage, s.nextWake = false, false, never
+	s.watchDamage(0)
 	m := s.opts.NewMachine(s)
 	if err := m.Load(s.store); err != nil {
 		return err
@@ -76,9 +84,20 @@ func (s *Shard) restore() error {
 // catchUp applies the rest of the log to the store. If that fails, it logs the error, and
 // storeBehind stays true.
 func (s *Shard) catchUp() {
-	err := s.applyLog()
+	err := s.applySoundLog()
 	s.storeBehind = err != nil
-	if err != nil && err != ErrStopped {
-		s.opts.Log.Error("could not apply the log to the offset store", "topic", s.opts.Topic, "partition", s.id.Partition, "error", err)
+	if s.noteFailure("could not apply the log to the offset store", err); s.isAtDamage {
+		now, _ := s.Now()
+		s.WakeAt(now + damagePoll)
+	}
+}
+
+// noteFailure logs the error of an attempt to apply the log, which may be nil. It logs damage only
+// once, since the attempt is then repeated often.
+func (s *Shard) noteFailure(message string, err error) {
+	wasAtDamage := s.isAtDamage
+	s.isAtDamage = errors.As(err, new(*storage.DamageError))
+	if err != nil && err != ErrStopped && !(wasAtDamage && s.isAtDamage) {
+		s.opts.Log.Error(message, "topic", s.opts.Topic, "partition", s.id.Partition, "error", err)
 	}
 }

@@ -31,8 +31,14 @@ type Journal interface {
 	Bounds(p wire.TopicIDPartition) (start, highWatermark wire.Offset, settled bool)
 	// Read returns whole committed batches, of about maxBytes together. The parameter from is an
 	// offset. The first batch has the record at that offset, or the next one after it, and may
-	// begin earlier. At the high watermark, the result is empty.
+	// begin earlier. At the high watermark, the result is empty. The batches are verified, and end
+	// before damage. If the first one is damaged, the error wraps a [*storage.DamageError], and the
+	// journal begins a repair.
 	Read(p wire.TopicIDPartition, from wire.Offset, maxBytes int) ([]byte, error)
+	// ResolveDamage is called again and again by a leader that needs the damaged records in
+	// [from, to). If another replica has them, the journal lets that one lead. The result is true
+	// when it is known that none has. ResolveDamage does not block.
+	ResolveDamage(p wire.TopicIDPartition, from, to wire.Offset) (hasNoCopy bool)
 	// EpochBefore returns the leader epoch of the last record before an offset; NoLeaderEpoch if
 	// the log does not have that record, or does not reach up to the offset.
 	EpochBefore(p wire.TopicIDPartition, o wire.Offset) wire.LeaderEpoch

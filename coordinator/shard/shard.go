@@ -25,6 +25,7 @@ type Shard struct {
 		changed    chan struct{} // a token for the goroutine of the shard: there are new tasks, or the shard was stopped
 	}
 
+	isAtDamage  bool                          // the store is behind because its next batch is damaged
 	storeBehind bool                          // the store may lack records that are in the log
 	open        *pendingBatch                 // the batch that is being filled; nil: there is none
 	inFlight    []*pendingBatch               // batches that were appended and are not committed yet, in order
@@ -231,6 +232,7 @@ func (s *Shard) wake() {
 	if s.nextWake <= s.lastWake {
 		s.nextWake = never
 		s.reloadLost(s.lastWake)
+		s.watchDamage(s.lastWake)
 		s.machine.Wake()
 		s.flush()
 	}

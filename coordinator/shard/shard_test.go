@@ -72,7 +72,7 @@ type broker struct {
 	store *kv.Store
 }
 
-func newBroker(t *testing.T, log *shardtest.Log) broker {
+func newBroker(t *testing.T, log shard.Journal) broker {
 	store, err := kv.OpenFS("store", vfs.NewMem())
 	if err != nil {
 		t.Fatal(err)

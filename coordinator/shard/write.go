@@ -269,10 +269,12 @@ func (s *Shard) applyCommitted(b *pendingBatch) {
 	changes := s.store.NewBatch()
 	for i, r := range b.records {
 		s.table.Apply(changes, Position{first + wire.Offset(i), b.producer.ID}, r)
+		s.skipped.noteRecord(b.producer.ID, r.Key)
 	}
 	var err error
 	if b.marker != nil {
 		err = s.table.EndTransaction(changes, b.marker.ProducerID, b.marker.Commit)
+		s.skipped.noteMarker(b.marker.ProducerID, b.marker.Commit)
 	}
 	if err == nil {
 		err = s.commit(changes, kv.Applied{Topic: s.id.Topic, Next: b.last + 1, Epoch: s.epoch})

@@ -56,6 +56,9 @@ func (m *machine) Load(store *kv.Partition) error {
 		if m.IsStopped() {
 			return shard.ErrStopped
 		}
+		if m.IsDamaged(key) {
+			return nil
+		}
 		e, err := decode(key, value)
 		if err != nil {
 			// One bad record must not stop all other transactional ids.

@@ -32,6 +32,10 @@ func (m *machine) handleRequest(q *request) {
 		m.WhenLoaded(q.name, func() { m.handleRequest(q) }, q.refuse)
 		return
 	}
+	if m.HasSkippedDamage() && m.IsDamaged(keyOf(q.name)) { // an older state could end a transaction wrongly
+		q.refuse(wire.ErrCoordinatorNotAvailable)
+		return
+	}
 	e := m.ids[q.name]
 	var t *txn.Transaction
 	if e != nil {

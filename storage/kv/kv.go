@@ -41,8 +41,9 @@ import (
 // These are the kinds of keys. A number is never reused for another kind. The first release wrote
 // the kinds 1 to 3, and read no others.
 const (
-	kindApplied byte = 4
-	kindRecord  byte = 5
+	kindApplied  byte = 4
+	kindRecord   byte = 5
+	kindVerified byte = 6
 )
 
 // Store is an open store. Any goroutine may use it. While Close runs, and after it, only
@@ -115,7 +116,7 @@ func clearOldStore(db *pebble.DB) error {
 	if err := errors.Join(it.Error(), it.Close()); err != nil || !found {
 		return err
 	}
-	return db.DeleteRange([]byte{0}, []byte{kindRecord + 1}, pebble.Sync)
+	return db.DeleteRange([]byte{0}, []byte{kindVerified + 1}, pebble.Sync)
 }
 
 // memTableBytes is the size up to which a memtable grows. The first one has 256 kB.

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -56,6 +57,18 @@ func (p *Partition) Applied() (Applied, error) {
 	a := Applied{Next: wire.Offset(binary.BigEndian.Uint64(v)), Epoch: wire.LeaderEpoch(binary.BigEndian.Uint32(v[8:]))}
 	copy(a.Topic[:], v[12:])
 	return a, nil
+}
+
+// IsVerified reports whether the partition's last change was made by [Batch.Commit]. It is false after
+// [Batch.CommitUnverified], and after a change by release 0.3 or earlier, which applied batches
+// without a check.
+func (p *Partition) IsVerified() (bool, error) {
+	applied, err := get(p.db, p.key(kindApplied, nil))
+	if err != nil {
+		return false, err
+	}
+	verified, err := get(p.db, p.key(kindVerified, nil))
+	return bytes.Equal(applied, verified), err
 }
 
 // SyncApplied is [Partition.Applied], and makes durable what it returns. The cleaner of the logs
@@ -120,7 +133,7 @@ func (p *Partition) ScanSome(prefix, from []byte, n int, f func(key, value []byt
 // replaced by one with another history.
 func (p *Partition) Drop() error {
 	b := p.db.NewBatch()
-	for _, kind := range []byte{kindApplied, kindRecord} {
+	for _, kind := range []byte{kindApplied, kindRecord, kindVerified} {
 		k := p.key(kind, nil)
 		if err := b.DeleteRange(k, prefixEnd(k), nil); err != nil {
 			return errors.Join(fmt.Errorf("offset store: %w", err), b.Close())
@@ -159,8 +172,13 @@ func (b *Batch) Set(key, value []byte) {
 }
 
 // Commit commits the batch together with the offset up to which the partition's log is applied. It
-// does not sync.
-func (b *Batch) Commit(a Applied) error {
+// does not sync. All of the log up to that offset must have been verified and applied.
+func (b *Batch) Commit(a Applied) error { return b.commit(a, true) }
+
+// CommitUnverified is Commit for a partition that lacks a part of its log.
+func (b *Batch) CommitUnverified(a Applied) error { return b.commit(a, false) }
+
+func (b *Batch) commit(a Applied, isVerified bool) error {
 	v := make([]byte, 0, appliedBytes)
 	v = binary.BigEndian.AppendUint64(v, uint64(a.Next))
 	v = binary.BigEndian.AppendUint32(v, uint32(a.Epoch))
@@ -168,6 +186,9 @@ func (b *Batch) Commit(a Applied) error {
 	err := b.err
 	if err == nil {
 		err = b.b.Set(b.p.key(kindApplied, nil), v, nil)
+	}
+	if err == nil && isVerified {
+		err = b.b.Set(b.p.key(kindVerified, nil), v, nil)
 	}
 	if err == nil {
 		err = b.b.Commit(pebble.NoSync)

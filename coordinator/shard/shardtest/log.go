@@ -122,6 +122,9 @@ func (l *Log) Read(_ wire.TopicIDPartition, from wire.Offset, _ int) ([]byte, er
 	return found, nil
 }
 
+// ResolveDamage implements [shard.Journal]. This log has no damage.
+func (l *Log) ResolveDamage(wire.TopicIDPartition, wire.Offset, wire.Offset) bool { return false }
+
 // Cut removes all batches but the first n.
 func (l *Log) Cut(n int) {
 	l.Lock()
