@@ -131,6 +131,37 @@ func TestDamagedBatchIsNotSkipped(t *testing.T) {
 	}
 }
 
+// A flipped bit makes a committed batch look like one of a producer whose transaction is aborted.
+func TestDamagedBatchIsNotSkippedAsAborted(t *testing.T) {
+	s := newSite(t, nil)
+	s.create("t")
+	s.setGroup("share.isolation.level=read_committed")
+	m := s.join("m")
+	var producers []*kgo.Client
+	for _, value := range []string{"aborted", "committed"} {
+		c := s.newClient(kgo.TransactionalID(value))
+		s.check(c.BeginTransaction())
+		s.check(c.ProduceSync(s.ctx, &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr())
+		producers = append(producers, c)
+	}
+	s.check(producers[0].EndTransaction(s.ctx, kgo.TryAbort))
+	s.check(producers[1].EndTransaction(s.ctx, kgo.TryCommit))
+	name := filepath.Join(s.node.Dir(), "logs", "t-0", "00000000000000000000.log")
+	raw, err := os.ReadFile(name)
+	s.check(err)
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
+	s.check(err)
+	defer f.Close()
+	const producerAt = 43
+	second := 12 + int(raw[11]) + producerAt
+	_, err = f.WriteAt(raw[producerAt:producerAt+8], int64(second))
+	s.check(err)
+	s.await("KAFKA_STORAGE_ERROR", m.fetch)
+	_, err = f.WriteAt(raw[second:second+8], int64(second))
+	s.check(err)
+	m.want("[1:committed:1]")
+}
+
 func TestDeadLetterWaitsForItsTopic(t *testing.T) {
 	s := newSite(t, nil)
 	s.create("t")

@@ -33,6 +33,10 @@ type site struct {
 
 func newSite(t *testing.T, settings map[string]string) *site {
 	t.Parallel()
+	return startSite(t, settings)
+}
+
+func startSite(t *testing.T, settings map[string]string) *site {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	s := &site{T: t, ctx: ctx, node: kraftgotest.Start(t, settings)}

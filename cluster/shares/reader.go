@@ -117,8 +117,8 @@ func (r *reader) headerAt(position int64) (batch.Header, error) {
 // readBatch makes the batch at the position the current one. It should begin at an offset, or before it
 // if it is the first of the slice.
 //
-// Offsets that are skipped are never delivered. So whatever leads to that is checked: a batch without
-// records by its checksum, and offsets after a hole, which no checksum covers, by the next batch.
+// Offsets that are skipped are never delivered. So whatever leads to that is checked: a batch that is
+// skipped by its checksum, and offsets after a hole, which no checksum covers, by the next batch.
 func (r *reader) readBatch(expected wire.Offset) error {
 	h, err := r.headerAt(r.position)
 	if err != nil {
@@ -137,11 +137,6 @@ func (r *reader) readBatch(expected wire.Offset) error {
 	if end > int64(r.slice.Len()) || b.Last < max(b.First, expected) || b.Last >= next || r.position > 0 && b.First < expected {
 		return fmt.Errorf("%w: a batch with the offsets %d to %d is where offset %d should be", segment.ErrCorrupt, b.First, b.Last, expected)
 	}
-	if b.IsSkipped {
-		if err := r.checkBatch(); err != nil {
-			return err
-		}
-	}
 	for ; len(r.aborted) > 0 && r.aborted[0].FirstOffset <= b.Last; r.aborted = r.aborted[1:] {
 		if r.inAbort == nil {
 			r.inAbort = map[wire.ProducerID]bool{}
@@ -152,6 +147,11 @@ func (r *reader) readBatch(expected wire.Offset) error {
 		delete(r.inAbort, producer)
 	}
 	b.IsSkipped = b.IsSkipped || isTransactional && r.inAbort[producer]
+	if b.IsSkipped {
+		if err := r.checkBatch(); err != nil {
+			return err
+		}
+	}
 	r.current = b
 	return nil
 }
@@ -160,10 +160,8 @@ func (r *reader) readBatch(expected wire.Offset) error {
 func (r *reader) checkBatch() error {
 	raw := r.window[min(max(r.position-r.windowAt, 0), int64(len(r.window))):]
 	if r.position < r.windowAt || int64(len(raw)) < r.size {
-		raw = make([]byte, r.size)
-		if _, err := r.slice.ReadAt(raw, r.position); err != nil {
-			return err
-		}
+		_, err := segment.ReadBatch(&r.slice, r.position, r.size)
+		return err
 	}
 	if err := batch.Header(raw[:r.size]).CheckCRC(); err != nil {
 		return fmt.Errorf("%w: %w", segment.ErrCorrupt, err)

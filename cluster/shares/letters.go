@@ -1,0 +1,123 @@
+package shares
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+// maxCopiedRecordBytes limits a record of a compressed batch that a letter copies.
+const maxCopiedRecordBytes = 16 << 20
+
+// letterBuilder builds one batch of dead letters. Their headers and texts are those of Kafka (KIP-1191).
+type letterBuilder struct {
+	queue    *queue
+	dead     []share.Range // from the range with next on
+	next     wire.Offset   // of the first dead record without a letter
+	maxBytes int
+	isFull   bool
+
+	batch   batch.Builder
+	codec   batch.Codec // of the batch with the record at next
+	now     wire.Timestamp
+	headers []batch.RecordHeader
+}
+
+// buildLetters returns a batch with the letters of the records below an offset. After an error, the offset is
+// that of the record which has caused it.
+func (q *queue) buildLetters(log *storage.Log, c *groupSettings, dead []share.Range, maxBytes int) (_ batch.Header, below wire.Offset, err error) {
+	b := letterBuilder{queue: q, dead: dead, next: dead[0].First, maxBytes: maxBytes, now: wire.Timestamp(time.Now().UnixMilli())}
+	for err == nil && b.wantsMore() {
+		if c.copiesRecords {
+			err = b.addFromBatch(log)
+		} else {
+			err = b.add(batch.Record{})
+		}
+	}
+	if b.batch.Count() == 0 { // or else the next call meets the error first
+		return nil, b.next, err
+	}
+	raw, err := b.batch.Finish()
+	return raw, b.next, err
+}
+
+func (b *letterBuilder) wantsMore() bool { return len(b.dead) > 0 && !b.isFull }
+
+// addFromBatch adds the letters of the dead records in the batch that has the next one. The letter of a record
+// that retention or compaction has removed is empty.
+func (b *letterBuilder) addFromBatch(log *storage.Log) error {
+	slice, _, err := log.Read(b.next, 1, log.End(), true)
+	if slice.Len() == 0 {
+		if err == nil {
+			err = b.add(batch.Record{})
+		}
+		return err
+	}
+	h, err := slice.ReadBatch()
+	if slice.Release(); err != nil {
+		return err
+	}
+	b.codec = h.Codec()
+	selection := batch.Selection{NeedsContent: b.isDead, MaxRecordBytes: maxCopiedRecordBytes}
+	readErr := h.EachRecord(selection, func(r *batch.Record) bool {
+		if err = b.addEmpty(r.Offset); err == nil && b.wantsMore() && b.next == r.Offset {
+			err = b.add(*r)
+		}
+		return err == nil && b.wantsMore() && b.next < h.NextOffset()
+	})
+	if err = cmp.Or(err, readErr); err != nil {
+		return err
+	}
+	return b.addEmpty(h.NextOffset())
+}
+
+func (b *letterBuilder) isDead(o wire.Offset) bool {
+	i, _ := slices.BinarySearchFunc(b.dead, o, func(r share.Range, o wire.Offset) int { return cmp.Compare(r.Last, o) })
+	return i < len(b.dead) && o >= max(b.dead[i].First, b.next)
+}
+
+// addEmpty adds letters without content for the dead records below an offset.
+func (b *letterBuilder) addEmpty(below wire.Offset) (err error) {
+	for err == nil && b.wantsMore() && b.next < below {
+		err = b.add(batch.Record{})
+	}
+	return err
+}
+
+// add adds the letter of the next dead record, unless the batch is full.
+func (b *letterBuilder) add(record batch.Record) error {
+	q, r := b.queue, b.dead[0]
+	message := "Offset delivery count exceeded the threshold."
+	if r.State == share.Rejected {
+		message = "Offset rejected by client."
+	}
+	b.headers = b.headers[:0]
+	for _, h := range [...][2]string{
+		{"topic", q.name.Topic}, {"partition", strconv.Itoa(int(q.id.Partition))}, {"offset", strconv.FormatInt(int64(b.next), 10)},
+		{"group", q.group.id}, {"delivery.count", strconv.Itoa(int(r.Deliveries))}, {"message", message},
+	} {
+		b.headers = append(b.headers, batch.RecordHeader{Key: []byte("__dlq.errors." + h[0]), Value: []byte(h[1])})
+	}
+	const maxLengthsBytes = 20 // by which the record's content makes its fields of lengths longer
+	if b.batch.Count() == 0 {
+		b.batch.Reset(batch.Template{Codec: b.codec}) // a record that fitted only when compressed must fit again
+	} else if b.isFull = b.batch.SizeWith(b.now, nil, nil, b.headers)+record.ContentBytes()+maxLengthsBytes > b.maxBytes; b.isFull {
+		return nil
+	}
+	record.Timestamp = b.now
+	if err := b.batch.AppendRecordWith(&record, b.headers); err != nil {
+		return err
+	}
+	if b.next++; b.next > r.Last {
+		if b.dead = b.dead[1:]; len(b.dead) > 0 {
+			b.next = b.dead[0].First
+		}
+	}
+	return nil
+}
