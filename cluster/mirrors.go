@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 )
 
@@ -14,7 +15,7 @@ func (n *Node) openMirrors(handlers *api.Broker) {
 	o := mirror.Options{
 		Broker: n.dir.Broker, Log: n.log, Settings: handlers.Settings, Secrets: n.connections.secrets, Partitions: n.partitions.manager,
 		Groups: n.coordinators.groups, Controller: n.controlPlane.controller, ProducerIDs: n.coordinators.producerIDs,
-		Await: n.metadata.WaitPublished, Call: n.connections.client.Mirror, CreateTopics: handlers.AutoCreateTopics,
+		Await: n.metadata.WaitPublished, Call: n.connections.client.Mirror, CreateTopics: handlers.AutoCreateTopics, MemoryBytes: memory.Limit(),
 	}
 	if dial := n.testHooks.dial; dial != nil {
 		o.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/placement"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -109,8 +110,8 @@ func (n *Node) openPartitions() error {
 	p := placement.New(placement.Options{
 		Broker: n.dir.Broker, Settings: n.settings.Settings, Image: n.metadata.Image, Disk: n.partitions.storage.Set, Partitions: manager, ReportOffline: n.partitions.directories.reportMissing,
 		KeepUnknown: n.dir.SetAside, AfterDiscard: n.dir.ConfirmHistory, OnTopicsDeleted: n.coordinators.groups.TopicsDeleted,
-		OnSettings: n.applySettings,
-		Fail:       n.run.fail, Log: n.log,
+		OnSettings: n.applySettings, MemoryBytes: memory.Limit(),
+		Fail: n.run.fail, Log: n.log,
 	})
 	n.watchPartitions(p)
 	n.removeLeftoverMeasurements()

@@ -62,7 +62,7 @@ func (l *link) runAudit(c *partitionCopy) {
 	began := time.Now()
 	var text string
 	err := l.scan(l.ctx, func(s *source) (err error) {
-		text, err = findDeletedKeys(l.ctx, c.partition, sourceScan{source: s, pace: l.follower.pace, name: c.partition.Name, id: c.sourceID, committed: true}, maxAuditKeys)
+		text, err = findDeletedKeys(l.ctx, c.partition, sourceScan{source: s, pace: l.follower.pace, name: c.partition.Name, id: c.sourceID, committed: true}, l.follower.service.auditKeys())
 		return err
 	})
 	c.mu.Lock()
@@ -87,6 +87,16 @@ func (l *link) scan(ctx context.Context, f func(*source) error) error {
 // maxAuditKeys bounds the memory of an audit, to about 80 MB. A log with more keys is read several times.
 // Tests lower it.
 var maxAuditKeys = 2 << 20
+
+// auditKeys returns maxAuditKeys, or fewer if all audits together would take more than an eighth of
+// the node's memory.
+func (s *Service) auditKeys() int {
+	const bytesPerKey = 40
+	if s.opts.MemoryBytes <= 0 {
+		return maxAuditKeys
+	}
+	return int(min(int64(maxAuditKeys), s.opts.MemoryBytes/8/maxScans/bytesPerKey))
+}
 
 // errKeysInTransaction is the result of an audit that depends on how a transaction ends.
 var errKeysInTransaction = errors.New("the source has deleted keys that have a value here, and an open transaction has written them again; they can be compared when it has ended")

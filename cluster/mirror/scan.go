@@ -154,12 +154,12 @@ func (s *sourceScan) locate(ctx context.Context) error {
 	return err
 }
 
-// maxPlainBytes bounds the records of one batch.
-const maxPlainBytes = 256 << 20
+// maxRecordBytes bounds a record of a compressed batch. Compaction takes no longer one either.
+const maxRecordBytes = 64 << 20
 
-// visitCommitted calls visit with each record of a scan that is not aborted.
+// visitCommitted calls visit with each record of a scan that is not aborted. visit must not wait.
 func visitCommitted(ctx context.Context, s scanner, visit func(h batch.Header, r *batch.Record)) error {
-	var scratch []byte
+	all := batch.Selection{NeedsContent: func(wire.Offset) bool { return true }, MaxRecordBytes: maxRecordBytes}
 	for {
 		p, err := s.next(ctx)
 		if err != nil || len(p.batches) == 0 {
@@ -180,20 +180,8 @@ func visitCommitted(ctx context.Context, s scanner, visit func(h batch.Header, r
 			if h.Count() == 0 || h.Transactional() && isAborted[h.ProducerID()] {
 				continue
 			}
-			plain, err := h.Plain(scratch, maxPlainBytes)
-			if err != nil {
-				return err
-			}
-			if h.Codec() != batch.CodecNone {
-				scratch = plain
-			}
-			var r batch.Record
-			it := h.Iterate(plain)
-			for it.Next(&r) {
-				visit(h, &r)
-			}
-			if err := it.Err(); err != nil {
-				return err
+			if err := h.EachRecord(all, func(r *batch.Record) bool { visit(h, r); return ctx.Err() == nil }); cmp.Or(err, ctx.Err()) != nil {
+				return cmp.Or(err, ctx.Err())
 			}
 		}
 	}

@@ -36,6 +36,7 @@ type Options struct {
 	Call func(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error)
 	// CreateTopics creates topics with default settings, unless they exist.
 	CreateTopics func(ctx context.Context, names ...string) error
+	MemoryBytes  int64            // that the node may use; 0: not known
 	Dial         clientlogin.Dial // opens connections to a source; nil: over TCP
 }
 

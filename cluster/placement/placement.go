@@ -23,6 +23,8 @@ type Options struct {
 	Image      func() *metadata.Image // the newest metadata
 	Disk       *logdirs.Set
 	Partitions *replica.Manager
+	// MemoryBytes is the memory that the node may use; 0: not known.
+	MemoryBytes int64
 	// KeepUnknown is true if Begin must rename, and not delete, the replicas that the metadata does
 	// not assign to this broker.
 	KeepUnknown bool
@@ -126,13 +128,22 @@ func (p *Placement) End() {
 	p.ended = true
 }
 
+// fitCleaner gives the keys of the cleaners at most a quarter of the node's memory. A log with more
+// keys takes several cleanings. Otherwise it would end a small node again after each start.
+func fitCleaner(o disk.CleanerOptions, memoryBytes int64) disk.CleanerOptions {
+	if memoryBytes > 0 {
+		o.MapBytes = min(o.MapBytes, memoryBytes/4)
+	}
+	return o
+}
+
 // configureBroker applies those settings of this broker that may change while it runs.
 func (p *Placement) configureBroker(image *metadata.Image) {
 	s := settings.Of(p.opts.Settings, image)
 	r := &s.Replication
 	p.opts.Partitions.SetRates(replica.Rates{Sending: r.LeaderThrottledRate, Fetching: r.FollowerThrottledRate, Rebuilding: r.RebuildRate, MoveShare: r.MoveShare})
 	p.opts.Partitions.SetFetchers(r.Fetchers)
-	p.opts.Disk.SetCleaner(disk.CleanerOptions(s.Cleaner))
+	p.opts.Disk.SetCleaner(fitCleaner(disk.CleanerOptions(s.Cleaner), p.opts.MemoryBytes))
 	p.opts.Disk.SetScrubber(disk.ScrubberOptions(s.Scrubber))
 	p.opts.Disk.SetMoveRate(s.Replication.DirectoryMoveRate)
 	p.opts.OnSettings(s)

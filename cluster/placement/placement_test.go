@@ -241,3 +241,11 @@ func TestReplicaStates(t *testing.T) {
 		t.Errorf("the node failed: %v", b.failed)
 	}
 }
+
+func TestTheKeysOfTheCleanersFitASmallNode(t *testing.T) {
+	for memory, want := range map[int64]int64{0: 128 << 20, 256 << 20: 64 << 20, 8 << 30: 128 << 20} {
+		if got := fitCleaner(disk.CleanerOptions{MapBytes: 128 << 20}, memory).MapBytes; got != want {
+			t.Errorf("with %d bytes of memory the keys get %d, want %d", memory, got, want)
+		}
+	}
+}

@@ -15,13 +15,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 const (
-	roundBytes    = 16 << 20 // that one round of fetches asks of all brokers together
-	maxPlainBytes = 64 << 20 // of the records of a batch, after decompression
-	maxHeaders    = 10_000   // of a record; each costs far more memory than its two bytes
+	roundBytes        = 16 << 20 // that one round of fetches asks of all brokers together
+	maxPlainBytes     = 64 << 20 // of the records of a batch, after decompression
+	maxPartBytes      = 16 << 20 // of the records of a compressed batch that a scanner has at a time
+	copiedRecordBytes = 128      // what such a record takes beside its content
+	maxHeaders        = 10_000   // of a record; each costs far more memory than its two bytes
 
 	maxEmptyAnswers  = 30
 	emptyAnswerPause = 50 * time.Millisecond
@@ -50,7 +53,6 @@ type scanner struct {
 	isCommitted bool
 	skipped     error // the first batch that could not be shown
 
-	scratch []byte
 	record  kgo.Record
 	headers []batch.RecordHeader
 }
@@ -202,39 +204,73 @@ func (sc *scanner) readBatches(ctx context.Context, s *span, p *kmsg.FetchRespon
 }
 
 // readRecords returns false if the span's visit has.
-func (sc *scanner) readRecords(s *span, h batch.Header) bool {
-	plain, err := h.Plain(sc.scratch, maxPlainBytes)
-	if err == nil {
-		if h.Codec() != batch.CodecNone {
-			sc.scratch = plain
+func (sc *scanner) readRecords(s *span, h batch.Header) (goesOn bool) {
+	goesOn = true
+	err := eachRecord(h, wire.Offset(s.floor), wire.Offset(s.end), func(r *batch.Record) bool {
+		out := &sc.record
+		out.Topic, out.Partition, out.Offset, out.Timestamp = sc.topic.Topic, s.partition, int64(r.Offset), time.UnixMilli(int64(r.Timestamp))
+		out.Key, out.Value, out.Headers = r.Key, r.Value, out.Headers[:0]
+		sc.headers = r.Headers(sc.headers[:0])
+		for _, header := range sc.headers {
+			out.Headers = append(out.Headers, kgo.RecordHeader{Key: string(header.Key), Value: header.Value})
 		}
-		var r batch.Record
-		records := h.Iterate(plain)
-		for records.Next(&r) && int64(r.Offset) < s.end {
-			if int64(r.Offset) < s.floor {
-				continue
-			}
-			if r.HeaderCount() > maxHeaders {
-				err = fmt.Errorf("a record has %d headers", r.HeaderCount())
-				continue
-			}
-			out := &sc.record
-			out.Topic, out.Partition, out.Offset, out.Timestamp = sc.topic.Topic, s.partition, int64(r.Offset), time.UnixMilli(int64(r.Timestamp))
-			out.Key, out.Value, out.Headers = r.Key, r.Value, out.Headers[:0]
-			sc.headers = r.Headers(sc.headers[:0])
-			for _, header := range sc.headers {
-				out.Headers = append(out.Headers, kgo.RecordHeader{Key: string(header.Key), Value: header.Value})
-			}
-			if !s.offer(out) {
-				return false
-			}
-		}
-		err = cmp.Or(err, records.Err())
-	}
-	if err != nil && sc.skipped == nil {
+		goesOn = s.offer(out)
+		return goesOn
+	})
+	if err != nil && goesOn && sc.skipped == nil {
 		sc.skipped = fmt.Errorf("records at offset %d of partition %d are left out (%w); try 'kraftgo consume'", h.BaseOffset(), s.partition, err)
 	}
-	return true
+	return goesOn
+}
+
+// eachRecord calls visit with the records of a batch in [from, end), until it returns false. The error
+// says why some are left out.
+//
+// A large batch takes memory that producers need too, and visit may wait for a slow browser. So such
+// records are copied, maxPartBytes at a time, and visited after the batch was released.
+func eachRecord(h batch.Header, from, end wire.Offset, visit func(*batch.Record) bool) (leftOut error) {
+	for done, hasMore := 0, true; hasMore; { // done counts records, since their offsets may be in any order
+		expanded, err := h.Expand(maxPlainBytes)
+		if err != nil {
+			return err
+		}
+		var part []batch.Record
+		var r batch.Record
+		records, room := h.Iterate(expanded.Records), maxPartBytes
+		for i := 0; ; i++ {
+			if hasMore = records.Next(&r) && r.Offset < end; !hasMore {
+				break
+			}
+			switch size := r.ContentBytes() + copiedRecordBytes; {
+			case i < done || r.Offset < from:
+				continue
+			case r.HeaderCount() > maxHeaders:
+				leftOut = fmt.Errorf("a record has %d headers", r.HeaderCount())
+				continue
+			case !expanded.HoldsUpOthers():
+				if visit(&r) {
+					continue
+				}
+				hasMore = false
+			case size > maxPartBytes:
+				leftOut = fmt.Errorf("a compressed record has %d bytes", r.ContentBytes())
+				continue
+			case size <= room:
+				part, room = append(part, r.Clone()), room-size
+				continue
+			}
+			done = i
+			break
+		}
+		leftOut = cmp.Or(leftOut, records.Err())
+		expanded.Release()
+		for i := range part {
+			if !visit(&part[i]) {
+				return leftOut
+			}
+		}
+	}
+	return leftOut
 }
 
 // offer visits a record, and moves the span past it if that ends the fetch.
