@@ -49,6 +49,9 @@ func (d *simDisk) runCleanerAndScrubber(n *Node) {
 			}
 			scrubbedAt = time.Now()
 		}
+		for _, dir := range dirs {
+			dir.RepairNow()
+		}
 	})
 }
 

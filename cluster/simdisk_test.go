@@ -51,6 +51,9 @@ func (d *simDisk) prepareStart(x *simNode, n *Node) []func() error {
 	ended := &atomic.Bool{}
 	d.mu.Lock()
 	d.ended = ended
+	if d.net.randomTime(time.Second) < time.Second/4 { // the store is a cache, which an operator may delete
+		d.offsets = pebblevfs.NewCrashableMem()
+	}
 	files, offsets := d.files, d.offsets
 	d.mu.Unlock()
 	maps.Copy(n.config.Settings, d.settings)

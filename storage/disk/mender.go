@@ -91,6 +91,10 @@ func (d *Disk) CheckWholeLog(key wire.TopicIDPartition) {
 	d.mender.add(&suspicion{suspicionKey: suspicionKey{key, 0}, coversLaterSegments: true})
 }
 
+// RepairNow checks and repairs what [Disk.CheckLog] has scheduled. Only directories with
+// [Options.Schedule] need this call. All others have a goroutine for this work.
+func (d *Disk) RepairNow() { d.mender.mendDue() }
+
 // add adds a suspicion, unless there is one for the same segment.
 func (m *mender) add(s *suspicion) {
 	m.mu.Lock()

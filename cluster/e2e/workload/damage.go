@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -61,7 +63,7 @@ func (w *Workload) remainingFlips() (remaining []*flip) {
 		return present
 	}
 	for _, f := range present {
-		isModelled := false
+		isModelled := isInternal(f.replica.partition.topic)
 		w.model.with(f.replica.partition, func(*partition) { isModelled = true })
 		if isModelled && w.mayHave(f) {
 			remaining = append(remaining, f)
@@ -124,12 +126,13 @@ func flipBits(ctx context.Context, w *Workload, random *rand.Rand) error {
 	all, err := w.placements(ctx)
 	result := errors.Join(err, errNotPossible)
 	for _, p := range all {
-		if len(p.ISR) < 2 || p.Topic != CompactedTopic && random.IntN(4) > 0 {
+		if len(p.ISR) < 2 || p.Topic != CompactedTopic && !isInternal(p.Topic) && random.IntN(4) > 0 {
 			continue
 		}
 		replica := replicaName{pick(random, p.ISR), nameOf(p)}
+		start, stable := w.committedRange(ctx, replica.partition)
 		w.options.UseDisk(replica.broker, func(files vfs.FS, dirs []string) {
-			if w.flipIn(files, dirs, replica, random) == nil {
+			if w.flipIn(files, dirs, replica, random, start, stable) == nil {
 				result = nil
 			}
 		})
@@ -137,10 +140,67 @@ func flipBits(ctx context.Context, w *Workload, random *rand.Rand) error {
 	return result
 }
 
-// flipIn flips a bit of a committed batch in the files of a replica.
-func (w *Workload) flipIn(files vfs.FS, dirs []string, replica replicaName, random *rand.Rand) error {
-	var start, stable int64
-	w.model.with(replica.partition, func(p *partition) { start, stable = p.start, p.stable })
+// flipAndElect lets a coordinator meet damage before the cleaner and the scrubber do. It switches the
+// cleaner of a follower off, so that its store falls behind too. Then it flips a bit in the newer
+// records of that replica, and has it elected.
+func flipAndElect(ctx context.Context, w *Workload, random *rand.Rand) error {
+	all, err := w.placements(ctx)
+	topic := pick(random, []string{offsetsTopic, offsetsTopic, transactionsTopic})
+	if all = slices.DeleteFunc(all, func(p kadm.PartitionDetail) bool { return p.Topic != topic || len(p.ISR) < 2 }); len(all) == 0 {
+		return errors.Join(err, errNotPossible)
+	}
+	p := pick(random, all)
+	replica := replicaName{pick(random, slices.DeleteFunc(p.ISR, func(b int32) bool { return b == p.Leader })), nameOf(p)}
+	if err := w.configure(ctx, replica.broker, map[string]string{cleanerThreads: "0"}); err != nil {
+		return err
+	}
+	_, start := w.committedRange(ctx, replica.partition)
+	pause(w.operators.ctx, milliseconds(random, 1500, 4000))
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	_, stable := w.committedRange(ctx, replica.partition)
+	all, err = w.placements(ctx)
+	if i := slices.IndexFunc(all, func(p kadm.PartitionDetail) bool { return nameOf(p) == replica.partition }); i < 0 || len(all[i].ISR) < 2 || !slices.Contains(all[i].ISR, replica.broker) {
+		err = errors.Join(err, errNotPossible)
+	} else {
+		err, p = errNotPossible, all[i]
+		w.options.UseDisk(replica.broker, func(files vfs.FS, dirs []string) {
+			for try := 0; try < 50 && err != nil; try++ { // most segments are older
+				err = w.flipIn(files, dirs, replica, random, start, stable)
+			}
+		})
+	}
+	if err == nil {
+		err = w.electReplica(ctx, p, replica.broker)
+	}
+	return errors.Join(err, w.configure(ctx, replica.broker, map[string]string{cleanerThreads: ""}))
+}
+
+// electReplica makes the replica of a broker the preferred one of its partition, and requests its election.
+func (w *Workload) electReplica(ctx context.Context, p kadm.PartitionDetail, broker int32) error {
+	order := append([]int32{broker}, slices.DeleteFunc(p.Replicas, func(b int32) bool { return b == broker })...)
+	if err := w.assign(ctx, kadm.AlterPartitionAssignmentsReq{p.Topic: {p.Partition: order}}); err != nil {
+		return err
+	}
+	_, err := w.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{p.Topic: {p.Partition: {}}})
+	return err
+}
+
+func isInternal(topic string) bool { return topic == offsetsTopic || topic == transactionsTopic }
+
+// committedRange returns offsets between which all records of a partition are committed. The range
+// is empty if they are not known.
+func (w *Workload) committedRange(ctx context.Context, name partitionName) (start, stable int64) {
+	if isInternal(name.topic) {
+		ends, _ := w.admin.ListEndOffsets(ctx, name.topic)
+		return 0, ends[name.topic][name.number].Offset
+	}
+	w.model.with(name, func(p *partition) { start, stable = p.start, p.stable })
+	return start, stable
+}
+
+// flipIn flips a bit in the files of a replica, in a batch between the offsets start and stable.
+func (w *Workload) flipIn(files vfs.FS, dirs []string, replica replicaName, random *rand.Rand, start, stable int64) error {
 	segments, err := listSegments(files, dirs, replica.partition)
 	if err != nil || len(segments) < 2 {
 		return errNotPossible
@@ -151,11 +211,14 @@ func (w *Workload) flipIn(files vfs.FS, dirs []string, replica replicaName, rand
 		return err
 	}
 	defer file.Close()
-	position, h, bits, err := pickBatch(file, random, start, stable)
+	position, h, bits, err := pickBatch(file, random, start, stable, replica.partition.topic == offsetsTopic && random.IntN(4) > 0)
 	if err != nil {
 		return err
 	}
 	bit := pick(random, bits)
+	if isInternal(replica.partition.topic) && random.IntN(2) == 0 { // only the records change what a coordinator answers
+		bit = 8*len(h) - 1 - random.IntN(max(8*(len(h)-batch.HeaderSize), 1))
+	}
 	f := &flip{replica: replica, batch: slices.Clone(h)}
 	f.batch[bit/8] ^= 0x80 >> (bit % 8)
 	if !w.damage.add(f) {
@@ -169,8 +232,8 @@ func (w *Workload) flipIn(files vfs.FS, dirs []string, replica replicaName, rand
 }
 
 // pickBatch returns a random batch of a segment between the offsets start and stable, its position,
-// and the bits of which one may flip. In most cases these are bits of the base offset.
-func pickBatch(file vfs.File, random *rand.Rand, start, stable int64) (position int64, h batch.Header, bits []int, err error) {
+// and the bits of which one may flip. Often these are bits of the base offset.
+func pickBatch(file vfs.File, random *rand.Rand, start, stable int64, prefersOffsets bool) (position int64, h batch.Header, bits []int, err error) {
 	size, err := file.Size()
 	if err != nil {
 		return 0, nil, nil, err
@@ -192,6 +255,10 @@ func pickBatch(file vfs.File, random *rand.Rand, start, stable int64) (position 
 		return 0, nil, nil, errNotPossible
 	}
 	i := random.IntN(len(batches))
+	// Most records of the coordinator of groups are states of share groups, which are replaced at once.
+	for try := 0; try < len(batches) && prefersOffsets && !bytes.Contains(batches[i], []byte(eventsTopic)); try++ {
+		i = (i + 1) % len(batches)
+	}
 	if h = batches[i]; int64(h.BaseOffset()) < start || int64(h.NextOffset()) > stable {
 		return 0, nil, nil, errNotPossible
 	}
@@ -205,9 +272,9 @@ func pickBatch(file vfs.File, random *rand.Rand, start, stable int64) (position 
 		gapTo = int64(batches[i+1].BaseOffset())
 	}
 	const offsetBits = 64
-	// The choices are the sign of the base offset, its lowest bits, all of it, the header, and the
-	// whole batch.
-	span := pick(random, [][2]int{{0, 1}, {offsetBits - 10, offsetBits}, {0, offsetBits}, {0, 8 * batch.HeaderSize}, {0, 8 * len(h)}})
+	// The choices are the sign of the base offset, its lowest bits, all of it, the length, the
+	// header, the records, and the whole batch.
+	span := pick(random, [][2]int{{0, 1}, {offsetBits - 10, offsetBits}, {0, offsetBits}, {offsetBits, offsetBits + 32}, {0, 8 * batch.HeaderSize}, {8 * batch.HeaderSize, 8 * len(h)}, {0, 8 * len(h)}})
 	for bit := span[0]; bit < span[1]; bit++ {
 		if bit < offsetBits {
 			if base := int64(h.BaseOffset()) ^ 1<<(offsetBits-1-bit); base >= gapFrom && base < gapTo-int64(h.LastOffsetDelta()) {

@@ -26,6 +26,7 @@ var operations = map[string]func(ctx context.Context, w *Workload, random *rand.
 	"cleaner":        changeCleaner,
 	"throttle":       changeThrottle,
 	"flip":           flipBits,
+	"flip and elect": flipAndElect,
 }
 
 // Operations returns the names of all that an operator can do, sorted.

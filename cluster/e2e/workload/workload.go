@@ -83,13 +83,14 @@ const requestTimeout = 3 * time.Second
 
 // BrokerSettings returns settings for one broker, with which logs are rolled, cleaned and scrubbed
 // within seconds. Each call returns other speeds and sizes, so that the files of replicas differ.
+// One broker in three has a slow scrubber, so that readers meet damage first.
 func BrokerSettings(random *rand.Rand) map[string]string {
 	number := func(least, most int) string { return strconv.Itoa(least + random.IntN(most-least+1)) }
 	return map[string]string{
 		"log.roll.ms":                               number(300, 1200),
 		"log.cleaner.backoff.ms":                    number(100, 900),
 		"log.flush.offset.checkpoint.interval.ms":   number(200, 900),
-		"cluster.disk.scrub.ms":                     number(1000, 4000),
+		"cluster.disk.scrub.ms":                     pick(random, []string{number(1000, 4000), number(1000, 4000), number(20_000, 40_000)}),
 		"log.cleaner.min.cleanable.ratio":           "0",
 		"log.cleaner.delete.retention.ms":           "200",
 		"log.segment.delete.delay.ms":               "500",
