@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"path/filepath"
-	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
@@ -24,16 +23,13 @@ import (
 type coordinators struct {
 	store        *kv.Store
 	journal      *journal.Journal
+	confirmer    *confirmer
 	groups       *groups.Coordinator
 	transactions *transactions.Coordinator
 	producerIDs  *lifecycle.ProducerIDs
 	groupTopics  latestGroupTopics
 	knownTopics  topicsAtCoordinators // of all brokers to which this one has added partitions of transactions
 }
-
-// followedWithin is how recently the followers of a coordinator must have fetched, if it has no
-// session with the controller. Followers without new records fetch twice a second.
-const followedWithin = 2 * time.Second
 
 // openCoordinators opens the coordinators. They serve no group and no transaction until a
 // leadershipObserver notifies them of a partition that this broker leads.
@@ -46,6 +42,7 @@ func (n *Node) openCoordinators() (err error) {
 		return err
 	}
 	n.coordinators.journal = journal.New(n.partitions.manager, &coordinatorDamage{directories: n.partitions.directories, searches: map[damagedPlace]*copySearch{}})
+	n.coordinators.confirmer = newConfirmer(n)
 	n.coordinators.groups = groups.New(groups.Options{
 		Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log,
 		Partitions: func() int {
@@ -67,14 +64,8 @@ func (n *Node) openCoordinators() (err error) {
 		ShareLeaders: &n.shares, MaxShareStates: maxSessionPartitions(memory.Limit()),
 		CatchUp:  n.catchUpMetadata,
 		MayServe: n.agent.Load().MayServeReads,
-		IsCurrent: func(p wire.Partition) bool {
-			if n.agent.Load().Alive() {
-				return true
-			}
-			partition := n.partitions.manager.PartitionByName(control.OffsetsTopic, p)
-			return partition != nil && partition.IsFollowed(followedWithin)
-		},
-		Config: groupConfig(&n.settings.atStart.Groups),
+		Confirm:  n.coordinators.confirmer.confirm,
+		Config:   groupConfig(&n.settings.atStart.Groups),
 	})
 	client, id := n.connections.client, n.dir.Broker
 	n.coordinators.producerIDs = lifecycle.NewProducerIDs(func(ctx context.Context) (wire.ProducerID, error) { return client.AllocateProducerIDs(ctx, id) })

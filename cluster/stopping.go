@@ -106,6 +106,9 @@ func (n *Node) close(ctx context.Context) error {
 		// that the connections of the members can close.
 		n.coordinators.groups.Close()
 	}
+	if n.coordinators.confirmer != nil {
+		n.coordinators.confirmer.Close()
+	}
 	for _, l := range n.clients.listeners {
 		add(l.Close(ctx))
 	}

@@ -40,7 +40,7 @@ func (n *Node) openTransactions() {
 			}
 			return 0
 		},
-		MayServe: n.agent.Load().MayServeReads, ExpiryCheck: n.settings.atStart.Transactions.ExpiryCheck, MaxWait: maxMarkersWait,
+		MayServe: n.agent.Load().MayServeReads, Confirm: n.coordinators.confirmer.confirm, ExpiryCheck: n.settings.atStart.Transactions.ExpiryCheck, MaxWait: maxMarkersWait,
 		Config: func() txn.Config {
 			image := n.metadata.Image()
 			s := live.In(n.settings.Settings, image).Transactions

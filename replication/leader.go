@@ -482,16 +482,6 @@ func (l *Leader) ReadableFollowers(offset wire.Offset) []FollowerStatus {
 	})
 }
 
-// IsFollowed reports whether each follower in the ISR has caught up within the given time. Then
-// none of them was the leader before that time. It is false if the ISR is too small, since a replica
-// outside of it may then be elected (KIP-966).
-func (l *Leader) IsFollowed(now, within time.Duration) bool {
-	return l.EnoughInSync() && !slices.ContainsFunc(l.assigned.InSync, func(id wire.BrokerID) bool {
-		f := l.followers[id]
-		return id != l.id && (f == nil || now-f.lastCaughtUp > within)
-	})
-}
-
 // FollowerStatus is what the leader knows of a follower, for display and metrics.
 type FollowerStatus struct {
 	Broker       wire.BrokerID

@@ -313,13 +313,3 @@ func TestALeaderProposesItsISRToConfirmIt(t *testing.T) {
 		t.Error("got a proposal with nothing to change or to confirm, want none")
 	}
 }
-
-func TestALeaderBelowMinInSyncIsNotFollowed(t *testing.T) {
-	l := newTestLeader([]wire.BrokerID{1, 2, 3}, []wire.BrokerID{1})
-	if !l.IsFollowed(0, time.Second) {
-		t.Error("a leader that alone may be elected is not followed; want that it is")
-	}
-	if l.Configure(0, Fsync, 2); l.IsFollowed(0, time.Second) {
-		t.Error("a leader with too small an ISR is followed; want that it is not, since an eligible replica may lead")
-	}
-}

@@ -120,7 +120,7 @@ func (a *Agent) HeartbeatNow() {
 
 // Alive reports whether this broker has a session. A session is counted from the time at which the
 // last answered heartbeat was sent. While it lasts, the controller cannot have fenced this broker
-// for missing heartbeats.
+// for missing heartbeats. It may have done so because the broker's address has refused a connection.
 //
 // If a session has ended, other brokers may have become leaders before the next one begins. So
 // after a gap between two sessions, Alive returns false until this broker has the metadata that the

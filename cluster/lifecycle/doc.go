@@ -46,7 +46,9 @@
 //     commands are applied before it decides again;
 //   - a connection of a broker breaks, or gossip reports that the broker has gone: the controller
 //     dials it. If no process listens at the broker's address, or another process listens there,
-//     the broker is fenced at once. If the dial gets no answer, the broker keeps its full session;
+//     the broker is fenced at once. If the dial gets no answer, the broker keeps its full session.
+//     A proxy or a firewall may refuse the dial of a broker that runs. So a session does not prove
+//     that the broker still leads: only records with acks=0 or acks=1 may depend on it;
 //   - a broker's heartbeats arrive, but the controller or another voter cannot call it: the controller
 //     notes that in the metadata, and the broker gets no vote, and no leadership that another can have.
 //     If most voters cannot call the controller, it hands over to one of them (reach.go);

@@ -37,7 +37,7 @@ var allowedImports = map[string]string{
 	"metadata/feed":    "wire metadata",
 	"metadata/quorum":  "wire storage/vfs metadata metadata/feed",
 
-	"coordinator/groups": `wire wire/batch wire/message wire/record storage/kv replication/share coordinator/groups/assignor
+	"coordinator/groups": `wire wire/batch wire/message wire/mutant wire/record storage/kv replication/share coordinator/groups/assignor
 		coordinator/groups/classic coordinator/groups/consumer coordinator/groups/offset coordinator/groups/sharegroup
 		coordinator/shard`,
 	"coordinator/groups/assignor": "wire",
@@ -48,6 +48,7 @@ var allowedImports = map[string]string{
 	"coordinator/groups/sharegroup": `wire wire/message wire/record coordinator/groups/assignor coordinator/groups/classic
 		coordinator/groups/consumer`,
 	"coordinator/journal":          "wire wire/mutant storage replication/logcopy replication/replica coordinator/shard",
+	"coordinator/leadership":       "wire",
 	"coordinator/shard":            "wire wire/batch storage storage/kv replication/logcopy",
 	"coordinator/shard/shardtest":  "wire wire/batch replication/logcopy coordinator/shard",
 	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
@@ -55,7 +56,7 @@ var allowedImports = map[string]string{
 
 	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv storage/logdirs storage/vfs replication
 		replication/replica metadata metadata/config metadata/control metadata/feed metadata/quorum coordinator/groups
-		coordinator/groups/assignor coordinator/journal coordinator/shard coordinator/transactions
+		coordinator/groups/assignor coordinator/journal coordinator/leadership coordinator/shard coordinator/transactions
 		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics
 		cluster/api cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/address cluster/internal/peers/calls
 		cluster/internal/peers/gossip cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle

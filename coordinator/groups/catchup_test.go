@@ -8,8 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/kraftgo/kraftgo/coordinator/shard/shardtest"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
@@ -76,32 +74,6 @@ func TestOffsetsOfAKnownTopicNeedNoCatchUp(t *testing.T) {
 		<-time.After(time.Second)
 		if got := r.fetch("g", 0); got != -1 {
 			t.Errorf("got offset %d of the deleted topic, want -1", got)
-		}
-	})
-}
-
-// A coordinator that is cut off may have been replaced. Consumers, which ask for stable offsets,
-// must look for the present one. Tools still get what it has.
-func TestACoordinatorThatIsCutOffGivesConsumersNoOffsets(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store, err := kv.OpenFS("offsets", vfs.NewMem())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer store.Close()
-		r := &testCoordinator{t: t, log: &shardtest.Log{}}
-		r.start(store)
-		defer r.c.Close()
-		r.c.opts.IsCurrent = func(wire.Partition) bool { return false }
-		r.c.StartLeading(wire.TopicIDPartition{Topic: offsetsTopicID}, 1)
-		if code := r.commit("g", 0, 5); code != wire.ErrNone || r.fetch("g", 0) != 5 {
-			t.Fatalf("the commit: got %v, and then the offset %d; want 5", code, r.fetch("g", 0))
-		}
-		answer := make(chan wire.ErrorCode, 1)
-		m := &message.OffsetFetchRequest{RequireStable: true, Groups: []message.OffsetFetchRequestGroup{{GroupID: "g"}}}
-		r.c.FetchOffsets(Caller{Version: 9}, m, func(a *message.OffsetFetchResponse) { answer <- a.Groups[0].ErrorCode })
-		if code := <-answer; code != wire.ErrNotCoordinator {
-			t.Errorf("stable offsets: got %v, want NOT_COORDINATOR", code)
 		}
 	})
 }

@@ -46,11 +46,11 @@ func (c *Coordinator) ConsumerHeartbeat(caller Caller, m *message.ConsumerGroupH
 		if refusal == nil {
 			a, isWaiting, refusal = g.Heartbeat(step, &client, m)
 		}
+		release(&client.Memory)
 		if refusal != nil {
-			refuseWith(refusal)
+			s.confirmMember(refusal.Code, func() { refuseWith(refusal) }, refuse)
 			return
 		}
-		release(&client.Memory)
 		if old := s.groups[m.GroupID]; old != group(g) {
 			s.replace(old, g)
 		}
@@ -63,7 +63,7 @@ func (c *Coordinator) ConsumerHeartbeat(caller Caller, m *message.ConsumerGroupH
 			if m.MemberEpoch >= 0 {
 				a.HeartbeatIntervalMs = int32(s.heartbeatInterval(g, step, &caller, isWaiting).Milliseconds())
 			}
-			reply(a)
+			s.confirmMember(wire.ErrNone, func() { reply(a) }, refuse)
 		})
 	}
 	c.runOnShard(m.GroupID, serve, refuse)

@@ -25,7 +25,10 @@ func (testTopics) Version() int64           { return 1 }
 func (testTopics) Name(wire.TopicID) string { return "t" }
 func (testTopics) Names() iter.Seq[string]  { return slices.Values([]string{"t"}) }
 func (testTopics) Topic(name string) (assignor.Topic, bool) {
-	return assignor.Topic{ID: wire.TopicID{3}, Partitions: 4}, name == "t"
+	if name != "t" {
+		return assignor.Topic{}, false
+	}
+	return assignor.Topic{ID: wire.TopicID{3}, Partitions: 4}, true
 }
 
 var testConsumerConfig = ConsumerConfig{SessionTimeout: 45 * time.Second, RegexRefresh: time.Hour, MaxSize: 3, Assignors: []string{"uniform"}, MayUpgrade: true, MayDowngrade: true}

@@ -24,6 +24,8 @@
 // Package shard says what happens when this broker begins or ceases to lead a partition, when an
 // append fails, and when the store does not fit the log. Besides:
 //
+//   - this broker is cut off, and perhaps replaced: a response that needs no write waits until the
+//     leadership is confirmed, or is NOT_COORDINATOR (confirm.go). Only descriptions and lists do not;
 //   - a write of a consumer or share group fails: the group is dropped, and loaded from the store when it is
 //     known what the log has ([shard.Shard.Lose]). Its members repeat their heartbeats;
 //   - a topic is deleted: its offsets are deleted too. If that fails, or if the partition of

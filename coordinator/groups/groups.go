@@ -32,11 +32,12 @@ func newMemberID(name string) string {
 // Join handles a JoinGroup request. The function reply is called when the group has its next
 // generation, or with an error.
 func (c *Coordinator) Join(caller Caller, m *message.JoinGroupRequest, reply func(*message.JoinGroupResponse)) {
+	refusal := func(code wire.ErrorCode) *message.JoinGroupResponse {
+		return &message.JoinGroupResponse{ErrorCode: code, GenerationID: -1, MemberID: m.MemberID}
+	}
 	refuse := func(code wire.ErrorCode) {
-		if caller.Memory != nil {
-			caller.Memory.Release()
-		}
-		reply(&message.JoinGroupResponse{ErrorCode: code, GenerationID: -1, MemberID: m.MemberID})
+		release(&caller.Memory)
+		reply(refusal(code))
 	}
 	if m.GroupID == "" {
 		refuse(wire.ErrInvalidGroupID)
@@ -55,7 +56,19 @@ func (c *Coordinator) Join(caller Caller, m *message.JoinGroupRequest, reply fun
 		name = *m.GroupInstanceID
 	}
 	j.NewID = newMemberID(name)
-	c.runOnShard(m.GroupID, func(s *groupShard) { s.join(m.GroupID, j, reply, refuse) }, refuse)
+	c.runOnShard(m.GroupID, func(s *groupShard) {
+		confirmed := func(a *message.JoinGroupResponse) {
+			if a.ErrorCode == wire.ErrNone || a.ErrorCode == wire.ErrMemberIDRequired {
+				reply(a) // only SyncGroup gives the member partitions
+				return
+			}
+			s.confirm(a.ErrorCode, func() { reply(a) }, func(code wire.ErrorCode) { reply(refusal(code)) })
+		}
+		s.join(m.GroupID, j, confirmed, func(code wire.ErrorCode) {
+			release(&caller.Memory)
+			confirmed(refusal(code))
+		})
+	}, refuse)
 }
 
 // join passes a JoinGroup request to its group, which may be new.
@@ -104,10 +117,11 @@ func (c *Coordinator) Sync(caller Caller, m *message.SyncGroupRequest, reply fun
 		Assignments: m.Assignments,
 	}
 	c.runOnShard(m.GroupID, func(s *groupShard) {
+		confirmed := func(a *message.SyncGroupResponse) { s.confirmMember(a.ErrorCode, func() { reply(a) }, refuse) }
 		switch g := s.groups[m.GroupID].(type) {
 		case classicGroup:
 			y.StepTime, y.To = s.now(), s.newToken()
-			s.syncs[y.To] = reply
+			s.syncs[y.To] = confirmed
 			s.runEffects(g, g.Sync(y))
 		case *consumerGroup:
 			a := g.Sync(s.step(m.GroupID), &y)
@@ -115,10 +129,10 @@ func (c *Coordinator) Sync(caller Caller, m *message.SyncGroupRequest, reply fun
 				if code != wire.ErrNone {
 					a = message.SyncGroupResponse{ErrorCode: code}
 				}
-				reply(&a)
+				confirmed(&a)
 			})
 		default:
-			refuse(wire.ErrUnknownMemberID)
+			confirmed(&message.SyncGroupResponse{ErrorCode: wire.ErrUnknownMemberID})
 		}
 	}, func(code wire.ErrorCode) {
 		if code == wire.ErrCoordinatorLoadInProgress {
@@ -139,18 +153,20 @@ func (c *Coordinator) Heartbeat(_ Caller, m *message.HeartbeatRequest, reply fun
 		return
 	}
 	c.runOnShard(m.GroupID, func(s *groupShard) {
+		code := wire.ErrUnknownMemberID
 		switch g := s.groups[m.GroupID].(type) {
 		case classicGroup:
-			answer(g.Heartbeat(s.now(), m.MemberID, m.GroupInstanceID, m.GenerationID))
+			code = g.Heartbeat(s.now(), m.MemberID, m.GroupInstanceID, m.GenerationID)
 		case *consumerGroup:
-			answer(g.ClassicHeartbeat(s.step(m.GroupID), m.MemberID, m.GroupInstanceID, m.GenerationID))
+			code = g.ClassicHeartbeat(s.step(m.GroupID), m.MemberID, m.GroupInstanceID, m.GenerationID)
 			s.noteNextDue(g)
-		default:
-			answer(wire.ErrUnknownMemberID)
 		}
+		s.confirmMember(code, func() { answer(code) }, answer)
 	}, func(code wire.ErrorCode) {
 		if code == wire.ErrCoordinatorLoadInProgress {
-			code = wire.ErrNone // the heartbeat cannot be checked yet; the member may be known when the groups are loaded
+			// Java's consumer fails after this code. Kafka answers with no error, which confirms even a
+			// member that was removed. But a coordinator that is cut off may never end its loading.
+			code = wire.ErrNotCoordinator
 		}
 		answer(code)
 	})
@@ -192,7 +208,7 @@ func (c *Coordinator) Leave(caller Caller, m *message.LeaveGroupRequest, reply f
 		}
 		g, isConsumer := s.groups[m.GroupID].(*consumerGroup)
 		if !isConsumer {
-			answer(wire.ErrNone, codes)
+			s.confirm(wire.ErrNone, func() { answer(wire.ErrNone, codes) }, func(code wire.ErrorCode) { answer(code, nil) })
 			return
 		}
 		s.afterChanges(g, func(code wire.ErrorCode) {
@@ -324,10 +340,10 @@ func (s *groupShard) deleteGroup(id string, answer func(wire.ErrorCode)) {
 	g := s.groups[id]
 	switch {
 	case g == nil:
-		answer(wire.ErrGroupIDNotFound)
+		s.confirm(wire.ErrGroupIDNotFound, func() { answer(wire.ErrGroupIDNotFound) }, answer)
 		return
 	case !g.isEmpty():
-		answer(wire.ErrNonEmptyGroup)
+		s.confirm(wire.ErrNonEmptyGroup, func() { answer(wire.ErrNonEmptyGroup) }, answer)
 		return
 	}
 	store, ok := s.Store()

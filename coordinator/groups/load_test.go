@@ -101,9 +101,9 @@ func (r *testCoordinator) sendAll(group string) map[string]chan wire.ErrorCode {
 }
 
 // While the groups are being loaded, a request waits at most 100 ms. If they are not loaded then,
-// it gets the same code as in Kafka (GroupCoordinatorService). Most requests are refused. But a
-// heartbeat succeeds, since the member will be known soon, and a member that waits for its
-// assignment must join again. Close does not wait until the log is read.
+// it gets the same code as in Kafka (GroupCoordinatorService). A member that waits for its
+// assignment must join again. Only a heartbeat differs: Kafka confirms the member without knowing
+// it. Close does not wait until the log is read.
 func TestRequestsAreRefusedWhileALongLogIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &testCoordinator{t: t, log: &shardtest.Log{}}
@@ -124,7 +124,7 @@ func TestRequestsAreRefusedWhileALongLogIsRead(t *testing.T) {
 				want := wire.ErrCoordinatorLoadInProgress
 				switch kind {
 				case "Heartbeat":
-					want = wire.ErrNone
+					want = wire.ErrNotCoordinator
 				case "SyncGroup":
 					want = wire.ErrRebalanceInProgress
 				}
@@ -181,11 +181,13 @@ func TestSessionsBeginWhenTheGroupsAreLoaded(t *testing.T) {
 		r.log.OnRead = func() { <-time.After(30 * time.Second) }
 		r.lead(openStore(t), offsetsTopicID, 2)
 		defer r.c.Close()
-		for range 100 { // heartbeats for five minutes, which is longer than the groups take to load
+		isLoaded := false
+		for i := range 100 { // heartbeats for five minutes, which is longer than the groups take to load
 			answered := make(chan wire.ErrorCode, 1)
 			r.c.Heartbeat(caller, &message.HeartbeatRequest{GroupID: "g", MemberID: member.MemberID, GenerationID: member.GenerationID}, func(a *message.HeartbeatResponse) { answered <- a.ErrorCode })
-			if code := <-answered; code != wire.ErrNone {
-				t.Fatalf("heartbeat: got %s, want no error", code)
+			code := <-answered
+			if isLoaded = isLoaded || code != wire.ErrNotCoordinator || i == 99; isLoaded && code != wire.ErrNone {
+				t.Fatalf("heartbeat: got %s, want no error once the groups are loaded", code)
 			}
 			<-time.After(3 * time.Second)
 		}

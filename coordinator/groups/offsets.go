@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/message"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 	"github.com/kraftgo/kraftgo/wire/record"
 )
 
@@ -49,7 +50,7 @@ func (c *Coordinator) commitOffsets(caller Caller, p shard.Producer, m *message.
 				if caller.Version >= 9 && !inTransaction || knowsEpochs {
 					code = wire.ErrGroupIDNotFound
 				}
-				answerAll(code)
+				s.confirm(code, func() { answerAll(code) }, answerAll)
 				return
 			}
 			g = s.addClassic(m.GroupID)
@@ -59,7 +60,7 @@ func (c *Coordinator) commitOffsets(caller Caller, p shard.Producer, m *message.
 			if code == wire.ErrStaleMemberEpoch && inTransaction && !knowsEpochs {
 				code = wire.ErrIllegalGeneration
 			}
-			answerAll(code)
+			s.confirm(code, func() { answerAll(code) }, answerAll)
 			return
 		}
 		maxBytes := c.config().MaxMetadataBytes
@@ -287,13 +288,13 @@ func (c *Coordinator) fetchGroup(q *message.OffsetFetchRequestGroup, stable bool
 	c.runOnShard(q.GroupID, func(s *groupShard) {
 		if g := s.groups[q.GroupID]; g != nil {
 			if code := g.checkFetch(q.MemberID, q.MemberEpoch); code != wire.ErrNone {
-				refuse(code)
+				s.confirm(code, func() { refuse(code) }, refuse)
 				return
 			}
 		}
 		s.AfterWrites(q.GroupID, func() {
 			store, ok := s.Store()
-			if !ok || stable && c.opts.IsCurrent != nil && !c.opts.IsCurrent(shard.PartitionOf(q.GroupID, c.opts.Partitions())) {
+			if !ok {
 				refuse(wire.ErrNotCoordinator)
 				return
 			}
@@ -306,7 +307,11 @@ func (c *Coordinator) fetchGroup(q *message.OffsetFetchRequestGroup, stable bool
 				refuse(wire.ErrNotCoordinator)
 				return
 			}
-			done(a)
+			if mutant.ConfirmOnlyStableOffsets.On() && !stable {
+				done(a)
+				return
+			}
+			s.confirm(wire.ErrNone, func() { done(a) }, refuse)
 		}, refuse)
 	}, refuse)
 }
@@ -388,10 +393,10 @@ func (c *Coordinator) DeleteOffsets(_ Caller, m *message.OffsetDeleteRequest, re
 		g := s.groups[m.GroupID]
 		switch {
 		case g == nil || isShareGroup(g):
-			refuse(wire.ErrGroupIDNotFound)
+			s.confirm(wire.ErrGroupIDNotFound, func() { refuse(wire.ErrGroupIDNotFound) }, refuse)
 			return
 		case !g.isEmpty() && g.listed().ProtocolType != consumerProtocol:
-			refuse(wire.ErrNonEmptyGroup)
+			s.confirm(wire.ErrNonEmptyGroup, func() { refuse(wire.ErrNonEmptyGroup) }, refuse)
 			return
 		}
 		var changes []shard.Record

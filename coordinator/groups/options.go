@@ -63,10 +63,8 @@ type Options struct {
 	// CatchUp returns when Topic reflects all metadata that was committed before the call. nil: it
 	// always does.
 	CatchUp  func(context.Context) error
-	MayServe func() bool // false: another broker may be the coordinator now. nil: always true
-	// IsCurrent reports whether this broker has recent proof that it leads a partition. Without it,
-	// consumers get no offsets: old ones would make them process records again. nil: always true.
-	IsCurrent func(wire.Partition) bool
-	Config    Config
-	Now       func() time.Time // nil: time.Now
+	MayServe func() bool       // false: another broker may be the coordinator now. nil: always true
+	Confirm  shard.ConfirmFunc // nil: this broker is never replaced without knowing it
+	Config   Config
+	Now      func() time.Time // nil: time.Now
 }

@@ -38,6 +38,7 @@ func TestPartitionOfAGroupIsTheSameAsInKafka(t *testing.T) {
 
 // testCoordinator is a coordinator with its journal.
 type testCoordinator struct {
+	confirm      shard.ConfirmFunc
 	t            *testing.T
 	log          *shardtest.Log
 	c            *Coordinator
@@ -78,9 +79,9 @@ func (r *testCoordinator) lead(store *kv.Store, topic wire.TopicID, epoch wire.L
 
 // start starts a coordinator that does not lead the partition.
 func (r *testCoordinator) start(store *kv.Store) {
-	r.c = New(Options{Now: r.clock, Journal: r.log, Store: store, Partitions: func() int { return 1 }, Topic: r.topicID, Topics: func() Topics { return testTopics{} }, CatchUp: r.catchUp, Config: Config{
+	r.c = New(Options{Now: r.clock, Journal: r.log, Store: store, Partitions: func() int { return 1 }, Topic: r.topicID, Topics: func() Topics { return testTopics{} }, CatchUp: r.catchUp, Confirm: r.confirm, Config: Config{
 		MinSessionTimeout: time.Second, MaxSessionTimeout: time.Minute, MaxSize: 10, MaxMetadataBytes: 100,
-		OffsetsRetention: time.Hour, OffsetsRetentionCheck: time.Hour, Consumers: testConsumerConfig,
+		OffsetsRetention: time.Hour, OffsetsRetentionCheck: time.Hour, Consumers: testConsumerConfig, Shares: ShareConfig{SessionTimeout: 45 * time.Second, MaxSize: 3},
 	}})
 }
 

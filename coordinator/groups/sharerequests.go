@@ -54,11 +54,11 @@ func (c *Coordinator) ShareHeartbeat(caller Caller, m *message.ShareGroupHeartbe
 		if refusal == nil {
 			refusal = g.Heartbeat(s.shareStep(m.GroupID), &client, m)
 		}
+		release(&client.Memory)
 		if refusal != nil {
-			refuseWith(refusal)
+			s.confirmMember(refusal.Code, func() { refuseWith(refusal) }, refuse)
 			return
 		}
-		release(&client.Memory)
 		s.add(g)
 		answer := func(a *message.ShareGroupHeartbeatResponse) {
 			s.writeShares(g, nil, func(code wire.ErrorCode) {
@@ -66,7 +66,7 @@ func (c *Coordinator) ShareHeartbeat(caller Caller, m *message.ShareGroupHeartbe
 					refuse(code)
 					return
 				}
-				reply(a)
+				s.confirmMember(wire.ErrNone, func() { reply(a) }, refuse)
 			})
 		}
 		if m.MemberEpoch == consumer.LeaveEpoch {

@@ -38,11 +38,17 @@ func (c *Coordinator) onShareGroup(id string, mayBeNew bool, change func(*groupS
 			changed, refusal = change(s, g)
 		}
 		if refusal != nil {
-			reply(*refusal)
+			s.confirm(refusal.Code, func() { reply(*refusal) }, answer)
 			return
 		}
 		s.groups[id] = g
-		s.writeShares(g, changed, answer)
+		s.writeShares(g, changed, func(code wire.ErrorCode) {
+			if len(changed) > 0 {
+				answer(code)
+			} else {
+				s.confirm(code, func() { answer(code) }, answer)
+			}
+		})
 	}, answer)
 }
 

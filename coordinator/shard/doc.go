@@ -40,6 +40,8 @@
 //     of the store;
 //   - the broker was suspended, and another one may lead now ([Options.MayServe]): requests are
 //     refused with NOT_COORDINATOR;
+//   - another broker leads the partition, and this one does not know it yet: no write is committed,
+//     and responses that need none are not confirmed ([Shard.Confirm]);
 //   - an append fails, or it is not known whether the batch was committed: the requests that wait
 //     for it are refused. The log may still have the batch. So the shard applies the rest of the
 //     log before it reads the store again. A machine that has changed its state already drops it,

@@ -132,8 +132,13 @@ type Options struct {
 	// latest value of each key in the log, which must not have transactions.
 	NewTable func(p *kv.Partition) Table
 	MayServe func() bool      // false: another broker may be the coordinator now. nil: always true
+	Confirm  ConfirmFunc      // nil: every leadership is confirmed at once
 	Now      func() time.Time // nil: time.Now
 }
+
+// ConfirmFunc calls done once, with true if no other broker has led a partition after the epoch, up to
+// maxAge before the call. It does not wait, and any goroutine may call done.
+type ConfirmFunc func(p wire.TopicIDPartition, epoch wire.LeaderEpoch, maxAge time.Duration, done func(isConfirmed bool))
 
 // latestValueTable is the table that has the latest value of each key. It is for topics without
 // transactions.

@@ -92,6 +92,23 @@ func (s *Shard) Store() (store *kv.Partition, ok bool) {
 // has in memory agrees with the store.
 func (s *Shard) Table() Table { return s.table }
 
+// Confirm is for a response that depends on the state, and on no record that was written for its request.
+// It calls send if no other broker has been the coordinator since, up to maxAge ago. Otherwise it calls
+// refuse with NOT_COORDINATOR. Any goroutine may call the two, also after the shard has ended.
+func (s *Shard) Confirm(maxAge time.Duration, send func(), refuse func(code wire.ErrorCode)) {
+	if s.opts.Confirm == nil {
+		send()
+		return
+	}
+	s.opts.Confirm(s.id, s.epoch, maxAge, func(isConfirmed bool) {
+		if isConfirmed {
+			send()
+		} else {
+			refuse(wire.ErrNotCoordinator)
+		}
+	})
+}
+
 // submit puts a client's request into the inbox. The shard's goroutine calls run, or refuse is
 // called with an error code. Exactly one of them is called, perhaps before submit returns.
 func (s *Shard) submit(run func(m Machine), refuse func(code wire.ErrorCode)) {

@@ -21,8 +21,9 @@ type Options struct {
 	Journal    shard.Journal // of __transaction_state
 	Store      *kv.Store
 	Log        *slog.Logger
-	Partitions func() int  // the number of partitions of __transaction_state; 0 while the topic does not exist
-	MayServe   func() bool // false: another broker may be the coordinator now. nil: always true
+	Partitions func() int        // the number of partitions of __transaction_state; 0 while the topic does not exist
+	MayServe   func() bool       // false: another broker may be the coordinator now. nil: always true
+	Confirm    shard.ConfirmFunc // nil: this broker is never replaced without knowing it
 	Now        func() time.Time
 	// Config returns the present settings. It need not set MaxRecordBytes, which the coordinator
 	// computes from the maximum length of a batch.
@@ -76,7 +77,7 @@ func New(o Options) *Coordinator {
 	c.closing, c.cancel = context.WithCancel(context.Background())
 	c.markers = newMarkerWriter(c)
 	c.driver = shard.New(shard.Options{
-		Topic: "__transaction_state", StoreID: kv.TransactionState, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Now: o.Now,
+		Topic: "__transaction_state", StoreID: kv.TransactionState, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Confirm: o.Confirm, Now: o.Now,
 		NewMachine: func(s *shard.Shard) shard.Machine { return newMachine(c, s) },
 	})
 	c.ReplicaWatcher = c.driver

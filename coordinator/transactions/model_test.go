@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,6 +28,8 @@ import (
 // world is a coordinator with real logs of partitions, on a network that loses requests and
 // responses.
 type world struct {
+	isCutOff atomic.Bool // the coordinator's leadership cannot be confirmed
+
 	t          *testing.T
 	journal    *shardtest.Log // __transaction_state, with one partition
 	partitions map[wire.TopicPartition]*storage.Log
@@ -74,6 +77,9 @@ func newWorld(t *testing.T, seed uint64, version int16) *world {
 // start starts a coordinator with what the last one has written to the log.
 func (w *world) start(store *kv.Store) *Coordinator {
 	c := New(Options{
+		Confirm: func(_ wire.TopicIDPartition, _ wire.LeaderEpoch, _ time.Duration, done func(bool)) {
+			done(!w.isCutOff.Load())
+		},
 		Journal: w.journal, Store: store, Partitions: func() int { return 1 }, ExpiryCheck: time.Hour, MaxWait: 100 * time.Millisecond,
 		Config: func() txn.Config {
 			return txn.Config{MaxTimeout: time.Hour, Expiration: 24 * time.Hour, Version: w.version}

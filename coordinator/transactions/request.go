@@ -23,6 +23,7 @@ type request struct {
 	refuse func(code wire.ErrorCode)
 	// awaitsMarkers is set if the request waits while markers of the last transaction are missing.
 	awaitsMarkers bool
+	hasClient     bool             // any goroutine may call respond and refuse
 	newID         *wire.ProducerID // a producer id that decide has asked for
 }
 
@@ -71,7 +72,13 @@ func (m *machine) carryOutDecision(e *entry, q *request, d txn.Decision, respond
 			m.handleRequest(q)
 			return
 		}
-		respond()
+		if !q.hasClient {
+			respond()
+			return
+		}
+		// A successor may have ended the transaction, or given the producer another epoch. An old
+		// state would verify a write that no marker follows, or fence a producer for good.
+		m.Confirm(0, respond, q.refuse)
 	}, q.refuse)
 }
 

@@ -17,7 +17,7 @@ func submit[R any](c *Coordinator, name string, version int16, awaitsMarkers boo
 		a := errorResponse(code)
 		reply(&a)
 	}
-	q := &request{name: name, version: version, awaitsMarkers: awaitsMarkers, refuse: refuse, decide: func(o txn.Config, t *txn.Transaction, call txn.Call) (txn.Decision, func()) {
+	q := &request{name: name, version: version, awaitsMarkers: awaitsMarkers, hasClient: true, refuse: refuse, decide: func(o txn.Config, t *txn.Transaction, call txn.Call) (txn.Decision, func()) {
 		d, a := decide(o, t, call)
 		return d, func() { reply(&a) }
 	}}

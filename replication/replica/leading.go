@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"time"
-
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -164,9 +162,12 @@ func (p *Partition) LeaderStatus() (s LeaderStatus, ok bool) {
 	}, true
 }
 
-// IsFollowed reports whether this replica leads, and [replication.Leader.IsFollowed] is true.
-func (p *Partition) IsFollowed(within time.Duration) bool {
+// ProposedISR returns [replication.Leader.ProposedISR], or nil if this replica does not lead.
+func (p *Partition) ProposedISR() []wire.BrokerID {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.mu.leader != nil && p.mu.leader.IsFollowed(p.env.Now(), within)
+	if p.mu.leader == nil {
+		return nil
+	}
+	return p.mu.leader.ProposedISR()
 }

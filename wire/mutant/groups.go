@@ -8,3 +8,13 @@ const (
 	// the member has given up then replaces the commit of the new owner.
 	CommitWithoutEpoch Mistake = 42
 )
+
+// The mistakes of a coordinator that was replaced, and has not learned of it. kraftgo has made both.
+const (
+	// TrustLease answers without a confirmation while the broker's lease lasts. But the controller does
+	// not wait for the lease if the broker's address refuses connections.
+	TrustLease Mistake = 65
+	// ConfirmOnlyStableOffsets answers heartbeats, and requests for offsets without RequireStable,
+	// without a confirmation.
+	ConfirmOnlyStableOffsets Mistake = 66
+)

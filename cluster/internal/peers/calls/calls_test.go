@@ -158,6 +158,15 @@ func TestWithoutAControllerACallEndsWithItsContext(t *testing.T) {
 	}
 }
 
+// A broker that has just started may have led partitions by newer metadata than it has now.
+func TestABrokerThatDoesNotServeNamesNoMetadataIndex(t *testing.T) {
+	other := newTestNode(t, 1)
+	b := &metadata.BrokerInfo{RegisterBroker: metadata.RegisterBroker{Directory: other.Directory, Internal: other.Address}}
+	if index, err := newTestNode(t, 2).client.MetadataIndex(boundedContext(t), b); err == nil {
+		t.Errorf("got the index %d, want an error", index)
+	}
+}
+
 // Probe reports that the process of a broker does not run any more if its address refuses
 // connections, or if another process listens there. The other process may be a later process of the
 // same broker, or another broker.

@@ -112,6 +112,13 @@ func (c *Client) AwaitMetadata(ctx context.Context, b *metadata.BrokerInfo, inde
 	return c.callBroker(ctx, b, callAwaitMetadata, index, &applied)
 }
 
+// MetadataIndex returns the index of the newest metadata on which a broker may have acted. Brokers of
+// every level know the call. Those of release 0.3 and before leave out a change that is just taking effect.
+func (c *Client) MetadataIndex(ctx context.Context, b *metadata.BrokerInfo) (index wire.Index, err error) {
+	err = c.callBroker(ctx, b, callAwaitMetadata, wire.Index(0), &index)
+	return index, err
+}
+
 // SecretsOf returns which secrets of the cluster a broker knows.
 func (c *Client) SecretsOf(ctx context.Context, b *metadata.BrokerInfo) (s secrets.State, err error) {
 	return s, c.callBroker(ctx, b, callSecrets, struct{}{}, &s)

@@ -267,8 +267,16 @@ func (s *Server) serveLoad(ctx context.Context, index wire.Index) (control.LoadR
 }
 
 // serveAwaitMetadata returns after the metadata up to an index has taken effect on this node. It
-// returns the index up to which the metadata has taken effect by then.
+// returns the index up to which the metadata has taken effect by then. The index 0 is the question of
+// [Client.MetadataIndex].
 func (s *Server) serveAwaitMetadata(ctx context.Context, index wire.Index) (wire.Index, error) {
+	if index == 0 {
+		// Until it has registered again, a broker may have less metadata than before its restart.
+		if s.opts.Broker() == nil {
+			return 0, errors.New("this broker does not serve clients yet")
+		}
+		return s.opts.Metadata.Image().Index(), nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, maxAwaitMetadata)
 	defer cancel()
 	err := s.opts.Metadata.WaitPublished(ctx, index)
