@@ -68,6 +68,7 @@ func (w *Workload) Finish() {
 	}); err != nil {
 		w.report(ruleRecovers, "writers", "%v", err)
 	}
+	w.awaitGroupMembers()
 	w.writers.stop()
 	w.readers.stop()
 	w.acceptAll()

@@ -24,6 +24,8 @@ const (
 	ruleStableRange  rule = "the last stable offset is between log start and high watermark"
 	ruleStableMoves  rule = "the last stable offset moves on"
 	ruleOffsets      rule = "a group has the offset that it committed, and a deleted group has none"
+	ruleFreshOffset  rule = "no offset is older than an acknowledged commit"
+	ruleOneOwner     rule = "no partition has two confirmed owners"
 	ruleNoDamage     rule = "there is no damage where no bit was flipped"
 	ruleRepaired     rule = "damage is repaired"
 	ruleShareLocks   rule = "no leader gives a record to a second member while its lock holds"

@@ -56,8 +56,8 @@ func (w *Workload) createLastingTopics() error {
 		return err
 	}
 	return retry(30*time.Second, func(ctx context.Context) error {
-		topics, err := w.admin.ListTopics(ctx, eventsTopic)
-		w.eventsID = topics[eventsTopic].ID
+		topics, err := w.admin.ListTopics(ctx, eventsTopic, CompactedTopic)
+		w.eventsID, w.tableID = topics[eventsTopic].ID, topics[CompactedTopic].ID
 		return errors.Join(err, topics.Error())
 	})
 }

@@ -18,7 +18,7 @@ import (
 
 // Options say on which cluster a [Workload] runs, and what it does.
 type Options struct {
-	// Client has the seed brokers, the dialer and the credentials of all clients.
+	// Client has the seed brokers, the dialer and the credentials of all clients. Every broker must be a seed.
 	Client []kgo.Opt
 	// Brokers are the ids of all brokers, at least three. They must have the [BrokerSettings].
 	Brokers []int32
@@ -44,8 +44,10 @@ type Workload struct {
 	client   *kgo.Client // sends each request once, so that an acknowledgement is that of the only attempt
 	admin    *kadm.Client
 	eventsID [16]byte // the id of eventsTopic
+	tableID  [16]byte // the id of CompactedTopic
 	model    *model
 	groups   groups
+	ledger   groupLedger
 	damage   damage
 	queue    queue
 
@@ -99,6 +101,7 @@ func BrokerSettings(random *rand.Rand) map[string]string {
 		"transaction.state.log.num.partitions":      "2",
 		"transaction.partition.verification.enable": strconv.FormatBool(random.IntN(3) > 0),
 		"group.share.record.lock.duration.ms":       strconv.Itoa(int(lockDuration.Milliseconds())),
+		"group.consumer.session.timeout.ms":         strconv.Itoa(int(memberSession.Milliseconds())),
 		"group.share.session.timeout.ms":            "6000",
 		"min.insync.replicas":                       "2",
 	}
@@ -137,6 +140,18 @@ func Start(o Options) (*Workload, error) {
 	start(&w.writers, w.writeJobs)
 	for range 3 {
 		start(&w.members, w.runMembers)
+	}
+	startForGroups := func(run func(groupClient, context.Context, *rand.Rand)) {
+		start(&w.writers, func(ctx context.Context, random *rand.Rand) {
+			w.withGroupClient(func(c groupClient) { run(c, ctx, random) })
+		})
+	}
+	for _, group := range slices.Repeat(memberGroups, membersPerGroup) {
+		startForGroups(func(c groupClient, ctx context.Context, random *rand.Rand) { c.runGroupMembers(ctx, random, group) })
+	}
+	for seed := range w.client.SeedBrokers() {
+		startForGroups(func(c groupClient, ctx context.Context, random *rand.Rand) { c.commitAtSeed(ctx, random, seed) })
+		startForGroups(func(c groupClient, ctx context.Context, random *rand.Rand) { c.fetchAtSeed(ctx, random, seed) })
 	}
 	for i := range o.Brokers {
 		w.readers.start(func(ctx context.Context) { w.runReader(ctx, i) })
