@@ -145,6 +145,10 @@ func (d *dataSimulation) awaitAllReplicated() bool {
 	return false
 }
 
+// keepsTwoEligible reports whether two replicas stay eligible when all nodes are down. With the default
+// min.insync.replicas only the last one to be fenced does, and if it is damaged, an operator must elect.
+func (d *dataSimulation) keepsTwoEligible() bool { return !d.hasDefaults }
+
 // wipe replaces the log directories of a node by empty ones. Either only that node is down
 // meanwhile, or all nodes are.
 func wipe(d *dataSimulation, x *simNode) func() {
@@ -164,7 +168,7 @@ func wipe(d *dataSimulation, x *simNode) func() {
 		defer x.disk.mu.Unlock()
 		x.disk.files = vfs.NewMem()
 	}
-	if d.random.IntN(2) == 0 {
+	if d.random.IntN(2) == 0 && d.keepsTwoEligible() {
 		return d.endAll(false, empty)
 	}
 	x.kill()
@@ -175,7 +179,7 @@ func wipe(d *dataSimulation, x *simNode) func() {
 // flipBit changes a bit in a log of a node while all nodes are down. The bit is in a synced batch
 // that the node reads when it starts again.
 func flipBit(d *dataSimulation, x *simNode) func() {
-	if !d.awaitAllReplicated() {
+	if !d.keepsTwoEligible() || !d.awaitAllReplicated() {
 		return nil
 	}
 	t := x.image().Topic(simTopicName)
