@@ -60,7 +60,7 @@ func startGroupRun(t *testing.T, nodes []*process, partitions int) *groupRun {
 }
 
 func (r *groupRun) newClient(options ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(r.seeds...), kgo.MetadataMinAge(100*time.Millisecond))...)
+	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(r.seeds...), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err != nil {
 		r.t.Fatal(err)
 	}

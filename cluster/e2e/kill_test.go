@@ -69,7 +69,7 @@ func TestKilledWhileProducing(t *testing.T) {
 // produce sends values with the given prefix to the topic until stop is closed, and records the
 // acknowledgements.
 func (a *producedValues) produce(ctx context.Context, t *testing.T, seed, name string, stop chan struct{}, opts ...kgo.Opt) {
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seed), kgo.DefaultProduceTopic("t"), kgo.ProducerLinger(0), kgo.RetryTimeout(30*time.Second), kgo.MaxBufferedRecords(500))...)
+	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seed), kgo.DefaultProduceTopic("t"), kgo.AlwaysRetryEOF(), kgo.ProducerLinger(0), kgo.RetryTimeout(30*time.Second), kgo.MaxBufferedRecords(500))...)
 	if err != nil {
 		t.Error(err)
 		return

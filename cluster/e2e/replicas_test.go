@@ -43,7 +43,7 @@ func clientAddrs(nodes []*process) []string {
 // further options of the client.
 func newAdminClient(t *testing.T, nodes []*process, options ...kgo.Opt) *kadm.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(clientAddrs(nodes)...), kgo.MetadataMinAge(20 * time.Millisecond)}, options...)...)
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(clientAddrs(nodes)...), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(20 * time.Millisecond)}, options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,8 @@ const (
 // upgradeClient returns a client that soon notices a new leader.
 func upgradeClient(seeds []string, options ...kgo.Opt) *kgo.Client {
 	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
-		kgo.MetadataMinAge(20*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RequestRetries(1000), kgo.UnknownTopicRetries(-1))...)
+		kgo.MetadataMinAge(20*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RequestRetries(1000), kgo.UnknownTopicRetries(-1),
+		kgo.AlwaysRetryEOF())...) // a node may end just after it has accepted a connection
 	if err != nil {
 		panic(err) // the options are fixed
 	}

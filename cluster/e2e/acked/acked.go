@@ -76,6 +76,7 @@ const (
 // Start returns a Writer that has begun to write.
 func Start(o Options) (*Writer, error) {
 	c, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.AlwaysRetryEOF(),
 		kgo.SeedBrokers(o.Seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(RetryPause),
 		kgo.RetryBackoffFn(func(int) time.Duration { return RetryPause }), kgo.MaxBufferedRecords(1_000_000), kgo.RequestTimeoutOverhead(AnswerTimeout),
 		kgo.ProduceRequestTimeout(ProduceTimeout), kgo.DialTimeout(AnswerTimeout),
@@ -281,6 +282,7 @@ func (w *Writer) Check(ctx context.Context) (v Verdict, err error) {
 	defer w.mu.Unlock()
 	v = Verdict{Sent: w.sent, Failed: w.failed, LastError: w.lastErr}
 	c, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.AlwaysRetryEOF(),
 		kgo.SeedBrokers(w.opts.Seeds...), kgo.ConsumeTopics(w.opts.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.MetadataMinAge(RetryPause),
 	}, w.opts.ClientOptions...)...)
 	if err != nil {

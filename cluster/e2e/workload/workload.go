@@ -198,7 +198,7 @@ func (w *Workload) count(name string) {
 }
 
 func (w *Workload) newClient(more ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(slices.Concat(w.options.Client, []kgo.Opt{kgo.MetadataMinAge(100 * time.Millisecond)}, more)...)
+	return kgo.NewClient(slices.Concat(w.options.Client, []kgo.Opt{kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(100 * time.Millisecond)}, more)...)
 }
 
 // report calls Options.Broken, unless the rule was reported for the subject before.
