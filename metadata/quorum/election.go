@@ -23,6 +23,10 @@ func (o *Options) patience() time.Duration { return 2 * o.ElectionTimeout }
 // turn returns the time between the turns of two voters.
 func (o *Options) turn() time.Duration { return o.ElectionTimeout / 5 }
 
+// roundTripsOfTurn is how many round trips a voter's request for votes may take to arrive. Followers
+// have no connections to each other, so it must connect and prove its identity first.
+const roundTripsOfTurn = 5
+
 // watchLeader runs until Close is called.
 func (q *Quorum) watchLeader() {
 	opened := time.Now()
@@ -82,12 +86,17 @@ func (q *Quorum) replaceDeadLeader() {
 	term := q.Term()
 	leader, address, err := q.Leader()
 	rank, votes := q.rankAfter(leader)
-	if err != nil || leader.IsZero() || leader == q.opts.ID || !votes || !q.isDead(leader, address) {
+	if err != nil || leader.IsZero() || leader == q.opts.ID || !votes {
 		return
 	}
-	q.pause(time.Duration(rank) * q.opts.turn())
+	roundTrip, isDead := q.isDead(leader, address)
+	if !isDead {
+		return
+	}
+	turn := min(q.opts.turn()+roundTripsOfTurn*roundTrip, q.opts.patience())
+	q.pause(time.Duration(rank) * turn)
 	if q.Term() != term { // another voter has stood, and fails only if its log is too short
-		q.pause(q.opts.turn())
+		q.pause(turn)
 	}
 	if now, _, _ := q.Leader(); q.Term() <= term+1 && (now.IsZero() || now == leader && q.Term() == term) && q.raft.State() == raft.Follower && !q.isClosing.Load() {
 		q.opts.Logger.Info("the controller is dead; this node stands for election", "address", address)
@@ -95,9 +104,9 @@ func (q *Quorum) replaceDeadLeader() {
 	}
 }
 
-// isDead reports whether no process listens at the address of a member. A process that is being killed
-// may still accept a connection and reset it, so that is tried again.
-func (q *Quorum) isDead(id wire.UUID, address string) bool {
+// isDead reports whether no process listens at the address of a member, and how long the refusal took.
+// A process that is being killed may still accept a connection and reset it, so that is tried again.
+func (q *Quorum) isDead(id wire.UUID, address string) (roundTrip time.Duration, _ bool) {
 	if q.opts.Resolve != nil {
 		if moved, ok := q.opts.Resolve(id); ok {
 			address = moved
@@ -106,17 +115,18 @@ func (q *Quorum) isDead(id wire.UUID, address string) bool {
 	ctx, cancel := context.WithTimeout(q.trans.streams.ctx, q.opts.ElectionTimeout)
 	defer cancel()
 	for try := 0; try < 7 && ctx.Err() == nil && !q.isClosing.Load(); try++ {
+		start := time.Now()
 		c, err := q.opts.Streams.Dial(ctx, address, id)
 		if err == nil {
 			_ = c.Close() // nothing was sent
-			return false
+			return 0, false
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
-			return true
+			return time.Since(start), true
 		}
 		q.pause(4 * time.Millisecond << try)
 	}
-	return false
+	return 0, false
 }
 
 // pause waits for the time d, or until Close is called.

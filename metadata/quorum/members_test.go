@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +26,7 @@ type network struct {
 	hosts       map[string]*host
 	isolated    map[string]bool // by address; true: the host cannot connect to any other host, nor any other to it
 	connections []net.Conn
+	roundTrip   atomic.Int64 // a time.Duration; a refusal takes one, and a new connection three
 }
 
 // host implements Streams for one member. It is also the listener that Accepted returns.
@@ -80,6 +82,13 @@ func (h *host) Dial(ctx context.Context, address string, _ wire.UUID) (net.Conn,
 	h.network.mu.Unlock()
 	if to == nil || isolated {
 		return nil, errors.New("no route")
+	}
+	roundTrip := time.Duration(h.network.roundTrip.Load())
+	time.Sleep(roundTrip)
+	select {
+	case <-to.closed:
+		return nil, syscall.ECONNREFUSED
+	case <-time.After(2 * roundTrip):
 	}
 	pipe, end := net.Pipe()
 	near, far := hostConn{pipe, h}, hostConn{end, to}
