@@ -143,7 +143,8 @@ func Takeovers(m *metadata.Image) map[wire.BrokerID]wire.BrokerID {
 // assigned to both brokers.
 func PendingTakeover(m *metadata.Image, successor wire.BrokerID, voters []wire.UUID) (why string) {
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
-		if s := SuccessorOf(m, b); s == nil || s.Broker != successor {
+		s := SuccessorOf(m, b)
+		if s == nil || s.Broker != successor {
 			return true
 		}
 		copying, leaderless := 0, 0
@@ -163,7 +164,7 @@ func PendingTakeover(m *metadata.Image, successor wire.BrokerID, voters []wire.U
 			why = fmt.Sprintf("%s, and %d of its replicas are not copied yet", prefix, copying)
 		case leaderless > 0:
 			why = fmt.Sprintf("%s, and %d of its partitions have no leader to copy them from: see 'kraftgo cluster health'", prefix, leaderless)
-		case slices.Contains(voters, b.Directory):
+		case slices.Contains(voters, b.Directory) && !slices.Contains(voters, s.Directory):
 			why = prefix + ", and does not have its vote yet"
 		}
 		return why == ""

@@ -240,3 +240,25 @@ func TestASuccessorGetsTheVoteAtOnce(t *testing.T) {
 		t.Errorf("the steps are %q, want %q", steps, want)
 	}
 }
+
+// At a level without notes, a voter that restarts at the address of a stopped one counts as its successor.
+func TestAVoterAsSuccessorDoesNotShrinkTheQuorum(t *testing.T) {
+	s := newStatefulSet(t, metadata.LevelOfBrokerNotes-1, 3, partitionWithISR(1, 2, 3))
+	s.fence(1)
+	s.start(3, "A", "a")
+	s.catchUp()
+	view := QuorumView{Target: 3, Self: wire.UUID{2}, Successors: Takeovers(s.image())}
+	for id := byte(1); id <= 3; id++ {
+		n := QuorumNode{Broker: wire.BrokerID(id), Directory: wire.UUID{id}, Address: string('0' + id), AliveFor: 1}
+		if id == 1 {
+			n.AliveFor, n.DeadFor = 0, 1
+		}
+		view.Nodes, view.Members = append(view.Nodes, n), append(view.Members, QuorumMember{n.Directory, n.Address, true})
+	}
+	if step := NextQuorumStep(view); view.Successors[1] != 3 || step != nil {
+		t.Errorf("the successors are %v, and the next step is %s; want broker 3 for broker 1, and no step", view.Successors, stepText(step))
+	}
+	if why := PendingTakeover(s.image(), 3, []wire.UUID{{1}, {2}, {3}}); why != "" {
+		t.Errorf("pending is %q, want nothing", why)
+	}
+}

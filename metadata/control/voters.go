@@ -123,8 +123,15 @@ func newQuorumState(v QuorumView) *quorumState {
 
 // wantedVoters returns the number of voters that the quorum should have. It is odd.
 func (q *quorumState) wantedVoters() int {
-	n := min(q.Target, len(q.Nodes)-len(q.Successors)) // a predecessor and its successor are one node
-	if n%2 == 0 {
+	// A predecessor and its successor are one node. But two voters stay two: one of them has only got the
+	// other's address, and the quorum must not shrink for that.
+	n := len(q.Nodes) - len(q.Successors)
+	for _, s := range q.voters {
+		if next := q.successorNode(s); next != nil && slices.ContainsFunc(q.voters, func(v QuorumMember) bool { return v.Directory == next.Directory }) {
+			n++
+		}
+	}
+	if n = min(q.Target, n); n%2 == 0 {
 		n--
 	}
 	return max(n, 1)
