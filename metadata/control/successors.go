@@ -47,12 +47,19 @@ func notedSuccessor(m *metadata.Image, b *metadata.BrokerInfo) *metadata.BrokerI
 // often exchange their internal ones.
 func presumedSuccessor(m *metadata.Image, b *metadata.BrokerInfo) (last *metadata.BrokerInfo) {
 	m.Brokers(func(s *metadata.BrokerInfo) bool {
-		if s.Broker > b.Broker && s.Epoch > b.Epoch && (b.Fenced || b.Internal == s.Internal) && hasClientAddress(m, &s.RegisterBroker, b) {
+		if s.Broker > b.Broker && s.Epoch > b.Epoch && (b.Fenced || excludeEachOther(m, s, b)) && hasClientAddress(m, &s.RegisterBroker, b) {
 			last = s
 		}
 		return true
 	})
 	return last
+}
+
+// excludeEachOther reports whether two brokers cannot both be running in a usable cluster. Addresses for
+// clients show that only if all are the same, and if there is a third broker for [hasClientAddress] to
+// compare with.
+func excludeEachOther(m *metadata.Image, a, b *metadata.BrokerInfo) bool {
+	return a.Internal == b.Internal || slices.Equal(a.Endpoints, b.Endpoints) && slices.ContainsFunc(m.Unfenced(), func(o *metadata.BrokerInfo) bool { return o.Broker != a.Broker && o.Broker != b.Broker })
 }
 
 // hasClientAddress reports whether r advertises an address of the broker b to clients. An address that

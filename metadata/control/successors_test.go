@@ -262,3 +262,25 @@ func TestAVoterAsSuccessorDoesNotShrinkTheQuorum(t *testing.T) {
 		t.Errorf("pending is %q, want nothing", why)
 	}
 }
+
+// A machine has fallen silent, and its successor starts with another internal address before the session
+// has ended. One probe that passes would let a supervisor stop the next node.
+func TestASuccessorWaitsUntilItsPredecessorIsFenced(t *testing.T) {
+	for _, level := range []int16{metadata.LevelOfBrokerNotes - 1, metadata.LevelOfBrokerNotes} {
+		s := newStatefulSet(t, level, 3, partitionWithISR(1, 2, 3))
+		s.start(9, "Z", "c", "localhost")
+		if why := PendingTakeover(s.image(), 9, nil); !strings.Contains(why, "not fenced yet") {
+			t.Errorf("level %d: pending is %q, want a wait until broker 3 is fenced", level, why)
+		}
+	}
+	// Brokers that run side by side may share addresses.
+	for _, hosts := range [][][]string{{{"localhost"}, {"localhost"}}, {{"a", "proxy"}, {"b", "proxy"}, {"c"}}} {
+		s := newStatefulSet(t, metadata.LevelOfBrokerNotes-1, 0, partitionWithISR(1, 2))
+		for i, list := range hosts {
+			s.start(byte(i+1), string(rune('A'+i)), list...)
+		}
+		if why := PendingTakeover(s.image(), 2, nil); why != "" {
+			t.Errorf("with the addresses %v, pending is %q; want nothing", hosts, why)
+		}
+	}
+}
