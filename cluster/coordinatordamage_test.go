@@ -24,6 +24,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 // damagedCluster has one partition in each internal topic. No scrubber runs. The groups before,
@@ -60,6 +61,9 @@ func startDamagedCluster(t *testing.T, size int) *damagedCluster {
 	c.connect()
 	_, err := kadm.NewClient(c.client).CreateTopic(ctx, 1, 1, nil, "t")
 	c.must(err)
+	for _, n := range c.nodes {
+		wait.Until(t, "each node knows the topic", func() bool { return n.metadata.Image().Topic("t") != nil })
+	}
 	for i, group := range []string{"victim", "before", "victim", "behind"} {
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("t", 0, []int64{5, 6, victimsOffset, 7}[i], -1)
@@ -259,6 +263,69 @@ func TestADamagedTransactionalIDIsRefused(t *testing.T) {
 	awaitEpoch("other", 1)
 	if response, err := initialize("victim"); err != nil || response.ErrorCode != kerr.CoordinatorNotAvailable.Code {
 		t.Errorf("victim gets %+v, %v; want COORDINATOR_NOT_AVAILABLE", response, err)
+	}
+}
+
+// Without its marker, the offsets of a transaction would be decided by the producer's next one.
+func TestOffsetsWithADamagedMarkerAreRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		isCommitted bool
+		at          int // in the marker
+	}{"commit": {true, batch.HeaderSize + 9}, "abort": {false, batch.HeaderSize + 9}, "checksum": {false, 18}} {
+		t.Run(name, func(t *testing.T) {
+			d := startDamagedCluster(t, 1)
+			end := d.startTransactions()
+			end("victim", 9_999_999, c.isCommitted)
+			end("behind", 7, !c.isCommitted)
+			d.restartWithoutStore(func(n *Node) {
+				d.flip(n, control.OffsetsTopic, func(log []byte) int {
+					last := inLastBatchWith("victim", 0)(log)
+					return last + batch.Header(log[last:]).Size() + c.at
+				})
+			})
+			d.wantOffsets("6 refused 7")
+			offsets := kadm.Offsets{}
+			offsets.AddOffset("t", 0, 8, -1)
+			d.must(kadm.NewClient(d.client).CommitAllOffsets(d.ctx, "victim", offsets))
+			d.wantOffsets("6 8 7")
+		})
+	}
+}
+
+// startTransactions returns a function that sends the offset of a group in a transaction, and ends that.
+func (c *damagedCluster) startTransactions() func(group string, offset int64, isCommitted bool) {
+	var producer *kmsg.InitProducerIDResponse
+	retry := func(what string, request kmsg.Request, succeeded func(kmsg.Response) bool) {
+		wait.Until(c, what, func() bool {
+			response, err := c.client.Request(c.ctx, request)
+			return err == nil && succeeded(response)
+		})
+	}
+	retry("the producer has an id", &kmsg.InitProducerIDRequest{TransactionalID: new("p"), TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1}, func(r kmsg.Response) bool {
+		producer = r.(*kmsg.InitProducerIDResponse)
+		return producer.ErrorCode == 0
+	})
+	return func(group string, offset int64, isCommitted bool) {
+		topic := kmsg.TxnOffsetCommitRequestTopic{Topic: "t", TopicID: c.nodes[0].metadata.Image().Topic("t").ID}
+		topic.Partitions = []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}
+		retry("the group is in the transaction", &kmsg.AddOffsetsToTxnRequest{TransactionalID: "p", ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch, Group: group},
+			func(r kmsg.Response) bool { return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode == 0 })
+		retry("the offset is sent", &kmsg.TxnOffsetCommitRequest{
+			TransactionalID: "p", ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch, Group: group, Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{topic},
+		}, func(r kmsg.Response) bool {
+			return r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0
+		})
+		retry("the transaction ends", &kmsg.EndTxnRequest{TransactionalID: "p", ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch, Commit: isCommitted}, func(r kmsg.Response) bool {
+			ended := r.(*kmsg.EndTxnResponse)
+			if ended.ErrorCode == 0 && ended.Version >= 5 {
+				producer.ProducerEpoch = ended.ProducerEpoch
+			}
+			return ended.ErrorCode == 0
+		})
+		wait.Until(c, "the marker is written", func() bool {
+			offsets, err := kadm.NewClient(c.client).FetchOffsets(kadm.RequireStable(c.ctx), group)
+			return err == nil && offsets.Ok()
+		})
 	}
 }
 

@@ -123,6 +123,9 @@ func (t *table) EndTransaction(b *kv.Batch, producer wire.ProducerID, committed 
 	return nil
 }
 
+// OpenTransactions implements [shard.Table].
+func (t *table) OpenTransactions() map[wire.ProducerID]map[string]bool { return t.pending }
+
 // isPending reports whether an open transaction has an offset with this key.
 func (t *table) isPending(key []byte) bool { return len(t.producers[string(key)]) > 0 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"hash/maphash"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,12 +22,18 @@ const damagePoll = 200 * time.Millisecond
 // skippedDamage has the damaged ranges that a shard has passed over, since no replica has them. Such
 // a store is never marked as verified, so the next applier builds it anew.
 type skippedDamage struct {
-	ranges []storage.DamageError
+	ranges []skippedRange
 	seed   maphash.Seed
 	// written has, by the hash of a key, how many ranges there were when the key was last written.
 	written map[uint64]int
 	// pending is the same for the keys in the open transaction of each producer.
 	pending map[wire.ProducerID]map[uint64]int
+}
+
+// skippedRange is one damaged range.
+type skippedRange struct {
+	storage.DamageError
+	undecided map[string]bool // the keys of the transactions whose markers may be in the range
 }
 
 // noteRecord is called for each record that is applied. d may be nil.
@@ -60,12 +67,14 @@ func (d *skippedDamage) noteMarker(producer wire.ProducerID, committed bool) {
 // HasSkippedDamage reports whether [Shard.IsDamaged] can be true. It saves the making of a key.
 func (s *Shard) HasSkippedDamage() bool { return s.skipped != nil }
 
-// IsDamaged reports whether the last record with a key is in damaged batches that no replica has. The
-// store then has an older value, or none, which must not be served. The next record with the key
-// ends that. A key that is itself destroyed in these batches is not recognized.
+// IsDamaged reports whether the last record with a key, or the marker of its transaction, is in damaged
+// batches that no replica has. The store then has an older value, or none, which must not be served. The
+// next record with the key ends that. A key that is itself destroyed in these batches is not recognized.
 func (s *Shard) IsDamaged(key []byte) bool {
 	d := s.skipped
-	return d != nil && slices.ContainsFunc(d.ranges[d.written[maphash.Bytes(d.seed, key)]:], func(r storage.DamageError) bool { return bytes.Contains(r.Bytes, key) })
+	return d != nil && slices.ContainsFunc(d.ranges[d.written[maphash.Bytes(d.seed, key)]:], func(r skippedRange) bool {
+		return r.undecided[string(key)] || bytes.Contains(r.Bytes, key)
+	})
 }
 
 // applySoundLog is applyLog for a leader. It passes over damage of which no replica has a sound copy.
@@ -87,20 +96,45 @@ func (s *Shard) skip(damage storage.DamageError) error {
 	if s.skipped == nil {
 		s.skipped = &skippedDamage{seed: maphash.MakeSeed(), written: map[uint64]int{}, pending: map[wire.ProducerID]map[uint64]int{}}
 	}
-	if batches := salvage(damage); batches != nil {
+	batches := salvage(damage)
+	if batches != nil {
 		if err := s.applyBatches(batches, s.opts.Journal.Compacted(s.id).CleanedTo); err != nil {
 			return err
 		}
 		damage.Bytes = nil
 	}
-	if err := s.commit(s.store.NewBatch(), kv.Applied{Topic: s.id.Topic, Next: damage.To, Epoch: s.opts.Journal.EpochBefore(s.id, damage.To)}); err != nil {
+	undoFlippedBit(damage.Bytes)
+	changes, skipped := s.store.NewBatch(), skippedRange{damage, map[string]bool{}}
+	if batches == nil {
+		if err := s.dropUndecided(changes, &skipped); err != nil {
+			s.tableBehind = true
+			return errors.Join(err, changes.Discard())
+		}
+	}
+	if err := s.commit(changes, kv.Applied{Topic: s.id.Topic, Next: damage.To, Epoch: s.opts.Journal.EpochBefore(s.id, damage.To)}); err != nil {
 		return err
 	}
-	undoFlippedBit(damage.Bytes)
-	s.skipped.ranges = append(s.skipped.ranges, damage)
+	s.skipped.ranges = append(s.skipped.ranges, skipped)
 	s.opts.Log.Error("no replica has a sound copy of records of a coordinator, which goes on without them; 'kraftgo cluster health' names the next step",
 		"topic", s.opts.Topic, "partition", s.id.Partition, "from_offset", damage.From, "to_offset", damage.To, "records_lost", damage.Bytes != nil, "damage", damage.Err)
 	s.WakeAt(0)
+	return nil
+}
+
+// dropUndecided drops the open transactions whose markers may be in a range, and notes their keys there.
+// Otherwise the marker of the producer's next transaction would commit or abort them.
+func (s *Shard) dropUndecided(changes *kv.Batch, r *skippedRange) error {
+	h, rest, err := batch.Next(r.Bytes)
+	isKnown := err == nil && len(rest) == 0 && h.CheckCRC() == nil // since a flipped bit was set back
+	for producer, keys := range s.table.OpenTransactions() {
+		if isKnown && (!h.Control() || h.ProducerID() != producer) {
+			continue
+		}
+		maps.Copy(r.undecided, keys)
+		if err := s.table.EndTransaction(changes, producer, false); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

@@ -114,6 +114,9 @@ type Table interface {
 	// EndTransaction adds to a batch what the end of a producer's transaction changes. At that
 	// time, the store has the effects of all records before the transaction's marker.
 	EndTransaction(b *kv.Batch, producer wire.ProducerID, committed bool) error
+	// OpenTransactions returns the keys that wait for the marker of each producer. The caller must not
+	// change the result. EndTransaction may remove its producer from it.
+	OpenTransactions() map[wire.ProducerID]map[string]bool
 }
 
 // Options are the options of a [Driver].
@@ -147,3 +150,4 @@ type latestValueTable struct{}
 func (latestValueTable) Load() error                                           { return nil }
 func (latestValueTable) Apply(b *kv.Batch, _ Position, r Record)               { b.Set(r.Key, r.Value) }
 func (latestValueTable) EndTransaction(*kv.Batch, wire.ProducerID, bool) error { return nil }
+func (latestValueTable) OpenTransactions() map[wire.ProducerID]map[string]bool { return nil }
