@@ -105,7 +105,8 @@ func (s *copySearch) end(found copies, now time.Time) {
 }
 
 // search asks the other replicas for a damaged place. If one that is in sync has it, this broker may
-// give up the leadership. A replica that cannot be asked may have a sound copy.
+// give up the leadership. A replica that cannot be asked may have a sound copy, unless its broker was
+// removed from the cluster.
 func (c *coordinatorDamage) search(place damagedPlace, mayHandOver bool) copies {
 	d := c.directories
 	m := d.metadata.Image()
@@ -119,7 +120,7 @@ func (c *coordinatorDamage) search(place damagedPlace, mayHandOver bool) copies 
 	}
 	found := copiesDamaged
 	for _, id := range p.Replicas {
-		if id == d.dir.Broker {
+		if id == d.dir.Broker || m.Broker(id) == nil {
 			continue
 		}
 		err := c.askFor(m.Broker(id), place)
@@ -139,9 +140,9 @@ func (c *coordinatorDamage) search(place damagedPlace, mayHandOver bool) copies 
 	return found
 }
 
-// askFor returns nil if a broker, which may be nil, has a sound copy of a place.
+// askFor returns nil if a broker has a sound copy of a place.
 func (c *coordinatorDamage) askFor(b *metadata.BrokerInfo, place damagedPlace) error {
-	if b == nil || b.Fenced {
+	if b.Fenced {
 		return wire.ErrBrokerNotAvailable
 	}
 	ctx, cancel := context.WithTimeout(c.directories.run.ctx, 2*repairPatience)

@@ -242,6 +242,21 @@ func TestTheOtherGroupsGoOnWithoutASoundCopy(t *testing.T) {
 	c.wantOffsets("6 0 7")
 }
 
+// A replica that is down may have a sound copy. Its removal from the cluster must end the wait for it.
+func TestACoordinatorDoesNotWaitForARemovedBroker(t *testing.T) {
+	c := startDamagedCluster(t, 2)
+	wait.Until(t, "both replicas are in sync", func() bool {
+		return len(c.nodes[0].metadata.Image().Topic(control.OffsetsTopic).Partitions[0].ISR) == 2
+	})
+	gone := c.nodes[1].dir.Broker
+	stopNode(t, c.nodes, 1)
+	c.restartWithoutStore(func(n *Node) { c.flip(n, control.OffsetsTopic, inVictimsOffset) })
+	response, err := (&kmsg.UnregisterBrokerRequest{BrokerID: int32(gone)}).RequestWith(c.ctx, c.client)
+	c.must(err)
+	c.must(kerr.ErrorForCode(response.ErrorCode))
+	c.wantOffsets("6 refused 7")
+}
+
 // An older state of a transactional id could let a fenced producer write again.
 func TestADamagedTransactionalIDIsRefused(t *testing.T) {
 	c := startDamagedCluster(t, 1)
