@@ -119,7 +119,7 @@ func (d *dataSimulation) checkSoloTopics() {
 			continue
 		}
 		d.awaitNoProblem(20*time.Second, "topic "+topic+" has its acknowledged records", func() string {
-			ctx, cancel := contextFor(operatorTimeout)
+			ctx, cancel := contextFor(2 * time.Minute) // each of many small segments takes a round trip
 			defer cancel()
 			got, err := readCommitted(ctx, s.client, topic, 0)
 			if err != nil {
