@@ -1,6 +1,8 @@
 package cluster_test
 
 import (
+	"errors"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,6 +16,42 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
+
+// librdkafka never repeats an OffsetFetch request after NOT_COORDINATOR, but does after a lost connection.
+func TestLibrdkafkaIsDisconnectedInPlaceOfNotCoordinator(t *testing.T) {
+	t.Parallel()
+	n := kraftgotest.Start(t, nil) // without __consumer_offsets, it coordinates no group
+	for _, version := range []int16{7, 9} {
+		for _, c := range []struct {
+			software                       string
+			wantsAllTopics, isDisconnected bool
+		}{
+			{"librdkafka", false, true}, {"confluent-kafka-python", false, true}, {"librdkafka", true, false}, {"apache-kafka-java", false, false},
+		} {
+			client := dialRaw(t, n)
+			client.roundTrip(3, &message.APIVersionsRequest{ClientSoftwareName: c.software, ClientSoftwareVersion: "1"}, &message.APIVersionsResponse{})
+			m := &message.OffsetFetchRequest{GroupID: "g", Groups: []message.OffsetFetchRequestGroup{{GroupID: "g", MemberEpoch: -1}}}
+			if !c.wantsAllTopics {
+				m.Topics = []message.OffsetFetchRequestTopic{{Name: "orders", PartitionIndexes: []wire.Partition{0}}}
+				m.Groups[0].Topics = []message.OffsetFetchRequestGroupTopic{{Name: "orders", PartitionIndexes: []wire.Partition{0}}}
+			}
+			client.send(version, m)
+			if c.isDisconnected {
+				if _, err := client.conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+					t.Errorf("version %d, %+v: a read gave %v; want a closed connection", version, c, err)
+				}
+				continue
+			}
+			var a message.OffsetFetchResponse
+			if client.read(version, &a); len(a.Groups) > 0 {
+				a.ErrorCode = a.Groups[0].ErrorCode
+			}
+			if a.ErrorCode != wire.ErrNotCoordinator {
+				t.Errorf("version %d, %+v: got %v; want NOT_COORDINATOR", version, c, a.ErrorCode)
+			}
+		}
+	}
+}
 
 // A coordinator applies its partition of __consumer_offsets to its offset store. The followers of
 // the partition apply it to their own offset stores, and are at most about 1 MiB of the log behind.

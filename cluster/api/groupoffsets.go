@@ -2,6 +2,7 @@ package api
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -109,6 +110,16 @@ var offsetFetchHandler = handleAsync(message.KeyOffsetFetch, func(b *Broker, r *
 	b.fetchOffsetsOfSeveralGroups(r, m)
 })
 
+// stallsAfterNotCoordinator reports whether the client of an OffsetFetch request is librdkafka or one
+// of its bindings. After NOT_COORDINATOR, such a consumer never asks for these offsets again, and keeps
+// its partitions without reading them. After a lost connection, it looks for the coordinator and
+// repeats the request. So it is disconnected instead, unless it asks for all topics, as only an admin
+// client does.
+func stallsAfterNotCoordinator(r *listen.Request) bool {
+	software, _ := r.Software()
+	return strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka-")
+}
+
 // fetchOffsetsOfOneGroup serves a request of an older version, for one group. It refuses topics
 // that the client may not describe. The coordinator gets the others.
 func (b *Broker) fetchOffsetsOfOneGroup(r *listen.Request, m *message.OffsetFetchRequest) {
@@ -138,7 +149,12 @@ func (b *Broker) fetchOffsetsOfOneGroup(r *listen.Request, m *message.OffsetFetc
 		r.Reply(response)
 		return
 	}
+	mayStall := !wantsAllTopics && stallsAfterNotCoordinator(r)
 	b.Groups.FetchOffsets(coordinatorCaller(r), m, func(response *message.OffsetFetchResponse) {
+		if mayStall && response.ErrorCode == wire.ErrNotCoordinator {
+			r.Disconnect()
+			return
+		}
 		if wantsAllTopics {
 			response.Topics = slices.DeleteFunc(response.Topics, func(t message.OffsetFetchResponseTopic) bool {
 				return !b.mayQuietly(r, auth.Describe, auth.Topic, t.Name)
@@ -177,7 +193,12 @@ func (b *Broker) fetchOffsetsOfSeveralGroups(r *listen.Request, m *message.Offse
 		kept = append(kept, g)
 	}
 	m.Groups = kept
+	mayStall := len(requested) == 1 && len(wantsAllTopics) == 0 && stallsAfterNotCoordinator(r)
 	b.Groups.FetchOffsets(coordinatorCaller(r), m, func(response *message.OffsetFetchResponse) {
+		if mayStall && len(response.Groups) == 1 && response.Groups[0].ErrorCode == wire.ErrNotCoordinator {
+			r.Disconnect()
+			return
+		}
 		byGroup := map[string]message.OffsetFetchResponseGroup{}
 		for _, g := range response.Groups {
 			g.Topics = slices.DeleteFunc(g.Topics, func(t message.OffsetFetchResponseGroupTopic) bool {

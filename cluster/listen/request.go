@@ -155,6 +155,11 @@ func (r *Request) NoReply() {
 func (r *Request) Abort(reason string) {
 	r.Conn.listener.opts.Log.Warn("connection closed for a bad request", "listener", r.Conn.Listener(), "peer", r.RemoteAddr(),
 		"key", int16(r.Header.Key), "version", r.Header.Version, "reason", reason)
+	r.Disconnect()
+}
+
+// Disconnect is Abort for a request that is not at fault, and logs nothing.
+func (r *Request) Disconnect() {
 	r.isAborted = true
 	r.finishReply()
 }
