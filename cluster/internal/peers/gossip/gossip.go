@@ -70,6 +70,7 @@ type Gossip struct {
 	self        atomic.Pointer[Member]
 	events      chan event    // from memberlist to forwardEvents
 	selfChanged chan struct{} // gets a value when self has changed
+	arrived     chan struct{} // gets a value when a member has come or changed
 	stop        chan struct{}
 	closeOnce   sync.Once
 	running     sync.WaitGroup
@@ -112,7 +113,7 @@ func Start(o Options) (*Gossip, error) {
 		return nil, fmt.Errorf("what this node publishes about itself is %d bytes long, and must have at most %d: shorten its rack or its advertised addresses", n, maxMemberBytes)
 	}
 	g := &Gossip{
-		opts: o, events: make(chan event, 1024), selfChanged: make(chan struct{}, 1), stop: make(chan struct{}),
+		opts: o, events: make(chan event, 1024), selfChanged: make(chan struct{}, 1), arrived: make(chan struct{}, 1), stop: make(chan struct{}),
 		peers: map[string]*peer{}, refusalLoggedAt: map[string]time.Time{},
 	}
 	g.self.Store(&o.Self)
@@ -259,13 +260,27 @@ func (g *Gossip) joinAbsent() {
 				g.opts.Log.Debug("could not reach an absent node", "address", absent[next%len(absent)], "error", err)
 			}
 		}
-		g.writePeers()
-		timer := time.NewTimer(wait)
-		select {
-		case <-timer.C:
-		case <-g.stop:
-			timer.Stop()
+		if !g.recordPeersFor(wait) {
 			return
+		}
+	}
+}
+
+// recordPeersFor waits, and writes each member that arrives meanwhile to PeersFile at once. A founder
+// has no seeds, so after a crash it may know the cluster only from that file. It returns false if the
+// Gossip was closed.
+func (g *Gossip) recordPeersFor(wait time.Duration) bool {
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	for {
+		g.writePeers()
+		select {
+		case <-g.arrived:
+			g.absentAddresses() // updates the peers
+		case <-timer.C:
+			return true
+		case <-g.stop:
+			return false
 		}
 	}
 }
@@ -533,6 +548,10 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) { d.NotifyUpdate(n) }
 func (d *delegate) NotifyUpdate(n *memberlist.Node) {
 	if m, err := decodeMember(n.Meta); err == nil {
 		d.members.put(n.Name, m)
+		select {
+		case d.arrived <- struct{}{}:
+		default:
+		}
 	}
 	d.queueEvent(event{})
 }

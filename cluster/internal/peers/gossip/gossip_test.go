@@ -225,6 +225,19 @@ func TestALongPartitionHeals(t *testing.T) {
 	wait.Until(t, "the removed node is not called any more", func() bool { return a.sees(1, 2) && len(a.absentAddresses()) == 0 })
 }
 
+// A member is in the file as soon as it has arrived, and not only after the next search for absent peers.
+func TestNewPeerIsWrittenAtOnce(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "peers.json")
+	founder := start(t, 1, 1, func(o *Options) { o.PeersFile, o.RejoinInterval = file, time.Hour })
+	for id := byte(2); id <= 3; id++ {
+		n := start(t, id, 1, withSeeds(founder))
+		wait.Until(t, "the peer is in the file", func() bool {
+			text, err := os.ReadFile(file)
+			return err == nil && bytes.Contains(text, []byte(n.address()))
+		})
+	}
+}
+
 // A node knows its peers after a restart, without a seed. A damaged file is ignored.
 func TestPeersFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "peers.json")
