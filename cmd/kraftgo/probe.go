@@ -26,9 +26,10 @@ curl in an image that has only kraftgo in it.`
 func probeCommand() *cli.Command {
 	return &cli.Command{
 		Name: "probe", Usage: "ask the node on this machine whether clients can use it; exit code 0 if so, 2 if not",
-		UsageText: "kraftgo node probe [--alive | --restart] [--wait TIME] [--admin HOST:PORT]", Description: probeHelp,
+		UsageText: "kraftgo node probe [--alive | --synced | --restart] [--wait TIME] [--admin HOST:PORT]", Description: probeHelp,
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "alive", Usage: "ask only whether its process works"},
+			&cli.BoolFlag{Name: "synced", Usage: "ask whether it has caught up since its start, also with the replicas of a broker that it replaces"},
 			&cli.BoolFlag{Name: "restart", Usage: "ask whether a node may be stopped now: all brokers are there, and all replicas are in sync"},
 			&cli.DurationFlag{Name: "wait", Usage: "ask again until the answer is yes, for at most this `TIME`"},
 			&cli.StringFlag{Name: "admin", Value: "127.0.0.1:9644", Usage: "the admin listener of the node, `HOST:PORT`", EnvVars: []string{"KRAFTGO_ADMIN_LISTENER"}},
@@ -45,6 +46,10 @@ func nodeProbe(c *cli.Context) error {
 	switch {
 	case c.Bool("alive") && c.Bool("restart"):
 		return errors.New("give either --alive or --restart")
+	case c.Bool("synced") && (c.Bool("alive") || c.Bool("restart")):
+		return errors.New("give only one of --alive, --synced and --restart")
+	case c.Bool("synced"):
+		path = "/readyz?scope=synced"
 	case c.Bool("alive"):
 		path = "/healthz"
 	case c.Bool("restart"):

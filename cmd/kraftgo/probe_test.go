@@ -33,8 +33,9 @@ func TestProbe(t *testing.T) {
 		fails(t, 2, "the node is starting or stopping", "node", "probe", "--admin", s.Addr())
 		// The first function says whether all of the cluster is ready, and the second one whether
 		// this node is.
-		s.SetReady(func() error { return errors.New("broker 2 is missing") }, func() error { return nil }, nil)
+		s.SetReady(func() error { return errors.New("broker 2 is missing") }, func() error { return nil }, func() error { return errors.New("not copied yet") })
 		must(t, "", "node", "probe", "--admin", s.Addr())
+		fails(t, 2, "not copied yet", "node", "probe", "--synced", "--admin", s.Addr())
 		fails(t, 2, "broker 2 is missing", "node", "probe", "--restart", "--admin", s.Addr())
 	}
 }
@@ -65,6 +66,7 @@ func TestWrongUseOfProbe(t *testing.T) {
 	free := port.Reserve(t)
 	fails(t, 2, "no node answers at "+free, "node", "probe", "--admin", free)
 	fails(t, 1, "give either --alive or --restart", "node", "probe", "--alive", "--restart")
+	fails(t, 1, "give only one of", "node", "probe", "--synced", "--restart")
 	fails(t, 1, "want HOST:PORT", "node", "probe", "--admin", "9644")
 	fails(t, 1, `"" is no port`, "node", "probe", "--admin", "127.0.0.1:")
 	fails(t, 1, `"99999" is no port`, "node", "probe", "--admin", "127.0.0.1:99999")
