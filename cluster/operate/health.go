@@ -245,12 +245,13 @@ func (s *Survey) describeAbsence(broker int32) string {
 // good.
 func (s *Survey) howToRestore(b *Broker) string {
 	if successor := s.notes[b.ID].Successor; successor != nil {
-		next := fmt.Sprintf("wait: broker %d has its address, and takes over its replicas as far as the disks have room (cluster.balance.disk.percent). Then broker %d is removed", *successor, b.ID)
-		if b.LeaderlessReplicas > 0 {
-			next += fmt.Sprintf(". But %d of its partitions have no leader to copy from: start a node from its directory if that still exists, "+
-				"or else give up what only it had with 'kraftgo join --data DIR --token-file FILE --broker-id %d --replace' or by deleting these topics", b.LeaderlessReplicas, b.ID)
+		takeover := fmt.Sprintf("broker %d has its address, and takes over its replicas as far as the disks have room (cluster.balance.disk.percent). Then broker %d is removed", *successor, b.ID)
+		if b.LeaderlessReplicas == 0 {
+			return "wait: " + takeover
 		}
-		return next
+		return fmt.Sprintf("%d of its partitions have no leader to copy from. If its directory still exists, start a node from it, with other addresses than broker %d has. "+
+			"Or else give up what only it had with 'kraftgo join --data DIR --token-file FILE --broker-id %d --replace' or by deleting these topics. Apart from that, %s",
+			b.LeaderlessReplicas, *successor, b.ID, takeover)
 	}
 	start := "start it on " + b.Host
 	if s.isKraftgo() {

@@ -53,7 +53,8 @@ func (h *Health) assessReach(s *Survey, b *Broker) {
 		Kind: BrokerUncallable, Severity: Warning, Broker: b.ID,
 		Text: fmt.Sprintf("broker %d cannot be called at its internal address %s by these brokers: %s", b.ID, n.Internal, FormatIDs(n.Callers)),
 		Why:  n.Reason + ". It gets no leadership that another broker can have",
-		Next: "stop no other node meanwhile. If its name has a new address, wait until caches of names have it; otherwise check its internal.advertised.listener, and the firewalls",
+		Next: "stop no other node meanwhile. If its name has a new address, wait until caches of names have it; otherwise check the firewalls, and its internal.advertised.listener. " +
+			"The node remembers a wrong address: start it once with the right one",
 	}
 	if b.Quorum == RoleVoter {
 		p.Why += ", and its vote may be of no use"
