@@ -11,7 +11,7 @@ func TestDistantVotersDoNotSplitTheVote(t *testing.T) {
 	for _, roundTrip := range []time.Duration{0, 30 * time.Millisecond, 60 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			n, all := startThreeVoters(t)
-			time.Sleep(time.Second) // both followers get the whole log
+			<-time.After(time.Second) // both followers get the whole log
 			n.roundTrip.Store(int64(roundTrip))
 			term := all[0].Term()
 			if err := all[0].Close(); err != nil {

@@ -84,7 +84,7 @@ func (h *host) Dial(ctx context.Context, address string, _ wire.UUID) (net.Conn,
 		return nil, errors.New("no route")
 	}
 	roundTrip := time.Duration(h.network.roundTrip.Load())
-	time.Sleep(roundTrip)
+	<-time.After(roundTrip)
 	select {
 	case <-to.closed:
 		return nil, syscall.ECONNREFUSED
