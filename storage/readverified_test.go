@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -56,5 +57,23 @@ func TestAVerifiedReadReturnsNoDamage(t *testing.T) {
 			}
 			flipBit(t, fs, s.LogName, bit)
 		}
+	}
+}
+
+// A follower that has a batch gets the later ones, also if the leader's copy of it has a damaged length.
+func TestBatchesBehindADamagedLengthAreRead(t *testing.T) {
+	fs := testFS(t)
+	l, _ := testLog(t, fs, &testKeeper{}, Options{SegmentBytes: 1 << 20, IndexInterval: 4096})
+	for range 4 + segment.RecentBatches { // whose positions are in memory
+		mustAppend(t, l, testBatch{valueBytes: 5, timestamp: 5000})
+	}
+	written, _ := readPastDamage(t, l, 0, 1<<20)
+	s := l.currentSegments()[0]
+	for bit := range 32 {
+		flipBit(t, fs, s.LogName, 8*(len(written[0])+8)+bit)
+		if got := readAll(t, l, 2, l.End(), 1<<20); !bytes.Equal(got, slices.Concat(written[2:]...)) {
+			t.Errorf("bit %d of the length flipped: got %d bytes, want all later batches", bit, len(got))
+		}
+		flipBit(t, fs, s.LogName, 8*(len(written[0])+8)+bit)
 	}
 }

@@ -84,6 +84,11 @@ func (s *Segment) positionOf(f *File, o wire.Offset, size int64) (int64, error) 
 		return p, nil
 	}
 	b, err := s.Seek(f, o, size)
+	if IsDamage(err) {
+		if position, ok := s.positionBehindDamage(f, o, size); ok {
+			return position, nil
+		}
+	}
 	return b.Position, err
 }
 

@@ -74,6 +74,28 @@ func (s *Segment) ReadVerified(from, upTo wire.Offset, maxBytes int) (batches []
 	return batches, nil
 }
 
+// positionBehindDamage returns the position of the sound batch that has an offset, if there is one.
+// Followers must get the batches behind a damaged length: a repair needs one with the whole segment.
+func (s *Segment) positionBehindDamage(f *File, o wire.Offset, size int64) (_ int64, ok bool) {
+	w := verifiedWalk{segment: s, scanner: NewScanner(f, size), limit: s.End(), sound: Boundary{Offset: s.Base}}
+	if err := w.skipTo(o); err != nil && !IsDamage(err) {
+		return 0, false
+	}
+	for isBehind := false; w.sound.Position < size && w.sound.Offset <= o; {
+		switch h, suspectBytes, err := w.nextInPlace(); {
+		case err == nil && h.NextOffset() > o:
+			return w.sound.Position, isBehind && h.BaseOffset() <= o // or else the index is damaged, which must show
+		case err == nil:
+			w.sound = Boundary{h.NextOffset(), w.sound.Position + int64(len(h))}
+		case !IsDamage(err) || w.passDamage(suspectBytes) != nil:
+			return 0, false
+		default:
+			isBehind = true
+		}
+	}
+	return 0, false
+}
+
 // nextInPlace returns the batch at w.sound, if its checksum and its offsets are right. After an
 // error, the next sound batch is at least suspectBytes away.
 func (w *verifiedWalk) nextInPlace() (h batch.Header, suspectBytes int64, err error) {
