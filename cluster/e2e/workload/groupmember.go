@@ -48,7 +48,7 @@ func (c groupClient) runGroupMembers(ctx context.Context, random *rand.Rand, gro
 		for end := time.Now().Add(milliseconds(random, 5000, 30000)); time.Now().Before(end) && pause(ctx, milliseconds(random, 200, 900)); {
 			m.step(ctx)
 		}
-		if m.id != "" && (random.IntN(6) > 0 || ctx.Err() != nil) {
+		if m.id != "" && (random.IntN(6) > 0 || c.membersLeave.Load() || ctx.Err() != nil) {
 			m.leave()
 		}
 	}
@@ -225,6 +225,7 @@ func (m *groupMember) leave() {
 
 // awaitGroupMembers checks after the faults that each partition has an owner who can commit.
 func (w *Workload) awaitGroupMembers() {
+	w.membersLeave.Store(true) // with the default session, one dead member after the other could have a partition
 	since := w.ledger.now()
 	if err := retry(2*time.Minute, func(context.Context) error {
 		for _, group := range memberGroups {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -50,6 +51,8 @@ type Workload struct {
 	ledger   groupLedger
 	damage   damage
 	queue    queue
+
+	membersLeave atomic.Bool // members of groups do not die any more
 
 	writers, operators, readers, members crew
 
