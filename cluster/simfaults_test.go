@@ -489,13 +489,6 @@ func (n *simNet) delayMetadata(host string, by time.Duration) (undo func()) {
 
 // suspendMetadataLags ends the effect of delayMetadata, until undo is called.
 func (n *simNet) suspendMetadataLags() (undo func()) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	lags := n.metadataLags
-	n.metadataLags = map[string]time.Duration{}
-	return func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.metadataLags = lags
-	}
+	n.areLagsSuspended.Store(true)
+	return func() { n.areLagsSuspended.Store(false) }
 }

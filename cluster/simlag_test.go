@@ -24,7 +24,7 @@ func (c *simConn) markMetadata(p []byte) {
 
 // metadataLag returns how much later than other bytes those of a stream arrive.
 func (s *simStream) metadataLag() time.Duration {
-	if !s.hasMetadata.Load() {
+	if !s.hasMetadata.Load() || s.net.areLagsSuspended.Load() {
 		return 0
 	}
 	s.net.mu.Lock()

@@ -33,7 +33,8 @@ type simNet struct {
 
 	sent sync.Map // by host: an *atomic.Int64 with the bytes that it has sent
 
-	metadataLags map[string]time.Duration // by receiving host: see delayMetadata
+	metadataLags     map[string]time.Duration // by receiving host: see delayMetadata
+	areLagsSuspended atomic.Bool
 
 	gates                          []*simGate           // those that are closed
 	refusedAt                      map[string]time.Time // by listening host: when a gate last refused a connection
