@@ -14,29 +14,6 @@ type simGate struct {
 	refuses bool // false: a connection is never answered
 }
 
-// closeGate resets the connections through a gate, and keeps new ones from passing until undo is
-// called.
-func (n *simNet) closeGate(g *simGate) (undo func()) {
-	n.mu.Lock()
-	n.gates = append(n.gates, g)
-	var gone []*simStream
-	for s := range n.streams {
-		if g.applies(s.dialler, s.dialled) {
-			gone = append(gone, s)
-			delete(n.streams, s)
-		}
-	}
-	n.mu.Unlock()
-	for _, s := range gone {
-		s.reset(errSimReset)
-	}
-	return func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.gates = slices.DeleteFunc(n.gates, func(o *simGate) bool { return o == g })
-	}
-}
-
 func (g *simGate) applies(from, address string) bool {
 	if !slices.Contains(g.from, from) {
 		return false
@@ -64,13 +41,6 @@ func (n *simNet) wasRefused(host string, d time.Duration) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return time.Since(n.refusedAt[host]) < d
-}
-
-// setDistances sets the round trips that are added between two nodes, and between a client and a node.
-func (n *simNet) setDistances(nodes, clients time.Duration) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.nodeRoundTrip, n.clientRoundTrip = nodes, clients
 }
 
 // distance returns the time that a message needs between two hosts, in addition to the latency.

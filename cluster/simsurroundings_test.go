@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -133,4 +134,34 @@ func (d *dataSimulation) finalize(ctx context.Context) {
 		}
 		return ""
 	})
+}
+
+// closeGate resets the connections through a gate, and keeps new ones from passing until undo is
+// called.
+func (n *simNet) closeGate(g *simGate) (undo func()) {
+	n.mu.Lock()
+	n.gates = append(n.gates, g)
+	var gone []*simStream
+	for s := range n.streams {
+		if g.applies(s.dialler, s.dialled) {
+			gone = append(gone, s)
+			delete(n.streams, s)
+		}
+	}
+	n.mu.Unlock()
+	for _, s := range gone {
+		s.reset(errSimReset)
+	}
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.gates = slices.DeleteFunc(n.gates, func(o *simGate) bool { return o == g })
+	}
+}
+
+// setDistances sets the round trips that are added between two nodes, and between a client and a node.
+func (n *simNet) setDistances(nodes, clients time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.nodeRoundTrip, n.clientRoundTrip = nodes, clients
 }
