@@ -79,6 +79,8 @@ type dataSimulation struct {
 	operator operator
 	workload atomic.Pointer[workload.Workload] // nil: it has not started yet
 
+	lostBrokers sync.Map // its keys are the ids (int32) of the brokers that have a successor
+
 	readers struct {
 		sync.Mutex                     // no other lock is taken under it
 		values      []map[int64]string // by partition and offset: the value that any consumer has read

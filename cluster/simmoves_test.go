@@ -61,7 +61,10 @@ func reassign(d *dataSimulation) bool {
 	}
 	var brokers []int32
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
-		brokers = append(brokers, int32(b.Broker))
+		// A broker whose disks are lost would never be removed if it were given new replicas all the time.
+		if _, isLost := d.lostBrokers.Load(int32(b.Broker)); !isLost {
+			brokers = append(brokers, int32(b.Broker))
+		}
 		return true
 	})
 	slices.Sort(brokers)

@@ -81,6 +81,7 @@ func (d *dataSimulation) replaceDisks(x *simNode, old int32) bool {
 	}
 	id := int32(x.currentProcess().dir.Broker)
 	d.note("node %d is broker %d", x.number, id)
+	d.lostBrokers.Store(old, nil)
 	d.workload.Load().ReplaceBroker(old, id)
 	return true
 }
