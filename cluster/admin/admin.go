@@ -15,7 +15,8 @@
 // With a [Protection] it speaks HTTPS, and callers log in for everything but /healthz and /readyz.
 //
 // Callers at a loopback address count as being on this machine. Callers at the address of the
-// listener itself also count, but only if they have logged in.
+// listener itself also count, but only if they have logged in. A request with the header of a proxy
+// never counts.
 package admin
 
 import (
@@ -38,6 +39,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
 )
 
 // readiness has the checks that /readyz runs: for the whole cluster, and for this node.
@@ -237,7 +240,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 func (s *Server) localOnly(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !s.isLocal(r) {
-			http.Error(w, "this path is served only to callers on this machine: connect to a loopback address, such as 127.0.0.1", http.StatusForbidden)
+			http.Error(w, "this path is served only to callers on this machine: connect to a loopback address, such as 127.0.0.1, without a proxy", http.StatusForbidden)
 			return
 		}
 		h(w, r)
@@ -256,7 +259,7 @@ func (s *Server) localOnly(h http.HandlerFunc) http.HandlerFunc {
 func (s *Server) isLocal(r *http.Request) bool {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	caller := net.ParseIP(host)
-	if err != nil || caller == nil {
+	if err != nil || caller == nil || proxy.HasHeader(r) {
 		return false
 	}
 	reached, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)

@@ -31,5 +31,8 @@ func TestWhoIsOnThisMachine(t *testing.T) {
 				t.Errorf("a caller at %q reaches %s, with login: %v; served: %v, want %v", c.caller, c.listener, hasLogin, got, want)
 			}
 		}
+		if r.Header.Set("X-Forwarded-Host", "kafka.example"); (&Server{hasLogin: true}).isLocal(r) {
+			t.Errorf("a proxy at %q counts as a caller on this machine", c.caller)
+		}
 	}
 }

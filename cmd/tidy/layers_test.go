@@ -63,9 +63,10 @@ var allowedImports = map[string]string{
 		cluster/listen cluster/listen/login cluster/measure cluster/mirror cluster/placement cluster/schemas
 		cluster/security/escape cluster/security/quota cluster/security/sasl cluster/security/tlskeys cluster/settings
 		cluster/shares`,
-	"cluster/admin": "",
-	"cluster/admin/console": `wire wire/batch cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax cluster/schemas
-		cluster/security/escape`,
+	"cluster/admin": "cluster/admin/proxy",
+	"cluster/admin/console": `wire wire/batch cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
+		cluster/schemas cluster/security/escape`,
+	"cluster/admin/proxy":      "",
 	"cluster/admin/dashboards": "",
 	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",
 	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata metadata/control

@@ -218,7 +218,8 @@ func TestWhoGetsInWithoutALogin(t *testing.T) {
 	}{
 		{[]console.Entrance{anonymous}, false, "127.0.0.1:1", "", "Topics"},
 		{[]console.Entrance{anonymous}, false, "10.0.0.1:1", "", "for its own machine"},
-		{[]console.Entrance{anonymous}, false, "127.0.0.1:1", "10.0.0.1", "for its own machine"},
+		{[]console.Entrance{anonymous}, false, "127.0.0.1:1", "X-Forwarded-For", "for its own machine"},
+		{[]console.Entrance{anonymous}, false, "127.0.0.1:1", "X-Forwarded-Proto", "for its own machine"},
 		{[]console.Entrance{anonymous}, true, "10.0.0.1:1", "", "Topics"},
 		{[]console.Entrance{login, anonymous}, false, "[::1]:1", "", "Topics"},
 		{[]console.Entrance{login, anonymous}, false, "10.0.0.1:1", "", "A login needs TLS"},
@@ -234,7 +235,9 @@ func TestWhoGetsInWithoutALogin(t *testing.T) {
 		for path := "/topics"; path != ""; {
 			r, out := httptest.NewRequest(http.MethodGet, "http://localhost:9644"+path, nil), httptest.NewRecorder()
 			r.RemoteAddr = c.from
-			r.Header.Set("X-Forwarded-For", c.proxy)
+			if c.proxy != "" {
+				r.Header.Set(c.proxy, "10.0.0.1")
+			}
 			handler.ServeHTTP(out, r)
 			path = out.Header().Get("Location")
 			body, _ = io.ReadAll(out.Body)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
 )
 
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
@@ -79,5 +81,5 @@ func browserOf(r *http.Request) netip.Addr {
 
 // isLocal reports whether a request is from this machine, and not passed on by a proxy on it.
 func isLocal(r *http.Request) bool {
-	return browserOf(r).IsLoopback() && !slices.ContainsFunc([]string{"Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via"}, func(name string) bool { return r.Header.Get(name) != "" })
+	return browserOf(r).IsLoopback() && !proxy.HasHeader(r)
 }
