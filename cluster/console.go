@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
 // The console is a Kafka client of its cluster. Its connections go to the internal listeners, and
@@ -40,12 +41,11 @@ func (n *Node) openConsole() error {
 		Log: n.log, Hosts: slices.Concat(n.security.hosts, config.SplitList(setting("console.hosts"))),
 		IsReadOnly: setting("console.read.only") == "true", ForbidsExport: setting("console.export.enable") != "true",
 		AllowsRemoteAnonymous: setting("console.remote.anonymous.enable") == "true",
-		Unavailable: func() error {
-			if level := n.metadata.Image().Level(); level < metadata.LevelOfConsole {
-				return fmt.Errorf("%w. Until then, 'kraftgo console' serves it on your machine", &metadata.LevelTooLowError{Needs: metadata.LevelOfConsole, Finalized: level})
-			}
-			return nil
-		},
+		NeedsLogin:            setting("admin.security.protocol") == "SASL_SSL",
+		Unavailable:           func() error { return checkConsole(n.settings.Settings, n.metadata.Image()) },
+	}
+	if o.NeedsLogin && o.AllowsRemoteAnonymous {
+		n.log.Warn("console.remote.anonymous.enable has no effect, since the admin listener needs a login (admin.security.protocol=SASL_SSL)")
 	}
 	if urls := config.SplitList(n.config.Settings["console.schema.registry.url"]); len(urls) > 0 {
 		o.Registry = &schemas.Options{URLs: urls}
@@ -75,6 +75,28 @@ func (n *Node) openConsole() error {
 		<-n.run.ctx.Done()
 		c.Close()
 	})
+	return nil
+}
+
+// wantsConsole reports whether a node was started with the console, or has it by its cluster's
+// default. A cluster that is older than the console has it only on request.
+func wantsConsole(s control.Settings, m *metadata.Image) bool {
+	if _, isGiven := s.Static[control.ConsoleSetting]; isGiven {
+		return s.StaticText(control.ConsoleSetting) == "true"
+	}
+	founded, _ := control.Founded(m, control.ConsoleSetting)
+	return m.Level() >= metadata.LevelOfConsole && founded != "false"
+}
+
+// checkConsole returns why the console serves no pages now, or nil.
+func checkConsole(s control.Settings, m *metadata.Image) error {
+	const instead = "Until then, 'kraftgo console' serves it on your machine"
+	switch level := m.Level(); {
+	case level < metadata.LevelOfConsole:
+		return fmt.Errorf("%w, and start this node with console.enable=true. %s", &metadata.LevelTooLowError{Needs: metadata.LevelOfConsole, Finalized: level}, instead)
+	case !wantsConsole(s, m):
+		return fmt.Errorf("this cluster is older than the console, and gets it on request: start this node with console.enable=true. %s", instead)
+	}
 	return nil
 }
 

@@ -149,7 +149,7 @@ func (n *Node) Address() Address {
 	if n.admin != nil {
 		a.Admin = n.admin.Addr()
 	}
-	if n.admin != nil && n.admin.HasConsole() {
+	if n.admin != nil && n.admin.HasConsole() && wantsConsole(n.settings.Settings, n.metadata.Image()) {
 		a.Console = consoleURL(a.Admin, n.config.Settings["admin.security.protocol"] == "SASL_SSL")
 	}
 	return a

@@ -91,6 +91,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 				}
 				stopNode(t, n)
 			}
+			checkConsoleAfterFinalize(t, filepath.Join(dir, "data"), settings, levelOfRelease[filepath.Base(filepath.Dir(archive))] >= 3)
 		})
 	}
 }
@@ -144,14 +145,46 @@ func checkNoShareGroupsYet(t *testing.T, n *cluster.Node) {
 // The console's connections begin at level 3.
 func checkNoConsoleYet(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	r, err := http.Get(n.Address().Console)
+	checkConsole(t, n, http.StatusServiceUnavailable, "upgrade finalize")
+}
+
+func checkConsole(t *testing.T, n *cluster.Node, status int, text string) {
+	t.Helper()
+	r, err := http.Get("http://" + n.Address().Admin + "/topics")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.Body.Close()
-	if page, _ := io.ReadAll(r.Body); r.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(page), "upgrade finalize") {
-		t.Errorf("the console has status %d, want 503 and the next step:\n%s", r.StatusCode, page)
+	if page, _ := io.ReadAll(r.Body); r.StatusCode != status || !strings.Contains(string(page), text) || (n.Address().Console != "") != (status == http.StatusOK) {
+		t.Errorf("the console has the URL %q and status %d, want %d and %q:\n%s", n.Address().Console, r.StatusCode, status, text, page)
 	}
+}
+
+// A cluster that has had the console keeps it. Another one gets it only when it asks.
+func checkConsoleAfterFinalize(t *testing.T, dir string, settings map[string]string, hadConsole bool) {
+	t.Helper()
+	n, err := startNode(dir, false, settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := operate.NewClient(c).FinalizeUpgrade(testContext(t), false); err != nil {
+		t.Fatal(err)
+	}
+	if !hadConsole {
+		checkConsole(t, n, http.StatusServiceUnavailable, "on request: start this node with console.enable=true")
+		stopNode(t, n)
+		settings["console.enable"] = "true"
+		if n, err = startNode(dir, false, settings); err != nil {
+			t.Fatal(err)
+		}
+	}
+	checkConsole(t, n, http.StatusOK, "Create topic")
+	stopNode(t, n)
 }
 
 // checkReleased checks that a node has everything that testdata/released/make.go has stored.

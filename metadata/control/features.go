@@ -117,6 +117,9 @@ func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpda
 		if u.Name == metadata.VersionFeature && u.Level >= metadata.LevelOfFoundedSettings {
 			records = append(records, moveProtection(m)...)
 		}
+		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfConsole && u.Level >= metadata.LevelOfConsole {
+			records = append(records, keepConsoleOff())
+		}
 		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfBrokerNotes && u.Level >= metadata.LevelOfBrokerNotes {
 			records = append(records, notePresumedSuccessors(m)...)
 		}

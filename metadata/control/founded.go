@@ -46,6 +46,15 @@ func FoundedDefaults() []metadata.Record {
 	}
 }
 
+// ConsoleSetting is the setting that turns a node's web console on.
+const ConsoleSetting = "console.enable"
+
+// keepConsoleOff plans that a cluster which has never had a console does not get one by a finalize.
+// Its operators have decided who reaches the admin listeners when these served no records.
+func keepConsoleOff() metadata.Record {
+	return &metadata.ConfigRecord{Resource: wholeCluster, Name: ConsoleSetting, Value: new("false")}
+}
+
 // Protect plans that every node enforces ACLs with these super users, unless it is started with
 // other settings. Values that the cluster has already stay.
 func Protect(m *metadata.Image, superUsers string) (records []metadata.Record) {

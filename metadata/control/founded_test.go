@@ -27,3 +27,16 @@ func TestProtectionMovesAtTheFinalize(t *testing.T) {
 		t.Errorf("after the finalize super.users is %q, and the defaults are %v; want User:admin, and only log.retention.ms", users, m.Config(allBrokers))
 	}
 }
+
+func TestAFinalizeNeitherOpensNorClosesTheConsole(t *testing.T) {
+	for levels, want := range map[[2]int16]string{{1, 2}: "", {1, 4}: "false", {2, 3}: "false", {2, 4}: "false", {3, 4}: ""} {
+		m := metadata.NewState().Image().With(featureRecord(metadata.VersionFeature, levels[0]))
+		records, refusal := UpdateFeatures(m, 1, []FeatureUpdate{{Name: metadata.VersionFeature, Level: levels[1], Type: Upgrade}})
+		if err := metadata.CheckLevel(m, records); refusal != nil || err != nil {
+			t.Fatal(refusal, err)
+		}
+		if got, _ := Founded(m.With(records...), ConsoleSetting); got != want {
+			t.Errorf("after a finalize from level %d to %d, the cluster's default is %q, want %q", levels[0], levels[1], got, want)
+		}
+	}
+}

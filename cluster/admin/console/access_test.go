@@ -248,6 +248,18 @@ func TestWhoGetsInWithoutALogin(t *testing.T) {
 	}
 }
 
+func TestAnAdminListenerWithALoginHasNoAnonymousEntry(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, true, map[string]string{
+		"listeners": "SASL_SSL://" + port.Reserve(t) + ",LOCAL://" + port.Reserve(t), "listener.security.protocol.map": "SASL_SSL:SASL_SSL,LOCAL:PLAINTEXT",
+		"console.remote.anonymous.enable": "true",
+	})
+	if r := w.newUser(w.url).do("/topics", nil); r.path != "/login" {
+		t.Errorf("a browser without a login gets %s, want /login", r.path)
+	}
+	w.logIn("admin", w.password)
+}
+
 func TestATokenWorksOnce(t *testing.T) {
 	t.Parallel()
 	w := startWorld(t, 1, false, nil)

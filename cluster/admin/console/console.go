@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,6 +30,8 @@ type Entrance struct {
 	CommandFlags string   // with which a kraftgo command reaches the listener
 }
 
+func (e Entrance) isAnonymous() bool { return len(e.Mechanisms) == 0 }
+
 // Options configure a console.
 type Options struct {
 	Entrances []Entrance
@@ -38,6 +41,7 @@ type Options struct {
 	TokenUser string
 	// AllowsRemoteAnonymous lets browsers on other machines use an entrance without a login.
 	AllowsRemoteAnonymous bool
+	NeedsLogin            bool     // no browser may use an entrance without a login
 	Hosts                 []string // names of this machine, besides localhost and its own
 	IsReadOnly            bool
 	ForbidsExport         bool
@@ -83,6 +87,9 @@ func New(o Options) (*Console, error) {
 		if _, err := schemas.NewDecoder(*o.Registry); err != nil {
 			return nil, err
 		}
+	}
+	if o.NeedsLogin {
+		o.Entrances = slices.DeleteFunc(slices.Clone(o.Entrances), Entrance.isAnonymous)
 	}
 	machine, _ := os.Hostname()
 	o.Hosts = append([]string{"localhost", machine}, o.Hosts...)

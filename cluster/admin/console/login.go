@@ -57,7 +57,7 @@ func (c *Console) sessionOf(w http.ResponseWriter, r *http.Request) *session {
 	case s != nil:
 		return s
 	}
-	i := slices.IndexFunc(c.opts.Entrances, func(e Entrance) bool { return len(e.Mechanisms) == 0 })
+	i := slices.IndexFunc(c.opts.Entrances, Entrance.isAnonymous)
 	if i < 0 || !isLocal(r) && !c.opts.AllowsRemoteAnonymous {
 		redirectToLogin(w, r)
 		return nil
@@ -134,13 +134,16 @@ func (c *Console) offersLogin() bool {
 
 // mayLogIn answers the request, and returns false, if its browser cannot log in.
 func (c *Console) mayLogIn(w http.ResponseWriter, r *http.Request) bool {
-	hasAnonymous := slices.ContainsFunc(c.opts.Entrances, func(e Entrance) bool { return len(e.Mechanisms) == 0 })
+	hasAnonymous := slices.ContainsFunc(c.opts.Entrances, Entrance.isAnonymous)
 	switch {
 	case c.opts.OnToken != nil, !c.offersLogin() && hasAnonymous && (isLocal(r) || c.opts.AllowsRemoteAnonymous):
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 	case !c.offersLogin() && hasAnonymous:
 		refuse(w, http.StatusForbidden, "This console is for its own machine",
 			"The cluster has no logins. Run 'kraftgo console -b HOST:PORT' on your machine, or start the node with console.remote.anonymous.enable=true, which lets in all who can reach this port.")
+	case !c.offersLogin() && c.opts.NeedsLogin:
+		refuse(w, http.StatusForbidden, "This console cannot log you in",
+			"The admin listener needs a login, and no listener for clients takes a password or token without a certificate. Run 'kraftgo console' on your machine.")
 	case !c.offersLogin():
 		refuse(w, http.StatusForbidden, "This console cannot log you in",
 			"Clients of this node need a certificate or a Kerberos ticket. Run 'kraftgo console --command-config FILE' on your machine.")
