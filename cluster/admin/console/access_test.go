@@ -112,6 +112,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		}
 	}
 	admin.headers = nil
+	admin.base = ""
 	if r := admin.do("/metrics", nil); r.status != http.StatusUnauthorized || r.header.Get("WWW-Authenticate") == "" {
 		t.Errorf("/metrics with the console's cookie has status %d, want 401 and the Basic login", r.status)
 	}
@@ -131,7 +132,8 @@ func TestBrokersSeeTheAddressOfTheBrowser(t *testing.T) {
 		u := w.newUser(w.url)
 		u.http.Transport.(*http.Transport).DialContext = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 7)}}).DialContext
 		u.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-		cookie = u.do("/login", values("user", name, "password", userPassword)).header.Get("Set-Cookie")
+		login := u.do("/login", values("user", name, "password", userPassword))
+		cookie, u.base = login.header.Get("Set-Cookie"), sessionBase.FindString(login.header.Get("Location"))
 		if mayRead {
 			u.want("/topics/t/records", "first", "second")
 		} else {
@@ -257,7 +259,20 @@ func TestAnAdminListenerWithALoginHasNoAnonymousEntry(t *testing.T) {
 	if r := w.newUser(w.url).do("/topics", nil); r.path != "/login" {
 		t.Errorf("a browser without a login gets %s, want /login", r.path)
 	}
-	w.logIn("admin", w.password)
+	w.logIn("admin", w.password).checkCookieStaysHere()
+}
+
+// checkCookieStaysHere checks that another server of the same host gets no cookie of the user's session.
+func (u *user) checkCookieStaysHere() {
+	u.Helper()
+	other, err := url.Parse(u.url)
+	u.check(err)
+	other.Host = net.JoinHostPort(other.Hostname(), "1")
+	for _, other.Path = range []string{"/", "/s/", "/topics", "/login"} {
+		if cookies := u.http.Jar.Cookies(other); len(cookies) > 0 {
+			u.Errorf("%s would get the cookies %v, want none", other, cookies)
+		}
+	}
 }
 
 func TestATokenWorksOnce(t *testing.T) {
@@ -276,6 +291,10 @@ func TestATokenWorksOnce(t *testing.T) {
 	}
 	if r := second.do("/?token="+<-tokens, nil); r.status != http.StatusOK {
 		t.Errorf("the next token has status %d, want 200", r.status)
+	}
+	first.checkCookieStaysHere()
+	if first.base = second.base; first.do("/topics", nil).status != http.StatusUnauthorized {
+		t.Error("the path of a session opens it without its cookie")
 	}
 }
 
@@ -323,10 +342,11 @@ func TestStalledFormsHoldUpOnlyTheirUser(t *testing.T) {
 	t.Parallel()
 	w := startWorld(t, 1, true, nil)
 	w.addUser("slow")
-	at, _ := url.Parse(w.url)
+	at, _ := url.Parse(w.url + "/")
 	var cookies []*http.Cookie
 	for range 8 {
-		cookies = append(cookies, w.logIn("slow", userPassword).http.Jar.Cookies(at)[0])
+		u := w.logIn("slow", userPassword)
+		cookies = append(cookies, u.http.Jar.Cookies(at.JoinPath("/", u.base, "topics"))[0])
 	}
 	for i, cookie := range cookies {
 		for _, path := range []string{"/apply", "/apply", "/apply", []string{"/login", "/healthz", "/nothing"}[i%3]} {

@@ -83,7 +83,20 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	b.check(chromedp.Do(ctx, steps...))
 }
 
-func (b *browser) open(path string) { b.Helper(); b.do(chromedp.Navigate(b.url + path)) }
+// open goes to a path below the base of the present page.
+func (b *browser) open(path string) {
+	b.Helper()
+	b.do(chromedp.Navigate(b.url + sessionBase.FindString(b.eval("location.pathname")) + path))
+}
+
+// awaitURL waits until the script has led to a URL with some ending.
+func (b *browser) awaitURL(ending string) {
+	b.Helper()
+	wait.Until(b.T, "the browser has loaded "+ending, func() bool {
+		at, _ := chromedp.Run(b.tab, chromedp.Evaluate[string](`document.readyState == "complete" ? location.href : ""`)) // fails while the page loads
+		return strings.HasSuffix(at, ending)
+	})
+}
 
 // script returns an expression with its arguments as JSON in place of each %s.
 func script(expression string, args ...any) string {

@@ -220,7 +220,7 @@ func reviewChange(v *visit) {
 		c.preview.arrange(ctx, nil)
 	}
 	if id := v.plans.add(c, bytes); v.r.Method == http.MethodPost { // a browser cannot go back to the response of a form
-		http.Redirect(v.w, v.r, withParams("/review", "plan", id), http.StatusSeeOther)
+		redirect(v.w, v.r, withParams("/review", "plan", id))
 	} else {
 		v.showReview(c, id, "")
 	}
@@ -276,7 +276,7 @@ func applyChange(v *visit) {
 	}
 	id := v.r.PostFormValue("plan")
 	if c, ok := v.plans.get(id, false); ok && strings.TrimSpace(v.r.PostFormValue("confirm")) != strings.TrimSpace(escape.Line(c.confirm)) {
-		http.Redirect(v.w, v.r, withParams("/review", "plan", id, "unconfirmed", "1"), http.StatusSeeOther)
+		redirect(v.w, v.r, withParams("/review", "plan", id, "unconfirmed", "1"))
 		return
 	}
 	c := v.findPlan(id, true)
@@ -295,7 +295,7 @@ func applyChange(v *visit) {
 	}
 	if err != nil {
 		failed := v.plans.add(&change{kind: c.kind, form: c.form, failure: err}, len(c.form.Encode()))
-		http.Redirect(v.w, v.r, changeParams(c.url, "edit", failed), http.StatusSeeOther)
+		redirect(v.w, v.r, changeParams(c.url, "edit", failed))
 		return
 	}
 	// The next page may ask a broker that learns of the change a moment later.
@@ -304,7 +304,7 @@ func applyChange(v *visit) {
 	case <-ctx.Done():
 	}
 	next, _ := url.Parse(c.next) // the console has made it
-	http.Redirect(v.w, v.r, changeParams(next, "done", v.results.add(&change{Command: c.Command, Done: c.Done}, len(c.Command))), http.StatusSeeOther)
+	redirect(v.w, v.r, changeParams(next, "done", v.results.add(&change{Command: c.Command, Done: c.Done}, len(c.Command))))
 }
 
 // topicIDs returns the ids by which a plan notices that its topics are other ones with the same names.

@@ -26,6 +26,7 @@ func (c *Console) guard(next http.Handler) http.Handler {
 		} {
 			w.Header().Set(name, value)
 		}
+		r = cutBase(r)
 		setDeadline(w, responseTimeout)
 		defer context.AfterFunc(c.ctx, func() { setDeadline(w, 0) })()
 		limit := int64(maxFormBytes)

@@ -6,7 +6,6 @@ import (
 	"crypto/subtle"
 	"errors"
 	"maps"
-	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -28,25 +27,6 @@ import (
 
 func isSameSecret(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// cookieOf returns the cookie of a session. Its name has the port, since browsers share cookies among the
-// ports of a host.
-func cookieOf(r *http.Request, id string) *http.Cookie {
-	_, port, _ := net.SplitHostPort(r.Host)
-	cookie := &http.Cookie{Name: "kraftgo-console-" + port, Value: id, Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: r.TLS != nil}
-	if cookie.Secure {
-		cookie.Name = "__Host-" + cookie.Name
-	}
-	return cookie
-}
-
-// sessionByCookie returns nil if the request has none.
-func (c *Console) sessionByCookie(r *http.Request) *session {
-	if cookie, err := r.Cookie(cookieOf(r, "").Name); err == nil && cookie.Value != "" {
-		return c.findSession(cookie.Value, browserOf(r))
-	}
-	return nil
-}
-
 // sessionOf returns the session of a request. If there is none, it answers the request, and returns nil.
 func (c *Console) sessionOf(w http.ResponseWriter, r *http.Request) *session {
 	s := c.sessionByCookie(r)
@@ -58,7 +38,7 @@ func (c *Console) sessionOf(w http.ResponseWriter, r *http.Request) *session {
 		return s
 	}
 	i := slices.IndexFunc(c.opts.Entrances, Entrance.isAnonymous)
-	if i < 0 || !isLocal(r) && !c.opts.AllowsRemoteAnonymous {
+	if i < 0 || baseOf(r) != "" || !isLocal(r) && !c.opts.AllowsRemoteAnonymous {
 		redirectToLogin(w, r)
 		return nil
 	}
@@ -80,7 +60,7 @@ func redirectToLogin(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodGet && r.URL.Path != "/" {
 		target += "?" + url.Values{"next": {r.URL.RequestURI()}}.Encode()
 	}
-	http.Redirect(w, r, target, http.StatusSeeOther)
+	redirect(w, r, target)
 }
 
 // renewToken must be called with sessions.mu held, or before the first request.
@@ -99,21 +79,25 @@ func (c *Console) useToken(w http.ResponseWriter, r *http.Request, s *session) {
 		}
 		c.sessions.mu.Unlock()
 		if !isRight {
-			refuse(w, http.StatusUnauthorized, "This browser has no session", "Open the last link that 'kraftgo console' has printed. Each link works once.")
+			showAlone(w, http.StatusUnauthorized, alonePage{
+				Title: "This browser has no session", Content: &content{Text: "Open the last link that 'kraftgo console' has printed. Each link works once."},
+				Base: baseOf(r), Resume: localTarget(changeParams(r.URL, "token", "")),
+			})
 			return
 		}
 		s, err := c.newSession(r, c.opts.Entrances[0])
 		if err == nil {
-			s.id, s.user = rand.Text(), c.opts.TokenUser
+			s.id, s.base, s.user = rand.Text(), newBase(), c.opts.TokenUser
 			s, err = c.addSession(s)
 		}
 		if err != nil {
 			refuse(w, http.StatusServiceUnavailable, "No session could be opened", err.Error())
 			return
 		}
-		http.SetCookie(w, cookieOf(r, s.id))
+		s.enter(w, r, "/")
+		return
 	}
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	redirect(w, r, "/")
 }
 
 // These are the mechanisms for a password, in the order in which they are tried, and that for a token.
@@ -158,7 +142,7 @@ func (c *Console) mayLogIn(w http.ResponseWriter, r *http.Request) bool {
 
 func (c *Console) loginForm(w http.ResponseWriter, r *http.Request) {
 	problem := ""
-	if _, err := r.Cookie(cookieOf(r, "").Name); err == nil && c.sessionByCookie(r) == nil {
+	if _, err := r.Cookie(cookieName(r)); err == nil && c.sessionByCookie(r) == nil {
 		problem = "Your session has ended: by its age, a restart of the node, or a change of your user."
 	}
 	if c.mayLogIn(w, r) {
@@ -167,14 +151,18 @@ func (c *Console) loginForm(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) showLogin(w http.ResponseWriter, r *http.Request, status int, problem string) {
-	f := &form{Action: r.URL.RequestURI(), Button: "Log in", Error: problem}
+	f := &form{Action: baseOf(r) + r.URL.RequestURI(), Button: "Log in", Error: problem}
 	if c.offers(passwordMechanisms) {
 		f.Fields = []field{{Name: "user", Label: "User", Value: r.PostFormValue("user"), Complete: "username"}, {Name: "password", Label: "Password", Kind: "password", Complete: "current-password"}}
 	}
 	if c.offers(tokenMechanisms) {
 		f.Fields = append(f.Fields, field{Name: "token", Label: "OAuth token", Kind: "password", Hint: "An access token, in place of a user and password."})
 	}
-	showAlone(w, status, "Log in", &content{Text: "Use your Kafka login. You see and do here what its ACLs allow.", Form: f})
+	p := alonePage{Title: "Log in", Content: &content{Text: "Use your Kafka login. You see and do here what its ACLs allow.", Form: f}, Base: baseOf(r)}
+	if r.Method == http.MethodGet {
+		p.Resume = localTarget(r.URL.Query().Get("next"))
+	}
+	showAlone(w, status, p)
 }
 
 func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
@@ -206,8 +194,7 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 	if old := c.sessionByCookie(r); old != nil {
 		old.end()
 	}
-	http.SetCookie(w, cookieOf(r, s.id))
-	http.Redirect(w, r, localTarget(r.URL.Query().Get("next")), http.StatusSeeOther)
+	s.enter(w, r, localTarget(r.URL.Query().Get("next")))
 }
 
 // localTarget returns next if it is a path of this console, and otherwise "/".
@@ -246,7 +233,7 @@ func (c *Console) authenticate(r *http.Request) (*session, error) {
 				return nil, err
 			}
 			if err = ping(r.Context(), s.kafka); err == nil {
-				s.id, s.user, s.hasLogin = rand.Text(), user, true
+				s.id, s.base, s.user, s.hasLogin = rand.Text(), newBase(), user, true
 				return s, nil
 			}
 			s.kafka.Close()
@@ -269,9 +256,7 @@ func (c *Console) logOut(w http.ResponseWriter, r *http.Request) {
 	if s := c.sessionByCookie(r); s != nil {
 		s.end()
 	}
-	cookie := cookieOf(r, "")
-	cookie.MaxAge = -1
-	http.SetCookie(w, cookie)
+	removeCookie(w, r)
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 

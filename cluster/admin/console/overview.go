@@ -265,5 +265,5 @@ func measureNodes(v *visit) {
 			})
 		}
 	}()
-	http.Redirect(v.w, v.r, "/#check", http.StatusSeeOther)
+	redirect(v.w, v.r, "/#check")
 }

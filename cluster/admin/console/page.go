@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"html/template"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -26,6 +25,7 @@ type page struct {
 
 	// show sets these.
 	User        string
+	Base        string
 	HasCookie   bool
 	OffersLogin bool
 	IsReadOnly  bool
@@ -112,7 +112,11 @@ func changeParams(u *url.URL, namesAndValues ...string) string {
 	return (&url.URL{Path: u.Path, RawQuery: query.Encode()}).RequestURI()
 }
 
-var templates = sync.OnceValue(func() *template.Template {
+// rootTemplates are for requests without a base, and for pages without a session.
+var rootTemplates = sync.OnceValue(func() *template.Template { return parseTemplates("") })
+
+// parseTemplates returns templates whose function "at" puts a base before a path.
+func parseTemplates(base string) *template.Template {
 	version := sha256.New()
 	for _, name := range []string{"console.css", "console.js", "icon.svg"} {
 		text, _ := web.ReadFile("web/" + name) // it is embedded
@@ -122,8 +126,14 @@ var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"line": escape.Line, "prose": splitCommands, "sections": func() []section { return sections },
 		"asset": func(name string) string { return "/static/" + name + "?v=" + assetVersion },
+		"at": func(path string) string {
+			if path == "" {
+				return ""
+			}
+			return base + path
+		},
 	}).ParseFS(web, "web/*.html"))
-})
+}
 
 type section struct{ Name, URL, Icon string }
 
@@ -137,21 +147,33 @@ var sections = []section{
 	{"Mirrors", "/mirrors", "M9 9h11v11H9zM15 5.5V4H4v11h1.5"},
 }
 
-func (c *Console) render(w io.Writer, name string, data any) {
-	if err := templates().ExecuteTemplate(w, name, data); err != nil {
-		c.opts.Log.Debug("could not write a page of the console", "error", err)
+func (v *visit) render(name string, data any) {
+	templates := rootTemplates
+	if baseOf(v.r) != "" {
+		templates = v.templates
+	}
+	if err := templates().ExecuteTemplate(v.w, name, data); err != nil {
+		v.console.opts.Log.Debug("could not write a page of the console", "error", err)
 	}
 }
 
+// alonePage is what the template "alone" shows.
+type alonePage struct {
+	Title   string
+	Content *content
+	Base    string // of the request, which has no session
+	Resume  string // the path to which the script leads a browser that has a session below another base; "": none
+}
+
 // showAlone writes a page without navigation, for a browser that has no session.
-func showAlone(w http.ResponseWriter, status int, title string, c *content) {
+func showAlone(w http.ResponseWriter, status int, p alonePage) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_ = templates().ExecuteTemplate(w, "alone", part{Title: title, Content: c}) // fails if the browser is gone
+	_ = rootTemplates().ExecuteTemplate(w, "alone", p) // fails if the browser is gone
 }
 
 func refuse(w http.ResponseWriter, status int, title, text string) {
-	showAlone(w, status, title, &content{Text: text})
+	showAlone(w, status, alonePage{Title: title, Content: &content{Text: text}})
 }
 
 // firstPaint is how long a page waits for its parts before it is sent without the slow ones.
@@ -165,6 +187,7 @@ func (v *visit) show(p *page) { v.showWithStatus(http.StatusOK, p) }
 func (v *visit) showWithStatus(status int, p *page) {
 	c := v.console
 	p.User, p.HasCookie, p.OffersLogin, p.IsReadOnly = v.user, v.id != "", c.offersLogin(), c.opts.IsReadOnly
+	p.Base = baseOf(v.r)
 	p.Result, _ = v.results.get(v.param("done"), false)
 	p.Actions = v.allowed(p.Actions)
 	if v.r.Header.Get(refreshHeader) != "" {
@@ -205,14 +228,14 @@ func (v *visit) showWithStatus(status int, p *page) {
 	}
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	v.w.WriteHeader(status)
-	c.render(v.w, "page", p)
+	v.render("page", p)
 	for ; left > 0; left-- {
 		_ = http.NewResponseController(v.w).Flush() // after an error, the parts end with the request
 		l := <-done
 		l.part.Content = withoutRepetition(l.content)
-		c.render(v.w, "late", l.part)
+		v.render("late", l.part)
 	}
-	c.render(v.w, "end", nil)
+	v.render("end", nil)
 }
 
 // loadPart returns the content of a part, with its error in it.

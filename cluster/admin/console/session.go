@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"html/template"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -29,6 +30,7 @@ const (
 type session struct {
 	console  *Console
 	id       string // the value of its cookie; "": it is anonymous
+	base     string // the path of its cookie; see [newBase]
 	user     string // "": it is anonymous, or not known
 	hasLogin bool   // it has logged in with a password or an OAuth token
 	browser  netip.Addr
@@ -46,6 +48,7 @@ type session struct {
 	plans, results recent[*change]
 	cursors        recent[string] // those that are too long for a URL
 	watch          watch
+	templates      func() *template.Template // whose links are below base
 
 	lastUsed time.Time // guarded by sessions.mu
 }
@@ -61,6 +64,7 @@ type sessions struct {
 // its client.
 func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (s *session, err error) {
 	s = &session{console: c, browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerUser)}
+	s.templates = sync.OnceValue(func() *template.Template { return parseTemplates(s.base) })
 	s.options = slices.Concat(e.Connect(r.RemoteAddr), more, []kgo.Opt{
 		kgo.ClientID("kraftgo-console"), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(brokerTimeout),
 	})

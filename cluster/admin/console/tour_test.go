@@ -70,6 +70,11 @@ func TestBrowserOnASecureCluster(t *testing.T) {
 	if cookies := b.eval("document.cookie"); cookies != "" {
 		t.Errorf("scripts can read the cookies %q", cookies)
 	}
+	base := sessionBase.FindString(b.eval("location.pathname"))
+	for _, link := range []string{"/topics?internal=1", "/s/" + strings.Repeat("A", 26) + "/brokers"} { // a bookmark, and a colleague's link
+		b.eval("setTimeout(() => location.assign(%s))", link)
+		b.awaitURL(base + sessionBase.ReplaceAllString(link, ""))
+	}
 	b.tour()
 	w.addUser(hostileUser, "read topic orders")
 	b.open("/security")
@@ -81,10 +86,8 @@ func TestBrowserOnASecureCluster(t *testing.T) {
 	b.submit("form", values("user", hostileUser, "password", userPassword))
 	b.want(hostileUser, "Overview")
 	w.check(w.cluster.DeletePassword(w.ctx, hostileUser, "SCRAM-SHA-256"))
-	wait.Until(t, "the open page goes to the login", func() bool {
-		at, _ := chromedp.Run(b.tab, chromedp.Location()) // fails while the page loads
-		return strings.HasSuffix(at, "/login")
-	})
+	b.awaitURL("/login")
+	b.want("Your session has ended")
 }
 
 // CONSOLE_BOOTSTRAP is the address of an empty cluster with the brokers 1 to 3, such as Apache Kafka's. Its
@@ -134,7 +137,7 @@ func (b *browser) tour() {
 		if a.kind == "delete-mirror" {
 			b.want("rescued\tfailed-over", hostileUser, "the failover has aborted that of producer")
 		}
-		b.follow(fmt.Sprintf(`a[href="/change/%[1]s"], a[href^="/change/%[1]s?"]`, a.kind), a.row)
+		b.follow(fmt.Sprintf(`a[href$="/change/%[1]s"], a[href*="/change/%[1]s?"]`, a.kind), a.row)
 		if a.form != nil {
 			b.submit("#change form", a.form)
 		}

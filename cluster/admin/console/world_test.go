@@ -207,6 +207,7 @@ type user struct {
 	url     string
 	http    *http.Client
 	headers map[string]string
+	base    string // below which its pages are, since its last login
 }
 
 func (w *world) newUser(url string) *user {
@@ -246,10 +247,10 @@ func (r response) find(expression string) (out []string) {
 	return out
 }
 
-// do sends a GET, or a POST if form is not nil, and follows redirects.
+// do sends a GET, or a POST if form is not nil, and follows redirects. Paths are without the session's base.
 func (u *user) do(path string, form url.Values) response {
 	u.Helper()
-	request, err := http.NewRequestWithContext(u.ctx, http.MethodGet, u.url+path, strings.NewReader(form.Encode()))
+	request, err := http.NewRequestWithContext(u.ctx, http.MethodGet, u.url+u.base+path, strings.NewReader(form.Encode()))
 	u.check(err)
 	if form != nil {
 		request.Method = http.MethodPost
@@ -266,8 +267,20 @@ func (u *user) do(path string, form url.Values) response {
 	defer r.Body.Close()
 	body, err := io.ReadAll(r.Body)
 	u.check(err)
-	return response{r.StatusCode, r.Request.URL.Path, string(body), r.Header}
+	u.base = sessionBase.FindString(r.Request.URL.Path)
+	out := response{r.StatusCode, strings.TrimPrefix(r.Request.URL.Path, u.base), string(body), r.Header}
+	if u.base != "" && strings.Contains(out.body, "<aside>") {
+		for _, link := range out.find(`(?:href|action|data-search|data-tail)="(/[^"]*)"`) {
+			if !strings.HasPrefix(link, u.base+"/") && !strings.HasPrefix(link, "/static/") {
+				u.Errorf("%s has the link %s, to which the browser sends no cookie", path, link)
+			}
+		}
+		out.body = strings.ReplaceAll(out.body, u.base, "")
+	}
+	return out
 }
+
+var sessionBase = regexp.MustCompile(`^/s/\w+`)
 
 // want requests a page until it has some texts.
 func (u *user) want(path string, texts ...string) (r response) {

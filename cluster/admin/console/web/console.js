@@ -183,6 +183,20 @@
     }
   }
 
+  /**
+   * Keeps the path below which the browser sends its session's cookie. From a page without a session, it goes
+   * on to that path, and returns true.
+   */
+  function resumeSession() {
+    const { base = "", resume } = document.body.dataset;
+    const kept = localStorage.getItem("base");
+    if (resume === undefined && base !== "") localStorage.setItem("base", base);
+    if (!resume || kept === null) return false;
+    if (kept === base) localStorage.removeItem("base"); // the session has ended
+    else location.replace(kept + resume);
+    return kept !== base;
+  }
+
   let filterTimer = 0;
 
   /** Filters a list while the user types. @param {Event} event */
@@ -216,13 +230,16 @@
   // A second click on a change's button would report that its plan is used.
   document.addEventListener("submit", (event) => {
     if (event.target instanceof HTMLElement && event.target.matches(".filter")) event.preventDefault(); // onInput has done it
-    if (event.target instanceof HTMLFormElement && event.target.getAttribute("action") === "/apply") event.submitter?.setAttribute("disabled", "");
+    const action = event.target instanceof HTMLFormElement ? event.target.getAttribute("action") : null;
+    if (action?.endsWith("/apply")) event.submitter?.setAttribute("disabled", "");
+    if (action?.endsWith("/logout")) localStorage.removeItem("base");
   });
 
   const arrivals = new MutationObserver(() => placeLateParts(document));
   arrivals.observe(root, { childList: true, subtree: true });
   document.addEventListener("DOMContentLoaded", () => {
     arrivals.disconnect();
+    if (resumeSession()) return;
     placeLateParts(document);
     if (/[?&]done=/.test(location.search)) history.replaceState(null, "", location.href.replace(/done=\w+&?/, "").replace(/[?&]$/, ""));
     find(document, "#change .fields :is(input:not([type=hidden]), textarea, button), .alone input")?.focus({ preventScroll: true });
