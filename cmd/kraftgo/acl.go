@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -115,8 +113,7 @@ func aclRevoke(c *cli.Context) error {
 	}
 	return withChange(c, func(s *session) error {
 		for _, a := range list {
-			user, isUser := strings.CutPrefix(a.Principal, "User:")
-			if isUser && !a.Deny && a.Type == auth.Cluster && (a.Operation == auth.Alter || a.Operation == auth.OpAll) {
+			if user, ok := syntax.AdministratorOf(a); ok {
 				if err := s.checkLockout(c, user, "the rule '"+a.String()+"'"); err != nil {
 					return err
 				}
@@ -196,29 +193,12 @@ func aclCan(c *cli.Context) error {
 	if err := checkFormat(c); err != nil {
 		return err
 	}
-	resource, err := syntax.ResourceOf(words[2:])
+	q, err := syntax.ParseAccessQuestion(words, c.String("host"))
 	if err != nil {
 		return err
-	}
-	operations, err := syntax.OperationsOf(words[1], resource.Type)
-	if err != nil {
-		return err
-	}
-	if len(operations) != 1 || operations[0] == auth.OpAll {
-		return fmt.Errorf("%q: ask for one operation at a time", words[1])
-	}
-	if resource.Type == auth.Topic && strings.HasSuffix(resource.Name, "*") {
-		return fmt.Errorf("%q: ask for one topic at a time", resource.Name)
-	}
-	caller := auth.Caller{}
-	caller.Principal, _ = auth.ParsePrincipal(syntax.PrincipalOf(words[0]))
-	if host := c.String("host"); host != "" {
-		if caller.Host, err = syntax.ParseHost(host, false); err != nil {
-			return err
-		}
 	}
 	return withSession(c, func(s *session) error {
-		access, err := s.cluster.CheckAccess(s.ctx, caller, operations[0], resource)
+		access, err := s.cluster.CheckAccess(s.ctx, q.Caller, q.Operation, q.Resource)
 		if err != nil {
 			return err
 		}

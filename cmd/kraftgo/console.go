@@ -89,7 +89,7 @@ func consoleOptions(c *cli.Context) (o console.Options, err error) {
 		Log: slog.New(slog.NewTextHandler(c.App.ErrWriter, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}
 	if login, err := sasl.ParseJAAS(properties["sasl.jaas.config"]); err == nil {
-		o.TokenUser = login.Options["username"]
+		o.TokenUser, o.IsDelegated = login.Options["username"], strings.EqualFold(login.Options["tokenauth"], "true")
 	}
 	if urls := cmp.Or(c.String("registry"), properties["schema.registry.url"]); urls != "" {
 		registry, err := registryOptions(urls, properties)

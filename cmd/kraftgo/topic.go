@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
 func topicCommand() *cli.Command {
@@ -81,10 +82,10 @@ func topicCreate(c *cli.Context) error {
 		return err
 	}
 	partitions, replicas := c.Int("partitions"), c.Int("replicas")
-	if partitions == 0 || partitions < -1 || partitions > 1<<30 {
+	if partitions == 0 || partitions < -1 || partitions > syntax.MaxPartitions {
 		return fmt.Errorf("--partitions %d: want a number from 1, or -1", partitions)
 	}
-	if replicas == 0 || replicas < -1 || replicas > 1<<15-1 {
+	if replicas == 0 || replicas < -1 || replicas > syntax.MaxReplicas {
 		return fmt.Errorf("--replicas %d: want a number from 1, or -1", replicas)
 	}
 	configs := map[string]*string{}
@@ -225,9 +226,9 @@ func topicAlter(c *cli.Context) error {
 	}
 	partitions := c.Int("partitions")
 	switch {
-	case c.IsSet("partitions") && (partitions < 1 || partitions > 1<<30):
+	case c.IsSet("partitions") && (partitions < 1 || partitions > syntax.MaxPartitions):
 		return fmt.Errorf("--partitions %d: want a number from 1", partitions)
-	case c.IsSet("replicas") && (c.Int("replicas") < 1 || c.Int("replicas") > 1<<15-1):
+	case c.IsSet("replicas") && (c.Int("replicas") < 1 || c.Int("replicas") > syntax.MaxReplicas):
 		return fmt.Errorf("--replicas %d: want a number from 1", c.Int("replicas"))
 	case !c.IsSet("replicas") && (c.IsSet("watch") || c.IsSet("throttle") || c.IsSet("at-a-time")):
 		return errors.New("--watch, --at-a-time and --throttle need --replicas")

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 )
@@ -126,8 +127,8 @@ func userAdd(c *cli.Context) error {
 		return err
 	}
 	user := names[0]
-	if bare, ok := strings.CutPrefix(user, "User:"); ok {
-		return fmt.Errorf("the name of a user has no User: before it; did you mean 'kraftgo user add %s'?", escape.Argument(bare))
+	if err := syntax.CheckUserName(user); err != nil {
+		return err
 	}
 	credentials, err := credentialsOf(c, []operate.Credential{{Mechanism: operate.ScramSHA256}, {Mechanism: operate.ScramSHA512}})
 	if err != nil {

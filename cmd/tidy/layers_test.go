@@ -112,7 +112,7 @@ var allowedImports = map[string]string{
 		cluster/security/quota`,
 	"cluster/operate/loadtest": "",
 	"cluster/operate/records":  "cluster/schemas cluster/security/escape",
-	"cluster/operate/syntax":   "metadata/config cluster/auth cluster/operate cluster/operate/records cluster/security/quota",
+	"cluster/operate/syntax":   "metadata/config cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":              "",

@@ -372,12 +372,17 @@ func TestWrongFormsAreRefusedBeforeTheReviewAndKept(t *testing.T) {
 		{"create-topic", "name", "a b", "INVALID_TOPIC"}, {"create-topic", "name", "t", "already exists"}, {"alter-topic?topic=t", "settings", "retention.ms=soon", "soon"},
 		{"alter-topic?topic=t", "settings", "retention.ms", "NAME=VALUE"}, {"trim?topic=t", "until", "yesterday", "none of these"}, {"add-partitions?topic=t", "partitions", "1", "from 2"},
 		{"produce?topic=t", "partition", "4", "no partition 4"}, {"reset?group=g", "partition", "9", "partition"}, {"set-quota", "user", "alice", "no limit"},
+		{"trim?topic=t", "until", "1798000000", "probably in seconds"}, {"trim?topic=t", "until", "20261220", "write offset:20261220"}, {"add-user", "name", "User:alice", "has no User:"},
+		{"reset?group=g", "to", "1798000000", "probably in seconds"}, {"resend?group=g", "until", "1798000000", "probably in seconds"},
 	} {
-		r := u.do("/change/"+c[0], values(c[1], c[2], "to", "end"))
+		r := u.do("/change/"+c[0], values("to", "end", c[1], c[2]))
 		if problem := strings.Join(r.find(`role="alert">(.*)`), ""); r.status != http.StatusUnprocessableEntity || !strings.Contains(problem, c[3]) || !strings.Contains(r.body, c[2]) {
 			t.Errorf("%q: got status %d and %q; want 422, the error and the form", c, r.status, problem)
 		}
 	}
+	u.want("/topics/t/records?from=1798000000", "probably in seconds")
+	u.want("/topics/t/records?from=0", "Oldest first")
+	u.want("/security?who=alice&what=read&type=topic&name=t*", "one topic at a time")
 	if r := u.do("/change/produce?topic=t", values("value", strings.Repeat("x", 1<<20))); r.status != http.StatusRequestEntityTooLarge {
 		t.Errorf("a form over the limit has status %d, want 413", r.status)
 	}

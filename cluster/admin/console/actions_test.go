@@ -111,7 +111,7 @@ func (w *world) topicActions() []action {
 		{kind: "produce", page: "/topics/single/records", form: values("key", hostile, "value", "two\nlines "+hostile, "headers", "a=b"),
 			isDone: func() bool { return w.lastOf("single", hostile, "two\nlines "+hostile) }},
 		{kind: "send-again", page: "/topics/orders/record?partition=0&offset=40", form: values("target", "single"), isDone: func() bool { return w.lastOf("single", "key"+hostile, "value"+hostile) }},
-		{kind: "trim", page: "/topics/orders", form: values("until", "5", "partition", "0"), confirm: "orders", isDone: func() bool { return w.offset(operate.AtStart, "orders") == 5 }},
+		{kind: "trim", page: "/topics/orders", form: values("until", "offset:5", "partition", "0"), confirm: "orders", isDone: func() bool { return w.offset(operate.AtStart, "orders") == 5 }},
 		{kind: "delete-topic", page: "/topics/fresh", confirm: "fresh", isDone: func() bool { return len(w.partitions("fresh")) == 0 && len(w.partitions("single")) == 1 }},
 	}
 }

@@ -9,14 +9,12 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
@@ -318,60 +316,4 @@ func (s *session) topicIDs(ctx context.Context, names []string) (map[string]kadm
 		ids[name], err = t.ID, cmp.Or(err, operate.WrapError("look up topic "+name, t.Err))
 	}
 	return ids, err
-}
-
-// parseNumber reads a whole number from least to most.
-func parseNumber(label, text string, least, most int64) (int64, error) {
-	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-	if err != nil || n < least || n > most {
-		return 0, fmt.Errorf("%s: %q is no whole number from %d to %d", label, text, least, most)
-	}
-	return n, nil
-}
-
-// parsePartition reads an optional partition. It returns nil for all partitions, and the flags that say the same.
-func parsePartition(text string) (partitions []int32, flags []string, _ error) {
-	if strings.TrimSpace(text) == "" {
-		return nil, nil, nil
-	}
-	n, err := parseNumber("partition", text, 0, 1<<31-1)
-	return []int32{int32(n)}, []string{flag("partition", itoa(n))}, err
-}
-
-const positionHint = "start, end, an offset, -10m or -2d for a time ago, or a time in UTC such as 2026-12-20 10:00."
-
-// parsePosition reads a position like the command line, except that times are in UTC, and that a number which is
-// too small for a recent time is an offset. It also returns the position as the command line takes it.
-func parsePosition(text string) (p operate.Position, word string, err error) {
-	word = strings.TrimSpace(text)
-	if n, err := strconv.ParseUint(word, 10, 64); err == nil && n < 1e12 {
-		word = "offset:" + word
-	}
-	if t, ok := syntax.ParseLocalTime(word, time.UTC); ok {
-		word = t.Format(time.RFC3339Nano)
-	}
-	if p, err = syntax.ParsePosition(word, time.Now().UTC()); err != nil && !strings.Contains(err.Error(), "probably") {
-		err = fmt.Errorf("the place %q is none of these: %s", text, positionHint)
-	}
-	return p, word, err
-}
-
-const maxPairs = 200
-
-// parsePairs reads lines of the form NAME=VALUE.
-func parsePairs(label, text string) (pairs [][2]string, _ error) {
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line == "" {
-			continue
-		}
-		if len(pairs) == maxPairs {
-			return nil, fmt.Errorf("%s: the console takes at most %d lines", label, maxPairs)
-		}
-		name, value, ok := strings.Cut(line, "=")
-		if name = strings.TrimSpace(name); !ok || name == "" {
-			return nil, fmt.Errorf("%s: %q is not of the form NAME=VALUE", label, line)
-		}
-		pairs = append(pairs, [2]string{name, strings.TrimSpace(value)})
-	}
-	return pairs, nil
 }

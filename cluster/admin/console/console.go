@@ -37,8 +37,9 @@ type Options struct {
 	Entrances []Entrance
 	// OnToken, if set, makes a token the only way in. It is called with the first token, and with a new
 	// one whenever one was used. Sessions then use the first entrance, whose user is TokenUser.
-	OnToken   func(token string)
-	TokenUser string
+	OnToken     func(token string)
+	TokenUser   string
+	IsDelegated bool // the first entrance logs in with a delegation token, which may be any user's
 	// AllowsRemoteAnonymous lets browsers on other machines use an entrance without a login.
 	AllowsRemoteAnonymous bool
 	NeedsLogin            bool     // no browser may use an entrance without a login

@@ -70,7 +70,7 @@ func recordPage(v *visit) {
 	p, topic := v.newTopicPage("Records")
 	place := []string{"partition", v.param("partition"), "offset", v.param("offset")}
 	p.Actions = []link{
-		{Text: "Records from here", URL: withParams("/topics/"+topic+"/records", "partition", place[1], "from", place[3])},
+		{Text: "Records from here", URL: withParams("/topics/"+topic+"/records", "partition", place[1], "from", "offset:"+place[3])},
 		{Text: "Send again", URL: changeURL("send-again", append(place, "topic", topic)...)},
 	}
 	views := shared(func(ctx context.Context) (out [4]*content, err error) {

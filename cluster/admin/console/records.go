@@ -76,7 +76,7 @@ func (v *visit) recordQuery() (q recordQuery, err error) {
 		return q, err
 	}
 	if text := strings.TrimSpace(v.param("from")); text != "" && text != "newest" {
-		from, word, err := parsePosition(text)
+		from, word, err := parseReadPosition(text)
 		if err != nil {
 			return q, err
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
@@ -56,23 +55,13 @@ func resourceWordsOf(kind, name string) []string {
 	return []string{kind, name}
 }
 
-func (v *visit) checkAccess(ctx context.Context) (none operate.Access, _ error) {
-	resource, err := syntax.ResourceOf(resourceWordsOf(v.param("type"), strings.TrimSpace(v.param("name"))))
+func (v *visit) checkAccess(ctx context.Context) (operate.Access, error) {
+	get := func(name string) string { return strings.TrimSpace(v.param(name)) }
+	q, err := syntax.ParseAccessQuestion(append([]string{get("who"), get("what")}, resourceWordsOf(get("type"), get("name"))...), get("client"))
 	if err != nil {
-		return none, err
+		return operate.Access{}, err
 	}
-	operations, err := syntax.OperationsOf(v.param("what"), resource.Type)
-	if err != nil {
-		return none, err
-	}
-	var caller auth.Caller
-	caller.Principal, _ = auth.ParsePrincipal(syntax.PrincipalOf(strings.TrimSpace(v.param("who")))) // it has a type
-	if host := strings.TrimSpace(v.param("client")); host != "" {
-		if caller.Host, err = syntax.ParseHost(host, false); err != nil {
-			return none, err
-		}
-	}
-	return v.cluster.CheckAccess(ctx, caller, operations[0], resource)
+	return v.cluster.CheckAccess(ctx, q.Caller, q.Operation, q.Resource)
 }
 
 func (v *visit) users(ctx context.Context) (*content, error) {

@@ -68,6 +68,9 @@ func planAddUser(ctx context.Context, v *visit, form url.Values) (*change, error
 	if name == "" {
 		return nil, errors.New("the user needs a name")
 	}
+	if err := syntax.CheckUserName(name); err != nil {
+		return nil, err
+	}
 	checkNew := func(ctx context.Context) error {
 		known, err := v.cluster.Users(ctx, name)
 		if len(known) > 0 {
@@ -121,7 +124,7 @@ func planPassword(ctx context.Context, v *visit, form url.Values) (*change, erro
 
 // checkLockout refuses to remove the session's own user, or its right to alter the cluster, if no other user has that.
 func (v *visit) checkLockout(ctx context.Context, user string) error {
-	if user != v.user {
+	if user != v.user && !v.console.opts.IsDelegated {
 		return nil
 	}
 	if found, err := v.cluster.HasOtherAdministrator(ctx, user); err != nil || found {
@@ -209,9 +212,9 @@ func planRevoke(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 		Words: append([]string{a.Principal, operate.CommandWord(a.Operation)}, resourceWordsOf(operate.CommandWord(a.Type), name)...),
 		Deny:  a.Deny, Host: a.Host, Literal: !a.Prefix && a.Name != "*" && strings.HasSuffix(a.Name, "*"),
 	}
-	user, isUser := strings.CutPrefix(a.Principal, "User:")
+	user, isAdministrator := syntax.AdministratorOf(a)
 	var err error
-	if isUser && !a.Deny && a.Type == auth.Cluster && (a.Operation == auth.Alter || a.Operation == auth.OpAll) {
+	if isAdministrator {
 		err = v.checkLockout(ctx, user)
 	}
 	return &change{

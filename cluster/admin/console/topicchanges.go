@@ -53,7 +53,7 @@ func planCreateTopic(ctx context.Context, v *visit, form url.Values) (*change, e
 	numbers, flags := map[string]int64{"partitions": -1, "replicas": -1}, []string{}
 	for _, label := range []string{"partitions", "replicas"} {
 		if text := strings.TrimSpace(form.Get(label)); text != "" {
-			n, err := parseNumber(label, text, 1, map[string]int64{"partitions": 1<<31 - 1, "replicas": 1<<15 - 1}[label])
+			n, err := parseNumber(label, text, 1, map[string]int64{"partitions": syntax.MaxPartitions, "replicas": syntax.MaxReplicas}[label])
 			if err != nil {
 				return nil, err
 			}
@@ -184,7 +184,7 @@ func planPartitions(ctx context.Context, v *visit, form url.Values) (*change, er
 	if err != nil {
 		return nil, err
 	}
-	n, err := parseNumber("partitions", form.Get("partitions"), int64(len(t.Partitions))+1, 1<<31-1)
+	n, err := parseNumber("partitions", form.Get("partitions"), int64(len(t.Partitions))+1, syntax.MaxPartitions)
 	return &change{
 		summary: fmt.Sprintf("The topic will have %d partitions instead of %d. They cannot be removed again, and new records of a key may go to another partition than its old ones.", n, len(t.Partitions)),
 		button:  "Add partitions", Done: fmt.Sprintf("The topic has %d partitions now.", n), next: topicURL(t.Topic),
@@ -200,7 +200,7 @@ func replicasFields(ctx context.Context, v *visit) ([]field, error) {
 
 func planReplicas(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	name := v.param("topic")
-	n, err := parseNumber("replicas", form.Get("replicas"), 1, 1<<15-1)
+	n, err := parseNumber("replicas", form.Get("replicas"), 1, syntax.MaxReplicas)
 	if err != nil {
 		return nil, err
 	}
