@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -176,6 +177,10 @@ func TestConfigRequestsDoNotReachTheProtection(t *testing.T) {
 		c.check("with a follower of the release")
 		if out, err := c.command("cluster", "upgrade", "finalize"); err != nil || !strings.Contains(out, fmt.Sprint("hold the level back: ", follower.brokerID)) {
 			t.Fatalf("finalize with an older broker: %v: %s\nwant exit code 0, and the id of that broker", err, out)
+		}
+		var exit *exec.ExitError
+		if out, err := c.command("cluster", "upgrade", "finalize", "--all"); !errors.As(err, &exit) || exit.ExitCode() != 2 || !strings.Contains(out, fmt.Sprint("older version: ", follower.brokerID)) {
+			t.Fatalf("finalize --all with an older broker: %v: %s\nwant exit code 2, and the id of that broker", err, out)
 		}
 		c.restart(follower, binary(t))
 		if out, err := c.command("cluster", "upgrade", "finalize"); err != nil || !strings.Contains(out, fmt.Sprint(metadata.MaxLevel, " is finalized")) {

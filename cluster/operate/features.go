@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // LevelFeature is the feature whose finalized level decides which kinds of metadata records kraftgo
@@ -146,4 +148,33 @@ func (c *Client) FinalizeUpgrade(ctx context.Context, dryRun bool) (FinalizeResu
 		return out, WrapError(doing, err)
 	}
 	return out, wrapCode(doing, response.ErrorCode, response.ErrorMessage)
+}
+
+// beginsAtLevel has what a level of [LevelFeature] turns on, without the console. The manual's page on
+// operations has the details.
+var beginsAtLevel = map[int16][]string{
+	2: {
+		"the enforcement of ACLs and quotas, and encryption between nodes that have a secret",
+		"transactions, delegation tokens, compaction, the repair of corrupt records, further log.dirs, and metrics of consumer lag",
+	},
+	3: {
+		"consumer groups with group.protocol=consumer, share groups, mirrors, and the balancer if it is enabled",
+		"the fencing of a silent broker after 2.5 s, and tombstones that stay until all replicas have compacted",
+	},
+	4: {"no vote and fewer leaderships for a broker that cannot be called, and successors that are recognized by their internal address"},
+}
+
+// TurnsOn returns what begins with the finalize, in phrases for an operator.
+func (r FinalizeResult) TurnsOn() (out []string) {
+	for level := r.Was + 1; level <= r.Level; level++ {
+		out = append(out, beginsAtLevel[level]...)
+	}
+	switch {
+	case r.Was >= metadata.LevelOfConsole || r.Level < metadata.LevelOfConsole:
+	case r.Level == metadata.LevelOfConsole: // some brokers run release 0.3, which does not wait to be asked
+		out = append(out, "the web console, which shows and changes records. With brokers of release 0.3, any node may serve it on its admin listener, unless it is started with console.enable=false")
+	default:
+		out = append(out, "the web console, but only on nodes that are started with console.enable=true")
+	}
+	return out
 }

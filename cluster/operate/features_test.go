@@ -2,6 +2,7 @@ package operate
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,5 +34,19 @@ func TestTheOldestBrokerDecidesTheLevel(t *testing.T) {
 	ready := newFeatures(map[int32]*kmsg.ApiVersionsResponse{1: supportsUpTo(2), 2: supportsUpTo(2)})
 	if f := ready.Feature(LevelFeature); f.Max != 2 || !f.Pending || len(ready.Behind) != 0 {
 		t.Errorf("with equal brokers: got %+v, behind %v; want a maximum of 2 that is pending, and no broker behind", f, ready.Behind)
+	}
+}
+
+func TestEachLevelSaysWhatItTurnsOn(t *testing.T) {
+	for level := int16(2); level <= metadata.MaxLevel; level++ {
+		if len(beginsAtLevel[level]) == 0 {
+			t.Errorf("beginsAtLevel lacks level %d", level)
+		}
+	}
+	for levels, want := range map[[2]int16]string{{1, 2}: "", {2, 3}: "console.enable=false", {2, 4}: "console.enable=true", {3, 4}: "", {4, 4}: ""} {
+		got := strings.Join(FinalizeResult{Was: levels[0], Level: levels[1]}.TurnsOn(), "; ")
+		if !strings.Contains(got, want) || strings.Contains(got, "console") != (want != "") {
+			t.Errorf("levels %v turn on %q, want the console only with %q", levels, got, want)
+		}
 	}
 }

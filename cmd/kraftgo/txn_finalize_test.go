@@ -3,6 +3,7 @@ package main
 import (
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster"
@@ -19,5 +20,10 @@ func TestATransactionBeforeTheFinalizeNamesIt(t *testing.T) {
 	must(t, "", "topic", "create", "new-topic")
 	for _, line := range [][]string{{"produce", "new-topic", "--transactional-id", "x"}, {"txn", "describe", "x"}, {"txn", "abort", "x"}} {
 		fails(t, 2, "run 'kraftgo cluster upgrade finalize'", line...)
+	}
+	for _, flag := range []string{"--dry-run", "--all"} {
+		if _, stderr, code := command("", "cluster", "upgrade", "finalize", flag); code != 0 || !strings.Contains(stderr, "- transactions") || !strings.Contains(stderr, "console.enable=true") {
+			t.Errorf("finalize %s: exit %d, %s; want 0, and what it turns on", flag, code, stderr)
+		}
 	}
 }

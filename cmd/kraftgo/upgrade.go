@@ -24,9 +24,10 @@ func upgradeCommand() *cli.Command {
 			{
 				Name: "finalize", Usage: "let brokers write what older versions do not know; there is no way back to an older kraftgo",
 				UsageText:   "kraftgo cluster upgrade finalize [flags]",
-				Description: example("  kraftgo cluster upgrade finalize --dry-run") + "\n\nIt raises " + operate.LevelFeature + " to the highest level that all brokers support.",
-				Flags:       connectionFlags(formatFlag(), &cli.BoolFlag{Name: "dry-run", Usage: "say what would be done, and do nothing"}),
-				Action:      upgradeFinalize,
+				Description: example("  kraftgo cluster upgrade finalize --dry-run") + "\n\nIt raises " + operate.LevelFeature + " to the highest level that all brokers support, and says what that turns on.",
+				Flags: connectionFlags(formatFlag(), &cli.BoolFlag{Name: "dry-run", Usage: "say what would be done, and do nothing"},
+					&cli.BoolFlag{Name: "all", Usage: "change nothing, and exit with 2, if some brokers run an older version than others"}),
+				Action: upgradeFinalize,
 			},
 		},
 	}
@@ -82,6 +83,15 @@ func upgradeFinalize(c *cli.Context) error {
 		return err
 	}
 	return withChange(c, func(s *session) error {
+		if c.Bool("all") {
+			features, err := s.cluster.Features(s.ctx)
+			if err != nil {
+				return err
+			}
+			if len(features.Behind) > 0 {
+				return refuse("nothing was finalized, since these brokers run an older version: %s. Upgrade them, and run this command again", joinIDs(features.Behind))
+			}
+		}
 		result, err := s.cluster.FinalizeUpgrade(s.ctx, c.Bool("dry-run"))
 		if features, _ := s.cluster.Features(s.ctx); err == nil && len(features.Behind) > 0 { // without the list, the result still holds
 			fmt.Fprintf(c.App.ErrWriter, "kraftgo: these brokers run an older version, and hold the level back: %s. Upgrade them, and run this command again\n", joinIDs(features.Behind))
@@ -92,12 +102,21 @@ func upgradeFinalize(c *cli.Context) error {
 		case result.Level == result.Was:
 			return printResult(c, result, "%s is finalized at %d, the highest level that all brokers support", result.Feature, result.Level)
 		case result.DryRun:
-			return printResult(c, result, "%s %d would be finalized; it was %d", result.Feature, result.Level, result.Was)
+			err = printResult(c, result, "%s %d would be finalized; it was %d", result.Feature, result.Level, result.Was)
+			printTurnedOn(c, "that would turn on:", result)
+			return err
 		}
 		err = printResult(c, result, "%s %d is finalized; it was %d", result.Feature, result.Level, result.Was)
+		printTurnedOn(c, "that turns on:", result)
 		if result.NeedsComparison() {
 			fmt.Fprintln(c.App.ErrWriter, "next, run 'kraftgo topic compare': at the level before, replicas of compacted topics could come to differ")
 		}
 		return err
 	})
+}
+
+func printTurnedOn(c *cli.Context, heading string, result operate.FinalizeResult) {
+	if list := result.TurnsOn(); len(list) > 0 {
+		fmt.Fprintf(c.App.ErrWriter, "%s\n  - %s\n", heading, strings.Join(list, "\n  - "))
+	}
 }
