@@ -190,22 +190,27 @@ func TestLoginWithAToken(t *testing.T) {
 	}
 	node := kraftgotest.Start(t, map[string]string{
 		"listeners": "SASL_PLAINTEXT://" + port.Reserve(t), "sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": "file://" + keys,
-		"sasl.oauthbearer.expected.audience": "kafka", "sasl.oauthbearer.expected.issuer": "issuer",
+		"sasl.oauthbearer.expected.audience": "kafka", "sasl.oauthbearer.expected.issuer": "issuer", "sasl.oauthbearer.clock.skew.seconds": "0",
 	})
 	w := &world{T: t, ctx: t.Context()}
 	u := w.newUser("http://" + node.Admin())
 	if r := u.do("/topics", nil); r.path != "/login" || !strings.Contains(r.body, `name="token"`) || strings.Contains(r.body, `name="password"`) {
 		t.Errorf("got %s: %s; want a login with a token alone", r.path, r.text())
 	}
-	for _, lifetime := range []time.Duration{-time.Hour, time.Hour} {
+	logIn := func(lifetime time.Duration) response {
 		token := jwt.NewWithClaims(jwt.SigningMethodRS256, jwt.MapClaims{"sub": "robot", "aud": "kafka", "iss": "issuer", "iat": time.Now().Add(-2 * time.Hour).Unix(), "exp": time.Now().Add(lifetime).Unix()})
 		token.Header["kid"] = "k"
 		text, err := token.SignedString(key)
 		w.check(err)
-		if r := u.do("/login", values("token", text)); (r.path == "/" && strings.Contains(r.text(), "robot")) != (lifetime > 0) {
-			t.Errorf("a token that ends in %s leads to %s: %s", lifetime, r.path, r.text())
-		}
+		return u.do("/login", values("token", text))
 	}
+	u.wantText(logIn(time.Hour), http.StatusOK, "robot")
+	u.wantText(logIn(-time.Hour), http.StatusUnauthorized, "The cluster refuses this login")
+	// On a slow machine, a short token can expire during its login.
+	for lifetime := 3 * time.Second; logIn(lifetime).status == http.StatusUnauthorized && lifetime < time.Minute; lifetime *= 2 {
+		t.Log("a token has expired within", lifetime)
+	}
+	u.want("/topics", "Your session has ended")
 }
 
 func TestWhoGetsInWithoutALogin(t *testing.T) {

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -143,7 +142,7 @@ func (c *Console) mayLogIn(w http.ResponseWriter, r *http.Request) bool {
 func (c *Console) loginForm(w http.ResponseWriter, r *http.Request) {
 	problem := ""
 	if _, err := r.Cookie(cookieName(r)); err == nil && c.sessionByCookie(r) == nil {
-		problem = "Your session has ended: by its age, a restart of the node, or a change of your user."
+		problem = "Your session has ended: by its age or that of its token, a restart of the node, or a change of your user."
 	}
 	if c.mayLogIn(w, r) {
 		c.showLogin(w, r, http.StatusOK, problem)
@@ -220,7 +219,7 @@ func (c *Console) authenticate(r *http.Request) (*session, error) {
 		auth := scram.Auth{User: user, Pass: password}
 		mechanisms = []sasl.Mechanism{plain.Auth{User: user, Pass: password}.AsMechanism(), auth.AsSha512Mechanism(), auth.AsSha256Mechanism()}
 	case token != "":
-		mechanisms, user = []sasl.Mechanism{oauth.Auth{Token: token}.AsMechanism()}, subjectOf(token)
+		mechanisms, user = []sasl.Mechanism{tokenMechanism{oauth.Auth{Token: token}.AsMechanism()}}, subjectOf(token)
 	}
 	var failure error
 	for _, e := range c.opts.Entrances {
@@ -243,13 +242,6 @@ func (c *Console) authenticate(r *http.Request) (*session, error) {
 		}
 	}
 	return nil, cmp.Or[error](failure, kerr.SaslAuthenticationFailed)
-}
-
-// subjectOf returns a name for the user of a token. It is only shown: the broker checks the token.
-func subjectOf(token string) string {
-	var claims jwt.RegisteredClaims
-	_, _, _ = jwt.NewParser().ParseUnverified(token, &claims) // leaves the subject empty after an error
-	return cmp.Or(claims.Subject, "OAuth token")
 }
 
 func (c *Console) logOut(w http.ResponseWriter, r *http.Request) {
