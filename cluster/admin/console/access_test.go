@@ -178,6 +178,8 @@ func TestLoginsEndAndAreLimited(t *testing.T) {
 			t.Errorf("guess %d has status %d, want %d", i, r.status, want)
 		}
 	}
+	w.addUser("colleague")
+	w.logIn("colleague", userPassword)
 }
 
 // The node has no anonymous listener and no TLS, and takes OAuth tokens.

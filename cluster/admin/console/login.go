@@ -5,13 +5,10 @@ import (
 	"crypto/rand"
 	"crypto/subtle"
 	"errors"
-	"maps"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -172,18 +169,19 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 		c.showLogin(w, r, http.StatusBadRequest, "The form is damaged, or longer than 64 KiB.")
 		return
 	}
-	if !c.logins.begin(browserOf(r), time.Now()) {
+	user, mechanisms := readLogin(r)
+	if !c.logins.begin(browserOf(r), user, time.Now()) {
 		w.Header().Set("Retry-After", "60")
-		c.showLogin(w, r, http.StatusTooManyRequests, "Too many logins from your address have failed. Try again in a minute.")
+		c.showLogin(w, r, http.StatusTooManyRequests, "Too many logins of this user, or from your address, have failed. Try again in a minute.")
 		return
 	}
-	s, err := c.authenticate(r)
+	s, err := c.authenticate(r, user, mechanisms)
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {
 		c.showLogin(w, r, http.StatusUnauthorized, "The cluster refuses this login. Check the user and the password or token.")
 		return
 	}
 	if err == nil {
-		c.logins.forgive(browserOf(r))
+		c.logins.forgive(browserOf(r), user)
 		s, err = c.addSession(s)
 	}
 	if err != nil {
@@ -205,12 +203,8 @@ func localTarget(next string) string {
 	return (&url.URL{Path: u.Path, RawQuery: u.RawQuery}).RequestURI()
 }
 
-// authenticate tries the form's login at each entrance, and returns a session for the first that accepts it.
-func (c *Console) authenticate(r *http.Request) (*session, error) {
-	if !c.logins.running.take(r.Context()) {
-		return nil, errors.New("too many logins are under way; try again")
-	}
-	defer c.logins.running.release()
+// readLogin returns the user of a form, and the mechanisms that can log in with its password or token.
+func readLogin(r *http.Request) (string, []sasl.Mechanism) {
 	user, password := strings.TrimSpace(r.PostFormValue("user")), r.PostFormValue("password")
 	token := strings.TrimPrefix(strings.TrimSpace(r.PostFormValue("token")), "Bearer ")
 	var mechanisms []sasl.Mechanism
@@ -221,6 +215,15 @@ func (c *Console) authenticate(r *http.Request) (*session, error) {
 	case token != "":
 		mechanisms, user = []sasl.Mechanism{tokenMechanism{oauth.Auth{Token: token}.AsMechanism()}}, subjectOf(token)
 	}
+	return user, mechanisms
+}
+
+// authenticate tries the form's login at each entrance, and returns a session for the first that accepts it.
+func (c *Console) authenticate(r *http.Request, user string, mechanisms []sasl.Mechanism) (*session, error) {
+	if !c.logins.running.take(r.Context()) {
+		return nil, errors.New("too many logins are under way; try again")
+	}
+	defer c.logins.running.release()
 	var failure error
 	for _, e := range c.opts.Entrances {
 		for _, m := range mechanisms {
@@ -250,51 +253,4 @@ func (c *Console) logOut(w http.ResponseWriter, r *http.Request) {
 	}
 	removeCookie(w, r)
 	http.Redirect(w, r, "/", http.StatusSeeOther)
-}
-
-const (
-	maxLogins          = 2 // under way; each may cost a processor for some milliseconds
-	maxFailedLogins    = 5 // of an address within loginWindow
-	loginWindow        = time.Minute
-	maxLoggedAddresses = 10_000
-)
-
-// loginLimits counts failed logins by address, and for IPv6 by network.
-type loginLimits struct {
-	running  turns
-	mu       sync.Mutex
-	failures map[netip.Prefix][]time.Time
-}
-
-func networkOf(a netip.Addr) netip.Prefix {
-	network, _ := a.Prefix(min(a.BitLen(), 64)) // the length is valid
-	return network
-}
-
-// begin reports whether an address may try to log in. The attempt counts as failed until forgive is called,
-// so that attempts at the same time count too.
-func (l *loginLimits) begin(a netip.Addr, now time.Time) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	isOld := func(t time.Time) bool { return now.Sub(t) >= loginWindow }
-	if l.failures == nil {
-		l.failures = map[netip.Prefix][]time.Time{}
-	}
-	if len(l.failures) >= maxLoggedAddresses {
-		maps.DeleteFunc(l.failures, func(_ netip.Prefix, list []time.Time) bool { return len(list) == 0 || isOld(list[len(list)-1]) })
-	}
-	list := slices.DeleteFunc(slices.Clone(l.failures[networkOf(a)]), isOld)
-	if len(list) >= maxFailedLogins || len(l.failures) >= maxLoggedAddresses {
-		return false
-	}
-	l.failures[networkOf(a)] = append(list, now)
-	return true
-}
-
-// forgive takes back one attempt. It leaves the others, or a user could guess passwords between logins of its own.
-func (l *loginLimits) forgive(a netip.Addr) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	list := l.failures[networkOf(a)]
-	l.failures[networkOf(a)] = list[:max(0, len(list)-1)]
 }

@@ -68,15 +68,28 @@ func TestFailedLoginsAreCountedByNetwork(t *testing.T) {
 	now := time.Now()
 	for i := range maxFailedLogins + 1 {
 		address := netip.MustParseAddr(fmt.Sprint("2001:db8::", i+1))
-		if l.begin(address, now) {
-			l.forgive(address) // a login with the right password takes back no guess
+		if l.begin(address, "alice", now) {
+			l.forgive(address, "alice") // a login with the right password takes back no guess
 		}
-		if got := l.begin(address, now); got != (i < maxFailedLogins) {
+		if got := l.begin(address, "alice", now); got != (i < maxFailedLogins) {
 			t.Errorf("guess %d is allowed: %v", i, got)
 		}
 	}
-	if !l.begin(netip.MustParseAddr("2001:db8:1::1"), now) || !l.begin(netip.MustParseAddr("2001:db8::1"), now.Add(loginWindow)) {
+	if !l.begin(netip.MustParseAddr("2001:db8:1::1"), "alice", now) || !l.begin(netip.MustParseAddr("2001:db8::1"), "alice", now.Add(loginWindow)) {
 		t.Error("another network, or the same one a minute later, may not log in")
+	}
+}
+
+func TestOnePersonBehindAProxyLocksNoOtherOut(t *testing.T) {
+	var l loginLimits
+	proxy, now := netip.MustParseAddr("10.0.0.1"), time.Now()
+	for range 2 * maxFailedLoginsOfAddress {
+		l.begin(proxy, "alice", now)
+	}
+	for i := maxFailedLogins; i <= maxFailedLoginsOfAddress; i++ {
+		if got := l.begin(proxy, fmt.Sprint("user", i), now); got != (i < maxFailedLoginsOfAddress) {
+			t.Errorf("after %d failed logins of its address, another user may try: %v", i, got)
+		}
 	}
 }
 
