@@ -73,15 +73,21 @@ func recordPage(v *visit) {
 		{Text: "Records from here", URL: withParams("/topics/"+topic+"/records", "partition", place[1], "from", "offset:"+place[3])},
 		{Text: "Send again", URL: changeURL("send-again", append(place, "topic", topic)...)},
 	}
+	ids, titles := []string{"place", "key", "value", "headers"}, []string{"", "Key", "Value", "Headers"}
+	describe := func(ctx context.Context, r *kgo.Record) ([4]*content, error) { return v.describeRecord(ctx, r), nil }
+	if v.param("header") != "" {
+		p.Actions = []link{{Text: "The record", URL: withParams("/topics/"+topic+"/record", place...)}}
+		titles, describe, place = []string{"", "Name of the header", "Value of the header"}, v.describeHeader, append(place, "header", v.param("header"))
+	}
 	views := shared(func(ctx context.Context) (out [4]*content, err error) {
-		err = v.withRecord(ctx, topic, func(r *kgo.Record) error {
-			out = v.describeRecord(ctx, r)
-			return nil
+		err = v.withRecord(ctx, topic, func(r *kgo.Record) (err error) {
+			out, err = describe(ctx, r)
+			return err
 		})
 		return out, err
 	})
-	for i, title := range []string{"", "Key", "Value", "Headers"} {
-		x := &part{ID: []string{"place", "key", "value", "headers"}[i], Title: title, IsBare: i == 0, IsStatic: true}
+	for i, title := range titles {
+		x := &part{ID: ids[i], Title: title, IsBare: i == 0, IsStatic: true}
 		x.load = with(views, func(_ context.Context, all [4]*content) (*content, error) { return all[i], nil })
 		if (x.ID == "key" || x.ID == "value") && !v.console.opts.ForbidsExport {
 			x.Actions = []link{{Text: "Download", URL: withParams("/topics/"+topic+"/download", append(slices.Clone(place), "part", x.ID)...)}}
@@ -97,10 +103,11 @@ func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
 	defer release()
 	keyBytes, valueBytes := len(r.Key), len(r.Value)
 	isKeyDecoded, isValueDecoded := d.decode(ctx, r)
-	headers := newTable("It has none.", "Name", "Value")
-	for _, h := range r.Headers {
+	headers := newTable("It has none.", "Name", "Value", "")
+	for i, h := range r.Headers {
 		value := newSnippet(h.Value, 1000)
-		headers.add(text(newSnippet([]byte(h.Key), 200).Text), cell{Text: value.Text, Tone: cmp.Or(value.Tone, "mono")})
+		headers.add(text(newSnippet([]byte(h.Key), 200).Text), cell{Text: value.Text, Tone: cmp.Or(value.Tone, "mono")},
+			links(link{Text: "Show all", URL: recordURL("record", r.Topic, r.Partition, r.Offset, "header", itoa(i))}))
 	}
 	return [4]*content{
 		{Notes: d.notes(), Facts: []fact{
@@ -109,6 +116,24 @@ func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
 		}},
 		{Data: newDataView(r.Key, keyBytes, isKeyDecoded)}, {Data: newDataView(r.Value, valueBytes, isValueDecoded)}, {Table: headers},
 	}
+}
+
+// chosenHeader returns the header whose number, from 0, is in the URL.
+func (v *visit) chosenHeader(r *kgo.Record) (kgo.RecordHeader, error) {
+	i, err := parseNumber("header", v.param("header"), 0, 1<<31-1)
+	if err != nil || i >= int64(len(r.Headers)) {
+		return kgo.RecordHeader{}, cmp.Or(err, fmt.Errorf("there is no header %d: the record has %s", i, plural(len(r.Headers), "header")))
+	}
+	return r.Headers[i], nil
+}
+
+// describeHeader returns the contents for the place, name and value of the URL's header.
+func (v *visit) describeHeader(_ context.Context, r *kgo.Record) ([4]*content, error) {
+	h, err := v.chosenHeader(r)
+	return [4]*content{
+		{Facts: []fact{{Label: "Partition", Value: itoa(r.Partition)}, {Label: "Offset", Value: itoa(r.Offset)}}},
+		{Data: newDataView([]byte(h.Key), len(h.Key), false)}, {Data: newDataView(h.Value, len(h.Value), false)},
+	}, err
 }
 
 // mayExport answers the request, and returns false, if the console offers no files.
@@ -137,6 +162,12 @@ func downloadRecord(v *visit) {
 	}
 	defer v.console.exports.release()
 	r, err := v.readRecord(ctx, v.r.PathValue("topic"))
+	prefix := ""
+	if err == nil && v.param("header") != "" {
+		var h kgo.RecordHeader
+		h, err = v.chosenHeader(r)
+		r.Key, r.Value, prefix = []byte(h.Key), h.Value, "header-"
+	}
 	if err != nil {
 		refuse(v.w, statusOf(err), "The record cannot be read", explain(err))
 		return
@@ -145,7 +176,7 @@ func downloadRecord(v *visit) {
 	if v.param("part") == "key" {
 		part, data = "key", r.Key
 	}
-	v.beginFile(fmt.Sprintf("%s-%d-%d-%s.bin", r.Topic, r.Partition, r.Offset, part))
+	v.beginFile(fmt.Sprintf("%s-%d-%d-%s.bin", r.Topic, r.Partition, r.Offset, prefix+part))
 	_, _ = v.w.Write(data) // fails if the browser is gone
 }
 
