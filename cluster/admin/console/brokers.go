@@ -108,6 +108,7 @@ func (v *visit) quorum(ctx context.Context) (*content, error) {
 		if silence := time.Since(r.LastFetch); !r.LastFetch.IsZero() {
 			if heard = text("just now"); silence > 3*time.Second {
 				heard = badge(formatMillis(float64(silence.Milliseconds()))+" ago", "warning")
+				heard.number = float64(silence.Milliseconds())
 			}
 		}
 		t.add(plainNumber(r.Node), role, end, lag, heard)

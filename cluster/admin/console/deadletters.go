@@ -74,20 +74,20 @@ func deadLettersPage(v *visit) {
 
 var letterColumns = []string{"Time (UTC)", "Origin", "#Deliveries", "Key", "Value", "Reason", ""}
 
-// letterRow returns the cells of letterColumns, without the last one.
-func letterRow(l operate.DeadLetter) []cell {
+// letterRow returns the cells of letterColumns, without the last one. The query may be nil.
+func letterRow(l operate.DeadLetter, q *tableQuery) []cell {
 	key, value := cell{}, cell{Text: "not copied", Tone: "muted"}
 	if l.Record != nil {
-		k, v := newSnippet(l.Record.Key, 60), newSnippet(l.Record.Value, 120)
-		key, value = cell{Text: k.Text, Tone: cmp.Or(k.Tone, "mono")}, cell{Text: v.Text, Tone: cmp.Or(v.Tone, "mono")}
+		key, value = q.dataCell(l.Record.Key, 60, "mono"), q.dataCell(l.Record.Value, 120, "mono")
 	}
 	// Any producer can write these headers, so their lengths and the topic's name are not trusted.
-	origin := text(newSnippet([]byte(l.Origin.String()), 300).Text)
+	origin := q.dataCell([]byte(l.Origin.String()), 300, "")
+	origin.sorted = fmt.Sprintf("%.300s %010d %019d", l.Origin.Topic, l.Origin.Partition, l.Origin.Offset)
 	if len(l.Origin.Topic) < 250 && !strings.Contains(l.Origin.Topic, "/") && strings.Trim(l.Origin.Topic, ".") != "" {
 		origin.URL = recordURL("record", l.Origin.Topic, l.Origin.Partition, l.Origin.Offset)
 	}
 	written := cell{Text: formatTime(l.Timestamp), URL: recordURL("record", l.Topic, l.Partition, l.Offset), number: float64(l.Timestamp)}
-	return []cell{written, origin, count(l.Deliveries), key, value, text(newSnippet([]byte(l.Reason), 200).Text)}
+	return []cell{written, origin, count(l.Deliveries), key, value, q.dataCell([]byte(l.Reason), 200, "")}
 }
 
 func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
@@ -105,12 +105,12 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 	if letters.Pending != "" {
 		c.Notes = append(c.Notes, "There are "+letters.Pending+".")
 	}
-	areCopied := true
+	areCopied, q := true, readTableQuery(v.r.URL, "letters")
 	err = v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
 		return v.cluster.EachDeadLetter(ctx, letters, func(l operate.DeadLetter) bool {
 			areCopied = areCopied && l.IsCopied
 			again := changeURL("resend", "group", letters.Group, "partition", itoa(l.Partition), "offset", itoa(l.Offset))
-			c.Table.add(append(letterRow(l), links(link{Text: "Send again", URL: again}))...)
+			c.Table.add(append(letterRow(l, q), links(link{Text: "Send again", URL: again}))...)
 			return true
 		})
 	})
@@ -213,7 +213,7 @@ func (v *visit) previewResend(ctx context.Context, c *change, letters operate.De
 		case seen > maxResentLetters:
 			cancel()
 		case l.Record != nil:
-			c.preview.add(letterRow(l)...)
+			c.preview.add(letterRow(l, nil)...)
 		case len(c.notes) < maxNotes:
 			c.notes = append(c.notes, newSnippet(fmt.Appendf(nil, "Not sendable: letter %s has no copy of %s, and %s.", l.RecordPlace, l.Origin, l.Unsendable), 1000).Text)
 		}

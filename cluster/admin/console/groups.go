@@ -59,7 +59,7 @@ func (v *visit) groupList(ctx context.Context) (*content, error) {
 			kind += " (" + g.Protocol + ")"
 		}
 		byName[g.Group.Group] = g
-		t.add(text(g.Group.Group), text(kind), groupState(g.State), text(operate.FormatNames(slices.Sorted(maps.Keys(topics)))), unknown, g.lag(ends, ""), unknown)
+		t.add(text(g.Group.Group), text(kind), groupState(g.State), nameList(slices.Sorted(maps.Keys(topics))), unknown, g.lag(ends, ""), unknown)
 	}
 	if slices.ContainsFunc(groups, func(g *listedGroup) bool { return g.Type == operate.ShareGroup }) {
 		addShareColumns(t)

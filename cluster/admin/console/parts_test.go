@@ -38,6 +38,29 @@ func TestListsAreFilteredSortedAndPagedByTheURL(t *testing.T) {
 	}
 }
 
+func TestDeadLettersAreFilteredAndSortedByTheirData(t *testing.T) {
+	for query, want := range map[string]string{
+		"x.filter=LATE": "[10]", "x.filter=key9+early": "[9]", "x.filter=reason9": "[9]", "x.filter=...": "[]",
+		"x.sort=value": "[9 10]", "x.sort=origin": "[9 10]", "x.sort=-key": "[9 10]",
+	} {
+		list, q, long := newTable("", letterColumns[:6]...), readTableQuery(&url.URL{RawQuery: query}, "x"), strings.Repeat("x", 300)
+		for i, value := range []string{"late", "early"} {
+			var l operate.DeadLetter
+			l.Origin.Offset, l.Timestamp, l.Reason = int64(10-i), int64(10-i), fmt.Sprint(long, "reason", 10-i)
+			l.Record = &kgo.Record{Key: fmt.Append(nil, long, "key", 10-i), Value: []byte(long + value)}
+			list.add(letterRow(l, q)...)
+		}
+		list.arrange(t.Context(), q)
+		var got []float64
+		for _, row := range list.Rows {
+			got = append(got, row[0].number)
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("%s: got the letters %v, want %s", query, got, want)
+		}
+	}
+}
+
 func TestRatesComeFromTwoLooks(t *testing.T) {
 	var w watch
 	at, begin := operate.TopicPartition{Topic: "t"}, time.Now()

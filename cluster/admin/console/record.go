@@ -104,9 +104,9 @@ func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
 	keyBytes, valueBytes := len(r.Key), len(r.Value)
 	isKeyDecoded, isValueDecoded := d.decode(ctx, r)
 	headers := newTable("It has none.", "Name", "Value", "")
+	q := readTableQuery(v.r.URL, "headers")
 	for i, h := range r.Headers {
-		value := newSnippet(h.Value, 1000)
-		headers.add(text(newSnippet([]byte(h.Key), 200).Text), cell{Text: value.Text, Tone: cmp.Or(value.Tone, "mono")},
+		headers.add(q.dataCell([]byte(h.Key), 200, ""), q.dataCell(h.Value, 1000, "mono"),
 			links(link{Text: "Show all", URL: recordURL("record", r.Topic, r.Partition, r.Offset, "header", itoa(i))}))
 	}
 	return [4]*content{

@@ -20,4 +20,12 @@ func TestShortenedTextIsWithinReach(t *testing.T) {
 		t.Errorf("the download of a header is %q", got)
 	}
 	u.wantText(u.do(record+"&header=2", nil), http.StatusOK, "there is no header 2")
+	if got := u.want(record+"&headers.sort=value", "first").find(`>(first|second)<`); got[0] != "second" {
+		t.Errorf("by their values, the headers have the order %v, want the second before the first", got)
+	}
+	for _, topic := range []string{"a", "b", "c", "hidden"} {
+		w.createTopic(topic, 1, 1)
+		w.commit("wide", topic, 0)
+	}
+	u.want("/groups?groups.filter=hidden", "wide", "and 1 more")
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 const rowsPerPage = 50
@@ -39,6 +42,8 @@ type cell struct {
 	Meter     string // a share from 0 to 1
 	Links     []link // only in the last column
 	number    float64
+	// These are set if Text is shortened. Filters search in searched, and sorting compares sorted.
+	searched, sorted string
 }
 
 func (c cell) IsBadge() bool { return c.Tone != "" && c.Tone != "muted" && c.Tone != "mono" }
@@ -64,17 +69,40 @@ type tableQuery struct {
 	Others       []field // all other parameters, for the filter's form
 	url          *url.URL
 	prefix       string
+	sortedBy     string
 }
 
 func readTableQuery(u *url.URL, id string) *tableQuery {
 	values := u.Query()
-	q := &tableQuery{url: u, prefix: id + ".", Name: id + ".filter", Filter: values.Get(id + ".filter")}
+	q := &tableQuery{url: u, prefix: id + ".", Name: id + ".filter", Filter: values.Get(id + ".filter"), sortedBy: values.Get(id + ".sort")}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if name != q.Name && name != id+".page" && name != "done" {
 			q.Others = append(q.Others, field{Name: name, Value: values.Get(name)})
 		}
 	}
 	return q
+}
+
+// maxSortedBytes is how much of a key or value decides the order. A table keeps that much of thousands.
+const maxSortedBytes = 4 << 10
+
+// dataCell shows the beginning of some data, and is filtered and sorted by more of it. It keeps only what
+// this query needs, since the data may have megabytes. The query may be nil.
+func (q *tableQuery) dataCell(data []byte, limit int, tone string) cell {
+	s := newSnippet(data, limit)
+	c := cell{Text: s.Text, Tone: cmp.Or(s.Tone, tone)}
+	if q == nil {
+		return c
+	}
+	if words := strings.Fields(strings.ToLower(q.Filter)); len(words) > 0 {
+		lower := bytes.ToLower(data)
+		words = slices.DeleteFunc(words, func(word string) bool { return !bytes.Contains(lower, []byte(word)) })
+		c.searched = strings.Join(append(words, strings.TrimSuffix(c.Text, " ...")), " ")
+	}
+	if q.sortedBy != "" {
+		c.sorted = "=" + string(data[:min(len(data), maxSortedBytes)]) // not empty, which would stand for the text
+	}
+	return c
 }
 
 // arrange filters, sorts and pages the rows.
@@ -89,7 +117,7 @@ func (t *table) arrange(ctx context.Context, q *tableQuery) {
 	for _, word := range strings.Fields(strings.ToLower(q.Filter)) {
 		t.Rows = slices.DeleteFunc(t.Rows, func(row []cell) bool {
 			for i, c := range row {
-				if !t.Columns[i].IsNumber && !t.Columns[i].isPartial && strings.Contains(strings.ToLower(c.Text), word) {
+				if !t.Columns[i].IsNumber && !t.Columns[i].isPartial && strings.Contains(strings.ToLower(cmp.Or(c.searched, c.Text)), word) {
 					return false
 				}
 			}
@@ -122,7 +150,7 @@ func (t *table) arrange(ctx context.Context, q *tableQuery) {
 
 // sort orders the rows by the column that the URL names; with a minus before the name, the largest first.
 func (t *table) sort(q *tableQuery) {
-	by, isDescending := strings.CutPrefix(q.url.Query().Get(q.prefix+"sort"), "-")
+	by, isDescending := strings.CutPrefix(q.sortedBy, "-")
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		name := strings.ToLower(c.Name)
@@ -142,7 +170,7 @@ func (t *table) sort(q *tableQuery) {
 			c.Sort, sign = "descending", -1
 		}
 		slices.SortStableFunc(t.Rows, func(a, b []cell) int {
-			return sign * cmp.Or(cmp.Compare(a[i].number, b[i].number), strings.Compare(a[i].Text, b[i].Text))
+			return sign * cmp.Or(cmp.Compare(a[i].number, b[i].number), strings.Compare(cmp.Or(a[i].sorted, a[i].Text), cmp.Or(b[i].sorted, b[i].Text)))
 		})
 	}
 }
@@ -150,6 +178,12 @@ func (t *table) sort(q *tableQuery) {
 var unknown = cell{Text: "-", Tone: "muted", number: math.Inf(-1)}
 
 func text(s string) cell { return cell{Text: s} }
+
+// nameList shows the first names of a list, and is filtered and sorted by all.
+func nameList(names []string) cell {
+	all := strings.Join(names, ", ")
+	return cell{Text: operate.FormatNames(names), searched: all, sorted: all}
+}
 
 func badge(s, tone string) cell {
 	return cell{Text: s, Tone: tone, number: float64(slices.Index([]string{"critical", "warning", "note", "good"}, tone))}
