@@ -45,7 +45,14 @@ func TestBrowserOnThreeNodes(t *testing.T) {
 	b.follow("#check button", "Measure")
 	b.want("with measurements of 3 nodes")
 
+	b.open("/topics")
+	b.want("orders")
+	b.do(chromedp.KeyEvent("\t")) // only the focus of a keyboard holds updates
+	b.eval(`document.querySelector(".scroll").focus()`)
 	w.createTopic("lonely", 3, 1)
+	b.want("Updates are paused")
+	b.eval(`document.dispatchEvent(new KeyboardEvent("keydown", {key: "Escape"}))`)
+	b.want("lonely")
 	w.produce(&kgo.Record{Topic: "lonely", Value: []byte("alive")}, &kgo.Record{Topic: "lonely", Partition: 1, Value: []byte("alive")}, &kgo.Record{Topic: "lonely", Partition: 2, Value: []byte("alive")})
 	w.nodes[2].Stop()
 	for path, texts := range map[string][]string{

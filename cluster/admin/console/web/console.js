@@ -64,6 +64,11 @@
     return find(element, ":focus-visible, .chart:hover, :active") !== null || (selection?.isCollapsed === false && selection.containsNode(element, true));
   }
 
+  /** @param {boolean} isHeld: an update waits for the user */
+  function showHeld(isHeld) {
+    find(document, "#held")?.toggleAttribute("hidden", !isHeld);
+  }
+
   let refreshes = 0;
 
   /** Replaces the parts that change. @param {boolean} isAsked by the user, so that nothing is held back */
@@ -76,10 +81,15 @@
       showOutage(find(page, ".message.critical")?.textContent ?? "");
       return;
     }
+    showHeld(false);
     for (const part of findAll(document, "section[data-live]")) {
       const old = find(part, ".body");
       const body = find(page, `#${part.id} > .body`);
-      if (old === null || body === null || old.isEqualNode(body) || (!isAsked && isInUse(old))) continue;
+      if (old === null || body === null || old.isEqualNode(body)) continue;
+      if (!isAsked && isInUse(old)) {
+        if (find(old, ".chart:hover, :active") === null) showHeld(true); // these end by themselves
+        continue;
+      }
       const left = find(old, ".scroll")?.scrollLeft ?? 0;
       old.replaceWith(body);
       find(body, ".scroll")?.scrollTo({ left });
@@ -138,7 +148,9 @@
   async function tail(list) {
     for (;;) {
       await pause(tailMillis);
-      if (document.hidden || isInUse(list)) continue;
+      const isHeld = isInUse(list);
+      showHeld(isHeld);
+      if (document.hidden || isHeld) continue;
       const found = await step(list, "tail");
       if (found === null) {
         find(list, ".status")?.replaceChildren("Interrupted; trying again");
@@ -219,6 +231,11 @@
     if (event.key === "/" && filter && !(event.target instanceof Element && event.target.matches("input, textarea, select"))) {
       event.preventDefault();
       filter.focus();
+    } else if (event.key === "Escape" && find(document, "#held:not([hidden])")) {
+      find(document, ":focus")?.blur();
+      getSelection()?.removeAllRanges();
+      showHeld(false);
+      if (find(document, "section[data-live]")) void refresh(true);
     }
   }
 
