@@ -273,7 +273,7 @@ func (w *world) mirrorActions() []action {
 	return []action{
 		{kind: "pause-mirror", page: page, needs: "kraftgo", prepare: w.startMirror, isDone: is("", operate.MirrorPaused)},
 		{kind: "resume-mirror", page: page, needs: "kraftgo", isDone: is("", operate.MirrorFollowing)},
-		{kind: "cut-over", page: page, row: "copied", needs: "kraftgo", isDone: is("copied", operate.MirrorCutOver)},
+		{kind: "cut-over", page: page, row: "copied", confirm: "old", needs: "kraftgo", isDone: is("copied", operate.MirrorCutOver)},
 		{kind: "fail-over", page: page, confirm: "old", needs: "kraftgo", isDone: is("rescued", operate.MirrorFailedOver)},
 		{kind: "delete-mirror", page: page, confirm: "old", needs: "kraftgo", isDone: func() bool {
 			list, err := w.cluster.Mirrors(w.ctx)

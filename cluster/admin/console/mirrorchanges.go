@@ -84,6 +84,7 @@ func planCutOver(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	if c.apply == nil {
 		return c, err
 	}
+	c.confirm = v.param("mirror")
 	m, err := v.cluster.Mirror(ctx, v.param("mirror"))
 	c.preview = newTable("", "Topic", "#Partitions", "#Records behind")
 	for _, t := range m.TopicStates {

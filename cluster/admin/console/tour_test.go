@@ -149,6 +149,9 @@ func (b *browser) tour() {
 			b.submit("#change form", a.form)
 		}
 		b.want("The same in a terminal", "kraftgo ")
+		if b.eval("document.activeElement.tagName") == "BUTTON" {
+			b.Errorf("the button of %s has the focus", a.kind)
+		}
 		if a.kind == "produce" {
 			b.follow("#change a", "Edit")
 			b.submit("#change form", values())

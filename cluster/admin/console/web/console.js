@@ -259,7 +259,8 @@
     if (resumeSession()) return;
     placeLateParts(document);
     if (/[?&]done=/.test(location.search)) history.replaceState(null, "", location.href.replace(/done=\w+&?/, "").replace(/[?&]$/, ""));
-    find(document, "#change .fields :is(input:not([type=hidden]), textarea, button), .alone input")?.focus({ preventScroll: true });
+    // A button gets no focus: a link of another site may have led here, and the next key would press it.
+    find(document, "#change .fields :is(input:not([type=hidden]), textarea), .alone input")?.focus({ preventScroll: true });
     const list = find(document, ".records");
     if (list?.dataset.search) void search(list);
     if (list?.dataset.tail) void tail(list);
