@@ -214,7 +214,7 @@ func TestASilentBrokerCostsOnlyItsPart(t *testing.T) {
 	} {
 		u := w.newUser(url)
 		u.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-		u.do("/?token="+<-tokens, nil)
+		u.base = sessionBase.FindString(u.do("/?token="+<-tokens, nil).header.Get("Location"))
 		pages.Go(func() {
 			var shown string
 			for range 3 { // on a busy machine, the other broker can be late too
