@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -28,7 +29,7 @@ func ReadSecret(name string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("secret file: %w", err)
 	}
-	if info.Mode().Perm()&0o007 != 0 {
+	if needsChmod(name, info) {
 		return nil, fmt.Errorf("secret file %s can be read by every user of this machine; run chmod o-rwx %s", name, name)
 	}
 	b = bytes.TrimSpace(b)
@@ -36,6 +37,17 @@ func ReadSecret(name string) ([]byte, error) {
 		return nil, fmt.Errorf("secret file %s holds %d bytes, and at least %d are needed; copy the file of another node, or make one for a new cluster with: head -c 32 /dev/urandom | base64 > %s", name, len(b), minSecretBytes, name)
 	}
 	return b, nil
+}
+
+// needsChmod reports whether a file with a secret is refused for its mode. On a read-only mount, others may
+// read it: that is how Kubernetes and Docker give a secret to a container, and its mode cannot be changed there.
+func needsChmod(name string, info os.FileInfo) bool {
+	const othersMayWrite, readOnlyMount = 0o002, 1 // the latter is ST_RDONLY
+	if info.Mode().Perm()&0o007 == 0 {
+		return false
+	}
+	var mount syscall.Statfs_t
+	return !info.Mode().IsRegular() || info.Mode().Perm()&othersMayWrite != 0 || syscall.Statfs(name, &mount) != nil || mount.Flags&readOnlyMount == 0
 }
 
 // KeptSecret returns the secret that [Dir.KeepSecrets] has written into the directory, and nil if

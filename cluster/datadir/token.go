@@ -99,7 +99,7 @@ func ReadTokenFile(name string) (Token, error) {
 	if err != nil {
 		return Token{}, fmt.Errorf("token file: %w", err)
 	}
-	if info.Mode().Perm()&0o007 != 0 {
+	if needsChmod(name, info) {
 		return Token{}, fmt.Errorf("token file %s can be read by every user of this machine, and has the cluster's secret in it; run chmod o-rwx %s", name, name)
 	}
 	b, err := os.ReadFile(name)

@@ -173,6 +173,7 @@ func nodeConfig(c *cli.Context) (cluster.Config, error) {
 		if conf.Secret, err = cluster.ReadSecret(name); err != nil {
 			return cluster.Config{}, err
 		}
+		warnIfReadableByAll(conf.Log, name)
 	}
 	if c.Command.Name == "run" && conf.Data != "" {
 		// The node may have joined with the token at an earlier start. Then the token is not read
@@ -186,6 +187,7 @@ func nodeConfig(c *cli.Context) (cluster.Config, error) {
 		return cluster.Config{}, err
 	}
 	if t != nil {
+		warnIfReadableByAll(conf.Log, c.String("token-file"))
 		if len(conf.Secret) > 0 && len(t.Secret) > 0 {
 			return cluster.Config{}, errors.New("the token has the secret in it; leave out --secret-file")
 		}

@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -55,6 +56,13 @@ func readToken(c *cli.Context) (*cluster.Token, error) {
 		return nil, nil
 	}
 	return &t, err
+}
+
+// warnIfReadableByAll is called for a file with the cluster's secret that was accepted; "": there is none.
+func warnIfReadableByAll(log *slog.Logger, name string) {
+	if info, err := os.Stat(name); err == nil && info.Mode().Perm()&0o007 != 0 {
+		log.Warn("every user who sees this read-only mount can read the cluster's secret; mount it with a mode such as 0440 (defaultMode in Kubernetes)", "file", name)
+	}
 }
 
 // removeToken returns a command line and an environment without the token, and the token. Other

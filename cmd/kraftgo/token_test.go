@@ -2,9 +2,11 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -33,6 +35,42 @@ func TestRemoveToken(t *testing.T) {
 			t.Errorf("environment %s, command line %s: got the arguments %q, the environment %q and the token %q; want %q, [A=1] and %q", c.environment, c.arguments, got, environment, token, c.restArguments, c.token)
 		}
 	}
+}
+
+func TestASecretThatAllMayReadIsAcceptedOnlyOnAReadOnlyMount(t *testing.T) {
+	const secret = "all nodes know this secret"
+	a := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secret = []byte(secret) })
+	dir, token := t.TempDir(), must(t, "", "cluster", "token", "--data", a.Dir())
+	for name, text := range map[string]string{"secret": secret, "token": token, "writable": secret} {
+		if err := errors.Join(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600), os.Chmod(filepath.Join(dir, name), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Chmod(filepath.Join(dir, "writable"), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	// With both files, the command reads them and then ends.
+	join := []string{"join", "--data", t.TempDir(), "--token-file", filepath.Join(dir, "token"), "--secret-file"}
+	fails(t, 1, "chmod o-rwx", append(join, filepath.Join(dir, "secret"))...)
+
+	runtime.LockOSThread() // for good: the thread and its mounts end with the test
+	if err := syscall.Unshare(syscall.CLONE_NEWNS); err != nil {
+		t.Skip("the rest needs the right to make a mount namespace:", err)
+	}
+	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
+		t.Skip("the rest needs the right to mount:", err)
+	}
+	if err := syscall.Mount(dir, dir, "", syscall.MS_BIND, ""); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(dir, 0) }) // else the removal of dir fails, and says so
+	if err := syscall.Mount("", dir, "", syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY, ""); err != nil {
+		t.Fatal(err)
+	}
+	if _, stderr, _ := command("", append(join, filepath.Join(dir, "secret"))...); strings.Count(stderr, "read-only mount") != 2 || !strings.Contains(stderr, "leave out --secret-file") {
+		t.Errorf("got %s; want both files accepted with a warning", stderr)
+	}
+	fails(t, 1, "every user", append(join, filepath.Join(dir, "writable"))...)
 }
 
 // When a node is ready, its process has no token in its arguments or environment, where other
