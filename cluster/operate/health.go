@@ -220,7 +220,15 @@ func (h *Health) assessBroker(s *Survey, b *Broker, dirs []LogDir) {
 				Text: fmt.Sprintf("broker %d has %s left of %s on the disk of %s", b.ID, FormatBytes(d.FreeBytes), FormatBytes(d.TotalBytes), d.Path)})
 		}
 	}
-	if b.Cordoned {
+	switch {
+	case b.Cordoned && (b.Quorum == RoleVoter || b.Quorum == RoleLeader):
+		h.add(Problem{Kind: BrokerCordoned, Severity: Note, Broker: b.ID,
+			Text: fmt.Sprintf("broker %d is cordoned: it gets no new replicas, but still votes in the metadata quorum", b.ID),
+			Next: fmt.Sprintf("'kraftgo node uncordon %d' lets it get new replicas again; 'kraftgo node decommission %[1]d --watch' takes it out of the cluster and the quorum", b.ID)})
+	case b.Cordoned && s.QuorumErr != nil: // its vote is not known
+		h.add(Problem{Kind: BrokerCordoned, Severity: Note, Broker: b.ID, Next: fmt.Sprintf("'kraftgo node uncordon %d' lets it get new replicas again", b.ID),
+			Text: fmt.Sprintf("broker %d is cordoned: it gets no new replicas", b.ID)})
+	case b.Cordoned:
 		h.add(Problem{Kind: BrokerCordoned, Severity: Note, Broker: b.ID, Next: fmt.Sprintf("'kraftgo node uncordon %d' lets it get new replicas and a vote again", b.ID),
 			Text: fmt.Sprintf("broker %d is cordoned: it gets no new replicas, and no vote", b.ID)})
 	}

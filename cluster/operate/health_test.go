@@ -107,6 +107,8 @@ func TestHealthNamesEachFault(t *testing.T) {
 		{name: "two voters of three brokers", change: func(s *Survey) { s.Quorum.Replicas[2].Role = RoleObserver; s.Brokers[2].Cordoned = true },
 			want: "warning voters-missing of -1: 2 of 3 brokers vote...; these brokers are cordoned or down, and get no vote: 3; ..."},
 		{name: "a cordoned broker", change: func(s *Survey) { s.Brokers[2].Cordoned = true }, want: "note broker-cordoned of 3: ...it gets no new replicas...; ; 'kraftgo node uncordon 3'..."},
+		{name: "a cordoned voter", change: func(s *Survey) { s.Brokers[2].Cordoned, s.Brokers[2].Quorum = true, RoleVoter }, want: "note broker-cordoned of 3: ...but still votes...; ; ...'kraftgo node decommission 3 --watch'..."},
+		{name: "a cordoned observer", change: func(s *Survey) { s.Brokers[2].Cordoned, s.Brokers[2].Quorum = true, RoleObserver }, want: "note broker-cordoned of 3: ...and no vote; ; ..."},
 		{name: "an upgrade that is not finalized", change: func(s *Survey) {
 			s.Features = Features{Features: []*Feature{{Name: LevelFeature, Finalized: 1, Max: 2, Pending: true}}}
 		}, want: "note upgrade-pending of -1: ...level 2...; ; 'kraftgo cluster upgrade finalize'..."},
