@@ -34,7 +34,7 @@ func (l *Supervisor) HashComparisons() (equal, different int64) {
 func differenceError(id wire.BrokerID, brokerHash metadata.Hash, controllerHash StateHash) error {
 	return fmt.Errorf("the metadata of broker %d is not that of the controller: at index %d it has hash %s, the controller's %s. "+
 		"The broker stops, because its responses to clients may be wrong. Start it again; if this comes back, its copy of the metadata is damaged on disk: "+
-		"remove the node ('kraftgo node remove %d'), and join it anew with an empty directory", id, controllerHash.Index, brokerHash, controllerHash.Hash, id)
+		"remove the node ('kraftgo node decommission %d --watch'), and join it anew with an empty directory", id, controllerHash.Index, brokerHash, controllerHash.Hash, id)
 }
 
 // ReportDifference is called when this broker has found that its metadata has another hash than the

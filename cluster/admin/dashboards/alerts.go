@@ -70,7 +70,7 @@ func Alerts() []Alert {
 		{
 			"KraftgoBrokerFenced", `max by (job, broker) (kraftgo_broker_fenced{JOB}) > 0`, "5m", "warning",
 			"broker {{ $labels.broker }} of {{ $labels.job }} is registered, but serves no clients",
-			"Start it, or take it out of the cluster: 'kraftgo node remove {{ $labels.broker }}'.",
+			"Start it, or take it out of the cluster: 'kraftgo node decommission {{ $labels.broker }} --watch'.",
 		},
 		{
 			"KraftgoPartitionsUnderReplicated", `sum by (job, topic) (kraftgo_topic_under_replicated_partitions{JOB}) > 0`, "10m", "warning",

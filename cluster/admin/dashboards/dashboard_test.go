@@ -3,6 +3,7 @@ package dashboards
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 	"testing"
 )
 
@@ -29,6 +30,15 @@ func TestPanelsHaveTheirPlaces(t *testing.T) {
 				}
 				used[at] = p.Title
 			}
+		}
+	}
+}
+
+// 'node remove' is refused for a broker that has replicas, as one in an alert usually has.
+func TestNoAlertAdvisesToRemoveABroker(t *testing.T) {
+	for _, a := range Alerts() {
+		if strings.Contains(a.Advice, "node remove") {
+			t.Errorf("%s advises %q, want 'node decommission'", a.Name, a.Advice)
 		}
 	}
 }
