@@ -24,3 +24,15 @@ func TestTheReferenceHasEverySetting(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReferenceIsSearchedByWords(t *testing.T) {
+	for words, want := range map[string]string{"RETENTION": "log.retention.hours", "console export": "console.export.enable", "browsers": "console.hosts"} {
+		for _, format := range []string{"table", "json"} {
+			got := must(t, "", append([]string{"config", "reference", "--format", format}, strings.Fields(words)...)...)
+			if !strings.Contains(got, want) || strings.Contains(got, "gossip.listener") {
+				t.Errorf("%s as %s: got %s; want %s, and no unrelated setting", words, format, got, want)
+			}
+		}
+	}
+	fails(t, 1, "no setting has", "config", "reference", "nonsense")
+}
