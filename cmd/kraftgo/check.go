@@ -88,6 +88,7 @@ func clusterCheck(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
+		grantNames(c).NameUserIn(found.Findings)
 		return printCheck(c, found)
 	})
 }

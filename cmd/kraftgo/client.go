@@ -128,6 +128,7 @@ func newSettings(c *cli.Context, list string, isListSet bool, name string) (sett
 	if err != nil {
 		return settings{}, err
 	}
+	noteUser(c, properties)
 	options, err := propertyOptions(properties, c.App.ErrWriter)
 	if err != nil {
 		return settings{}, fmt.Errorf("--command-config %s: %w", name, err)

@@ -124,6 +124,7 @@ func clusterHealth(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
+		grantNames(c).NameUserIn(health.Problems, health.Notes)
 		return printHealth(c, newHealthReport(health))
 	})
 }
@@ -161,6 +162,7 @@ func followHealth(ctx context.Context, c *cli.Context, report func(healthReport)
 		if err == nil {
 			s.renew(ctx)
 			health, err = s.cluster.Health(s.ctx)
+			grantNames(c).NameUserIn(health.Problems, health.Notes)
 		}
 		// A socket may notice the deadline of ctx before ctx does.
 		if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !time.Now().Before(deadline) {

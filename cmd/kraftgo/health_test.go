@@ -61,7 +61,7 @@ func TestHealthNamesTopicsThatItMayNotSee(t *testing.T) {
 	must(t, "", "topic", "create", "orders", "--command-config", admin)
 	must(t, "", "user", "add", "bob", "--generate", "--out", bob, "--command-config", admin)
 	out, _, code := command("", "cluster", "health", "--command-config", bob)
-	if code != 2 || !strings.Contains(out, "'kraftgo acl grant USER describe cluster' allows it") {
+	if code != 2 || !strings.Contains(out, "'kraftgo acl grant bob describe cluster' allows it") {
 		t.Errorf("exit %d, %s; want 2, and the permission that is missing", code, out)
 	}
 	must(t, "", "acl", "grant", "bob", "describe", "cluster", "--command-config", admin)

@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 )
 
 // neededRight is an ACL that a command needs.
@@ -30,7 +33,7 @@ func withTopic(c *cli.Context) bool    { return c.Args().Present() }
 func withoutTopic(c *cli.Context) bool { return !c.Args().Present() }
 
 // benchTopicRights is what 'kraftgo bench' needs for a topic of its own.
-var benchTopicRights = neededRight{"create,describe,write,read,delete topic 'kraftgo-bench-*'", withoutTopic}
+var benchTopicRights = neededRight{"create,describe,write,read,delete topic kraftgo-bench-*", withoutTopic}
 
 // settingRights returns the rights of a 'kraftgo config' command, which needs the operations on the
 // resource that its arguments name.
@@ -89,18 +92,22 @@ func explainMissingRights(list []*cli.Command, prefix string) {
 	for _, command := range list {
 		explainMissingRights(command.Subcommands, prefix+command.Name+" ")
 		rights, action := neededRights[prefix+command.Name], command.Action
-		if rights == nil {
+		if action == nil {
 			continue
 		}
 		command.Action = func(c *cli.Context) error {
 			err := action(c)
-			if !lacksRight(err) || strings.Contains(err.Error(), "kraftgo acl grant") {
+			if !lacksRight(err) {
 				return err
+			}
+			names := grantNamesOf(c, prefix+command.Name)
+			if strings.Contains(err.Error(), "kraftgo acl grant") {
+				return rewordedError{err, names.NameUser(err.Error())}
 			}
 			var grants []string
 			for _, r := range rights {
 				if r.isNeeded == nil || r.isNeeded(c) {
-					grants = append(grants, "kraftgo acl grant USER "+r.grant)
+					grants = append(grants, r.grant)
 				}
 			}
 			if len(grants) == 0 {
@@ -110,9 +117,93 @@ func explainMissingRights(list []*cli.Command, prefix string) {
 			if strings.HasSuffix(strings.TrimRight(err.Error(), "]"), ".") {
 				end = ""
 			}
-			return fmt.Errorf("%w%s A super user allows this command as follows, with names in place of the words in capitals: %s", err, end, strings.Join(grants, "; "))
+			commands, isComplete := names.Commands(grants...)
+			how := "as follows"
+			if !isComplete {
+				how += ", with names in place of the words in capitals"
+			}
+			return fmt.Errorf("%w%s A super user allows this command %s: %s", err, end, how, strings.Join(commands, "; "))
 		}
 	}
+}
+
+type rewordedError struct {
+	error
+	text string
+}
+
+func (e rewordedError) Error() string { return e.text }
+func (e rewordedError) Unwrap() error { return e.error }
+
+// loginUser is the key in the app's Metadata of the user as which brokers know the command.
+const loginUser = "loginUser"
+
+// userOf returns the user as which brokers know a client with some properties. It returns "" if that
+// follows from a certificate, ticket or token, by rules that only the brokers have.
+func userOf(properties map[string]string) string {
+	protocol, mechanism := strings.ToUpper(properties["security.protocol"]), strings.ToUpper(properties["sasl.mechanism"])
+	if protocol == "" || protocol == "PLAINTEXT" {
+		return "ANONYMOUS"
+	}
+	login, err := sasl.ParseJAAS(properties["sasl.jaas.config"])
+	hasPassword := mechanism == "PLAIN" || strings.HasPrefix(mechanism, "SCRAM-")
+	if err != nil || !strings.HasPrefix(protocol, "SASL") || !hasPassword || strings.EqualFold(login.Options["tokenauth"], "true") {
+		return ""
+	}
+	return login.Options["username"]
+}
+
+// noteUser keeps the user of a client for grantNames. Of a command with two users, neither is known to be the
+// one that was refused.
+func noteUser(c *cli.Context, properties map[string]string) {
+	user := userOf(properties)
+	if earlier, ok := c.App.Metadata[loginUser]; ok && earlier != user {
+		user = ""
+	}
+	c.App.Metadata[loginUser] = user
+}
+
+// grantNames returns the command's user, without other names.
+func grantNames(c *cli.Context) syntax.GrantNames {
+	user, _ := c.App.Metadata[loginUser].(string)
+	return syntax.GrantNames{User: user}
+}
+
+// grantNamesOf returns the names that a command line has for the words in capitals of neededRights.
+func grantNamesOf(c *cli.Context, command string) syntax.GrantNames {
+	arguments := c.Args().Slice()
+	first, rest := arguments[:min(len(arguments), 1)], arguments[min(len(arguments), 1):]
+	flag := func(name string) []string {
+		if !c.IsSet(name) {
+			return nil
+		}
+		return []string{c.String(name)}
+	}
+	names := map[string][]string{"GROUP": append(flag("group"), flag("share")...), "ID": flag("transactional-id")}
+	switch family, _, _ := strings.Cut(command, " "); {
+	case command == "topic copy":
+		names["SOURCE"], names["TARGET"] = first, rest
+	case command == "group kick":
+		names["GROUP"] = first
+	case command == "group reset":
+		names["GROUP"], names["TOPIC"] = arguments, repeatedValues(c, "topic")
+	case family == "group":
+		names["GROUP"], names["TARGET"], names["LETTERS"] = arguments, flag("to-topic"), flag("dead-letter-topic")
+	case family == "txn":
+		names["ID"], names["TOPIC"] = arguments, flag("topic")
+	case family == "config":
+		for pair := range slices.Chunk(arguments, 2) { // only 'config diff' has a second resource
+			if word := strings.ToUpper(pair[0]); len(pair) == 2 && (len(names[word]) == 0 || command == "config diff") {
+				names[word] = slices.Compact(append(names[word], pair[1]))
+			}
+		}
+	case !c.IsSet("regex") && family != "mirror" && family != "node":
+		for _, word := range arguments {
+			topic, _, _ := strings.Cut(word, ":") // a partition may follow
+			names["TOPIC"] = slices.Compact(append(names["TOPIC"], topic))
+		}
+	}
+	return syntax.GrantNames{User: grantNames(c).User, Names: names}
 }
 
 // lacksRight reports whether a broker has refused a request because no ACL allows it.
@@ -126,6 +217,7 @@ func lacksRight(err error) bool {
 func warnOfHiddenItems(c *cli.Context, s *session, grant string) {
 	// An error leaves the list without the hint. Brokers before Kafka 2.8 lack the request.
 	if isRestricted, err := s.cluster.IsRestricted(s.ctx); err == nil && isRestricted {
-		fmt.Fprintf(c.App.ErrWriter, "kraftgo: brokers hide what this user has no right to see. A super user allows more with: kraftgo acl grant USER %s\n", grant)
+		commands, _ := grantNames(c).Commands(grant) // the names of what is hidden are never known
+		fmt.Fprintf(c.App.ErrWriter, "kraftgo: brokers hide what this user has no right to see. A super user allows more with: %s\n", commands[0])
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -40,7 +41,7 @@ func TestEmptyListsNameTheRightThatMayBeMissing(t *testing.T) {
 		if _, stderr, code := command("", strings.Fields(line)...); code != 0 || strings.Contains(stderr, "acl grant") {
 			t.Errorf("%s as a super user: got exit %d and %q, want 0 and no hint", line, code, stderr)
 		}
-		if _, stderr, code := asUser(line); code != 0 || !strings.Contains(stderr, "kraftgo acl grant USER "+grant) {
+		if _, stderr, code := asUser(line); code != 0 || !strings.Contains(stderr, "kraftgo acl grant u "+grant) {
 			t.Errorf("%s without rights: got exit %d and %q, want 0 and the grant %s", line, code, stderr, grant)
 		}
 	}
@@ -113,7 +114,16 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 			args := append(words(line), "-b", login, "--command-config", properties)
 
 			_, stderr, code := command("b\n", args...)
-			_, grants, ok := strings.Cut(stderr, "in place of the words in capitals: ")
+			_, advice, ok := strings.Cut(stderr, "A super user allows this command as follows")
+			_, grants, _ := strings.Cut(advice, ": ")
+			for _, word := range []string{"USER", "TOPIC", "GROUP", "ID", "SOURCE", "TARGET"} {
+				if strings.Contains(grants, word) && (word == "USER" || strings.Contains(line, word)) {
+					t.Errorf("the advice has %s, whose name is known: %s", word, grants)
+				}
+			}
+			if strings.Contains(advice, "in capitals") != regexp.MustCompile(`[A-Z]{2}`).MatchString(grants) {
+				t.Errorf("want a hint at words in capitals exactly if there are some: %s", advice)
+			}
 			if code != 2 || !ok {
 				t.Fatalf("without rights: exit %d, want 2 and the grants that are needed; got %s", code, stderr)
 			}
