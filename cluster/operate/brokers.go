@@ -146,7 +146,7 @@ func (c *Client) listBrokers(ctx context.Context) (Survey, error) {
 	if err != nil {
 		return Survey{}, WrapError(doing, err)
 	}
-	metadata, err := requestAnyBroker(ctx, func(ctx context.Context) (kadm.Metadata, error) { return c.admin.Metadata(ctx) })
+	metadata, err := requestAnyBroker(ctx, c.allTopics)
 	if err != nil {
 		return Survey{}, WrapError(doing, err)
 	}
@@ -279,7 +279,7 @@ type BrokerAddress struct {
 
 // Summary returns what one broker knows about the cluster.
 func (c *Client) Summary(ctx context.Context) (Summary, error) {
-	m, err := c.admin.Metadata(ctx)
+	m, err := c.allTopics(ctx)
 	if err != nil {
 		return Summary{}, WrapError("describe the cluster", err)
 	}
@@ -311,6 +311,15 @@ func (c *Client) RemoveBroker(ctx context.Context, id int32, force bool) error {
 	}
 	if !force && (b.isAlive() || b.ReplicaCount > 0) {
 		return &Error{&BrokerInUseError{Broker: id, Alive: b.isAlive(), Replicas: b.ReplicaCount}}
+	}
+	if !force {
+		s, err := c.listBrokers(ctx)
+		if err == nil {
+			err = c.checkNothingHidden(ctx, s.Brokers, id)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return c.unregisterBroker(ctx, fmt.Sprintf("remove broker %d", id), id)
 }

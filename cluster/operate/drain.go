@@ -83,6 +83,9 @@ func (d *drain) run(ctx context.Context, unregister bool) error {
 	if err != nil {
 		return err
 	}
+	if err := d.client.checkNothingHidden(setup, layout.Brokers, d.broker); err != nil {
+		return err
+	}
 	if !layout.isRegistered(d.broker) && layout.replicasOfUnlisted()[d.broker] > 0 {
 		// The broker was unregistered before, and has replicas still. It cannot be cordoned or
 		// unregistered.

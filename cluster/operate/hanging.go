@@ -160,7 +160,8 @@ func openTransactionsIn(p kadm.DescribedProducersPartition) (out []HangingTransa
 // would seem to hang.
 func (c *Client) transactionsOf(ctx context.Context, producers []int64) (map[string]TransactionDescription, error) {
 	const doing = "find out which transactions hang"
-	topics, err := c.admin.ListTopicsWithInternal(ctx)
+	m, err := c.allTopics(ctx)
+	topics := m.Topics
 	if err != nil {
 		return nil, WrapError(doing, err)
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Health is the result of a check of the cluster.
@@ -65,7 +64,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	}
 	s.MinInSync = c.minInSync(ctx, underReplicatedTopics(s.Topics))
 	dirs := c.logDirsOf(ctx, s.Brokers)
-	s.HiddenTopics = c.hiddenTopics(ctx, s.Topics, dirs)
+	s.HiddenTopics, _ = c.hiddenTopics(ctx, s.Topics, dirs) // none after an error
 	s.UnprotectedTopics = c.unprotectedTopics(ctx, &s)
 	s.ProtectiveSettings = c.protectiveSettings(ctx, &s)
 	h := AssessHealth(s, moves, dirs)
@@ -78,44 +77,6 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 		c.addShareProblems(ctx, &h, &s)
 	}
 	return h, nil
-}
-
-// hiddenTopics returns the topics that are in log directories, and that this client is not allowed
-// to describe. If a client requests all topics, brokers leave these out, and report no error for
-// them.
-func (c *Client) hiddenTopics(ctx context.Context, visible kadm.TopicDetails, dirs []LogDir) []string {
-	var unknown []string // topics that are hidden, or were created or deleted just now
-	for _, d := range dirs {
-		for _, name := range d.Topics {
-			if _, ok := visible[name]; !ok {
-				unknown = append(unknown, name)
-			}
-		}
-	}
-	if len(unknown) == 0 {
-		return nil
-	}
-	slices.Sort(unknown)
-	unknown = slices.Compact(unknown)
-	request := kmsg.NewPtrMetadataRequest()
-	request.AllowAutoTopicCreation = false
-	for _, name := range unknown {
-		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = kmsg.StringPtr(name)
-		request.Topics = append(request.Topics, topic)
-	}
-	response, err := requestAnyBroker(ctx, func(ctx context.Context) (*kmsg.MetadataResponse, error) { return request.RequestWith(ctx, c.kafka) })
-	if err != nil {
-		return nil
-	}
-	var hidden []string
-	for _, t := range response.Topics {
-		if t.Topic != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-			hidden = append(hidden, *t.Topic)
-		}
-	}
-	slices.Sort(hidden)
-	return hidden
 }
 
 // underReplicatedTopics returns the topics that have a replica which is not in sync.

@@ -167,7 +167,7 @@ func (c *Client) recordTimes(ctx context.Context, offsets map[partitionOffset]bo
 	if len(offsets) == 0 {
 		return out, nil
 	}
-	metadata, err := c.admin.Metadata(ctx)
+	metadata, err := c.allTopics(ctx)
 	if err != nil {
 		return nil, WrapError("look up the leaders of partitions", err)
 	}

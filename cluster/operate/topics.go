@@ -35,7 +35,8 @@ type TopicSummary struct {
 
 // Topics returns all topics, including internal ones, in the order of their names.
 func (c *Client) Topics(ctx context.Context) ([]TopicSummary, error) {
-	topics, err := c.admin.ListTopicsWithInternal(ctx)
+	m, err := c.allTopics(ctx)
+	topics := m.Topics
 	if err != nil {
 		return nil, WrapError("list topics", err)
 	}

@@ -35,6 +35,9 @@ func withoutTopic(c *cli.Context) bool { return !c.Args().Present() }
 // benchTopicRights is what 'kraftgo bench' needs for a topic of its own.
 var benchTopicRights = neededRight{"create,describe,write,read,delete topic kraftgo-bench-*", withoutTopic}
 
+// movingRights is what a move of replicas needs. Its throttle is a setting of brokers and topics.
+var movingRights = []neededRight{{grant: "alter,alter-configs cluster"}, {grant: "describe topic *"}, {"alter-configs topic *", withFlag("throttle")}}
+
 // settingRights returns the rights of a 'kraftgo config' command, which needs the operations on the
 // resource that its arguments name.
 func settingRights(operations string) []neededRight {
@@ -56,7 +59,7 @@ var neededRights = map[string][]neededRight{
 	"bench latency":      {benchTopicRights, {"read,write topic TOPIC", withTopic}},
 	"topic create":       {{grant: "create,describe topic TOPIC"}},
 	"topic describe":     {{grant: "describe,describe-configs topic TOPIC"}},
-	"topic alter":        {{grant: "alter,alter-configs topic TOPIC"}},
+	"topic alter":        {{grant: "alter,alter-configs topic TOPIC"}, {"alter cluster", withFlag("replicas")}},
 	"topic trim":         {{grant: "delete topic TOPIC"}},
 	"topic delete":       {{grant: "delete topic TOPIC"}},
 	"topic elect":        {{grant: "describe topic TOPIC"}, {grant: "alter cluster"}},
@@ -83,6 +86,24 @@ var neededRights = map[string][]neededRight{
 	"config diff":        settingRights("describe-configs"),
 	"config set":         settingRights("alter-configs"),
 	"config unset":       settingRights("alter-configs"),
+
+	"group kick":             {{grant: "read group GROUP"}},
+	"txn abort":              {{"write transactional-id ID", withTopic}, {"read topic TOPIC", withFlag("topic")}, {"alter cluster", withFlag("topic")}},
+	"cluster quorum":         {{grant: "describe cluster"}},
+	"cluster balance status": {{grant: "describe cluster"}},
+	"cluster balance pause":  {{grant: "alter-configs cluster"}},
+	"cluster balance resume": {{grant: "alter-configs cluster"}},
+	"metrics scrape":         {{grant: "describe-configs cluster"}},
+	"node cordon":            {{grant: "alter-configs cluster"}},
+	"node uncordon":          {{grant: "alter-configs cluster"}},
+	"node drain":             movingRights,
+	"node decommission":      movingRights,
+	"node remove":            {{grant: "alter cluster"}, {grant: "describe topic *"}},
+	"reassign plan":          {{grant: "describe cluster"}, {grant: "describe topic *"}},
+	"reassign status":        {{grant: "describe cluster"}, {grant: "describe topic *"}},
+	"reassign apply":         movingRights,
+	"reassign cancel":        movingRights,
+	"reassign unthrottle":    {{grant: "describe,alter-configs cluster"}, {grant: "describe,alter-configs topic *"}},
 }
 
 // explainMissingRights makes the commands in neededRights say which rights they need, when a broker
@@ -197,7 +218,7 @@ func grantNamesOf(c *cli.Context, command string) syntax.GrantNames {
 				names[word] = slices.Compact(append(names[word], pair[1]))
 			}
 		}
-	case !c.IsSet("regex") && family != "mirror" && family != "node":
+	case !c.IsSet("regex") && family != "mirror" && family != "node" && family != "reassign":
 		for _, word := range arguments {
 			topic, _, _ := strings.Cut(word, ":") // a partition may follow
 			names["TOPIC"] = slices.Compact(append(names["TOPIC"], topic))

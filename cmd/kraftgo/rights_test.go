@@ -1,30 +1,41 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // startWithACLs starts a node that enforces ACLs. Commands reach it as a super user, unless they
 // are given the address that it returns, where users log in.
 func startWithACLs(t *testing.T) (login string) {
 	t.Helper()
+	_, login = startNodeWithACLs(t)
+	return login
+}
+
+func startNodeWithACLs(t *testing.T) (node *kraftgotest.Node, login string) {
+	t.Helper()
 	plain, login := port.Reserve(t), port.Reserve(t)
-	kraftgotest.Start(t, map[string]string{"cluster.acls": "enforced", "super.users": "User:ANONYMOUS"}, func(c *cluster.Config) {
+	node = kraftgotest.Start(t, map[string]string{"cluster.voters": "1", "cluster.acls": "enforced", "super.users": "User:ANONYMOUS"}, func(c *cluster.Config) {
 		c.Settings["listeners"] = "PLAINTEXT://" + plain + ",SASL_PLAINTEXT://" + login
 		c.Settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"
 		c.Settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-256,SCRAM-SHA-512"
 	})
 	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", plain)
-	return login
+	return node, login
 }
 
 // An empty list says that ACLs may be the reason, but not to a super user.
@@ -54,7 +65,7 @@ func TestEmptyListsNameTheRightThatMayBeMissing(t *testing.T) {
 
 // A command that is refused for lack of a right names ACLs. With exactly these, it succeeds.
 func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
-	login := startWithACLs(t)
+	node, login := startNodeWithACLs(t)
 	fails(t, 2, "with --command-config FILE", "topic", "list", "-b", login)
 	lines := []string{
 		"produce TOPIC", "produce TOPIC --transactional-id ID",
@@ -72,10 +83,15 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		"config set topic TOPIC retention.ms=100000", "config set brokers log.retention.ms=100000000", "config unset topic TOPIC retention.ms",
 		"mirror create TARGET --from FROM --topics none", "mirror list --format json", "mirror status MIRROR", "mirror alter MIRROR --rate 1MB", "mirror pause MIRROR", "mirror resume MIRROR",
 		"mirror verify MIRROR", "mirror cutover MIRROR --quiet 10ms", "mirror failover MIRROR --yes", "mirror delete MIRROR",
+		"topic alter TOPIC --replicas 1", "group kick GROUP --all", "txn abort ID", "metrics scrape", "cluster quorum",
+		"cluster balance status", "cluster balance pause", "cluster balance resume", "node uncordon 1",
+		"reassign plan --spread", "reassign apply PLAN --throttle 1MB", "reassign status", "reassign cancel --all", "reassign unthrottle",
+		"node drain OTHER", "node decommission OTHER --watch", "node remove OTHER",
+		"node cordon 1", // no topic can be created afterwards
 	}
 	source := kraftgotest.Start(t, nil).Client()
 	for name := range neededRights {
-		if !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, name+" ") }) {
+		if !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line+" ", name+" ") }) {
 			t.Errorf("no line tests the rights of %q", name)
 		}
 	}
@@ -88,7 +104,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 			must(t, "", "topic", "create", name, "--partitions", "1")
 			must(t, "a\n", "produce", name, "--transactional-id", name)
 			must(t, "", "group", "reset", name, "--topic", name, "--to", "end", "--execute")
-			names := []string{"USER", name, "TOPIC", name, "SOURCE", name, "GROUP", name, "ID", name, "TARGET", name + "-new", "'", "", "MIRROR", name, "FROM", source}
+			names := []string{"USER", name, "TOPIC", name, "SOURCE", name, "GROUP", name, "ID", name, "TARGET", name + "-new", "'", "", `"`, "", "MIRROR", name, "FROM", source}
 			if strings.Contains(line, "MIRROR") {
 				must(t, "", "topic", "create", name+"-copy", "-b", source)
 				must(t, "", "mirror", "create", name, "--from", source, "--topics", name+"-copy")
@@ -100,6 +116,25 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 				q.useDeadLetters("false")
 				q.writeLetter("null", "TOPIC", 0)
 				names = append([]string{"GROUP", q.group, "LETTERS", q.letters, "ORIGIN", name}, names...)
+			}
+			switch {
+			case strings.Contains(line, "PLAN"):
+				plan := filepath.Join(t.TempDir(), "plan.json")
+				if err := os.WriteFile(plan, fmt.Appendf(nil, `{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":[1]}]}`, name), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				names = append(names, "PLAN", plan)
+			case strings.Contains(line, "OTHER"):
+				names = append(names, "OTHER", joinAndStop(t, node))
+			case strings.HasPrefix(line, "txn abort"):
+				producer, err := kgo.NewClient(kgo.SeedBrokers(node.Client()), kgo.TransactionalID(name))
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer producer.Close()
+				if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(t.Context(), &kgo.Record{Topic: name}).FirstErr()); err != nil {
+					t.Fatal(err)
+				}
 			}
 			if strings.HasPrefix(line, "mirror delete") {
 				must(t, "", "mirror", "failover", name, "--yes")
@@ -124,6 +159,9 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 			if strings.Contains(advice, "in capitals") != regexp.MustCompile(`[A-Z]{2}`).MatchString(grants) {
 				t.Errorf("want a hint at words in capitals exactly if there are some: %s", advice)
 			}
+			if _, quoted, found := strings.Cut(stderr, "A super user allows it with "); found && strings.HasPrefix(line, "node remove") {
+				grants, ok = quoted+"; kraftgo acl grant USER alter cluster", true // it stops at the hidden topics
+			}
 			if code != 2 || !ok {
 				t.Fatalf("without rights: exit %d, want 2 and the grants that are needed; got %s", code, stderr)
 			}
@@ -134,5 +172,29 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 				t.Errorf("after %sthe exit code is %d, want 0: %s", grants, code, stderr)
 			}
 		})
+	}
+}
+
+// joinAndStop returns the id of a new broker that is down.
+func joinAndStop(t *testing.T, node *kraftgotest.Node) string {
+	t.Helper()
+	other := node.Join(map[string]string{"cluster.voters": "1", "cluster.acls": "enforced", "super.users": "User:ANONYMOUS", "listeners": "PLAINTEXT://" + port.Reserve(t) + ",SASL_PLAINTEXT://" + port.Reserve(t),
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512"})
+	id := fmt.Sprint(other.Node().Address().Broker)
+	other.Stop()
+	wait.Until(t, "the broker is fenced", func() bool { return strings.Contains(must(t, "", "node", "describe", id), "fenced") })
+	return id
+}
+
+// To a user who may not describe its topics, a broker looks empty.
+func TestABrokerWithHiddenTopicsIsNotTakenOut(t *testing.T) {
+	node, login := startNodeWithACLs(t)
+	properties := filepath.Join(t.TempDir(), "client.properties")
+	must(t, "", "topic", "create", "hidden")
+	must(t, "", "user", "add", "u", "--generate", "--out", properties)
+	must(t, "", "acl", "grant", "u", "alter,alter-configs", "cluster")
+	down := joinAndStop(t, node)
+	for _, line := range []string{"drain 1", "decommission 1 --watch", "decommission " + down + " --watch", "remove " + down} {
+		fails(t, 2, `'kraftgo acl grant u describe topic "*"'`, append(strings.Fields("node "+line), "-b", login, "--command-config", properties)...)
 	}
 }
