@@ -29,8 +29,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
-// Each route that shows data is requested by a user with all rights, one without any, one without a login, and a
-// page of another origin. TestChangesNeedTheRightAndTheOrigin has the routes of changes.
+// Each route that shows data is requested by a user with all rights, one with those that the console names, one
+// without any, one without a login, and a page of another origin. TestChangesNeedTheRightAndTheOrigin
+// has the routes of changes.
 func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
@@ -44,6 +45,8 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	w.addUser("somebody", "read topic hidden-prefix*")
 	w.check(w.cluster.SetQuotas(w.ctx, map[string]*string{"user": new("limited")}, map[string]float64{"consumer_byte_rate": 1e6}))
 	admin, nobody, viewer, stranger := w.logIn("admin", w.password), w.logIn("nobody", userPassword), w.logIn("viewer", userPassword), w.newUser(w.url)
+	w.addUser(leastUser)
+	least := w.logIn(leastUser, userPassword)
 	type probe struct {
 		path    string
 		secrets []string
@@ -87,6 +90,14 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		if r := admin.want(p.path, p.secrets...); !strings.Contains(r.header.Get("Content-Security-Policy"), "default-src 'none'") || r.header.Get("X-Frame-Options") != "DENY" {
 			t.Errorf("%s has the headers %v, want a policy and no framing", route, r.header)
 		}
+		if route != "GET /change/{kind}" && route != "GET /review" {
+			w.grantOnly(route, map[string][]string{
+				"TOPIC": {"orders", "single", "rescued"}, "GROUP": {hostileGroup, hostileShare}, "ID": {hostileTxn}, "LETTERS": {"dlq.jobs"},
+			})
+			if r := least.want(p.path, p.secrets...); strings.Contains(r.body, `role="alert"`) {
+				t.Errorf("%s with the least rights has an error: %s", route, r.text())
+			}
+		}
 		users := map[string]*user{"nobody": nobody, "a stranger": stranger}
 		if slices.Contains(p.secrets, "key119") {
 			users["a user who may only describe the topic"] = viewer
@@ -103,6 +114,8 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		}
 	}
 	admin.headers = nil
+	viewer.want("/topics/orders/records", "kraftgo acl grant viewer read topic orders")
+	viewer.wantText(viewer.do("/change/create-topic", values("name", "fresh")), http.StatusUnprocessableEntity, "kraftgo acl grant viewer create,describe topic fresh")
 	nobody.do("/measure", values())
 	nobody.want("/", "with measurements of 0 nodes")
 	for _, path := range []string{"/login", "/logout"} {

@@ -26,27 +26,27 @@ type changeKind struct {
 	fields func(context.Context, *visit) ([]field, error)
 	// plan checks the form, and changes nothing.
 	plan  func(context.Context, *visit, url.Values) (*change, error)
-	grant string // the words of 'kraftgo acl grant' after the user, for one who is refused
+	grant string // the rights that suffice; see [visit.withGrants]
 }
 
 var changeKinds = map[string]changeKind{
 	"create-topic":    {"Topics", "Create a topic", "", createTopicFields, planCreateTopic, "create,describe topic TOPIC"},
 	"alter-topic":     {"Topics", "Change the settings of", "topic", alterTopicFields, planAlterTopic, "describe,alter-configs topic TOPIC"},
 	"add-partitions":  {"Topics", "Add partitions to", "topic", partitionsFields, planPartitions, "alter topic TOPIC"},
-	"change-replicas": {"Topics", "Change the replicas of", "topic", replicasFields, planReplicas, "alter cluster"},
+	"change-replicas": {"Topics", "Change the replicas of", "topic", replicasFields, planReplicas, "alter cluster; describe topic TOPIC"},
 	"trim":            {"Topics", "Trim", "topic", trimFields, planTrim, "delete topic TOPIC"},
 	"delete-topic":    {"Topics", "Delete topic", "topic", nil, planDeleteTopic, "delete topic TOPIC"},
 	"produce":         {"Topics", "Write a record to", "topic", produceFields, planProduce, "produce topic TOPIC"},
-	"send-again":      {"Topics", "Send again a record of", "topic", sendAgainFields, planSendAgain, "read,write topic TOPIC"},
-	"reset":           {"Groups", "Reset the offsets of", "group", resetFields, planReset, "consume topic TOPIC --group GROUP"},
+	"send-again":      {"Topics", "Send again a record of", "topic", sendAgainFields, planSendAgain, "read topic TOPIC; write topic TARGET"},
+	"reset":           {"Groups", "Reset the offsets of", "group", resetFields, planReset, "read group GROUP; read topic TOPIC"},
 	"kick":            {"Groups", "Remove members from", "group", nil, planKick, "read group GROUP"},
 	"delete-group":    {"Groups", "Delete group", "group", nil, planDeleteGroup, "delete group GROUP"},
-	"resend":          {"Groups", "Send again the dead letters of", "group", resendFields, planResend, "read,write topic TOPIC"},
-	"drain":           {"Brokers", "Drain broker", "broker", nil, planDrain, "alter,alter-configs cluster"},
-	"uncordon":        {"Brokers", "Uncordon broker", "broker", nil, planUncordon, "describe,alter-configs cluster"},
-	"balance":         {"Brokers", "Balance the brokers", "", nil, planBalance, "alter cluster"},
-	"elect":           {"Brokers", "Elect the preferred leaders", "", nil, planElect, "alter cluster"},
-	"cancel-moves":    {"Brokers", "Cancel all moves", "", nil, planCancelMoves, "alter cluster"},
+	"resend":          {"Groups", "Send again the dead letters of", "group", resendFields, planResend, "describe,describe-configs group GROUP; read topic LETTERS; read topic ORIGIN; write topic TARGET"},
+	"drain":           {"Brokers", "Drain broker", "broker", nil, planDrain, "alter,alter-configs cluster; describe topic *"},
+	"uncordon":        {"Brokers", "Uncordon broker", "broker", nil, planUncordon, "alter-configs cluster"},
+	"balance":         {"Brokers", "Balance the brokers", "", nil, planBalance, "alter cluster; describe topic *"},
+	"elect":           {"Brokers", "Elect the preferred leaders", "", nil, planElect, "alter cluster; describe topic *"},
+	"cancel-moves":    {"Brokers", "Cancel all moves", "", nil, planCancelMoves, "alter cluster; describe topic *"},
 	"add-user":        {"Security", "Add a user", "", addUserFields, planAddUser, "alter cluster"},
 	"set-password":    {"Security", "Change the password of", "user", changePasswordFields, planPassword, "alter cluster"},
 	"remove-user":     {"Security", "Remove user", "user", nil, planRemoveUser, "alter cluster"},
@@ -55,11 +55,11 @@ var changeKinds = map[string]changeKind{
 	"set-quota":       {"Security", "Set a quota", "", quotaFields, planQuota, "alter-configs cluster"},
 	"remove-quota":    {"Security", "Remove quotas", "", nil, planRemoveQuota, "alter-configs cluster"},
 	"abort":           {"Transactions", "Abort transaction", "id", nil, planAbort, "write transactional-id ID"},
-	"abort-hanging":   {"Transactions", "Abort a hanging transaction in", "topic", nil, planAbortHanging, "read topic TOPIC"},
+	"abort-hanging":   {"Transactions", "Abort a hanging transaction in", "topic", nil, planAbortHanging, "read topic TOPIC; alter cluster"},
 	"pause-mirror":    {"Mirrors", "Pause mirror", "mirror", nil, planPauseMirror, "alter cluster"},
 	"resume-mirror":   {"Mirrors", "Resume mirror", "mirror", nil, planResumeMirror, "alter cluster"},
-	"cut-over":        {"Mirrors", "Cut over from mirror", "mirror", nil, planCutOver, "alter cluster"},
-	"fail-over":       {"Mirrors", "Fail over from mirror", "mirror", nil, planFailOver, "alter cluster"},
+	"cut-over":        {"Mirrors", "Cut over from mirror", "mirror", nil, planCutOver, "alter cluster; describe topic TOPIC"},
+	"fail-over":       {"Mirrors", "Fail over from mirror", "mirror", nil, planFailOver, "alter cluster; describe topic TOPIC"},
 	"delete-mirror":   {"Mirrors", "Delete mirror", "mirror", nil, planDeleteMirror, "alter cluster"},
 }
 
@@ -138,30 +138,20 @@ func (v *visit) showForm(kind string, typed url.Values, problem error) {
 	}
 	v.showChange(status, kind, func(ctx context.Context) (*content, error) {
 		if k.fields == nil {
-			return nil, v.withGrant(k, problem)
+			return nil, v.withGrants(k.grant, typed, problem)
 		}
 		fields, err := k.fields(ctx, v)
 		f := &form{Action: changeParams(v.r.URL, "edit", ""), Button: "Review", Cancel: v.backURL(k), Fields: fields}
 		if problem != nil {
-			f.Error = explain(v.withGrant(k, problem))
+			f.Error = explain(v.withGrants(k.grant, typed, problem))
 		}
 		for i := range fields {
 			if typed != nil && fields[i].Kind != "password" {
 				fields[i].Value = typed.Get(fields[i].Name)
 			}
 		}
-		return &content{Form: f}, v.withGrant(k, err)
+		return &content{Form: f}, v.withGrants(k.grant, typed, err)
 	})
-}
-
-// withGrant replaces a broker's refusal by the right that a change needs. Brokers do not name it.
-func (v *visit) withGrant(k changeKind, err error) error {
-	if !lacksRight(err) {
-		return err
-	}
-	names := strings.NewReplacer("TOPIC", escape.Word(cmp.Or(v.param("topic"), "TOPIC")), "GROUP", escape.Word(cmp.Or(v.param("group"), "GROUP")), " ID", " "+escape.Word(v.param("id")))
-	grant := names.Replace(k.grant)
-	return fmt.Errorf("no ACL allows you this. A super user allows it with 'kraftgo acl grant %s %s'", escape.Word(cmp.Or(v.user, "USER")), grant)
 }
 
 // changeForm shows a new form or, with the parameter edit, that of an earlier plan.

@@ -51,7 +51,7 @@ func exportRecords(v *visit) {
 		err = errExporting
 	}
 	if err != nil {
-		refuse(v.w, statusOf(err), "The records cannot be exported", explain(err))
+		refuse(v.w, statusOf(err), "The records cannot be exported", explain(v.withGrants(readGrant, nil, err)))
 		return
 	}
 	defer v.console.exports.release()
@@ -60,7 +60,7 @@ func exportRecords(v *visit) {
 	out := &countingWriter{Writer: v.w}
 	if err := v.writeExport(ctx, e, format, out); err != nil && out.bytes == 0 {
 		v.w.Header().Del("Content-Disposition")
-		refuse(v.w, statusOf(err), "The records cannot be exported", explain(err))
+		refuse(v.w, statusOf(err), "The records cannot be exported", explain(v.withGrants(readGrant, nil, err)))
 	} else if err != nil {
 		v.console.opts.Log.Warn("an export of the console was broken off", "topic", topic, "user", v.user, "reason", err)
 		panic(http.ErrAbortHandler)

@@ -121,7 +121,7 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 func (s *session) findGroup(ctx context.Context, name string) (operate.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
 	defer cancel()
-	m, err := s.metadata(ctx, "__consumer_offsets") // for the brokers
+	m, err := s.brokers(ctx)
 	if err != nil {
 		return operate.Group{}, err
 	}

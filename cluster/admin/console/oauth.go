@@ -30,5 +30,7 @@ func (tokenMechanism) Challenge(refusal []byte) (isDone bool, answer []byte, _ e
 func subjectOf(token string) string {
 	var claims jwt.RegisteredClaims
 	_, _, _ = jwt.NewParser().ParseUnverified(token, &claims) // leaves the subject empty after an error
-	return cmp.Or(claims.Subject, "OAuth token")
+	return cmp.Or(claims.Subject, unnamedToken)
 }
+
+const unnamedToken = "OAuth token"

@@ -74,7 +74,7 @@ func (v *visit) firstSteps(ctx context.Context, topic string) []step {
 	if isRestricted, _ := v.cluster.IsRestricted(ctx); isRestricted && topic != "" { // false after an error
 		return nil
 	} else if isRestricted {
-		return []step{{Title: "You may see no topic", Text: "The cluster has none, or no ACL lets you describe one. A super user allows it:", Command: v.command("acl grant", []string{cmp.Or(v.user, "USER"), "read", "topic", "TOPIC"})}}
+		return []step{{Title: "You may see no topic", Text: "The cluster has none, or no ACL lets you describe one. A super user allows it:", Command: v.command("acl grant", []string{cmp.Or(v.grantNames(nil).User, "USER"), "read", "topic", "TOPIC"})}}
 	}
 	name := []string{cmp.Or(topic, "orders")}
 	steps := []step{

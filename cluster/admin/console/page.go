@@ -253,8 +253,9 @@ func (v *visit) loadPart(p *part) *content {
 		return c, err
 	}()
 	if err != nil {
-		return &content{Error: explain(err)}
+		return &content{Error: explain(v.withGrants(pageGrants[v.r.Pattern], nil, err))}
 	}
+	v.grantNames(nil).NameUserIn(c.Problems)
 	return c
 }
 

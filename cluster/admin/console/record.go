@@ -169,7 +169,7 @@ func downloadRecord(v *visit) {
 		r.Key, r.Value, prefix = []byte(h.Key), h.Value, "header-"
 	}
 	if err != nil {
-		refuse(v.w, statusOf(err), "The record cannot be read", explain(err))
+		refuse(v.w, statusOf(err), "The record cannot be read", explain(v.withGrants(readGrant, nil, err)))
 		return
 	}
 	part, data := "value", r.Value

@@ -24,13 +24,31 @@ import (
 // metadata returns the brokers that are alive, and the given topics or all. If a broker is slow, a second one
 // is asked too.
 func (s *session) metadata(ctx context.Context, topics ...string) (kadm.Metadata, error) {
+	return askForMetadata(func() (kadm.Metadata, error) {
+		m, err := s.admin.Metadata(ctx, topics...)
+		if len(topics) == 0 && lacksRight(err) { // the cache has a topic that another page was just refused
+			return s.admin.Metadata(withoutCache(ctx))
+		}
+		return m, err
+	})
+}
+
+// brokers is metadata without topics, which needs no right.
+func (s *session) brokers(ctx context.Context) (kadm.Metadata, error) {
+	return askForMetadata(func() (kadm.Metadata, error) { return s.admin.BrokerMetadata(withoutCache(ctx)) })
+}
+
+// withoutCache makes a request for metadata pass the cache of the client library by.
+func withoutCache(ctx context.Context) context.Context { return kadm.WithAuthorizedOps(ctx) }
+
+func askForMetadata(request func() (kadm.Metadata, error)) (kadm.Metadata, error) {
 	type answer struct {
 		m   kadm.Metadata
 		err error
 	}
 	answers := make(chan answer, 2)
 	ask := func() {
-		m, err := s.admin.Metadata(ctx, topics...)
+		m, err := request()
 		answers <- answer{m, err}
 	}
 	go ask()

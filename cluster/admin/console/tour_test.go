@@ -215,7 +215,7 @@ func (b *browser) stopSearch() {
 	b.check(err)
 }
 
-// The commands that the console shows have the effect of its buttons.
+// The commands that the console shows have the effect of its buttons, and need no more rights.
 func TestShownCommandsDoTheSame(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
@@ -224,7 +224,11 @@ func TestShownCommandsDoTheSame(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	w := startWorld(t, 3, true, nil)
-	w.check(os.Symlink(filepath.Join(w.nodes[0].Dir(), cluster.AdminProperties), filepath.Join(dir, "client.properties")))
+	w.addUser(leastUser)
+	properties, err := os.ReadFile(filepath.Join(w.nodes[0].Dir(), cluster.AdminProperties))
+	w.check(err)
+	login := strings.NewReplacer(`"admin"`, `"`+leastUser+`"`, w.password, userPassword, "SHA-512", "SHA-256").Replace(string(properties))
+	w.check(os.WriteFile(filepath.Join(dir, "client.properties"), []byte(login), 0o600))
 	w.fill()
 	u := w.logIn("admin", w.password)
 	w.run(func(a action) {
@@ -237,6 +241,7 @@ func TestShownCommandsDoTheSame(t *testing.T) {
 			}
 			return nil
 		})
+		w.grantFor(a, link)
 		shell := exec.CommandContext(w.ctx, "bash", "-c", commands[0])
 		shell.Dir, shell.Stdin, shell.Env = dir, strings.NewReader(a.form.Get("password")), []string{"PATH=" + dir, "HOME=" + dir}
 		if out, err := shell.CombinedOutput(); err != nil {
@@ -245,7 +250,8 @@ func TestShownCommandsDoTheSame(t *testing.T) {
 	})
 }
 
-// No change works for a user without the right, from another origin, or in a read-only console.
+// No change works for a user without the right, from another origin, or in a read-only console. Each works
+// with the rights that the console names for it.
 func TestChangesNeedTheRightAndTheOrigin(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
@@ -254,6 +260,8 @@ func TestChangesNeedTheRightAndTheOrigin(t *testing.T) {
 	w.addUser("nobody")
 	w.addUser("viewer", "describe,describe-configs cluster", "describe,describe-configs topic *", "describe group *", "describe transactional-id *")
 	admin, nobody, viewer := w.logIn("admin", w.password), w.logIn("nobody", userPassword), w.logIn("viewer", userPassword)
+	w.addUser(leastUser)
+	least := w.logIn(leastUser, userPassword)
 	url, tokens := w.serveOwn(console.Options{IsReadOnly: true})
 	reader := w.newUser(url)
 	reader.do("/?token="+<-tokens, nil)
@@ -288,10 +296,17 @@ func TestChangesNeedTheRightAndTheOrigin(t *testing.T) {
 		if admin.headers = nil; a.isDone() {
 			t.Fatalf("%s was done without the right", a.kind)
 		}
-		if r := admin.do("/apply", applyForm(plan, a.confirm)); r.status != http.StatusOK {
-			t.Fatalf("%s as admin has status %d: %s", a.kind, r.status, r.text())
+		w.grantFor(a, link)
+		w.eventually(a.kind+" has a plan with the least rights", func() error {
+			if plan = least.review(link, a); applyForm(plan, "") == nil {
+				return errors.New(plan.text())
+			}
+			return nil
+		})
+		if r := least.do("/apply", applyForm(plan, a.confirm)); r.status != http.StatusOK {
+			t.Fatalf("%s with the least rights has status %d: %s", a.kind, r.status, r.text())
 		}
-		if r := admin.do("/apply", applyForm(plan, a.confirm)); r.status != http.StatusGone {
+		if r := least.do("/apply", applyForm(plan, a.confirm)); r.status != http.StatusGone {
 			t.Errorf("%s has status %d when its plan is sent again, want 410", a.kind, r.status)
 		}
 	})

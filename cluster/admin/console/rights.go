@@ -1,0 +1,61 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+)
+
+const readGrant = "read topic TOPIC"
+
+// pageGrants has the rights that suffice for all parts of a page, by its route. changeKinds has those of changes.
+var pageGrants = map[string]string{
+	"GET /{$}":                     "describe cluster; describe topic TOPIC",
+	"GET /topics":                  "describe topic TOPIC",
+	"GET /topics/{topic}":          "describe,describe-configs topic TOPIC; describe group GROUP",
+	"GET /topics/{topic}/records":  readGrant,
+	"GET /topics/{topic}/record":   readGrant,
+	"GET /topics/{topic}/download": readGrant,
+	"GET /topics/{topic}/export":   readGrant,
+	"GET /groups":                  "describe group GROUP",
+	"GET /group":                   "describe group GROUP; describe topic TOPIC",
+	"GET /dead-letters":            "describe,describe-configs group GROUP; read topic LETTERS",
+	"GET /brokers":                 "describe cluster",
+	"GET /security":                "describe,describe-configs cluster",
+	"GET /transactions":            "describe transactional-id ID",
+	"GET /mirrors":                 "describe cluster",
+	"GET /mirror":                  "describe cluster; describe topic TOPIC",
+}
+
+// grantNames returns the session's user, and the names in the URL and in a form, which may be nil.
+func (v *visit) grantNames(form url.Values) syntax.GrantNames {
+	n := syntax.GrantNames{User: v.user}
+	switch {
+	case v.id == "":
+		n.User = "ANONYMOUS"
+	case v.user == unnamedToken || v.console.opts.IsDelegated:
+		n.User = ""
+	}
+	get := func(name string) string { return strings.TrimSpace(form.Get(name)) }
+	topic, group := cmp.Or(v.r.PathValue("topic"), v.param("topic"), get("topic")), v.param("group")
+	if v.r.Pattern == "GET /group" {
+		group = v.param("name")
+	} else if v.r.PathValue("kind") == "create-topic" {
+		topic = get("name")
+	}
+	n.Names = map[string][]string{"TOPIC": {topic}, "GROUP": {group}, "ID": {v.param("id")}, "TARGET": {get("target")}}
+	return n
+}
+
+// withGrants replaces a broker's refusal by the rights that are needed, which brokers do not name. The
+// parameter grants has those of [syntax.GrantNames], with "; " between them.
+func (v *visit) withGrants(grants string, form url.Values, err error) error {
+	if !lacksRight(err) || grants == "" {
+		return err
+	}
+	commands, _ := v.grantNames(form).Commands(strings.Split(grants, "; ")...)
+	return fmt.Errorf("%s. A super user allows it with '%s'", "No ACL allows you this", strings.Join(commands, "' and '"))
+}

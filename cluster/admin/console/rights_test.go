@@ -1,0 +1,78 @@
+package console_test
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/admin/console"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+)
+
+// leastUser has only the rights that the console names for the present page or change.
+const leastUser = "least"
+
+// grantOnly replaces the rights of leastUser by those for a route or a kind of change.
+func (w *world) grantOnly(name string, names map[string][]string) {
+	w.Helper()
+	old, err := w.cluster.ACLs(w.ctx, operate.ACLFilter{Principal: "User:" + leastUser})
+	if w.check(err); len(old) > 0 {
+		_, err = w.cluster.RemoveACLs(w.ctx, old...)
+		w.check(err)
+	}
+	w.awaitRights(0)
+	lists, isComplete := syntax.GrantNames{User: leastUser, Names: names}.Arguments(console.Grants(name)...)
+	if !isComplete {
+		w.Fatalf("the test lacks a name for the grants of %s: %q", name, lists)
+	}
+	distinct := map[operate.ACL]bool{}
+	for _, words := range lists {
+		acls, err := syntax.ACLWords{Words: words}.ACLs()
+		w.check(err)
+		w.check(w.cluster.AddACLs(w.ctx, acls...))
+		for _, a := range acls {
+			distinct[a] = true
+		}
+	}
+	w.awaitRights(len(distinct))
+}
+
+// awaitRights waits until each broker has a number of ACLs for leastUser.
+func (w *world) awaitRights(want int) {
+	w.Helper()
+	for i := range w.nodes {
+		w.eventually("the brokers have the ACLs", func() error {
+			request := &kmsg.DescribeACLsRequest{
+				ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Principal: new("User:" + leastUser),
+				Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+			}
+			response, err := request.RequestWith(w.ctx, w.kafka.Broker(i+1))
+			if err != nil {
+				return err
+			}
+			got := 0
+			for _, r := range response.Resources {
+				got += len(r.ACLs)
+			}
+			if got != want {
+				return fmt.Errorf("broker %d has %d, want %d", i+1, got, want)
+			}
+			return nil
+		})
+	}
+}
+
+// grantFor gives leastUser the rights for an action, whose URL is link.
+func (w *world) grantFor(a action, link string) {
+	w.Helper()
+	u, err := url.Parse(link)
+	w.check(err)
+	q := u.Query()
+	w.grantOnly(a.kind, map[string][]string{
+		"TOPIC": {cmp.Or(q.Get("topic"), a.form.Get("topic"), a.form.Get("name"), "rescued")}, "GROUP": {q.Get("group")}, "ID": {q.Get("id")},
+		"TARGET": {a.form.Get("target")}, "LETTERS": {"dlq.jobs"}, "ORIGIN": {"jobs"},
+	})
+}
