@@ -177,11 +177,16 @@ func userOf(properties map[string]string) string {
 // noteUser keeps the user of a client for grantNames. Of a command with two users, neither is known to be the
 // one that was refused.
 func noteUser(c *cli.Context, properties map[string]string) {
-	user := userOf(properties)
-	if earlier, ok := c.App.Metadata[loginUser]; ok && earlier != user {
-		user = ""
+	if c.App.Metadata == nil {
+		c.App.Metadata = map[string]any{}
 	}
-	c.App.Metadata[loginUser] = user
+	// Further connections of the same user may be opened concurrently, and write nothing.
+	switch earlier, ok := c.App.Metadata[loginUser]; {
+	case !ok:
+		c.App.Metadata[loginUser] = userOf(properties)
+	case earlier != "" && earlier != userOf(properties):
+		c.App.Metadata[loginUser] = ""
+	}
 }
 
 // grantNames returns the command's user, without other names.
