@@ -72,7 +72,7 @@ func (d *dataSimulation) startWorkload() bool {
 	}
 	w, err := workload.Start(workload.Options{
 		Client: d.clientOptions(), Brokers: slices.Sorted(maps.Keys(nodes)), Seed: d.seed, CheckPause: 500 * time.Millisecond,
-		Operations: operations,
+		Operations: operations, BeginsAtOlderLevel: d.finalizes,
 		UseDisk: func(broker int32, use func(vfs.FS, []string)) {
 			for _, x := range d.nodes {
 				// A start may rename files.

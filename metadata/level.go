@@ -92,6 +92,10 @@ const LevelOfBrokerNotes int16 = 4
 // records, and do not know the calls between their leaders and coordinators.
 const LevelOfShareGroups int16 = 3
 
+// LevelOfLetterBatches is the lowest level at which the state of a share group names the batch of dead
+// letters that is being written.
+const LevelOfLetterBatches int16 = 4
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.

@@ -43,13 +43,14 @@ func (l ShareLogs) OffsetAt(p *replica.Partition, timestamp int64) (wire.Offset,
 }
 
 // AppendBatch implements [shares.Logs].
-func (l ShareLogs) AppendBatch(ctx context.Context, p *replica.Partition, records []byte) share.Refusal {
+func (l ShareLogs) AppendBatch(ctx context.Context, p *replica.Partition, records []byte, extraBytes int) share.Refusal {
 	s := p.Settings()
 	if s.Mirror != "" {
 		return share.Refusal{Code: wire.ErrInvalidRecord, Message: control.RefuseMirrored(s.Mirror).Message}
 	}
 	errorsLeft := 1
 	o := validationOptions(p, s, shareProduceVersion, l.Broker.Now().UnixMilli(), &errorsLeft)
+	o.MaxMessageBytes += extraBytes
 	result, refusal := batch.Validate(records, &o)
 	if refusal != nil {
 		if len(refusal.Records) > 0 {

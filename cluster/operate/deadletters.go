@@ -60,6 +60,8 @@ type DeadLetter struct {
 	Deliveries  int         `json:"deliveries"`
 	Reason      string      `json:"reason"`
 	IsCopied    bool        `json:"copied"` // the letter has the content of the record
+	// Omitted says why the broker has left the content out, although the group copies records.
+	Omitted string `json:"omitted,omitempty"`
 	// Record has the key, the value and the headers, without those that the broker has added. It is
 	// nil if they are not copied, and were not read from the origin.
 	Record *kgo.Record `json:"-"`
@@ -128,6 +130,9 @@ func parseDeadLetter(r *kgo.Record, group string) (DeadLetter, bool) {
 	fields := map[string]string{}
 	for _, h := range r.Headers {
 		if name, ok := strings.CutPrefix(h.Key, letterHeaderPrefix); ok {
+			if name == "topic" { // the first header of a letter; the record may have been a letter itself
+				delete(fields, "content.omitted")
+			}
 			fields[name] = string(h.Value)
 		}
 	}
@@ -138,7 +143,7 @@ func parseDeadLetter(r *kgo.Record, group string) (DeadLetter, bool) {
 	}
 	letter := DeadLetter{
 		RecordPlace: RecordPlace{r.Topic, r.Partition, r.Offset}, Timestamp: r.Timestamp.UnixMilli(),
-		Origin: RecordPlace{fields["topic"], int32(partition), int64(offset)}, Reason: fields["message"],
+		Origin: RecordPlace{fields["topic"], int32(partition), int64(offset)}, Reason: fields["message"], Omitted: fields["content.omitted"],
 	}
 	letter.Deliveries, _ = strconv.Atoi(fields["delivery.count"]) // 0: not known
 	if content := letter.copyContent(r); content.Key != nil || content.Value != nil || len(content.Headers) > 0 {

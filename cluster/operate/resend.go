@@ -72,9 +72,9 @@ func (c *Client) ResendDeadLetters(ctx context.Context, d DeadLetters, r Resend)
 	return result, c.ExplainRefusedWrite(ctx, r.Target, err)
 }
 
-// recordID is the same for two letters about one record. There are two if a leader has failed after
-// it wrote the first, or if the record has died again after a reset. The content is part of the id,
-// since a topic that is created again uses the same offsets.
+// recordID is the same for two letters about one record. There are two if the record has died again
+// after a reset, and in Apache Kafka or below level 4 if a leader has failed after it wrote the first. The
+// content is part of the id, since a topic that is created again uses the same offsets.
 func (l *DeadLetter) recordID() (id [sha256.Size]byte) {
 	h := sha256.New()
 	fmt.Fprintln(h, l.Origin)

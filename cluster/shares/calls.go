@@ -39,7 +39,7 @@ func (a *answer) addOpened(code int, state groups.ShareState) {
 	if a.openedBytes >= 4*maxCallBytes && a.Codes[code] == wire.ErrNone {
 		a.Codes[code], state = wire.ErrCoordinatorLoadInProgress, groups.ShareState{}
 	}
-	a.Opened, a.openedBytes = append(a.Opened, state), a.openedBytes+len(state.Ranges)+len(state.Problem)
+	a.Opened, a.openedBytes = append(a.Opened, state), a.openedBytes+len(state.Ranges)+len(state.Letters)+len(state.Problem)
 }
 
 // callTimeout is above the time that a batch may take to be committed.
@@ -117,10 +117,7 @@ func (s *Service) serve(ctx context.Context, c *call) (*answer, error) {
 		}
 		s.store(string(c.Group))
 	case c.Letters != nil:
-		p, code := s.opts.Logs.LedPartition(c.Letters.Partition)
-		if a.Refusal.Code = code; code == wire.ErrNone {
-			a.Refusal = s.opts.Logs.AppendBatch(ctx, p, c.Letters.Batch)
-		}
+		a.Refusal = s.appendLetters(ctx, c.Group, c.Letters)
 	default:
 		return nil, errors.New("this broker does not know the call about share groups: upgrade it")
 	}

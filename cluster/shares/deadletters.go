@@ -1,7 +1,6 @@
 package shares
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,122 +11,105 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/share"
-	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
-	"github.com/kraftgo/kraftgo/wire/compress"
 )
-
-// letters is a batch of dead letters for a partition.
-type letters struct {
-	Partition wire.TopicIDPartition `json:"Partition"`
-	Batch     []byte                `json:"Batch"`
-}
 
 const (
 	// These limit the letters of one batch. A single letter may be larger.
 	maxLetters     = 2000
 	maxLetterBytes = 512 << 10
-	// maxSentLetterBytes fit into a call between brokers, which has 16 MiB, as base64.
-	maxSentLetterBytes = 12<<20 - 1<<10
 	// quietFailures is how many attempts in a row may fail before that is a problem. It covers an election.
 	quietFailures  = 3
 	maxLetterPause = 2 * time.Second
 )
 
+// letterWriter writes the dead letters of a queue. A queue has at most one at a time.
+type letterWriter struct {
+	*queue
+	maxBytes int // of a batch with several letters
+	// from is above 0 while dead records that could not be read are passed over. They are tried again
+	// when the later ones have their letters.
+	from     wire.Offset
+	omission omission
+	failures int
+	took     time.Duration // to build letters, since the last pause or success
+}
+
 // writeLetters writes dead letters until no record of the queue is dead, or the queue is dropped.
 func (q *queue) writeLetters() {
-	s, failures, maxBytes := q.s, 0, maxLetterBytes
-	for {
+	w := letterWriter{queue: q, maxBytes: maxLetterBytes}
+	for goesOn := true; goesOn; {
 		var dead []share.Range
-		c := s.settingsOf(q.group.id)
-		// No letter is written before the death is stored, nor after a reset has given it up.
-		ticket, _ := q.step(c, func(wire.Timestamp) {
-			if dead = q.machine.DeadRecords(maxLetters); len(dead) == 0 {
-				q.isWritingLetters = false
-				return
-			}
-			s.mu.Lock()
-			q.drawTicketLocked()
-			s.mu.Unlock()
-		})
-		s.store(q.group.id)
-		if len(dead) == 0 || q.awaitStored(s.ctx, ticket) != wire.ErrNone {
-			return
-		}
-		below, took, err := q.sendLetters(c, dead, maxBytes)
-		if errors.Is(err, errTooLarge) && maxBytes > 0 { // the topic may take single ones
-			maxBytes /= 8
-			continue
-		}
-		if failures++; err == nil {
-			failures = 0
-		}
+		var last share.LetterBatch
+		c := q.s.settingsOf(q.group.id)
 		q.step(c, func(wire.Timestamp) {
-			if err == nil {
-				q.machine.Bury(dead, below)
-				q.letterProblem = ""
-			} else if problem := "dead letters cannot be written: " + err.Error(); failures > quietFailures && problem != q.letterProblem {
-				q.letterProblem = problem
-				s.opts.Log.Warn("could not write the dead letters of a share group", "group", q.group.id, "partition", q.name, "error", err)
-				s.mu.Lock()
-				q.drawTicketLocked()
-				s.mu.Unlock()
-			}
+			dead, last = q.machine.DeadRecordsFrom(w.from, maxLetters), q.letterBatch
+			q.isWritingLetters = len(dead) > 0 || w.from > 0
 		})
-		s.store(q.group.id)
-		// A batch that takes long to decompress must not keep a processor and the memory for that busy.
-		if err != nil && !pause(s.ctx, max(min(25*time.Millisecond<<min(failures, 10), maxLetterPause), min(time.Duration(failures), 20)*took)) {
+		q.s.store(q.group.id)
+		switch {
+		case len(dead) > 0:
+			goesOn = w.handle(c, w.send(c, dead, last))
+		case w.from > 0:
+			w.from, goesOn = 0, w.backOff()
+		default:
 			return
 		}
 	}
 }
 
-var errTooLarge = errors.New("raise its max.message.bytes")
-
-// sendLetters writes the letters of the first dead records: those below the offset that it returns.
-// took is the time in which it has built them.
-func (q *queue) sendLetters(c *groupSettings, dead []share.Range, maxBytes int) (below wire.Offset, took time.Duration, _ error) {
-	ctx, cancel := context.WithTimeout(q.s.ctx, callTimeout)
-	defer cancel()
-	t, err := q.s.letterTopic(ctx, c.deadLetterTopic)
-	if err != nil {
-		return 0, took, err
-	}
-	partition := q.partition()
-	q.s.building <- struct{}{}
-	began := time.Now()
-	raw, below, err := q.buildLetters(partition.Log(), c, dead, maxBytes)
-	took = time.Since(began)
-	<-q.s.building
-	if code := q.checkLeads(partition); err == nil && code != wire.ErrNone { // records may have seemed to be gone
-		return 0, took, fmt.Errorf("their partition is not available (%s); bring its brokers back", code)
-	}
-	if storage.IsDamage(err) {
-		q.s.opts.Logs.ReadFailed(partition, below, err)
-	}
-	if errors.Is(err, compress.ErrTooLarge) {
-		return 0, took, fmt.Errorf("the record at offset %d cannot be copied (%w); turn errors.deadletterqueue.copy.record.enable off", below, err)
-	}
-	if err != nil {
-		return 0, took, fmt.Errorf("the record at offset %d cannot be copied (%w); wait for its repair, or turn errors.deadletterqueue.copy.record.enable off", below, err)
-	}
-	to := wire.TopicIDPartition{Topic: t.ID, Partition: q.id.Partition % wire.Partition(len(t.Partitions))}
-	leader := leaderOf(q.s.opts.Image(), to)
-	if len(raw) > maxSentLetterBytes && leader != q.s.opts.Broker {
-		return 0, took, fmt.Errorf("a letter has %d bytes, and at most %d can go to another broker; turn errors.deadletterqueue.copy.record.enable off", len(raw), maxSentLetterBytes)
-	}
-	ctx, cancel = context.WithTimeout(q.s.ctx, callTimeout) // the letters may have taken longer than the first one
-	defer cancel()
-	a, err := q.s.call(ctx, leader, &call{Letters: &letters{to, raw}})
+// handle takes the result of an attempt. It reports whether the writer goes on.
+func (w *letterWriter) handle(c *groupSettings, err error) bool {
+	var unreadable *unreadableError
 	switch {
-	case err != nil:
-		return 0, took, fmt.Errorf("partition %d of topic %s is not available (%w); bring its brokers back", to.Partition, t.Name, err)
-	case a.Refusal.Code == wire.ErrMessageTooLarge || a.Refusal.Code == wire.ErrRecordListTooLarge:
-		return 0, took, fmt.Errorf("a letter has %d bytes, which is too large for topic %s; %w", len(raw), t.Name, errTooLarge)
-	case a.Refusal.Code != wire.ErrNone:
-		return 0, took, fmt.Errorf("partition %d of topic %s refuses them (%s); see its settings and replicas", to.Partition, t.Name, cmp.Or(a.Refusal.Message, a.Refusal.Code.String()))
+	case err == nil:
+		if w.from == 0 {
+			w.failures, w.took = 0, 0
+		}
+		return true
+	case errors.Is(err, errDropped):
+		return false
+	case errors.Is(err, errBuildAgain):
+		return w.s.ctx.Err() == nil
+	case errors.As(err, &unreadable):
+		isFirst := w.from == 0
+		w.from = unreadable.offset + 1
+		return !isFirst || w.noteFailure(c, err)
 	}
-	return below, took, nil
+	return w.noteFailure(c, err) && w.backOff()
+}
+
+// noteFailure makes a lasting failure the queue's problem. It reports whether the queue still exists: only a
+// call to the coordinator shows that a reset has given the letters up.
+func (w *letterWriter) noteFailure(c *groupSettings, err error) bool {
+	w.failures++
+	return w.stepAndStore(c, func() {
+		if problem := "dead letters cannot be written: " + err.Error(); w.failures > quietFailures && problem != w.letterProblem {
+			w.letterProblem = problem
+			w.s.opts.Log.Warn("could not write the dead letters of a share group", "group", w.group.id, "partition", w.name, "error", err)
+		}
+	})
+}
+
+// stepAndStore calls f with the queue's turn, and waits until the coordinator has confirmed the state. It
+// returns false if the queue is dropped.
+func (q *queue) stepAndStore(c *groupSettings, f func()) bool {
+	ticket, _ := q.step(c, func(wire.Timestamp) {
+		f()
+		q.s.mu.Lock()
+		defer q.s.mu.Unlock()
+		q.drawTicketLocked()
+	})
+	q.s.store(q.group.id)
+	return q.awaitStored(q.s.ctx, ticket) == wire.ErrNone
+}
+
+// backOff waits after a failure. A batch that takes long to decompress must not keep a processor and the
+// memory for that busy.
+func (w *letterWriter) backOff() bool {
+	d := max(min(25*time.Millisecond<<min(w.failures, 10), maxLetterPause), min(time.Duration(w.failures), 20)*w.took)
+	w.took = 0
+	return pause(w.s.ctx, d)
 }
 
 // letterTopic returns the topic with a name, if it may get dead letters. The group's members need no right

@@ -18,6 +18,10 @@
 //     and is cut where the log differs. So the new records at these offsets are delivered. As for
 //     other consumers, that may miss records which only the new leader had, and which were never committed;
 //   - a dead letter cannot be written: its record stays dead, the state says why, and the leader tries
-//     again. A letter is written twice if the leader fails before it has stored that it is written;
+//     again. If the cause is a damaged record, later letters go on. A letter that is too large is written
+//     without its content, and says so;
+//   - it is not known whether letters were appended: they are the batch of an idempotent producer, which is
+//     stored with the state before it is sent. So this leader or the next sends the same batch again. Below
+//     level 4 it is not stored, and a new leader may write its letters twice;
 //   - a new leader gets no fetch: the coordinator reminds it of acquired and dead records.
 package shares

@@ -180,12 +180,10 @@ func TestDeadLetterWaitsForItsTopic(t *testing.T) {
 	s.await("DeadPending:3 Lost:1", s.status)
 
 	s.node.Restart() // no member comes back
-	s.create("dlq.t", "max.message.bytes=1000")
+	s.create("dlq.t")
 	s.await("topic dlq.t does not allow them", s.status)
 	s.set(kmsg.ConfigResourceTypeTopic, "dlq.t", "errors.deadletterqueue.group.enable=true")
-	s.await("raise its max.message.bytes", s.status)
-	s.set(kmsg.ConfigResourceTypeTopic, "dlq.t", "max.message.bytes=10000")
-	if got, want := s.letters(3), "  0,a header 1,xxxxxxxxxx header 2"; got != want {
+	if got, want := s.letters(3), "  0 (retention, a trim or compacti),a header 1,xxxxxxxxxx header 2"; got != want {
 		t.Errorf("the letters are %q, want %q", got, want)
 	}
 	s.await("Dead:3 DeadPending:0 Lost:1} .", func() string { return s.status() + "." })

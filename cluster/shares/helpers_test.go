@@ -198,7 +198,8 @@ func (m *member) answer(first int64, actions ...int8) {
 	m.epoch++
 }
 
-// letters returns the first letters of dlq.t, as "value own-header origin-offset".
+// letters returns the first letters of dlq.t, as "value own-header origin-offset". If a letter says why it
+// lacks its content, the beginning of that follows.
 func (s *site) letters(n int) string {
 	c := s.newClient(kgo.ConsumeTopics("dlq.t"))
 	var got []string
@@ -209,6 +210,9 @@ func (s *site) letters(n int) string {
 				headers[h.Key] = string(h.Value)
 			}
 			got = append(got, fmt.Sprintf("%.10s %s %s", r.Value, headers["own"], headers["__dlq.errors.offset"]))
+			if why, ok := headers["__dlq.errors.content.omitted"]; ok {
+				got[len(got)-1] += fmt.Sprintf(" (%.29s)", why)
+			}
 		})
 	}
 	return strings.Join(got, ",")

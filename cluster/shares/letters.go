@@ -15,13 +15,34 @@ import (
 // maxCopiedRecordBytes limits a record of a compressed batch that a letter copies.
 const maxCopiedRecordBytes = 16 << 20
 
+// omittedHeader says why a letter lacks its record's content, although the group copies records. Kafka has
+// no such header.
+const omittedHeader = "__dlq.errors.content.omitted"
+
+const recordIsGone = "retention, a trim or compaction has removed the record"
+
+// omission names a record whose letter cannot have its content.
+type omission struct {
+	offset wire.Offset
+	reason string // "": there is no such record
+}
+
+// builtLetters is a batch with the letters of the dead records below an offset.
+type builtLetters struct {
+	raw        batch.Header // nil: there is no letter
+	below      wire.Offset
+	hasContent bool
+}
+
 // letterBuilder builds one batch of dead letters. Their headers and texts are those of Kafka (KIP-1191).
 type letterBuilder struct {
-	queue    *queue
-	dead     []share.Range // from the range with next on
-	next     wire.Offset   // of the first dead record without a letter
-	maxBytes int
-	isFull   bool
+	queue      *queue
+	dead       []share.Range // from the range with next on
+	next       wire.Offset   // of the first dead record without a letter
+	maxBytes   int
+	omission   omission
+	isFull     bool
+	hasContent bool
 
 	batch   batch.Builder
 	codec   batch.Codec // of the batch with the record at next
@@ -29,22 +50,38 @@ type letterBuilder struct {
 	headers []batch.RecordHeader
 }
 
-// buildLetters returns a batch with the letters of the records below an offset. After an error, the offset is
-// that of the record which has caused it.
-func (q *queue) buildLetters(log *storage.Log, c *groupSettings, dead []share.Range, maxBytes int) (_ batch.Header, below wire.Offset, err error) {
-	b := letterBuilder{queue: q, dead: dead, next: dead[0].First, maxBytes: maxBytes, now: wire.Timestamp(time.Now().UnixMilli())}
+// buildLetters returns the letters of the first dead records. After an error, they are those before the record
+// which has caused it.
+func (q *queue) buildLetters(log *storage.Log, c *groupSettings, dead []share.Range, maxBytes int, o omission) (builtLetters, error) {
+	b := letterBuilder{queue: q, dead: dead, next: dead[0].First, maxBytes: maxBytes, omission: o, now: wire.Timestamp(time.Now().UnixMilli())}
+	var err error
 	for err == nil && b.wantsMore() {
-		if c.copiesRecords {
+		switch {
+		case !c.copiesRecords:
+			err = b.add(batch.Record{}, "")
+		case b.isOmitted(b.next):
+			// The letter is alone in its batch, as it would be with its content. So a new leader, which
+			// tries it with its content first, repeats the same batch.
+			if b.batch.Count() == 0 {
+				err = b.add(batch.Record{}, o.reason)
+			}
+			b.isFull = true
+		default:
 			err = b.addFromBatch(log)
-		} else {
-			err = b.add(batch.Record{})
 		}
 	}
-	if b.batch.Count() == 0 { // or else the next call meets the error first
-		return nil, b.next, err
+	if b.batch.Count() == 0 {
+		return builtLetters{below: b.next}, err
 	}
-	raw, err := b.batch.Finish()
-	return raw, b.next, err
+	raw, finishErr := b.batch.Finish()
+	if finishErr != nil {
+		return builtLetters{below: dead[0].First}, finishErr
+	}
+	return builtLetters{raw, b.next, b.hasContent}, err
+}
+
+func (b *letterBuilder) isOmitted(o wire.Offset) bool {
+	return b.omission.reason != "" && b.omission.offset == o
 }
 
 func (b *letterBuilder) wantsMore() bool { return len(b.dead) > 0 && !b.isFull }
@@ -55,7 +92,7 @@ func (b *letterBuilder) addFromBatch(log *storage.Log) error {
 	slice, _, err := log.Read(b.next, 1, log.End(), true)
 	if slice.Len() == 0 {
 		if err == nil {
-			err = b.add(batch.Record{})
+			err = b.add(batch.Record{}, recordIsGone)
 		}
 		return err
 	}
@@ -66,12 +103,12 @@ func (b *letterBuilder) addFromBatch(log *storage.Log) error {
 	b.codec = h.Codec()
 	selection := batch.Selection{NeedsContent: b.isDead, MaxRecordBytes: maxCopiedRecordBytes}
 	readErr := h.EachRecord(selection, func(r *batch.Record) bool {
-		if err = b.addEmpty(r.Offset); err == nil && b.wantsMore() && b.next == r.Offset {
-			err = b.add(*r)
+		if err = b.addEmpty(r.Offset); err == nil && b.wantsMore() && b.next == r.Offset && !b.isOmitted(b.next) {
+			err = b.add(*r, "")
 		}
-		return err == nil && b.wantsMore() && b.next < h.NextOffset()
+		return err == nil && b.wantsMore() && b.next < h.NextOffset() && !b.isOmitted(b.next)
 	})
-	if err = cmp.Or(err, readErr); err != nil {
+	if err = cmp.Or(err, readErr); err != nil || b.isOmitted(b.next) {
 		return err
 	}
 	return b.addEmpty(h.NextOffset())
@@ -85,13 +122,14 @@ func (b *letterBuilder) isDead(o wire.Offset) bool {
 // addEmpty adds letters without content for the dead records below an offset.
 func (b *letterBuilder) addEmpty(below wire.Offset) (err error) {
 	for err == nil && b.wantsMore() && b.next < below {
-		err = b.add(batch.Record{})
+		err = b.add(batch.Record{}, recordIsGone)
 	}
 	return err
 }
 
-// add adds the letter of the next dead record, unless the batch is full.
-func (b *letterBuilder) add(record batch.Record) error {
+// add adds the letter of the next dead record, unless the batch is full. If whyOmitted is not empty, the letter
+// has it in a header.
+func (b *letterBuilder) add(record batch.Record, whyOmitted string) error {
 	q, r := b.queue, b.dead[0]
 	message := "Offset delivery count exceeded the threshold."
 	if r.State == share.Rejected {
@@ -104,6 +142,9 @@ func (b *letterBuilder) add(record batch.Record) error {
 	} {
 		b.headers = append(b.headers, batch.RecordHeader{Key: []byte("__dlq.errors." + h[0]), Value: []byte(h[1])})
 	}
+	if whyOmitted != "" {
+		b.headers = append(b.headers, batch.RecordHeader{Key: []byte(omittedHeader), Value: []byte(whyOmitted)})
+	}
 	const maxLengthsBytes = 20 // by which the record's content makes its fields of lengths longer
 	if b.batch.Count() == 0 {
 		b.batch.Reset(batch.Template{Codec: b.codec}) // a record that fitted only when compressed must fit again
@@ -114,6 +155,7 @@ func (b *letterBuilder) add(record batch.Record) error {
 	if err := b.batch.AppendRecordWith(&record, b.headers); err != nil {
 		return err
 	}
+	b.hasContent = b.hasContent || record.ContentBytes() > 0
 	if b.next++; b.next > r.Last {
 		if b.dead = b.dead[1:]; len(b.dead) > 0 {
 			b.next = b.dead[0].First

@@ -3,11 +3,15 @@ package shares_test
 import (
 	"bytes"
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -76,9 +80,54 @@ func TestARecordThatIsTooLongToCopySaysSo(t *testing.T) {
 	s.writeCompressed(nil, 20, 17<<20, 20)
 	s.await("2:2.........:1", m.fetch)
 	m.answer(0, reject, reject, reject)
-	s.await("the record at offset 1 cannot be copied", s.status)
-	s.setGroup("errors.deadletterqueue.copy.record.enable=false")
-	if got := s.letters(3); got != "0.........  0,  1,  2" {
-		t.Errorf("the letters are %q, want the first with its record, and the others without", got)
+	if got, want := s.letters(3), "0.........  0,  1 (the record is too large to be),2.........  2"; got != want {
+		t.Errorf("the letters are %q, want %q", got, want)
+	}
+}
+
+func TestLargeRecordsDoNotHoldUpLaterLetters(t *testing.T) {
+	for name, c := range map[string]struct{ limit, want string }{
+		"both topics have the default limit": {"1048588", "a header 0,xxxxxxxxxx  1,b header 2"},
+		"the letters have a lower one":       {"100000", "a header 0,  1 (the letter would be too large),b header 2"},
+		"it is below the size of any letter": {"100", "a header 0,  1 (the letter would be too large),b header 2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, nil)
+			m := s.joinWithLetters()
+			s.set(kmsg.ConfigResourceTypeTopic, "dlq.t", "max.message.bytes="+c.limit)
+			s.write("a")
+			large := &kgo.Record{Topic: "t", Value: bytes.Repeat([]byte("x"), 1048588-72)} // the batch is as large as it may be
+			s.check(s.newClient(kgo.ProducerBatchMaxBytes(2<<20)).ProduceSync(s.ctx, large).FirstErr())
+			s.write("b")
+			s.await("2:b:1", m.fetch)
+			m.answer(0, reject, reject, reject)
+			s.await("Dead:3 DeadPending:0", s.status)
+			if got := s.letters(3); got != c.want {
+				t.Errorf("the letters are %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestDamagedRecordDoesNotHoldUpLaterLetters(t *testing.T) {
+	s := newSite(t, nil)
+	m := s.joinWithLetters()
+	s.write("damaged", "b")
+	m.want("[0:damaged:1 1:b:1]")
+	f, err := os.OpenFile(filepath.Join(s.node.Dir(), "logs", "t-0", "00000000000000000000.log"), os.O_RDWR, 0)
+	s.check(err)
+	defer f.Close()
+	raw, err := io.ReadAll(f)
+	s.check(err)
+	at := int64(bytes.Index(raw, []byte("damaged")))
+	_, err = f.WriteAt([]byte("D"), at)
+	s.check(err)
+	m.answer(0, reject, reject)
+	s.await("Dead:2 DeadPending:1 Lost:0} dead letters cannot be written: the record at offset 0 cannot be copied", s.status)
+	_, err = f.WriteAt([]byte("d"), at)
+	s.check(err)
+	s.await("Dead:2 DeadPending:0 Lost:0} .", func() string { return s.status() + "." })
+	if got, want := s.letters(2), "b header 1,damaged header 0"; got != want {
+		t.Errorf("the letters are %q, want %q", got, want)
 	}
 }

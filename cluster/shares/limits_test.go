@@ -60,7 +60,7 @@ func TestLetterThatIsTooLargeForACallSaysSo(t *testing.T) {
 	})
 	m.want("[0:xxxxxxxxxx:1]")
 	m.answer(0, reject)
-	s.await("turn errors.deadletterqueue.copy.record.enable off", s.status)
-	s.setGroup("errors.deadletterqueue.copy.record.enable=false")
-	s.await("Dead:1 DeadPending:0", s.status)
+	if got, want := s.letters(1), "  0 (the letter would be too large)"; got != want {
+		t.Errorf("the letter is %q, want %q", got, want)
+	}
 }

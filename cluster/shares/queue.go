@@ -41,6 +41,7 @@ type queue struct {
 	next                       wire.Offset // of the machine, after the last turn; -1: none
 	usedAt                     time.Time
 	isWritingLetters           bool
+	letterBatch                share.LetterBatch // the last one that was sent, or the next
 	letterProblem, sentProblem string
 
 	// Service.mu guards the rest. A ticket is stored when a call that began after it was drawn has succeeded.

@@ -20,8 +20,9 @@ type Logs interface {
 	LedPartition(id wire.TopicIDPartition) (*replica.Partition, wire.ErrorCode)
 	// OffsetAt returns the offset for a timestamp of ListOffsets, or -1 if no record is that new.
 	OffsetAt(p *replica.Partition, timestamp int64) (wire.Offset, wire.ErrorCode)
-	// AppendBatch checks and appends a batch, and waits until it is committed.
-	AppendBatch(ctx context.Context, p *replica.Partition, batch []byte) share.Refusal
+	// AppendBatch checks and appends a batch, and waits until it is committed. The batch may exceed the
+	// topic's max.message.bytes by extraBytes.
+	AppendBatch(ctx context.Context, p *replica.Partition, batch []byte, extraBytes int) share.Refusal
 	// ReadFailed notes that a log could not be read.
 	ReadFailed(p *replica.Partition, at wire.Offset, err error)
 }
@@ -35,8 +36,9 @@ type Options struct {
 	Groups   *groups.Coordinator
 	Logs     Logs
 	// Call has another broker call its [Service.ServeBroker].
-	Call         func(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error)
-	CreateTopics func(ctx context.Context, names ...string) error
+	Call          func(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error)
+	CreateTopics  func(ctx context.Context, names ...string) error
+	NewProducerID func(ctx context.Context) (wire.ProducerID, error)
 	// MaxSessionPartitions limits the partitions of all sessions together.
 	MaxSessionPartitions int
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -63,7 +64,7 @@ func (s *Service) storeOnce(g *group, queues []*queue) (ok bool) {
 		state, ticket, leads := queues[0].snapshot(settings)
 		if q := (storing{queues[0], ticket, state.Token == 0}); leads {
 			c.Store, sent = append(c.Store, state), append(sent, q)
-			size += 300 + len(state.Ranges) + len(state.Problem)
+			size += 300 + len(state.Ranges) + len(state.Letters) + len(state.Problem)
 		} else { // the replica is being moved, or the metadata will show another leader
 			ok = q.endCall(wire.ErrNotLeaderOrFollower) && ok
 		}
@@ -147,6 +148,9 @@ func (q *queue) snapshot(c *groupSettings) (state groups.ShareState, ticket int6
 		state.Token, state.Sequence, state.Problem = q.token, q.sequence, q.sentProblem
 		state.End, state.Ranges, state.Dead, state.Lost = p.End, share.AppendRanges(nil, p.Ranges), p.Dead, p.Lost
 		state.LogEpoch = partition.Log().EpochAt(p.End - 1)
+		if q.s.opts.Image().Level() >= metadata.LevelOfLetterBatches {
+			state.Letters = q.letterBatch.Encode()
+		}
 	}
 	// This comes after the read of the log, which a follower may have cut and continued.
 	leads = q.checkLeads(partition) == wire.ErrNone
@@ -191,7 +195,8 @@ func (q *queue) open(c *groupSettings, state *groups.ShareState) wire.ErrorCode 
 	isChanged := p.End != state.End || p.IsBusy() || state.Problem != ""
 	q.turn <- struct{}{}
 	q.machine, q.token, q.sequence, q.sentProblem = share.New(&c.Config, p), state.Token, state.Sequence, state.Problem
-	if len(q.machine.DeadRecords(1)) > 0 { // until the next attempt says otherwise
+	q.letterBatch, _ = share.DecodeLetterBatch(state.Letters, p.End) // none if the log has lost its records
+	if len(q.machine.DeadRecords(1)) > 0 {                           // until the next attempt says otherwise
 		q.letterProblem = state.Problem
 	}
 	if isChanged {

@@ -165,6 +165,9 @@ func groupDeadLetters(c *cli.Context) error {
 			}
 		})
 		for _, l := range list {
+			if l.Omitted != "" {
+				printNote(c, "letter %s was written without its content: %s", l.RecordPlace, l.Omitted)
+			}
 			noteUnsendable(c, l.DeadLetter)
 		}
 		if letters.Pending != "" {

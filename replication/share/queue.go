@@ -265,9 +265,13 @@ func (q *Queue) Advance(now wire.Timestamp, c *Config, logStart wire.Offset) {
 func (q *Queue) NextDue() wire.Timestamp { return q.summarize().nextDue }
 
 // DeadRecords returns the first ranges of dead records, with at most a number of offsets in all.
-func (q *Queue) DeadRecords(most int64) (dead []Range) {
+func (q *Queue) DeadRecords(most int64) []Range { return q.DeadRecordsFrom(0, most) }
+
+// DeadRecordsFrom is DeadRecords without the offsets below from.
+func (q *Queue) DeadRecordsFrom(from wire.Offset, most int64) (dead []Range) {
 	for i := q.summarize().firstDead; i < len(q.spans) && most > 0; i++ {
-		if r := q.spans[i].Range; r.State.IsDead() {
+		if r := q.spans[i].Range; r.State.IsDead() && r.Last >= from {
+			r.First = max(r.First, from)
 			r.Last = min(r.Last, r.First+wire.Offset(most-1))
 			dead, most = append(dead, r), most-r.Len()
 		}

@@ -292,6 +292,14 @@ func (h Header) SetLogAppendTime(t wire.Timestamp) {
 	binary.BigEndian.PutUint64(h[maxTimestampAt:], uint64(t))
 }
 
+// SetProducer makes the batch one of an idempotent producer, in place. The caller must then call
+// SetCRC.
+func (h Header) SetProducer(id wire.ProducerID, epoch wire.ProducerEpoch, base wire.Sequence) {
+	binary.BigEndian.PutUint64(h[producerIDAt:], uint64(id))
+	binary.BigEndian.PutUint16(h[producerEpochAt:], uint16(epoch))
+	binary.BigEndian.PutUint32(h[baseSequenceAt:], uint32(base))
+}
+
 // setMaxTimestamp sets the largest timestamp in place. The caller must then call SetCRC.
 func (h Header) setMaxTimestamp(t wire.Timestamp) {
 	binary.BigEndian.PutUint64(h[maxTimestampAt:], uint64(t))

@@ -16,6 +16,9 @@ import "github.com/kraftgo/kraftgo/wire"
 // it. Ranges has the unfinished records below End, in the form of package replication/share. If End is
 // -1, the start is still to be looked up: it is the first record from the time StartAt on, with -2 the
 // start of the log, and with -1 what the group's settings say.
+//
+// From level 4 on, Letters names the batch of dead letters that may be in their topic already, in the
+// form of package replication/share.
 type SharePartitionKey struct {
 	GroupID   string
 	TopicID   wire.TopicID
@@ -79,6 +82,7 @@ type SharePartitionValue struct {
 	Dead            int64
 	Lost            int64
 	Problem         string
+	Letters         []byte // tag 0, aliases the decoded buffer
 }
 
 // Versions returns the lowest and the highest version.
@@ -113,7 +117,18 @@ func (m *SharePartitionValue) decode(r *wire.Reader, version int16) {
 	m.Dead = r.Int64()
 	m.Lost = r.Int64()
 	m.Problem = r.String(true)
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *SharePartitionValue) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 0:
+			m.Letters = r.Bytes(true)
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -121,7 +136,12 @@ func (m *SharePartitionValue) Size(version int16) int {
 	n := 68
 	n += wire.SizeBytes(m.Ranges, true)
 	n += wire.SizeString(m.Problem, true)
-	n++
+	n++ // fewer than 128 tagged fields
+	if len(m.Letters) > 0 {
+		size := 0
+		size += wire.SizeBytes(m.Letters, true)
+		n += wire.SizeTag(0, size)
+	}
 	return n
 }
 
@@ -139,6 +159,21 @@ func (m *SharePartitionValue) AppendTo(b []byte, version int16) []byte {
 	b = wire.AppendInt64(b, m.Dead)
 	b = wire.AppendInt64(b, m.Lost)
 	b = wire.AppendString(b, m.Problem, true)
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *SharePartitionValue) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if len(m.Letters) > 0 {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if len(m.Letters) > 0 {
+		size := 0
+		size += wire.SizeBytes(m.Letters, true)
+		b = wire.AppendTag(b, 0, size)
+		b = wire.AppendBytes(b, m.Letters, true)
+	}
 	return b
 }

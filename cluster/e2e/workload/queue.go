@@ -177,11 +177,11 @@ func (w *Workload) finishQueue() {
 	var lost map[partitionName]int64
 	err := retry(time.Minute, func(ctx context.Context) (err error) { lost, err = w.awaitEmptyQueue(ctx); return err })
 	w.members.stop()
-	letters, present := map[offsetName]string{}, []*kgo.Record{}
+	var written, present []*kgo.Record
 	if err == nil {
 		err = retry(30*time.Second, func(ctx context.Context) error {
-			present = nil
-			return errors.Join(w.readTopic(ctx, lettersTopic, jobsPartitions, func(r *kgo.Record) { letters[originOf(r)] = string(r.Value) }),
+			written, present = nil, nil
+			return errors.Join(w.readTopic(ctx, lettersTopic, jobsPartitions, func(r *kgo.Record) { written = append(written, r) }),
 				w.readTopic(ctx, CompactedTopic, tablePartitions, func(r *kgo.Record) { present = append(present, r) }))
 		})
 	}
@@ -189,6 +189,7 @@ func (w *Workload) finishQueue() {
 		w.report(ruleRecovers, "share group", "%v", err)
 		return
 	}
+	letters := w.checkLetters(written)
 	isAccountedFor := func(name offsetName) bool {
 		_, isDead := letters[name]
 		return isDead || w.queue.fates[name] != nil && w.queue.fates[name].mayBeAccepted
@@ -227,6 +228,19 @@ func (w *Workload) finishQueue() {
 	w.mu.Lock()
 	w.counts["dead letters"] = len(letters)
 	w.mu.Unlock()
+}
+
+// checkLetters checks that no letter was written twice, and returns the values of the letters.
+func (w *Workload) checkLetters(written []*kgo.Record) map[offsetName]string {
+	values, last := map[offsetName]string{}, map[offsetName]*kgo.Record{}
+	for _, r := range written {
+		name := originOf(r)
+		if earlier := last[name]; earlier != nil && (!w.options.BeginsAtOlderLevel || earlier.ProducerID == r.ProducerID) {
+			w.report(ruleOneLetter, name.partitionName, "offset %d has the letters %d and %d, of the producers %d and %d", name.offset, earlier.Offset, r.Offset, earlier.ProducerID, r.ProducerID)
+		}
+		values[name], last[name] = string(r.Value), r
+	}
+	return values
 }
 
 // originOf returns the record that a dead letter is about.

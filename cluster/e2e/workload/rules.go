@@ -32,6 +32,7 @@ const (
 	ruleShareReturns rule = "no record returns after its acknowledgement was confirmed"
 	ruleShareCounts  rule = "the delivery count rises, up to its limit"
 	ruleShareLoses   rule = "each record is accepted, has a dead letter, or is counted as lost"
+	ruleOneLetter    rule = "a dead record has one letter"
 	ruleRecovers     rule = "the cluster works after the faults"
 )
 

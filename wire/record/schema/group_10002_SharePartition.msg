@@ -8,6 +8,9 @@
 # it. Ranges has the unfinished records below End, in the form of package replication/share. If End is
 # -1, the start is still to be looked up: it is the first record from the time StartAt on, with -2 the
 # start of the log, and with -1 what the group's settings say.
+#
+# From level 4 on, Letters names the batch of dead letters that may be in their topic already, in the
+# form of package replication/share.
 record group 10002 SharePartition
 
 key 0
@@ -28,3 +31,4 @@ value 0 flexible 0+
   Dead             int64
   Lost             int64
   Problem          string
+  Letters          bytes  tag 0
