@@ -96,6 +96,10 @@ const LevelOfShareGroups int16 = 3
 // letters that is being written.
 const LevelOfLetterBatches int16 = 4
 
+// LevelOfGroupNotes is the lowest level at which the controller notes which client has changed a group's
+// settings for dead letters, and at which every broker limits the content of letters by that client's rights.
+const LevelOfGroupNotes int16 = 4
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -131,6 +135,8 @@ func (c *ConfigRecord) level() int16 {
 		return LevelOfMirrors
 	case ResourceBrokerNotes:
 		return LevelOfBrokerNotes
+	case ResourceGroupNotes:
+		return LevelOfGroupNotes
 	}
 	if c.Resource.Type == ResourceBalance || c.Name == "balance" || strings.HasPrefix(c.Name, "cluster.balance.") {
 		return LevelOfBalancer

@@ -183,6 +183,8 @@ const (
 	ResourceMirroredAccess ResourceType = -5
 	// ResourceBrokerNotes is not one of Kafka's types either. It has the controller's notes about a broker.
 	ResourceBrokerNotes ResourceType = -6
+	// ResourceGroupNotes is not one of Kafka's types either. It has the controller's notes about a group's settings.
+	ResourceGroupNotes ResourceType = -9
 )
 
 // Resource is the topic, broker, group or subscription of client metrics to which a setting

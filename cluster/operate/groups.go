@@ -211,6 +211,9 @@ type GroupPartition struct {
 	// a record is not finished.
 	Share   *ShareRecords `json:"share,omitempty"`
 	Problem string        `json:"problem,omitempty"` // why records cannot be finished, with the next step
+	// WithheldBy is the principal that last changed the share group's settings for dead letters, if
+	// the letters lack their content because it may not read this topic.
+	WithheldBy string `json:"withheldBy,omitempty"`
 }
 
 // DescribeGroups describes groups, in the order of names. It is an error if one does not exist.

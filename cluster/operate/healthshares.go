@@ -17,6 +17,10 @@ import (
 // whose partitions wait at the limit of their stored ranges.
 const ShareGroupBlocked ProblemKind = "share-group-blocked"
 
+// ShareContentWithheld is the kind of problem of a share group whose dead letters lack the content of their
+// records, since the user who asked for it may not read them.
+const ShareContentWithheld ProblemKind = "share-content-withheld"
+
 // addShareProblems adds the problems that coordinators report for their share groups. Without share
 // groups, it sends one request to each broker.
 func (c *Client) addShareProblems(ctx context.Context, h *Health, s *Survey) {
@@ -62,6 +66,23 @@ func (g GroupDescription) Problems() []Problem {
 			Kind: ShareGroupBlocked, Severity: Warning, Broker: NoBroker, Partitions: byReason[reason], Why: escape.Line(reason),
 			Text: fmt.Sprintf("share group %s cannot finish records in %s", escape.Name(g.Group), formatPartitions(byReason[reason])),
 			Next: fmt.Sprintf("'kraftgo group describe %s' shows how many records wait", escape.Argument(g.Group)),
+		})
+	}
+	return append(out, g.withheldContent()...)
+}
+
+// withheldContent returns a problem for each topic whose content is withheld from the group's dead letters.
+func (g GroupDescription) withheldContent() (out []Problem) {
+	for _, p := range g.Offsets {
+		if p.WithheldBy == "" || slices.ContainsFunc(out, func(known Problem) bool { return known.Topics[0] == p.Topic }) {
+			continue
+		}
+		out = append(out, Problem{
+			Kind: ShareContentWithheld, Severity: Warning, Broker: NoBroker, Topics: []string{p.Topic},
+			Text: fmt.Sprintf("the content of topic %s is withheld from the dead letters of share group %s", escape.Name(p.Topic), escape.Name(g.Group)),
+			Why:  escape.Name(p.WithheldBy) + " has last changed the group's settings for dead letters, and may not read that topic",
+			Next: fmt.Sprintf("'kraftgo acl grant %s read topic %s' allows it. Or a user who may read the topic checks the group's %s, and turns errors.deadletterqueue.copy.record.enable off and on",
+				escape.Argument(strings.TrimPrefix(p.WithheldBy, "User:")), escape.Argument(p.Topic), deadLetterTopicSetting),
 		})
 	}
 	return out

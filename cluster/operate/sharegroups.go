@@ -40,7 +40,7 @@ func (r *ShareRecords) add(other ShareRecords) {
 // request it asks for details. In each partition of the response it has them as JSON.
 const shareDetailsTag = 10000
 
-// readShareDetails sets Share, Problem and BehindMillis from the tagged fields of a partition.
+// readShareDetails sets Share, Problem, WithheldBy and BehindMillis from the tagged fields of a partition.
 func (p *GroupPartition) readShareDetails(tags *kmsg.Tags, now time.Time) {
 	tags.Each(func(tag uint32, field []byte) {
 		var d struct {
@@ -48,13 +48,14 @@ func (p *GroupPartition) readShareDetails(tags *kmsg.Tags, now time.Time) {
 			InFlight                             int64 `json:"in_flight"`
 			DeadPending                          int64 `json:"dead_pending"`
 			Problem                              string
+			WithheldBy                           string `json:"withheld_by"`
 		}
 		_, prefix := binary.Uvarint(field) // the length of a compact string
 		if tag != shareDetailsTag || prefix <= 0 || json.Unmarshal(field[prefix:], &d) != nil {
 			return
 		}
 		p.Share = &ShareRecords{Waiting: d.Waiting, InFlight: d.InFlight, Delayed: d.Delayed, Dead: d.Dead, DeadPending: d.DeadPending, Lost: d.Lost}
-		if p.Problem = d.Problem; d.Oldest >= 0 {
+		if p.Problem, p.WithheldBy = d.Problem, d.WithheldBy; d.Oldest >= 0 {
 			p.BehindMillis = new(max(now.UnixMilli()-d.Oldest, 0))
 		}
 	})

@@ -19,7 +19,11 @@ const maxCopiedRecordBytes = 16 << 20
 // no such header.
 const omittedHeader = "__dlq.errors.content.omitted"
 
-const recordIsGone = "retention, a trim or compaction has removed the record"
+// These are values of omittedHeader.
+const (
+	recordIsGone      = "retention, a trim or compaction has removed the record"
+	contentIsWithheld = "it is withheld: the user who last changed the group's settings for dead letters may not read the record's topic"
+)
 
 // omission names a record whose letter cannot have its content.
 type omission struct {
@@ -55,10 +59,13 @@ type letterBuilder struct {
 func (q *queue) buildLetters(log *storage.Log, c *groupSettings, dead []share.Range, maxBytes int, o omission) (builtLetters, error) {
 	b := letterBuilder{queue: q, dead: dead, next: dead[0].First, maxBytes: maxBytes, omission: o, now: wire.Timestamp(time.Now().UnixMilli())}
 	var err error
+	isWithheld := q.s.withholds(c, q.name.Topic)
 	for err == nil && b.wantsMore() {
 		switch {
 		case !c.copiesRecords:
 			err = b.add(batch.Record{}, "")
+		case isWithheld:
+			err = b.add(batch.Record{}, contentIsWithheld)
 		case b.isOmitted(b.next):
 			// The letter is alone in its batch, as it would be with its content. So a new leader, which
 			// tries it with its content first, repeats the same batch.

@@ -21,6 +21,9 @@ type Status struct {
 	share.Counts
 	Oldest  wire.Timestamp `json:"oldest"` // of the first unfinished record
 	Problem string         `json:"problem"`
+	// WithheldBy is the principal that last changed the settings for dead letters, if the letters lack their
+	// content because it may not read the topic.
+	WithheldBy string `json:"withheld_by,omitempty"`
 }
 
 // statusTimeout is how long a description waits for the leaders.
@@ -43,15 +46,18 @@ func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Statu
 	}
 	positions, now := s.look(ctx, list, statusTimeout, false), wire.Timestamp(time.Now().UnixMilli())
 	for i, g := range all {
-		readsCommitted := s.settingsOf(g.Group).readsCommitted
+		c, image := s.settingsOf(g.Group), s.opts.Image()
 		for k := range out[i] {
 			status, p, at := &out[i][k], &progress[0], positions[0]
 			progress, positions = progress[1:], positions[1:]
+			if t := image.TopicByID(status.Partition.Topic); t != nil && s.withholds(c, t.Name) {
+				status.WithheldBy = c.letterAuthor.Principal
+			}
 			if status.IsComplete = at.Code == wire.ErrNone && p.End >= 0; !status.IsComplete {
 				status.Counts = p.Count(now, min(p.End, 0), p.End)
 				continue
 			}
-			if readsCommitted {
+			if c.readsCommitted {
 				at.End = at.Stable
 			}
 			if status.Counts = p.Count(now, at.Start, at.End); status.Lag() > 0 {

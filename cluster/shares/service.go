@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/wire"
@@ -39,6 +40,8 @@ type Options struct {
 	Call          func(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error)
 	CreateTopics  func(ctx context.Context, names ...string) error
 	NewProducerID func(ctx context.Context) (wire.ProducerID, error)
+	// MayCopy reports whether dead letters whose settings are from an author may have the content of a topic.
+	MayCopy func(author control.LetterAuthor, topic string) bool
 	// MaxSessionPartitions limits the partitions of all sessions together.
 	MaxSessionPartitions int
 }

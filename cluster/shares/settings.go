@@ -18,6 +18,7 @@ type groupSettings struct {
 	offsetReset     string
 	deadLetterTopic string
 	copiesRecords   bool
+	letterAuthor    control.LetterAuthor
 }
 
 func (s *Service) settingsOf(group string) *groupSettings {
@@ -43,10 +44,16 @@ func (s *Service) settingsOf(group string) *groupSettings {
 		readsCommitted:  strings.EqualFold(text("share.isolation.level"), "read_committed"),
 		offsetReset:     text("share.auto.offset.reset"),
 		deadLetterTopic: text(config.DeadLetterTopic),
-		copiesRecords:   strings.EqualFold(text("errors.deadletterqueue.copy.record.enable"), "true"),
+		copiesRecords:   strings.EqualFold(text(config.DeadLettersCopy), "true"),
+		letterAuthor:    control.LetterAuthorOf(image, group),
 	}
 	c.HasDeadLetters = c.deadLetterTopic != "" && image.Features()[control.ShareVersion] >= control.ShareVersionOfDeadLetters
 	return c
+}
+
+// withholds reports whether a group's letters must lack the content of a topic, although it copies records.
+func (s *Service) withholds(c *groupSettings, topic string) bool {
+	return c.deadLetterTopic != "" && c.copiesRecords && !s.opts.MayCopy(c.letterAuthor, topic)
 }
 
 // These stand for a timestamp in ListOffsets, and in StartAt of a state.

@@ -32,6 +32,10 @@ func withArgument(words ...string) func(*cli.Context) bool {
 func withTopic(c *cli.Context) bool    { return c.Args().Present() }
 func withoutTopic(c *cli.Context) bool { return !c.Args().Present() }
 
+func withDeadLetterTopic(c *cli.Context) bool {
+	return slices.ContainsFunc(c.Args().Slice(), func(word string) bool { return strings.HasPrefix(word, "errors.deadletterqueue.topic.name=") })
+}
+
 // benchTopicRights is what 'kraftgo bench' needs for a topic of its own.
 var benchTopicRights = neededRight{"create,describe,write,read,delete topic kraftgo-bench-*", withoutTopic}
 
@@ -84,7 +88,7 @@ var neededRights = map[string][]neededRight{
 	"mirror delete":      {{grant: "alter cluster"}},
 	"config get":         settingRights("describe-configs"),
 	"config diff":        settingRights("describe-configs"),
-	"config set":         settingRights("alter-configs"),
+	"config set":         append(settingRights("alter-configs"), neededRight{"write topic LETTERS", withDeadLetterTopic}),
 	"config unset":       settingRights("alter-configs"),
 
 	"group kick":             {{grant: "read group GROUP"}},

@@ -7,9 +7,11 @@ import (
 	"time"
 )
 
-// These are the names of a group's dead letter topic, and of the setting with which a topic allows that use.
+// These are the names of a group's dead letter topic, of the setting with which its letters get the content of
+// their records, and of the setting with which a topic allows that use.
 const (
 	DeadLetterTopic    = "errors.deadletterqueue.topic.name"
+	DeadLettersCopy    = "errors.deadletterqueue.copy.record.enable"
 	DeadLettersEnabled = "errors.deadletterqueue.group.enable"
 )
 
@@ -46,7 +48,7 @@ var shareGroupSettings = []Key{
 	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", OneOf: []string{"read_committed", "read_uncommitted"}, Doc: "With read_committed, the records of aborted and open transactions are not delivered."},
 	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Doc: "Whether a member may renew the lock of a record."},
 	{Name: DeadLetterTopic, Type: String, Verify: verifyDeadLetterTopic, Doc: "The topic that gets a letter for each dead record. Empty: dead records are only counted."},
-	{Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false", Doc: "Whether a dead letter has the key, value and headers of its record."},
+	{Name: DeadLettersCopy, Type: Boolean, Default: "false", Doc: "Whether a dead letter has the key, value and headers of its record."},
 	{Name: "kraftgo.share.retry.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Doc: "How long a record waits before it is delivered again, in milliseconds. (kraftgo's own)"},
 	{Name: "kraftgo.share.retry.max.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Doc: "The delay doubles with each delivery, up to so many milliseconds. 0: it stays the same. (kraftgo's own)"},
 }

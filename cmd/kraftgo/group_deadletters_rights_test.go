@@ -1,0 +1,67 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+func TestDeadLettersNeedTheRightsOfTheirAuthor(t *testing.T) {
+	login, properties := startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
+	q := newQueue(t)
+	q.must("user add u --generate --out " + properties)
+	q.must("acl grant u alter-configs group GROUP")
+	q.must("topic create LETTERS --partitions 1 --config errors.deadletterqueue.group.enable=true")
+	q.fill("secret")
+	set := func(settings string) string {
+		return "config set group GROUP " + settings + " -b " + login + " --command-config " + properties
+	}
+	const topic, copies = "errors.deadletterqueue.topic.name=", "errors.deadletterqueue.copy.record.enable="
+	letters := 0
+	wantLetter := func(when string, isCopied bool) {
+		t.Helper()
+		client, records := q.take(1)
+		records[0].Ack(kgo.AckReject)
+		if err := client.FlushAcks(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		client.Close()
+		var list []operate.DeadLetter
+		letters++
+		wait.Until(t, "the letter is written", func() bool {
+			list = parse[[]operate.DeadLetter](t, q.must("group dead-letters GROUP --format json"))
+			return len(list) == letters
+		})
+		if l := list[letters-1]; l.IsCopied != isCopied || strings.Contains(l.Omitted, "withheld") == isCopied {
+			t.Errorf("%s: got the letter %+v, want one with content: %t", when, l, isCopied)
+		}
+		if health, _, _ := command("", "cluster", "health"); strings.Contains(health, "is withheld from the dead letters") == isCopied {
+			t.Errorf("%s: health prints %q, want that it names withheld content: %t", when, health, !isCopied)
+		}
+		must(t, "secret\n", "produce", q.topic)
+	}
+
+	q.want(set(topic+"LETTERS"), 2, "needs the right to write to it", "write topic ")
+	q.must("config set group GROUP " + topic + "LETTERS")
+	q.must(set(copies + "true"))
+	wantLetter("the user has turned copies on", false)
+	q.want("cluster health", 2, "User:u has last changed", "kraftgo acl grant u read topic TOPIC")
+	q.want("group dead-letters GROUP", 0, "was written without its content: it is withheld")
+
+	q.must("config set group GROUP " + copies + "false")
+	q.must("config set group GROUP " + copies + "true")
+	q.must(set(topic + "LETTERS " + copies + "TRUE share.delivery.count.limit=3"))
+	wantLetter("the user has changed neither setting", true)
+
+	q.must("acl grant u write topic LETTERS")
+	q.must(set(topic))
+	q.must(set(topic + "LETTERS"))
+	wantLetter("the user has named the topic", false)
+	q.must("acl grant u read topic TOPIC")
+	wantLetter("the user has got the right to read", true)
+}
