@@ -193,8 +193,17 @@ var alertFaults = map[string]alertFault{
 	"KraftgoMirrorFailing":             {`$`, `kraftgo_mirror_failures{mirror="old"} 1` + "\n", "mirror old", nil},
 	"KraftgoMirrorBehind":              {`$`, `kraftgo_mirror_lag_seconds{mirror="old",topic="orders"} 4000` + "\n", "mirror old is 4000 s behind", nil},
 	"KraftgoShareRecordsLost":          {`$`, `kraftgo_share_records_lost_total{group="slow",topic="orders"} COUNT` + "\n", "topic orders before share group slow", nil},
-	"KraftgoShareGroupBlocked":         {`$`, `kraftgo_share_partitions_with_problem{group="stuck",topic="orders"} 2` + "\n", "2 partitions of topic orders", nil},
+	"KraftgoShareGroupBehind":          {`$`, queueMetrics("dead", 0), "share group dead", nil},
+	"KraftgoShareGroupBlocked":         {`$`, `kraftgo_share_partitions_with_problem{group="stuck",topic="orders"} 2` + "\n" + queueMetrics("patient", 5), "2 partitions of topic orders", nil},
 	"KraftgoVersionsDiffer":            {`$`, `kraftgo_build_info{version="0.0",commit="0"} 1` + "\n", "2 versions", nil},
+}
+
+// queueMetrics returns the metrics of a share group with five old records, some of which wait for their retry.
+func queueMetrics(group string, delayed int) (text string) {
+	for name, value := range map[string]int{"oldest_record_age_seconds": 4000, "records_waiting": 5, "records_delayed": delayed} {
+		text += fmt.Sprintf("kraftgo_share_%s{group=%q,topic=\"orders\"} %d\n", name, group, value)
+	}
+	return text
 }
 
 // noFault stands in place of an alert's name for the server whose metrics have no fault.
