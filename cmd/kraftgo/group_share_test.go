@@ -98,3 +98,14 @@ func TestHealthNamesDeadLettersThatCannotBeWritten(t *testing.T) {
 	q.awaitLetters(1)
 	wait.Until(t, "the cluster is well", func() bool { _, _, code := command("", "cluster", "health"); return code == 0 })
 }
+
+func TestRefusedLockNamesTheSettingThatAllowsIt(t *testing.T) {
+	q := startQueue(t)
+	if !q.isKraftgo {
+		t.Skip("Kafka does not name it")
+	}
+	q.want("config set group GROUP share.record.lock.duration.ms=1000", 2, "group.share.min.record.lock.duration.ms")
+	q.want("config set group GROUP share.record.lock.duration.ms=300000", 2, "group.share.max.record.lock.duration.ms")
+	q.must("config set brokers group.share.max.record.lock.duration.ms=300000")
+	q.must("config set group GROUP share.record.lock.duration.ms=300000")
+}

@@ -40,7 +40,11 @@ func (s Settings) CheckGroupLimits(m *metadata.Image, r metadata.Resource, recor
 		if kind, rest, _ := strings.Cut(c.Name, "."); slices.Contains(limitedSettings[kind], rest) && c.Value != nil {
 			low, high := s.Int(m, "group."+kind+".min."+rest), s.Int(m, "group."+kind+".max."+rest)
 			if n := number(c.Name); n < low || n > high {
-				return refuse(wire.ErrInvalidConfig, "%s must be in the range %d to %d inclusive.", c.Name, low, high)
+				limit := "group." + kind + ".max." + rest
+				if n < low {
+					limit = "group." + kind + ".min." + rest
+				}
+				return refuse(wire.ErrInvalidConfig, "%s must be in the range %d to %d inclusive. The broker setting %s changes this limit.", c.Name, low, high, limit)
 			}
 		}
 	}

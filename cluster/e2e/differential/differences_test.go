@@ -160,7 +160,7 @@ var differences = []difference{
 // error messages.
 var wordingDifferences = []string{
 	"quotas/alter-user-and-ip/*", "voters/add-no-listeners/*",
-	"cordon/all-and-one/*", "cordon/unknown-directory/*",
+	"cordon/all-and-one/*", "cordon/unknown-directory/*", "consumers/set-out-of-range/*",
 	"cluster/quorum-nothing/highest", "cluster/quorum-unknown-partition/highest", "cluster/quorum-unknown-topic/highest",
 	"configs/alter-append-bad/*",
 	"configs/alter-broker-read-only/*", "configs/alter-broker-text/*", "configs/alter-type-0/*", "configs/alter-type-1/*",

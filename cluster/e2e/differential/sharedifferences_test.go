@@ -86,5 +86,7 @@ var shareDifferences = []difference{
 // shareWordingDifferences has the scripts in which only the error messages differ.
 var shareWordingDifferences = []string{
 	"sharemembers/set-errors.deadletterqueue.topic.name/*",
+	"sharemembers/set-share.assignment.interval.ms/*", "sharemembers/set-share.delivery.count.limit/*", "sharemembers/set-share.heartbeat.interval.ms/*",
+	"sharemembers/set-share.partition.max.record.locks/*", "sharemembers/set-share.record.lock.duration.ms/*", "sharemembers/set-share.session.timeout.ms/*",
 	"sharerecords/lock-expires-unclaimed/*", "sharerecords/wrong-ranges-share-offset/*", "sharerecords/wrong-twice/*",
 }
