@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
@@ -64,7 +66,8 @@ type shareRun struct {
 	*consumeRun
 	c          *cli.Context
 	shareGroup string
-	failedAcks atomic.Int64 // acknowledgements of a partition that were refused or lost
+	topicIDs   map[string]kadm.TopicID // of the topics that members know; zero: the topic is deleted
+	failedAcks atomic.Int64            // acknowledgements of a partition that were refused or lost
 }
 
 // do prints records, and accepts each after it was written.
@@ -113,6 +116,10 @@ func (r *shareRun) prepareGroup(s *session) error {
 	if err != nil {
 		return err
 	}
+	r.topicIDs = map[string]kadm.TopicID{}
+	for _, d := range details {
+		r.topicIDs[d.Topic] = d.ID
+	}
 	exists, err := s.cluster.CheckShareGroup(s.ctx, r.shareGroup)
 	if err != nil {
 		return err
@@ -153,10 +160,11 @@ func (r *shareRun) runMember(ctx context.Context, s *session, recordsPerFetch in
 		return err
 	}
 	defer client.Close()
+	defer r.followTopics(ctx, s, client)()
 	// A poll accepts what the poll before has returned, unless it is released. So none follows an error.
 	for err == nil && ctx.Err() == nil && r.wants(recordsPerFetch) {
 		fetches := client.PollRecords(ctx, recordsPerFetch)
-		if err = r.checkErrors(ctx, r.c, fetches); err == nil {
+		if err = r.checkErrors(ctx, r.c, fetches); err == nil || errors.Is(err, kerr.UnknownTopicID) { // followTopics reports that
 			err = r.printRecords(ctx, fetches)
 		}
 	}

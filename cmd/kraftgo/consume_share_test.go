@@ -154,3 +154,23 @@ func TestShareConsumerRefusesWhatCannotWork(t *testing.T) {
 	r.expect(t, "new\n")
 	r.waitForExit(t, 0)
 }
+
+func TestShareConsumerGoesOnWithATopicThatIsMadeAgain(t *testing.T) {
+	startQueue(t)
+	for _, topics := range []string{"TOPIC", "TOPIC.* --regex"} {
+		q := newQueue(t)
+		q.fill("first")
+		r := start(t, q.words("consume "+topics+" --share GROUP")...)
+		r.expect(t, "first\n")
+		q.awaitLag(0)
+		q.must("topic delete TOPIC --yes")
+		if topics == "TOPIC" {
+			r.waitForStderr(t, "is deleted")
+		}
+		q.must("topic create TOPIC --partitions 1")
+		must(t, "second\n", "produce", q.topic)
+		r.expect(t, "second\n")
+		r.signal(t, syscall.SIGINT)
+		r.waitForExit(t, 0)
+	}
+}
