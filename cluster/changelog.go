@@ -135,10 +135,14 @@ func (l *changeLog) logSetting(r *metadata.ConfigRecord) {
 		return
 	}
 	value := *r.Value
-	if k := config.Lookup(scope, r.Name); k == nil || k.Sensitive() {
+	k := config.Lookup(scope, r.Name)
+	if k == nil || k.Sensitive() {
 		value = "[hidden]"
 	}
 	l.log.Info("setting changed", resource, name, "setting", r.Name, "value", value)
+	if k != nil && k.WhyNoEffect(*r.Value) != "" {
+		l.log.Warn("a setting is not honored", resource, name, "setting", r.Name, "reason", k.WhyNoEffect(*r.Value))
+	}
 }
 
 // leadershipLossReason returns the probable reason why this node is not the controller any more.

@@ -78,8 +78,8 @@ func CheckSettings(settings map[string]string) (notes []string, err error) {
 			errs = append(errs, err)
 			continue
 		}
-		if k.Support == config.Ignored {
-			ignored[k.Reason] = append(ignored[k.Reason], name)
+		if reason := k.WhyNoEffect(settings[name]); reason != "" {
+			ignored[reason] = append(ignored[reason], name)
 		}
 	}
 	for _, reason := range slices.Sorted(maps.Keys(ignored)) {
@@ -131,8 +131,11 @@ func Environment(environ []string, reserved ...string) (map[string]string, error
 			if foreignVariables.MatchString(e) {
 				continue
 			}
-			errs = append(errs, fmt.Errorf("environment variable %s: %w", name, &UnknownSettingError{key, config.Nearest(config.Broker, key)}))
-			continue
+			// KRAFTGO_PORT is more likely a wish for a listener than Kafka's former setting.
+			if key == "port" || config.IgnoredNameReason(key) == "" {
+				errs = append(errs, fmt.Errorf("environment variable %s: %w", name, &UnknownSettingError{key, config.Nearest(config.Broker, key)}))
+				continue
+			}
 		}
 		out[key] = value
 	}

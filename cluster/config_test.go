@@ -58,3 +58,34 @@ func TestVariablesOfServicesAndLinksAreIgnored(t *testing.T) {
 		}
 	}
 }
+
+// These are the broker settings that some Kafka from 2.8 to 4.3 has, and 4.4 does not. Those for ZooKeeper and
+// the encoder of passwords have one example each.
+func TestSettingsOfEarlierKafkasAreAcceptedAndNamed(t *testing.T) {
+	for pair := range strings.FieldsSeq(`advertised.host.name=h advertised.port=1 auto.include.jmx.reporter=true broker.id.generation.enable=true
+		control.plane.listener.name=C controlled.shutdown.max.retries=3 controlled.shutdown.retry.backoff.ms=1 delegation.token.master.key=k
+		eligible.leader.replicas.enable=true group.coordinator.new.enable=true group.share.enable=true group.share.max.groups=10 host.name=h
+		inter.broker.protocol.version=2.8 internal.metadata.max.fetch.size.in.bytes=1 log.message.downconversion.enable=true
+		log.message.format.version=2.8 log.message.timestamp.difference.max.ms=1 metadata.log.segment.min.bytes=12 offsets.commit.required.acks=-1
+		password.encoder.secret=s quota.consumer.default=1 quota.producer.default=1 reserved.broker.max.id=1 share.fetch.max.fetch.records=1
+		zookeeper.connect=h:2181
+
+		remote.log.manager.copier.thread.pool.size=-1 metadata.log.segment.bytes=12
+
+		group.consumer.assignors=range,com.example.Assignor group.consumer.migration.policy=never
+		group.coordinator.rebalance.protocols=consumer group.coordinator.rebalance.protocols=classic,streams`) {
+		name, value, _ := strings.Cut(pair, "=")
+		settings, err := Environment([]string{"KRAFTGO_" + strings.ToUpper(strings.ReplaceAll(name, ".", "_")) + "=" + value})
+		notes, checkErr := CheckSettings(settings)
+		if err != nil || checkErr != nil || len(notes) != 1 || !strings.HasPrefix(notes[0], name+": ") {
+			t.Errorf("%s: got the notes %q and the errors %v and %v, want one note that names it", pair, notes, err, checkErr)
+		}
+	}
+	honored := map[string]string{
+		"group.consumer.assignors": "org.apache.kafka.coordinator.group.assignor.RangeAssignor,uniform", "group.consumer.migration.policy": "UPGRADE",
+		"group.coordinator.rebalance.protocols": "classic,consumer,share", "unstable.metadata.versions.enable": "false",
+	}
+	if notes, err := CheckSettings(honored); err != nil || len(notes) > 0 {
+		t.Errorf("settings that are honored: got the notes %q, %v; want none", notes, err)
+	}
+}

@@ -101,6 +101,7 @@ func (b *Broker) describeResource(image *metadata.Image, q message.DescribeConfi
 		return len(q.ConfigurationKeys) == 0 || slices.Contains(q.ConfigurationKeys, name)
 	}
 	var out []message.DescribeConfigsResponseConfig
+	own := image.Config(metadata.Resource{Type: metadata.ResourceType(q.ResourceType), Name: q.ResourceName})
 	switch metadata.ResourceType(q.ResourceType) {
 	case metadata.ResourceTopic:
 		if why := control.CheckTopicName(q.ResourceName); why != "" {
@@ -110,7 +111,7 @@ func (b *Broker) describeResource(image *metadata.Image, q message.DescribeConfi
 			return refuse(wire.ErrUnknownTopicOrPartition, "")
 		}
 		for _, k := range config.All(config.Topic) {
-			if wanted(k.Name) {
+			if wanted(k.Name) && isDescribed(k, own) {
 				out = append(out, describedConfig(k, b.Settings.TopicValues(image, q.ResourceName, k), false, synonyms, docs))
 			}
 		}
@@ -133,13 +134,19 @@ func (b *Broker) describeResource(image *metadata.Image, q message.DescribeConfi
 			return refuse(wire.ErrInvalidRequest, "Group name must not be empty")
 		}
 		for _, k := range config.All(config.Group) {
-			if wanted(k.Name) {
+			if wanted(k.Name) && isDescribed(k, own) {
 				out = append(out, describedConfig(k, b.Settings.GroupValues(image, q.ResourceName, k), false, synonyms, docs))
 			}
 		}
 		return out, nil
 	}
 	return refuse(wire.ErrInvalidRequest, "Unsupported resource type: "+strconv.Itoa(int(q.ResourceType)))
+}
+
+// isDescribed reports whether a response has a setting of a topic or group, on which the settings own are set.
+func isDescribed(k *config.Key, own map[string]string) bool {
+	_, isSet := own[k.Name]
+	return isSet || !k.Internal
 }
 
 // describeSelf returns values of this broker for which Kafka's protocol has no request, such as its

@@ -103,6 +103,9 @@ func (b *Broker) topicResponse(image *metadata.Image, result control.TopicResult
 		t.TopicID = wire.TopicID{}
 	}
 	for _, k := range config.All(config.Topic) {
+		if !isDescribed(k, result.Configs) {
+			continue
+		}
 		// No topic has the empty name, so TopicValues returns the values that a topic has by
 		// default. The first of these values is in force, and overrides the others.
 		v := b.Settings.TopicValues(image, "", k)[0]

@@ -102,7 +102,7 @@ func (s *Service) settingsFor(m *metadata.Image, topic string, theirs sourceSett
 	for _, name := range slices.Sorted(maps.Keys(theirs)) {
 		switch k, v := config.Lookup(config.Topic, name), theirs[name]; {
 		case isThrottle(name):
-		case k == nil:
+		case k == nil || k.Internal:
 			omit("%s=%s: kraftgo does not have this setting", name, v.value)
 		case k.Check(v.value) != nil:
 			keep(name)

@@ -166,6 +166,9 @@ func changeSettings(c *cli.Context, r operate.Resource, changes []operate.Settin
 		}
 		fmt.Fprintf(c.App.Writer, "changed the settings of %s\n", r)
 		for _, change := range changes {
+			if change.Value != nil {
+				warnIfNotHonored(c, s, r.Type, change.Name, *change.Value)
+			}
 			if change.Name == "errors.deadletterqueue.topic.name" && change.Value != nil && *change.Value != "" {
 				if problem := s.cluster.DeadLetterTopicProblem(s.ctx, *change.Value); problem != "" {
 					printNote(c, "warning: dead letters cannot be written yet: %s", problem)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -108,6 +109,9 @@ func topicCreate(c *cli.Context) error {
 			default:
 				fmt.Fprintf(c.App.Writer, "created topic %s\n", topic)
 			}
+		}
+		for _, p := range given {
+			warnIfNotHonored(c, s, kmsg.ConfigResourceTypeTopic, p.key, p.value)
 		}
 		return errors.Join(errs...)
 	})
@@ -243,6 +247,9 @@ func topicAlter(c *cli.Context) error {
 		}
 		if err := s.cluster.AlterTopic(s.ctx, topics[0], changes, partitions); err != nil {
 			return err
+		}
+		for _, p := range set {
+			warnIfNotHonored(c, s, kmsg.ConfigResourceTypeTopic, p.key, p.value)
 		}
 		if c.IsSet("replicas") {
 			if err := alterReplicas(c, s, topics[0]); err != nil && (partitions > 0 || len(changes) > 0) {

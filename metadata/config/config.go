@@ -244,6 +244,9 @@ func (k *Key) checkElements(v string) (want string) {
 func (k *Key) CheckFileValue(value string) error {
 	lenient := *k
 	lenient.NotZero = false
+	if k.Support == Ignored { // earlier versions of Kafka had wider ranges
+		lenient.Min, lenient.Max = math.Inf(-1), math.Inf(1)
+	}
 	if k.Type == List {
 		elements := SplitList(value)
 		slices.Sort(elements)

@@ -30,8 +30,7 @@ var Assignors = []string{"uniform", "range"}
 // [Assignors], also as Kafka's Java class. If there are none, it returns all.
 func KnownAssignors(value string) (known []string) {
 	for _, name := range SplitList(value) {
-		name = strings.TrimSuffix(strings.TrimPrefix(strings.ToLower(name), "org.apache.kafka.coordinator.group.assignor."), "assignor")
-		if slices.Contains(Assignors, name) && !slices.Contains(known, name) {
+		if name = shortAssignorName(name); slices.Contains(Assignors, name) && !slices.Contains(known, name) {
 			known = append(known, name)
 		}
 	}
@@ -40,6 +39,12 @@ func KnownAssignors(value string) (known []string) {
 	}
 	return known
 }
+
+func shortAssignorName(name string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(strings.ToLower(name), "org.apache.kafka.coordinator.group.assignor."), "assignor")
+}
+
+var migrationPolicies = []string{"bidirectional", "upgrade", "downgrade", "disabled"}
 
 const noStreamsGroups = "there are no streams groups yet"
 
@@ -68,8 +73,14 @@ func groupKeys(others []Key) []Key {
 	for name := range strings.FieldsSeq(`consumer.session.timeout.ms consumer.heartbeat.interval.ms consumer.assignment.interval.ms
 		share.session.timeout.ms share.heartbeat.interval.ms share.assignment.interval.ms share.delivery.count.limit
 		share.partition.max.record.locks share.record.lock.duration.ms streams.session.timeout.ms streams.heartbeat.interval.ms
-		streams.assignment.interval.ms streams.initial.rebalance.delay.ms streams.num.standby.replicas streams.rack.aware.assignment.tags`) {
+		streams.assignment.interval.ms streams.initial.rebalance.delay.ms streams.num.standby.replicas streams.rack.aware.assignment.tags
+		streams.acceptable.recovery.lag streams.num.warmup.replicas streams.task.offset.interval.ms streams.assignor.offload.enable`) {
 		out = append(out, inherit(name, "group."+name))
+	}
+	for _, name := range []string{"consumer.assignor.offload.enable", "share.assignor.offload.enable"} {
+		k := inherit(name, "group."+name)
+		k.Support = Ignored
+		out = append(out, k)
 	}
 	assignor := inherit("streams.assignor.name", "group.streams.assignors")
 	assignor.Type = String

@@ -2,7 +2,7 @@ package config
 
 import (
 	"math"
-	"strings"
+	"slices"
 )
 
 // settingsWithoutEffect are broker settings of Kafka 4.4 that have no effect in kraftgo, grouped by
@@ -37,6 +37,7 @@ var settingsWithoutEffect = []struct {
 	{NotBuilt, "unstable versions exist only for the development of Kafka", []Key{
 		{Name: "unstable.api.versions.enable", Type: Boolean, Default: "false", Internal: true},
 		{Name: "unstable.feature.versions.enable", Type: Boolean, Default: "false", Internal: true},
+		{Name: "unstable.metadata.versions.enable", Type: Boolean, Default: "false", Internal: true}, // of Kafka 3.7
 	}},
 	{NotBuilt, fixedLimit, []Key{
 		{Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", Min: 1, Max: 2147483639, Dynamic: ClusterWide},
@@ -273,7 +274,7 @@ var settingsWithoutEffect = []struct {
 	}},
 }
 
-// allKeys returns the settings in mainSettings, securityKeys, settingsWithoutEffect and groupKeys.
+// allKeys returns the settings in mainSettings, securityKeys, settingsWithoutEffect, groupKeys and formerKeys.
 func allKeys() []Key {
 	all := append(append([]Key(nil), mainSettings...), securityKeys...)
 	for _, group := range settingsWithoutEffect {
@@ -282,32 +283,5 @@ func allKeys() []Key {
 			all = append(all, k)
 		}
 	}
-	return append(all, groupKeys(all)...)
-}
-
-// ignoredNames are names in server.properties files that Kafka 4.4 ignores. They are settings of
-// older versions of Kafka or of other programs. A name that ends with a dot stands for all names
-// with this prefix.
-var ignoredNames = []struct{ reason, names string }{
-	{"Kafka 4 does not have it any more", "advertised.host.name advertised.port auto.include.jmx.reporter broker.id.generation.enable " +
-		"control.plane.listener.name controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms " +
-		"eligible.leader.replicas.enable group.coordinator.new.enable host.name inter.broker.protocol.version " +
-		"log.message.downconversion.enable log.message.format.version log.message.timestamp.difference.max.ms " +
-		"offsets.commit.required.acks port quota.consumer.default quota.producer.default reserved.broker.max.id zookeeper."},
-	{"it is a setting of clients", "max.partition.fetch.bytes max.request.size"},
-	{"it is a setting of Confluent's programs", "confluent."},
-	{noTieredStorage, "rlmm.config. rsm.config."},
-}
-
-// IgnoredNameReason returns why a name in a settings file is ignored, if it is one that Kafka
-// ignores too. It returns "" for all other names.
-func IgnoredNameReason(name string) (reason string) {
-	for _, group := range ignoredNames {
-		for _, ignored := range strings.Fields(group.names) {
-			if name == ignored || strings.HasSuffix(ignored, ".") && strings.HasPrefix(name, ignored) {
-				return group.reason
-			}
-		}
-	}
-	return ""
+	return slices.Concat(all, groupKeys(all), formerKeys())
 }

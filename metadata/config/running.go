@@ -70,7 +70,7 @@ func (k *Key) CheckRunningValue(value string) error {
 	case "group.consumer.assignors":
 		strict.OneOf = Assignors
 	case "group.consumer.migration.policy":
-		strict.OneOf, value = []string{"bidirectional", "upgrade", "downgrade", "disabled"}, strings.ToLower(value)
+		strict.OneOf, value = migrationPolicies, strings.ToLower(value)
 	case "connections.max.idle.ms":
 		if ms, err := strconv.ParseInt(k.Canonical(value), 10, 64); err == nil && ms >= 0 && ms < minRunningIdleMs {
 			return &InvalidValueError{Name: k.Name, Value: value, Want: "Value must be -1, or at least " + strconv.Itoa(minRunningIdleMs)}
