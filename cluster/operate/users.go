@@ -2,13 +2,13 @@ package operate
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 )
@@ -41,21 +41,30 @@ type User struct {
 // Users returns the users with the given names, sorted by name. Names of users that do not exist
 // are left out. If no name is given, Users returns all users.
 func (c *Client) Users(ctx context.Context, names ...string) ([]User, error) {
-	answers, err := c.admin.DescribeUserSCRAMs(ctx, names...)
+	// An empty list stands for all users, as a null one does. Kafka never answers the latter if it has to refuse it.
+	request := &kmsg.DescribeUserSCRAMCredentialsRequest{Users: make([]kmsg.DescribeUserSCRAMCredentialsRequestUser, len(names))}
+	for i, name := range names {
+		request.Users[i].Name = name
+	}
+	response, err := request.RequestWith(ctx, c.kafka)
+	if err == nil {
+		err = kerr.ErrorForCode(response.ErrorCode)
+	}
 	if err != nil {
 		return nil, wrapWithRight("list users", auth.Describe, err, "")
 	}
+	slices.SortFunc(response.Results, func(a, b kmsg.DescribeUserSCRAMCredentialsResponseResult) int { return strings.Compare(a.User, b.User) })
 	out := []User{}
-	for _, a := range answers.Sorted() {
-		if errors.Is(a.Err, kerr.ResourceNotFound) {
+	for _, a := range response.Results {
+		if a.ErrorCode == kerr.ResourceNotFound.Code {
 			continue
 		}
-		if a.Err != nil {
-			return nil, WrapAnswer("look up user "+a.User, a.Err, a.ErrMessage)
+		if err := wrapCode("look up user "+a.User, a.ErrorCode, a.ErrorMessage); err != nil {
+			return nil, err
 		}
 		u := User{Name: a.User, Credentials: []Credential{}}
-		for _, i := range a.CredInfos {
-			u.Credentials = append(u.Credentials, Credential{i.Mechanism.String(), i.Iterations})
+		for _, i := range a.CredentialInfos {
+			u.Credentials = append(u.Credentials, Credential{kadm.ScramMechanism(i.Mechanism).String(), i.Iterations})
 		}
 		slices.SortFunc(u.Credentials, func(a, b Credential) int { return strings.Compare(a.Mechanism, b.Mechanism) })
 		out = append(out, u)
