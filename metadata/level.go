@@ -84,6 +84,10 @@ const LevelOfConsole int16 = 3
 // another cluster.
 const LevelOfMirrors int16 = 3
 
+// LevelOfMirrorNotes is the lowest level at which mirrors store the stops of partitions and the epochs of
+// their sources, mark the offsets that they have copied, and can exclude topics.
+const LevelOfMirrorNotes int16 = 4
+
 // LevelOfBrokerNotes is the lowest level at which the controller notes which brokers cannot be called,
 // and which are the successors of others. Every broker then calls another one at the controller's request.
 const LevelOfBrokerNotes int16 = 4

@@ -22,7 +22,7 @@ type callKind string
 const (
 	// callStatus returns the status of the partitions that the broker leads.
 	callStatus callKind = "status"
-	// callAudits is callStatus for the partitions whose audit is due or has passed.
+	// callAudits is callStatus for the partitions whose audit is due or has passed, and for others that need a note.
 	callAudits callKind = "audits"
 	// callConfirm has the partitions verify their ends again, and waits until they have all that the source has.
 	callConfirm callKind = "confirm"
@@ -84,6 +84,9 @@ type partitionStatus struct {
 	IsAuditDue   bool                        `json:"IsAuditDue,omitempty"`
 	IsAudited    bool                        `json:"IsAudited,omitempty"`
 	Comparison   comparison                  `json:"Comparison,omitzero"`
+	AuditFailure string                      `json:"AuditFailure,omitempty"`
+	IsDiverged   bool                        `json:"IsDiverged,omitempty"`
+	SourceEpoch  *wire.LeaderEpoch           `json:"SourceEpoch,omitempty"` // for whose note the partition waits
 }
 
 // ServeBroker serves a call of the controller.
@@ -143,7 +146,11 @@ func (s *Service) describe(q *call, f *follower) (a reply, isDone bool) {
 			if info.Leader != s.opts.Broker {
 				continue
 			}
-			p := s.opts.Partitions.Partition(wire.TopicIDPartition{Topic: t.ID, Partition: wire.Partition(i)})
+			key := wire.TopicIDPartition{Topic: t.ID, Partition: wire.Partition(i)}
+			if q.Kind == callAudits && !f.copyOf(key).needsNote() {
+				continue
+			}
+			p := s.opts.Partitions.Partition(key)
 			if p == nil || p.CheckLeads(info.LeaderEpoch) != wire.ErrNone {
 				continue
 			}
@@ -157,10 +164,6 @@ func (s *Service) describe(q *call, f *follower) (a reply, isDone bool) {
 				}
 			}
 			switch q.Kind {
-			case callAudits:
-				if !status.IsAuditDue && !status.IsAudited {
-					continue
-				}
 			case callConfirm:
 				isDone = isDone && (status.Problem != "" || status.IsVerified && status.Watermark >= status.SourceEnd && !status.IsAuditDue)
 			case callSettle:
@@ -199,15 +202,22 @@ func abortTransactions(p *replica.Partition, epoch wire.LeaderEpoch) {
 	}
 }
 
+// confirmationLifetime is the longest pause between two attempts of one cut-over.
+const confirmationLifetime = time.Minute
+
 // verifyAgain makes the partitions of topics, whose names are sorted, compare their last batches with the source.
+// They do that once for all attempts of a cut-over, since it can take longer than an attempt.
 func (f *follower) verifyAgain(topics []string) {
 	pullers := map[*puller]bool{}
 	for _, c := range f.allCopies() {
 		if _, ok := slices.BinarySearch(topics, c.partition.Name.Topic); ok {
 			c.mu.Lock()
-			if c.puller != nil && c.isVerified && c.end >= c.sourceEnd {
+			if c.puller != nil && c.isVerified && c.end >= c.sourceEnd && (c.confirmedEnd != c.end || time.Since(c.confirmedAt) > confirmationLifetime) {
 				c.distrust()
 				pullers[c.puller] = true
+			}
+			if !c.isVerified || c.confirmedEnd == c.end {
+				c.confirmedAt, c.confirmedEnd = time.Now(), c.end
 			}
 			c.mu.Unlock()
 		}

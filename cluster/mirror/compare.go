@@ -69,8 +69,8 @@ func (f *follower) compare(id string, d *definition, t topic, p *replica.Partiti
 			})
 			// While a copy is behind, a key may lack its tombstone only because that has not been copied yet. The source
 			// then still has the tombstone. After a cut-over, clients may have deleted keys at the source.
-			if scan.committed = true; text == "" && err == nil && p.Settings().Compact && !t.isWritable() {
-				text, err = findDeletedKeys(run.ctx, p, scan, maxAuditKeys)
+			if scan.committed = true; text == "" && err == nil && (p.Settings().Compact || p.Log().CleanedTo() > p.Log().Start()) && !t.isWritable() {
+				text, err = compareKeys(run.ctx, p, scan, f.service.auditKeys())
 			}
 			return err
 		})
@@ -101,7 +101,8 @@ func (r *batchReader) peek(ctx context.Context) (batch.Header, error) {
 }
 
 // compareBatches returns the first difference between a partition and its source below upTo, or "". Each side
-// may have deleted old records, and may have compacted others. It calls count for each pair of equal batches.
+// may have deleted old records, and may have compacted others: [compareKeys] shows whether a batch that only one
+// side has was replaced. It calls count for each pair of equal batches.
 func compareBatches(ctx context.Context, p *replica.Partition, scan sourceScan, upTo wire.Offset, count func(size int)) (string, error) {
 	log, isCompacted := p.Log(), p.Settings().Compact
 	scan.from = log.Start()
@@ -127,7 +128,7 @@ func compareBatches(ctx context.Context, p *replica.Partition, scan sourceScan, 
 			if own.rest = own.rest[1:]; !isCompacted && a.Count() > 0 && a.NextOffset() > scan.start {
 				return fmt.Sprintf("the source lacks the batch at offset %d", a.BaseOffset()), nil
 			}
-		case a == nil || b.NextOffset() <= a.BaseOffset():
+		case a == nil || b.NextOffset() <= a.BaseOffset() || isPlaceholder(a) && b.Count() > 0:
 			// A cleaning here removes only what a later record has replaced.
 			if theirs.rest = theirs.rest[1:]; b.BaseOffset() >= log.CleanedTo() && b.Count() > 0 && b.NextOffset() > log.Start() {
 				return fmt.Sprintf("the copy lacks the batch at offset %d", b.BaseOffset()), nil

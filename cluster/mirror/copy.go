@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
 const (
@@ -29,9 +31,9 @@ const (
 	holdPause = 20 * time.Millisecond
 )
 
-// emptyEndDelay is how long a compacted source must have sent nothing below its high watermark before
-// these offsets count as removed. Tests lower it.
-var emptyEndDelay = 10 * time.Second
+// silenceDelay is how long a source may send nothing below its high watermark before that is a problem.
+// Tests lower it.
+var silenceDelay = 10 * time.Second
 
 // trouble is why something fails, and since when.
 type trouble struct {
@@ -79,11 +81,14 @@ type partitionCopy struct {
 	wasEmpty   bool        // the source was seen without any record, so the copy must begin at offset 0
 	trouble    trouble
 	isStopped  bool // trouble is that the logs do not fit
-	isFinal    bool // and that is not checked again
+	isFinal    bool // and that is not checked again until the mirror is resumed
+	isDiverged bool // nor then: see diverge
 
 	sourceStart, sourceEnd, sourceStable wire.Offset
-	emptySince                           time.Time   // see emptyEndDelay
-	emptyEnd                             wire.Offset // the end of the log when that delay last passed
+	silentSince                          time.Time // see silenceDelay; zero: the source is not silent
+	isPastEnd                            bool      // the last response had a batch above its high watermark
+	confirmedAt                          time.Time // when a cut-over last asked for the verification at confirmedEnd
+	confirmedEnd                         wire.Offset
 	// currentAt is a time at which the source had no record that this log lacks now; zero: none is known. It
 	// becomes goalAt when the log has reached goal.
 	currentAt, goalAt time.Time
@@ -94,11 +99,13 @@ type partitionCopy struct {
 	copiedBytes   int64
 	copiedOffsets int64
 
-	audit auditState
+	audit  auditState
+	epochs sourceEpochs
 }
 
 func newPartitionCopy(p *replica.Partition, epoch wire.LeaderEpoch, sourceID wire.TopicID) *partitionCopy {
 	c := &partitionCopy{partition: p, epoch: epoch, sourceID: sourceID, createdAt: time.Now(), end: p.Log().End(), route: route{-1, wire.NoLeaderEpoch}}
+	c.epochs = sourceEpochs{last: wire.NoLeaderEpoch, noted: wire.NoLeaderEpoch, wanted: wire.NoLeaderEpoch}
 	if c.end == 0 {
 		c.currentAt = c.createdAt // an empty log needs no tombstone that is removed already
 	}
@@ -107,7 +114,7 @@ func newPartitionCopy(p *replica.Partition, epoch wire.LeaderEpoch, sourceID wir
 
 // distrust makes the next fetch verify the end of the log again.
 func (c *partitionCopy) distrust() {
-	c.isVerified, c.skipTo, c.emptySince = false, 0, time.Time{}
+	c.isVerified, c.skipTo, c.silentSince = false, 0, time.Time{}
 	c.end = c.partition.Log().End()
 	c.version++
 }
@@ -146,7 +153,7 @@ func (c *partitionCopy) fetchOffset() wire.Offset {
 	return c.end
 }
 
-// isHeld reports whether the partition must wait for its replicas, or for the note about its audit.
+// isHeld reports whether the partition must wait for its replicas, or for a note in the metadata.
 func (c *partitionCopy) isHeld() bool {
 	if c.windowBytes >= windowBytes {
 		if c.partition.HighWatermark() < c.windowMark {
@@ -154,13 +161,15 @@ func (c *partitionCopy) isHeld() bool {
 		}
 		c.windowMark, c.windowBytes = c.end, 0
 	}
-	return c.audit.holdsCopy()
+	return c.audit.holdsCopy() || c.epochs.holdsCopy()
 }
 
 // handleOutOfRange handles a fetch from outside the source's log, which has the offsets [start, end).
 func (c *partitionCopy) handleOutOfRange(start, end wire.Offset) {
 	c.sourceStart, c.sourceEnd = start, end
 	switch {
+	case end < c.end && c.epochs.divergence != "":
+		c.diverge("the source has lost records: its log ends at offset %d, and the copy at %d", end, c.end)
 	case end < c.end:
 		c.stop(false, "the source has lost records: its log ends at offset %d, and the copy at %d", end, c.end)
 	case start > c.fetchOffset():
@@ -186,9 +195,9 @@ func (c *partitionCopy) handleResponse(a *kmsg.FetchResponseTopicPartition, sent
 		c.fail(err.Error())
 		return 0
 	}
-	if len(list) > 0 && list[len(list)-1].NextOffset() > c.sourceEnd {
-		c.fail(fmt.Sprintf("the source has sent a damaged batch, with offsets past its end %d", c.sourceEnd))
-		return 0
+	// Kafka notes its high watermark before it reads. A later response has these batches again.
+	for c.isPastEnd = false; len(list) > 0 && list[len(list)-1].NextOffset() > c.sourceEnd; list = list[:len(list)-1] {
+		c.isPastEnd, size = true, size-len(list[len(list)-1])
 	}
 	list, size, isPlaceUnsure := withoutUnsurePlace(list, size, c.fetchOffset())
 	m := replica.Mirrored{Epoch: c.epoch, End: c.end, Batches: a.RecordBatches[:size]}
@@ -203,15 +212,18 @@ func (c *partitionCopy) handleResponse(a *kmsg.FetchResponseTopicPartition, sent
 		m.Batches, list = m.Batches[len(list[0]):], list[1:]
 	}
 	if len(list) > 0 && list[0].BaseOffset() < c.end {
-		c.stop(true, "the source has other records: the copy ends at offset %d, within a batch of the source", c.end)
+		c.diverge("the source has other records: the copy ends at offset %d, within a batch of the source", c.end)
 		return 0
 	}
-	if (isDoubtful || hasGap(list, max(c.end, m.Begin))) && !c.mayPassGap() {
+	if (isDoubtful || hasGap(list, max(c.end, m.Begin))) && !c.mayPassGap(isDoubtful) {
 		c.distrust()
 		return 0
 	}
 	if !c.append(m) {
 		return 0
+	}
+	if !c.isVerified {
+		c.silentSince, c.epochs.last, c.epochs.divergence = time.Time{}, c.route.epoch, ""
 	}
 	c.isVerified, c.skipTo, c.isStopped, c.trouble = true, 0, false, trouble{}
 	if c.noteProgress(sentAt); isPlaceUnsure && len(m.Batches) > 0 {
@@ -230,7 +242,10 @@ func (c *partitionCopy) verify(list []batch.Header, m *replica.Mirrored) (fits, 
 	}
 	switch {
 	case len(list) == 0 && c.sourceStart > c.end && c.sourceEnd > c.sourceStart:
-		return false, false // the response had no room for the first batch, or compaction has left none: see noteSilence
+		return false, false // the response had no room for the first batch, or the source is silent
+	case c.epochs.divergence != "" && (len(list) > 0 && !c.endsWith(list[0]) || c.sourceEnd < c.end || c.sourceStart >= c.end):
+		c.diverge("%s", c.epochs.divergence)
+		return false, false
 	case c.end == 0 && (first == 0 || !c.wasEmpty):
 		c.wasEmpty = c.wasEmpty || c.sourceEnd == 0
 		m.Begin, m.Start = first, c.sourceStart
@@ -250,7 +265,7 @@ func (c *partitionCopy) verify(list []batch.Header, m *replica.Mirrored) (fits, 
 	case c.sourceStart >= c.end:
 		return true, false // the logs have no record in common
 	case len(list) == 0:
-		return false, false // the response had no room for the batch, or compaction has left none: see noteSilence
+		return false, false // the response had no room for the batch, or the source is silent
 	case list[0].BaseOffset() >= c.end:
 		return true, true
 	}
@@ -263,7 +278,7 @@ func (c *partitionCopy) verify(list []batch.Header, m *replica.Mirrored) (fits, 
 		return true, true
 	}
 	if text := difference(own[0], list[0]); text != "" {
-		c.stop(true, "the source has other records: %s", text)
+		c.diverge("the source has other records: %s", text)
 		return false, false
 	}
 	return true, false
@@ -332,6 +347,10 @@ func (c *partitionCopy) append(m replica.Mirrored) bool {
 	if m.Begin == 0 && len(m.Batches) == 0 && m.Start <= c.partition.Log().Start() {
 		return true
 	}
+	if (m.Begin > 0 || len(m.Batches) > 0) && !c.epochs.mayAppend(c.route.epoch) {
+		c.distrust()
+		return false
+	}
 	if len(m.Batches) == 0 {
 		m.Start = min(m.Start, max(m.Begin, c.end))
 	}
@@ -346,7 +365,10 @@ func (c *partitionCopy) append(m replica.Mirrored) bool {
 		end = c.end
 	}
 	c.copiedBytes, c.copiedOffsets = c.copiedBytes+int64(len(m.Batches)), c.copiedOffsets+int64(end-max(c.end, m.Begin))
-	c.end, c.windowBytes, c.emptySince = end, c.windowBytes+len(m.Batches), time.Time{}
+	if end > c.end {
+		c.silentSince, c.epochs.last = time.Time{}, c.route.epoch
+	}
+	c.end, c.windowBytes = end, c.windowBytes+len(m.Batches)
 	return true
 }
 
@@ -371,33 +393,39 @@ func (c *partitionCopy) noteProgress(sentAt time.Time) {
 	}
 }
 
-// noteSilence is called after a response that had room for records of the partition, and has none. Kafka
-// before 4.0 can remove the last batches of a compacted log. An empty batch then takes the copy to the same end.
+// noteSilence is called after a response that had room for more records of the partition. A source that
+// sends none below its end may be throttled, or wait for a slow store. Kafka before 4.0 can also have removed
+// the last batches of a compacted log. Only a later batch tells these cases apart, so nothing is skipped.
 func (c *partitionCopy) noteSilence() {
-	if c.sourceEnd < c.end || c.isVerified && c.sourceEnd == c.end || !c.partition.Settings().Compact {
-		return
+	if c.sourceEnd < c.end || c.isVerified && c.sourceEnd == c.end {
+		c.silentSince = time.Time{}
+	} else if c.silentSince.IsZero() {
+		c.silentSince = time.Now()
 	}
-	if c.emptySince.IsZero() {
-		c.emptySince = time.Now()
-	}
-	// A cut-over has the end verified again at each attempt. If the delay or an audit began anew each
-	// time, no attempt would see the end of either.
-	isAtEnd := c.sourceEnd == c.end
-	isKnown := isAtEnd && c.end > 0 && c.emptyEnd == c.end
-	if !isKnown && time.Since(c.emptySince) < emptyEndDelay || !isAtEnd && !c.mayPassGap() {
-		return
-	}
-	if c.sourceStart > c.end && c.end > 0 && !c.skipDeleted(c.sourceStart, false) {
-		return
-	}
-	if c.sourceEnd > c.end {
-		h, err := batch.Empty(c.sourceEnd-1, c.sourceEnd, c.epoch)
-		if err != nil || !c.append(replica.Mirrored{Epoch: c.epoch, End: c.end, Batches: h}) {
-			return
+	if mutant.SkipSilence.On() && c.silence() != "" && c.partition.Settings().Compact && c.sourceEnd > c.end && c.mayPassGap(false) {
+		if h, err := batch.Empty(c.sourceEnd-1, c.sourceEnd, c.epoch); err == nil {
+			c.append(replica.Mirrored{Epoch: c.epoch, End: c.end, Batches: h})
 		}
 	}
-	c.emptyEnd = c.end
-	c.isVerified, c.skipTo, c.isStopped, c.trouble = true, 0, false, trouble{}
+}
+
+// silence returns the problem of a partition whose source has been silent for long, or "".
+func (c *partitionCopy) silence() string {
+	switch {
+	case c.silentSince.IsZero() || time.Since(c.silentSince) < silenceDelay:
+		return ""
+	case c.isPastEnd:
+		return fmt.Sprintf("the source sends a damaged batch, with offsets past its end %d", c.sourceEnd)
+	}
+	return silenceText(c.fetchOffset(), c.sourceEnd, c.partition.Settings().Compact)
+}
+
+func silenceText(from, end wire.Offset, isCompacted bool) string {
+	text := fmt.Sprintf("the source sends no records from offset %d on, though its log ends at %d; it may be throttled", from, end)
+	if isCompacted {
+		text += ". If its cleaner has removed them, write one more record to this partition there"
+	}
+	return text
 }
 
 // checkTransactions stops the partition if it has all that the source has, and a transaction is open only here.
@@ -406,7 +434,7 @@ func (c *partitionCopy) checkTransactions() {
 		return
 	}
 	if open := c.partition.Log().OpenTransactions(); len(open) > 0 && open[0].TransactionStart < c.sourceStable {
-		c.stop(true, "the source has removed the marker of the transaction that producer %d began at offset %d before it was copied", open[0].ID, open[0].TransactionStart)
+		c.diverge("the source has removed the marker of the transaction that producer %d began at offset %d before it was copied", open[0].ID, open[0].TransactionStart)
 	}
 }
 
@@ -417,13 +445,27 @@ func (c *partitionCopy) followStart() {
 	}
 }
 
+// needsNote reports whether the note of the partition's topic may have to change. c may be nil.
+func (c *partitionCopy) needsNote() bool {
+	if c == nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.audit.isDue() || c.audit.isClean() || c.isDiverged || c.epochs.holdsCopy()
+}
+
 // describe adds what the copy knows to the status of its partition.
 func (c *partitionCopy) describe(s *partitionStatus) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.SourceEnd, s.IsVerified, s.IsAuditDue, s.IsAudited = c.sourceEnd, c.isVerified, c.audit.isDue(), c.audit.isClean()
-	s.Problem = c.trouble.lasting()
-	s.IsStopped = c.isStopped && s.Problem != ""
+	s.Problem = cmp.Or(c.trouble.lasting(), c.silence())
+	s.AuditFailure = c.audit.failure
+	if s.IsDiverged = c.isDiverged; c.epochs.holdsCopy() {
+		s.SourceEpoch = new(c.epochs.wanted)
+	}
+	s.IsStopped = c.isStopped && c.trouble.lasting() != ""
 	if c.copiedOffsets > 0 {
 		s.OffsetBytes = max(c.copiedBytes/c.copiedOffsets, 1)
 	} else if log := c.partition.Log(); s.End > log.Start() {

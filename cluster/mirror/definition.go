@@ -25,6 +25,9 @@ const (
 	endsKey     = "ends"
 	abortedKey  = "aborted"
 	auditKey    = "audit"
+	// These need [metadata.LevelOfMirrorNotes].
+	stoppedKey      = "stopped"
+	sourceEpochsKey = "source.epochs"
 )
 
 // The values of switchKey.

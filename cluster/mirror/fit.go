@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -54,6 +55,9 @@ func withoutUnsurePlace(list []batch.Header, size int, from wire.Offset) (_ []ba
 // isThinned reports whether compaction has removed records from a batch.
 func isThinned(h batch.Header) bool { return int64(h.Count()) != int64(h.LastOffsetDelta())+1 }
 
+// isPlaceholder reports whether a batch only stands for removed records.
+func isPlaceholder(h batch.Header) bool { return h.Count() == 0 && h.ProducerID() == wire.NoProducerID }
+
 // hasGap reports whether the source lacks a record between the offset end and the end of the batches.
 func hasGap(list []batch.Header, end wire.Offset) bool {
 	for _, h := range list {
@@ -69,8 +73,8 @@ func hasGap(list []batch.Header, end wire.Offset) bool {
 // have rewritten either. It keeps the offsets and the producer of a batch.
 func difference(own, theirs batch.Header) string {
 	switch {
-	case own.Count() == 0 && own.ProducerID() == wire.NoProducerID, theirs.Count() == 0 && theirs.ProducerID() == wire.NoProducerID:
-		return "" // it only stands for removed records
+	case isPlaceholder(own), isPlaceholder(theirs):
+		return ""
 	case own.BaseOffset() != theirs.BaseOffset() || own.LastOffset() != theirs.LastOffset():
 		return fmt.Sprintf("a batch has the offsets %d to %d here, and %d to %d at the source", own.BaseOffset(), own.LastOffset(), theirs.BaseOffset(), theirs.LastOffset())
 	case own.CRC() == theirs.CRC():
@@ -78,6 +82,8 @@ func difference(own, theirs batch.Header) string {
 	case own.ProducerID() == theirs.ProducerID() && own.ProducerEpoch() == theirs.ProducerEpoch() && own.BaseSequence() == theirs.BaseSequence() &&
 		(isThinned(own) || isThinned(theirs) || own.HasDeleteHorizon() || theirs.HasDeleteHorizon()):
 		return ""
+	case own.Transactional() != theirs.Transactional() && own.BaseTimestamp() == theirs.BaseTimestamp() && bytes.Equal(own.Records(), theirs.Records()):
+		return "" // Redpanda's cleaner clears the bit of a committed batch
 	}
 	return fmt.Sprintf("the batch at offset %d has checksum %08x here, and %08x at the source", own.BaseOffset(), own.CRC(), theirs.CRC())
 }

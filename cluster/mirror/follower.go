@@ -40,6 +40,7 @@ func (f *follower) reconcile(m *metadata.Image, d *definition) (isComplete bool)
 	f.copies, isComplete = make(map[wire.TopicIDPartition]*partitionCopy, len(before)), true
 	for _, t := range topicsOf(m, f.name) {
 		sourceID, audits := t.sourceID(), readList[wire.Partition](t, auditKey)
+		epochs := readList[wire.LeaderEpoch](t, sourceEpochsKey)
 		for i := range t.Partitions {
 			info, key := &t.Partitions[i], wire.TopicIDPartition{Topic: t.ID, Partition: wire.Partition(i)}
 			if info.Leader != o.Broker || !t.isFollowing() {
@@ -59,6 +60,13 @@ func (f *follower) reconcile(m *metadata.Image, d *definition) (isComplete bool)
 			c.mu.Lock()
 			_, isNoted := slices.BinarySearch(audits, key.Partition)
 			c.audit.setNoted(isNoted)
+			// Without compaction, the last batch of the copy shows whether the logs fit.
+			if c.epochs.isNoting = m.Level() >= metadata.LevelOfMirrorNotes && (len(epochs) > 0 || p.Settings().Compact); i < len(epochs) {
+				c.epochs.noted = epochs[i]
+			}
+			if reason := t.stopOf(key.Partition); reason != "" && !c.isDiverged {
+				c.diverge("%s", reason)
+			}
 			c.mu.Unlock()
 		}
 	}
@@ -88,13 +96,15 @@ func (f *follower) reconcile(m *metadata.Image, d *definition) (isComplete bool)
 	return isComplete
 }
 
-// closeLink ends the fetches. The partitions begin anew with the next link, also those that have stopped.
+// closeLink ends the fetches. The partitions begin anew with the next link, unless they have diverged.
 func (f *follower) closeLink() {
 	f.link.cancel()
 	f.link = nil
 	for _, c := range f.copies {
 		c.mu.Lock()
-		c.puller, c.retryAt, c.trouble, c.isStopped, c.isFinal = nil, time.Time{}, trouble{}, false, false
+		if c.puller = nil; !c.isDiverged {
+			c.retryAt, c.trouble, c.isStopped, c.isFinal = time.Time{}, trouble{}, false, false
+		}
 		c.distrust()
 		c.mu.Unlock()
 	}
@@ -164,7 +174,7 @@ func (l *link) route(pullers map[int32]*puller) (pause time.Duration) {
 			l.follower.service.retryLater() // its log was opened again, or a newer image is on its way
 		}
 		c.mu.Lock()
-		if l.ctx.Err() == nil && c.findRoute(found, err) {
+		if l.ctx.Err() == nil && !c.isFinal && c.findRoute(found, err) {
 			p := pullers[c.route.leader]
 			if p == nil {
 				p = newPuller(l, c.route.leader)
@@ -204,11 +214,8 @@ func (c *partitionCopy) findRoute(found sourceTopics, err error) bool {
 	return false
 }
 
-// afterResponse is called for each partition of a fetch, with its lock. isSilent says that the response has no records.
-func (l *link) afterResponse(c *partitionCopy, sentAt time.Time, isSilent bool) {
-	if isSilent {
-		c.noteSilence()
-	}
+// afterResponse is called for each partition of a fetch, with its lock.
+func (l *link) afterResponse(c *partitionCopy, sentAt time.Time) {
 	if !c.isVerified {
 		return
 	}

@@ -43,6 +43,7 @@ type puller struct {
 	// Only the goroutine of the puller uses the rest.
 	entries                 map[*partitionCopy]*sessionEntry
 	byTopic                 map[fetchedTopic]map[wire.Partition]*sessionEntry // those in the session
+	unchecked               []*partitionCopy                                  // that are new here; see checkEpochs
 	sessionID, sessionEpoch int32
 	maxBytes                int
 	isBusy                  bool // the last response had records
@@ -84,6 +85,8 @@ func (p *puller) run(ctx context.Context) {
 		case <-p.woken:
 		default:
 		}
+		p.takeAdded()
+		p.checkEpochs(ctx)
 		request, hasIDs, isHolding := p.nextFetch()
 		if request == nil {
 			pause := time.Duration(math.MaxInt64)
@@ -142,17 +145,21 @@ func (p *puller) send(ctx context.Context, request *kmsg.FetchRequest, hasIDs bo
 // closeSession makes the next fetch name all partitions. It still has the session's id, so the source drops that.
 func (p *puller) closeSession() { p.sessionEpoch = 0 }
 
-// nextFetch returns the next request, or nil if no partition can be fetched. isHolding says that one waits.
-func (p *puller) nextFetch() (request *kmsg.FetchRequest, hasIDs, isHolding bool) {
+// takeAdded gives the new partitions their entries.
+func (p *puller) takeAdded() {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	for _, c := range p.mu.added {
 		if p.entries[c] == nil {
 			p.entries[c] = &sessionEntry{copy: c}
 		}
 		p.isBusy = true
 	}
-	p.mu.added = nil
-	p.mu.Unlock()
+	p.unchecked, p.mu.added = p.mu.added, nil
+}
+
+// nextFetch returns the next request, or nil if no partition can be fetched. isHolding says that one waits.
+func (p *puller) nextFetch() (request *kmsg.FetchRequest, hasIDs, isHolding bool) {
 	if p.sessionEpoch == 0 {
 		p.byTopic = map[fetchedTopic]map[wire.Partition]*sessionEntry{}
 	}
@@ -166,7 +173,8 @@ func (p *puller) nextFetch() (request *kmsg.FetchRequest, hasIDs, isHolding bool
 		name := c.partition.Name
 		c.mu.Lock()
 		isOwn := c.puller == p && !c.isReleased
-		isHeld := isOwn && c.isHeld()
+		_, isUnchecked := c.epochToCheck() // it has got a new route since checkEpochs
+		isHeld := isOwn && (isUnchecked || c.isHeld())
 		offset, epoch, version := c.fetchOffset(), c.route.epoch, c.version
 		c.mu.Unlock()
 		t := fetchedTopic{name.Topic, c.sourceID}
@@ -288,7 +296,14 @@ func (p *puller) handleResponse(ctx context.Context, request *kmsg.FetchRequest,
 	}
 	// A source that throttles sends nothing, also for partitions that have changed.
 	for _, e := range p.entries {
-		hasFailed = response.ThrottleMillis == 0 && p.with(e, func(c *partitionCopy) { p.link.afterResponse(c, sentAt, size == 0) }) || hasFailed
+		hasFailed = p.with(e, func(c *partitionCopy) {
+			if size < int(request.MaxBytes)/4 {
+				c.noteSilence()
+			}
+			if response.ThrottleMillis == 0 {
+				p.link.afterResponse(c, sentAt)
+			}
+		}) || hasFailed
 	}
 	if p.isBusy = size > 0; hasFailed || len(outOfRange) > 0 {
 		signal(p.link.unrouted)

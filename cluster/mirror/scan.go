@@ -15,11 +15,8 @@ import (
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
-const (
-	scanBytes = 4 << 20 // that a scan reads at a time
-	// scanPatience is how long a scan of the source tries again without progress.
-	scanPatience = 15 * time.Second
-)
+// scanBytes is how much a scan reads at a time.
+const scanBytes = 4 << 20
 
 // part is what a scan has read from a log.
 type part struct {
@@ -73,21 +70,12 @@ type sourceScan struct {
 	isAtEnd    bool
 }
 
-var errNoRecords = errors.New("the source sends no records below its end")
-
 func (s *sourceScan) next(ctx context.Context) (p part, err error) {
-	for begin, emptySince := time.Now(), time.Now(); !s.isAtEnd; {
+	for begin := time.Now(); !s.isAtEnd; {
 		if p, err = s.fetch(ctx); err == nil {
 			break
 		}
-		s.route = nil
-		if !errors.Is(err, errNoRecords) {
-			emptySince = time.Now()
-		} else if time.Since(emptySince) > emptyEndDelay {
-			s.isAtEnd = true // compaction has removed the last batches
-			return p, nil
-		}
-		if time.Since(begin) > scanPatience || !sleep(ctx, 5*minRetryPause, nil) {
+		if s.route = nil; time.Since(begin) > silenceDelay+sourceTimeout/2 || !sleep(ctx, 5*minRetryPause, nil) {
 			break
 		}
 	}
@@ -126,7 +114,7 @@ func (s *sourceScan) fetch(ctx context.Context) (p part, err error) {
 	if len(p.batches) > 0 {
 		s.from = p.batches[len(p.batches)-1].NextOffset()
 	} else if s.from < s.end {
-		return p, errNoRecords
+		return p, errors.New(silenceText(s.from, s.end, true))
 	}
 	for _, t := range a.AbortedTransactions {
 		p.aborted = append(p.aborted, storage.AbortedTransaction{ProducerID: wire.ProducerID(t.ProducerID), FirstOffset: wire.Offset(t.FirstOffset)})

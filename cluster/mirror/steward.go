@@ -214,14 +214,15 @@ func (w *steward) change(ctx context.Context, d *definition, plan func(*metadata
 	return err
 }
 
-// noteAudits keeps in the metadata which partitions need an audit, so that their next leaders know it.
+// noteAudits keeps in the metadata what the next leaders of partitions must know: which need an audit, which have
+// diverged, and the epochs of their sources.
 func (w *steward) noteAudits(ctx context.Context, d *definition, _ *source) (finding, error) {
 	m := w.service.image()
 	topics := slices.DeleteFunc(readOnlyTopics(m, w.name), func(t topic) bool {
-		return t.note[auditKey] == "" && !hasPolicy(w.service.opts.Settings.TopicText(m, t.Name, cleanupPolicy), "compact")
+		return m.Level() < metadata.LevelOfMirrorNotes && t.note[auditKey] == "" && !hasPolicy(w.service.opts.Settings.TopicText(m, t.Name, cleanupPolicy), "compact")
 	})
 	statuses := w.service.askLeaders(ctx, m, call{Kind: callAudits, Mirror: w.name}, topics)
-	return finding{pause: 2*time.Second + time.Duration(len(topics))*2*time.Millisecond}, w.change(ctx, d, func(m *metadata.Image) (records []metadata.Record) {
+	return finding{pause: time.Second + time.Duration(len(topics))*2*time.Millisecond}, w.change(ctx, d, func(m *metadata.Image) (records []metadata.Record) {
 		for _, asked := range topics {
 			t, ok := topicOf(m, w.name, asked.Name)
 			if !ok || t.ID != asked.ID || t.isWritable() {
@@ -238,7 +239,12 @@ func (w *steward) noteAudits(ctx context.Context, d *definition, _ *source) (fin
 					delete(due, p.Partition)
 				}
 			}
-			records = append(records, setValues(m, noteResource(t.Name), map[string]string{auditKey: listText(slices.Sorted(maps.Keys(due)))})...)
+			values := map[string]string{}
+			if m.Level() >= metadata.LevelOfMirrorNotes {
+				values = divergenceNotes(t, statuses)
+			}
+			values[auditKey] = listText(slices.Sorted(maps.Keys(due)))
+			records = append(records, setValues(m, noteResource(t.Name), values)...)
 		}
 		return records
 	})
@@ -251,6 +257,8 @@ func (w *steward) findMissingUsers(ctx context.Context, _ *definition, s *source
 
 func missingUsers(ctx context.Context, m *metadata.Image, s *source) (finding, error) {
 	f := finding{pause: 30 * time.Second}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
 	users, err := s.cluster.Users(ctx)
 	if failure := new(net.OpError); errors.As(err, &failure) && failure.Op == "dial" {
 		return f, err // the last finding stays

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -264,7 +265,7 @@ func (a *attempt) isComplete(kind callKind, s *sample) bool {
 			case p.End != end || len(p.Open) > 0 || kind == callConfirm && !p.IsVerified:
 				unconfirmed, problem = append(unconfirmed, name.String()), cmp.Or(problem, p.Problem)
 			case p.IsAuditDue:
-				audited = append(audited, name.String())
+				audited, problem = append(audited, name.String()), cmp.Or(problem, p.AuditFailure)
 			}
 		}
 	}
@@ -492,6 +493,11 @@ func (a *attempt) makeWritable(state operate.MirrorState, more func(topic) map[s
 			records = append(records, control.RaiseLeaderEpoch(t.Topic, wire.Partition(i), t.Partitions[i].LeaderEpoch.NextRange(false)))
 		}
 		values := more(t)
+		for key := range t.note {
+			if strings.HasPrefix(key, sourceEpochsKey) {
+				values[key] = ""
+			}
+		}
 		values[control.MirrorWritableKey], values[switchKey], values[auditKey] = string(state), "", ""
 		return append(records, setValues(m, noteResource(t.Name), values)...), nil
 	}, func(m *metadata.Image, d *definition) error {

@@ -172,7 +172,7 @@ func (w *steward) followTopics(ctx context.Context, d *definition, src *source) 
 		return records
 	})
 	if f.problems = append(f.problems, refused...); len(chosen.fresh)+len(chosen.returning) > 0 {
-		w.dueAt[settingsTask], w.dueAt[offsetsTask] = time.Time{}, time.Time{}
+		w.dueAt[settingsTask], w.dueAt[offsetsTask], w.dueAt[auditsTask] = time.Time{}, time.Time{}, time.Now().Add(2*minRetryPause)
 	}
 	return f, err
 }

@@ -104,7 +104,7 @@ var allowedImports = map[string]string{
 	"cluster/listen":                 "wire wire/message replication/burst cluster/auth cluster/host/socket",
 	"cluster/listen/login":           "wire wire/message cluster/listen cluster/security/sasl",
 	"cluster/measure":                "cluster/host/memory",
-	"cluster/mirror": `wire wire/batch storage storage/pace replication/replica metadata metadata/config metadata/control
+	"cluster/mirror": `wire wire/mutant wire/batch storage storage/pace replication/replica metadata metadata/config metadata/control
 		metadata/quorum coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth
 		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin
 		cluster/security/escape`,
