@@ -639,6 +639,9 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	}
 	d.workload.Load().StopOperator()
 	endOperator()
+	if mirror != nil {
+		mirror.stopSource()
+	}
 	d.checkEnd(stopReading)
 	if mirror != nil && !d.hasFailed() {
 		d.workload.Load().Close()

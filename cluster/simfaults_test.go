@@ -45,6 +45,7 @@ var dataFaults = map[string]dataFault{
 	"blackout": blackout,
 	"wipe":     wipe,
 	"rot":      flipBit,
+	"unclean":  electUncleanly,
 	// The node is cut off from all other nodes and from the clients.
 	"isolate": func(d *dataSimulation, x *simNode) func() {
 		return d.cutHosts(x, append(d.others(x), simClient), true, true)
@@ -281,7 +282,7 @@ func (d *dataSimulation) note(format string, args ...any) {
 }
 
 // exclusiveFaults are the faults during which there must be no other fault.
-var exclusiveFaults = []string{"blackout", "wipe", "rot", "supervisor", "move and power"}
+var exclusiveFaults = []string{"blackout", "wipe", "rot", "unclean", "supervisor", "move and power"}
 
 // outages are the faults during which the other nodes go on without the faulty one.
 var outages = []string{"kill", "stop", "power", "isolate", "apart", "deaf", "mute", "refuse", "firewall", "stale name", "suspend"}

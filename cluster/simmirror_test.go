@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,12 +29,14 @@ import (
 )
 
 // simMirror is a second cluster that mirrors all topics of a [dataSimulation]. It has faults of its own, and the
-// link between the two is cut. During the faults one topic may be failed over. When the source is quiet, the
+// link between the two is cut, or the source goes silent, throttles or denies. During the faults some topics may be failed over.
+// When the source is quiet, the
 // others are cut over, while the faults of the second cluster go on. Then:
 //
 //   - a topic that was cut over has the ends and the committed records of its source; a compacted one has the
 //     same value for each key;
 //   - a topic that was failed over has no committed record that the source lacks, and no open transaction;
+//   - a pipeline whose topics were failed over skips no input, unless the failover has warned of that;
 //   - only topics whose source has removed something have stopped, and these were failed over;
 //   - the groups have the offsets that they have at the source, all replicas are equal, and all topics are writable.
 type simMirror struct {
@@ -42,6 +46,8 @@ type simMirror struct {
 	client          *kgo.Client
 	cluster         *operate.Client
 	stopFaults      func()
+	stopSource      func() // its clients for the topics of simmirrorsource_test.go
+	whim            atomic.Pointer[sourceWhim]
 }
 
 const simMirrorName = "sim"
@@ -57,7 +63,7 @@ func (d *dataSimulation) startMirror() *simMirror {
 		t: d.t, seed: d.seed, random: rand.New(rand.NewPCG(d.seed, 7)), net: d.net, root: d.root, faultCounts: map[string]int{},
 		hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
 	}}}
-	m.hasDefaults = d.hasDefaults
+	m.hasDefaults, m.stopSource = d.hasDefaults, d.startSourceClients()
 	m.durability.mayBeUnsynced.Store(true) // it gets the durability of the source's topics
 	m.followsDeletes = m.random.IntN(2) == 0
 	settings := m.drawSettings()
@@ -66,6 +72,12 @@ func (d *dataSimulation) startMirror() *simMirror {
 		x.host, x.disk = fmt.Sprint("10.0.1.", i+1), m.newDisk(m.between(time.Millisecond, 30*time.Millisecond), settings())
 		x.disk.onDamage = func(_ *Node, key wire.TopicIDPartition, damage disk.Damage) {
 			m.addFailure("%v is damaged: %v", key, damage.Err)
+		}
+		x.wrapConn = func(c net.Conn, address string) net.Conn {
+			if !slices.Contains(d.seedBrokers(), address) {
+				return c
+			}
+			return &whimsicalConn{Conn: c, whim: &m.whim}
 		}
 		m.nodes = append(m.nodes, x)
 	}
@@ -86,7 +98,7 @@ func (d *dataSimulation) startMirror() *simMirror {
 		ctx, cancel := context.WithCancel(context.Background())
 		var running sync.WaitGroup
 		running.Go(func() { m.causeFaults(ctx) })
-		if d.seed%3 == 0 {
+		if d.seed%3 == 0 || len(fromMenu([]string{"failover"})) > 0 {
 			running.Go(func() { m.failOverEarly(ctx) })
 		}
 		m.stopFaults = func() { cancel(); running.Wait() }
@@ -112,6 +124,9 @@ func (m *simMirror) retry(what string, try func(context.Context) error) bool {
 // causeFaults causes one fault after the other, until ctx ends.
 func (m *simMirror) causeFaults(ctx context.Context) {
 	names := []string{"kill", "kill", "stop", "power", "wipe", "apart", "metadata lag", "hung syncs", "link", "link", "node's link"}
+	if names = append(names, sourceWhims...); len(fromMenu(sourceWhims)) > 0 {
+		names = fromMenu(sourceWhims)
+	}
 	for ctx.Err() == nil {
 		name, x := names[m.random.IntN(len(names))], m.nodes[m.random.IntN(len(m.nodes))]
 		m.note("%s, node %d", name, x.number)
@@ -121,7 +136,13 @@ func (m *simMirror) causeFaults(ctx context.Context) {
 				undo = append(undo, m.cutHosts(y, m.source.others(nil), true, true))
 			}
 		}
-		if name == "wipe" && m.awaitAllReplicated() { // dataFaults["wipe"] needs a workload
+		if slices.Contains(sourceWhims, name) {
+			m.whim.Store(m.drawWhim(name))
+			undo = append(undo, func() { m.whim.Store(nil) })
+			for end := time.Now().Add(m.between(0, 20*time.Second)); time.Now().Before(end) && ctx.Err() == nil; {
+				m.pause(time.Second)
+			}
+		} else if name == "wipe" && m.awaitAllReplicated() { // dataFaults["wipe"] needs a workload
 			x.kill()
 			x.disk.mu.Lock()
 			x.disk.files = vfs.NewMem()
@@ -146,22 +167,24 @@ func (m *simMirror) causeFaults(ctx context.Context) {
 	}
 }
 
-// failOverEarly fails a topic with transactions over while its source is in use.
+// failOverEarly fails topics with transactions over while their source is in use.
 func (m *simMirror) failOverEarly(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(time.Duration(10+m.seed%20) * time.Second):
-		m.retry("fail over early", func(ctx context.Context) error {
-			_, err := m.cluster.FailOver(ctx, simMirrorName, operate.CutOverOptions{Topics: []string{"workload-events"}})
+		var warnings []string
+		_ = m.retry("fail over early", func(ctx context.Context) error {
+			result, err := m.cluster.FailOver(ctx, simMirrorName, operate.CutOverOptions{Topics: []string{"workload-events", pipeInput, pipeOutput}})
+			warnings = append(warnings, result.Warnings...)
 			return err
-		})
+		}) && m.retry("check the pipeline", func(ctx context.Context) error { return m.checkPipeline(ctx, warnings) })
 	}
 }
 
 // mayStop reports whether the source can have removed something of a topic before it was copied.
 func (m *simMirror) mayStop(topic, reason string) bool {
 	return strings.Contains(reason, "deleted at the source") && topic != simTopicName || !m.followsDeletes && strings.Contains(reason, "has deleted the records") ||
-		topic == workload.CompactedTopic && strings.Contains(reason, "has removed")
+		topic == workload.CompactedTopic && strings.Contains(reason, "has removed") || topic == uncleanTopic
 }
 
 // switchAll fails the stopped topics over, and then cuts the others over.
@@ -234,8 +257,8 @@ func (m *simMirror) checkEnd() {
 				return err
 			})
 		}
-		if t.Topic == simTopicName && t.State == operate.MirrorCutOver {
-			m.retry("compare the offsets", func(ctx context.Context) error { return m.compareOffsets(ctx, source) })
+		if t.State == operate.MirrorCutOver {
+			m.retry("compare the offsets", func(ctx context.Context) error { return m.compareOffsets(ctx, source, t.Topic) })
 		}
 		if t.Topic == workload.JobsTopic && t.State == operate.MirrorCutOver {
 			m.retry("compare the start offsets", func(ctx context.Context) error { return m.checkShareGroup(ctx, t) })
@@ -263,7 +286,7 @@ func (m *simMirror) compare(t operate.MirrorTopic, p int, own, theirs committedR
 	if own.stable != own.end || own.end < t.Ends[p] || isCutOver && (own.end != theirs.end || own.end != t.Ends[p]) {
 		m.addFailure("%s is stable up to %d and ends at %d; the mirror reports %d, and the source ends at %d", name, own.stable, own.end, t.Ends[p], theirs.end)
 	}
-	if t.Topic == workload.CompactedTopic {
+	if t.Topic == workload.CompactedTopic || t.Topic == keysTopic || t.Topic == uncleanTopic {
 		if isCutOver && !maps.Equal(own.values, theirs.values) {
 			m.addFailure("%s has the values %v, and the source has %v", name, own.values, theirs.values)
 		}
@@ -277,17 +300,26 @@ func (m *simMirror) compare(t operate.MirrorTopic, p int, own, theirs committedR
 	}
 }
 
-func (m *simMirror) compareOffsets(ctx context.Context, source *kgo.Client) error {
-	own, err := kadm.NewClient(m.client).FetchOffsets(ctx, simGroup)
-	theirs, sourceErr := kadm.NewClient(source).FetchOffsets(ctx, simGroup)
-	if err = errors.Join(err, sourceErr); err == nil {
-		for p, o := range theirs[simTopicName] {
-			if got := own[simTopicName][p]; got.At != o.At {
-				m.addFailure("the group has offset %d in partition %d, and %d at the source", got.At, p, o.At)
+// compareOffsets checks that each offset that a group of the source has in a topic is here too.
+func (m *simMirror) compareOffsets(ctx context.Context, source *kgo.Client, topic string) error {
+	groups := map[string][]string{simTopicName: {simGroup}, pipeInput: {pipeGroup}, workload.CompactedTopic: workload.MemberGroups}[topic]
+	for _, group := range groups {
+		own, err := kadm.NewClient(m.client).FetchOffsets(ctx, group)
+		theirs, sourceErr := kadm.NewClient(source).FetchOffsets(ctx, group)
+		if err = errors.Join(err, sourceErr); err != nil {
+			return err
+		}
+		ends, err := kadm.NewClient(source).ListEndOffsets(ctx, topic)
+		if err = errors.Join(err, ends.Error()); err != nil {
+			return err
+		}
+		for p, o := range theirs[topic] {
+			if got := own[topic][p]; o.At >= 0 && got.At != min(o.At, ends[topic][p].Offset) {
+				m.addFailure("group %s has offset %d in %s-%d, and %d at the source", group, got.At, topic, p, o.At)
 			}
 		}
 	}
-	return err
+	return nil
 }
 
 // checkShareGroup checks that the share group is at the ends of a topic, as it is at the source.
@@ -346,6 +378,7 @@ func readCommitted(ctx context.Context, c *kgo.Client, topic string, p int32) (o
 // close ends the second cluster, and passes its failures on to the run.
 func (m *simMirror) close() {
 	m.stopFaults()
+	m.stopSource()
 	m.client.Close()
 	for _, x := range m.nodes {
 		x.detach()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime/pprof"
@@ -138,12 +139,24 @@ type simNode struct {
 	dir       string // its data directory, which is on a real disk
 	store     *simStore
 	snapshots *simSnapshots
-	fs        *vfs.Mem // the log directory of a node without partitions
-	disk      *simDisk // nil: the node has no partitions
+	fs        *vfs.Mem                                  // the log directory of a node without partitions
+	disk      *simDisk                                  // nil: the node has no partitions
+	wrapConn  func(c net.Conn, address string) net.Conn // for each connection that the node opens; may be nil
 
 	process  atomic.Pointer[Node] // nil: none runs
 	started  chan struct{}        // is closed when the start of the process has ended, with or without an error
 	detached bool                 // the process is cut off, as if it had ended; its goroutines may still run
+}
+
+func (x *simNode) dialer() func(context.Context, string) (net.Conn, error) {
+	dial := x.sim.net.dialer(x.host)
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		c, err := dial(ctx, address)
+		if err == nil && x.wrapConn != nil {
+			c = x.wrapConn(c, address)
+		}
+		return c, err
+	}
 }
 
 // newNode returns a node with empty disks, on which no process runs yet.
@@ -182,7 +195,7 @@ func (x *simNode) start(kind startKind) {
 		Data: x.dir, Found: kind == asFounder, Join: kind == asNewNode, Seeds: s.gossipAddresses(x), Log: slog.New(slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelInfo})).With("node", x.number),
 		Settings: map[string]string{},
 	}, testHooks{
-		dial: s.net.dialer(x.host),
+		dial: x.dialer(),
 		tuneQuorum: func(o *quorum.Options) {
 			o.Store, o.Snapshots, o.SnapshotThreshold, o.TrailingLogs, o.SnapshotInterval = x.store, x.snapshots, 60, 40, 7*time.Second
 		},

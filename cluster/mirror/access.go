@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -73,25 +74,48 @@ type quotaName struct {
 // aclsPerPlan is below the number of ACLs that control.CreateACLs accepts.
 const aclsPerPlan = 5000
 
-// planACLs plans that this cluster has the ACLs of the source.
+// planACLs plans that this cluster has the ACLs of the source, except where that concerns topics that are writable here.
 func planACLs(m *metadata.Image, mirror string, theirs []metadata.ACL) (records []metadata.Record, omitted []operate.MirrorOmitted) {
-	stale := copiedEntries[metadata.ACL](m, mirror, "acl")
+	stale, moved := copiedEntries[metadata.ACL](m, mirror, "acl"), newACLScope(m, slices.DeleteFunc(topicsOf(m, mirror), func(t topic) bool { return !t.isWritable() }))
+	// isFollowed reports whether the source's change of an ACL is made here.
+	isFollowed := func(a metadata.ACL, isAdded bool) bool {
+		concern := moved.concernOf(a)
+		if concern == ofSharedPattern || concern == ofPrincipal && isAdded == (a.Permission == auth.PermissionDeny) {
+			change := map[bool]string{true: "added", false: "removed"}[isAdded]
+			omitted = append(omitted, operate.MirrorOmitted{Kind: "acl", Name: aclName(a), Reason: fmt.Sprintf("the source has %s %s, which also concerns topics that are writable here; if you want that, do it here too", change, aclRight(a))})
+			return false
+		}
+		return concern != ofTopic
+	}
+	theirs = slices.DeleteFunc(slices.Clone(theirs), func(a metadata.ACL) bool {
+		delete(stale, a)
+		return m.HasACL(a) || !isFollowed(a, true)
+	})
 	for list := range slices.Chunk(theirs, aclsPerPlan) {
 		created, refusals := control.CreateACLs(m, list)
 		for _, r := range created {
-			records = append(append(records, r), markCopied(m, accessNote(mirror, "acl", r))...)
+			records = append(append(records, r), replaceValues(m, accessNote(mirror, "acl", r), map[string]string{copiedKey: "true"})...)
 		}
 		for i, a := range list {
-			if delete(stale, a); refusals[i] != nil {
-				omitted = append(omitted, operate.MirrorOmitted{Kind: "acl", Name: fmt.Sprintf("%s on %s %s", a.Principal, auth.ResourceType(a.ResourceType), a.ResourceName), Reason: refusals[i].Message})
+			if refusals[i] != nil {
+				omitted = append(omitted, operate.MirrorOmitted{Kind: "acl", Name: aclName(a), Reason: refusals[i].Message})
 			}
 		}
 	}
 	for a, note := range stale {
-		if records = append(records, replaceValues(m, note, nil)...); m.HasACL(a) {
-			records = append(records, &metadata.RemoveACL{ACL: a})
+		switch removedAt, wasRemoved := removalTime(m, note); {
+		case wasRemoved && time.Since(removedAt) < removalMemory:
+		case wasRemoved || !m.HasACL(a):
+			records = append(records, replaceValues(m, note, nil)...)
+		case isFollowed(a, false):
+			var values map[string]string
+			if a.Permission == auth.PermissionAllow && m.Level() >= metadata.LevelOfMirrorNotes {
+				values = map[string]string{removedKey: time.Now().UTC().Format(time.RFC3339)}
+			}
+			records = append(append(records, replaceValues(m, note, values)...), &metadata.RemoveACL{ACL: a})
 		}
 	}
+	slices.SortFunc(omitted, func(a, b operate.MirrorOmitted) int { return cmp.Compare(a.Name+a.Reason, b.Name+b.Reason) })
 	return records, omitted
 }
 

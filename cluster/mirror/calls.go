@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,6 +35,8 @@ const (
 	callOffsets callKind = "offsets"
 	// callGroups returns the offsets that the broker's groups have in the topics, whose names are sorted.
 	callGroups callKind = "groups"
+	// callTrim tells the leaders of repartition topics up to where the offsets of groups are copied.
+	callTrim callKind = "trim"
 )
 
 const (
@@ -44,12 +47,14 @@ const (
 
 // call is a request of the controller to a broker.
 type call struct {
-	Kind       callKind       `json:"Kind"`
-	Index      wire.Index     `json:"Index"` // of the metadata that the broker must have
-	Mirror     string         `json:"Mirror"`
-	Topics     []string       `json:"Topics,omitempty"` // for callStatus, also topics that the mirror does not have
-	Comparison string         `json:"Comparison,omitempty"`
-	Groups     []groupOffsets `json:"Groups,omitempty"`
+	Kind       callKind                 `json:"Kind"`
+	Index      wire.Index               `json:"Index"` // of the metadata that the broker must have
+	Mirror     string                   `json:"Mirror"`
+	Topics     []string                 `json:"Topics,omitempty"` // for callStatus, also topics that the mirror does not have
+	Comparison string                   `json:"Comparison,omitempty"`
+	Groups     []groupOffsets           `json:"Groups,omitempty"`
+	IsTrial    bool                     `json:"IsTrial,omitempty"` // for callOffsets: see [groups.CopyMode]
+	Carried    map[string][]wire.Offset `json:"Carried,omitempty"` // for callTrim, by topic and partition
 }
 
 type groupOffsets struct {
@@ -73,6 +78,7 @@ type partitionStatus struct {
 	Start        wire.Offset                 `json:"Start,omitempty"`
 	End          wire.Offset                 `json:"End,omitempty"`
 	Watermark    wire.Offset                 `json:"Watermark,omitempty"`
+	Stable       wire.Offset                 `json:"Stable,omitempty"`    // 0 from release 0.3: see stableOffset
 	IsSettled    bool                        `json:"IsSettled,omitempty"` // no earlier leader had a higher watermark
 	Open         []operate.MirrorTransaction `json:"Open,omitempty"`
 	SourceEnd    wire.Offset                 `json:"SourceEnd,omitempty"`
@@ -87,6 +93,15 @@ type partitionStatus struct {
 	AuditFailure string                      `json:"AuditFailure,omitempty"`
 	IsDiverged   bool                        `json:"IsDiverged,omitempty"`
 	SourceEpoch  *wire.LeaderEpoch           `json:"SourceEpoch,omitempty"` // for whose note the partition waits
+}
+
+// stableOffset returns the offset below which the replicas have all records, and the ends of their transactions.
+func (p *partitionStatus) stableOffset() wire.Offset {
+	stable := cmp.Or(p.Stable, p.Watermark)
+	for _, t := range p.Open {
+		stable = min(stable, wire.Offset(t.FirstOffset))
+	}
+	return stable
 }
 
 // ServeBroker serves a call of the controller.
@@ -164,6 +179,10 @@ func (s *Service) describe(q *call, f *follower) (a reply, isDone bool) {
 				}
 			}
 			switch q.Kind {
+			case callTrim:
+				if carried := q.Carried[name]; i < len(carried) {
+					f.copyOf(key).setCarried(carried[i])
+				}
 			case callConfirm:
 				isDone = isDone && (status.Problem != "" || status.IsVerified && status.Watermark >= status.SourceEnd && !status.IsAuditDue)
 			case callSettle:
@@ -185,7 +204,7 @@ func (s *Service) describe(q *call, f *follower) (a reply, isDone bool) {
 }
 
 func describePartition(p *replica.Partition, epoch wire.LeaderEpoch) partitionStatus {
-	s := partitionStatus{Topic: p.Name.Topic, Partition: p.Name.Partition, Epoch: epoch, Start: p.Log().Start(), IsSettled: p.HasSettledWatermark(), Watermark: p.HighWatermark()}
+	s := partitionStatus{Topic: p.Name.Topic, Partition: p.Name.Partition, Epoch: epoch, Start: p.Log().Start(), IsSettled: p.HasSettledWatermark(), Stable: p.LastStableOffset(), Watermark: p.HighWatermark()}
 	for _, t := range p.Log().OpenTransactions() {
 		s.Open = append(s.Open, operate.MirrorTransaction{Partition: int32(s.Partition), ProducerID: int64(t.ID), FirstOffset: int64(t.TransactionStart)})
 	}
@@ -234,13 +253,14 @@ func (s *Service) commitOffsets(ctx context.Context, q *call) []wire.ErrorCode {
 		code  wire.ErrorCode
 	}
 	m, codes, results := s.image(), slices.Repeat([]wire.ErrorCode{wire.ErrRequestTimedOut}, len(q.Groups)), make(chan result, len(q.Groups))
+	mode := groups.CopyMode{Marks: m.Level() >= metadata.LevelOfMirrorNotes, IsTrial: q.IsTrial}
 	for i, g := range q.Groups {
 		// The call may be late, from a controller that has been replaced since.
 		offsets := slices.DeleteFunc(g.Offsets, func(o groups.MirroredOffset) bool {
 			t, ok := topicOf(m, q.Mirror, o.Topic)
 			return !ok || t.ID != o.TopicID || t.isWritable()
 		})
-		s.opts.Groups.CopyOffsets(g.Group, offsets, func(code wire.ErrorCode) { results <- result{i, code} })
+		s.opts.Groups.CopyOffsets(g.Group, offsets, mode, func(code wire.ErrorCode) { results <- result{i, code} })
 	}
 	for range q.Groups {
 		select {

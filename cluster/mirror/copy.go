@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -85,14 +84,17 @@ type partitionCopy struct {
 	isDiverged bool // nor then: see diverge
 
 	sourceStart, sourceEnd, sourceStable wire.Offset
-	silentSince                          time.Time // see silenceDelay; zero: the source is not silent
-	isPastEnd                            bool      // the last response had a batch above its high watermark
-	confirmedAt                          time.Time // when a cut-over last asked for the verification at confirmedEnd
+	earlierStable                        wire.Offset // see checkTransactions
+	silentSince                          time.Time   // see silenceDelay; zero: the source is not silent
+	isPastEnd                            bool        // the last response had a batch above its high watermark
+	confirmedAt                          time.Time   // when a cut-over last asked for the verification at confirmedEnd
 	confirmedEnd                         wire.Offset
 	// currentAt is a time at which the source had no record that this log lacks now; zero: none is known. It
 	// becomes goalAt when the log has reached goal.
 	currentAt, goalAt time.Time
 	goal              wire.Offset
+
+	carried wire.Offset // the lowest offset of a group that has been copied for a repartition topic; -1: not known
 
 	windowMark    wire.Offset // the replicas must have windowMark before a further window is appended
 	windowBytes   int
@@ -105,6 +107,7 @@ type partitionCopy struct {
 
 func newPartitionCopy(p *replica.Partition, epoch wire.LeaderEpoch, sourceID wire.TopicID) *partitionCopy {
 	c := &partitionCopy{partition: p, epoch: epoch, sourceID: sourceID, createdAt: time.Now(), end: p.Log().End(), route: route{-1, wire.NoLeaderEpoch}}
+	c.carried = -1
 	c.epochs = sourceEpochs{last: wire.NoLeaderEpoch, noted: wire.NoLeaderEpoch, wanted: wire.NoLeaderEpoch}
 	if c.end == 0 {
 		c.currentAt = c.createdAt // an empty log needs no tombstone that is removed already
@@ -291,10 +294,8 @@ func (c *partitionCopy) verify(list []batch.Header, m *replica.Mirrored) (fits, 
 // offsets of the gap. One that goes on at the source is opened again by its next batch.
 func (c *partitionCopy) skipDeleted(first wire.Offset, hasBatches bool) bool {
 	log := c.partition.Log()
-	// Kafka Streams deletes the records of a repartition topic as soon as it has processed them.
-	isScratch := strings.HasSuffix(c.partition.Name.Topic, "-repartition") && log.Options().RetentionAge < 0
 	markers, err := abortMarkers(log, c.end)
-	if !c.followsDeletes && !isScratch || err != nil || c.end+wire.Offset(len(markers)) > first {
+	if !c.followsDeletes && !c.isScratch() || err != nil || c.end+wire.Offset(len(markers)) > first {
 		c.stop(false, "the source has deleted the records from offset %d to %d before they were copied; with --follow-deletes, the mirror would go on without them", c.end, first-1)
 		return false
 	}
@@ -429,20 +430,33 @@ func silenceText(from, end wire.Offset, isCompacted bool) string {
 }
 
 // checkTransactions stops the partition if it has all that the source has, and a transaction is open only here.
+// It goes by the response before the last, since Kafka reads its last stable offset after its high watermark.
 func (c *partitionCopy) checkTransactions() {
-	if c.end != c.sourceEnd || c.sourceStable <= c.sourceStart {
+	stable := c.earlierStable
+	if c.earlierStable = c.sourceStable; c.end != c.sourceEnd || stable <= c.sourceStart {
 		return
 	}
-	if open := c.partition.Log().OpenTransactions(); len(open) > 0 && open[0].TransactionStart < c.sourceStable {
-		c.diverge("the source has removed the marker of the transaction that producer %d began at offset %d before it was copied", open[0].ID, open[0].TransactionStart)
+	for _, t := range c.partition.Log().OpenTransactions() {
+		// A replica of the source does not know a transaction whose records it has deleted. Its marker still comes.
+		if t.TransactionStart < stable && (t.TransactionStart >= c.sourceStart || c.partition.Settings().Compact) {
+			c.diverge("the source has removed the marker of the transaction that producer %d began at offset %d before it was copied", t.ID, t.TransactionStart)
+			return
+		}
 	}
 }
 
-// followStart deletes the records that the source has deleted.
+// followStart deletes the records that the source has deleted, if the mirror may.
 func (c *partitionCopy) followStart() {
-	if start := min(c.sourceStart, c.partition.HighWatermark()); start > c.partition.Log().Start() {
-		c.append(replica.Mirrored{Epoch: c.epoch, End: c.end, Start: start})
+	start := min(c.sourceStart, c.partition.HighWatermark())
+	if start <= c.partition.Log().Start() {
+		return
 	}
+	if c.isScratch() && (c.carried >= 0 || !c.followsDeletes) {
+		start = min(start, c.carried)
+	} else if !c.followsDeletes {
+		return
+	}
+	c.append(replica.Mirrored{Epoch: c.epoch, End: c.end, Start: start})
 }
 
 // needsNote reports whether the note of the partition's topic may have to change. c may be nil.

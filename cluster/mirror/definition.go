@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,6 +27,7 @@ const (
 	// These need [metadata.LevelOfMirrorNotes].
 	stoppedKey      = "stopped"
 	sourceEpochsKey = "source.epochs"
+	unawaitedKey    = "unawaited"
 )
 
 // The values of switchKey.
@@ -43,6 +43,8 @@ type definition struct {
 	SourceCluster string `json:"sourceCluster"`
 	IsPaused      bool   `json:"paused"`
 	Resumes       int    `json:"resumes"` // rises with each resume, so that brokers check stopped partitions again
+	// SkipsVendors says that the topics and groups of vendors are left out. It is set in new mirrors.
+	SkipsVendors bool `json:"skipsVendors,omitempty"`
 	// Ended is the state after all topics were made writable, or "".
 	Ended operate.MirrorState `json:"ended"`
 
@@ -132,25 +134,12 @@ func (d *definition) check() error {
 			return fmt.Errorf("the address %q of the source: want HOST:PORT", address)
 		}
 	}
-	for _, expression := range []string{d.Topics, d.Groups} {
+	for _, expression := range []string{d.Topics, d.Groups, d.Exclude, d.ExcludeGroups} {
 		if _, err := regexp.Compile(expression); err != nil {
 			return fmt.Errorf("%w; write an expression for whole names, such as 'orders|payments.*'", err)
 		}
 	}
 	return nil
-}
-
-// matcher returns a function that reports whether a checked expression matches a whole name.
-func matcher(expression string) func(name string) bool {
-	re, err := regexp.Compile(cmp.Or(expression, "(?s).*"))
-	if err != nil {
-		return func(string) bool { return false }
-	}
-	re.Longest()
-	return func(name string) bool {
-		at := re.FindStringIndex(name)
-		return at != nil && at[0] == 0 && at[1] == len(name)
-	}
 }
 
 // topic is a topic of a mirror, with its note.

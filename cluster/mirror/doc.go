@@ -22,12 +22,15 @@
 //
 // The source is asked only in a leader epoch that is known. After an election on either side, and after each
 // error, the partition fetches its last batch again and compares it (fit.go). A mirror never truncates: if the
-// logs do not fit, the partition stops and says why.
+// logs do not fit, the partition stops and says why. Where compaction has removed that batch, the source's leader
+// epoch shows it (divergence.go). A response without records proves nothing: only a later batch shows a gap.
 //
 // The source does not say which tombstones it has removed. It keeps each for delete.retention.ms. So a gap in
 // the offsets is harmless if the partition had all of the source's records a short time ago. Before any
 // other gap is appended, the controller notes that the partition needs an audit. When the partition has caught
-// up, its leader checks that the source still has each key that is live here (audit.go).
+// up, its leader checks that both sides have the same live keys (audit.go, keys.go).
+//
+// The offsets of groups are copied only after the records that the source had when they were read (snapshot.go).
 //
 // # Cut-over and failover
 //

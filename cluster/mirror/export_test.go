@@ -6,4 +6,6 @@ import "time"
 const MaxAuditKeys = 50
 
 // With the real values, tests would wait for half a minute, or need millions of keys.
-func init() { silenceDelay, maxAuditKeys = 500*time.Millisecond, MaxAuditKeys }
+func init() {
+	silenceDelay, unreadableDelay, maxAuditKeys = 500*time.Millisecond, 8*time.Second, MaxAuditKeys
+}

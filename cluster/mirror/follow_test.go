@@ -34,8 +34,8 @@ func TestCopyHasTheOffsetsOfItsSource(t *testing.T) {
 	source.create("taken", 1)
 	target.create("taken", 1)
 	plan := target.mirror(source, operate.MirrorOptions{})
-	if len(plan.Topics) != 5 || plan.Bytes <= 0 || len(plan.NotCarried) != 1 || plan.NotCarried[0].Name != "taken" {
-		t.Errorf("the plan is %+v, want five topics with a size, and taken as not carried", plan)
+	if len(plan.Topics) != 5 || plan.Bytes <= 0 || len(plan.NotCarried) != 2 || plan.NotCarried[0].Name != "taken" {
+		t.Errorf("the plan is %+v, want five topics with a size, and that taken and unlisted groups are not carried", plan)
 	}
 	topics := []string{"codecs", "within", "between", "emptied", "txn"}
 	target.awaitEqual(source, topics...)

@@ -216,13 +216,14 @@ func (c *partitionCopy) findRoute(found sourceTopics, err error) bool {
 
 // afterResponse is called for each partition of a fetch, with its lock.
 func (l *link) afterResponse(c *partitionCopy, sentAt time.Time) {
+	if c.isVerified {
+		c.checkTransactions()
+	}
 	if !c.isVerified {
 		return
 	}
 	c.noteProgress(sentAt)
-	if c.followsDeletes {
-		c.followStart()
-	}
+	c.followStart()
 	if c.audit.mayBegin(c) {
 		c.audit.isRunning = true
 		l.running.Go(func() { l.runAudit(c) })

@@ -3,16 +3,10 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
@@ -50,111 +44,36 @@ type position struct {
 // deleted is the position of an offset that the source had, and has no more.
 var deleted = position{offset: -1, epoch: wire.NoLeaderEpoch}
 
-// sourceGroups has the groups of a source that a mirror follows.
-type sourceGroups struct {
-	groups     []operate.Group // sorted by name, without Members
-	positions  map[groupPartition]position
-	unstable   map[string]bool // groups with offsets in an open transaction
-	problems   []problem
-	notCarried []operate.MirrorOmitted
-	err        error // why groups or offsets may be missing
-}
-
-// names returns the groups that have a position.
-func (g *sourceGroups) names() []string {
-	names := map[string]bool{}
-	for p, at := range g.positions {
-		if at != deleted {
-			names[p.group] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(names))
-}
-
-// groups returns the groups that a mirror follows, with their offsets in the topics for which wanted is true. With
-// stable, it also finds those that are in an open transaction. A known offset that the source no longer has gets the
-// position deleted.
-func (s *source) groups(ctx context.Context, d *definition, wanted func(topic string) bool, memory *offsetMemory, stable bool) sourceGroups {
-	out := sourceGroups{positions: map[groupPartition]position{}, unstable: map[string]bool{}}
-	matches := matcher(d.Groups)
-	var names, shareGroups []string
-	for _, a := range s.client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
-		response, _ := a.Resp.(*kmsg.ListGroupsResponse)
-		if a.Err == nil {
-			a.Err = kerr.ErrorForCode(response.ErrorCode)
-		}
-		if a.Err != nil {
-			out.err = sourceError("list the groups", a.Err)
-			continue
-		}
-		for _, g := range response.Groups {
-			if !matches(g.Group) {
-				continue
-			}
-			kind := cmp.Or(operate.GroupType(strings.ToLower(g.GroupType)), operate.ClassicGroup)
-			if out.groups = append(out.groups, operate.Group{Group: g.Group, Type: kind, State: g.GroupState, Protocol: g.ProtocolType}); kind == operate.ShareGroup {
-				shareGroups = append(shareGroups, g.Group)
-			} else {
-				names = append(names, g.Group)
-			}
-		}
-	}
-	slices.SortFunc(out.groups, func(a, b operate.Group) int { return strings.Compare(a.Group, b.Group) })
-	for p, k := range memory.known { // a group whose coordinator is down is not listed
-		switch {
-		case !wanted(p.Topic) || !matches(p.group):
-		case k.isOfShareGroup:
-			shareGroups = append(shareGroups, p.group)
-		default:
-			names = append(names, p.group)
-		}
-	}
-	s.addShareGroups(ctx, &out, shareGroups, wanted)
-	slices.Sort(names)
-	if stable {
-		ctx = kadm.RequireStable(ctx)
-	}
-	for chunk := range slices.Chunk(slices.Compact(names), groupsPerRequest) {
-		answers := s.admin.FetchManyOffsets(ctx, chunk...)
-		for _, name := range chunk {
-			a, ok := answers[name]
-			switch {
-			case !ok:
-				out.err = errors.New("the source has not returned the offsets of all groups")
-			case errors.Is(a.Err, kerr.GroupIDNotFound):
-			case errors.Is(a.Err, kerr.UnstableOffsetCommit):
-				out.unstable[name] = true
-			case isDenial(a.Err):
-				out.problems = append(out.problems, problem{text: sourceError("read the offsets of group "+name, a.Err).Error(), group: name})
-			case a.Err != nil:
-				out.err = sourceError("read the offsets of groups", a.Err)
-			}
-			a.Fetched.Each(func(o kadm.OffsetResponse) {
-				switch {
-				case !wanted(o.Topic):
-				case errors.Is(o.Err, kerr.UnstableOffsetCommit):
-					out.unstable[name] = true
-				case o.Err != nil:
-					out.err = sourceError("read the offsets of groups", o.Err)
-				case o.At >= 0:
-					out.positions[groupPartition{name, wire.TopicPartition{Topic: o.Topic, Partition: wire.Partition(o.Partition)}}] = position{offset: wire.Offset(o.At), epoch: wire.LeaderEpoch(o.LeaderEpoch), metadata: o.Metadata}
-				}
-			})
-		}
-	}
-	for p := range memory.known {
-		_, ok := out.positions[p]
-		if !ok && out.err == nil && wanted(p.Topic) && matches(p.group) && !out.unstable[p.group] && !slices.ContainsFunc(out.problems, func(x problem) bool { return x.group == p.group }) {
-			out.positions[p] = deleted
-		}
-	}
-	return out
-}
-
-// offsetMemory is what a steward knows of the offsets that it has seen at the source.
+// offsetMemory has the offsets of the source that a steward may copy.
 type offsetMemory struct {
 	known    map[groupPartition]*knownOffset
 	resentAt time.Time
+	// groupsHere have offsets in the mirror's topics on this cluster. The source is asked for them too.
+	groupsHere []string
+}
+
+func (o *offsetMemory) hasGroup(name string) bool {
+	for p := range o.known {
+		if p.group == name {
+			return true
+		}
+	}
+	return false
+}
+
+// clone returns a copy that can be changed.
+func (o *offsetMemory) clone() *offsetMemory {
+	c := &offsetMemory{known: make(map[groupPartition]*knownOffset, len(o.known))}
+	for p, k := range o.known {
+		c.known[p] = new(*k)
+	}
+	return c
+}
+
+// isNew reports whether the source has an offset that is not known yet.
+func (o *offsetMemory) isNew(p groupPartition, now position) bool {
+	k := o.known[p]
+	return now != deleted && (k == nil || k.position != now)
 }
 
 type knownOffset struct {
@@ -162,6 +81,7 @@ type knownOffset struct {
 	topic          wire.TopicID // here
 	isChanged      bool         // at the source, and that has not been copied
 	isCopied       bool
+	here           wire.Offset // that was last copied
 	changedAt      time.Time
 	isOfShareGroup bool // also when the position is deleted
 }
@@ -198,31 +118,53 @@ func (w *steward) followOffsets(ctx context.Context, d *definition, src *source)
 	for _, t := range readOnlyTopics(m, w.name) {
 		isMirrored[t.Name] = true
 	}
+	held, heldErr := w.releaseSnapshot(ctx, d, src)
+	if w.offsets.groupsHere == nil && len(isMirrored) > 0 {
+		_, _ = w.committedHere(ctx, slices.Sorted(maps.Keys(isMirrored))) // the next run tries again
+	}
 	// A broker of the source that hangs must not keep the groups of the others back for long.
 	reading, cancel := context.WithTimeout(ctx, 2*sourceTimeout)
 	found := src.groups(reading, d, func(topic string) bool { return isMirrored[topic] }, &w.offsets, false)
 	cancel()
 	f := finding{problems: found.problems, notCarried: found.notCarried, names: found.names(), pause: time.Second + time.Duration(len(found.positions)+len(found.groups))*200*time.Microsecond}
-	if len(found.groups) == 0 {
+	if len(found.groups)+len(found.positions) == 0 {
 		f.pause = 5 * time.Second
+	}
+	if !slices.Equal(f.names, w.groupNames) {
+		w.groupNames, w.dueAt[groupsTask] = f.names, time.Time{}
 	}
 	if err := w.keepOwnPositions(ctx, m, src, found.positions); err != nil {
 		return f, err
 	}
-	if w.offsets.update(m, found.positions, found.err == nil); time.Since(w.offsets.resentAt) > resendInterval {
+	if w.waiting == nil {
+		w.takeSnapshot(m, &found)
+		held, heldErr = w.releaseSnapshot(ctx, d, src)
+	}
+	if w.waiting != nil && time.Since(w.waiting.takenAt) > unreadableDelay && len(held) > 0 {
+		f.notCarried = append(f.notCarried, operate.MirrorOmitted{Kind: "group", Reason: fmt.Sprintf("the offsets of %s ago wait until the records before them are copied, and their transactions have ended, in %d partitions",
+			time.Since(w.waiting.takenAt).Round(time.Second), len(held))})
+	}
+	if w.hasReleased {
+		w.hasReleased, f.pause = false, f.pause+time.Duration(partitionCount(readOnlyTopics(m, w.name)))*200*time.Microsecond
+	}
+	heldErr = cmp.Or(heldErr, w.startNewGroups(ctx, found.positions))
+	if time.Since(w.offsets.resentAt) > resendInterval {
 		w.offsets.resentAt = time.Now()
 		for _, k := range w.offsets.known {
 			k.isCopied = false
 		}
 	}
 	began := time.Now()
-	busy, _, err := w.copyOffsets(ctx, func(_ string, k *knownOffset) bool {
+	busy, _, err := w.copyOffsets(ctx, &w.offsets, false, func(_ string, k *knownOffset) bool {
 		return !k.isCopied && (k.position != deleted || began.Sub(k.changedAt) > deletionDelay)
 	})
 	for _, name := range busy {
 		f.notCarried = append(f.notCarried, operate.MirrorOmitted{Kind: "group", Name: name, Reason: "it has members here, so its offsets stay as they are"})
 	}
-	return f, cmp.Or(found.err, err)
+	if found.err == nil {
+		w.trimRepartitions(ctx, found.positions)
+	}
+	return f, cmp.Or(found.err, heldErr, err)
 }
 
 // keepOwnPositions removes new positions that are not those of the mirror's topics: the source may have another
@@ -252,10 +194,9 @@ func (w *steward) keepOwnPositions(ctx context.Context, m *metadata.Image, src *
 
 // copyOffsets commits the known offsets for which wanted is true, as far as their records are copied. It returns
 // the groups that have other offsets and members here, and those without members that keep higher offsets.
-func (w *steward) copyOffsets(ctx context.Context, wanted func(topic string, k *knownOffset) bool) (busy, ahead []string, err error) {
-	s := w.service
+func (w *steward) copyOffsets(ctx context.Context, memory *offsetMemory, isTrial bool, wanted func(topic string, k *knownOffset) bool) (busy, ahead []string, err error) {
 	isWanted := map[string]bool{}
-	for p, k := range w.offsets.known {
+	for p, k := range memory.known {
 		if wanted(p.Topic, k) {
 			isWanted[p.Topic] = true
 		}
@@ -263,19 +204,10 @@ func (w *steward) copyOffsets(ctx context.Context, wanted func(topic string, k *
 	if len(isWanted) == 0 {
 		return nil, nil, nil
 	}
-	if s.image().Topic(control.OffsetsTopic) == nil {
-		if err := s.opts.CreateTopics(ctx, control.OffsetsTopic); err != nil {
-			return nil, nil, err
-		}
-	}
-	m := s.image()
-	coordinators := m.Topic(control.OffsetsTopic)
-	if coordinators == nil {
-		return nil, nil, fmt.Errorf("could not create the topic %s here; the controller's log says why", control.OffsetsTopic)
-	}
-	statuses := s.askLeaders(ctx, m, call{Kind: callStatus, Mirror: w.name}, slices.DeleteFunc(readOnlyTopics(m, w.name), func(t topic) bool { return !isWanted[t.Name] }))
+	m := w.service.image()
+	statuses := w.statusesOf(ctx, m, isWanted)
 	byGroup := map[string][]groups.MirroredOffset{}
-	for p, k := range w.offsets.known {
+	for p, k := range memory.known {
 		status := statuses.of(p.Topic, int(p.Partition))
 		if !wanted(p.Topic, k) || status == nil || !status.IsSettled || status.IsStopped || m.Topic(p.Topic).ID != k.topic {
 			continue
@@ -289,12 +221,61 @@ func (w *steward) copyOffsets(ctx context.Context, wanted func(topic string, k *
 		}
 		byGroup[p.group] = append(byGroup[p.group], o)
 	}
+	codes, err := w.commitHere(ctx, byGroup, isTrial)
+	for _, group := range slices.Sorted(maps.Keys(codes)) {
+		switch code := codes[group]; code {
+		case wire.ErrNonEmptyGroup:
+			busy = append(busy, group)
+		case wire.ErrInconsistentGroupProtocol:
+			err = fmt.Errorf("group %s is a share group in only one of the two clusters; delete it here", group)
+		case wire.ErrNone, groups.ErrAhead:
+			if code == groups.ErrAhead {
+				ahead = append(ahead, group)
+			}
+			for _, o := range byGroup[group] {
+				k := memory.known[groupPartition{group, wire.TopicPartition{Topic: o.Topic, Partition: o.Partition}}]
+				if k.here = max(o.Offset, 0); k.offset == o.Offset {
+					k.isChanged, k.isCopied = false, true
+				}
+			}
+		default:
+			err = code
+		}
+	}
+	if err != nil {
+		err = fmt.Errorf("commit the offsets of groups here: %w", err)
+	}
+	return busy, ahead, err
+}
+
+// statusesOf returns the statuses of those of the mirror's read-only topics that are in a set.
+func (w *steward) statusesOf(ctx context.Context, m *metadata.Image, isWanted map[string]bool) leaderStatuses {
+	return w.service.askLeaders(ctx, m, call{Kind: callStatus, Mirror: w.name}, slices.DeleteFunc(readOnlyTopics(m, w.name), func(t topic) bool { return !isWanted[t.Name] }))
+}
+
+// commitHere sends offsets to the coordinators of their groups. A group without a result has caused the error.
+func (w *steward) commitHere(ctx context.Context, byGroup map[string][]groups.MirroredOffset, isTrial bool) (codes map[string]wire.ErrorCode, err error) {
+	s := w.service
+	if len(byGroup) == 0 {
+		return nil, nil
+	}
+	if s.image().Topic(control.OffsetsTopic) == nil {
+		if err := s.opts.CreateTopics(ctx, control.OffsetsTopic); err != nil {
+			return nil, err
+		}
+	}
+	m := s.image()
+	coordinators := m.Topic(control.OffsetsTopic)
+	if coordinators == nil {
+		return nil, fmt.Errorf("could not create the topic %s here; the controller's log says why", control.OffsetsTopic)
+	}
+	codes = map[string]wire.ErrorCode{}
 	for names := slices.Sorted(maps.Keys(byGroup)); len(names) > 0; {
 		calls := map[wire.BrokerID]*call{}
 		for count := 0; len(names) > 0 && count < offsetsPerCall; names = names[1:] {
 			leader := coordinators.Partitions[shard.PartitionOf(names[0], len(coordinators.Partitions))].Leader
 			if calls[leader] == nil {
-				calls[leader] = &call{Kind: callOffsets, Mirror: w.name}
+				calls[leader] = &call{Kind: callOffsets, Mirror: w.name, IsTrial: isTrial}
 			}
 			calls[leader].Groups, count = append(calls[leader].Groups, groupOffsets{names[0], byGroup[names[0]]}), count+len(byGroup[names[0]])
 		}
@@ -302,30 +283,28 @@ func (w *steward) copyOffsets(ctx context.Context, wanted func(topic string, k *
 		err = cmp.Or(err, callErr)
 		for id, a := range replies {
 			for i, code := range a.Codes {
-				g := calls[id].Groups[i]
-				if code == wire.ErrNonEmptyGroup {
-					busy = append(busy, g.Group)
-					continue
-				} else if code == groups.ErrAhead {
-					ahead = append(ahead, g.Group)
-				} else if code == wire.ErrInconsistentGroupProtocol {
-					err = fmt.Errorf("group %s is a share group in only one of the two clusters; delete it here", g.Group)
-					continue
-				} else if code != wire.ErrNone {
-					err = code
-					continue
-				}
-				for _, o := range g.Offsets {
-					if k := w.offsets.known[groupPartition{g.Group, wire.TopicPartition{Topic: o.Topic, Partition: o.Partition}}]; k.offset == o.Offset {
-						k.isChanged, k.isCopied = false, true
-					}
-				}
+				codes[calls[id].Groups[i].Group] = code
 			}
 		}
 	}
-	if slices.Sort(busy); err != nil {
-		err = fmt.Errorf("commit the offsets of groups here: %w", err)
+	return codes, err
+}
+
+// committedHere returns the offsets that groups of this cluster have in topics, whose names are sorted.
+func (w *steward) committedHere(ctx context.Context, topics []string) (list []groups.CommittedOffset, _ error) {
+	m, calls := w.service.image(), map[wire.BrokerID]*call{}
+	for _, b := range m.Unfenced() {
+		calls[b.Broker] = &call{Kind: callGroups, Topics: topics}
 	}
-	slices.Sort(ahead)
-	return busy, ahead, err
+	replies, err := w.service.callBrokers(ctx, m, calls)
+	names := append([]string{}, w.offsets.groupsHere...)
+	for _, r := range replies {
+		for _, o := range r.Committed {
+			list, names = append(list, o), append(names, o.Group)
+		}
+	}
+	if slices.Sort(names); err == nil {
+		w.offsets.groupsHere = slices.Clip(slices.Compact(names))
+	}
+	return list, err
 }

@@ -72,6 +72,10 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 	if lacks("Describe on the groups", denied); found.err != nil {
 		plan.NotCarried = append(plan.NotCarried, operate.MirrorOmitted{Kind: "group", Reason: fmt.Sprint("the list of groups may be incomplete: ", found.err)})
 	}
+	hidden, _ := src.findHiddenGroups(ctx, d) // the status has it later
+	groupSettings, unread, _ := src.groupSettings(ctx, plan.Groups)
+	_, omitted := s.planGroupSettings(m, d, groupSettings)
+	plan.NotCarried = slices.Concat(plan.NotCarried, hidden, unread, omitted)
 	if d.ACLs {
 		acls, err := src.acls(ctx)
 		_, omitted := planACLs(m, d.name, acls)
@@ -90,7 +94,7 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 	}
 	users, _ := missingUsers(ctx, m, src)
 	plan.MissingUsers, plan.NotCarried = append([]string{}, users.names...), append(plan.NotCarried, users.notCarried...)
-	sizes := src.sizes(ctx)
+	sizes, isTiered := src.sizes(ctx), false
 	for _, t := range topics {
 		p := operate.MirrorPlannedTopic{Topic: t.name, Partitions: len(t.partitions), Replicas: min(int(s.replicasFor(m, t)), brokerCount(m)), Bytes: sizes[t.name]}
 		if here := m.Topic(t.name); here != nil { // it has most of the records already
@@ -101,7 +105,17 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 		if sizes == nil {
 			p.Bytes, plan.Bytes = -1, -1
 		}
+		for name, v := range settings[t.name] {
+			if isTiering(name, v.value) && p.Bytes >= 0 {
+				plan.NotCarried = append(plan.NotCarried, operate.MirrorOmitted{Kind: "setting", Name: t.name,
+					Reason: fmt.Sprintf("it is tiered, and the source reports only the size of its local part, %s; all its records need room on the disks here", operate.FormatBytes(p.Bytes))})
+				p.Bytes, isTiered = -1, true
+			}
+		}
 		plan.Topics = append(plan.Topics, p)
+	}
+	if isTiered {
+		plan.Bytes = -1
 	}
 	return plan, nil
 }

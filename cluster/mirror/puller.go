@@ -282,11 +282,7 @@ func (p *puller) handleResponse(ctx context.Context, request *kmsg.FetchRequest,
 			case a.ErrorCode == kerr.OffsetOutOfRange.Code:
 				outOfRange[e.copy.partition.Name] = e
 			default:
-				hasFailed = p.with(e, func(c *partitionCopy) {
-					if appended += c.handleResponse(a, sentAt); c.isVerified {
-						c.checkTransactions()
-					}
-				}) || hasFailed
+				hasFailed = p.with(e, func(c *partitionCopy) { appended += c.handleResponse(a, sentAt) }) || hasFailed
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -200,7 +201,7 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 	if q.Options == nil || q.ID == "" || len(q.ID) > maxNameBytes {
 		return nil, errors.New("the request lacks its id, or the options of the mirror")
 	}
-	d := &definition{name: q.Name, MirrorOptions: *q.Options, Request: q.ID}
+	d := &definition{name: q.Name, MirrorOptions: *q.Options, Request: q.ID, SkipsVendors: s.image().Level() >= metadata.LevelOfMirrorNotes}
 	check := func(m *metadata.Image) error {
 		switch old := readDefinition(m, q.Name); {
 		case m.Level() < metadata.LevelOfMirrors:
@@ -210,7 +211,7 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 		case old == nil && len(m.ConfigResources(metadata.ResourceMirror)) >= maxMirrors:
 			return fmt.Errorf("a cluster has at most %d mirrors; 'kraftgo mirror delete' removes one that has ended", maxMirrors)
 		}
-		return nil
+		return d.checkLevel(m)
 	}
 	err := d.check()
 	if err == nil {
@@ -274,7 +275,7 @@ func (s *Service) alter(ctx context.Context, q *operate.MirrorRequest, by Caller
 			return nil, errors.New("the stored login is not sent to another address: give it again with --from-config")
 		}
 		d.MirrorOptions = *q.Options
-		return nil, d.check()
+		return nil, cmp.Or(d.check(), d.checkLevel(s.image()))
 	}
 	d := readDefinition(s.image(), q.Name)
 	if d == nil {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -53,19 +52,14 @@ func (s *source) sample(ctx context.Context, d *definition, topics []topic, know
 	return out, err
 }
 
-// refusals returns what shows that the source is still in use. before is an earlier sample of the same topics.
-func (s *sample) refusals(topics []topic, before *sample) (list []string) {
+// uses returns what shows that the source is still in use. before is an earlier sample of the same topics.
+func (s *sample) uses(before *sample) (list []string) {
 	add := func(format string, names map[string]bool) {
 		if len(names) > 0 {
 			list = append(list, fmt.Sprintf(format, listed(slices.Sorted(maps.Keys(names)))))
 		}
 	}
 	growing, open, committing := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for _, t := range topics {
-		if there, gone, problem := s.topics.of(t.Name, t.sourceID()); there == nil {
-			list = append(list, fmt.Sprintf("%s: %s. %s", t.Name, cmp.Or(gone, problem), keepOrDelete))
-		}
-	}
 	for p, end := range s.ends {
 		if end != before.ends[p] {
 			growing[p.String()] = true
@@ -83,6 +77,16 @@ func (s *sample) refusals(topics []topic, before *sample) (list []string) {
 	add("a transaction is open at the source in %s: wait for its end, or abort it there", open)
 	add("the groups %s still commit at the source: stop their consumers", committing)
 	add("the groups %s have offsets in an open transaction at the source: wait for its end", s.unstable)
+	return list
+}
+
+// refusals returns what keeps topics from being cut over, also when the source is quiet.
+func (s *sample) refusals(topics []topic) (list []string) {
+	for _, t := range topics {
+		if there, gone, problem := s.topics.of(t.Name, t.sourceID()); there == nil {
+			list = append(list, fmt.Sprintf("%s: %s. %s", t.Name, cmp.Or(gone, problem), keepOrDelete))
+		}
+	}
 	for _, p := range s.problems {
 		list = append(list, p.text)
 	}
@@ -102,7 +106,7 @@ func (s *source) readers(ctx context.Context, found *sourceGroups, topics []topi
 	var running errgroup.Group
 	running.SetLimit(maxDescriptions)
 	for _, g := range found.groups {
-		if state := strings.ToLower(g.State); state == "empty" || state == "dead" || g.Type == operate.ClassicGroup && g.Protocol != "consumer" {
+		if !hasMembers(g) || g.Type == operate.ClassicGroup && g.Protocol != "consumer" {
 			continue
 		}
 		running.Go(func() error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,12 +38,18 @@ var (
 // isThrottle reports whether a setting names brokers, which are others here.
 func isThrottle(name string) bool { return strings.HasSuffix(name, ".replication.throttled.replicas") }
 
+// isTiering reports whether a setting makes Kafka, Confluent's server or Redpanda move records to a bucket.
+func isTiering(name, value string) bool {
+	return value == "true" && slices.Contains([]string{"remote.storage.enable", "confluent.tier.enable", "redpanda.remote.write"}, name)
+}
+
 // sourceSettings has those settings of a topic of the source that a mirror follows.
 type sourceSettings map[string]sourceSetting
 
 type sourceSetting struct {
-	value   string
-	isOfOwn bool // it is set on the topic
+	value     string
+	isOfOwn   bool // it is set on the topic
+	isAssumed bool // the source does not report it
 }
 
 // topicsPerDescription bounds a DescribeConfigs request, whose response has about 2 kB for each topic.
@@ -67,10 +74,19 @@ func (s *source) settings(ctx context.Context, topics []string) (all map[string]
 				}
 				continue
 			}
-			settings := sourceSettings{}
+			settings, timestampLimit := sourceSettings{}, strconv.FormatInt(math.MaxInt64, 10)
 			for _, c := range r.Configs {
-				if isOfOwn := c.Source == kmsg.ConfigSourceDynamicTopicConfig; c.Value != nil && (isOfOwn || c.Name == minInSync || slices.Contains(dataSettings, c.Name)) {
-					settings[c.Name] = sourceSetting{*c.Value, isOfOwn}
+				if isOfOwn := c.Source == kmsg.ConfigSourceDynamicTopicConfig; c.Value != nil && (isOfOwn || c.Name == minInSync || slices.Contains(dataSettings, c.Name) || isTiering(c.Name, *c.Value)) {
+					settings[c.Name] = sourceSetting{value: *c.Value, isOfOwn: isOfOwn}
+				}
+				if c.Name == "message.timestamp.difference.max.ms" && c.Value != nil {
+					timestampLimit = *c.Value
+				}
+			}
+			// A source that does not report a limit may have none. The default here could delete or refuse its records.
+			for name, value := range map[string]string{"retention.ms": "-1", "retention.bytes": "-1", "message.timestamp.before.max.ms": timestampLimit, "message.timestamp.after.max.ms": timestampLimit} {
+				if _, ok := settings[name]; !ok {
+					settings[name] = sourceSetting{value: value, isAssumed: true}
 				}
 			}
 			all[r.ResourceName] = settings
@@ -114,6 +130,9 @@ func (s *Service) settingsFor(m *metadata.Image, topic string, theirs sourceSett
 		case v.isOfOwn || k.Canonical(v.value) != byDefault(name):
 			values[name] = v.value
 		}
+	}
+	if theirs["retention.ms"].isAssumed {
+		omit("retention.ms: the source does not report it, so records are kept for ever here; set it after the cut-over")
 	}
 	keepsAll := false
 	for _, name := range dataSettings {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -138,4 +139,21 @@ func TestCutOverEndsThoughTheLastBatchesTakeLongerThanAnAttempt(t *testing.T) {
 	target.awaitEqual(source, "t")
 	target.check(target.AlterMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers(), BytesPerSecond: partitions * size / 6}, nil))
 	target.cutOver()
+}
+
+func TestStableOffsetThatIsNewerThanTheHighWatermarkStopsNothing(t *testing.T) {
+	source, proxy, target := newProxiedSites(t)
+	source.create("t", 1)
+	end := source.transaction("x", "t", "a")
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitEqual(source, "t")
+	var once sync.Once
+	proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) {
+		if a.HighWatermark == 2 {
+			once.Do(func() { a.HighWatermark, a.LastStableOffset = 1, 1 })
+		}
+	})
+	end(kgo.TryCommit)
+	source.awaitText("stable 2", func() string { return source.contents("t", true) })
+	target.awaitEqual(source, "t")
 }

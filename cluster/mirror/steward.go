@@ -35,6 +35,7 @@ const (
 	settingsTask
 	accessTask
 	usersTask
+	groupsTask
 	taskCount
 )
 
@@ -59,10 +60,16 @@ type steward struct {
 	cancel  context.CancelFunc
 	ctx     context.Context
 	woken   chan struct{}
-	// turn holds a token while a task or a request that changes the mirror runs. It guards offsets and dueAt.
+	// turn holds a token while a task or a request that changes the mirror runs. It guards the fields up to mu.
 	turn    chan struct{}
 	offsets offsetMemory
 	dueAt   [taskCount]time.Time
+
+	waiting     *snapshot                   // nil: no offsets wait
+	hasReleased bool                        // a snapshot, in this run of the task
+	started     map[groupPartition]bool     // see startNewGroups
+	unawaited   map[string][]wire.Partition // see noteUnawaited
+	groupNames  []string                    // that have offsets at the source, sorted
 
 	mu         sync.Mutex
 	definition *definition // for which source was made
@@ -170,7 +177,7 @@ func (w *steward) runTask(ctx context.Context, t task, d *definition) error {
 	s, err := w.sourceFor(d)
 	if err == nil {
 		f, err = [taskCount]func(context.Context, *definition, *source) (finding, error){
-			w.followTopics, w.noteAudits, w.followOffsets, w.followSettings, w.followAccess, w.findMissingUsers,
+			w.followTopics, w.noteAudits, w.followOffsets, w.followSettings, w.followAccess, w.findMissingUsers, w.followGroups,
 		}[t](ctx, d, s)
 	}
 	w.mu.Lock()

@@ -34,6 +34,7 @@ type attempt struct {
 	expired    []operate.MirrorOmitted // see checkStarts
 	ownGroups  []operate.MirrorOmitted
 	repeated   []operate.MirrorOmitted // see findRepeatedRecords
+	inUse      int                     // how many of the refusals are from refuseInUse
 	err        error
 }
 
@@ -54,6 +55,7 @@ func (w *steward) switchTopics(ctx context.Context, q *operate.MirrorRequest, by
 		isDone = a.failOver()
 	}
 	m := w.service.image()
+	a.result.IsInUse = a.inUse > 0 && a.inUse == len(a.result.Refusals)
 	if isDone {
 		w.service.awaitBrokers(ctx, w.name)
 		topics, _ := chooseTopics(m, q) // one that was deleted just now needs no report
@@ -82,6 +84,22 @@ func (a *attempt) refuse(texts ...string) bool {
 func (a *attempt) wait(format string, args ...any) bool {
 	a.result.Waiting = append(a.result.Waiting, fmt.Sprintf(format, args...))
 	return false
+}
+
+// refuseInUse is refuse for what ends when the clients of the source stop.
+func (a *attempt) refuseInUse(texts ...string) bool {
+	a.inUse += len(texts)
+	return a.refuse(texts...)
+}
+
+// isQuiet refuses unless a sample shows the source as an earlier one does, and without clients at work.
+func (a *attempt) isQuiet(s, before *sample) bool {
+	a.refuseInUse(s.uses(before)...)
+	return a.refuse(s.refusals(a.topics)...)
+}
+
+func (a *attempt) warn(format string, args ...any) {
+	a.result.Warnings = append(a.result.Warnings, fmt.Sprintf(format, args...))
 }
 
 // check is for the error of a request to the source, or to a broker here. Most such errors pass.
@@ -116,9 +134,15 @@ func (a *attempt) cutOver() bool {
 	if len(topicsOf(a.service.image(), a.name)) == 0 {
 		return a.refuse("the mirror has no topics: 'kraftgo mirror status' shows which it chooses, and 'kraftgo mirror alter' with --topics changes that")
 	}
+	if _, err := a.committedHere(a.ctx, namesOf(a.topics)); !a.check(err) { // the source is asked for these groups too
+		return false
+	}
 	first, err := src.sample(a.ctx, d, a.topics, &a.offsets)
 	quietUntil := time.Now().Add(cmp.Or(a.request.Quiet, defaultQuiet))
 	if !a.check(err) || !a.follow(auditsTask, settingsTask, accessTask, usersTask) {
+		return false
+	}
+	if a.groupNames = first.names(); !a.follow(groupsTask) {
 		return false
 	}
 	sleep(a.ctx, time.Until(quietUntil), nil)
@@ -127,21 +151,24 @@ func (a *attempt) cutOver() bool {
 		return false
 	}
 	readers, err := src.readers(a.ctx, &last.sourceGroups, a.topics)
-	if a.refuse(last.refusals(a.topics, &first)...); len(readers) > 0 {
-		a.refuse(fmt.Sprintf("the groups %s still have members at the source: stop their consumers", listed(readers)))
+	if a.isQuiet(&last, &first); len(readers) > 0 {
+		a.refuseInUse(fmt.Sprintf("the groups %s still have members at the source: stop their consumers", listed(readers)))
 	}
 	if !a.refuse() || !a.check(err) || !a.isComplete(callConfirm, &last) {
 		return false
 	}
 	a.findRepeatedRecords(&last)
+	a.warnOfLostRights()
 	// A dry run copies the offsets too, as the mirror does all the time. Only that shows which groups refuse them.
-	if a.result.Groups = append(a.result.Groups, last.names()...); !a.copyLastOffsets(&last) || !a.findOwnGroups(&last) || a.request.DryRun {
+	// But other topics may lack the results of these groups, and may yet be failed over.
+	isTrial := len(a.request.Topics) > 0 && a.service.image().Level() >= metadata.LevelOfMirrorNotes
+	if a.result.Groups = append(a.result.Groups, last.names()...); !a.copyLastOffsets(&last, isTrial) || !a.findOwnGroups(&last) || a.request.DryRun {
 		return false
 	}
 	// The source may get a record at any time. So the last check is made when nothing is copied any more.
 	if a.freeze() && a.isComplete(callSettle, &last) {
 		again, err := src.sample(a.ctx, d, a.topics, &a.offsets)
-		if a.check(err) && a.refuse(again.refusals(a.topics, &last)...) && a.hasAllPartitions(&again) && a.hasAllTopics(src) && a.makeWritable(operate.MirrorCutOver, func(t topic) map[string]string {
+		if a.check(err) && a.isQuiet(&again, &last) && a.hasAllPartitions(&again) && a.hasAllTopics(src) && (!isTrial || a.copyLastOffsets(&last, false)) && a.makeWritable(operate.MirrorCutOver, func(t topic) map[string]string {
 			ends := make([]wire.Offset, len(t.Partitions))
 			for i := range ends {
 				ends[i] = last.ends[wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}]
@@ -290,7 +317,13 @@ func (a *attempt) hasTopic(name string) bool {
 }
 
 // copyLastOffsets commits the offsets of a sample. One that lies past the end of its partition gets that end.
-func (a *attempt) copyLastOffsets(s *sample) bool {
+func (a *attempt) copyLastOffsets(s *sample, isTrial bool) bool {
+	memory := &a.offsets
+	if isTrial {
+		memory = memory.clone()
+	} else {
+		a.waiting = nil // its offsets are older
+	}
 	for p, now := range s.positions {
 		if end, ok := s.ends[p.TopicPartition]; !ok {
 			delete(s.positions, p)
@@ -299,15 +332,15 @@ func (a *attempt) copyLastOffsets(s *sample) bool {
 			s.positions[p] = position{end, wire.NoLeaderEpoch, now.metadata, now.isShare}
 		}
 	}
-	a.offsets.update(a.service.image(), s.positions, false)
-	for p, k := range a.offsets.known {
+	memory.update(a.service.image(), s.positions, false)
+	for p, k := range memory.known {
 		if _, ok := s.positions[p]; ok {
 			k.isCopied = false
 		} else if a.hasTopic(p.Topic) {
-			delete(a.offsets.known, p)
+			delete(memory.known, p)
 		}
 	}
-	busy, ahead, err := a.copyOffsets(a.ctx, func(topic string, _ *knownOffset) bool { return a.hasTopic(topic) })
+	busy, ahead, err := a.copyOffsets(a.ctx, memory, isTrial, func(topic string, _ *knownOffset) bool { return a.hasTopic(topic) })
 	if len(busy) > 0 {
 		return a.refuse(fmt.Sprintf("the groups %s have members here, and lack offsets of the source: stop those members, so that the offsets can be copied", listed(busy)))
 	}
@@ -315,7 +348,7 @@ func (a *attempt) copyLastOffsets(s *sample) bool {
 		return a.refuse(fmt.Sprintf("the groups %s have read further here than at the source. After a trial, delete them here; if they have moved, start their consumers here, or delete the groups at the source", listed(ahead)))
 	}
 	for p := range s.positions {
-		if k := a.offsets.known[p]; err == nil && (k == nil || !k.isCopied) {
+		if k := memory.known[p]; err == nil && (k == nil || !k.isCopied) {
 			err = errors.New("the offsets of some groups are not copied yet")
 		}
 	}
@@ -325,99 +358,17 @@ func (a *attempt) copyLastOffsets(s *sample) bool {
 // findOwnGroups reports the groups that have an offset here, and none at the source. The source may have deleted it
 // while no controller knew it, or the group may be one of this cluster.
 func (a *attempt) findOwnGroups(s *sample) bool {
-	m, calls := a.service.image(), map[wire.BrokerID]*call{}
-	for _, b := range m.Unfenced() {
-		calls[b.Broker] = &call{Kind: callGroups, Topics: namesOf(a.topics)}
-	}
-	replies, err := a.service.callBrokers(a.ctx, m, calls)
+	committed, err := a.committedHere(a.ctx, namesOf(a.topics))
 	own := map[string]string{}
-	for _, r := range replies {
-		for _, o := range r.Committed {
-			if at, ok := s.positions[groupPartition{o.Group, wire.TopicPartition{Topic: o.Topic, Partition: o.Partition}}]; (!ok || at == deleted) && a.by.MayDescribe(auth.Group, o.Group) {
-				own[o.Group] = o.Topic
-			}
+	for _, o := range committed {
+		if at, ok := s.positions[groupPartition{o.Group, wire.TopicPartition{Topic: o.Topic, Partition: o.Partition}}]; (!ok || at == deleted) && a.by.MayDescribe(auth.Group, o.Group) {
+			own[o.Group] = o.Topic
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		a.ownGroups = append(a.ownGroups, operate.MirrorOmitted{Kind: "group", Name: name, Reason: fmt.Sprintf("it goes on at its offset here in %s, for which none was found at the source; delete the group here if it is to begin anew", own[name])})
 	}
 	return a.check(err)
-}
-
-// failOver makes the topics writable with what they have.
-func (a *attempt) failOver() bool {
-	if a.request.DryRun {
-		statuses, ok := a.ask(callStatus)
-		for _, t := range a.topics {
-			if ok {
-				t.note = failoverNote(t, statuses)
-				t.note[control.MirrorWritableKey] = string(operate.MirrorFailedOver)
-				a.result.Topics = append(a.result.Topics, describeTopic(t, statuses, nil))
-			}
-		}
-		return false
-	}
-	if !a.freeze() {
-		return false
-	}
-	statuses, ok := a.settle()
-	if !ok {
-		return false
-	}
-	if !slices.ContainsFunc(a.topics, func(t topic) bool { return t.note[switchKey] == aborting }) {
-		// Offsets that were ahead of the copy can now go as far as it has come. If this fails, they stay lower.
-		ctx, cancel := context.WithTimeout(a.ctx, callTimeout)
-		_, _, _ = a.copyOffsets(ctx, func(topic string, k *knownOffset) bool {
-			return a.hasTopic(topic) && !k.isCopied && k.position != deleted
-		})
-		cancel()
-	}
-	if !a.changeNotes(func(t topic) (map[string]string, error) {
-		if t.isFollowing() {
-			return nil, errChanged
-		}
-		return failoverNote(t, statuses), nil
-	}) {
-		return false
-	}
-	if statuses, ok = a.settle(); !ok {
-		return false
-	}
-	for name, p := range statuses.partitions {
-		if len(p.Open) > 0 {
-			return a.wait("the transactions in %s are being aborted", name)
-		}
-	}
-	return a.makeWritable(operate.MirrorFailedOver, func(topic) map[string]string { return map[string]string{} })
-}
-
-// failoverNote returns what the note of a topic must have before its transactions are aborted.
-func failoverNote(t topic, statuses leaderStatuses) map[string]string {
-	if t.note[switchKey] == aborting { // some may be aborted already
-		return maps.Clone(t.note)
-	}
-	var ends []wire.Offset
-	var open []operate.MirrorTransaction
-	for i := range t.Partitions {
-		p := statuses.of(t.Name, i)
-		ends, open = append(ends, p.End), append(open, p.Open...)
-	}
-	return addList(addList(map[string]string{switchKey: aborting}, endsKey, ends), abortedKey, open)
-}
-
-// settle waits until the replicas of the frozen topics have all that their leaders have.
-func (a *attempt) settle() (leaderStatuses, bool) {
-	statuses, ok := a.ask(callSettle)
-	var behind []string
-	for name, p := range statuses.partitions {
-		if p.Watermark != p.End {
-			behind = append(behind, name.String())
-		}
-	}
-	if slices.Sort(behind); ok && len(behind) > 0 {
-		return statuses, a.wait("too few replicas here have the last records of %s; 'kraftgo cluster health' says why", listed(behind))
-	}
-	return statuses, ok
 }
 
 // changeNotes changes the notes of the topics, in one change of the metadata.

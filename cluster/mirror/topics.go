@@ -32,13 +32,16 @@ type selection struct {
 
 // selectTopics decides what becomes of the source's topics. They are sorted by name in the result.
 func (s *Service) selectTopics(ctx context.Context, m *metadata.Image, d *definition, src *source, all sourceTopics) (out selection, err error) {
-	matches := matcher(d.Topics)
+	topics := d.topicChoice()
 	var existing []*sourceTopic
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t, note := all[name], m.Config(noteResource(name))
 		_, isOwn := topicOf(m, d.name, name)
 		switch other := control.MirrorOf(m, name); {
-		case isOwn || !isMirrorable(t) || !matches(name):
+		case isOwn || !isMirrorable(t):
+		case topics.isOfVendor(name):
+			out.omit(name, "it belongs to the source's vendor; --topics takes it")
+		case !topics.takes(name):
 		case t.code != wire.ErrNone || len(t.partitions) == 0:
 			out.incomplete = append(out.incomplete, t)
 		case m.Topic(name) == nil && note[control.MirrorKey] == d.name && note[control.MirrorWritableKey] != "": // deleted here after its cut-over

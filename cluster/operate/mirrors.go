@@ -98,7 +98,8 @@ func (c *Client) PauseMirror(ctx context.Context, name string) error {
 	return err
 }
 
-// ResumeMirror ends a pause, or a cut-over that was interrupted. Stopped partitions are checked again.
+// ResumeMirror ends a pause, or a cut-over that was interrupted. Stopped partitions are checked again,
+// unless they have diverged from their source.
 func (c *Client) ResumeMirror(ctx context.Context, name string) error {
 	_, err := c.requestMirror(ctx, MirrorRequest{Action: MirrorActionResume, Name: name})
 	return err
@@ -117,33 +118,37 @@ type CutOverOptions struct {
 	// Quiet is how long the source must not change. 0 stands for 2 s; at most 15 s.
 	Quiet  time.Duration
 	DryRun bool                   // check once, and change nothing
+	Wait   bool                   // for the clients of the source to stop, in place of a refusal
 	OnWait func(waiting []string) // called after each attempt that has to be repeated; may be nil
 }
 
 // CutOver makes topics of a mirror writable when nothing is missing, and waits for that until ctx ends. If
 // the source is still in use, the result has Refusals, and the error is nil.
 func (c *Client) CutOver(ctx context.Context, name string, o CutOverOptions) (MirrorSwitch, error) {
-	return c.switchMirror(ctx, MirrorRequest{Action: MirrorActionCutOver, Name: name, Topics: o.Topics, Quiet: o.Quiet, DryRun: o.DryRun}, o.OnWait)
+	return c.switchMirror(ctx, MirrorRequest{Action: MirrorActionCutOver, Name: name, Topics: o.Topics, Quiet: o.Quiet, DryRun: o.DryRun}, o)
 }
 
 // FailOver is [Client.CutOver] for a source that is gone. The topics become writable with what they have,
 // and open transactions are aborted. With DryRun, the result has the Topics as they would be.
 func (c *Client) FailOver(ctx context.Context, name string, o CutOverOptions) (MirrorSwitch, error) {
-	return c.switchMirror(ctx, MirrorRequest{Action: MirrorActionFailOver, Name: name, Topics: o.Topics, DryRun: o.DryRun}, o.OnWait)
+	return c.switchMirror(ctx, MirrorRequest{Action: MirrorActionFailOver, Name: name, Topics: o.Topics, DryRun: o.DryRun}, o)
 }
 
-func (c *Client) switchMirror(ctx context.Context, q MirrorRequest, onWait func([]string)) (MirrorSwitch, error) {
+func (c *Client) switchMirror(ctx context.Context, q MirrorRequest, o CutOverOptions) (MirrorSwitch, error) {
 	for {
 		response, err := c.requestMirror(ctx, q)
 		if err != nil || response.Switch == nil {
 			return MirrorSwitch{}, err
 		}
 		s := *response.Switch
+		if o.Wait && s.IsInUse && !q.DryRun {
+			s.Refusals, s.Waiting = []string{}, append(s.Refusals, s.Waiting...)
+		}
 		if len(s.Waiting) == 0 || len(s.Refusals) > 0 || q.DryRun {
 			return s, nil
 		}
-		if onWait != nil {
-			onWait(s.Waiting)
+		if o.OnWait != nil {
+			o.OnWait(s.Waiting)
 		}
 		select {
 		case <-time.After(retryPause):

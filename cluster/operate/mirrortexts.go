@@ -16,6 +16,11 @@ func (o MirrorOptions) Summary() string {
 		return kind + " that match " + expression
 	}
 	parts := []string{chosen("topics", o.Topics), chosen("groups", o.Groups)}
+	for i, expression := range []string{o.Exclude, o.ExcludeGroups} {
+		if expression != "" {
+			parts[i] += " except " + expression
+		}
+	}
 	if o.ACLs {
 		parts = append(parts, "ACLs")
 	}

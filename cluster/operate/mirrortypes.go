@@ -8,8 +8,11 @@ type MirrorOptions struct {
 	// Topics and Groups are regular expressions that must match a whole name. "": all.
 	Topics string `json:"topics"`
 	Groups string `json:"groups"`
-	ACLs   bool   `json:"acls"`
-	Quotas bool   `json:"quotas"`
+	// Exclude and ExcludeGroups are expressions for topics and groups that are left out, though they match. "": none.
+	Exclude       string `json:"exclude,omitempty"`
+	ExcludeGroups string `json:"excludeGroups,omitempty"`
+	ACLs          bool   `json:"acls"`
+	Quotas        bool   `json:"quotas"`
 	// FollowDeletes makes the mirror follow a trimmed log start and a shortened retention.
 	FollowDeletes  bool  `json:"followDeletes"`
 	BytesPerSecond int64 `json:"bytesPerSecond"` // that each broker may fetch; 0: no limit
@@ -118,10 +121,14 @@ type MirrorPlannedTopic struct {
 // MirrorSwitch is the result of an attempt at a cut-over or failover. It has succeeded for all its topics if
 // Refusals and Waiting are empty, and otherwise for none.
 type MirrorSwitch struct {
-	Refusals []string      `json:"refusals"` // what an operator must change first
-	Waiting  []string      `json:"waiting"`  // what passes by itself
-	Topics   []MirrorTopic `json:"topics"`   // that are writable now
-	Groups   []string      `json:"groups"`   // whose last offsets a cut-over has copied
+	Refusals []string `json:"refusals"` // what an operator must change first
+	Waiting  []string `json:"waiting"`  // what passes by itself
+	// IsInUse says that all Refusals end when the clients of the source have stopped.
+	IsInUse bool `json:"inUse,omitempty"`
+	// Warnings say where a failover may skip records, and which rights a copied change has taken away.
+	Warnings []string      `json:"warnings,omitempty"`
+	Topics   []MirrorTopic `json:"topics"` // that are writable now
+	Groups   []string      `json:"groups"` // whose last offsets a cut-over has copied
 	// NotCarried and MissingUsers are those of [Mirror].
 	NotCarried   []MirrorOmitted `json:"notCarried"`
 	MissingUsers []string        `json:"missingUsers"`

@@ -56,7 +56,7 @@ func mirrorCommand() *cli.Command {
 			},
 			mirrorListCommand(), mirrorStatusCommand(),
 			mirrorChangeCommand("pause", "stop copying for now", "", (*operate.Client).PauseMirror, "is paused"),
-			mirrorChangeCommand("resume", "go on copying", "It also ends a cut-over that was interrupted, and checks stopped partitions again.",
+			mirrorChangeCommand("resume", "go on copying", "It also ends a cut-over that was interrupted, and checks stopped partitions again unless they have diverged.",
 				(*operate.Client).ResumeMirror, "is resumed"),
 			mirrorVerifyCommand(), cutoverCommand(), failoverCommand(),
 			mirrorChangeCommand("delete", "delete a mirror, and keep its topics",
@@ -74,6 +74,8 @@ func mirrorFlags(own ...cli.Flag) []cli.Flag {
 		&cli.StringFlag{Name: "from-profile", Usage: "take the addresses and properties of the source from the profile `NAME`"},
 		&cli.StringFlag{Name: "topics", Usage: "copy the topics whose whole name matches `REGEX`", DefaultText: "all"},
 		&cli.StringFlag{Name: "groups", Usage: "copy the offsets of the groups whose whole name matches `REGEX`", DefaultText: "all"},
+		&cli.StringFlag{Name: "exclude", Usage: "leave out the topics whose whole name matches `REGEX`"},
+		&cli.StringFlag{Name: "exclude-groups", Usage: "leave out the groups whose whole name matches `REGEX`"},
 		&cli.BoolFlag{Name: "acls", Usage: "copy ACLs too"},
 		&cli.BoolFlag{Name: "quotas", Usage: "copy quotas too"},
 		&cli.BoolFlag{Name: "follow-deletes", Usage: "delete records here that the source has trimmed, and follow a shortened retention"},
@@ -149,7 +151,7 @@ func portableLogin(c *cli.Context, written map[string]string) (servers string, l
 
 // applyMirrorFlags changes the options whose flags are given, except for the servers.
 func applyMirrorFlags(c *cli.Context, o *operate.MirrorOptions) (err error) {
-	for flag, option := range map[string]*string{"topics": &o.Topics, "groups": &o.Groups} {
+	for flag, option := range map[string]*string{"topics": &o.Topics, "groups": &o.Groups, "exclude": &o.Exclude, "exclude-groups": &o.ExcludeGroups} {
 		if !c.IsSet(flag) {
 			continue
 		}
@@ -273,7 +275,7 @@ func mirrorAlter(c *cli.Context) error {
 		return err
 	}
 	isGiven := servers != nil || login != nil
-	for _, flag := range []string{"topics", "groups", "acls", "quotas", "follow-deletes", "rate"} {
+	for _, flag := range []string{"topics", "groups", "exclude", "exclude-groups", "acls", "quotas", "follow-deletes", "rate"} {
 		isGiven = isGiven || c.IsSet(flag)
 	}
 	if !isGiven {

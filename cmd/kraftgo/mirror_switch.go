@@ -20,11 +20,12 @@ const cutoverHelp = `Example:
   kraftgo mirror cutover old --dry-run
   kraftgo mirror cutover old
   kraftgo mirror cutover old orders payments
+  kraftgo mirror cutover old --wait --timeout 10m
 
 Stop the producers and consumers at the source first. The command refuses, with exit code 2, while the source still
 grows, a transaction is open or a group still commits there. It waits until nothing is missing, compares both sides,
 copies the last offsets of the groups, and makes the topics writable. Without TOPIC it takes all topics, and the mirror
-follows no new ones.
+follows no new ones. With --wait, start it before you stop the clients: it says which it still waits for.
 
 If it is interrupted, topics may stay in the state switching: repeat it, or go back with 'kraftgo mirror resume'.`
 
@@ -56,6 +57,7 @@ func cutoverCommand() *cli.Command {
 		Description: cutoverHelp,
 		Flags: connectionFlags(
 			&cli.DurationFlag{Name: "quiet", Value: 2 * time.Second, Usage: "the source must not change for this `TIME`, at most " + maxQuiet.String()},
+			&cli.BoolFlag{Name: "wait", Usage: "wait for the clients of the source to stop, in place of a refusal"},
 			&cli.DurationFlag{Name: "timeout", Usage: "give up if records are still missing after this `TIME`", DefaultText: "no limit"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "check once, and change nothing"},
 			formatFlag()),
@@ -168,6 +170,9 @@ func printSwitch(c *cli.Context, r switchResult, addTopics func(*table, switchRe
 			return
 		}
 		addTopics(t, r)
+		for _, text := range r.Warnings {
+			t.addLine("warning: %s", escape.Line(text))
+		}
 		if addOmissions(t, r.NotCarried, r.MissingUsers); !r.DryRun {
 			t.addLine("start the producers and consumers with bootstrap.servers=%s", r.BootstrapServers)
 		}
@@ -188,7 +193,10 @@ func mirrorCutover(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	o := operate.CutOverOptions{Topics: topics, Quiet: c.Duration("quiet"), DryRun: c.Bool("dry-run")}
+	o := operate.CutOverOptions{Topics: topics, Quiet: c.Duration("quiet"), DryRun: c.Bool("dry-run"), Wait: c.Bool("wait")}
+	if o.Wait && o.DryRun {
+		return errors.New("--dry-run checks once, and --wait repeats: give only one of them")
+	}
 	if o.Quiet <= 0 || o.Quiet > maxQuiet {
 		return fmt.Errorf("--quiet %s: want a time above 0, and at most %s", o.Quiet, maxQuiet)
 	}

@@ -17,13 +17,22 @@ type MirroredOffset struct {
 	Topic       string           `json:"Topic"`
 	TopicID     wire.TopicID     `json:"TopicID"` // in this cluster
 	Partition   wire.Partition   `json:"Partition"`
-	Offset      wire.Offset      `json:"Offset"` // -1: it is deleted, unless the group has had members here
+	Offset      wire.Offset      `json:"Offset"` // -1: it is deleted, unless a client has committed it here
 	LeaderEpoch wire.LeaderEpoch `json:"LeaderEpoch"`
 	Metadata    string           `json:"Metadata"`
 	// IsChanged says that the group has just committed this offset there. Otherwise the offset does not replace
-	// a higher one if the group has had members here: they may have moved, and read on.
+	// a higher one that a client has committed here: it may have moved, and read on.
 	IsChanged bool `json:"IsChanged"`
 	IsShare   bool `json:"IsShare,omitempty"` // it is the start offset of a share group
+	// IsFloor says that the offset is committed only if the group has none, or a lower one.
+	IsFloor bool `json:"IsFloor,omitempty"`
+}
+
+// CopyMode says how [Coordinator.CopyOffsets] works.
+type CopyMode struct {
+	// Marks makes it mark the offsets as copied. Only then it tells them from those of clients that are no members.
+	Marks   bool
+	IsTrial bool // nothing is committed, and the result is the same
 }
 
 // ErrAhead is the result of [Coordinator.CopyOffsets] for a group without members that keeps a higher offset. Its other
@@ -33,7 +42,7 @@ const ErrAhead = wire.ErrOffsetOutOfRange
 // CopyOffsets commits those of the offsets that differ from the group's. It calls reply when they are
 // committed, or with an error: NON_EMPTY_GROUP if some differ, and the group has members;
 // INCONSISTENT_GROUP_PROTOCOL if it is a share group in only one of the clusters.
-func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, reply func(wire.ErrorCode)) {
+func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, mode CopyMode, reply func(wire.ErrorCode)) {
 	c.runOnShard(id, func(s *groupShard) {
 		s.AfterWrites(id, func() {
 			isShare := isShareGroup(s.groups[id]) || s.groups[id] == nil && slices.ContainsFunc(offsets, func(o MirroredOffset) bool { return o.IsShare && o.Offset >= 0 })
@@ -46,11 +55,11 @@ func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, reply fun
 				reply(wire.ErrInconsistentGroupProtocol)
 				return
 			case isShare:
-				s.copyStartOffsets(id, offsets, reply)
+				s.copyStartOffsets(id, offsets, mode.IsTrial, reply)
 				return
 			}
-			changes, result := s.mirroredChanges(id, offsets)
-			if len(changes) == 0 {
+			changes, result := s.mirroredChanges(id, offsets, mode.Marks)
+			if len(changes) == 0 || mode.IsTrial {
 				reply(result)
 				return
 			}
@@ -68,7 +77,7 @@ func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, reply fun
 }
 
 // mirroredChanges returns the records for [Coordinator.CopyOffsets].
-func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset) (changes []shard.Record, result wire.ErrorCode) {
+func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset, marks bool) (changes []shard.Record, result wire.ErrorCode) {
 	var info offset.GroupInfo
 	g := s.groups[id]
 	if g != nil {
@@ -84,26 +93,30 @@ func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset) (chang
 		if err != nil {
 			return nil, wire.ErrNotCoordinator
 		}
+		var old record.OffsetCommitValue
+		isValid := false
+		if value != nil {
+			old, err = decodeOffset(value)
+			isValid = err == nil && !offset.Stale(&old, o.TopicID)
+		}
+		isOwn := info.HadMembers || marks && isValid && !old.IsMirrored
 		if o.Offset < 0 {
-			if value != nil && !info.HadMembers {
+			if value != nil && !isOwn {
 				changes = append(changes, shard.Record{Key: key})
 			}
 			continue
 		}
-		if value != nil {
-			old, err := decodeOffset(value)
-			if err == nil && !offset.Stale(&old, o.TopicID) &&
-				(old.Offset == o.Offset && old.Metadata == o.Metadata && old.LeaderEpoch == o.LeaderEpoch || old.Offset >= o.Offset && info.HadMembers && !o.IsChanged) {
-				if old.Offset > o.Offset && g.isEmpty() {
-					result = ErrAhead
-				}
-				continue
+		isEqual := old.Offset == o.Offset && old.Metadata == o.Metadata && old.LeaderEpoch == o.LeaderEpoch
+		if isValid && (isEqual || old.Offset >= o.Offset && (o.IsFloor || isOwn && !o.IsChanged)) {
+			if old.Offset > o.Offset && !o.IsFloor && (g == nil || g.isEmpty()) {
+				result = ErrAhead
 			}
+			continue
 		}
 		if g != nil && !g.isEmpty() || s.table.isPending(key) {
 			return nil, wire.ErrNonEmptyGroup
 		}
-		v := record.OffsetCommitValue{TopicID: o.TopicID, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: int64(s.now().Wall), ExpireTimestamp: -1}
+		v := record.OffsetCommitValue{TopicID: o.TopicID, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: int64(s.now().Wall), ExpireTimestamp: -1, IsMirrored: marks}
 		changes = append(changes, shard.Record{Key: key, Value: record.Append(nil, &v, offset.Version(&v))})
 	}
 	return changes, result
@@ -111,7 +124,7 @@ func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset) (chang
 
 // copyStartOffsets is [Coordinator.CopyOffsets] for a share group. A partition counts as read here if a
 // leader has opened its state since the last copy.
-func (s *groupShard) copyStartOffsets(id string, offsets []MirroredOffset, reply func(wire.ErrorCode)) {
+func (s *groupShard) copyStartOffsets(id string, offsets []MirroredOffset, isTrial bool, reply func(wire.ErrorCode)) {
 	g, refusal := s.findShareGroup(id, true)
 	if refusal != nil {
 		reply(refusal.Code)
@@ -127,7 +140,7 @@ func (s *groupShard) copyStartOffsets(id string, offsets []MirroredOffset, reply
 			progress.Ranges, _ = share.DecodeRanges(p.Ranges, p.End) // the leader reports the error
 		}
 		switch start := progress.Start(); {
-		case o.Offset == start && progress.End == start || o.Offset < 0 && wasRead:
+		case o.Offset == start && progress.End == start || o.Offset < 0 && wasRead || o.IsFloor && start >= o.Offset:
 		case wasRead && start >= o.Offset && !o.IsChanged:
 			if g.isEmpty() {
 				result = ErrAhead
@@ -135,6 +148,7 @@ func (s *groupShard) copyStartOffsets(id string, offsets []MirroredOffset, reply
 		case !g.isEmpty():
 			reply(wire.ErrNonEmptyGroup)
 			return
+		case isTrial:
 		case o.Offset < 0:
 			delete(g.partitions, key)
 			changed = append(changed, key)
@@ -143,6 +157,10 @@ func (s *groupShard) copyStartOffsets(id string, offsets []MirroredOffset, reply
 		default: // this broker's metadata lacks the topic
 			result = wire.ErrUnknownTopicID
 		}
+	}
+	if isTrial {
+		reply(result)
+		return
 	}
 	s.groups[id] = g
 	s.writeShares(g, changed, func(code wire.ErrorCode) { reply(cmp.Or(code, result)) })

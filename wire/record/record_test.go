@@ -43,6 +43,8 @@ func fill(rng *rand.Rand, v reflect.Value) {
 		v.SetInt(int64(rng.Uint64()))
 	case reflect.Uint8, reflect.Uint16:
 		v.SetUint(rng.Uint64())
+	case reflect.Bool:
+		v.SetBool(rng.IntN(2) == 0)
 	case reflect.String:
 		v.SetString(strings.Repeat("x", rng.IntN(130)))
 	case reflect.Array:

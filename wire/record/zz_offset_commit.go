@@ -9,6 +9,7 @@ import "github.com/kraftgo/kraftgo/wire"
 // OffsetCommit is the committed offset of a group in a partition.
 //
 // v1: an expiry, which v2 removed. v3: the leader epoch (KIP-320). v4: the topic id, flexible.
+// IsMirrored is kraftgo's own, from level 4 on: a mirror has copied the offset, and no client has committed it.
 type OffsetCommitKey struct {
 	Group     string
 	Topic     string
@@ -67,6 +68,7 @@ type OffsetCommitValue struct {
 	CommitTimestamp int64
 	ExpireTimestamp int64        // v1, default -1
 	TopicID         wire.TopicID // v4, tag 0
+	IsMirrored      bool         // v4, tag 10000
 }
 
 // Versions returns the lowest and the highest version.
@@ -117,6 +119,8 @@ func (m *OffsetCommitValue) decodeTags(r *wire.Reader, version int16) {
 		switch {
 		case t.Tag == 0:
 			m.TopicID = r.UUID()
+		case t.Tag == 10000:
+			m.IsMirrored = r.Bool()
 		default:
 			r.SkipTag()
 		}
@@ -140,6 +144,11 @@ func (m *OffsetCommitValue) Size(version int16) int {
 			size := 0
 			size += 16
 			n += wire.SizeTag(0, size)
+		}
+		if m.IsMirrored {
+			size := 0
+			size += 1
+			n += wire.SizeTag(10000, size)
 		}
 	}
 	return n
@@ -168,12 +177,21 @@ func (m *OffsetCommitValue) appendTags(b []byte, version int16) []byte {
 	if !m.TopicID.IsZero() {
 		tags++
 	}
+	if m.IsMirrored {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if !m.TopicID.IsZero() {
 		size := 0
 		size += 16
 		b = wire.AppendTag(b, 0, size)
 		b = wire.AppendUUID(b, m.TopicID)
+	}
+	if m.IsMirrored {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendBool(b, m.IsMirrored)
 	}
 	return b
 }

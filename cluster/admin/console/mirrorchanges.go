@@ -59,6 +59,7 @@ func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, f
 	if len(preview.Waiting) > 0 {
 		c.notes = []string{fmt.Sprintf("Not ready yet: %s. The console waits for %s, and the command for as long as it takes.", operate.FormatNames(preview.Waiting), operate.RequestTimeout)}
 	}
+	c.notes = append(c.notes, preview.Warnings...)
 	if len(preview.MissingUsers) > 0 {
 		c.notes = append(c.notes, "These users have no password here yet: "+operate.FormatNames(preview.MissingUsers))
 	}
@@ -74,6 +75,9 @@ func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, f
 			return errors.New("no topic was made writable: " + operate.FormatNames(result.Refusals))
 		}
 		c.Done = "Made " + plural(len(result.Topics), "topic") + " writable. Start the producers and consumers with this cluster's address."
+		if len(result.Warnings) > 0 {
+			c.Done += " Warning: " + operate.FormatNames(result.Warnings) + "."
+		}
 		return err
 	}
 	return c, preview, nil

@@ -20,7 +20,8 @@ const (
 	memberSession   = 6 * time.Second
 )
 
-var memberGroups = []string{classicGroup, mixedGroup}
+// MemberGroups are the groups whose members read CompactedTopic.
+var MemberGroups = []string{classicGroup, mixedGroup}
 
 // groupMember reads CompactedTopic in a group. It stays with a broker for as long as that answers its
 // heartbeats, and keeps its partitions until a coordinator takes them away.
@@ -228,7 +229,7 @@ func (w *Workload) awaitGroupMembers() {
 	w.membersLeave.Store(true) // with the default session, one dead member after the other could have a partition
 	since := w.ledger.now()
 	if err := retry(2*time.Minute, func(context.Context) error {
-		for _, group := range memberGroups {
+		for _, group := range MemberGroups {
 			for number := range int32(tablePartitions) {
 				if name := (groupPartitionName{group, number}); !w.ledger.hasCommittedSince(name, since) {
 					return fmt.Errorf("no member commits %v", name)

@@ -115,6 +115,6 @@ func (c groupClient) fetchAtSeed(ctx context.Context, random *rand.Rand, seed in
 		}
 	}
 	for pause(ctx, milliseconds(random, 200, 700)) {
-		c.fetchAt(ctx, seed, random.IntN(2) == 0, pick(random, [][]string{others, others, memberGroups})...)
+		c.fetchAt(ctx, seed, random.IntN(2) == 0, pick(random, [][]string{others, others, MemberGroups})...)
 	}
 }

@@ -152,7 +152,7 @@ func Start(o Options) (*Workload, error) {
 			w.withGroupClient(func(c groupClient) { run(c, ctx, random) })
 		})
 	}
-	for _, group := range slices.Repeat(memberGroups, membersPerGroup) {
+	for _, group := range slices.Repeat(MemberGroups, membersPerGroup) {
 		startForGroups(func(c groupClient, ctx context.Context, random *rand.Rand) { c.runGroupMembers(ctx, random, group) })
 	}
 	for seed := range w.client.SeedBrokers() {
