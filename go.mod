@@ -41,12 +41,16 @@ require (
 require github.com/HdrHistogram/hdrhistogram-go v1.4.0
 
 require (
+	github.com/aws/aws-sdk-go-v2 v1.49.0
 	github.com/chromedp/cdproto v0.161.4
 	github.com/chromedp/chromedp v0.24.8
 	golang.org/x/crypto/x509roots/fallback v0.0.0-20261202032733-168022f7de66
 )
 
-require github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
+require (
+	github.com/aws/smithy-go v1.28.11 // indirect
+	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
+)
 
 // Some of these are in the program although it does not use them. pebble's errors come from
 // cockroachdb/errors, which brings 53 of the 562 packages, sentry-go among them. Neither pebble nor

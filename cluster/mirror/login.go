@@ -31,6 +31,14 @@ func loginCipher(secret []byte) cipher.AEAD {
 	return aead
 }
 
+// checkLoginLevel returns an error for a login that brokers of an earlier version could not use.
+func checkLoginLevel(m *metadata.Image, login map[string]string) error {
+	if clientlogin.UsesIAM(login) && m.Level() < metadata.LevelOfMirrorNotes {
+		return fmt.Errorf("an IAM login: %w", &metadata.LevelTooLowError{Needs: metadata.LevelOfMirrorNotes, Finalized: m.Level()})
+	}
+	return nil
+}
+
 // sealLogin returns the stored form of the login of a mirror.
 func sealLogin(ring *secrets.Ring, mirror string, login map[string]string) (string, error) {
 	text, secret := toJSON(login), ring.ForGossip()

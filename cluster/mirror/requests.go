@@ -211,7 +211,7 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 		case old == nil && len(m.ConfigResources(metadata.ResourceMirror)) >= maxMirrors:
 			return fmt.Errorf("a cluster has at most %d mirrors; 'kraftgo mirror delete' removes one that has ended", maxMirrors)
 		}
-		return d.checkLevel(m)
+		return cmp.Or(d.checkLevel(m), checkLoginLevel(m, q.Login))
 	}
 	err := d.check()
 	if err == nil {
@@ -261,6 +261,9 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 
 // alter replaces the options of a mirror, and perhaps its login. It tries new addresses and a new login first.
 func (s *Service) alter(ctx context.Context, q *operate.MirrorRequest, by Caller) error {
+	if err := checkLoginLevel(s.image(), q.Login); err != nil {
+		return err
+	}
 	edit := func(_ *metadata.Image, d *definition) (_ []metadata.Record, err error) {
 		switch {
 		case q.Options == nil:

@@ -22,7 +22,8 @@ import (
 var Properties = []string{
 	"security.protocol", "sasl.mechanism", "sasl.jaas.config",
 	"sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.scope", "sasl.oauthbearer.client.credentials.client.id",
-	"sasl.oauthbearer.client.credentials.client.secret", "sasl.kerberos.service.name", "sasl.login.callback.handler.class",
+	"sasl.oauthbearer.client.credentials.client.secret", "sasl.kerberos.service.name", loginHandlerProperty,
+	clientHandlerProperty, awsKeyID, awsSecretKey, awsSessionToken, awsRegion,
 	"ssl.truststore.location", "ssl.truststore.type", "ssl.truststore.password", "ssl.truststore.certificates",
 	"ssl.keystore.location", "ssl.keystore.type", "ssl.keystore.password", "ssl.keystore.key", "ssl.keystore.certificate.chain",
 	"ssl.key.password", "ssl.endpoint.identification.algorithm", "ssl.enabled.protocols", "ssl.cipher.suites",
@@ -39,6 +40,9 @@ func Options(properties map[string]string) (options []kgo.Opt, notes []string, e
 	usesTLS, usesSASL, err := readProtocol(properties)
 	if err != nil {
 		return nil, nil, err
+	}
+	if class := properties[clientHandlerProperty]; class != "" && !isAmazonClass(class) {
+		return nil, nil, fmt.Errorf("%s is not a property that kraftgo supports, except with the classes of Amazon MSK's IAM login", clientHandlerProperty)
 	}
 	if usesTLS {
 		var config *tls.Config

@@ -46,7 +46,7 @@ var (
 	// portableProperties are all that PortableOptions accepts.
 	portableProperties = slices.Concat(portableTLS, issuerProperties, []string{
 		"client.id", "security.protocol", "sasl.mechanism", "sasl.jaas.config", "sasl.kerberos.service.name",
-		tokenProperty, kerberosConfigProperty, keytabProperty, ticketProperty,
+		tokenProperty, kerberosConfigProperty, keytabProperty, ticketProperty, loginHandlerProperty, awsKeyID, awsSecretKey, awsSessionToken, awsRegion,
 	})
 	// providerReference matches a reference to one of Kafka's config providers under its usual name. Other
 	// text in ${...} may be a part of a password.
@@ -128,6 +128,9 @@ func encodeLogin(portable, properties map[string]string) (notes []string, err er
 		return nil, err
 	}
 	mechanism := properties["sasl.mechanism"]
+	if UsesIAM(properties) {
+		return encodeIAMLogin(portable, properties, login)
+	}
 	kept := maps.Clone(login)
 	maps.DeleteFunc(kept, func(name, _ string) bool {
 		return !isPortableOption(mechanism, name) || strings.HasPrefix(name, "ssl.")
@@ -145,6 +148,21 @@ func encodeLogin(portable, properties map[string]string) (notes []string, err er
 		}
 	}
 	portable["sasl.mechanism"], portable["sasl.jaas.config"] = mechanism, JAASConfig("kraftgo", mechanism, kept)
+	return notes, err
+}
+
+// encodeIAMLogin adds the IAM login to portable, with the keys that the command finds.
+func encodeIAMLogin(portable, properties, login map[string]string) (notes []string, err error) {
+	keys, err := findAWSKeys(properties, login)
+	maps.Copy(portable, keys)
+	mechanism := properties["sasl.mechanism"]
+	portable["sasl.mechanism"], portable["sasl.jaas.config"] = mechanism, JAASConfig("kraftgo", mechanism, nil)
+	if mechanism == sasl.OAuthBearer {
+		portable[loginHandlerProperty] = iamBearerHandler
+	}
+	if keys[awsSessionToken] != "" {
+		notes = append(notes, "the AWS keys are temporary and are read only now, so the login ends when they expire; the keys of an IAM user do not expire")
+	}
 	return notes, err
 }
 
@@ -188,6 +206,8 @@ func formatExpiry(t time.Time) string { return t.UTC().Format(time.DateTime) + "
 // isPortableOption reports whether portable properties may have this option of a mechanism's login module.
 func isPortableOption(mechanism, name string) bool {
 	switch mechanism {
+	case iamMechanism:
+		return false
 	case sasl.GSSAPI:
 		return name == "principal" || name == "serviceName"
 	case sasl.OAuthBearer:
@@ -299,5 +319,5 @@ func HasSecret(portable map[string]string) bool {
 		return true
 	}
 	return login.Options["password"] != "" || login.Options["clientSecret"] != "" || slices.ContainsFunc(slices.Collect(maps.Values(portable)), hasKey) ||
-		slices.ContainsFunc([]string{"sasl.oauthbearer.client.credentials.client.secret", tokenProperty, keytabProperty, ticketProperty}, func(name string) bool { return portable[name] != "" })
+		slices.ContainsFunc([]string{"sasl.oauthbearer.client.credentials.client.secret", tokenProperty, keytabProperty, ticketProperty, awsSecretKey, awsSessionToken}, func(name string) bool { return portable[name] != "" })
 }

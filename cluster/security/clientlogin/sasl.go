@@ -20,7 +20,7 @@ import (
 // loginModules has, for each mechanism, the name of Kafka's login module without its package.
 var loginModules = map[string]string{
 	sasl.Plain: "PlainLoginModule", sasl.ScramSHA256: "ScramLoginModule", sasl.ScramSHA512: "ScramLoginModule",
-	sasl.OAuthBearer: "OAuthBearerLoginModule", sasl.GSSAPI: "Krb5LoginModule",
+	sasl.OAuthBearer: "OAuthBearerLoginModule", sasl.GSSAPI: "Krb5LoginModule", iamMechanism: "IAMLoginModule",
 }
 
 // JAASConfig returns a value of sasl.jaas.config for a mechanism. The parameter pkg is put before the name
@@ -36,7 +36,7 @@ func JAASConfig(pkg, mechanism string, options map[string]string) string {
 
 // jaasOptions returns the options in sasl.jaas.config, whose module must be that of sasl.mechanism.
 func jaasOptions(properties map[string]string) (map[string]string, error) {
-	all := strings.Join(sasl.Mechanisms, ", ")
+	all := strings.Join(sasl.Mechanisms, ", ") + ", " + iamMechanism
 	mechanism := properties["sasl.mechanism"]
 	if mechanism == "" {
 		return nil, errors.New("sasl.mechanism is missing: want one of " + all)
@@ -58,14 +58,24 @@ func jaasOptions(properties map[string]string) (map[string]string, error) {
 	return login.Options, nil
 }
 
-// saslOption returns the option of the client library for the properties sasl.*. If isPortable, a token
-// and the credentials for Kerberos are taken from the properties, and not from files.
+// saslOption returns the option of the client library for the properties sasl.*. If isPortable, a token,
+// AWS keys and the credentials for Kerberos are taken from the properties, and not from files or the environment.
 func saslOption(properties map[string]string, isPortable bool) (kgo.Opt, error) {
 	login, err := jaasOptions(properties)
 	if err != nil {
 		return nil, err
 	}
 	mechanism := properties["sasl.mechanism"]
+	if UsesIAM(properties) {
+		if !isPortable {
+			if properties, err = findAWSKeys(properties, login); err != nil {
+				return nil, err
+			}
+			properties["sasl.mechanism"] = mechanism
+		}
+		iam, err := newIAMLogin(properties)
+		return kgo.SASL(iam), err
+	}
 	switch mechanism {
 	case sasl.OAuthBearer:
 		if token := properties[tokenProperty]; isPortable && token != "" {
