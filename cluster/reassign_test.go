@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -51,6 +52,9 @@ func TestReassignmentOutlivesTheController(t *testing.T) {
 	r := list["t"][0]
 	if !slices.Equal(r.Replicas, []int32{5, 3, 2}) || !slices.Equal(r.AddingReplicas, []int32{5}) || !slices.Equal(r.RemovingReplicas, []int32{2}) {
 		t.Fatalf("the reassignment is %+v, want that it adds broker 5 and removes broker 2", r)
+	}
+	if topics, err := operate.NewClient(client).Topics(ctx); err != nil || len(topics) != 1 || topics[0].Replicas != 2 {
+		t.Errorf("the topics are %+v, %v; want 2 replicas, although the partition has 3 during its move", topics, err)
 	}
 	if s := nodes[1].partitions.manager.Summary(); s.Leading != 1 || s.UnderReplicated != 0 {
 		t.Errorf("the summary is %+v; want no under-replicated partition, since a replica that is being added does not count", s)

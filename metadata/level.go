@@ -92,6 +92,10 @@ const LevelOfMirrorNotes int16 = 4
 // and which are the successors of others. Every broker then calls another one at the controller's request.
 const LevelOfBrokerNotes int16 = 4
 
+// LevelOfAbandonedReplicas is the lowest level at which a replica can be both in Adding and in Removing. An
+// earlier controller would wait until such a replica is in sync.
+const LevelOfAbandonedReplicas int16 = 4
+
 // LevelOfShareGroups is the level from which there are share groups. Earlier programs would not load their
 // records, and do not know the calls between their leaders and coordinators.
 const LevelOfShareGroups int16 = 3

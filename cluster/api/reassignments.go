@@ -75,8 +75,10 @@ var listReassignmentsHandler = handle(message.KeyListPartitionReassignments, fun
 		out := message.ListPartitionReassignmentsResponseTopic{Name: t.Name}
 		for i := range t.Partitions {
 			if p := &t.Partitions[i]; p.Reassigning() && wanted(wire.Partition(i)) {
+				// As in Kafka, a replica that was being added and is no longer wanted counts only as being removed.
+				adding := slices.DeleteFunc(slices.Clone(p.Adding), func(id wire.BrokerID) bool { return slices.Contains(p.Removing, id) })
 				out.Partitions = append(out.Partitions, message.ListPartitionReassignmentsResponsePartition{
-					PartitionIndex: wire.Partition(i), Replicas: p.Replicas, AddingReplicas: p.Adding, RemovingReplicas: p.Removing,
+					PartitionIndex: wire.Partition(i), Replicas: p.Replicas, AddingReplicas: adding, RemovingReplicas: p.Removing,
 				})
 			}
 		}
@@ -100,11 +102,8 @@ var listReassignmentsHandler = handle(message.KeyListPartitionReassignments, fun
 		}
 	}
 	if m.Topics == nil {
-		// Kafka's kafka-reassign-partitions refuses a plan while this list has anything. The balancer's
-		// moves must not have that effect.
-		isKafkasTool := coordinatorCaller(r).ClientID == "reassign-partitions-tool"
 		image.Topics(func(t *metadata.Topic) bool {
-			add(t, func(p wire.Partition) bool { return !isKafkasTool || !control.IsBalancing(image, t, p) })
+			add(t, func(wire.Partition) bool { return true })
 			return true
 		})
 		return response

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -182,7 +183,7 @@ func TestAFillingDiskShedsReplicas(t *testing.T) {
 	}
 }
 
-// Kafka's tool refuses a plan while it sees a reassignment. It must not see those of the balancer.
+// Kafka's tool lists a move of the balancer, and replaces it only with --additional.
 func TestClientToolReplacesAMoveOfTheBalancer(t *testing.T) {
 	requireClient(t, "tools", "java", "bash")
 	f := startTestCluster(t, 1, shortBalanceDelay...)
@@ -201,7 +202,14 @@ func TestClientToolReplacesAMoveOfTheBalancer(t *testing.T) {
 	if err := os.WriteFile(file, fmt.Appendf(nil, `{"version":1,"partitions":[{"topic":"t","partition":%d,"replicas":[1]}]}`, moves[0].Partition), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	kafkaTools(t).run("", "reassign.ReassignPartitionsCommand", []string{"--bootstrap-server", f.nodes[0].clientAddr, "--execute", "--reassignment-json-file", file}, []string{"Successfully started"})
+	const tool = "reassign.ReassignPartitionsCommand"
+	k, server := kafkaTools(t), []string{"--bootstrap-server", f.nodes[0].clientAddr}
+	execute := slices.Concat(server, []string{"--execute", "--reassignment-json-file", file})
+	k.run("", tool, append(server, "--list"), []string{fmt.Sprintf("t-%d: replicas: 2,1. adding: 2. removing: 1.", moves[0].Partition)})
+	if out, err := k.tryRun("", tool, execute...); err == nil || !strings.Contains(out, "--additional") {
+		t.Errorf("--execute during a move: got %v and %s; want that the tool asks for --additional", err, out)
+	}
+	k.run("", tool, append(execute, "--additional"), []string{"Successfully started"})
 	listed, err := newAdminClient(t, f.nodes).ListPartitionReassignments(t.Context(), kadm.TopicsSet{"t": {moves[0].Partition: {}}})
 	if err != nil || len(listed["t"]) > 0 {
 		t.Errorf("got the moves %v, %v; want the balancer's replaced", listed, err)

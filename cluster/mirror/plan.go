@@ -94,11 +94,12 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 	}
 	users, _ := missingUsers(ctx, m, src)
 	plan.MissingUsers, plan.NotCarried = append([]string{}, users.names...), append(plan.NotCarried, users.notCarried...)
+	src.countReplicas(ctx, chosen.fresh)
 	sizes, isTiered := src.sizes(ctx), false
 	for _, t := range topics {
 		p := operate.MirrorPlannedTopic{Topic: t.name, Partitions: len(t.partitions), Replicas: min(int(s.replicasFor(m, t)), brokerCount(m)), Bytes: sizes[t.name]}
 		if here := m.Topic(t.name); here != nil { // it has most of the records already
-			p.Replicas = len(here.Partitions[0].Replicas)
+			p.Replicas = len(here.Partitions[0].Replicas) - len(here.Partitions[0].Removing)
 		} else {
 			plan.Bytes += p.Bytes * int64(p.Replicas)
 		}

@@ -1,10 +1,12 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -89,13 +91,14 @@ func isDenial(err error) bool {
 
 // sourceTopic is a topic in the metadata of the source.
 type sourceTopic struct {
-	name       string
-	id         wire.TopicID
-	code       wire.ErrorCode
-	isInternal bool
-	mayRead    bool // also if the source does not say, or was not asked
-	replicas   int
-	partitions []route // by number
+	name        string
+	id          wire.TopicID
+	code        wire.ErrorCode
+	isInternal  bool
+	mayRead     bool // also if the source does not say, or was not asked
+	replicas    int
+	isAnyInSync bool    // a partition has all its replicas in sync, so it is not being moved
+	partitions  []route // by number
 }
 
 // route says where a partition of the source is read.
@@ -171,10 +174,28 @@ func (s *source) metadata(ctx context.Context, names []string, withRights bool) 
 			if t.replicas == 0 || len(p.Replicas) < t.replicas { // a partition that moves has more
 				t.replicas = len(p.Replicas)
 			}
+			t.isAnyInSync = t.isAnyInSync || len(p.ISR) == len(p.Replicas)
 		}
 		all[t.name] = t
 	}
 	return all, clusterID, nil
+}
+
+// countReplicas corrects the numbers of replicas of topics whose partitions are all being moved.
+func (s *source) countReplicas(ctx context.Context, topics []*sourceTopic) {
+	if !slices.ContainsFunc(topics, func(t *sourceTopic) bool { return !t.isAnyInSync }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout/4)
+	defer cancel()
+	moves, _ := s.cluster.Reassignments(ctx) // without the right to list them, the shortest list counts
+	counts := map[string]int{}
+	for at, move := range moves {
+		counts[at.Topic] = max(counts[at.Topic], len(move.Target()))
+	}
+	for _, t := range topics {
+		t.replicas = min(t.replicas, cmp.Or(counts[t.name], t.replicas))
+	}
 }
 
 // An offsetKind is an offset of a partition that ListOffsets returns.

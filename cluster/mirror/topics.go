@@ -191,6 +191,7 @@ func (w *steward) createTopics(ctx context.Context, d *definition, src *source, 
 	if err != nil {
 		return err
 	}
+	src.countReplicas(ctx, topics)
 	var results []control.TopicResult
 	err = w.change(ctx, d, func(m *metadata.Image) (records []metadata.Record) {
 		var list []control.NewTopic

@@ -26,10 +26,27 @@ type Balancer struct {
 	Bytes     int64    `json:"bytes"`
 	LeftAlone []string `json:"leftAlone"` // topics that were assigned by hand, or have opted out
 	Problems  []string `json:"problems"`  // goals that it cannot reach for lack of room
+	// Uneven has a sentence for each broker that stays far from its share, with the reason.
+	Uneven []string `json:"uneven"`
 }
 
 // String returns the status as a sentence.
 func (b Balancer) String() string {
+	const most = 3
+	text := b.activity()
+	if control.BalancerState(b.State) == control.BalancerOff {
+		return text
+	}
+	for _, uneven := range b.Uneven[:min(most, len(b.Uneven))] {
+		text += "; " + uneven
+	}
+	if more := len(b.Uneven) - most; more > 0 {
+		text += fmt.Sprintf("; 'kraftgo cluster balance status --format json' has %d more", more)
+	}
+	return text
+}
+
+func (b Balancer) activity() string {
 	work := fmt.Sprintf("%d partitions with %s to copy", b.Moves, FormatBytes(b.Bytes))
 	switch state := control.BalancerState(b.State); {
 	case state == control.BalancerBalanced:
@@ -56,6 +73,9 @@ func readBalancer(response *kmsg.ListPartitionReassignmentsResponse) (status *Ba
 			status = nil
 		}
 	})
+	if status != nil && status.Uneven == nil { // the controller runs an earlier version
+		status.Uneven = []string{}
+	}
 	return status
 }
 
@@ -73,7 +93,7 @@ func (b *Balancer) notes() (out []Problem) {
 		return nil
 	}
 	if control.BalancerState(b.State) == control.BalancerMoving || b.Bytes >= 1<<20 { // a plan for a few leaders is not worth a note
-		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: b.String(), Next: "nothing is to be done; 'kraftgo cluster balance pause' stops it"})
+		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: b.activity(), Next: "nothing is to be done; 'kraftgo cluster balance pause' stops it"})
 	}
 	for _, text := range b.Problems {
 		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: text, Next: "add a broker or a disk, or delete records with 'kraftgo topic trim' or a shorter retention.ms"})

@@ -86,6 +86,8 @@ type Survey struct {
 	// support the request.
 	QuorumErr error
 
+	moves map[TopicPartition]Reassignment // nil: there are none, or they are not known
+
 	withoutListener map[int32]bool       // see brokersWithoutListener; only AssessHealth sets it
 	notes           map[int32]brokerNote // by broker
 }

@@ -69,6 +69,7 @@ func (c *Client) Observe(ctx context.Context) (o Observations, err error) {
 	if o.Survey, err = c.Survey(ctx); err != nil {
 		return o, err
 	}
+	o.moves, _ = listReassignments(ctx, c.kafka) // without them, the shortest list of replicas counts
 	o.TopicSettings = c.settingsOfTopics(ctx, slices.Sorted(maps.Keys(o.Topics)), checkedTopicSettings)
 	o.BrokerSettings = c.settingsOfBrokers(ctx, o.Brokers)
 	return o, nil

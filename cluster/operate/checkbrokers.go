@@ -148,7 +148,7 @@ func (f *findings) assessRacks(o *Observations) {
 				racks[b.Rack] = true
 			}
 		}
-		if len(p.Replicas) > 1 && len(racks) == 1 {
+		if settledCount(p, o.moves) > 1 && len(racks) == 1 {
 			together.add(TopicPartition{p.Topic, p.Partition}, nil)
 		}
 	})

@@ -166,7 +166,8 @@ func (f *findings) assessTopics(o *Observations) {
 		fix := ""
 		for _, t := range o.Topics.Sorted() {
 			settings, known := o.TopicSettings[t.Topic]
-			replicas := int64(t.Partitions.NumReplicas())
+			count, _ := replicaCount(t, o.moves)
+			replicas := int64(count)
 			if !known || t.IsInternal || replicas == 0 || !rule.breaks(o, settings, replicas) {
 				continue
 			}

@@ -110,6 +110,7 @@ func (c *Client) minInSync(ctx context.Context, topics []string) map[string]int 
 // reported before: a Survey, the reassignments that are under way, and the log directories. The
 // last two may be nil if they are not known.
 func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir) Health {
+	s.moves = moves
 	var h Health
 	s.withoutListener = s.brokersWithoutListener()
 	h.assessListeners(&s)
@@ -250,7 +251,7 @@ func (s *Survey) brokersMissingFor(broker int32) int {
 	}
 	s.Topics.EachPartition(func(p kadm.PartitionDetail) {
 		if slices.Contains(p.Replicas, broker) {
-			most = max(most, len(p.Replicas))
+			most = max(most, settledCount(p, s.moves))
 		}
 	})
 	return max(most-others, 0)

@@ -116,7 +116,7 @@ func describeValues(names []string, settings map[string]string) string {
 func (h *Health) assessSingleReplicas(s *Survey) {
 	found := map[string]bool{}
 	s.Topics.EachPartition(func(p kadm.PartitionDetail) {
-		if len(p.Replicas) == 1 && len(s.Brokers) > 1 {
+		if settledCount(p, s.moves) == 1 && len(s.Brokers) > 1 {
 			found[p.Topic] = true
 		}
 	})

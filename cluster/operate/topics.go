@@ -40,12 +40,12 @@ func (c *Client) Topics(ctx context.Context) ([]TopicSummary, error) {
 	if err != nil {
 		return nil, WrapError("list topics", err)
 	}
-	out := []TopicSummary{}
+	out, counts := []TopicSummary{}, c.ReplicaCounts(ctx, topics.Sorted()...)
 	for _, t := range topics.Sorted() {
 		if t.Err != nil {
 			return nil, WrapError("list topic "+t.Topic, t.Err)
 		}
-		out = append(out, TopicSummary{t.Topic, len(t.Partitions), t.Partitions.NumReplicas(), t.IsInternal})
+		out = append(out, TopicSummary{t.Topic, len(t.Partitions), counts[t.Topic], t.IsInternal})
 	}
 	return out, nil
 }

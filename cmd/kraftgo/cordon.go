@@ -16,7 +16,7 @@ func cordonCommand() *cli.Command {
 func uncordonCommand() *cli.Command {
 	return &cli.Command{
 		Name: "uncordon", Usage: "let a broker have new replicas again", UsageText: "kraftgo node uncordon BROKER [flags]",
-		Description: example("  kraftgo node uncordon 3"),
+		Description: example("  kraftgo node uncordon 3") + "\n\nThe balancer then gives the broker its share, also if clients have emptied it or have taken its preferred leaderships.",
 		Flags:       connectionFlags(formatFlag()),
 		Action:      func(c *cli.Context) error { return setCordon(c, false) },
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -160,8 +159,12 @@ func newCopySink(ctx context.Context, c *cli.Context, from *session, target sett
 	count := len(detail.Partitions)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		count = len(described[0].Partitions)
+		like, lookupErr := from.cluster.Topic(from.ctx, source)
+		if lookupErr != nil {
+			return nil, lookupErr
+		}
 		var replicas string
-		if replicas, err = createLike(to, &described[0], topic); err == nil {
+		if replicas, err = createLike(to, &described[0], from.cluster.ReplicaCounts(from.ctx, like)[source], topic); err == nil {
 			fmt.Fprintf(c.App.ErrWriter, "kraftgo: created topic %s with the partitions and settings of %s, and %s\n", topic, source, replicas)
 		}
 	}
@@ -202,16 +205,12 @@ const (
 )
 
 // createLike creates a topic with the partitions, the number of replicas and the settings of another
-// one, which like describes. If the cluster has too few brokers, the topic gets as many replicas as
+// one, which like and wanted describe. If the cluster has too few brokers, the topic gets as many replicas as
 // it can. createLike returns words about the replicas, for the user.
-func createLike(to *session, like *operate.TopicDescription, topic string) (replicas string, err error) {
+func createLike(to *session, like *operate.TopicDescription, wanted int, topic string) (replicas string, err error) {
 	configs := map[string]*string{}
 	for _, name := range slices.Sorted(maps.Keys(like.Configs)) {
 		configs[name] = new(like.Configs[name])
-	}
-	wanted := math.MaxInt16
-	for _, p := range like.Partitions {
-		wanted = min(wanted, len(p.Replicas)) // a partition that is being moved has more
 	}
 	if brokers, ok := to.growingReplicas(); ok && wanted >= brokers && wanted <= 3 {
 		refusals, err := to.cluster.CreateTopics(to.ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: -1, Configs: configs}, topic)

@@ -108,7 +108,10 @@ func (l *loads) forPlan(m *metadata.Image) (brokers []BrokerInPlan, partitions [
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		disk, isReported := l.disks[b.Broker]
 		disk.Arriving, disk.Freeing = arriving[b.Broker], disk.Freeing+leaving[b.Broker]
-		brokers = append(brokers, BrokerInPlan{Broker: b.Broker, Rack: rackOf(b), Usable: isReported && b.Live() && !Cordoned(m, b), Disk: disk})
+		note := sparing(m, b.Broker)
+		brokers = append(brokers, BrokerInPlan{
+			Broker: b.Broker, Rack: rackOf(b), Usable: isReported && b.Live() && !Cordoned(m, b) && note != emptied, IsDemoted: note == demoted, Disk: disk,
+		})
 		return true
 	})
 	return brokers, partitions
@@ -128,23 +131,12 @@ func drift(plan MovePlan, s BalancerSettings) string {
 	if i := slices.IndexFunc(plan.Moves, func(m Move) bool { return m.MendsRacks }); i >= 0 {
 		return fmt.Sprintf("replicas of %s:%d share a rack", plan.Moves[i].Topic, plan.Moves[i].Partition)
 	}
-	for _, measure := range []struct {
-		name    string
-		of      func(Load) int64
-		percent int
-		least   int64
-	}{
-		{"bytes", func(l Load) int64 { return l.Bytes }, s.TolerancePercent, s.ToleranceBytes},
-		{"replicas", func(l Load) int64 { return l.Replicas }, s.TolerancePercent, 2},
-		{"leaders", func(l Load) int64 { return l.Leaders }, s.TolerancePercent, 2},
-		{"write load", func(l Load) int64 { return l.Rate }, 4 * s.TolerancePercent, 4 * smallRate},
-	} {
+	for _, measure := range s.measures() {
 		worst, why := int64(0), ""
 		for _, b := range plan.Brokers {
 			target := measure.of(b.Target)
-			before, after := abs(measure.of(b.Before)-target), abs(measure.of(b.After)-target)
-			if before > max(measure.least, target*int64(measure.percent)/100, worst) && before-after > measure.least/2 {
-				worst, why = before, fmt.Sprintf("broker %d has %s of its share of %s", b.Broker, percentOf(measure.of(b.Before), float64(target)), measure.name)
+			if distance := abs(measure.of(b.Before) - target); distance > worst && measure.isOff(b.Before, target) && measure.improves(b.Before, b.After, target) {
+				worst, why = distance, fmt.Sprintf("broker %d has %s of its share of %s", b.Broker, percentOf(measure.of(b.Before), float64(target)), measure.name)
 			}
 		}
 		if why != "" {
@@ -152,4 +144,29 @@ func drift(plan MovePlan, s BalancerSettings) string {
 		}
 	}
 	return ""
+}
+
+// measure is a quantity of which each broker has a share, with its tolerance in percent and as a least amount.
+type measure struct {
+	name    string
+	of      func(Load) int64
+	percent int
+	least   int64
+}
+
+func (s BalancerSettings) measures() []measure {
+	return []measure{
+		{"bytes", func(l Load) int64 { return l.Bytes }, s.TolerancePercent, s.ToleranceBytes},
+		{"replicas", func(l Load) int64 { return l.Replicas }, s.TolerancePercent, 2},
+		{"leaders", func(l Load) int64 { return l.Leaders }, s.TolerancePercent, 2},
+		{"write load", func(l Load) int64 { return l.Rate }, 4 * s.TolerancePercent, 4 * smallRate},
+	}
+}
+
+func (m measure) isOff(l Load, target int64) bool {
+	return abs(m.of(l)-target) > max(m.least, target*int64(m.percent)/100)
+}
+
+func (m measure) improves(before, after Load, target int64) bool {
+	return abs(m.of(before)-target)-abs(m.of(after)-target) > m.least/2
 }

@@ -32,7 +32,7 @@ const moveMemory = 24 * time.Hour
 type moveNote struct {
 	At   int64           `json:"at"`   // when the last one began, in seconds since 1970
 	To   []wire.BrokerID `json:"to"`   // of the last one
-	Seen []wire.BrokerID `json:"seen"` // brokers that had a replica, or were to get one
+	Seen []wire.BrokerID `json:"seen"` // brokers that it has taken a replica from, or on which a client did not let it put one
 	Led  []wire.BrokerID `json:"led"`  // former preferred leaders
 }
 
@@ -108,6 +108,9 @@ func NoteReassignments(m *metadata.Image, list []Reassignment, refusals []*Refus
 		t := m.Topic(q.Topic)
 		r := partitionNotes(t.ID, q.Partition)
 		if n := readMoveNote(m, r); n.To != nil {
+			if IsBalancing(m, t, q.Partition) {
+				n.Seen = union(n.Seen, t.Partitions[q.Partition].Adding)
+			}
 			n.To = nil
 			records = append(records, n.record(r))
 		}
@@ -115,7 +118,7 @@ func NoteReassignments(m *metadata.Image, list []Reassignment, refusals []*Refus
 			isNoted[q.Topic], records = true, append(records, NoteManual(m, t.ID)...)
 		}
 	}
-	return records
+	return append(records, noteSparedBrokers(m, list, refusals)...)
 }
 
 // choosesBrokers reports whether new replicas say where a partition belongs. A cancellation does not,

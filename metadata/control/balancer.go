@@ -47,6 +47,7 @@ type BalancerStatus struct {
 	Bytes     int64    `json:"bytes"`
 	LeftAlone []string `json:"leftAlone"` // topics that were assigned by hand, or have opted out; the caller sets it
 	Problems  []string `json:"problems"`  // goals that cannot be reached
+	Uneven    []string `json:"uneven"`    // brokers that stay far from their share, each with the reason
 }
 
 // Balancer decides when the controller moves replicas by itself. It lives for one term of a controller.
@@ -92,7 +93,7 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 	b.observed, b.obstacle, b.running = m.Index(), "", nil
 	isUnsteady := false
 	m.Brokers(func(x *metadata.BrokerInfo) bool {
-		brokers = fmt.Append(brokers, x.Broker, x.Epoch, Cordoned(m, x), ";")
+		brokers = fmt.Append(brokers, x.Broker, x.Epoch, Cordoned(m, x), sparing(m, x.Broker), ";")
 		if !x.Live() {
 			b.obstacle, isUnsteady = fmt.Sprintf("broker %d is down", x.Broker), true
 		} else if IsUnreached(m, x) {
@@ -162,7 +163,9 @@ func (b *Balancer) Plan(now time.Time, m *metadata.Image, s BalancerSettings, re
 	plan := PlanMoves(brokers, partitions, MoveGoals{Racks: true, Spread: true, Limits: s.BalanceLimits})
 	b.pending = BalancerStatus{Problems: plan.Problems}
 	if b.reason = drift(plan, s); b.reason == "" {
-		b.driftSince = time.Time{}
+		if b.driftSince = (time.Time{}); len(b.running) == 0 {
+			b.pending.Uneven = explainUneven(plan, brokers, partitions, s)
+		}
 		return ""
 	}
 	if b.driftSince.IsZero() {
@@ -234,7 +237,7 @@ func (b *Balancer) Advance(now time.Time, m *metadata.Image, s BalancerSettings)
 		b.countArrival(without(move.To, move.Replicas), move.Bytes)
 		r := partitionNotes(t.ID, move.Partition)
 		n := readMoveNote(m, r)
-		n.At, n.To, n.Seen = now.Unix(), move.To, union(n.Seen, union(move.Replicas, move.To))
+		n.At, n.To, n.Seen = now.Unix(), move.To, union(n.Seen, without(move.Replicas, move.To))
 		if move.To[0] != move.Replicas[0] {
 			n.Led = union(n.Led, move.Replicas[:1])
 		}
@@ -313,6 +316,7 @@ func (b *Balancer) hasRoom(m Move, s BalancerSettings) bool {
 // Status returns what the balancer does.
 func (b *Balancer) Status(m *metadata.Image, s BalancerSettings) BalancerStatus {
 	out := BalancerStatus{State: BalancerWaiting, Problems: append([]string{}, b.pending.Problems...), Moves: len(b.queue) + len(b.running), Bytes: bytesOf(b.queue)}
+	out.Uneven = append(append([]string{}, sparedBrokers(m)...), b.pending.Uneven...)
 	for _, id := range b.running {
 		out.Bytes += max(0, b.loads.of(id.Topic, id.Partition).bytes)
 	}

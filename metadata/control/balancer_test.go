@@ -286,3 +286,109 @@ func TestAStuckMoveDoesNotStopTheBalancer(t *testing.T) {
 		t.Error("no move began beside the stuck one; want broker 1 to shed replicas, since its disk is small")
 	}
 }
+
+// even returns a cluster at level 4 in which the balancer has given broker 4 its share.
+func even(t *testing.T) *balanced {
+	b := newBalanced(t)
+	b.commit(&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfBrokerNotes}, topicSetting(BalanceSetting, "always"))
+	b.run(10*time.Minute, true)
+	b.wantUneven("")
+	return b
+}
+
+// reassignAll reassigns each partition for which f returns other replicas, one at a time.
+func (b *balanced) reassignAll(f func(replicas []wire.BrokerID) []wire.BrokerID) {
+	for i, p := range b.image().Topic("t").Partitions {
+		if to := f(p.Replicas); !slices.Equal(to, p.Replicas) {
+			b.reassign(false, Reassignment{"t", wire.Partition(i), to})
+			b.completeMoves()
+		}
+	}
+}
+
+func (b *balanced) setCordon(broker wire.BrokerID, value string) {
+	records, refusal := IncrementalAlterConfigs(b.image(), ownResource(broker), []Alteration{{Name: "cordoned.log.dirs", Value: &value}}, nil)
+	if refusal != nil {
+		b.t.Fatal(refusal)
+	}
+	b.commit(records...)
+}
+
+func (b *balanced) wantShare(broker wire.BrokerID, wantHolds, wantLeads int64) {
+	b.t.Helper()
+	var holds, leads int64
+	for _, p := range b.image().Topic("t").Partitions {
+		if at := slices.Index(p.Replicas, broker); at == 0 {
+			holds, leads = holds+1, leads+1
+		} else if at > 0 {
+			holds++
+		}
+	}
+	if holds != wantHolds || abs(leads-wantLeads) > min(wantLeads, 2) {
+		b.t.Errorf("broker %d holds %d replicas and is preferred for %d; want %d and %d", broker, holds, leads, wantHolds, wantLeads)
+	}
+}
+
+func (b *balanced) wantUneven(want string) {
+	b.t.Helper()
+	if got := strings.Join(b.Status(b.image(), b.settings).Uneven, "; "); !strings.Contains(got, want) || want == "" && got != "" {
+		b.t.Errorf("the status says %q, want %q", got, want)
+	}
+}
+
+func TestTheBalancerDoesNotUndoWhatClientsDidToAWholeBroker(t *testing.T) {
+	all := ids(1, 2, 3, 4)
+	off2 := func(r []wire.BrokerID) []wire.BrokerID { return without(union(r, all), ids(2))[:3] }
+	for name, c := range map[string]struct {
+		cause        func(*balanced)
+		holds, leads int64
+		says         string
+	}{
+		"emptied": {func(b *balanced) { b.reassignAll(off2) }, 0, 0, "broker 2 gets no replicas from it, since a client has emptied"},
+		"drained": {func(b *balanced) { b.setCordon(2, "*"); b.reassignAll(off2) }, 0, 0, "broker 2 gets no replicas, since it is cordoned"},
+		"demoted": {func(b *balanced) {
+			b.reassignAll(func(r []wire.BrokerID) []wire.BrokerID { return union(without(r, ids(2)), r) })
+		}, 18, 0, "broker 2 is made the preferred leader of no partition"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := even(t)
+			c.cause(b)
+			b.Balancer = Balancer{} // another controller takes over
+			b.run(10*time.Minute, true)
+			b.wantShare(2, c.holds, c.leads)
+			b.wantUneven(c.says)
+			b.setCordon(2, "")
+			b.run(10*time.Minute, true)
+			b.wantShare(2, 18, 6)
+			b.wantUneven("")
+		})
+	}
+}
+
+func TestCancellingTheFirstMovesToABrokerDoesNotEmptyIt(t *testing.T) {
+	b := newBalanced(t)
+	b.commit(&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfBrokerNotes})
+	b.run(70*time.Second, false)
+	for _, id := range b.running {
+		b.reassign(false, Reassignment{"t", id.Partition, nil})
+	}
+	b.run(10*time.Minute, true)
+	b.wantShare(4, 18, 6)
+}
+
+func TestTheStatusSaysWhyABrokerStaysUneven(t *testing.T) {
+	b := newBalanced(t)
+	b.commit(topicSetting(BalanceSetting, "never"))
+	b.run(10*time.Minute, true)
+	b.wantUneven("broker 4 keeps 0% of its share of bytes, since only moves of topics that it leaves alone")
+
+	b = newBalanced(t)
+	for i := range wire.Partition(20) {
+		b.commit(moveNote{At: b.now.Unix(), Seen: ids(4)}.record(partitionNotes(testTopicID, i)))
+	}
+	b.run(10*time.Minute, true)
+	b.wantUneven("broker 4 keeps 22% of its share of bytes, since for 24 hours")
+	b.setCordon(4, "")
+	b.run(10*time.Minute, true)
+	b.wantShare(4, 18, 6)
+}

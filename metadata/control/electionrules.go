@@ -181,7 +181,7 @@ func (w *target) completeReassignment(p *metadata.PartitionInfo, minInSync int) 
 	}
 	replicas, isr := without(w.replicas, w.removing), without(w.isr, w.removing)
 	switch {
-	case len(isr) == 0, len(without(w.adding, isr)) > 0:
+	case len(isr) == 0, len(without(intersect(w.adding, replicas), isr)) > 0:
 		return
 	case len(w.adding) < len(w.removing) && len(without(replicas, isr)) > 0:
 		return

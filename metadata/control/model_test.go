@@ -152,8 +152,8 @@ func (w *world) check(what string, before metadata.PartitionInfo) {
 	if len(union(nil, all)) != len(all) || len(without(all, p.Replicas)) > 0 {
 		fail("ISR, ELR and LastKnownELR overlap, or have a broker without a replica")
 	}
-	if len(union(nil, p.Replicas)) != len(p.Replicas) || len(p.Replicas) == 0 || len(without(union(p.Adding, p.Removing), p.Replicas)) > 0 || len(intersect(p.Adding, p.Removing)) > 0 {
-		fail("a replica is repeated, there are no replicas, or Adding and Removing overlap or have a broker without a replica")
+	if len(union(nil, p.Replicas)) != len(p.Replicas) || len(p.Replicas) == 0 || len(without(union(p.Adding, p.Removing), p.Replicas)) > 0 {
+		fail("a replica is repeated, there are no replicas, or Adding and Removing have a broker without a replica")
 	}
 	if p.LeaderEpoch < before.LeaderEpoch || p.Leader != before.Leader && p.LeaderEpoch == before.LeaderEpoch {
 		fail("the leader epoch went back, or did not rise with a new leader")

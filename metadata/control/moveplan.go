@@ -16,7 +16,9 @@ type BrokerInPlan struct {
 	// Removed says that the broker is not registered any more, so its replicas are lost. They are
 	// replaced only if Drain is set too.
 	Removed bool
-	Disk    DiskInPlan
+	// IsDemoted says that the broker becomes the preferred leader of no further partition.
+	IsDemoted bool
+	Disk      DiskInPlan
 }
 
 // PartitionInPlan is a partition with the brokers of its replicas, and the size of one replica.

@@ -158,14 +158,14 @@ func (p *movePlanner) noteStep(q *movingPartition, why string) {
 // mayTake reports whether a replica can move between two brokers without harm to racks and disks.
 func (p *movePlanner) mayTake(q *movingPartition, from, to *planBroker) bool {
 	p.examined++
-	return !q.Fixed && !slices.Contains(q.planned, to) && slices.Contains(q.planned, from) &&
+	return !q.Fixed && !slices.Contains(q.planned, to) && slices.Contains(q.planned, from) && (!to.IsDemoted || q.planned[0] != from) &&
 		(from.rack == to.rack || q.onRack(to.rack, from) <= q.onRack(from.rack, from)) && to.disk.hasRoom(q.Bytes, from.disk)
 }
 
 // mayShift reports whether a role may go to another broker for the sake of balance.
 func (p *movePlanner) mayShift(r role, q *movingPartition, from, to *planBroker) bool {
 	if r == asLeader {
-		return !q.Fixed && q.planned[0] == from && slices.Contains(q.planned, to) && !slices.Contains(q.Led, to.Broker)
+		return !q.Fixed && q.planned[0] == from && slices.Contains(q.planned, to) && !to.IsDemoted && !slices.Contains(q.Led, to.Broker)
 	}
 	return p.mayTake(q, from, to) && !slices.Contains(q.Left, to.Broker)
 }

@@ -184,7 +184,7 @@ func (p *movePlanner) evenLeader(e *evening, from *standing, isDue func(from, to
 	for i, q := range from.list {
 		var best *standing
 		for _, b := range q.planned[1:] {
-			if to := &p.scratch[b.index]; b.isUsable && isDue(from, to) && (best == nil || to.cost < best.cost) && !slices.Contains(q.Led, b.Broker) &&
+			if to := &p.scratch[b.index]; b.isUsable && !b.IsDemoted && isDue(from, to) && (best == nil || to.cost < best.cost) && !slices.Contains(q.Led, b.Broker) &&
 				(e.topic != nil || q.topic.change(asLeader, from.planBroker, b) <= 0) {
 				best = to
 			}

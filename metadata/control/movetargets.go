@@ -123,6 +123,9 @@ func (p *movePlanner) setTargets(r role) {
 		parts, rate := make([]bounds, len(p.usable)), int64(0)
 		for i, b := range p.usable {
 			parts[i], rate = bounds{1, 0, float64(b.count[asReplica])}, rate+b.rate[r]
+			if b.IsDemoted {
+				parts[i].low, parts[i].high = float64(b.count[r]), float64(b.count[r])
+			}
 		}
 		for i, n := range divide(total, parts) {
 			p.usable[i].share[r], p.usable[i].rateTarget[r] = n/total, n/total*float64(rate)

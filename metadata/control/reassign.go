@@ -121,9 +121,9 @@ func reassign(m *metadata.Image, list []Reassignment, unclean func(topic string)
 		p := &t.Partitions[q.Partition]
 		var want target
 		if q.Replicas == nil {
-			want, refusals[i] = cancelTarget(e, p, q, func() bool { return unclean(q.Topic) })
+			want, refusals[i] = cancelTarget(m, e, p, q, func() bool { return unclean(q.Topic) })
 		} else {
-			want, refusals[i] = reassignTarget(p, q), check(p, q)
+			want, refusals[i] = reassignTarget(m, p, q), check(p, q)
 		}
 		if refusals[i] != nil {
 			continue
@@ -148,10 +148,17 @@ func reassign(m *metadata.Image, list []Reassignment, unclean func(topic string)
 // reassignment of the partition is running, the requested one replaces it. A requested replica that
 // the running reassignment adds still counts as new. A requested replica that the running
 // reassignment removes stays.
-func reassignTarget(p *metadata.PartitionInfo, q Reassignment) target {
+//
+// From [metadata.LevelOfAbandonedReplicas] on, an added replica that is no longer wanted is both in Adding and in
+// Removing. So the replicas that are not in Adding are always those with which the first reassignment began, and a
+// cancellation returns to them.
+func reassignTarget(m *metadata.Image, p *metadata.PartitionInfo, q Reassignment) target {
 	want := unchanged(p)
 	want.removing = without(p.Replicas, q.Replicas)
 	want.adding = without(q.Replicas, without(p.Replicas, p.Adding))
+	if m.Level() >= metadata.LevelOfAbandonedReplicas {
+		want.adding = union(want.adding, p.Adding)
+	}
 	want.replicas = union(q.Replicas, want.removing)
 	return want
 }
@@ -166,7 +173,7 @@ func reassignTarget(p *metadata.PartitionInfo, q Reassignment) target {
 //
 // If none of the remaining replicas is in sync or eligible, only an unclean election could give the
 // partition a leader. Then the cancellation is refused, unless unclean returns true.
-func cancelTarget(e *electionRules, p *metadata.PartitionInfo, q Reassignment, unclean func() bool) (target, *Refusal) {
+func cancelTarget(m *metadata.Image, e *electionRules, p *metadata.PartitionInfo, q Reassignment, unclean func() bool) (target, *Refusal) {
 	if !p.Reassigning() {
 		return target{}, refuse(wire.ErrNoReassignmentInProgress, "") // Kafka sends the code alone
 	}
@@ -185,7 +192,7 @@ func cancelTarget(e *electionRules, p *metadata.PartitionInfo, q Reassignment, u
 		return want, nil
 	}
 	if len(filter(want.isr, e.live)) < min(e.minInSyncOf(q.Topic), len(want.replicas)) && len(intersect(had, p.Adding)) > 0 {
-		return reassignTarget(p, Reassignment{Replicas: want.replicas}), nil
+		return reassignTarget(m, p, Reassignment{Replicas: want.replicas}), nil
 	}
 	return want, nil
 }

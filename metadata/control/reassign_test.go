@@ -34,3 +34,28 @@ func TestACancellationThatMayLoseRecordsIsRefused(t *testing.T) {
 		t.Errorf("cancel, with unclean elections allowed: refusal %v, partition %+v; want broker 1 to lead", refusals[0], state.partition())
 	}
 }
+
+// However often a reassignment is replaced or cancelled, a cancellation ends with the replicas that were there first.
+func TestACancellationReturnsToTheFirstReplicas(t *testing.T) {
+	for name, steps := range map[string][][]wire.BrokerID{
+		"replaced":       {ids(1, 4), ids(1, 3), nil},
+		"replaced twice": {ids(4, 5), ids(3, 5), ids(2, 3, 4), nil},
+	} {
+		s := newStateWithTopic(t, 5, &metadata.PartitionRecord{Replicas: ids(1, 2), ISR: ids(1, 2), Leader: 1}, atLevel(metadata.LevelOfAbandonedReplicas))
+		for _, replicas := range steps {
+			records, refusals := Reassign(s.image(), []Reassignment{{Topic: "t", Replicas: replicas}}, false, nil)
+			if refusals[0] != nil {
+				t.Fatalf("%s: %v", name, refusals[0])
+			}
+			s.commit(records...)
+		}
+		if p := s.image().Topic("t").Partitions[0]; p.Reassigning() || !sameMembers(p.Replicas, ids(1, 2)) {
+			t.Errorf("%s: got %+v, want the replicas 1 and 2", name, p)
+		}
+	}
+	// The replica that is no longer wanted is not waited for.
+	s := newStateWithTopic(t, 4, &metadata.PartitionRecord{Replicas: ids(1, 3, 4, 2), Adding: ids(3, 4), Removing: ids(4, 2), ISR: ids(1, 2, 3), Leader: 1})
+	if s.commit(SettlePartitions(s.image())...); !sameMembers(s.image().Topic("t").Partitions[0].Replicas, ids(1, 3)) {
+		t.Errorf("got %+v, want the replicas 1 and 3", s.image().Topic("t").Partitions[0])
+	}
+}

@@ -75,6 +75,9 @@ func IncrementalAlterConfigs(m *metadata.Image, r metadata.Resource, ops []Alter
 	if refusal := checkCombination(m, r, records); refusal != nil {
 		return nil, refusal
 	}
+	if seen[config.CordonedLogDirs] {
+		records = append(records, noteUncordon(m, r, records)...)
+	}
 	return records, nil
 }
 
@@ -159,6 +162,9 @@ func ReplaceConfigs(m *metadata.Image, r metadata.Resource, settings []Setting) 
 	}
 	if refusal := checkCombination(m, r, records); refusal != nil {
 		return nil, refusal
+	}
+	if named[config.CordonedLogDirs] || slices.Contains(gone, config.CordonedLogDirs) {
+		records = append(records, noteUncordon(m, r, records)...)
 	}
 	return records, nil
 }

@@ -195,7 +195,7 @@ func planPartitions(ctx context.Context, v *visit, form url.Values) (*change, er
 
 func replicasFields(ctx context.Context, v *visit) ([]field, error) {
 	t, err := v.topic(ctx, v.param("topic"))
-	return []field{{Name: "replicas", Label: "Replicas of each partition", Kind: "number", Value: itoa(t.Partitions.NumReplicas())}}, err
+	return []field{{Name: "replicas", Label: "Replicas of each partition", Kind: "number", Value: itoa(v.cluster.ReplicaCounts(ctx, t)[t.Topic])}}, err
 }
 
 func planReplicas(ctx context.Context, v *visit, form url.Values) (*change, error) {

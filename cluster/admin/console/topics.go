@@ -119,14 +119,16 @@ func topicsPage(v *visit) {
 				return nil, err
 			}
 			t := newTable("There are no topics that you may see.", "Topic", "State", "#Partitions", "#Replicas", "#Records", "#Size", "#Records/s", "")
-			for _, topic := range f.Topics.Sorted() {
+			topics := f.Topics.Sorted()
+			replicas := v.cluster.ReplicaCounts(ctx, topics...)
+			for _, topic := range topics {
 				if topic.IsInternal && !withInternal {
 					continue
 				}
 				var state replicaState
 				state.add(topic)
 				records, bytes, rate := f.sum(topic.Partitions.Sorted()...)
-				t.add(cell{Text: topic.Topic}, state.badge(), count(len(topic.Partitions)), count(topic.Partitions.NumReplicas()), records, bytes, rate, cell{})
+				t.add(cell{Text: topic.Topic}, state.badge(), count(len(topic.Partitions)), count(replicas[topic.Topic]), records, bytes, rate, cell{})
 			}
 			t.complete = func(_ context.Context, rows [][]cell) {
 				for _, row := range rows {
@@ -177,7 +179,7 @@ func (v *visit) topicSummary(ctx context.Context, f *topicFigures, name string) 
 	status := state.badge()
 	records, bytes, rate := f.sum(t.Partitions.Sorted()...)
 	c := &content{Notes: f.notes, Facts: []fact{
-		{Label: "Partitions", Value: formatCount(int64(len(t.Partitions))), Hint: plural(t.Partitions.NumReplicas(), "replica") + " each, " + status.Text, Tone: status.Tone},
+		{Label: "Partitions", Value: formatCount(int64(len(t.Partitions))), Hint: plural(v.cluster.ReplicaCounts(ctx, t)[name], "replica") + " each, " + status.Text, Tone: status.Tone},
 		{Label: "Records", Value: records.Text, Hint: "from first to last offset", URL: topicURL(name) + "/records"},
 		{Label: "Size", Value: bytes.Text, Hint: "of one replica"}, {Label: "Records per second", Value: rate.Text, Hint: "in the last seconds"},
 	}}
