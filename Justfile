@@ -105,10 +105,10 @@ flips COUNT="200":
 decommission MB="2048":
     DECOMMISSION_MB={{MB}} BEFORE_SECONDS=20 go test ./cluster/e2e -count 1 -run 'TestDecommissionUnderLoad|TestReplicasOfAKilledBrokerAreRecreated' -v -timeout 60m
 
-# applications move from three brokers of Kafka (4.4 or 2.8) with MB megabytes to kraftgo; brokers are killed and the link is cut for SECONDS (needs Java, Maven and Python)
-mirror MB="2000" SECONDS="0" KAFKA="4.4":
+# applications move from three brokers of Kafka (4.4 or 2.8) with MB megabytes to kraftgo; brokers are killed and the link is cut for SECONDS; RIGHTS=least gives the mirror only those for records and offsets (needs Java, Maven and Python)
+mirror MB="2000" SECONDS="0" KAFKA="4.4" RIGHTS="all":
     cluster/e2e/clients/install tools connect kafka28 java44 librdkafka
-    MIRROR_MB={{MB}} MIRROR_FAULT_SECONDS={{SECONDS}} MIRROR_KAFKA={{KAFKA}} go test ./cluster/e2e -count 1 -run TestMirrorFromKafka -v -timeout 180m
+    MIRROR_MB={{MB}} MIRROR_FAULT_SECONDS={{SECONDS}} MIRROR_KAFKA={{KAFKA}} MIRROR_RIGHTS={{RIGHTS}} go test ./cluster/e2e -count 1 -run 'TestMirrorFromKafka|TestMirrorWithEachRight' -v -timeout 180m
 
 # every fuzz target for a time
 fuzz TIME="60s":

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -40,7 +41,8 @@ const mirrorName = "old"
 //
 // The test needs MIRROR_MB, the megabytes that Kafka has when the mirror is created. For
 // MIRROR_FAULT_SECONDS from then on, brokers of both clusters are killed and the link between them
-// is cut, as CHAOS_SEED decides.
+// is cut, as CHAOS_SEED decides. With MIRROR_RIGHTS=least, the mirror's user has only the rights for
+// records and offsets, and the test sets the ACLs and quotas of both clusters.
 func TestMirrorFromKafka(t *testing.T) {
 	megabytes := envInt("MIRROR_MB", 0)
 	if megabytes == 0 {
@@ -49,7 +51,9 @@ func TestMirrorFromKafka(t *testing.T) {
 	memberPath, wordsPath, wordsDir := compileJava(t, "java44", "Member.java"), compileJava(t, "connect", "Words.java"), t.TempDir()
 	requireClient(t, "librdkafka")
 	m := startMigration(t)
-	m.addRights()
+	if m.addRights(m.source.admin); hasLeastRights() {
+		m.addRights(kadm.NewClient(m.target))
+	}
 	load := fillMirrorTopics(t, m.source.admin, m.before, megabytes)
 	m.trim()
 	m.logf("Kafka has its records")
@@ -160,17 +164,21 @@ func startMigration(t *testing.T) *migration {
 	return m
 }
 
-// addRights gives the source its users, ACLs and quotas. The mirror's user may only read. At the
-// target, the applications have no rights but those that the mirror copies.
-func (m *migration) addRights() {
-	ctx, admin := m.t.Context(), m.source.admin
+func hasLeastRights() bool { return os.Getenv("MIRROR_RIGHTS") == "least" }
+
+// addRights gives a cluster the users, ACLs and quotas of the source. The mirror's user may only read.
+func (m *migration) addRights(admin *kadm.Client) {
+	ctx, withClusterRights := m.t.Context(), "User:mirror"
+	if hasLeastRights() {
+		withClusterRights = "User:bob"
+	}
 	setPassword(m.t, admin, "alice", m.before.password, kadm.ScramSha512)
 	setPassword(m.t, admin, "mirror", "mirror-password", kadm.ScramSha512)
 	literal := func() *kadm.ACLBuilder { return kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral) }
 	for _, acls := range []*kadm.ACLBuilder{
 		literal().Allow("User:mirror").Topics("*").Operations(kadm.OpDescribe, kadm.OpRead, kadm.OpDescribeConfigs),
 		literal().Allow("User:mirror").Groups("*").Operations(kadm.OpDescribe),
-		literal().Allow("User:mirror").Clusters().Operations(kadm.OpDescribe, kadm.OpDescribeConfigs),
+		literal().Allow(withClusterRights).Clusters().Operations(kadm.OpDescribe, kadm.OpDescribeConfigs),
 		literal().Allow("User:alice").Topics("*").Groups("*").TransactionalIDs("*").Operations(kadm.OpAll),
 		literal().Deny("User:bob").DenyHosts("192.0.2.1").Topics("ledger-none").Operations(kadm.OpWrite),
 		kadm.NewACLs().ResourcePatternType(kadm.ACLPatternPrefixed).Allow("User:bob").Topics("logs-").Groups("bob-").Operations(kadm.OpRead),
@@ -260,7 +268,7 @@ func (m *migration) create() {
 	login := m.before
 	login.user, login.password = "mirror", "mirror-password"
 	dir := m.t.TempDir()
-	stdout, stderr, err := runCommand(m.t, 2*time.Minute, "", binary(m.t), "mirror", "create", mirrorName, "--acls", "--quotas", "--format", "json",
+	stdout, stderr, err := runCommand(m.t, 2*time.Minute, "", binary(m.t), "mirror", "create", mirrorName, fmt.Sprint("--acls=", !hasLeastRights()), fmt.Sprint("--quotas=", !hasLeastRights()), "--format", "json",
 		"--from", strings.Join(m.source.mirrorServers, ","), "--from-config", writeFile(m.t, dir+"/old.properties", javaOptions(m.t, login)),
 		"-b", m.admin.address, "--command-config", writeFile(m.t, dir+"/admin.properties", javaOptions(m.t, m.admin)))
 	if err != nil {
@@ -268,7 +276,7 @@ func (m *migration) create() {
 	}
 	plan := parseJSON[operate.MirrorPlan](m.t, string(stdout))
 	m.logf("the mirror copies %d topics, %d groups, %d ACLs and %d quotas, and needs %d MB; not carried: %v", len(plan.Topics), len(plan.Groups), plan.ACLs, plan.Quotas, plan.Bytes/1e6, plan.NotCarried)
-	if len(plan.MissingRights) > 0 || !slices.Contains(plan.MissingUsers, "alice") {
+	if len(plan.MissingRights) > 0 || !hasLeastRights() && !slices.Contains(plan.MissingUsers, "alice") {
 		m.t.Errorf("the missing rights are %q and the missing users %q; want no rights, and alice", plan.MissingRights, plan.MissingUsers)
 	}
 	setPassword(m.t, kadm.NewClient(m.target), "alice", m.after.password, kadm.ScramSha512)
