@@ -161,7 +161,12 @@ var beginsAtLevel = map[int16][]string{
 		"consumer groups with group.protocol=consumer, share groups, mirrors, and the balancer if it is enabled",
 		"the fencing of a silent broker after 2.5 s, and tombstones that stay until all replicas have compacted",
 	},
-	4: {"no vote and fewer leaderships for a broker that cannot be called, and successors that are recognized by their internal address"},
+	4: {
+		"no vote and fewer leaderships for a broker that cannot be called, and successors that are recognized by their internal address",
+		"dead letters that a new leader does not repeat, and whose content depends on the rights of the user who asked for it",
+		"for mirrors: stored stops, the settings of groups, the trimming of repartition topics, and offsets for groups that have none",
+		"a balancer that leaves an emptied broker empty, and cancelled reassignments that end with their first number of replicas",
+	},
 }
 
 // TurnsOn returns what begins with the finalize, in phrases for an operator.
