@@ -172,7 +172,7 @@ func (c *partitionCopy) handleOutOfRange(start, end wire.Offset) {
 	c.sourceStart, c.sourceEnd = start, end
 	switch {
 	case end < c.end && c.epochs.divergence != "":
-		c.diverge("the source has lost records: its log ends at offset %d, and the copy at %d", end, c.end)
+		c.diverge("the source has lost records: its log ends at offset %d, and the copy at %d. An election there has dropped them, so other records get their offsets", end, c.end)
 	case end < c.end:
 		c.stop(false, "the source has lost records: its log ends at offset %d, and the copy at %d", end, c.end)
 	case start > c.fetchOffset():

@@ -102,6 +102,9 @@ func TestDryRunAndWrongDefinitionsCreateNothing(t *testing.T) {
 		_, err := target.CreateMirror(target.ctx, c.name, c.options, c.login, false)
 		target.wantError(err, c.want)
 	}
+	_, err = target.CreateMirror(target.ctx, "m", operate.MirrorOptions{Servers: source.servers()}, plainLogin("u", "password"), true)
+	target.wantError(err, "at the source") // which has no logins
+	target.wantError(err, "no secret")
 	if mirrors, err := target.Mirrors(target.ctx); len(mirrors) > 0 || err != nil || len(target.describe("orders").Partitions) > 0 {
 		t.Errorf("the mirrors are %v, %v; want none, and no topic", mirrors, err)
 	}

@@ -220,6 +220,13 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 	if err == nil {
 		d.login, err = sealLogin(s.opts.Secrets, d.name, q.Login)
 	}
+	if errors.Is(err, errNoSecret) && q.DryRun { // it stores nothing, so it can say whether the login works
+		d.login = toJSON(q.Login)
+		if _, loginErr := s.plan(ctx, d); loginErr != nil {
+			return nil, fmt.Errorf("%w. Besides, %w", loginErr, err)
+		}
+		return nil, fmt.Errorf("the login works at the source, but %w", err)
+	}
 	if err != nil {
 		return nil, err
 	}
