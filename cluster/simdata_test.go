@@ -71,7 +71,8 @@ type dataSimulation struct {
 	surroundings
 	replicatedAtFirst bool // the topic is created with durability=replicated
 	durability        durabilityState
-	partitions        int // of the topic
+	partitions        int         // of the topic
+	addsNoKeys        atomic.Bool // to uncleanTopic
 	writer            *acked.Writer
 	history           []string // the faults and the actions of the operator, with their times; guarded by simulation.mu
 

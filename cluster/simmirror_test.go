@@ -126,9 +126,14 @@ func (m *simMirror) causeFaults(ctx context.Context) {
 	names := []string{"kill", "kill", "stop", "power", "wipe", "apart", "metadata lag", "hung syncs", "link", "link", "node's link"}
 	if names = append(names, sourceWhims...); len(fromMenu(sourceWhims)) > 0 {
 		names = fromMenu(sourceWhims)
+	} else if len(fromMenu([]string{"unclean"})) > 0 {
+		names = []string{"kill"}
 	}
 	for ctx.Err() == nil {
 		name, x := names[m.random.IntN(len(names))], m.nodes[m.random.IntN(len(m.nodes))]
+		if leader := m.leaderOf(uncleanTopic); name == "kill" && leader != nil { // it alone has seen why the topic has stopped
+			x = leader
+		}
 		m.note("%s, node %d", name, x.number)
 		var undo []func()
 		for _, y := range m.nodes {

@@ -52,7 +52,11 @@ func (d *dataSimulation) startSourceClients() (stop func()) {
 	for _, topic := range []string{pipeInput, keysTopic, uncleanTopic} {
 		running.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				c.ProduceSync(ctx, &kgo.Record{Topic: topic, Key: fmt.Append(nil, "key", i%2*i), Value: fmt.Append(nil, i)}) // an error changes no rule
+				key := i % 2 * i
+				if topic == uncleanTopic && d.addsNoKeys.Load() {
+					key = 0
+				}
+				c.ProduceSync(ctx, &kgo.Record{Topic: topic, Key: fmt.Append(nil, "key", key), Value: fmt.Append(nil, i)}) // an error changes no rule
 				d.pause(400 * time.Millisecond)
 			}
 		})
@@ -93,14 +97,15 @@ func (d *dataSimulation) runPipeline(ctx context.Context) {
 
 // electUncleanly lets the follower of uncleanTopic miss some records, and then lead.
 func electUncleanly(d *dataSimulation, _ *simNode) func() {
-	if !d.hasMirror() || !d.awaitAllReplicated() {
+	image := d.newest()
+	if image == nil || image.Topic(uncleanTopic) == nil {
 		return nil
 	}
-	p := &d.newest().Topic(uncleanTopic).Partitions[0]
+	p := &image.Topic(uncleanTopic).Partitions[0]
 	nodeOf := func(isLeader bool) *simNode {
 		i := slices.IndexFunc(d.nodes, func(x *simNode) bool {
 			n := x.currentProcess()
-			return n != nil && slices.Contains(p.Replicas, n.dir.Broker) && (n.dir.Broker == p.Leader) == isLeader
+			return x.ready() && n != nil && slices.Contains(p.Replicas, n.dir.Broker) && (n.dir.Broker == p.Leader) == isLeader
 		})
 		if i < 0 {
 			return nil
@@ -108,15 +113,31 @@ func electUncleanly(d *dataSimulation, _ *simNode) func() {
 		return d.nodes[i]
 	}
 	leader, follower := nodeOf(true), nodeOf(false)
-	if leader == nil || follower == nil {
+	if leader == nil || follower == nil || len(p.ISR) != 2 {
 		return nil
 	}
+	d.addsNoKeys.Store(d.random.IntN(4) > 0) // then the copy has no key too many, and only lacks some
 	follower.kill()
 	d.pause(d.between(3*time.Second, 6*time.Second))
 	leader.kill()
+	d.addsNoKeys.Store(false)
 	follower.start(asMember)
 	d.pause(5 * time.Second)
 	return func() { leader.start(asMember) }
+}
+
+// leaderOf returns the node of the second cluster that leads the first partition of a topic, or nil.
+func (m *simMirror) leaderOf(topic string) *simNode {
+	image := m.newest()
+	if image == nil || image.Topic(topic) == nil {
+		return nil
+	}
+	for _, x := range m.nodes {
+		if n := x.currentProcess(); x.ready() && n != nil && n.dir.Broker == image.Topic(topic).Partitions[0].Leader {
+			return x
+		}
+	}
+	return nil
 }
 
 // drawWhim returns a whim for all topics, or for one of those above.
