@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/feed"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -61,7 +62,7 @@ func (r *readiness) checkServing() error {
 		return fmt.Errorf("broker %d is fenced", self)
 	}
 	if count, first := r.partitions.storageFaults(r.handlers); count > 0 {
-		return fmt.Errorf("%d partitions on broker %d cannot be written or read; the first is %w", count, self, first)
+		return fmt.Errorf("%s on broker %d cannot be written or read; the first is %w", plural.Count(count, "partition"), self, first)
 	}
 	return nil
 }
@@ -103,7 +104,7 @@ func (r *readiness) checkSynced() error {
 		return errors.New(why)
 	}
 	if count := countBehind(c.image, r.self); count > 0 {
-		return fmt.Errorf("%d replicas on broker %d have not caught up since its start", count, r.self)
+		return fmt.Errorf("%s on broker %d %s not caught up since its start", plural.Count(count, "replica"), r.self, plural.Pick(count, "has", "have"))
 	}
 	return r.checkOwnVote(ctx, c, self)
 }
@@ -155,7 +156,8 @@ func checkReplicas(m *metadata.Image) error {
 	})
 	switch {
 	case leaderless+lacking > 0:
-		return fmt.Errorf("%d partitions have no leader, %d lack replicas in sync; brokers that are away: %v", leaderless, lacking, away)
+		return fmt.Errorf("%s %s no leader, %d %s replicas in sync; brokers that are away: %v",
+			plural.Count(leaderless, "partition"), plural.Pick(leaderless, "has", "have"), lacking, plural.Pick(lacking, "lacks", "lack"), away)
 	case len(away) > 0:
 		// All partitions have their replicas in sync. But a broker that is down may be a voter. If
 		// the rolling restart stopped another voter, the metadata quorum could be lost.

@@ -26,8 +26,8 @@ func TestARollingRestartWaitsForAllPartitions(t *testing.T) {
 	}{
 		"all replicas are in sync":  {[]metadata.Record{partition(2, brokers{2, 3, 4}, nil)}, ""},
 		"a replica is being added":  {[]metadata.Record{partition(2, brokers{2, 3, 4}, brokers{1})}, ""},
-		"a replica is behind":       {[]metadata.Record{partition(2, brokers{2, 3}, nil)}, "1 lack replicas"},
-		"a partition has no leader": {[]metadata.Record{partition(wire.NoBroker, nil, nil)}, "1 partitions have no leader"},
+		"a replica is behind":       {[]metadata.Record{partition(2, brokers{2, 3}, nil)}, "1 lacks replicas"},
+		"a partition has no leader": {[]metadata.Record{partition(wire.NoBroker, nil, nil)}, "1 partition has no leader"},
 		"a broker is fenced":        {[]metadata.Record{&metadata.BrokerState{Broker: 4, Fenced: true}}, "[4]"},
 		"a broker is shutting down": {[]metadata.Record{&metadata.BrokerState{Broker: 4, ShuttingDown: true}}, "[4]"},
 	} {

@@ -214,7 +214,7 @@ func TestClientToolReplacesAMoveOfTheBalancer(t *testing.T) {
 	if err != nil || len(listed["t"]) > 0 {
 		t.Errorf("got the moves %v, %v; want the balancer's replaced", listed, err)
 	}
-	f.waitUntil("the topic is left alone", func() bool { return strings.Contains(f.run("cluster", "balance", "status"), "leaves 1 topics alone") })
+	f.waitUntil("the topic is left alone", func() bool { return strings.Contains(f.run("cluster", "balance", "status"), "leaves 1 topic alone") })
 	if f.run("cluster", "balance", "pause"); !strings.Contains(f.run("cluster", "balance", "status"), "the balancer is off") {
 		t.Error("the balancer is not off after the pause")
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -68,9 +69,11 @@ func compareKeys(ctx context.Context, p *replica.Partition, scan sourceScan, max
 	}
 	switch {
 	case c.missing.count > 0:
-		return fmt.Sprintf("the copy lacks the last records of %d keys of the source, the first at offset %d", c.missing.count, c.missing.first), nil
+		return fmt.Sprintf("the copy lacks the last %s of %s of the source, the first at offset %d",
+			plural.Pick(c.missing.count, "record", "records"), plural.Count(c.missing.count, "key"), c.missing.first), nil
 	case c.deleted.count > 0:
-		return fmt.Sprintf("the source has removed tombstones before they were copied: %d keys that are deleted there have a value here, the first at offset %d", c.deleted.count, c.deleted.first), nil
+		return fmt.Sprintf("the source has removed tombstones before they were copied: %s that %s deleted there %s a value here, the first at offset %d",
+			plural.Count(c.deleted.count, "key"), plural.Pick(c.deleted.count, "is", "are"), plural.Pick(c.deleted.count, "has", "have"), c.deleted.first), nil
 	}
 	return "", c.undecided
 }

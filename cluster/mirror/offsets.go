@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -141,8 +142,8 @@ func (w *steward) followOffsets(ctx context.Context, d *definition, src *source)
 		held, heldErr = w.releaseSnapshot(ctx, d, src)
 	}
 	if w.waiting != nil && time.Since(w.waiting.takenAt) > unreadableDelay && len(held) > 0 {
-		f.notCarried = append(f.notCarried, operate.MirrorOmitted{Kind: "group", Reason: fmt.Sprintf("the offsets of %s ago wait until the records before them are copied, and their transactions have ended, in %d partitions",
-			time.Since(w.waiting.takenAt).Round(time.Second), len(held))})
+		f.notCarried = append(f.notCarried, operate.MirrorOmitted{Kind: "group", Reason: fmt.Sprintf("the offsets of %s ago wait until the records before them are copied, and their transactions have ended, in %s",
+			time.Since(w.waiting.takenAt).Round(time.Second), plural.Count(len(held), "partition"))})
 	}
 	if w.hasReleased {
 		w.hasReleased, f.pause = false, f.pause+time.Duration(partitionCount(readOnlyTopics(m, w.name)))*200*time.Microsecond

@@ -142,7 +142,7 @@ func TestTombstoneThatWasMissedStopsThePartition(t *testing.T) {
 	source.awaitRemoval("missed", "gone")
 	source.awaitRemoval("whole", "new")
 	target.resume()
-	const reason = "IsStopped:true Reason:the source has removed tombstones before they were copied: 1 keys that are deleted there have a value here, the first at offset 1"
+	const reason = "IsStopped:true Reason:the source has removed tombstones before they were copied: 1 key that is deleted there has a value here, the first at offset 1"
 	target.awaitText(reason, target.status)
 	target.nodes[0].Restart() // the next leader sees no gap any more
 	target.awaitText(reason, target.status)

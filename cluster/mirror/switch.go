@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -297,7 +298,7 @@ func (a *attempt) isComplete(kind callKind, s *sample) bool {
 		}
 	}
 	if len(behind) > 0 {
-		a.wait("%d records are still to be copied, in %s", missing, listed(behind))
+		a.wait("%s %s still to be copied, in %s", plural.Count(missing, "record"), plural.Pick(missing, "is", "are"), listed(behind))
 	}
 	if len(unconfirmed) > 0 {
 		a.wait("%s are being compared with the source", listed(unconfirmed))

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -47,7 +48,7 @@ func (b Balancer) String() string {
 }
 
 func (b Balancer) activity() string {
-	work := fmt.Sprintf("%d partitions with %s to copy", b.Moves, FormatBytes(b.Bytes))
+	work := fmt.Sprintf("%s with %s to copy", plural.Count(b.Moves, "partition"), FormatBytes(b.Bytes))
 	switch state := control.BalancerState(b.State); {
 	case state == control.BalancerBalanced:
 		return "the balancer has nothing to do"

@@ -79,7 +79,7 @@ func TestCheckNamesEachFault(t *testing.T) {
 		"critical internal-replicas-too-many: ...__consumer_offsets...":                                           func(o *Observations) { o.Features = Features{}; brokers("offsets.topic.replication.factor", "5")(o) },
 		"critical default-replicas-too-many: ...":                                                                 func(o *Observations) { o.Features = Features{}; brokers("default.replication.factor", "5")(o) },
 		"warning rack-missing: ...have none: 2...--rack...":                                                       func(o *Observations) { o.Brokers[1].Rack = "" },
-		"warning rack-shared: 1 partitions...t-0...'kraftgo reassign plan --racks...":                             func(o *Observations) { o.Brokers[1].Rack = "rack1"; replicas(1, 2)(o) },
+		"warning rack-shared: 1 partition...t-0...'kraftgo reassign plan --racks...":                              func(o *Observations) { o.Brokers[1].Rack = "rack1"; replicas(1, 2)(o) },
 		"note shared-host: the brokers 1,2 are on one machine...":                                                 func(o *Observations) { o.Brokers[1].Host = "host1" },
 		"note even-voters: 2 nodes...":                                                                            func(o *Observations) { o.Brokers, o.Quorum.Replicas = o.Brokers[:2], o.Quorum.Replicas[:2] },
 		"warning not-well: ...'kraftgo cluster health'...":                                                        func(o *Observations) { o.Brokers[1].State = StateFenced },

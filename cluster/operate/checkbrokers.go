@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // equalSettings are settings that should be the same on all brokers. Otherwise the result of a
@@ -85,7 +86,7 @@ func (f *findings) assessBrokerSettings(o *Observations, id int32, settings valu
 			"default.replication.factor is 1", o.howToSet("default.replication.factor=3")+", or create topics with --replicas 3")
 	case replicas > int64(len(o.Brokers)) && !o.isKraftgo():
 		add(Critical, "default-replicas-too-many", "new topics with default settings cannot be created",
-			fmt.Sprintf("default.replication.factor is %d, and there are %d brokers", replicas, len(o.Brokers)), "start more brokers, or lower the setting")
+			fmt.Sprintf("default.replication.factor is %d, and there %s %s", replicas, plural.Pick(len(o.Brokers), "is", "are"), plural.Count(len(o.Brokers), "broker")), "start more brokers, or lower the setting")
 	}
 	// If there are too few brokers, Apache Kafka cannot create its internal topics. Brokers of
 	// kraftgo give these topics as many replicas as they can, and so are not checked.
@@ -93,7 +94,7 @@ func (f *findings) assessBrokerSettings(o *Observations, id int32, settings valu
 		replicas, ok := settings.number(prefix + "replication.factor")
 		if _, exists := o.Topics[topic]; ok && !exists && replicas > int64(len(o.Brokers)) && !o.isKraftgo() {
 			add(Critical, "internal-replicas-too-many", "the brokers cannot create "+topic+", which groups or transactions need",
-				fmt.Sprintf("%sreplication.factor is %d, and there are %d brokers", prefix, replicas, len(o.Brokers)), "start more brokers, or lower the setting")
+				fmt.Sprintf("%sreplication.factor is %d, and there %s %s", prefix, replicas, plural.Pick(len(o.Brokers), "is", "are"), plural.Count(len(o.Brokers), "broker")), "start more brokers, or lower the setting")
 		}
 	}
 }
@@ -153,8 +154,8 @@ func (f *findings) assessRacks(o *Observations) {
 		}
 	})
 	if len(together.partitions) > 0 {
-		p := together.problem("rack-shared", Warning, "%d partitions have all replicas in one rack")
-		p.Why, p.Next = "if that rack fails, they cannot be used", "'kraftgo reassign plan --racks --spread --out plan.json' plans moves, and 'kraftgo reassign apply plan.json' does them"
+		p := together.problem("rack-shared", Warning, "%s "+together.pick("has", "have")+" all replicas in one rack")
+		p.Why, p.Next = "if that rack fails, "+together.pick("it", "they")+" cannot be used", "'kraftgo reassign plan --racks --spread --out plan.json' plans moves, and 'kraftgo reassign apply plan.json' does them"
 		*f = append(*f, p)
 	}
 }

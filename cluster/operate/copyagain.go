@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // ReplicaCopy names a replica that [Client.CopyAgain] replaces by a copy of another one.
@@ -119,8 +120,9 @@ func (r *copyRun) check(s *Survey, states PartitionStates, minInSync int) error 
 	case len(others) == 0:
 		return refuse("no other replica of %s is in sync, so there is none to copy from: 'kraftgo cluster health' says what they lack", r.at)
 	case len(others) < minInSync:
-		return refuse("without broker %d, %s has %d replicas in sync, and its %s is %d. Wait until more are in sync, add a replica with 'kraftgo reassign apply', "+
-			"or accept fewer copies meanwhile: 'kraftgo config set topic %s %s=%d'", r.broker, r.at, len(others), minInSyncSetting, minInSync, escape.Argument(r.at.Topic), escape.Word(minInSyncSetting), len(others))
+		return refuse("without broker %d, %s has %s in sync, and its %s is %d. Wait until more are in sync, add a replica with 'kraftgo reassign apply', "+
+			"or accept fewer copies meanwhile: 'kraftgo config set topic %s %s=%d'",
+			r.broker, r.at, plural.Count(len(others), "replica"), minInSyncSetting, minInSync, escape.Argument(r.at.Topic), escape.Word(minInSyncSetting), len(others))
 	case len(others) < len(p.Replicas)-1: // a reassignment ends only when all replicas that stay are in sync
 		return refuse("the replica of %s on broker %s is down or not in sync, and the copy would wait for it: 'kraftgo cluster health' names the next step",
 			r.at, FormatIDs(without(p.Replicas, append(others, r.broker))))

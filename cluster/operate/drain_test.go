@@ -52,7 +52,7 @@ func TestADrainMovesWhatItCan(t *testing.T) {
 	}
 	err = cluster.Drain(t.Context(), nodes[2].Broker(), operate.MoveOptions{Wait: true}, nil)
 	var cordoned *operate.CordonRemainsError
-	if !errors.As(err, &cordoned) || !strings.Contains(err.Error(), "1 replicas of wide stay assigned to broker 3") {
+	if !errors.As(err, &cordoned) || !strings.Contains(err.Error(), "1 replica of wide stays assigned to broker 3") {
 		t.Errorf("drain: %v, want an error that names the topic \"wide\" and the cordon", err)
 	}
 	if narrow, wide := replicasOf("narrow"), replicasOf("wide"); narrow != 0 || wide != 1 {

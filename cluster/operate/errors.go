@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // Error is the error that the functions of this package return if the reason lies in the cluster: a
@@ -48,8 +49,8 @@ func (e *BrokerInUseError) Error() string {
 	if e.Alive {
 		return fmt.Sprintf("broker %d is alive: stop it first", e.Broker)
 	}
-	return fmt.Sprintf("broker %d holds %d replicas ('kraftgo node describe %d' lists them): 'kraftgo node drain %d' moves them",
-		e.Broker, e.Replicas, e.Broker, e.Broker)
+	return fmt.Sprintf("broker %d holds %s ('kraftgo node describe %d' lists %s): 'kraftgo node drain %d' moves %s",
+		e.Broker, plural.Count(e.Replicas, "replica"), e.Broker, plural.Pick(e.Replicas, "it", "them"), e.Broker, plural.Pick(e.Replicas, "it", "them"))
 }
 
 // refuse makes an Error, which its caller returns to refuse something. Its arguments are those of

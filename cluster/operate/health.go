@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // Health is the result of a check of the cluster.
@@ -129,7 +131,8 @@ func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir
 	}
 	if n := len(s.HiddenTopics); n > 0 {
 		h.add(Problem{Kind: TopicsHidden, Severity: Note, Broker: NoBroker, Next: "'kraftgo acl grant USER describe topic \"*\"' allows it",
-			Text: fmt.Sprintf("%d topics are not checked, since the user of this client may not describe them: %s", n, FormatNames(s.HiddenTopics))})
+			Text: fmt.Sprintf("%s %s not checked, since the user of this client may not describe %s: %s",
+				plural.Count(n, "topic"), plural.Pick(n, "is", "are"), plural.Pick(n, "it", "them"), FormatNames(s.HiddenTopics))})
 	}
 	sortBySeverity(h.Problems)
 	for i := range h.Notes {
@@ -158,7 +161,8 @@ func (h *Health) assessBroker(s *Survey, b *Broker, dirs []LogDir) {
 		severity, why := Warning, b.UnreachableWhy
 		if b.Leads > 0 {
 			severity = Critical
-			why += fmt.Sprintf(". It leads %d partitions, which can be neither written nor read until other brokers lead them", b.Leads)
+			why += fmt.Sprintf(". It leads %s, which can be neither written nor read until %s",
+				plural.Count(b.Leads, "partition"), plural.Pick(b.Leads, "another broker leads it", "other brokers lead them"))
 		}
 		h.add(Problem{Kind: BrokerUnreachable, Severity: severity, Broker: b.ID, Text: fmt.Sprintf("broker %d (%s) does not answer", b.ID, b.Address()),
 			Why: why, Next: s.howToRestore(b)})
@@ -219,9 +223,9 @@ func (s *Survey) howToRestore(b *Broker) string {
 		if b.LeaderlessReplicas == 0 {
 			return "wait: " + takeover
 		}
-		return fmt.Sprintf("%d of its partitions have no leader to copy from. If its directory still exists, start a node from it, with other addresses than broker %d has. "+
+		return fmt.Sprintf("%d of its partitions %s no leader to copy from. If its directory still exists, start a node from it, with other addresses than broker %d has. "+
 			"Or else give up what only it had with 'kraftgo join --data DIR --token-file FILE --broker-id %d --replace' or by deleting these topics. Apart from that, %s",
-			b.LeaderlessReplicas, *successor, b.ID, takeover)
+			b.LeaderlessReplicas, plural.Pick(b.LeaderlessReplicas, "has", "have"), *successor, b.ID, takeover)
 	}
 	start := "start it on " + b.Host
 	if s.isKraftgo() {
@@ -235,7 +239,7 @@ func (s *Survey) howToRestore(b *Broker) string {
 		start += fmt.Sprintf("a new node takes its place with 'kraftgo join --data DIR --token-file FILE --broker-id %d --replace', or ", b.ID)
 	}
 	if missing := s.brokersMissingFor(b.ID); missing > 0 {
-		start += fmt.Sprintf("let %d more brokers join: then ", missing)
+		start += fmt.Sprintf("let %s join: then ", plural.Count(missing, "more broker"))
 	}
 	return fmt.Sprintf("%s'kraftgo node drain %d' re-creates its replicas on other brokers", start, b.ID)
 }
@@ -270,7 +274,8 @@ func (h *Health) assessQuorum(s *Survey) {
 		}
 		h.add(p)
 	case voters < 3 && len(s.Brokers) >= 3:
-		h.add(Problem{Kind: VotersMissing, Severity: Warning, Broker: NoBroker, Text: fmt.Sprintf("%d of %d brokers vote in the metadata quorum, 3 should", voters, len(s.Brokers)),
+		h.add(Problem{Kind: VotersMissing, Severity: Warning, Broker: NoBroker, Text: fmt.Sprintf("%d of %d brokers %s in the metadata quorum, 3 should",
+			voters, len(s.Brokers), plural.Pick(voters, "votes", "vote")),
 			Why: s.whyVotersAreMissing(), Next: s.howToAddVoters()})
 	case voters == 1:
 		h.add(Problem{Kind: SingleVoter, Severity: Note, Broker: NoBroker, Next: s.howToAddVoters(),
@@ -278,7 +283,7 @@ func (h *Health) assessQuorum(s *Survey) {
 	}
 	if silent := s.silentVoters(); s.QuorumErr == nil && len(silent) > 0 && voters-len(silent) <= voters/2+1 {
 		h.add(Problem{Kind: VotersDown, Severity: Warning, Broker: NoBroker,
-			Text: fmt.Sprintf("the metadata quorum lacks %d of its %d voters: if one more fails, nothing can be changed", len(silent), voters),
+			Text: fmt.Sprintf("the metadata quorum lacks %d of its %s: if one more fails, nothing can be changed", len(silent), plural.Count(voters, "voter")),
 			Why:  "these nodes do not answer: " + FormatIDs(silent), Next: "start them before you stop any other voter; 'kraftgo cluster quorum' lists the voters"})
 	}
 }
@@ -369,7 +374,7 @@ func removedBrokerNotes(s Survey) []Problem {
 	for _, id := range slices.Sorted(maps.Keys(replicas)) {
 		next := fmt.Sprintf("'kraftgo node drain %d' re-creates them on other brokers now", id)
 		out = append(out, Problem{Kind: BrokerRemoved, Broker: id, Next: next,
-			Text: fmt.Sprintf("broker %d was removed, and %d replicas are assigned to it: %s", id, replicas[id], next)})
+			Text: fmt.Sprintf("broker %d was removed, and %s %s assigned to it: %s", id, plural.Count(replicas[id], "replica"), plural.Pick(replicas[id], "is", "are"), next)})
 	}
 	return out
 }

@@ -63,7 +63,7 @@ func TestHealthNamesEachFault(t *testing.T) {
 		}, want: "warning broker-fenced of 2: ...; wait: broker 4 has its address..."},
 		{name: "a broker with a successor, and the only replica of a partition", change: func(s *Survey) {
 			s.Brokers[1].State, s.Brokers[1].LeaderlessReplicas, s.notes = StateFenced, 1, map[int32]brokerNote{2: {Successor: new(int32(4))}}
-		}, want: "...broker-fenced of 2: ...; 1 of its partitions have no leader...with other addresses than broker 4 has...--broker-id 2 --replace..."},
+		}, want: "...broker-fenced of 2: ...; 1 of its partitions has no leader...with other addresses than broker 4 has...--broker-id 2 --replace..."},
 		{name: "a fenced voter", change: func(s *Survey) { s.Brokers[1].State = StateFenced },
 			want: "warning voters-down of -1: the metadata quorum lacks 1 of its 3 voters: if one more fails, nothing can be changed; ...do not answer: 2; start them..."},
 		{name: "a voter that is no broker and is silent", change: func(s *Survey) {
@@ -78,23 +78,23 @@ func TestHealthNamesEachFault(t *testing.T) {
 		{name: "a partition whose only broker is down", change: func(s *Survey) {
 			changePartition(s, func(p *kadm.PartitionDetail) { p.Leader, p.Replicas, p.ISR = -1, []int32{2}, []int32{2} })
 			s.Brokers[1].State = StateFenced
-		}, want: "critical partitions-leaderless of -1: 1 partitions have no leader, and can be neither written nor read: t-0; ...broker 2 (down, 1 replicas); start these brokers..."},
+		}, want: "critical partitions-leaderless of -1: 1 partition has no leader, and can be neither written nor read: t-0; ...broker 2 (down, 1 replica); start these brokers..."},
 		{name: "a partition whose only in-sync replica is down", change: func(s *Survey) {
 			changePartition(s, func(p *kadm.PartitionDetail) { p.Leader, p.ISR = -1, []int32{2} })
 			s.Brokers[1].State = StateFenced
-		}, want: "critical partitions-leaderless of -1: ...; no replica on a broker that is alive has all records...broker 2 (down, 1 replicas); ...'kraftgo topic elect t:0 --unclean'..."},
+		}, want: "critical partitions-leaderless of -1: ...; no replica on a broker that is alive has all records...broker 2 (down, 1 replica); ...'kraftgo topic elect t:0 --unclean'..."},
 		{name: "a partition that has no leader although all its brokers are alive", change: surveyChange(func(p *kadm.PartitionDetail) { p.Leader = -1 }),
 			want: "critical partitions-leaderless of -1: ...; ...none of them may lead; wait for an election..."},
 		{name: "a replica that is behind", change: surveyChange(func(p *kadm.PartitionDetail) { p.ISR = []int32{1, 2} }),
-			want: "warning partitions-under-replicated of -1: 1 partitions have fewer replicas in sync than they should: t-0; replicas are not in sync on broker 3 (behind, 1 replicas); wait..."},
+			want: "warning partitions-under-replicated of -1: 1 partition has fewer replicas in sync than it should: t-0; replicas are not in sync on broker 3 (behind, 1 replica); wait..."},
 		{name: "too few replicas for acks=all", change: func(s *Survey) {
 			changePartition(s, func(p *kadm.PartitionDetail) { p.ISR = []int32{1} })
 			s.Brokers[1].State, s.MinInSync = StateFenced, map[string]int{"t": 2}
-		}, want: "critical partitions-under-min-isr of -1: writes with acks=all are refused...t-0; ...broker 2 (down, 1 replicas), broker 3 (behind, 1 replicas); start the brokers that are down...'kraftgo config set topic..."},
+		}, want: "critical partitions-under-min-isr of -1: writes with acks=all are refused...t-0; ...broker 2 (down, 1 replica), broker 3 (behind, 1 replica); start the brokers that are down...'kraftgo config set topic..."},
 		{name: "a replica that is being added", change: surveyChange(func(p *kadm.PartitionDetail) { p.ISR = []int32{1, 2} }), moves: moves,
-			want: "note partitions-moving of -1: 1 partitions are being moved...; ; see 'kraftgo reassign status'"},
+			want: "note partitions-moving of -1: 1 partition is being moved...; ; see 'kraftgo reassign status'"},
 		{name: "a replica that is not in sync while another is being added", change: surveyChange(func(p *kadm.PartitionDetail) { p.ISR = []int32{1} }), moves: moves,
-			want: "warning partitions-under-replicated of -1: 1 partitions have fewer..."},
+			want: "warning partitions-under-replicated of -1: 1 partition has fewer..."},
 		{name: "no controller", change: func(s *Survey) {
 			s.Quorum, s.QuorumErr = Quorum{Leader: -1}, refuse("%w", ErrNoController)
 		}, want: "critical controller-missing of -1: ...may be out of date; ; Start those that are down...'kraftgo cluster recover'..."},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // protectsCompactedTopics reports whether raising [LevelFeature] from one level to another makes the
@@ -75,7 +76,8 @@ func removalNotes(s *Survey, dirs []LogDir) []Problem {
 		default:
 			step += fmt.Sprintf(". If it runs and this note stays, the replica may be stuck in a transaction: 'kraftgo topic compare %s' finds that", escape.Argument(faults[0].TopicPartition.String()))
 		}
-		p.Text = fmt.Sprintf("%s holds back the removal of tombstones and transaction markers in %d partitions: %s", who, len(p.Partitions), formatPartitions(p.Partitions))
+		p.Text = fmt.Sprintf("%s holds back the removal of tombstones and transaction markers in %s: %s",
+			who, plural.Count(len(p.Partitions), "partition"), formatPartitions(p.Partitions))
 		p.Next = step
 		out = append(out, p)
 	}

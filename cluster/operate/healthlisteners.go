@@ -61,8 +61,8 @@ func (h *Health) assessListeners(s *Survey) {
 	text := "these brokers do not have the listener that this client uses, and are not checked: " + FormatIDs(slices.Sorted(maps.Keys(s.withoutListener)))
 	p := Problem{Kind: ListenerMissing, Severity: Note, Broker: NoBroker, Text: text}
 	if len(led.partitions) > 0 {
-		p = led.problem(ListenerMissing, Critical, "%d partitions cannot be used through this listener")
-		p.Why = fmt.Sprintf("their leaders lack it; %s", text)
+		p = led.problem(ListenerMissing, Critical, "%s cannot be used through this listener")
+		p.Why = fmt.Sprintf("%s it; %s", led.pick("its leader lacks", "their leaders lack"), text)
 	}
 	p.Next = "connect through a listener that all brokers have, or give these brokers this one"
 	h.add(p)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // The kinds of problems and notes about mirrors.
@@ -42,13 +43,14 @@ func (c *Client) addMirrorProblems(ctx context.Context, h *Health) {
 		if len(m.Problems) > 0 {
 			add(&h.Problems, MirrorFailing, Warning, nil, "fails: "+m.Problems[0])
 		} else if len(failing) > 0 {
-			add(&h.Problems, MirrorFailing, Warning, failing, fmt.Sprintf("fails to copy %d topics, such as %s", len(failing), whyFailing))
+			add(&h.Problems, MirrorFailing, Warning, failing, fmt.Sprintf("fails to copy %s, such as %s", plural.Count(len(failing), "topic"), whyFailing))
 		}
 		if len(halted) > 0 {
-			add(&h.Problems, MirrorHalted, Warning, halted, fmt.Sprintf("does not copy %d topics, such as %s", len(halted), whyHalted))
+			add(&h.Problems, MirrorHalted, Warning, halted, fmt.Sprintf("does not copy %s, such as %s", plural.Count(len(halted), "topic"), whyHalted))
 		}
 		if len(late) > 0 {
-			add(&h.Problems, MirrorLateRecords, Warning, late, fmt.Sprintf("was cut over, but a producer has written to %d topics of its source since, such as %s", len(late), late[0]))
+			add(&h.Problems, MirrorLateRecords, Warning, late, fmt.Sprintf("was cut over, but a producer has written to %s of its source since, such as %s",
+				plural.Count(len(late), "topic"), late[0]))
 		}
 		if m.State == MirrorPaused {
 			add(&h.Notes, MirrorIsPaused, Note, nil, "is paused")

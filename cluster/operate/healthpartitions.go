@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // partitionGroup is a list of partitions with the same problem, and the brokers to blame.
@@ -28,12 +29,17 @@ func (g *partitionGroup) add(at TopicPartition, brokers []int32) {
 	}
 }
 
-// problem returns the problem of the group. In the format, the verb %d is the number of partitions.
-// The names of the first few follow the text.
+// problem returns the problem of the group. In the format, %s stands for the number of partitions
+// with its noun. The names of the first few follow the text.
 func (g *partitionGroup) problem(kind ProblemKind, severity Severity, format string) Problem {
 	slices.SortFunc(g.partitions, func(a, b TopicPartition) int { return cmp.Compare(a.logName(), b.logName()) })
-	text := fmt.Sprintf(format, len(g.partitions)) + ": " + formatPartitions(g.partitions)
+	text := fmt.Sprintf(format, plural.Count(len(g.partitions), "partition")) + ": " + formatPartitions(g.partitions)
 	return Problem{Kind: kind, Severity: severity, Broker: NoBroker, Partitions: g.partitions, Text: text}
+}
+
+// pick returns the form of a word that agrees with the number of partitions.
+func (g *partitionGroup) pick(one, other string) string {
+	return plural.Pick(len(g.partitions), one, other)
 }
 
 // assessPartitions adds a problem for each fault that partitions have. The problem has all
@@ -59,33 +65,34 @@ func (h *Health) assessPartitions(s *Survey, moves map[TopicPartition]Reassignme
 			underMin.add(at, missing)
 		}
 	})
-	const leaderless = "%d partitions have no leader, and can be neither written nor read"
+	const leaderless = " no leader, and can be neither written nor read"
 	if len(offline.partitions) > 0 {
-		p := offline.problem(PartitionsLeaderless, Critical, leaderless)
-		p.Why = "all their replicas are on brokers that are down: " + s.describeBrokers(offline.brokers)
+		p := offline.problem(PartitionsLeaderless, Critical, "%s "+offline.pick("has", "have")+leaderless)
+		p.Why = "all " + offline.pick("its", "their") + " replicas are on brokers that are down: " + s.describeBrokers(offline.brokers)
 		p.Next = "start these brokers: only they have the records"
 		h.add(p)
 	}
 	if len(ineligible.partitions) > 0 {
-		p := ineligible.problem(PartitionsLeaderless, Critical, leaderless)
+		p := ineligible.problem(PartitionsLeaderless, Critical, "%s "+ineligible.pick("has", "have")+leaderless)
 		p.Why, p.Next = s.explainIneligible(ineligible)
 		h.add(p)
 	}
 	if len(underMin.partitions) > 0 {
-		p := underMin.problem(PartitionsUnderMinISR, Critical, "writes with acks=all are refused in %d partitions, since fewer replicas are in sync than min.insync.replicas")
+		p := underMin.problem(PartitionsUnderMinISR, Critical, "writes with acks=all are refused in %s, since fewer replicas are in sync than min.insync.replicas")
 		p.Why = "replicas are not in sync on " + s.describeBrokers(underMin.brokers)
 		p.Next = s.howToSync(underMin) + ". To take records now, with fewer copies: 'kraftgo config set topic NAME min.insync.replicas=1'"
 		h.add(p)
 	}
 	if len(underReplicated.partitions) > 0 {
-		p := underReplicated.problem(PartitionsUnderReplicated, Warning, "%d partitions have fewer replicas in sync than they should")
+		p := underReplicated.problem(PartitionsUnderReplicated, Warning,
+			"%s "+underReplicated.pick("has", "have")+" fewer replicas in sync than "+underReplicated.pick("it", "they")+" should")
 		p.Why = "replicas are not in sync on " + s.describeBrokers(underReplicated.brokers)
 		p.Next = s.howToSync(underReplicated)
 		h.add(p)
 	}
 	if len(moves) > 0 {
 		h.add(Problem{Kind: PartitionsMoving, Severity: Note, Broker: NoBroker, Partitions: slices.SortedFunc(maps.Keys(moves), TopicPartition.Compare),
-			Text: fmt.Sprintf("%d partitions are being moved: see 'kraftgo reassign status'", len(moves)), Next: "see 'kraftgo reassign status'"})
+			Text: fmt.Sprintf("%s %s being moved: see 'kraftgo reassign status'", plural.Count(len(moves), "partition"), plural.Pick(len(moves), "is", "are")), Next: "see 'kraftgo reassign status'"})
 	}
 }
 
@@ -145,7 +152,7 @@ func (s *Survey) describeBrokers(replicas map[int32]int) string {
 		} else if s.Broker(id) == nil && s.ListsFenced {
 			state = "removed"
 		}
-		out = append(out, fmt.Sprintf("broker %d (%s, %d replicas)", id, state, replicas[id]))
+		out = append(out, fmt.Sprintf("broker %d (%s, %s)", id, state, plural.Count(replicas[id], "replica")))
 	}
 	if more := len(out) - maxBrokers; more > 0 {
 		out = append(out[:maxBrokers], fmt.Sprintf("and %d more", more))

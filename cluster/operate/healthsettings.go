@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // The kinds of problems and notes about settings.
@@ -122,7 +123,8 @@ func (h *Health) assessSingleReplicas(s *Survey) {
 	})
 	if names := slices.Sorted(maps.Keys(found)); len(names) > 0 {
 		h.add(Problem{Kind: TopicsUnreplicated, Severity: Note, Broker: NoBroker, Topics: names,
-			Text: fmt.Sprintf("%d topics have one replica, and lose records with its broker: %s", len(names), FormatNames(names)),
-			Next: "give their partitions more replicas: 'kraftgo topic alter TOPIC --replicas 3'"})
+			Text: fmt.Sprintf("%s %s one replica, and %s records with its broker: %s",
+				plural.Count(len(names), "topic"), plural.Pick(len(names), "has", "have"), plural.Pick(len(names), "loses", "lose"), FormatNames(names)),
+			Next: "give " + plural.Pick(len(names), "its", "their") + " partitions more replicas: 'kraftgo topic alter TOPIC --replicas 3'"})
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // ReplicaDir is the log directory in which a broker is to keep its replica of a partition.
@@ -105,7 +107,9 @@ func (c *Client) AwaitReplicaDirs(ctx context.Context, list []ReplicaDir) error 
 		case len(list) == 0:
 			return nil
 		case ctx.Err() != nil:
-			return refuse("interrupted: %d replicas are not in their log directories yet. Their moves go on", len(list))
+			return refuse("interrupted: %s %s not in %s yet. %s on",
+				plural.Count(len(list), "replica"), plural.Pick(len(list), "is", "are"),
+				plural.Pick(len(list), "its log directory", "their log directories"), plural.Pick(len(list), "Its move goes", "Their moves go"))
 		case idleChecks > int(maxMismatchTime/checkInterval) && err != nil:
 			return err
 		case idleChecks > int(maxMismatchTime/checkInterval):

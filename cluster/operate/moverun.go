@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // moveRun carries out a list of moves, some at a time, and waits for them.
@@ -242,7 +243,7 @@ func (r *moveRun) refuseStuck() error {
 		names = append(names[:maxNames], fmt.Sprintf("and %d more", len(names)-maxNames))
 	}
 	slices.Sort(brokers)
-	return refuse("%d partitions cannot be copied, since no replica is alive that has all of their records: %s. They move once these brokers are back: %s. "+
+	return refuse("%s cannot be copied, since no replica is alive that has all of %s records: %s. %s once these brokers are back: %s. "+
 		"If these brokers are lost for good, 'kraftgo topic elect %s' lets the move go on, without the records that only they had",
-		len(r.stuck), strings.Join(names, ", "), FormatIDs(slices.Compact(brokers)), escape.Argument(r.stuck[0].String(), "--unclean"))
+		plural.Count(len(r.stuck), "partition"), plural.Pick(len(r.stuck), "its", "their"), strings.Join(names, ", "), plural.Pick(len(r.stuck), "It moves", "They move"), FormatIDs(slices.Compact(brokers)), escape.Argument(r.stuck[0].String(), "--unclean"))
 }

@@ -36,7 +36,7 @@ func TestARunEndsWhenNothingCanBeCopied(t *testing.T) {
 	delete(moves, healthy)
 	partitions[healthy] = Partition{Leader: 1, Replicas: []int32{1}}
 	stuck, err := update(restartTime + 2)
-	if stuck != 1 || err == nil || !strings.Contains(err.Error(), "all of their records: t:0. They move once these brokers are back: 3.") {
+	if stuck != 1 || err == nil || !strings.Contains(err.Error(), "all of its records: t:0. It moves once these brokers are back: 3.") {
 		t.Errorf("only the stuck move is left: %d moves are stuck, error %v; want 1, and an error that names t:0 and broker 3", stuck, err)
 	}
 

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // Assignment says which replicas a partition is to have.
@@ -235,8 +237,8 @@ type InterruptedError struct{ Moved, Total int } // partitions
 
 // Error implements error.
 func (e *InterruptedError) Error() string {
-	return fmt.Sprintf("interrupted: %d of %d partitions moved. What is under way goes on, and 'kraftgo reassign status' shows it; run the same command again to move the rest",
-		e.Moved, e.Total)
+	return fmt.Sprintf("interrupted: %d of %s moved. What is under way goes on, and 'kraftgo reassign status' shows it; run the same command again to move the rest",
+		e.Moved, plural.Count(e.Total, "partition"))
 }
 
 // sizeOrMax returns the size of a partition's largest replica, or math.MaxInt64 if none is known.

@@ -76,7 +76,7 @@ func TestPlanOfADrain(t *testing.T) {
 
 	everywhere := []int32{1, 2, 3, 4}
 	l.Partitions[TopicPartition{"wide", 0}] = Partition{Leader: 1, Replicas: everywhere, InSync: everywhere}
-	if d := l.planDrain(1); len(d.assignments) != 2 || d.stuckErr == nil || !strings.Contains(d.stuckErr.Error(), "1 replicas of wide stay assigned to broker 1") {
+	if d := l.planDrain(1); len(d.assignments) != 2 || d.stuckErr == nil || !strings.Contains(d.stuckErr.Error(), "1 replica of wide stays assigned to broker 1") {
 		t.Errorf("with a topic on all brokers: moves %+v and error %v, want the same moves and an error that names the topic", d.assignments, d.stuckErr)
 	}
 

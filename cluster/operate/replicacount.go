@@ -3,6 +3,8 @@ package operate
 import (
 	"context"
 	"slices"
+
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // PlanReplicas plans that each partition of a topic has a number of replicas, on as many racks as
@@ -21,14 +23,15 @@ func (c *Client) PlanReplicas(ctx context.Context, topic string, count, least in
 	}
 	plan := l.plan(Goals{}, count, func(p TopicPartition) bool { return p.Topic == topic })
 	if len(plan.Problems) > 0 {
-		return Plan{}, refuse("topic %s cannot have %d replicas: %s. Let more brokers join, or ask for fewer replicas", topic, count, plan.Problems[0])
+		return Plan{}, refuse("topic %s cannot have %s: %s. Let more brokers join, or ask for fewer replicas", topic, plural.Count(count, "replica"), plan.Problems[0])
 	}
 	isLower := slices.ContainsFunc(plan.Moves, func(m Move) bool { return len(m.To) < len(m.From) })
 	if least == 0 {
 		least = c.minInSync(ctx, []string{topic})[topic]
 	}
 	if isLower && count < least {
-		return Plan{}, refuse("with %d replicas, topic %s would acknowledge records on fewer than its %s=%d; to lower both, add --config %s=%d", count, topic, minInSyncSetting, least, minInSyncSetting, count)
+		return Plan{}, refuse("with %s, topic %s would acknowledge records on fewer than its %s=%d; to lower both, add --config %s=%d",
+			plural.Count(count, "replica"), topic, minInSyncSetting, least, minInSyncSetting, count)
 	}
 	return plan, nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 func balanceCommand() *cli.Command {
@@ -57,7 +58,8 @@ func balanceStatus(c *cli.Context) error {
 				t.addRow(p)
 			}
 			if len(b.LeftAlone) > 0 {
-				t.addRow(fmt.Sprintf("it leaves %d topics alone, which were assigned by hand or have balance=never: %s", len(b.LeftAlone), operate.FormatNames(b.LeftAlone)))
+				t.addRow(fmt.Sprintf("it leaves %s alone, which %s assigned by hand or %s balance=never: %s",
+					plural.Count(len(b.LeftAlone), "topic"), plural.Pick(len(b.LeftAlone), "was", "were"), plural.Pick(len(b.LeftAlone), "has", "have"), operate.FormatNames(b.LeftAlone)))
 			}
 		})
 	})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/loadtest"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const benchHelp = "\n\nWithout TOPIC, a topic is made for the measurement, and deleted after it.\nCtrl-C ends the measurement early, with the result so far."
@@ -106,7 +107,7 @@ func bench(c *cli.Context, run func(context.Context, loadtest.Load) (loadtest.Re
 		}
 	}
 	load.Progress = func(r loadtest.Result) {
-		fmt.Fprintf(c.App.ErrWriter, "kraftgo: %d records, %.0f a second\n", r.Records, r.PerSecond)
+		fmt.Fprintf(c.App.ErrWriter, "kraftgo: %s, %.0f a second\n", plural.Count(r.Records, "record"), r.PerSecond)
 	}
 	result, err := run(ctx, load)
 	if ctx.Err() != nil && (errors.Is(err, context.Canceled) || err == nil && result.Records == 0) {

@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const bundleHelp = `Example:
@@ -78,7 +79,7 @@ func clusterBundle(c *cli.Context) error {
 	for _, m := range bundle.Missing {
 		fmt.Fprintln(c.App.ErrWriter, "missing:", m)
 	}
-	fmt.Fprintf(c.App.ErrWriter, "%d files, %s\n", len(bundle.Files), operate.FormatBytes(size))
+	fmt.Fprintf(c.App.ErrWriter, "%s, %s\n", plural.Count(len(bundle.Files), "file"), operate.FormatBytes(size))
 	_, err = fmt.Fprintln(c.App.Writer, name)
 	return err
 }

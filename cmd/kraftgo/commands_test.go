@@ -194,13 +194,13 @@ func TestProgressFileResumes(t *testing.T) {
 	must(t, "", args...)
 	checkProgress("3\n")
 	write(`{"value":"a"}`, `{"value":"b"}`, `{"value":"c"}`, `{"value":"e"}`, `not JSON`)
-	if _, stderr, code := command("", args...); code != 1 || !strings.Contains(stderr, "line 5") || !strings.Contains(stderr, "1 records read, 1 acknowledged") {
-		t.Fatalf("exit %d, want 1; got\n%s\nwant a text with %q and %q", code, stderr, "line 5", "1 records read, 1 acknowledged")
+	if _, stderr, code := command("", args...); code != 1 || !strings.Contains(stderr, "line 5") || !strings.Contains(stderr, "1 record read, 1 acknowledged") {
+		t.Fatalf("exit %d, want 1; got\n%s\nwant a text with %q and %q", code, stderr, "line 5", "1 record read, 1 acknowledged")
 	}
 	checkProgress("4\n")
 	write(`{"value":"a"}`)
-	if _, stderr, code := command("", args...); code != 1 || !strings.Contains(stderr, "ends after 1 records") {
-		t.Fatalf("exit %d, want 1; got\n%s\nwant a text with %q", code, stderr, "ends after 1 records")
+	if _, stderr, code := command("", args...); code != 1 || !strings.Contains(stderr, "ends after 1 record,") {
+		t.Fatalf("exit %d, want 1; got\n%s\nwant a text with %q", code, stderr, "ends after 1 record,")
 	}
 	got := must(t, "", "consume", "t", "--until", "end", "--format", "%v ")
 	if withoutD := strings.Replace(got, "d ", "", 1); withoutD != "a b c e " {
@@ -369,7 +369,7 @@ func TestProduceInterrupted(t *testing.T) {
 	consumer.expect(t, "one\n")
 	producer.signal(t, syscall.SIGTERM)
 	producer.waitForExit(t, 0)
-	if text := producer.errs.String(); !strings.HasPrefix(text, "interrupted: 1 records read, 1 acknowledged") {
+	if text := producer.errs.String(); !strings.HasPrefix(text, "interrupted: 1 record read, 1 acknowledged") {
 		t.Errorf("got %q, want that the run was interrupted after 1 acknowledged record", text)
 	}
 	consumer.signal(t, os.Interrupt)
@@ -390,7 +390,7 @@ func TestProduceOfAFileInterrupted(t *testing.T) {
 	consumer.expect(t, "one\n")
 	producer.signal(t, os.Interrupt)
 	producer.waitForExit(t, interruptedExitCode)
-	if text := producer.errs.String(); !strings.HasPrefix(text, "interrupted: 1 records read, 1 acknowledged") || !strings.Contains(text, "not read to its end") {
+	if text := producer.errs.String(); !strings.HasPrefix(text, "interrupted: 1 record read, 1 acknowledged") || !strings.Contains(text, "not read to its end") {
 		t.Errorf("got %q, want that the run was interrupted after 1 acknowledged record, and did not read its input to the end", text)
 	}
 }
@@ -464,7 +464,7 @@ func TestProduceInterruptedWithoutALeader(t *testing.T) {
 		}
 	}
 	fails(t, 2, "topic u does not exist", "topic", "describe", "u")
-	if out, _, _ := command("", "cluster", "health"); !strings.Contains(out, "1 partitions have no leader, and can be neither written nor read: "+partition) {
+	if out, _, _ := command("", "cluster", "health"); !strings.Contains(out, "1 partition has no leader, and can be neither written nor read: "+partition) {
 		t.Errorf("health says %q, want the name of the partition without a leader", out)
 	}
 }

@@ -42,7 +42,7 @@ func TestAReplicaThatHoldsBackTombstonesIsNamed(t *testing.T) {
 	waitForTopic(t, "state")
 	must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"state","partition":0,"replicas":[%d,%d]}]}`, one.Broker(), two.Broker()), "reassign", "apply", "-", "--watch")
 	must(t, "", "topic", "elect", "state")
-	want := fmt.Sprintf("broker %d holds back the removal of tombstones and transaction markers in 1 partitions: state-0", two.Broker())
+	want := fmt.Sprintf("broker %d holds back the removal of tombstones and transaction markers in 1 partition: state-0", two.Broker())
 	wait.Until(t, "'topic describe' and 'cluster health' name the broker", func() bool {
 		must(t, "gone:-\n", "produce", "state", "--key-separator", ":", "--null-value", "-")
 		must(t, "k:v\n", "produce", "state", "--key-separator", ":")

@@ -19,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // pollTimeout is how long a run with --until or --last waits for records in one poll. Compaction
@@ -197,11 +198,7 @@ func (r *consumeRun) do(c *cli.Context) error {
 	if err := r.sink.finish(); err != nil {
 		return err
 	}
-	noun := "records"
-	if r.printed == 1 {
-		noun = "record"
-	}
-	fmt.Fprintf(c.App.ErrWriter, "%d %s\n", r.printed, noun)
+	fmt.Fprintln(c.App.ErrWriter, plural.Count(r.printed, "record"))
 	if incomplete && !r.interrupted && (r.limit == 0 || r.printed < r.limit) {
 		return refuse("these are not all records, since partitions have no leader")
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // readFilter returns the filter that the flags describe.
@@ -67,6 +68,6 @@ func (p *searchProgress) note(c *cli.Context, records, found int) {
 		p.noted = now
 	case now.Sub(p.noted) >= searchNoteInterval:
 		p.noted = now
-		fmt.Fprintf(c.App.ErrWriter, "kraftgo: %d records searched, %d found\n", p.searched, found)
+		fmt.Fprintf(c.App.ErrWriter, "kraftgo: %s searched, %d found\n", plural.Count(p.searched, "record"), found)
 	}
 }

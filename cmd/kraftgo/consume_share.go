@@ -20,6 +20,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const (
@@ -102,7 +103,7 @@ func (r *shareRun) do() error {
 		}
 	}
 	if err == nil {
-		fmt.Fprintln(r.c.App.ErrWriter, counted(r.printed, "record"))
+		fmt.Fprintln(r.c.App.ErrWriter, plural.Count(r.printed, "record"))
 	}
 	return err
 }

@@ -232,7 +232,7 @@ func TestADrainGoesOnWithoutALostBroker(t *testing.T) {
 	must(t, strings.Repeat("some text\n", 500_000), "produce", "t", "--compression", "none")
 	from := holders(t, "t")[0]
 	r := start(t, "node", "drain", fmt.Sprint(from), "--watch", "--throttle", "1") // at this rate the move would take two months
-	r.waitForStderr(t, "0 of 1 partitions moved, 1 under way")
+	r.waitForStderr(t, "0 of 1 partition moved, 1 under way")
 	to := parse[[]operate.MoveStatus](t, must(t, "", "reassign", "status", "--format", "json"))[0].Adding[0]
 	nodes[to-1].Stop()
 	waitUntil(t, "a third broker to get the replica", func(operate.Quorum) bool {

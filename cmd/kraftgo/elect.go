@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 func electCommand() *cli.Command {
@@ -67,7 +69,7 @@ func topicElect(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(c.App.Writer, "%d elected, %d need no election\n", result.Elected, result.NotNeeded)
+		fmt.Fprintf(c.App.Writer, "%d elected, %d %s no election\n", result.Elected, result.NotNeeded, plural.Pick(result.NotNeeded, "needs", "need"))
 		return result.Err
 	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 func groupCommand() *cli.Command {
@@ -167,7 +168,8 @@ func lagCells(lag operate.GroupLag) (records, behind string) {
 // noteUncommitted says how many records the lag of a group leaves out.
 func noteUncommitted(c *cli.Context, group string, lag operate.GroupLag) {
 	if lag.Uncommitted > 0 {
-		fmt.Fprintf(c.App.ErrWriter, "note: group %s has never committed in partitions that its members have. The lag does not count their %d records\n", escape.Name(group), lag.Uncommitted)
+		fmt.Fprintf(c.App.ErrWriter, "note: group %s has never committed in partitions that its members have. The lag does not count their %s\n",
+			escape.Name(group), plural.Count(lag.Uncommitted, "record"))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const deadLettersHelp = `Example:
@@ -225,7 +226,7 @@ func groupResend(c *cli.Context) error {
 		}})
 		if err != nil {
 			if !report.DryRun && report.Sent > 0 {
-				printNote(c, "at least %s reached %s, and a second run sends them again", counted(report.Sent, "record"), report.Topic)
+				printNote(c, "at least %s reached %s, and a second run sends them again", plural.Count(report.Sent, "record"), report.Topic)
 			}
 			return err
 		}
@@ -240,10 +241,10 @@ func printResend(c *cli.Context, r resendReport, letterTopic string) error {
 		if r.DryRun {
 			verb = "would send"
 		}
-		t.addLine("%s %s to %s", verb, counted(r.Sent, "record"), r.Topic)
+		t.addLine("%s %s to %s", verb, plural.Count(r.Sent, "record"), r.Topic)
 	})
 	if r.Duplicates > 0 {
-		printNote(c, "left out %s about the same records", counted(r.Duplicates, "further letter"))
+		printNote(c, "left out %s about the same records", plural.Count(r.Duplicates, "further letter"))
 	}
 	if r.DryRun {
 		printNote(c, "nothing was sent; --yes sends the records, also those that an earlier run has sent")
@@ -251,7 +252,7 @@ func printResend(c *cli.Context, r resendReport, letterTopic string) error {
 		printNote(c, "the letters stay in %s, so the same command would send these records again", letterTopic)
 	}
 	if err == nil && r.Unsendable > 0 {
-		return refuse("%s cannot be sent", counted(r.Unsendable, "letter"))
+		return refuse("%s cannot be sent", plural.Count(r.Unsendable, "letter"))
 	}
 	return err
 }

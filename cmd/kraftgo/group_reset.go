@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // resetSources are the flags that say where the new offsets come from.
@@ -99,10 +100,10 @@ func noteShareReset(c *cli.Context, s *session, group string, changes []operate.
 		isReset[operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}] = true
 	}
 	if n, _ := s.cluster.PendingLetters(s.ctx, group, func(p operate.TopicPartition) bool { return isReset[p] }); n > 0 {
-		printNote(c, "warning: a reset gives up %s that could not be written", counted(int(n), "dead letter"))
+		printNote(c, "warning: a reset gives up %s that could not be written", plural.Count(int(n), "dead letter"))
 	}
 	if described, _ := s.cluster.DescribeMembers(s.ctx, operate.Group{Group: group, Type: operate.ShareGroup}); len(described.Members) > 0 && !c.Bool("execute") {
-		printNote(c, "warning: the group has %s, and can be reset only without any", counted(len(described.Members), "member"))
+		printNote(c, "warning: the group has %s, and can be reset only without any", plural.Count(len(described.Members), "member"))
 	}
 }
 

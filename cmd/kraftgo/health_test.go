@@ -65,7 +65,7 @@ func TestHealthNamesTopicsThatItMayNotSee(t *testing.T) {
 		t.Errorf("exit %d, %s; want 2, and the permission that is missing", code, out)
 	}
 	must(t, "", "acl", "grant", "bob", "describe", "cluster", "--command-config", admin)
-	if out := must(t, "", "cluster", "health", "--command-config", bob); !strings.Contains(out, "1 topics are not checked") || !strings.Contains(out, "orders") {
+	if out := must(t, "", "cluster", "health", "--command-config", bob); !strings.Contains(out, "1 topic is not checked") || !strings.Contains(out, "orders") {
 		t.Errorf("want a note about topic orders, got %s", out)
 	}
 	if out := must(t, "", "cluster", "health", "--command-config", admin); strings.Contains(out, "not checked") {

@@ -33,14 +33,14 @@ func TestWatchInterrupted(t *testing.T) {
 	const throttled = "the throttle of 1 B/s stays until 'kraftgo reassign unthrottle' takes it away\n"
 
 	r := start(t, "reassign", "apply", plan, "--watch", "--throttle", "1")
-	r.waitForStderr(t, "0 of 1 partitions moved, 1 under way")
+	r.waitForStderr(t, "0 of 1 partition moved, 1 under way")
 	r.signal(t, os.Interrupt)
 	r.waitForExit(t, interruptedExitCode)
-	if stderr := r.errs.String(); !strings.Contains(stderr, throttled+"kraftgo: interrupted: 0 of 1 partitions moved. What is under way goes on") {
+	if stderr := r.errs.String(); !strings.Contains(stderr, throttled+"kraftgo: interrupted: 0 of 1 partition moved. What is under way goes on") {
 		t.Errorf("want that the throttle stays and the moves go on, got\n%s", stderr)
 	}
 	r = start(t, "node", "drain", fmt.Sprint(from), "--watch", "--throttle", "1")
-	r.waitForStderr(t, "0 of 1 partitions moved, 1 under way")
+	r.waitForStderr(t, "0 of 1 partition moved, 1 under way")
 	r.signal(t, syscall.SIGTERM)
 	r.waitForExit(t, interruptedExitCode)
 	if stderr := r.errs.String(); !strings.Contains(stderr, throttled) || !strings.Contains(stderr, "The broker stays cordoned") {

@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const mirrorCreateHelp = `Example:
@@ -209,7 +210,7 @@ func mirrorCreate(c *cli.Context) error {
 		case !c.Bool("dry-run"):
 			printNote(c, "created mirror %s; 'kraftgo mirror status %s' shows how far it is", escape.Name(name), escape.Argument(name, "--watch"))
 		case len(plan.MissingRights) > 0:
-			return refuse("nothing was created, and the login lacks %s at the source; grant what is listed above", counted(len(plan.MissingRights), "right"))
+			return refuse("nothing was created, and the login lacks %s at the source; grant what is listed above", plural.Count(len(plan.MissingRights), "right"))
 		default:
 			printNote(c, "nothing was created; the same command without --dry-run creates the mirror")
 		}
@@ -231,12 +232,12 @@ func addMirrorPlan(t *table, plan operate.MirrorPlan, o operate.MirrorOptions) {
 		}
 		t.startTable()
 	}
-	parts := []string{counted(len(plan.Topics), "topic"), counted(len(plan.Groups), "group")}
+	parts := []string{plural.Count(len(plan.Topics), "topic"), plural.Count(len(plan.Groups), "group")}
 	if o.ACLs {
-		parts = append(parts, counted(plan.ACLs, "ACL"))
+		parts = append(parts, plural.Count(plan.ACLs, "ACL"))
 	}
 	if o.Quotas {
-		parts = append(parts, counted(plan.Quotas, "quota"))
+		parts = append(parts, plural.Count(plan.Quotas, "quota"))
 	}
 	room := "the source does not report their size"
 	if plan.Bytes >= 0 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const mirrorStatusHelp = `Example:
@@ -98,7 +99,7 @@ func mirrorStatus(c *cli.Context) error {
 		}
 		for _, m := range list {
 			if n := m.ProblemCount(); n > 0 {
-				return refuse("mirror %s has %s", escape.Name(m.Name), counted(n, "problem"))
+				return refuse("mirror %s has %s", escape.Name(m.Name), plural.Count(n, "problem"))
 			}
 		}
 		return nil
@@ -194,7 +195,7 @@ func addMirror(t *table, m operate.Mirror) {
 		addPartitionProblems(t, topic.Topic, problems, "is stopped", "is not copied now")
 		if topic.LateRecords > 0 {
 			t.addLine("%s: the source has %s that this cluster lacks, past the offsets of the switch; stop its producers, and 'kraftgo topic copy' can bring the records",
-				topic.Topic, counted(topic.LateRecords, "record"))
+				topic.Topic, plural.Count(topic.LateRecords, "record"))
 			t.addLine("%s: copy each partition with --partition P --from offset:N, where P:N is %s", topic.Topic, formatEnds(topic.Ends))
 		}
 		addAborted(t, topic, "was")

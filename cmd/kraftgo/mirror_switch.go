@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const cutoverHelp = `Example:
@@ -284,7 +285,7 @@ func addFailover(t *table, r switchResult) {
 	for _, topic := range r.Topics {
 		addAborted(t, topic, verb)
 	}
-	t.addLine("%s: %s", state, counted(len(r.Topics), "topic"))
+	t.addLine("%s: %s", state, plural.Count(len(r.Topics), "topic"))
 }
 
 func mirrorVerify(c *cli.Context) error {
@@ -303,7 +304,7 @@ func mirrorVerify(c *cli.Context) error {
 			for _, topic := range list {
 				bytes, pending = bytes+topic.Bytes, pending+topic.Pending
 			}
-			printNote(c, "%s compared, %s to go", operate.FormatBytes(bytes), counted(pending, "partition"))
+			printNote(c, "%s compared, %s to go", operate.FormatBytes(bytes), plural.Count(pending, "partition"))
 		})
 		if err != nil {
 			return err

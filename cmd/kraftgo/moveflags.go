@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // moveCommandFlags returns the flags of a command that moves replicas: its own, and then those that
@@ -85,7 +86,7 @@ func printMoveEvent(w io.Writer, event operate.Event, o operate.MoveOptions) {
 		if rate == 0 {
 			rate = defaultRate
 		}
-		fmt.Fprintf(w, "broker %d holds %d replicas: %s\n", e.Broker, e.Replicas, planSummary(e.Plan, rate, o.AtATime))
+		fmt.Fprintf(w, "broker %d holds %s: %s\n", e.Broker, plural.Count(e.Replicas, "replica"), planSummary(e.Plan, rate, o.AtATime))
 	case operate.BrokerDrained:
 		fmt.Fprintf(w, "broker %d holds nothing\n", e.Broker)
 	case operate.BrokerDecommissioned:
@@ -97,13 +98,14 @@ func printMoveEvent(w io.Writer, event operate.Event, o operate.MoveOptions) {
 	case operate.NothingToMove:
 		fmt.Fprintln(w, "nothing is to be moved")
 	case operate.MovesBegun:
-		fmt.Fprintf(w, "%d partitions are being moved; 'kraftgo reassign status' shows how far they are\n", e.Partitions)
+		fmt.Fprintf(w, "%s %s being moved; 'kraftgo reassign status' shows how far %s\n",
+			plural.Count(e.Partitions, "partition"), plural.Pick(e.Partitions, "is", "are"), plural.Pick(e.Partitions, "it is", "they are"))
 	case operate.MoveProgress:
 		printMoveProgress(w, e)
 	case operate.MovesDone:
-		fmt.Fprintf(w, "%d of %d partitions moved\n", e.Moved, e.Total)
+		fmt.Fprintf(w, "%d of %s moved\n", e.Moved, plural.Count(e.Total, "partition"))
 		if e.Elsewhere > 0 {
-			fmt.Fprintf(w, "%d of them have other replicas than planned, since the cluster has replaced brokers that were lost meanwhile\n", e.Elsewhere)
+			fmt.Fprintf(w, "%d of them %s other replicas than planned, since the cluster has replaced brokers that were lost meanwhile\n", e.Elsewhere, plural.Pick(e.Elsewhere, "has", "have"))
 		}
 	}
 }
@@ -116,7 +118,7 @@ func printMoveProgress(w io.Writer, p operate.MoveProgress) {
 	if p.TimeLeft > 0 {
 		copied += fmt.Sprintf(", about %s left", p.TimeLeft)
 	}
-	fmt.Fprintf(w, "%d of %d partitions moved, %d under way%s\n", p.Moved, p.Total, p.UnderWay, copied)
+	fmt.Fprintf(w, "%d of %s moved, %d under way%s\n", p.Moved, plural.Count(p.Total, "partition"), p.UnderWay, copied)
 	if p.Uncopyable > 0 {
 		fmt.Fprintf(w, "%d of these cannot be copied: no replica is alive that has all records\n", p.Uncopyable)
 	}
@@ -126,5 +128,6 @@ func printMoveProgress(w io.Writer, p operate.MoveProgress) {
 // and how long that takes if each broker receives bytesPerSecond.
 func planSummary(p operate.Plan, bytesPerSecond int64, atATime int) string {
 	d := time.Duration(math.Ceil(p.EstimateSeconds(bytesPerSecond, atATime))) * time.Second
-	return fmt.Sprintf("%d partitions change, %s are copied, about %s", len(p.Moves), operate.FormatBytes(p.Bytes()), d)
+	return fmt.Sprintf("%s %s, %s are copied, about %s",
+		plural.Count(len(p.Moves), "partition"), plural.Pick(len(p.Moves), "changes", "change"), operate.FormatBytes(p.Bytes()), d)
 }

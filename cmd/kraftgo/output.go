@@ -58,14 +58,6 @@ func printNote(c *cli.Context, format string, args ...any) {
 	fmt.Fprintln(c.App.ErrWriter, escape.Line(fmt.Sprintf(format, args...)))
 }
 
-// counted returns a number with its noun: 1 topic, 2 topics.
-func counted[N int | int64](n N, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
-}
-
 // table prints rows of aligned cells. It prints an empty cell as "-", so that scripts can split
 // lines at blanks. It escapes cells that have control characters.
 type table struct{ w *tabwriter.Writer }

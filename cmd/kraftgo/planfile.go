@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // givenPlan is a plan that was read from a file.
@@ -105,7 +106,7 @@ func parsePlan(text []byte) (*givenPlan, error) {
 			switch {
 			case path == "any":
 			case len(p.LogDirs) != len(p.Replicas):
-				return nil, fmt.Errorf("is no plan: partition %s has %d replicas and %d log_dirs; give a path or \"any\" for each replica", at, len(p.Replicas), len(p.LogDirs))
+				return nil, fmt.Errorf("is no plan: partition %s has %s and %d log_dirs; give a path or \"any\" for each replica", at, plural.Count(len(p.Replicas), "replica"), len(p.LogDirs))
 			default:
 				plan.dirs = append(plan.dirs, operate.ReplicaDir{TopicPartition: at, Broker: p.Replicas[k], Path: cmp.Or(strings.TrimRight(path, "/"), path)})
 			}

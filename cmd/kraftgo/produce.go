@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const produceHelp = `Example:
@@ -159,7 +160,7 @@ func produce(c *cli.Context) error {
 			return err
 		}
 		if run.skip > 0 {
-			fmt.Fprintf(c.App.ErrWriter, "kraftgo: passing over %d records that %s says were acknowledged\n", run.skip, name)
+			fmt.Fprintf(c.App.ErrWriter, "kraftgo: passing over %s that %s says %s acknowledged\n", plural.Count(run.skip, "record"), name, plural.Pick(run.skip, "was", "were"))
 		}
 	}
 	run.started = time.Now()
@@ -293,7 +294,8 @@ func (p *produceRun) stallError(ctx context.Context, c *cli.Context, ackTimeout 
 	if why != "" {
 		why = ": " + why
 	}
-	return refuse("produce to %s: nothing was acknowledged for %s; %d records are not acknowledged%s", p.topic, ackTimeout, unacknowledged, why)
+	return refuse("produce to %s: nothing was acknowledged for %s; %s %s not acknowledged%s",
+		p.topic, ackTimeout, plural.Count(unacknowledged, "record"), plural.Pick(unacknowledged, "is", "are"), why)
 }
 
 // explainStall returns why the cluster acknowledges no records of this run, or "" if the reason is
@@ -429,8 +431,8 @@ func (p *produceRun) printSummary(w io.Writer, interrupted bool) {
 	if p.transaction != nil {
 		outcome = p.transaction.outcome
 	}
-	fmt.Fprintf(w, "%d records read, %d %s (%d bytes) in %.2f s, %.0f records/s",
-		p.sent.Load(), total, outcome, p.bytes.Load(), seconds, float64(total)/max(seconds, 1e-9))
+	fmt.Fprintf(w, "%s read, %d %s (%s) in %.2f s, %.0f records/s",
+		plural.Count(p.sent.Load(), "record"), total, outcome, plural.Count(p.bytes.Load(), "byte"), seconds, float64(total)/max(seconds, 1e-9))
 	// A long pause means that a leader changed, or was slow.
 	if pause := time.Duration(p.longestPause.Load()); pause >= 100*time.Millisecond {
 		fmt.Fprintf(w, ", longest pause %.2f s", pause.Seconds())

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // maxLineBytes is the highest value of --max-line-bytes. No Kafka request may be larger.
@@ -212,7 +213,7 @@ func (m *progressLine) print(p *produceRun) {
 		return
 	}
 	_, total := p.acked.counts()
-	line := fmt.Sprintf("%d records read, %d acknowledged, %.0f s", p.sent.Load(), total, time.Since(p.started).Seconds())
+	line := fmt.Sprintf("%s read, %d acknowledged, %.0f s", plural.Count(p.sent.Load(), "record"), total, time.Since(p.started).Seconds())
 	fmt.Fprintf(m.w, "\r%-*s", m.width, line)
 	m.width = max(m.width, len(line))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 func reassignCommand() *cli.Command {
@@ -106,8 +107,8 @@ func (r planReport) print(t *table) {
 // printBrokers prints what each broker holds before and after the plan.
 func (r planReport) printBrokers(w io.Writer) {
 	for _, b := range r.Brokers {
-		fmt.Fprintf(w, "broker %d: %s -> %s, %d -> %d replicas, %d -> %d leaders\n", b.Broker, operate.FormatBytes(b.Before.Bytes), operate.FormatBytes(b.After.Bytes),
-			b.Before.Replicas, b.After.Replicas, b.Before.Leaders, b.After.Leaders)
+		fmt.Fprintf(w, "broker %d: %s -> %s, %d -> %s, %d -> %s\n", b.Broker, operate.FormatBytes(b.Before.Bytes), operate.FormatBytes(b.After.Bytes),
+			b.Before.Replicas, plural.Count(b.After.Replicas, "replica"), b.Before.Leaders, plural.Count(b.After.Leaders, "leader"))
 	}
 }
 
@@ -201,13 +202,15 @@ func applyWithDirs(c *cli.Context, s *session, plan *givenPlan, options operate.
 		return err
 	}
 	if !options.Wait {
-		fmt.Fprintf(c.App.ErrWriter, "%d replicas go to the log directories that the plan names\n", len(plan.dirs))
+		fmt.Fprintf(c.App.ErrWriter, "%s %s to the log %s that the plan names\n",
+			plural.Count(len(plan.dirs), "replica"), plural.Pick(len(plan.dirs), "goes", "go"), plural.Pick(len(plan.dirs), "directory", "directories"))
 		return nil
 	}
 	if err := s.cluster.AwaitReplicaDirs(c.Context, plan.dirs); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.App.ErrWriter, "%d replicas are in the log directories that the plan names\n", len(plan.dirs))
+	fmt.Fprintf(c.App.ErrWriter, "%s %s in the log %s that the plan names\n",
+		plural.Count(len(plan.dirs), "replica"), plural.Pick(len(plan.dirs), "is", "are"), plural.Pick(len(plan.dirs), "directory", "directories"))
 	return nil
 }
 
@@ -271,7 +274,7 @@ func reassignUnthrottle(c *cli.Context) error {
 			fmt.Fprintln(c.App.Writer, "nothing is throttled")
 			return nil
 		}
-		fmt.Fprintf(c.App.Writer, "took the throttle from %d brokers and %d topics\n", brokers, topics)
+		fmt.Fprintf(c.App.Writer, "took the throttle from %s and %s\n", plural.Count(brokers, "broker"), plural.Count(topics, "topic"))
 		return nil
 	})
 }

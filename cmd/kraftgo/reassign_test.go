@@ -189,14 +189,14 @@ func TestReassignAtARate(t *testing.T) {
 	if lines := parse[[]operate.MoveStatus](t, must(t, "", "reassign", "status", "--format", "json")); len(lines) != 1 || lines[0].Copied > lines[0].TotalBytes/2 {
 		t.Errorf("got %+v, want one move that has copied at most half of its bytes", lines)
 	}
-	if got := must(t, "", "reassign", "unthrottle"); got != "took the throttle from 2 brokers and 1 topics\n" {
-		t.Errorf("got %q, want 'took the throttle from 2 brokers and 1 topics'", got)
+	if got := must(t, "", "reassign", "unthrottle"); got != "took the throttle from 2 brokers and 1 topic\n" {
+		t.Errorf("got %q, want 'took the throttle from 2 brokers and 1 topic'", got)
 	}
 	waitForMoves(t)
 
 	_, stderr, code = command("", "reassign", "apply", planTo(third), "--watch", "--throttle", "100MB")
-	if code != 0 || !strings.Contains(stderr, "1 of 1 partitions moved") || strings.Contains(stderr, "stays") {
-		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q", code, stderr, "1 of 1 partitions moved")
+	if code != 0 || !strings.Contains(stderr, "1 of 1 partition moved") || strings.Contains(stderr, "stays") {
+		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q", code, stderr, "1 of 1 partition moved")
 	}
 	if now := describeTopic(); strings.Contains(now, "throttled") {
 		t.Errorf("want no throttle left in the topic's settings, got %s", now)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 func recoverCommand() *cli.Command {
@@ -86,8 +87,8 @@ func printRecoveryReport(c *cli.Context, r cluster.RecoveryReport) {
 	if r.Voter {
 		role = "a voter"
 	}
-	fmt.Fprintf(w, "Broker %d of cluster %s, %s, has metadata up to index %d of term %d, last written %s: %d topics with %d partitions.\n",
-		r.Broker, r.Cluster, role, r.Index, r.Term, r.Written.UTC().Format(time.DateTime+" MST"), r.Topics, r.Partitions)
+	fmt.Fprintf(w, "Broker %d of cluster %s, %s, has metadata up to index %d of term %d, last written %s: %s with %s.\n",
+		r.Broker, r.Cluster, role, r.Index, r.Term, r.Written.UTC().Format(time.DateTime+" MST"), plural.Count(r.Topics, "topic"), plural.Count(r.Partitions, "partition"))
 	if r.Recovery != "" {
 		fmt.Fprintf(w, "This metadata comes from recovery %s.\n", r.Recovery)
 	}

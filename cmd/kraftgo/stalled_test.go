@@ -15,7 +15,7 @@ func TestProduceSaysWhyNothingIsAcknowledged(t *testing.T) {
 	must(t, "before\n", "produce", "t")
 	two.Stop()
 	_, stderr, code := command("after\n", "produce", "t", "--timeout", "1s")
-	const want = "1 records are not acknowledged: t-0: 1 in sync, and min.insync.replicas is 2; replicas on broker "
+	const want = "1 record is not acknowledged: t-0: 1 in sync, and min.insync.replicas is 2; replicas on broker "
 	if code != 2 || !strings.Contains(stderr, want) || !strings.Contains(stderr, "2 (down)") {
 		t.Errorf("exit %d: %s\nwant %q, and that broker 2 is down", code, stderr, want)
 	}

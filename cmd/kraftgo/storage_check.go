@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 )
 
@@ -147,7 +148,8 @@ const progressInterval = 5 * time.Second
 func (p *checkPrinter) progress(at inspect.Progress) {
 	if now := p.now(); now.Sub(p.lastShown) >= progressInterval {
 		p.lastShown = now
-		fmt.Fprintf(p.c.App.ErrWriter, "%s of %s, %d of %d partitions checked, now %s\n", operate.FormatBytes(at.Bytes), operate.FormatBytes(at.TotalBytes), at.Done, at.Partitions, at.Partition)
+		fmt.Fprintf(p.c.App.ErrWriter, "%s of %s, %d of %s checked, now %s\n",
+			operate.FormatBytes(at.Bytes), operate.FormatBytes(at.TotalBytes), at.Done, plural.Count(at.Partitions, "partition"), at.Partition)
 	}
 }
 
@@ -163,7 +165,8 @@ func (p *checkPrinter) finish(r inspect.Report) error {
 		if r.Damaged == 0 {
 			result = ": no damage"
 		}
-		fmt.Fprintf(p.c.App.ErrWriter, "checked %d partitions with %d segments, %s%s\n", r.Partitions, r.Segments, operate.FormatBytes(r.Bytes), result)
+		fmt.Fprintf(p.c.App.ErrWriter, "checked %s with %s, %s%s\n",
+			plural.Count(r.Partitions, "partition"), plural.Count(r.Segments, "segment"), operate.FormatBytes(r.Bytes), result)
 		printSteps(p.c.App.ErrWriter, p.steps)
 	}
 	if p.err != nil {
@@ -180,18 +183,16 @@ func (p *checkPrinter) result(r inspect.Report) error {
 		parts = append(parts, "the log directory is damaged")
 		partitions--
 	}
-	if partitions == 1 {
-		parts = append(parts, "1 partition is damaged")
-	} else if partitions > 1 {
-		parts = append(parts, fmt.Sprintf("%d partitions are damaged", partitions))
+	if partitions > 0 {
+		parts = append(parts, fmt.Sprintf("%s %s damaged", plural.Count(partitions, "partition"), plural.Pick(partitions, "is", "are")))
 	}
 	if len(parts) > 0 && r.Lost == 0 {
 		parts = append(parts, "no record is lost")
 	} else if r.Lost > 0 {
-		parts = append(parts, fmt.Sprintf("%d offsets are lost in this replica", r.Lost))
+		parts = append(parts, fmt.Sprintf("%s %s lost in this replica", plural.Count(r.Lost, "offset"), plural.Pick(r.Lost, "is", "are")))
 	}
 	if p.unreadable > 0 {
-		parts = append(parts, fmt.Sprintf("%d files or directories could not be read", p.unreadable))
+		parts = append(parts, fmt.Sprintf("%d %s could not be read", p.unreadable, plural.Pick(p.unreadable, "file or directory", "files or directories")))
 	}
 	if len(parts) == 0 {
 		return nil

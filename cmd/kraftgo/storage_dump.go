@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -58,7 +59,7 @@ func storageDump(c *cli.Context) error {
 		return fmt.Errorf("write: %w", err)
 	}
 	if unreadable > 0 {
-		return fmt.Errorf("%d files could not be read; 'kraftgo storage check' says what is damaged", unreadable)
+		return fmt.Errorf("%s could not be read; 'kraftgo storage check' says what is damaged", plural.Count(unreadable, "file"))
 	}
 	return nil
 }

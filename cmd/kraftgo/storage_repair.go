@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -68,7 +69,8 @@ func storageRepair(c *cli.Context) error {
 		return err
 	}
 	if len(plans) == 0 {
-		fmt.Fprintf(c.App.ErrWriter, "checked %d partitions with %d segments, %s: nothing to repair\n", report.Partitions, report.Segments, operate.FormatBytes(report.Bytes))
+		fmt.Fprintf(c.App.ErrWriter, "checked %s with %s, %s: nothing to repair\n",
+			plural.Count(report.Partitions, "partition"), plural.Count(report.Segments, "segment"), operate.FormatBytes(report.Bytes))
 		return nil
 	}
 	p.isKafka = report.IsKafka
@@ -83,7 +85,7 @@ func storageRepair(c *cli.Context) error {
 		p.err = p.run(plans)
 	}
 	if p.err == nil && refused > 0 {
-		p.err = fmt.Errorf("%d of %d directories cannot be repaired with this command; the reasons are above", refused, len(plans))
+		p.err = fmt.Errorf("%d of %d %s cannot be repaired with this command; the reasons are above", refused, len(plans), plural.Pick(len(plans), "directory", "directories"))
 	}
 	return p.err
 }
@@ -215,7 +217,7 @@ func describePlan(p *inspect.Plan) string {
 	var out strings.Builder
 	for i, f := range p.Findings {
 		if i == maxShownFindings {
-			fmt.Fprintf(&out, "        and %d more findings in %s\n", len(p.Findings)-i, p.Partition)
+			fmt.Fprintf(&out, "        and %s in %s\n", plural.Count(len(p.Findings)-i, "more finding"), p.Partition)
 			break
 		}
 		fmt.Fprintln(&out, describeFinding(&f))
@@ -233,13 +235,13 @@ func describePlan(p *inspect.Plan) string {
 		fmt.Fprintf(&out, "  repair: keep all valid records at their offsets. Consumers continue after the lost ones:\n")
 		for i, l := range p.Lost {
 			if i == maxShownFindings {
-				fmt.Fprintf(&out, "    and %d more ranges\n", len(p.Lost)-i)
+				fmt.Fprintf(&out, "    and %s\n", plural.Count(len(p.Lost)-i, "more range"))
 				break
 			}
 			fmt.Fprintf(&out, "    %s lost%s\n", describeOffsets(l.From, l.To), describeTimes(l.After, l.Before))
 		}
 		c := p.Cut
-		fmt.Fprintf(&out, "  with --cut: end the log at offset %d. %s lost, with %d valid records", c.From, describeOffsets(c.From, c.To), c.Records)
+		fmt.Fprintf(&out, "  with --cut: end the log at offset %d. %s lost, with %s", c.From, describeOffsets(c.From, c.To), plural.Count(c.Records, "valid record"))
 		if c.Oldest != wire.NoTimestamp {
 			fmt.Fprintf(&out, " from %s to %s", formatTime(c.Oldest), formatTime(c.Newest))
 		}

@@ -104,7 +104,7 @@ func TestStorageDumpGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, errs, code := command("", "storage", "dump", dir)
-	if code != 1 || !strings.Contains(out, "NOT SHOWN: ") || !strings.Contains(out, "00000000000000000136.log (segment)\nPOSITION") || !strings.Contains(errs, "1 files could not be read") {
+	if code != 1 || !strings.Contains(out, "NOT SHOWN: ") || !strings.Contains(out, "00000000000000000136.log (segment)\nPOSITION") || !strings.Contains(errs, "1 file could not be read") {
 		t.Errorf("exit %d, %s%s; want 1, the segment named, and the other files shown", code, out, errs)
 	}
 }

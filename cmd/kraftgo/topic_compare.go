@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const compareHelp = `
@@ -81,16 +82,16 @@ func printComparisons(t *table, list []operate.ReplicaComparison) {
 	for _, p := range list {
 		at := operate.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 		if p.Differences > 0 {
-			unit := "records"
+			unit := "record"
 			if p.ByKey {
-				unit = "keys"
+				unit = "key"
 			}
 			var groups []string
 			for _, g := range p.Groups {
 				groups = append(groups, operate.FormatIDs(g))
 			}
-			t.addRow(fmt.Sprintf("%s: %d %s differ between the offsets %d and %d; brokers that agree: %s; the leader is %d",
-				at, p.Differences, unit, p.Start, p.End, strings.Join(groups, " | "), p.Leader))
+			t.addRow(fmt.Sprintf("%s: %s %s between the offsets %d and %d; brokers that agree: %s; the leader is %d",
+				at, plural.Count(p.Differences, unit), plural.Pick(p.Differences, "differs", "differ"), p.Start, p.End, strings.Join(groups, " | "), p.Leader))
 		}
 		for _, d := range p.Examples {
 			t.addRow("  " + differenceText(d))
@@ -139,11 +140,12 @@ func summarizeComparisons(c *cli.Context, list []operate.ReplicaComparison) erro
 	}
 	var faults []string
 	if len(differing) > 0 {
-		faults = append(faults, fmt.Sprintf("replicas differ in %d of %d partitions. Decide which replica is right, and replace each of the others: 'kraftgo topic compare %s'",
-			len(differing), len(list), escape.Argument(differing[0], "--copy-again WRONG_BROKER --from RIGHT_BROKER")))
+		faults = append(faults, fmt.Sprintf("replicas differ in %d of %s. Decide which replica is right, and replace each of the others: 'kraftgo topic compare %s'",
+			len(differing), plural.Count(len(list), "partition"), escape.Argument(differing[0], "--copy-again WRONG_BROKER --from RIGHT_BROKER")))
 	}
 	if unread > 0 {
-		faults = append(faults, fmt.Sprintf("%d replicas were not compared: see 'kraftgo cluster health', and compare again when they are in sync", unread))
+		faults = append(faults, fmt.Sprintf("%s %s not compared: see 'kraftgo cluster health', and compare again when %s in sync",
+			plural.Count(unread, "replica"), plural.Pick(unread, "was", "were"), plural.Pick(unread, "it is", "they are")))
 	}
 	switch {
 	case len(faults) > 0:
@@ -151,7 +153,7 @@ func summarizeComparisons(c *cli.Context, list []operate.ReplicaComparison) erro
 	case len(list) == 0:
 		fmt.Fprintln(c.App.ErrWriter, "there is no compacted topic; 'kraftgo topic compare TOPIC' compares any other")
 	default:
-		fmt.Fprintf(c.App.ErrWriter, "%d partitions compared: no replicas differ\n", len(list))
+		fmt.Fprintf(c.App.ErrWriter, "%s compared: no replicas differ\n", plural.Count(len(list), "partition"))
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const copyHelp = `Example:
@@ -214,16 +215,16 @@ func createLike(to *session, like *operate.TopicDescription, wanted int, topic s
 	}
 	if brokers, ok := to.growingReplicas(); ok && wanted >= brokers && wanted <= 3 {
 		refusals, err := to.cluster.CreateTopics(to.ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: -1, Configs: configs}, topic)
-		return fmt.Sprintf("%d replicas, which grow to 3 as brokers join", brokers), cmp.Or(err, refusals[topic])
+		return fmt.Sprintf("%s, which %s to 3 as brokers join", plural.Count(brokers, "replica"), plural.Pick(brokers, "grows", "grow")), cmp.Or(err, refusals[topic])
 	}
 	for count := wanted; ; count-- {
 		refusals, err := to.cluster.CreateTopics(to.ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: int16(count), Configs: configs}, topic)
 		switch err = cmp.Or(err, refusals[topic]); {
 		case errors.Is(err, kerr.InvalidReplicationFactor) && count > 1:
 		case count < wanted:
-			return fmt.Sprintf("%d replicas instead of %d, since its cluster has too few brokers", count, wanted), err
+			return fmt.Sprintf("%s instead of %d, since its cluster has too few brokers", plural.Count(count, "replica"), wanted), err
 		default:
-			return fmt.Sprintf("%d replicas", count), err
+			return plural.Count(count, "replica"), err
 		}
 	}
 }

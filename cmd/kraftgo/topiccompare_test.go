@@ -82,10 +82,10 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 	must(t, "", "cluster", "health", "--wait", "1m")
 	wait.Until(t, "all replicas are read again", func() bool {
 		out, _, _ := command("", "topic", "compare", "state", "events")
-		return strings.Count(out, "differ between") == 2
+		return strings.Count(out, " between the offsets ") == 2
 	})
 	out, stderr, code := command("", "topic", "compare")
-	for _, want := range []string{"state:0: 1 keys differ", "agree: 1,2 | 3", `key "tea\x1b[2J": offset 0 on broker 1,2; another record at offset 0 on broker 3`} {
+	for _, want := range []string{"state:0: 1 key differs", "agree: 1,2 | 3", `key "tea\x1b[2J": offset 0 on broker 1,2; another record at offset 0 on broker 3`} {
 		if code != 1 || !strings.Contains(out, want) || strings.Contains(out, "events") || !strings.Contains(stderr, "state:0 --copy-again") {
 			t.Errorf("got exit %d, %q and %q; want 1, %q and the next step", code, out, stderr, want)
 		}

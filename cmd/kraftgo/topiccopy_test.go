@@ -85,7 +85,7 @@ func TestTopicCopyKeepsTheReplicas(t *testing.T) {
 	if got := parse[[]operate.TopicDescription](t, must(t, "", "topic", "describe", "u", "--format", "json")); len(got[0].Partitions[0].Replicas) != 2 {
 		t.Errorf("the copy is %+v, want two replicas", got)
 	}
-	for want, settings := range map[string]map[string]string{"1 replicas instead of 2": {"default.replication.factor": "1"}, "1 replicas, which grow to 3": nil} {
+	for want, settings := range map[string]map[string]string{"1 replica instead of 2": {"default.replication.factor": "1"}, "1 replica, which grows to 3": nil} {
 		if _, stderr, code := command("", "topic", "copy", "t", "u", "--to-server", kraftgotest.Start(t, settings).Client()); code != 0 || !strings.Contains(stderr, want) {
 			t.Errorf("a copy to a single broker: exit %d, %s; want %q", code, stderr, want)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 func txnCommand() *cli.Command {
@@ -274,7 +275,8 @@ func (s *session) abortTransaction(c *cli.Context, id string) error {
 		return err
 	}
 	if d := described[0]; d.State.IsOpen() {
-		question := fmt.Sprintf("The records of %s in %d partitions are dropped, and its application has to start again. Type the id to abort the transaction: ", escape.Name(id), d.CountPartitions())
+		question := fmt.Sprintf("The records of %s in %s are dropped, and its application has to start again. Type the id to abort the transaction: ",
+			escape.Name(id), plural.Count(d.CountPartitions(), "partition"))
 		if err := s.confirmAbort(c, question, escape.Name(id)); err != nil {
 			return err
 		}

@@ -1,6 +1,6 @@
 // Package tidy checks rules for the whole source tree: which packages may import which, that pure
 // packages only compute, that each package has a doc comment, how long files and functions may be,
-// and that the exported Go API of every release stays. Run it with
+// that plurals agree with their counts, and that the exported Go API of every release stays. Run it with
 //
 //	go test ./cmd/tidy
 //

@@ -33,8 +33,9 @@ var allowedImports = map[string]string{
 
 	"metadata":         "wire",
 	"metadata/config":  "",
-	"metadata/control": "wire wire/mutant metadata metadata/config",
+	"metadata/control": "wire wire/mutant metadata metadata/config metadata/plural",
 	"metadata/feed":    "wire metadata",
+	"metadata/plural":  "",
 	"metadata/quorum":  "wire storage/vfs metadata metadata/feed",
 
 	"coordinator/groups": `wire wire/batch wire/message wire/mutant wire/record storage/kv replication/share coordinator/groups/assignor
@@ -55,7 +56,7 @@ var allowedImports = map[string]string{
 	"coordinator/transactions/txn": "wire wire/message wire/record",
 
 	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv storage/logdirs storage/vfs replication
-		replication/replica metadata metadata/config metadata/control metadata/feed metadata/quorum coordinator/groups
+		replication/replica metadata metadata/config metadata/control metadata/feed metadata/plural metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/journal coordinator/leadership coordinator/shard coordinator/transactions
 		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics
 		cluster/api cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/address cluster/internal/peers/calls
@@ -64,7 +65,7 @@ var allowedImports = map[string]string{
 		cluster/security/escape cluster/security/quota cluster/security/sasl cluster/security/tlskeys cluster/settings
 		cluster/shares`,
 	"cluster/admin": "cluster/admin/proxy",
-	"cluster/admin/console": `wire wire/batch cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
+	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
 		cluster/schemas cluster/security/escape`,
 	"cluster/admin/proxy":      "",
 	"cluster/admin/dashboards": "",
@@ -105,14 +106,14 @@ var allowedImports = map[string]string{
 	"cluster/listen/login":           "wire wire/message cluster/listen cluster/security/sasl",
 	"cluster/measure":                "cluster/host/memory",
 	"cluster/mirror": `wire wire/mutant wire/batch storage storage/pace replication/replica metadata metadata/config metadata/control
-		metadata/quorum coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth
+		metadata/plural metadata/quorum coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth
 		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin
 		cluster/security/escape`,
-	"cluster/operate": `wire metadata metadata/config metadata/control cluster/auth cluster/measure cluster/security/escape
+	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota`,
-	"cluster/operate/loadtest": "",
-	"cluster/operate/records":  "cluster/schemas cluster/security/escape",
-	"cluster/operate/syntax":   "metadata/config cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
+	"cluster/operate/loadtest": "metadata/plural",
+	"cluster/operate/records":  "metadata/plural cluster/schemas cluster/security/escape",
+	"cluster/operate/syntax":   "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":              "",
@@ -129,7 +130,7 @@ var allowedImports = map[string]string{
 		replication/replica metadata metadata/control`,
 
 	"cmd/bench": "storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
-	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config cluster cluster/admin/console
+	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config metadata/plural cluster cluster/admin/console
 		cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/measure cluster/operate
 		cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
 		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/tlskeys`,

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // These steps of a plan must find a place for a replica, whatever that does to the balance.
@@ -74,7 +76,8 @@ func (p *movePlanner) changeCounts() {
 		q.reasons = slices.Compact(q.reasons)
 	}
 	if slices.Sort(short); len(short) > 0 {
-		p.problems = append(p.problems, fmt.Sprintf("%d partitions of %s cannot get that many replicas: %d brokers are alive and not cordoned", len(short), listTopics(slices.Compact(short)), len(p.usable)))
+		p.problems = append(p.problems, fmt.Sprintf("%s of %s cannot get that many replicas: %s %s alive and not cordoned",
+			plural.Count(len(short), "partition"), listTopics(slices.Compact(short)), plural.Count(len(p.usable), "broker"), plural.Pick(len(p.usable), "is", "are")))
 	}
 }
 
@@ -159,8 +162,8 @@ func (p *movePlanner) drain() {
 	}
 	for _, b := range p.brokers {
 		if topics := stuck[b]; len(topics) > 0 {
-			p.problems = append(p.problems, fmt.Sprintf("%d replicas of %s stay assigned to broker %d: all other brokers that may get replicas have these partitions already",
-				len(topics), listTopics(slices.Compact(topics)), b.Broker))
+			p.problems = append(p.problems, fmt.Sprintf("%s of %s %s assigned to broker %d: all other brokers that may get replicas have %s already",
+				plural.Count(len(topics), "replica"), listTopics(slices.Compact(topics)), plural.Pick(len(topics), "stays", "stay"), b.Broker, plural.Pick(len(topics), "this partition", "these partitions")))
 		}
 	}
 }
@@ -170,7 +173,7 @@ const maxListedTopics = 5
 
 func listTopics(names []string) string {
 	if len(names) > maxListedTopics {
-		return fmt.Sprintf("%s and %d other topics", strings.Join(names[:maxListedTopics], ", "), len(names)-maxListedTopics)
+		return fmt.Sprintf("%s and %s", strings.Join(names[:maxListedTopics], ", "), plural.Count(len(names)-maxListedTopics, "other topic"))
 	}
 	return strings.Join(names, ", ")
 }

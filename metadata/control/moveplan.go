@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -122,7 +123,8 @@ func PlanMoves(brokers []BrokerInPlan, partitions []PartitionInPlan, goals MoveG
 		p.spreadLeaders()
 	}
 	if n := len(p.rackless); n > 0 {
-		p.problems = append(p.problems, fmt.Sprintf("%d partitions of %s keep replicas that share a rack: the disks in the other racks have no room", n, listTopics(slices.Compact(p.rackless))))
+		p.problems = append(p.problems, fmt.Sprintf("%s of %s %s replicas that share a rack: the disks in the other racks have no room",
+			plural.Count(n, "partition"), listTopics(slices.Compact(p.rackless)), plural.Pick(n, "keeps", "keep")))
 	}
 	if goals.Room || goals.Spread {
 		p.noteFullDisks()

@@ -85,7 +85,7 @@ t-0 [1 2] -> [3 2], 100 bytes: drain broker 1
 `},
 		"drain, without another broker for one partition": {brokers: drain(usableBrokers("", "", ""), 3), partitions: partitionsOn(ids(1, 2, 3), ids(3, 1)), want: `
 t-1 [3 1] -> [2 1], 99 bytes: drain broker 3
-1 replicas of t stay assigned to broker 3: all other brokers that may get replicas have these partitions already
+1 replica of t stays assigned to broker 3: all other brokers that may get replicas have this partition already
 `},
 		"drain, with an internal topic that has replicas on all other brokers": {brokers: drain(usableBrokers("", "", ""), 3), partitions: ofOffsetsTopic(partitionsOn(ids(3, 1, 2), ids(3, 1, 2), ids(1, 2, 3), ids(3, 1))), want: `
 __consumer_offsets-0 [3 1 2] -> [2 1], 0 bytes: drain broker 3: all other brokers that may get replicas have one already, so this one is dropped, and replaced when there is a broker for it
@@ -99,14 +99,14 @@ __consumer_offsets-1 [1] -> [2], 99 bytes: drain broker 1
 `},
 		"drain, with an internal topic, while one of the other brokers cannot get replicas": {brokers: withUnusable(drain(usableBrokers("", "", ""), 3), 2), partitions: ofOffsetsTopic(partitionsOn(ids(1, 3), ids(1, 2, 3))), want: `
 __consumer_offsets-1 [1 2 3] -> [1 2], 0 bytes: drain broker 3: all other brokers that may get replicas have one already, so this one is dropped, and replaced when there is a broker for it
-1 replicas of __consumer_offsets stay assigned to broker 3: all other brokers that may get replicas have these partitions already
+1 replica of __consumer_offsets stays assigned to broker 3: all other brokers that may get replicas have this partition already
 `},
 		"replicas of a removed broker are replaced, and no others move": {brokers: withRemoved(usableBrokers("", "", "", ""), 2), partitions: partitionsOn(ids(1, 2), ids(2, 3), ids(3, 1)), goals: MoveGoals{Spread: true}, want: `
 t-0 [1 2] -> [1 4], 100 bytes: replace: broker 2 was removed
 t-1 [2 3] -> [4 3], 99 bytes: replace: broker 2 was removed
 `},
 		"a removed broker, without another broker for its replica": {brokers: withRemoved(usableBrokers("", "", ""), 3), partitions: partitionsOn(ids(1, 2, 3)), goals: MoveGoals{Spread: true}, want: `
-1 replicas of t stay assigned to broker 3: all other brokers that may get replicas have these partitions already
+1 replica of t stays assigned to broker 3: all other brokers that may get replicas have this partition already
 `},
 		"a new broker gets its share": {brokers: usableBrokers("", "", ""), partitions: partitionsOn(ids(1, 2), ids(2, 1), ids(1, 2), ids(2, 1)), goals: MoveGoals{Spread: true}, want: `
 t-0 [1 2] -> [1 3], 100 bytes: spread: broker 2 had 4 replicas of the topic, broker 3 had 0

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // spreadReplicas is one round of the goal Spread for replicas. The first begins with the moves that
@@ -209,14 +211,14 @@ func (p *movePlanner) evenPair(e *evening, from, to *standing, list []*movingPar
 		case e.topic == nil && q.topic.change(e.role, f, t) > 0:
 			continue
 		}
-		format, of := "spread: broker %d had %d replicas %s, broker %d had %d", "of the topic"
+		format, noun, of := "spread: broker %d had %s %s, broker %d had %d", "replica", "of the topic"
 		if e.role == asLeader {
-			format = "leaders: broker %d was preferred for %d partitions %s, broker %d for %d"
+			format, noun = "leaders: broker %d was preferred for %s %s, broker %d for %d", "partition"
 		}
 		if e.topic == nil {
 			of = "in all"
 		}
-		p.move(e.role, q, f, t, fmt.Sprintf(format, f.Broker, from.number, of, t.Broker, to.number))
+		p.move(e.role, q, f, t, fmt.Sprintf(format, f.Broker, plural.Count(from.number, noun), of, t.Broker, to.number))
 		from.setNumber(e, from.number-1)
 		if to.setNumber(e, to.number+1); !isDue(from, to) {
 			return

@@ -176,7 +176,7 @@ func TestReplicasAreAddedAndDroppedByRack(t *testing.T) {
 t-1 [1 2 3 4] -> [1 3 4], 0 bytes: replicas: 3 instead of 4
 t-2 [3 1 4] -> [4 1], 0 bytes: replicas: 2 instead of 3
 t-3 [1] -> [1 3 4 2], 291 bytes: replicas: 5 instead of 1
-1 partitions of t cannot get that many replicas: 4 brokers are alive and not cordoned
+1 partition of t cannot get that many replicas: 4 brokers are alive and not cordoned
 `
 	if got := printMoves(PlanMoves(usableBrokers("a", "a", "b", "c"), partitions, MoveGoals{})); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
@@ -168,9 +169,10 @@ func PendingTakeover(m *metadata.Image, successor wire.BrokerID, voters []wire.U
 		case !b.Fenced:
 			why = prefix + ", which is not fenced yet"
 		case copying > 0:
-			why = fmt.Sprintf("%s, and %d of its replicas are not copied yet", prefix, copying)
+			why = fmt.Sprintf("%s, and %d of its replicas %s not copied yet", prefix, copying, plural.Pick(copying, "is", "are"))
 		case leaderless > 0:
-			why = fmt.Sprintf("%s, and %d of its partitions have no leader to copy them from: see 'kraftgo cluster health'", prefix, leaderless)
+			why = fmt.Sprintf("%s, and %d of its partitions %s no leader to copy %s from: see 'kraftgo cluster health'",
+				prefix, leaderless, plural.Pick(leaderless, "has", "have"), plural.Pick(leaderless, "it", "them"))
 		case slices.Contains(voters, b.Directory) && !slices.Contains(voters, s.Directory):
 			why = prefix + ", and does not have its vote yet"
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -60,8 +61,8 @@ func RefuseAddVoter(m *metadata.Image, v QuorumView, cluster *string, key VoterK
 	case b.Directory != key.Directory:
 		return refuse(wire.ErrInvalidRequest, "Broker %d has directory %s, the request names %s.", key.Broker, b.Directory, key.Directory)
 	}
-	return refuse(wire.ErrInvalidRequest, "The cluster chooses its voters by itself. %d of its %d brokers vote now, and %d should (cluster.voters). Broker %d can get a vote when fewer brokers vote than should. To bring this about, cordon a broker that votes, and remove its vote.",
-		len(q.voters), len(q.Nodes), q.wantedVoters(), key.Broker)
+	return refuse(wire.ErrInvalidRequest, "The cluster chooses its voters by itself. %d of its %s %s now, and %d should (cluster.voters). Broker %d can get a vote when fewer brokers vote than should. To bring this about, cordon a broker that votes, and remove its vote.",
+		len(q.voters), plural.Count(len(q.Nodes), "broker"), plural.Pick(len(q.voters), "votes", "vote"), q.wantedVoters(), key.Broker)
 }
 
 // CheckUnregister refuses the removal of a live voter if the other live voters are no majority of
@@ -74,8 +75,8 @@ func CheckUnregister(v QuorumView, id wire.BrokerID) *Refusal {
 	if i < 0 || !q.alive(q.voters[i]) || q.liveVoters()-1 > len(q.voters)/2 {
 		return nil
 	}
-	return refuse(wire.ErrInvalidRequest, "Broker %d votes in the metadata quorum, and of its %d voters %d are alive: without broker %d, the quorum could decide nothing any more. First start the brokers that are down, or add brokers with 'kraftgo join': as soon as three brokers are alive, three of them vote, unless cluster.voters is 1.",
-		id, len(q.voters), q.liveVoters(), id)
+	return refuse(wire.ErrInvalidRequest, "Broker %d votes in the metadata quorum, and of its %s %d %s alive: without broker %d, the quorum could decide nothing any more. First start the brokers that are down, or add brokers with 'kraftgo join': as soon as three brokers are alive, three of them vote, unless cluster.voters is 1.",
+		id, plural.Count(len(q.voters), "voter"), q.liveVoters(), plural.Pick(q.liveVoters(), "is", "are"), id)
 }
 
 // PlanRemoveVoter plans that a voter loses its vote at once, by request. Later steps give a vote to
@@ -99,7 +100,8 @@ func PlanRemoveVoter(m *metadata.Image, v QuorumView, cluster *string, key Voter
 	case q.alive(s) && !q.Cordoned[key.Broker]:
 		return nil, refuse(wire.ErrInvalidRequest, "Broker %d is alive, and the cluster, which chooses its voters by itself, would give it its vote back. Cordon it first ('kraftgo node cordon %d'), or stop it.", key.Broker, key.Broker)
 	case !q.canSpare(s):
-		return nil, refuse(wire.ErrInvalidRequest, "Without broker %d there would be no majority of live voters left: %d of %d are alive. Start the dead voters first.", key.Broker, q.liveVoters(), len(q.voters))
+		return nil, refuse(wire.ErrInvalidRequest, "Without broker %d there would be no majority of live voters left: %d of %d %s alive. Start the dead voters first.",
+			key.Broker, q.liveVoters(), len(q.voters), plural.Pick(q.liveVoters(), "is", "are"))
 	}
 	if s.Directory == q.Self {
 		next := q.successor()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -19,7 +20,7 @@ func MissingVoter(m *metadata.Image, voters []wire.UUID, maxVoters int) string {
 	candidates := filter(liveUncordoned(m), func(b *metadata.BrokerInfo) bool { return !IsUnreached(m, b) })
 	possible := min(maxVoters, len(candidates))
 	if len(voters)%2 == 0 && len(candidates) > len(voters) || possible >= len(voters)+2 {
-		return fmt.Sprintf("the metadata quorum has %d voters, and is getting more", len(voters))
+		return fmt.Sprintf("the metadata quorum has %s, and is getting more", plural.Count(len(voters), "voter"))
 	}
 	return ""
 }

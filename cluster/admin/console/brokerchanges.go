@@ -28,7 +28,7 @@ func (v *visit) movesChange(plan operate.Plan, command string) *change {
 		plan.Problems = append(plan.Problems, "These topics will have fewer replicas: "+operate.FormatNames(slices.Compact(shrinking)))
 	}
 	return &change{
-		summary: fmt.Sprintf("The replicas of %s will change, with %s to copy. All moves begin at once; the command can do a few at a time, with --watch.", plural(len(plan.Moves), "partition"), operate.FormatBytes(plan.Bytes())),
+		summary: fmt.Sprintf("The replicas of %s will change, with %s to copy. All moves begin at once; the command can do a few at a time, with --watch.", counted(len(plan.Moves), "partition"), operate.FormatBytes(plan.Bytes())),
 		notes:   plan.Problems, preview: t, button: "Begin the moves", Done: "The moves have begun.", next: "/brokers", Command: command,
 		apply: func(ctx context.Context) error {
 			now, err := v.cluster.PartitionStates(ctx)
@@ -109,10 +109,10 @@ func planElect(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	if len(t.Rows) == 0 {
 		return &change{summary: "Each partition is led by its preferred replica, or that replica is not in sync."}, err
 	}
-	c := &change{summary: "The preferred replica will lead " + plural(len(t.Rows), "partition") + " again.", preview: t, button: "Elect", next: "/brokers", Command: v.command("topic elect", nil, "--all")}
+	c := &change{summary: "The preferred replica will lead " + counted(len(t.Rows), "partition") + " again.", preview: t, button: "Elect", next: "/brokers", Command: v.command("topic elect", nil, "--all")}
 	c.apply = func(ctx context.Context) error {
 		result, err := v.cluster.ElectLeaders(ctx, partitions, false)
-		if c.Done = "Elected " + plural(result.Elected, "leader") + "."; err != nil {
+		if c.Done = "Elected " + counted(result.Elected, "leader") + "."; err != nil {
 			return err
 		}
 		return result.Err

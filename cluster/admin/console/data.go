@@ -153,8 +153,8 @@ func (t *treeReader) readChildren(isObject bool, depth int) *node {
 		}
 	}
 	_, _ = t.Token()
-	if n.Text = "[ " + plural(size, "item") + " ]"; isObject {
-		n.Text = "{ " + plural(size, "field") + " }"
+	if n.Text = "[ " + counted(size, "item") + " ]"; isObject {
+		n.Text = "{ " + counted(size, "field") + " }"
 	}
 	if len(n.Children) < size {
 		n.Children = append(n.Children, &node{Text: "... cut", Type: "word"})

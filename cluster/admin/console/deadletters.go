@@ -185,15 +185,15 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 	for _, warning := range v.cluster.ResendWarnings(ctx, group, target) {
 		c.notes = append(c.notes, "Warning: "+warning+".")
 	}
-	c.summary = plural(result.Sent, "record") + " will be written to " + target + ". The letters stay, and nothing marks them as sent: doing this again sends the same records again."
+	c.summary = counted(result.Sent, "record") + " will be written to " + target + ". The letters stay, and nothing marks them as sent: doing this again sends the same records again."
 	c.apply = func(ctx context.Context) error {
 		return v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
 			result, err := v.cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: target})
-			if c.Done = "Sent " + plural(result.Sent, "record") + " to " + target + "."; result.Unsendable > 0 {
-				c.Done += " " + plural(result.Unsendable, "letter") + " could not be sent."
+			if c.Done = "Sent " + counted(result.Sent, "record") + " to " + target + "."; result.Unsendable > 0 {
+				c.Done += " " + counted(result.Unsendable, "letter") + " could not be sent."
 			}
 			if err != nil && result.Sent > 0 {
-				return fmt.Errorf("after at least %s, which another try sends again: %w", plural(result.Sent, "record"), err)
+				return fmt.Errorf("after at least %s, which another try sends again: %w", counted(result.Sent, "record"), err)
 			}
 			return err
 		})
@@ -223,10 +223,10 @@ func (v *visit) previewResend(ctx context.Context, c *change, letters operate.De
 		return err
 	})
 	if seen > maxResentLetters {
-		return result, errors.New("the console sends at most " + plural(maxResentLetters, "letter") + " at a time: choose a shorter range, or use 'kraftgo group resend'")
+		return result, errors.New("the console sends at most " + counted(maxResentLetters, "letter") + " at a time: choose a shorter range, or use 'kraftgo group resend'")
 	}
 	if more := result.Unsendable - maxNotes; more > 0 {
-		c.notes = append(c.notes, "Not sendable either: "+plural(more, "further letter")+".")
+		c.notes = append(c.notes, "Not sendable either: "+counted(more, "further letter")+".")
 	}
 	return result, err
 }

@@ -90,7 +90,7 @@ func (v *visit) planExport(ctx context.Context, topic string) (e export, err err
 	}
 	if e.offsets > maxExportedOffsets {
 		err = fmt.Errorf("the export would read %s, and the console reads at most %s; choose a later From or one partition, or run: %s",
-			plural(e.offsets, "record"), formatCount(maxExportedOffsets), v.exportCommand(e))
+			counted(e.offsets, "record"), formatCount(maxExportedOffsets), v.exportCommand(e))
 	}
 	return e, err
 }
@@ -105,7 +105,7 @@ func (v *visit) exportForm(ctx context.Context, topic string) (*content, error) 
 	for _, name := range queryParams {
 		f.Fields = append(f.Fields, field{Name: name, Kind: "hidden", Value: v.param(name)})
 	}
-	chosen := plural(e.offsets, "record")
+	chosen := counted(e.offsets, "record")
 	if !e.filter.IsEmpty() {
 		chosen = "those of " + chosen + " that match your search"
 	}

@@ -45,16 +45,16 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 		case c.Committed == nil:
 			effect = text("the group had no offset here")
 		case c.New < *c.Committed:
-			effect = badge("reads "+plural(*c.Committed-c.New, "record")+" again", "note")
+			effect = badge("reads "+counted(*c.Committed-c.New, "record")+" again", "note")
 		case c.New > *c.Committed:
-			effect = badge("skips "+plural(c.New-*c.Committed, "record"), "warning")
+			effect = badge("skips "+counted(c.New-*c.Committed, "record"), "warning")
 		case isShare:
 			effect = text("keeps its start offset")
 		}
 		t.add(text(c.Topic), plainNumber(c.Partition), optional(c.Committed, plainNumber), plainNumber(c.New), effect)
 	}
 	c := &change{
-		summary: "The group's offsets will be replaced.", preview: t, button: "Reset offsets", confirm: group, Done: "The offsets of " + plural(len(changes), "partition") + " were reset.",
+		summary: "The group's offsets will be replaced.", preview: t, button: "Reset offsets", confirm: group, Done: "The offsets of " + counted(len(changes), "partition") + " were reset.",
 		next: groupCell(group).URL, Command: v.command("group reset", []string{group}, append(flags, topics, flag("to", word), "--execute")...),
 		apply: func(ctx context.Context) error { return v.cluster.ResetOffsets(ctx, group, changes) },
 	}
@@ -88,7 +88,7 @@ func planKick(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	}
 	return &change{
 		summary: "These members will be removed, and others get their partitions. A member that is alive joins again.", preview: t, button: "Kick", confirm: group,
-		Done: "Removed " + plural(len(members), "member") + ".", next: groupCell(group).URL, Command: v.command("group kick", append([]string{group}, names...), flags...),
+		Done: "Removed " + counted(len(members), "member") + ".", next: groupCell(group).URL, Command: v.command("group kick", append([]string{group}, names...), flags...),
 		apply: func(ctx context.Context) error { return v.cluster.Kick(ctx, group, members) },
 	}, err
 }

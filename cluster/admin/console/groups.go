@@ -183,10 +183,10 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 		c.Notes = append(c.Notes, "The lag is not known, since the leaders of some partitions do not answer.")
 	}
 	if n := v.countUnread(ctx, d); n > 0 {
-		c.Text = "The lag leaves out " + plural(n, "partition") + " of these topics in which the group has no offset."
+		c.Text = "The lag leaves out " + counted(n, "partition") + " of these topics in which the group has no offset."
 	}
 	if lag.Uncommitted > 0 {
-		c.Notes = append(c.Notes, "Partitions with "+plural(lag.Uncommitted, "record")+" have no committed offset, and do not count for the lag.")
+		c.Notes = append(c.Notes, "Partitions with "+counted(lag.Uncommitted, "record")+" have no committed offset, and do not count for the lag.")
 	}
 	return c, nil
 }

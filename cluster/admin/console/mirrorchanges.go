@@ -64,7 +64,7 @@ func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, f
 		c.notes = append(c.notes, "These users have no password here yet: "+operate.FormatNames(preview.MissingUsers))
 	}
 	if n := len(preview.NotCarried); n > 0 {
-		c.notes = append(c.notes, "The mirror's page lists "+plural(n, "thing")+" under Not carried.")
+		c.notes = append(c.notes, "The mirror's page lists "+counted(n, "thing")+" under Not carried.")
 	}
 	c.apply = func(ctx context.Context) error {
 		result, err := do(ctx, name, operate.CutOverOptions{Topics: topics})
@@ -74,7 +74,7 @@ func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, f
 		case err == nil && len(result.Refusals) > 0:
 			return errors.New("no topic was made writable: " + operate.FormatNames(result.Refusals))
 		}
-		c.Done = "Made " + plural(len(result.Topics), "topic") + " writable. Start the producers and consumers with this cluster's address."
+		c.Done = "Made " + counted(len(result.Topics), "topic") + " writable. Start the producers and consumers with this cluster's address."
 		if len(result.Warnings) > 0 {
 			c.Done += " Warning: " + operate.FormatNames(result.Warnings) + "."
 		}
@@ -120,7 +120,7 @@ func planFailOver(ctx context.Context, v *visit, _ url.Values) (*change, error) 
 	c.button, c.confirm = "Fail over", v.param("mirror")
 	c.summary = "For a source that is gone. These partitions will be writable with what they have, and the rest is never copied."
 	if aborted > 0 {
-		c.summary += " " + plural(aborted, "open transaction") + " will be aborted, which the source may have committed."
+		c.summary += " " + counted(aborted, "open transaction") + " will be aborted, which the source may have committed."
 	}
 	return c, err
 }

@@ -46,7 +46,7 @@ func (v *visit) mirrorList(ctx context.Context) (*content, error) {
 	for _, m := range list {
 		problems := cell{Text: "none", Tone: "muted"}
 		if n := m.ProblemCount(); n > 0 {
-			problems = badge(plural(n, "problem"), "critical")
+			problems = badge(counted(n, "problem"), "critical")
 		}
 		t.add(cell{Text: m.Name, URL: mirrorURL(m.Name)}, mirrorBadge(m.State), cell{Text: strings.Join(m.Servers, ", "), Tone: "mono"},
 			count(len(m.TopicStates)), count(m.GroupCount), count(m.RecordsBehind()), problems)
@@ -78,13 +78,13 @@ func mirrorSummary(_ context.Context, m operate.Mirror) (*content, error) {
 		bytes, millis = bytes+t.BytesBehind, max(millis, t.MillisBehind)
 	}
 	c := &content{Text: "It copies " + m.Summary() + ".", Problems: mirrorProblems(m), Facts: []fact{
-		{Label: "State", Value: string(m.State), Hint: plural(len(m.TopicStates), "topic") + ", " + plural(m.GroupCount, "group")},
+		{Label: "State", Value: string(m.State), Hint: counted(len(m.TopicStates), "topic") + ", " + counted(m.GroupCount, "group")},
 		{Label: "Records behind", Value: formatCount(m.RecordsBehind()), Hint: "about " + operate.FormatBytes(bytes)},
 		{Label: "Time behind", Value: formatMillis(float64(millis)), Hint: "of the slowest partition"},
 		{Label: "Source", Value: strings.Join(m.Servers, ", "), Hint: "cluster " + m.SourceCluster, Tone: "mono"},
 	}}
 	if more := len(c.Problems) - maxShownProblems; more > 0 {
-		c.Problems = append(c.Problems[:maxShownProblems], operate.Problem{Severity: operate.Warning, Text: "And " + plural(more, "further problem") + "."})
+		c.Problems = append(c.Problems[:maxShownProblems], operate.Problem{Severity: operate.Warning, Text: "And " + counted(more, "further problem") + "."})
 	}
 	return c, nil
 }
@@ -98,7 +98,7 @@ func mirrorProblems(m operate.Mirror) []operate.Problem {
 	for _, t := range m.TopicStates {
 		if t.LateRecords > 0 {
 			critical = append(critical, operate.Problem{
-				Severity: operate.Critical, Text: fmt.Sprintf("The source has %s of %s that this cluster lacks, past the offsets of the switch.", plural(t.LateRecords, "record"), t.Topic),
+				Severity: operate.Critical, Text: fmt.Sprintf("The source has %s of %s that this cluster lacks, past the offsets of the switch.", counted(t.LateRecords, "record"), t.Topic),
 				Next: "stop its producers; 'kraftgo topic copy' can bring the records",
 			})
 		}

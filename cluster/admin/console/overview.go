@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -164,7 +165,7 @@ func (v *visit) traffic(ctx context.Context, m kadm.Metadata) (*content, error) 
 	if len(histories) > 0 {
 		s := combineHistories(histories, time.Now())
 		perSecond := func(x float64) string { return formatBytes(x) + "/s" }
-		return &content{Notes: notes, Text: "The charts have the figures of " + plural(len(histories), "broker") + ", each since its start, and leave out internal topics.", Charts: []chart{
+		return &content{Notes: notes, Text: "The charts have the figures of " + counted(len(histories), "broker") + plural.Pick(len(histories), "", ", each") + " since its start, and leave out internal topics.", Charts: []chart{
 			newChart("Records written per second", s[0], formatAmount), newChart("Written", s[1], perSecond), newChart("Read", s[2], perSecond),
 			newChart("Produce latency, p99 of the slowest broker", s[3], formatMillis), newChart("Largest lag of a group in a topic, in records", s[4], formatAmount),
 		}}, nil
@@ -226,7 +227,7 @@ func (v *visit) findings(ctx context.Context, measured *checkup) (*content, erro
 		c.Error = explain(measured.err)
 	default:
 		c.Problems = slices.Clone(measured.result.Findings)
-		c.Text = fmt.Sprintf("'kraftgo cluster check' at %s UTC, with measurements of %s.", measured.at.UTC().Format("15:04"), plural(len(measured.result.Nodes), "node"))
+		c.Text = fmt.Sprintf("'kraftgo cluster check' at %s UTC, with measurements of %s.", measured.at.UTC().Format("15:04"), counted(len(measured.result.Nodes), "node"))
 	}
 	// The part "health" has these.
 	c.Problems = slices.DeleteFunc(c.Problems, func(p operate.Problem) bool {

@@ -122,7 +122,7 @@ func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
 func (v *visit) chosenHeader(r *kgo.Record) (kgo.RecordHeader, error) {
 	i, err := parseNumber("header", v.param("header"), 0, 1<<31-1)
 	if err != nil || i >= int64(len(r.Headers)) {
-		return kgo.RecordHeader{}, cmp.Or(err, fmt.Errorf("there is no header %d: the record has %s", i, plural(len(r.Headers), "header")))
+		return kgo.RecordHeader{}, cmp.Or(err, fmt.Errorf("there is no header %d: the record has %s", i, counted(len(r.Headers), "header")))
 	}
 	return r.Headers[i], nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const (
@@ -191,7 +192,7 @@ func (s *session) ranges(ctx context.Context, t kadm.TopicDetail, q recordQuery)
 		}
 	}
 	if len(missing) > 0 {
-		notes = append(notes, fmt.Sprintf("The records of %s are missing, since no leader answers: %s.", plural(len(missing), "partition"), operate.FormatIDs(missing[:min(len(missing), 20)])))
+		notes = append(notes, fmt.Sprintf("The records of %s are missing, since no leader answers: %s.", counted(len(missing), "partition"), operate.FormatIDs(missing[:min(len(missing), 20)])))
 	}
 	return out, notes, nil
 }
@@ -305,7 +306,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 func (v *visit) describeTail(list *recordList, b *browse, ends cursor) {
 	list.Empty, list.Status = "Waiting for records.", "Live"
 	if left := b.left(); left > 0 && v.param("after") != "" {
-		list.Status = "Live; " + plural(left, "record") + " of the last second were passed over"
+		list.Status = "Live; " + counted(left, "record") + " of the last second " + plural.Pick(left, "was", "were") + " passed over"
 	}
 	list.Tail = changeParams(v.r.URL, "after", v.encodeCursor(ends))
 }
@@ -328,7 +329,7 @@ func (v *visit) describePage(list *recordList, b *browse, position cursor, total
 		more.URL = changeParams(v.r.URL, "cursor", v.encodeCursor(position))
 	}
 	if b.isSearch {
-		list.Status = fmt.Sprintf("Searched %s of %s", formatCount(total-left), plural(total, "record"))
+		list.Status = fmt.Sprintf("Searched %s of %s", formatCount(total-left), counted(total, "record"))
 		list.Progress, list.Search, more.Text = meter(total-left, total, "").Meter, more.URL, "Find more"
 		if list.Empty = "No record matches."; left > 0 {
 			list.Empty = "No match so far."

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // formatCount returns a number with commas between its thousands.
@@ -55,11 +56,9 @@ func formatTime(millis int64) string {
 	return time.UnixMilli(millis).UTC().Format("2006-01-02 15:04:05.000")
 }
 
-func plural[N int | int64](n N, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return formatCount(int64(n)) + " " + noun
+// counted is like plural.Count, with commas between the thousands.
+func counted[N plural.Integer](n N, noun string) string {
+	return formatCount(int64(n)) + " " + plural.Noun(n, noun)
 }
 
 func itoa[N int | int32 | int64](n N) string { return strconv.FormatInt(int64(n), 10) }

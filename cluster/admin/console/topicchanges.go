@@ -236,7 +236,7 @@ func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
 		return &change{summary: "No record is before that place."}, err
 	}
 	return &change{
-		summary: plural(sum, "record") + " will be deleted for good.", preview: t, button: "Delete records", confirm: name, Done: "The topic was trimmed by " + plural(sum, "record") + ".", next: topicURL(name),
+		summary: counted(sum, "record") + " will be deleted for good.", preview: t, button: "Delete records", confirm: name, Done: "The topic was trimmed by " + counted(sum, "record") + ".", next: topicURL(name),
 		Command: v.command("topic trim", []string{name}, append(flags, flag("until", word), "--execute")...),
 		apply:   func(ctx context.Context) error { return v.cluster.Trim(ctx, steps) },
 	}, err
@@ -253,7 +253,7 @@ func planDeleteTopic(ctx context.Context, v *visit, _ url.Values) (*change, erro
 	f, err := v.figures(ctx, t.Topic)
 	records, _, _ := f.sum(t.Partitions.Sorted()...)
 	return &change{
-		summary: fmt.Sprintf("The topic will be deleted for good, with its %s, its records (%s) and the offsets of its groups.", plural(len(t.Partitions), "partition"), records.Text),
+		summary: fmt.Sprintf("The topic will be deleted for good, with its %s, its records (%s) and the offsets of its groups.", counted(len(t.Partitions), "partition"), records.Text),
 		button:  "Delete topic", confirm: t.Topic, Done: "Topic " + t.Topic + " was deleted.", next: "/topics", Command: v.command("topic delete", []string{t.Topic}),
 		apply: func(ctx context.Context) error {
 			answers, err := v.cluster.DeleteTopics(ctx, t.Topic)

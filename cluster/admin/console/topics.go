@@ -179,7 +179,7 @@ func (v *visit) topicSummary(ctx context.Context, f *topicFigures, name string) 
 	status := state.badge()
 	records, bytes, rate := f.sum(t.Partitions.Sorted()...)
 	c := &content{Notes: f.notes, Facts: []fact{
-		{Label: "Partitions", Value: formatCount(int64(len(t.Partitions))), Hint: plural(v.cluster.ReplicaCounts(ctx, t)[name], "replica") + " each, " + status.Text, Tone: status.Tone},
+		{Label: "Partitions", Value: formatCount(int64(len(t.Partitions))), Hint: counted(v.cluster.ReplicaCounts(ctx, t)[name], "replica") + " each, " + status.Text, Tone: status.Tone},
 		{Label: "Records", Value: records.Text, Hint: "from first to last offset", URL: topicURL(name) + "/records"},
 		{Label: "Size", Value: bytes.Text, Hint: "of one replica"}, {Label: "Records per second", Value: rate.Text, Hint: "in the last seconds"},
 	}}

@@ -38,7 +38,7 @@ func (v *visit) hangingTransactions(ctx context.Context) (*content, error) {
 		Table: newTable("None was found.", "Topic", "#Partition", "#Start offset", "#Producer", "Last record (UTC)", ""),
 	}
 	if n := len(found.Unsearched); n > 0 {
-		c.Notes = []string{fmt.Sprintf("Not searched, since no leader answers: %s, such as %s.", plural(n, "partition"), found.Unsearched[0])}
+		c.Notes = []string{fmt.Sprintf("Not searched, since no leader answers: %s, such as %s.", counted(n, "partition"), found.Unsearched[0])}
 	}
 	for _, h := range found.Transactions {
 		c.Table.add(topicCell(h.Topic), plainNumber(h.Partition), plainNumber(h.StartOffset), plainNumber(h.ProducerID), text(formatTime(h.LastTimestamp)),

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // Consume reads the topic from its start to the end that it has when Consume is called, and
@@ -177,7 +179,7 @@ func EndToEnd(ctx context.Context, l Load) (Result, error) {
 	stopReading()
 	running.Wait()
 	if missing := acknowledged.Load() - r.count(); err == nil && readError == nil && missing > 0 {
-		err = fmt.Errorf("%d records were acknowledged, and did not arrive within %s", missing, arrivalTimeout)
+		err = fmt.Errorf("%s %s acknowledged, and did not arrive within %s", plural.Count(missing, "record"), plural.Pick(missing, "was", "were"), arrivalTimeout)
 	}
 	return r.result(), errors.Join(err, readError)
 }

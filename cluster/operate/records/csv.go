@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // CSVOptions are the flags for CSV.
@@ -155,8 +156,8 @@ func (r *csvRows) read() ([]csvField, error) {
 				r.note(fmt.Sprintf("line %d is left out, as are all rows that are empty or repeat the names of the columns", r.rows.line))
 			}
 		case len(row) < r.minFields || len(row) > len(r.columns):
-			return nil, fmt.Errorf("line %d: want %d fields, as in the first row, got %d; the first row must name the columns, and a field that contains the separator %s must be in quotation marks",
-				r.rows.line, r.minFields, len(row), separatorName(r.rows.separator))
+			return nil, fmt.Errorf("line %d: want %s, as in the first row, got %d; the first row must name the columns, and a field that contains the separator %s must be in quotation marks",
+				r.rows.line, plural.Count(r.minFields, "field"), len(row), separatorName(r.rows.separator))
 		default:
 			return row, nil
 		}

@@ -138,7 +138,7 @@ func TestCSVSeparatorIsFoundOrRefused(t *testing.T) {
 		{"tags\na;b\n1;2\nc\n", `{"tags":"a;b"}|{"tags":"1;2"}|{"tags":"c"}`},
 		{"a|b\nx\ny|z\n", `{"a|b":"x"}|{"a|b":"y|z"}`},
 		{"\"a;b\"\n2,50\n", `{"a;b":"2,50"}`},
-		{"price\n2,50\n", "line 2: want 1 fields"},
+		{"price\n2,50\n", "line 2: want 1 field,"},
 		// A title above the names.
 		{"Orders\nid;name\n1;Ann\n", "seems to begin in line 2"},
 		{"Orders\nMay\n\nid\tname\na\tAnn\n", "seems to begin in line 4"},

@@ -8,6 +8,8 @@ import (
 	"io"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 // AnyPartition takes the place of a record's partition if the client is to choose the partition, by
@@ -46,7 +48,8 @@ func (r *Reader) Skip(n int64) error {
 	}
 	for i := range n {
 		if err := next(); errors.Is(err, io.EOF) {
-			return fmt.Errorf("the input ends after %d records, but %d were acknowledged: is it the input that the progress file is about?", i, n)
+			return fmt.Errorf("the input ends after %s, but %d %s acknowledged: is it the input that the progress file is about?",
+				plural.Count(i, "record"), n, plural.Pick(n, "was", "were"))
 		} else if err != nil {
 			return err
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
 const (
@@ -37,9 +39,9 @@ func CheckPassword(user, password string) error {
 	why := ""
 	switch {
 	case length < minPasswordLength:
-		why = fmt.Sprintf("it has %d characters, and is to have %d at least", length, minPasswordLength)
+		why = fmt.Sprintf("it has %s, and is to have %d at least", plural.Count(length, "character"), minPasswordLength)
 	case len(different) < minPasswordVariety:
-		why = fmt.Sprintf("it has only %d different characters", len(different))
+		why = fmt.Sprintf("it has only %s", plural.Count(len(different), "different character"))
 	case lower == strings.ToLower(user) || word == strings.ToLower(user):
 		why = "it is the name of the user"
 	case slices.Contains(commonPasswords, word) || strings.HasPrefix("12345678901234567890", lower):
