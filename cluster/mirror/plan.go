@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // plan asks the source what a new mirror would copy.
@@ -95,7 +96,13 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 	users, _ := missingUsers(ctx, m, src)
 	plan.MissingUsers, plan.NotCarried = append([]string{}, users.names...), append(plan.NotCarried, users.notCarried...)
 	src.countReplicas(ctx, chosen.fresh)
-	sizes, isTiered := src.sizes(ctx), false
+	s.planTopics(plan, m, topics, settings, src.sizes(ctx))
+	return plan, nil
+}
+
+// planTopics adds the topics to a plan, and the room that they need here. If sizes is nil, that is not known.
+func (s *Service) planTopics(plan *operate.MirrorPlan, m *metadata.Image, topics []*sourceTopic, settings map[string]sourceSettings, sizes map[string]int64) {
+	isTiered := false
 	for _, t := range topics {
 		p := operate.MirrorPlannedTopic{Topic: t.name, Partitions: len(t.partitions), Replicas: min(int(s.replicasFor(m, t)), brokerCount(m)), Bytes: sizes[t.name]}
 		if here := m.Topic(t.name); here != nil { // it has most of the records already
@@ -118,7 +125,6 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 	if isTiered {
 		plan.Bytes = -1
 	}
-	return plan, nil
 }
 
 // sizes returns the size of each topic without further replicas, or nil if no broker reports sizes.

@@ -50,18 +50,20 @@ func (n GrantNames) Arguments(grants ...string) (lists [][]string, isComplete bo
 	return lists, isComplete
 }
 
+const grantCommand = "kraftgo acl grant"
+
 // Commands is Arguments with whole commands for a shell.
 func (n GrantNames) Commands(grants ...string) (commands []string, isComplete bool) {
 	lists, isComplete := n.Arguments(grants...)
 	for _, list := range lists {
-		commands = append(commands, "kraftgo acl grant "+escape.Arguments(list))
+		commands = append(commands, grantCommand+" "+escape.Arguments(list))
 	}
 	return commands, isComplete
 }
 
 // NameUser puts the user into the advice of package operate, which does not know its client's login.
 func (n GrantNames) NameUser(advice string) string {
-	return strings.ReplaceAll(advice, "kraftgo acl grant USER ", "kraftgo acl grant "+escape.Word(n.user())+" ")
+	return strings.ReplaceAll(advice, grantCommand+" USER ", grantCommand+" "+escape.Word(n.user())+" ")
 }
 
 // NameUserIn applies NameUser to the next steps of some problems.
