@@ -67,15 +67,19 @@ func (c choice) isOfVendor(name string) bool {
 	return slices.ContainsFunc(c.vendors, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) && !c.isExcluded(name)
 }
 
-// namedGroups returns the names that the expression for groups spells out, as in 'billing|shop.orders'. isAll says
-// that it has nothing else, apart from what its dots stand for.
 func (d *definition) namedGroups() (names []string, isAll bool) {
-	groups, unescape := d.groupChoice(), strings.NewReplacer(`\.`, ".", `\-`, "-")
+	return d.groupChoice().spelledIn(d.Groups)
+}
+
+// spelledIn returns the names that the choice's expression spells out, as in 'billing|shop.orders'. isAll says
+// that it has nothing else, apart from what its dots stand for.
+func (c choice) spelledIn(expression string) (names []string, isAll bool) {
+	unescape := strings.NewReplacer(`\.`, ".", `\-`, "-")
 	isAll = true
-	for part := range strings.SplitSeq(d.Groups, "|") {
-		if name := unescape.Replace(strings.Trim(part, "^$()")); name == "" || strings.ContainsAny(name, `\*+?[]{}()`) || !groups.matches(name) {
+	for part := range strings.SplitSeq(expression, "|") {
+		if name := unescape.Replace(strings.Trim(part, "^$()")); name == "" || strings.ContainsAny(name, `\*+?[]{}()`) || !c.matches(name) {
 			isAll = false
-		} else if groups.takes(name) {
+		} else if c.takes(name) {
 			names = append(names, name)
 		}
 	}

@@ -26,12 +26,16 @@ type groupSetting struct {
 const groupResource = kmsg.ConfigResourceType(metadata.ResourceGroup)
 
 // followGroups copies the settings of the groups whose offsets are followed, and finds out whether the source may
-// hide other groups. Nothing of that keeps a cut-over back.
+// hide other groups or topics. Nothing of that keeps a cut-over back.
 func (w *steward) followGroups(ctx context.Context, d *definition, src *source) (f finding, err error) {
 	f.pause = 30*time.Second + time.Duration(len(w.groupNames))*10*time.Millisecond
 	reading, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	if f.notCarried, err = src.findHiddenGroups(reading, d); err != nil || len(w.groupNames) == 0 {
+	if f.notCarried, err = src.findHiddenTopics(reading, d); err != nil {
+		return f, err
+	}
+	hidden, err := src.findHiddenGroups(reading, d)
+	if f.notCarried = append(f.notCarried, hidden...); err != nil || len(w.groupNames) == 0 {
 		return f, err
 	}
 	if _, err := src.topics(reading, []string{}); err != nil { // it is still the same cluster

@@ -42,7 +42,11 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 	}
 	topics := slices.Concat(chosen.fresh, chosen.returning)
 	isChosen := map[string]bool{}
-	var names, unreadable []string
+	unreadable, err := src.deniedTopics(ctx, d, all)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
 	for _, t := range topics {
 		if names, isChosen[t.name] = append(names, t.name), true; !t.mayRead {
 			unreadable = append(unreadable, t.name)
@@ -74,9 +78,10 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 		plan.NotCarried = append(plan.NotCarried, operate.MirrorOmitted{Kind: "group", Reason: fmt.Sprint("the list of groups may be incomplete: ", found.err)})
 	}
 	hidden, _ := src.findHiddenGroups(ctx, d) // the status has it later
+	hiddenTopics, _ := src.findHiddenTopics(ctx, d)
 	groupSettings, unread, _ := src.groupSettings(ctx, plan.Groups)
 	_, omitted := s.planGroupSettings(m, d, groupSettings)
-	plan.NotCarried = slices.Concat(plan.NotCarried, hidden, unread, omitted)
+	plan.NotCarried = slices.Concat(plan.NotCarried, hiddenTopics, hidden, unread, omitted)
 	if d.ACLs {
 		acls, err := src.acls(ctx)
 		_, omitted := planACLs(m, d.name, acls)

@@ -42,6 +42,33 @@ func TestGroupsThatTheSourceDoesNotList(t *testing.T) {
 	}
 }
 
+func TestTopicsThatTheSourceDoesNotList(t *testing.T) {
+	source, proxy, target := newProxiedSites(t)
+	source.create("t", 1)
+	editResponses(proxy, func(a *kmsg.MetadataResponse) { // as for a user with rights only on t
+		for i := range a.Topics {
+			if a.Topics[i].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+				a.Topics[i].ErrorCode = kerr.TopicAuthorizationFailed.Code
+			}
+		}
+	})
+	plan := target.mirror(source, operate.MirrorOptions{})
+	result, err := target.CutOver(target.ctx, mirrorName, operate.CutOverOptions{Quiet: time.Millisecond, DryRun: true})
+	for _, text := range []string{fmt.Sprint(plan.NotCarried), fmt.Sprint(result.NotCarried, err), target.status()} {
+		if !strings.Contains(text, "lacks Describe on some or all topics") {
+			t.Errorf("got %s, want that topics may be missing, and why", text)
+		}
+	}
+	named := operate.MirrorOptions{Servers: source.servers(), Topics: "t|secret"}
+	if plan, err := target.CreateMirror(target.ctx, "other", named, nil, true); err != nil || fmt.Sprint(plan.MissingRights) != "[Read on the topics secret]" {
+		t.Errorf("the plan is %+v, %v; want that a right on the named topic is missing", plan, err)
+	}
+	target.check(target.AlterMirror(target.ctx, mirrorName, named, nil))
+	if result, err := target.CutOver(target.ctx, mirrorName, operate.CutOverOptions{Quiet: time.Millisecond}); !strings.Contains(fmt.Sprint(result.Refusals), "hides topic secret") {
+		t.Errorf("the cut-over has the result %+v, %v; want a refusal that names the hidden topic", result, err)
+	}
+}
+
 func TestOtherUsersOfTheSourceAreNamed(t *testing.T) {
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1)

@@ -129,6 +129,15 @@ func (w *steward) followTopics(ctx context.Context, d *definition, src *source) 
 		return f, err
 	}
 	f.notCarried = chosen.notCarried
+	denied, err := src.deniedTopics(ctx, d, all)
+	if err != nil {
+		return f, err
+	}
+	for _, name := range denied {
+		if _, isOwn := topicOf(s.image(), d.name, name); !isOwn { // otherwise its partitions report that, until it is cut over
+			f.problems = append(f.problems, problem{text: fmt.Sprintf("the source hides topic %s from the mirror's user: grant Read on it there, or take it out of --topics", name), topic: name})
+		}
+	}
 	for rest := chosen.fresh; len(rest) > 0; {
 		n := 0
 		for partitions := 0; n < len(rest) && partitions < partitionsPerChange; n++ {
