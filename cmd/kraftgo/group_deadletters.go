@@ -125,6 +125,13 @@ func quoteBeginning(b []byte) string {
 	return quote(b[:end]) + "..."
 }
 
+// findDeadLetters looks up the letters of a group, and keeps their topic for the advice after a denial.
+func findDeadLetters(c *cli.Context, s *session, group string, query operate.DeadLetterQuery) (operate.DeadLetters, error) {
+	letters, err := s.cluster.FindDeadLetters(s.ctx, group, query)
+	c.App.Metadata[deadLetterTopic] = letters.Topic
+	return letters, err
+}
+
 func groupDeadLetters(c *cli.Context) error {
 	group, query, err := readLetterQuery(c)
 	if err != nil {
@@ -139,7 +146,7 @@ func groupDeadLetters(c *cli.Context) error {
 		return err
 	}
 	return withSession(c, func(s *session) error {
-		letters, err := s.cluster.FindDeadLetters(s.ctx, group, query)
+		letters, err := findDeadLetters(c, s, group, query)
 		if err != nil {
 			return err
 		}
@@ -204,7 +211,7 @@ func groupResend(c *cli.Context) error {
 	}
 	noteDefaultProfile(c)
 	return withSession(c, func(s *session) error {
-		letters, err := s.cluster.FindDeadLetters(s.ctx, group, query)
+		letters, err := findDeadLetters(c, s, group, query)
 		if err == nil {
 			_, err = s.cluster.Topic(s.ctx, report.Topic)
 		}

@@ -46,7 +46,7 @@ func TestDeadLettersNeedTheRightsOfTheirAuthor(t *testing.T) {
 		must(t, "secret\n", "produce", q.topic)
 	}
 
-	q.want(set(topic+"LETTERS"), 2, "needs the right to write to it", "write topic ")
+	q.want(set(topic+"LETTERS"), 2, "needs the right to write to it", "as follows: ", "kraftgo acl grant u write topic LETTERS")
 	q.must("config set group GROUP " + topic + "LETTERS")
 	q.must(set(copies + "true"))
 	wantLetter("the user has turned copies on", false)
@@ -64,4 +64,19 @@ func TestDeadLettersNeedTheRightsOfTheirAuthor(t *testing.T) {
 	wantLetter("the user has named the topic", false)
 	q.must("acl grant u read topic TOPIC")
 	wantLetter("the user has got the right to read", true)
+}
+
+func TestAdviceOnDeadLettersHasTheKnownNames(t *testing.T) {
+	login, properties := startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
+	q := newQueue(t)
+	q.must("user add u --generate --out " + properties)
+	q.must("acl grant u describe,describe-configs group GROUP")
+	q.must("acl grant u describe topic TOPIC")
+	q.fill("a")
+	q.must("group reset GROUP --share --topic TOPIC --to start --yes")
+	q.useDeadLetters("false")
+	q.writeLetter("null", "TOPIC", 0)
+	asUser := " -b " + login + " --command-config " + properties
+	q.want("group dead-letters GROUP"+asUser, 2, "kraftgo acl grant u read topic LETTERS")
+	q.want("group resend GROUP --to-topic TOPIC"+asUser, 2, "kraftgo acl grant u read topic LETTERS")
 }

@@ -32,8 +32,16 @@ func withArgument(words ...string) func(*cli.Context) bool {
 func withTopic(c *cli.Context) bool    { return c.Args().Present() }
 func withoutTopic(c *cli.Context) bool { return !c.Args().Present() }
 
-func withDeadLetterTopic(c *cli.Context) bool {
-	return slices.ContainsFunc(c.Args().Slice(), func(word string) bool { return strings.HasPrefix(word, "errors.deadletterqueue.topic.name=") })
+func withDeadLetterTopic(c *cli.Context) bool { return len(namedDeadLetterTopics(c)) > 0 }
+
+// namedDeadLetterTopics returns the dead letter topics that the arguments of 'kraftgo config set' name.
+func namedDeadLetterTopics(c *cli.Context) (topics []string) {
+	for _, word := range c.Args().Slice() {
+		if topic, ok := strings.CutPrefix(word, "errors.deadletterqueue.topic.name="); ok && topic != "" {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
 }
 
 // benchTopicRights is what 'kraftgo bench' needs for a topic of its own.
@@ -163,6 +171,9 @@ func (e rewordedError) Unwrap() error { return e.error }
 // loginUser is the key in the app's Metadata of the user as which brokers know the command.
 const loginUser = "loginUser"
 
+// deadLetterTopic is the key in the app's Metadata of the dead letter topic that the command has looked up.
+const deadLetterTopic = "deadLetterTopic"
+
 // userOf returns the user as which brokers know a client with some properties. It returns "" if that
 // follows from a certificate, ticket or token, by rules that only the brokers have.
 func userOf(properties map[string]string) string {
@@ -219,9 +230,13 @@ func grantNamesOf(c *cli.Context, command string) syntax.GrantNames {
 		names["GROUP"], names["TOPIC"] = arguments, repeatedValues(c, "topic")
 	case family == "group":
 		names["GROUP"], names["TARGET"], names["LETTERS"] = arguments, flag("to-topic"), flag("dead-letter-topic")
+		if topic, _ := c.App.Metadata[deadLetterTopic].(string); topic != "" {
+			names["LETTERS"] = []string{topic}
+		}
 	case family == "txn":
 		names["ID"], names["TOPIC"] = arguments, flag("topic")
 	case family == "config":
+		names["LETTERS"] = namedDeadLetterTopics(c)
 		for pair := range slices.Chunk(arguments, 2) { // only 'config diff' has a second resource
 			if word := strings.ToUpper(pair[0]); len(pair) == 2 && (len(names[word]) == 0 || command == "config diff") {
 				names[word] = slices.Compact(append(names[word], pair[1]))
