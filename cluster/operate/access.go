@@ -152,3 +152,11 @@ func (c *Client) IsRestricted(ctx context.Context) (bool, error) {
 	operations := response.ClusterAuthorizedOperations // negative: the broker has not computed them
 	return operations >= 0 && operations&(1<<kmsg.ACLOperationAlter) == 0, nil
 }
+
+// ifRestricted returns text if [Client.IsRestricted] is true. It returns "" otherwise, and after an error.
+func (c *Client) ifRestricted(ctx context.Context, text string) string {
+	if isRestricted, err := c.IsRestricted(ctx); err != nil || !isRestricted {
+		return ""
+	}
+	return text
+}

@@ -94,7 +94,8 @@ func (o *origins) lookUp(ctx context.Context, topic string) originTopic {
 			o.partitions = &shareOffsets{partitions, err}
 		}
 		if !slices.ContainsFunc(o.partitions.partitions, func(p GroupPartition) bool { return p.Topic == topic }) {
-			return originTopic{err: cmp.Or(o.partitions.err, fmt.Errorf("topic %s is deleted, or is not one of the group's topics; an origin there is read only to send it to that topic", topic))}
+			return originTopic{err: cmp.Or(o.partitions.err, fmt.Errorf("topic %s is deleted, or is not one of the group's topics%s; an origin there is read only to send it to that topic",
+				topic, o.client.ifRestricted(ctx, ", or this user may not read it")))}
 		}
 	}
 	starts, startErr := o.client.FindOffsets(ctx, Position{Kind: AtStart}, topic)

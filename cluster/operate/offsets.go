@@ -178,6 +178,9 @@ func (c *Client) committedOffsets(ctx context.Context, group string) (kadm.Offse
 	return committed, WrapError("look up the offsets of group "+group, err)
 }
 
+// inVisibleTopics qualifies that a group has no offsets. Brokers leave out those of other topics without an error.
+const inVisibleTopics = " in the topics that this user may describe"
+
 // findNewOffsets returns the new offsets. The parameter committed has the offsets that the group
 // has committed so far.
 func (c *Client) findNewOffsets(ctx context.Context, group string, r OffsetReset, committed kadm.OffsetResponses) (out resetTargets, err error) {
@@ -187,7 +190,7 @@ func (c *Client) findNewOffsets(ctx context.Context, group string, r OffsetReset
 		topics := r.Topics
 		if topics == nil {
 			if topics = slices.Sorted(maps.Keys(committed)); len(topics) == 0 {
-				return out, refuse("group %s has no committed offsets: name the topics", group)
+				return out, refuse("group %s has no committed offsets%s: name the topics", group, c.ifRestricted(ctx, inVisibleTopics))
 			}
 		}
 		out.fitted, err = c.FindOffsets(ctx, *r.To, topics...)
@@ -198,11 +201,11 @@ func (c *Client) findNewOffsets(ctx context.Context, group string, r OffsetReset
 			return out, err
 		}
 		if wanted = shiftOffsets(source, 0); len(wanted) == 0 {
-			return out, refuse("group %s has no committed offsets", r.FromGroup)
+			return out, refuse("group %s has no committed offsets%s", r.FromGroup, c.ifRestricted(ctx, inVisibleTopics))
 		}
 	case r.Shift != 0:
 		if wanted = shiftOffsets(committed, r.Shift); len(wanted) == 0 {
-			return out, refuse("group %s has no committed offsets to move", group)
+			return out, refuse("group %s has no committed offsets to move%s", group, c.ifRestricted(ctx, inVisibleTopics))
 		}
 	}
 	if r.Topics != nil {

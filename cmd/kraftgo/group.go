@@ -215,6 +215,9 @@ func groupDescribe(c *cli.Context) error {
 		for _, g := range out {
 			noteUncommitted(c, g.Group, g.Lag())
 		}
+		if slices.ContainsFunc(out, func(g operate.GroupDescription) bool { return len(g.Offsets) == 0 }) {
+			warnOfHiddenItems(c, s, "describe topic TOPIC")
+		}
 		return printData(c, out, func(t *table) {
 			printGroups(t, out, withLag)
 			if all && withLag {

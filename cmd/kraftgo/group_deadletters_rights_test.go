@@ -80,3 +80,22 @@ func TestAdviceOnDeadLettersHasTheKnownNames(t *testing.T) {
 	q.want("group dead-letters GROUP"+asUser, 2, "kraftgo acl grant u read topic LETTERS")
 	q.want("group resend GROUP --to-topic TOPIC"+asUser, 2, "kraftgo acl grant u read topic LETTERS")
 }
+
+// Brokers leave out the offsets in a topic that the user may not describe, and return no error.
+func TestHiddenTopicsOfAGroupAreNotCalledMissing(t *testing.T) {
+	login, properties := startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
+	q := newQueue(t)
+	q.must("user add u --generate --out " + properties)
+	q.fill("a")
+	q.must("group reset GROUP --share --topic TOPIC --to start --yes")
+	q.useDeadLetters("false")
+	q.writeLetter("null", "TOPIC", 0)
+	q.must("acl grant u read,describe-configs group GROUP")
+	q.must("acl grant u read topic LETTERS")
+	asUser := " -b " + login + " --command-config " + properties
+	q.want("group describe GROUP"+asUser, 0, "kraftgo acl grant u describe topic ")
+	q.want("group dead-letters GROUP"+asUser, 0, "or this user may not read it")
+	for _, target := range []string{"--all-topics --to start", "--all-topics --shift 1", "--from-group GROUP"} {
+		q.want("group reset GROUP "+target+asUser, 2, "in the topics that this user may describe")
+	}
+}
