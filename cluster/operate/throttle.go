@@ -214,6 +214,12 @@ func (c *Client) RemoveThrottles(ctx context.Context) (brokers, topics int, err 
 	return len(throttledBrokers), len(throttledTopics), c.removeThrottle(ctx, throttledBrokers, throttledTopics)
 }
 
+// IsThrottled reports whether a topic has throttled replicas, which [Client.RemoveThrottles] would remove.
+func (c *Client) IsThrottled(ctx context.Context) (bool, error) {
+	topics, err := c.throttledTopics(ctx)
+	return len(topics) > 0, err
+}
+
 // throttledTopics returns the topics that have throttled replicas.
 func (c *Client) throttledTopics(ctx context.Context) ([]string, error) {
 	partitions, _, err := listPartitions(ctx, c.kafka)

@@ -256,6 +256,10 @@ func reassignCancel(c *cli.Context) error {
 			return err
 		}
 		fmt.Fprintf(c.App.Writer, "cancelled %d\n", cancelled)
+		// The moves are cancelled, so an error only leaves out the note.
+		if isThrottled, _ := s.cluster.IsThrottled(s.ctx); isThrottled {
+			printNote(c, "a throttle stays until 'kraftgo reassign unthrottle' takes it away")
+		}
 		return nil
 	})
 }

@@ -189,6 +189,10 @@ func TestReassignAtARate(t *testing.T) {
 	if lines := parse[[]operate.MoveStatus](t, must(t, "", "reassign", "status", "--format", "json")); len(lines) != 1 || lines[0].Copied > lines[0].TotalBytes/2 {
 		t.Errorf("got %+v, want one move that has copied at most half of its bytes", lines)
 	}
+	if _, stderr, code := command("", "reassign", "cancel", "t"); code != 0 || !strings.Contains(stderr, "a throttle stays until 'kraftgo reassign unthrottle'") {
+		t.Errorf("a cancellation: got exit %d and %q, want 0 and a note that the throttle stays", code, stderr)
+	}
+	must(t, "", "reassign", "apply", planTo(second), "--throttle", "1")
 	if got := must(t, "", "reassign", "unthrottle"); got != "took the throttle from 2 brokers and 1 topic\n" {
 		t.Errorf("got %q, want 'took the throttle from 2 brokers and 1 topic'", got)
 	}
