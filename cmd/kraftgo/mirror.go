@@ -150,6 +150,10 @@ func portableLogin(c *cli.Context, written map[string]string) (servers string, l
 	return properties["bootstrap.servers"], login, err
 }
 
+// listOfNames matches an expression that is a list with commas. Without brackets, braces and alternatives,
+// each of its commas stands for itself.
+var listOfNames = regexp.MustCompile(`^[\w.*\\-]+(, ?[\w.][\w.*\\-]*)+$`)
+
 // applyMirrorFlags changes the options whose flags are given, except for the servers.
 func applyMirrorFlags(c *cli.Context, o *operate.MirrorOptions) (err error) {
 	for flag, option := range map[string]*string{"topics": &o.Topics, "groups": &o.Groups, "exclude": &o.Exclude, "exclude-groups": &o.ExcludeGroups} {
@@ -159,6 +163,10 @@ func applyMirrorFlags(c *cli.Context, o *operate.MirrorOptions) (err error) {
 		*option = c.String(flag)
 		if _, err := regexp.Compile(*option); err != nil {
 			return fmt.Errorf("--%s: %w; want a regular expression, such as 'orders|shop-.*'", flag, err)
+		}
+		if (flag == "topics" || flag == "exclude") && listOfNames.MatchString(*option) {
+			printNote(c, "warning: --%s matches no topic, since no name has a comma; it is a regular expression, such as %s",
+				flag, escape.Word(strings.NewReplacer(",", "|", " ", "").Replace(*option)))
 		}
 	}
 	for flag, option := range map[string]*bool{"acls": &o.ACLs, "quotas": &o.Quotas, "follow-deletes": &o.FollowDeletes} {

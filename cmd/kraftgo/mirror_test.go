@@ -120,6 +120,20 @@ func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
 	wantTexts(t, must(t, "", readOrders...), "a b c open d")
 }
 
+func TestAListOfTopicsWithCommasGetsAWarning(t *testing.T) {
+	source := startSource(t)
+	startBroker(t, nil)
+	for flags, want := range map[string]string{
+		"--exclude orders,logs": "orders|logs", "--topics orders,pay.*": "orders|pay.*",
+		"--exclude orders|logs": "", "--topics o{1,2}rders": "", "--topics [a,o]rders": "", "--groups a,b": "",
+	} {
+		_, stderr, code := command("", append(strings.Fields("mirror create old --dry-run "+flags), "--from", source.Client())...)
+		if code != 0 || strings.Contains(stderr, "matches no topic") != (want != "") || !strings.Contains(stderr, want) {
+			t.Errorf("%s: got exit %d and %q, want 0 and a warning only with the expression %q", flags, code, stderr, want)
+		}
+	}
+}
+
 func TestAlterChangesOnlyWhatItsFlagsName(t *testing.T) {
 	source := startSource(t)
 	startBroker(t, nil)
