@@ -196,7 +196,9 @@ func addMirror(t *table, m operate.Mirror) {
 		if topic.LateRecords > 0 {
 			t.addLine("%s: the source has %s that this cluster lacks, past the offsets of the switch; stop its producers, and 'kraftgo topic copy' can bring the records",
 				topic.Topic, plural.Count(topic.LateRecords, "record"))
-			t.addLine("%s: copy each partition with --partition P --from offset:N, where P:N is %s", topic.Topic, formatEnds(topic.Ends))
+			t.addLine("%s: copy each partition with 'kraftgo topic copy %s', where P:N is %s",
+				topic.Topic, escape.Arguments([]string{topic.Topic, topic.Topic}, "-b", escape.Word(strings.Join(m.Servers, ",")), "--to-server THIS_CLUSTER --partition P --from offset:N"),
+				formatEnds(topic.Ends))
 		}
 		addAborted(t, topic, "was")
 	}

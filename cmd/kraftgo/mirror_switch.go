@@ -223,7 +223,11 @@ func addCutover(t *table, r switchResult) {
 		}
 	}
 	for _, group := range r.Groups {
-		t.addLine("group %s goes on where it has stopped", escape.Name(group))
+		if slices.ContainsFunc(r.NotCarried, func(o operate.MirrorOmitted) bool { return o.Kind == "group" && o.Name == group }) {
+			t.addLine("group %s goes on here; read what is not carried for it below", escape.Name(group))
+		} else {
+			t.addLine("group %s goes on where it has stopped", escape.Name(group))
+		}
 	}
 }
 
@@ -318,7 +322,7 @@ func mirrorVerify(c *cli.Context) error {
 			}
 		}
 		if slices.ContainsFunc(list, func(topic operate.MirrorComparison) bool { return len(topic.Differences) > 0 }) {
-			return refuse("some partitions could not be compared; repeat the command when their brokers answer")
+			return refuse("some partitions could not be compared; repeat the command when the source and their brokers here answer")
 		}
 		return nil
 	})

@@ -114,10 +114,23 @@ func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
 	if _, stderr, code := waitForOutput(t, "the source has 1 record that", "mirror", "status", "old"); code != 2 {
 		t.Errorf("the status with a late record: exit %d, %s; want 2", code, stderr)
 	}
+	status, _, _ := command("", "mirror", "status", "old")
+	wantTexts(t, status, "'kraftgo topic copy orders orders -b "+source.Client()+" --to-server THIS_CLUSTER --partition P --from offset:N', where P:N is 0:5")
 	fails(t, 2, "copies nothing any more", "mirror", "alter", "old", "--topics", "newer")
 	must(t, "", "mirror", "alter", "old", "--from", source.Client())
 	must(t, "", "mirror", "delete", "old")
 	wantTexts(t, must(t, "", readOrders...), "a b c open d")
+	must(t, "", "topic", "copy", "orders", "orders", "-b", source.Client(), "--to-server", target.Client(), "--partition", "0", "--from", "offset:5")
+	wantTexts(t, must(t, "", readOrders...), "a b c open d late")
+}
+
+func TestACutOverPromisesNoExactPlaceToAShareGroupThatMayRepeatRecords(t *testing.T) {
+	source := startSource(t)
+	startBroker(t, nil)
+	must(t, "", "group", "reset", "workers", "--share", "--topic", "orders", "--to", "offset:1", "--yes", "-b", source.Client())
+	must(t, "", "mirror", "create", "old", "--from", source.Client())
+	wantTexts(t, must(t, "", "mirror", "cutover", "old", "--quiet", "100ms", "--wait"),
+		"group billing goes on where it has stopped", "group workers goes on here; read", "not carried: group workers: it gets the offsets 1 to 2")
 }
 
 func TestAListOfTopicsWithCommasGetsAWarning(t *testing.T) {
