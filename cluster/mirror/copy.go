@@ -176,8 +176,8 @@ func (c *partitionCopy) handleOutOfRange(start, end wire.Offset) {
 	case end < c.end:
 		c.stop(false, "the source has lost records: its log ends at offset %d, and the copy at %d", end, c.end)
 	case start > c.fetchOffset():
+		c.distrust() // only verify decides whether deleted records may be skipped
 		c.skipTo = start
-		c.version++
 	default:
 		c.fail("")
 	}
@@ -204,6 +204,9 @@ func (c *partitionCopy) handleResponse(a *kmsg.FetchResponseTopicPartition, sent
 	}
 	list, size, isPlaceUnsure := withoutUnsurePlace(list, size, c.fetchOffset())
 	m := replica.Mirrored{Epoch: c.epoch, End: c.end, Batches: a.RecordBatches[:size]}
+	if c.sourceStart > c.end && len(list) > 0 && list[0].BaseOffset() > c.end { // it has deleted records during the fetch
+		c.isVerified = false
+	}
 	isDoubtful := false // the source may have removed the last batch of the copy
 	if !c.isVerified {
 		var fits bool

@@ -157,3 +157,31 @@ func TestStableOffsetThatIsNewerThanTheHighWatermarkStopsNothing(t *testing.T) {
 	source.awaitText("stable 2", func() string { return source.contents("t", true) })
 	target.awaitEqual(source, "t")
 }
+
+// The partition has no error before the source deletes the records, so its end counts as verified.
+func TestRecordsDeletedWhileTheCopyIsBehindStopThePartition(t *testing.T) {
+	for _, how := range []string{"trimmed", "deleted during the fetch"} {
+		t.Run(how, func(t *testing.T) {
+			source, proxy, target := newProxiedSites(t)
+			source.create("t", 1)
+			source.write("t", "a=1")
+			target.mirror(source, operate.MirrorOptions{})
+			target.awaitEqual(source, "t")
+			proxy.withhold(1, 2)
+			source.write("t", "b=1")
+			if how == "trimmed" {
+				source.write("t", "c=1")
+				source.trim("t", 2)
+				proxy.edit.Store(nil)
+			} else {
+				proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) {
+					for a.LogStartOffset = 2; len(a.RecordBatches) > 0 && batch.Header(a.RecordBatches).BaseOffset() < 2; {
+						_, a.RecordBatches, _ = batch.Next(a.RecordBatches)
+					}
+				})
+				source.write("t", "c=1")
+			}
+			target.wantRefusal("the source has deleted the records from offset 1 to 1 before they were copied")
+		})
+	}
+}
