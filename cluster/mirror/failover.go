@@ -98,6 +98,7 @@ func (a *attempt) settleOffsets(statuses leaderStatuses) bool {
 		})
 	}
 	a.warnOfUnawaited(statuses)
+	a.warnOfUnawaitedTopics()
 	unusable, err := a.findUnusableOffsets(statuses)
 	isRaised := a.service.image().Level() >= metadata.LevelOfMirrorNotes
 	if err == nil && isRaised && !a.request.DryRun {

@@ -32,13 +32,15 @@ type snapshot struct {
 	ends map[string][]wire.Offset
 }
 
-// takeSnapshot lets the offsets that were just read wait, if any of them is new.
+// takeSnapshot lets the offsets that were just read wait, if any of them is new, or may be ahead of a topic.
 func (w *steward) takeSnapshot(m *metadata.Image, found *sourceGroups) {
+	mustWait := len(w.unawaitedTopics(m)) > 0
 	for p, now := range found.positions {
-		if w.offsets.isNew(p, now) && !mutant.OffsetsBeforeOutput.On() {
-			w.waiting = &snapshot{positions: maps.Clone(found.positions), isComplete: found.err == nil, takenAt: time.Now()}
-			return
-		}
+		mustWait = mustWait || w.offsets.isNew(p, now) && !mutant.OffsetsBeforeOutput.On()
+	}
+	if mustWait {
+		w.waiting = &snapshot{positions: maps.Clone(found.positions), isComplete: found.err == nil, takenAt: time.Now()}
+		return
 	}
 	w.offsets.update(m, found.positions, found.err == nil)
 }
@@ -163,11 +165,17 @@ func (w *steward) releaseSnapshot(ctx context.Context, d *definition, src *sourc
 
 // noteUnawaited keeps the partitions for which the last offsets have not waited, so that a failover can name them.
 func (w *steward) noteUnawaited(ctx context.Context, d *definition, list []wire.TopicPartition) error {
-	w.unawaited = map[string][]wire.Partition{}
+	w.unawaited, w.unawaitedWholly = map[string][]wire.Partition{}, nil
+	image := w.service.image()
 	for _, p := range list {
-		w.unawaited[p.Topic] = append(w.unawaited[p.Topic], p.Partition)
+		if _, exists := topicOf(image, w.name, p.Topic); exists {
+			w.unawaited[p.Topic] = append(w.unawaited[p.Topic], p.Partition)
+		} else {
+			w.unawaitedWholly = append(w.unawaitedWholly, p.Topic)
+		}
 	}
-	return w.change(ctx, d, func(m *metadata.Image) (records []metadata.Record) {
+	return w.change(ctx, d, func(m *metadata.Image) []metadata.Record {
+		records := w.unawaitedRecords(m, w.unawaitedWholly)
 		for _, t := range readOnlyTopics(m, w.name) {
 			if text := listText(slices.Sorted(slices.Values(w.unawaited[t.Name]))); text != t.note[unawaitedKey] && m.Level() >= metadata.LevelOfMirrorNotes {
 				records = append(records, setValues(m, noteResource(t.Name), map[string]string{unawaitedKey: text})...)

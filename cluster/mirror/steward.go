@@ -69,7 +69,9 @@ type steward struct {
 	hasReleased bool                        // a snapshot, in this run of the task
 	started     map[groupPartition]bool     // see startNewGroups
 	unawaited   map[string][]wire.Partition // see noteUnawaited
-	groupNames  []string                    // that have offsets at the source, sorted
+	// unawaitedWholly is what this steward adds to the stored list; see unawaitedTopics.
+	unawaitedWholly []string
+	groupNames      []string // that have offsets at the source, sorted
 
 	mu         sync.Mutex
 	definition *definition // for which source was made

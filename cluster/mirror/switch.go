@@ -322,8 +322,8 @@ func (a *attempt) copyLastOffsets(s *sample, isTrial bool) bool {
 	memory := &a.offsets
 	if isTrial {
 		memory = memory.clone()
-	} else {
-		a.waiting = nil // its offsets are older
+	} else if a.waiting = nil; !a.noteOtherTopics() { // the offsets that wait are older
+		return false
 	}
 	for p, now := range s.positions {
 		if end, ok := s.ends[p.TopicPartition]; !ok {

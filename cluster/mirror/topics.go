@@ -138,12 +138,13 @@ func (w *steward) followTopics(ctx context.Context, d *definition, src *source) 
 			f.problems = append(f.problems, problem{text: fmt.Sprintf("the source hides topic %s from the mirror's user: grant Read on it there, or take it out of --topics", name), topic: name})
 		}
 	}
+	isLate := len(notedTopics(s.image(), w.name)) > 0 // offsets may have been copied without these topics
 	for rest := chosen.fresh; len(rest) > 0; {
 		n := 0
 		for partitions := 0; n < len(rest) && partitions < partitionsPerChange; n++ {
 			partitions += len(rest[n].partitions)
 		}
-		if err := w.createTopics(ctx, d, src, rest[:n], &f); err != nil {
+		if err := w.createTopics(ctx, d, src, rest[:n], isLate, &f); err != nil {
 			return f, err
 		}
 		rest = rest[n:]
@@ -190,7 +191,7 @@ func (w *steward) followTopics(ctx context.Context, d *definition, src *source) 
 }
 
 // createTopics creates topics with the settings of their sources.
-func (w *steward) createTopics(ctx context.Context, d *definition, src *source, topics []*sourceTopic, f *finding) error {
+func (w *steward) createTopics(ctx context.Context, d *definition, src *source, topics []*sourceTopic, isLate bool, f *finding) error {
 	s := w.service
 	names := make([]string, len(topics))
 	for i, t := range topics {
@@ -202,6 +203,7 @@ func (w *steward) createTopics(ctx context.Context, d *definition, src *source, 
 	}
 	src.countReplicas(ctx, topics)
 	var results []control.TopicResult
+	var created []string
 	err = w.change(ctx, d, func(m *metadata.Image) (records []metadata.Record) {
 		var list []control.NewTopic
 		var sources []*sourceTopic
@@ -217,10 +219,15 @@ func (w *steward) createTopics(ctx context.Context, d *definition, src *source, 
 		}
 		records, results = control.CreateTopics(m, control.TopicRules{MaxPartitions: partitionsPerChange + maxPartitions}, list)
 		byID := map[wire.TopicID]*sourceTopic{}
+		created = nil
 		for i, r := range results {
 			if r.Refusal == nil {
 				byID[r.ID], records = sources[i], append(records, noteRecords(m, d, sources[i], r.ID)...)
+				created = append(created, r.Name)
 			}
+		}
+		if isLate && len(created) > 0 {
+			records = append(records, w.unawaitedRecords(m, append(w.unawaitedTopics(m), created...))...)
 		}
 		for i, r := range records {
 			if p, ok := r.(*metadata.PartitionRecord); ok {
@@ -229,6 +236,9 @@ func (w *steward) createTopics(ctx context.Context, d *definition, src *source, 
 		}
 		return records
 	})
+	if isLate { // also after an error, since the change may have been committed
+		w.addUnawaited(created)
+	}
 	f.problems = append(f.problems, problems...)
 	for _, r := range results {
 		if r.Refusal != nil {
