@@ -94,7 +94,7 @@ type partitionCopy struct {
 	currentAt, goalAt time.Time
 	goal              wire.Offset
 
-	carried wire.Offset // the lowest offset of a group that has been copied for a repartition topic; -1: not known
+	carried wire.Offset // the lowest offset of a group that has been copied for a repartition topic; -1: there is none
 
 	windowMark    wire.Offset // the replicas must have windowMark before a further window is appended
 	windowBytes   int

@@ -55,6 +55,9 @@ func (f *follower) reconcile(m *metadata.Image, d *definition) (isComplete bool)
 				delete(before, key)
 			} else {
 				c = newPartitionCopy(p, info.LeaderEpoch, sourceID)
+				if m.Level() >= metadata.LevelOfMirrorNotes {
+					c.carried = 0 // nothing is trimmed until the controller has named the offsets of the groups
+				}
 			}
 			f.copies[key] = c
 			c.mu.Lock()

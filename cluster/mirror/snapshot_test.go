@@ -138,3 +138,28 @@ func TestRepartitionTopicIsTrimmedBelowTheCopiedOffset(t *testing.T) {
 	end(kgo.TryCommit)
 	target.awaitEqual(source, scratch)
 }
+
+func TestRepartitionTopicIsNotTrimmedAfterARestartWithFollowDeletes(t *testing.T) {
+	source, _, target := newProxiedSites(t)
+	const scratch = "app-x-repartition"
+	source.create("out", 1)
+	source.create(scratch, 1, "retention.ms=-1")
+	for range 4 {
+		source.write(scratch, "a=1")
+	}
+	source.commit("app", scratch, 2)
+	target.mirror(source, operate.MirrorOptions{FollowDeletes: true})
+	target.awaitText("<2 m>", func() string { return target.committed("app", scratch) })
+	source.transaction("x", "out", "b") // so the next offset waits
+	target.nodes[0].Stop()
+	source.commit("app", scratch, 4)
+	source.trim(scratch, 4)
+	target.nodes[0].Start()
+	for _, record := range []string{"y=1", "z=1"} { // the second is fetched after all that follows the first response
+		source.write(scratch, record)
+		target.awaitText(record, func() string { return target.contents(scratch, false) })
+	}
+	if got := target.contents(scratch, false); !strings.Contains(got, " 2:a=1 3:a=1") {
+		t.Errorf("the copy has %s, want the records from the group's offset 2 on", got)
+	}
+}
