@@ -93,6 +93,8 @@ type partitionStatus struct {
 	AuditFailure string                      `json:"AuditFailure,omitempty"`
 	IsDiverged   bool                        `json:"IsDiverged,omitempty"`
 	SourceEpoch  *wire.LeaderEpoch           `json:"SourceEpoch,omitempty"` // for whose note the partition waits
+	// MillisSinceGap is the time since this leader last passed records that the source had deleted; 0: never.
+	MillisSinceGap int64 `json:"MillisSinceGap,omitempty"`
 }
 
 // stableOffset returns the offset below which the replicas have all records, and the ends of their transactions.

@@ -78,6 +78,7 @@ type partitionCopy struct {
 	isVerified bool
 	skipTo     wire.Offset // the source's log start, while that is at or above end; else 0
 	wasEmpty   bool        // the source was seen without any record, so the copy must begin at offset 0
+	skippedAt  time.Time   // when skipDeleted last passed a gap; zero: never
 	trouble    trouble
 	isStopped  bool // trouble is that the logs do not fit
 	isFinal    bool // and that is not checked again until the mirror is resumed
@@ -309,6 +310,7 @@ func (c *partitionCopy) skipDeleted(first wire.Offset, hasBatches bool) bool {
 			return false
 		}
 	}
+	c.skippedAt = time.Now()
 	return c.append(replica.Mirrored{Epoch: c.epoch, End: c.end, Batches: slices.Concat(markers...)})
 }
 
@@ -479,6 +481,9 @@ func (c *partitionCopy) describe(s *partitionStatus) {
 	s.SourceEnd, s.IsVerified, s.IsAuditDue, s.IsAudited = c.sourceEnd, c.isVerified, c.audit.isDue(), c.audit.isClean()
 	s.Problem = cmp.Or(c.trouble.lasting(), c.silence())
 	s.AuditFailure = c.audit.failure
+	if !c.skippedAt.IsZero() {
+		s.MillisSinceGap = max(time.Since(c.skippedAt).Milliseconds(), 1)
+	}
 	if s.IsDiverged = c.isDiverged; c.epochs.holdsCopy() {
 		s.SourceEpoch = new(c.epochs.wanted)
 	}

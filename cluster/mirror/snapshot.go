@@ -30,6 +30,14 @@ type snapshot struct {
 	// ends has the high watermarks of the source at some time after takenAt, by topic and partition. What is not
 	// known yet is nil or negative.
 	ends map[string][]wire.Offset
+	// renewedAt is when the ends were dropped because of a gap, so that they are read again; zero: they were not.
+	renewedAt time.Time
+}
+
+// hasGap reports whether a partition has passed deleted records since the ends were asked for. A group may have
+// processed these after that, so their results can lie past the ends.
+func (s *snapshot) hasGap(p *partitionStatus) bool {
+	return p != nil && p.MillisSinceGap > 0 && p.MillisSinceGap <= time.Since(cmp.Or(s.renewedAt, s.takenAt)).Milliseconds()
 }
 
 // takeSnapshot lets the offsets that were just read wait, if any of them is new, or may be ahead of a topic.
@@ -107,6 +115,7 @@ type arrears struct {
 	awaited    []string
 	stopped    []wire.TopicPartition
 	unreadable []wire.TopicPartition // for a long time; also those that could not be created here
+	gaps       []wire.TopicPartition // see hasGap
 }
 
 func (s *snapshot) arrearsOf(m *metadata.Image, mirror string, statuses leaderStatuses) (a arrears) {
@@ -125,6 +134,9 @@ func (s *snapshot) arrearsOf(m *metadata.Image, mirror string, statuses leaderSt
 			case p != nil && p.IsStopped || t.note[switchKey] == aborting:
 				a.stopped = append(a.stopped, at)
 			case i < len(ends) && (ends[i] == 0 || ends[i] > 0 && p != nil && p.stableOffset() >= ends[i]):
+				if s.hasGap(p) {
+					a.gaps = append(a.gaps, at)
+				}
 			case p != nil && p.Problem != "" && p.MillisBehind > unreadableDelay.Milliseconds() || i >= here && time.Since(s.takenAt) > unreadableDelay:
 				a.unreadable = append(a.unreadable, at)
 			default:
@@ -150,12 +162,16 @@ func (w *steward) releaseSnapshot(ctx context.Context, d *definition, src *sourc
 	if len(a.awaited) > 0 || len(a.unreadable) > 0 && src == nil {
 		return a.awaited, err
 	}
+	if len(a.gaps) > 0 && s.renewedAt.IsZero() { // only once, since a copy that is too slow has new gaps all the time
+		s.ends, s.renewedAt = nil, time.Now()
+		return nil, err
+	}
 	if len(a.unreadable) > 0 { // all partitions are if the source is gone, and then they must hold the offsets back
 		if _, err := src.topics(ctx, []string{}); err != nil {
 			return nil, err
 		}
 	}
-	if err := w.noteUnawaited(ctx, d, slices.Concat(a.stopped, a.unreadable)); err != nil {
+	if err := w.noteUnawaited(ctx, d, slices.Concat(a.stopped, a.unreadable, a.gaps)); err != nil {
 		return nil, err
 	}
 	w.offsets.update(m, s.positions, s.isComplete)

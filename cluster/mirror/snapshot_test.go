@@ -163,3 +163,26 @@ func TestRepartitionTopicIsNotTrimmedAfterARestartWithFollowDeletes(t *testing.T
 		t.Errorf("the copy has %s, want the records from the group's offset 2 on", got)
 	}
 }
+
+func TestOffsetsWaitForTheResultsOfRecordsThatTheSourceHasDeleted(t *testing.T) {
+	source, proxy, target := newPipelineSites(t)
+	const scratch = "app-x-repartition"
+	source.create(scratch, 1, "retention.ms=-1")
+	source.write(scratch, "a=1")
+	source.commit("g", scratch, 1)
+	target.awaitText("<1 m>", func() string { return target.committed("g", scratch) })
+	proxy.leaveOut(func(wire.TopicID, batch.Header) bool { return true })
+	source.write(scratch, "b=1", "c=1")
+	source.commit("g", "in", 3)
+	target.awaitOffsetsRead(source, "first")
+	source.write("out", "b=1", "c=1")
+	source.commit("g", scratch, 3)
+	source.trim(scratch, 3)
+	target.awaitText("end 3", func() string { return target.contents(scratch, false) })
+	target.awaitOffsetsRead(source, "second")
+	target.awaitOffsetsRead(source, "third")
+	source.nodes[0].Stop()
+	if warnings, got := target.failOver(), target.committed("g", "in"); got != "<1 m> <nil>" && !strings.Contains(warnings, "out-0") {
+		t.Errorf("the group has the offset %s, and the failover warns %s; want offset 1, since neither b and c nor their results are here", got, warnings)
+	}
+}
