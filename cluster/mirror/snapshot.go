@@ -32,6 +32,9 @@ type snapshot struct {
 	ends map[string][]wire.Offset
 	// renewedAt is when the ends were dropped because of a gap, so that they are read again; zero: they were not.
 	renewedAt time.Time
+	// overdue has the partitions that have been awaited for long. Their ends are read again, since the source may
+	// have lost records in an unclean election before they were copied.
+	overdue []wire.TopicPartition
 }
 
 // hasGap reports whether a partition has passed deleted records since the ends were asked for. A group may have
@@ -66,7 +69,11 @@ func (s *snapshot) lacksEnds() (names []string) {
 // readEnds asks the source for the ends that the waiting snapshot lacks. It fails only if the source gives no metadata.
 func (w *steward) readEnds(ctx context.Context, d *definition, src *source) error {
 	s, m := w.waiting, w.service.image()
-	names := s.lacksEnds()
+	names, isOverdue := s.lacksEnds(), map[wire.TopicPartition]bool{}
+	for _, p := range s.overdue {
+		names, isOverdue[p] = append(names, p.Topic), true
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	if s.ends != nil && len(names) == 0 {
 		return nil
 	}
@@ -94,8 +101,8 @@ func (w *steward) readEnds(ctx context.Context, d *definition, src *source) erro
 			if i >= len(s.ends[name]) {
 				s.ends[name] = append(s.ends[name], -1)
 			}
-			if s.ends[name][i] < 0 {
-				routes[wire.TopicPartition{Topic: name, Partition: wire.Partition(i)}] = r
+			if p := (wire.TopicPartition{Topic: name, Partition: wire.Partition(i)}); s.ends[name][i] < 0 || isOverdue[p] {
+				routes[p] = r
 			}
 		}
 	}
@@ -103,7 +110,7 @@ func (w *steward) readEnds(ctx context.Context, d *definition, src *source) erro
 	defer cancel()
 	ends, _ := src.offsets(asking, routes, watermark) // the leaders here report those that are missing
 	for p, end := range ends {
-		if _, ok := routes[p]; ok {
+		if _, ok := routes[p]; ok && (s.ends[p.Topic][p.Partition] < 0 || end < s.ends[p.Topic][p.Partition]) {
 			s.ends[p.Topic][p.Partition] = end
 		}
 	}
@@ -112,7 +119,7 @@ func (w *steward) readEnds(ctx context.Context, d *definition, src *source) erro
 
 // arrears are the partitions that lack records for a snapshot.
 type arrears struct {
-	awaited    []string
+	awaited    []wire.TopicPartition
 	stopped    []wire.TopicPartition
 	unreadable []wire.TopicPartition // for a long time; also those that could not be created here
 	gaps       []wire.TopicPartition // see hasGap
@@ -140,7 +147,7 @@ func (s *snapshot) arrearsOf(m *metadata.Image, mirror string, statuses leaderSt
 			case p != nil && p.Problem != "" && p.MillisBehind > unreadableDelay.Milliseconds() || i >= here && time.Since(s.takenAt) > unreadableDelay:
 				a.unreadable = append(a.unreadable, at)
 			default:
-				a.awaited = append(a.awaited, at.String())
+				a.awaited = append(a.awaited, at)
 			}
 		}
 	}
@@ -149,7 +156,7 @@ func (s *snapshot) arrearsOf(m *metadata.Image, mirror string, statuses leaderSt
 
 // releaseSnapshot makes the waiting offsets known, if their records are here. Otherwise it returns the partitions
 // for which they wait. src is nil if the source must not be asked.
-func (w *steward) releaseSnapshot(ctx context.Context, d *definition, src *source) (awaited []string, err error) {
+func (w *steward) releaseSnapshot(ctx context.Context, d *definition, src *source) (awaited []wire.TopicPartition, err error) {
 	s := w.waiting
 	if s != nil && src != nil {
 		err = w.readEnds(ctx, d, src)
@@ -159,6 +166,9 @@ func (w *steward) releaseSnapshot(ctx context.Context, d *definition, src *sourc
 	}
 	m := w.service.image()
 	a := s.arrearsOf(m, w.name, w.service.askLeaders(ctx, m, call{Kind: callStatus, Mirror: w.name}, readOnlyTopics(m, w.name)))
+	if s.overdue = nil; time.Since(s.takenAt) > unreadableDelay {
+		s.overdue = a.awaited
+	}
 	if len(a.awaited) > 0 || len(a.unreadable) > 0 && src == nil {
 		return a.awaited, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
@@ -185,4 +186,17 @@ func TestOffsetsWaitForTheResultsOfRecordsThatTheSourceHasDeleted(t *testing.T) 
 	if warnings, got := target.failOver(), target.committed("g", "in"); got != "<1 m> <nil>" && !strings.Contains(warnings, "out-0") {
 		t.Errorf("the group has the offset %s, and the failover warns %s; want offset 1, since neither b and c nor their results are here", got, warnings)
 	}
+}
+
+func TestOffsetsDoNotWaitForRecordsThatTheSourceHasLost(t *testing.T) {
+	source, proxy, target := newPipelineSites(t)
+	editResponses(proxy, func(a *kmsg.ListOffsetsResponse) { // the ends before an unclean election
+		for _, t := range a.Topics {
+			t.Partitions[0].Offset += 10
+		}
+	})
+	source.commit("g", "in", 2)
+	target.awaitOffsetsRead(source, "late")
+	proxy.edit.Store(nil)
+	target.awaitText("<2 m>", func() string { return target.committed("g", "in") })
 }
