@@ -131,8 +131,8 @@ func (w *steward) followOffsets(ctx context.Context, d *definition, src *source)
 	if len(found.groups)+len(found.positions) == 0 {
 		f.pause = 5 * time.Second
 	}
-	if !slices.Equal(f.names, w.groupNames) {
-		w.groupNames, w.dueAt[groupsTask] = f.names, time.Time{}
+	if names := found.namesWithSettings(); !slices.Equal(names, w.groupNames) {
+		w.groupNames, w.dueAt[groupsTask] = names, time.Time{}
 	}
 	if err := w.keepOwnPositions(ctx, m, src, found.positions); err != nil {
 		return f, err

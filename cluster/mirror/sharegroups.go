@@ -65,6 +65,7 @@ func (out *sourceGroups) addShareGroup(g *kmsg.DescribeShareGroupOffsetsResponse
 		}
 	}
 	if len(unstarted) > 0 {
+		out.unstarted = append(out.unstarted, g.GroupID)
 		out.notCarried = append(out.notCarried, operate.MirrorOmitted{Kind: "group", Name: g.GroupID,
 			Reason: fmt.Sprintf("the source has stored no start offset for %s; unless you reset the group here, its share.auto.offset.reset decides", listed(unstarted))})
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
@@ -60,5 +61,21 @@ func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
 	awaitStart("tried", "at 1")
 	if got := fmt.Sprint(read("workers")); got != "[2]" {
 		t.Errorf("after the cut-over the group gets the offsets %s, want [2]", got)
+	}
+}
+
+func TestShareGroupWithoutAStartOffsetGetsItsSettings(t *testing.T) {
+	source, proxy, target := newProxiedSites(t)
+	source.create("t", 1)
+	source.check(source.ResetShareOffsets(source.ctx, "g", []operate.OffsetChange{{Topic: "t"}}))
+	group := operate.Resource{Type: 32, Name: "g"}
+	source.check(source.ChangeSettings(source.ctx, group, []operate.SettingChange{{Name: "share.auto.offset.reset", Value: new("earliest")}}))
+	editResponses(proxy, func(a *kmsg.DescribeShareGroupOffsetsResponse) { a.Groups[0].Topics[0].Partitions[0].StartOffset = -1 })
+	target.mirror(source, operate.MirrorOptions{})
+	target.cutOver()
+	response, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: group.Type, ResourceName: "g", ConfigNames: []string{"share.auto.offset.reset"}}}}).RequestWith(target.ctx, target.client)
+	target.check(err)
+	if got := *response.Resources[0].Configs[0].Value; got != "earliest" {
+		t.Errorf("the group begins at %s here, want earliest as at the source", got)
 	}
 }

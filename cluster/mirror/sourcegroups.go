@@ -22,6 +22,7 @@ type sourceGroups struct {
 	groups     []operate.Group // sorted by name, without Members
 	positions  map[groupPartition]position
 	unstable   map[string]bool // groups with offsets in an open transaction
+	unstarted  []string        // share groups that have no start offset in a partition of theirs
 	problems   []problem
 	notCarried []operate.MirrorOmitted
 	err        error // why groups or offsets may be missing
@@ -36,6 +37,12 @@ func (g *sourceGroups) names() []string {
 		}
 	}
 	return slices.Sorted(maps.Keys(names))
+}
+
+// namesWithSettings returns the groups whose settings are copied. Those of a share group without a position say
+// where it begins.
+func (g *sourceGroups) namesWithSettings() []string {
+	return slices.Compact(slices.Sorted(slices.Values(append(g.names(), g.unstarted...))))
 }
 
 // groups returns the groups that a mirror follows, with their offsets in the topics for which wanted is true. With

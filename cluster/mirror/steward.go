@@ -71,7 +71,7 @@ type steward struct {
 	unawaited   map[string][]wire.Partition // see noteUnawaited
 	// unawaitedWholly is what this steward adds to the stored list; see unawaitedTopics.
 	unawaitedWholly []string
-	groupNames      []string // that have offsets at the source, sorted
+	groupNames      []string // see namesWithSettings
 
 	mu         sync.Mutex
 	definition *definition // for which source was made

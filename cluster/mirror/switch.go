@@ -143,7 +143,7 @@ func (a *attempt) cutOver() bool {
 	if !a.check(err) || !a.follow(auditsTask, settingsTask, accessTask, usersTask) {
 		return false
 	}
-	if a.groupNames = first.names(); !a.follow(groupsTask) {
+	if a.groupNames = first.namesWithSettings(); !a.follow(groupsTask) {
 		return false
 	}
 	sleep(a.ctx, time.Until(quietUntil), nil)
