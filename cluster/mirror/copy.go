@@ -120,6 +120,7 @@ func newPartitionCopy(p *replica.Partition, epoch wire.LeaderEpoch, sourceID wir
 func (c *partitionCopy) distrust() {
 	c.isVerified, c.skipTo, c.silentSince = false, 0, time.Time{}
 	c.end = c.partition.Log().End()
+	c.earlierStable = 0 // the next leader's high watermark may still be below a marker that it has
 	c.version++
 }
 

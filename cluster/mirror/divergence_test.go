@@ -2,11 +2,15 @@ package mirror_test
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // newDivergingSites returns sites whose topic t has the offsets 0 to 3. Only the first is on the source's
@@ -80,4 +84,38 @@ func TestUncleanElectionIsFoundAfterCompaction(t *testing.T) {
 	target.nodes[0].Start()
 	target.awaitText("IsStopped:true Reason:the source has other records: an election there has dropped those from offset 1 on", target.status)
 	target.awaitText(before, func() string { return target.contents("t", false) })
+}
+
+// A new leader can report a lower high watermark than the last one did, below a marker that it has.
+func TestLowerWatermarkAfterAnElectionIsNoDivergence(t *testing.T) {
+	source, proxy, target := newProxiedSites(t)
+	source.create("t", 1)
+	endFirst, endSecond := source.transaction("x", "t", "a"), source.transaction("y", "t", "b")
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitEqual(source, "t")
+	var ended atomic.Int32 // responses since the first transaction has ended
+	proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) {
+		if a.HighWatermark < 3 {
+			return
+		}
+		switch ended.Add(1) {
+		case 1:
+			a.RecordBatches = []byte{}
+		case 2:
+			a.ErrorCode = kerr.NotLeaderForPartition.Code
+		case 3:
+			a.HighWatermark, a.LastStableOffset = 2, 0
+		}
+	})
+	endFirst(kgo.TryCommit)
+	target.await("the mirror has got these responses", func() string {
+		if ended.Load() < 3 {
+			return target.status()
+		}
+		return ""
+	})
+	endSecond(kgo.TryCommit)
+	source.awaitText("stable 4", func() string { return source.contents("t", true) })
+	target.cutOver()
+	target.awaitEqual(source, "t")
 }
