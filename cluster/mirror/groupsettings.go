@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
@@ -146,7 +147,14 @@ func (s *Service) planGroupSettings(m *metadata.Image, d *definition, theirs map
 			note := accessNote(d.name, "group", groupSetting{group, name})
 			records, notes = slices.Delete(records, i, i+1), slices.DeleteFunc(notes, func(r metadata.Record) bool { return r.(*metadata.ConfigRecord).Resource == note })
 		}
-		records = append(records, notes...)
+		// Whoever has set them at the source may have had no right to read the records.
+		author := control.LetterAuthor{Principal: "User:kraftgo-mirror-" + d.name}
+		records = append(append(records, control.NoteLetterAuthor(m, resource, records[before:], author)...), notes...)
+		if strings.EqualFold(theirs[group][config.DeadLettersCopy], "true") && d.ACLs && m.Level() >= metadata.LevelOfMirrorNotes &&
+			(len(records) > before || control.LetterAuthorOf(m, group) == author) {
+			omit("the right to copy records into its dead letters: where ACLs are enforced, they have content only from topics that %s may read, "+
+				"until a user turns %s off and on", author.Principal, config.DeadLettersCopy)
+		}
 	}
 	return records, omitted
 }

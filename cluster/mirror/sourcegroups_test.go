@@ -118,6 +118,20 @@ func TestSettingsOfGroupsAreCopied(t *testing.T) {
 	}
 }
 
+func TestCopiedDeadLetterSettingsGiveNoRightToRead(t *testing.T) {
+	source, target := newSites(t)
+	source.create("t", 1)
+	source.commit("g", "t", 0)
+	source.check(source.ChangeSettings(source.ctx, operate.Resource{Type: 32, Name: "g"}, []operate.SettingChange{
+		{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.g")}, {Name: "errors.deadletterqueue.copy.record.enable", Value: new("true")},
+	}))
+	target.mirror(source, operate.MirrorOptions{ACLs: true})
+	target.awaitText("that User:kraftgo-mirror-"+mirrorName+" may read", target.status)
+	if result := target.cutOver(); !strings.Contains(fmt.Sprint(result.NotCarried), "the right to copy records") { // by now from the stored author alone
+		t.Errorf("the cut-over names %+v, want that the letters have content only by the mirror's rights", result.NotCarried)
+	}
+}
+
 func TestVendorsAndExcludedNamesAreLeftOut(t *testing.T) {
 	source, target := newSites(t)
 	for _, topic := range []string{"t", "scratch", "__amazon_msk_canary", "_schemas", "_confluent-ksql-default__command_topic"} {
