@@ -132,7 +132,7 @@ func TestOffsetsAreFollowedAsFarAsTheCopy(t *testing.T) {
 	}
 	source.commit("moved", "t", 2)
 	target.awaitText("it has members here", target.status)
-	target.wantRefusal("have members here")
+	target.wantRefusal("has members here")
 	target.check(member.CommitUncommittedOffsets(target.ctx))
 	member.Close()
 
@@ -143,7 +143,7 @@ func TestOffsetsAreFollowedAsFarAsTheCopy(t *testing.T) {
 	member.PollFetches(target.ctx)
 	target.check(member.CommitUncommittedOffsets(target.ctx))
 	member.Close()
-	target.wantRefusal("the groups moved have read further here")
+	target.wantRefusal("the group moved has read further here")
 	_, err := source.DeleteGroups(source.ctx, "moved")
 	source.check(err)
 	awaitOffset("ahead", "<5 m>")

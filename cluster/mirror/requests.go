@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -324,7 +325,7 @@ func (s *Service) setPaused(ctx context.Context, name string, isPaused bool, by 
 func (s *Service) delete(ctx context.Context, name string, by Caller) error {
 	return s.commit(ctx, by, func(m *metadata.Image) (records []metadata.Record, _ error) {
 		if topics := readOnlyTopics(m, name); len(topics) > 0 {
-			return nil, fmt.Errorf("mirror %s still has the topics %s. Keep them with 'kraftgo mirror cutover' or 'kraftgo mirror failover', or pause the mirror and delete them", name, listed(namesOf(topics)))
+			return nil, fmt.Errorf("mirror %s still has the %s %s. Keep them with 'kraftgo mirror cutover' or 'kraftgo mirror failover', or pause the mirror and delete them", name, plural.Noun(len(topics), "topic"), listed(namesOf(topics)))
 		}
 		for _, topic := range m.ConfigResources(metadata.ResourceMirroredTopic) {
 			if m.Config(noteResource(topic))[control.MirrorKey] == name {
@@ -346,6 +347,11 @@ func listed(names []string) string {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
 	}
 	return strings.Join(names, ", ")
+}
+
+// theGroups returns the beginning of a sentence about some groups, with the verb for one or for several.
+func theGroups(names []string, one, several string) string {
+	return fmt.Sprintf("the %s %s %s", plural.Noun(len(names), "group"), listed(names), plural.Pick(len(names), one, several))
 }
 
 // chooseTopics returns the topics of a mirror that a request names, or all if it names none, sorted by name.

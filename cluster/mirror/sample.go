@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -75,8 +76,8 @@ func (s *sample) uses(before *sample) (list []string) {
 	}
 	add("the source still gets records in %s: stop their producers", growing)
 	add("a transaction is open at the source in %s: wait for its end, or abort it there", open)
-	add("the groups %s still commit at the source: stop their consumers", committing)
-	add("the groups %s have offsets in an open transaction at the source: wait for its end", s.unstable)
+	add(plural.Pick(len(committing), "the group %s still commits at the source: stop its consumers", "the groups %s still commit at the source: stop their consumers"), committing)
+	add(plural.Pick(len(s.unstable), "the group %s has", "the groups %s have")+" offsets in an open transaction at the source: wait for its end", s.unstable)
 	return list
 }
 

@@ -49,7 +49,7 @@ func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
 	awaitStart("workers", "at 2")
 
 	read("tried")
-	target.wantRefusal("the groups tried have read further here")
+	target.wantRefusal("the group tried has read further here")
 	_, err := target.DeleteGroups(target.ctx, "tried")
 	target.check(err)
 	_, err = source.DeleteGroups(source.ctx, "gone")

@@ -109,7 +109,7 @@ func TestCutOverOfOneTopicWaitsForNoOther(t *testing.T) {
 func TestOffsetOfAConsumerThatIsNoMemberIsNotMovedBack(t *testing.T) {
 	source, _, target := newPipelineSites(t)
 	target.commit("g", "in", 4)
-	target.wantRefusal("the groups g have read further here")
+	target.wantRefusal("the group g has read further here")
 	if got := target.committed("g", "in"); got != "<4 m> <nil>" {
 		t.Errorf("the group has the offset %s, want its own", got)
 	}

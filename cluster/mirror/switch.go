@@ -153,7 +153,7 @@ func (a *attempt) cutOver() bool {
 	}
 	readers, err := src.readers(a.ctx, &last.sourceGroups, a.topics)
 	if a.isQuiet(&last, &first); len(readers) > 0 {
-		a.refuseInUse(fmt.Sprintf("the groups %s still have members at the source: stop their consumers", listed(readers)))
+		a.refuseInUse(fmt.Sprintf("%s members at the source: stop %s consumers", theGroups(readers, "still has", "still have"), plural.Pick(len(readers), "its", "their")))
 	}
 	if !a.refuse() || !a.check(err) || !a.isComplete(callConfirm, &last) {
 		return false
@@ -265,7 +265,7 @@ func (a *attempt) ask(kind callKind) (leaderStatuses, bool) {
 		}
 	}
 	if len(silent) > 0 {
-		return statuses, a.wait("%s have no leader here that answers", listed(silent))
+		return statuses, a.wait("%s %s no leader here that answers", listed(silent), plural.Pick(len(silent), "has", "have"))
 	}
 	return statuses, true
 }
@@ -301,7 +301,7 @@ func (a *attempt) isComplete(kind callKind, s *sample) bool {
 		a.wait("%s %s still to be copied, in %s", plural.Count(missing, "record"), plural.Pick(missing, "is", "are"), listed(behind))
 	}
 	if len(unconfirmed) > 0 {
-		a.wait("%s are being compared with the source", listed(unconfirmed))
+		a.wait("%s %s being compared with the source", listed(unconfirmed), plural.Pick(len(unconfirmed), "is", "are"))
 	}
 	if len(audited) > 0 {
 		a.wait("the keys of %s are being compared with the source", listed(audited))
@@ -343,10 +343,11 @@ func (a *attempt) copyLastOffsets(s *sample, isTrial bool) bool {
 	}
 	busy, ahead, err := a.copyOffsets(a.ctx, memory, isTrial, func(topic string, _ *knownOffset) bool { return a.hasTopic(topic) })
 	if len(busy) > 0 {
-		return a.refuse(fmt.Sprintf("the groups %s have members here, and lack offsets of the source: stop those members, so that the offsets can be copied", listed(busy)))
+		return a.refuse(theGroups(busy, "has members here, and lacks", "have members here, and lack") + " offsets of the source: stop those members, so that the offsets can be copied")
 	}
 	if len(ahead) > 0 {
-		return a.refuse(fmt.Sprintf("the groups %s have read further here than at the source. After a trial, delete them here; if they have moved, start their consumers here, or delete the groups at the source", listed(ahead)))
+		return a.refuse(theGroups(ahead, "has", "have") + " read further here than at the source. After a trial, " + plural.Pick(len(ahead),
+			"delete it here; if it has moved, start its consumers here, or delete the group at the source", "delete them here; if they have moved, start their consumers here, or delete the groups at the source"))
 	}
 	for p := range s.positions {
 		if k := memory.known[p]; err == nil && (k == nil || !k.isCopied) {

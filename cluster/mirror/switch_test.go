@@ -50,7 +50,7 @@ func TestCutOverRefusesWhileTheSourceIsInUse(t *testing.T) {
 	for _, protocol := range [][]kgo.Opt{nil, {kgo.ServerSideBalancer()}} {
 		member := source.newClient(append(protocol, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())...)
 		member.PollFetches(source.ctx)
-		target.wantRefusal("the groups g still have members")
+		target.wantRefusal("the group g still has members")
 		member.Close()
 	}
 	_, err := target.tryWrite("t", writer{}, "x=1")
