@@ -232,6 +232,11 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 		return nil, err
 	}
 	plan, err := s.plan(ctx, d)
+	if err == nil && d.Reverse && len(plan.Topics) == 0 {
+		if i := slices.IndexFunc(plan.NotCarried, func(o operate.MirrorOmitted) bool { return o.Kind == "topic" && o.Name != "" }); i >= 0 && !q.DryRun {
+			return nil, fmt.Errorf("no topic can be reversed. For %s: %s", plan.NotCarried[i].Name, plan.NotCarried[i].Reason)
+		}
+	}
 	if err != nil || q.DryRun {
 		return plan, err
 	}

@@ -198,6 +198,15 @@ func TestAFailoverShowsItsLossesAndNeedsYes(t *testing.T) {
 	waitForOutput(t, "a b c d", "consume", "orders", "--from", "start", "--until", "end", "--isolation", "read_committed")
 }
 
+func TestAFailoverIsNotReversed(t *testing.T) {
+	source := startSource(t)
+	target := startBroker(t, nil)
+	must(t, "", "mirror", "create", "old", "--from", source.Client())
+	waitForOutput(t, "a b c", readOrders...)
+	must(t, "", "mirror", "failover", "old", "--yes")
+	fails(t, 2, "has taken it over in a failover", "mirror", "create", "back", "--reverse", "--from", target.Client(), "-b", source.Client())
+}
+
 // The brokers log in to the source without the files that the command has read.
 func TestAMirrorOfASecureCluster(t *testing.T) {
 	secure := func(c *cluster.Config) { c.Secure = true }
