@@ -311,6 +311,16 @@ func mirrorAlter(c *cli.Context) error {
 	})
 }
 
+// warnOfLateRecords prints what only the status of a mirror has shown, which has been deleted.
+func warnOfLateRecords(c *cli.Context, m operate.Mirror) {
+	for _, t := range m.TopicStates {
+		if t.LateRecords > 0 {
+			fmt.Fprintf(c.App.ErrWriter, "kraftgo: the source has %s of %s that this cluster lacks; 'kraftgo topic copy' brings them from the offsets %s on\n",
+				plural.Count(t.LateRecords, "record"), escape.Name(t.Topic), formatEnds(t.Ends))
+		}
+	}
+}
+
 // mirrorChangeCommand returns a command that calls change with the name of a mirror.
 func mirrorChangeCommand(word, usage, details string, change func(*operate.Client, context.Context, string) error, done string) *cli.Command {
 	return &cli.Command{
@@ -323,9 +333,14 @@ func mirrorChangeCommand(word, usage, details string, change func(*operate.Clien
 				return err
 			}
 			return withChange(c, func(s *session) error {
+				var before operate.Mirror
+				if word == "delete" {
+					before, _ = s.cluster.Mirror(s.ctx, name) // the change has the error
+				}
 				if err := change(s.cluster, s.ctx, name); err != nil {
 					return err
 				}
+				warnOfLateRecords(c, before)
 				return printResult(c, map[string]string{"name": name, "action": word}, "mirror %s %s", escape.Name(name), done)
 			})
 		},

@@ -118,7 +118,9 @@ func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
 	wantTexts(t, status, "'kraftgo topic copy orders orders -b "+source.Client()+" --to-server THIS_CLUSTER --partition P --from offset:N', where P:N is 0:5")
 	fails(t, 2, "copies nothing any more", "mirror", "alter", "old", "--topics", "newer")
 	must(t, "", "mirror", "alter", "old", "--from", source.Client())
-	must(t, "", "mirror", "delete", "old")
+	if _, stderr, code := command("", "mirror", "delete", "old"); code != 0 || !strings.Contains(stderr, "from the offsets 0:5 on") {
+		t.Errorf("the deletion with a late record: exit %d, %s; want 0, and where the record is", code, stderr)
+	}
 	wantTexts(t, must(t, "", readOrders...), "a b c open d")
 	must(t, "", "topic", "copy", "orders", "orders", "-b", source.Client(), "--to-server", target.Client(), "--partition", "0", "--from", "offset:5")
 	wantTexts(t, must(t, "", readOrders...), "a b c open d late")
