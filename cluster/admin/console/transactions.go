@@ -35,7 +35,7 @@ func (v *visit) hangingTransactions(ctx context.Context) (*content, error) {
 	found, err := v.cluster.FindHanging(ctx, nil, operate.NoBroker)
 	c := &content{
 		Text:  "A hanging transaction is open in a partition although no coordinator knows it. Consumers with read_committed wait at its start for ever.",
-		Table: newTable("None was found.", "Topic", "#Partition", "#Start offset", "#Producer", "Last record (UTC)", ""),
+		Table: newTable("None was found in the topics that you may see.", "Topic", "#Partition", "#Start offset", "#Producer", "Last record (UTC)", ""),
 	}
 	if n := len(found.Unsearched); n > 0 {
 		c.Notes = []string{fmt.Sprintf("Not searched, since no leader answers: %s, such as %s.", counted(n, "partition"), found.Unsearched[0])}
