@@ -173,7 +173,7 @@ func isSameValue(x, y any) bool {
 
 func isDefault(v any) bool {
 	switch v {
-	case nil, 0.0, -1.0, wire.UUID{}.String():
+	case nil, false, 0.0, -1.0, wire.UUID{}.String():
 		return true
 	}
 	return false
