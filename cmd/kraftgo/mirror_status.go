@@ -196,9 +196,8 @@ func addMirror(t *table, m operate.Mirror) {
 		if topic.LateRecords > 0 {
 			t.addLine("%s: the source has %s that this cluster lacks, past the offsets of the switch; stop its producers, and 'kraftgo topic copy' can bring the records",
 				topic.Topic, plural.Count(topic.LateRecords, "record"))
-			t.addLine("%s: copy each partition with 'kraftgo topic copy %s', where P:N is %s",
-				topic.Topic, escape.Arguments([]string{topic.Topic, topic.Topic}, "-b", escape.Word(strings.Join(m.Servers, ",")), "--to-server THIS_CLUSTER --partition P --from offset:N"),
-				formatEnds(topic.Ends))
+			arguments := escape.Arguments([]string{topic.Topic, topic.Topic}, "-b", escape.Word(strings.Join(m.Servers, ",")), "--to-server THIS_CLUSTER --partition P --from offset:N")
+			t.addLine("%s: copy each partition with 'kraftgo topic copy' and the arguments '%s', where P:N is %s", topic.Topic, arguments, formatEnds(topic.Ends))
 		}
 		addAborted(t, topic, "was")
 	}

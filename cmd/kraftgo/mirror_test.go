@@ -115,7 +115,7 @@ func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
 		t.Errorf("the status with a late record: exit %d, %s; want 2", code, stderr)
 	}
 	status, _, _ := command("", "mirror", "status", "old")
-	wantTexts(t, status, "'kraftgo topic copy orders orders -b "+source.Client()+" --to-server THIS_CLUSTER --partition P --from offset:N', where P:N is 0:5")
+	wantTexts(t, status, "'kraftgo topic copy' and the arguments 'orders orders -b "+source.Client()+" --to-server THIS_CLUSTER --partition P --from offset:N', where P:N is 0:5")
 	fails(t, 2, "copies nothing any more", "mirror", "alter", "old", "--topics", "newer")
 	must(t, "", "mirror", "alter", "old", "--from", source.Client())
 	if _, stderr, code := command("", "mirror", "delete", "old"); code != 0 || !strings.Contains(stderr, "from the offsets 0:5 on") {
@@ -327,7 +327,7 @@ func TestADryRunFindsAGroupThatHasReadFurtherHere(t *testing.T) {
 	must(t, "", "mirror", "create", "old", "--from", source.Client())
 	waitForOutput(t, "orders,0,2", "group", "export", "billing")
 	must(t, "", "consume", "orders", "--group", "billing", "--count", "1")
-	fails(t, 2, "have read further here", "mirror", "cutover", "old", "--quiet", "100ms", "--dry-run")
+	fails(t, 2, "has read further here", "mirror", "cutover", "old", "--quiet", "100ms", "--dry-run")
 }
 
 func TestTheStatusHasAReasonOfManyPartitionsOnce(t *testing.T) {
