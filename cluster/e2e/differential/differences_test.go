@@ -24,6 +24,10 @@ var differences = []difference{
 		},
 	},
 	{
+		"kraftgo accepts the settings of topics that an earlier Kafka had, and names them as not honored; Kafka 4 refuses them",
+		[]string{"topics/config-message-format/*"},
+	},
+	{
 		"kraftgo can change settings such as num.partitions while brokers run, so they are not read-only",
 		[]string{"configs/describe-broker-some/*"},
 	},
