@@ -9,7 +9,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/security/protection"
 	"github.com/kraftgo/kraftgo/cluster/security/quota"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -24,6 +26,14 @@ type clients struct {
 	handlers  *api.Broker                // set just before the first listener opens; nil until then
 	serving   atomic.Pointer[api.Broker] // the same handlers, set when all listeners are open; nil until then
 	listeners []*listen.Listener
+}
+
+// opened returns the handlers and the listeners; nil until all listeners are open.
+func (c *clients) opened() (*api.Broker, []*listen.Listener) {
+	if handlers := c.serving.Load(); handlers != nil {
+		return handlers, c.listeners
+	}
+	return nil, nil
 }
 
 // maxFollowerConnections bounds the connections on which the brokers at one IP address fetch as
@@ -41,24 +51,24 @@ func (n *Node) serve() error {
 	n.clients.handlers.Audit = audit
 	authorizer, err := api.NewAuthorizer(n.clients.handlers.Settings, n.metadata.Image(), n.log, audit)
 	if err != nil {
-		return n.last.withLastFlags(&n.config, err)
+		return n.last.WithLastFlags(err)
 	}
 	n.clients.handlers.Authorizer = authorizer
-	if err := n.last.rememberStart(&n.config, n.dir, n.sockets.endpoints, n.metadata.Image()); err != nil {
+	if err := n.last.RememberStart(n.sockets.Endpoints, n.metadata.Image()); err != nil {
 		return err
 	}
-	if n.security.authority != nil {
+	if n.security.IsSecure() {
 		n.clients.handlers.HasLostProtection = func() bool { return authorizer == nil && n.config.Settings[control.ACLsSetting] == "" }
-		n.run.background.Go(func() { n.security.restoreProtection(n.controlPlane.controller, n.clients.handlers.Settings) })
+		n.run.background.Go(func() { n.security.RestoreProtection(n.controlPlane.controller, n.clients.handlers.Settings) })
 	}
 	n.shares.open(n, n.clients.handlers)
 	n.openMirrors(n.clients.handlers)
-	n.clients.listenForClients(&n.sockets, n.connections.listener.Streams(rpc.KindFetch), n.settings.atStart.Clients.QueuedMaxBytes, n.run)
+	n.clients.listenForClients(&n.sockets, n.security, n.connections.listener.Streams(rpc.KindFetch), n.settings.atStart.Clients.QueuedMaxBytes, n.run)
 	n.clients.serving.Store(n.clients.handlers)
-	// While serving was nil, endSessions did nothing. Meanwhile some clients may have logged in on
+	// While serving was nil, no session was ended. Meanwhile some clients may have logged in on
 	// the first listeners, with credentials that were changed since. So their sessions are ended
 	// now.
-	n.security.endSessions(n.security.credentials.latest())
+	n.security.EndOutdatedSessions()
 	// The listeners are open before the broker is unfenced, because clients find an unfenced broker
 	// in the metadata, and connect to it.
 	if err := n.agent.Load().AwaitUnfencing(n.run.ctx); err != nil {
@@ -87,12 +97,12 @@ func (n *Node) newHandlers() *api.Broker {
 		Partitions:    n.partitions.manager, Disk: n.partitions.storage.Set, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions,
 		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now,
 		Sessions: n.clients.sessions, GroupMemory: listen.NewBudget(groupMemory(memory.Limit())), MaxFetchPartitions: maxSessionPartitions(memory.Limit()) / 4,
-		Followers: api.NewFollowers(), LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.security.certificates,
+		Followers: api.NewFollowers(), LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.security.Certificates,
 	}
 }
 
 // listenForClients serves the sockets for clients, and the connections on which followers fetch.
-func (c *clients) listenForClients(sockets *sockets, followers net.Listener, budget int64, run *runState) {
+func (c *clients) listenForClients(bound *sockets.Sockets, security *protection.Security, followers net.Listener, budget int64, run *runState) {
 	image, log, metrics := c.handlers.Controller.Image, c.handlers.Log, c.handlers.Metrics
 	if budget <= 0 {
 		budget = requestBudget(memory.Limit())
@@ -103,17 +113,17 @@ func (c *clients) listenForClients(sockets *sockets, followers net.Listener, bud
 	c.limits.LimitAddresses(func(now time.Time, ip string) (time.Duration, bool) {
 		return addressLimits.Admit(image(), now, ip)
 	})
-	for i, socket := range sockets.clients {
-		name := sockets.endpoints[i].name
-		if l, ok := socket.(*notReadyListener); ok {
-			socket = l.stopResetting()
+	for i, socket := range bound.Clients {
+		name := bound.Endpoints[i].Name
+		if l, ok := socket.(*sockets.NotReadyListener); ok {
+			socket = l.StopResetting()
 		}
-		c.listeners = append(c.listeners, listen.Serve(socket, c.handlers, sockets.endpoints[i].protection.withProtection(listen.Options{
+		c.listeners = append(c.listeners, listen.Serve(socket, c.handlers, security.OfEndpoint(i).WithProtection(listen.Options{
 			Name: name, Limits: &c.requests, Budget: shared, Log: log,
 			Limiter: c.limits, ObserveConnection: metrics.ConnectionObserver(name), Observer: metrics.RequestObserver(),
 		})))
 	}
-	sockets.clients = nil // the listeners close them
+	bound.Clients = nil // the listeners close them
 	c.listeners = append(c.listeners, listen.Serve(followers, c.handlers, listen.Options{
 		Name: "followers", Log: log, Limiter: listen.NewLimiter(listen.Limits{PerIP: maxFollowerConnections}), Limits: &c.requests, Observer: metrics.RequestObserver(),
 	}))

@@ -1,8 +1,12 @@
 package cluster
 
 import (
+	"maps"
 	"strings"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // CheckSettings returns an error for a wrong name or value. The error says what is possible. For a
@@ -87,5 +91,113 @@ func TestSettingsOfEarlierKafkasAreAcceptedAndNamed(t *testing.T) {
 	}
 	if notes, err := CheckSettings(honored); err != nil || len(notes) > 0 {
 		t.Errorf("settings that are honored: got the notes %q, %v; want none", notes, err)
+	}
+}
+
+// kafkaFiles are settings files with which Apache Kafka 4.4 starts: its own example, and the files
+// that common container images make from the environment variables in their guides.
+var kafkaFiles = map[string]string{
+	"Kafka's server.properties": `
+process.roles=broker,controller
+node.id=1
+controller.quorum.bootstrap.servers=localhost:9093
+listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+inter.broker.listener.name=PLAINTEXT
+advertised.listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093
+controller.listener.names=CONTROLLER
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL
+num.network.threads=3
+num.io.threads=8
+socket.send.buffer.bytes=102400
+socket.receive.buffer.bytes=102400
+socket.request.max.bytes=104857600
+log.dirs=/tmp/kraft-combined-logs
+num.partitions=1
+num.recovery.threads.per.data.dir=1
+offsets.topic.replication.factor=1
+share.coordinator.state.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+log.retention.hours=168
+log.segment.bytes=1073741824
+log.retention.check.interval.ms=300000
+`,
+	"apache/kafka": `
+advertised.listeners=PLAINTEXT://kafka-1:19092,PLAINTEXT_HOST://localhost:29092
+controller.listener.names=CONTROLLER
+controller.quorum.voters=1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093
+group.initial.rebalance.delay.ms=0
+inter.broker.listener.name=PLAINTEXT
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT
+listeners=PLAINTEXT://:19092,CONTROLLER://:9093,PLAINTEXT_HOST://:9092
+log.dirs=/tmp/kraft-combined-logs
+node.id=1
+offsets.topic.replication.factor=1
+process.roles=broker,controller
+share.coordinator.state.topic.min.isr=1
+share.coordinator.state.topic.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.replication.factor=1
+`,
+	"confluentinc/cp-kafka": `
+advertised.listeners=PLAINTEXT://broker:29092,PLAINTEXT_HOST://localhost:9092
+confluent.support.metrics.enable=false
+controller.listener.names=CONTROLLER
+controller.quorum.voters=1@broker:29093
+group.initial.rebalance.delay.ms=0
+inter.broker.listener.name=PLAINTEXT
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT
+listeners=PLAINTEXT://broker:29092,CONTROLLER://broker:29093,PLAINTEXT_HOST://0.0.0.0:9092
+log.dirs=/tmp/kraft-combined-logs
+node.id=1
+offsets.topic.replication.factor=1
+process.roles=broker,controller
+transaction.state.log.min.isr=1
+transaction.state.log.replication.factor=1
+zookeeper.connect=
+`,
+	"bitnami/kafka": `
+process.roles=controller,broker
+node.id=0
+controller.quorum.voters=0@kafka:9093
+listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+advertised.listeners=PLAINTEXT://:9092
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
+controller.listener.names=CONTROLLER
+inter.broker.listener.name=PLAINTEXT
+num.network.threads=3
+num.io.threads=8
+log.dirs=/bitnami/kafka/data
+log.retention.check.interval.ms=300000
+max.partition.fetch.bytes=1048576
+max.request.size=1048576
+sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
+`,
+}
+
+// A node accepts the settings files of Kafka. Some settings have no effect in kraftgo, and notes
+// say why. Settings that have no effect for the same reason are in one note.
+func TestFilesOfKafkaAreAccepted(t *testing.T) {
+	for name, text := range kafkaFiles {
+		settings, err := config.ReadProperties(strings.NewReader(text), name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		notes, err := CheckSettings(settings)
+		// In each of these files, there are three to nine different reasons why settings have no
+		// effect.
+		if err != nil || len(notes) < 3 || len(notes) > 9 {
+			t.Errorf("%s: got error %v and notes %q, want 3 to 9 notes", name, err, notes)
+		}
+		list, err := sockets.Endpoints(settings, nil, false)
+		if err != nil || len(list) != strings.Count(settings["listeners"], "PLAINTEXT") {
+			t.Errorf("%s: got listeners %+v and error %v, want those for clients", name, list, err)
+		}
+		withAuthorizer := maps.Clone(settings)
+		withAuthorizer["authorizer.class.name"] = "org.example.Authorizer"
+		if _, err := CheckSettings(withAuthorizer); err == nil {
+			t.Errorf("%s with the authorizer of another program was accepted, want an error", name)
+		}
 	}
 }

@@ -25,6 +25,9 @@ type connections struct {
 	// encryptionRequired is true if all nodes of the cluster can encrypt. This node then refuses
 	// plain connections.
 	encryptionRequired atomic.Bool
+	// refusals counts how often gossip has reported that all nodes refuse this one. Only the
+	// goroutine of gossip uses it.
+	refusals int
 }
 
 // connectionOptions returns the options of all connections with other nodes.
@@ -90,5 +93,5 @@ func (n *Node) keepSecrets() error {
 // forkDetector returns the check that keeps this node from forking the cluster, if it is the only
 // voter.
 func (n *Node) forkDetector() *calls.ForkDetector {
-	return &calls.ForkDetector{Dir: n.dir, Address: n.sockets.internalAddr, Connection: n.connectionOptions(), Client: n.connections.client, Quorum: n.quorum}
+	return &calls.ForkDetector{Dir: n.dir, Address: n.sockets.InternalAddr, Connection: n.connectionOptions(), Client: n.connections.client, Quorum: n.quorum}
 }

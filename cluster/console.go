@@ -1,10 +1,7 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -15,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
@@ -31,14 +29,14 @@ import (
 func (n *Node) openConsole() error {
 	streams := n.connections.listener.Streams(rpc.KindConsole)
 	context.AfterFunc(n.run.ctx, func() { _ = streams.Close() }) // returns no error
-	n.run.background.Go(func() { n.security.admitConsoles(streams) })
+	n.run.background.Go(func() { n.security.AdmitConsoles(streams) })
 	setting := n.settings.StaticText
 	if setting("console.enable") != "true" {
 		return nil
 	}
 	dialer := consoleDialer{options: n.connectionOptions(), image: n.metadata.Image}
 	o := console.Options{
-		Log: n.log, Hosts: slices.Concat(n.security.hosts, config.SplitList(setting("console.hosts"))),
+		Log: n.log, Hosts: slices.Concat(n.security.Hosts, config.SplitList(setting("console.hosts"))),
 		IsReadOnly: setting("console.read.only") == "true", ForbidsExport: setting("console.export.enable") != "true",
 		AllowsRemoteAnonymous: setting("console.remote.anonymous.enable") == "true",
 		NeedsLogin:            setting("admin.security.protocol") == "SASL_SSL",
@@ -50,15 +48,15 @@ func (n *Node) openConsole() error {
 	if urls := config.SplitList(n.config.Settings["console.schema.registry.url"]); len(urls) > 0 {
 		o.Registry = &schemas.Options{URLs: urls}
 	}
-	for _, e := range n.sockets.endpoints {
-		if e.protection.needsCertificate() {
+	for i, e := range n.sockets.Endpoints {
+		if n.security.OfEndpoint(i).NeedsCertificate() {
 			continue
 		}
-		entrance := console.Entrance{Connect: dialer.clientOptions(e), CommandFlags: "-b " + escape.Word(e.advertise)}
-		if e.protocol != "PLAINTEXT" {
+		entrance := console.Entrance{Connect: dialer.clientOptions(e), CommandFlags: "-b " + escape.Word(e.Advertise)}
+		if e.Protocol != "PLAINTEXT" {
 			entrance.CommandFlags += " --command-config client.properties"
 		}
-		for _, m := range e.protection.mechanisms {
+		for _, m := range n.security.OfEndpoint(i).Mechanisms {
 			entrance.Mechanisms = append(entrance.Mechanisms, m.Name())
 		}
 		if !slices.Equal(entrance.Mechanisms, []string{sasl.GSSAPI}) {
@@ -100,31 +98,6 @@ func checkConsole(s control.Settings, m *metadata.Image) error {
 	return nil
 }
 
-// needsCertificate reports whether clients must show a certificate, which a console cannot do for them.
-func (p *protection) needsCertificate() bool {
-	return p.keys != nil && slices.Contains([]tls.ClientAuthType{tls.RequireAnyClientCert, tls.RequireAndVerifyClientCert}, p.keys.Config().ClientAuth)
-}
-
-// admitConsoles passes the connections of consoles to the listeners for clients, until streams is closed.
-func (s *security) admitConsoles(streams net.Listener) {
-	for {
-		stream, err := streams.Accept()
-		if err != nil {
-			return
-		}
-		s.run.background.Go(func() {
-			name, c, err := rpc.ReadBrowser(s.run.ctx, stream)
-			i := slices.IndexFunc(s.sockets.endpoints, func(e endpoint) bool { return strings.EqualFold(e.name, name) })
-			if err != nil || i < 0 || s.sockets.endpoints[i].protection.needsCertificate() {
-				s.log.Debug("connection of a console refused", "listener", name, "peer", stream.RemoteAddr(), "reason", cmp.Or(err, errors.New("the listener is missing, or needs a certificate")))
-				_ = stream.Close() // nothing was written
-				return
-			}
-			s.clients.listeners[i].AdmitEncrypted(c)
-		})
-	}
-}
-
 // consoleDialer opens the connections of this node's console.
 type consoleDialer struct {
 	options rpc.Options
@@ -132,14 +105,14 @@ type consoleDialer struct {
 }
 
 // clientOptions returns [console.Entrance.Connect] for a listener.
-func (d consoleDialer) clientOptions(own endpoint) func(browser string) []kgo.Opt {
+func (d consoleDialer) clientOptions(own sockets.Endpoint) func(browser string) []kgo.Opt {
 	return func(browser string) []kgo.Opt {
-		return []kgo.Opt{kgo.SeedBrokers(own.advertise), kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
-			b := d.brokerAt(own.name, address)
+		return []kgo.Opt{kgo.SeedBrokers(own.Advertise), kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
+			b := d.brokerAt(own.Name, address)
 			if b == nil {
 				return nil, fmt.Errorf("no broker has the address %s", address)
 			}
-			return rpc.DialForBrowser(ctx, d.options, b.Internal, b.Directory, own.name, browser)
+			return rpc.DialForBrowser(ctx, d.options, b.Internal, b.Directory, own.Name, browser)
 		})}
 	}
 }
@@ -160,7 +133,7 @@ func (d consoleDialer) brokerAt(listener, address string) (found *metadata.Broke
 
 // consoleURL returns where a browser on this machine finds the console of an admin listener.
 func consoleURL(address string, usesTLS bool) string {
-	if host, port, _ := net.SplitHostPort(address); isEveryAddress(host) {
+	if host, port, _ := net.SplitHostPort(address); sockets.IsEveryAddress(host) {
 		address = net.JoinHostPort("127.0.0.1", port)
 	}
 	if usesTLS {

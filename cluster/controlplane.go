@@ -44,7 +44,7 @@ func (n *Node) openMetadata() (err error) {
 	if err := n.dir.Write(); err != nil {
 		return err
 	}
-	if err := n.last.rememberStart(&n.config, n.dir, n.sockets.endpoints, nil); err != nil {
+	if err := n.last.RememberStart(n.sockets.Endpoints, nil); err != nil {
 		return err
 	}
 	dir := filepath.Join(n.config.Data, "metadata")
@@ -59,7 +59,7 @@ func (n *Node) openMetadata() (err error) {
 		n.coordinators.groupTopics.update(image, records)
 		absences.Follow(time.Now(), image, records)
 		deletions.Follow(image, records)
-		n.security.endSessions(n.security.credentials.follow(image, records))
+		n.security.FollowCredentials(image, records)
 		n.controlPlane.changeLog.logChanges(image, records)
 		n.requireEncryption(image)
 		if n.testHooks.applied != nil {
@@ -82,8 +82,8 @@ func (n *Node) openMetadata() (err error) {
 	if damage != nil {
 		n.log.Warn("metadata that was fetched from other nodes is damaged, and is fetched again", "reason", damage)
 	}
-	addresses := &calls.Addresses{Self: n.dir.ID, Image: n.metadata.Image, Members: n.members, Seeds: n.seeds.members}
-	n.connections.listener = rpc.Listen(n.sockets.internal, n.connectionOptions())
+	addresses := &calls.Addresses{Self: n.dir.ID, Image: n.metadata.Image, Members: n.members, Seeds: n.seeds.Members}
+	n.connections.listener = rpc.Listen(n.sockets.Internal, n.connectionOptions())
 	if err := n.openQuorum(dir, addresses); err != nil {
 		return errors.Join(err, store.Close())
 	}
@@ -111,7 +111,7 @@ func (n *Node) openQuorum(dir string, addresses *calls.Addresses) (err error) {
 		return err
 	}
 	o := quorum.Options{
-		Dir: dir, ID: n.dir.ID, Address: n.sockets.internalAddr, Bootstrap: n.config.Found, Metadata: n.metadata,
+		Dir: dir, ID: n.dir.ID, Address: n.sockets.InternalAddr, Bootstrap: n.config.Found, Metadata: n.metadata,
 		Streams: raftStreams{n}, Resolve: addresses.Resolve, OnLeadership: n.onLeadership, OnFollowing: n.controlPlane.onFollowing, Fatal: n.run.fail, Logger: n.log,
 	}
 	if n.testHooks.tuneQuorum != nil {
@@ -151,7 +151,7 @@ func (n *Node) foundCluster() error {
 	if err := n.quorum.WaitUntilLeader(ctx); err != nil {
 		return err
 	}
-	administrator, err := n.security.createAdministrator()
+	administrator, err := n.security.CreateAdministrator()
 	if err != nil {
 		return err
 	}

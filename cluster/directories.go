@@ -1,11 +1,16 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/internal/laststart"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/seeds"
+	"github.com/kraftgo/kraftgo/cluster/security/protection"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -20,9 +25,9 @@ func (n *Node) openDirectory() (err error) {
 		return err
 	}
 	if c.Secure && len(c.Secret) == 0 {
-		c.Secret = newSecret()
+		c.Secret = protection.NewSecret()
 	}
-	// This is also true for the secret that newSecret has made: it is not from the data directory.
+	// This is also true for the secret that NewSecret has made: it is not from the data directory.
 	n.connections.secretGiven = len(c.Secret) > 0
 	known, err := datadir.ReadSecrets(c.Data, c.Secret)
 	if err != nil {
@@ -38,13 +43,13 @@ func (n *Node) openDirectory() (err error) {
 	if o.Broker, err = givenBrokerID(c.Settings); err != nil {
 		return err
 	}
-	n.seeds = seeds{addresses: c.Seeds, secrets: n.connections.secrets, expect: c.Expect, dial: n.testHooks.dial, log: n.log}
+	n.seeds = seeds.Seeds{Addresses: c.Seeds, Secrets: n.connections.secrets, Expect: c.Expect, Dial: n.testHooks.dial, Log: n.log}
 	if c.Join {
-		if o.Join, err = n.seeds.findCluster(n.run.ctx); err != nil {
+		if o.Join, err = n.seeds.FindCluster(n.run.ctx); err != nil {
 			return err
 		}
-		if len(n.seeds.members) > 0 {
-			o.HistoryID = &n.seeds.members[0].HistoryID
+		if len(n.seeds.Members) > 0 {
+			o.HistoryID = &n.seeds.Members[0].HistoryID
 		}
 		if err := n.chooseJoinAddresses(); err != nil {
 			return err
@@ -62,17 +67,26 @@ func (n *Node) openDirectory() (err error) {
 	} else if encrypted {
 		n.connections.encryptionRequired.Store(true)
 	}
-	if err := n.last.keepOmittedSettings(&n.config, n.dir); err != nil {
-		return err
+	n.last = laststart.New(n.dir, c.Settings, c.Flags)
+	if !c.Found && !c.Join {
+		check := func(settings map[string]string) error { _, err := CheckSettings(settings); return err }
+		if err := n.last.KeepOmittedSettings(c.Data, check, n.log); err != nil {
+			return err
+		}
 	}
-	if err := n.security.openAuthority(n.dir); err != nil {
+	n.security = protection.New(protection.Options{
+		Data: c.Data, Found: c.Found, Join: c.Join, Secure: c.Secure, Authority: c.Authority, Secret: c.Secret, Settings: c.Settings,
+		Log: n.log, Context: n.run.ctx, Background: &n.run.background, Sockets: &n.sockets, Serving: n.clients.opened,
+		Image: func() *metadata.Image { return n.metadata.Image() },
+	})
+	if err := n.security.OpenAuthority(n.dir); err != nil {
 		return err
 	}
 	n.settings = newBrokerSettings(n.dir.Broker, c.Settings)
 	if c.Join || c.Found {
 		return nil
 	}
-	return n.seeds.checkCluster(n.run.ctx, n.dir.Cluster)
+	return n.seeds.CheckCluster(n.run.ctx, n.dir.Cluster)
 }
 
 // givenBrokerID returns the broker id in the settings; -1: there is none.
@@ -88,4 +102,12 @@ func givenBrokerID(settings map[string]string) (wire.BrokerID, error) {
 		}
 	}
 	return id, nil
+}
+
+// checkSecure returns an error if [Config.Secure] is set for a node that founds no cluster.
+func checkSecure(c *Config) error {
+	if c.Secure && !c.Found {
+		return errors.New("only 'kraftgo init' takes --secure. A node that joins a secure cluster with a token is secure without this flag")
+	}
+	return nil
 }

@@ -12,11 +12,11 @@ import (
 // calls of other nodes.
 func (n *Node) joinGossip() error {
 	s, puller := &n.sockets, n.controlPlane.puller
-	self := gossip.Member{Cluster: n.dir.Cluster, HistoryID: n.dir.HistoryID, Directory: n.dir.ID, Nonce: n.dir.Nonce, Internal: s.internalAddr, Gossip: s.gossipAddr}
+	self := gossip.Member{Cluster: n.dir.Cluster, HistoryID: n.dir.HistoryID, Directory: n.dir.ID, Nonce: n.dir.Nonce, Internal: s.InternalAddr, Gossip: s.GossipAddr}
 	n.setMemberFields(&self)
 	changed := make(chan struct{}, 1)
 	g, err := gossip.Start(gossip.Options{
-		TCP: s.gossipTCP, UDP: s.gossipUDP, Advertise: s.gossipAddr, Self: self, Secrets: n.connections.secrets, Seeds: n.config.Seeds,
+		TCP: s.GossipTCP, UDP: s.GossipUDP, Advertise: s.GossipAddr, Self: self, Secrets: n.connections.secrets, Seeds: n.config.Seeds,
 		PeersFile: filepath.Join(n.config.Data, "peers.json"), Log: n.log, Dial: n.testHooks.dial,
 		OnChange: func() {
 			puller.Wake()
@@ -47,7 +47,7 @@ func (n *Node) joinGossip() error {
 // If this node is still starting at the second call, its start fails. A node that has started
 // already goes on, since the fault is possibly in the other nodes.
 func (n *Node) onRefusedByAll(reason error) {
-	if n.seeds.refusals++; n.seeds.refusals > 1 && n.run.starting.Load() {
+	if n.connections.refusals++; n.connections.refusals > 1 && n.run.starting.Load() {
 		n.run.failStart(reason)
 	}
 }

@@ -41,7 +41,7 @@ func (n *Node) openCoordinators() (err error) {
 	if n.coordinators.store, err = open(); err != nil {
 		return err
 	}
-	n.coordinators.journal = journal.New(n.partitions.manager, &coordinatorDamage{directories: n.partitions.directories, searches: map[damagedPlace]*copySearch{}})
+	n.coordinators.journal = journal.New(n.partitions.manager, n.partitions.directories.CoordinatorRepairs())
 	n.coordinators.confirmer = newConfirmer(n)
 	n.coordinators.groups = groups.New(groups.Options{
 		Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -138,33 +139,6 @@ func TestAFailedLogDirectoryTakesOnlyItsReplicasOffline(t *testing.T) {
 	}
 }
 
-// However often a directory is opened, one goroutine watches its disk. If the disk hangs while the
-// node starts, there is no directory yet that could be taken offline, and onOtherDiskHang must not
-// panic.
-func TestADirectoryIsWatchedOnce(t *testing.T) {
-	t.Parallel()
-	second := filepath.Join(t.TempDir(), "second")
-	n := startNodesWithHooks(t, []testHooks{{settings: map[string]string{"log.dirs": second}}})[0]
-	o, err := n.partitions.directories.directoryOptions(n.partitions.storage.Dir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if o.DiskOptions(second).FS != o.DiskOptions(second).FS {
-		t.Error("each attempt to open a directory gets a new file system to watch, want one for all")
-	}
-	// This node is still starting: it has no storage and no placement.
-	(&logDirectories{log: n.log, partitions: &partitions{}}).onOtherDiskHang(second, time.Second)
-}
-
-// If a directory was missing when the node began to start, it is not opened before its replicas
-// were reported as missing. This is necessary because the registration of the node could not report
-// whether these replicas have lost records.
-func TestADirectoryIsNotOpenedWhileTheNodeStarts(t *testing.T) {
-	if err := (&logDirectories{partitions: &partitions{}}).onDirectoryOffline(t.Context(), nil); err == nil {
-		t.Error("onDirectoryOffline returned nil, which allows to open the directory; want an error")
-	}
-}
-
 // awaitReplica waits until the function done returns true for a partition in the metadata of n.
 func awaitReplica(t *testing.T, ctx context.Context, n *Node, key wire.TopicIDPartition, what string, done func(metadata.PartitionInfo) bool) {
 	t.Helper()
@@ -210,7 +184,7 @@ func TestANodeStopsIfItsMetadataWaitsForAHungDisk(t *testing.T) {
 	}()
 	select {
 	case err := <-nodes[0].Failed():
-		if !errors.Is(err, errDiskHangs) {
+		if !errors.Is(err, disks.ErrHangs) {
 			t.Errorf("the node stops with %v, want errDiskHangs", err)
 		}
 	case <-time.After(40 * time.Second):

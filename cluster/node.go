@@ -13,10 +13,15 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
+	"github.com/kraftgo/kraftgo/cluster/internal/disks"
+	"github.com/kraftgo/kraftgo/cluster/internal/laststart"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/seeds"
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
+	"github.com/kraftgo/kraftgo/cluster/security/protection"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/feed"
@@ -36,11 +41,11 @@ type Node struct {
 	live      liveSettings
 	run       *runState
 
-	seeds    seeds
+	seeds    seeds.Seeds
 	dir      *datadir.Dir
-	last     lastStart
-	sockets  sockets
-	security security
+	last     *laststart.Settings
+	sockets  sockets.Sockets
+	security *protection.Security
 	metrics  *metrics.Metrics
 	admin    *admin.Server
 
@@ -70,9 +75,7 @@ type testHooks struct {
 }
 
 const (
-	// clusterTimeout bounds two waits of this node. When it founds a cluster, it waits for the
-	// quorum. Before each step of replacing the cluster's secret, it waits until all other brokers
-	// have reported which secrets they know.
+	// clusterTimeout bounds the wait for the quorum when this node founds a cluster.
 	clusterTimeout = 60 * time.Second
 	// abortTimeout bounds how long a start that has failed waits for its parts to close.
 	abortTimeout = 10 * time.Second
@@ -99,7 +102,7 @@ func startWithHooks(ctx context.Context, c Config, hooks testHooks) (*Node, erro
 	}
 	c.Settings = config.CanonicalSettings(c.Settings)
 	if c.Found || c.Join {
-		if err := checkNewLogDirs(&c); err != nil {
+		if err := disks.CheckNew(c.Data, c.Settings); err != nil {
 			return nil, err
 		}
 	}
@@ -120,10 +123,6 @@ func startWithHooks(ctx context.Context, c Config, hooks testHooks) (*Node, erro
 // newNode returns a node that has opened nothing yet.
 func newNode(c Config, hooks testHooks) *Node {
 	n := &Node{config: c, log: c.Log, testHooks: hooks, run: newRunState(c.Log)}
-	n.security = security{
-		config: &n.config, settings: &n.settings, log: n.log, run: n.run, sockets: &n.sockets, clients: &n.clients,
-		image: func() *metadata.Image { return n.metadata.Image() },
-	}
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
 	n.clients.limits = listen.NewLimiter(listen.Limits{})
@@ -145,7 +144,7 @@ type Address struct {
 
 // Address returns the addresses at which clients, other nodes and operators reach this node.
 func (n *Node) Address() Address {
-	a := Address{Cluster: n.dir.Cluster, Broker: n.dir.Broker, Client: n.sockets.endpoints[0].advertise, Internal: n.sockets.internalAddr, Gossip: n.sockets.gossipAddr}
+	a := Address{Cluster: n.dir.Cluster, Broker: n.dir.Broker, Client: n.sockets.Endpoints[0].Advertise, Internal: n.sockets.InternalAddr, Gossip: n.sockets.GossipAddr}
 	if n.admin != nil {
 		a.Admin = n.admin.Addr()
 	}

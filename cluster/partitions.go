@@ -4,19 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
+	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/placement"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -26,16 +26,14 @@ import (
 
 // partitions has the replicas of this broker, and the disk with their logs.
 type partitions struct {
-	directories    *logDirectories
+	directories    *disks.Directories
 	storage        *replica.Storage
 	manager        *replica.Manager
 	placement      atomic.Pointer[placement.Placement] // nil: the partitions are not open yet
 	placementBegun atomic.Bool                         // true after [placement.Placement.Begin]: each partition is open, or was reported as missing
 	// lossy is true if records were lost before this start (see [disk.Report]), and the controller
 	// has not been notified yet.
-	lossy        atomic.Bool
-	fullDisks    fullDisks
-	stopWatching chan struct{} // closed when the node stops watching its disks; nil: the node does not watch them yet
+	lossy atomic.Bool
 }
 
 // opened returns the partitions of this broker; nil before they are open.
@@ -67,19 +65,15 @@ func (n *Node) openStorage() error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make the log directory: %w", err)
 	}
-	n.partitions.stopWatching = make(chan struct{})
-	n.partitions.directories = &logDirectories{
-		config: &n.config, settings: &n.settings, log: n.log, run: n.run, dir: n.dir, metadata: n.metadata, metrics: n.metrics, connections: &n.connections,
-		agent: &n.agent, partitions: &n.partitions, coordinators: &n.coordinators, onDiskHang: n.onDiskHang, tuneDisk: n.testHooks.tuneDisk,
-	}
-	o, err := n.partitions.directories.directoryOptions(dir)
-	if err != nil {
-		return err
-	}
-	if reason := control.CheckCordonedLogDirs(n.settings.StaticText(config.CordonedLogDirs), append([]string{dir}, o.More...)); reason != "" {
-		return errors.New(reason)
-	}
-	s, report, err := replica.OpenDirectories(o)
+	n.partitions.directories = disks.New(disks.Options{
+		IsNewNode: n.config.Found || n.config.Join, Settings: &n.settings.Settings, Storage: n.settings.atStart.Storage, Log: n.log, Context: n.run.ctx,
+		Dir: n.dir, Metadata: n.metadata, Client: n.connections.client, Agent: n.agent.Load, Placement: n.partitions.placement.Load, HasBegun: n.partitions.placementBegun.Load,
+		BeforeClean: func(topic string, id wire.TopicIDPartition) (wire.Offset, error) {
+			return n.partitions.beforeClean(id, &n.coordinators, topic)
+		},
+		OnSync: n.metrics.ObserveSync, Fail: n.run.fail, FailStart: n.run.failStart, OnHang: n.onDiskHang, OnFull: n.onDiskFull, Tune: n.testHooks.tuneDisk,
+	})
+	s, report, err := n.partitions.directories.Open(dir)
 	if errors.Is(err, storage.ErrCorrupt) {
 		return fmt.Errorf("%w: 'kraftgo storage check %s' finds the damage, and 'kraftgo storage repair' mends it", err, escape.Argument(n.config.Data))
 	}
@@ -99,6 +93,19 @@ func (n *Node) openStorage() error {
 	return nil
 }
 
+// beforeClean is called before a log is compacted. It returns the offset up to which that may be done.
+func (p *partitions) beforeClean(id wire.TopicIDPartition, coordinators *coordinators, topic string) (wire.Offset, error) {
+	if m := p.opened(); m != nil {
+		if partition := m.Partition(id); partition != nil {
+			partition.AdvanceRemoval()
+		}
+	}
+	if c := coordinators.coordinatorOf(topic); c != nil {
+		return c.BeforeClean(id)
+	}
+	return math.MaxInt64, nil
+}
+
 // openPartitions opens the partitions that the metadata assigns to this broker. It also opens the
 // coordinator of groups, which stores its state in some of them.
 func (n *Node) openPartitions() error {
@@ -108,7 +115,7 @@ func (n *Node) openPartitions() error {
 		return err
 	}
 	p := placement.New(placement.Options{
-		Broker: n.dir.Broker, Settings: n.settings.Settings, Image: n.metadata.Image, Disk: n.partitions.storage.Set, Partitions: manager, ReportOffline: n.partitions.directories.reportMissing,
+		Broker: n.dir.Broker, Settings: n.settings.Settings, Image: n.metadata.Image, Disk: n.partitions.storage.Set, Partitions: manager, ReportOffline: n.partitions.directories.ReportMissing,
 		KeepUnknown: n.dir.SetAside, AfterDiscard: n.dir.ConfirmHistory, OnTopicsDeleted: n.coordinators.groups.TopicsDeleted,
 		OnSettings: n.applySettings, MemoryBytes: memory.Limit(),
 		Fail: n.run.fail, Log: n.log,
@@ -155,13 +162,7 @@ func (n *Node) partitionEnv() replica.Env {
 			return b != nil && !b.Fenced && !b.ShuttingDown && (epoch == replication.NoBrokerEpoch || b.Epoch == epoch)
 		},
 		OnFull: func(p *replica.Partition) {
-			dir := filepath.Dir(p.Log().Dir())
-			lasted, giveUp := n.partitions.fullDisks.noteRefusal(dir, time.Since(start))
-			if giveUp && dir == n.partitions.storage.Dir() {
-				go n.onDiskFull(lasted) // returns when the node has failed
-			} else if giveUp {
-				go n.partitions.storage.Fail(dir, fmt.Errorf("%w, and has been full for %s; free some space on it: %w", errDiskFull, lasted, syscall.ENOSPC))
-			}
+			n.partitions.directories.NoteFull(filepath.Dir(p.Log().Dir()), time.Since(start))
 		},
 		OnReplicated: func(p *replica.Partition, bytes int) {
 			if c := n.coordinators.coordinatorOf(p.Name.Topic); c != nil {
@@ -187,4 +188,20 @@ func (n *Node) watchPartitions(p *placement.Placement) {
 	})
 	n.metrics.AddElectionMetrics(p.Elections)
 	n.admin.HandleDebug("/debug/replicas", func(*http.Request) (any, error) { return n.partitions.manager.Describe(), nil })
+}
+
+// reportBadRecords is called when a partition leader has sent damaged records in the response to a
+// fetch. The parameter at is the offset of that fetch. reportBadRecords notifies the leader, which
+// then repairs its log.
+func (n *Node) reportBadRecords(p *replica.Partition, leader wire.BrokerID, at wire.Offset) {
+	m := n.metadata.Image()
+	b := m.Broker(leader)
+	if b == nil || m.Level() < metadata.LevelOfRepairs {
+		return
+	}
+	go func() { // ends after the timeout of the call at the latest
+		if err := n.connections.client.RequestLogCheck(n.run.ctx, b, p.ID, at); err != nil {
+			n.log.Info("could not notify a partition leader of damaged records", "partition", p.Name, "leader", leader, "error", err)
+		}
+	}()
 }

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/security/protection"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -48,11 +50,14 @@ func (n *Node) register() error {
 		return err
 	}
 	if n.HasSecret() {
-		r := secretReplacer{config: &n.config, log: n.log, run: n.run, dir: n.dir, metadata: n.metadata, connections: &n.connections, gossip: n.gossip.Load()}
-		n.run.background.Go(r.replaceSecrets)
+		r := protection.SecretReplacer{
+			Data: n.config.Data, File: n.config.Settings["cluster.secret.file"], Log: n.log, Context: n.run.ctx, Dir: n.dir, Metadata: n.metadata, Gossip: n.gossip.Load(),
+			Secrets: n.connections.secrets, Client: client, Listener: n.connections.listener, RequiresEncryption: n.connections.encryptionRequired.Load,
+		}
+		n.run.background.Go(r.ReplaceSecrets)
 	}
-	if n.security.authority != nil {
-		n.run.background.Go(n.security.renewCertificate)
+	if n.security.IsSecure() {
+		n.run.background.Go(n.security.RenewCertificate)
 	}
 	if err := n.gossip.Load().Update(n.setMemberFields); err != nil {
 		return err
@@ -93,22 +98,22 @@ func logReplacement(c *Config, m *metadata.Image, self wire.BrokerID) {
 func (n *Node) registration() (metadata.RegisterBroker, error) {
 	r := metadata.RegisterBroker{
 		Broker: n.dir.Broker, Directory: n.dir.ID, Generation: n.dir.Generation, Nonce: n.dir.Nonce, Rack: n.dir.Rack,
-		Internal: n.sockets.internalAddr, Gossip: n.sockets.gossipAddr, Features: control.SupportedFeatures(),
+		Internal: n.sockets.InternalAddr, Gossip: n.sockets.GossipAddr, Features: control.SupportedFeatures(),
 		Cordoned: n.settings.StaticText(config.CordonedLogDirs), MinInSync: int32(n.settings.StaticInt("min.insync.replicas")), Replicated: n.settings.StaticText("log.durability") == "replicated",
 	}
 	for _, d := range n.partitions.storage.Directories() {
 		r.LogDirs, r.LogPaths = append(r.LogDirs, d.ID), append(r.LogPaths, d.Path)
 	}
-	for _, e := range n.sockets.endpoints {
-		host, port, err := net.SplitHostPort(e.advertise)
+	for _, e := range n.sockets.Endpoints {
+		host, port, err := net.SplitHostPort(e.Advertise)
 		if err != nil {
 			return r, fmt.Errorf("advertised address: %w", err)
 		}
 		number, err := strconv.ParseUint(port, 10, 16)
 		if err != nil {
-			return r, fmt.Errorf("advertised address %s: %w", e.advertise, err)
+			return r, fmt.Errorf("advertised address %s: %w", e.Advertise, err)
 		}
-		r.Endpoints = append(r.Endpoints, metadata.Endpoint{Listener: e.name, Host: host, Port: uint16(number), Security: protocolIDs[e.protocol]})
+		r.Endpoints = append(r.Endpoints, metadata.Endpoint{Listener: e.Name, Host: host, Port: uint16(number), Security: sockets.ProtocolIDs[e.Protocol]})
 	}
 	return r, nil
 }

@@ -3,6 +3,8 @@ package cluster
 import (
 	"strings"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/security/protection"
 )
 
 // A setting for one listener has effect in each form of its name, also as an environment variable.
@@ -38,7 +40,7 @@ func TestSettingsForOneListener(t *testing.T) {
 			t.Errorf("%s: %v", tc.name, err)
 		}
 		given["controller.listener.names"] = "CONTROLLER"
-		got, err := withCanonicalListenerNames(given, listeners)
+		got, err := protection.WithCanonicalListenerNames(given, listeners)
 		switch {
 		case tc.want == "":
 			if err == nil || !strings.Contains(err.Error(), "is for no listener of this node, which has LOCAL, CLIENT_TLS, SASL_SSL") {
@@ -51,7 +53,7 @@ func TestSettingsForOneListener(t *testing.T) {
 		}
 	}
 	twice := map[string]string{"listener.name.LOCAL.ssl.client.auth": "required", "listener.name.local.ssl.client.auth": "none"}
-	if _, err := withCanonicalListenerNames(twice, listeners); err == nil || !strings.Contains(err.Error(), "two values") {
+	if _, err := protection.WithCanonicalListenerNames(twice, listeners); err == nil || !strings.Contains(err.Error(), "two values") {
 		t.Errorf("a setting that is given in two spellings with two values: got error %v, want one that says so", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/security/protection"
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -41,21 +42,21 @@ func (n *Node) staticInForce() map[string]string {
 			out[name] = value
 		}
 	}
-	if n.security.authority != nil && out[control.SuperUsersSetting] == "" { // see hasLostProtection
-		out[control.SuperUsersSetting] = foundedSuperUsers
+	if n.security.IsSecure() && out[control.SuperUsersSetting] == "" { // see hasLostProtection
+		out[control.SuperUsersSetting] = protection.FoundedSuperUsers
 	}
 	chosen := map[string]string{
 		"broker.id": strconv.Itoa(int(n.dir.Broker)), "node.id": strconv.Itoa(int(n.dir.Broker)), "data.dir": n.config.Data, "log.dirs": strings.Join(n.partitions.storage.Paths(), ","),
-		"internal.listener": n.dir.Addresses["internal"], "internal.advertised.listener": n.sockets.internalAddr,
-		"gossip.listener": n.dir.Addresses["gossip"], "gossip.advertised.listener": n.sockets.gossipAddr, "admin.listener": n.dir.Addresses["admin"],
+		"internal.listener": n.dir.Addresses["internal"], "internal.advertised.listener": n.sockets.InternalAddr,
+		"gossip.listener": n.dir.Addresses["gossip"], "gossip.advertised.listener": n.sockets.GossipAddr, "admin.listener": n.dir.Addresses["admin"],
 	}
 	if n.dir.Rack != nil {
 		chosen["broker.rack"] = *n.dir.Rack
 	}
 	var bound, advertised []string
-	for _, e := range n.sockets.endpoints {
-		bound = append(bound, e.name+"://"+n.dir.Addresses["client."+e.name])
-		advertised = append(advertised, e.name+"://"+e.advertise)
+	for _, e := range n.sockets.Endpoints {
+		bound = append(bound, e.Name+"://"+n.dir.Addresses["client."+e.Name])
+		advertised = append(advertised, e.Name+"://"+e.Advertise)
 	}
 	chosen["listeners"], chosen["advertised.listeners"] = strings.Join(bound, ","), strings.Join(advertised, ",")
 	// A value that the node has chosen is left out if it is equal to the default, unless the

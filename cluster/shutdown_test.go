@@ -81,7 +81,7 @@ func TestANodeStopsWhileOffsetsAreCleaned(t *testing.T) {
 			original := o.BeforeClean
 			o.BeforeClean = func(id wire.TopicIDPartition) (wire.Offset, error) {
 				begun.Do(func() { close(cleaning) })
-				<-node.Load().partitions.stopWatching // it is closed after the offset store
+				<-node.Load().partitions.directories.WatchingEnded() // it is closed after the offset store
 				return original(id)
 			}
 		},

@@ -21,6 +21,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin"
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -231,13 +232,13 @@ func (x *simNode) start(kind startKind) {
 // openSockets is the step of a start that opens the sockets of n in the simulated network.
 func (x *simNode) openSockets(n *Node) error {
 	at := func(port int) string { return fmt.Sprintf("%s:%d", x.host, port) }
-	n.sockets = sockets{
-		internal: x.sim.net.listen(at(9093)), gossipTCP: x.sim.net.listen(at(9094)), gossipUDP: x.sim.net.socket(at(9094)),
-		internalAddr: at(9093), gossipAddr: at(9094), endpoints: []endpoint{{name: "PLAINTEXT", advertise: at(9092)}},
+	n.sockets = sockets.Sockets{
+		Internal: x.sim.net.listen(at(9093)), GossipTCP: x.sim.net.listen(at(9094)), GossipUDP: x.sim.net.socket(at(9094)),
+		InternalAddr: at(9093), GossipAddr: at(9094), Endpoints: []sockets.Endpoint{{Name: "PLAINTEXT", Advertise: at(9092)}},
 	}
 	n.dir.Addresses = map[string]string{"internal": at(9093), "gossip": at(9094)}
 	if x.disk != nil {
-		n.sockets.clients = append(n.sockets.clients, x.sim.net.listen(at(9092)))
+		n.sockets.Clients = append(n.sockets.Clients, x.sim.net.listen(at(9092)))
 	}
 	n.metrics = metrics.New(api.Keys())
 	n.admin = admin.Serve(x.sim.net.listen(at(9644)), n.metrics.Registry, n.log, admin.Protection{})

@@ -238,7 +238,7 @@ func (s *simulation) quorumProblem() string {
 				continue
 			}
 			i := slices.IndexFunc(s.nodes, func(x *simNode) bool {
-				return x.currentProcess().dir.ID == m.ID && x.currentProcess().sockets.internalAddr == m.Address
+				return x.currentProcess().dir.ID == m.ID && x.currentProcess().sockets.InternalAddr == m.Address
 			})
 			if i < 0 {
 				return fmt.Sprintf("voter %s at %s is not one of the nodes", m.ID, m.Address)

@@ -109,7 +109,7 @@ func (d *dataSimulation) drawNode() *simNode {
 
 // checkDamageReport is called when a broker has reported damage in a replica.
 func (d *dataSimulation) checkDamageReport(n *Node, key wire.TopicIDPartition, damage disk.Damage) {
-	if w, topic := d.workload.Load(), n.partitions.directories.topicName(key.Topic); w != nil && topic != "" {
+	if w, topic := d.workload.Load(), simTopicNameOf(n, key.Topic); w != nil && topic != "" {
 		w.CheckDamageReport(int32(n.dir.Broker), topic, int32(key.Partition), fmt.Sprintf("offsets %d to %d: %v", damage.From, damage.To, damage.Err))
 	}
 }
@@ -122,6 +122,14 @@ func (d *dataSimulation) workloadProblem() string {
 		if counts[name] < least {
 			return fmt.Sprintf("the workload has %d %s, want at least %d", counts[name], name, least)
 		}
+	}
+	return ""
+}
+
+// simTopicNameOf returns the name of a topic, or "" if the metadata of n does not have it.
+func simTopicNameOf(n *Node, id wire.TopicID) string {
+	if t := n.metadata.Image().TopicByID(id); t != nil {
+		return t.Name
 	}
 	return ""
 }

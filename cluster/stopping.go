@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -14,11 +15,6 @@ import (
 )
 
 // This file stops a node: because the caller asks for it, or because the disk hangs or is full.
-
-var (
-	errDiskHangs = errors.New("the disk of the logs does not answer")
-	errDiskFull  = errors.New("the disk of the logs has no room")
-)
 
 // CanStartAgain reports whether a node can be started again without a change by an operator. The
 // parameter ended is the error with which the node ended or did not start. If the disk has failed
@@ -31,8 +27,8 @@ func CanStartAgain(ended error) (canRestart, diskWasFull bool) {
 	if errors.Is(ended, syscall.EIO) || errors.Is(ended, syscall.EROFS) {
 		return false, false
 	}
-	diskWasFull = errors.Is(ended, errDiskFull) || storage.IsFull(ended)
-	return diskWasFull || errors.Is(ended, errDiskHangs) || errors.Is(ended, quorum.ErrRestartNeeded) || errors.Is(ended, kv.ErrDamaged) || errors.Is(ended, replica.ErrDamagedLate), diskWasFull
+	diskWasFull = errors.Is(ended, disks.ErrFull) || storage.IsFull(ended)
+	return diskWasFull || errors.Is(ended, disks.ErrHangs) || errors.Is(ended, quorum.ErrRestartNeeded) || errors.Is(ended, kv.ErrDamaged) || errors.Is(ended, replica.ErrDamagedLate), diskWasFull
 }
 
 // Stop hands over the leaderships of the node, completes the requests that clients have sent, syncs
@@ -112,10 +108,10 @@ func (n *Node) close(ctx context.Context) error {
 	for _, l := range n.clients.listeners {
 		add(l.Close(ctx))
 	}
-	for i := range n.sockets.endpoints {
-		n.sockets.endpoints[i].protection.close()
+	if n.security != nil {
+		n.security.Close()
 	}
-	for _, s := range n.sockets.clients {
+	for _, s := range n.sockets.Clients {
 		add(s.Close())
 	}
 	if n.partitions.manager != nil {
@@ -125,8 +121,8 @@ func (n *Node) close(ctx context.Context) error {
 	if n.coordinators.store != nil {
 		add(n.coordinators.store.Close())
 	}
-	if n.partitions.stopWatching != nil {
-		close(n.partitions.stopWatching)
+	if n.partitions.directories != nil {
+		n.partitions.directories.EndWatching()
 	}
 	if p := n.partitions.placement.Load(); p != nil {
 		p.End()
@@ -156,7 +152,7 @@ func (n *Node) closeQuorumAndConnections(ctx context.Context) error {
 		add(g.Leave(ctx))
 		add(g.Close())
 	} else {
-		add(n.sockets.closeGossip())
+		add(n.sockets.CloseGossip())
 	}
 	if n.controlPlane.puller != nil {
 		add(n.controlPlane.puller.Close())
@@ -170,8 +166,8 @@ func (n *Node) closeQuorumAndConnections(ctx context.Context) error {
 	switch {
 	case n.connections.listener != nil:
 		add(n.connections.listener.Close())
-	case n.sockets.internal != nil:
-		add(n.sockets.internal.Close())
+	case n.sockets.Internal != nil:
+		add(n.sockets.Internal.Close())
 	}
 	if n.metadata != nil {
 		n.metadata.Close()
@@ -185,14 +181,14 @@ func (n *Node) closeQuorumAndConnections(ctx context.Context) error {
 // has completed its pending writes.
 func (n *Node) onDiskHang(waited time.Duration) {
 	n.log.Error("the disk of the logs hangs: giving up all leaderships, and stopping", "waited", waited)
-	n.giveUp(fmt.Errorf("%w: no operation has ended for %s", errDiskHangs, waited))
+	n.giveUp(fmt.Errorf("%w: no operation has ended for %s", disks.ErrHangs, waited))
 }
 
 // onDiskFull is called when producers have found no room on the disk for some time. Other nodes may
 // have room, and can lead the partitions instead.
 func (n *Node) onDiskFull(lasted time.Duration) {
 	n.log.Error("the disk of the logs is full: giving up all leaderships, and stopping", "for", lasted)
-	n.giveUp(fmt.Errorf("%w, and has been full for %s; free some space on it", errDiskFull, lasted))
+	n.giveUp(fmt.Errorf("%w, and has been full for %s; free some space on it", disks.ErrFull, lasted))
 }
 
 // giveUp hands over all leaderships, disconnects clients, and ends the node.

@@ -55,15 +55,15 @@ var allowedImports = map[string]string{
 	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
 	"coordinator/transactions/txn": "wire wire/message wire/record",
 
-	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv storage/logdirs storage/vfs replication
-		replication/replica metadata metadata/config metadata/control metadata/feed metadata/plural metadata/quorum coordinator/groups
+	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv replication replication/replica metadata
+		metadata/config metadata/control metadata/feed metadata/plural metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/journal coordinator/leadership coordinator/shard coordinator/transactions
-		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics
-		cluster/api cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/address cluster/internal/peers/calls
-		cluster/internal/peers/gossip cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle
-		cluster/listen cluster/listen/login cluster/measure cluster/mirror cluster/placement cluster/schemas
-		cluster/security/escape cluster/security/quota cluster/security/sasl cluster/security/tlskeys cluster/settings
-		cluster/shares`,
+		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics cluster/api
+		cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/disks cluster/internal/laststart
+		cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc cluster/internal/peers/secrets
+		cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen cluster/measure cluster/mirror
+		cluster/placement cluster/schemas cluster/security/escape cluster/security/protection cluster/security/quota
+		cluster/security/sasl cluster/settings cluster/shares`,
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
 		cluster/schemas cluster/security/escape`,
@@ -90,13 +90,20 @@ var allowedImports = map[string]string{
 	"cluster/host/socket":      "",
 	"cluster/host/space":       "",
 	"cluster/internal/address": "",
-	"cluster/internal/golden":  "",
+	"cluster/internal/disks": `wire storage storage/disk storage/logdirs storage/vfs replication/replica metadata
+		metadata/config metadata/control metadata/feed coordinator/journal cluster/datadir cluster/internal/peers/calls
+		cluster/internal/peers/rpc cluster/lifecycle cluster/placement cluster/settings`,
+	"cluster/internal/golden": "",
+	"cluster/internal/laststart": `metadata metadata/config metadata/control cluster/datadir cluster/internal/sockets
+		cluster/security/protection cluster/security/sasl`,
 	"cluster/internal/peers/calls": `wire wire/message storage replication/logcopy replication/replica metadata metadata/control metadata/feed
 		metadata/quorum cluster/auth cluster/datadir cluster/host/socket cluster/internal/peers/gossip
 		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle cluster/listen`,
 	"cluster/internal/peers/gossip":  "wire storage/vfs cluster/host/socket cluster/internal/peers/secrets",
 	"cluster/internal/peers/rpc":     "wire cluster/host/socket cluster/internal/peers/secrets",
 	"cluster/internal/peers/secrets": "",
+	"cluster/internal/peers/seeds":   "cluster/internal/peers/gossip cluster/internal/peers/secrets",
+	"cluster/internal/sockets":       "metadata/config cluster/internal/address",
 	"cluster/internal/wallclock":     "",
 	"cluster/kraftgotest":            "cluster cluster/kraftgotest/port",
 	"cluster/kraftgotest/port":       "",
@@ -119,10 +126,15 @@ var allowedImports = map[string]string{
 	"cluster/schemas":              "",
 	"cluster/security/clientlogin": "cluster/security/sasl cluster/security/tlskeys",
 	"cluster/security/escape":      "",
-	"cluster/security/quota":       "metadata",
-	"cluster/security/sasl":        "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys",
-	"cluster/security/tlskeys":     "metadata/config",
-	"cluster/settings":             "metadata metadata/config metadata/control",
+	"cluster/security/protection": `storage/vfs metadata metadata/config metadata/control metadata/feed cluster/admin
+		cluster/api cluster/auth cluster/datadir cluster/internal/peers/calls cluster/internal/peers/gossip
+		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/internal/sockets cluster/lifecycle cluster/listen
+		cluster/listen/login cluster/measure cluster/mirror cluster/security/escape cluster/security/sasl
+		cluster/security/tlskeys`,
+	"cluster/security/quota":   "metadata",
+	"cluster/security/sasl":    "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys",
+	"cluster/security/tlskeys": "metadata/config",
+	"cluster/settings":         "metadata metadata/config metadata/control",
 	"cluster/shares": `wire wire/batch wire/compress wire/mutant storage storage/segment replication/replica replication/share metadata
 		metadata/config metadata/control coordinator/groups coordinator/groups/assignor coordinator/groups/consumer
 		coordinator/shard cluster/settings`,

@@ -1,4 +1,4 @@
-package cluster
+package protection
 
 import (
 	"bytes"
@@ -128,13 +128,23 @@ func loginOf(id listen.Identity) userLogin {
 	return userLogin{id.Principal.Name, id.Mechanism}
 }
 
+// FollowCredentials ends the sessions whose credentials have changed. The node calls it with all
+// images in order; see [credentialChanges.follow].
+func (s *Security) FollowCredentials(m *metadata.Image, records []metadata.Record) {
+	s.endSessions(s.credentials.follow(m, records))
+}
+
+// EndOutdatedSessions ends the sessions whose credentials were changed or removed lately.
+func (s *Security) EndOutdatedSessions() { s.endSessions(s.credentials.latest()) }
+
 // endSessions ends the sessions of all clients that have used one of the given logins. It does
 // nothing until all listeners are open.
-func (s *security) endSessions(changed map[userLogin]time.Time) {
-	if len(changed) == 0 || s.clients.serving.Load() == nil {
+func (s *Security) endSessions(changed map[userLogin]time.Time) {
+	if len(changed) == 0 {
 		return
 	}
-	for _, l := range s.clients.listeners {
+	_, listeners := s.opts.Serving()
+	for _, l := range listeners {
 		configured := s.configuredUsers(l.Name())
 		l.EndSessions("its credential was changed or removed", func(id listen.Identity) bool {
 			login := loginOf(id)
@@ -146,14 +156,14 @@ func (s *security) endSessions(changed map[userLogin]time.Time) {
 
 // configuredUsers returns the users whose passwords for PLAIN are in the setting sasl.jaas.config
 // of a listener. There, PLAIN does not use the stored credentials of these users.
-func (s *security) configuredUsers(listener string) map[string]bool {
+func (s *Security) configuredUsers(listener string) map[string]bool {
 	var names []string
-	for _, e := range s.sockets.endpoints {
-		names = append(names, e.name)
+	for _, e := range s.opts.Sockets.Endpoints {
+		names = append(names, e.Name)
 	}
 	// The settings were checked when the node started. A listener without this setting has no such
 	// users.
-	settings, err := withCanonicalListenerNames(s.config.Settings, names)
+	settings, err := WithCanonicalListenerNames(s.opts.Settings, names)
 	if err != nil {
 		return nil
 	}

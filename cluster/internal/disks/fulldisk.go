@@ -1,9 +1,29 @@
-package cluster
+package disks
 
 import (
+	"errors"
+	"fmt"
 	"sync"
+	"syscall"
 	"time"
 )
+
+// These are the reasons for which a node gives up a disk.
+var (
+	ErrHangs = errors.New("the disk of the logs does not answer")
+	ErrFull  = errors.New("the disk of the logs has no room")
+)
+
+// NoteFull is called when a producer has found no room in a log directory. The parameter now is the
+// time since a fixed moment in the start of the node.
+func (d *Directories) NoteFull(dir string, now time.Duration) {
+	lasted, giveUp := d.full.noteRefusal(dir, now)
+	if giveUp && dir == d.storage.Dir() {
+		go d.opts.OnFull(lasted) // returns when the node has failed
+	} else if giveUp {
+		go d.storage.Fail(dir, fmt.Errorf("%w, and has been full for %s; free some space on it: %w", ErrFull, lasted, syscall.ENOSPC))
+	}
+}
 
 // fullDisks has a fullDisk for each log directory in which producers have found no room.
 type fullDisks struct {

@@ -1,35 +1,20 @@
-package cluster
+package sockets
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"sync"
 
-	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/internal/address"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
-// chooseJoinAddresses gives a joining node addresses that its cluster can reach, if that cluster is
-// on other machines. The defaults are on loopback, where the other nodes would call themselves.
-func (n *Node) chooseJoinAddresses() error {
-	if len(n.seeds.members) == 0 || n.testHooks.dial != nil {
-		return nil
-	}
-	own := addressTowards(n.seeds.members[0].Gossip)
-	chosen, err := joinAddresses(n.config.Settings, own, n.config.Authority != nil)
-	for name, value := range chosen {
-		n.log.Info("the cluster is on other machines, so this node listens on an address that they reach", "setting", name, "address", value)
-		n.config.Settings[name] = value
-	}
-	return err
-}
-
-// joinAddresses returns the settings that a joining node gets in addition to the given ones. own is
+// JoinAddresses returns the settings that a joining node gets in addition to the given ones. own is
 // the address with which it reaches its cluster; "": the cluster is on this machine.
-func joinAddresses(given map[string]string, own string, isSecure bool) (map[string]string, error) {
+func JoinAddresses(given map[string]string, own string, isSecure bool) (map[string]string, error) {
 	chosen := map[string]string{}
 	choose := func(setting, advertised string) {
 		if _, port, err := net.SplitHostPort(config.Lookup(config.Broker, setting).Default); err == nil && given[setting] == "" && given[advertised] == "" {
@@ -54,9 +39,9 @@ func joinAddresses(given map[string]string, own string, isSecure bool) (map[stri
 	return chosen, nil
 }
 
-// addressTowards returns the IP address from which this machine reaches a peer, or "" if the peer is
+// AddressTowards returns the IP address from which this machine reaches a peer, or "" if the peer is
 // on this machine or there is no route. It sends nothing.
-func addressTowards(peer string) string {
+func AddressTowards(peer string) string {
 	c, err := net.Dial("udp", peer)
 	if err != nil {
 		return ""
@@ -70,15 +55,15 @@ func addressTowards(peer string) string {
 	return local.String()
 }
 
-// ownHost returns a function that finds, once, the address at which other nodes reach this machine. It
-// must be called before the addresses of the last start are replaced.
-func ownHost(ctx context.Context, c *Config, dir *datadir.Dir) func() (string, error) {
-	hints := address.Hints{Own: []string{dir.Addresses["advertise-gossip"]}}
+// OwnHost returns a function that finds, once, the address at which other nodes reach this machine.
+// last has the addresses of the last start, and peers returns those of other nodes.
+func OwnHost(ctx context.Context, settings, last map[string]string, peers func() []string, log *slog.Logger) func() (string, error) {
+	hints := address.Hints{Own: []string{last["advertise-gossip"]}}
 	for _, name := range []string{"internal.advertised.listener", "internal.listener", "gossip.advertised.listener", "gossip.listener"} {
-		hints.Own = append(hints.Own, c.Settings[name])
+		hints.Own = append(hints.Own, settings[name])
 	}
 	return sync.OnceValues(func() (string, error) {
-		hints.Peers = slices.Concat(c.Seeds, datadir.KnownPeers(c.Data))
+		hints.Peers = peers()
 		machine, err := address.ThisMachine()
 		if err != nil {
 			return "", err
@@ -87,7 +72,7 @@ func ownHost(ctx context.Context, c *Config, dir *datadir.Dir) func() (string, e
 		if err != nil {
 			return "", err
 		}
-		c.Log.Info("chose the address of this machine that other nodes get", "address", ip, "by", by)
+		log.Info("chose the address of this machine that other nodes get", "address", ip, "by", by)
 		return ip.String(), nil
 	})
 }

@@ -1,8 +1,14 @@
-package cluster
+// Package laststart keeps the settings that protected a node at its last start.
+//
+// A start that leaves a setting out must not delete records or open the node to more clients. So
+// the data directory has the protective settings of the last start, and a node keeps those that are
+// omitted and were safer than the default. A setting that is given always counts.
+package laststart
 
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"reflect"
@@ -10,15 +16,13 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
+	"github.com/kraftgo/kraftgo/cluster/security/protection"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
-
-// A start that leaves a setting out must not delete records or open the node to more clients. So
-// the data directory has the protective settings of the last start, and a node keeps those that are
-// omitted and were safer than the default. A setting that is given always counts.
 
 const protocolMapSetting = "listener.security.protocol.map"
 
@@ -33,33 +37,41 @@ var restrictiveSettings = map[string]string{
 	"console.enable": "true", "console.read.only": "false", "console.export.enable": "true",
 }
 
-// lastStart is what the data directory has of the last start.
-type lastStart struct {
+// Settings is what the data directory has of the last start.
+type Settings struct {
+	dir   *datadir.Dir
+	given map[string]string // the settings of this start
+	flags string            // from where they are
+
 	datadir.LastStart
 	written datadir.LastStart // what the directory has now
 	kept    []string          // the names of the settings that this start has omitted and keeps
 }
 
-// keepOmittedSettings adds the protective settings of the last start that this start omits.
-func (l *lastStart) keepOmittedSettings(c *Config, dir *datadir.Dir) (err error) {
-	if c.Found || c.Join {
-		return nil
-	}
-	if l.LastStart, err = dir.LastStart(); err != nil {
+// New returns the state of a node that has not run before. settings and flags are those of
+// this start.
+func New(dir *datadir.Dir, settings map[string]string, flags string) *Settings {
+	return &Settings{dir: dir, given: settings, flags: flags}
+}
+
+// KeepOmittedSettings adds the protective settings of the last start that this start omits. data is
+// the path of the data directory, and check refuses wrong settings.
+func (l *Settings) KeepOmittedSettings(data string, check func(map[string]string) error, log *slog.Logger) (err error) {
+	if l.LastStart, err = l.dir.LastStart(); err != nil {
 		return err
 	}
-	if _, err := CheckSettings(l.Settings); err != nil {
-		return fmt.Errorf("the settings of the last start, in laststart.json of %s: %w. Remove the file, and start the node with all its settings", c.Data, err)
+	if err := check(l.Settings); err != nil {
+		return fmt.Errorf("the settings of the last start, in laststart.json of %s: %w. Remove the file, and start the node with all its settings", data, err)
 	}
 	l.written = l.LastStart
-	kept := omittedSettings(l.LastStart, c.Settings)
-	authority, err := datadir.Authority(c.Data)
+	kept := omittedSettings(l.LastStart, l.given)
+	authority, err := datadir.Authority(data)
 	if err != nil {
 		return err
 	}
-	anyway := maps.Clone(c.Settings) // what a secure cluster has by default is not worth a warning
+	anyway := maps.Clone(l.given) // what a secure cluster has by default is not worth a warning
 	if authority != nil {
-		anyway = secureSettings(c.Settings, c.Data)
+		anyway = protection.SecureSettings(l.given, data)
 	}
 	if l.IsSecure {
 		anyway[control.ACLsSetting] = "enforced"
@@ -69,9 +81,9 @@ func (l *lastStart) keepOmittedSettings(c *Config, dir *datadir.Dir) (err error)
 			continue
 		}
 		l.kept = append(l.kept, name)
-		c.Log.Warn("this start omits a setting that protected the node at its last start, so the value stays; to change it on purpose, give it with --set", "setting", name, "value", kept[name])
+		log.Warn("this start omits a setting that protected the node at its last start, so the value stays; to change it on purpose, give it with --set", "setting", name, "value", kept[name])
 	}
-	maps.Copy(c.Settings, kept)
+	maps.Copy(l.given, kept)
 	return nil
 }
 
@@ -91,8 +103,8 @@ func omittedSettings(last datadir.LastStart, given map[string]string) map[string
 	}
 	listeners := keepProtocols(last.Listeners, given, kept)
 	for name, value := range last.Settings {
-		rest, isOfListener := strings.CutPrefix(name, listenerPrefix)
-		if isOfListener && (canonicalListenerSetting(rest, listeners) == "" || givesForListener(given, rest, listeners) || changesForAll(last.Settings, given, name)) {
+		rest, isOfListener := strings.CutPrefix(name, protection.ListenerPrefix)
+		if isOfListener && (protection.CanonicalListenerSetting(rest, listeners) == "" || givesForListener(given, rest, listeners) || changesForAll(last.Settings, given, name)) {
 			continue
 		}
 		if isRestrictive(name, value) && isOmitted(given, name) {
@@ -120,10 +132,10 @@ func changesForAll(last, given map[string]string, ofListener string) bool {
 }
 
 // givesForListener reports whether a setting for one listener is given in any spelling. rest is its
-// name without listenerPrefix.
+// name without ListenerPrefix.
 func givesForListener(given map[string]string, rest string, listeners []string) bool {
 	for name := range given {
-		if other, ok := strings.CutPrefix(name, listenerPrefix); ok && canonicalListenerSetting(other, listeners) == canonicalListenerSetting(rest, listeners) {
+		if other, ok := strings.CutPrefix(name, protection.ListenerPrefix); ok && protection.CanonicalListenerSetting(other, listeners) == protection.CanonicalListenerSetting(rest, listeners) {
 			return true
 		}
 	}
@@ -134,7 +146,7 @@ func givesForListener(given map[string]string, rest string, listeners []string) 
 // with this value.
 func isRestrictive(name, value string) bool {
 	for setting, weakest := range restrictiveSettings {
-		if name == setting || strings.HasPrefix(name, listenerPrefix) && strings.HasSuffix(name, "."+setting) {
+		if name == setting || strings.HasPrefix(name, protection.ListenerPrefix) && strings.HasSuffix(name, "."+setting) {
 			if setting == "sasl.enabled.mechanisms" { // the default of a secure cluster has both
 				return value != "" && !(strings.Contains(value, sasl.ScramSHA256) && strings.Contains(value, sasl.ScramSHA512))
 			}
@@ -155,7 +167,7 @@ func keepProtocols(last []datadir.LastListener, given, kept map[string]string) (
 	// An address without a name would be a new listener, PLAINTEXT. It stands for the former one.
 	if former := formerListener(last, given["listeners"]); former != "" {
 		for _, setting := range []string{"listeners", "advertised.listeners"} {
-			if named := nameAddresses(given[setting], former); named != given[setting] {
+			if named := sockets.NameAddresses(given[setting], former); named != given[setting] {
 				kept[setting] = named
 			}
 		}
@@ -163,12 +175,12 @@ func keepProtocols(last []datadir.LastListener, given, kept map[string]string) (
 	if text := cmp.Or(kept["listeners"], given["listeners"]); text != "" {
 		names = nil
 		for _, l := range config.SplitList(text) {
-			if name, _, err := splitListener("listeners", l); err == nil {
+			if name, _, err := sockets.SplitListener("listeners", l); err == nil {
 				names = append(names, name)
 			}
 		}
 	}
-	now, err := listenerProtocols(given[protocolMapSetting])
+	now, err := sockets.ListenerProtocols(given[protocolMapSetting])
 	if err != nil {
 		return names // the start fails with this error later
 	}
@@ -213,41 +225,27 @@ func formerListener(last []datadir.LastListener, listeners string) string {
 	return protected[max(best, 0)].Name
 }
 
-// nameAddresses returns a list of listeners in which those without a name have the given one.
-func nameAddresses(text, name string) string {
-	list := config.SplitList(text)
-	if !slices.ContainsFunc(list, func(l string) bool { return !strings.Contains(l, "://") }) {
-		return text
-	}
-	for i, l := range list {
-		if !strings.Contains(l, "://") {
-			list[i] = name + "://" + l
-		}
-	}
-	return strings.Join(list, ",")
-}
-
-// rememberStart writes the protective settings of this start into the data directory, if they have
+// RememberStart writes the protective settings of this start into the data directory, if they have
 // changed. It is called before they take effect, with m nil, and again when the start has
 // succeeded. Only then are the flags replaced, so that an error can name those that worked.
-func (l *lastStart) rememberStart(c *Config, dir *datadir.Dir, endpoints []endpoint, m *metadata.Image) error {
+func (l *Settings) RememberStart(endpoints []sockets.Endpoint, m *metadata.Image) error {
 	s := datadir.LastStart{Settings: map[string]string{}, Flags: l.Flags, IsSecure: l.IsSecure}
-	for name, value := range c.Settings {
+	for name, value := range l.given {
 		if isRestrictive(name, value) || slices.ContainsFunc(config.Protectives, func(p config.Protective) bool { return p.CanBeSafer() && slices.Contains(p.Names, name) }) {
 			s.Settings[name] = value
 		}
 	}
 	for _, e := range endpoints {
-		_, port, _ := net.SplitHostPort(dir.Addresses["client."+e.name]) // it is bound
-		s.Listeners = append(s.Listeners, datadir.LastListener{Name: e.name, Protocol: e.protocol, Port: port})
+		_, port, _ := net.SplitHostPort(l.dir.Addresses["client."+e.Name]) // it is bound
+		s.Listeners = append(s.Listeners, datadir.LastListener{Name: e.Name, Protocol: e.Protocol, Port: port})
 	}
 	if m != nil {
 		// A start that keeps settings has omitted flags, so those of the start before are the full ones.
-		if len(l.kept) == 0 || c.Flags != "" {
-			s.Flags = c.Flags
+		if len(l.kept) == 0 || l.flags != "" {
+			s.Flags = l.flags
 		}
-		// The node goes on enforcing ACLs if the cluster loses this setting; see restoreProtection.
-		if acls, ok := control.Founded(m, control.ACLsSetting); ok && cmp.Or(c.Settings[control.ACLsSetting], acls) == acls {
+		// The node goes on enforcing ACLs if the cluster loses this setting; see RestoreProtection.
+		if acls, ok := control.Founded(m, control.ACLsSetting); ok && cmp.Or(l.given[control.ACLsSetting], acls) == acls {
 			s.Settings[control.ACLsSetting], s.IsSecure = acls, true
 		}
 	}
@@ -255,12 +253,12 @@ func (l *lastStart) rememberStart(c *Config, dir *datadir.Dir, endpoints []endpo
 		return nil
 	}
 	l.written = s
-	return dir.KeepStart(s)
+	return l.dir.KeepStart(s)
 }
 
-// withLastFlags adds the flags of the last start to an error about the settings of this one.
-func (l *lastStart) withLastFlags(c *Config, err error) error {
-	if err == nil || l.Flags == "" || l.Flags == c.Flags {
+// WithLastFlags adds the flags of the last start to an error about the settings of this one.
+func (l *Settings) WithLastFlags(err error) error {
+	if err == nil || l.Flags == "" || l.Flags == l.flags {
 		return err
 	}
 	return fmt.Errorf("%w. The last start had %s: give that again, unless you mean to change it", err, l.Flags)

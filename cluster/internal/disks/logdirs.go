@@ -1,26 +1,26 @@
-package cluster
+package disks
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/placement"
+	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/feed"
+	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
@@ -53,18 +53,18 @@ func moreLogDirs(settings map[string]string, first string) ([]string, error) {
 	return list, nil
 }
 
-// checkNewLogDirs returns an error if a new node cannot use a log directory that its settings name.
+// CheckNew returns an error if a new node cannot use a log directory that its settings name.
 // A node that has run before is not checked here, since older versions accepted any value. It
 // starts without the directories that it cannot use.
-func checkNewLogDirs(c *Config) error {
-	first, err := filepath.Abs(filepath.Join(c.Data, "logs"))
+func CheckNew(data string, settings map[string]string) error {
+	first, err := filepath.Abs(filepath.Join(data, "logs"))
 	if err != nil {
 		return fmt.Errorf("the log directory: %w", err)
 	}
 	if _, err := os.Stat(first); err == nil {
 		return nil // the node was founded or joined before, and may have used the directories since
 	}
-	more, err := moreLogDirs(c.Settings, first)
+	more, err := moreLogDirs(settings, first)
 	if err != nil {
 		return err
 	}
@@ -76,28 +76,67 @@ func checkNewLogDirs(c *Config) error {
 	return nil
 }
 
-// logDirectories connects the log directories with the rest of the node: it makes their options,
-// and handles what they report.
-type logDirectories struct {
-	config       *Config
-	settings     *brokerSettings
-	log          *slog.Logger
-	run          *runState
-	dir          *datadir.Dir
-	metadata     *feed.LocalCopy
-	metrics      *metrics.Metrics
-	connections  *connections
-	agent        *atomic.Pointer[lifecycle.Agent]
-	partitions   *partitions
-	coordinators *coordinators
-	onDiskHang   func(waited time.Duration)
-	tuneDisk     func(*disk.Options) // see testHooks
+// Options has what the log directories need of their node.
+type Options struct {
+	IsNewNode bool              // the node founds or joins a cluster
+	Settings  *control.Settings // a new node sets its broker id in them later
+	Storage   settings.Storage
+	Log       *slog.Logger
+	Context   context.Context // ends when the node begins to stop
+	Dir       *datadir.Dir
+	Metadata  *feed.LocalCopy
+	Client    *calls.Client
+
+	Agent     func() *lifecycle.Agent     // returns nil before the broker registers
+	Placement func() *placement.Placement // returns nil before the partitions are open
+	HasBegun  func() bool                 // reports whether each partition is open, or was reported as missing
+	// BeforeClean is [disk.Options.BeforeClean], with the name of the topic.
+	BeforeClean func(topic string, id wire.TopicIDPartition) (wire.Offset, error)
+
+	OnSync          func(time.Duration)
+	Fail, FailStart func(error)                // report that the node cannot go on; the second also ends a start that waits
+	OnHang          func(waited time.Duration) // the disk of the first directory hangs
+	OnFull          func(lasted time.Duration) // that disk has no room; it returns when the node has failed
+	Tune            func(*disk.Options)        // for tests; may be nil
 }
+
+// Directories connects the log directories with the rest of the node: it makes their options,
+// and handles what they report.
+type Directories struct {
+	opts         Options
+	storage      *replica.Storage
+	full         fullDisks
+	stopWatching chan struct{} // closed when the node stops watching its disks
+}
+
+// New returns log directories that are not open yet. The caller calls EndWatching.
+func New(o Options) *Directories {
+	return &Directories{opts: o, stopWatching: make(chan struct{})}
+}
+
+// Open opens the log directories. The first one is in the data directory.
+func (d *Directories) Open(first string) (_ *replica.Storage, report disk.Report, _ error) {
+	o, err := d.directoryOptions(first)
+	if err != nil {
+		return nil, report, err
+	}
+	if reason := control.CheckCordonedLogDirs(d.opts.Settings.StaticText(config.CordonedLogDirs), append([]string{first}, o.More...)); reason != "" {
+		return nil, report, errors.New(reason)
+	}
+	d.storage, report, err = replica.OpenDirectories(o)
+	return d.storage, report, err
+}
+
+// EndWatching ends the goroutines that watch the disks for a hang.
+func (d *Directories) EndWatching() { close(d.stopWatching) }
+
+// WatchingEnded returns a channel that EndWatching closes.
+func (d *Directories) WatchingEnded() <-chan struct{} { return d.stopWatching }
 
 // directoryOptions returns how the log directories are opened. The first one is in the data
 // directory.
-func (d *logDirectories) directoryOptions(first string) (logdirs.Options, error) {
-	more, err := moreLogDirs(d.config.Settings, first)
+func (d *Directories) directoryOptions(first string) (logdirs.Options, error) {
+	more, err := moreLogDirs(d.opts.Settings.Static, first)
 	if err != nil {
 		return logdirs.Options{}, err
 	}
@@ -110,18 +149,18 @@ func (d *logDirectories) directoryOptions(first string) (logdirs.Options, error)
 	return logdirs.Options{
 		First: d.firstDiskOptions(first, 1+len(more)), More: more, DiskOptions: func(path string) disk.Options { return others[path] }, MayPlace: d.mayPlaceIn,
 		OnFailure: func(path string, err error) {
-			d.log.Error("a log directory has failed: its replicas are offline until it works again", "directory", path, "error", err)
+			d.opts.Log.Error("a log directory has failed: its replicas are offline until it works again", "directory", path, "error", err)
 		},
 		OnOffline: d.onDirectoryOffline,
 		OnReturn: func(path string, _ disk.Report) {
-			d.log.Info("a log directory works again", "directory", path)
-			d.partitions.fullDisks.forget(path)
-			if p := d.partitions.placement.Load(); p != nil {
+			d.opts.Log.Info("a log directory works again", "directory", path)
+			d.full.forget(path)
+			if p := d.opts.Placement(); p != nil {
 				p.DirectoryReturned()
 			}
 		},
 		Exchange: func(r disk.Replica, finish func() error) error {
-			p := d.partitions.placement.Load()
+			p := d.opts.Placement()
 			if p == nil {
 				return errors.New("the node is starting")
 			}
@@ -129,17 +168,17 @@ func (d *logDirectories) directoryOptions(first string) (logdirs.Options, error)
 		},
 		OnMoved: func(r disk.Replica, path string, err error) {
 			if err != nil {
-				d.log.Error("a replica could not be moved to another log directory, and stays where it is", "replica", r.DirName(), "directory", path, "error", err)
+				d.opts.Log.Error("a replica could not be moved to another log directory, and stays where it is", "replica", r.DirName(), "directory", path, "error", err)
 				return
 			}
-			d.log.Info("a replica was moved to another log directory", "replica", r.DirName(), "directory", path)
+			d.opts.Log.Info("a replica was moved to another log directory", "replica", r.DirName(), "directory", path)
 		},
 		OnRefused: func(path string, why error) {
-			if (d.config.Found || d.config.Join) && !d.dir.ClusterExists {
-				d.run.failStart(fmt.Errorf("log.dirs: %w", why))
+			if d.opts.IsNewNode && !d.opts.Dir.ClusterExists {
+				d.opts.FailStart(fmt.Errorf("log.dirs: %w", why))
 				return
 			}
-			d.log.Warn("a directory that log.dirs names is not used", "directory", path, "reason", why)
+			d.opts.Log.Warn("a directory that log.dirs names is not used", "directory", path, "reason", why)
 		},
 	}, nil
 }
@@ -147,24 +186,24 @@ func (d *logDirectories) directoryOptions(first string) (logdirs.Options, error)
 // firstDiskOptions returns the options of the first log directory. If this directory fails, or its
 // disk hangs, the node ends. To notice a hang, firstDiskOptions starts a goroutine that watches the
 // disk. The parameter directories is the number of log directories that the node has.
-func (d *logDirectories) firstDiskOptions(dir string, directories int) disk.Options {
+func (d *Directories) firstDiskOptions(dir string, directories int) disk.Options {
 	o := d.diskOptions(dir, directories)
-	o.OnOffline = func(err error) { d.run.fail(fmt.Errorf("the log directory failed: %w", err)) }
-	if d.tuneDisk != nil {
-		d.tuneDisk(&o)
+	o.OnOffline = func(err error) { d.opts.Fail(fmt.Errorf("the log directory failed: %w", err)) }
+	if d.opts.Tune != nil {
+		d.opts.Tune(&o)
 	}
-	go d.useWatchedFS(&o).WatchForHang(d.partitions.stopWatching, time.Second, d.settings.atStart.Storage.HangTimeout, d.onDiskHang)
+	go d.useWatchedFS(&o).WatchForHang(d.stopWatching, time.Second, d.opts.Storage.HangTimeout, d.opts.OnHang)
 	return o
 }
 
 // otherDiskOptions returns the options of a log directory that is not the first one. It starts a
 // goroutine that takes the directory offline each time its disk hangs, until the node stops.
-func (d *logDirectories) otherDiskOptions(dir string, directories int) disk.Options {
+func (d *Directories) otherDiskOptions(dir string, directories int) disk.Options {
 	o := d.diskOptions(dir, directories)
-	if d.tuneDisk != nil {
-		d.tuneDisk(&o)
+	if d.opts.Tune != nil {
+		d.opts.Tune(&o)
 	}
-	watched, stop := d.useWatchedFS(&o), d.partitions.stopWatching
+	watched, stop := d.useWatchedFS(&o), d.stopWatching
 	go func() {
 		for {
 			select {
@@ -172,7 +211,7 @@ func (d *logDirectories) otherDiskOptions(dir string, directories int) disk.Opti
 				return
 			default:
 			}
-			watched.WatchForHang(stop, time.Second, d.settings.atStart.Storage.HangTimeout, func(waited time.Duration) { d.onOtherDiskHang(dir, waited) })
+			watched.WatchForHang(stop, time.Second, d.opts.Storage.HangTimeout, func(waited time.Duration) { d.onOtherDiskHang(dir, waited) })
 		}
 	}()
 	return o
@@ -185,34 +224,34 @@ func (d *logDirectories) otherDiskOptions(dir string, directories int) disk.Opti
 // answers, no new metadata can take effect on this node, and all partitions of the node would have
 // to wait. If this node is the controller, the whole cluster would wait. So in this case the node
 // hands over its leaderships, and stops.
-func (d *logDirectories) onOtherDiskHang(dir string, waited time.Duration) {
-	if d.partitions.placement.Load() == nil { // partitions.storage may not be set yet
-		d.log.Error("the disk of a log directory hangs, and the start of the node may wait for it", "directory", dir, "waited", waited)
+func (d *Directories) onOtherDiskHang(dir string, waited time.Duration) {
+	if d.opts.Placement() == nil { // d.storage may not be set yet
+		d.opts.Log.Error("the disk of a log directory hangs, and the start of the node may wait for it", "directory", dir, "waited", waited)
 		return
 	}
 	// Fail also writes to the disk, so it may block until the disk answers.
-	go d.partitions.storage.Fail(dir, fmt.Errorf("%w: no operation has ended for %s", errDiskHangs, waited))
-	if patience := d.settings.atStart.Storage.HangTimeout; !d.partitions.placement.Load().RespondsWithin(patience) {
-		d.onDiskHang(waited + patience)
+	go d.storage.Fail(dir, fmt.Errorf("%w: no operation has ended for %s", ErrHangs, waited))
+	if patience := d.opts.Storage.HangTimeout; !d.opts.Placement().RespondsWithin(patience) {
+		d.opts.OnHang(waited + patience)
 	}
 }
 
 // useWatchedFS replaces the file system of a log directory by one that measures its syncs, and can
 // find out whether its disk hangs. To use this, the caller calls WatchForHang on the result.
-func (d *logDirectories) useWatchedFS(o *disk.Options) *vfs.Watched {
+func (d *Directories) useWatchedFS(o *disk.Options) *vfs.Watched {
 	watched := vfs.Watch(o.FS)
-	watched.OnSync = d.metrics.ObserveSync
+	watched.OnSync = d.opts.OnSync
 	o.FS = watched
 	return watched
 }
 
 // mayPlaceIn reports whether a log directory may get new replicas.
-func (d *logDirectories) mayPlaceIn(path string) bool {
-	m := d.metadata.Image()
-	if m.Level() < metadata.LevelOfDirectories && path != d.partitions.storage.Dir() {
+func (d *Directories) mayPlaceIn(path string) bool {
+	m := d.opts.Metadata.Image()
+	if m.Level() < metadata.LevelOfDirectories && path != d.storage.Dir() {
 		return false
 	}
-	self := m.Broker(d.dir.Broker)
+	self := m.Broker(d.opts.Dir.Broker)
 	return self == nil || !control.CordonedDirectory(m, self, path)
 }
 
@@ -225,23 +264,23 @@ func (d *logDirectories) mayPlaceIn(path string) bool {
 // missing when the broker registered, because the registration could not report whether records
 // were lost there. So [placement.Placement.Begin] must report the directory's replicas as missing
 // before the directory is opened.
-func (d *logDirectories) onDirectoryOffline(ctx context.Context, replicas []wire.TopicIDPartition) error {
-	if !d.partitions.placementBegun.Load() {
+func (d *Directories) onDirectoryOffline(ctx context.Context, replicas []wire.TopicIDPartition) error {
+	if !d.opts.HasBegun() {
 		return errors.New("the node is starting")
 	}
-	m := d.metadata.Image()
-	electable := slices.DeleteFunc(slices.Clone(replicas), func(key wire.TopicIDPartition) bool { return !mayLead(m, d.dir.Broker, key) })
+	m := d.opts.Metadata.Image()
+	electable := slices.DeleteFunc(slices.Clone(replicas), func(key wire.TopicIDPartition) bool { return !mayLead(m, d.opts.Dir.Broker, key) })
 	if len(electable) > 0 {
 		if err := d.reportOffline(ctx, electable); err != nil {
 			if ctx.Err() == nil {
-				d.log.Warn("could not report the replicas of a failed log directory to the controller; trying again", "error", err)
+				d.opts.Log.Warn("could not report the replicas of a failed log directory to the controller; trying again", "error", err)
 			}
 			return err
 		}
 	}
 	// This comes last, since it waits for changes of partitions, which may wait for the failed
 	// disk.
-	d.partitions.placement.Load().DirectoryFailed(replicas)
+	d.opts.Placement().DirectoryFailed(replicas)
 	return nil
 }
 
@@ -259,35 +298,35 @@ func mayLead(m *metadata.Image, broker wire.BrokerID, key wire.TopicIDPartition)
 const reportTimeout = 10 * time.Second
 
 // reportOffline reports to the controller which replicas this broker cannot use.
-func (d *logDirectories) reportOffline(ctx context.Context, replicas []wire.TopicIDPartition) error {
-	agent := d.agent.Load()
+func (d *Directories) reportOffline(ctx context.Context, replicas []wire.TopicIDPartition) error {
+	agent := d.opts.Agent()
 	if agent == nil || agent.Epoch() == 0 {
 		return fmt.Errorf("the broker is not registered yet")
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	return d.connections.client.TakeOffline(ctx, lifecycle.TakeOfflineRequest{Broker: d.dir.Broker, Epoch: agent.Epoch(), Replicas: replicas})
+	return d.opts.Client.TakeOffline(ctx, lifecycle.TakeOfflineRequest{Broker: d.opts.Dir.Broker, Epoch: agent.Epoch(), Replicas: replicas})
 }
 
-// reportMissing is called while the node starts. It reports to the controller which replicas this
+// ReportMissing is called while the node starts. It reports to the controller which replicas this
 // broker does not have any more, and tries again until the controller has answered.
-func (d *logDirectories) reportMissing(replicas []wire.TopicIDPartition) error {
+func (d *Directories) ReportMissing(replicas []wire.TopicIDPartition) error {
 	for {
-		err := d.reportOffline(d.run.ctx, replicas)
-		if err == nil || d.run.ctx.Err() != nil {
+		err := d.reportOffline(d.opts.Context, replicas)
+		if err == nil || d.opts.Context.Err() != nil {
 			return err
 		}
-		d.log.Warn("could not report missing replicas to the controller; trying again", "error", err)
+		d.opts.Log.Warn("could not report missing replicas to the controller; trying again", "error", err)
 		select {
 		case <-time.After(time.Second):
-		case <-d.run.ctx.Done():
+		case <-d.opts.Context.Done():
 		}
 	}
 }
 
 // topicName returns the name of a topic, or "" if the metadata does not have it.
-func (d *logDirectories) topicName(id wire.TopicID) string {
-	if t := d.metadata.Image().TopicByID(id); t != nil {
+func (d *Directories) topicName(id wire.TopicID) string {
+	if t := d.opts.Metadata.Image().TopicByID(id); t != nil {
 		return t.Name
 	}
 	return ""
@@ -295,11 +334,11 @@ func (d *logDirectories) topicName(id wire.TopicID) string {
 
 // allInSync reports whether all replicas of a partition are in sync. It returns false while this
 // broker has no session with the controller, because its metadata may be outdated then.
-func (d *logDirectories) allInSync(id wire.TopicIDPartition) bool {
-	if agent := d.agent.Load(); agent == nil || !agent.Alive() {
+func (d *Directories) allInSync(id wire.TopicIDPartition) bool {
+	if agent := d.opts.Agent(); agent == nil || !agent.Alive() {
 		return false
 	}
-	t := d.metadata.Image().TopicByID(id.Topic)
+	t := d.opts.Metadata.Image().TopicByID(id.Topic)
 	if t == nil || int(id.Partition) >= len(t.Partitions) {
 		return false
 	}
@@ -309,35 +348,27 @@ func (d *logDirectories) allInSync(id wire.TopicIDPartition) bool {
 
 // diskOptions returns the options of the log directory dir that are the same for all log
 // directories. Some options of the first log directory differ from those of the others: the callers
-// of diskOptions add them. The parameter directories is the number of log directories that the node
+// of Options add them. The parameter directories is the number of log directories that the node
 // has.
-func (d *logDirectories) diskOptions(dir string, directories int) disk.Options {
+func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 	return disk.Options{
 		Dir: dir, FS: vfs.OS,
 		LogOptions: func(r disk.Replica) storage.Options {
-			return placement.TopicSettings(d.settings.Settings, d.metadata.Image(), r.Topic).Log
+			return placement.TopicSettings(*d.opts.Settings, d.opts.Metadata.Image(), r.Topic).Log
 		},
 		CopyRecords: d.copyRecords, OnDamage: d.logDamage, AllInSync: d.allInSync,
 		OnUncleanable: func(id wire.TopicIDPartition, err error) {
-			d.log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has room, after damage in the log was repaired, and every ten minutes", "topic", d.topicName(id.Topic), "partition", id.Partition, "error", err)
+			d.opts.Log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has room, after damage in the log was repaired, and every ten minutes", "topic", d.topicName(id.Topic), "partition", id.Partition, "error", err)
 		},
 		BeforeClean: func(id wire.TopicIDPartition) (wire.Offset, error) {
-			if m := d.partitions.opened(); m != nil {
-				if p := m.Partition(id); p != nil {
-					p.AdvanceRemoval()
-				}
-			}
-			if c := d.coordinators.coordinatorOf(d.topicName(id.Topic)); c != nil {
-				return c.BeforeClean(id)
-			}
-			return math.MaxInt64, nil
+			return d.opts.BeforeClean(d.topicName(id.Topic), id)
 		},
 		OnSetAside: func(dir, keptAs string, reason error) {
-			d.log.Warn("a directory that does not belong to this broker had the name of a new replica: it was renamed", "directory", dir, "kept_as", keptAs, "reason", reason)
+			d.opts.Log.Warn("a directory that does not belong to this broker had the name of a new replica: it was renamed", "directory", dir, "kept_as", keptAs, "reason", reason)
 		},
-		CheckpointInterval: d.settings.atStart.Storage.CheckpointInterval,
-		RetentionInterval:  d.settings.atStart.Storage.RetentionCheckInterval,
-		WALBytes:           d.settings.atStart.Storage.WALBytes,
+		CheckpointInterval: d.opts.Storage.CheckpointInterval,
+		RetentionInterval:  d.opts.Storage.RetentionCheckInterval,
+		WALBytes:           d.opts.Storage.WALBytes,
 		OpenFiles:          logFileLimit(directories),
 	}
 }

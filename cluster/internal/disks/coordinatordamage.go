@@ -1,4 +1,4 @@
-package cluster
+package disks
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/coordinator/journal"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
@@ -30,10 +31,15 @@ const (
 // coordinatorDamage finds out what a coordinator must do about damage in its log. It implements
 // [journal.Repairs].
 type coordinatorDamage struct {
-	directories *logDirectories
+	directories *Directories
 
 	mu       sync.Mutex // no other lock is taken under it
 	searches map[damagedPlace]*copySearch
+}
+
+// CoordinatorRepairs returns what coordinators ask about damage in their logs.
+func (d *Directories) CoordinatorRepairs() journal.Repairs {
+	return &coordinatorDamage{directories: d, searches: map[damagedPlace]*copySearch{}}
 }
 
 type damagedPlace struct {
@@ -59,13 +65,13 @@ const (
 
 // Check implements [journal.Repairs].
 func (c *coordinatorDamage) Check(p wire.TopicIDPartition, at wire.Offset) {
-	c.directories.partitions.storage.CheckLog(p, at)
+	c.directories.storage.CheckLog(p, at)
 }
 
 // Resolve implements [journal.Repairs].
 func (c *coordinatorDamage) Resolve(p wire.TopicIDPartition, from, to wire.Offset) (hasNoCopy bool) {
 	// The damage may be only in the page cache. And health must name what a coordinator passes over.
-	isOnDisk := slices.ContainsFunc(c.directories.partitions.storage.Damages()[p], func(d disk.Damage) bool { return d.From < to && from < d.To })
+	isOnDisk := slices.ContainsFunc(c.directories.storage.Damages()[p], func(d disk.Damage) bool { return d.From < to && from < d.To })
 	now, place := time.Now(), damagedPlace{p, from}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,18 +115,18 @@ func (s *copySearch) end(found copies, now time.Time) {
 // removed from the cluster.
 func (c *coordinatorDamage) search(place damagedPlace, mayHandOver bool) copies {
 	d := c.directories
-	m := d.metadata.Image()
+	m := d.opts.Metadata.Image()
 	t := m.TopicByID(place.partition.Topic)
 	if t == nil || int(place.partition.Partition) >= len(t.Partitions) {
 		return copyMayExist
 	}
 	p := &t.Partitions[place.partition.Partition]
-	if p.Leader != d.dir.Broker || len(p.Replicas) > 1 && m.Level() < metadata.LevelOfRepairs {
+	if p.Leader != d.opts.Dir.Broker || len(p.Replicas) > 1 && m.Level() < metadata.LevelOfRepairs {
 		return copyMayExist
 	}
 	found := copiesDamaged
 	for _, id := range p.Replicas {
-		if id == d.dir.Broker || m.Broker(id) == nil {
+		if id == d.opts.Dir.Broker || m.Broker(id) == nil {
 			continue
 		}
 		err := c.askFor(m.Broker(id), place)
@@ -145,9 +151,9 @@ func (c *coordinatorDamage) askFor(b *metadata.BrokerInfo, place damagedPlace) e
 	if b.Fenced {
 		return wire.ErrBrokerNotAvailable
 	}
-	ctx, cancel := context.WithTimeout(c.directories.run.ctx, 2*repairPatience)
+	ctx, cancel := context.WithTimeout(c.directories.opts.Context, 2*repairPatience)
 	defer cancel()
-	_, err := c.directories.connections.client.CopyRecords(ctx, b, place.partition, storage.Wanted{From: place.at, UpTo: place.at + 1})
+	_, err := c.directories.opts.Client.CopyRecords(ctx, b, place.partition, storage.Wanted{From: place.at, UpTo: place.at + 1})
 	return err
 }
 
@@ -156,9 +162,9 @@ func (c *coordinatorDamage) askFor(b *metadata.BrokerInfo, place damagedPlace) e
 func (c *coordinatorDamage) handOver(topic string, place damagedPlace) {
 	d := c.directories
 	attributes := []any{"topic", topic, "partition", place.partition.Partition, "offset", place.at}
-	if err := d.reportOffline(d.run.ctx, []wire.TopicIDPartition{place.partition}); err != nil {
-		d.log.Warn("could not hand over a coordinator whose log is damaged; trying again", append(attributes, "error", err)...)
+	if err := d.reportOffline(d.opts.Context, []wire.TopicIDPartition{place.partition}); err != nil {
+		d.opts.Log.Warn("could not hand over a coordinator whose log is damaged; trying again", append(attributes, "error", err)...)
 		return
 	}
-	d.log.Warn("a coordinator has met damage in its log, and has handed over to another replica", attributes...)
+	d.opts.Log.Warn("a coordinator has met damage in its log, and has handed over to another replica", attributes...)
 }

@@ -1,4 +1,4 @@
-package cluster
+package seeds
 
 import (
 	"context"
@@ -15,19 +15,16 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 )
 
-// seeds are the gossip addresses of other nodes that a node is started with. The node asks them for
+// Seeds are the gossip addresses of other nodes that a node is started with. The node asks them for
 // their cluster before gossip begins.
-type seeds struct {
-	addresses []string
-	secrets   *secrets.Ring
-	expect    string // the id of the cluster to which the seeds must belong; "": any cluster
-	dial      func(ctx context.Context, address string) (net.Conn, error)
-	log       *slog.Logger
+type Seeds struct {
+	Addresses []string
+	Secrets   *secrets.Ring
+	Expect    string // the id of the cluster to which the seeds must belong; "": any cluster
+	Dial      func(ctx context.Context, address string) (net.Conn, error)
+	Log       *slog.Logger
 
-	members []gossip.Member // the nodes that the seeds know
-	// refusals counts how often gossip has reported that all nodes refuse this one. Only the
-	// goroutine of gossip uses it.
-	refusals int
+	Members []gossip.Member // the nodes that the seeds know
 }
 
 const (
@@ -51,16 +48,16 @@ const (
 	seedLogInterval = 3 * time.Second
 )
 
-// checkCluster returns an error if a seed is not of this node's cluster. It stores which nodes the
+// CheckCluster returns an error if a seed is not of this node's cluster. It stores which nodes the
 // seeds know. A seed that does not respond within checkTimeout is ignored.
-func (s *seeds) checkCluster(ctx context.Context, cluster string) error {
+func (s *Seeds) CheckCluster(ctx context.Context, cluster string) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	responses, errs := make([]gossip.HelloResponse, len(s.addresses)), make([]error, len(s.addresses))
+	responses, errs := make([]gossip.HelloResponse, len(s.Addresses)), make([]error, len(s.Addresses))
 	var all sync.WaitGroup
-	for i, seed := range s.addresses {
+	for i, seed := range s.Addresses {
 		all.Go(func() {
-			r, err := gossip.Check(ctx, s.dial, seed, s.secrets, cluster)
+			r, err := gossip.Check(ctx, s.Dial, seed, s.Secrets, cluster)
 			if responses[i] = r; gossip.Permanent(err) {
 				errs[i] = err
 			}
@@ -68,14 +65,14 @@ func (s *seeds) checkCluster(ctx context.Context, cluster string) error {
 	}
 	all.Wait()
 	for _, r := range responses {
-		s.members = append(s.members, r.Members...)
+		s.Members = append(s.Members, r.Members...)
 	}
 	return errors.Join(errs...)
 }
 
-// findCluster asks the seeds for the id of their cluster, until one responds.
-func (s *seeds) findCluster(ctx context.Context) (cluster string, err error) {
-	if len(s.addresses) == 0 {
+// FindCluster asks the seeds for the id of their cluster, until one responds.
+func (s *Seeds) FindCluster(ctx context.Context) (cluster string, err error) {
+	if len(s.Addresses) == 0 {
 		return "", errors.New("which cluster? Give --seed HOST:PORT, the gossip address of any of its nodes")
 	}
 	var logged time.Time
@@ -97,7 +94,7 @@ func (s *seeds) findCluster(ctx context.Context) (cluster string, err error) {
 			return "", errors.Join(errs...)
 		}
 		if time.Since(logged) > seedLogInterval {
-			s.log.Info("no seed responds; trying again", "seeds", strings.Join(s.addresses, ", "), "error", errors.Join(errs...))
+			s.Log.Info("no seed responds; trying again", "seeds", strings.Join(s.Addresses, ", "), "error", errors.Join(errs...))
 			logged = time.Now()
 		}
 		select {
@@ -110,21 +107,21 @@ func (s *seeds) findCluster(ctx context.Context) (cluster string, err error) {
 
 // hello asks all seeds for their cluster at the same time. It returns their responses by address,
 // and the errors of the seeds that did not respond.
-func (s *seeds) hello(ctx context.Context) (map[string]gossip.HelloResponse, []error) {
+func (s *Seeds) hello(ctx context.Context) (map[string]gossip.HelloResponse, []error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	responses, errs := make([]gossip.HelloResponse, len(s.addresses)), make([]error, len(s.addresses))
+	responses, errs := make([]gossip.HelloResponse, len(s.Addresses)), make([]error, len(s.Addresses))
 	var all sync.WaitGroup
-	for i, seed := range s.addresses {
+	for i, seed := range s.Addresses {
 		all.Go(func() {
-			if responses[i], errs[i] = gossip.Hello(ctx, s.dial, seed, s.secrets); errs[i] == nil {
+			if responses[i], errs[i] = gossip.Hello(ctx, s.Dial, seed, s.Secrets); errs[i] == nil {
 				time.AfterFunc(seedGrace, cancel)
 			}
 		})
 	}
 	all.Wait()
 	out := map[string]gossip.HelloResponse{}
-	for i, seed := range s.addresses {
+	for i, seed := range s.Addresses {
 		if errs[i] == nil {
 			out[seed] = responses[i]
 		}
@@ -135,17 +132,17 @@ func (s *seeds) hello(ctx context.Context) (map[string]gossip.HelloResponse, []e
 // commonCluster returns the id of the cluster of the seeds that responded; "" if none responded. It
 // returns an error if they are of several clusters. It stores which nodes the first of these seeds
 // knows.
-func (s *seeds) commonCluster(responses map[string]gossip.HelloResponse) (string, error) {
+func (s *Seeds) commonCluster(responses map[string]gossip.HelloResponse) (string, error) {
 	first := ""
-	for _, seed := range s.addresses {
+	for _, seed := range s.Addresses {
 		r, ok := responses[seed]
 		switch {
 		case !ok:
 			continue
-		case s.expect != "" && r.Cluster != s.expect:
-			return "", fmt.Errorf("seed %s is of cluster %s, and the token is for cluster %s: get a token from a node of the cluster that is meant", seed, r.Cluster, s.expect)
+		case s.Expect != "" && r.Cluster != s.Expect:
+			return "", fmt.Errorf("seed %s is of cluster %s, and the token is for cluster %s: get a token from a node of the cluster that is meant", seed, r.Cluster, s.Expect)
 		case first == "":
-			first, s.members = seed, r.Members
+			first, s.Members = seed, r.Members
 		case r.Cluster != responses[first].Cluster:
 			return "", fmt.Errorf("seed %s is of cluster %s, and seed %s is of cluster %s: give only seeds of the cluster that the node is to join", first, responses[first].Cluster, seed, r.Cluster)
 		}

@@ -1,4 +1,4 @@
-package cluster
+package protection
 
 import (
 	"crypto/x509"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/listen/login"
 	"github.com/kraftgo/kraftgo/cluster/measure"
@@ -20,84 +21,82 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
 // This file has the protection of the listeners for clients: encryption and authentication.
-
-// protocolIDs are Kafka's security protocols, as brokers register them with an endpoint.
-var protocolIDs = map[string]int16{"PLAINTEXT": 0, "SSL": 1, "SASL_PLAINTEXT": 2, "SASL_SSL": 3}
 
 // protection is how a listener protects its clients. For the protocol PLAINTEXT it is the zero
 // value.
 type protection struct {
 	keys       *tlskeys.ListenerKeys // nil: connections are not encrypted
-	mechanisms []sasl.Mechanism      // empty: clients need no login
+	Mechanisms []sasl.Mechanism      // empty: clients need no login
 	login      *login.Options        // nil: clients need no login
 }
 
-// protect reads the keys and mechanisms of all listeners before any client is served. If one of
+// Protect reads the keys and mechanisms of all listeners before any client is served. If one of
 // them cannot be used, the node does not start.
-func (s *security) protect() error {
+func (s *Security) Protect() error {
 	var names []string
-	for _, e := range s.sockets.endpoints {
-		names = append(names, e.name)
+	for _, e := range s.opts.Sockets.Endpoints {
+		names = append(names, e.Name)
 	}
-	settings, err := withCanonicalListenerNames(s.config.Settings, names)
+	settings, err := WithCanonicalListenerNames(s.opts.Settings, names)
 	if err != nil {
 		return err
 	}
-	for i := range s.sockets.endpoints {
-		e := &s.sockets.endpoints[i]
+	s.protections = make([]protection, len(s.opts.Sockets.Endpoints))
+	for i, e := range s.opts.Sockets.Endpoints {
 		// After an error, the protections of earlier listeners are closed with the node.
-		if e.protection, err = s.readProtection(*e, settings); err != nil {
-			return fmt.Errorf("listener %s: %w", e.name, err)
+		if s.protections[i], err = s.readProtection(e, settings); err != nil {
+			return fmt.Errorf("listener %s: %w", e.Name, err)
 		}
-		if host, _, _ := net.SplitHostPort(e.bind); e.protocol == "PLAINTEXT" && !isLoopback(host) {
-			s.log.Warn("clients of this listener are neither authenticated nor encrypted, and it can be reached from other machines; choose SASL_SSL in listener.security.protocol.map",
-				"listener", e.name, "address", e.bind)
+		if host, _, _ := net.SplitHostPort(e.Bind); e.Protocol == "PLAINTEXT" && !sockets.IsLoopback(host) {
+			s.opts.Log.Warn("clients of this listener are neither authenticated nor encrypted, and it can be reached from other machines; choose SASL_SSL in listener.security.protocol.map",
+				"listener", e.Name, "address", e.Bind)
 		}
 	}
 	return nil
 }
 
 // readProtection reads the keys and mechanisms of a listener, and starts the goroutine that watches
-// the files with the keys. The parameter all has the settings as [withCanonicalListenerNames]
+// the files with the keys. The parameter all has the settings as [WithCanonicalListenerNames]
 // returns them.
-func (s *security) readProtection(e endpoint, all map[string]string) (p protection, err error) {
-	if strings.HasSuffix(e.protocol, "SSL") {
-		log := s.log.With("listener", e.name)
-		if p.keys, err = tlskeys.NewListenerKeys(tlskeys.ForListener(all, e.name, e.protocol), log); err != nil {
+func (s *Security) readProtection(e sockets.Endpoint, all map[string]string) (p protection, err error) {
+	if strings.HasSuffix(e.Protocol, "SSL") {
+		log := s.opts.Log.With("listener", e.Name)
+		if p.keys, err = tlskeys.NewListenerKeys(tlskeys.ForListener(all, e.Name, e.Protocol), log); err != nil {
 			return p, err
 		}
-		s.watchKeys(strings.ToUpper(e.name), p.keys)
+		s.watchKeys(strings.ToUpper(e.Name), p.keys)
 	}
-	if !strings.HasPrefix(e.protocol, "SASL_") {
+	if !strings.HasPrefix(e.Protocol, "SASL_") {
 		return p, nil
 	}
-	enabled := config.SplitList(listenerSetting(all, e.name, "", "sasl.enabled.mechanisms"))
+	enabled := config.SplitList(listenerSetting(all, e.Name, "", "sasl.enabled.mechanisms"))
 	if len(enabled) == 0 {
 		return p, errors.New("sasl.enabled.mechanisms is empty: name at least one of " + strings.Join(sasl.Mechanisms, ", "))
 	}
 	milliseconds := func(mechanism, setting string) time.Duration {
-		ms, _ := strconv.ParseInt(listenerSetting(all, e.name, mechanism, setting), 10, 64) // it was checked
+		ms, _ := strconv.ParseInt(listenerSetting(all, e.Name, mechanism, setting), 10, 64) // it was checked
 		return config.Milliseconds(ms)
 	}
 	loginLifetimes := map[string]time.Duration{} // how long a login lasts, by mechanism
 	for _, name := range enabled {
 		loginLifetimes[name] = milliseconds(name, "connections.max.reauth.ms")
-		m, err := sasl.New(name, func(setting string) string { return listenerSetting(all, e.name, name, setting) }, s.saslSources())
+		m, err := sasl.New(name, func(setting string) string { return listenerSetting(all, e.Name, name, setting) }, s.saslSources())
 		if err != nil {
 			return p, err
 		}
-		p.mechanisms = append(p.mechanisms, m)
+		p.Mechanisms = append(p.Mechanisms, m)
 		if name == sasl.Plain && p.keys == nil {
-			s.log.Warn("passwords of clients travel in clear over this listener; choose SASL_SSL for PLAIN", "listener", e.name)
+			s.opts.Log.Warn("passwords of clients travel in clear over this listener; choose SASL_SSL for PLAIN", "listener", e.Name)
 		}
 	}
 	p.login = &login.Options{
-		Mechanisms:   func() []sasl.Mechanism { return p.mechanisms },
+		Mechanisms:   func() []sasl.Mechanism { return p.Mechanisms },
 		MaxSession:   func(mechanism string) time.Duration { return loginLifetimes[mechanism] },
-		FailureDelay: milliseconds("", "connection.failed.authentication.delay.ms"), Log: s.log,
+		FailureDelay: milliseconds("", "connection.failed.authentication.delay.ms"), Log: s.opts.Log,
 		IsChanged: s.credentials.isChanged,
 	}
 	return p, nil
@@ -106,34 +105,34 @@ func (s *security) readProtection(e endpoint, all map[string]string) (p protecti
 // watchKeys starts the goroutine that watches the key files of a listener, and adds its certificate
 // to those that the node reports. The names of listeners for clients are in capital letters, so
 // none is that of the admin listener.
-func (s *security) watchKeys(listener string, keys *tlskeys.ListenerKeys) {
-	s.run.background.Go(func() { keys.Watch(s.run.ctx) })
-	s.certificates = append(s.certificates, func() measure.Certificate {
+func (s *Security) watchKeys(listener string, keys *tlskeys.ListenerKeys) {
+	s.opts.Background.Go(func() { keys.Watch(s.opts.Context) })
+	s.Certificates = append(s.Certificates, func() measure.Certificate {
 		k := keys.Status()
 		return measure.Certificate{Listener: listener, Subject: k.Subject, Expires: k.Expires, Refusal: k.Refusal}
 	})
 }
 
-const listenerPrefix = "listener.name."
+const ListenerPrefix = "listener.name."
 
-// withCanonicalListenerNames returns the settings with canonical names. The name of a setting for
+// WithCanonicalListenerNames returns the settings with canonical names. The name of a setting for
 // one listener becomes listener.name.NAME.SETTING or listener.name.NAME.MECHANISM.SETTING, with
 // NAME and MECHANISM in lower case. Other names do not change. The parameter listeners has the
 // names of the listeners for clients.
 //
 // A setting for a listener that does not exist is an error. If it were ignored, a listener could
 // stay open although the operator believes that it is protected.
-func withCanonicalListenerNames(all map[string]string, listeners []string) (map[string]string, error) {
+func WithCanonicalListenerNames(all map[string]string, listeners []string) (map[string]string, error) {
 	out, givenAs := map[string]string{}, map[string]string{} // both by canonical name
 	controllers := config.SplitList(all["controller.listener.names"])
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		canonical := name
-		if rest, ok := strings.CutPrefix(name, listenerPrefix); ok {
-			if canonical = canonicalListenerSetting(rest, listeners); canonical == "" {
-				if canonicalListenerSetting(rest, controllers) == "" {
+		if rest, ok := strings.CutPrefix(name, ListenerPrefix); ok {
+			if canonical = CanonicalListenerSetting(rest, listeners); canonical == "" {
+				if CanonicalListenerSetting(rest, controllers) == "" {
 					errs = append(errs, fmt.Errorf("%s is for no listener of this node, which has %s. Write it as %sNAME.SETTING or %[3]sNAME.MECHANISM.SETTING with one of these names, or remove it",
-						name, strings.Join(listeners, ", "), listenerPrefix))
+						name, strings.Join(listeners, ", "), ListenerPrefix))
 				}
 				continue // settings of Kafka's controllers have no effect
 			}
@@ -146,14 +145,14 @@ func withCanonicalListenerNames(all map[string]string, listeners []string) (map[
 	return out, errors.Join(errs...)
 }
 
-// canonicalListenerSetting returns the canonical name of a setting for one listener (see
-// [withCanonicalListenerNames]). It returns "" if the setting is for none of the listeners. The
-// parameter rest is the name without listenerPrefix.
+// CanonicalListenerSetting returns the canonical name of a setting for one listener (see
+// [WithCanonicalListenerNames]). It returns "" if the setting is for none of the listeners. The
+// parameter rest is the name without ListenerPrefix.
 //
 // In a name that comes from an environment variable, each underscore has become a dot. So
 // client.tls can stand for the listener CLIENT_TLS. A listener whose name fits without this change
 // takes precedence.
-func canonicalListenerSetting(rest string, listeners []string) string {
+func CanonicalListenerSetting(rest string, listeners []string) string {
 	// First the name of the listener is compared as it is, and then with dots instead of
 	// underscores.
 	for _, spell := range []func(string) string{
@@ -165,7 +164,7 @@ func canonicalListenerSetting(rest string, listeners []string) string {
 			if !ok {
 				continue
 			}
-			prefix := listenerPrefix + strings.ToLower(listener) + "."
+			prefix := ListenerPrefix + strings.ToLower(listener) + "."
 			if isBrokerSetting(setting) {
 				return prefix + setting
 			}
@@ -191,15 +190,15 @@ func cutFold(s, prefix string) (rest string, ok bool) {
 // isBrokerSetting reports whether a name is that of a broker setting, without the prefix for a
 // listener.
 func isBrokerSetting(name string) bool {
-	return !strings.HasPrefix(name, listenerPrefix) && config.Lookup(config.Broker, name) != nil
+	return !strings.HasPrefix(name, ListenerPrefix) && config.Lookup(config.Broker, name) != nil
 }
 
 // listenerSetting returns the value of a setting that is in force for a listener and a mechanism.
 // This is the most specific value that is given, or else the default. If the parameter mechanism is
 // "", settings for one mechanism are ignored. The parameter all has the settings as
-// [withCanonicalListenerNames] returns them.
+// [WithCanonicalListenerNames] returns them.
 func listenerSetting(all map[string]string, listener, mechanism, setting string) string {
-	prefix := listenerPrefix + strings.ToLower(listener) + "."
+	prefix := ListenerPrefix + strings.ToLower(listener) + "."
 	names := []string{prefix + setting, setting}
 	if mechanism != "" {
 		names = append([]string{prefix + strings.ToLower(mechanism) + "." + setting}, names...)
@@ -214,29 +213,29 @@ func listenerSetting(all map[string]string, listener, mechanism, setting string)
 
 // saslSources returns what SASL mechanisms need from the node: the stored credentials, the
 // delegation tokens, the log, and a key that depends on the cluster's secret.
-func (s *security) saslSources() sasl.Sources {
+func (s *Security) saslSources() sasl.Sources {
 	sources := sasl.Sources{
 		Credential: func(user string, mechanism metadata.ScramMechanism) *metadata.Credential {
-			for _, c := range s.image().CredentialsOf(user) {
+			for _, c := range s.opts.Image().CredentialsOf(user) {
 				if c.Mechanism == mechanism {
 					return c
 				}
 			}
 			return nil
 		},
-		Token: sasl.DelegationTokens(auth.TokenKey(s.settings.StaticText("delegation.token.secret.key")), func(id string) *metadata.DelegationToken { return s.image().DelegationToken(id) }),
+		Token: sasl.DelegationTokens(auth.TokenKey(control.Settings{Static: s.opts.Settings}.StaticText("delegation.token.secret.key")), func(id string) *metadata.DelegationToken { return s.opts.Image().DelegationToken(id) }),
 		Warn: func(err error) {
-			s.log.Warn("authentication of clients needs attention", "error", err)
+			s.opts.Log.Warn("authentication of clients needs attention", "error", err)
 		},
 	}
-	if len(s.config.Secret) > 0 {
-		sources.Secret = secrets.Derive(s.config.Secret, "kraftgo salts of unknown users")
+	if len(s.opts.Secret) > 0 {
+		sources.Secret = secrets.Derive(s.opts.Secret, "kraftgo salts of unknown users")
 	}
 	return sources
 }
 
-// withProtection adds the protection to the options of a listener.
-func (p *protection) withProtection(o listen.Options) listen.Options {
+// WithProtection adds the protection to the options of a listener.
+func (p *protection) WithProtection(o listen.Options) listen.Options {
 	if p.keys != nil {
 		o.TLS = p.keys.Config
 		o.CertificatePrincipal = func(c *x509.Certificate) (auth.Principal, error) {
@@ -252,7 +251,7 @@ func (p *protection) withProtection(o listen.Options) listen.Options {
 
 // close closes the mechanisms.
 func (p *protection) close() {
-	for _, m := range p.mechanisms {
+	for _, m := range p.Mechanisms {
 		m.Close()
 	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package sockets
 
 import (
 	"context"
@@ -17,22 +17,21 @@ import (
 
 // This file reads the settings of the listeners for clients, and binds ports.
 
-// endpoint is a listener for clients: where it is bound, and which address clients get.
-type endpoint struct {
-	name        string     // see registeredName
-	bind        string     // host:port; without a host: all addresses
-	advertise   string     // host:port; without a host: the machine's name; "": the bound address
-	isPortFixed bool       // the port comes from a setting or an earlier start; see claims.bind
-	protocol    string     // a key of protocolIDs
-	protection  protection // zero: none
+// Endpoint is a listener for clients: where it is bound, and which address clients get.
+type Endpoint struct {
+	Name        string // see registeredName
+	Bind        string // host:port; without a host: all addresses
+	Advertise   string // host:port; without a host: the machine's name; "": the bound address
+	isPortFixed bool   // the port comes from a setting or an earlier start; see claims.bind
+	Protocol    string // a key of ProtocolIDs
 }
 
-// endpoints returns the listeners that three settings describe: listeners, advertised.listeners and
+// Endpoints returns the listeners that three settings describe: listeners, advertised.listeners and
 // listener.security.protocol.map. The parameter remembered has the addresses of an earlier start.
 // They are used again unless a setting has others. Listeners of Kafka's controllers are left out,
 // since nodes use internal.listener among themselves. If secure is true, the default listener is
 // one with TLS and logins.
-func endpoints(settings map[string]string, remembered map[string]string, secure bool) ([]endpoint, error) {
+func Endpoints(settings map[string]string, remembered map[string]string, secure bool) ([]Endpoint, error) {
 	text, given := settings["listeners"]
 	if !given {
 		text, given = rememberedListeners(remembered)
@@ -43,7 +42,7 @@ func endpoints(settings map[string]string, remembered map[string]string, secure 
 			text = strings.ReplaceAll(text, "PLAINTEXT", "SASL_SSL")
 		}
 	}
-	protocols, err := listenerProtocols(settings["listener.security.protocol.map"])
+	protocols, err := ListenerProtocols(settings["listener.security.protocol.map"])
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +54,7 @@ func endpoints(settings map[string]string, remembered map[string]string, secure 
 		}
 	}
 	for _, a := range config.SplitList(settings["advertised.listeners"]) {
-		name, addr, err := splitListener("advertised.listeners", a)
+		name, addr, err := SplitListener("advertised.listeners", a)
 		if err != nil {
 			return nil, err
 		}
@@ -63,15 +62,15 @@ func endpoints(settings map[string]string, remembered map[string]string, secure 
 		if slices.Contains(controllers, name) {
 			continue
 		}
-		if host, _, _ := net.SplitHostPort(addr); isEveryAddress(host) {
+		if host, _, _ := net.SplitHostPort(addr); IsEveryAddress(host) {
 			return nil, fmt.Errorf("advertised.listeners: %s stands for every address of the machine, but clients need a single one; give one that they can reach", a)
 		}
 		advertised[name] = addr
 	}
-	var out []endpoint
+	var out []Endpoint
 	var noProtocol error
 	for _, l := range config.SplitList(text) {
-		written, addr, err := splitListener("listeners", l)
+		written, addr, err := SplitListener("listeners", l)
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +78,7 @@ func endpoints(settings map[string]string, remembered map[string]string, secure 
 		if slices.Contains(controllers, name) {
 			continue
 		}
-		if slices.ContainsFunc(out, func(e endpoint) bool { return strings.EqualFold(e.name, name) }) {
+		if slices.ContainsFunc(out, func(e Endpoint) bool { return strings.EqualFold(e.Name, name) }) {
 			return nil, fmt.Errorf("listeners: the name %s is there twice", name)
 		}
 		protocol, ok := protocols[name]
@@ -91,12 +90,12 @@ func endpoints(settings map[string]string, remembered map[string]string, secure 
 			delete(advertised, name)
 			continue // a listener of an earlier start, whose settings had a protocol for it
 		}
-		if _, ok := protocolIDs[protocol]; !ok {
+		if _, ok := ProtocolIDs[protocol]; !ok {
 			return nil, fmt.Errorf("listener.security.protocol.map: %s:%s: there is no such protocol; want PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", name, protocol)
 		}
-		e := endpoint{name: registeredName(written, settings["listener.security.protocol.map"]), bind: addr, advertise: advertised[name], isPortFixed: given, protocol: protocol}
+		e := Endpoint{Name: registeredName(written, settings["listener.security.protocol.map"]), Bind: addr, Advertise: advertised[name], isPortFixed: given, Protocol: protocol}
 		delete(advertised, name)
-		if host, _, _ := net.SplitHostPort(e.bind); e.advertise == "" && isEveryAddress(host) {
+		if host, _, _ := net.SplitHostPort(e.Bind); e.Advertise == "" && IsEveryAddress(host) {
 			return nil, fmt.Errorf("listeners: %s listens on every address of the machine (%s), but clients need a single one; give one that they can reach, with --advertise or advertised.listeners", name, addr)
 		}
 		out = append(out, e)
@@ -130,13 +129,13 @@ func registeredName(written, protocols string) string {
 	return strings.ToUpper(written)
 }
 
-// isEveryAddress reports whether a host stands for all addresses of the machine. It returns false
+// IsEveryAddress reports whether a host stands for all addresses of the machine. It returns false
 // for an empty host: this also binds a port on all addresses, but clients get the machine's name.
-func isEveryAddress(host string) bool { return host == "0" || net.ParseIP(host).IsUnspecified() }
+func IsEveryAddress(host string) bool { return host == "0" || net.ParseIP(host).IsUnspecified() }
 
-// listenerProtocols parses a value of listener.security.protocol.map. It returns the protocols by
+// ListenerProtocols parses a value of listener.security.protocol.map. It returns the protocols by
 // the name of the listener. If the value is "", the name of a listener is its protocol.
-func listenerProtocols(text string) (map[string]string, error) {
+func ListenerProtocols(text string) (map[string]string, error) {
 	protocols := map[string]string{"PLAINTEXT": "PLAINTEXT"}
 	if text == "" {
 		for _, protocol := range []string{"SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
@@ -166,9 +165,9 @@ func rememberedListeners(remembered map[string]string) (text string, ok bool) {
 	return strings.Join(list, ","), len(list) > 0
 }
 
-// splitListener parses NAME://host:port, or host:port for the name PLAINTEXT. As in Kafka, an IPv6
+// SplitListener parses NAME://host:port, or host:port for the name PLAINTEXT. As in Kafka, an IPv6
 // address may be without brackets. The parameter setting is the name of the setting, for errors.
-func splitListener(setting, s string) (name, addr string, err error) {
+func SplitListener(setting, s string) (name, addr string, err error) {
 	name, addr, ok := strings.Cut(s, "://")
 	if !ok {
 		name, addr = "PLAINTEXT", s
@@ -187,9 +186,9 @@ func splitListener(setting, s string) (name, addr string, err error) {
 }
 
 // advertisedAddress returns the address that clients get for a listener. The parameter bound is the
-// address to which the listener is bound. If clients get the machine's name, it calls hostName.
-func (e *endpoint) advertisedAddress(bound string, hostName func() (string, error)) (string, error) {
-	address := e.advertise
+// address to which the listener is bound. If clients get the machine's name, it calls HostName.
+func (e *Endpoint) advertisedAddress(bound string, hostName func() (string, error)) (string, error) {
+	address := e.Advertise
 	if address == "" {
 		address = bound
 	}
@@ -198,14 +197,14 @@ func (e *endpoint) advertisedAddress(bound string, hostName func() (string, erro
 		return address, err
 	}
 	if host, err = hostName(); err != nil {
-		return "", fmt.Errorf("listener %s has no host that clients can connect to, and the machine has no name: %w; give advertised.listeners", e.name, err)
+		return "", fmt.Errorf("listener %s has no host that clients can connect to, and the machine has no name: %w; give advertised.listeners", e.Name, err)
 	}
 	return net.JoinHostPort(host, port), nil
 }
 
-// hostName returns the machine's name as other machines can resolve it. This is the name to which
+// HostName returns the machine's name as other machines can resolve it. This is the name to which
 // the machine's address resolves, or else the name that the system has.
-func hostName() (string, error) {
+func HostName() (string, error) {
 	name, err := os.Hostname()
 	if err != nil {
 		return "", err
@@ -252,7 +251,7 @@ func (c claims) add(listener, addr string) error {
 // overlap reports whether two hosts have an address in common, so that a port cannot be bound on
 // both. It returns false if a host has no address, since bind returns that error.
 func overlap(a, b string) bool {
-	if a == b || a == "" || b == "" || isEveryAddress(a) || isEveryAddress(b) {
+	if a == b || a == "" || b == "" || IsEveryAddress(a) || IsEveryAddress(b) {
 		return true
 	}
 	addressA, errA := net.ResolveIPAddr("ip", a)
@@ -308,4 +307,21 @@ func (c claims) bindBoth(listener, addr string, isFixed bool) (net.Listener, net
 			addr = net.JoinHostPort(host, strconv.Itoa(n+10))
 		}
 	}
+}
+
+// ProtocolIDs are Kafka's security protocols, as brokers register them with an endpoint.
+var ProtocolIDs = map[string]int16{"PLAINTEXT": 0, "SSL": 1, "SASL_PLAINTEXT": 2, "SASL_SSL": 3}
+
+// NameAddresses returns a list of listeners in which those without a name have the given one.
+func NameAddresses(text, name string) string {
+	list := config.SplitList(text)
+	if !slices.ContainsFunc(list, func(l string) bool { return !strings.Contains(l, "://") }) {
+		return text
+	}
+	for i, l := range list {
+		if !strings.Contains(l, "://") {
+			list[i] = name + "://" + l
+		}
+	}
+	return strings.Join(list, ",")
 }

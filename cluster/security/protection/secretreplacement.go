@@ -1,4 +1,4 @@
-package cluster
+package protection
 
 import (
 	"bytes"
@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -29,46 +31,54 @@ const (
 	// secretLogInterval is the time between two log lines which say that the replacement of the
 	// secret waits for other nodes.
 	secretLogInterval = time.Minute
+	// secretsTimeout bounds the wait, before each step, until all other brokers have reported which
+	// secrets they know.
+	secretsTimeout = 60 * time.Second
 )
 
-// secretReplacer takes this node through the replacement of the cluster's secret.
-type secretReplacer struct {
-	config      *Config
-	log         *slog.Logger
-	run         *runState
-	dir         *datadir.Dir
-	metadata    *feed.LocalCopy
-	connections *connections
-	gossip      *gossip.Gossip
+// SecretReplacer takes this node through the replacement of the cluster's secret.
+type SecretReplacer struct {
+	Data     string // the path of the data directory
+	File     string // the setting cluster.secret.file
+	Log      *slog.Logger
+	Context  context.Context // ends when the node begins to stop
+	Dir      *datadir.Dir
+	Metadata *feed.LocalCopy
+	Gossip   *gossip.Gossip
+	Secrets  *secrets.Ring
+	Client   *calls.Client
+	Listener *rpc.Listener
+	// RequiresEncryption reports whether all nodes of the cluster can encrypt.
+	RequiresEncryption func() bool
 }
 
-// replaceSecrets notices when the operator gives the cluster a new secret, and takes this node's
+// ReplaceSecrets notices when the operator gives the cluster a new secret, and takes this node's
 // steps to replace the old one. It returns when the node stops.
-func (r *secretReplacer) replaceSecrets() {
+func (r *SecretReplacer) ReplaceSecrets() {
 	tick := time.NewTicker(secretInterval)
 	defer tick.Stop()
 	var lastFault string // what readNewSecret has last returned; "": no error
 	var waitLogged time.Time
 	for {
-		if r.connections.encryptionRequired.Load() {
+		if r.RequiresEncryption() {
 			text := ""
 			if err := r.readNewSecret(); err != nil {
 				text = err.Error()
 			}
 			if text != "" && text != lastFault {
-				r.log.Warn("could not check whether the cluster has a new secret; this node goes on with the secret that it has", "error", text)
+				r.Log.Warn("could not check whether the cluster has a new secret; this node goes on with the secret that it has", "error", text)
 			}
 			lastFault = text
-			if len(r.connections.secrets.All()) > 1 {
+			if len(r.Secrets.All()) > 1 {
 				if err := r.continueReplacement(); err != nil && time.Since(waitLogged) > secretLogInterval {
-					r.log.Info("the cluster has a new secret, and still accepts the former one", "reason", err)
+					r.Log.Info("the cluster has a new secret, and still accepts the former one", "reason", err)
 					waitLogged = time.Now()
 				}
 			}
 		}
 		select {
 		case <-tick.C:
-		case <-r.run.ctx.Done():
+		case <-r.Context.Done():
 			return
 		}
 	}
@@ -76,19 +86,19 @@ func (r *secretReplacer) replaceSecrets() {
 
 // readNewSecret reads the file with the secret. If it has a new secret, the node accepts this one
 // too from now on.
-func (r *secretReplacer) readNewSecret() error {
-	name := r.config.Settings["cluster.secret.file"]
+func (r *SecretReplacer) readNewSecret() error {
+	name := r.File
 	// The secret may have come from a pipe, which can be read only once.
 	if info, err := os.Stat(name); name == "" || err == nil && !info.Mode().IsRegular() {
-		name = filepath.Join(r.config.Data, datadir.SecretName)
+		name = filepath.Join(r.Data, datadir.SecretName)
 	}
 	secret, err := datadir.ReadSecret(name)
-	ring := r.connections.secrets
+	ring := r.Secrets
 	if err != nil || bytes.Equal(secret, ring.Newest()) {
 		return err
 	}
 	known := append([][]byte{secret}, slices.DeleteFunc(ring.All(), func(k []byte) bool { return bytes.Equal(k, secret) })...)
-	r.log.Info("this node accepts the cluster's new secret", "file", name)
+	r.Log.Info("this node accepts the cluster's new secret", "file", name)
 	return r.changeSecrets(datadir.Secrets{Known: known, Gossip: ring.ForGossip()}, func() { ring.Add(secret) })
 }
 
@@ -96,19 +106,19 @@ func (r *secretReplacer) readNewSecret() error {
 // passes in the first parameter, into the data directory. Then it calls the function change, which
 // changes the ring. In the other order, a node that stops in between would start again without the
 // change, although other nodes may rely on it already.
-func (r *secretReplacer) changeSecrets(secretsToKeep datadir.Secrets, change func()) error {
-	if err := r.dir.KeepSecrets(secretsToKeep, r.config.Settings["cluster.secret.file"] != ""); err != nil {
+func (r *SecretReplacer) changeSecrets(secretsToKeep datadir.Secrets, change func()) error {
+	if err := r.Dir.KeepSecrets(secretsToKeep, r.File != ""); err != nil {
 		return err
 	}
 	change()
-	return r.gossip.UpdateSecrets()
+	return r.Gossip.UpdateSecrets()
 }
 
 // continueReplacement takes the next step to replace the old secret, if this node can take one now.
 // If another broker does not respond, or does not have the new secret, it returns that as the
 // reason for waiting.
-func (r *secretReplacer) continueReplacement() error {
-	ring := r.connections.secrets
+func (r *SecretReplacer) continueReplacement() error {
+	ring := r.Secrets
 	own := ring.State()
 	others, err := r.secretsOfOthers(own.Known[0])
 	if err != nil {
@@ -119,13 +129,13 @@ func (r *secretReplacer) continueReplacement() error {
 	case secrets.UseNewest:
 		return r.changeSecrets(datadir.Secrets{Known: ring.All(), Gossip: newest}, func() { ring.UseForGossip(newest) })
 	case secrets.KeepNewest:
-		if name := mirror.NeedsFormerSecret(r.metadata.Image(), ring); name != "" {
+		if name := mirror.NeedsFormerSecret(r.Metadata.Image(), ring); name != "" {
 			return fmt.Errorf("the controller has not yet encrypted the login of mirror %s with the new secret", name)
 		}
 		err := r.changeSecrets(datadir.Secrets{Known: [][]byte{newest}, Gossip: newest}, ring.KeepNewest)
 		if err == nil {
-			r.connections.listener.CloseOutdated()
-			r.log.Info("all nodes use the cluster's new secret, and this one no longer accepts the former one")
+			r.Listener.CloseOutdated()
+			r.Log.Info("all nodes use the cluster's new secret, and this one no longer accepts the former one")
 		}
 		return err
 	}
@@ -135,14 +145,14 @@ func (r *secretReplacer) continueReplacement() error {
 // secretsOfOthers returns which secrets the other brokers of the cluster know. It returns an error
 // if one of them does not respond, or does not have the newest secret. The caller passes the
 // [secrets.ID] of that secret.
-func (r *secretReplacer) secretsOfOthers(newestID string) (states []secrets.State, err error) {
-	ctx, cancel := context.WithTimeout(r.run.ctx, clusterTimeout)
+func (r *SecretReplacer) secretsOfOthers(newestID string) (states []secrets.State, err error) {
+	ctx, cancel := context.WithTimeout(r.Context, secretsTimeout)
 	defer cancel()
-	r.metadata.Image().Brokers(func(b *metadata.BrokerInfo) bool {
-		if b.Broker == r.dir.Broker {
+	r.Metadata.Image().Brokers(func(b *metadata.BrokerInfo) bool {
+		if b.Broker == r.Dir.Broker {
 			return true
 		}
-		s, callErr := r.connections.client.SecretsOf(ctx, b)
+		s, callErr := r.Client.SecretsOf(ctx, b)
 		switch {
 		case callErr != nil:
 			err = fmt.Errorf("broker %d is not reached: start it, or remove it from the cluster: %w", b.Broker, callErr)

@@ -1,4 +1,4 @@
-package cluster
+package sockets
 
 import (
 	"errors"
@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// notReadyListener is a bound listener of a node that does not serve clients yet. It resets each
+// NotReadyListener is a bound listener of a node that does not serve clients yet. It resets each
 // connection at once. Otherwise a client would wait for a response until its request times out, and
 // would not try another broker. A broker of Kafka binds its port only when it is ready. This node
 // binds it earlier: if the port is in use, the start must fail before it has written anything.
-type notReadyListener struct {
+type NotReadyListener struct {
 	*net.TCPListener
 	ended chan struct{} // closed when resetConnections has returned
 }
@@ -19,14 +19,14 @@ type notReadyListener struct {
 // acceptRetryInterval is the pause after a connection could not be accepted.
 const acceptRetryInterval = 50 * time.Millisecond
 
-func resetUntilReady(l *net.TCPListener) *notReadyListener {
-	r := &notReadyListener{l, make(chan struct{})}
+func resetUntilReady(l *net.TCPListener) *NotReadyListener {
+	r := &NotReadyListener{l, make(chan struct{})}
 	go r.resetConnections()
 	return r
 }
 
-// resetConnections returns when stopResetting is called, or the listener is closed.
-func (l *notReadyListener) resetConnections() {
+// resetConnections returns when StopResetting is called, or the listener is closed.
+func (l *NotReadyListener) resetConnections() {
 	defer close(l.ended)
 	for {
 		c, err := l.AcceptTCP()
@@ -42,8 +42,8 @@ func (l *notReadyListener) resetConnections() {
 	}
 }
 
-// stopResetting returns the listener for serving clients. Connections are not reset any more.
-func (l *notReadyListener) stopResetting() net.Listener {
+// StopResetting returns the listener for serving clients. Connections are not reset any more.
+func (l *NotReadyListener) StopResetting() net.Listener {
 	// The deadline ends the pending Accept. An error means that the listener is closed, which also
 	// ends Accept.
 	_ = l.SetDeadline(time.Now())

@@ -1,4 +1,4 @@
-package cluster
+package disks
 
 import (
 	"cmp"
@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/wire"
@@ -17,8 +16,8 @@ import (
 // copyRecords implements [disk.Options.CopyRecords]. It copies the records from another broker
 // whose replica is in sync. It tries the leader first, and then the others. It reports that the
 // records were deleted only if all of them have said so.
-func (d *logDirectories) copyRecords(ctx context.Context, key wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
-	m := d.metadata.Image()
+func (d *Directories) copyRecords(ctx context.Context, key wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
+	m := d.opts.Metadata.Image()
 	t := m.TopicByID(key.Topic)
 	if t == nil || int(key.Partition) >= len(t.Partitions) {
 		return storage.Copied{}, disk.ErrNoCopy
@@ -27,7 +26,7 @@ func (d *logDirectories) copyRecords(ctx context.Context, key wire.TopicIDPartit
 		return storage.Copied{}, &metadata.LevelTooLowError{Needs: metadata.LevelOfRepairs, Finalized: m.Level()}
 	}
 	p := &t.Partitions[key.Partition]
-	others := slices.DeleteFunc(slices.Clone(p.ISR), func(id wire.BrokerID) bool { return id == d.dir.Broker })
+	others := slices.DeleteFunc(slices.Clone(p.ISR), func(id wire.BrokerID) bool { return id == d.opts.Dir.Broker })
 	if i := slices.Index(others, p.Leader); i > 0 {
 		others[0], others[i] = others[i], others[0]
 	}
@@ -38,7 +37,7 @@ func (d *logDirectories) copyRecords(ctx context.Context, key wire.TopicIDPartit
 		if b == nil {
 			continue
 		}
-		c, err := d.connections.client.CopyRecords(ctx, b, key, q)
+		c, err := d.opts.Client.CopyRecords(ctx, b, key, q)
 		if err == nil && c.Source != nil && c.Source.Start > q.From {
 			deleted, err = append(deleted, c), fmt.Errorf("broker %d has deleted the records below offset %d", id, c.Source.Start)
 		}
@@ -57,27 +56,11 @@ func (d *logDirectories) copyRecords(ctx context.Context, key wire.TopicIDPartit
 }
 
 // logDamage implements [disk.Options.OnDamage].
-func (d *logDirectories) logDamage(key wire.TopicIDPartition, damage disk.Damage) {
+func (d *Directories) logDamage(key wire.TopicIDPartition, damage disk.Damage) {
 	attributes := []any{"topic", d.topicName(key.Topic), "partition", key.Partition, "from_offset", damage.From, "to_offset", damage.To, "damage", damage.Err}
 	if damage.IsRepaired {
-		d.log.Warn("damaged records were replaced by those of another replica; check the disk if this happens again", attributes...)
+		d.opts.Log.Warn("damaged records were replaced by those of another replica; check the disk if this happens again", attributes...)
 		return
 	}
-	d.log.Error("damaged records could not be replaced by those of another replica; 'kraftgo cluster health' names the next step", append(attributes, "error", damage.RepairError)...)
-}
-
-// reportBadRecords is called when a partition leader has sent damaged records in the response to a
-// fetch. The parameter at is the offset of that fetch. reportBadRecords notifies the leader, which
-// then repairs its log.
-func (n *Node) reportBadRecords(p *replica.Partition, leader wire.BrokerID, at wire.Offset) {
-	m := n.metadata.Image()
-	b := m.Broker(leader)
-	if b == nil || m.Level() < metadata.LevelOfRepairs {
-		return
-	}
-	go func() { // ends after the timeout of the call at the latest
-		if err := n.connections.client.RequestLogCheck(n.run.ctx, b, p.ID, at); err != nil {
-			n.log.Info("could not notify a partition leader of damaged records", "partition", p.Name, "leader", leader, "error", err)
-		}
-	}()
+	d.opts.Log.Error("damaged records could not be replaced by those of another replica; 'kraftgo cluster health' names the next step", append(attributes, "error", damage.RepairError)...)
 }

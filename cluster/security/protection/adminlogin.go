@@ -1,4 +1,4 @@
-package cluster
+package protection
 
 import (
 	"context"
@@ -10,22 +10,23 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
-// adminProtection returns how the admin listener protects what it serves. The parameter address is
+// AdminProtection returns how the admin listener protects what it serves. The parameter address is
 // that of the listener.
-func (s *security) adminProtection(address string) (admin.Protection, error) {
-	if s.config.Settings["admin.security.protocol"] != "SASL_SSL" {
-		if host, _, _ := net.SplitHostPort(address); !isLoopback(host) {
-			s.log.Warn("anyone who can connect to the admin listener can read the metrics of this node; admin.security.protocol=SASL_SSL asks for a login", "address", address)
+func (s *Security) AdminProtection(address string) (admin.Protection, error) {
+	if s.opts.Settings["admin.security.protocol"] != "SASL_SSL" {
+		if host, _, _ := net.SplitHostPort(address); !sockets.IsLoopback(host) {
+			s.opts.Log.Warn("anyone who can connect to the admin listener can read the metrics of this node; admin.security.protocol=SASL_SSL asks for a login", "address", address)
 		}
 		return admin.Protection{}, nil
 	}
-	keys, err := tlskeys.NewListenerKeys(tlskeys.ForListener(s.config.Settings, "admin", "SASL_SSL"), s.log.With("listener", "admin"))
+	keys, err := tlskeys.NewListenerKeys(tlskeys.ForListener(s.opts.Settings, "admin", "SASL_SSL"), s.opts.Log.With("listener", "admin"))
 	if err != nil {
 		return admin.Protection{}, fmt.Errorf("admin.security.protocol: %w", err)
 	}
@@ -44,7 +45,7 @@ func (s *security) adminProtection(address string) (admin.Protection, error) {
 		if err != nil {
 			return err
 		}
-		handlers := s.clients.serving.Load()
+		handlers, _ := s.opts.Serving()
 		if handlers == nil {
 			return errors.New("the node is starting, and does not know yet what this user may see: try again in a few seconds")
 		}
@@ -58,6 +59,6 @@ func (s *security) adminProtection(address string) (admin.Protection, error) {
 	// The result of keys.Config changes when the key files change. So each new connection asks for
 	// it again.
 	encryption.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return keys.Config(), nil }
-	delay, _ := strconv.ParseInt(listenerSetting(s.config.Settings, "admin", "", "connection.failed.authentication.delay.ms"), 10, 64) // the settings were checked before
+	delay, _ := strconv.ParseInt(listenerSetting(s.opts.Settings, "admin", "", "connection.failed.authentication.delay.ms"), 10, 64) // the settings were checked before
 	return admin.Protection{TLS: encryption, Authorize: login, FailureDelay: config.Milliseconds(delay)}, nil
 }

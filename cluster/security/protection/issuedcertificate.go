@@ -1,4 +1,4 @@
-package cluster
+package protection
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -35,25 +36,25 @@ func clockLag(now time.Time) time.Duration {
 
 // usesIssuedCertificate reports whether this node issues the certificate that it shows to clients.
 // It does if it is in a secure cluster, and the operator has not given it another certificate.
-func (s *security) usesIssuedCertificate() bool {
-	return s.authority != nil && s.config.Settings["ssl.keystore.location"] == filepath.Join(s.config.Data, datadir.NodeCertificateName)
+func (s *Security) usesIssuedCertificate() bool {
+	return s.authority != nil && s.opts.Settings["ssl.keystore.location"] == filepath.Join(s.opts.Data, datadir.NodeCertificateName)
 }
 
-// ownHosts returns the names and addresses by which clients and operators reach this node. The
+// OwnHosts returns the names and addresses by which clients and operators reach this node. The
 // parameter adminAddress is that of the admin listener.
-func ownHosts(endpoints []endpoint, adminAddress string) []string {
+func OwnHosts(endpoints []sockets.Endpoint, adminAddress string) []string {
 	hosts := []string{"localhost", "127.0.0.1", "::1"}
 	add := func(host string) {
 		host, _, _ = strings.Cut(host, "%") // a certificate has no zones of IPv6 addresses
-		if host != "" && !isEveryAddress(host) && !slices.Contains(hosts, host) {
+		if host != "" && !sockets.IsEveryAddress(host) && !slices.Contains(hosts, host) {
 			hosts = append(hosts, host)
 		}
 	}
 	for _, e := range endpoints {
-		for _, address := range []string{e.advertise, e.bind} {
+		for _, address := range []string{e.Advertise, e.Bind} {
 			host, _, err := net.SplitHostPort(address)
 			if err == nil && host == "" {
-				host, _ = hostName() // if clients need the name, its error ends the start later
+				host, _ = sockets.HostName() // if clients need the name, its error ends the start later
 			}
 			add(host)
 		}
@@ -63,18 +64,18 @@ func ownHosts(endpoints []endpoint, adminAddress string) []string {
 	return hosts
 }
 
-// issueCertificate issues the certificate that this node shows to clients. It does nothing if the
+// IssueCertificate issues the certificate that this node shows to clients. It does nothing if the
 // node has no authority, or if the operator has given it another certificate.
-func (s *security) issueCertificate() error {
+func (s *Security) IssueCertificate() error {
 	if !s.usesIssuedCertificate() {
 		return nil
 	}
 	now := time.Now()
-	certificate, err := s.authority.IssueNode("kraftgo node", s.hosts, certificateLifetime)
+	certificate, err := s.authority.IssueNode("kraftgo node", s.Hosts, certificateLifetime)
 	if err != nil {
 		return fmt.Errorf("issue the node's certificate: %w", err)
 	}
-	if err := vfs.WritePrivateFile(s.config.Settings["ssl.keystore.location"], certificate.PEM()); err != nil {
+	if err := vfs.WritePrivateFile(s.opts.Settings["ssl.keystore.location"], certificate.PEM()); err != nil {
 		return fmt.Errorf("write the node's certificate: %w", err)
 	}
 	s.issuedAt = now
@@ -88,24 +89,24 @@ func isRenewalDue(issuedAt, now time.Time) bool {
 	return age >= certificateRenewal || age < -time.Minute
 }
 
-// renewCertificate issues a new certificate whenever that is due. It returns when the node stops.
+// RenewCertificate issues a new certificate whenever that is due. It returns when the node stops.
 // The listeners notice that the file has changed.
-func (s *security) renewCertificate() {
+func (s *Security) RenewCertificate() {
 	if !s.usesIssuedCertificate() {
 		return
 	}
 	for pause := certificateCheckInterval; ; {
 		select {
 		case <-time.After(pause):
-		case <-s.run.ctx.Done():
+		case <-s.opts.Context.Done():
 			return
 		}
 		pause = certificateCheckInterval
 		if !isRenewalDue(s.issuedAt, time.Now()) {
 			continue
 		}
-		if err := s.issueCertificate(); err != nil {
-			s.log.Error("could not renew the certificate that clients see; trying again in an hour", "expires", s.issuedAt.Add(certificateLifetime), "error", err)
+		if err := s.IssueCertificate(); err != nil {
+			s.opts.Log.Error("could not renew the certificate that clients see; trying again in an hour", "expires", s.issuedAt.Add(certificateLifetime), "error", err)
 			pause = certificateRetry
 		}
 	}

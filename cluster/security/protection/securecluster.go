@@ -1,10 +1,9 @@
-package cluster
+package protection
 
 import (
 	"crypto/pbkdf2"
 	"crypto/rand"
 	"crypto/sha512"
-	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
@@ -21,7 +21,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
-// A cluster that is founded with [Config.Secure] serves only clients that log in over TLS, and
+// A cluster that is founded with 'kraftgo init --secure' serves only clients that log in over TLS, and
 // denies what no ACL allows. Its nodes have a certificate authority in common. The key of the
 // authority is in the data directory of each node, and in the tokens with which further nodes join.
 // With this key, each node issues the certificate that it shows to clients.
@@ -35,13 +35,13 @@ const (
 	adminIterations = 4096
 )
 
-// newSecret returns a random secret for a cluster.
-func newSecret() []byte { return []byte(rand.Text() + rand.Text()) }
+// NewSecret returns a random secret for a cluster.
+func NewSecret() []byte { return []byte(rand.Text() + rand.Text()) }
 
-// openAuthority makes or reads the authority of a secure cluster, and completes the settings of
-// this node. In other clusters it does nothing.
-func (s *security) openAuthority(dir *datadir.Dir) (err error) {
-	c := s.config
+// OpenAuthority makes or reads the authority of a secure cluster, and completes the settings of
+// this node, whose map it changes. In other clusters it does nothing.
+func (s *Security) OpenAuthority(dir *datadir.Dir) (err error) {
+	c := &s.opts
 	authority := c.Authority
 	switch {
 	case c.Found && c.Secure:
@@ -67,7 +67,7 @@ func (s *security) openAuthority(dir *datadir.Dir) (err error) {
 	if s.authority, err = tlskeys.ReadAuthority(authority, nil); err != nil {
 		return fmt.Errorf("the authority of the cluster (authority.pem in %s): %w; copy the file of another node", c.Data, err)
 	}
-	c.Settings = secureSettings(c.Settings, c.Data)
+	maps.Copy(c.Settings, SecureSettings(c.Settings, c.Data))
 	return nil
 }
 
@@ -81,13 +81,13 @@ func newAuthority() ([]byte, error) {
 	return append(key, a.CertificatePEM()...), err
 }
 
-// secureSettings returns the settings of a node in a secure cluster. These are the given ones. If a
+// SecureSettings returns the settings of a node in a secure cluster. These are the given ones. If a
 // setting that protects the node is missing, it gets a safe default.
-func secureSettings(given map[string]string, dir string) map[string]string {
+func SecureSettings(given map[string]string, dir string) map[string]string {
 	s := maps.Clone(given)
 	for _, name := range []string{"listeners", "advertised.listeners"} {
 		if s[name] != "" {
-			s[name] = nameAddresses(s[name], "SASL_SSL")
+			s[name] = sockets.NameAddresses(s[name], "SASL_SSL")
 		}
 	}
 	if s["sasl.enabled.mechanisms"] == "" {
@@ -102,12 +102,12 @@ func secureSettings(given map[string]string, dir string) map[string]string {
 	return s
 }
 
-// createAdministrator makes the administrator of a new secure cluster, and writes the file with
+// CreateAdministrator makes the administrator of a new secure cluster, and writes the file with
 // which the administrator logs in. It returns the administrator's credential and the settings
 // that make every node enforce ACLs, as records for the metadata. If the cluster is not a secure
 // one, it does nothing, and returns no records.
-func (s *security) createAdministrator() ([]metadata.Record, error) {
-	if !s.config.Secure {
+func (s *Security) CreateAdministrator() ([]metadata.Record, error) {
+	if !s.opts.Secure {
 		return nil, nil
 	}
 	password, salt := rand.Text(), make([]byte, sasl.SaltBytes) // a salt of another form would show that this user exists
@@ -116,13 +116,13 @@ func (s *security) createAdministrator() ([]metadata.Record, error) {
 	if err != nil {
 		return nil, fmt.Errorf("hash the administrator's password: %w", err)
 	}
-	records, results := control.AlterCredentials(s.image(), nil, []control.CredentialUpsertion{
+	records, results := control.AlterCredentials(s.opts.Image(), nil, []control.CredentialUpsertion{
 		{User: adminUser, Mechanism: metadata.ScramSHA512, Iterations: adminIterations, Salt: salt, SaltedPassword: salted},
 	})
 	if refusal := results[0].Refusal; refusal != nil {
 		return nil, refusal
 	}
-	properties := config.FormatProperty("bootstrap.servers", s.sockets.endpoints[0].advertise) +
+	properties := config.FormatProperty("bootstrap.servers", s.opts.Sockets.Endpoints[0].Advertise) +
 		config.FormatProperty("security.protocol", "SASL_SSL") +
 		config.FormatProperty("sasl.mechanism", "SCRAM-SHA-512") +
 		config.FormatProperty("sasl.jaas.config", `org.apache.kafka.common.scram.ScramLoginModule required username="`+adminUser+`" password="`+password+`";`)
@@ -130,31 +130,23 @@ func (s *security) createAdministrator() ([]metadata.Record, error) {
 		properties += config.FormatProperty("ssl.truststore.type", "PEM") +
 			config.FormatProperty("ssl.truststore.certificates", string(s.authority.CertificatePEM()))
 	}
-	name := filepath.Join(s.config.Data, datadir.AdminPropertiesName)
+	name := filepath.Join(s.opts.Data, datadir.AdminPropertiesName)
 	if err := vfs.WritePrivateFile(name, []byte(properties)); err != nil {
 		return nil, fmt.Errorf("write the file with which the administrator logs in: %w", err)
 	}
-	return append(records, control.Protect(s.image(), foundedSuperUsers)...), nil
+	return append(records, control.Protect(s.opts.Image(), FoundedSuperUsers)...), nil
 }
 
-// checkSecure returns an error if [Config.Secure] is set for a node that founds no cluster.
-func checkSecure(c *Config) error {
-	if c.Secure && !c.Found {
-		return errors.New("only 'kraftgo init' takes --secure. A node that joins a secure cluster with a token is secure without this flag")
-	}
-	return nil
-}
-
-// checkFirstLogin returns an error if the administrator of a new secure cluster could not log in
-// with the file that [security.createAdministrator] writes.
-func (s *security) checkFirstLogin() error {
-	if !s.config.Secure {
+// CheckFirstLogin returns an error if the administrator of a new secure cluster could not log in
+// with the file that [security.CreateAdministrator] writes.
+func (s *Security) CheckFirstLogin() error {
+	if !s.opts.Secure {
 		return nil
 	}
-	e := s.sockets.endpoints[0]
-	hasMechanism := slices.ContainsFunc(e.protection.mechanisms, func(m sasl.Mechanism) bool { return m.Name() == sasl.ScramSHA512 })
-	if e.protocol != "SASL_SSL" || !hasMechanism {
-		return fmt.Errorf("the administrator of a secure cluster could not log in: listener %s needs the protocol SASL_SSL and, in sasl.enabled.mechanisms, SCRAM-SHA-512", e.name)
+	e := s.opts.Sockets.Endpoints[0]
+	hasMechanism := slices.ContainsFunc(s.protections[0].Mechanisms, func(m sasl.Mechanism) bool { return m.Name() == sasl.ScramSHA512 })
+	if e.Protocol != "SASL_SSL" || !hasMechanism {
+		return fmt.Errorf("the administrator of a secure cluster could not log in: listener %s needs the protocol SASL_SSL and, in sasl.enabled.mechanisms, SCRAM-SHA-512", e.Name)
 	}
 	return nil
 }

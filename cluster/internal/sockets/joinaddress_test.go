@@ -1,4 +1,4 @@
-package cluster
+package sockets
 
 import (
 	"maps"
@@ -18,14 +18,23 @@ func TestANodeThatJoinsFromAfarTakesAReachableAddress(t *testing.T) {
 		{own: "10.0.0.2", given: "listeners=:9092", want: between},
 		{own: "10.0.0.2", given: "internal.listener=:1 gossip.advertised.listener=a:2"},
 	} {
-		if got, err := joinAddresses(pairsOf(c.given), c.own, c.isSecure); err != nil || !maps.Equal(got, pairsOf(c.want)) {
+		if got, err := JoinAddresses(settingsOf(c.given), c.own, c.isSecure); err != nil || !maps.Equal(got, settingsOf(c.want)) {
 			t.Errorf("%+v: got %v, %v", c, got, err)
 		}
 	}
-	if _, err := joinAddresses(nil, "10.0.0.2", false); err == nil || !strings.Contains(err.Error(), "--client 10.0.0.2:9092") {
+	if _, err := JoinAddresses(nil, "10.0.0.2", false); err == nil || !strings.Contains(err.Error(), "--client 10.0.0.2:9092") {
 		t.Errorf("without a login for clients: %v, want an error that names the flag", err)
 	}
-	if got := addressTowards("127.0.0.2:9094"); got != "" {
+	if got := AddressTowards("127.0.0.2:9094"); got != "" {
 		t.Errorf("the address towards this machine is %q, want none", got)
 	}
+}
+
+func settingsOf(text string) map[string]string {
+	out := map[string]string{}
+	for pair := range strings.FieldsSeq(text) {
+		name, value, _ := strings.Cut(pair, "=")
+		out[name] = value
+	}
+	return out
 }

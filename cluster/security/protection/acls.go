@@ -1,4 +1,4 @@
-package cluster
+package protection
 
 import (
 	"time"
@@ -12,25 +12,25 @@ import (
 // A controller of release 0.2 lets a config request remove the settings with which a secure cluster
 // enforces ACLs. This file notices that, and puts them back.
 
-// foundedSuperUsers is the value of super.users with which a secure cluster is founded.
-const foundedSuperUsers = "User:" + adminUser
+// FoundedSuperUsers is the value of super.users with which a secure cluster is founded.
+const FoundedSuperUsers = "User:" + adminUser
 
 // protectionCheckInterval is how often the controller looks whether it can put the settings back.
 const protectionCheckInterval = time.Second
 
 // hasLostProtection reports whether the cluster was founded as a secure one, and its metadata does
 // not make nodes enforce ACLs any more.
-func (s *security) hasLostProtection() bool {
-	return s.authority != nil && len(control.Protect(s.image(), foundedSuperUsers)) > 0
+func (s *Security) hasLostProtection() bool {
+	return s.authority != nil && len(control.Protect(s.opts.Image(), FoundedSuperUsers)) > 0
 }
 
-// restoreProtection puts the lost settings back when this node is the controller, if the node
+// RestoreProtection puts the lost settings back when this node is the controller, if the node
 // itself enforces ACLs. Otherwise it only warns, since the clients of the cluster may have no ACLs
 // by now. It returns when the node stops.
-func (s *security) restoreProtection(controller *lifecycle.Controller, settings control.Settings) {
+func (s *Security) RestoreProtection(controller *lifecycle.Controller, settings control.Settings) {
 	if !api.EnforcesACLs(settings) {
 		if s.hasLostProtection() {
-			s.log.Warn("this cluster was founded with --secure, but a config request has removed cluster.acls: every client that logs in may do everything. " +
+			s.opts.Log.Warn("this cluster was founded with --secure, but a config request has removed cluster.acls: every client that logs in may do everything. " +
 				"Grant the users their rights, and then restart each node once with --set cluster.acls=enforced")
 		}
 		return
@@ -39,14 +39,14 @@ func (s *security) restoreProtection(controller *lifecycle.Controller, settings 
 	defer tick.Stop()
 	for {
 		if controller.IsActive() && s.hasLostProtection() {
-			err := controller.Change(s.run.ctx, func(m *metadata.Image) []metadata.Record { return control.Protect(m, foundedSuperUsers) })
+			err := controller.Change(s.opts.Context, func(m *metadata.Image) []metadata.Record { return control.Protect(m, FoundedSuperUsers) })
 			if err == nil {
-				s.log.Warn("a config request had removed the settings that make the nodes of this secure cluster enforce ACLs, and they are restored; restart the nodes that have started since")
+				s.opts.Log.Warn("a config request had removed the settings that make the nodes of this secure cluster enforce ACLs, and they are restored; restart the nodes that have started since")
 			}
 		}
 		select {
 		case <-tick.C:
-		case <-s.run.ctx.Done():
+		case <-s.opts.Context.Done():
 			return
 		}
 	}
