@@ -39,7 +39,7 @@ test *ARGS:
 
 # the concurrent packages under the race detector
 race:
-    go test -race ./cluster ./cluster/listen ./replication/... ./storage/... ./coordinator/... ./metadata/...
+    go test -race ./cluster ./cluster/simnodes ./cluster/e2e/disks ./cluster/e2e/membership ./cluster/e2e/replicas ./cluster/e2e/requests ./cluster/e2e/security ./cluster/listen ./replication/... ./storage/... ./coordinator/... ./metadata/...
 
 # the models of storage, groups, metadata and replication, with many more random runs than `test`
 model CHECKS="5000":
@@ -51,11 +51,11 @@ explore RUN="full":
 
 # the metadata plane (raft, feed, gossip, heartbeats, fencing) of whole clusters under random faults, in simulated time: SEEDS runs
 sim-metadata SEEDS="2000" FIRST="0":
-    GOGC=400 SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} go test ./cluster -run SimulatedMetadata -v -timeout 60m
+    GOGC=400 SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} go test ./cluster/simnodes -run SimulatedMetadata -v -timeout 60m
 
 # whole clusters with real nodes and real clients (franz-go) that use transactions, compaction, moves and repairs, on networks and disks that fail, in simulated time: SEEDS runs
 sim-nodes SEEDS="1000" FIRST="0":
-    GOGC=400 SIM_DATA_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} go test -tags synctests ./cluster -count 1 -run SimulatedClusters -v -timeout 60m
+    GOGC=400 SIM_DATA_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} go test -tags synctests ./cluster/simnodes -count 1 -run SimulatedClusters -v -timeout 60m
 
 # whole clusters in one goroutine, under faults, replayable to the byte: SEEDS runs
 sim SEEDS="5000" FIRST="0":
@@ -75,11 +75,11 @@ mutants:
 
 # one seed of `sim-nodes` TIMES times, with the whole logs of the nodes if it fails (a seed fixes the faults, not the order of goroutines)
 sim-nodes-seed N TIMES="10":
-    GOGC=400 SIM_DATA_SEEDS=1 SIM_FIRST={{N}} SIM_LOG_LINES=100000 go test -tags synctests ./cluster -count {{TIMES}} -run SimulatedClusters -failfast
+    GOGC=400 SIM_DATA_SEEDS=1 SIM_FIRST={{N}} SIM_LOG_LINES=100000 go test -tags synctests ./cluster/simnodes -count {{TIMES}} -run SimulatedClusters -failfast
 
 # `sim-nodes` with a known mistake (M1, M7, or M31 to M35) in the code, until a seed finds it: for M7, after a thousand seeds or so
 mutant-nodes M="7" SEEDS="8000":
-    ! GOGC=400 MUTANT={{M}} SIM_DATA_SEEDS={{SEEDS}} go test -tags synctests,mutant ./cluster -count 1 -run SimulatedClusters -failfast -timeout 60m
+    ! GOGC=400 MUTANT={{M}} SIM_DATA_SEEDS={{SEEDS}} go test -tags synctests,mutant ./cluster/simnodes -count 1 -run SimulatedClusters -failfast -timeout 60m
 
 # three real brokers with a disk and a network each, under every fault there is, with the workload and the checks of `sim-nodes` (as root; needs iptables and ping). CHAOS_SECURE=1: over SASL_SSL
 chaos SECONDS="1200":
@@ -99,7 +99,7 @@ suspects CASES="100":
 
 # bits flipped in the logs of three nodes under load, which must be found and repaired
 flips COUNT="200":
-    SCRUB_FLIPS={{COUNT}} SCRUB_SEED=${SCRUB_SEED:-$(date +%s)} go test ./cluster -count 1 -run TestFlippedBits -v -timeout 60m
+    SCRUB_FLIPS={{COUNT}} SCRUB_SEED=${SCRUB_SEED:-$(date +%s)} go test ./cluster/e2e/disks -count 1 -run TestFlippedBits -v -timeout 60m
 
 # one of four nodes is taken out under load, or killed and replaced, with MB megabytes of records
 decommission MB="2048":
@@ -168,7 +168,7 @@ bench-footprint *ARGS: build
 
 # the controller of 10, 30 and 100 brokers with 2,000 partitions each, in simulated time (the last needs 20 GB)
 bench-scale *BROKERS="10 30 100":
-    for n in {{BROKERS}}; do SCALE_BROKERS=$n GOMEMLIMIT=18GiB go test ./cluster -count 1 -run 'TestScale$' -v -timeout 3h; done
+    for n in {{BROKERS}}; do SCALE_BROKERS=$n GOMEMLIMIT=18GiB go test ./cluster/simnodes -count 1 -run 'TestScale$' -v -timeout 3h; done
 
 # what runs before a change lands
 ci:

@@ -38,7 +38,7 @@ func (n *Node) connectionOptions() rpc.Options {
 			id.HoldsHistory = n.dir.HoldsHistory(n.metadata.Image())
 			return id
 		},
-		Secrets: n.connections.secrets, RequiresEncryption: n.connections.encryptionRequired.Load, Check: n.checkNode, Log: n.log, Dial: n.testHooks.dial,
+		Secrets: n.connections.secrets, RequiresEncryption: n.connections.encryptionRequired.Load, Check: n.checkNode, Log: n.log, Dial: n.testHooks.Dial,
 		OnPeerDisconnected: func(peer rpc.Identity) { n.controlPlane.suspect(peer.Directory) },
 	}
 }

@@ -62,8 +62,8 @@ func (n *Node) openMetadata() (err error) {
 		n.security.FollowCredentials(image, records)
 		n.controlPlane.changeLog.logChanges(image, records)
 		n.requireEncryption(image)
-		if n.testHooks.applied != nil {
-			n.testHooks.applied(image)
+		if n.testHooks.Applied != nil {
+			n.testHooks.Applied(image)
 		}
 		if p := n.partitions.placement.Load(); p != nil {
 			p.Apply(image, records)
@@ -114,8 +114,8 @@ func (n *Node) openQuorum(dir string, addresses *calls.Addresses) (err error) {
 		Dir: dir, ID: n.dir.ID, Address: n.sockets.InternalAddr, Bootstrap: n.config.Found, Metadata: n.metadata,
 		Streams: raftStreams{n}, Resolve: addresses.Resolve, OnLeadership: n.onLeadership, OnFollowing: n.controlPlane.onFollowing, Fatal: n.run.fail, Logger: n.log,
 	}
-	if n.testHooks.tuneQuorum != nil {
-		n.testHooks.tuneQuorum(&o)
+	if n.testHooks.TuneQuorum != nil {
+		n.testHooks.TuneQuorum(&o)
 	}
 	if n.quorum, err = quorum.Open(o); err != nil {
 		return err
@@ -170,8 +170,8 @@ func (n *Node) foundCluster() error {
 func (n *Node) onLeadership(term wire.Term) {
 	c := &n.controlPlane
 	<-c.opened
-	if term != 0 && n.testHooks.onLeadership != nil {
-		n.testHooks.onLeadership(term)
+	if term != 0 && n.testHooks.OnLeadership != nil {
+		n.testHooks.OnLeadership(term)
 	}
 	c.supervisor.SetTerm(term)
 	// The controller does not fetch metadata from other nodes. When this node stops being the

@@ -43,7 +43,7 @@ func (n *Node) openDirectory() (err error) {
 	if o.Broker, err = givenBrokerID(c.Settings); err != nil {
 		return err
 	}
-	n.seeds = seeds.Seeds{Addresses: c.Seeds, Secrets: n.connections.secrets, Expect: c.Expect, Dial: n.testHooks.dial, Log: n.log}
+	n.seeds = seeds.Seeds{Addresses: c.Seeds, Secrets: n.connections.secrets, Expect: c.Expect, Dial: n.testHooks.Dial, Log: n.log}
 	if c.Join {
 		if o.Join, err = n.seeds.FindCluster(n.run.ctx); err != nil {
 			return err

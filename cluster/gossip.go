@@ -17,7 +17,7 @@ func (n *Node) joinGossip() error {
 	changed := make(chan struct{}, 1)
 	g, err := gossip.Start(gossip.Options{
 		TCP: s.GossipTCP, UDP: s.GossipUDP, Advertise: s.GossipAddr, Self: self, Secrets: n.connections.secrets, Seeds: n.config.Seeds,
-		PeersFile: filepath.Join(n.config.Data, "peers.json"), Log: n.log, Dial: n.testHooks.dial,
+		PeersFile: filepath.Join(n.config.Data, "peers.json"), Log: n.log, Dial: n.testHooks.Dial,
 		OnChange: func() {
 			puller.Wake()
 			select {

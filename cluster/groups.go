@@ -34,7 +34,7 @@ type coordinators struct {
 // openCoordinators opens the coordinators. They serve no group and no transaction until a
 // leadershipObserver notifies them of a partition that this broker leads.
 func (n *Node) openCoordinators() (err error) {
-	open := n.testHooks.openOffsets
+	open := n.testHooks.OpenOffsets
 	if open == nil {
 		open = func() (*kv.Store, error) { return kv.Open(filepath.Join(n.config.Data, "offsets"), n.run.fail) }
 	}

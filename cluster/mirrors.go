@@ -17,7 +17,7 @@ func (n *Node) openMirrors(handlers *api.Broker) {
 		Groups: n.coordinators.groups, Controller: n.controlPlane.controller, ProducerIDs: n.coordinators.producerIDs,
 		Await: n.metadata.WaitPublished, Call: n.connections.client.Mirror, CreateTopics: handlers.AutoCreateTopics, MemoryBytes: memory.Limit(),
 	}
-	if dial := n.testHooks.dial; dial != nil {
+	if dial := n.testHooks.Dial; dial != nil {
 		o.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
 	}
 	s := mirror.New(n.run.ctx, o)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/internal/disks"
+	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/internal/laststart"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/seeds"
@@ -22,13 +22,10 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/cluster/security/protection"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/disk"
-	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -36,7 +33,7 @@ import (
 type Node struct {
 	config    Config
 	log       *slog.Logger
-	testHooks testHooks
+	testHooks hooks.Hooks
 	settings  brokerSettings
 	live      liveSettings
 	run       *runState
@@ -62,18 +59,6 @@ type Node struct {
 	shares       shareGroups
 }
 
-// testHooks has what tests replace in a node: its network, its disks, and what is called at some
-// events. If a field is nil, the node uses the real network or disk, or calls nothing.
-type testHooks struct {
-	dial         func(ctx context.Context, address string) (net.Conn, error)
-	tuneQuorum   func(*quorum.Options)     // changes how the quorum is opened
-	tuneDisk     func(*disk.Options)       // changes how the log directory is opened
-	openOffsets  func() (*kv.Store, error) // opens the store of the offsets
-	applied      func(*metadata.Image)     // called with every new image of the metadata
-	onLeadership func(wire.Term)           // called when this node becomes the controller
-	settings     map[string]string         // the node's settings; only the test function startNodesWithHooks reads them
-}
-
 const (
 	// clusterTimeout bounds the wait for the quorum when this node founds a cluster.
 	clusterTimeout = 60 * time.Second
@@ -83,15 +68,16 @@ const (
 
 // Start starts the node that the config describes. If the cluster cannot be reached, Start waits
 // for it, at most until ctx ends. When Start returns without an error, the node serves clients.
-func Start(ctx context.Context, c Config) (*Node, error) { return startWithHooks(ctx, c, testHooks{}) }
-
-// startWithHooks does what [Start] does. The parameter hooks has what a test replaces.
-func startWithHooks(ctx context.Context, c Config, hooks testHooks) (*Node, error) {
+func Start(ctx context.Context, c Config) (*Node, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	if c.Build == (buildinfo.Build{}) {
 		c.Build = buildinfo.Current()
+	}
+	testHooks := hooks.From(ctx)
+	if testHooks.IsStepwise {
+		return newNode(c, testHooks), nil
 	}
 	notes, err := CheckSettings(c.Settings)
 	if err != nil {
@@ -106,7 +92,7 @@ func startWithHooks(ctx context.Context, c Config, hooks testHooks) (*Node, erro
 			return nil, err
 		}
 	}
-	n := newNode(c, hooks)
+	n := newNode(c, testHooks)
 	defer context.AfterFunc(ctx, n.run.cancel)()
 	n.run.starting.Store(true)
 	for _, step := range []func() error{n.openDirectory, n.bindSockets, n.openMetadata, n.joinGossip, n.openStorage, n.register, n.openPartitions, n.serve, n.openConsole} {
@@ -121,8 +107,8 @@ func startWithHooks(ctx context.Context, c Config, hooks testHooks) (*Node, erro
 }
 
 // newNode returns a node that has opened nothing yet.
-func newNode(c Config, hooks testHooks) *Node {
-	n := &Node{config: c, log: c.Log, testHooks: hooks, run: newRunState(c.Log)}
+func newNode(c Config, testHooks hooks.Hooks) *Node {
+	n := &Node{config: c, log: c.Log, testHooks: testHooks, run: newRunState(c.Log)}
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
 	n.clients.limits = listen.NewLimiter(listen.Limits{})

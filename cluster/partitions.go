@@ -71,7 +71,7 @@ func (n *Node) openStorage() error {
 		BeforeClean: func(topic string, id wire.TopicIDPartition) (wire.Offset, error) {
 			return n.partitions.beforeClean(id, &n.coordinators, topic)
 		},
-		OnSync: n.metrics.ObserveSync, Fail: n.run.fail, FailStart: n.run.failStart, OnHang: n.onDiskHang, OnFull: n.onDiskFull, Tune: n.testHooks.tuneDisk,
+		OnSync: n.metrics.ObserveSync, Fail: n.run.fail, FailStart: n.run.failStart, OnHang: n.onDiskHang, OnFull: n.onDiskFull, Tune: n.testHooks.TuneDisk,
 	})
 	s, report, err := n.partitions.directories.Open(dir)
 	if errors.Is(err, storage.ErrCorrupt) {

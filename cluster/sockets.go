@@ -67,7 +67,7 @@ func (n *Node) bindSockets() (err error) {
 // chooseJoinAddresses gives a joining node addresses that its cluster can reach, if that cluster is
 // on other machines. The defaults are on loopback, where the other nodes would call themselves.
 func (n *Node) chooseJoinAddresses() error {
-	if len(n.seeds.Members) == 0 || n.testHooks.dial != nil {
+	if len(n.seeds.Members) == 0 || n.testHooks.Dial != nil {
 		return nil
 	}
 	own := sockets.AddressTowards(n.seeds.Members[0].Gossip)

@@ -1,0 +1,366 @@
+package simnodes
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime/pprof"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
+	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// simStore has the raft log and the vote of a simulated node in memory. Its writes can be made to
+// hang or fail.
+type simStore struct {
+	*raft.InmemStore
+	hung     atomic.Pointer[chan struct{}] // writes wait until this channel is closed; nil: they do not wait
+	failures atomic.Int64                  // how many of the next appends fail
+}
+
+// wait waits while writes hang.
+func (s *simStore) wait() {
+	if hang := s.hung.Load(); hang != nil {
+		<-*hang
+	}
+}
+
+func (s *simStore) SetUint64(key []byte, value uint64) error {
+	s.wait()
+	return s.InmemStore.SetUint64(key, value)
+}
+
+func (s *simStore) StoreLogs(l []*raft.Log) error {
+	s.wait()
+	if s.failures.Add(-1) >= 0 {
+		return errors.New("injected: the disk is full")
+	}
+	return s.InmemStore.StoreLogs(l)
+}
+
+// LastIndex returns the index of the last entry, as raft's store on a disk does. If the log has a
+// gap and all entries after the gap are deleted, the InmemStore returns a wrong index. A log gets a
+// gap when raft installs a snapshot from the leader, but keeps some older entries.
+func (s *simStore) LastIndex() (uint64, error) {
+	last, err := s.InmemStore.LastIndex()
+	for last > 0 && s.GetLog(last, new(raft.Log)) != nil {
+		last--
+	}
+	return last, err
+}
+
+// hangWrites makes all writes wait until endHang is called.
+func (s *simStore) hangWrites() {
+	c := make(chan struct{})
+	s.hung.Store(&c)
+}
+
+// endHang lets waiting writes continue. It does nothing if writes do not hang.
+func (s *simStore) endHang() {
+	if c := s.hung.Swap(nil); c != nil {
+		close(*c)
+	}
+}
+
+// simSnapshots keeps the newest snapshot that was written completely, as raft's store in files
+// does. Raft's own store in memory would already return a snapshot that is still being written.
+type simSnapshots struct {
+	mu     sync.Mutex   // no other lock is taken under it
+	newest *simSnapshot // nil: there is none
+}
+
+type simSnapshot struct {
+	bytes.Buffer
+	store *simSnapshots
+	meta  raft.SnapshotMeta
+}
+
+func (s *simSnapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+	return &simSnapshot{store: s, meta: raft.SnapshotMeta{Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term, Configuration: c, ConfigurationIndex: at}}, nil
+}
+
+func (s *simSnapshots) List() ([]*raft.SnapshotMeta, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest == nil {
+		return nil, nil
+	}
+	meta := s.newest.meta
+	return []*raft.SnapshotMeta{&meta}, nil
+}
+
+func (s *simSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest == nil || s.newest.meta.ID != id {
+		return nil, nil, fmt.Errorf("no snapshot %s", id)
+	}
+	meta := s.newest.meta
+	return &meta, io.NopCloser(bytes.NewReader(s.newest.Bytes())), nil
+}
+
+func (s *simSnapshot) ID() string    { return s.meta.ID }
+func (s *simSnapshot) Cancel() error { return nil }
+
+func (s *simSnapshot) Close() error {
+	s.store.mu.Lock()
+	defer s.store.mu.Unlock()
+	s.meta.Size = int64(s.Len())
+	s.store.newest = s
+	return nil
+}
+
+// simProcess is one run of a node, from its start to its end.
+type simProcess struct {
+	*cluster.Node
+	hooks.Parts
+	Config cluster.Config
+}
+
+// simNode is a node of a simulation, with its disks and its place in the network. One process after
+// the other runs on it, each of which is a [simProcess]. Without a simDisk the processes have only the
+// parts for the metadata, and no partitions.
+type simNode struct {
+	sim       *simulation
+	number    int    // the number of the node, from 1 on
+	host      string // its IP address
+	dir       string // its data directory, which is on a real disk
+	store     *simStore
+	snapshots *simSnapshots
+	fs        *vfs.Mem                                  // the log directory of a node without partitions
+	disk      *simDisk                                  // nil: the node has no partitions
+	wrapConn  func(c net.Conn, address string) net.Conn // for each connection that the node opens; may be nil
+
+	process  atomic.Pointer[simProcess] // nil: none runs
+	started  chan struct{}              // is closed when the start of the process has ended, with or without an error
+	detached bool                       // the process is cut off, as if it had ended; its goroutines may still run
+}
+
+func (x *simNode) dialer() func(context.Context, string) (net.Conn, error) {
+	dial := x.sim.net.dialer(x.host)
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		c, err := dial(ctx, address)
+		if err == nil && x.wrapConn != nil {
+			c = x.wrapConn(c, address)
+		}
+		return c, err
+	}
+}
+
+// newNode returns a node with empty disks, on which no process runs yet.
+func (s *simulation) newNode(number int) *simNode {
+	x := &simNode{sim: s, number: number, host: fmt.Sprintf("10.0.0.%d", number)}
+	x.wipe()
+	return x
+}
+
+// wipe replaces the data directory, the raft log, the snapshots and the log directory of the node
+// by empty ones, but not its simDisk. No process may run meanwhile.
+func (x *simNode) wipe() {
+	dir, err := os.MkdirTemp(x.sim.root, fmt.Sprintf("n%d-", x.number))
+	if err != nil {
+		x.sim.t.Fatal(err)
+	}
+	x.dir, x.store, x.snapshots, x.fs = filepath.Join(dir, "data"), &simStore{InmemStore: raft.NewInmemStore()}, &simSnapshots{}, vfs.NewMem()
+	if err := x.fs.Mkdir("/logs"); err != nil {
+		x.sim.t.Fatal(err)
+	}
+}
+
+// startKind says whether a node that starts is in the cluster already, founds it or joins it.
+type startKind int
+
+const (
+	asMember  startKind = iota // the node is in the cluster already
+	asFounder                  // the node founds the cluster
+	asNewNode                  // the node joins the cluster
+)
+
+// start starts a process on the node, and does not wait for it.
+func (x *simNode) start(kind startKind) {
+	s := x.sim
+	n := &simProcess{Config: cluster.Config{
+		Data: x.dir, Found: kind == asFounder, Join: kind == asNewNode, Seeds: s.gossipAddresses(x), Log: slog.New(slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelInfo})).With("node", x.number),
+		Settings: map[string]string{},
+	}}
+	h := hooks.Hooks{
+		IsStepwise: true, Dial: x.dialer(),
+		TuneQuorum: func(o *quorum.Options) {
+			o.Store, o.Snapshots, o.SnapshotThreshold, o.TrailingLogs, o.SnapshotInterval = x.store, x.snapshots, 60, 40, 7*time.Second
+		},
+		Applied:      func(m *metadata.Image) { s.checkImage(x, m) },
+		OnLeadership: func(term wire.Term) { s.noteController(x, n.Dir().ID, term) },
+	}
+	maps.Copy(n.Config.Settings, s.settings)
+	if s.isLarge {
+		n.Config.Settings["broker.rack"], h.Applied = fmt.Sprint(x.number%scaleRacks), nil
+		h.TuneQuorum = func(o *quorum.Options) { o.Store, o.Snapshots = x.store, x.snapshots }
+	}
+	if x.disk != nil {
+		x.disk.prepareStart(x, n, &h)
+	}
+	var err error
+	if n.Node, err = cluster.Start(hooks.With(context.Background(), h), n.Config); err != nil {
+		s.t.Fatal(err)
+	}
+	n.Parts = hooks.PartsOf(n.Node)
+	own := n.Steps()
+	steps := []func() error{own.OpenDirectory, func() error { return x.openSockets(n) }, own.OpenMetadata, own.JoinGossip, x.createRaftFile}
+	if x.disk == nil {
+		steps = append(steps, func() error { return x.openLogs(n) }, own.Register, own.ServeMetadata)
+	} else {
+		steps = append(steps, own.OpenStorage, func() error { return x.disk.startMaintenance(x, n) }, own.Register, own.OpenPartitions, own.Serve)
+	}
+	up := make(chan struct{})
+	x.started, x.detached = up, false
+	x.process.Store(n)
+	go func() {
+		defer close(up)
+		pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("node", fmt.Sprint(x.number)))) // its goroutines inherit this
+		for _, step := range steps {
+			if err := step(); err != nil {
+				if n.Context().Err() == nil {
+					s.addFailure("node %d does not start: %v", x.number, err)
+				}
+				return
+			}
+		}
+	}()
+}
+
+// openSockets is the step of a start that opens the sockets of n in the simulated network.
+func (x *simNode) openSockets(n *simProcess) error {
+	at := func(port int) string { return fmt.Sprintf("%s:%d", x.host, port) }
+	bound := sockets.Sockets{
+		Internal: x.sim.net.listen(at(9093)), GossipTCP: x.sim.net.listen(at(9094)), GossipUDP: x.sim.net.socket(at(9094)),
+		InternalAddr: at(9093), GossipAddr: at(9094), Endpoints: []sockets.Endpoint{{Name: "PLAINTEXT", Advertise: at(9092)}},
+	}
+	if x.disk != nil {
+		bound.Clients = append(bound.Clients, x.sim.net.listen(at(9092)))
+	}
+	n.Steps().UseSockets(bound, x.sim.net.listen(at(9644)))
+	return nil
+}
+
+// createRaftFile creates an empty raft.db. The raft log of a simulated node is in memory, and not
+// in this file. But a node that starts takes the file as the sign that it has a metadata log.
+func (x *simNode) createRaftFile() error {
+	return os.WriteFile(filepath.Join(x.dir, "metadata", "raft.db"), nil, 0o600)
+}
+
+// openLogs is the step of a start that opens the log directory of a node without partitions.
+func (x *simNode) openLogs(n *simProcess) error {
+	s, _, err := replica.OpenStorage(disk.Options{Dir: "/logs", FS: x.fs, BootID: func() string { return "simulated" }})
+	n.Steps().UseStorage(s)
+	return err
+}
+
+// kill ends the process at once, and waits for its goroutines. It does nothing if none runs.
+func (x *simNode) kill() { x.end(false) }
+
+// stop makes a controlled shutdown of the process. It does nothing if none runs.
+func (x *simNode) stop() { x.end(true) }
+
+// detach cuts the process off from the network and the disk, as if it had ended. Its goroutines may
+// still run. A call of kill must follow, which waits for them.
+func (x *simNode) detach() {
+	n := x.process.Load()
+	if n == nil || x.detached {
+		return
+	}
+	x.checkFailure(n)
+	x.detached = true
+	x.sim.net.detach(x.host)
+	n.Steps().Cancel()
+	if x.disk != nil {
+		x.disk.detach()
+	}
+}
+
+// checkFailure fails the run if n has reported that it cannot continue, unless the reason is a
+// damaged replica, for which it must start again. It reports whether that is the reason.
+func (x *simNode) checkFailure(n *simProcess) (mustRestart bool) {
+	select {
+	case err := <-n.Failed():
+		if canRestart, _ := cluster.CanStartAgain(err); canRestart && errors.Is(err, replica.ErrDamagedLate) {
+			return true
+		}
+		x.sim.addFailure("node %d failed: %v", x.number, err)
+	default:
+	}
+	return false
+}
+
+// end does what [simNode.stop] does if orderly is true, and what [simNode.kill] does if it is
+// false.
+func (x *simNode) end(orderly bool) {
+	n := x.process.Load()
+	if n == nil {
+		return
+	}
+	if !orderly {
+		x.detach()
+	}
+	x.process.Store(nil)
+	x.store.endHang()
+	x.store.failures.Store(0)
+	n.Steps().Cancel()
+	<-x.started
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	if orderly {
+		n.Steps().HandOver(ctx)
+	}
+	if x.disk != nil {
+		x.disk.release()
+	}
+	if x.detached {
+		cancel() // the process need not wait for requests, since its responses reach no other node
+	}
+	if err := n.Steps().Close(ctx); err != nil && !x.detached {
+		x.sim.t.Logf("node %d: close: %v", x.number, err)
+	}
+	if !x.detached {
+		x.checkFailure(n)
+	}
+	x.sim.net.closeSockets(x.host)
+	x.sim.net.attach(x.host)
+}
+
+// currentProcess returns the process that runs on this simNode, or nil if none runs.
+func (x *simNode) currentProcess() *simProcess { return x.process.Load() }
+
+// image returns the newest metadata of the process that runs; nil: there is no process, or it has
+// no metadata yet.
+func (x *simNode) image() *metadata.Image {
+	n := x.process.Load()
+	if n == nil || !n.HasMetadata() {
+		return nil
+	}
+	return n.Metadata().Image()
+}
+
+// ready reports whether a process runs and serves clients.
+func (x *simNode) ready() bool {
+	n := x.process.Load()
+	return n != nil && n.IsServing()
+}

@@ -1,0 +1,167 @@
+//go:build synctests
+
+package simnodes
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+)
+
+// surroundings are what a run has besides its faults.
+type surroundings struct {
+	// hasDefaults says that the brokers have the product's timeouts, leases and min.insync.replicas. Only
+	// the settings that make logs roll and get cleaned within seconds differ.
+	hasDefaults bool
+	racks       int  // 0: the brokers have none
+	finalizes   bool // the cluster begins at the level of the last release
+	// The round trips between nodes and to clients while there are faults.
+	nodeRoundTrip, clientRoundTrip time.Duration
+}
+
+// drawSurroundings draws the surroundings of a run. SIM_MENU may name "defaults", "short timeouts",
+// "finalize" and "distance".
+func drawSurroundings(seed uint64) (s surroundings) {
+	random := rand.New(rand.NewPCG(seed, 8))
+	has := func(name string, oneIn int) bool { return random.IntN(oneIn) == 0 || len(fromMenu([]string{name})) > 0 }
+	s.hasDefaults = (seed/2%2 == 0 || len(fromMenu([]string{"defaults"})) > 0) && len(fromMenu([]string{"short timeouts"})) == 0
+	s.racks, s.finalizes = []int{0, 0, 2, 3}[random.IntN(4)], has("finalize", 5)
+	if has("distance", 6) {
+		s.nodeRoundTrip, s.clientRoundTrip = time.Duration(random.IntN(151))*time.Millisecond, time.Duration(random.IntN(601))*time.Millisecond
+	}
+	return s
+}
+
+func init() { maps.Copy(dataFaults, surroundingFaults) }
+
+// surroundingFaults are the faults of a node's surroundings, during which its process may live.
+var surroundingFaults = map[string]dataFault{
+	// A proxy in front of the node stops. The other nodes take the node for dead, and clients reach it.
+	"refuse": func(d *dataSimulation, x *simNode) func() {
+		undo := []func(){d.net.closeGate(&simGate{from: d.others(x), to: x.host, refuses: true})}
+		if d.random.IntN(3) > 0 { // the node's own connections pass the proxy too
+			for _, host := range d.others(x) {
+				undo = append(undo, d.net.closeGate(&simGate{from: []string{x.host}, to: host}))
+			}
+		}
+		return func() {
+			for _, f := range undo {
+				f()
+			}
+		}
+	},
+	// One node or all cannot call the node, which still calls them.
+	"firewall": func(d *dataSimulation, x *simNode) func() {
+		return d.net.closeGate(&simGate{from: d.someOthers(x), to: x.host})
+	},
+	"stale name": func(d *dataSimulation, x *simNode) func() {
+		x.end(d.random.IntN(2) == 0)
+		defer x.start(asMember)
+		return d.staleName(x)
+	},
+	// Nothing leaves or reaches the node, and its disks stand still. Unlike in a suspended process, its
+	// timers go on: the tests of cluster/sim and cluster/e2e stop these too.
+	"suspend": func(d *dataSimulation, x *simNode) func() {
+		reconnect, resume := d.cutHosts(x, append(d.others(x), simClient), true, true), x.disk.hangSyncs()
+		x.store.hangWrites()
+		return func() { x.store.endHang(); resume(); reconnect() }
+	},
+	"supervisor":     supervise,
+	"move and power": moveAndLosePower,
+}
+
+// someOthers returns the hosts of all nodes except x, or in one case of three, one of them.
+func (d *dataSimulation) someOthers(x *simNode) []string {
+	hosts := d.others(x)
+	if i := d.random.IntN(3 * len(hosts)); i < len(hosts) {
+		return hosts[i : i+1]
+	}
+	return hosts
+}
+
+// staleName makes the internal address of a node stand for a machine that is gone.
+func (d *dataSimulation) staleName(x *simNode) (undo func()) {
+	return d.net.closeGate(&simGate{from: d.someOthers(x), to: x.host, port: 9093})
+}
+
+// lowerLevel gives a cluster that was just founded the level and the defaults of the last release.
+func (d *dataSimulation) lowerLevel() {
+	const level = metadata.MaxLevel - 1
+	ctx, cancel := contextFor(operatorTimeout)
+	defer cancel()
+	err := d.nodes[0].currentProcess().Controller().Change(ctx, func(*metadata.Image) (records []metadata.Record) {
+		for _, r := range control.FoundedDefaults() {
+			if c := r.(*metadata.ConfigRecord); metadata.LevelOf(c) > level {
+				records = append(records, &metadata.ConfigRecord{Resource: c.Resource, Name: c.Name})
+			}
+		}
+		return append(records, &metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)})
+	})
+	if err != nil {
+		d.addFailure("lower the level: %v", err)
+	}
+}
+
+// finalize raises the level at some time during the faults, or when ctx ends.
+func (d *dataSimulation) finalize(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d.net.randomTime(30 * time.Second)):
+	}
+	c, err := kgo.NewClient(d.clientOptions()...)
+	if err != nil {
+		d.addFailure("could not create a client: %v", err)
+		return
+	}
+	defer c.Close()
+	d.note("operator: finalize")
+	d.awaitNoProblem(20*time.Minute, "the upgrade is finalized", func() string {
+		ctx, cancel := contextFor(operatorTimeout)
+		defer cancel()
+		request := kmsg.NewPtrUpdateFeaturesRequest()
+		request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: metadata.VersionFeature, MaxVersionLevel: metadata.MaxLevel, UpgradeType: 1}}
+		if response, err := request.RequestWith(ctx, c); (err != nil || response.ErrorCode != 0) && !d.hasFailed() {
+			return fmt.Sprint(response, err)
+		}
+		return ""
+	})
+}
+
+// closeGate resets the connections through a gate, and keeps new ones from passing until undo is
+// called.
+func (n *simNet) closeGate(g *simGate) (undo func()) {
+	n.mu.Lock()
+	n.gates = append(n.gates, g)
+	var gone []*simStream
+	for s := range n.streams {
+		if g.applies(s.dialler, s.dialled) {
+			gone = append(gone, s)
+			delete(n.streams, s)
+		}
+	}
+	n.mu.Unlock()
+	for _, s := range gone {
+		s.reset(errSimReset)
+	}
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.gates = slices.DeleteFunc(n.gates, func(o *simGate) bool { return o == g })
+	}
+}
+
+// setDistances sets the round trips that are added between two nodes, and between a client and a node.
+func (n *simNet) setDistances(nodes, clients time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.nodeRoundTrip, n.clientRoundTrip = nodes, clients
+}
