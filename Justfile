@@ -47,7 +47,7 @@ model CHECKS="5000":
 
 # every state that three brokers, the copies of a compacted log, and the coordinator of transactions, can come into within bounds. RUN is the name of one run of the explorer, or full for all runs
 explore RUN="full":
-    KRAFTGO_EXPLORE={{RUN}} go test -tags explore ./replication ./replication/logcopy ./coordinator/transactions/txn -run Explore -v -timeout 60m
+    KRAFTGO_EXPLORE={{RUN}} go test -tags explore ./replication ./storage/logcopy ./coordinator/transactions/txn -run Explore -v -timeout 60m
 
 # the metadata plane (raft, feed, gossip, heartbeats, fencing) of whole clusters under random faults, in simulated time: SEEDS runs
 sim-metadata SEEDS="2000" FIRST="0":

@@ -35,8 +35,8 @@
 //   - The leader proposed an ISR and the response got lost: the high watermark waits for the
 //     members of the proposed ISR and of the present one, until the metadata shows which is in
 //     force (the maximal ISR, KIP-497).
-//   - A replica is throttled (KIP-73): a [Quota] limits how fast it is copied, unless the high
-//     watermark waits for it.
+//   - A replica is throttled (KIP-73): a quota (package storage/pace/bucket) limits how fast it is
+//     copied, unless the high watermark waits for it.
 //   - A reassignment adds a replica: the follower pauses between the pieces that it copies, so that
 //     producers are not delayed. [Pacing] makes sure that the copy still ends.
 //   - A follower outside the ISR has caught up, and the durability is replicated: it syncs its copy

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )

@@ -1,7 +1,7 @@
 package replication
 
 import (
-	"github.com/kraftgo/kraftgo/replication/logcopy"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kraftgo/kraftgo/replication/logcopy"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )

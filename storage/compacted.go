@@ -7,8 +7,8 @@ import (
 	"hash/crc32"
 	"sync/atomic"
 
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )

@@ -53,7 +53,7 @@
 //
 // A follower and a move to another directory read a log through a [Source], and write its copy
 // through a [Receiver]. [Log.Repair] replaces a segment by what the Source of another replica has
-// read. All three follow the rule in package replication/logcopy.
+// read. All three follow the rule in package storage/logcopy.
 //
 // # Concurrency
 //

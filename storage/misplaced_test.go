@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage/clean"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/replication"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )

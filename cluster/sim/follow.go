@@ -5,9 +5,9 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -22,6 +22,10 @@ var promisedPackages = []string{
 	"wire/...", "storage", "storage/vfs", "storage/wal", "cluster", "cluster/kraftgotest", "cluster/buildinfo", "cluster/operate", "cluster/schemas",
 }
 
+// aliasPackages have the former names of types that a program reaches through a promised package.
+// Nothing in this tree imports them.
+var aliasPackages = []string{"replication/logcopy"}
+
 // releases are the commits of the released versions.
 var releases = []string{"c8718d7", "8dde799b", "e38bbaaf"}
 
@@ -68,11 +72,11 @@ func extractRelease(t *testing.T, commit string) string {
 }
 
 // loadAPI returns the promised packages that the tree at dir has, and in `all` also those that they
-// import.
+// import, and the packages of aliases.
 func loadAPI(t *testing.T, dir string) (all map[string]*types.Package, promised []*types.Package) {
 	t.Helper()
 	var patterns []string
-	for _, p := range promisedPackages {
+	for _, p := range slices.Concat(promisedPackages, aliasPackages) {
 		if _, err := os.Stat(filepath.Join(dir, strings.TrimSuffix(p, "/..."))); err == nil {
 			patterns = append(patterns, "./"+p)
 		}

@@ -12,23 +12,25 @@ var allowedImports = map[string]string{
 	"wire/record":   "wire",
 
 	"storage": `wire wire/batch wire/mutant storage/clean storage/format storage/segment storage/vfs storage/wal
-		replication/logcopy`,
-	"storage/clean":   "wire wire/batch",
-	"storage/disk":    "wire storage storage/clean storage/format storage/pace storage/segment storage/vfs storage/wal",
-	"storage/format":  "wire",
-	"storage/inspect": "wire wire/batch wire/compress wire/record storage storage/format storage/segment storage/vfs storage/wal",
-	"storage/kv":      "wire",
-	"storage/logdirs": "wire wire/batch storage storage/disk storage/pace storage/vfs replication/logcopy",
-	"storage/pace":    "replication",
-	"storage/segment": "wire wire/batch storage/format storage/vfs",
-	"storage/vfs":     "",
-	"storage/wal":     "wire storage/format storage/vfs",
+		storage/logcopy`,
+	"storage/clean":       "wire wire/batch",
+	"storage/disk":        "wire storage storage/clean storage/format storage/pace storage/segment storage/vfs storage/wal",
+	"storage/format":      "wire",
+	"storage/inspect":     "wire wire/batch wire/compress wire/record storage storage/format storage/segment storage/vfs storage/wal",
+	"storage/kv":          "wire",
+	"storage/logcopy":     "wire wire/mutant",
+	"storage/logdirs":     "wire wire/batch storage storage/disk storage/pace storage/vfs storage/logcopy",
+	"storage/pace":        "storage/pace/bucket",
+	"storage/pace/bucket": "",
+	"storage/segment":     "wire wire/batch storage/format storage/vfs",
+	"storage/vfs":         "",
+	"storage/wal":         "wire storage/format storage/vfs",
 
-	"replication":         "wire wire/mutant replication/logcopy",
+	"replication":         "wire wire/mutant storage/logcopy",
 	"replication/burst":   "",
-	"replication/logcopy": "wire wire/mutant",
+	"replication/logcopy": "storage/logcopy",
 	"replication/replica": `wire wire/batch wire/message wire/mutant storage storage/disk storage/logdirs replication replication/burst
-		replication/logcopy`,
+		storage/logcopy storage/pace/bucket`,
 	"replication/share": "wire wire/mutant",
 
 	"metadata":         "wire",
@@ -48,10 +50,10 @@ var allowedImports = map[string]string{
 	"coordinator/groups/offset": "wire wire/record",
 	"coordinator/groups/sharegroup": `wire wire/message wire/record coordinator/groups/assignor coordinator/groups/classic
 		coordinator/groups/consumer`,
-	"coordinator/journal":          "wire wire/mutant storage replication/logcopy replication/replica coordinator/shard",
+	"coordinator/journal":          "wire wire/mutant storage storage/logcopy replication/replica coordinator/shard",
 	"coordinator/leadership":       "wire",
-	"coordinator/shard":            "wire wire/batch storage storage/kv replication/logcopy",
-	"coordinator/shard/shardtest":  "wire wire/batch replication/logcopy coordinator/shard",
+	"coordinator/shard":            "wire wire/batch storage storage/kv storage/logcopy",
+	"coordinator/shard/shardtest":  "wire wire/batch storage/logcopy coordinator/shard",
 	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
 	"coordinator/transactions/txn": "wire wire/message wire/record",
 
@@ -59,11 +61,11 @@ var allowedImports = map[string]string{
 		metadata/config metadata/control metadata/feed metadata/plural metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/journal coordinator/leadership coordinator/shard coordinator/transactions
 		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics cluster/api
-		cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/disks cluster/internal/laststart
-		cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc cluster/internal/peers/secrets
-		cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen cluster/measure cluster/mirror
-		cluster/placement cluster/schemas cluster/security/escape cluster/security/protection cluster/security/quota
-		cluster/security/sasl cluster/settings cluster/shares`,
+		cluster/auth cluster/buildinfo cluster/datadir cluster/host/memory cluster/internal/disks cluster/internal/hooks
+		cluster/internal/laststart cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc
+		cluster/internal/peers/secrets cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen
+		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
+		cluster/security/quota cluster/security/sasl cluster/settings cluster/shares`,
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
 		cluster/schemas cluster/security/escape`,
@@ -73,7 +75,7 @@ var allowedImports = map[string]string{
 	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata metadata/control
 		coordinator/groups coordinator/transactions cluster/admin/lag cluster/host/space cluster/listen
 		cluster/measure cluster/security/escape`,
-	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logdirs replication replication/logcopy
+	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logdirs replication storage/logcopy
 		replication/replica replication/share metadata metadata/config metadata/control metadata/quorum
 		coordinator/groups coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer
 		coordinator/groups/sharegroup coordinator/shard cluster/admin/metrics cluster/auth cluster/host/space
@@ -85,6 +87,14 @@ var allowedImports = map[string]string{
 	"cluster/e2e":              "cluster/kraftgotest/port",
 	"cluster/e2e/acked":        "",
 	"cluster/e2e/differential": "",
+	"cluster/e2e/disks":        "",
+	"cluster/e2e/membership":   "",
+	"cluster/e2e/nodetest": `wire wire/batch wire/message storage/disk metadata metadata/control cluster cluster/auth
+		cluster/internal/hooks cluster/kraftgotest cluster/kraftgotest/wait`,
+	"cluster/e2e/releases":     "",
+	"cluster/e2e/replicas":     "",
+	"cluster/e2e/requests":     "",
+	"cluster/e2e/security":     "",
 	"cluster/e2e/workload":     "wire/batch storage/vfs",
 	"cluster/host/memory":      "",
 	"cluster/host/socket":      "",
@@ -94,9 +104,13 @@ var allowedImports = map[string]string{
 		metadata/config metadata/control metadata/feed coordinator/journal cluster/datadir cluster/internal/peers/calls
 		cluster/internal/peers/rpc cluster/lifecycle cluster/placement cluster/settings`,
 	"cluster/internal/golden": "",
+	"cluster/internal/hooks": `wire storage/disk storage/kv replication/replica metadata metadata/control metadata/feed
+		metadata/quorum coordinator/transactions cluster/admin/lag cluster/datadir cluster/internal/disks
+		cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/secrets cluster/internal/sockets
+		cluster/lifecycle cluster/placement`,
 	"cluster/internal/laststart": `metadata metadata/config metadata/control cluster/datadir cluster/internal/sockets
 		cluster/security/protection cluster/security/sasl`,
-	"cluster/internal/peers/calls": `wire wire/message storage replication/logcopy replication/replica metadata metadata/control metadata/feed
+	"cluster/internal/peers/calls": `wire wire/message storage storage/logcopy replication/replica metadata metadata/control metadata/feed
 		metadata/quorum cluster/auth cluster/datadir cluster/host/socket cluster/internal/peers/gossip
 		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle cluster/listen`,
 	"cluster/internal/peers/gossip":  "wire storage/vfs cluster/host/socket cluster/internal/peers/secrets",
@@ -138,8 +152,9 @@ var allowedImports = map[string]string{
 	"cluster/shares": `wire wire/batch wire/compress wire/mutant storage storage/segment replication/replica replication/share metadata
 		metadata/config metadata/control coordinator/groups coordinator/groups/assignor coordinator/groups/consumer
 		coordinator/shard cluster/settings`,
-	"cluster/sim": `wire wire/batch wire/mutant storage storage/disk storage/vfs replication replication/logcopy
+	"cluster/sim": `wire wire/batch wire/mutant storage storage/disk storage/vfs replication storage/logcopy
 		replication/replica metadata metadata/control`,
+	"cluster/simnodes": "",
 
 	"cmd/bench": "storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config metadata/plural cluster cluster/admin/console

@@ -8,8 +8,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/shard/shardtest"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage/kv"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/record"

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard/shardtest"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

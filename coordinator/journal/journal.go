@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )

@@ -4,9 +4,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/kv"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

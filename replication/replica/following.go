@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/replication"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose

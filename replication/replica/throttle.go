@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication"
+	"github.com/kraftgo/kraftgo/storage/pace/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -21,14 +22,14 @@ type Throttle struct {
 
 	mu struct { // a leaf lock
 		sync.Mutex
-		quota replication.Quota
+		quota bucket.Quota
 		meter replication.Meter
 	}
 }
 
 func newThrottle(now func() time.Duration) *Throttle {
 	t := &Throttle{now: now}
-	t.mu.quota = replication.NewQuota()
+	t.mu.quota = bucket.NewQuota()
 	return t
 }
 

@@ -23,7 +23,7 @@ import "github.com/kraftgo/kraftgo/wire"
 //
 // The fields with tags from 10000 on are kraftgo's own, and only its brokers use them, from level 3
 // of kraftgo.version on. With DescribeLogs, a follower says how far its logs are compacted, and gets
-// a description of the leader's log with the records (package replication/logcopy).
+// a description of the leader's log with the records (package storage/logcopy).
 type FetchRequest struct {
 	ClusterID       *string                  // v12+, tag 0
 	ReplicaID       wire.BrokerID            // v0-14, default -1

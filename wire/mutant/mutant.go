@@ -19,7 +19,7 @@
 //     while it sends a response, and the explorer has none.
 //   - The simulation of real nodes finds M1 with one seed in five, and M7 with one in several
 //     hundred. It finds M31 to M35, M51 and M52 too; .ci/mutants says how often. The explorer of package
-//     replication/logcopy finds M34.
+//     storage/logcopy finds M34.
 //
 // If records must be on disk before they are acknowledged (durability=fsync), two of the mistakes
 // do no harm to records, because of another mechanism:

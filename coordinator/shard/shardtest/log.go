@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

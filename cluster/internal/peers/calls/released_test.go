@@ -12,9 +12,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/feed"
-	"github.com/kraftgo/kraftgo/replication/logcopy"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
