@@ -719,7 +719,7 @@ func TestTruncationThatMeetsDamage(t *testing.T) {
 		if r.Suspect != "" {
 			t.Fatalf("opened with %+v; want not suspect, because Open does not read the damaged batch", r)
 		}
-		offsets, err := l.snapshotOffsets()
+		offsets, err := l.snapshotOffsets(nil)
 		for _, o := range offsets {
 			err = errors.Join(err, fs.Remove(l.snapshotPath(o)))
 		}

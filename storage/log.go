@@ -103,7 +103,6 @@ type Log struct {
 		damagedAt      wire.Offset // first damaged offset; noOffset: none
 		truncations    uint64      // how often records were cut off
 		opened         bool        // Open has returned
-		namesAtOpen    []string    // the files in the directory, while Open runs; then nil
 		damagedLate    bool        // damage was found after Open
 		producers      producerTable
 		staging        staging // what the present append changes in producers and transactions

@@ -1,14 +1,12 @@
 package storage
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/storage/format"
@@ -36,9 +34,8 @@ var maxSnapshotFileBytes int64 = 1 << 30
 // recovers the log. The package documentation says which records a recovery may cut off.
 func Open(c Config, o Options) (*Log, OpenReport, error) {
 	c, o = c.withDefaults(), o.withDefaults()
-	var r OpenReport
 	if err := o.validate(); err != nil {
-		return nil, r, fmt.Errorf("options of %s: %w", c.Dir, err)
+		return nil, OpenReport{}, fmt.Errorf("options of %s: %w", c.Dir, err)
 	}
 	l := &Log{config: c, parentDir: path.Dir(c.Dir), minWriteback: minWritebackOf(c.Dir)}
 	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, FindAborted: func(s *segment.Segment) ([]segment.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
@@ -47,6 +44,7 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	l.mu.options, l.mu.damagedAt, l.mu.checkpointSnapshot, l.mu.walEnd, l.mu.durableByDeletion = o, noOffset, noOffset, noOffset, noOffset
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	p := opener{log: l, kept: &l.config.Kept}
 	var client *wal.Client
 	var err error
 	// The client must be created before the files are read. Its creation voids the records that an
@@ -56,54 +54,64 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 		client, err = c.WAL.Client(wire.TopicIDPartition{Topic: c.TopicID, Partition: c.Partition}, l.walDurable, l.syncFiles)
 	}
 	if err == nil {
-		err = l.openLocked(&r)
+		err = p.openLocked()
 	}
 	l.wal = client
 	if err != nil {
 		l.dropFilesLocked()
 		l.closeWALLocked()
-		return nil, r, fmt.Errorf("open log %s: %w", c.Dir, err)
+		return nil, p.report, fmt.Errorf("open log %s: %w", c.Dir, err)
 	}
-	r.Suspect, l.mu.opened = l.Suspect(), true
-	return l, r, nil
+	p.report.Suspect, l.mu.opened = l.Suspect(), true
+	return l, p.report, nil
 }
 
-func (l *Log) openLocked(r *OpenReport) error {
+// opener is the state of one call of Open. It has no lock: only the goroutine that runs Open uses
+// it, and that goroutine holds Log.mu all the time.
+type opener struct {
+	log  *Log
+	kept *Kept // what the keeper has stored about the log
+	// names lists the files in the directory, as they were after completeSwap. The directory is not
+	// listed again, so a file that Open has removed since then is still in the list.
+	names  []string
+	report OpenReport
+}
+
+func (p *opener) openLocked() error {
+	l := p.log
 	names, err := l.config.FS.List(l.config.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	} else if err == nil {
-		l.mu.dirMade, l.mu.dirDurable = true, l.config.Kept.Started
+		l.mu.dirMade, l.mu.dirDurable = true, p.kept.Started
 	}
 	if err != nil {
 		return err
 	}
-	if names, err = l.completeSwap(names); err != nil {
+	if p.names, err = p.completeSwap(names); err != nil {
 		return err
 	}
-	if err := l.readDirectory(names); err != nil {
+	if err := p.readDirectory(); err != nil {
 		return err
 	}
-	l.mu.namesAtOpen = names
-	defer func() { l.mu.namesAtOpen = nil }()
-	kept := &l.config.Kept
+	kept := p.kept
 	start := kept.LogStart
 	l.mu.savedStart = start
 	segments := l.currentSegments()
 	if len(segments) == 0 {
 		l.end.Store(int64(start))
-		return l.openEmptyLocked(start)
+		return p.openEmptyLocked(start)
 	}
 	start = max(start, segments[0].Base)
 	l.start.Store(int64(start))
 	last := segments[len(segments)-1]
-	if kept.Clean && l.endsAtLocked(last, kept.RecoveryPoint) {
+	if kept.Clean && p.endsAtLocked(last, kept.RecoveryPoint) {
 		last.SetEnd(kept.RecoveryPoint)
 		l.end.Store(int64(kept.RecoveryPoint))
 		l.durable.Store(int64(kept.RecoveryPoint))
-		err = l.openCleanLocked(kept.RecoveryPoint)
+		err = p.openCleanLocked(kept.RecoveryPoint)
 	} else {
-		err = l.recoverLocked(r)
+		err = (&recovery{opener: p, point: kept.RecoveryPoint}).recoverLocked()
 	}
 	if err == nil && !l.compacted.isShared.Load() { // otherwise the log may be an incomplete copy
 		err = l.compacted.lowerCleaned(l.End())
@@ -112,7 +120,7 @@ func (l *Log) openLocked(r *OpenReport) error {
 		return err
 	}
 	if start > l.End() {
-		return l.removeAllRecordsLocked(start)
+		return l.removeAllRecordsLocked(start, p.names)
 	}
 	n := 0
 	for segments = l.currentSegments(); n+1 < len(segments) && segments[n+1].Base <= start; n++ {
@@ -128,7 +136,7 @@ func (l *Log) openLocked(r *OpenReport) error {
 // was stored when the log was closed. They end elsewhere if the files were replaced or cut while
 // the node was stopped. The stored offset must not be used then: new records would get offsets that
 // do not follow those in the file, and neither readers nor the next start would find them.
-func (l *Log) endsAtLocked(s *logSegment, end wire.Offset) bool {
+func (p *opener) endsAtLocked(s *logSegment, end wire.Offset) bool {
 	size := s.Size()
 	switch {
 	case size == 0:
@@ -137,7 +145,7 @@ func (l *Log) endsAtLocked(s *logSegment, end wire.Offset) bool {
 		return false
 	// If the log was damaged before it was closed, ReadEnd may fail, or miss batches that follow
 	// the damage. So the stored end is trusted without it.
-	case l.mu.damagedAt != noOffset:
+	case p.log.mu.damagedAt != noOffset:
 		return true
 	}
 	next, err := s.ReadEnd()
@@ -146,23 +154,24 @@ func (l *Log) endsAtLocked(s *logSegment, end wire.Offset) bool {
 
 // openCleanLocked opens a log that was closed with [Log.Close]. The parameter end is the offset
 // past its last record.
-func (l *Log) openCleanLocked(end wire.Offset) error {
-	lost, err := l.loadEpochs(end + 1) // the latest epoch may have no record yet, and then starts at end
+func (p *opener) openCleanLocked(end wire.Offset) error {
+	lost, err := p.loadEpochs(end + 1) // the latest epoch may have no record yet, and then starts at end
 	if err != nil {
 		return err
 	}
 	if lost {
-		if err := l.rebuildEpochs(end); err != nil {
+		if err := p.rebuildEpochs(end); err != nil {
 			return err
 		}
 	}
-	return l.reloadProducersLocked(end, end)
+	return p.log.reloadProducersLocked(end, end, p.names)
 }
 
 // openEmptyLocked opens a log without a segment, which starts and ends at the offset `start`. If
 // the log had durable records at or above start, or has lost its directory, the replica becomes
 // suspect.
-func (l *Log) openEmptyLocked(start wire.Offset) error {
+func (p *opener) openEmptyLocked(start wire.Offset) error {
+	l := p.log
 	l.start.Store(int64(start))
 	l.durable.Store(int64(start))
 	l.mu.lastSnapshot = start
@@ -171,14 +180,14 @@ func (l *Log) openEmptyLocked(start wire.Offset) error {
 		// before the snapshots were. These snapshots must not be applied to records that producers
 		// write from now on. The first sync of a new segment makes the removal of the snapshots
 		// durable.
-		if err := l.removeSnapshots(); err != nil {
+		if err := l.removeSnapshots(p.names); err != nil {
 			return err
 		}
 		if err := l.compacted.lowerCleaned(start); err != nil {
 			return err
 		}
 	}
-	kept := &l.config.Kept
+	kept := p.kept
 	if durableEnd := max(kept.RecoveryPoint, kept.Noted); durableEnd > start {
 		return l.markSuspectLocked(fmt.Sprintf("no records are left, though they were durable up to offset %d", durableEnd))
 	}
@@ -189,12 +198,12 @@ func (l *Log) openEmptyLocked(start wire.Offset) error {
 }
 
 // readDirectory removes files that an earlier process left over, and sets the log's segments with
-// their sizes. It also reads the suspect file, and checks partition.metadata. The parameter names
-// lists the files in the directory.
-func (l *Log) readDirectory(names []string) error {
+// their sizes. It also reads the suspect file, and checks partition.metadata.
+func (p *opener) readDirectory() error {
+	l := p.log
 	var segments []*logSegment
 	var indexFiles []string
-	for _, name := range names {
+	for _, name := range p.names {
 		base, suffix, isSegmentFile := segment.ParseName(name)
 		switch {
 		case strings.HasSuffix(name, format.DeletedSuffix), strings.HasSuffix(name, ".tmp"), strings.HasSuffix(name, segment.CleanedSuffix):
@@ -232,13 +241,14 @@ func (l *Log) readDirectory(names []string) error {
 			}
 		}
 	}
-	return l.readSmallFiles(names)
+	return p.readSmallFiles()
 }
 
 // readSmallFiles reads the suspect file and the compaction state, and checks whether
 // partition.metadata names this partition. Each of the files may be missing.
-func (l *Log) readSmallFiles(names []string) error {
-	if slices.Contains(names, format.SuspectFile) {
+func (p *opener) readSmallFiles() error {
+	l := p.log
+	if slices.Contains(p.names, format.SuspectFile) {
 		b, err := vfs.ReadFile(l.config.FS, l.config.Dir+"/"+format.SuspectFile, maxSmallFileBytes)
 		if err != nil {
 			return err
@@ -247,15 +257,15 @@ func (l *Log) readSmallFiles(names []string) error {
 		reason, l.mu.damagedAt = parseSuspicion(string(b))
 		l.suspicion.Store(&reason)
 	}
-	if err := l.compacted.load(func(name string) bool { return slices.Contains(names, name) }); err != nil {
+	if err := l.compacted.load(func(name string) bool { return slices.Contains(p.names, name) }); err != nil {
 		return err
 	}
-	if slices.Contains(names, format.OwnerFile) {
+	if slices.Contains(p.names, format.OwnerFile) {
 		b, err := vfs.ReadFile(l.config.FS, l.config.Dir+"/"+format.OwnerFile, maxSmallFileBytes)
 		if err != nil {
 			return err
 		}
-		return l.checkOwner(b)
+		return p.checkOwner(b)
 	}
 	return nil
 }
@@ -266,14 +276,14 @@ func (l *Log) readSmallFiles(names []string) error {
 // directories of two logs were swapped while the node was stopped. In that case all files here
 // belong to the other log, and checkOwner marks this log as damaged, so that its records are
 // fetched again from another replica.
-func (l *Log) checkOwner(metadata []byte) error {
+func (p *opener) checkOwner(metadata []byte) error {
 	id, partition := format.ParseOwner(metadata)
-	own := l.config
+	own := p.log.config
 	switch {
 	case own.TopicID.IsZero(), (id.IsZero() || id == own.TopicID) && (partition < 0 || partition == own.Partition):
 		return nil
 	case own.Listed:
-		return l.markDamagedLocked(own.Kept.LogStart, "the directory has the files of "+describeOwner(id, partition))
+		return p.log.markDamagedLocked(own.Kept.LogStart, "the directory has the files of "+describeOwner(id, partition))
 	}
 	return fmt.Errorf("%w: it has the files of %s, not of %s", ErrWrongTopic, describeOwner(id, partition), describeOwner(own.TopicID, own.Partition))
 }
@@ -322,89 +332,10 @@ func (l *Log) writePartitionMetadata() error {
 	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.OwnerFile, b)
 }
 
-// markDamagedLocked marks the log as damaged from the offset `at` on, and the replica as suspect.
-// The log then refuses appends until it is truncated to that offset, or below it. If the log is
-// marked as damaged from a lower offset already, nothing changes.
-func (l *Log) markDamagedLocked(at wire.Offset, reason string) error {
-	if l.mu.damagedAt != noOffset && l.mu.damagedAt <= at {
-		return nil
-	}
-	l.mu.damagedAt = at
-	l.mu.damagedLate = l.mu.damagedLate || l.mu.opened
-	if l.Suspect() == "" {
-		l.suspicion.Store(&reason)
-	}
-	return l.writeSuspicionLocked()
-}
-
-// forgetDamageLocked removes the offset of the damage from the suspect file, because the damage is
-// about to be cut off. The replica stays suspect.
-//
-// The offset is removed before the damage is cut off. In the opposite order, a crash between the
-// two steps would leave a log that refuses appends for no reason. In this order, the next start
-// after such a crash finds the damage again: a truncation lowers the recovery point first, and the
-// next start verifies all records from the recovery point on. The offset is in the last line of the
-// file, so its removal needs no free space. That matters on a full disk, where the cut may free
-// some space.
-func (l *Log) forgetDamageLocked() error {
-	if l.mu.damagedAt == noOffset {
-		return nil
-	}
-	f, err := l.config.FS.Open(l.config.Dir + "/" + format.SuspectFile)
-	if err != nil {
-		return err
-	}
-	err = f.Truncate(int64(len(l.Suspect()) + 1))
-	if err == nil {
-		err = f.Sync()
-	}
-	l.mu.damagedAt, l.mu.damagedLate = noOffset, false
-	return errors.Join(err, f.Close())
-}
-
-// markSuspectLocked makes the replica suspect, durably. An earlier reason stays.
-func (l *Log) markSuspectLocked(reason string) error {
-	if l.Suspect() != "" {
-		return nil
-	}
-	l.suspicion.Store(&reason)
-	return l.writeSuspicionLocked()
-}
-
-// damagedFromPrefix begins the line of the suspect file that has the offset of the damage. The
-// offset is stored because the next start may not read the damaged batch, and then would not find
-// the damage.
-const damagedFromPrefix = "damaged from offset "
-
-func parseSuspicion(file string) (reason string, damagedAt wire.Offset) {
-	reason, place, _ := strings.Cut(strings.TrimSpace(file), "\n"+damagedFromPrefix)
-	if n, err := strconv.ParseInt(place, 10, 64); err == nil && n >= 0 {
-		return reason, wire.Offset(n)
-	}
-	return cmp.Or(reason, "unknown reason"), noOffset
-}
-
-// writeSuspicionLocked writes the suspect file.
-func (l *Log) writeSuspicionLocked() error {
-	b := fmt.Appendln(nil, l.Suspect())
-	if l.mu.damagedAt != noOffset {
-		b = fmt.Appendf(b, "%s%d\n", damagedFromPrefix, l.mu.damagedAt)
-	}
-	if !l.mu.dirMade {
-		if err := l.config.FS.Mkdir(l.config.Dir); err != nil {
-			return err
-		}
-		l.mu.dirMade = true
-		if err := l.config.FS.SyncDir(l.parentDir); err != nil {
-			return err
-		}
-	}
-	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.SuspectFile, b)
-}
-
 // loadEpochs reads the epochs that start below the offset `limit` from the leader-epoch-checkpoint
 // file. The result lost means that the file is missing or damaged.
-func (l *Log) loadEpochs(limit wire.Offset) (lost bool, err error) {
+func (p *opener) loadEpochs(limit wire.Offset) (lost bool, err error) {
+	l := p.log
 	b, err := readIfExists(l.config.FS, l.config.Dir+"/"+format.EpochsFile)
 	if err != nil {
 		return false, err
@@ -416,130 +347,15 @@ func (l *Log) loadEpochs(limit wire.Offset) (lost bool, err error) {
 	return false, nil
 }
 
-// snapshotOffsets returns the offsets of the producer snapshots in the log's directory, in
-// ascending order.
-func (l *Log) snapshotOffsets() ([]wire.Offset, error) {
-	names := l.mu.namesAtOpen
-	if names == nil {
-		var err error
-		if names, err = l.config.FS.List(l.config.Dir); err != nil {
-			return nil, err
-		}
-	}
-	var offsets []wire.Offset
-	for _, name := range names {
-		if o, suffix, ok := segment.ParseName(name); ok && suffix == format.SnapshotSuffix {
-			offsets = append(offsets, o)
-		}
-	}
-	return offsets, nil // ascending, since the names are sorted
-}
-
-// reloadProducersLocked restores the producers and the transactions as they were at the offset end.
-// It loads the newest usable snapshot at or below end, and applies the batches from the snapshot to
-// end. It removes the snapshots past end, and those that cannot be used.
-//
-// It also rebuilds the index of aborted transactions from the offset indexFrom on. If the snapshot
-// is at a higher offset, it rebuilds the index only from the snapshot on. The index below a
-// snapshot is complete, because it was made durable before the snapshot was written.
-func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset) error {
-	l.mu.producers.reset()
-	from := l.currentSegments()[0].Base
-	offsets, err := l.snapshotOffsets()
-	if err != nil {
-		return err
-	}
-	now, expire := l.config.Now().UnixMilli(), l.mu.options.ProducerIDExpiration.Milliseconds()
-	l.mu.lastSnapshot, l.mu.checkpointSnapshot = from, noOffset
-	for _, o := range slices.Backward(offsets) {
-		if o > end {
-			if err := removeIfExists(l.config.FS, l.snapshotPath(o)); err != nil {
-				return err
-			}
-			continue
-		}
-		b, err := vfs.ReadFile(l.config.FS, l.snapshotPath(o), maxSnapshotFileBytes)
-		if err != nil && !errors.Is(err, vfs.ErrTooLarge) {
-			return err
-		}
-		// A snapshot below the first segment is outdated. The producers may have written records
-		// between the snapshot and the first segment, and these records were deleted.
-		if err != nil || o < from || l.mu.producers.loadSnapshot(b, now, expire) != nil {
-			l.mu.producers.reset()
-			if err := removeIfExists(l.config.FS, l.snapshotPath(o)); err != nil {
-				return err
-			}
-			continue
-		}
-		from, l.mu.lastSnapshot = o, o
-		if i := findSegment(l.currentSegments(), o); i < 0 || l.currentSegments()[i].Base != o {
-			l.mu.checkpointSnapshot = o
-		}
-		break
-	}
-	// Without a checksum, the cleaned offset counts only as far as a cleaning can have come. Open
-	// transactions from before the active segment are in the snapshot at its start.
-	l.mu.producers.settle(from, max(l.CommittedBelow(), min(l.CleanedTo(), l.activeLocked().Base)))
-	l.transactions.restore(&l.mu.producers)
-	indexFrom = max(indexFrom, from)
-	for i, s := range l.currentSegments() {
-		// The last segment's .txnindex file may have entries past the end of the log, if the
-		// process was killed after a truncation.
-		mayBeOutdated := i == len(l.currentSegments())-1 && slices.Contains(l.mu.namesAtOpen, path.Base(s.Path)+segment.TxnIndexSuffix)
-		if indexFrom < end && s.End() > indexFrom || mayBeOutdated {
-			if err := s.CutAborted(max(indexFrom, s.Base)); err != nil {
-				return err
-			}
-		}
-	}
-	return l.replayLocked(from, end, indexFrom)
-}
-
-// replayLocked applies the batches of idempotent producers in [from, end) to the producers and the
-// transactions. It also adds aborted transactions to their index, if their marker is at or past
-// indexFrom.
-func (l *Log) replayLocked(from, end, indexFrom wire.Offset) error {
-	now, wasDamaged := l.config.Now().UnixMilli(), l.mu.damagedAt != noOffset
-	isComplete, err := l.visitBatchesLocked(from, end, func(s *logSegment, h batch.Header) (err error) {
-		for _, e := range replayBatch(&l.mu.producers, &l.transactions, &l.mu.staging, h, now) {
-			if e.Last >= indexFrom {
-				err = errors.Join(err, s.AddAborted(e))
-			}
-		}
-		return err
+// rebuildEpochs rebuilds the epochs of the records below the offset `limit` from all
+// batches, after the file with the epochs was lost.
+func (p *opener) rebuildEpochs(limit wire.Offset) error {
+	l := p.log
+	next := l.currentSegments()[0].Base
+	_, err := l.visitBatchesLocked(next, limit, func(_ *logSegment, h batch.Header) error {
+		l.epochs.assignBatch(h.LeaderEpoch(), next, h.BaseOffset(), nil)
+		next = h.NextOffset()
+		return nil
 	})
-	if wasDamaged {
-		return nil // the log refuses appends until it is cut, and the cut replays the batches again
-	}
-	if err == nil && !isComplete && l.mu.damagedAt == noOffset {
-		// All records are deleted. A transaction whose marker was not read must not stay open.
-		l.mu.producers.reset()
-		l.transactions.reset()
-	}
 	return err
-}
-
-// visitBatchesLocked calls visit with each batch that has records in [from, end). At a damaged
-// batch it stops, and marks the log as damaged, unless all records below end are deleted. It may be
-// the first to find this damage, because recovery does not verify the records below the recovery
-// point.
-func (l *Log) visitBatchesLocked(from, end wire.Offset, visit func(*logSegment, batch.Header) error) (isComplete bool, _ error) {
-	segments := l.currentSegments()
-	if from >= end {
-		return true, nil
-	}
-	for _, s := range segments[max(findSegment(segments, from), 0):] {
-		sound, err := s.VisitBatches(from, end, func(h batch.Header, _ int64) error { return visit(s, h) })
-		if errors.Is(err, ErrCorrupt) {
-			at := max(sound.Offset, l.Start())
-			if at >= end {
-				return false, nil
-			}
-			return false, l.markDamagedLocked(at, fmt.Sprintf("damage at offset %d: %v", at, err))
-		}
-		if err != nil {
-			return false, err
-		}
-	}
-	return true, nil
 }

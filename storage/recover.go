@@ -13,14 +13,15 @@ import (
 // sectorBytes is the number of bytes that a disk writes whole or not at all.
 const sectorBytes = 512
 
-// recovery is the state of one recovery: a pass over the segments, from the recovery point on.
+// recovery is the state of one recovery: a pass over the segments, from the recovery point on. Like
+// its opener, it is used only by the goroutine that runs Open, which holds Log.mu.
 type recovery struct {
+	*opener
 	// point is the recovery point. Records below it are read only if the log's state cannot be
 	// restored without them, and are never cut off.
 	point    wire.Offset
 	next     wire.Offset // the offset past the last valid batch
-	report   *OpenReport
-	isSealed bool // the segment that is being read is not the last one
+	isSealed bool        // the segment that is being read is not the last one
 	// damaged means that damage below point was found. From then on, nothing is cut off.
 	damaged bool
 }
@@ -28,11 +29,10 @@ type recovery struct {
 // recoverLocked recovers the log after a stop that was not clean. It reads the records from the
 // recovery point on, cuts off a torn tail, and rebuilds indexes, epochs and producers from the
 // records that it reads.
-func (l *Log) recoverLocked(report *OpenReport) error {
-	kept := &l.config.Kept
+func (v *recovery) recoverLocked() error {
+	l := v.log
 	segments := l.currentSegments()
-	v := &recovery{point: kept.RecoveryPoint, report: report}
-	lost, err := l.loadEpochs(v.point)
+	lost, err := v.loadEpochs(v.point)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (l *Log) recoverLocked(report *OpenReport) error {
 	// checkpoint, and its time index then lacks the last entry.
 	first := max(findSegment(segments, v.point-1), 0)
 	if lost && v.point > segments[0].Base {
-		if err := l.rebuildEpochs(v.point); err != nil {
+		if err := v.rebuildEpochs(v.point); err != nil {
 			return err
 		}
 	}
@@ -55,7 +55,7 @@ func (l *Log) recoverLocked(report *OpenReport) error {
 			break
 		}
 		v.isSealed = i < len(segments)-1
-		validEnd, err := l.recoverSegment(v, s.Segment)
+		validEnd, err := v.recoverSegment(s.Segment)
 		if err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func (l *Log) recoverLocked(report *OpenReport) error {
 	// If the log ends below the recovery point, records are missing, and the log is damaged. But if
 	// the recovery point is not above the start of the log, the missing records were deleted ones,
 	// and a crash interrupted their deletion.
-	if end < v.point && v.point > kept.LogStart {
+	if end < v.point && v.point > v.kept.LogStart {
 		v.damaged = true
 		end = v.point
 		if err := l.markDamagedLocked(v.next, fmt.Sprintf("records end at offset %d, before the recovery point %d", v.next, v.point)); err != nil {
@@ -81,29 +81,30 @@ func (l *Log) recoverLocked(report *OpenReport) error {
 		last.SetEnd(max(end, last.Base))
 	}
 	l.end.Store(int64(end))
-	if err := l.suspectUnlessTornTail(cutAt, at, end); err != nil {
+	if err := v.suspectUnlessTornTail(cutAt, at, end); err != nil {
 		return err
 	}
-	return l.finishRecoveryLocked(first, cutAt, at, report)
+	return v.finishRecoveryLocked(first, cutAt, at)
 }
 
 // suspectUnlessTornTail marks the replica as suspect if the records that are about to be cut off
 // are not just a torn tail. That is so if some of them were noted as durable, or if a valid batch
 // follows the damage. The mark is durable before anything is cut off.
-func (l *Log) suspectUnlessTornTail(cutAt int, at segment.Boundary, end wire.Offset) error {
+func (v *recovery) suspectUnlessTornTail(cutAt int, at segment.Boundary, end wire.Offset) error {
+	l := v.log
 	if mutant.CutDamage.On() { // a mistake that only tests switch on
 		return nil
 	}
-	if noted := l.config.Kept.Noted; end < noted && noted > l.config.Kept.LogStart {
+	if noted := v.kept.Noted; end < noted && noted > v.kept.LogStart {
 		return l.markSuspectLocked(fmt.Sprintf("records end at offset %d, though they were durable up to %d", end, noted))
 	}
 	if cutAt < 0 {
 		return nil
 	}
 	segments := l.currentSegments()
-	o, found, err := l.findValidBatch(segments[cutAt].Segment, at)
+	o, found, err := v.findValidBatch(segments[cutAt].Segment, at)
 	for i := cutAt + 1; err == nil && !found && i < len(segments); i++ {
-		o, found, err = l.findValidBatch(segments[i].Segment, segment.Boundary{Offset: segments[i].Base, Position: -1})
+		o, found, err = v.findValidBatch(segments[i].Segment, segment.Boundary{Offset: segments[i].Base, Position: -1})
 	}
 	if err != nil || !found {
 		return err
@@ -114,17 +115,17 @@ func (l *Log) suspectUnlessTornTail(cutAt int, at segment.Boundary, end wire.Off
 // finishRecoveryLocked cuts the log at a boundary in segment cutAt. If cutAt is -1, nothing is cut
 // off. Then it restores the producers, and makes the remaining records and their indexes durable,
 // from segment `first` on.
-func (l *Log) finishRecoveryLocked(first, cutAt int, at segment.Boundary, report *OpenReport) error {
+func (v *recovery) finishRecoveryLocked(first, cutAt int, at segment.Boundary) error {
+	l := v.log
 	segments := l.currentSegments()
-	point := l.config.Kept.RecoveryPoint
 	if cutAt >= 0 {
 		before := l.Size()
-		if err := l.cutLocked(cutAt, at, point); err != nil {
+		if err := l.cutLocked(cutAt, at, v.point, v.names); err != nil {
 			return err
 		}
-		report.BytesCut += before - l.Size()
+		v.report.BytesCut += before - l.Size()
 		segments = l.currentSegments()
-	} else if err := l.reloadProducersLocked(l.End(), point); err != nil {
+	} else if err := l.reloadProducersLocked(l.End(), v.point, v.names); err != nil {
 		return err
 	}
 	l.epochs.cutEnd(l.End())
@@ -183,7 +184,7 @@ func (l *Log) finishRecoveryLocked(first, cutAt int, at segment.Boundary, report
 // up to which the segment is valid, and sets v.next to the offset past the last valid batch. If
 // there is damage below the recovery point, it marks the log as damaged, and continues after the
 // damage.
-func (l *Log) recoverSegment(v *recovery, s *segment.Segment) (int64, error) {
+func (v *recovery) recoverSegment(s *segment.Segment) (int64, error) {
 	size := s.Size()
 	// Index entries past the recovery point may be wrong. They are made again from the batches.
 	w, err := s.OpenRecovery(min(max(v.point, s.Base), s.Base+1<<31))
@@ -191,7 +192,7 @@ func (l *Log) recoverSegment(v *recovery, s *segment.Segment) (int64, error) {
 		return 0, err
 	}
 	defer w.Close()
-	position, interval := int64(0), int64(l.mu.options.IndexInterval)
+	position, interval := int64(0), int64(v.log.mu.options.IndexInterval)
 	if v.point > s.Base {
 		if position, v.next, err = w.AdoptBelow(v.point, interval); err != nil {
 			return 0, err
@@ -199,7 +200,7 @@ func (l *Log) recoverSegment(v *recovery, s *segment.Segment) (int64, error) {
 	} else {
 		v.next = max(v.next, s.Base)
 	}
-	position, err = l.scan(v, s, &w, position, interval)
+	position, err = v.scan(s, &w, position, interval)
 	w.EndRecovery(v.isSealed && position == size)
 	return position, err
 }
@@ -219,7 +220,8 @@ type acceptedBatch struct {
 // returns the first position at which there is no valid batch. But below the recovery point it does
 // not stop at such a position: it marks the log as damaged, and continues with the next valid
 // batch.
-func (l *Log) scan(v *recovery, s *segment.Segment, w *segment.Writer, position, interval int64) (int64, error) {
+func (v *recovery) scan(s *segment.Segment, w *segment.Writer, position, interval int64) (int64, error) {
+	l := v.log
 	size := s.Size()
 	r := segment.NewScanner(w, size)
 	defer func() { v.report.BytesRead += r.BytesRead() }()
@@ -231,7 +233,7 @@ func (l *Log) scan(v *recovery, s *segment.Segment, w *segment.Writer, position,
 			return position, err
 		}
 		if err == nil {
-			if err = l.checkFollows(v, s, h); err == nil {
+			if err = v.checkFollows(s, h); err == nil {
 				last = acceptedBatch{append(head[:0], h[:batch.HeaderSize]...), position, v.next, l.epochs.epochBefore(h.BaseOffset()), w.Mark()}
 				w.Adopt(h, position, interval)
 				l.epochs.assignBatch(h.LeaderEpoch(), v.next, h.BaseOffset(), nil)
@@ -266,18 +268,18 @@ func (l *Log) scan(v *recovery, s *segment.Segment, w *segment.Writer, position,
 // checkFollows returns an error if h, a batch with a correct checksum, cannot follow the batches
 // that were read so far. The checksum does not cover the base offset and the leader epoch, so these
 // may be wrong.
-func (l *Log) checkFollows(v *recovery, s *segment.Segment, h batch.Header) error {
+func (v *recovery) checkFollows(s *segment.Segment, h batch.Header) error {
 	base := h.BaseOffset()
 	isSkipped := func(end wire.Offset) bool {
-		return max(v.next, l.config.Kept.LogStart, l.CleanedTo()) < end && end < h.NextOffset()
+		return max(v.next, v.kept.LogStart, v.log.CleanedTo()) < end && end < h.NextOffset()
 	}
 	switch {
-	case base < max(v.next, s.Base), h.LastOffset()-s.Base >= 1<<31, !l.epochs.mayFollow(h.LeaderEpoch(), base):
+	case base < max(v.next, s.Base), h.LastOffset()-s.Base >= 1<<31, !v.log.epochs.mayFollow(h.LeaderEpoch(), base):
 	case v.isSealed && h.NextOffset() > s.End(): // the batch reaches into the next segment
 	// In a valid log, some batch ends at the noted offset, and one at the recovery point. If this
 	// batch follows a gap and skips one of them, its offset must be wrong. But the two offsets may
 	// be old, and compaction may have removed their batches.
-	case base > v.next && !v.damaged && (isSkipped(l.config.Kept.Noted) || isSkipped(v.point)):
+	case base > v.next && !v.damaged && (isSkipped(v.kept.Noted) || isSkipped(v.point)):
 	default:
 		return nil
 	}
@@ -313,28 +315,16 @@ func isTornHead(h batch.Header, position int64, next wire.Offset) bool {
 	return uint64(h.BaseOffset()) == uint64(next)&(1<<(64-8*lost)-1)
 }
 
-// rebuildEpochs rebuilds the epochs of the records below the offset `limit` from all
-// batches, after the file with the epochs was lost.
-func (l *Log) rebuildEpochs(limit wire.Offset) error {
-	next := l.currentSegments()[0].Base
-	_, err := l.visitBatchesLocked(next, limit, func(_ *logSegment, h batch.Header) error {
-		l.epochs.assignBatch(h.LeaderEpoch(), next, h.BaseOffset(), nil)
-		next = h.NextOffset()
-		return nil
-	})
-	return err
-}
-
 // findValidBatch searches a segment, past a boundary, for a batch with a correct checksum that
 // reaches past the start of the log. It returns the base offset of that batch, and whether there is
 // one.
-func (l *Log) findValidBatch(s *segment.Segment, at segment.Boundary) (wire.Offset, bool, error) {
+func (v *recovery) findValidBatch(s *segment.Segment, at segment.Boundary) (wire.Offset, bool, error) {
 	f, err := s.OpenLog()
 	if err != nil {
 		return 0, false, err
 	}
 	defer f.Release()
 	r := segment.NewScanner(f, s.Size())
-	_, o, found, err := r.FindValidBatch(at.Position, s.Base, at.Offset, l.config.Kept.LogStart)
+	_, o, found, err := r.FindValidBatch(at.Position, s.Base, at.Offset, v.kept.LogStart)
 	return o, found, err
 }

@@ -155,7 +155,8 @@ func (l *Log) removeReplaced(bases []wire.Offset) error {
 // renames their .cleaned files to .swap files one by one, beginning with the highest offset. If a
 // .cleaned file is left, Kafka has not finished this. Then the .swap files with higher offsets do
 // not count, and the old segments stay.
-func (l *Log) completeSwap(names []string) ([]string, error) {
+func (p *opener) completeSwap(names []string) ([]string, error) {
+	l := p.log
 	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, format.SwapSuffix) }) {
 		return names, nil
 	}

@@ -52,7 +52,7 @@ func (l *Log) Truncate(to wire.Offset) (wire.Offset, error) {
 		}
 		l.start.Store(int64(cut.Offset))
 	}
-	if err := l.cutLocked(i, cut, cut.Offset); err != nil {
+	if err := l.cutLocked(i, cut, cut.Offset, nil); err != nil {
 		return 0, l.fail(fmt.Errorf("truncate %s to %d: %w", l.config.Dir, to, err))
 	}
 	return cut.Offset, nil
@@ -83,8 +83,9 @@ func (l *Log) cutPlaceLocked(s *logSegment, to wire.Offset) (segment.Boundary, e
 }
 
 // cutLocked cuts off all records past the boundary `at` in segment i, which becomes the active
-// segment. It rebuilds the index of aborted transactions from the offset indexFrom on.
-func (l *Log) cutLocked(i int, at segment.Boundary, indexFrom wire.Offset) error {
+// segment. It rebuilds the index of aborted transactions from the offset indexFrom on. The parameter
+// namesAtOpen is that of reloadProducersLocked.
+func (l *Log) cutLocked(i int, at segment.Boundary, indexFrom wire.Offset, namesAtOpen []string) error {
 	l.mu.truncations++
 	if err := l.compacted.lowerCleaned(at.Offset); err != nil {
 		return err
@@ -116,7 +117,7 @@ func (l *Log) cutLocked(i int, at segment.Boundary, indexFrom wire.Offset) error
 	l.epochs.cutEnd(at.Offset)
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(u *logSegment) bool { return u.deleted.Load() || u == s })
 	l.mu.snapshots = slices.DeleteFunc(l.mu.snapshots, func(p snapshot) bool { return p.offset > at.Offset })
-	if err := l.reloadProducersLocked(at.Offset, indexFrom); err != nil {
+	if err := l.reloadProducersLocked(at.Offset, indexFrom, namesAtOpen); err != nil {
 		return err
 	}
 	return l.config.FS.SyncDir(l.config.Dir)
@@ -176,15 +177,16 @@ func (l *Log) truncateFullyLocked(offset wire.Offset) error {
 	if err := errors.Join(l.config.Keeper.LowerTo(min(offset, l.Start())), l.saveStartLocked(offset)); err != nil {
 		return fmt.Errorf("truncate %s fully: %w", l.config.Dir, err)
 	}
-	if err := l.removeAllRecordsLocked(offset); err != nil {
+	if err := l.removeAllRecordsLocked(offset, nil); err != nil {
 		return l.fail(fmt.Errorf("truncate %s fully: %w", l.config.Dir, err))
 	}
 	return nil
 }
 
 // removeAllRecordsLocked removes all segments, and forgets all producers, transactions and epochs.
-// The log then starts and ends at the given offset.
-func (l *Log) removeAllRecordsLocked(offset wire.Offset) error {
+// The log then starts and ends at the given offset. The parameter namesAtOpen is that of
+// reloadProducersLocked.
+func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) error {
 	l.mu.truncations++
 	if err := l.compacted.lowerCleaned(0); err != nil {
 		return err
@@ -213,7 +215,7 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset) error {
 	if !l.mu.dirMade {
 		return nil
 	}
-	if err := l.removeSnapshots(); err != nil {
+	if err := l.removeSnapshots(namesAtOpen); err != nil {
 		return err
 	}
 	if b := l.epochs.encode(); b != nil {
@@ -224,9 +226,9 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset) error {
 	return l.config.FS.SyncDir(l.config.Dir)
 }
 
-// removeSnapshots removes all producer snapshots.
-func (l *Log) removeSnapshots() error {
-	offsets, err := l.snapshotOffsets()
+// removeSnapshots removes all producer snapshots. The parameter names is that of snapshotOffsets.
+func (l *Log) removeSnapshots(names []string) error {
+	offsets, err := l.snapshotOffsets(names)
 	for i := 0; err == nil && i < len(offsets); i++ {
 		err = removeIfExists(l.config.FS, l.snapshotPath(offsets[i]))
 	}

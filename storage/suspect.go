@@ -1,0 +1,93 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// markDamagedLocked marks the log as damaged from the offset `at` on, and the replica as suspect.
+// The log then refuses appends until it is truncated to that offset, or below it. If the log is
+// marked as damaged from a lower offset already, nothing changes.
+func (l *Log) markDamagedLocked(at wire.Offset, reason string) error {
+	if l.mu.damagedAt != noOffset && l.mu.damagedAt <= at {
+		return nil
+	}
+	l.mu.damagedAt = at
+	l.mu.damagedLate = l.mu.damagedLate || l.mu.opened
+	if l.Suspect() == "" {
+		l.suspicion.Store(&reason)
+	}
+	return l.writeSuspicionLocked()
+}
+
+// forgetDamageLocked removes the offset of the damage from the suspect file, because the damage is
+// about to be cut off. The replica stays suspect.
+//
+// The offset is removed before the damage is cut off. In the opposite order, a crash between the
+// two steps would leave a log that refuses appends for no reason. In this order, the next start
+// after such a crash finds the damage again: a truncation lowers the recovery point first, and the
+// next start verifies all records from the recovery point on. The offset is in the last line of the
+// file, so its removal needs no free space. That matters on a full disk, where the cut may free
+// some space.
+func (l *Log) forgetDamageLocked() error {
+	if l.mu.damagedAt == noOffset {
+		return nil
+	}
+	f, err := l.config.FS.Open(l.config.Dir + "/" + format.SuspectFile)
+	if err != nil {
+		return err
+	}
+	err = f.Truncate(int64(len(l.Suspect()) + 1))
+	if err == nil {
+		err = f.Sync()
+	}
+	l.mu.damagedAt, l.mu.damagedLate = noOffset, false
+	return errors.Join(err, f.Close())
+}
+
+// markSuspectLocked makes the replica suspect, durably. An earlier reason stays.
+func (l *Log) markSuspectLocked(reason string) error {
+	if l.Suspect() != "" {
+		return nil
+	}
+	l.suspicion.Store(&reason)
+	return l.writeSuspicionLocked()
+}
+
+// damagedFromPrefix begins the line of the suspect file that has the offset of the damage. The
+// offset is stored because the next start may not read the damaged batch, and then would not find
+// the damage.
+const damagedFromPrefix = "damaged from offset "
+
+func parseSuspicion(file string) (reason string, damagedAt wire.Offset) {
+	reason, place, _ := strings.Cut(strings.TrimSpace(file), "\n"+damagedFromPrefix)
+	if n, err := strconv.ParseInt(place, 10, 64); err == nil && n >= 0 {
+		return reason, wire.Offset(n)
+	}
+	return cmp.Or(reason, "unknown reason"), noOffset
+}
+
+// writeSuspicionLocked writes the suspect file.
+func (l *Log) writeSuspicionLocked() error {
+	b := fmt.Appendln(nil, l.Suspect())
+	if l.mu.damagedAt != noOffset {
+		b = fmt.Appendf(b, "%s%d\n", damagedFromPrefix, l.mu.damagedAt)
+	}
+	if !l.mu.dirMade {
+		if err := l.config.FS.Mkdir(l.config.Dir); err != nil {
+			return err
+		}
+		l.mu.dirMade = true
+		if err := l.config.FS.SyncDir(l.parentDir); err != nil {
+			return err
+		}
+	}
+	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.SuspectFile, b)
+}
