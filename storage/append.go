@@ -62,7 +62,7 @@ type Appended struct {
 func (l *Log) AppendAsLeader(a Append) (Appended, wire.ErrorCode, error) {
 	l.mu.Lock()
 	r, code, err := l.appendLeaderLocked(&a)
-	mustSync := l.mustSyncLocked()
+	mustSync := l.syncer.mustSyncLocked()
 	l.mu.Unlock()
 	if code == wire.ErrNone && err == nil && !r.Duplicate && mustSync {
 		l.RequestSync()
@@ -133,7 +133,7 @@ func (l *Log) AppendAsFollower(batches []byte) (Appended, wire.ErrorCode, error)
 func (l *Log) appendCopied(batches []byte, epochs []wire.EpochStart) (Appended, wire.ErrorCode, error) {
 	l.mu.Lock()
 	r, code, err := l.appendFollowerLocked(batches, epochs)
-	mustSync := l.mustSyncLocked()
+	mustSync := l.syncer.mustSyncLocked()
 	l.mu.Unlock()
 	// r.Bytes is above 0 even after an error, if some of the batches were written before the error.
 	if r.Bytes > 0 && mustSync {
@@ -272,13 +272,8 @@ func (l *Log) writeLocked(batches []byte, end wire.Offset, held bool, epochs []w
 	l.bytes.Add(int64(len(batches)))
 	start := l.End()
 	l.end.Store(int64(end)) // before Durable can rise to it
-	l.addToWALLocked(s, position, batches, start, end, held)
-	if !l.mu.dirty {
-		l.mu.dirty = true
-		if l.config.OnDirty != nil {
-			l.config.OnDirty()
-		}
-	}
+	l.wal.addToWALLocked(s, position, batches, start, end, held)
+	l.syncer.markDirtyLocked()
 	if l.config.OnAppended != nil {
 		l.config.OnAppended(len(batches))
 	}
@@ -335,7 +330,8 @@ func (l *Log) beginSegmentLocked(active *logSegment, base wire.Offset) (*logSegm
 		l.sealLocked(active)
 	}
 	l.mu.writer, s.firstBatchMaxTimestamp = w, wire.NoTimestamp
-	l.mu.namesChanged, l.mu.namesPending, l.mu.writebackEnd = true, true, 0
+	l.syncer.noteNewSegmentLocked()
+	l.wal.noteNewSegmentLocked()
 	l.setSegments(append(slices.Clone(l.currentSegments()), s))
 	return s, nil
 }
@@ -352,7 +348,7 @@ func (l *Log) createLogFileLocked(s *logSegment) (segment.Writer, error) {
 	}
 	w, err := s.Create()
 	if err == nil {
-		l.isNew.Store(!l.mu.dirDurable)
+		l.syncer.noteNewFileLocked()
 		return w, nil
 	}
 	// The new directory is removed. Otherwise the next sync would write partition.metadata into it,
@@ -417,10 +413,9 @@ func (l *Log) mustRollLocked(s *logSegment, head batch.Header, size int64, end w
 // of the producers as they are now.
 func (l *Log) sealLocked(s *logSegment) {
 	s.CompleteIndex()
-	l.mu.unsynced = append(l.mu.unsynced, s)
-	if end := l.End(); end > l.mu.lastSnapshot {
-		l.mu.snapshots = append(l.mu.snapshots, snapshot{end, l.mu.producers.encodeSnapshot()})
-		l.mu.lastSnapshot = end
+	l.syncer.noteSealedLocked(s)
+	if end := l.End(); end > l.snapshots.last {
+		l.snapshots.addLocked(snapshot{end, l.mu.producers.encodeSnapshot()})
 	}
 	l.mu.writer.Close()
 	if l.mu.options.Replicated {

@@ -157,8 +157,8 @@ func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 	}
 	w.outdated = runs.outdated()
 	// The write-ahead log must not write old bytes into the new segments after a crash.
-	if l.wal != nil {
-		if err := l.wal.VoidBelow(p.end()); err != nil {
+	if l.wal.client != nil {
+		if err := l.wal.client.VoidBelow(p.end()); err != nil {
 			return err
 		}
 	}

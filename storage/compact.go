@@ -87,8 +87,8 @@ func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, e
 	p.settings, p.truncations, p.firstDirty = *settings, l.mu.truncations, max(l.CleanedTo(), segments[0].Base)
 	limit = min(limit, l.LastStableOffset(limit))
 	segments = segments[:len(segments)-1] // not the active one
-	if len(l.mu.unsynced) > 0 && !withUnsynced {
-		limit = min(limit, l.mu.unsynced[0].Base)
+	if len(l.syncer.unsynced) > 0 && !withUnsynced {
+		limit = min(limit, l.syncer.unsynced[0].Base)
 	}
 	l.mu.Unlock()
 	now := l.config.Now()
@@ -133,7 +133,7 @@ func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, e
 func (l *Log) RollOutdated() error {
 	l.mu.Lock()
 	active, c := l.activeLocked(), l.mu.options.Compaction
-	if c == nil || active == nil || len(l.mu.unsynced) > 0 || l.checkWritableLocked() != nil {
+	if c == nil || active == nil || len(l.syncer.unsynced) > 0 || l.checkWritableLocked() != nil {
 		l.mu.Unlock()
 		return nil
 	}
@@ -173,11 +173,6 @@ func (l *Log) Roll() error {
 		return err
 	}
 	// Here dirty means that the log must be synced, and not that it can be cleaned.
-	if !l.mu.dirty {
-		l.mu.dirty = true
-		if l.config.OnDirty != nil {
-			l.config.OnDirty() // a checkpoint syncs the new names
-		}
-	}
+	l.syncer.markDirtyLocked() // a checkpoint syncs the new names
 	return nil
 }

@@ -719,11 +719,11 @@ func TestTruncationThatMeetsDamage(t *testing.T) {
 		if r.Suspect != "" {
 			t.Fatalf("opened with %+v; want not suspect, because Open does not read the damaged batch", r)
 		}
-		offsets, err := l.snapshotOffsets(nil)
+		offsets, err := l.snapshots.offsets(nil)
 		for _, o := range offsets {
-			err = errors.Join(err, fs.Remove(l.snapshotPath(o)))
+			err = errors.Join(err, fs.Remove(l.snapshots.path(o)))
 		}
-		if err := errors.Join(err, l.writeSnapshot(snapshot{c.snapshot, new(producerTable).encodeSnapshot()})); err != nil {
+		if err := errors.Join(err, l.snapshots.write(snapshot{c.snapshot, new(producerTable).encodeSnapshot()})); err != nil {
 			t.Fatal(err)
 		}
 		if end, err := l.Truncate(c.to); end != c.to || err != nil {

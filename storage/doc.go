@@ -62,6 +62,10 @@
 // sync. A sync does not hold the mutex while the disk works, unless it is part of a truncation or
 // deletion.
 //
+// A Log has parts with a state of their own, and each says which lock guards its fields: syncer
+// syncs the log's own files, walWriter adds records to the write-ahead log, and snapshotFiles keeps
+// the snapshots of the producers. The types opener and recovery exist only while Open runs.
+//
 // # What if
 //
 //   - the disk is full: the append fails, the part of the batch that was written is cut off again,

@@ -10,7 +10,7 @@ import (
 
 // IsNew reports whether an append has created the log's directory, and no sync has made the
 // directory durable yet. It takes no lock, so [Config.Schedule] may call it.
-func (l *Log) IsNew() bool { return l.isNew.Load() }
+func (l *Log) IsNew() bool { return l.syncer.isNew.Load() }
 
 // firstSync is the sync of a log whose directory is not durable yet. It holds Log.syncing.
 type firstSync struct {
@@ -28,7 +28,7 @@ type firstSync struct {
 func RunFirstSyncs(logs []*Log, syncAll func() error) (more []*Log) {
 	var shared []*firstSync
 	for _, l := range logs {
-		if s := l.beginFirstSync(); s != nil {
+		if s := l.syncer.beginFirstSync(); s != nil {
 			shared = append(shared, s)
 		} else {
 			more = append(more, l)
@@ -38,9 +38,9 @@ func RunFirstSyncs(logs []*Log, syncAll func() error) (more []*Log) {
 		performFirstSyncs(shared, syncAll)
 	}
 	for _, s := range shared {
-		_ = s.l.endSync(s.work, s.file, s.err) // an error closes the log
+		_ = s.l.syncer.endSync(s.work, s.file, s.err) // an error closes the log
 		s.l.syncing.Unlock()
-		if !s.l.syncState.CompareAndSwap(syncRunning, syncIdle) {
+		if !s.l.syncer.syncState.CompareAndSwap(syncRunning, syncIdle) {
 			more = append(more, s.l)
 		}
 	}
@@ -48,29 +48,30 @@ func RunFirstSyncs(logs []*Log, syncAll func() error) (more []*Log) {
 }
 
 // beginFirstSync returns nil, and changes nothing, if the log needs a sync of its own.
-func (l *Log) beginFirstSync() *firstSync {
+func (y *syncer) beginFirstSync() *firstSync {
+	l := y.log
 	if !l.syncing.TryLock() {
 		return nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.checkOpenLocked() != nil || !l.mu.dirMade || l.mu.dirDurable || len(l.mu.unsynced) > 0 || len(l.mu.snapshots) > 0 || l.config.TopicID.IsZero() {
+	if l.checkOpenLocked() != nil || !l.mu.dirMade || y.dirDurable || len(y.unsynced) > 0 || len(l.snapshots.pending) > 0 || l.config.TopicID.IsZero() {
 		l.syncing.Unlock()
 		return nil
 	}
-	l.syncState.Store(syncRunning)
+	y.syncState.Store(syncRunning)
 	s := &firstSync{l: l}
-	s.work, s.file = l.takeSyncWorkLocked()
+	s.work, s.file = y.takeSyncWorkLocked()
 	return s
 }
 
 // performFirstSyncs keeps the order of performSync: partition.metadata gets its name when its
 // content is durable, and the keeper hears of the files when their names are.
 func performFirstSyncs(all []*firstSync, syncAll func() error) {
-	for _, step := range []func(*Log) error{(*Log).writeUnnamedOwner, (*Log).nameOwner} {
+	for _, step := range []func(*firstSync) error{(*firstSync).writeUnnamedOwner, (*firstSync).nameOwner} {
 		for _, s := range all {
 			if s.err == nil {
-				s.err = step(s.l)
+				s.err = step(s)
 			}
 		}
 		if err := syncAll(); err != nil {
@@ -89,11 +90,12 @@ func performFirstSyncs(all []*firstSync, syncAll func() error) {
 	keepers.Wait()
 }
 
-func (l *Log) ownerPath() string { return l.config.Dir + "/" + format.OwnerFile }
+func (s *firstSync) ownerPath() string { return s.l.config.Dir + "/" + format.OwnerFile }
 
 // writeUnnamedOwner writes the content of partition.metadata to a temporary file, which Open removes.
-func (l *Log) writeUnnamedOwner() error {
-	f, err := l.config.FS.Create(l.ownerPath() + ".tmp")
+func (s *firstSync) writeUnnamedOwner() error {
+	l := s.l
+	f, err := l.config.FS.Create(s.ownerPath() + ".tmp")
 	if err != nil {
 		return err
 	}
@@ -101,4 +103,6 @@ func (l *Log) writeUnnamedOwner() error {
 	return errors.Join(err, f.Close())
 }
 
-func (l *Log) nameOwner() error { return l.config.FS.Rename(l.ownerPath()+".tmp", l.ownerPath()) }
+func (s *firstSync) nameOwner() error {
+	return s.l.config.FS.Rename(s.ownerPath()+".tmp", s.ownerPath())
+}

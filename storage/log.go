@@ -12,7 +12,6 @@ import (
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
-	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -36,11 +35,9 @@ var (
 //
 // Locks are taken in this order: cleaning, syncing, mu, and then one of the leaf locks.
 type Log struct {
-	config    Config // never changes after Open
-	parentDir string
-	// startWriteback works in portions. minWriteback is the size of the smallest one, in bytes.
-	minWriteback int64
-	segmentDir   *segment.Dir // what the segments share, such as the path of their directory
+	config     Config // never changes after Open
+	parentDir  string
+	segmentDir *segment.Dir // what the segments share, such as the path of their directory
 
 	start   atomic.Int64
 	durable atomic.Int64
@@ -62,28 +59,10 @@ type Log struct {
 	// replica is not suspect. The pointer is changed under mu.
 	suspicion atomic.Pointer[string]
 
-	// syncState says whether a sync is requested or runs: see syncIdle and the constants after it.
-	syncState atomic.Int32
-	isNew     atomic.Bool // see IsNew
-	// writebackDue means that enough bytes were appended since the last run of startWriteback, and
-	// that startWriteback should run again. The log waits until the write-ahead log has made these
-	// bytes durable, and then requests a sync. RunSync has nothing to sync in this case, and only
-	// calls startWriteback.
-	writebackDue atomic.Bool
-
-	wal *wal.Client // nil: none
-	// walReports is a leaf lock. It is held while the log handles a report of the write-ahead log
-	// (a call of walDurable): the log compares the report's generation with the field generation,
-	// and then raises durable. The lock is also held while the field generation rises, so that this
-	// cannot happen between the two steps. Otherwise a report about records that were cut off
-	// meanwhile could raise durable.
-	walReports struct {
-		sync.Mutex
-		// generation rises when the log is cut or closed. Reports of appends from an older
-		// generation are ignored.
-		generation uint64
-		lastNote   time.Time // when a report last led to a call of Keeper.Note
-	}
+	// Each of these parts says which lock guards its fields.
+	syncer    syncer
+	wal       walWriter
+	snapshots snapshotFiles
 
 	// cleaning is held during a whole call of Clean.
 	cleaning       sync.Mutex
@@ -110,55 +89,17 @@ type Log struct {
 		// all records. Then the file cache may close the file.
 		writer segment.Writer
 
-		// dirty means that OnDirty was called, and that no sync has covered all records since then.
-		dirty          bool
-		flushTimerRuns bool          // a timer will call requestIntervalSync
-		unsynced       []*logSegment // sealed, and not yet synced
-		snapshots      []snapshot    // of the producers, taken and not yet written
-		// lastSnapshot is the offset of the newest snapshot, written or not. If there is none, it
-		// is the offset at which the log's first segment starts.
-		lastSnapshot wire.Offset
-		dirMade      bool // the directory exists
-		dirDurable   bool // the name of the directory is durable
-		// namesChanged means that files were created or renamed since the last sync began.
-		// namesPending means that the name of a new file may not be durable yet. A sync that
-		// succeeds clears namesPending, unless files were created or renamed while that sync ran.
-		// As long as namesPending is set, no records are added to the write-ahead log.
-		namesChanged bool
-		namesPending bool
-		// walEnd is the offset below which all records are durable or were added to the
-		// write-ahead log. noOffset: unknown.
-		walEnd wire.Offset
-		// A deletion of old records raises Durable to the new start of the log, even if some of the
-		// deleted records were never synced. durableByDeletion is this value of Durable until a
-		// sync has reached it. Until then, the segment's file on disk may lack bytes of deleted
-		// records, though they are below Durable. noOffset: there is no such deletion.
-		durableByDeletion wire.Offset
-		// writebackEnd is the position in the active segment up to which startWriteback has made
-		// the kernel write.
-		writebackEnd  int64
-		lastWriteback time.Time // when startWriteback was last called
+		dirMade bool // the directory exists
 		// savedStart is the start offset that Config.Keeper has stored. savedStart may be below
 		// start: retention usually does not store the new start, because the first remaining
 		// segment shows it.
 		savedStart wire.Offset
 		trash      []trash
-		// checkpointSnapshot is the offset of the producer snapshot that the next checkpoint
-		// replaces. The checkpoint removes the file of that snapshot, unless a segment starts at
-		// its offset: the snapshot at the start of a segment stays as long as the segment.
-		// noOffset: none.
-		checkpointSnapshot wire.Offset
 	}
 }
 
 // faultBox holds the error that closed a log for good.
 type faultBox struct{ err error }
-
-// snapshot is the content of a producer snapshot file that is yet to be written.
-type snapshot struct {
-	offset wire.Offset
-	bytes  []byte
-}
 
 // trash is a file that is to be removed later.
 type trash struct {
@@ -195,7 +136,7 @@ func (l *Log) SetOptions(o Options) error {
 	}
 	l.mu.Lock()
 	previous := l.mu.options
-	mustSync := previous.Replicated && !o.Replicated && l.mu.dirty
+	mustSync := previous.Replicated && !o.Replicated && l.syncer.dirty
 	l.mu.options = o
 	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
 	l.mu.Unlock()
@@ -450,7 +391,7 @@ func (l *Log) Close() error {
 	}
 	l.mu.closed = true
 	l.dropFilesLocked()
-	l.closeWALLocked()
+	l.wal.closeWALLocked()
 	if err != nil {
 		return fmt.Errorf("close %s: %w", l.config.Dir, err)
 	}
@@ -470,7 +411,7 @@ func (l *Log) Abandon() {
 	for _, s := range l.currentSegments() {
 		s.RetireFiles()
 	}
-	l.closeWALLocked()
+	l.wal.closeWALLocked()
 }
 
 // flushActiveIndexesLocked writes the active segment's indexes to disk, unless the log is damaged.

@@ -163,7 +163,7 @@ func TestAppendsInTheWALAreWrittenBack(t *testing.T) {
 	var requested atomic.Int64 // number of requested syncs
 	var now atomic.Int64       // in milliseconds
 	c.Schedule = func(l *Log) {
-		if l.mu.walEnd != noOffset && l.Durable() < l.End() {
+		if l.wal.walEnd != noOffset && l.Durable() < l.End() {
 			t.Error("a sync was requested while the write-ahead log had records to write; want the request after they are written")
 		}
 		requested.Add(1)
@@ -177,27 +177,27 @@ func TestAppendsInTheWALAreWrittenBack(t *testing.T) {
 	add := func(size int) {
 		t.Helper()
 		for mustAppend(t, l, testBatch{valueBytes: size}); l.Durable() < l.End(); runtime.Gosched() {
-			if l.mu.walEnd != l.End() {
+			if l.wal.walEnd != l.End() {
 				l.RunSync()
 			}
 		}
 	}
 	// The write-ahead log refuses the first batches, because it has no file yet. The loop ends when
 	// it has taken a batch.
-	for l.mu.walEnd != l.End() || l.End() == 0 {
+	for l.wal.walEnd != l.End() || l.End() == 0 {
 		add(0)
 		// The batches are small and come slowly, so that they do not fill a portion.
 		<-time.After(time.Millisecond)
 	}
 	l.RunSync() // calls startWriteback for the records so far
-	l.minWriteback = minWritebackBytes
+	l.wal.minWriteback = minWritebackBytes
 	for _, portion := range []int{minWritebackBytes, largeWritebackBytes, minWritebackBytes} {
 		// A portion smaller than largeWritebackBytes is started only when writebackInterval has
 		// passed since the last one.
 		if portion == minWritebackBytes {
 			now.Add(writebackInterval.Milliseconds())
 		}
-		before, from := requested.Load(), l.mu.writebackEnd
+		before, from := requested.Load(), l.wal.writebackEnd
 		// Each of these batches has at most 8 KiB: a value of 8 KiB less 200 bytes, and less than
 		// 200 bytes besides the value. So they do not fill the portion. The last batch does: its
 		// value has 200 bytes more for each 8 KiB of the portion.
@@ -215,19 +215,19 @@ func TestAppendsInTheWALAreWrittenBack(t *testing.T) {
 		if l.RunSync() || requested.Load() != before+1 {
 			t.Errorf("%d syncs were requested, want 1", requested.Load()-before)
 		}
-		if size := l.activeLocked().Size(); l.mu.writebackEnd != size&^4095 || size < from+int64(portion) {
-			t.Errorf("startWriteback went from %d to %d of %d bytes; want it to go to the last full page", from, l.mu.writebackEnd, size)
+		if size := l.activeLocked().Size(); l.wal.writebackEnd != size&^4095 || size < from+int64(portion) {
+			t.Errorf("startWriteback went from %d to %d of %d bytes; want it to go to the last full page", from, l.wal.writebackEnd, size)
 		}
 	}
 	// After the partition's log was closed, a report of the write-ahead log requests no sync:
 	// nothing waits for that sync any more.
-	l.writebackDue.Store(true)
-	generation := l.walReports.generation
+	l.wal.writebackDue.Store(true)
+	generation := l.wal.walReports.generation
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
 	before := requested.Load()
-	if l.walDurable(l.End(), generation); requested.Load() != before {
+	if l.wal.walDurable(l.End(), generation); requested.Load() != before {
 		t.Error("a closed log requested a sync; want none")
 	}
 	if err := c.WAL.Close(); err != nil {

@@ -26,7 +26,7 @@ func (l *Log) AppendMirrored(batches []byte, epoch wire.LeaderEpoch, end wire.Of
 		return Appended{}, wire.ErrOffsetOutOfRange, nil
 	}
 	r, code, err := l.appendFollowerLocked(batches, nil)
-	mustSync := l.mustSyncLocked()
+	mustSync := l.syncer.mustSyncLocked()
 	l.mu.Unlock()
 	if r.Bytes > 0 && mustSync {
 		l.RequestSync()

@@ -37,11 +37,14 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	if err := o.validate(); err != nil {
 		return nil, OpenReport{}, fmt.Errorf("options of %s: %w", c.Dir, err)
 	}
-	l := &Log{config: c, parentDir: path.Dir(c.Dir), minWriteback: minWritebackOf(c.Dir)}
+	l := &Log{config: c, parentDir: path.Dir(c.Dir)}
+	l.syncer.log = l
+	l.wal = walWriter{log: l, minWriteback: minWritebackOf(c.Dir), walEnd: noOffset, durableByDeletion: noOffset}
+	l.snapshots = snapshotFiles{fs: c.FS, dir: c.Dir, checkpoint: noOffset}
 	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, FindAborted: func(s *segment.Segment) ([]segment.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
 	l.compacted.fs, l.compacted.dir, l.epochEnds = c.FS, c.Dir, l.EpochEndOffset
 	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
-	l.mu.options, l.mu.damagedAt, l.mu.checkpointSnapshot, l.mu.walEnd, l.mu.durableByDeletion = o, noOffset, noOffset, noOffset, noOffset
+	l.mu.options, l.mu.damagedAt = o, noOffset
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := opener{log: l, kept: &l.config.Kept}
@@ -51,15 +54,15 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	// earlier replica of this partition has in the write-ahead log. Otherwise a recovery after a
 	// crash would write these records into this log's files.
 	if c.WAL != nil {
-		client, err = c.WAL.Client(wire.TopicIDPartition{Topic: c.TopicID, Partition: c.Partition}, l.walDurable, l.syncFiles)
+		client, err = c.WAL.Client(wire.TopicIDPartition{Topic: c.TopicID, Partition: c.Partition}, l.wal.walDurable, l.syncer.syncFiles)
 	}
 	if err == nil {
 		err = p.openLocked()
 	}
-	l.wal = client
+	l.wal.client = client
 	if err != nil {
 		l.dropFilesLocked()
-		l.closeWALLocked()
+		l.wal.closeWALLocked()
 		return nil, p.report, fmt.Errorf("open log %s: %w", c.Dir, err)
 	}
 	p.report.Suspect, l.mu.opened = l.Suspect(), true
@@ -83,7 +86,7 @@ func (p *opener) openLocked() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	} else if err == nil {
-		l.mu.dirMade, l.mu.dirDurable = true, p.kept.Started
+		l.mu.dirMade, l.syncer.dirDurable = true, p.kept.Started
 	}
 	if err != nil {
 		return err
@@ -174,13 +177,13 @@ func (p *opener) openEmptyLocked(start wire.Offset) error {
 	l := p.log
 	l.start.Store(int64(start))
 	l.durable.Store(int64(start))
-	l.mu.lastSnapshot = start
+	l.snapshots.last = start
 	if l.mu.dirMade {
 		// The process may have ended while it emptied the log, after the segments were removed and
 		// before the snapshots were. These snapshots must not be applied to records that producers
 		// write from now on. The first sync of a new segment makes the removal of the snapshots
 		// durable.
-		if err := l.removeSnapshots(p.names); err != nil {
+		if err := l.snapshots.removeAll(p.names); err != nil {
 			return err
 		}
 		if err := l.compacted.lowerCleaned(start); err != nil {

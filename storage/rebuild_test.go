@@ -146,7 +146,7 @@ func BenchmarkRebuild(b *testing.B) {
 		b.Run(fmt.Sprint("recover/", batchBytes), func(b *testing.B) {
 			b.SetBytes(l.Size())
 			for b.Loop() {
-				if err := errors.Join(l.Close(), l.removeSnapshots(nil)); err != nil {
+				if err := errors.Join(l.Close(), l.snapshots.removeAll(nil)); err != nil {
 					b.Fatal(err)
 				}
 				l = open()

@@ -150,19 +150,19 @@ func (v *recovery) finishRecoveryLocked(first, cutAt int, at segment.Boundary) e
 	// read all batches, and does not know when the producers last wrote. So a
 	// snapshot is written now. A small log gets its snapshot with the next checkpoint: there may be
 	// thousands of small logs, and the node should start quickly.
-	if end := l.End(); end > l.mu.lastSnapshot && l.mu.damagedAt == noOffset && !l.isSmallLocked() {
+	if end := l.End(); end > l.snapshots.last && l.mu.damagedAt == noOffset && !l.isSmallLocked() {
 		if err := segments[len(segments)-1].FlushAborted(); err != nil {
 			return err
 		}
-		if err := l.writeSnapshot(snapshot{end, l.mu.producers.encodeSnapshot()}); err != nil {
+		if err := l.snapshots.write(snapshot{end, l.mu.producers.encodeSnapshot()}); err != nil {
 			return err
 		}
-		l.mu.lastSnapshot, l.mu.checkpointSnapshot = end, end
+		l.snapshots.last, l.snapshots.checkpoint = end, end
 	}
 	if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 		return err
 	}
-	if !l.mu.dirDurable {
+	if !l.syncer.dirDurable {
 		if err := l.writePartitionMetadata(); err != nil {
 			return err
 		}
@@ -172,7 +172,7 @@ func (v *recovery) finishRecoveryLocked(first, cutAt int, at segment.Boundary) e
 		if err := l.config.Keeper.Begin(); err != nil {
 			return err
 		}
-		l.mu.dirDurable = true
+		l.syncer.dirDurable = true
 	}
 	l.durable.Store(int64(l.End()))
 	l.config.Keeper.Note(l.End())

@@ -118,7 +118,7 @@ func (w *repairer) findSegment(base, limit wire.Offset) (*logSegment, error) {
 	l := w.log
 	l.mu.Lock()
 	segments := l.currentSegments()
-	for _, s := range l.mu.unsynced {
+	for _, s := range l.syncer.unsynced {
 		limit = min(limit, s.Base)
 	}
 	w.cuts, w.isDescribed = l.mu.truncations, l.mu.options.SharedRemoval
@@ -189,8 +189,8 @@ func (w *repairer) copySegment(old *logSegment, m *logcopy.Mending) error {
 		err = out.Finish(old.End(), aborted)
 	}
 	// The write-ahead log must not write old bytes into the new segment after a crash.
-	if err == nil && l.wal != nil {
-		err = l.wal.VoidBelow(old.End())
+	if err == nil && l.wal.client != nil {
+		err = l.wal.client.VoidBelow(old.End())
 	}
 	if err == nil {
 		err = l.whileUncut(w.cuts, func() error { return w.storeBeforeReplacing(after) })

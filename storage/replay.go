@@ -6,30 +6,11 @@ import (
 	"path"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
-
-// snapshotOffsets returns the offsets of the producer snapshots in the log's directory, in
-// ascending order. The parameter names is opener.names while Open runs; nil: the directory is listed.
-func (l *Log) snapshotOffsets(names []string) ([]wire.Offset, error) {
-	if names == nil {
-		var err error
-		if names, err = l.config.FS.List(l.config.Dir); err != nil {
-			return nil, err
-		}
-	}
-	var offsets []wire.Offset
-	for _, name := range names {
-		if o, suffix, ok := segment.ParseName(name); ok && suffix == format.SnapshotSuffix {
-			offsets = append(offsets, o)
-		}
-	}
-	return offsets, nil // ascending, since the names are sorted
-}
 
 // reloadProducersLocked restores the producers and the transactions as they were at the offset end.
 // It loads the newest usable snapshot at or below end, and applies the batches from the snapshot to
@@ -43,20 +24,20 @@ func (l *Log) snapshotOffsets(names []string) ([]wire.Offset, error) {
 func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset, namesAtOpen []string) error {
 	l.mu.producers.reset()
 	from := l.currentSegments()[0].Base
-	offsets, err := l.snapshotOffsets(namesAtOpen)
+	offsets, err := l.snapshots.offsets(namesAtOpen)
 	if err != nil {
 		return err
 	}
 	now, expire := l.config.Now().UnixMilli(), l.mu.options.ProducerIDExpiration.Milliseconds()
-	l.mu.lastSnapshot, l.mu.checkpointSnapshot = from, noOffset
+	l.snapshots.last, l.snapshots.checkpoint = from, noOffset
 	for _, o := range slices.Backward(offsets) {
 		if o > end {
-			if err := removeIfExists(l.config.FS, l.snapshotPath(o)); err != nil {
+			if err := removeIfExists(l.config.FS, l.snapshots.path(o)); err != nil {
 				return err
 			}
 			continue
 		}
-		b, err := vfs.ReadFile(l.config.FS, l.snapshotPath(o), maxSnapshotFileBytes)
+		b, err := vfs.ReadFile(l.config.FS, l.snapshots.path(o), maxSnapshotFileBytes)
 		if err != nil && !errors.Is(err, vfs.ErrTooLarge) {
 			return err
 		}
@@ -64,14 +45,14 @@ func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset, namesAtOpen []st
 		// between the snapshot and the first segment, and these records were deleted.
 		if err != nil || o < from || l.mu.producers.loadSnapshot(b, now, expire) != nil {
 			l.mu.producers.reset()
-			if err := removeIfExists(l.config.FS, l.snapshotPath(o)); err != nil {
+			if err := removeIfExists(l.config.FS, l.snapshots.path(o)); err != nil {
 				return err
 			}
 			continue
 		}
-		from, l.mu.lastSnapshot = o, o
+		from, l.snapshots.last = o, o
 		if i := findSegment(l.currentSegments(), o); i < 0 || l.currentSegments()[i].Base != o {
-			l.mu.checkpointSnapshot = o
+			l.snapshots.checkpoint = o
 		}
 		break
 	}

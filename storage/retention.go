@@ -60,7 +60,7 @@ func (l *Log) dropOldestLocked(n int, start wire.Offset) error {
 	segments := l.currentSegments()
 	l.start.Store(int64(max(start, l.Start())))
 	if l.raiseDurable(l.Start()) { // deleted records need not be synced any more
-		l.mu.durableByDeletion = l.Start()
+		l.wal.noteDeletionLocked(l.Start())
 	}
 	l.epochs.cutStart(l.Start())
 	l.setSegments(slices.Clone(segments[n:]))
@@ -68,9 +68,9 @@ func (l *Log) dropOldestLocked(n int, start wire.Offset) error {
 		if err := l.dropSegmentLocked(s, false); err != nil {
 			return l.fail(fmt.Errorf("delete %s: %w", s.Path, err))
 		}
-		l.mu.namesChanged = true
+		l.syncer.noteRenamedLocked()
 	}
-	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(u *logSegment) bool { return u.deleted.Load() })
+	l.syncer.forgetDeletedLocked(nil)
 	return nil
 }
 
@@ -78,37 +78,32 @@ func (l *Log) dropOldestLocked(n int, start wire.Offset) error {
 // are about to be deleted. After the deletion, only this snapshot shows the state of the producers
 // that wrote to these segments. The indexes of aborted transactions are written before the
 // snapshot, because recovery rebuilds these indexes only from the newest snapshot on. The caller
-// holds syncing. Otherwise a running sync could have removed snapshots from l.mu.snapshots that it
-// has not written yet.
+// holds syncing. Otherwise a running sync could have removed snapshots from l.snapshots.pending
+// that it has not written yet.
 func (l *Log) saveProducersLocked(n int) error {
 	segments := l.currentSegments()
 	next := l.End() // the first offset that is not deleted
 	if n < len(segments) {
 		next = segments[n].Base
 	}
-	if l.mu.lastSnapshot < next {
+	if l.snapshots.last < next {
 		if l.mu.writer.IsOpen() {
 			if err := l.mu.writer.Sync(); err != nil {
 				return err
 			}
 		}
-		l.mu.snapshots = append(l.mu.snapshots, snapshot{l.End(), l.mu.producers.encodeSnapshot()})
-		l.mu.lastSnapshot, l.mu.checkpointSnapshot = l.End(), l.End()
+		l.snapshots.addLocked(snapshot{l.End(), l.mu.producers.encodeSnapshot()})
+		l.snapshots.checkpoint = l.End()
 	}
-	if len(l.mu.snapshots) == 0 {
+	if len(l.snapshots.pending) == 0 {
 		return nil
 	}
-	for _, s := range append(slices.Clone(l.mu.unsynced), segments[len(segments)-1]) {
+	for _, s := range append(slices.Clone(l.syncer.unsynced), segments[len(segments)-1]) {
 		if err := s.FlushAborted(); err != nil {
 			return ignoreFull(err)
 		}
 	}
-	for ; len(l.mu.snapshots) > 0; l.mu.snapshots = l.mu.snapshots[1:] {
-		if err := l.writeSnapshot(l.mu.snapshots[0]); err != nil {
-			return ignoreFull(err)
-		}
-	}
-	return nil
+	return ignoreFull(l.snapshots.writePendingLocked())
 }
 
 // ignoreFull returns nil if err means that the disk is full. The deletion that follows frees some

@@ -5,14 +5,40 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync/atomic"
 
-	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
-	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// These are the values of Log.syncState.
+// syncer makes the records of a log durable in the log's own files. It knows what the next sync has
+// to do, and whether one is requested. A sync holds Log.syncing from its beginning to its end.
+type syncer struct {
+	log *Log
+
+	// These two fields need no lock.
+
+	// syncState says whether a sync is requested or runs: see syncIdle and the constants after it.
+	syncState atomic.Int32
+	isNew     atomic.Bool // see IsNew
+
+	// The fields from here on are guarded by Log.mu. After Open, only the methods of syncer change
+	// them.
+
+	// dirty means that OnDirty was called, and that no sync has covered all records since then.
+	dirty          bool
+	flushTimerRuns bool          // a timer will call requestIntervalSync
+	unsynced       []*logSegment // sealed, and not yet synced
+	dirDurable     bool          // the name of the directory is durable
+	// namesChanged means that files were created or renamed since the last sync began.
+	// namesPending means that the name of a new file may not be durable yet. A sync that
+	// succeeds clears namesPending, unless files were created or renamed while that sync ran.
+	// As long as namesPending is set, no records are added to the write-ahead log.
+	namesChanged bool
+	namesPending bool
+}
+
+// These are the values of syncer.syncState.
 const (
 	syncIdle                  = iota
 	syncScheduled             // Schedule was called, and RunSync has not begun
@@ -20,19 +46,52 @@ const (
 	syncRequestedWhileRunning // RunSync runs, and another sync was requested
 )
 
+// markDirtyLocked notes that the log must be synced, and calls OnDirty unless that is noted already.
+func (y *syncer) markDirtyLocked() {
+	if !y.dirty {
+		y.dirty = true
+		if y.log.config.OnDirty != nil {
+			y.log.config.OnDirty()
+		}
+	}
+}
+
+// noteNewFileLocked is called when the file of a segment was created.
+func (y *syncer) noteNewFileLocked() { y.isNew.Store(!y.dirDurable) }
+
+// noteNewSegmentLocked is called when a new segment becomes the active one.
+func (y *syncer) noteNewSegmentLocked() { y.namesChanged, y.namesPending = true, true }
+
+// noteSealedLocked is called when a segment was sealed.
+func (y *syncer) noteSealedLocked(s *logSegment) { y.unsynced = append(y.unsynced, s) }
+
+// noteRenamedLocked is called when files of the log were renamed.
+func (y *syncer) noteRenamedLocked() { y.namesChanged = true }
+
+// forgetDeletedLocked forgets the sealed segments that were deleted, and the one that a cut has made
+// the active segment again; nil: there is none.
+func (y *syncer) forgetDeletedLocked(active *logSegment) {
+	y.unsynced = slices.DeleteFunc(y.unsynced, func(u *logSegment) bool { return u.deleted.Load() || u == active })
+}
+
+// forgetAllLocked is called when all segments were removed.
+func (y *syncer) forgetAllLocked() { y.unsynced = nil }
+
 // RequestSync requests a sync of all records that were appended, and returns at once. Requests that
 // come before the sync begins are merged into one. Requests that come while the sync runs cause one
 // more sync after it.
-func (l *Log) RequestSync() {
+func (l *Log) RequestSync() { l.syncer.request() }
+
+func (y *syncer) request() {
 	for {
-		switch s := l.syncState.Load(); s {
+		switch s := y.syncState.Load(); s {
 		case syncIdle:
-			if l.syncState.CompareAndSwap(s, syncScheduled) {
-				l.schedule()
+			if y.syncState.CompareAndSwap(s, syncScheduled) {
+				y.schedule()
 				return
 			}
 		case syncRunning:
-			if l.syncState.CompareAndSwap(s, syncRequestedWhileRunning) {
+			if y.syncState.CompareAndSwap(s, syncRequestedWhileRunning) {
 				return
 			}
 		default:
@@ -42,7 +101,8 @@ func (l *Log) RequestSync() {
 }
 
 // schedule causes a goroutine to call RunSync.
-func (l *Log) schedule() {
+func (y *syncer) schedule() {
+	l := y.log
 	if l.config.Schedule != nil {
 		l.config.Schedule(l)
 		return
@@ -57,18 +117,21 @@ func (l *Log) schedule() {
 // need no sync, and RunSync only calls startWriteback. If RunSync returns true, another sync was
 // requested meanwhile: the caller must call RunSync again, but first sync the other logs that wait
 // for a sync. An error closes the log ([Log.Err]).
-func (l *Log) RunSync() (more bool) {
-	l.syncState.Store(syncRunning)
+func (l *Log) RunSync() (more bool) { return l.syncer.run() }
+
+func (y *syncer) run() (more bool) {
+	l := y.log
+	y.syncState.Store(syncRunning)
 	l.syncing.Lock()
-	if l.isCoveredByWAL() {
-		l.startWriteback()
+	if y.isCoveredByWAL() {
+		l.wal.startWriteback()
 	} else {
 		// An error closes the log, and Config.OnFault reports it to the code that waits for
 		// Durable.
-		_ = l.syncLocked()
+		_ = y.syncLocked()
 	}
 	l.syncing.Unlock()
-	return !l.syncState.CompareAndSwap(syncRunning, syncIdle)
+	return !y.syncState.CompareAndSwap(syncRunning, syncIdle)
 }
 
 // Sync makes all records durable that were appended before the call.
@@ -79,7 +142,7 @@ func (l *Log) Sync() error {
 	if l.Durable() >= target && l.Err() == nil {
 		return nil
 	}
-	return l.syncLocked()
+	return l.syncer.syncLocked()
 }
 
 // syncWork is what one sync has to do, as it was when the sync began.
@@ -100,31 +163,33 @@ type syncWork struct {
 // their indexes, the snapshots, the active segment, the names in the directory, the name of the
 // directory, the keeper's note that the log has files. Only then does Durable rise. The caller
 // holds syncing, but not mu.
-func (l *Log) syncLocked() error {
-	w, f, err := l.beginSync()
+func (y *syncer) syncLocked() error {
+	w, f, err := y.beginSync()
 	if err != nil {
 		return err
 	}
 	if w.isNeeded() {
-		err = l.performSync(w, f)
+		err = y.performSync(w, f)
 	}
-	return l.endSync(w, f, err)
+	return y.endSync(w, f, err)
 }
 
 // beginSync returns the results of takeSyncWorkLocked, or an error if the log is closed. The caller
 // holds syncing, and calls endSync next.
-func (l *Log) beginSync() (syncWork, *segment.File, error) {
+func (y *syncer) beginSync() (syncWork, *segment.File, error) {
+	l := y.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.checkOpenLocked(); err != nil {
 		return syncWork{}, nil, err
 	}
-	w, f := l.takeSyncWorkLocked()
+	w, f := y.takeSyncWorkLocked()
 	return w, f, nil
 }
 
 // endSync notes the result of a sync: err is its error. It releases the file f.
-func (l *Log) endSync(w syncWork, f *segment.File, err error) error {
+func (y *syncer) endSync(w syncWork, f *segment.File, err error) error {
+	l := y.log
 	if f != nil {
 		f.Release()
 	}
@@ -132,16 +197,16 @@ func (l *Log) endSync(w syncWork, f *segment.File, err error) error {
 		return l.fail(fmt.Errorf("sync %s: %w", l.config.Dir, err))
 	}
 	if !w.isNeeded() {
-		l.releaseWAL(w)
+		l.wal.releaseWAL(w)
 		return nil
 	}
 	l.mu.Lock()
-	l.finishSyncLocked(w)
+	y.finishSyncLocked(w)
 	if l.End() == w.end {
-		l.mu.dirty = false
+		y.dirty = false
 		l.mu.writer.Close()
 	} else {
-		l.addRemainderToWALLocked(w)
+		l.wal.addRemainderToWALLocked(w)
 		if l.config.OnDirty != nil {
 			// Records were appended while the sync ran. If they are in the write-ahead log, no
 			// further sync is requested for them. Only a checkpoint will sync them, and OnDirty
@@ -150,26 +215,12 @@ func (l *Log) endSync(w syncWork, f *segment.File, err error) error {
 		}
 	}
 	l.mu.Unlock()
-	// The write-ahead log may have made these records durable already, without a note. It could
-	// restore them so far. From now on only the note tells damage in them from a torn write.
-	l.walReports.Lock()
-	raised := l.raiseDurable(w.end)
-	if raised || l.wal != nil {
-		l.config.Keeper.Note(l.Durable())
-	}
-	l.walReports.Unlock()
-	l.releaseWAL(w)
+	raised := l.wal.noteSynced(w.end)
+	l.wal.releaseWAL(w)
 	if raised && l.config.OnDurable != nil {
 		l.config.OnDurable(w.end)
 	}
 	return nil
-}
-
-// releaseWAL lets the write-ahead log drop the records that a sync has written.
-func (l *Log) releaseWAL(w syncWork) {
-	if l.wal != nil {
-		l.wal.Synced(w.added)
-	}
 }
 
 // SyncTogether does for many logs what Sync does for one. The function syncAll makes all files
@@ -189,15 +240,15 @@ func SyncTogether(logs []*Log, syncAll func() error) {
 			// others.
 			continue
 		}
-		w, f, err := l.beginSync()
+		w, f, err := l.syncer.beginSync()
 		switch {
 		case err != nil:
 			l.syncing.Unlock()
 		case !w.isNeeded():
-			_ = l.endSync(w, f, nil)
+			_ = l.syncer.endSync(w, f, nil)
 			l.syncing.Unlock()
 		case w.writesFiles():
-			_ = l.endSync(w, f, l.performSync(w, f)) // an error closes the log
+			_ = l.syncer.endSync(w, f, l.syncer.performSync(w, f)) // an error closes the log
 			l.syncing.Unlock()
 		default:
 			all = append(all, begun{l, w, f})
@@ -208,7 +259,7 @@ func SyncTogether(logs []*Log, syncAll func() error) {
 	}
 	err := syncAll()
 	for _, b := range all {
-		_ = b.l.endSync(b.w, b.f, err) // an error closes the log
+		_ = b.l.syncer.endSync(b.w, b.f, err) // an error closes the log
 		b.l.syncing.Unlock()
 	}
 }
@@ -222,22 +273,23 @@ func (w *syncWork) writesFiles() bool {
 // active segment needs no sync. The caller releases the file. takeSyncWorkLocked also removes this
 // work from the log's state. So if the sync fails, the log must be closed, because no later sync
 // would do the work.
-func (l *Log) takeSyncWorkLocked() (w syncWork, activeFile *segment.File) {
+func (y *syncer) takeSyncWorkLocked() (w syncWork, activeFile *segment.File) {
+	l := y.log
 	w = syncWork{
-		end: l.End(), sealed: l.mu.unsynced, snapshots: l.mu.snapshots, active: l.activeLocked(),
-		namesChanged: l.mu.namesChanged, dirMade: l.mu.dirMade, dirNew: l.mu.dirMade && !l.mu.dirDurable,
+		end: l.End(), sealed: y.unsynced, snapshots: l.snapshots.takePendingLocked(), active: l.activeLocked(),
+		namesChanged: y.namesChanged, dirMade: l.mu.dirMade, dirNew: l.mu.dirMade && !y.dirDurable,
 		// Durable and End do not show whether there are unsynced records, because a deletion of
 		// records raises Durable too.
-		dirty: l.mu.dirty,
+		dirty: y.dirty,
 	}
 	if w.active != nil {
 		w.size = w.active.Size()
 	}
-	if l.wal != nil {
-		w.added = l.wal.Added()
+	if l.wal.client != nil {
+		w.added = l.wal.client.Added()
 	}
 	activeFile = l.mu.writer.AcquireFile()
-	l.mu.unsynced, l.mu.snapshots, l.mu.namesChanged = nil, nil, false
+	y.unsynced, y.namesChanged = nil, false
 	return w, activeFile
 }
 
@@ -246,18 +298,18 @@ func (w *syncWork) isNeeded() bool { return w.dirty || len(w.sealed) > 0 || w.di
 
 // finishSyncLocked notes in the log's state which names and records a successful sync has made
 // durable.
-func (l *Log) finishSyncLocked(w syncWork) {
+func (y *syncer) finishSyncLocked(w syncWork) {
 	if w.dirNew {
-		l.mu.dirDurable = true
-		l.isNew.Store(false)
+		y.dirDurable = true
+		y.isNew.Store(false)
 	}
 	// All names in the directory are durable now, unless a file was created or renamed while the
 	// sync ran.
-	if !l.mu.namesChanged {
-		l.mu.namesPending = false
+	if !y.namesChanged {
+		y.namesPending = false
 	}
-	if w.end >= l.mu.durableByDeletion {
-		l.mu.durableByDeletion = noOffset
+	if w.end >= y.log.wal.durableByDeletion {
+		y.log.wal.forgetDeletionLocked()
 	}
 }
 
@@ -276,17 +328,18 @@ func (l *Log) raiseDurable(to wire.Offset) bool {
 }
 
 // performSync writes and syncs the files, in the order that syncLocked describes.
-func (l *Log) performSync(w syncWork, activeFile *segment.File) error {
+func (y *syncer) performSync(w syncWork, activeFile *segment.File) error {
+	l := y.log
 	for _, s := range w.sealed {
 		if s.deleted.Load() {
 			continue
 		}
-		if err := l.syncSealed(s); err != nil {
+		if err := syncSealed(s); err != nil {
 			return err
 		}
 	}
 	for _, p := range w.snapshots {
-		if err := l.writeSnapshot(p); err != nil {
+		if err := l.snapshots.write(p); err != nil {
 			return err
 		}
 	}
@@ -315,7 +368,7 @@ func (l *Log) performSync(w syncWork, activeFile *segment.File) error {
 }
 
 // syncSealed syncs the records of a sealed segment, and writes its indexes.
-func (l *Log) syncSealed(s *logSegment) error {
+func syncSealed(s *logSegment) error {
 	f, err := s.OpenLog()
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) && s.deleted.Load() {
@@ -331,97 +384,51 @@ func (l *Log) syncSealed(s *logSegment) error {
 	return s.FlushIndexes(true)
 }
 
-func (l *Log) snapshotPath(o wire.Offset) string {
-	return segment.Path(l.config.Dir, o) + format.SnapshotSuffix
+// syncFiles makes all records durable in the log's own files. The write-ahead log calls syncFiles
+// when it needs the space that these records take up in it.
+func (y *syncer) syncFiles() error {
+	y.log.syncing.Lock()
+	defer y.log.syncing.Unlock()
+	return y.syncLocked()
 }
 
-// wantsSnapshotLocked reports whether a checkpoint should write a snapshot of the producers.
-// Without a snapshot, the next start reads all batches, and does not know when the
-// producers last wrote. If there are no producers and few records, the next start is as quick
-// without a snapshot. A checkpoint then writes none, since there may be thousands of such logs.
-func (l *Log) wantsSnapshotLocked() bool { return len(l.mu.producers.states) > 0 || !l.isSmallLocked() }
-
-// isSmallLocked reports whether the log is so small that all its batches can be read
-// quickly.
-func (l *Log) isSmallLocked() bool {
-	return len(l.currentSegments()) == 1 && l.Size() <= 8*int64(l.mu.options.IndexInterval)
-}
-
-func (l *Log) writeSnapshot(p snapshot) error {
-	return vfs.WriteFile(l.config.FS, l.snapshotPath(p.offset), p.bytes)
-}
-
-// Checkpoint makes all appended records durable. It then writes the files that recovery would
-// otherwise rebuild from the records, and returns the new recovery point. Recovery does not verify
-// the records below the recovery point. If the disk has no room for these files, [IsFull] returns
-// true for the error, the log stays open, and the previous recovery point is still valid. The next
-// call of Checkpoint tries again.
-func (l *Log) Checkpoint() (wire.Offset, error) {
-	l.syncing.Lock()
-	defer l.syncing.Unlock()
-	l.mu.Lock()
-	if err := l.checkOpenLocked(); err != nil {
-		l.mu.Unlock()
-		return 0, err
-	}
-	point, active := l.End(), l.activeLocked()
-	var newSnapshot *snapshot
-	lastSnapshot := l.mu.lastSnapshot
-	if point > l.mu.lastSnapshot && l.wantsSnapshotLocked() {
-		newSnapshot = &snapshot{point, l.mu.producers.encodeSnapshot()}
-		l.mu.lastSnapshot = point
-	}
-	dirMade := l.mu.dirMade
-	l.mu.Unlock()
-	if err := l.syncLocked(); err != nil {
-		return 0, err
-	}
-	if !dirMade {
-		return point, nil
-	}
-	err := l.writeCheckpoint(active, newSnapshot)
-	if err == nil {
-		return point, nil
-	}
-	err = fmt.Errorf("checkpoint %s: %w", l.config.Dir, err)
-	if !IsFull(err) {
-		return 0, l.fail(err)
-	}
+// isCoveredByWAL reports whether all appended records are durable, or will be once the write-ahead
+// log is written.
+func (y *syncer) isCoveredByWAL() bool {
+	l := y.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.lastSnapshot == point {
-		l.mu.lastSnapshot = lastSnapshot
-	}
-	return 0, err
+	return l.wal.walEnd == l.End() && !y.namesChanged && len(y.unsynced) == 0 && len(l.snapshots.pending) == 0
 }
 
-// writeCheckpoint writes the active segment's indexes, the leader epochs and, unless newSnapshot is
-// nil, the new snapshot. After that it removes the snapshot of the previous checkpoint, which is
-// not needed any more unless a segment starts at it.
-func (l *Log) writeCheckpoint(active *logSegment, newSnapshot *snapshot) error {
-	if active != nil && !active.deleted.Load() {
-		if err := active.FlushIndexes(false); err != nil {
-			return err
-		}
+// mustSyncLocked reports whether a sync must be requested after an append: because the log must
+// sync its own files for the new records, or because a writeback is due. Usually walDurable
+// requests the sync for a writeback. But the write-ahead log may have called walDurable before the
+// append set writebackDue.
+func (y *syncer) mustSyncLocked() bool {
+	l := y.log
+	if !l.mu.options.Replicated && l.wal.walEnd != l.End() || y.checkFlushLimitsLocked() {
+		return true
 	}
-	if b := l.epochs.encode(); b != nil {
-		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, b); err != nil {
-			l.epochs.markChanged()
-			return err
-		}
+	return l.wal.writebackDue.Load() && l.Durable() >= l.End() && l.wal.writebackDue.Swap(false)
+}
+
+// syncBeforeCutLocked syncs the log's own files for voidWALLocked. The caller holds syncing, and also
+// mu while the disk works.
+func (y *syncer) syncBeforeCutLocked() error {
+	w, f := y.takeSyncWorkLocked()
+	var err error
+	if w.isNeeded() {
+		err = y.performSync(w, f)
 	}
-	if newSnapshot == nil {
-		return nil
+	if f != nil {
+		f.Release()
 	}
-	if err := l.writeSnapshot(*newSnapshot); err != nil {
-		return err
+	if err != nil {
+		return y.log.fail(fmt.Errorf("sync %s: %w", y.log.config.Dir, err))
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	previous := l.mu.checkpointSnapshot
-	l.mu.checkpointSnapshot = newSnapshot.offset
-	if previous == noOffset || slices.ContainsFunc(l.currentSegments(), func(s *logSegment) bool { return s.Base == previous }) {
-		return nil
-	}
-	return removeIfExists(l.config.FS, l.snapshotPath(previous))
+	// dirty stays set, so that the next sync is not skipped. Only that sync raises
+	// Durable, and calls OnDurable for these records.
+	y.finishSyncLocked(w)
+	return nil
 }

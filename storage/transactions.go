@@ -157,7 +157,7 @@ func (l *Log) abortedIn(s *segment.Segment, cleanedTo wire.Offset) (entries []se
 	var staged staging
 	end := s.End()
 	var earlier []*segment.Segment
-	b, err := vfs.ReadFile(l.config.FS, l.snapshotPath(s.Base), maxSnapshotFileBytes)
+	b, err := vfs.ReadFile(l.config.FS, l.snapshots.path(s.Base), maxSnapshotFileBytes)
 	if err != nil || p.loadSnapshot(b, 0, math.MaxInt64) != nil {
 		p.reset()
 		for _, t := range l.currentSegments() {

@@ -40,7 +40,7 @@ func (l *Log) Truncate(to wire.Offset) (wire.Offset, error) {
 	if err != nil {
 		return 0, fmt.Errorf("truncate %s to %d: %w", l.config.Dir, to, err)
 	}
-	if err := l.voidWALLocked(); err != nil {
+	if err := l.wal.voidWALLocked(); err != nil {
 		return 0, fmt.Errorf("truncate %s to %d: %w", l.config.Dir, to, err)
 	}
 	if err := l.config.Keeper.LowerTo(cut.Offset); err != nil {
@@ -113,10 +113,10 @@ func (l *Log) cutLocked(i int, at segment.Boundary, indexFrom wire.Offset, names
 		return err
 	}
 	l.durable.Store(min(l.durable.Load(), int64(at.Offset)))
-	l.mu.durableByDeletion = noOffset
+	l.wal.forgetDeletionLocked()
 	l.epochs.cutEnd(at.Offset)
-	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(u *logSegment) bool { return u.deleted.Load() || u == s })
-	l.mu.snapshots = slices.DeleteFunc(l.mu.snapshots, func(p snapshot) bool { return p.offset > at.Offset })
+	l.syncer.forgetDeletedLocked(s)
+	l.snapshots.cutPendingLocked(at.Offset)
 	if err := l.reloadProducersLocked(at.Offset, indexFrom, namesAtOpen); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (l *Log) TruncateFullyAndStartAt(offset wire.Offset) error {
 
 // truncateFullyLocked is TruncateFullyAndStartAt for a caller that holds the locks.
 func (l *Log) truncateFullyLocked(offset wire.Offset) error {
-	if err := l.voidWALLocked(); err != nil {
+	if err := l.wal.voidWALLocked(); err != nil {
 		return fmt.Errorf("truncate %s fully: %w", l.config.Dir, err)
 	}
 	// The recovery point is lowered to the old start. Otherwise, after a crash that leaves only
@@ -206,16 +206,16 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) e
 	l.start.Store(int64(offset))
 	l.durable.Store(int64(offset))
 	l.bytes.Store(0)
-	l.mu.durableByDeletion = noOffset
-	l.mu.unsynced, l.mu.snapshots = nil, nil
+	l.wal.forgetDeletionLocked()
+	l.syncer.forgetAllLocked()
 	l.epochs.cutEnd(0)
 	l.mu.producers.reset()
 	l.transactions.reset()
-	l.mu.lastSnapshot, l.mu.checkpointSnapshot = offset, noOffset
+	l.snapshots.resetLocked(offset)
 	if !l.mu.dirMade {
 		return nil
 	}
-	if err := l.removeSnapshots(namesAtOpen); err != nil {
+	if err := l.snapshots.removeAll(namesAtOpen); err != nil {
 		return err
 	}
 	if b := l.epochs.encode(); b != nil {
@@ -224,15 +224,6 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) e
 		}
 	}
 	return l.config.FS.SyncDir(l.config.Dir)
-}
-
-// removeSnapshots removes all producer snapshots. The parameter names is that of snapshotOffsets.
-func (l *Log) removeSnapshots(names []string) error {
-	offsets, err := l.snapshotOffsets(names)
-	for i := 0; err == nil && i < len(offsets); i++ {
-		err = removeIfExists(l.config.FS, l.snapshotPath(offsets[i]))
-	}
-	return err
 }
 
 // removeIfExists removes a file. A missing file is no error.

@@ -37,7 +37,7 @@ func (c *segmentCheck) runIfRepairable(repair func() error) (repaired bool, err 
 	defer l.syncing.Unlock()
 	l.mu.Lock()
 	err = l.checkOpenLocked()
-	isUnfinished := slices.Contains(l.mu.unsynced, c.segment) || l.activeLocked() == c.segment
+	isUnfinished := slices.Contains(l.syncer.unsynced, c.segment) || l.activeLocked() == c.segment
 	l.mu.Unlock()
 	if err != nil || isUnfinished || !c.isCurrent() {
 		return false, err

@@ -1,8 +1,9 @@
 package storage
 
 import (
-	"fmt"
 	"hash/crc32"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -21,32 +22,87 @@ const maxWALAppendBytes = 32 << 10
 // shows that these records were durable.
 const noteInterval = 100 * time.Millisecond
 
+// walWriter adds the small appends of a log to the write-ahead log, and raises Durable when they are
+// on disk there. It also starts their writeback to the log's own file.
+type walWriter struct {
+	// These three fields never change after Open.
+
+	log    *Log
+	client *wal.Client // nil: none
+	// startWriteback works in portions. minWriteback is the size of the smallest one, in bytes.
+	minWriteback int64
+
+	// writebackDue means that enough bytes were appended since the last run of startWriteback, and
+	// that startWriteback should run again. The log waits until the write-ahead log has made these
+	// bytes durable, and then requests a sync. RunSync has nothing to sync in this case, and only
+	// calls startWriteback.
+	writebackDue atomic.Bool
+
+	// walReports is a leaf lock. It is held while the log handles a report of the write-ahead log
+	// (a call of walDurable): the log compares the report's generation with the field generation,
+	// and then raises durable. The lock is also held while the field generation rises, so that this
+	// cannot happen between the two steps. Otherwise a report about records that were cut off
+	// meanwhile could raise durable.
+	walReports struct {
+		sync.Mutex
+		// generation rises when the log is cut or closed. Reports of appends from an older
+		// generation are ignored.
+		generation uint64
+		lastNote   time.Time // when a report last led to a call of Keeper.Note
+	}
+
+	// The fields from here on are guarded by Log.mu. Only the methods of walWriter change them.
+
+	// walEnd is the offset below which all records are durable or were added to the
+	// write-ahead log. noOffset: unknown.
+	walEnd wire.Offset
+	// A deletion of old records raises Durable to the new start of the log, even if some of the
+	// deleted records were never synced. durableByDeletion is this value of Durable until a
+	// sync has reached it. Until then, the segment's file on disk may lack bytes of deleted
+	// records, though they are below Durable. noOffset: there is no such deletion.
+	durableByDeletion wire.Offset
+	// writebackEnd is the position in the active segment up to which startWriteback has made
+	// the kernel write.
+	writebackEnd  int64
+	lastWriteback time.Time // when startWriteback was last called
+}
+
+// noteNewSegmentLocked is called when a new segment becomes the active one.
+func (a *walWriter) noteNewSegmentLocked() { a.writebackEnd = 0 }
+
+// noteDeletionLocked is called when a deletion of old records has raised Durable to the offset `to`.
+func (a *walWriter) noteDeletionLocked(to wire.Offset) { a.durableByDeletion = to }
+
+// forgetDeletionLocked is called when the log's files have all bytes below Durable again.
+func (a *walWriter) forgetDeletionLocked() { a.durableByDeletion = noOffset }
+
 // addToWALLocked is called after batches were written to a segment, and adds them to the
 // write-ahead log too. It does so only for small appends, and only if all records before them are
 // durable, or are in the write-ahead log. With [Options.Replicated] it does nothing. The parameters
 // start and end are the offsets at which the batches start and end. The parameter held is
 // [Append.Held].
-func (l *Log) addToWALLocked(s *logSegment, position int64, batches []byte, start, end wire.Offset, held bool) {
-	previousEnd := l.mu.walEnd
-	l.mu.walEnd = noOffset
-	if l.wal == nil || len(batches) > maxWALAppendBytes || l.mu.options.Replicated || l.mu.namesPending || !l.mu.dirDurable {
+func (a *walWriter) addToWALLocked(s *logSegment, position int64, batches []byte, start, end wire.Offset, held bool) {
+	l := a.log
+	previousEnd := a.walEnd
+	a.walEnd = noOffset
+	if a.client == nil || len(batches) > maxWALAppendBytes || l.mu.options.Replicated || l.syncer.namesPending || !l.syncer.dirDurable {
 		return
 	}
-	if onDisk := start <= l.Durable() && l.mu.durableByDeletion == noOffset; !onDisk && previousEnd != start {
+	if onDisk := start <= l.Durable() && a.durableByDeletion == noOffset; !onDisk && previousEnd != start {
 		return
 	}
 	var added bool
 	if held {
-		added = l.wal.Stage(s.Base, position, batches, end, l.walReports.generation)
+		added = a.client.Stage(s.Base, position, batches, end, a.walReports.generation)
 	} else {
-		added = l.wal.Add(s.Base, position, batches, end, l.walReports.generation)
+		added = a.client.Add(s.Base, position, batches, end, a.walReports.generation)
 	}
 	if !added {
 		return
 	}
-	l.mu.walEnd = end
-	if l.isWritebackDueLocked(position + int64(len(batches)) - l.mu.writebackEnd) {
-		l.writebackDue.Store(true)
+	a.walEnd = end
+	if a.isWritebackDueLocked(position + int64(len(batches)) - a.writebackEnd) {
+		a.writebackDue.Store(true)
 	}
 }
 
@@ -70,8 +126,8 @@ const (
 
 // isWritebackDueLocked reports whether startWriteback should run. The parameter bytes is the number
 // of bytes that were appended since startWriteback last ran.
-func (l *Log) isWritebackDueLocked(bytes int64) bool {
-	return bytes >= largeWritebackBytes || bytes >= l.minWriteback && l.config.Now().Sub(l.mu.lastWriteback) >= writebackInterval
+func (a *walWriter) isWritebackDueLocked(bytes int64) bool {
+	return bytes >= largeWritebackBytes || bytes >= a.minWriteback && a.log.config.Now().Sub(a.lastWriteback) >= writebackInterval
 }
 
 // minWritebackOf returns the size of the smallest portion for the log in a directory. It is
@@ -86,22 +142,23 @@ func minWritebackOf(dir string) int64 {
 // not wait for the disk. A later sync then has little to write.
 func (l *Log) StartWriteback() {
 	if l.syncing.TryLock() { // otherwise another goroutine is syncing or cutting the log
-		l.startWriteback()
+		l.wal.startWriteback()
 		l.syncing.Unlock()
 	}
 }
 
 // startWriteback makes the kernel write the appended records to their place in the segment, up to
 // the last full page. It does not wait for the disk. The caller holds syncing.
-func (l *Log) startWriteback() {
+func (a *walWriter) startWriteback() {
+	l := a.log
 	l.mu.Lock()
 	s, f := l.activeLocked(), l.mu.writer.AcquireFile()
 	if f == nil {
 		l.mu.Unlock()
 		return
 	}
-	from, to := l.mu.writebackEnd, s.Size()&^(4<<10-1)
-	l.mu.writebackEnd, l.mu.lastWriteback = to, l.config.Now()
+	from, to := a.writebackEnd, s.Size()&^(4<<10-1)
+	a.writebackEnd, a.lastWriteback = to, l.config.Now()
 	l.mu.Unlock()
 	vfs.StartWriteback(f.File, from, to-from)
 	f.Release()
@@ -111,8 +168,8 @@ func (l *Log) startWriteback() {
 // any log of the log directory. If inline is set, the calling goroutine writes them itself, unless
 // another one is writing. That saves the time to wake another goroutine.
 func (l *Log) WriteAhead(inline bool) {
-	if l.wal != nil {
-		l.wal.Write(inline)
+	if l.wal.client != nil {
+		l.wal.client.Write(inline)
 	}
 }
 
@@ -123,109 +180,74 @@ func (l *Log) SharesWriteAhead(other *Log) bool { return l.config.WAL == other.c
 // addRemainderToWALLocked is called after a sync. It adds to the write-ahead log the records that
 // were appended while the sync ran. Otherwise these records would need another sync of the log's
 // own file, during which more records would be appended, and so on.
-func (l *Log) addRemainderToWALLocked(w syncWork) {
+func (a *walWriter) addRemainderToWALLocked(w syncWork) {
+	l := a.log
 	s := l.activeLocked()
-	if l.wal == nil || l.mu.options.Replicated || l.mu.namesPending || s == nil || s != w.active || !l.mu.writer.IsOpen() || len(l.mu.unsynced) > 0 {
+	if a.client == nil || l.mu.options.Replicated || l.syncer.namesPending || s == nil || s != w.active || !l.mu.writer.IsOpen() || len(l.syncer.unsynced) > 0 {
 		return
 	}
 	n := s.Size() - w.size
-	if n <= 0 || n > maxWALAppendBytes || l.mu.walEnd == l.End() {
+	if n <= 0 || n > maxWALAppendBytes || a.walEnd == l.End() {
 		return
 	}
 	b := make([]byte, n)
 	if _, err := l.mu.writer.ReadAt(b, w.size); err != nil {
 		return // the next sync meets the same error
 	}
-	if l.wal.Add(s.Base, w.size, b, l.End(), l.walReports.generation) {
-		l.mu.walEnd = l.End()
+	if a.client.Add(s.Base, w.size, b, l.End(), a.walReports.generation) {
+		a.walEnd = l.End()
 	}
-}
-
-// mustSyncLocked reports whether a sync must be requested after an append: because the log must
-// sync its own files for the new records, or because a writeback is due. Usually walDurable
-// requests the sync for a writeback. But the write-ahead log may have called walDurable before the
-// append set writebackDue.
-func (l *Log) mustSyncLocked() bool {
-	if !l.mu.options.Replicated && l.mu.walEnd != l.End() || l.checkFlushLimitsLocked() {
-		return true
-	}
-	return l.writebackDue.Load() && l.Durable() >= l.End() && l.writebackDue.Swap(false)
-}
-
-// isCoveredByWAL reports whether all appended records are durable, or will be once the write-ahead
-// log is written.
-func (l *Log) isCoveredByWAL() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.walEnd == l.End() && !l.mu.namesChanged && len(l.mu.unsynced) == 0 && len(l.mu.snapshots) == 0
 }
 
 // walDurable is called by the write-ahead log when records that this log added are on disk. The
 // parameter end is the offset past them, and generation is the value of walReports.generation when
 // they were added.
-func (l *Log) walDurable(end wire.Offset, generation uint64) {
-	l.walReports.Lock()
-	raised := generation == l.walReports.generation && l.raiseDurable(end)
-	if now := l.config.Now(); raised && now.Sub(l.walReports.lastNote) >= noteInterval {
-		l.walReports.lastNote = now
+func (a *walWriter) walDurable(end wire.Offset, generation uint64) {
+	l := a.log
+	a.walReports.Lock()
+	raised := generation == a.walReports.generation && l.raiseDurable(end)
+	if now := l.config.Now(); raised && now.Sub(a.walReports.lastNote) >= noteInterval {
+		a.walReports.lastNote = now
 		l.config.Keeper.Note(l.Durable())
 	}
-	l.walReports.Unlock()
+	a.walReports.Unlock()
 	if raised && l.config.OnDurable != nil {
 		l.config.OnDurable(end)
 	}
-	if l.writebackDue.Load() {
-		l.requestWriteback(generation)
+	if a.writebackDue.Load() {
+		a.requestWriteback(generation)
 	}
 }
 
 // requestWriteback requests a sync, which calls startWriteback. It does nothing if the log was
 // closed, because the log directory does not wait for syncs that begin after that.
-func (l *Log) requestWriteback(generation uint64) {
-	l.walReports.Lock()
-	defer l.walReports.Unlock()
-	if generation == l.walReports.generation && l.writebackDue.Swap(false) {
-		l.RequestSync() // RunSync calls startWriteback
+func (a *walWriter) requestWriteback(generation uint64) {
+	a.walReports.Lock()
+	defer a.walReports.Unlock()
+	if generation == a.walReports.generation && a.writebackDue.Swap(false) {
+		a.log.RequestSync() // RunSync calls startWriteback
 	}
-}
-
-// syncFiles makes all records durable in the log's own files. The write-ahead log calls syncFiles
-// when it needs the space that these records take up in it.
-func (l *Log) syncFiles() error {
-	l.syncing.Lock()
-	defer l.syncing.Unlock()
-	return l.syncLocked()
 }
 
 // voidWALLocked is called before the log is cut. It syncs the log's own files, so that the records
 // that are not cut off do not need the write-ahead log. Then it adds a void to the write-ahead log:
 // an entry that cancels all earlier entries of this log. Otherwise the records that are about to be
 // cut off would come back after a crash. The caller holds syncing.
-func (l *Log) voidWALLocked() error {
-	if l.wal == nil {
+func (a *walWriter) voidWALLocked() error {
+	l := a.log
+	if a.client == nil {
 		return nil
 	}
-	l.walReports.Lock()
-	l.walReports.generation++
-	l.walReports.Unlock()
-	l.mu.walEnd = noOffset
-	if l.wal.Added() > 0 {
-		w, f := l.takeSyncWorkLocked()
-		var err error
-		if w.isNeeded() {
-			err = l.performSync(w, f)
+	a.walReports.Lock()
+	a.walReports.generation++
+	a.walReports.Unlock()
+	a.walEnd = noOffset
+	if a.client.Added() > 0 {
+		if err := l.syncer.syncBeforeCutLocked(); err != nil {
+			return err
 		}
-		if f != nil {
-			f.Release()
-		}
-		if err != nil {
-			return l.fail(fmt.Errorf("sync %s: %w", l.config.Dir, err))
-		}
-		// l.mu.dirty stays set, so that the next sync is not skipped. Only that sync raises
-		// Durable, and calls OnDurable for these records.
-		l.finishSyncLocked(w)
 	}
-	err := l.wal.Void()
+	err := a.client.Void()
 	if err != nil && !wal.IsFull(err) {
 		return l.fail(err)
 	}
@@ -238,12 +260,34 @@ func (l *Log) voidWALLocked() error {
 // closeWALLocked closes the log's client of the write-ahead log. It also begins a new generation,
 // so that later calls of walDurable do nothing. They must not call Keeper.Note, because the
 // keeper's place on disk may belong to another log by then.
-func (l *Log) closeWALLocked() {
-	if l.wal == nil {
+func (a *walWriter) closeWALLocked() {
+	if a.client == nil {
 		return
 	}
-	l.walReports.Lock()
-	l.walReports.generation++
-	l.walReports.Unlock()
-	l.wal.Close()
+	a.walReports.Lock()
+	a.walReports.generation++
+	a.walReports.Unlock()
+	a.client.Close()
+}
+
+// releaseWAL lets the write-ahead log drop the records that a sync has written.
+func (a *walWriter) releaseWAL(w syncWork) {
+	if a.client != nil {
+		a.client.Synced(w.added)
+	}
+}
+
+// noteSynced raises Durable to the offset `end`, up to which a sync has written the records. It
+// reports whether Durable has changed.
+func (a *walWriter) noteSynced(end wire.Offset) bool {
+	l := a.log
+	// The write-ahead log may have made these records durable already, without a note. It could
+	// restore them so far. From now on only the note tells damage in them from a torn write.
+	a.walReports.Lock()
+	raised := l.raiseDurable(end)
+	if raised || a.client != nil {
+		l.config.Keeper.Note(l.Durable())
+	}
+	a.walReports.Unlock()
+	return raised
 }
