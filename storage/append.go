@@ -221,8 +221,8 @@ func (l *Log) checkWritableLocked() error {
 	if l.mu.appendsStopped {
 		return ErrClosed
 	}
-	if l.mu.damagedAt != noOffset {
-		return fmt.Errorf("append to %s: %w at offset %d", l.config.Dir, ErrDamaged, l.mu.damagedAt)
+	if l.suspect.damagedAt != noOffset {
+		return fmt.Errorf("append to %s: %w at offset %d", l.config.Dir, ErrDamaged, l.suspect.damagedAt)
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, e
 	l := c.log
 	l.mu.Lock()
 	settings, segments := l.mu.options.Compaction, l.currentSegments()
-	if err := l.checkOpenLocked(); err != nil || settings == nil || l.mu.damagedAt != noOffset || len(segments) == 0 {
+	if err := l.checkOpenLocked(); err != nil || settings == nil || l.suspect.damagedAt != noOffset || len(segments) == 0 {
 		l.mu.Unlock()
 		return p, err
 	}

@@ -63,8 +63,9 @@
 // deletion.
 //
 // A Log has parts with a state of their own, and each says which lock guards its fields: syncer
-// syncs the log's own files, walWriter adds records to the write-ahead log, and snapshotFiles keeps
-// the snapshots of the producers. The types opener and recovery exist only while Open runs.
+// syncs the log's own files, walWriter adds records to the write-ahead log, snapshotFiles keeps the
+// snapshots of the producers, and suspectMark keeps the suspect file. The types opener and recovery
+// exist only while Open runs.
 //
 // # What if
 //

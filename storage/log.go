@@ -55,14 +55,11 @@ type Log struct {
 	transactions    transactionTable
 	fault           atomic.Pointer[faultBox]
 
-	// A replica is suspect if it may lack acknowledged records. suspicion is the reason; nil: the
-	// replica is not suspect. The pointer is changed under mu.
-	suspicion atomic.Pointer[string]
-
 	// Each of these parts says which lock guards its fields.
 	syncer    syncer
 	wal       walWriter
 	snapshots snapshotFiles
+	suspect   suspectMark
 
 	// cleaning is held during a whole call of Clean.
 	cleaning       sync.Mutex
@@ -78,11 +75,8 @@ type Log struct {
 		sync.Mutex
 		options        Options
 		closed         bool
-		appendsStopped bool        // StopAppends was called
-		damagedAt      wire.Offset // first damaged offset; noOffset: none
-		truncations    uint64      // how often records were cut off
-		opened         bool        // Open has returned
-		damagedLate    bool        // damage was found after Open
+		appendsStopped bool   // StopAppends was called
+		truncations    uint64 // how often records were cut off
 		producers      producerTable
 		staging        staging // what the present append changes in producers and transactions
 		// writer appends to the active segment. It is open from an append until a sync has covered
@@ -176,7 +170,7 @@ func (l *Log) Err() error {
 // until its records were fetched again from another replica. Empty: the replica is not suspect.
 // Suspect does not block.
 func (l *Log) Suspect() string {
-	if s := l.suspicion.Load(); s != nil {
+	if s := l.suspect.suspicion.Load(); s != nil {
 		return *s
 	}
 	return ""
@@ -193,7 +187,7 @@ func (l *Log) ClearSuspect() error {
 	if l.Suspect() == "" {
 		return nil
 	}
-	if l.mu.damagedAt != noOffset {
+	if l.suspect.damagedAt != noOffset {
 		return fmt.Errorf("clear suspicion of %s: %w", l.config.Dir, ErrDamaged)
 	}
 	if l.mu.dirMade {
@@ -208,7 +202,7 @@ func (l *Log) ClearSuspect() error {
 			return fmt.Errorf("clear suspicion: %w", err)
 		}
 	}
-	l.suspicion.Store(nil)
+	l.suspect.suspicion.Store(nil)
 	return nil
 }
 
@@ -217,7 +211,7 @@ func (l *Log) ClearSuspect() error {
 func (l *Log) MarkSuspect(reason string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.markSuspectLocked(reason); err != nil {
+	if err := l.suspect.markSuspectLocked(reason); err != nil {
 		return fmt.Errorf("mark %s as suspect: %w", l.config.Dir, err)
 	}
 	return nil
@@ -233,7 +227,7 @@ func (l *Log) Distrust(reason string) error { return l.MarkSuspect(reason) }
 func (l *Log) DamagedLate() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.damagedLate
+	return l.suspect.damagedLate
 }
 
 // Intact returns the end of the undamaged part of the log: the first damaged offset, or End if no
@@ -241,8 +235,8 @@ func (l *Log) DamagedLate() bool {
 func (l *Log) Intact() wire.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.damagedAt != noOffset {
-		return l.mu.damagedAt
+	if l.suspect.damagedAt != noOffset {
+		return l.suspect.damagedAt
 	}
 	return l.End()
 }
@@ -417,7 +411,7 @@ func (l *Log) Abandon() {
 // flushActiveIndexesLocked writes the active segment's indexes to disk, unless the log is damaged.
 func (l *Log) flushActiveIndexesLocked() error {
 	s := l.activeLocked()
-	if s == nil || l.mu.damagedAt != noOffset {
+	if s == nil || l.suspect.damagedAt != noOffset {
 		return nil
 	}
 	return s.FinishIndexes()

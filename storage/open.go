@@ -41,10 +41,11 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	l.syncer.log = l
 	l.wal = walWriter{log: l, minWriteback: minWritebackOf(c.Dir), walEnd: noOffset, durableByDeletion: noOffset}
 	l.snapshots = snapshotFiles{fs: c.FS, dir: c.Dir, checkpoint: noOffset}
+	l.suspect = suspectMark{log: l, damagedAt: noOffset}
 	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, FindAborted: func(s *segment.Segment) ([]segment.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
 	l.compacted.fs, l.compacted.dir, l.epochEnds = c.FS, c.Dir, l.EpochEndOffset
 	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
-	l.mu.options, l.mu.damagedAt = o, noOffset
+	l.mu.options = o
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := opener{log: l, kept: &l.config.Kept}
@@ -65,7 +66,7 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 		l.wal.closeWALLocked()
 		return nil, p.report, fmt.Errorf("open log %s: %w", c.Dir, err)
 	}
-	p.report.Suspect, l.mu.opened = l.Suspect(), true
+	p.report.Suspect, l.suspect.opened = l.Suspect(), true
 	return l, p.report, nil
 }
 
@@ -148,7 +149,7 @@ func (p *opener) endsAtLocked(s *logSegment, end wire.Offset) bool {
 		return false
 	// If the log was damaged before it was closed, ReadEnd may fail, or miss batches that follow
 	// the damage. So the stored end is trusted without it.
-	case p.log.mu.damagedAt != noOffset:
+	case p.log.suspect.damagedAt != noOffset:
 		return true
 	}
 	next, err := s.ReadEnd()
@@ -192,10 +193,10 @@ func (p *opener) openEmptyLocked(start wire.Offset) error {
 	}
 	kept := p.kept
 	if durableEnd := max(kept.RecoveryPoint, kept.Noted); durableEnd > start {
-		return l.markSuspectLocked(fmt.Sprintf("no records are left, though they were durable up to offset %d", durableEnd))
+		return l.suspect.markSuspectLocked(fmt.Sprintf("no records are left, though they were durable up to offset %d", durableEnd))
 	}
 	if kept.Started && !l.mu.dirMade {
-		return l.markSuspectLocked("the log's directory is missing")
+		return l.suspect.markSuspectLocked("the log's directory is missing")
 	}
 	return nil
 }
@@ -257,8 +258,8 @@ func (p *opener) readSmallFiles() error {
 			return err
 		}
 		var reason string
-		reason, l.mu.damagedAt = parseSuspicion(string(b))
-		l.suspicion.Store(&reason)
+		reason, l.suspect.damagedAt = parseSuspicion(string(b))
+		l.suspect.suspicion.Store(&reason)
 	}
 	if err := l.compacted.load(func(name string) bool { return slices.Contains(p.names, name) }); err != nil {
 		return err
@@ -286,7 +287,7 @@ func (p *opener) checkOwner(metadata []byte) error {
 	case own.TopicID.IsZero(), (id.IsZero() || id == own.TopicID) && (partition < 0 || partition == own.Partition):
 		return nil
 	case own.Listed:
-		return p.log.markDamagedLocked(own.Kept.LogStart, "the directory has the files of "+describeOwner(id, partition))
+		return p.log.suspect.markDamagedLocked(own.Kept.LogStart, "the directory has the files of "+describeOwner(id, partition))
 	}
 	return fmt.Errorf("%w: it has the files of %s, not of %s", ErrWrongTopic, describeOwner(id, partition), describeOwner(own.TopicID, own.Partition))
 }

@@ -74,7 +74,7 @@ func (v *recovery) recoverLocked() error {
 	if end < v.point && v.point > v.kept.LogStart {
 		v.damaged = true
 		end = v.point
-		if err := l.markDamagedLocked(v.next, fmt.Sprintf("records end at offset %d, before the recovery point %d", v.next, v.point)); err != nil {
+		if err := l.suspect.markDamagedLocked(v.next, fmt.Sprintf("records end at offset %d, before the recovery point %d", v.next, v.point)); err != nil {
 			return err
 		}
 		last := segments[len(segments)-1]
@@ -96,7 +96,7 @@ func (v *recovery) suspectUnlessTornTail(cutAt int, at segment.Boundary, end wir
 		return nil
 	}
 	if noted := v.kept.Noted; end < noted && noted > v.kept.LogStart {
-		return l.markSuspectLocked(fmt.Sprintf("records end at offset %d, though they were durable up to %d", end, noted))
+		return l.suspect.markSuspectLocked(fmt.Sprintf("records end at offset %d, though they were durable up to %d", end, noted))
 	}
 	if cutAt < 0 {
 		return nil
@@ -109,7 +109,7 @@ func (v *recovery) suspectUnlessTornTail(cutAt int, at segment.Boundary, end wir
 	if err != nil || !found {
 		return err
 	}
-	return l.markSuspectLocked(fmt.Sprintf("a valid batch at offset %d follows damage at %d", o, at.Offset))
+	return l.suspect.markSuspectLocked(fmt.Sprintf("a valid batch at offset %d follows damage at %d", o, at.Offset))
 }
 
 // finishRecoveryLocked cuts the log at a boundary in segment cutAt. If cutAt is -1, nothing is cut
@@ -150,7 +150,7 @@ func (v *recovery) finishRecoveryLocked(first, cutAt int, at segment.Boundary) e
 	// read all batches, and does not know when the producers last wrote. So a
 	// snapshot is written now. A small log gets its snapshot with the next checkpoint: there may be
 	// thousands of small logs, and the node should start quickly.
-	if end := l.End(); end > l.snapshots.last && l.mu.damagedAt == noOffset && !l.isSmallLocked() {
+	if end := l.End(); end > l.snapshots.last && l.suspect.damagedAt == noOffset && !l.isSmallLocked() {
 		if err := segments[len(segments)-1].FlushAborted(); err != nil {
 			return err
 		}
@@ -253,7 +253,7 @@ func (v *recovery) scan(s *segment.Segment, w *segment.Writer, position, interva
 			return position, nil
 		}
 		v.damaged = true
-		if err := l.markDamagedLocked(v.next, fmt.Sprintf("damage at offset %d, below the recovery point %d: %v", v.next, v.point, err)); err != nil {
+		if err := l.suspect.markDamagedLocked(v.next, fmt.Sprintf("damage at offset %d, below the recovery point %d: %v", v.next, v.point, err)); err != nil {
 			return position, err
 		}
 		nextValid, _, found, err := r.FindValidBatch(position, s.Base, v.next, 0)

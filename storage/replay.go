@@ -78,7 +78,7 @@ func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset, namesAtOpen []st
 // transactions. It also adds aborted transactions to their index, if their marker is at or past
 // indexFrom.
 func (l *Log) replayLocked(from, end, indexFrom wire.Offset) error {
-	now, wasDamaged := l.config.Now().UnixMilli(), l.mu.damagedAt != noOffset
+	now, wasDamaged := l.config.Now().UnixMilli(), l.suspect.damagedAt != noOffset
 	isComplete, err := l.visitBatchesLocked(from, end, func(s *logSegment, h batch.Header) (err error) {
 		for _, e := range replayBatch(&l.mu.producers, &l.transactions, &l.mu.staging, h, now) {
 			if e.Last >= indexFrom {
@@ -90,7 +90,7 @@ func (l *Log) replayLocked(from, end, indexFrom wire.Offset) error {
 	if wasDamaged {
 		return nil // the log refuses appends until it is cut, and the cut replays the batches again
 	}
-	if err == nil && !isComplete && l.mu.damagedAt == noOffset {
+	if err == nil && !isComplete && l.suspect.damagedAt == noOffset {
 		// All records are deleted. A transaction whose marker was not read must not stay open.
 		l.mu.producers.reset()
 		l.transactions.reset()
@@ -114,7 +114,7 @@ func (l *Log) visitBatchesLocked(from, end wire.Offset, visit func(*logSegment, 
 			if at >= end {
 				return false, nil
 			}
-			return false, l.markDamagedLocked(at, fmt.Sprintf("damage at offset %d: %v", at, err))
+			return false, l.suspect.markDamagedLocked(at, fmt.Sprintf("damage at offset %d: %v", at, err))
 		}
 		if err != nil {
 			return false, err

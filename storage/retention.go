@@ -131,7 +131,7 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 	l.mu.producers.expire(now.UnixMilli(), l.mu.options.ProducerIDExpiration.Milliseconds())
 	// A damaged log refuses appends, so it does not grow. Its records are kept, so that the offset
 	// of the damage stays valid for Accept.
-	if l.mu.options.KeepOld || l.mu.damagedAt != noOffset {
+	if l.mu.options.KeepOld || l.suspect.damagedAt != noOffset {
 		return 0, nil
 	}
 	segments := l.currentSegments()
@@ -241,7 +241,7 @@ func (l *Log) RetentionDue() (at time.Time, ok bool) {
 func (l *Log) oldestDueLocked() (at time.Time, ok bool) {
 	o := &l.mu.options
 	segments := l.currentSegments()
-	if o.KeepOld || len(segments) == 0 || segments[0].Size() == 0 || l.mu.damagedAt != noOffset {
+	if o.KeepOld || len(segments) == 0 || segments[0].Size() == 0 || l.suspect.damagedAt != noOffset {
 		return at, false
 	}
 	// If the log is too large, the segment is due now. Perhaps Retain could not delete it before,

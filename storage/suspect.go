@@ -6,25 +6,42 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
+// suspectMark says whether a replica is suspect, and from where its log is damaged. It keeps both in
+// the suspect file.
+type suspectMark struct {
+	log *Log
+
+	// A replica is suspect if it may lack acknowledged records. suspicion is the reason; nil: the
+	// replica is not suspect. The pointer is changed under Log.mu.
+	suspicion atomic.Pointer[string]
+
+	// The fields from here on are guarded by Log.mu.
+
+	damagedAt   wire.Offset // first damaged offset; noOffset: none
+	opened      bool        // Open has returned
+	damagedLate bool        // damage was found after Open
+}
+
 // markDamagedLocked marks the log as damaged from the offset `at` on, and the replica as suspect.
 // The log then refuses appends until it is truncated to that offset, or below it. If the log is
 // marked as damaged from a lower offset already, nothing changes.
-func (l *Log) markDamagedLocked(at wire.Offset, reason string) error {
-	if l.mu.damagedAt != noOffset && l.mu.damagedAt <= at {
+func (m *suspectMark) markDamagedLocked(at wire.Offset, reason string) error {
+	if m.damagedAt != noOffset && m.damagedAt <= at {
 		return nil
 	}
-	l.mu.damagedAt = at
-	l.mu.damagedLate = l.mu.damagedLate || l.mu.opened
-	if l.Suspect() == "" {
-		l.suspicion.Store(&reason)
+	m.damagedAt = at
+	m.damagedLate = m.damagedLate || m.opened
+	if m.log.Suspect() == "" {
+		m.suspicion.Store(&reason)
 	}
-	return l.writeSuspicionLocked()
+	return m.writeSuspicionLocked()
 }
 
 // forgetDamageLocked removes the offset of the damage from the suspect file, because the damage is
@@ -36,8 +53,9 @@ func (l *Log) markDamagedLocked(at wire.Offset, reason string) error {
 // next start verifies all records from the recovery point on. The offset is in the last line of the
 // file, so its removal needs no free space. That matters on a full disk, where the cut may free
 // some space.
-func (l *Log) forgetDamageLocked() error {
-	if l.mu.damagedAt == noOffset {
+func (m *suspectMark) forgetDamageLocked() error {
+	l := m.log
+	if m.damagedAt == noOffset {
 		return nil
 	}
 	f, err := l.config.FS.Open(l.config.Dir + "/" + format.SuspectFile)
@@ -48,17 +66,17 @@ func (l *Log) forgetDamageLocked() error {
 	if err == nil {
 		err = f.Sync()
 	}
-	l.mu.damagedAt, l.mu.damagedLate = noOffset, false
+	m.damagedAt, m.damagedLate = noOffset, false
 	return errors.Join(err, f.Close())
 }
 
 // markSuspectLocked makes the replica suspect, durably. An earlier reason stays.
-func (l *Log) markSuspectLocked(reason string) error {
-	if l.Suspect() != "" {
+func (m *suspectMark) markSuspectLocked(reason string) error {
+	if m.log.Suspect() != "" {
 		return nil
 	}
-	l.suspicion.Store(&reason)
-	return l.writeSuspicionLocked()
+	m.suspicion.Store(&reason)
+	return m.writeSuspicionLocked()
 }
 
 // damagedFromPrefix begins the line of the suspect file that has the offset of the damage. The
@@ -75,10 +93,11 @@ func parseSuspicion(file string) (reason string, damagedAt wire.Offset) {
 }
 
 // writeSuspicionLocked writes the suspect file.
-func (l *Log) writeSuspicionLocked() error {
+func (m *suspectMark) writeSuspicionLocked() error {
+	l := m.log
 	b := fmt.Appendln(nil, l.Suspect())
-	if l.mu.damagedAt != noOffset {
-		b = fmt.Appendf(b, "%s%d\n", damagedFromPrefix, l.mu.damagedAt)
+	if m.damagedAt != noOffset {
+		b = fmt.Appendf(b, "%s%d\n", damagedFromPrefix, m.damagedAt)
 	}
 	if !l.mu.dirMade {
 		if err := l.config.FS.Mkdir(l.config.Dir); err != nil {

@@ -75,7 +75,7 @@ func (l *Log) cutPlaceLocked(s *logSegment, to wire.Offset) (segment.Boundary, e
 		return segment.Boundary{}, err
 	case err != nil && damagedAt < to:
 		reason := fmt.Sprintf("damage at offset %d: %v", damagedAt, err)
-		return segment.Boundary{}, cmp.Or(l.markDamagedLocked(damagedAt, reason), fmt.Errorf("%w: %s", ErrDamaged, reason))
+		return segment.Boundary{}, cmp.Or(l.suspect.markDamagedLocked(damagedAt, reason), fmt.Errorf("%w: %s", ErrDamaged, reason))
 	case containing != nil && containing.Position < sound.Position:
 		return *containing, nil
 	}
@@ -92,8 +92,8 @@ func (l *Log) cutLocked(i int, at segment.Boundary, indexFrom wire.Offset, names
 	}
 	segments := l.currentSegments()
 	s := segments[i]
-	if at.Offset <= l.mu.damagedAt {
-		if err := l.forgetDamageLocked(); err != nil {
+	if at.Offset <= l.suspect.damagedAt {
+		if err := l.suspect.forgetDamageLocked(); err != nil {
 			return err
 		}
 	}
@@ -191,7 +191,7 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) e
 	if err := l.compacted.lowerCleaned(0); err != nil {
 		return err
 	}
-	if err := l.forgetDamageLocked(); err != nil {
+	if err := l.suspect.forgetDamageLocked(); err != nil {
 		return err
 	}
 	l.mu.writer.Close()
