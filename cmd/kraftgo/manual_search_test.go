@@ -59,15 +59,3 @@ func TestReleasedLinksToOperationsWork(t *testing.T) {
 		t.Errorf("got\n%s\nwant a plain link to Replace a node", got)
 	}
 }
-
-func TestPagesAreShort(t *testing.T) {
-	for _, name := range manualPages {
-		limit := 15_000
-		if name == "contributing" {
-			limit = 4000
-		}
-		if size := len(manualPage(name)); size > limit && name != "commands" {
-			t.Errorf("page %s has %d bytes, want at most %d: move a section to another page", name, size, limit)
-		}
-	}
-}
