@@ -62,7 +62,7 @@ func manualText(c *cli.Context) (string, error) {
 			return "", err
 		}
 	}
-	return wrapTables(movedAnchor.ReplaceAllString(text, ""), manualWidth), nil
+	return wrapTables(text, manualWidth), nil
 }
 
 // manualPage returns a page's text.

@@ -20,8 +20,6 @@ var (
 	headingLine = regexp.MustCompile(`^(#+) (.*)\n$`)
 	notInAnchor = regexp.MustCompile(`[^a-z0-9 _-]`)
 	linkTarget  = regexp.MustCompile(`\]\([^)\s]+\)`)
-	// movedAnchor matches the anchor of a section that has moved, in front of the link to its place.
-	movedAnchor = regexp.MustCompile(`<a id="[a-z-]+"></a>`)
 )
 
 // address returns the argument with which 'kraftgo manual' prints the section.
@@ -59,9 +57,8 @@ func manualSectionText(page, anchor string) (string, error) {
 		}
 		return text, nil
 	}
-	forward := regexp.MustCompile(`<a id="` + regexp.QuoteMeta(strings.ToValidUTF8(anchor, "?")) + `"></a>\[[^]]*\]\((?:([a-z-]+)\.md)?#([a-z-]+)\)`)
-	if m := forward.FindStringSubmatch(manualPage(page)); m != nil {
-		return manualSectionText(cmp.Or(m[1], page), m[2])
+	if page, anchor, ok := strings.Cut(movedSections[page+"#"+anchor], "#"); ok {
+		return manualSectionText(page, anchor)
 	}
 	return "", fmt.Errorf("page %s has no section %q; 'kraftgo manual --search WORD' finds sections", page, anchor)
 }
@@ -69,7 +66,7 @@ func manualSectionText(page, anchor string) (string, error) {
 // searchForm returns text as it is compared: in lower case, without the marks of Markdown and the
 // targets of links, and with one blank between words.
 func searchForm(text string) string {
-	text = linkTarget.ReplaceAllString(movedAnchor.ReplaceAllString(text, ""), "")
+	text = linkTarget.ReplaceAllString(text, "")
 	return strings.ToLower(strings.Join(strings.Fields(strings.NewReplacer("`", "", "**", "", "[", "").Replace(text)), " "))
 }
 
@@ -86,7 +83,6 @@ func searchManual(phrase string) []manualSection {
 	for _, page := range manualPages {
 		for _, s := range manualSections(page) {
 			switch count := strings.Count(searchForm(s.text), phrase); {
-			case movedAnchor.MatchString(s.text): // it has only links to other sections
 			case strings.Contains(searchForm(s.heading), phrase):
 				matches = append(matches, match{s, headingScore})
 			case count > 0:

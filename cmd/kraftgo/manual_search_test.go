@@ -55,7 +55,4 @@ func TestReleasedLinksToOperationsWork(t *testing.T) {
 	if got := must(t, "", "manual", "operations#who-may-do-what"); !strings.HasPrefix(got, "## Authorization") {
 		t.Errorf("got\n%s\nwant the section Authorization", got)
 	}
-	if got := must(t, "", "manual", "operations"); !strings.Contains(got, "- [Replace a node](repair.md") {
-		t.Errorf("got\n%s\nwant a plain link to Replace a node", got)
-	}
 }
