@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -54,5 +55,11 @@ func TestReleasedLinksToOperationsWork(t *testing.T) {
 	}
 	if got := must(t, "", "manual", "operations#who-may-do-what"); !strings.HasPrefix(got, "## Authorization") {
 		t.Errorf("got\n%s\nwant the section Authorization", got)
+	}
+}
+
+func TestAnEscapedBarStaysInItsCell(t *testing.T) {
+	if got := splitRow(` a | 'b\|c' |`); !slices.Equal(got, []string{"a", "'b|c'"}) {
+		t.Errorf("got the cells %q, want two", got)
 	}
 }

@@ -35,9 +35,10 @@ func wrapTables(page string, width int) string {
 // splitRow returns the cells of a row of a table. The parameter row is the line of the row without
 // the character | at its start.
 func splitRow(row string) []string {
-	cells := strings.Split(strings.TrimSuffix(strings.TrimSpace(row), "|"), "|")
+	const bar = "\x00" // stands for a bar that is a part of a cell
+	cells := strings.Split(strings.TrimSuffix(strings.TrimSpace(strings.ReplaceAll(row, `\|`, bar)), "|"), "|")
 	for i := range cells {
-		cells[i] = strings.TrimSpace(cells[i])
+		cells[i] = strings.ReplaceAll(strings.TrimSpace(cells[i]), bar, "|")
 	}
 	return cells
 }
