@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/buildinfo"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -19,6 +20,9 @@ import (
 // set it, so it must not get into settings files that are made from a response to DescribeConfigs.
 // For this reason DescribeConfigs returns it only to clients that request it by name.
 const BuildSetting = "kraftgo.build"
+
+// ReleaseSetting is like [BuildSetting]. Its value is the name of the broker's release, such as 0.4.
+const ReleaseSetting = "kraftgo.release"
 
 // valueText returns the value of a setting as clients see it: nil for a secret, and for null.
 func valueText(k *config.Key, v control.Value) *string {
@@ -160,6 +164,9 @@ func (b *Broker) describeSelf(names []string) (out []message.DescribeConfigsResp
 	}
 	if slices.Contains(names, BuildSetting) {
 		add(BuildSetting, b.Build)
+	}
+	if slices.Contains(names, ReleaseSetting) {
+		add(ReleaseSetting, buildinfo.Release)
 	}
 	if slices.Contains(names, config.ProtectionLost) && b.HasLostProtection != nil {
 		add(config.ProtectionLost, strconv.FormatBool(b.HasLostProtection()))

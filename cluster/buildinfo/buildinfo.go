@@ -8,6 +8,10 @@ import (
 	"strings"
 )
 
+// Release is the name of the release that this source is, or will become. The manual and the messages
+// use such names. Unlike a [Build], it does not depend on Git.
+const Release = "0.4"
+
 // Build identifies the version of kraftgo that a program contains.
 type Build struct {
 	// Version is the version of the module: v1.2.3, a pseudo-version, or "dev" if the program was

@@ -40,6 +40,10 @@ type Broker struct {
 	// Version is the version and commit of kraftgo that the broker runs. [Client.FindVersions] sets
 	// it. Brokers of Apache Kafka do not report theirs.
 	Version string `json:"version,omitempty"`
+	// Release is the name of the broker's release, such as 0.4, and MaxLevel is the highest level of
+	// [LevelFeature] that it supports. [Client.FindVersions] sets them too.
+	Release  string `json:"release,omitempty"`
+	MaxLevel int16  `json:"maxLevel,omitempty"`
 	// Bytes is the size of its replicas. [Client.FindSizes] sets it.
 	Bytes *int64 `json:"bytes,omitempty"`
 
@@ -234,32 +238,6 @@ func describeSilence(b *Broker, err error) string {
 		return fmt.Sprintf("there was no answer from %s within %s: its machine or the network may be down, or its process hangs", b.Address(), responseTimeout)
 	}
 	return fmt.Sprintf("the connection to %s fails", b.Address())
-}
-
-// buildSetting is the read-only setting in which a broker of kraftgo reports its version and
-// commit. The broker includes this setting in a response only if the request names it.
-const buildSetting = "kraftgo.build"
-
-// FindVersions sets Version of the brokers that are alive and answer. It sends a request to each of
-// them, since a broker reports only its own version.
-func (c *Client) FindVersions(ctx context.Context, brokers []*Broker) {
-	reachable := func(b *Broker) bool { return b.isAlive() && !b.Unreachable }
-	requestEachBroker(ctx, brokers, reachable, func(ctx context.Context, b *Broker) {
-		request, resource := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
-		resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(b.ID)), []string{buildSetting}
-		request.Resources = append(request.Resources, resource)
-		response, err := requestTo[*kmsg.DescribeConfigsResponse](ctx, c, b.ID, request)
-		if err != nil {
-			return
-		}
-		for _, r := range response.Resources {
-			for _, setting := range r.Configs {
-				if setting.Name == buildSetting && setting.Value != nil {
-					b.Version = *setting.Value
-				}
-			}
-		}
-	})
 }
 
 // Summary is the size of a cluster and the addresses of its brokers.

@@ -71,13 +71,16 @@ func nodeList(c *cli.Context) error {
 		s.cluster.FindSizes(s.ctx, survey.Brokers)
 		return printData(c, survey.Brokers, func(t *table) {
 			// The column OFFLINE counts the broker's replicas whose partition has no leader.
-			t.addRow("BROKER", "ADDRESS", "RACK", "STATE", "QUORUM", "LEADS", "HOLDS", "OFFLINE", "VERSION", "BYTES")
+			t.addRow("BROKER", "ADDRESS", "RACK", "STATE", "QUORUM", "LEADS", "HOLDS", "OFFLINE", "VERSION", "BYTES", "RELEASE", "LEVEL")
 			for _, b := range survey.Brokers {
-				size := ""
+				size, level := "", ""
+				if b.MaxLevel > 0 {
+					level = strconv.Itoa(int(b.MaxLevel))
+				}
 				if b.Bytes != nil {
 					size = operate.FormatBytes(*b.Bytes)
 				}
-				t.addRow(b.ID, b.Address(), b.Rack, formatState(b), b.Quorum, b.Leads, b.ReplicaCount, b.LeaderlessReplicas, b.Version, size)
+				t.addRow(b.ID, b.Address(), b.Rack, formatState(b), b.Quorum, b.Leads, b.ReplicaCount, b.LeaderlessReplicas, b.Version, size, b.Release, level)
 			}
 		})
 	})

@@ -1,11 +1,11 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // version and commit are set by the release build (-ldflags "-X main.version=..."). If one is "",
@@ -24,15 +24,29 @@ func build() buildinfo.Build {
 	return b
 }
 
+// versionReport is what 'kraftgo version' prints as JSON.
+type versionReport struct {
+	Version  string `json:"version"`
+	Commit   string `json:"commit"`
+	Release  string `json:"release"`
+	MaxLevel int16  `json:"maxLevel"`
+}
+
 func versionCommand() *cli.Command {
 	return &cli.Command{
-		Name: "version", Usage: "print the version", UsageText: "kraftgo version", Description: example("  kraftgo version"),
+		Name: "version", Usage: "print the version, the release and the highest level", UsageText: "kraftgo version [flags]",
+		Description: example("  kraftgo version") + "\n\nStandard output has only the line with the version. The release, and the highest level of\n" +
+			"kraftgo.version that this program supports, are on standard error, and in the JSON.",
+		Flags: []cli.Flag{formatFlag()},
 		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return fmt.Errorf("%q is left over. Usage: %s", c.Args().First(), c.Command.UsageText)
+			if err := checkFormatAndNoArguments(c); err != nil {
+				return err
 			}
-			cli.ShowVersion(c)
-			return nil
+			if c.String("format") != "json" {
+				cli.ShowVersion(c)
+			}
+			b := build()
+			return printResult(c, versionReport{b.Version, b.Commit, buildinfo.Release, metadata.MaxLevel}, "release %s, which supports %s up to level %d", buildinfo.Release, operate.LevelFeature, metadata.MaxLevel)
 		},
 	}
 }

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/buildinfo"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // The version is shown by --version, 'node list' and the metrics.
@@ -36,5 +39,22 @@ func TestVersionIsShownEverywhere(t *testing.T) {
 	metrics, err := io.ReadAll(response.Body)
 	if line := `,version="dev"} 1`; err != nil || !strings.Contains(string(metrics), "kraftgo_build_info{") || !strings.Contains(string(metrics), line) {
 		t.Errorf("the metrics lack kraftgo_build_info with %s (%v)", line, err)
+	}
+}
+
+func TestTheReleaseAndItsLevelAreShown(t *testing.T) {
+	stdout, stderr, code := command("", "version")
+	if stdout != "kraftgo version "+build().String()+"\n" || !strings.Contains(stderr, "release "+buildinfo.Release) || code != 0 {
+		t.Errorf("got %q and %q, exit %d; want the line that scripts read, and the release beside it", stdout, stderr, code)
+	}
+	if r := parse[versionReport](t, must(t, "", "version", "--format", "json")); r.Release != buildinfo.Release || r.MaxLevel != metadata.MaxLevel {
+		t.Errorf("got %+v, want this release and its level", r)
+	}
+	startBroker(t, nil)
+	if b := parse[[]operate.Broker](t, must(t, "", "node", "list", "--format", "json"))[0]; b.Release != buildinfo.Release || b.MaxLevel != metadata.MaxLevel {
+		t.Errorf("got %+v, want this release and its level", b)
+	}
+	if row := fmt.Sprintf("| %d | %s |", metadata.MaxLevel, buildinfo.Release); !strings.Contains(manualPage("operations"), row) {
+		t.Errorf("the table of levels in the page operations has no row that begins with %q", row)
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/buildinfo"
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // debianVersion returns a version in the form that Debian sorts correctly. Debian sorts a tilde
@@ -130,7 +133,9 @@ Description: broker cluster that speaks the Apache Kafka protocol
  kraftgo runs brokers for the clients of Apache Kafka, in one static program
  without ZooKeeper and without a JVM. Its client commands create topics, write
  and read records, and look after clusters of kraftgo and of Apache Kafka.
-`, debianVersion(r.version), s.arch, r.maintainer, kib)
+ .
+ This is release %s, which supports kraftgo.version up to level %d.
+`, debianVersion(r.version), s.arch, r.maintainer, kib, buildinfo.Release, metadata.MaxLevel)
 	out := []entry{
 		{name: "control", mode: 0o644, content: control},
 		{name: "conffiles", mode: 0o644, content: settings.Bytes()},

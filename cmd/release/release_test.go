@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/buildinfo"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -257,5 +259,11 @@ func TestChecksums(t *testing.T) {
 	}
 	if out, err := output(r.dir, "sha256sum", "--check", "--strict", "SHA256SUMS"); err != nil || strings.Count(out, ": OK") != 6 {
 		t.Errorf("sha256sum: %v\n%s\nwant 6 files that are right", err, out)
+	}
+}
+
+func TestTheImageNamesItsRelease(t *testing.T) {
+	if want := fmt.Sprintf(`LABEL kraftgo.release=%q kraftgo.max-level="%d"`, buildinfo.Release, metadata.MaxLevel); !strings.Contains(string(packagedFile("Containerfile")), want) {
+		t.Errorf("the Containerfile lacks %s", want)
 	}
 }

@@ -75,12 +75,11 @@ var allowedImports = map[string]string{
 	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata metadata/control
 		coordinator/groups coordinator/transactions cluster/admin/lag cluster/host/space cluster/listen
 		cluster/measure cluster/security/escape`,
-	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logdirs replication storage/logcopy
-		replication/replica replication/share metadata metadata/config metadata/control metadata/quorum
-		coordinator/groups coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer
-		coordinator/groups/sharegroup coordinator/shard cluster/admin/metrics cluster/auth cluster/host/space
-		cluster/lifecycle cluster/listen cluster/measure cluster/security/escape cluster/security/quota
-		cluster/settings cluster/shares`,
+	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logcopy storage/logdirs replication
+		replication/replica replication/share metadata metadata/config metadata/control metadata/quorum coordinator/groups
+		coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer coordinator/groups/sharegroup
+		coordinator/shard cluster/admin/metrics cluster/auth cluster/buildinfo cluster/host/space cluster/lifecycle
+		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares`,
 	"cluster/auth":             "metadata",
 	"cluster/buildinfo":        "",
 	"cluster/datadir":          "wire storage/vfs metadata metadata/quorum cluster/security/escape",
@@ -157,11 +156,11 @@ var allowedImports = map[string]string{
 	"cluster/simnodes": "",
 
 	"cmd/bench": "storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
-	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata/config metadata/plural cluster cluster/admin/console
-		cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/measure cluster/operate
-		cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
+	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
+		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/measure
+		cluster/operate cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
 		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/tlskeys`,
-	"cmd/release": "",
+	"cmd/release": "metadata cluster/buildinfo",
 	"cmd/tidy":    "",
 	"cmd/wiregen": "",
 }
