@@ -261,6 +261,7 @@ func TestABrokerIsKilledOrSuspended(t *testing.T) {
 // While the controller shuts down after SIGTERM, every admin request succeeds, with the usual
 // retries of clients.
 func TestAdminRequestsSucceedWhileTheControllerStops(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	f := startTestCluster(t, 3)
 	for range failoverRounds(t, 2) {

@@ -85,6 +85,7 @@ func TestHostileBytes(t *testing.T) {
 
 // After SIGTERM, a node starts again without a recovery of its logs, and the client can go on.
 func TestAfterAGracefulStopANodeStartsClean(t *testing.T) {
+	wait.Long(t)
 	p := startNode(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -140,6 +140,7 @@ func (w *outputWatcher) lines() []string {
 // Each example in the help of the commands that are listed below is one of the jobs in jobs.txt, or
 // is left out for a reason.
 func TestDailyJobsHaveAllExamples(t *testing.T) {
+	wait.Long(t)
 	jobs, err := os.ReadFile("testdata/jobs.txt")
 	if err != nil {
 		t.Fatal(err)

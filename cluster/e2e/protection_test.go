@@ -194,6 +194,7 @@ func TestConfigRequestsDoNotReachTheProtection(t *testing.T) {
 // A cluster of release 0.2 has lost its protection. Health says so, and its advice brings the
 // protection back, also for nodes that join later.
 func TestALostProtectionComesBack(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	c := startProtectedCluster(t, releasedBinary(t, releaseOfLevel2))
 	founder := c.nodes[0]

@@ -9,10 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 func TestACLsOfATopicAreNotFollowedAfterItsCutOver(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	settings := map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
 	source, target := newSite(t, 1, settings), newSite(t, 1, settings)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
@@ -30,6 +31,7 @@ func TestAuditFindsEachKeyOnceInSeveralPasses(t *testing.T) {
 }
 
 func TestTombstoneIsMissedWhileTheSourceBecomesCompacted(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1, "segment.ms=50", "delete.retention.ms=50")
 	source.write("t", "gone=1")
@@ -46,6 +48,7 @@ func TestTombstoneIsMissedWhileTheSourceBecomesCompacted(t *testing.T) {
 }
 
 func TestOpenTransactionDoesNotHideAMissedTombstone(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	for _, topic := range []string{"aborted", "committed"} {
 		source.create(topic, 1, "cleanup.policy=compact", "segment.ms=50", "delete.retention.ms=50")

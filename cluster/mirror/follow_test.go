@@ -11,10 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 func TestCopyHasTheOffsetsOfItsSource(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	source, target := newSite(t, 1, quickCleaning), newSite(t, 3, nil)
 	source.create("codecs", 5)
@@ -111,6 +113,7 @@ func TestDryRunAndWrongDefinitionsCreateNothing(t *testing.T) {
 }
 
 func TestOffsetsAreFollowedAsFarAsTheCopy(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	source.write("t", "a=1", "b=2", "c=3")
@@ -245,6 +248,7 @@ func (s *site) metrics() string {
 }
 
 func TestUnreachableSourceIsReportedAndRetried(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	target.mirror(source, operate.MirrorOptions{})
@@ -300,6 +304,7 @@ func TestPolicyThatTheSourceDropsDeletesNothingHere(t *testing.T) {
 }
 
 func TestLogsThatStartWithinABatchShareSmallResponses(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	topics, value := []string{"a", "b", "c", "d"}, strings.Repeat("x", 3000)
 	for _, topic := range topics {

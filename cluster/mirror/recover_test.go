@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -32,6 +33,7 @@ func (s *site) saveMetadata() (recoverQuorum func()) {
 }
 
 func TestTopicIsWritableAfterARecoveryHasLostItsReversedMirror(t *testing.T) {
+	wait.Long(t)
 	first, second := newSites(t)
 	first.create("t", 1)
 	first.write("t", "a=1")

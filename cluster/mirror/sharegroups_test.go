@@ -8,10 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	source.write("t", "a=1", "b=2", "c=3")

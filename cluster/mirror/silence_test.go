@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
@@ -25,6 +26,7 @@ func newProxiedSites(t *testing.T) (source *site, proxy *sourceProxy, target *si
 }
 
 func TestNothingIsSkippedWhileTheSourceIsSilent(t *testing.T) {
+	wait.Long(t)
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1, "cleanup.policy=compact")
 	source.write("t", "a=1")
@@ -46,6 +48,7 @@ func TestNothingIsSkippedWhileTheSourceIsSilent(t *testing.T) {
 
 // Kafka before 4.0 can remove the last batches of a compacted log. The next batch shows that.
 func TestCompactedSourceWithoutItsLastBatches(t *testing.T) {
+	wait.Long(t)
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1, "cleanup.policy=compact", "delete.retention.ms=50")
 	source.write("t", "kept=1")
@@ -63,6 +66,7 @@ func TestCompactedSourceWithoutItsLastBatches(t *testing.T) {
 }
 
 func TestKeysThatTheCopyLacksAreFound(t *testing.T) {
+	wait.Long(t)
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1, "cleanup.policy=compact")
 	var skipped []string
@@ -128,6 +132,7 @@ func TestUsersAreListedWithoutANullList(t *testing.T) {
 }
 
 func TestCutOverEndsThoughTheLastBatchesTakeLongerThanAnAttempt(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	const partitions, size = 20, 30_000
 	source.create("t", partitions)

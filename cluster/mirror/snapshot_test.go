@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -51,6 +52,7 @@ func (s *site) failOver(topics ...string) (warnings string) {
 }
 
 func TestFailoverSkipsNoInput(t *testing.T) {
+	wait.Long(t)
 	source, proxy, target := newPipelineSites(t)
 	source.hideRecords(proxy, "out")
 	source.write("out", "b=1", "c=1")
@@ -67,6 +69,7 @@ func TestFailoverSkipsNoInput(t *testing.T) {
 }
 
 func TestOffsetsWaitForTheEndsOfOpenTransactions(t *testing.T) {
+	wait.Long(t)
 	source, _, target := newPipelineSites(t)
 	end := source.transaction("x", "out", "b")
 	source.commit("g", "in", 2)
@@ -80,6 +83,7 @@ func TestOffsetsWaitForTheEndsOfOpenTransactions(t *testing.T) {
 }
 
 func TestUnreadablePartitionHoldsNothingBackAndIsNamed(t *testing.T) {
+	wait.Long(t)
 	source, proxy, target := newPipelineSites(t)
 	source.hideRecords(proxy, "out")
 	source.write("out", "b=1")
@@ -107,6 +111,7 @@ func TestCutOverOfOneTopicWaitsForNoOther(t *testing.T) {
 }
 
 func TestOffsetOfAConsumerThatIsNoMemberIsNotMovedBack(t *testing.T) {
+	wait.Long(t)
 	source, _, target := newPipelineSites(t)
 	target.commit("g", "in", 4)
 	target.wantRefusal("the group g has read further here")
@@ -123,6 +128,7 @@ func TestOffsetOfAConsumerThatIsNoMemberIsNotMovedBack(t *testing.T) {
 }
 
 func TestRepartitionTopicIsTrimmedBelowTheCopiedOffset(t *testing.T) {
+	wait.Long(t)
 	source, _, target := newPipelineSites(t)
 	const scratch = "app-x-repartition"
 	source.create(scratch, 1, "retention.ms=-1")
@@ -141,6 +147,7 @@ func TestRepartitionTopicIsTrimmedBelowTheCopiedOffset(t *testing.T) {
 }
 
 func TestRepartitionTopicIsNotTrimmedAfterARestartWithFollowDeletes(t *testing.T) {
+	wait.Long(t)
 	source, _, target := newProxiedSites(t)
 	const scratch = "app-x-repartition"
 	source.create("out", 1)
@@ -166,6 +173,7 @@ func TestRepartitionTopicIsNotTrimmedAfterARestartWithFollowDeletes(t *testing.T
 }
 
 func TestOffsetsWaitForTheResultsOfRecordsThatTheSourceHasDeleted(t *testing.T) {
+	wait.Long(t)
 	source, proxy, target := newPipelineSites(t)
 	const scratch = "app-x-repartition"
 	source.create(scratch, 1, "retention.ms=-1")
@@ -189,6 +197,7 @@ func TestOffsetsWaitForTheResultsOfRecordsThatTheSourceHasDeleted(t *testing.T) 
 }
 
 func TestOffsetsDoNotWaitForRecordsThatTheSourceHasLost(t *testing.T) {
+	wait.Long(t)
 	source, proxy, target := newPipelineSites(t)
 	editResponses(proxy, func(a *kmsg.ListOffsetsResponse) { // the ends before an unclean election
 		for _, t := range a.Topics {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -25,6 +26,7 @@ func (s *site) wantStopped(topic, before, reason string) {
 }
 
 func TestSourceThatLosesRecordsStopsThePartition(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	source.write("t", "a=1")
@@ -63,6 +65,7 @@ func TestSourceThatLosesRecordsStopsThePartition(t *testing.T) {
 }
 
 func TestTopicThatTheSourceDeletesStays(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	source.write("t", "a=1", "b=2")
@@ -86,6 +89,7 @@ func TestTopicThatTheSourceDeletesStays(t *testing.T) {
 }
 
 func TestRecordsDeletedBeforeTheirCopy(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	const scratch = "app-x-repartition"
 	source.create("t", 1)
@@ -127,6 +131,7 @@ func (s *site) awaitRemoval(topic, text string) {
 }
 
 func TestTombstoneThatWasMissedStopsThePartition(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	for _, topic := range []string{"missed", "whole"} {
 		source.create(topic, 1, "cleanup.policy=compact", "segment.ms=50", "delete.retention.ms=50")
@@ -159,6 +164,7 @@ func TestTombstoneThatWasMissedStopsThePartition(t *testing.T) {
 }
 
 func TestMarkerThatWasMissedStopsThePartition(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1, "cleanup.policy=compact", "segment.ms=50", "delete.retention.ms=50")
 	end := source.transaction("x", "t", "aborted")
@@ -194,6 +200,7 @@ func TestMarkerThatWasMissedStopsThePartition(t *testing.T) {
 }
 
 func TestEmptyPartitionDoesNotSkipDeletedRecords(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	target.mirror(source, operate.MirrorOptions{})

@@ -14,11 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 func TestCutOverRefusesWhileTheSourceIsInUse(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	source.create("quiet", 1)
@@ -83,6 +85,7 @@ func (s *site) epochEnd(topic string, epoch int32) int64 {
 }
 
 func TestClientsOfTheSourceGoOn(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	for i := range 3 {
@@ -121,6 +124,7 @@ func TestClientsOfTheSourceGoOn(t *testing.T) {
 }
 
 func TestFailoverAbortsOpenTransactions(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	source, target := newSite(t, 1, nil), newSite(t, 3, nil)
 	source.create("t", 1)
@@ -191,6 +195,7 @@ func TestDirectionIsReversedWithoutCopyingAgain(t *testing.T) {
 }
 
 func TestFailoverListsThousandsOfTransactions(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	const producers, partitions = 50, 64
 	source.create("t", partitions)
@@ -213,6 +218,7 @@ func TestFailoverListsThousandsOfTransactions(t *testing.T) {
 }
 
 func TestCutOverTakesATopicThatIsCreatedMeanwhile(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	target.mirror(source, operate.MirrorOptions{})
@@ -228,6 +234,7 @@ func TestCutOverTakesATopicThatIsCreatedMeanwhile(t *testing.T) {
 }
 
 func TestCutOverWaitsForTheCoordinatorsOfTheSource(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	source, target := newSite(t, 3, map[string]string{"offsets.topic.replication.factor": "1", "min.insync.replicas": "1"}), newSite(t, 1, nil)
 	source.create("t", 1)
@@ -250,6 +257,7 @@ func TestCutOverWaitsForTheCoordinatorsOfTheSource(t *testing.T) {
 }
 
 func TestCutOverNamesOffsetsThatOnlyThisClusterHas(t *testing.T) {
+	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	source.write("t", "a=1")
@@ -267,6 +275,7 @@ func TestCutOverNamesOffsetsThatOnlyThisClusterHas(t *testing.T) {
 }
 
 func TestCutOverRefusesIfRetentionHereWasAheadOfAGroup(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	source, target := newSite(t, 1, map[string]string{"log.retention.check.interval.ms": "3600000"}), newSite(t, 1, map[string]string{"log.retention.check.interval.ms": "100"})
 	source.create("t", 1, "retention.ms=1000")

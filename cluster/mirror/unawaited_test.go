@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -31,6 +32,7 @@ func newSitesWithResults(t *testing.T) (source *site, proxy *sourceProxy, target
 }
 
 func TestFailoverNamesATopicThatIsBeingCopiedAnew(t *testing.T) {
+	wait.Long(t)
 	source, proxy, target := newSitesWithResults(t)
 	source.hideRecords(proxy, "out")
 	target.delete("out")
@@ -39,6 +41,7 @@ func TestFailoverNamesATopicThatIsBeingCopiedAnew(t *testing.T) {
 }
 
 func TestFailoverNamesATopicThatWasDeletedHere(t *testing.T) {
+	wait.Long(t)
 	source, _, target := newSitesWithResults(t)
 	target.pause()
 	target.delete("out")
@@ -46,6 +49,7 @@ func TestFailoverNamesATopicThatWasDeletedHere(t *testing.T) {
 }
 
 func TestFailoverNamesNoTopicThatHasCaughtUp(t *testing.T) {
+	wait.Long(t)
 	source, _, target := newSitesWithResults(t)
 	target.delete("out")
 	target.awaitEqual(source, "out")
@@ -57,6 +61,7 @@ func TestFailoverNamesNoTopicThatHasCaughtUp(t *testing.T) {
 }
 
 func TestFailoverNamesATopicThatCouldNotBeCreated(t *testing.T) {
+	wait.Long(t)
 	source, proxy, target := newPipelineSites(t)
 	editResponses(proxy, func(a *kmsg.DescribeConfigsResponse) {
 		for i := range a.Resources {
@@ -73,6 +78,7 @@ func TestFailoverNamesATopicThatCouldNotBeCreated(t *testing.T) {
 }
 
 func TestFailoverNamesATopicThatACutOverHasNotWaitedFor(t *testing.T) {
+	wait.Long(t)
 	source, proxy, target := newPipelineSites(t)
 	source.hideRecords(proxy, "out")
 	source.write("out", "b=1")

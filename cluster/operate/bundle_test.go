@@ -7,11 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // A log directory that works has no error in the bundle.
 func TestBundleOfAHealthyBroker(t *testing.T) {
+	wait.Long(t)
 	c, err := kgo.NewClient(kgo.SeedBrokers(kraftgotest.Start(t, nil).Client()))
 	if err != nil {
 		t.Fatal(err)

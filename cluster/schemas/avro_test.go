@@ -6,6 +6,8 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // Avro writes whole numbers in the same way as package binary does.
@@ -132,6 +134,7 @@ func TestAvroReferences(t *testing.T) {
 // Some values take no bytes, such as null. So a few bytes can be an array of any number of them,
 // and such an array must not fill the memory.
 func TestAvroBombs(t *testing.T) {
+	wait.Long(t)
 	d := decoderForAvro(t, `{"type":"array","items":{"type":"array","items":"null"}}`)
 	block := join(4096, 0)
 	bomb := append(encodeInt(100_000), []byte(strings.Repeat(string(block), 100_000))...)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 func TestStartAndCountsOutlastARestart(t *testing.T) {
@@ -29,6 +30,7 @@ func TestStartAndCountsOutlastARestart(t *testing.T) {
 }
 
 func TestRestartKillsNoRecord(t *testing.T) {
+	wait.Long(t)
 	s := newSite(t, nil)
 	s.create("t")
 	s.setGroup("share.delivery.count.limit=2")
@@ -60,6 +62,7 @@ func TestDelayOutlastsARestart(t *testing.T) {
 
 // A record that is written after the join is not skipped, although no leader could say where it begins.
 func TestJoinWhileThePartitionIsOffline(t *testing.T) {
+	wait.Long(t)
 	s, second, _ := newSiteWithTopicElsewhere(t, 1)
 	s.write("old")
 	second.Stop()
@@ -71,6 +74,7 @@ func TestJoinWhileThePartitionIsOffline(t *testing.T) {
 
 // After an unclean election other records have the offsets that the group has accepted.
 func TestRecordsAfterAnUncleanElectionAreDelivered(t *testing.T) {
+	wait.Long(t)
 	s, second, third := newSiteWithTopicElsewhere(t, 2)
 	m := s.join("m")
 	s.write("a")
@@ -163,6 +167,7 @@ func TestDamagedBatchIsNotSkippedAsAborted(t *testing.T) {
 }
 
 func TestDeadLetterWaitsForItsTopic(t *testing.T) {
+	wait.Long(t)
 	s := newSite(t, nil)
 	s.create("t")
 	s.setGroup("errors.deadletterqueue.topic.name=dlq.t", "errors.deadletterqueue.copy.record.enable=true")

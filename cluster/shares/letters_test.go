@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
@@ -46,6 +47,7 @@ func (s *site) joinWithLetters() *member {
 
 // This test is not parallel, since it counts the memory of the whole process.
 func TestALetterTakesLittleMemory(t *testing.T) {
+	wait.Long(t)
 	own := []batch.RecordHeader{{Key: []byte("own"), Value: []byte("header")}}
 	for name, c := range map[string]struct {
 		headers []batch.RecordHeader

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // A waiting fetch takes memory for each partition of its session, however small its request is.
@@ -47,6 +49,7 @@ func TestSessionHasOneWaitingFetch(t *testing.T) {
 }
 
 func TestLetterThatIsTooLargeForACallSaysSo(t *testing.T) {
+	wait.Long(t)
 	s, _, _ := newSiteWithTopicElsewhere(t, 1)
 	s.createOn("dlq.t", s.node.Broker())
 	for _, topic := range []string{"t", "dlq.t"} {

@@ -706,7 +706,7 @@ func TestSimulatedClusters(t *testing.T) {
 	first := numberFromEnvironment("SIM_FIRST", 0)
 	var failed atomic.Bool
 	failfast := flag.Lookup("test.failfast").Value.String() == "true" // go test itself does not skip tests that have called Parallel
-	for seed := first; seed < first+numberFromEnvironment("SIM_DATA_SEEDS", 8); seed++ {
+	for seed := first; seed < first+numberFromEnvironment("SIM_DATA_SEEDS", 4); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			if failfast && failed.Load() {

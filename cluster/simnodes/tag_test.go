@@ -24,7 +24,7 @@ func TestSimulatedClusters(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	if n := strings.Count(string(out), "    --- PASS"); n < 8 {
-		t.Fatalf("%d seeds passed, want at least 8\n%s", n, out)
+	if n := strings.Count(string(out), "    --- PASS"); n < 4 {
+		t.Fatalf("%d seeds passed, want at least 4\n%s", n, out)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -299,6 +300,7 @@ func (r *runningCommand) waitForExit(t *testing.T, code int) {
 }
 
 func TestGroupCommands(t *testing.T) {
+	wait.Long(t)
 	startBroker(t, nil)
 	must(t, "", "topic", "create", "t", "--partitions", "2")
 	must(t, "1\n2\n3\n", "produce", "t", "--partition", "0")
@@ -486,6 +488,7 @@ func TestProduceKeepsToItsRate(t *testing.T) {
 // When the broker of a producer stops, the command ends with exit code 2, and the progress file has
 // the number of acknowledged records.
 func TestBrokerLostWhileProducing(t *testing.T) {
+	wait.Long(t)
 	node := startBroker(t, nil)
 	must(t, "", "topic", "create", "t")
 	progress := filepath.Join(t.TempDir(), "progress")

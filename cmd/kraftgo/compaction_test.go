@@ -34,6 +34,7 @@ func TestAPartitionThatCannotBeCompactedIsNamed(t *testing.T) {
 
 // A replica that is not compacted keeps the others from removing tombstones. Both commands name it.
 func TestAReplicaThatHoldsBackTombstonesIsNamed(t *testing.T) {
+	wait.Long(t)
 	one := startBroker(t, map[string]string{"log.cleaner.backoff.ms": "10"})
 	two := one.Join(map[string]string{"log.cleaner.threads": "0"})
 	must(t, "", "cluster", "health", "--wait", "1m")

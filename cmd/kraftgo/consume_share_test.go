@@ -87,6 +87,7 @@ func TestShareConsumerAcceptsOnlyWhatWasWritten(t *testing.T) {
 }
 
 func TestShareConsumerEndsOnASignalWhileItsOutputIsBlocked(t *testing.T) {
+	wait.Long(t)
 	q := startQueue(t)
 	q.fill("a " + strings.Repeat("x", 900_000) + " c") // more than a pipe holds
 	r := start(t, q.words("consume TOPIC --share GROUP")...)
@@ -156,6 +157,7 @@ func TestShareConsumerRefusesWhatCannotWork(t *testing.T) {
 }
 
 func TestShareConsumerGoesOnWithATopicThatIsMadeAgain(t *testing.T) {
+	wait.Long(t)
 	startQueue(t)
 	for _, topics := range []string{"TOPIC", "TOPIC.* --regex"} {
 		q := newQueue(t)

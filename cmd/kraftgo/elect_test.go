@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // 'topic elect' makes preferred replicas leaders again, if they are in sync.
 func TestTopicElect(t *testing.T) {
+	wait.Long(t)
 	one := startBroker(t, map[string]string{"auto.leader.rebalance.enable": "false"})
 	two := one.Join(nil)
 	must(t, "", "topic", "create", "t", "--partitions", "4", "--replicas", "2")

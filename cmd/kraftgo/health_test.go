@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // When a broker dies, 'cluster health' reports the problems that follow from this, and what to do.
@@ -88,6 +89,7 @@ func (r *runningCommand) readUntil(t *testing.T, text string) {
 }
 
 func TestHealthRefusesWrongUse(t *testing.T) {
+	wait.Long(t)
 	fails(t, 1, "--wait x: want a time with its unit, as in 30s, or the flag alone", "cluster", "health", "--wait=x")
 	fails(t, 1, "x: want a time with its unit", "cluster", "health", "--wait", "x")
 	fails(t, 1, `"2s" is left over`, "cluster", "health", "--wait", "1s", "2s")

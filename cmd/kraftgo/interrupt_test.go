@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // waitForStderr waits until a command has printed the parameter text on its standard error.
@@ -22,6 +24,7 @@ func (r *runningCommand) waitForStderr(t *testing.T, text string) {
 // Ctrl-C during --watch ends the command and not the moves. The command prints that the moves go
 // on, and that the throttle and the cordon stay.
 func TestWatchInterrupted(t *testing.T) {
+	wait.Long(t)
 	one := startBroker(t, nil)
 	one.Join(nil)
 	must(t, "", "topic", "create", "t", "--partitions", "1", "--replicas", "1")

@@ -175,6 +175,7 @@ func TestAlterChangesOnlyWhatItsFlagsName(t *testing.T) {
 }
 
 func TestAFailoverShowsItsLossesAndNeedsYes(t *testing.T) {
+	wait.Long(t)
 	source := startSource(t)
 	startBroker(t, nil)
 	openTransaction(t, source, "orders")
@@ -242,6 +243,7 @@ func TestAMirrorOfASecureCluster(t *testing.T) {
 }
 
 func TestWatchingAMirrorPrintsItsChanges(t *testing.T) {
+	wait.Long(t)
 	source := startSource(t)
 	startBroker(t, nil)
 	must(t, "", "mirror", "create", "old", "--from", source.Client())
@@ -322,6 +324,7 @@ func TestAMirrorWithoutTopicsIsNotCutOver(t *testing.T) {
 }
 
 func TestADryRunFindsAGroupThatHasReadFurtherHere(t *testing.T) {
+	wait.Long(t)
 	source := startSource(t)
 	startBroker(t, nil)
 	must(t, "", "mirror", "create", "old", "--from", source.Client())
@@ -331,6 +334,7 @@ func TestADryRunFindsAGroupThatHasReadFurtherHere(t *testing.T) {
 }
 
 func TestTheStatusHasAReasonOfManyPartitionsOnce(t *testing.T) {
+	wait.Long(t)
 	source := startSource(t)
 	must(t, "", "topic", "create", "more", "--partitions", "3", "-b", source.Client())
 	startBroker(t, nil)

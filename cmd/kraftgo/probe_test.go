@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // 'node probe' has the exit code 0 for yes and 2 for no, whether the admin listener speaks HTTP or
@@ -42,6 +43,7 @@ func TestProbe(t *testing.T) {
 
 // With --wait, the command ends as soon as the answer is yes.
 func TestProbeWaits(t *testing.T) {
+	wait.Long(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

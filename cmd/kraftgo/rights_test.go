@@ -65,6 +65,7 @@ func TestEmptyListsNameTheRightThatMayBeMissing(t *testing.T) {
 
 // A command that is refused for lack of a right names ACLs. With exactly these, it succeeds.
 func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
+	wait.Long(t)
 	node, login := startNodeWithACLs(t)
 	fails(t, 2, "with --command-config FILE", "topic", "list", "-b", login)
 	lines := []string{

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // startService runs 'kraftgo run' until the node is ready, and returns its ready line. The caller
@@ -29,6 +30,7 @@ func startService(t *testing.T, args ...string) (*runningCommand, string) {
 // A service has the same command line at every start. With --secure, the first start founds a
 // secure cluster. With a token file, the first start joins, and later starts do not need the file.
 func TestRunFoundsASecureClusterAndJoinsIt(t *testing.T) {
+	wait.Long(t)
 	first, second := filepath.Join(t.TempDir(), "n1"), filepath.Join(t.TempDir(), "n2")
 	founder, ready := startService(t, "--data", first, "--expect", "1", "--secure")
 	login := filepath.Join(first, cluster.AdminProperties)

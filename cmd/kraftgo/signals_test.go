@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // nodeProcess starts a command that runs a node in a process of its own, and waits until the node
@@ -109,6 +111,7 @@ func TestHangupStopsANodeAndQuitDoesNot(t *testing.T) {
 // SIGTERM begins its shutdown, and not the SIGHUP before. SIGINT ends the process, and not the
 // second SIGHUP.
 func TestNohupIgnoresHangup(t *testing.T) {
+	wait.Long(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -3,11 +3,14 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // If no record is acknowledged, 'kraftgo produce' prints which partitions take no records, why, and
 // which brokers are down.
 func TestProduceSaysWhyNothingIsAcknowledged(t *testing.T) {
+	wait.Long(t)
 	one := startBroker(t, nil)
 	two := one.Join(nil)
 	must(t, "", "topic", "create", "t", "--replicas", "2", "--config", "min.insync.replicas=2")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 )
 
@@ -112,6 +113,7 @@ func TestStorageDumpGoesOn(t *testing.T) {
 // 'storage check' refuses the files of a running node. It finds what was damaged after the node has
 // stopped, and its advice restores the records from the other node.
 func TestAdviceOfStorageCheckRestoresTheRecords(t *testing.T) {
+	wait.Long(t)
 	a := startBroker(t, nil)
 	b := a.Join(nil)
 	must(t, "", "topic", "create", "orders", "--partitions", "1", "--replicas", "2")

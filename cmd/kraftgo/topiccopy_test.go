@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -79,6 +80,7 @@ func TestTopicCopy(t *testing.T) {
 
 // The new topic has as many replicas as the source, or the command says why it has fewer.
 func TestTopicCopyKeepsTheReplicas(t *testing.T) {
+	wait.Long(t)
 	startBroker(t, map[string]string{"default.replication.factor": "1"}).Join(nil)
 	must(t, "", "topic", "create", "t", "--replicas", "2")
 	must(t, "", "topic", "copy", "t", "u")

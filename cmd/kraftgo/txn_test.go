@@ -137,6 +137,7 @@ func TestAbortFencesTheProducer(t *testing.T) {
 
 // 'produce' gives up after --timeout also if its transaction cannot begin.
 func TestATransactionThatCannotBeginTimesOut(t *testing.T) {
+	wait.Long(t)
 	controller := startBroker(t, nil)
 	other := controller.Join(nil)
 	must(t, "", "topic", "create", "t", "--replicas", "2")

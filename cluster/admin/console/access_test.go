@@ -197,6 +197,7 @@ func TestLoginsEndAndAreLimited(t *testing.T) {
 
 // The node has no anonymous listener and no TLS, and takes OAuth tokens.
 func TestLoginWithAToken(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	keys := filepath.Join(t.TempDir(), "keys.json")

@@ -52,6 +52,7 @@ func (u *user) pageThrough(path string) (places []string) {
 
 // Pages and searches in both directions have each record once and in the order of their times, whatever the batches are.
 func TestPagesOfRecordsMatchAModel(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	w := startWorld(t, 2, false, nil)
 	w.createTopic("t", 5, 1)

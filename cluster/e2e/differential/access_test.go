@@ -342,6 +342,7 @@ var relayedKeys = []wire.APIKey{
 // If a broker relays a client's request to the controller, the controller checks the ACLs of this
 // client.
 func TestAccessThroughAnotherBroker(t *testing.T) {
+	wait.Long(t)
 	if *record != "" || *recordAccess != "" || *accept {
 		t.Skip("responses are recorded only from a cluster of one broker")
 	}

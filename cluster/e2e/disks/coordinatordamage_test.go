@@ -200,6 +200,7 @@ func TestACoordinatorHasDamageRepaired(t *testing.T) {
 }
 
 func TestASoundReplicaLeadsUntilDamageIsRepaired(t *testing.T) {
+	wait.Long(t)
 	c := startDamagedCluster(t, 3)
 	c.holdRepairs.Store(true)
 	damaged := c.electFollower(inVictimsOffset, false)

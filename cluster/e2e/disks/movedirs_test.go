@@ -104,6 +104,7 @@ func TestReplicasMoveBetweenLogDirectories(t *testing.T) {
 // place of that disk. Each time it serves the records that it has. If another node has the records
 // of a partition, this node does not lead the partition with an empty replica.
 func TestANodeStartsWithoutOneOfItsDisks(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	second := filepath.Join(dir, "disk", "second")

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/wire"
@@ -20,6 +21,7 @@ import (
 // leaders. Otherwise clients would find no leader for a moment. The broker waits only for a limited
 // time, which this test does not reach.
 func TestAStoppingBrokerServesUntilAllHaveTheNewLeaders(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	var applyLock sync.Mutex // while it is locked, the third node cannot apply new metadata
 	nodes := nodetest.StartNodesWithHooks(t, []nodetest.Hooks{{}, {}, {Applied: func(*metadata.Image) {

@@ -15,6 +15,7 @@ import (
 // A change of the metadata that needs several log entries takes effect completely, and survives a
 // restart. A value that is too large for one entry is refused, and the old value stays.
 func TestLargeChanges(t *testing.T) {
+	wait.Long(t)
 	a := kraftgotest.Start(t, nil)
 	b := a.Join(nil)
 	admin := kadm.NewClient(nodetest.Client(t, b))

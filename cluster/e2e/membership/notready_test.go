@@ -18,6 +18,7 @@ import (
 // A node that waits for its cluster resets the connections of clients at once, so that a client
 // turns to another broker. When the node has joined, it serves.
 func TestAWaitingNodeTurnsClientsAwayAtOnce(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	voter := kraftgotest.Start(t, nil)
 	waiting := voter.Join(nil)

@@ -228,6 +228,7 @@ func TestARecoveryGetsTheVotersFromAVoter(t *testing.T) {
 // A recovery that is not possible, or not needed, is refused with an error that names the next
 // step. The data directory does not change.
 func TestWrongRecoveriesAreRefused(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	t.Run("a copy of the directory of a node that runs", func(t *testing.T) {
 		a := kraftgotest.Start(t, nil)
@@ -434,6 +435,7 @@ func TestOldMetadataIsNeverRemoved(t *testing.T) {
 // A recovery begins a new history of the metadata. A new node that joins the recovered cluster
 // takes this history from the seed that it was given. A node with the old history is refused.
 func TestANewcomerJoinsTheRecoveredCluster(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, nil)
 	b := a.Join(nil)

@@ -201,6 +201,7 @@ func TestSecretFiles(t *testing.T) {
 // Nodes may come back with new addresses, as pods do. Each node has stored the addresses of the
 // others. So one node that keeps its address is enough for all to find each other.
 func TestNodesComeBackWithNewAddresses(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	// This skips the test if the race detector is on.
 	kraftgotest.MovesMembers(t)

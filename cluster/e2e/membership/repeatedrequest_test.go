@@ -40,6 +40,7 @@ func controllerOf(t *testing.T, nodes []*kraftgotest.Node, asked *kraftgotest.No
 // A broker may relay the same request several times, to the same controller or to the next one.
 // Each time it gets the first response, and the change is made only once.
 func TestARepeatedRequestGetsTheFirstResponse(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	wait.Until(t, "there are three voters", func() bool { return len(nodetest.Voters(t, nodes[0])) == 3 })
@@ -158,6 +159,7 @@ func TestNoRequestFailsWhileControllersChange(t *testing.T) {
 // that was closed. The controller refuses the copy, too, even if the change would be possible by
 // then.
 func TestALateCopyOfARefusedRequestDoesNothing(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, nil)
 	b := a.Join(nil)

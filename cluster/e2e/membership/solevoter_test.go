@@ -82,6 +82,7 @@ func TestANodeOfAnOldDirectoryStopsWhenItFindsTheCluster(t *testing.T) {
 // Two nodes run from copies of one directory, and each is the only voter of its quorum. When they
 // find each other, one of them stops.
 func TestTwoCopiesDoNotBothGoOn(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, nil)
 	second := nodetest.CopyDirectory(t, a.Dir())

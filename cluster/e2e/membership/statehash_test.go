@@ -39,6 +39,7 @@ func metadataHash(t *testing.T, n *kraftgotest.Node, query string) (r hashReport
 // All brokers have the same hash of the metadata at the same index. The controller compares the
 // hashes.
 func TestTheControllerComparesMetadataHashes(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	nodetest.CreateTopic(t, nodes[1], "t", 6, nil)

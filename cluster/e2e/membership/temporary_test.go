@@ -9,12 +9,14 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // A cluster of 'kraftgo dev' is temporary. Nodes that other commands start can join this cluster,
 // and then log a warning. The nodes of 'kraftgo dev' itself log none.
 func TestJoiningATemporaryClusterIsLogged(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

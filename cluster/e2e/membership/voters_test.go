@@ -111,6 +111,7 @@ func TestTheControllersVoteMovesByRequest(t *testing.T) {
 // New voters report the end offset of their raft log at once, and not only with their next regular
 // heartbeat.
 func TestNewVotersReportTheirLogs(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, map[string]string{"broker.heartbeat.interval.ms": "300000", "broker.session.timeout.ms": "900000"})
 	for range 2 {
@@ -126,6 +127,7 @@ func TestNewVotersReportTheirLogs(t *testing.T) {
 // with one voter. One voter is the right number for two brokers, since a quorum of two voters stops
 // if either of them fails.
 func TestTheControllerIsRemoved(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	for _, n := range nodes {
@@ -154,6 +156,7 @@ func TestTheControllerIsRemoved(t *testing.T) {
 // the controller. The client gets an error at once. If the broker waited for the request's timeout
 // instead, the stop would take longer than a test allows.
 func TestStopWithoutAController(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, nil)
 	b := a.Join(nil) // does not vote
@@ -186,6 +189,7 @@ func TestStopWithoutAController(t *testing.T) {
 // alarms can find a voter that is behind. For a voter that is down this time does not change any
 // more. For the others it keeps rising.
 func TestDescribeQuorumShowsSinceWhenAVoterIsBehind(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	wait.Until(t, "all voters have caught up", func() bool {

@@ -21,12 +21,14 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // This version opens the secure clusters of all released versions, with everything that
 // testdata/released/secure.go has stored there.
 func TestReleasedSecureDirectoriesOpen(t *testing.T) {
+	wait.Long(t)
 	archives, err := filepath.Glob("../../../testdata/released/*/secure-*.tar.gz")
 	if err != nil || len(archives) < 2 {
 		t.Fatalf("found %d secure directories of released versions (%v), want two or more", len(archives), err)

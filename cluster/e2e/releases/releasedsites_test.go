@@ -22,6 +22,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 )
@@ -29,6 +30,7 @@ import (
 // This version opens the clusters with mirrors, groups and a balancer of all released versions, with
 // everything that testdata/released/sites.go has stored there, and goes on with their work.
 func TestReleasedSitesOpen(t *testing.T) {
+	wait.Long(t)
 	archives, err := filepath.Glob("../../../testdata/released/*/sites-*.tar.gz")
 	if err != nil || len(archives) < 2 {
 		t.Fatalf("found %d sites of released versions (%v), want two or more", len(archives), err)

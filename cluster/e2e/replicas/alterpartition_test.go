@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -16,6 +17,7 @@ import (
 // A partition leader on any node can propose a new ISR to the controller. When the node gets the
 // response, its own metadata has the new ISR. A proposal with an earlier broker epoch is refused.
 func TestLeadersAlterTheirISR(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := nodetest.StartNodes(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

@@ -150,6 +150,7 @@ func TestANewTopicIsReplicatedAtOnce(t *testing.T) {
 // leader must find this out at once. In this test, no records are written after the change of
 // leaders, and the fetches of the followers may wait for ten minutes.
 func TestANewLeaderReturnsEndOffsetsAtOnce(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	settings := map[string]string{"replica.fetch.wait.max.ms": "600000", "replica.lag.time.max.ms": "600000", "min.insync.replicas": "2"}
 	nodes := []*kraftgotest.Node{kraftgotest.Start(t, settings)}
@@ -174,6 +175,7 @@ func TestANewLeaderReturnsEndOffsetsAtOnce(t *testing.T) {
 
 // Deleted records are deleted on all replicas, so that they do not come back with the next leader.
 func TestDeletedRecordsAreGoneEverywhere(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	settings := map[string]string{"replica.fetch.wait.max.ms": "25000", "min.insync.replicas": "1"}
 	nodes := []*kraftgotest.Node{kraftgotest.Start(t, settings)}

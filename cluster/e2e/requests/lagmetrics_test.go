@@ -18,6 +18,7 @@ import (
 // The coordinator of a group reports how many records the group has not read, and the age of the
 // oldest of them. This includes partitions that other brokers lead.
 func TestMetricsOfGroupLag(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	first := kraftgotest.Start(t, nil)
 	nodes := []*kraftgotest.Node{first, first.Join(nil), first.Join(nil)}

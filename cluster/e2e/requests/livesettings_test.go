@@ -90,6 +90,7 @@ func TestSettingsTakeEffectWhileBrokersRun(t *testing.T) {
 // Health warns of brokers that differ, and its advice ends the warning. The number of voters and
 // the timings of replication change while the brokers run.
 func TestBrokersThatDiffer(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	ctx := nodetest.Context(t)
 	first := kraftgotest.Start(t, map[string]string{"cluster.voters": "1"})

@@ -36,6 +36,7 @@ func countProducers(t *testing.T, c *kgo.Client, broker int32, topic string) (co
 // kafka-transactions.sh, operators request the producers that a certain replica knows, to find a
 // hanging producer or to compare replicas.
 func TestFollowersDescribeProducers(t *testing.T) {
+	wait.Long(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	nodetest.CreateReplicated(t, nodes[0], "t", 1, nil)
