@@ -86,6 +86,7 @@ type partitionCopy struct {
 
 	sourceStart, sourceEnd, sourceStable wire.Offset
 	earlierStable                        wire.Offset // see checkTransactions
+	gapless                              offsetRange // of the log, as far as hasGapFrom has read it
 	silentSince                          time.Time   // see silenceDelay; zero: the source is not silent
 	isPastEnd                            bool        // the last response had a batch above its high watermark
 	confirmedAt                          time.Time   // when a cut-over last asked for the verification at confirmedEnd
@@ -433,22 +434,6 @@ func silenceText(from, end wire.Offset, isCompacted bool) string {
 		text += ". If its cleaner has removed them, write one more record to this partition there"
 	}
 	return text
-}
-
-// checkTransactions stops the partition if it has all that the source has, and a transaction is open only here.
-// It goes by the response before the last, since Kafka reads its last stable offset after its high watermark.
-func (c *partitionCopy) checkTransactions() {
-	stable := c.earlierStable
-	if c.earlierStable = c.sourceStable; c.end != c.sourceEnd || stable <= c.sourceStart {
-		return
-	}
-	for _, t := range c.partition.Log().OpenTransactions() {
-		// A replica of the source does not know a transaction whose records it has deleted. Its marker still comes.
-		if t.TransactionStart < stable && (t.TransactionStart >= c.sourceStart || c.partition.Settings().Compact) {
-			c.diverge("the source has removed the marker of the transaction that producer %d began at offset %d before it was copied", t.ID, t.TransactionStart)
-			return
-		}
-	}
 }
 
 // followStart deletes the records that the source has deleted, if the mirror may.

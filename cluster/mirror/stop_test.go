@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
@@ -228,4 +229,27 @@ func TestTombstoneRetentionThatWasLoweredDuringAPause(t *testing.T) {
 	target.awaitText("has removed tombstones", target.status)
 	target.nodes[0].Restart()
 	target.awaitText("has removed tombstones", target.status)
+}
+
+// A new leader of the source counts a transaction as ended while the marker is still above its high watermark.
+func TestMarkerAboveTheWatermarkOfTheSourceStopsNothing(t *testing.T) {
+	wait.Long(t)
+	source, proxy := newSourceBehindProxy(t)
+	target := newSite(t, 1, nil)
+	source.create("t", 1)
+	source.create("compacted", 1, "cleanup.policy=compact")
+	ends := []func(kgo.TransactionEndTry){source.transaction("x", "t", "a=1"), source.transaction("y", "compacted", "a=1")}
+	proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) { a.LastStableOffset = a.HighWatermark })
+	target.mirror(source, operate.MirrorOptions{})
+	for i := range 4 { // each needs another response
+		source.write("t", fmt.Sprint("b=", i))
+		source.write("compacted", fmt.Sprint("b=", i))
+		target.awaitText(fmt.Sprint("b=", i), func() string { return target.contents("t", false) + target.status() })
+		target.awaitText(fmt.Sprint("b=", i), func() string { return target.contents("compacted", false) + target.status() })
+	}
+	for _, end := range ends {
+		end(kgo.TryCommit)
+	}
+	target.awaitEqual(source, "t", "compacted")
+	target.cutOver()
 }

@@ -213,6 +213,11 @@ func (m *simMirror) switchAll(ctx context.Context) error {
 	if err == nil && len(result.Refusals) > 0 {
 		err = errors.New(strings.Join(result.Refusals, "; "))
 	}
+	for _, t := range status.TopicStates {
+		if err != nil && !t.State.IsWritable() && len(t.Problems) > 0 {
+			err = fmt.Errorf("%w; %s is %s: %s", err, t.Topic, t.State, t.Problems[0].Reason)
+		}
+	}
 	return err
 }
 
