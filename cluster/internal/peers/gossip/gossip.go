@@ -80,6 +80,10 @@ type Gossip struct {
 	mu              sync.Mutex           // protects the fields below
 	peers           map[string]*peer     // by gossip address
 	refusalLoggedAt map[string]time.Time // by address: when its last refusal was logged
+	// callSeedsUntil is the time until which the seeds are called although other members are
+	// present. It is zero once a seed has been reached. Members that found this node first may
+	// know nothing of the seeds' part of the cluster.
+	callSeedsUntil time.Time
 	// writtenPeers describes the peers that are in PeersFile. Only writePeers uses it, to write the
 	// file only after a change.
 	writtenPeers string
@@ -114,7 +118,7 @@ func Start(o Options) (*Gossip, error) {
 	}
 	g := &Gossip{
 		opts: o, events: make(chan event, 1024), selfChanged: make(chan struct{}, 1), arrived: make(chan struct{}, 1), stop: make(chan struct{}),
-		peers: map[string]*peer{}, refusalLoggedAt: map[string]time.Time{},
+		peers: map[string]*peer{}, refusalLoggedAt: map[string]time.Time{}, callSeedsUntil: time.Now().Add(o.ForgetAfter),
 	}
 	g.self.Store(&o.Self)
 	g.readPeers()
@@ -256,8 +260,13 @@ func (g *Gossip) joinAbsent() {
 		default:
 			wait = g.opts.RejoinInterval
 			next++
-			if n, err := g.list.Join(absent[next%len(absent) : next%len(absent)+1]); n == 0 {
-				g.opts.Log.Debug("could not reach an absent node", "address", absent[next%len(absent)], "error", err)
+			address := absent[next%len(absent)]
+			if n, err := g.list.Join([]string{address}); n == 0 {
+				g.opts.Log.Debug("could not reach an absent node", "address", address, "error", err)
+			} else if slices.Contains(g.opts.Seeds, address) {
+				g.mu.Lock()
+				g.callSeedsUntil = time.Time{}
+				g.mu.Unlock()
 			}
 		}
 		if !g.recordPeersFor(wait) {
@@ -343,8 +352,8 @@ func (g *Gossip) cancelOnClose(cancel func()) func() {
 }
 
 // absentAddresses brings the list of peers up to date, and returns the addresses of peers at which
-// no member is present. While this node is the only member, it also returns the addresses of the
-// seeds.
+// no member is present. While this node is the only member, or has not reached any seed, it also
+// returns the addresses of the seeds.
 func (g *Gossip) absentAddresses() []string {
 	members := g.Members()
 	g.mu.Lock()
@@ -355,6 +364,9 @@ func (g *Gossip) absentAddresses() []string {
 	for _, m := range members {
 		if m.Directory != g.self.Load().Directory {
 			g.peers[m.Gossip] = &peer{m.Directory, m.Gossip, now}
+			if slices.Contains(g.opts.Seeds, m.Gossip) {
+				g.callSeedsUntil = time.Time{}
+			}
 		}
 		present[m.Gossip], alive[m.Directory] = true, true
 	}
@@ -370,7 +382,7 @@ func (g *Gossip) absentAddresses() []string {
 		}
 	}
 	for _, s := range g.opts.Seeds {
-		if !present[s] && g.peers[s] == nil && len(present) == 1 {
+		if !present[s] && g.peers[s] == nil && (len(present) == 1 || now.Before(g.callSeedsUntil)) {
 			out = append(out, s)
 		}
 	}

@@ -168,6 +168,23 @@ func TestMembersFindEachOther(t *testing.T) {
 	}
 }
 
+func TestANodeThatIsFoundFirstStillCallsItsSeed(t *testing.T) {
+	a := start(t, 1, 1, nil)
+	var isReachable atomic.Bool
+	b := start(t, 2, 1, combine(withSeeds(a), func(o *Options) {
+		o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			if address == a.address() && !isReachable.Load() {
+				return nil, errors.New("no route")
+			}
+			return Dialer(nil).dial(ctx, address)
+		}
+	}))
+	c := start(t, 3, 1, withSeeds(b))
+	wait.Until(t, "the two later nodes see each other", func() bool { return b.sees(2, 3) && c.sees(2, 3) })
+	isReachable.Store(true)
+	wait.Until(t, "all nodes see each other", func() bool { return a.sees(1, 2, 3) && b.sees(1, 2, 3) && c.sees(1, 2, 3) })
+}
+
 // If a node is restarted at another address, the other nodes see the node at the new address. Later
 // they get the report that the earlier process of the node has died. This report does not remove
 // the new process.
