@@ -216,6 +216,9 @@ func (a *applier) applyBatches(raw []byte, cleanedTo wire.Offset) error {
 	changes, at := a.store.NewBatch(), a.applied // at is the position after the changes
 	for len(raw) > 0 {
 		h, rest, err := batch.Next(raw)
+		if err == nil && h.NextOffset() <= at.Next { // applyLog would read the same batches for ever
+			err = fmt.Errorf("a batch ends at offset %d, and the log is applied up to %d", h.NextOffset(), at.Next)
+		}
 		if err == nil && h.Control() {
 			if at != a.applied {
 				if err := a.commit(changes, at); err != nil {

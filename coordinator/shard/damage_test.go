@@ -155,3 +155,33 @@ func TestAStoreOfAnEarlierReleaseIsBuiltAnew(t *testing.T) {
 		}
 	})
 }
+
+// backwardLog is a log whose batch at offset 2 has the base offset 0, which no checksum covers.
+type backwardLog struct {
+	*shardtest.Log
+	reads atomic.Int32
+}
+
+func (l *backwardLog) Read(p wire.TopicIDPartition, from wire.Offset, maxBytes int) ([]byte, error) {
+	if l.reads.Add(1) > 1000 {
+		return nil, errors.New("the reader is in a loop")
+	}
+	b, err := l.Log.Read(p, from, maxBytes)
+	if from == 2 {
+		clear(b[:8])
+	}
+	return b, err
+}
+
+func TestABatchWithTooLowAnOffsetIsNotApplied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &backwardLog{Log: newDamagedLog(t).Log}
+		b := newBroker(t, l)
+		defer b.Close()
+		b.StartLeading(id, 2)
+		synctest.Wait()
+		if n := l.reads.Load(); n > 10 {
+			t.Errorf("the log was read %d times in a row", n)
+		}
+	})
+}
