@@ -46,7 +46,7 @@ type fate struct {
 type delivery struct {
 	offsetName
 	count               int16
-	broker, leaderEpoch int32 // the epoch is from before the request
+	broker, leaderEpoch int32 // the epoch is the one that the broker had before the request
 	sentAt, receivedAt  time.Time
 	action              int8
 	isAnswered          bool // the member has sent its action, or has lost its session

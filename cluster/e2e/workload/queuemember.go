@@ -157,6 +157,8 @@ func (m *queueMember) fetch(ctx context.Context, broker int32, s *shareSession, 
 		}
 		request.Topics, topics[l.topicID] = append(request.Topics, kmsg.ShareFetchRequestTopic{TopicID: l.topicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}}), name.topic
 	}
+	// The broker's metadata may be older than that of the broker which has named it as the leader.
+	own, _ := m.leadersOf(ctx, m.client.Broker(int(broker)), queueTopics...)
 	answered, sentAt := s.held, time.Now()
 	taken := m.answer(answered, true)
 	bounded, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -172,7 +174,7 @@ func (m *queueMember) fetch(ctx context.Context, broker int32, s *shareSession, 
 			if kerr.ErrorForCode(p.AcknowledgeErrorCode) == nil {
 				m.confirm(name, answered)
 			}
-			s.held = append(s.held, m.receive(p, delivery{offsetName: offsetName{partitionName: name}, broker: broker, leaderEpoch: led[name].LeaderEpoch, sentAt: sentAt, receivedAt: time.Now()})...)
+			s.held = append(s.held, m.receive(p, delivery{offsetName: offsetName{partitionName: name}, broker: broker, leaderEpoch: epochOf(own, name), sentAt: sentAt, receivedAt: time.Now()})...)
 		}
 	}
 	// The session has lasted since these deliveries. So only a new leader epoch can have ended their locks.
@@ -182,6 +184,14 @@ func (m *queueMember) fetch(ctx context.Context, broker int32, s *shareSession, 
 		}
 	}
 	return true
+}
+
+// epochOf returns the leader epoch of a partition, or a number that no metadata has if the partition is not listed.
+func epochOf(leaders map[partitionName]leader, name partitionName) int32 {
+	if l, ok := leaders[name]; ok {
+		return l.LeaderEpoch
+	}
+	return -2
 }
 
 // confirm notes that the actions for a partition have taken effect.
