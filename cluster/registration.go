@@ -161,3 +161,13 @@ func hasReplicas(m *metadata.Image, id wire.BrokerID) (found bool) {
 	})
 	return found
 }
+
+// awaitUnfencing waits until the broker is unfenced in its own metadata. Before that, it refuses
+// writes, and is missing in the list of brokers that it gives to clients.
+func (n *Node) awaitUnfencing() error {
+	index, err := n.agent.Load().AwaitUnfencing(n.run.ctx)
+	if err != nil {
+		return err
+	}
+	return n.metadata.WaitPublished(n.run.ctx, index)
+}

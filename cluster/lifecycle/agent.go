@@ -189,11 +189,15 @@ func (a *Agent) AwaitRegistration(ctx context.Context) (RegisterResponse, error)
 }
 
 // AwaitUnfencing reports to the controller that the broker can serve, and waits until the broker is
-// unfenced.
-func (a *Agent) AwaitUnfencing(ctx context.Context) error {
+// unfenced. It returns an index of the metadata that has the unfencing. The broker may not have applied it yet.
+func (a *Agent) AwaitUnfencing(ctx context.Context) (index wire.Index, err error) {
 	a.isReady.Store(true)
 	a.HeartbeatNow()
-	return a.wait(ctx, "to be unfenced", func() bool { return !a.mu.lastResponse.Fenced })
+	err = a.wait(ctx, "to be unfenced", func() bool {
+		index = a.mu.lastResponse.Applied
+		return !a.mu.lastResponse.Fenced
+	})
+	return index, err
 }
 
 // maxControllerSilence is how long a broker that shuts down waits for a controller that does not

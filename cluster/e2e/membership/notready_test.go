@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // A node that waits for its cluster resets the connections of clients at once, so that a client
@@ -59,4 +60,16 @@ func TestAWaitingNodeTurnsClientsAwayAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodetest.CreateTopic(t, waiting, "t", 1, nil)
+}
+
+// A node that has started lists itself in its metadata and takes writes, although it is slow to apply
+// the metadata, and hears of its unfencing from the controller first.
+func TestAStartedNodeKnowsThatItIsUnfenced(t *testing.T) {
+	t.Parallel()
+	slowly := func(*metadata.Image) { <-time.After(100 * time.Millisecond) }
+	settings := map[string]string{"cluster.voters": "1"}
+	n := nodetest.StartNodesWithHooks(t, []nodetest.Hooks{{Settings: settings}, {Settings: settings, Applied: slowly}})[1]
+	if isFenced, isAlive := n.Metadata().Image().Broker(n.Dir().Broker).Fenced, n.Agent().Alive(); isFenced || !isAlive {
+		t.Errorf("the node is fenced in its own metadata: %t; it takes writes: %t; want false and true", isFenced, isAlive)
+	}
 }
