@@ -123,6 +123,11 @@ clients:
 bench *ARGS: build
     go run ./cmd/bench compare -kraftgo bin/kraftgo {{ARGS}}
 
+# many small clients on one broker, ours and Kafka's (needs Java and Maven)
+bench-crowds *ARGS: build
+    go run ./cmd/bench compare -kraftgo bin/kraftgo -crowds {{ARGS}}
+    go run ./cmd/bench compare -kraftgo bin/kraftgo -crowds -tls {{ARGS}}
+
 # outages of a broker in clusters of three under load, ours and Kafka's (needs Java and Maven)
 bench-failover *ARGS: build
     go run ./cmd/bench failover -kraftgo bin/kraftgo {{ARGS}}

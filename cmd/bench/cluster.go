@@ -114,7 +114,7 @@ func startEncryptedKraftgo(binary, dir string, files keyFiles) (*broker, error) 
 	// startNodes gives the flag --client too, before these arguments. The last one on the command
 	// line counts.
 	args := []string{"--client", "SSL://127.0.0.1:0"}
-	for _, setting := range files.brokerSettings() {
+	for _, setting := range append(files.brokerSettings(), manyConnections...) {
 		args = append(args, "--set", setting)
 	}
 	b, err := startKraftgoCluster(binary, dir, 1, args...)

@@ -22,6 +22,8 @@ type workload struct {
 	kraftgoSettings string                                       // settings of its topic in kraftgo, as k=v,k=v
 	kafkaSettings   string                                       // settings of its topic in Kafka
 	pinned          bool                                         // the broker is pinned to one CPU, and the client to another
+	isCrowd         bool                                         // the load measures the broker's process itself
+	isCold          bool                                         // the topic is removed from the page cache before each run
 	measureDisk     func(dir string) (map[string]float64, error) // measures what the disk alone can do, and returns the same figures; called after each pair of runs; nil: not called
 	prepare         []string                                     // the load that fills the topic which all runs then read; nil: each run has a topic of its own
 	load            []string                                     // command and flags of the load that is measured
@@ -118,6 +120,7 @@ func compareCommand(args []string) (err error) {
 	rest := flags.Duration("rest", 0, "how long the machine rests before latency is measured; for virtual machines whose host limits processor and disk time")
 	fillMemory := flags.Bool("ballast", true, "fill free memory with the pages of a file before each measurement of throughput, so that no broker pays for fresh memory")
 	encrypted := flags.Bool("tls", false, "clients use TLS 1.3; both brokers have the same certificate, which is made for the run")
+	crowds := flags.Bool("crowds", false, "run the workloads with many small clients; with -tls, the one with 5,000 connections")
 	awaitQuiet := flags.Bool("quiet", true, "wait before each measurement until other processes use hardly any CPU time; with -quiet=false, only the CPU time of the brokers can be compared")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -128,13 +131,15 @@ func compareCommand(args []string) (err error) {
 	if *pairs < 1 || *rest < 0 {
 		return fmt.Errorf("-pairs %d, -rest %s: want at least one pair, and a rest that is not negative", *pairs, *rest)
 	}
-	if *encrypted && *brokers > 1 {
-		return errors.New("-tls measures one broker; remove -brokers")
+	if (*encrypted || *crowds) && *brokers > 1 {
+		return errors.New("-tls and -crowds measure one broker; remove -brokers")
 	}
 	var chosen []workload
 	list := workloads(*scale)
 	if *brokers > 1 {
 		list = clusterWorkloads(*scale)
+	} else if *crowds {
+		list, *fillMemory = crowdWorkloads(*scale, *encrypted), false
 	}
 	for _, w := range list {
 		if slices.ContainsFunc(strings.Split(*only, ","), func(begin string) bool { return strings.HasPrefix(w.name, begin) }) {
@@ -329,7 +334,7 @@ func (c *comparison) measureOnce(w workload, b *broker) (measurement, error) {
 		return measurement{}, err
 	}
 	short := w
-	if short.load[0] == "e2e" {
+	if short.load[0] == "e2e" || w.isCrowd {
 		short.load = append(slices.Clone(w.load), "-seconds", "3")
 	}
 	_, warmUpTopic, err := c.run(short, b)
@@ -385,7 +390,16 @@ func (c *comparison) run(w workload, b *broker) (m measurement, topic string, er
 			return measurement{}, "", err
 		}
 	}
-	m, err = runLoad(w.load)
+	load := w.load
+	if w.isCrowd {
+		load = append(slices.Clone(load), "-pid", strconv.Itoa(b.pids[0]))
+	}
+	if w.isCold {
+		if err := c.dropCachedLogs(b, topic); err != nil {
+			return measurement{}, "", err
+		}
+	}
+	m, err = runLoad(load)
 	return m, topic, err
 }
 

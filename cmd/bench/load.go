@@ -31,6 +31,10 @@ type result struct {
 	P99       float64 `json:"p99_ms,omitempty"`
 	P999      float64 `json:"p999_ms,omitempty"`
 	Max       float64 `json:"max_ms,omitempty"`
+
+	// A crowd measures these itself, without the time in which its clients connect.
+	LoadCPU     float64 `json:"broker_cpu_seconds_under_load,omitempty"`
+	BrokerBytes int64   `json:"broker_bytes,omitempty"`
 }
 
 func printResult(r result) error { return json.NewEncoder(os.Stdout).Encode(r) }

@@ -5,9 +5,14 @@
 //	bench consume -b ADDR ...    read a topic from its start
 //	bench e2e -b ADDR ...        write records at an even rate, and measure how long each takes to reach a consumer
 //	bench acks -b ADDR ...       write records at an even rate, and measure how long each takes to be acknowledged
+//	bench writers -b ADDR ...    many connections that each write one record at a time
+//	bench readers -b ADDR ...    many connections that wait at the end of one partition
+//	bench commits -b ADDR ...    many connections that each commit one offset at a time
+//	bench catch-up -b ADDR ...   read partition 0 from its start, while others write to another topic
 //	bench compare [-pairs N]     run the workloads on kraftgo and on Kafka in turn, and print the table
 //	bench compare -brokers 3     the same with clusters of three and replicated topics
 //	bench compare -tls           the same with one broker, whose clients use TLS
+//	bench compare -crowds        the same with one broker and many small clients
 //	bench failover [-runs N]     stop, kill or suspend a broker while all partitions are written to, and print the longest pause
 //	bench idle [-partitions N]   CPU and memory of clusters that hold partitions to which nothing is written
 //	bench growth                 how long one node takes with more and more topics, offsets, groups and members
@@ -24,7 +29,7 @@
 // loop). They measure from the moment at which a record was due to be sent, even if the client sent
 // it later.
 //
-// With -tls CA.pem, the first four commands connect with TLS, and trust the authority in that file.
+// With -tls CA.pem, the commands with -b connect with TLS, and trust the authority in that file.
 //
 // There are four workloads: W1 produces to one broker, W2 to three, W3 measures latency end to end,
 // and W4 reads a topic from its start. The names of all but W4 also say which brokers sync records
@@ -46,9 +51,10 @@ func main() {
 	commands := map[string]func([]string) error{
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand, "groups": groupsCommand,
 		"shares": sharesCommand, "overhead": overheadCommand, "console": consoleCommand, "mirror": mirrorCommand, "bare-loop": bareLoopCommand,
+		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {
