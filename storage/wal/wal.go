@@ -80,7 +80,8 @@ type Log struct {
 		// closed.
 		work        sync.Cond
 		idleWriters int  // writers that wait for work
-		writing     bool // a writer writes a group
+		writing     bool // a writer gathers or writes a group
+		lastEntries int  // of the group that was written last
 		clients     map[wire.TopicIDPartition]*Client
 		// closedClients are the closed clients whose entries Replay may still return.
 		closedClients   []*Client
@@ -298,12 +299,16 @@ func (l *Log) runWriter() {
 }
 
 // writeGroupLocked writes the staged group, and then calls notify. No other goroutine may be
-// writing. writeGroupLocked releases mu while it writes and while notify runs.
+// writing. writeGroupLocked releases mu while it gathers, while it writes and while notify runs.
 func (l *Log) writeGroupLocked() {
-	g := l.mu.staging
-	l.mu.staging = l.takeGroupLocked()
-	f, h := l.placeLocked(g)
 	l.mu.writing = true
+	if l.gatherLocked(); l.mu.closed {
+		l.mu.writing = false
+		return
+	}
+	g := l.mu.staging
+	l.mu.staging, l.mu.lastEntries = l.takeGroupLocked(), g.entries
+	f, h := l.placeLocked(g)
 	l.mu.Unlock()
 	err := g.write(f, h, l.options.DirectoryID)
 	l.mu.Lock()
