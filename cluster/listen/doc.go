@@ -4,11 +4,11 @@
 //	socket -> reader (one goroutine) -> Handler.Handle -- Request.Reply, in any order, any goroutine
 //	socket <- writer <- queue of requests <-------------- responses, in the order of the requests
 //
-// Goroutines of three kinds may write responses, one at a time. The reader writes what was answered
+// Goroutines of four kinds may write responses, one at a time. The reader writes what was answered
 // while it was in Handle. A goroutine that calls Reply later (for example the one that moved a high
 // watermark) writes the response itself if it is small and the socket takes it at once. All other
 // responses are written by a writer goroutine of the connection. If there are many small responses,
-// the goroutines that call Reply leave these to the writer goroutine too.
+// the goroutines that call Reply leave these to a few writers that all connections share.
 //
 // On a plain TCP connection, a reader waits without a buffer, and takes one from a pool when bytes
 // have arrived. The buffer is released with the response, or earlier if the handler calls

@@ -21,7 +21,8 @@ type Listener struct {
 	stop         chan struct{}
 	stopOnce     sync.Once
 	started      time.Time
-	directWrites burst.Limiter // limits the calls of writeDirectly
+	directWrites burst.Limiter // limits the responses that are written by the goroutines that complete requests
+	writers      sharedWriters
 
 	mu struct {
 		sync.Mutex
@@ -146,7 +147,7 @@ func (s *Listener) admit(n net.Conn, usesTLS bool) {
 
 // mayWriteDirectly reports whether the goroutine that completes a request may write the response.
 // This is cheaper than to wake another goroutine for the write, perhaps on another thread. If there
-// are many responses, they are left to the writer goroutines of the connections. Otherwise the
+// are many responses, they are left to other goroutines (see sharedWriters). Otherwise the
 // writes would delay the goroutine that completes the requests, for example one that moves a high
 // watermark.
 func (s *Listener) mayWriteDirectly() bool { return s.directWrites.Allow(time.Since(s.started)) }

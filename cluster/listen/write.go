@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
@@ -24,18 +25,29 @@ func (c *Conn) completeRequest(r *Request) {
 		return
 	}
 	c.mu.isWriting = true
+	hasFiles := r.hasFiles()
 	c.mu.Unlock()
-	c.writeWithoutBlocking()
+	if hasFiles { // a goroutine that has searched a log for one request has no others to delay
+		c.writeDirectly(true)
+	} else {
+		c.writeWithoutBlocking()
+	}
+}
+
+// hasFiles reports whether the response has a range of a file.
+func (r *Request) hasFiles() bool {
+	return slices.ContainsFunc(r.pieces, func(p Piece) bool { return p.File != nil })
 }
 
 // writeWithoutBlocking writes the responses that are ready, and leaves to the writer goroutine what
 // the socket does not take at once. The caller has set mu.isWriting.
 func (c *Conn) writeWithoutBlocking() {
-	if c.listener.mayWriteDirectly() {
-		c.writeDirectly()
-	} else if !c.handToWriter(nil) {
-		// The connection is closed: this only frees the requests.
-		c.writeBlocking()
+	switch {
+	case c.listener.mayWriteDirectly():
+		c.writeDirectly(true)
+	case c.plainSocket != nil && c.handToSharedWriters():
+	case !c.handToWriter(nil):
+		c.writeBlocking() // the connection is closed: this only frees the requests
 	}
 }
 
@@ -253,16 +265,22 @@ type leftover struct {
 	sent   int             // how many bytes of joined are written already
 }
 
-// writeDirectly writes the responses that are ready, on the goroutine that completed a request.
-// That goroutine must not wait for a client. So the writer goroutine writes what the socket does
-// not take at once. The caller has set mu.isWriting.
-func (c *Conn) writeDirectly() {
+// writeDirectly writes the responses that are ready, on the goroutine that completed a request, or
+// on a shared writer. That goroutine must not wait for a client. So the writer goroutine writes what
+// the socket does not take at once, and also responses with file ranges unless mayReadFiles is set.
+// The caller has set mu.isWriting.
+func (c *Conn) writeDirectly(mayReadFiles bool) {
 	var few [4]*Request
 	batch := c.takeBatch(few[:0])
 	if len(batch) == 0 {
 		return
 	}
-	out, ok, err := c.joinResponses(batch)
+	var out joinedResponses
+	var ok bool
+	var err error
+	if mayReadFiles || !slices.ContainsFunc(batch, (*Request).hasFiles) {
+		out, ok, err = c.joinResponses(batch)
+	}
 	sent := 0
 	if ok {
 		select {
