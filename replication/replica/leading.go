@@ -32,15 +32,20 @@ func (p *Partition) FollowerFetchedFrom(follower wire.BrokerID, epoch wire.Broke
 // FollowerSynced handles a follower's report that its log is synced below an offset. It returns
 // true if the follower must repeat the report, since it has not fetched with this broker epoch yet.
 func (p *Partition) FollowerSynced(follower wire.BrokerID, epoch wire.BrokerEpoch, leaderEpoch wire.LeaderEpoch, offset wire.Offset) (early bool) {
+	woken, early := p.noteFollowerSynced(follower, epoch, leaderEpoch, offset)
+	woken.runBrief()
+	return early
+}
+
+// noteFollowerSynced is FollowerSynced for a caller that runs the wakeups itself.
+func (p *Partition) noteFollowerSynced(follower wire.BrokerID, epoch wire.BrokerEpoch, leaderEpoch wire.LeaderEpoch, offset wire.Offset) (woken wakeups, early bool) {
 	p.mu.Lock()
-	var woken wakeups
+	defer p.mu.Unlock()
 	if l := p.mu.leader; l != nil {
 		_, early = l.FollowerSynced(p.env.Now(), follower, epoch, leaderEpoch, offset)
 		woken = p.updateMarksLocked()
 	}
-	p.mu.Unlock()
-	woken.runBrief()
-	return early
+	return woken, early
 }
 
 // DeleteRecords deletes the records below an offset, if this broker leads the partition. It does

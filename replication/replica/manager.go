@@ -499,10 +499,28 @@ func (m *Manager) retire(removed []*Partition, code wire.ErrorCode) {
 // FollowerSynced handles a follower's reports of synced offsets. It returns the number of reports
 // that the follower must repeat, since it has not fetched the partition with this broker epoch yet.
 func (m *Manager) FollowerSynced(follower wire.BrokerID, epoch wire.BrokerEpoch, reports []Report) (early int) {
+	var later []outcomeWait
+	settled := 0
 	for _, r := range reports {
-		if p := m.Partition(r.Partition); p != nil && p.FollowerSynced(follower, epoch, r.LeaderEpoch, r.Durable) {
+		p := m.Partition(r.Partition)
+		if p == nil {
+			continue
+		}
+		woken, isEarly := p.noteFollowerSynced(follower, epoch, r.LeaderEpoch, r.Durable)
+		if isEarly {
 			early++
 		}
+		if settled += len(woken.produces); settled > maxSettledByReport {
+			later, woken.produces = append(later, woken.produces...), nil
+		}
+		woken.runBrief()
+	}
+	for part := range slices.Chunk(later, 8*maxSettledByReport) {
+		go (&wakeups{produces: part}).run()
 	}
 	return early
 }
+
+// One goroutine handles all reports of a follower. If it also built all responses, it would limit the
+// rate of requests. So it settles at most maxSettledByReport outcomes for one message, and leaves the rest to others.
+const maxSettledByReport = 8
