@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kraftgo/kraftgo/storage/segment"
+	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -211,11 +212,23 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 		}
 		// If the segment has the batch, but the batch does not fit, the slice is empty.
 		if r.Size > 0 || r.HasBatch {
+			readAhead(r)
 			return Slice{r, i+1 < len(segments) && segments[i+1].Base < upTo}, wire.ErrNone, nil
 		}
 	}
 	return Slice{}, wire.ErrNone, nil
 }
+
+// readAhead makes the kernel read what a reader that is behind will want after its next read. The
+// disk then works while the reader is busy with the range, and the read after it does not wait.
+func readAhead(r segment.Range) {
+	if r.Size >= minReadAheadBytes && r.OmittedBytes > r.Size {
+		vfs.StartRead(r.File.File, r.Position+2*r.Size, min(r.Size, r.OmittedBytes-r.Size, maxReadAheadBytes))
+	}
+}
+
+// For smaller reads, what the kernel reads ahead by itself is enough.
+const minReadAheadBytes, maxReadAheadBytes = 256 << 10, 8 << 20
 
 // ReadCommitted is [Log.Read] for a read_committed consumer: it also returns the aborted
 // transactions that have records in the slice. upTo must not be above the last stable offset.

@@ -123,6 +123,14 @@ func StartWriteback(f File, from, bytes int64) {
 	}
 }
 
+// StartRead makes the kernel begin to read a range of a file into the page cache, and does not wait
+// for the bytes. On other file systems than the real one, StartRead does nothing.
+func StartRead(f File, from, bytes int64) {
+	if fd, ok := Descriptor(f); ok && bytes > 0 {
+		_ = unix.Fadvise(fd, from, bytes, unix.FADV_WILLNEED) // only a hint
+	}
+}
+
 // IsRemoved reports whether an open file of the real file system has no name any more. The file
 // then disappears when it is closed. For files of other file systems, IsRemoved returns false.
 func IsRemoved(f File) bool {
