@@ -126,7 +126,9 @@ func (n *Node) openQuorum(dir string, addresses *calls.Addresses) (err error) {
 // openController makes the parts that work while this node is the controller. It also makes the
 // client that calls the controller while another node is.
 func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Absences, deletions *lifecycle.Deletions) {
-	client := calls.NewClient(calls.ClientOptions{Addresses: addresses, Connection: n.connectionOptions(), Quorum: n.quorum, Metadata: n.metadata, Stopping: n.run.ctx})
+	client := calls.NewClient(calls.ClientOptions{
+		Addresses: addresses, Connection: n.connectionOptions(), Quorum: n.quorum, Metadata: n.metadata, Stopping: n.run.ctx, OnNewController: n.controlPlane.onFollowing,
+	})
 	controller := lifecycle.NewController(n.quorum, deletions)
 	supervisor := lifecycle.NewSupervisor(lifecycle.SupervisorOptions{
 		Controller: controller, Quorum: n.quorum, Self: n.dir.ID, SessionTimeout: n.settings.atStart.Membership.SessionTimeout, UsesLeases: n.settings.atStart.Membership.UsesLeases,

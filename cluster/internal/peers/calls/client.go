@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -44,6 +45,9 @@ type ClientOptions struct {
 	Quorum     Quorum
 	Metadata   Metadata
 	Stopping   context.Context // ends when the node begins to stop
+	// OnNewController is called when another node than before has responded as the controller. It
+	// must not block, and may be nil.
+	OnNewController func()
 }
 
 // Client calls the other brokers, and finds the controller among them. Any goroutine may use it.
@@ -51,10 +55,14 @@ type Client struct {
 	opts  ClientOptions
 	local *Server // serves the calls that this broker makes to itself
 
-	mu          sync.Mutex
-	connections map[connectionKey]*rpc.Client
-	hint        Target // where the controller last responded, or where it is according to another broker; zero: not known
-	closed      bool
+	mu             sync.Mutex
+	connections    map[connectionKey]*rpc.Client
+	hint           Target // where the controller last responded, or where it is according to another broker; zero: not known
+	lastController Target // where the controller last responded
+	// unanswered is the last broker that was called as the controller, and has not responded. The
+	// gossip may go on naming it as the controller for many seconds.
+	unanswered Target
+	closed     bool
 }
 
 // connectionKey identifies a connection to a broker. There can be several connections to one
@@ -110,13 +118,20 @@ func (c *Client) Close() error {
 	return errors.Join(errs...)
 }
 
-// targets returns all other brokers that are known, in the order of [Addresses.targets].
+// targets returns all other brokers that are known, in the order of [Addresses.targets]. But a
+// broker that has left a call to the controller unanswered comes last.
 func (c *Client) targets() []Target {
-	status, err := c.opts.Quorum.Status()
-	if err != nil {
-		return c.opts.Addresses.targets(nil)
+	var members []quorum.Member
+	if status, err := c.opts.Quorum.Status(); err == nil {
+		members = status.Members
 	}
-	return c.opts.Addresses.targets(status.Members)
+	all := c.opts.Addresses.targets(members)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if i := slices.Index(all, c.unanswered); i >= 0 {
+		all = append(slices.Delete(all, i, i+1), c.unanswered)
+	}
+	return all
 }
 
 // Controller returns the other node that seems to be the controller. It returns false if no such
@@ -139,10 +154,25 @@ func (c *Client) setHint(t Target) {
 	c.hint = t
 }
 
+// noteController is called when t has responded as the controller.
+func (c *Client) noteController(t Target) {
+	c.mu.Lock()
+	isNew := c.lastController != t
+	c.hint, c.lastController = t, t
+	if c.unanswered == t {
+		c.unanswered = Target{}
+	}
+	c.mu.Unlock()
+	if isNew && c.opts.OnNewController != nil {
+		c.opts.OnNewController()
+	}
+}
+
 // clearHint removes the hint if it names t, which was not reached.
 func (c *Client) clearHint(t Target) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.unanswered = t
 	if c.hint == t {
 		c.hint = Target{}
 	}
@@ -215,6 +245,9 @@ const callTimeout = 10 * time.Second
 // callCandidate calls a broker that may be the controller. It returns an errTryNext if another
 // broker must be called. It sets or clears the hint by the result.
 func (c *Client) callCandidate(ctx context.Context, t Target, m rpc.Method, body []byte) ([]byte, error) {
+	if err := ctx.Err(); err != nil { // the call would fail, and count against the broker
+		return nil, err
+	}
 	r, err := c.connectionTo(connectionKey{Target: t, longCalls: m == callRelay || m == callCreateTopics})
 	if err != nil {
 		return nil, err
@@ -225,7 +258,7 @@ func (c *Client) callCandidate(ctx context.Context, t Target, m rpc.Method, body
 	var theirs *rpc.Error
 	switch {
 	case err == nil:
-		c.setHint(t)
+		c.noteController(t)
 		return response, nil
 	case errors.As(err, &theirs) && theirs.Code == codeRefused:
 		refusal := &control.Refusal{}
