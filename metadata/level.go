@@ -76,6 +76,10 @@ const LevelOfBalancer int16 = 3
 // controller may fence a silent one early.
 const LevelOfLeases int16 = 3
 
+// LevelOfControllerLease is the lowest level at which every controller limits the lease of its own broker by
+// the answers of the voters, so that the next controller may fence that broker early.
+const LevelOfControllerLease int16 = 4
+
 // LevelOfConsole is the lowest level at which every broker accepts the connections that a node's console
 // opens for a browser.
 const LevelOfConsole int16 = 3

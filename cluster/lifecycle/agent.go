@@ -326,7 +326,7 @@ func (a *Agent) updateSession(sent time.Duration, response HeartbeatResponse) {
 		// if they read the end of the new session, they also read this index.
 		a.catchUpIndex.Store(int64(response.Applied))
 	}
-	a.sessionEnd.Store(int64(sent + cmp.Or(a.lease, a.opts.SessionTimeout)))
+	a.sessionEnd.Store(int64(sent + cmp.Or(time.Duration(response.OwnLeaseMs)*time.Millisecond, a.lease, a.opts.SessionTimeout)))
 }
 
 // step registers the broker if it is not registered, and otherwise sends one heartbeat. The result

@@ -22,7 +22,8 @@
 // heartbeat that was answered. So for the broker, the session ends earlier.
 //
 // Unless an operator has set the session, brokers also have a shorter lease from level 3 on. A broker that
-// answers neither with heartbeats nor to probes is fenced when its lease ends (leases.go).
+// answers neither with heartbeats nor to probes is fenced when its lease ends (leases.go). The lease of
+// the controller's own broker is shorter still, so that it ends soon after the next election.
 //
 // Sessions are in the controller's memory. A new controller gives every broker a full session. This
 // includes the previous controller. Since it answered its own heartbeats until shortly before the

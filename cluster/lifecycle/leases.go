@@ -20,6 +20,35 @@ const (
 	probeInterval = 250 * time.Millisecond
 )
 
+// The controller's own broker counts itself as alive only for controllerLease after a majority of the
+// voters has last answered. That was before the next election, so the next controller need not wait for a
+// whole shortLease. With heartbeats every leaseInterval, the broker stays alive through a pause of a second.
+const controllerLease = 1700 * time.Millisecond
+
+// ownLease returns for how long the controller's own broker may count itself as alive, or 0 if its
+// usual lease holds.
+func (l *Supervisor) ownLease(m *metadata.Image) time.Duration {
+	heardAt, isAlone := l.opts.Quorum.LastHeard()
+	if isAlone || !l.wantsLeases(m) {
+		return 0
+	}
+	return max(time.Until(heardAt.Add(controllerLease)), time.Millisecond)
+}
+
+// shortenLeaseOfPredecessor is called at the beginning of a term, after assumeLeases. The caller holds mu.
+func (l *Supervisor) shortenLeaseOfPredecessor(term wire.Term) {
+	m := l.opts.Quorum.Image()
+	id, since, ok := l.opts.Quorum.Predecessor(term)
+	// Before the time since, the predecessor may have got a whole lease from an earlier controller,
+	// which may have answered heartbeats for a moment after it was replaced.
+	if !ok || m.Level() < metadata.LevelOfControllerLease || l.opts.Now().Sub(since) < shortLease+leaseInterval {
+		return
+	}
+	if b := m.BrokerByDirectory(id); b != nil && l.sessions.byBroker[b.Broker] != nil {
+		l.sessions.byBroker[b.Broker].heardAt = l.opts.Now().Add(controllerLease - shortLease)
+	}
+}
+
 // wantsLeases reports whether this controller asks brokers for leases.
 func (l *Supervisor) wantsLeases(m *metadata.Image) bool {
 	return l.opts.UsesLeases && m.Level() >= metadata.LevelOfLeases

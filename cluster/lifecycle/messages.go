@@ -56,6 +56,8 @@ type HeartbeatResponse struct {
 	// WantsLease says that the broker is to use [shortLease] from now on, unless an operator has set its
 	// session. It is set from [metadata.LevelOfLeases] on.
 	WantsLease bool `json:"WantsLease,omitempty"`
+	// OwnLeaseMs is set only for the controller's own broker, and replaces its lease: see [controllerLease].
+	OwnLeaseMs int64 `json:"OwnLeaseMs,omitempty"`
 }
 
 // StateHash is the hash of the metadata at an index.

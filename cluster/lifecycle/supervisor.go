@@ -101,6 +101,7 @@ func (l *Supervisor) SetTerm(term wire.Term) {
 		// A session that a controller gave before that level has ended by now.
 		if l.wantsLeases(l.opts.Quorum.Image()) && l.opts.Absences.hasHadLeasesFor(l.opts.Now(), l.opts.SessionTimeout) {
 			l.sessions.assumeLeases(l.opts.Now())
+			l.shortenLeaseOfPredecessor(term)
 		}
 	}
 	l.mu.Unlock()
@@ -452,6 +453,9 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 	if b = image.Broker(r.Broker); b != nil && b.Epoch == r.Epoch {
 		response.Fenced = b.Fenced
 		response.ShouldShutdown = b.Fenced && r.WantShutdown
+		if b.Directory == l.opts.Self {
+			response.OwnLeaseMs = l.ownLease(image).Milliseconds()
+		}
 	}
 	return response, nil
 }

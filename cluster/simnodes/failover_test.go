@@ -56,7 +56,7 @@ func TestHowSoonABrokerIsFenced(t *testing.T) {
 	}{
 		"killed controller":      {nil, true, kill, 0, 300 * time.Millisecond},
 		"silent broker":          {nil, false, cutOff, 2 * time.Second, 2800 * time.Millisecond},
-		"silent controller":      {nil, true, cutOff, 3 * time.Second, 4600 * time.Millisecond},
+		"silent controller":      {nil, true, cutOff, 2800 * time.Millisecond, 3500 * time.Millisecond},
 		"session of an operator": {map[string]string{"broker.session.timeout.ms": "9000"}, false, cutOff, 7 * time.Second, 9200 * time.Millisecond},
 	} {
 		root := t.TempDir()
@@ -87,6 +87,12 @@ func TestHowSoonABrokerIsFenced(t *testing.T) {
 				s.wait(time.Minute, "the broker is fenced", func() bool { x := s.controller(); return x != nil && x.image().Broker(id).Fenced })
 				if took := time.Since(begin); took < c.least || took > c.most {
 					s.addFailure("the broker was fenced after %s, want %s to %s", took, c.least, c.most)
+				}
+				s.wait(time.Minute, "all other nodes know it", func() bool {
+					return !slices.ContainsFunc(s.nodes, func(x *simNode) bool { return x != victim && !x.image().Broker(id).Fenced })
+				})
+				if took := time.Since(begin); took > c.most+time.Second/2 {
+					s.addFailure("the last node has learned of it after %s, want at most half a second more than %s", took, c.most)
 				}
 			})
 		})

@@ -41,6 +41,7 @@ func (q *Quorum) watchLeader() {
 			continue
 		case <-timer.C:
 		}
+		q.noteLeader()
 		// A node that has heard of no leader since its start has none to be patient with.
 		due := opened.Add(q.opts.ElectionTimeout)
 		if last := q.raft.LastContact(); !last.IsZero() {
@@ -141,15 +142,6 @@ func (q *Quorum) pause(d time.Duration) {
 // node can have been elected since, unless this one was taken for dead. The time is shorter than the
 // election timeout of every release.
 func (q *Quorum) IsHeard() bool {
-	members, err := q.members()
-	voters, answers := 0, 0
-	for _, m := range members {
-		if !m.Votes {
-			continue
-		}
-		if voters++; m.ID == q.opts.ID || time.Since(q.trans.followers.get(raft.ServerID(m.ID.String())).lastAnsweredRequest) < q.opts.ElectionTimeout*2/3 {
-			answers++
-		}
-	}
-	return err == nil && 2*answers > voters
+	at, _ := q.LastHeard()
+	return time.Since(at) < q.opts.ElectionTimeout*2/3
 }

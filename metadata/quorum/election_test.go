@@ -23,3 +23,23 @@ func TestDistantVotersDoNotSplitTheVote(t *testing.T) {
 		})
 	}
 }
+
+func TestANewLeaderKnowsItsPredecessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, all := startThreeVoters(t)
+		<-time.After(5 * time.Second)
+		if at, isAlone := all[0].LastHeard(); isAlone || time.Since(at) > all[0].opts.ElectionTimeout*2/3 {
+			t.Errorf("a leader with two followers was last heard %s ago; alone: %v", time.Since(at), isAlone)
+		}
+		if err := all[0].Close(); err != nil {
+			t.Fatal(err)
+		}
+		next := waitForLeader(t, all[1:])
+		if id, since, ok := next.Predecessor(next.Term()); !ok || id != all[0].opts.ID || time.Since(since) < 3*time.Second {
+			t.Errorf("the predecessor is %v since %s (%v), want the first leader", id, time.Since(since), ok)
+		}
+		if _, _, ok := next.Predecessor(next.Term() + 1); ok {
+			t.Error("the first leader counts as the predecessor, although another term lies between")
+		}
+	})
+}

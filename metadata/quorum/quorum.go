@@ -89,6 +89,8 @@ type Quorum struct {
 	isClosing    atomic.Bool    // Close was called
 	watchEnded   chan struct{}  // closed when watchLeadership and watchLeader have ended
 
+	followed atomic.Pointer[followedLeader] // the last one; nil: none
+
 	mu struct {
 		sync.Mutex
 		leaderTerm wire.Term     // 0: this node does not lead, or has not applied all earlier commands yet
