@@ -71,7 +71,7 @@ func (n *Node) serve() error {
 	n.security.EndOutdatedSessions()
 	// The listeners are open before the broker is unfenced, because clients find an unfenced broker
 	// in the metadata, and connect to it.
-	if err := n.awaitUnfencing(); err != nil {
+	if err := awaitUnfencing(n.run.ctx, n.agent.Load(), n.metadata); err != nil {
 		return err
 	}
 	image, self := n.metadata.Image(), n.dir.Broker

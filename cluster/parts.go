@@ -97,5 +97,5 @@ func (p parts) serveMetadata() error {
 		Settings: n.settings.Settings, Disk: n.partitions.storage.Set, Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now,
 	}
 	n.clients.serving.Store(n.clients.handlers)
-	return n.awaitUnfencing()
+	return awaitUnfencing(n.run.ctx, n.agent.Load(), n.metadata)
 }

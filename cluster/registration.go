@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
@@ -164,10 +166,10 @@ func hasReplicas(m *metadata.Image, id wire.BrokerID) (found bool) {
 
 // awaitUnfencing waits until the broker is unfenced in its own metadata. Before that, it refuses
 // writes, and is missing in the list of brokers that it gives to clients.
-func (n *Node) awaitUnfencing() error {
-	index, err := n.agent.Load().AwaitUnfencing(n.run.ctx)
+func awaitUnfencing(ctx context.Context, agent *lifecycle.Agent, local *feed.LocalCopy) error {
+	index, err := agent.AwaitUnfencing(ctx)
 	if err != nil {
 		return err
 	}
-	return n.metadata.WaitPublished(n.run.ctx, index)
+	return local.WaitPublished(ctx, index)
 }
