@@ -43,6 +43,10 @@ const maxFollowerConnections = 10_000
 // serve opens the listeners for clients and followers, and returns when the controller has unfenced
 // the broker.
 func (n *Node) serve() error {
+	port, err := openSharedPort(n)
+	if err != nil {
+		return err
+	}
 	n.clients.handlers = n.newHandlers()
 	audit, err := api.NewAuditLog(n.clients.handlers.Settings, n.log)
 	if err != nil {
@@ -63,7 +67,7 @@ func (n *Node) serve() error {
 	}
 	n.shares.open(n, n.clients.handlers)
 	n.openMirrors(n.clients.handlers)
-	n.clients.listenForClients(&n.sockets, n.security, n.connections.listener.Streams(rpc.KindFetch), n.settings.atStart.Clients.QueuedMaxBytes, n.run)
+	n.clients.listenForClients(&n.sockets, n.security, port, n.connections.listener.Streams(rpc.KindFetch), n.settings.atStart.Clients.QueuedMaxBytes, n.run)
 	n.clients.serving.Store(n.clients.handlers)
 	// While serving was nil, no session was ended. Meanwhile some clients may have logged in on
 	// the first listeners, with credentials that were changed since. So their sessions are ended
@@ -102,7 +106,7 @@ func (n *Node) newHandlers() *api.Broker {
 }
 
 // listenForClients serves the sockets for clients, and the connections on which followers fetch.
-func (c *clients) listenForClients(bound *sockets.Sockets, security *protection.Security, followers net.Listener, budget int64, run *runState) {
+func (c *clients) listenForClients(bound *sockets.Sockets, security *protection.Security, port *sharedPort, followers net.Listener, budget int64, run *runState) {
 	image, log, metrics := c.handlers.Controller.Image, c.handlers.Log, c.handlers.Metrics
 	if budget <= 0 {
 		budget = requestBudget(memory.Limit())
@@ -119,7 +123,7 @@ func (c *clients) listenForClients(bound *sockets.Sockets, security *protection.
 			socket = l.StopResetting()
 		}
 		c.listeners = append(c.listeners, listen.Serve(socket, c.handlers, security.OfEndpoint(i).WithProtection(listen.Options{
-			Name: name, Limits: &c.requests, Budget: shared, Log: log,
+			Name: name, Limits: &c.requests, Budget: shared, Log: log, Route: port.routeOf(bound.Endpoints[i]),
 			Limiter: c.limits, ObserveConnection: metrics.ConnectionObserver(name), Observer: metrics.RequestObserver(),
 		})))
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // The console is a Kafka client of its cluster. Its connections go to the internal listeners, and
@@ -34,7 +35,7 @@ func (n *Node) openConsole() error {
 	if setting("console.enable") != "true" {
 		return nil
 	}
-	dialer := consoleDialer{options: n.connectionOptions(), image: n.metadata.Image}
+	dialer := consoleDialer{self: n.dir.Broker, options: n.connectionOptions(), image: n.metadata.Image}
 	o := console.Options{
 		Log: n.log, Hosts: slices.Concat(n.security.Hosts, config.SplitList(setting("console.hosts"))),
 		IsReadOnly: setting("console.read.only") == "true", ForbidsExport: setting("console.export.enable") != "true",
@@ -100,6 +101,7 @@ func checkConsole(s control.Settings, m *metadata.Image) error {
 
 // consoleDialer opens the connections of this node's console.
 type consoleDialer struct {
+	self    wire.BrokerID
 	options rpc.Options
 	image   func() *metadata.Image
 }
@@ -107,7 +109,7 @@ type consoleDialer struct {
 // clientOptions returns [console.Entrance.Connect] for a listener.
 func (d consoleDialer) clientOptions(own sockets.Endpoint) func(browser string) []kgo.Opt {
 	return func(browser string) []kgo.Opt {
-		return []kgo.Opt{kgo.SeedBrokers(own.Advertise), kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
+		return []kgo.Opt{kgo.SeedBrokers(advertisedAddress(own, d.self)), kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
 			b := d.brokerAt(own.Name, address)
 			if b == nil {
 				return nil, fmt.Errorf("no broker has the address %s", address)

@@ -107,7 +107,7 @@ func (n *Node) registration() (metadata.RegisterBroker, error) {
 		r.LogDirs, r.LogPaths = append(r.LogDirs, d.ID), append(r.LogPaths, d.Path)
 	}
 	for _, e := range n.sockets.Endpoints {
-		host, port, err := net.SplitHostPort(e.Advertise)
+		host, port, err := net.SplitHostPort(advertisedAddress(e, n.dir.Broker))
 		if err != nil {
 			return r, fmt.Errorf("advertised address: %w", err)
 		}

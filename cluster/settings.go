@@ -56,7 +56,7 @@ func (n *Node) staticInForce() map[string]string {
 	var bound, advertised []string
 	for _, e := range n.sockets.Endpoints {
 		bound = append(bound, e.Name+"://"+n.dir.Addresses["client."+e.Name])
-		advertised = append(advertised, e.Name+"://"+e.Advertise)
+		advertised = append(advertised, e.Name+"://"+advertisedAddress(e, n.dir.Broker))
 	}
 	chosen["listeners"], chosen["advertised.listeners"] = strings.Join(bound, ","), strings.Join(advertised, ",")
 	// A value that the node has chosen is left out if it is equal to the default, unless the

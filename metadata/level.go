@@ -80,6 +80,10 @@ const LevelOfLeases int16 = 3
 // the answers of the voters, so that the next controller may fence that broker early.
 const LevelOfControllerLease int16 = 4
 
+// LevelOfSharedPort is the lowest level at which every broker accepts the connections of clients that
+// another one passes on, and every controller completes the hosts of [BrokerHost].
+const LevelOfSharedPort int16 = 4
+
 // LevelOfConsole is the lowest level at which every broker accepts the connections that a node's console
 // opens for a browser.
 const LevelOfConsole int16 = 3

@@ -53,6 +53,9 @@
 // it authenticates them, every request is first passed to the connection's [Authentication], which
 // decides whether the handler gets it. [Request.Caller] returns the client that sent a request.
 //
+// Behind a load balancer, a listener can read the client's address from a header ([Options.Proxies]), and
+// pass a connection to the broker that its TLS server name stands for ([Options.Route]).
+//
 // Only two API keys have a special meaning here: that of Produce has its own limit, and that of
 // ApiVersions is accepted in any version. The package knows no topics.
 package listen

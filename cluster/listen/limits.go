@@ -60,10 +60,14 @@ func (r *Limiter) LimitAddresses(admit func(now time.Time, ip string) (wait time
 
 // reasonToRefuse returns why a further connection is refused, or "" if it is admitted. The
 // parameters open and openOfIP are the numbers of open connections, in all and from the address ip.
+// If ip is "", the address is not known yet.
 func (r *Limiter) reasonToRefuse(ip string, open, openOfIP int) (reason string) {
 	l := r.limits.Load()
 	if open >= l.Connections {
 		return fmt.Sprintf("max.connections (%d) reached", l.Connections)
+	}
+	if ip == "" {
+		return ""
 	}
 	if limit, ok := l.PerIPOverrides[ip]; ok {
 		if openOfIP >= limit {

@@ -26,9 +26,10 @@ type Listener struct {
 
 	mu struct {
 		sync.Mutex
-		conns  map[*Conn]struct{}
-		byIP   map[string]int
-		closed bool
+		conns    map[*Conn]struct{}
+		arrivals map[*arrival]struct{}
+		byIP     map[string]int // of conns and arrivals
+		closed   bool
 	}
 }
 
@@ -37,6 +38,7 @@ type Listener struct {
 func Serve(l net.Listener, h Handler, o Options) *Listener {
 	s := &Listener{opts: o.withDefaults(), net: l, handler: h, stop: make(chan struct{}), started: time.Now()}
 	s.mu.conns = map[*Conn]struct{}{}
+	s.mu.arrivals = map[*arrival]struct{}{}
 	s.mu.byIP = map[string]int{}
 	s.running.Add(2)
 	go s.accept()
@@ -54,8 +56,10 @@ func (s *Listener) Name() string { return s.opts.Name }
 func (s *Listener) Connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.mu.conns)
+	return s.countLocked()
 }
+
+func (s *Listener) countLocked() int { return len(s.mu.conns) + len(s.mu.arrivals) }
 
 func (s *Listener) accept() {
 	defer s.running.Done()
@@ -84,7 +88,11 @@ func (s *Listener) accept() {
 			case <-s.stop:
 			}
 		}
-		s.admit(c, s.opts.TLS != nil)
+		if s.opts.Route != nil || len(s.opts.Proxies) > 0 && s.isProxy(c.RemoteAddr()) {
+			s.enter(c)
+		} else {
+			s.admit(c, s.opts.TLS != nil)
+		}
 	}
 }
 
@@ -114,7 +122,7 @@ func (s *Listener) admit(n net.Conn, usesTLS bool) {
 		}
 	}
 	s.mu.Lock()
-	reason := s.opts.Limiter.reasonToRefuse(c.ip, len(s.mu.conns), s.mu.byIP[c.ip])
+	reason := s.opts.Limiter.reasonToRefuse(c.ip, s.countLocked(), s.mu.byIP[c.ip])
 	if s.mu.closed {
 		reason = "the node is stopping"
 	}
@@ -122,6 +130,9 @@ func (s *Listener) admit(n net.Conn, usesTLS bool) {
 		s.mu.Unlock()
 		s.opts.Log.Warn("connection refused", "listener", s.opts.Name, "peer", n.RemoteAddr(), "reason", reason)
 		c.cancel()
+		if introduced, ok := n.(*introducedConn); ok {
+			reset(introduced.Conn) // its first bytes were read, so Close would send no reset
+		}
 		n.Close()
 		return
 	}
@@ -154,7 +165,7 @@ func (s *Listener) mayWriteDirectly() bool { return s.directWrites.Allow(time.Si
 
 func (s *Listener) observeLocked() {
 	if s.opts.ObserveConnection != nil {
-		s.opts.ObserveConnection(len(s.mu.conns))
+		s.opts.ObserveConnection(s.countLocked())
 	}
 }
 
@@ -162,8 +173,13 @@ func (s *Listener) removeConn(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.conns, c)
-	if s.mu.byIP[c.ip]--; s.mu.byIP[c.ip] <= 0 {
-		delete(s.mu.byIP, c.ip)
+	s.uncountLocked(c.ip)
+}
+
+// uncountLocked is called when a connection from an address was removed.
+func (s *Listener) uncountLocked(ip string) {
+	if s.mu.byIP[ip]--; s.mu.byIP[ip] <= 0 {
+		delete(s.mu.byIP, ip)
 	}
 	s.observeLocked()
 }
@@ -248,6 +264,7 @@ func (s *Listener) StopAccepting() error {
 // Abort closes the listener and all connections at once. Requests in work get no response.
 func (s *Listener) Abort() error {
 	err := s.StopAccepting()
+	s.closeArrivals()
 	for _, c := range s.openConns() {
 		c.close()
 	}
@@ -259,6 +276,7 @@ func (s *Listener) Abort() error {
 // listener have ended.
 func (s *Listener) Close(ctx context.Context) error {
 	err := s.StopAccepting()
+	s.closeArrivals()
 	for _, c := range s.openConns() {
 		c.closeAfterResponses()
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -36,6 +37,10 @@ type Options struct {
 	// TLS returns the TLS configuration for a new connection. If the function is nil, the listener
 	// does not use TLS.
 	TLS func() *tls.Config
+	// Proxies are the peers that begin each connection with a header of the PROXY protocol [none].
+	Proxies []netip.Prefix
+	// Route is called with the server name of each new connection, which needs TLS [all are served here].
+	Route Route
 	// Authenticate begins the authentication of a new connection. If the function is nil, the
 	// listener serves any client.
 	Authenticate func(c *Conn) Authentication

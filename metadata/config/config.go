@@ -386,7 +386,7 @@ func Lookup(scope Scope, name string) *Key {
 // mayDifferByListener reports whether each listener can have a value of its own for the setting
 // with this name.
 func mayDifferByListener(name string) bool {
-	return slices.ContainsFunc(securityKeys, func(k Key) bool { return k.Name == name })
+	return name == "proxy.protocol.addresses" || slices.ContainsFunc(securityKeys, func(k Key) bool { return k.Name == name })
 }
 
 // All returns the settings of a scope, sorted by name.

@@ -168,6 +168,8 @@ var mainSettings = []Key{
 	{Name: CordonedLogDirs, Scope: Broker, Type: List, Default: "", Dynamic: OneBroker, Doc: "Log directories of the broker that get no new replicas; * stands for all. 'kraftgo node cordon' sets it."},
 	{Name: "listeners", Scope: Broker, Type: List, Default: "PLAINTEXT://127.0.0.1:9092", Doc: "Where clients connect, as NAME://host:port,...; port 0 takes a free one. Flag --client."},
 	{Name: "advertised.listeners", Scope: Broker, Type: List, NullDefault: true, Doc: "The addresses that clients get in responses, as NAME://host:port,...; by default those of listeners. Flag --advertise."},
+	{Name: "advertised.domain", Scope: Broker, Type: List, NullDefault: true, Doc: "Lets all brokers share one TLS port behind one load balancer, as domain:port or NAME://domain:port,...; broker N advertises broker-N.domain. Without NAME, it is for the first listener with TLS. (kraftgo's own)"},
+	{Name: "proxy.protocol.addresses", Scope: Broker, Type: List, Default: "", Doc: "The IP addresses and networks of load balancers that begin each connection with a header of the PROXY protocol, which names the client. It can be given for one listener. (kraftgo's own)"},
 	{Name: "listener.security.protocol.map", Scope: Broker, Type: String, Default: "PLAINTEXT:PLAINTEXT", Doc: "The security protocol of each listener name, as NAME:PROTOCOL,..."},
 	{Name: "internal.listener", Scope: Broker, Type: String, Default: "127.0.0.1:9093", Doc: "Where other brokers connect, as host:port. Flag --internal. (kraftgo's own)"},
 	{Name: "internal.advertised.listener", Scope: Broker, Type: String, NullDefault: true, Doc: "The address at which other brokers connect, as host:port; by default the one that is bound. (kraftgo's own)"},

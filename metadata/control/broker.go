@@ -65,6 +65,7 @@ func Register(m *metadata.Image, r metadata.RegisterBroker, damage Damage) ([]me
 	case r.Broker < 0:
 		r.Broker = m.NextBrokerID()
 	}
+	r.NumberHosts()
 	byID := m.Broker(r.Broker)
 	if byID != nil && byID.Directory != r.Directory && !byID.Fenced {
 		return nil, 0, refuse(wire.ErrDuplicateBrokerRegistration, "Broker %d is registered from another directory and is alive. Give this node another broker id. To replace that broker, stop it first, and then start this node with --replace.", r.Broker)

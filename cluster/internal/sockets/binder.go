@@ -122,6 +122,9 @@ func (b *binder) bindClients() error {
 		if e.Advertise != "" {
 			b.Addresses["advertise."+e.Name] = e.Advertise
 		}
+		if e.Domain != "" {
+			b.Addresses[rememberedDomain+e.Name], e.Advertise = e.domainAddress(""), e.domainAddress("bootstrap.")
+		}
 		if e.Advertise, err = e.advertisedAddress(bound, HostName); err != nil {
 			return err
 		}

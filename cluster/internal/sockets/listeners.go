@@ -24,6 +24,10 @@ type Endpoint struct {
 	Advertise   string // host:port; without a host: the machine's name; "": the bound address
 	isPortFixed bool   // the port comes from a setting or an earlier start; see claims.bind
 	Protocol    string // a key of ProtocolIDs
+	// Domain and DomainPort are those of DomainSetting; "": the listener has none. With a domain, the
+	// binder sets Advertise to an address that leads to any broker.
+	Domain     string
+	DomainPort uint16
 }
 
 // Endpoints returns the listeners that three settings describe: listeners, advertised.listeners and
@@ -95,9 +99,6 @@ func Endpoints(settings map[string]string, remembered map[string]string, secure 
 		}
 		e := Endpoint{Name: registeredName(written, settings["listener.security.protocol.map"]), Bind: addr, Advertise: advertised[name], isPortFixed: given, Protocol: protocol}
 		delete(advertised, name)
-		if host, _, _ := net.SplitHostPort(e.Bind); e.Advertise == "" && IsEveryAddress(host) {
-			return nil, fmt.Errorf("listeners: %s listens on every address of the machine (%s), but clients need a single one; give one that they can reach, with --advertise or advertised.listeners", name, addr)
-		}
 		out = append(out, e)
 	}
 	if len(out) == 0 && noProtocol != nil {
@@ -105,6 +106,14 @@ func Endpoints(settings map[string]string, remembered map[string]string, secure 
 	}
 	if len(out) == 0 {
 		return nil, errors.New("listeners: there must be at least one for clients, since every kraftgo node is a broker; the listeners in controller.listener.names do not count")
+	}
+	if err := setDomains(out, settings, remembered); err != nil {
+		return nil, err
+	}
+	for _, e := range out {
+		if host, _, _ := net.SplitHostPort(e.Bind); e.Advertise == "" && e.Domain == "" && IsEveryAddress(host) {
+			return nil, fmt.Errorf("listeners: %s listens on every address of the machine (%s), but clients need a single one; give one that they can reach, with --advertise or advertised.listeners", strings.ToUpper(e.Name), e.Bind)
+		}
 	}
 	for name := range advertised {
 		return nil, fmt.Errorf("advertised.listeners: there is no listener %s", name)

@@ -53,10 +53,14 @@ func OwnHosts(endpoints []sockets.Endpoint, adminAddress string) []string {
 	for _, e := range endpoints {
 		for _, address := range []string{e.Advertise, e.Bind} {
 			host, _, err := net.SplitHostPort(address)
-			if err == nil && host == "" {
+			if err == nil && host == "" && e.Domain == "" {
 				host, _ = sockets.HostName() // if clients need the name, its error ends the start later
 			}
 			add(host)
+		}
+		if e.Domain != "" {
+			add(e.Domain)
+			add("*." + e.Domain)
 		}
 	}
 	host, _, _ := net.SplitHostPort(adminAddress)

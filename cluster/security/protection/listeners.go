@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,6 +33,7 @@ type protection struct {
 	keys       *tlskeys.ListenerKeys // nil: connections are not encrypted
 	Mechanisms []sasl.Mechanism      // empty: clients need no login
 	login      *login.Options        // nil: clients need no login
+	proxies    []netip.Prefix        // the peers that may name another client
 }
 
 // Protect reads the keys and mechanisms of all listeners before any client is served. If one of
@@ -63,6 +65,9 @@ func (s *Security) Protect() error {
 // the files with the keys. The parameter all has the settings as [WithCanonicalListenerNames]
 // returns them.
 func (s *Security) readProtection(e sockets.Endpoint, all map[string]string) (p protection, err error) {
+	if p.proxies, err = sockets.ParseProxies(listenerSetting(all, e.Name, "", "proxy.protocol.addresses")); err != nil {
+		return p, err
+	}
 	if strings.HasSuffix(e.Protocol, "SSL") {
 		log := s.opts.Log.With("listener", e.Name)
 		if p.keys, err = tlskeys.NewListenerKeys(tlskeys.ForListener(all, e.Name, e.Protocol), log); err != nil {
@@ -236,6 +241,7 @@ func (s *Security) saslSources() sasl.Sources {
 
 // WithProtection adds the protection to the options of a listener.
 func (p *protection) WithProtection(o listen.Options) listen.Options {
+	o.Proxies = p.proxies
 	if p.keys != nil {
 		o.TLS = p.keys.Config
 		o.CertificatePrincipal = func(c *x509.Certificate) (auth.Principal, error) {

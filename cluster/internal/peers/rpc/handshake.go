@@ -27,6 +27,7 @@ const (
 	KindRPC                        // calls
 	KindFetch                      // fetches of followers, in the protocol of Kafka
 	KindConsole                    // requests that a console makes for a browser; only from metadata.LevelOfConsole on
+	KindClient                     // the connection of a client that another broker passes on; only from metadata.LevelOfSharedPort on
 	kindEnd                        // the number after the last kind
 )
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -163,6 +164,8 @@ type Listener struct {
 	ctx     context.Context // ends when the listener closes
 	cancel  context.CancelFunc
 
+	findListener atomic.Pointer[func(listener string) AdmitClient] // see ServeClients
+
 	mu struct {
 		sync.Mutex
 		conns          map[net.Conn]string // the open connections, each with the ID of the secret that encrypts it; "": it is plain, or in the handshake
@@ -173,7 +176,7 @@ type Listener struct {
 		closed         bool
 		loggedRefusals map[string]time.Time // when a refusal was last logged, by directory and reason
 	}
-	streams map[Kind]chan *Conn // by these channels, Accept gets the streams of each kind except KindRPC
+	streams map[Kind]chan *Conn // by these channels, Accept gets the streams of each kind except KindRPC and KindClient
 }
 
 // incarnation identifies one process of a node.
@@ -203,8 +206,8 @@ func (s *Listener) Serve(h Handler) {
 // Addr returns the address on which the listener accepts connections.
 func (s *Listener) Addr() net.Addr { return s.net.Addr() }
 
-// Streams returns a listener for the streams of one kind, which is not KindRPC. Its Accept returns
-// [net.ErrClosed] when it or the Listener is closed.
+// Streams returns a listener for the streams of one kind, which is neither KindRPC nor KindClient. Its Accept
+// returns [net.ErrClosed] when it or the Listener is closed.
 func (s *Listener) Streams(k Kind) net.Listener {
 	return &kindListener{listener: s, in: s.streams[k], closed: make(chan struct{})}
 }
@@ -364,6 +367,13 @@ func (s *Listener) handshakeAndServe(c net.Conn) {
 	conn := &Conn{Conn: stream, Peer: peer, socket: c, onClose: func() { s.removeConn(c) }}
 	if k == KindRPC {
 		s.serveCalls(conn)
+		return
+	}
+	if k == KindClient {
+		if err := s.serveClient(conn); err != nil {
+			s.opts.Log.Debug("passed connection refused", "listener", "internal", "broker", peer.Broker, "reason", err)
+			_ = conn.Close() // the other side logs the reason
+		}
 		return
 	}
 	select {
