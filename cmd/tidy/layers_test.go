@@ -131,6 +131,8 @@ var allowedImports = map[string]string{
 		cluster/security/escape`,
 	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota`,
+	"cluster/operate/declare": `metadata metadata/config metadata/control metadata/plural cluster/auth cluster/operate cluster/operate/records
+		cluster/operate/syntax cluster/security/clientlogin cluster/security/escape`,
 	"cluster/operate/loadtest": "metadata/plural",
 	"cluster/operate/records":  "metadata/plural cluster/schemas cluster/security/escape",
 	"cluster/operate/syntax":   "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",

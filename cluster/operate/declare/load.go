@@ -1,0 +1,173 @@
+package declare
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+)
+
+// Input says where files and passwords come from.
+type Input struct {
+	Paths       []string  // files, directories, or "-" for Stdin
+	Stdin       io.Reader // used only for "-"
+	PasswordDir string    // has a file with the name of each user that names no other source; "": none
+}
+
+const (
+	maxFileBytes     = 64 << 20
+	maxPasswordBytes = 64 << 10
+	stdinName        = "standard input"
+)
+
+// Load reads files and the passwords that they refer to. It returns [Problems] if they have mistakes.
+func Load(in Input) (*State, error) {
+	p := newParser()
+	for _, path := range in.Paths {
+		if err := p.readPath(path, in.Stdin); err != nil {
+			return nil, err
+		}
+	}
+	if p.documents == 0 && len(p.problems) == 0 {
+		return nil, errors.New("the input is empty: want topics, groups, users, acls or quotas, as 'kraftgo export' writes them")
+	}
+	if in.PasswordDir != "" {
+		if _, err := os.ReadDir(in.PasswordDir); err != nil {
+			return nil, fmt.Errorf("--password-dir: %w", err)
+		}
+	}
+	for i := range p.state.users {
+		u := &p.state.users[i]
+		if err := u.readPassword(in.PasswordDir); err != nil {
+			p.fail(u.passwordAt, "the password of user %s: %v", u.name, err)
+		}
+	}
+	if len(p.problems) > 0 {
+		return nil, p.problems
+	}
+	return p.state, nil
+}
+
+func (p *parser) readPath(path string, stdin io.Reader) error {
+	if path == "-" {
+		text, err := readText(stdin, maxFileBytes)
+		if err != nil {
+			return fmt.Errorf("%s: %w", stdinName, err)
+		}
+		p.parseFile(stdinName, "", text)
+		return nil
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	files := []string{path}
+	if info.IsDir() {
+		if files, err = filesBelow(path); err != nil {
+			return err
+		}
+		if len(files) == 0 {
+			return fmt.Errorf("the directory %s has no file whose name ends with .yaml, .yml or .json", path)
+		}
+	}
+	for _, name := range files {
+		text, err := readFile(name, maxFileBytes)
+		if err != nil {
+			return err
+		}
+		p.parseFile(name, filepath.Dir(name), text)
+	}
+	return nil
+}
+
+// filesBelow returns the YAML and JSON files below a directory. It follows links, and skips names
+// that begin with a dot: a mounted ConfigMap has each file as a link into such a directory.
+func filesBelow(dir string) (files []string, _ error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), ".") {
+			continue
+		}
+		path := filepath.Join(dir, entry.Name())
+		info, err := os.Stat(path)
+		switch {
+		case err != nil:
+			return nil, err
+		case info.IsDir():
+			below, err := filesBelow(path)
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, below...)
+		case slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(path))):
+			files = append(files, path)
+		}
+	}
+	return files, nil
+}
+
+func readFile(name string, limit int64) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := readText(f, limit)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
+}
+
+func readText(r io.Reader, limit int64) ([]byte, error) {
+	text, err := io.ReadAll(io.LimitReader(r, limit+1))
+	if err == nil && int64(len(text)) > limit {
+		err = fmt.Errorf("it has more than %d KiB", limit>>10)
+	}
+	return records.DecodeText(text), err
+}
+
+// readPassword sets the user's password from the source that the user names, or else from a file
+// in dir. Only that last file may be missing.
+func (u *user) readPassword(dir string) error {
+	var text []byte
+	var err error
+	switch {
+	case u.isDeleted:
+		return nil
+	case u.passwordVariable != "":
+		value, isSet := os.LookupEnv(u.passwordVariable)
+		if !isSet {
+			return fmt.Errorf("the variable %s is not set", u.passwordVariable)
+		}
+		text = []byte(value)
+	case u.passwordFile != "":
+		text, err = readFile(u.passwordFile, maxPasswordBytes)
+	case dir == "" || !filepath.IsLocal(u.name) || filepath.Base(u.name) != u.name:
+		return nil
+	default:
+		if text, err = readFile(filepath.Join(dir, u.name), maxPasswordBytes); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	u.password = strings.TrimSuffix(strings.TrimSuffix(string(text), "\n"), "\r")
+	switch {
+	case u.password == "":
+		return errors.New("it is empty")
+	case strings.ContainsAny(u.password, "\r\n"):
+		return errors.New("it has several lines; want one")
+	}
+	return nil
+}

@@ -1,0 +1,151 @@
+package declare
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+// Options say what a plan may do.
+type Options struct {
+	// Prune deletes the topics and users that the files mark, and the users, ACLs and quotas that
+	// are missing in a section that the files have.
+	Prune bool
+	// Force allows changes of settings that delete records.
+	Force bool
+	// Caller is the user as which brokers know the client; "" if that is not known.
+	Caller string
+	// CheckLogin finds out whether a password works. If it is nil, no password can be compared.
+	CheckLogin LoginCheck
+}
+
+// planner makes one Plan.
+type planner struct {
+	*Client
+	Options
+	want *State
+	plan *Plan
+
+	brokers []int32 // that are alive
+	// mirrors has the mirrors that still copy, once listMirrors has been called.
+	mirrors    []operate.Mirror
+	mirrorsErr error
+	hasMirrors bool
+}
+
+// errStale says that brokers disagree on whether a topic exists, as they do just after a change.
+var errStale = errors.New("topics are being created or deleted at the moment; run the command again")
+
+// Plan compares a state with the cluster. It changes nothing.
+func (c *Client) Plan(ctx context.Context, want *State, o Options) (*Plan, error) {
+	for deadline := time.Now().Add(operate.RequestTimeout); ; {
+		p := &planner{Client: c, Options: o, want: want, plan: &Plan{Changes: []*Change{}, Notes: Problems{}, Refusals: Problems{}}}
+		err := p.run(ctx)
+		switch {
+		case err == nil:
+			return p.plan, nil
+		case !errors.Is(err, errStale):
+			return nil, err
+		case time.Now().After(deadline) || pause(ctx) != nil:
+			return nil, operate.WrapError("compare the topics", err)
+		}
+	}
+}
+
+func (p *planner) run(ctx context.Context) error {
+	for _, part := range []func(context.Context) error{p.planTopics, p.planGroups, p.planAccess, p.planQuotas, p.validate} {
+		if err := part(ctx); err != nil {
+			return err
+		}
+	}
+	p.noteIgnoredSettings(ctx)
+	slices.SortStableFunc(p.plan.Refusals, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line) })
+	return nil
+}
+
+func (p *planner) add(c *Change) {
+	c.Status = Planned
+	p.plan.Changes = append(p.plan.Changes, c)
+}
+
+func (p *planner) note(at Place, format string, args ...any) {
+	p.plan.Notes = append(p.plan.Notes, problemf(at, format, args...))
+}
+
+func (p *planner) refuse(at Place, format string, args ...any) {
+	p.plan.Refusals = append(p.plan.Refusals, problemf(at, format, args...))
+}
+
+func (p *planner) refuseFor(at Place, err error) {
+	p.plan.Refusals = append(p.plan.Refusals, Problem{at, err.Error(), err})
+}
+
+func (p *planner) prunes(section Section) bool { return p.Prune && p.want.has[section] }
+
+// listMirrors returns the mirrors that still copy. It asks the cluster only once.
+func (p *planner) listMirrors(ctx context.Context) ([]operate.Mirror, error) {
+	if !p.hasMirrors {
+		all, err := timed(ctx, p.cluster.Mirrors)
+		p.hasMirrors, p.mirrors = true, slices.DeleteFunc(all, func(m operate.Mirror) bool { return m.State.IsWritable() })
+		if !errors.Is(err, operate.ErrNoMirrors) {
+			p.mirrorsErr = err
+		}
+	}
+	return p.mirrors, p.mirrorsErr
+}
+
+// validate puts the changes in order, and has the brokers check those that they can check.
+func (p *planner) validate(ctx context.Context) error {
+	slices.SortStableFunc(p.plan.Changes, func(a, b *Change) int { return int(a.step - b.step) })
+	for _, batch := range batches(p.plan.Changes) {
+		if !canValidate(batch[0].step) {
+			continue
+		}
+		results, err := p.sendBatch(ctx, batch, true)
+		if err != nil {
+			return err
+		}
+		for i, err := range results {
+			if errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, kerr.UnknownTopicOrPartition) {
+				return errStale
+			}
+			if err != nil {
+				p.plan.Refusals = append(p.plan.Refusals, batch[i].problem(err))
+			}
+		}
+	}
+	return nil
+}
+
+func scopeOf(c *Change) config.Scope {
+	if c.step == alterGroups {
+		return config.Group
+	}
+	return config.Topic
+}
+
+// noteIgnoredSettings adds a note for each setting that a cluster of kraftgo accepts, and does not honor.
+func (p *planner) noteIgnoredSettings(ctx context.Context) {
+	var notes Problems
+	isNoted := map[string]bool{}
+	for _, c := range p.plan.Changes {
+		for _, s := range c.settings {
+			if k := config.Lookup(scopeOf(c), s.name); k != nil && !s.isUnset && !isNoted[s.name] && k.Check(s.value) == nil && k.WhyNoEffect(s.value) != "" {
+				isNoted[s.name], notes = true, append(notes, problemf(s.at, "%s is not honored: %s", s.name, k.WhyNoEffect(s.value)))
+			}
+		}
+	}
+	if len(notes) == 0 {
+		return
+	}
+	if features, err := timed(ctx, p.cluster.Features); err == nil && features.Feature(operate.LevelFeature) != nil {
+		p.plan.Notes = append(p.plan.Notes, notes...)
+	}
+}

@@ -1,0 +1,81 @@
+package declare
+
+import (
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+// Section is a key at the top of a file.
+type Section string
+
+// The sections.
+const (
+	Topics Section = "topics"
+	Groups Section = "groups"
+	Users  Section = "users"
+	ACLs   Section = "acls"
+	Quotas Section = "quotas"
+)
+
+// Sections has all sections, in the order in which they are written.
+var Sections = []Section{Topics, Groups, Users, ACLs, Quotas}
+
+// State is what files say about a cluster, or what a cluster has.
+type State struct {
+	// has says which sections are there, even as an empty list. Only these are pruned.
+	has    map[Section]bool
+	topics []topic
+	groups []group
+	users  []user
+	acls   []acl
+	quotas []quota
+}
+
+type topic struct {
+	at         Place
+	name       string
+	partitions count
+	replicas   count
+	settings   []setting
+	isDeleted  bool
+}
+
+// count is a number that a file may leave out. It is 0 then.
+type count struct {
+	at Place
+	n  int
+}
+
+type group struct {
+	at       Place
+	name     string
+	settings []setting
+}
+
+type setting struct {
+	at      Place
+	name    string
+	value   string // in the form that canonicalValue returns
+	isUnset bool   // the setting is to have its default
+}
+
+type user struct {
+	at         Place
+	name       string
+	mechanisms []string         // nil: those that the user has, and both for a new user
+	iterations map[string]int32 // by mechanism; may lack some
+	isDeleted  bool
+
+	passwordAt                     Place
+	passwordFile, passwordVariable string
+	password                       string // "": none is supplied
+}
+
+type acl struct {
+	at Place
+	operate.ACL
+}
+
+type quota struct {
+	at Place
+	operate.Quotas
+}
