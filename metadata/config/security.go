@@ -32,7 +32,7 @@ var securityKeys = []Key{
 	{Name: "ssl.key.password", Scope: Broker, Type: Password, NullDefault: true, Doc: "The password of the private key, if it differs from that of the keystore."},
 	{Name: "ssl.keystore.certificate.chain", Scope: Broker, Type: Password, NullDefault: true, Doc: "The broker's certificate and those that signed it, as PEM."},
 	{Name: "ssl.keystore.key", Scope: Broker, Type: Password, NullDefault: true, Doc: "The broker's private key, as PEM."},
-	{Name: "ssl.keystore.location", Scope: Broker, Type: String, NullDefault: true, Doc: "The file with the broker's key and certificate. It is read again when it changes."},
+	{Name: "ssl.keystore.location", Scope: Broker, Type: String, NullDefault: true, Doc: "The file with the broker's key and certificate, or a directory with tls.key and tls.crt. It is read again when it changes."},
 	{Name: "ssl.keystore.password", Scope: Broker, Type: Password, NullDefault: true, Doc: "The password of the keystore."},
 	{Name: "ssl.keystore.type", Scope: Broker, Type: String, Default: "JKS", Doc: "The form of the keystore: PEM, PKCS12 or JKS."},
 	{Name: "ssl.principal.mapping.rules", Scope: Broker, Type: String, Default: "DEFAULT", Doc: "How the name in a client's certificate becomes the name of its principal."},

@@ -350,7 +350,7 @@ func TestErrorsNameTheSettingAndTheNextStep(t *testing.T) {
 	}{
 		{"", "ssl.keystore.location is missing"},
 		{"ssl.keystore.location=/nothing/such", "ssl.keystore.location: open /nothing/such: no such file"},
-		{"ssl.keystore.location=" + dir, dir + " is not a regular file"},
+		{"ssl.keystore.location=" + dir, dir + " is a directory, so it must have the files tls.key and tls.crt"},
 		{"ssl.keystore.location=" + ca, ca + " has no private key"},
 		{"ssl.keystore.location=" + mixed, mixed + ": its private key does not belong to its certificate (CN=other)"},
 		{"ssl.keystore.location=" + half, half + ": 1 of its 2 PEM blocks are damaged"},

@@ -142,13 +142,21 @@ func readFiles(settings Settings) (map[string]storeFile, filesSum) {
 		if name == "" {
 			continue
 		}
-		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
-			files[name] = storeFile{err: fmt.Errorf("%s is not a regular file", name)}
+		if setting == "ssl.keystore.location" && isDirectory(name) {
+			files[name] = readKeyDirectory(name)
 		} else {
-			files[name] = readFile(name)
+			files[name] = readRegularFile(name)
 		}
 		sum := sha256.Sum256(files[name].data)
 		fmt.Fprintf(h, "%s %x %v\n", setting, sum, files[name].err)
 	}
 	return files, filesSum(h.Sum(nil))
+}
+
+// readRegularFile is readFile with an error for a pipe, a device or a directory.
+func readRegularFile(name string) storeFile {
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return storeFile{err: fmt.Errorf("%s is not a regular file", name)}
+	}
+	return readFile(name)
 }
