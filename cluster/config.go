@@ -24,7 +24,14 @@ type Config struct {
 	// Secure founds a cluster that serves only clients that log in over TLS, and denies what no ACL
 	// allows. The file admin.properties in the data directory has the first login.
 	Secure bool
-	// Authority is [Token.Authority], for a node that joins a secure cluster.
+	// RequireSecure lets the node serve only in a cluster that was founded as a secure one, whether
+	// it founds that cluster, joins it, or starts again.
+	RequireSecure bool
+	// AdminPassword is the password that the administrator gets when a secure cluster is founded; "":
+	// a random one. If it is given, every start writes admin.properties with it.
+	AdminPassword string
+	// Authority is [Token.Authority], for a node that joins a secure cluster. With RequireSecure, it
+	// is also the authority of a new cluster, and replaces that of a node that starts again.
 	Authority []byte
 	// Readmit lets a broker that was removed from the cluster come back, with the replicas in its
 	// directory.

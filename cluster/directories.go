@@ -18,6 +18,7 @@ import (
 // which one. The id of that cluster becomes a part of the node's identity.
 func (n *Node) openDirectory() (err error) {
 	c := &n.config
+	c.Secure = c.Secure || c.RequireSecure && c.Found
 	if err := checkSecure(c); err != nil {
 		return err
 	}
@@ -76,6 +77,7 @@ func (n *Node) openDirectory() (err error) {
 	}
 	n.security = protection.New(protection.Options{
 		Data: c.Data, Found: c.Found, Join: c.Join, Secure: c.Secure, Authority: c.Authority, Secret: c.Secret, Settings: c.Settings,
+		RequireSecure: c.RequireSecure, AdminPassword: c.AdminPassword,
 		Log: n.log, Context: n.run.ctx, Background: &n.run.background, Sockets: &n.sockets, Serving: n.clients.opened,
 		Image: func() *metadata.Image { return n.metadata.Image() },
 	})

@@ -74,7 +74,7 @@ func (n *Node) register() error {
 		return err
 	}
 	logReplacement(&n.config, n.metadata.Image(), n.dir.Broker)
-	return nil
+	return n.security.CheckClusterIsSecure(n.dir.Broker)
 }
 
 // logReplacement logs which broker this node takes the place of, and what only that broker had.

@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/security/protection"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // bindSockets binds all ports of the node, and opens the admin listener.
@@ -29,7 +30,7 @@ func (n *Node) bindSockets() (err error) {
 	peers := func() []string { return slices.Concat(c.Seeds, datadir.KnownPeers(c.Data)) }
 	b := sockets.NewBinder(&n.sockets, c.Settings, n.dir.Addresses, n.HasSecret(), sockets.OwnHost(n.run.ctx, c.Settings, n.dir.Addresses, peers, n.log))
 	adminAddress, _ := b.ListenAddress("admin")
-	n.security.Hosts = protection.OwnHosts(n.sockets.Endpoints, adminAddress)
+	n.security.Hosts = append(protection.OwnHosts(n.sockets.Endpoints, adminAddress), config.SplitList(c.Settings["cluster.certificate.hosts"])...)
 	if err := n.security.IssueCertificate(); err != nil {
 		return err
 	}
@@ -44,6 +45,9 @@ func (n *Node) bindSockets() (err error) {
 	socket, err := b.Bind()
 	if err != nil {
 		return err
+	}
+	if err := n.security.WriteGivenLogin(); err != nil {
+		return errors.Join(err, socket.Close())
 	}
 	n.metrics = metrics.New(api.Keys())
 	n.metrics.AddBuildMetric(n.config.Build.Version, n.config.Build.Commit)
@@ -71,7 +75,7 @@ func (n *Node) chooseJoinAddresses() error {
 		return nil
 	}
 	own := sockets.AddressTowards(n.seeds.Members[0].Gossip)
-	chosen, err := sockets.JoinAddresses(n.config.Settings, own, n.config.Authority != nil)
+	chosen, err := sockets.JoinAddresses(n.config.Settings, own, n.config.Authority != nil || n.config.RequireSecure)
 	for name, value := range chosen {
 		n.log.Info("the cluster is on other machines, so this node listens on an address that they reach", "setting", name, "address", value)
 		n.config.Settings[name] = value

@@ -41,6 +41,9 @@ func (c *Config) Settle(ctx context.Context, b Beginning) error {
 	if err != nil || hasNode {
 		return err
 	}
+	if err := c.checkSharedSecrets(b); err != nil {
+		return err
+	}
 	o := gossip.AssemblyOptions{Seeds: c.Seeds, Nodes: b.Nodes, Secret: c.Secret, Log: cmp.Or(c.Log, slog.New(slog.DiscardHandler))}
 	switch {
 	case b.Founder && b.Nodes > 0:
@@ -74,6 +77,29 @@ func (c *Config) Settle(ctx context.Context, b Beginning) error {
 		c.Join, c.Seeds = true, append([]string{member}, c.Seeds...)
 	}
 	return nil
+}
+
+// checkSharedSecrets returns an error if a new node of a secure cluster lacks something that all its
+// nodes must have in common. A node without seeds is alone, and makes what it lacks.
+func (c *Config) checkSharedSecrets(b Beginning) error {
+	if !c.RequireSecure || len(c.Seeds) == 0 {
+		return nil
+	}
+	var missing []string
+	if len(c.Secret) == 0 {
+		missing = append(missing, "the cluster's secret (cluster.secret.file)")
+	}
+	if c.AdminPassword == "" && (b.Nodes > 0 || b.Founder) {
+		missing = append(missing, "the administrator's password (cluster.admin.password.file)")
+	}
+	if c.Authority == nil && c.Settings["ssl.keystore.location"] == "" && c.Settings["ssl.keystore.key"] == "" {
+		missing = append(missing, "an authority (cluster.authority.certificate.file and cluster.authority.key.file) or a certificate (ssl.keystore.location)")
+	}
+	if missing == nil {
+		return nil
+	}
+	return fmt.Errorf("nodes that begin a secure cluster together all need the same secrets, and this one lacks %s. Give these settings to every node. "+
+		"Or let one node found the cluster, with --expect 1 and no seed. Other nodes join it with a token, without --secure", strings.Join(missing, ", and "))
 }
 
 // foundingDelay is how long a founder looks for an existing cluster before it founds one. A founder

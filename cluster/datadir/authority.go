@@ -15,7 +15,7 @@ const (
 	// to clients.
 	NodeCertificateName = "node.pem"
 	// AdminPropertiesName is the name of the file with which the administrator logs in. Only the
-	// node that founded the cluster has it.
+	// node that founded the cluster has it, unless the nodes are given the password.
 	AdminPropertiesName = "admin.properties"
 )
 

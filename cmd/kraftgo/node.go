@@ -169,11 +169,8 @@ func nodeConfig(c *cli.Context) (cluster.Config, error) {
 	}
 	conf := cluster.Config{Build: build(), Settings: settings, Data: settings["data.dir"], Seeds: config.SplitList(settings["cluster.seeds"]), LogLevel: logLevel(settings), Flags: settingSources(c)}
 	conf.Log = slog.New(logHandler(c.App.ErrWriter, settings, conf.LogLevel))
-	if name := settings["cluster.secret.file"]; name != "" {
-		if conf.Secret, err = cluster.ReadSecret(name); err != nil {
-			return cluster.Config{}, err
-		}
-		warnIfReadableByAll(conf.Log, name)
+	if err := readGivenSecrets(c, &conf); err != nil {
+		return cluster.Config{}, err
 	}
 	if c.Command.Name == "run" && conf.Data != "" {
 		// The node may have joined with the token at an earlier start. Then the token is not read
@@ -192,7 +189,9 @@ func nodeConfig(c *cli.Context) (cluster.Config, error) {
 			return cluster.Config{}, errors.New("the token has the secret in it; leave out --secret-file")
 		}
 		conf.Seeds, conf.Expect = append(conf.Seeds, t.Seeds...), t.Cluster
-		conf.Authority = t.Authority
+		if conf.Authority == nil {
+			conf.Authority = t.Authority
+		}
 		if len(t.Secret) > 0 {
 			conf.Secret = t.Secret
 		}
@@ -416,7 +415,7 @@ func printReady(c *cli.Context, n *cluster.Node, conf cluster.Config, mode start
 	fmt.Fprintf(c.App.Writer, "ready cluster=%s broker=%d client=%s internal=%s gossip=%s admin=%s\n", a.Cluster, a.Broker, a.Client, a.Internal, a.Gossip, a.Admin)
 	switch mode {
 	case founding:
-		printFounded(w, a, dir, conf.Secure)
+		printFounded(w, a, dir, conf.Secure, conf.AdminPassword != "")
 		joinFlags := "--seed " + escape.Word(a.Gossip)
 		if n.HasSecret() {
 			joinFlags = fmt.Sprintf("--token-file FILE   # where FILE has what 'kraftgo cluster token --data %s' prints: the secret is in it", escape.Word(dir))
@@ -435,7 +434,7 @@ func printDevReady(c *cli.Context, nodes []*cluster.Node, dir string, w io.Write
 	a := nodes[0].Address()
 	a.Client = strings.Join(clients, ",")
 	fmt.Fprintf(c.App.Writer, "ready cluster=%s brokers=%d client=%s admin=%s\n", a.Cluster, len(nodes), a.Client, a.Admin)
-	printFounded(w, a, dir, false)
+	printFounded(w, a, dir, false, false)
 }
 
 // settingSources returns the flags and the names of the variables that have given settings to a
@@ -477,7 +476,7 @@ func flagsToRepeat(c *cli.Context) (flags string) {
 	return flags
 }
 
-func printFounded(w io.Writer, a cluster.Address, dir string, secure bool) {
+func printFounded(w io.Writer, a cluster.Address, dir string, secure, isPasswordGiven bool) {
 	fmt.Fprintf(w, "\nCluster %s is founded.\n  bootstrap server  %s\n  data directory    %s\n", a.Cluster, a.Client, absolutePath(dir))
 	if a.Console != "" {
 		fmt.Fprintf(w, "  console           %s\n", a.Console)
@@ -485,7 +484,11 @@ func printFounded(w io.Writer, a cluster.Address, dir string, secure bool) {
 	clusterFlag := "-b " + escape.Word(a.Client)
 	if secure {
 		clusterFlag = "--command-config " + escape.Word(filepath.Join(dir, cluster.AdminProperties))
-		fmt.Fprintf(w, "  first login       %s: keep it, since it is nowhere else\n", filepath.Join(absolutePath(dir), cluster.AdminProperties))
+		advice := ": keep it, since it is nowhere else"
+		if isPasswordGiven {
+			advice = ""
+		}
+		fmt.Fprintf(w, "  first login       %s%s\n", filepath.Join(absolutePath(dir), cluster.AdminProperties), advice)
 	}
 	fmt.Fprintf(w, "\nNext, in another terminal:\n  kraftgo topic create orders --partitions 6 %[1]s\n  echo hello | kraftgo produce orders %[1]s\n  kraftgo consume orders --from start %[1]s\n\n", clusterFlag)
 	if secure {

@@ -24,7 +24,7 @@ func runCommand() *cli.Command {
 		Flags: append(append(nodeFlags(), tokenFlags()...), &cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory (data.dir)"},
 			&cli.IntFlag{Name: "expect", Usage: "found a cluster of `N` nodes, once all of them are there"},
 			replaceFlag(),
-			&cli.BoolFlag{Name: "secure", Usage: "with --expect 1: found a cluster with TLS, logins, ACLs and a secret, as 'kraftgo init --secure'"},
+			&cli.BoolFlag{Name: "secure", Usage: "found a cluster with TLS, logins, ACLs and a secret, as 'kraftgo init --secure'; with seeds, all nodes need the same secrets ('kraftgo manual security#from-secrets-alone')"},
 			&cli.StringFlag{Name: "founder", Usage: "found the cluster if this machine is `HOST`, for example the first pod of a stateful set"}),
 		Action: func(c *cli.Context) error { return runNode(c, choosing) },
 	}
@@ -62,9 +62,8 @@ var listenersOnAllAddresses = map[string]string{"listeners": ":9092", "internal.
 // with the data in its directory. It may wait for other nodes.
 func chooseStart(ctx context.Context, c *cli.Context, conf *cluster.Config) (startMode, error) {
 	b, err := readFoundingFlags(c)
-	if err == nil && conf.Secure && (b.Nodes != 1 || len(conf.Seeds) > 0) {
-		err = errors.New("--secure founds a cluster of one node: give --expect 1 and no seed. Other nodes join it with a token, without --secure")
-	}
+	// A node that is alone, and makes its own secrets, may start again in a directory of any kind.
+	conf.RequireSecure = conf.RequireSecure || conf.Secure && (b.Nodes != 1 || len(conf.Seeds) > 0)
 	// A cluster with a secret usually has nodes on several machines. So this node must listen on
 	// addresses that other machines reach.
 	if len(conf.Secret) > 0 || conf.Secure {

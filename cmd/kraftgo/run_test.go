@@ -58,14 +58,3 @@ func TestRunFoundsASecureClusterAndJoinsIt(t *testing.T) {
 	founder.signal(t, syscall.SIGTERM)
 	founder.waitForExit(t, 0)
 }
-
-// With --secure, 'kraftgo run' refuses to found a cluster of several nodes. One node founds it, and
-// the other nodes join with a token of the cluster.
-func TestRunFoundsASecureClusterAlone(t *testing.T) {
-	for _, args := range []string{"--expect 3 --seed 127.0.0.1:1", "--founder x --seed 127.0.0.1:1", ""} {
-		line := append([]string{"run", "--secure", "--data", t.TempDir()}, strings.Fields(args)...)
-		if _, stderr, code := command("", line...); code != 1 || !strings.Contains(stderr, "Other nodes join it with a token") {
-			t.Errorf("kraftgo %q: exit %d, %s; want an error that says how other nodes join", line, code, stderr)
-		}
-	}
-}

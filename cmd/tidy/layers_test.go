@@ -141,7 +141,7 @@ var allowedImports = map[string]string{
 	"cluster/schemas":              "",
 	"cluster/security/clientlogin": "cluster/security/sasl cluster/security/tlskeys",
 	"cluster/security/escape":      "",
-	"cluster/security/protection": `storage/vfs metadata metadata/config metadata/control metadata/feed cluster/admin
+	"cluster/security/protection": `wire storage/vfs metadata metadata/config metadata/control metadata/feed cluster/admin
 		cluster/api cluster/auth cluster/datadir cluster/internal/peers/calls cluster/internal/peers/gossip
 		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/listen/login cluster/measure cluster/mirror cluster/security/escape cluster/security/sasl

@@ -79,7 +79,7 @@ func (s *Security) IssueCertificate() error {
 	if err != nil {
 		return fmt.Errorf("issue the node's certificate: %w", err)
 	}
-	if err := vfs.WritePrivateFile(s.opts.Settings["ssl.keystore.location"], certificate.PEM()); err != nil {
+	if err := vfs.WritePrivateFile(s.opts.Settings["ssl.keystore.location"], append(certificate.PEM(), s.authority.ChainPEM()...)); err != nil {
 		return fmt.Errorf("write the node's certificate: %w", err)
 	}
 	s.issuedAt = now

@@ -1,24 +1,19 @@
 package protection
 
 import (
-	"crypto/pbkdf2"
+	"bytes"
 	"crypto/rand"
-	"crypto/sha512"
 	"fmt"
 	"maps"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
-	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
-	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // A cluster that is founded with 'kraftgo init --secure' serves only clients that log in over TLS, and
@@ -30,9 +25,6 @@ const (
 	adminUser = "admin"
 	// authorityLifetime is how long clients can trust the authority of a cluster.
 	authorityLifetime = 20 * 365 * 24 * time.Hour
-	// adminIterations is the number of hash iterations for the administrator's password. The
-	// password is random, so more iterations would not make it safer.
-	adminIterations = 4096
 )
 
 // NewSecret returns a random secret for a cluster.
@@ -40,23 +32,13 @@ func NewSecret() []byte { return []byte(rand.Text() + rand.Text()) }
 
 // OpenAuthority makes or reads the authority of a secure cluster, and completes the settings of
 // this node, whose map it changes. In other clusters it does nothing.
-func (s *Security) OpenAuthority(dir *datadir.Dir) (err error) {
+func (s *Security) OpenAuthority(dir *datadir.Dir) error {
 	c := &s.opts
-	authority := c.Authority
-	switch {
-	case c.Found && c.Secure:
-		if authority, err = newAuthority(); err != nil {
-			return fmt.Errorf("make an authority for the cluster: %w", err)
-		}
-	case !c.Join:
-		if authority, err = datadir.Authority(c.Data); err != nil {
-			return err
-		}
-		if c.Found && authority != nil {
-			return fmt.Errorf("%s has the files of a secure cluster whose founding was interrupted: run 'kraftgo init --secure --data %s' again, or remove the directory", c.Data, escape.Word(c.Data))
-		}
+	authority, isNew, err := s.chooseAuthority()
+	if err != nil {
+		return err
 	}
-	if c.Found || c.Join {
+	if isNew {
 		if err := dir.KeepAuthority(authority); err != nil {
 			return err
 		}
@@ -69,6 +51,48 @@ func (s *Security) OpenAuthority(dir *datadir.Dir) (err error) {
 	}
 	maps.Copy(c.Settings, SecureSettings(c.Settings, c.Data))
 	return nil
+}
+
+// chooseAuthority returns the authority of this node in PEM, or nil if its cluster is not a secure
+// one. isNew is true if it replaces what the data directory has.
+func (s *Security) chooseAuthority() (authority []byte, isNew bool, err error) {
+	c := &s.opts
+	switch {
+	case (c.Found || c.Join) && c.RequireSecure && c.Authority != nil:
+		return c.Authority, true, nil
+	case c.Found && c.Secure, c.Join && c.RequireSecure:
+		// A node with a certificate of its own issues none. It has an authority nevertheless, since
+		// that file makes every later start a secure one.
+		if authority, err = newAuthority(); err != nil {
+			return nil, false, fmt.Errorf("make an authority for the cluster: %w", err)
+		}
+		return authority, true, nil
+	case c.Join:
+		return c.Authority, true, nil
+	}
+	switch authority, err = datadir.Authority(c.Data); {
+	case err != nil:
+		return nil, false, err
+	case c.Found && authority != nil:
+		return nil, false, fmt.Errorf("%s has the files of a secure cluster whose founding was interrupted: run 'kraftgo init --secure --data %s' again, or remove the directory", c.Data, escape.Word(c.Data))
+	case c.RequireSecure && authority == nil:
+		return nil, false, fmt.Errorf("data directory %s holds a node that did not begin as a secure one, and it would serve clients without logins. "+
+			"Start it without --secure, the administrator's password and the authority, and see 'kraftgo manual securing'; or give an empty directory", c.Data)
+	case c.RequireSecure && c.Authority != nil && !bytes.Equal(c.Authority, authority):
+		c.Log.Info("the authority in the settings replaces the one in the data directory; clients must trust it")
+		return c.Authority, true, nil
+	}
+	return authority, false, nil
+}
+
+// CheckClusterIsSecure returns an error if the node may serve only in a secure cluster, and its
+// metadata is that of another kind. The node must have the metadata up to its registration.
+func (s *Security) CheckClusterIsSecure(self wire.BrokerID) error {
+	if acls, _ := control.Founded(s.opts.Image(), control.ACLsSetting); !s.opts.RequireSecure || acls == "enforced" {
+		return nil
+	}
+	return fmt.Errorf("the cluster of the seeds was not founded with --secure, so this node does not serve it. Take the node out with 'kraftgo node remove %d', and empty %s. "+
+		"Then start it with the seeds of a secure cluster, or as the other nodes are started", self, s.opts.Data)
 }
 
 // newAuthority returns the certificate and key of a new authority, in PEM.
@@ -100,53 +124,4 @@ func SecureSettings(given map[string]string, dir string) map[string]string {
 		s["ssl.keystore.type"], s["ssl.keystore.location"] = "PEM", filepath.Join(dir, datadir.NodeCertificateName)
 	}
 	return s
-}
-
-// CreateAdministrator makes the administrator of a new secure cluster, and writes the file with
-// which the administrator logs in. It returns the administrator's credential and the settings
-// that make every node enforce ACLs, as records for the metadata. If the cluster is not a secure
-// one, it does nothing, and returns no records.
-func (s *Security) CreateAdministrator() ([]metadata.Record, error) {
-	if !s.opts.Secure {
-		return nil, nil
-	}
-	password, salt := rand.Text(), make([]byte, sasl.SaltBytes) // a salt of another form would show that this user exists
-	rand.Read(salt)                                             // never fails
-	salted, err := pbkdf2.Key(sha512.New, password, salt, adminIterations, sha512.Size)
-	if err != nil {
-		return nil, fmt.Errorf("hash the administrator's password: %w", err)
-	}
-	records, results := control.AlterCredentials(s.opts.Image(), nil, []control.CredentialUpsertion{
-		{User: adminUser, Mechanism: metadata.ScramSHA512, Iterations: adminIterations, Salt: salt, SaltedPassword: salted},
-	})
-	if refusal := results[0].Refusal; refusal != nil {
-		return nil, refusal
-	}
-	properties := config.FormatProperty("bootstrap.servers", s.opts.Sockets.Endpoints[0].Advertise) +
-		config.FormatProperty("security.protocol", "SASL_SSL") +
-		config.FormatProperty("sasl.mechanism", "SCRAM-SHA-512") +
-		config.FormatProperty("sasl.jaas.config", `org.apache.kafka.common.scram.ScramLoginModule required username="`+adminUser+`" password="`+password+`";`)
-	if s.usesIssuedCertificate() { // otherwise only the operator knows which authority clients have to trust
-		properties += config.FormatProperty("ssl.truststore.type", "PEM") +
-			config.FormatProperty("ssl.truststore.certificates", string(s.authority.CertificatePEM()))
-	}
-	name := filepath.Join(s.opts.Data, datadir.AdminPropertiesName)
-	if err := vfs.WritePrivateFile(name, []byte(properties)); err != nil {
-		return nil, fmt.Errorf("write the file with which the administrator logs in: %w", err)
-	}
-	return append(records, control.Protect(s.opts.Image(), FoundedSuperUsers)...), nil
-}
-
-// CheckFirstLogin returns an error if the administrator of a new secure cluster could not log in
-// with the file that [security.CreateAdministrator] writes.
-func (s *Security) CheckFirstLogin() error {
-	if !s.opts.Secure {
-		return nil
-	}
-	e := s.opts.Sockets.Endpoints[0]
-	hasMechanism := slices.ContainsFunc(s.protections[0].Mechanisms, func(m sasl.Mechanism) bool { return m.Name() == sasl.ScramSHA512 })
-	if e.Protocol != "SASL_SSL" || !hasMechanism {
-		return fmt.Errorf("the administrator of a secure cluster could not log in: listener %s needs the protocol SASL_SSL and, in sasl.enabled.mechanisms, SCRAM-SHA-512", e.Name)
-	}
-	return nil
 }

@@ -20,6 +20,8 @@ type Options struct {
 	// Found, Join and Secure say how the node starts. Authority is from the token with which it joins.
 	Found, Join, Secure bool
 	Authority           []byte
+	RequireSecure       bool              // the node serves only in a secure cluster
+	AdminPassword       string            // "": the founder draws one
 	Secret              []byte            // of the cluster; nil: none
 	Settings            map[string]string // that the node was started with
 

@@ -1,6 +1,7 @@
 package tlskeys
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -82,6 +83,18 @@ func ReadAuthority(certificate, key []byte) (*Authority, error) {
 
 // CertificatePEM returns the authority's certificate, which every node and client must trust.
 func (a *Authority) CertificatePEM() []byte { return certificatePEM(a.certificate.Leaf) }
+
+// ChainPEM returns the certificates that a server shows after one that this authority has issued.
+// These are none if the authority has signed its own certificate.
+func (a *Authority) ChainPEM() (text []byte) {
+	if leaf := a.certificate.Leaf; bytes.Equal(leaf.RawIssuer, leaf.RawSubject) {
+		return nil
+	}
+	for _, der := range a.certificate.Certificate {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	return text
+}
 
 // KeyPEM returns the authority's private key.
 func (a *Authority) KeyPEM() ([]byte, error) {
