@@ -60,6 +60,9 @@ func TestASecureCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if module, _, _ := strings.Cut(properties["sasl.jaas.config"], " "); module != "org.apache.kafka.common.security.scram.ScramLoginModule" {
+		t.Errorf("the administrator's file names the login module %s, want the class that Kafka's tools have", module)
+	}
 	password := regexp.MustCompile(`password="([^"]+)"`).FindStringSubmatch(properties["sasl.jaas.config"])[1]
 	trusted := x509.NewCertPool()
 	if !trusted.AppendCertsFromPEM([]byte(properties["ssl.truststore.certificates"])) {

@@ -83,7 +83,7 @@ func (s *Security) writeLogin(password string) error {
 	properties := config.FormatProperty("bootstrap.servers", e.Advertise) +
 		config.FormatProperty("security.protocol", "SASL_SSL") +
 		config.FormatProperty("sasl.mechanism", "SCRAM-SHA-512") +
-		config.FormatProperty("sasl.jaas.config", `org.apache.kafka.common.scram.ScramLoginModule required username="`+adminUser+`" password="`+quoted+`";`)
+		config.FormatProperty("sasl.jaas.config", `org.apache.kafka.common.security.scram.ScramLoginModule required username="`+adminUser+`" password="`+quoted+`";`)
 	trusted := s.authority.CertificatePEM()
 	if !s.usesIssuedCertificate() {
 		// Without a ca.crt, only the operator knows which authority clients have to trust.
