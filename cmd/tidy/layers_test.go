@@ -118,6 +118,7 @@ var allowedImports = map[string]string{
 	"cluster/internal/peers/seeds":   "cluster/internal/peers/gossip cluster/internal/peers/secrets",
 	"cluster/internal/sockets":       "metadata/config cluster/internal/address",
 	"cluster/internal/wallclock":     "",
+	"cluster/kafkaimage":             "metadata/config cluster/security/sasl",
 	"cluster/kraftgotest":            "cluster cluster/kraftgotest/port",
 	"cluster/kraftgotest/port":       "",
 	"cluster/kraftgotest/wait":       "",

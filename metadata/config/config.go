@@ -126,6 +126,9 @@ type Synonym struct {
 	Multiply int64
 }
 
+// IsOwn reports whether kraftgo has the setting and Kafka does not. The end of its Doc says so.
+func (k *Key) IsOwn() bool { return strings.HasSuffix(k.Doc, "(kraftgo's own)") }
+
 // Sensitive reports whether the value is secret and must never be shown.
 func (k *Key) Sensitive() bool { return k.Type == Password }
 
