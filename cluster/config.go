@@ -33,6 +33,10 @@ type Config struct {
 	// Authority is [Token.Authority], for a node that joins a secure cluster. With RequireSecure, it
 	// is also the authority of a new cluster, and replaces that of a node that starts again.
 	Authority []byte
+	// ClusterID is the id that a new cluster gets, and that the cluster of any other node must have;
+	// "": a random one, and any.
+	ClusterID string
+	Users     []User // with which a new cluster begins
 	// Readmit lets a broker that was removed from the cluster come back, with the replicas in its
 	// directory.
 	Readmit bool
@@ -52,6 +56,9 @@ type Config struct {
 	// it.
 	LogLevel *slog.LevelVar
 }
+
+// User is a user with a password for a mechanism, which is SCRAM-SHA-256 or SCRAM-SHA-512.
+type User struct{ Name, Password, Mechanism string }
 
 // UnknownSettingError is the error for a setting that does not exist. Nearest is the setting that
 // was probably meant; "": none.

@@ -157,8 +157,16 @@ func (n *Node) foundCluster() error {
 	if err != nil {
 		return err
 	}
+	var users []metadata.Record
+	for _, u := range n.config.Users {
+		records, err := n.security.CreateUser(u.Name, u.Password, u.Mechanism)
+		if err != nil {
+			return fmt.Errorf("create user %q: %w", u.Name, err)
+		}
+		users = append(users, records...)
+	}
 	err = n.controlPlane.controller.Change(ctx, func(*metadata.Image) []metadata.Record {
-		return slices.Concat(control.CreateCluster(n.dir.Cluster, n.dir.Broker), control.FoundedDefaults(), administrator)
+		return slices.Concat(control.CreateCluster(n.dir.Cluster, n.dir.Broker), control.FoundedDefaults(), users, administrator)
 	})
 	if err != nil {
 		return fmt.Errorf("write the first records of the new cluster: %w", err)

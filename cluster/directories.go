@@ -37,7 +37,7 @@ func (n *Node) openDirectory() (err error) {
 	n.connections.secrets = secrets.NewRing(known.Known...)
 	n.connections.secrets.UseForGossip(known.Gossip)
 	c.Secret = n.connections.secrets.Newest()
-	o := datadir.Options{FoundsCluster: c.Found, Temporary: c.Temporary}
+	o := datadir.Options{FoundsCluster: c.Found, Temporary: c.Temporary, Cluster: c.ClusterID}
 	if rack := c.Settings["broker.rack"]; rack != "" {
 		o.Rack = &rack
 	}

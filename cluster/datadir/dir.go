@@ -34,6 +34,8 @@ type Dir struct {
 type Options struct {
 	FoundsCluster bool // a new cluster is founded in the directory
 	Temporary     bool // the new cluster ends with this process, and gets an id that says so
+	// Cluster is the id that a new cluster gets, and that any other must have; "": any.
+	Cluster string
 	// Join is the id of the cluster that a new node joins; "" if the node does not join.
 	Join string
 	// HistoryID identifies the present history of the metadata in that cluster. It is the text of a
@@ -67,6 +69,11 @@ func (d *Dir) open(o Options) error {
 		return err
 	}
 	d.Identity, d.addressesBefore = *id, maps.Clone(id.Addresses)
+	if o.Cluster != "" && o.FoundsCluster {
+		d.Cluster = o.Cluster
+	} else if o.Cluster != "" && o.Cluster != d.Cluster {
+		return fmt.Errorf("the node in %s is to be in cluster %s, but its directory or its seeds are of cluster %s: give that id (CLUSTER_ID), or the directory and the seeds of the cluster that is meant", d.Path, o.Cluster, d.Cluster)
+	}
 	if o.FoundsCluster && o.Temporary {
 		d.Cluster = temporaryPrefix + d.Cluster[len(temporaryPrefix):]
 	}

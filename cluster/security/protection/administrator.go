@@ -20,7 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
-// This file has the first login of a secure cluster.
+// This file has the first logins of a cluster.
 
 // foundingIterations is the number of hash iterations for the passwords with which a cluster is
 // founded. It is Kafka's default.
@@ -35,7 +35,7 @@ func (s *Security) CreateAdministrator() ([]metadata.Record, error) {
 		return nil, nil
 	}
 	password := cmp.Or(s.opts.AdminPassword, rand.Text())
-	records, err := s.planCredential(adminUser, password, metadata.ScramSHA512)
+	records, err := s.CreateUser(adminUser, password, sasl.ScramSHA512)
 	if err != nil {
 		return nil, err
 	}
@@ -45,11 +45,13 @@ func (s *Security) CreateAdministrator() ([]metadata.Record, error) {
 	return append(records, control.Protect(s.opts.Image(), FoundedSuperUsers)...), nil
 }
 
-// planCredential returns the records that give a user a password.
-func (s *Security) planCredential(user, password string, mechanism metadata.ScramMechanism) ([]metadata.Record, error) {
-	hash := sha512.New
-	if mechanism == metadata.ScramSHA256 {
-		hash = sha256.New
+// CreateUser returns the records that give a user of a new cluster a password for a SASL mechanism.
+func (s *Security) CreateUser(user, password, mechanismName string) ([]metadata.Record, error) {
+	hash, mechanism := sha512.New, metadata.ScramSHA512
+	if mechanismName == sasl.ScramSHA256 {
+		hash, mechanism = sha256.New, metadata.ScramSHA256
+	} else if mechanismName != sasl.ScramSHA512 {
+		return nil, fmt.Errorf("mechanism %q stores no passwords; want %s or %s", mechanismName, sasl.ScramSHA256, sasl.ScramSHA512)
 	}
 	salt := make([]byte, sasl.SaltBytes) // a salt of another form would show that this user exists
 	rand.Read(salt)                      // never fails
