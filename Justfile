@@ -22,6 +22,12 @@ packages:
     test -d .cache/debian || debootstrap --variant=minbase --include=adduser,dbus,iproute2,systemd,systemd-sysv bookworm .cache/debian
     KRAFTGO_RELEASE=$PWD/dist KRAFTGO_DEBIAN=$PWD/.cache/debian go test ./cmd/release -count 1 -v
 
+# the image on a Docker engine of its own: Compose files for Kafka's images, and the manual's page (as root; needs dockerd, docker-compose, Java and Maven)
+docker:
+    go run ./cmd/release --only linux-$(go env GOARCH),container dist
+    mvn -q -B -f cmd/release/testdata/testcontainers/pom.xml dependency:copy-dependencies -DoutputDirectory=$PWD/.cache/testcontainers
+    KRAFTGO_RELEASE=$PWD/dist TESTCONTAINERS_JARS=$PWD/.cache/testcontainers go test ./cmd/release -count 1 -run Docker -v -timeout 30m
+
 # formatting, vet, staticcheck, the rules for the source tree
 check:
     test -z "$(gofmt -l .)"

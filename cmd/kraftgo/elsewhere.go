@@ -11,14 +11,15 @@ import (
 // Nodes run on Linux only. On other systems, a command that would run a node, or use the files of
 // one, does nothing but return an error. The error says that the command needs Linux.
 
-func devCommand() *cli.Command     { return linuxCommand("dev") }
-func initCommand() *cli.Command    { return linuxCommand("init") }
-func joinCommand() *cli.Command    { return linuxCommand("join") }
-func startCommand() *cli.Command   { return linuxCommand("start") }
-func runCommand() *cli.Command     { return linuxCommand("run") }
-func storageCommand() *cli.Command { return linuxCommand("storage") }
-func recoverCommand() *cli.Command { return linuxCommand("recover") }
-func tokenCommand() *cli.Command   { return linuxCommand("token") }
+func devCommand() *cli.Command       { return linuxCommand("dev") }
+func initCommand() *cli.Command      { return linuxCommand("init") }
+func joinCommand() *cli.Command      { return linuxCommand("join") }
+func startCommand() *cli.Command     { return linuxCommand("start") }
+func runCommand() *cli.Command       { return linuxCommand("run") }
+func containerCommand() *cli.Command { return linuxCommand("container") }
+func storageCommand() *cli.Command   { return linuxCommand("storage") }
+func recoverCommand() *cli.Command   { return linuxCommand("recover") }
+func tokenCommand() *cli.Command     { return linuxCommand("token") }
 
 // linuxCommand returns a command that ends with an error, whatever its arguments are.
 func linuxCommand(name string) *cli.Command {

@@ -74,7 +74,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "kraftgo:", errorText(err, args))
 	}
 	// The log of a node is often in a file, where its operator would not see why it has ended.
-	if len(words) > 1 && slices.Contains([]string{"init", "join", "start", "run", "dev"}, words[1]) && isTerminal(stdout) && !isTerminal(stderr) {
+	if len(words) > 1 && slices.Contains([]string{"init", "join", "start", "run", "container", "dev"}, words[1]) && isTerminal(stdout) && !isTerminal(stderr) {
 		fmt.Fprintln(stdout, "kraftgo:", errorText(err, args))
 	}
 	var signal interruption

@@ -83,7 +83,13 @@ func settingsOf(c *cli.Context) (map[string]string, error) {
 			out[setting] = c.String(flag)
 		}
 	}
-	if out, err = resolveNodeSettings(c, out); err != nil {
+	return finishSettings(c, out)
+}
+
+// finishSettings resolves the references and the units in the settings of a node.
+func finishSettings(c *cli.Context, written map[string]string) (map[string]string, error) {
+	out, err := resolveNodeSettings(c, written)
+	if err != nil {
 		return nil, err
 	}
 	for name, value := range out {
@@ -164,6 +170,11 @@ func nodeConfig(c *cli.Context) (cluster.Config, error) {
 	if err != nil {
 		return cluster.Config{}, err
 	}
+	return configOf(c, settings)
+}
+
+// configOf makes the configuration of a node with the given settings.
+func configOf(c *cli.Context, settings map[string]string) (cluster.Config, error) {
 	if _, err := cluster.CheckSettings(settings); err != nil {
 		return cluster.Config{}, err
 	}
@@ -206,7 +217,15 @@ func runNode(c *cli.Context, mode startMode) error {
 	if err != nil {
 		return err
 	}
-	err = runConfigured(c, conf, mode)
+	return runAndLogEnd(c, conf, mode, chooseStart)
+}
+
+// startChooser decides how a node with the mode choosing starts, and changes conf accordingly.
+type startChooser func(ctx context.Context, c *cli.Context, conf *cluster.Config) (startMode, error)
+
+// runAndLogEnd is runConfigured, followed by what every end of a node needs.
+func runAndLogEnd(c *cli.Context, conf cluster.Config, mode startMode, choose startChooser) error {
+	err := runConfigured(c, conf, mode, choose)
 	if ownerErr := chownRootFiles(conf.Data); err == nil {
 		err = ownerErr
 	}
@@ -214,7 +233,7 @@ func runNode(c *cli.Context, mode startMode) error {
 }
 
 // runConfigured runs a node with the given configuration, until a signal or a failure ends it.
-func runConfigured(c *cli.Context, conf cluster.Config, mode startMode) (err error) {
+func runConfigured(c *cli.Context, conf cluster.Config, mode startMode, choose startChooser) (err error) {
 	if mode == founding && c.IsSet("seed") {
 		return fmt.Errorf("'kraftgo init' founds a new cluster, and has no use for --seed: 'kraftgo join --data DIR --seed %s' joins the cluster of that seed", escape.Word(c.StringSlice("seed")[0]))
 	}
@@ -234,7 +253,7 @@ func runConfigured(c *cli.Context, conf cluster.Config, mode startMode) (err err
 	ctx, endSignalHandling := handleStopSignals(conf.Log)
 	defer endSignalHandling()
 	if mode == choosing {
-		if mode, err = chooseStart(ctx, c, &conf); err != nil {
+		if mode, err = choose(ctx, c, &conf); err != nil {
 			if ctx.Err() != nil {
 				conf.Log.Info("stopped before the node had a cluster", "error", err)
 				return nil
@@ -413,6 +432,9 @@ func logLevel(settings map[string]string) *slog.LevelVar {
 func printReady(c *cli.Context, n *cluster.Node, conf cluster.Config, mode startMode) {
 	a, dir, w := n.Address(), conf.Data, textOutput(c, conf.Settings)
 	fmt.Fprintf(c.App.Writer, "ready cluster=%s broker=%d client=%s internal=%s gossip=%s admin=%s\n", a.Cluster, a.Broker, a.Client, a.Internal, a.Gossip, a.Admin)
+	if c.Command.Name == "container" { // the next steps are for a terminal, and for other commands
+		return
+	}
 	switch mode {
 	case founding:
 		printFounded(w, a, dir, conf.Secure, conf.AdminPassword != "")

@@ -67,6 +67,9 @@ func restartNode(ctx context.Context, endSignalHandling func() (came bool), c *c
 // flags of the first command that are for every start. --secret-file is left out: the data
 // directory has the secret, and the file may not exist any more.
 func restartCommand(c *cli.Context) []string {
+	if c.Command.Name == "container" { // 'kraftgo start' does not read Kafka's variables
+		return []string{os.Args[0], "container", "--wait-for=" + c.String("wait-for")}
+	}
 	out := []string{os.Args[0], "start"}
 	for _, f := range startCommand().Flags {
 		name := f.Names()[0]

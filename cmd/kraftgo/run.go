@@ -73,11 +73,17 @@ func chooseStart(ctx context.Context, c *cli.Context, conf *cluster.Config) (sta
 			}
 		}
 	}
+	if err != nil {
+		return choosing, err
+	}
+	return settle(ctx, conf, b)
+}
+
+// settle waits until it is clear how a node starts.
+func settle(ctx context.Context, conf *cluster.Config, b cluster.Beginning) (startMode, error) {
 	// Settle sets conf.Found if this node has to found the cluster, and conf.Join if it has to join
 	// one. It sets neither if the directory has a node.
-	if err == nil {
-		err = conf.Settle(ctx, b)
-	}
+	err := conf.Settle(ctx, b)
 	conf.Secure = conf.Secure && conf.Found // the directory of a node that starts again has all that --secure has made
 	switch {
 	case err != nil:

@@ -11,6 +11,12 @@ const containerUser = 65532
 var containerFolders = []entry{
 	{name: "data/", mode: 0o750, owner: containerUser},
 	{name: "tmp/", mode: 0o1777},
+	// A new volume gets the owner and the mode of its folder in the image. Files for Kafka's images
+	// mount volumes here, and some of them choose another user.
+	{name: "bitnami/kafka/", mode: 0o1777, owner: containerUser},
+	{name: "bitnami/kafka/data/", mode: 0o1777, owner: containerUser},
+	{name: "var/lib/kafka/", mode: 0o1777, owner: containerUser},
+	{name: "var/lib/kafka/data/", mode: 0o1777, owner: containerUser},
 }
 
 // addContainerFiles adds the recipe of the image, and the files that run it.

@@ -174,7 +174,7 @@ func (e *engine) startCommand(c container) string {
 
 // The command line of the image runs a broker for tests, with nothing but the image's content.
 func TestImageRunsABroker(t *testing.T) {
-	c := container{name: "alone", arguments: []string{"dev", "--client", ":9092", "--advertise", "127.0.0.1:9092"}}
+	c := container{name: "alone", arguments: []string{"container"}}
 	e := newEngine(t, []container{c})
 	// The broker must not need the files that container engines add.
 	if err := os.RemoveAll(filepath.Join(e.root(c), "etc")); err != nil {
@@ -218,7 +218,10 @@ func TestContainerfileBuilds(t *testing.T) {
 	}
 	lines := strings.Split(listed, "\n")
 	slices.Sort(lines)
-	if want := []string{"1777 0 ./tmp", "644 0 ./licenses.txt", "750 65532 ./data", "755 0 ./kraftgo"}; !slices.Equal(lines, want) {
+	if want := []string{
+		"1777 0 ./tmp", "1777 65532 ./bitnami/kafka", "1777 65532 ./bitnami/kafka/data", "1777 65532 ./var/lib/kafka", "1777 65532 ./var/lib/kafka/data",
+		"644 0 ./licenses.txt", "750 65532 ./data", "755 0 ./bitnami", "755 0 ./kraftgo", "755 0 ./var", "755 0 ./var/lib",
+	}; !slices.Equal(lines, want) {
 		t.Errorf("the image has %q, want %q", lines, want)
 	}
 }

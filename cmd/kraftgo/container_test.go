@@ -1,0 +1,57 @@
+package main
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+)
+
+// setVariables sets the given variables, which are NAME=VALUE, until the test ends.
+func setVariables(t *testing.T, variables ...string) {
+	for _, v := range variables {
+		name, value, _ := strings.Cut(v, "=")
+		t.Setenv(name, value)
+	}
+}
+
+// A node has the ids and the users of its variables, and the address in the file that it waits for.
+// Its directory is for that cluster alone.
+func TestContainerRunsTheNodeOfItsVariables(t *testing.T) {
+	wait.Long(t)
+	dir, address := t.TempDir(), port.Reserve(t)
+	setVariables(t, "KAFKA_CFG_NODE_ID=7", "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://"+address, "KAFKA_CFG_LOG_DIRS="+filepath.Join(dir, "data"), "KAFKA_KRAFT_CLUSTER_ID=abcdefghijklmnopqrstuv",
+		"KAFKA_CLIENT_USERS=shop", "KAFKA_CLIENT_PASSWORDS=for-the-shop", "KAFKA_HEAP_OPTS=-Xmx1g", "KRAFTGO_ADMIN_LISTENER=127.0.0.1:0")
+	node := start(t, "container", "--wait-for", filepath.Join(dir, "late"))
+	wait.Until(t, "the node waits for its file", func() bool { return strings.Contains(node.errs.String(), "waiting until") })
+	advertised := strings.Replace(address, "127.0.0.1", "localhost", 1)
+	writePrivate(t, dir, "late", "advertised.listeners=SASL_PLAINTEXT://"+advertised+"\n")
+	ready := readReady(t, node)
+	if got, want := []string{ready["cluster"], ready["broker"], ready["client"]}, []string{"abcdefghijklmnopqrstuv", "7", advertised}; !slices.Equal(got, want) {
+		t.Errorf("the node is %q, want %q", got, want)
+	}
+	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
+		login := writePrivate(t, dir, mechanism, "security.protocol=SASL_PLAINTEXT\nsasl.username=shop\nsasl.password=for-the-shop\nsasl.mechanism="+mechanism)
+		must(t, "", "topic", "list", "-b", address, "--command-config", login)
+	}
+	node.signal(t, syscall.SIGTERM)
+	node.waitForExit(t, 0)
+	if log := node.errs.String(); strings.Count(log, "KAFKA_HEAP_OPTS") != 1 || strings.Contains(log, "for-the-shop") {
+		t.Errorf("the log is\n%s\nwant KAFKA_HEAP_OPTS once, and no password", log)
+	}
+	setVariables(t, "KAFKA_KRAFT_CLUSTER_ID=another")
+	nodeEnds(t, "is to be in cluster another", "container")
+}
+
+func TestContainerStopsIfItCannotUseItsDirectory(t *testing.T) {
+	dir := t.TempDir()
+	file := writePrivate(t, dir, "meta.properties", "version=1\n")
+	setVariables(t, "KAFKA_NODE_ID=1", "KAFKA_LOG_DIRS="+dir)
+	nodeEnds(t, "has the data of Apache Kafka", "container")
+	setVariables(t, "KAFKA_LOG_DIRS="+filepath.Join(file, "data"))
+	nodeEnds(t, "cannot write the data to", "container")
+}
