@@ -110,7 +110,9 @@ const metadataMinAge = 250 * time.Millisecond
 type settings struct {
 	servers []string
 	options []kgo.Opt
-	profile string // the profile that the servers come from, for errors; "" if there is none
+	// properties are those of the --command-config file.
+	properties map[string]string
+	profile    string // the profile that the servers come from, for errors; "" if there is none
 }
 
 func clientSettings(c *cli.Context) (settings, error) {
@@ -144,7 +146,7 @@ func newSettings(c *cli.Context, list string, isListSet bool, name string) (sett
 		kgo.SeedBrokers(servers...), kgo.ClientID("kraftgo"), kgo.SoftwareNameAndVersion("kraftgo", "client"),
 		kgo.DialTimeout(5 * time.Second), kgo.DisableClientMetrics(), kgo.MetadataMinAge(metadataMinAge),
 	}, options...)
-	return settings{servers: servers, options: options}, nil
+	return settings{servers: servers, options: options, properties: properties}, nil
 }
 
 // listenerPrefix matches the beginning of an address such as SASL_SSL://kafka-1:9092.

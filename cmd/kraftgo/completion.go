@@ -65,6 +65,7 @@ var flagValues = map[string][]string{
 	"from": {"start", "end", "offset:"}, "to": {"start", "end", "offset:"}, "isolation": {"read_committed", "read_uncommitted"},
 	"state":     strings.Fields(strings.ToLower(joinStates(" "))),
 	"mechanism": {"scram-sha-256", "scram-sha-512", "both"},
+	"only":      {"topics", "groups", "users", "acls", "quotas"},
 	"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"},
 }
 
@@ -167,6 +168,9 @@ func valuesOf(c *cli.Context, name string, given map[string]bool, path []string)
 	case "format", "output":
 		if slices.Equal(path, []string{"consume"}) {
 			return []string{"raw", "json"}
+		}
+		if slices.Equal(path, []string{"export"}) {
+			return []string{"yaml", "json"}
 		}
 		return []string{"table", "json"}
 	}

@@ -11,6 +11,7 @@
 //	1    the command was used wrongly, a node could not start, 'storage check' found damage, or
 //	     'topic compare' found replicas that differ or cannot be read
 //	2    a broker answered with an error, or no broker could be reached
+//	3    'apply --dry-run' found a difference
 //	130  a signal ended the command before it was done
 package main
 
@@ -80,6 +81,9 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	var signal interruption
 	if errors.As(err, &signal) {
 		return interruptedExitCode
+	}
+	if errors.Is(err, errDiffers) {
+		return differsExitCode
 	}
 	var broker brokerError
 	var cluster *operate.Error

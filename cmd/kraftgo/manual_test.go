@@ -47,6 +47,7 @@ Every command with its flags and an example, made from the program itself.
 | 0 | done |
 | 1 | the command was used wrongly, a node could not start, 'storage check' found damage, or 'topic compare' found replicas that differ or cannot be read |
 | 2 | the broker refused, or could not be reached |
+| 3 | 'apply --dry-run' found a difference |
 | 130 | a signal ended the command before it was done |
 
 ## Flags of every command that talks to a cluster

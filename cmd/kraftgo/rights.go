@@ -99,6 +99,9 @@ var neededRights = map[string][]neededRight{
 	"config set":         append(settingRights("alter-configs"), neededRight{"write topic LETTERS", withDeadLetterTopic}),
 	"config unset":       settingRights("alter-configs"),
 
+	"export": {{grant: "describe,describe-configs cluster"}, {grant: "describe,describe-configs topic *"}, {grant: "describe-configs group *"}},
+	"apply":  {{grant: "create,alter,alter-configs topic NAME"}, {"delete topic NAME", withFlag("prune")}, {grant: "alter-configs group NAME"}, {grant: "alter,alter-configs cluster"}},
+
 	"group kick":             {{grant: "read group GROUP"}},
 	"txn abort":              {{"write transactional-id ID", withTopic}, {"read topic TOPIC", withFlag("topic")}, {"alter cluster", withFlag("topic")}},
 	"cluster quorum":         {{grant: "describe cluster"}},

@@ -88,6 +88,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		"cluster balance status", "cluster balance pause", "cluster balance resume", "node uncordon 1",
 		"reassign plan --spread", "reassign apply PLAN --throttle 1MB", "reassign status", "reassign cancel --all", "reassign unthrottle",
 		"node drain OTHER", "node decommission OTHER --watch", "node remove OTHER",
+		"export", "apply YAML",
 		"node cordon 1", // no topic can be created afterwards
 	}
 	source := kraftgotest.Start(t, nil).Client()
@@ -125,6 +126,13 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 					t.Fatal(err)
 				}
 				names = append(names, "PLAN", plan)
+			case strings.Contains(line, "YAML"):
+				file := filepath.Join(t.TempDir(), "cluster.yaml")
+				const text = "topics: [{name: %[1]s, partitions: 2, settings: {segment.ms: 1h}}]\ngroups: [{name: %[1]s, settings: {share.auto.offset.reset: earliest}}]"
+				if err := os.WriteFile(file, fmt.Appendf(nil, text, name), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				names = append(names, "YAML", file, "NAME", name)
 			case strings.Contains(line, "OTHER"):
 				names = append(names, "OTHER", joinAndStop(t, node))
 			case strings.HasPrefix(line, "txn abort"):

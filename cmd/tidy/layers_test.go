@@ -161,7 +161,7 @@ var allowedImports = map[string]string{
 	"cmd/bench": "storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
 		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/measure
-		cluster/operate cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
+		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
 		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/tlskeys`,
 	"cmd/release": "metadata cluster/buildinfo",
 	"cmd/tidy":    "",
