@@ -69,5 +69,5 @@ func ParseBytes(text string) (int64, error) {
 	if err != nil || n <= 0 || n*factor > math.MaxInt64/2 {
 		return 0, fmt.Errorf("%q is no number of bytes: want such as 500000 or 50MB", text)
 	}
-	return int64(n * factor), nil
+	return int64(math.Round(n * factor)), nil
 }
