@@ -99,7 +99,7 @@ func (n *Node) openMetadata() (err error) {
 	if n.config.Found {
 		return n.foundCluster()
 	}
-	if id := n.metadata.Image().ClusterID(); id != "" && id != n.dir.Cluster {
+	if id := n.metadata.Image().ClusterID(); id != "" && id != n.dir.ClusterID() {
 		return fmt.Errorf("data directory %s says cluster %s in meta.json and cluster %s in its metadata: these are different clusters. Restore meta.json or the metadata, so that both are of one cluster", n.config.Data, n.dir.Cluster, id)
 	}
 	return n.forkDetector().Check(n.run.ctx)
@@ -166,7 +166,7 @@ func (n *Node) foundCluster() error {
 		users = append(users, records...)
 	}
 	err = n.controlPlane.controller.Change(ctx, func(*metadata.Image) []metadata.Record {
-		return slices.Concat(control.CreateCluster(n.dir.Cluster, n.dir.Broker), control.FoundedDefaults(), users, administrator)
+		return slices.Concat(control.CreateCluster(n.dir.ClusterID(), n.dir.Broker), control.FoundedDefaults(), users, administrator)
 	})
 	if err != nil {
 		return fmt.Errorf("write the first records of the new cluster: %w", err)

@@ -130,7 +130,7 @@ type Address struct {
 
 // Address returns the addresses at which clients, other nodes and operators reach this node.
 func (n *Node) Address() Address {
-	a := Address{Cluster: n.dir.Cluster, Broker: n.dir.Broker, Client: n.sockets.Endpoints[0].Advertise, Internal: n.sockets.InternalAddr, Gossip: n.sockets.GossipAddr}
+	a := Address{Cluster: n.dir.ClusterID(), Broker: n.dir.Broker, Client: n.sockets.Endpoints[0].Advertise, Internal: n.sockets.InternalAddr, Gossip: n.sockets.GossipAddr}
 	if n.admin != nil {
 		a.Admin = n.admin.Addr()
 	}

@@ -70,9 +70,9 @@ func (d *Dir) open(o Options) error {
 	}
 	d.Identity, d.addressesBefore = *id, maps.Clone(id.Addresses)
 	if o.Cluster != "" && o.FoundsCluster {
-		d.Cluster = o.Cluster
-	} else if o.Cluster != "" && o.Cluster != d.Cluster {
-		return fmt.Errorf("the node in %s is to be in cluster %s, but its directory or its seeds are of cluster %s: give that id (CLUSTER_ID), or the directory and the seeds of the cluster that is meant", d.Path, o.Cluster, d.Cluster)
+		d.Cluster = o.Cluster + foundingSeparator + d.Cluster
+	} else if o.Cluster != "" && o.Cluster != d.ClusterID() {
+		return fmt.Errorf("the node in %s is to be in cluster %s, but its directory or its seeds are of cluster %s: give that id (CLUSTER_ID), or the directory and the seeds of the cluster that is meant", d.Path, o.Cluster, d.ClusterID())
 	}
 	if o.FoundsCluster && o.Temporary {
 		d.Cluster = temporaryPrefix + d.Cluster[len(temporaryPrefix):]

@@ -56,6 +56,19 @@ type Identity struct {
 	Addresses map[string]string `json:"addresses"`
 }
 
+// foundingSeparator stands between a given id and a random one in [Identity.Cluster]. An id may be
+// given to several clusters, as when a founder has lost its volume. Their nodes must refuse each other.
+const foundingSeparator = "."
+
+// ClusterID returns the id of the cluster as the metadata has it, and as clients see it. Nodes know
+// each other by the whole of [Identity.Cluster].
+func (id *Identity) ClusterID() string {
+	if at := strings.LastIndex(id.Cluster, foundingSeparator); at >= 0 {
+		return id.Cluster[:at]
+	}
+	return id.Cluster
+}
+
 // readIdentity returns the content of meta.json as it is written, and nil if there is none.
 func readIdentity(dir string) ([]byte, error) {
 	raw, err := readFile(filepath.Join(dir, identityName))

@@ -86,7 +86,7 @@ func OpenRecovery(dir string, inquire Inquire) (*Recovery, error) {
 		return nil, err
 	}
 	if r.stored, err = quorum.ReadStoredMetadata(filepath.Join(dir, metadataName)); err == nil {
-		if have := r.stored.State.Image().ClusterID(); have != r.dir.Cluster {
+		if have := r.stored.State.Image().ClusterID(); have != r.dir.ClusterID() {
 			err = fmt.Errorf("data directory %s has no metadata of cluster %s: it is empty, or was lost. Give the directory of another node", dir, r.dir.Cluster)
 			if kept := r.keptMetadataDir(); have == "" && kept != "" {
 				err = fmt.Errorf("data directory %s was set to follow recovery %s, and has no metadata of it yet. Its old metadata is in %s: 'kraftgo cluster recover --data %s --undo' puts it back", dir, r.dir.HistoryID, kept, escape.Word(dir))

@@ -97,7 +97,7 @@ func (s PeerState) String() string {
 func (r *Recovery) Report(ctx context.Context) (RecoveryReport, error) {
 	m := r.stored.State.Image()
 	out := RecoveryReport{
-		Cluster: r.dir.Cluster, Broker: r.dir.Broker, Recovery: m.HistoryID().String(), Index: m.Index(), Term: m.Term(),
+		Cluster: r.dir.ClusterID(), Broker: r.dir.Broker, Recovery: m.HistoryID().String(), Index: m.Index(), Term: m.Term(),
 		Written: r.stored.Written, Damage: r.stored.Damage, Topics: m.TopicCount(), Partitions: m.PartitionCount(),
 	}
 	votes := map[wire.UUID]bool{}

@@ -55,3 +55,41 @@ func TestContainerStopsIfItCannotUseItsDirectory(t *testing.T) {
 	setVariables(t, "KAFKA_LOG_DIRS="+filepath.Join(file, "data"))
 	nodeEnds(t, "cannot write the data to", "container")
 }
+
+// twoContainers is a cluster of a sole voter, which is node 1, and node 2, which is only a broker.
+type twoContainers struct{ controller, client string }
+
+func newTwoContainers(t *testing.T) twoContainers {
+	c := twoContainers{controller: port.Reserve(t), client: port.Reserve(t)}
+	setVariables(t, "CLUSTER_ID=abcdefghijklmnopqrstuv", "KAFKA_CONTROLLER_QUORUM_VOTERS=1@"+c.controller, "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER", "KRAFTGO_ADMIN_LISTENER=127.0.0.1:0")
+	return c
+}
+
+func (c twoContainers) startVoter(t *testing.T, dir string) *runningCommand {
+	setVariables(t, "KAFKA_NODE_ID=1", "KAFKA_PROCESS_ROLES=broker,controller", "KAFKA_LISTENERS=PLAINTEXT://"+c.client+",CONTROLLER://"+c.controller, "KAFKA_LOG_DIRS="+dir)
+	node := start(t, "container")
+	readReady(t, node)
+	return node
+}
+
+func (c twoContainers) describeBroker(t *testing.T, dir string) {
+	setVariables(t, "KAFKA_NODE_ID=2", "KAFKA_PROCESS_ROLES=broker", "KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0", "KAFKA_LOG_DIRS="+dir)
+}
+
+// A voter that has lost its directory founds another cluster with the same id. A node of the first
+// one must not take that cluster's metadata for the continuation of its own.
+func TestContainerRefusesAClusterThatWasFoundedAnewWithItsID(t *testing.T) {
+	wait.Long(t)
+	c, dir := newTwoContainers(t), t.TempDir()
+	voter := c.startVoter(t, t.TempDir())
+	c.describeBroker(t, dir)
+	broker := start(t, "container")
+	readReady(t, broker)
+	for _, node := range []*runningCommand{broker, voter} {
+		node.signal(t, syscall.SIGTERM)
+		node.waitForExit(t, 0)
+	}
+	c.startVoter(t, t.TempDir())
+	c.describeBroker(t, dir)
+	nodeEnds(t, "this node's data directory is of cluster", "container")
+}
