@@ -40,6 +40,8 @@ type Config struct {
 	// Readmit lets a broker that was removed from the cluster come back, with the replicas in its
 	// directory.
 	Readmit bool
+	// ReplaceIfCopied is as Replace, but only if other brokers have all records of that directory.
+	ReplaceIfCopied bool
 	// Replace lets this directory take the place of another directory with the same broker id. The
 	// node of the other directory must be down.
 	Replace  bool

@@ -19,6 +19,8 @@ type RegisterRequest struct {
 	Readmit bool `json:"Readmit"`
 	// An operator lets the directory take over the id of a broker that is down.
 	Replace bool `json:"Replace"`
+	// The directory may take over that id if other brokers have all records of the broker.
+	ReplaceIfCopied bool `json:"ReplaceIfCopied,omitempty"`
 }
 
 // RegisterResponse has the broker's id and its epoch.

@@ -331,7 +331,8 @@ func (l *Supervisor) Register(ctx context.Context, r RegisterRequest) (RegisterR
 		if readmission, refusal = control.CheckReadmission(m, r.Registration.Directory, r.Readmit); refusal != nil {
 			return nil
 		}
-		if refusal = control.CheckReplace(m, &r.Registration, r.Replace); refusal != nil {
+		mayReplace := r.Replace || r.ReplaceIfCopied && len(control.SoleCopies(m, r.Registration.Broker)) == 0
+		if refusal = control.CheckReplace(m, &r.Registration, mayReplace); refusal != nil {
 			return nil
 		}
 		records, id, refusal = control.Register(m, r.Registration, control.Damage{Lossy: r.Lossy, Suspects: r.Suspects})

@@ -67,8 +67,9 @@ func runContainer(c *cli.Context) error {
 	}
 	return runAndLogEnd(c, conf, choosing, func(ctx context.Context, _ *cli.Context, conf *cluster.Config) (startMode, error) {
 		mode, err := settle(ctx, conf, cluster.Beginning{Nodes: node.Founders})
-		// Without a volume, the directory of the container that had this id is gone for certain.
-		conf.Replace = conf.Replace || mode == joining && !node.IsOnVolume
+		// Without a volume, the directory of the container that had this id is most likely gone. But the id
+		// may be wrong, or the volume left out by mistake, so only an operator gives records up.
+		conf.ReplaceIfCopied = mode == joining && !node.IsOnVolume
 		return mode, err
 	})
 }

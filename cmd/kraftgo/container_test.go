@@ -93,3 +93,31 @@ func TestContainerRefusesAClusterThatWasFoundedAnewWithItsID(t *testing.T) {
 	c.describeBroker(t, dir)
 	nodeEnds(t, "this node's data directory is of cluster", "container")
 }
+
+// A node on no volume takes the id of a broker that is down only if no record is lost by that.
+func TestContainerWithoutAVolumeGivesNoRecordsUp(t *testing.T) {
+	wait.Long(t)
+	c := newTwoContainers(t)
+	c.describeBroker(t, t.TempDir())
+	if node, err := translateContainer(""); err != nil || node.IsOnVolume {
+		t.Skipf("the temporary directory counts as a volume (error %v)", err)
+	}
+	c.startVoter(t, t.TempDir())
+	for _, replicas := range []string{"2", "1"} {
+		c.describeBroker(t, t.TempDir())
+		broker := start(t, "container")
+		readReady(t, broker)
+		must(t, "", "topic", "create", "replicas-"+replicas, "--partitions", "2", "--replicas", replicas, "-b", c.client)
+		broker.signal(t, syscall.SIGTERM)
+		broker.waitForExit(t, 0)
+	}
+	c.describeBroker(t, t.TempDir())
+	broker := start(t, "container")
+	if line, _ := broker.out.ReadString('\n'); line != "" {
+		t.Fatalf("the node printed %q, want that it does not start", line)
+	}
+	broker.waitForExit(t, 1)
+	if log := broker.errs.String(); !strings.Contains(log, "once with --replace") || !strings.Contains(log, "replicas-1:") {
+		t.Errorf("the log is\n%s\nwant that it names the partition, and asks for --replace", log)
+	}
+}
