@@ -81,10 +81,10 @@ func (t *translation) readListeners() (err error) {
 		l := &t.listeners[i]
 		l.isController = t.isControllerName(l.name)
 		l.isInterBroker = strings.EqualFold(l.name, interBroker) || interBroker == "" && t.isBitnami && l.name == "INTERNAL"
-		if l.protocol = cmp.Or(protocols[l.name], l.name); l.isController && protocols[l.name] == "" {
+		if l.protocol = cmp.Or(protocols[l.name], l.name); l.isController && protocols[l.name] == "" && !isProtocol(l.name) {
 			l.protocol = "PLAINTEXT"
 		}
-		if !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, l.protocol) {
+		if !isProtocol(l.protocol) {
 			return fmt.Errorf("listener %s has no protocol; add %[1]s:PROTOCOL to %s, where PROTOCOL is SASL_SSL, SSL, SASL_PLAINTEXT or PLAINTEXT", l.name, t.origin("listener.security.protocol.map"))
 		}
 		if l.host == "0.0.0.0" || l.host == "::" { // without a host, a listener need not be advertised
@@ -92,6 +92,10 @@ func (t *translation) readListeners() (err error) {
 		}
 	}
 	return nil
+}
+
+func isProtocol(name string) bool {
+	return slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, name)
 }
 
 func (t *translation) isControllerName(name string) bool {

@@ -31,8 +31,11 @@ func (n *Node) Secret() ([]byte, error) {
 }
 
 // isProtected reports whether any listener has logins or TLS. A node that is only a broker has no
-// listener for controllers, and finds that one in the map of protocols.
+// listener for controllers, and finds that one in the map of protocols, or by its name.
 func (t *translation) isProtected() bool {
+	if slices.ContainsFunc([]string{"SSL", "SASL_PLAINTEXT", "SASL_SSL"}, t.isControllerName) {
+		return true
+	}
 	for _, pair := range config.SplitList(strings.ToUpper(t.node.Settings["listener.security.protocol.map"])) {
 		if name, protocol, _ := strings.Cut(pair, ":"); t.isControllerName(strings.TrimSpace(name)) && strings.TrimSpace(protocol) != "PLAINTEXT" {
 			return true

@@ -179,6 +179,8 @@ var refusals = map[string]string{
 
 	// The secret of a cluster with logins or TLS is never from a value that others know.
 	logins: "KRAFTGO_CLUSTER_SECRET",
+	three + "KAFKA_CONTROLLER_LISTENER_NAMES=SSL\nKAFKA_LISTENERS=IN://:9092,SSL://:9093":                                           "KRAFTGO_CLUSTER_SECRET",
+	three + "KAFKA_CONTROLLER_LISTENER_NAMES=SSL\nKAFKA_LISTENERS=IN://:9092\nKAFKA_PROCESS_ROLES=broker":                           "KRAFTGO_CLUSTER_SECRET",
 	three + "listener.security.protocol.map=IN:SASL_SSL":                                                                            "KRAFTGO_CLUSTER_SECRET",
 	three + "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=IN:PLAINTEXT,CONTROLLER:SSL\nKAFKA_PROCESS_ROLES=broker\nKAFKA_LISTENERS=IN://:1": "KRAFTGO_CLUSTER_SECRET",
 	jaas + "/jaas<KafkaServer { PlainLoginModule required user_client=" + password + "; };":                                         "KRAFTGO_CLUSTER_SECRET",
