@@ -63,7 +63,7 @@ func (t *translation) translateLogins() error {
 		err = t.useJAASFile(name, string(content))
 	}
 	if err == nil && t.isBitnami {
-		err = t.translateBitnamiUsers()
+		err = t.translateBitnamiUsers(name != "")
 	}
 	return err
 }
@@ -139,9 +139,9 @@ func isKnownModule(class string) bool {
 
 // translateBitnamiUsers makes the users that Bitnami's variables name. Those for PLAIN are in the
 // settings, and those for SCRAM are stored when the cluster is founded.
-func (t *translation) translateBitnamiUsers() error {
+func (t *translation) translateBitnamiUsers(hasJAASFile bool) error {
 	// A login that everybody knows is made only where that image would make it for certain.
-	hasDefaults := t.origins["listeners"] == "KAFKA_CFG_LISTENERS"
+	hasDefaults := t.origins["listeners"] == "KAFKA_CFG_LISTENERS" && !hasJAASFile
 	split := func(variable, standard string) []string {
 		if !hasDefaults {
 			standard = ""

@@ -115,6 +115,10 @@ func TestVariablesBecomeSettings(t *testing.T) {
 		},
 		"Bitnami's default user":    {bitnami, want{"Users": "[{user bitnami SCRAM-SHA-256} {user bitnami SCRAM-SHA-512}]"}},
 		"no default user elsewhere": {logins + "cluster.secret=x\nKAFKA_CFG_NODE_ID=1", want{"Users": "[]", "listener.name.in.plain.sasl.jaas.config": "PlainLoginModule required;"}},
+		"no default user beside a JAAS file": {
+			bitnami + `/bitnami/kafka/config/kafka_jaas.conf<KafkaServer { a.ScramLoginModule required; };`,
+			want{"Users": "[]", "listener.name.internal.plain.sasl.jaas.config": "PlainLoginModule required;"},
+		},
 		"Bitnami's JKS": {
 			bitnamiTLS + "KAFKA_CERTIFICATE_PASSWORD=pass",
 			want{"ssl.keystore.location": "/opt/bitnami/kafka/config/certs/kafka.keystore.jks", "ssl.keystore.password": "pass", "ssl.client.auth": "required"},
