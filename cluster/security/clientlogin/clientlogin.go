@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
@@ -52,7 +53,7 @@ func Options(properties map[string]string) (options []kgo.Opt, notes []string, e
 		if strings.EqualFold(properties["enable.ssl.certificate.verification"], "false") {
 			notes = append(notes, "enable.ssl.certificate.verification=false is ignored; name the brokers' authority in ssl.ca.location")
 		}
-		options = append(options, kgo.DialTLSConfig(config))
+		options = append(options, kgo.Dialer(withTLS(new(net.Dialer).DialContext, config, commandDialTimeout)))
 	}
 	if usesSASL {
 		option, err := saslOption(properties, false)

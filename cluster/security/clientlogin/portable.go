@@ -2,7 +2,6 @@ package clientlogin
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -239,7 +238,7 @@ func PortableOptions(portable map[string]string, dial Dial) ([]kgo.Opt, error) {
 		if err != nil {
 			return nil, err
 		}
-		dial = withTLS(dial, config)
+		dial = withTLS(dial, config, 2*connectTimeout)
 	}
 	options := []kgo.Opt{kgo.Dialer(dial)}
 	if id := portable["client.id"]; id != "" {
@@ -281,30 +280,6 @@ func checkPortable(portable map[string]string) error {
 		}
 	}
 	return err
-}
-
-// withTLS returns a Dial that does a TLS handshake on the connections of dial.
-func withTLS(dial Dial, config *tls.Config) Dial {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		host, _, err := net.SplitHostPort(address)
-		if err != nil {
-			return nil, err
-		}
-		plain, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		forHost := config.Clone()
-		forHost.ServerName = host
-		conn := tls.Client(plain, forHost)
-		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-		defer cancel()
-		if err := conn.HandshakeContext(ctx); err != nil {
-			_ = plain.Close() // the handshake's error says more
-			return nil, err
-		}
-		return conn, nil
-	}
 }
 
 // HasSecret reports whether portable properties have a password, a private key, a token, a keytab or a ticket.
