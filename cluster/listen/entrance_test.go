@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -85,10 +86,18 @@ func TestOnlyNamedProxiesSayWhoTheClientIs(t *testing.T) {
 		send(t, c, append([]byte(header), heartbeat(1, 1)...))
 		wantClosed(t, "after "+header, c)
 	}
-	elsewhere := startListener(t, Options{Proxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}, handle)
-	c := dial(t, elsewhere)
-	send(t, c, append([]byte(proxyHeader(t, 1, "192.0.2.7:50")), heartbeat(1, 1)...))
-	wantClosed(t, "a header of a peer that is no proxy", c)
+	for _, config := range []func() *tls.Config{nil, func() *tls.Config { return &tls.Config{} }} {
+		var log bytes.Buffer
+		elsewhere := startListener(t, Options{Proxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, TLS: config, Log: slog.New(slog.NewTextHandler(&log, nil))}, handle)
+		for _, version := range []byte{1, 2} {
+			c := dial(t, elsewhere)
+			send(t, c, append([]byte(proxyHeader(t, version, "192.0.2.7:50")), heartbeat(1, 1)...))
+			wantClosed(t, "a header of a peer that is no proxy", c)
+		}
+		if err := elsewhere.Close(t.Context()); err != nil || strings.Count(log.String(), "proxy.protocol.addresses") != 2 {
+			t.Errorf("the log has %q (%v); want that it names the setting twice", &log, err)
+		}
+	}
 }
 
 // echoRoute passes the name "other" to a server that returns all bytes, once it has them all.

@@ -126,6 +126,9 @@ func (s *frameSource) frameSize(have []byte) (size int, ok bool, err error) {
 	if size > limit && have[0] == tlsHandshake && have[1] == tlsMajor {
 		return 0, false, errTLS
 	}
+	if size > limit && beginsProxyHeader(have[:4]) {
+		return 0, false, &setupError{unexpectedProxyHeader}
+	}
 	if size < 8 || size > limit {
 		return 0, false, s.newFrameError(have, fmt.Sprintf("a request of %d bytes, allowed are 8 to %d", size, limit))
 	}

@@ -20,6 +20,13 @@ const (
 
 var errNoProxyHeader = errors.New("the peer is in proxy.protocol.addresses, and sends no header of the PROXY protocol: turn the protocol on in the load balancer, or take its address out of the setting")
 
+const unexpectedProxyHeader = "the peer sends a header of the PROXY protocol; if it is your load balancer, add its address to proxy.protocol.addresses"
+
+// beginsProxyHeader reports whether the first four or five bytes of a connection are those of a header.
+func beginsProxyHeader(first []byte) bool {
+	return bytes.HasPrefix(proxyproto.SIGV1, first) || bytes.HasPrefix(proxyproto.SIGV2, first)
+}
+
 // readProxyHeader reads a header of the PROXY protocol, of version 1 or 2, and returns the client's
 // address. That is the peer's own if the header names no client. It reads no byte behind the header.
 func readProxyHeader(c net.Conn) (net.Addr, error) {

@@ -31,6 +31,8 @@ func (c *Conn) handshake() error {
 		switch {
 		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
 			return err // the client hung up, as the health checks of load balancers do
+		case errors.As(err, &plain) && beginsProxyHeader(plain.RecordHeader[:]):
+			return &setupError{unexpectedProxyHeader}
 		case errors.As(err, &plain) && plain.Conn != nil:
 			return &setupError{"the client does not speak TLS, and this listener does: set security.protocol on the client"}
 		case errors.Is(err, context.DeadlineExceeded):
