@@ -94,6 +94,9 @@ func (t *translation) findPeers() error {
 		return fmt.Errorf("%s is for brokers with ZooKeeper, and kraftgo finds its nodes by the voters of KRaft. Remove it, and with several brokers give each KAFKA_NODE_ID and KAFKA_CONTROLLER_QUORUM_VOTERS=1@HOST:9093,2@HOST:9093,3@HOST:9093", t.origin("zookeeper.connect"))
 	}
 	roles := config.SplitList(t.take("process.roles"))
+	if i := slices.IndexFunc(roles, func(role string) bool { return role != "broker" && role != "controller" }); i >= 0 {
+		return fmt.Errorf("%s has the role %q; write broker or broker,controller, in a list of Compose without quotes", t.origin("process.roles"), roles[i])
+	}
 	if len(roles) > 0 && !slices.Contains(roles, "broker") {
 		return fmt.Errorf("%s lacks the role broker, and every kraftgo node is a broker. Remove the containers that are only controllers, give three of the brokers the roles broker,controller, and name these as the voters", t.origin("process.roles"))
 	}

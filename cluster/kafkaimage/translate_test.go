@@ -167,6 +167,7 @@ var refusals = map[string]string{
 	one + confluentDataDir + "/meta.properties<version=1":           "kraftgo manual kafka-migration",
 	one + "KAFKA_LOG_DIRS=/a,/b\n/b/meta.properties<version=1":      "/b has the data of Apache Kafka",
 	one + confluentDataDir + "/meta.properties<denied":              "as the owner",
+	three + `KAFKA_PROCESS_ROLES="broker,controller"`:               "without quotes",
 	three + "KAFKA_PROCESS_ROLES=controller":                        "lacks the role broker",
 	three + "KAFKA_LISTENERS=CONTROLLER://:9093":                    "only listeners for controllers",
 	three + "KAFKA_NODE_ID=4":                                       "its id is not in",

@@ -212,7 +212,7 @@ func (b *binder) advertised(listener string) (string, error) {
 	}
 	own, err := b.reachableHost(host)
 	if err != nil {
-		return "", fmt.Errorf("%s listens on every address (%s), and it is not clear which one other nodes can reach: %w; give --set %s.advertised.listener=HOST:%s", listener, bound, err, listener, port)
+		return "", fmt.Errorf("%s listens on every address (%s), and it is not clear which one other nodes can reach: %w; give --set %s.advertised.listener=HOST:%s, or the variable KRAFTGO_%s_ADVERTISED_LISTENER", listener, bound, err, listener, port, strings.ToUpper(listener))
 	}
 	return net.JoinHostPort(own, port), nil
 }
