@@ -26,6 +26,7 @@ func newDivergingSites(t *testing.T) (source, target *site) {
 	}
 	_, err := (&kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}).RequestWith(source.ctx, source.client)
 	source.check(err)
+	source.awaitTopic("t")
 	source.awaitText("3 voters", func() string {
 		q, _ := source.Quorum(source.ctx)
 		return fmt.Sprint(q.CountVoters(), " voters")

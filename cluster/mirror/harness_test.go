@@ -122,6 +122,12 @@ func (s *site) create(topic string, partitions int32, settings ...string) {
 	}
 	_, err := s.admin.CreateTopic(s.ctx, partitions, -1, values, topic)
 	s.check(err)
+	s.awaitTopic(topic)
+}
+
+// awaitTopic waits until each broker has a new topic in its metadata.
+func (s *site) awaitTopic(topic string) {
+	s.Helper()
 	for _, n := range s.nodes {
 		s.await("each broker has "+topic, func() string {
 			response, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(s.ctx, s.client.Broker(int(n.Broker())))
