@@ -162,7 +162,11 @@ func TestArrivalsCountForTheLimits(t *testing.T) {
 	first, second := open("192.0.2.1:1", 1), open("192.0.2.2:1", 2)
 	wantClosed(t, "a second connection of one client", open("192.0.2.1:2", 2))
 	silent := dial(t, l)
-	wantClosed(t, "a fourth connection", dial(t, l))
+	if fourth, err := net.Dial("tcp", l.Addr().String()); err == nil { // the reset may come before Dial returns
+		defer fourth.Close()
+		_ = fourth.SetDeadline(time.Now().Add(20 * time.Second))
+		wantClosed(t, "a fourth connection", fourth)
+	}
 	if n := l.Connections(); n != 3 {
 		t.Errorf("%d connections count, want 3", n)
 	}
