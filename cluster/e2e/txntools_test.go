@@ -113,7 +113,7 @@ func parseJSON[T any](t *testing.T, text string) (out T) {
 func TestTransactionCommands(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
-	c := startTxnCluster(t, "transaction.partition.verification.enable=false", "broker.session.timeout.ms=60000", "replica.lag.time.max.ms=2000")
+	c := startTxnCluster(t, "transaction.partition.verification.enable=false", "broker.session.timeout.ms=300000", "replica.lag.time.max.ms=2000")
 	client := c.client()
 	defer client.Close()
 	admin, ctx := kadm.NewClient(client), t.Context()
