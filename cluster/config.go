@@ -40,6 +40,9 @@ type Config struct {
 	// Readmit lets a broker that was removed from the cluster come back, with the replicas in its
 	// directory.
 	Readmit bool
+	// Rejoin is as Readmit, but only if no replica is assigned to that broker. It also ends the
+	// broker's cordon.
+	Rejoin bool
 	// ReplaceIfCopied is as Replace, but only if other brokers have all records of that directory.
 	ReplaceIfCopied bool
 	// Replace lets this directory take the place of another directory with the same broker id. The

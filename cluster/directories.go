@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/seeds"
 	"github.com/kraftgo/kraftgo/cluster/security/protection"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -43,6 +44,11 @@ func (n *Node) openDirectory() (err error) {
 	}
 	if o.Broker, err = givenBrokerID(c.Settings); err != nil {
 		return err
+	}
+	if id, err := podBrokerID(c.Settings); err != nil {
+		return err
+	} else if id != nil && c.Found && o.Broker < 0 {
+		o.Broker = *id
 	}
 	n.seeds = seeds.Seeds{Addresses: c.Seeds, Secrets: n.connections.secrets, Expect: c.Expect, Dial: n.testHooks.Dial, Log: n.log}
 	if c.Join {
@@ -104,6 +110,15 @@ func givenBrokerID(settings map[string]string) (wire.BrokerID, error) {
 		}
 	}
 	return id, nil
+}
+
+// podBrokerID returns the id that a new broker prefers because of its pod; nil: it has no pod.
+func podBrokerID(settings map[string]string) (*wire.BrokerID, error) {
+	if settings[config.PodName] == "" {
+		return nil, nil
+	}
+	number, err := config.PodNumber(settings[config.PodName])
+	return new(wire.BrokerID(number)), err
 }
 
 // checkSecure returns an error if [Config.Secure] is set for a node that founds no cluster.

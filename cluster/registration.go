@@ -26,11 +26,19 @@ func (n *Node) register() error {
 	if err != nil {
 		return err
 	}
+	preferred, err := podBrokerID(n.config.Settings)
+	if err != nil {
+		return err
+	}
+	if r.Broker >= 0 {
+		preferred = nil
+	}
 	client := n.connections.client
 	agent := lifecycle.StartAgent(lifecycle.AgentOptions{
 		Cluster: n.dir.ClusterID(), Registration: r, Readmit: n.config.Readmit, Replace: n.config.Replace, ReplicaDamage: n.partitions.damage, Register: client.Register, Heartbeat: client.Heartbeat,
 		Applied: n.metadata.Published, State: n.stateHash, LogEnd: n.quorum.LastIndex, Log: n.log, OnGiveUp: n.onRefused, ReplaceIfCopied: n.config.ReplaceIfCopied,
 		HeartbeatInterval: n.settings.atStart.Membership.HeartbeatInterval, SessionTimeout: n.settings.atStart.Membership.SessionTimeout, UsesLeases: n.settings.atStart.Membership.UsesLeases,
+		Rejoin: n.config.Rejoin, PreferredID: preferred,
 	})
 	n.agent.Store(agent)
 	registered, err := agent.AwaitRegistration(n.run.ctx)
@@ -143,6 +151,13 @@ func (n *Node) noteRegistration(id wire.BrokerID) error {
 // ErrDecommissioned is the reason why a node stops after it was removed from its cluster as
 // planned. Such a node had no replicas any more.
 var ErrDecommissioned = errors.New("the node was removed from the cluster, and had no replicas any more")
+
+// IsRemoved reports whether a node has ended, or could not start, because its broker was removed from
+// the cluster.
+func IsRemoved(ended error) bool {
+	refusal, _ := errors.AsType[*control.Refusal](ended)
+	return errors.Is(ended, lifecycle.ErrRemoved) || refusal != nil && refusal.Code == wire.ErrBrokerIDNotRegistered
+}
 
 // onRefused is called when the controller refuses the heartbeats of this node for good. It ends the
 // node.

@@ -36,6 +36,9 @@ type AgentOptions struct {
 	Replace   bool              // an operator lets this directory take over the id of a broker that is down
 	// ReplaceIfCopied is as Replace, but only if other brokers have all records of that broker.
 	ReplaceIfCopied bool
+	// Rejoin and PreferredID are those of [RegisterRequest].
+	Rejoin      bool
+	PreferredID *wire.BrokerID
 	// OnGiveUp is called with the reason when the heartbeats end for good. This happens if the
 	// controller refuses this broker, and also if the broker's metadata differs from the
 	// controller's.
@@ -351,7 +354,7 @@ func (a *Agent) step(ctx context.Context) (soon bool, err error) {
 		damage := a.opts.ReplicaDamage()
 		r, err := a.opts.Register(ctx, RegisterRequest{
 			Cluster: a.opts.Cluster, Registration: a.opts.Registration, Lossy: damage.Lossy, Suspects: damage.Suspects, Readmit: a.opts.Readmit, Replace: a.opts.Replace,
-			ReplaceIfCopied: a.opts.ReplaceIfCopied,
+			ReplaceIfCopied: a.opts.ReplaceIfCopied, Rejoin: a.opts.Rejoin, PreferredID: a.opts.PreferredID,
 		})
 		switch {
 		case errors.As(err, &refusal):
@@ -363,7 +366,7 @@ func (a *Agent) step(ctx context.Context) (soon bool, err error) {
 		a.opts.Registration.Broker = r.Broker
 		// The permission of the operator is used up. If the broker is removed or replaced from now
 		// on, a later registration is refused.
-		a.opts.Readmit, a.opts.Replace, a.opts.ReplaceIfCopied = false, false, false
+		a.opts.Readmit, a.opts.Replace, a.opts.ReplaceIfCopied, a.opts.Rejoin = false, false, false, false
 		a.update(func() { a.mu.registered, a.mu.epoch = r, r.Epoch })
 		return true, nil
 	}

@@ -21,6 +21,10 @@ type RegisterRequest struct {
 	Replace bool `json:"Replace"`
 	// The directory may take over that id if other brokers have all records of the broker.
 	ReplaceIfCopied bool `json:"ReplaceIfCopied,omitempty"`
+	// The broker may come back if it was decommissioned: see [control.PlanRejoin].
+	Rejoin bool `json:"Rejoin,omitempty"`
+	// PreferredID is for a new broker without an id: see [control.TakePreferredID].
+	PreferredID *wire.BrokerID `json:"PreferredID,omitempty"`
 }
 
 // RegisterResponse has the broker's id and its epoch.

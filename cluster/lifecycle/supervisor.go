@@ -324,22 +324,33 @@ func (l *Supervisor) Register(ctx context.Context, r RegisterRequest) (RegisterR
 			return RegisterResponse{}, &control.Refusal{Code: wire.ErrDuplicateBrokerRegistration, Message: fmt.Sprintf("Broker %d runs from this directory already, at %s. So the refused node runs from a copy of the directory. Stop the refused node, and remove the copy. If you need this node, let it join with a new directory.", previous.Broker, previous.Internal)}
 		}
 	}
+	// The id of a founder looks free until the founder has registered.
+	if r.PreferredID != nil && r.Registration.Directory != l.opts.Self && len(image.Unfenced()) == 0 && image.BrokerByDirectory(l.opts.Self) == nil {
+		return RegisterResponse{}, errors.New("the controller's own broker has not registered yet; try again")
+	}
 	var refusal *control.Refusal
 	var id wire.BrokerID
 	err := l.opts.Controller.Change(ctx, func(m *metadata.Image) (records []metadata.Record) {
-		var readmission []metadata.Record
-		if readmission, refusal = control.CheckReadmission(m, r.Registration.Directory, r.Readmit); refusal != nil {
+		registration, mayReturn := r.Registration, r.Readmit
+		var cleanup, readmission []metadata.Record
+		if r.Rejoin && !mayReturn {
+			cleanup, mayReturn = control.PlanRejoin(m, registration.Directory)
+		}
+		if readmission, refusal = control.CheckReadmission(m, registration.Directory, mayReturn); refusal != nil {
 			return nil
+		}
+		if r.PreferredID != nil {
+			cleanup = append(cleanup, control.TakePreferredID(m, &registration, *r.PreferredID)...)
 		}
 		mayReplace := r.Replace || r.ReplaceIfCopied && len(control.SoleCopies(m, r.Registration.Broker)) == 0
 		if refusal = control.CheckReplace(m, &r.Registration, mayReplace); refusal != nil {
 			return nil
 		}
-		records, id, refusal = control.Register(m, r.Registration, control.Damage{Lossy: r.Lossy, Suspects: r.Suspects})
+		records, id, refusal = control.Register(m, registration, control.Damage{Lossy: r.Lossy, Suspects: r.Suspects})
 		if refusal != nil {
 			return nil
 		}
-		return append(readmission, records...)
+		return slices.Concat(cleanup, readmission, records)
 	})
 	if refusal != nil {
 		return RegisterResponse{}, refusal

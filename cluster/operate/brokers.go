@@ -44,6 +44,8 @@ type Broker struct {
 	// [LevelFeature] that it supports. [Client.FindVersions] sets them too.
 	Release  string `json:"release,omitempty"`
 	MaxLevel int16  `json:"maxLevel,omitempty"`
+	// Pod is the broker's pod in Kubernetes, if it reports one. [Client.FindVersions] sets it too.
+	Pod string `json:"pod,omitempty"`
 	// Bytes is the size of its replicas. [Client.FindSizes] sets it.
 	Bytes *int64 `json:"bytes,omitempty"`
 

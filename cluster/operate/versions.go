@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // These are the read-only settings in which a broker of kraftgo reports its version and commit, and
@@ -15,12 +17,13 @@ const buildSetting, releaseSetting = "kraftgo.build", "kraftgo.release"
 // earlyReleases has the releases that do not report their names, by the highest level that they support.
 var earlyReleases = map[int16]string{1: "0.1", 2: "0.2", 3: "0.3"}
 
-// FindVersions sets Version, Release and MaxLevel of the brokers that are alive and answer. It sends
+// FindVersions sets Version, Release, MaxLevel and Pod of the brokers that are alive and answer. It sends
 // requests to each of them, since a broker reports only its own version.
 func (c *Client) FindVersions(ctx context.Context, brokers []*Broker) {
 	reachable := func(b *Broker) bool { return b.isAlive() && !b.Unreachable }
 	requestEachBroker(ctx, brokers, reachable, func(ctx context.Context, b *Broker) {
-		settings := c.describeSelf(ctx, b.ID, buildSetting, releaseSetting)
+		settings := c.describeSelf(ctx, b.ID, buildSetting, releaseSetting, config.PodName)
+		b.Pod = settings[config.PodName]
 		b.Version, b.MaxLevel = settings[buildSetting], c.maxLevel(ctx, b.ID)
 		b.Release = cmp.Or(settings[releaseSetting], earlyReleases[b.MaxLevel])
 	})

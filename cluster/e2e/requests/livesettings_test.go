@@ -30,7 +30,8 @@ func TestOnlySettingsOfOneNodeAndOfSecurityNeedARestart(t *testing.T) {
 		log.flush.scheduler.interval.ms queued.max.request.bytes cluster.disk.hang.ms broker.session.timeout.ms broker.heartbeat.interval.ms
 		listener.security.protocol.map admin.security.protocol cluster.acls authorizer.class.name super.users allow.everyone.if.no.acl.found
 		connections.max.reauth.ms connection.failed.authentication.delay.ms advertised.domain proxy.protocol.addresses cluster.secret
-		cluster.admin.password cluster.admin.password.file cluster.authority.certificate.file cluster.authority.key.file cluster.certificate.hosts`)
+		cluster.admin.password cluster.admin.password.file cluster.authority.certificate.file cluster.authority.key.file cluster.certificate.hosts
+		cluster.pod.name cluster.pod.uid cluster.pod.listener`)
 	for _, k := range config.All(config.Broker) {
 		family, _, _ := strings.Cut(k.Name, ".")
 		wantFixed := slices.Contains(fixed, k.Name) || slices.Contains([]string{"ssl", "sasl", "delegation", "audit", "config", "console"}, family)

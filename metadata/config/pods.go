@@ -1,0 +1,30 @@
+package config
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// The settings of a node that is a pod of a StatefulSet in Kubernetes.
+const (
+	PodName     = "cluster.pod.name"
+	PodUID      = "cluster.pod.uid"
+	PodListener = "cluster.pod.listener"
+)
+
+var podKeys = []Key{
+	{Name: PodName, Scope: Broker, Type: String, NullDefault: true, Doc: "The name of the node's pod in a StatefulSet, such as events-2. A new broker takes the pod's number as its id if that is free. (kraftgo's own)"},
+	{Name: PodUID, Scope: Broker, Type: String, NullDefault: true, Doc: "The UID of the node's pod. A decommissioned broker then stays idle in that pod, and joins again in a new one. (kraftgo's own)"},
+	{Name: PodListener, Scope: Broker, Type: String, NullDefault: true, Doc: "The listener to whose port in advertised.listeners the pod's number is added, as for NodePorts. (kraftgo's own)"},
+}
+
+// PodNumber returns the number at the end of the name of a StatefulSet's pod.
+func PodNumber(name string) (int, error) {
+	at := strings.LastIndexByte(name, '-')
+	number, err := strconv.ParseUint(name[at+1:], 10, 16)
+	if at < 1 || err != nil {
+		return 0, fmt.Errorf("%s=%s: want the name of a StatefulSet's pod, which ends with a number below 65536, as in events-2", PodName, name)
+	}
+	return int(number), nil
+}
