@@ -5,7 +5,7 @@ import "github.com/urfave/cli/v2"
 // commands returns all commands, in the order in which help lists them.
 func commands() []*cli.Command {
 	return []*cli.Command{
-		devCommand(), initCommand(), joinCommand(), startCommand(), runCommand(), containerCommand(), configCommand(),
+		devCommand(), initCommand(), joinCommand(), startCommand(), runCommand(), containerCommand(), kubernetesCommand(), configCommand(),
 		topicCommand(), produceCommand(), consumeCommand(), groupCommand(), txnCommand(), userCommand(), aclCommand(), quotaCommand(), exportCommand(), applyCommand(),
 		consoleCommand(), clusterCommand(), nodeCommand(), reassignCommand(), mirrorCommand(), metricsCommand(), benchCommand(), storageCommand(), certCommand(), profileCommand(), completionCommand(), completeCommand(),
 		versionCommand(), manualCommand(), helpCommand(),

@@ -39,3 +39,8 @@ func checkMachine(*cli.Context) error { return needsLinux("kraftgo cluster check
 
 // allowReexecution does nothing, since only nodes replace their process.
 func allowReexecution() {}
+
+// Where nodes run, checkNodeSettings checks their settings. Here it only returns an error.
+func checkNodeSettings([]pair) error { return needsLinux("kraftgo kubernetes prepare") }
+
+func noteZone(*cli.Context) error { return needsLinux("kraftgo kubernetes zone") }

@@ -183,6 +183,9 @@ func configOf(c *cli.Context, settings map[string]string) (cluster.Config, error
 	if err := readGivenSecrets(c, &conf); err != nil {
 		return cluster.Config{}, err
 	}
+	if err := configurePod(&conf); err != nil {
+		return cluster.Config{}, err
+	}
 	if c.Command.Name == "run" && conf.Data != "" {
 		// The node may have joined with the token at an earlier start. Then the token is not read
 		// again, since the directory has what the token says, and perhaps a newer secret.
@@ -271,6 +274,9 @@ func runConfigured(c *cli.Context, conf cluster.Config, mode startMode, choose s
 	conf.Log = log
 	switch {
 	case err == nil:
+		if err := noteServed(conf); err != nil {
+			return errors.Join(err, stopNodes([]*cluster.Node{n}))
+		}
 		logReady(conf.Log, n, conf.Data)
 		printReady(c, n, conf, mode)
 		err = serve(ctx, conf.Log, n)
@@ -282,7 +288,7 @@ func runConfigured(c *cli.Context, conf cluster.Config, mode startMode, choose s
 		// may be unable to start again, and --readmit and --replace are for one start only.
 		return err
 	}
-	if err != nil && ctx.Err() == nil {
+	if err = idleIfRemoved(ctx, conf, err); err != nil && ctx.Err() == nil {
 		err = restartNode(ctx, endSignalHandling, c, conf, err)
 	}
 	return err
@@ -432,7 +438,7 @@ func logLevel(settings map[string]string) *slog.LevelVar {
 func printReady(c *cli.Context, n *cluster.Node, conf cluster.Config, mode startMode) {
 	a, dir, w := n.Address(), conf.Data, textOutput(c, conf.Settings)
 	fmt.Fprintf(c.App.Writer, "ready cluster=%s broker=%d client=%s internal=%s gossip=%s admin=%s\n", a.Cluster, a.Broker, a.Client, a.Internal, a.Gossip, a.Admin)
-	if c.Command.Name == "container" { // the next steps are for a terminal, and for other commands
+	if c.Command.Name == "container" || conf.Settings[config.PodName] != "" { // the next steps are for a terminal, and for other commands
 		return
 	}
 	switch mode {

@@ -71,7 +71,14 @@ func nodeList(c *cli.Context) error {
 		s.cluster.FindSizes(s.ctx, survey.Brokers)
 		return printData(c, survey.Brokers, func(t *table) {
 			// The column OFFLINE counts the broker's replicas whose partition has no leader.
-			t.addRow("BROKER", "ADDRESS", "RACK", "STATE", "QUORUM", "LEADS", "HOLDS", "OFFLINE", "VERSION", "BYTES", "RELEASE", "LEVEL")
+			hasPods := slices.ContainsFunc(survey.Brokers, func(b *operate.Broker) bool { return b.Pod != "" })
+			addRow := func(pod string, cells ...any) {
+				if hasPods {
+					cells = append(cells, pod)
+				}
+				t.addRow(cells...)
+			}
+			addRow("POD", "BROKER", "ADDRESS", "RACK", "STATE", "QUORUM", "LEADS", "HOLDS", "OFFLINE", "VERSION", "BYTES", "RELEASE", "LEVEL")
 			for _, b := range survey.Brokers {
 				size, level := "", ""
 				if b.MaxLevel > 0 {
@@ -80,7 +87,7 @@ func nodeList(c *cli.Context) error {
 				if b.Bytes != nil {
 					size = operate.FormatBytes(*b.Bytes)
 				}
-				t.addRow(b.ID, b.Address(), b.Rack, formatState(b), b.Quorum, b.Leads, b.ReplicaCount, b.LeaderlessReplicas, b.Version, size, b.Release, level)
+				addRow(b.Pod, b.ID, b.Address(), b.Rack, formatState(b), b.Quorum, b.Leads, b.ReplicaCount, b.LeaderlessReplicas, b.Version, size, b.Release, level)
 			}
 		})
 	})
@@ -125,6 +132,7 @@ func nodeDescribe(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
+		s.cluster.FindVersions(s.ctx, []*operate.Broker{b})
 		out := nodeDetail{Broker: b, Partitions: []nodePartition{}}
 		for _, p := range b.Partitions {
 			out.Partitions = append(out.Partitions, nodePartition{p.Topic, p.Partition, p.Leader, p.Replicas, p.ISR})
@@ -138,6 +146,9 @@ func nodeDescribe(c *cli.Context) error {
 		return printData(c, out, func(t *table) {
 			t.addRow("broker", b.ID)
 			t.addRow("address", b.Address())
+			if b.Pod != "" {
+				t.addRow("pod", b.Pod)
+			}
 			t.addRow("rack", b.Rack)
 			t.addRow("state", formatState(b))
 			t.addRow("quorum", b.Quorum)

@@ -32,10 +32,14 @@ func probeCommand() *cli.Command {
 			&cli.BoolFlag{Name: "synced", Usage: "ask whether it has caught up since its start, also with the replicas of a broker that it replaces"},
 			&cli.BoolFlag{Name: "restart", Usage: "ask whether a node may be stopped now: all brokers are there, and all replicas are in sync"},
 			&cli.DurationFlag{Name: "wait", Usage: "ask again until the answer is yes, for at most this `TIME`"},
-			&cli.StringFlag{Name: "admin", Value: "127.0.0.1:9644", Usage: "the admin listener of the node, `HOST:PORT`", EnvVars: []string{"KRAFTGO_ADMIN_LISTENER"}},
+			adminFlag(),
 		},
 		Action: endOnSignal(nodeProbe),
 	}
+}
+
+func adminFlag() cli.Flag {
+	return &cli.StringFlag{Name: "admin", Value: "127.0.0.1:9644", Usage: "the admin listener of the node, `HOST:PORT`", EnvVars: []string{"KRAFTGO_ADMIN_LISTENER"}}
 }
 
 func nodeProbe(c *cli.Context) error {
@@ -58,21 +62,29 @@ func nodeProbe(c *cli.Context) error {
 	if c.Duration("wait") < 0 {
 		return fmt.Errorf("--wait %s: want a time above 0", c.Duration("wait"))
 	}
-	host, port, err := net.SplitHostPort(c.String("admin"))
+	p, err := proberOf(c)
 	if err != nil {
-		return fmt.Errorf("--admin: %w; want HOST:PORT, as the node prints it behind admin=", err)
+		return err
 	}
-	if !isPort(port) { // the HTTP client would use port 80 in place of an empty one
-		return fmt.Errorf("--admin %s: %q is no port; want HOST:PORT, as the node prints it behind admin=", c.String("admin"), port)
-	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() { // it listens on all addresses
-		host = "127.0.0.1"
-	}
-	p := newProber(net.JoinHostPort(host, port))
 	if err := p.waitForYes(c.Context, path, c.Duration("wait")); err != nil {
 		return refuse("%w", err)
 	}
 	return nil
+}
+
+// proberOf returns the prober for the address in --admin.
+func proberOf(c *cli.Context) (prober, error) {
+	host, port, err := net.SplitHostPort(c.String("admin"))
+	if err != nil {
+		return prober{}, fmt.Errorf("--admin: %w; want HOST:PORT, as the node prints it behind admin=", err)
+	}
+	if !isPort(port) { // the HTTP client would use port 80 in place of an empty one
+		return prober{}, fmt.Errorf("--admin %s: %q is no port; want HOST:PORT, as the node prints it behind admin=", c.String("admin"), port)
+	}
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() { // it listens on all addresses
+		host = "127.0.0.1"
+	}
+	return newProber(net.JoinHostPort(host, port)), nil
 }
 
 // prober asks the admin listener of a node.

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 func runCommand() *cli.Command {
@@ -64,6 +65,10 @@ func chooseStart(ctx context.Context, c *cli.Context, conf *cluster.Config) (sta
 	b, err := readFoundingFlags(c)
 	// A node that is alone, and makes its own secrets, may start again in a directory of any kind.
 	conf.RequireSecure = conf.RequireSecure || conf.Secure && (b.Nodes != 1 || len(conf.Seeds) > 0)
+	// Pods that were added later must not found a second cluster while the first ones are down.
+	if number, err := config.PodNumber(conf.Settings[config.PodName]); err == nil && number >= b.Nodes {
+		b.Nodes = 0
+	}
 	// A cluster with a secret usually has nodes on several machines. So this node must listen on
 	// addresses that other machines reach.
 	if len(conf.Secret) > 0 || conf.Secure {

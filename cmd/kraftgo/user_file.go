@@ -108,8 +108,7 @@ func (s *session) connectionProperties(own map[string]string) string {
 
 // javaLogin returns the login for Kafka's Java clients, and the trust store in own.
 func javaLogin(own map[string]string, hasTLS bool, user, password string) string {
-	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
-	text := config.FormatProperty("sasl.jaas.config", `org.apache.kafka.common.security.scram.ScramLoginModule required username="`+quote(user)+`" password="`+quote(password)+`";`)
+	text := config.FormatProperty("sasl.jaas.config", scramLogin(user, password))
 	if !hasTLS {
 		return text
 	}
@@ -122,4 +121,10 @@ func javaLogin(own map[string]string, hasTLS bool, user, password string) string
 		}
 	}
 	return text
+}
+
+// scramLogin returns the value of sasl.jaas.config with which a user logs in.
+func scramLogin(user, password string) string {
+	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
+	return `org.apache.kafka.common.security.scram.ScramLoginModule required username="` + quote(user) + `" password="` + quote(password) + `";`
 }

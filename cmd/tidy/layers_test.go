@@ -122,6 +122,7 @@ var allowedImports = map[string]string{
 	"cluster/kraftgotest":            "cluster cluster/kraftgotest/port",
 	"cluster/kraftgotest/port":       "",
 	"cluster/kraftgotest/wait":       "",
+	"cluster/kubernetes":             "metadata/config cluster/operate",
 	"cluster/lifecycle":              "wire wire/mutant metadata metadata/config metadata/control metadata/quorum cluster/settings",
 	"cluster/listen":                 "wire wire/message replication/burst cluster/auth cluster/host/socket",
 	"cluster/listen/login":           "wire wire/message cluster/listen cluster/security/sasl",
@@ -160,10 +161,10 @@ var allowedImports = map[string]string{
 
 	"cmd/bench": "storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
-		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/measure
+		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
 		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
 		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/tlskeys`,
-	"cmd/release": "metadata cluster/buildinfo",
+	"cmd/release": "metadata cluster/admin/dashboards cluster/buildinfo",
 	"cmd/tidy":    "",
 	"cmd/wiregen": "",
 }

@@ -1,0 +1,130 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+const (
+	// settleLimit is how long a shrink waits for a pod that restarts, or for a vote to move.
+	settleLimit = 30 * time.Second
+	// maxNamedTopics is how many topics a refusal names.
+	maxNamedTopics = 10
+)
+
+// Shrink takes the brokers of all pods beyond the set out of the cluster: it drains them, removes
+// them one at a time, and waits until other brokers have their votes. After an error, these pods must
+// stay. A further call goes on where this one ended.
+func (s Set) Shrink(ctx context.Context, c *operate.Client, o operate.MoveOptions, report func(operate.Event)) error {
+	var survey operate.Survey
+	err := Retry(ctx, settleLimit, func(ctx context.Context) (err error) {
+		if survey, err = c.Survey(ctx); err != nil {
+			return err
+		}
+		return s.CheckComplete(survey)
+	})
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	leaving := slices.DeleteFunc(slices.Clone(survey.Brokers), func(b *operate.Broker) bool { return s.podOf(b) < s.Pods })
+	if err := s.checkRoom(ctx, c, survey, leaving); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	o.Wait = true
+	if err := drainAll(ctx, c, leaving, o, report); err != nil {
+		return err
+	}
+	for _, b := range slices.Backward(leaving) {
+		if err := c.Decommission(ctx, b.ID, o, report); err != nil {
+			return err
+		}
+		if err := Retry(ctx, settleLimit, func(ctx context.Context) error { return checkVoters(ctx, c) }); err != nil {
+			return err
+		}
+	}
+	// An earlier call may have ended after its last removal.
+	return Retry(ctx, settleLimit, func(ctx context.Context) error { return checkVoters(ctx, c) })
+}
+
+// checkRoom returns an error if the replicas of the leaving brokers cannot all be moved.
+func (s Set) checkRoom(ctx context.Context, c *operate.Client, survey operate.Survey, leaving []*operate.Broker) error {
+	ctx, cancel := context.WithTimeout(ctx, operate.RequestTimeout)
+	defer cancel()
+	layout, err := c.Layout(ctx)
+	if err != nil {
+		return err
+	}
+	isLeaving := func(id int32) bool {
+		return slices.ContainsFunc(leaving, func(b *operate.Broker) bool { return b.ID == id })
+	}
+	tooWide, leaderless := map[string]bool{}, map[string]bool{}
+	for at, p := range layout.Partitions {
+		replicas := p.Replicas
+		if r, ok := layout.Reassignments[at]; ok {
+			replicas = r.Target()
+		}
+		if slices.ContainsFunc(p.Replicas, isLeaving) && p.Leader < 0 {
+			leaderless[at.Topic] = true
+		}
+		room := 0
+		for _, b := range survey.Brokers {
+			if !isLeaving(b.ID) && (slices.Contains(replicas, b.ID) || isAlive(b) && !b.Cordoned) {
+				room++
+			}
+		}
+		if slices.ContainsFunc(replicas, isLeaving) && len(replicas) > room {
+			tooWide[at.Topic] = true
+		}
+	}
+	switch {
+	case len(tooWide) > 0:
+		return fmt.Errorf("these topics have more replicas than the brokers that stay and are not cordoned can hold: %s. Keep more nodes, or lower their replicas with 'kraftgo topic alter TOPIC --replicas %d'", nameTopics(tooWide), s.Pods)
+	case len(leaderless) > 0:
+		return fmt.Errorf("these topics have partitions without a leader, so their replicas cannot be moved: %s. See 'kraftgo cluster health'", nameTopics(leaderless))
+	}
+	return nil
+}
+
+func nameTopics(set map[string]bool) string {
+	names := slices.Sorted(maps.Keys(set))
+	if more := len(names) - maxNamedTopics; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamedTopics], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+// drainAll empties brokers. It cordons all first, so that no replica moves from one of them to another.
+func drainAll(ctx context.Context, c *operate.Client, brokers []*operate.Broker, o operate.MoveOptions, report func(operate.Event)) error {
+	for _, b := range brokers {
+		if err := Retry(ctx, settleLimit, func(ctx context.Context) error { return c.Cordon(ctx, b.ID) }); err != nil {
+			return err
+		}
+	}
+	for _, b := range brokers {
+		if err := c.Drain(ctx, b.ID, o, report); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkVoters returns an error while a broker that was removed still has a vote.
+func checkVoters(ctx context.Context, c *operate.Client) error {
+	survey, err := c.Survey(ctx)
+	if err = errors.Join(err, survey.QuorumErr); err != nil {
+		return err
+	}
+	for _, r := range survey.Quorum.Replicas {
+		if r.Role != operate.RoleObserver && survey.Broker(r.Node) == nil {
+			return errors.New("a broker that was removed still has a vote in the metadata quorum: see 'kraftgo cluster quorum'")
+		}
+	}
+	return nil
+}
