@@ -28,6 +28,12 @@ docker:
     mvn -q -B -f cmd/release/testdata/testcontainers/pom.xml dependency:copy-dependencies -DoutputDirectory=$PWD/.cache/testcontainers
     KRAFTGO_RELEASE=$PWD/dist TESTCONTAINERS_JARS=$PWD/.cache/testcontainers go test ./cmd/release -count 1 -run Docker -v -timeout 30m
 
+# the Helm chart and the manifest on a real Kubernetes of its own (as root on Debian; needs micromamba)
+kubernetes RUN="Lab":
+    go run ./cmd/release --only linux-$(go env GOARCH),container,chart .cache/kubernetes-release
+    KRAFTGO_LAB=.cache/kubernetes cmd/release/testdata/kubernetes/lab install
+    KRAFTGO_RELEASE=$PWD/.cache/kubernetes-release KRAFTGO_LAB=$PWD/.cache/kubernetes go test ./cmd/release -count 1 -run {{RUN}} -v -timeout 60m
+
 # formatting, vet, staticcheck, the rules for the source tree
 check:
     test -z "$(gofmt -l .)"

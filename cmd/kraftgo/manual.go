@@ -20,7 +20,7 @@ var manualFiles embed.FS
 
 // manualPages are the names of the pages, in the order in which a reader needs them.
 var manualPages = []string{
-	"tutorial", "console", "transactions", "install", "containers", "load-balancer", "production", "operations", "apply", "balancing", "groups", "queues",
+	"tutorial", "console", "transactions", "install", "containers", "kubernetes", "load-balancer", "production", "operations", "apply", "balancing", "groups", "queues",
 	"repair", "monitoring", "backup", "mirrors", "security", "securing", "certificates",
 	"configuration", "commands", "kafka-differences", "kafka-migration", "benchmarks", "architecture", "extending", "testing", "contributing",
 }

@@ -1,5 +1,5 @@
 // Command release makes the packages of kraftgo: static programs, Debian packages, and files for
-// containers and Kubernetes.
+// containers and Kubernetes, and the Helm chart.
 //
 //	go run ./cmd/release [--only PART,...] [--version VERSION] DIR
 //
@@ -44,7 +44,7 @@ func parts() (out []part) {
 			out = append(out, part{"deb-" + s.arch, func(r *release) error { return r.addDebianPackage(s) }})
 		}
 	}
-	return append(out, part{"container", (*release).addContainerFiles})
+	return append(out, part{"container", (*release).addContainerFiles}, part{"chart", (*release).addChart})
 }
 
 // choose returns the parts that the flag --only names. A word such as deb stands for all parts

@@ -16,7 +16,7 @@ import (
 
 // files are what the packages have beside the program.
 //
-//go:embed files
+//go:embed all:files
 var files embed.FS
 
 // packagedFile returns the text of a file in the folder files.

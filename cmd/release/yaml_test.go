@@ -170,6 +170,8 @@ func kubernetesContainers(t *testing.T) (out []container) {
 			switch v.ValueFrom.FieldRef.FieldPath {
 			case "metadata.name":
 				value = name
+			case "metadata.uid":
+				value = "uid-of-" + name
 			case "metadata.namespace":
 				value = "default"
 			}

@@ -4,7 +4,7 @@
 #   kubectl apply -f kubernetes.yaml
 #
 # Clients in the cluster connect to kraftgo-clients:9092, without a login. For clients outside, see
-# kubernetes-outside.yaml.
+# kubernetes-outside.yaml. The Helm chart also has TLS, logins and racks: see 'kraftgo manual kubernetes'.
 apiVersion: v1
 kind: Service
 metadata:
@@ -91,11 +91,15 @@ spec:
             - --set=listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT
             # The address of a pod changes when it restarts, and its name does not.
             - --set=internal.advertised.listener=$(POD_NAME).kraftgo:9093
+            - --set=cluster.pod.name=$(POD_NAME)
+            - --set=cluster.pod.uid=$(POD_UID)
             - --set=default.replication.factor=3
             - --set=min.insync.replicas=2
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_UID
+              valueFrom: {fieldRef: {fieldPath: metadata.uid}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             # Clients outside connect to kraftgo-0.kafka.example.org:9095 and so on.
@@ -127,7 +131,7 @@ spec:
             # Before it stops, a node waits a while for the replicas on all other nodes too.
             preStop:
               exec:
-                command: [/kraftgo, node, probe, --restart, --wait=2m]
+                command: [/kraftgo, kubernetes, prestop, --wait=2m]
           # The program keeps its heap below the limit, and the rest is for the page cache.
           resources:
             requests: {cpu: "1", memory: 2Gi}

@@ -1,0 +1,60 @@
+{{- $name := include "kraftgo.name" . }}
+{{- $v := .Values }}
+
+{{- /* Refusals that the schema cannot express. */}}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$" $name) }}
+{{- fail (printf "name: %q cannot name a Service. Set name to at most 40 small letters, digits and hyphens, with a letter first" $name) }}
+{{- end }}
+{{- range $setting, $_ := $v.settings }}
+{{- if regexMatch "^((advertised\\.)?listeners|advertised\\.domain|listener\\.security\\.protocol\\.map|(internal|gossip|admin)\\.(advertised\\.)?listener|(broker|node)\\.id|data\\.dir|log\\.dirs?|cluster\\.(seeds|secret.*|admin\\..*|authority\\..*|pod\\..*))$" $setting }}
+{{- fail (printf "settings: the chart sets %s itself. Remove it, and use the values outside, storage and secrets" $setting) }}
+{{- end }}
+{{- end }}
+{{- if and $v.secrets.authority $v.secrets.certificate }}
+{{- fail "secrets: give either authority or certificate" }}
+{{- end }}
+{{- if and (not $v.secure) (or $v.secrets.password $v.secrets.authority $v.secrets.certificate $v.outside.certificateSecret (eq $v.outside.type "onePort")) }}
+{{- fail "secure: a password, certificates and outside.type=onePort need secure=true" }}
+{{- end }}
+{{- if and (eq $v.outside.type "onePort") (not $v.outside.onePort.domain) }}
+{{- fail "outside.onePort.domain: give the domain whose names point to the load balancer, such as kafka.example.com" }}
+{{- end }}
+{{- if and $v.console.ingress.enabled (not $v.console.ingress.host) }}
+{{- fail "console.ingress.host: give the name at which browsers find the console" }}
+{{- end }}
+{{- if and $v.console.ingress.enabled $v.secure (not $v.console.ingress.tlsSecret) }}
+{{- fail "console.ingress.tlsSecret: give a Secret with the certificate for the Ingress, so that no password crosses the network in clear" }}
+{{- end }}
+{{- if and $v.console.ingress.enabled (ge (int $v.console.ingress.pod) (int $v.replicas)) }}
+{{- fail "console.ingress.pod: want a number below replicas" }}
+{{- end }}
+{{- if and (eq $v.rack.from "pod") (not (has $v.rack.label (list "topology.kubernetes.io/zone" "topology.kubernetes.io/region"))) }}
+{{- fail "rack.label: Kubernetes copies only the labels of the zone and the region to pods. Use rack.from=machine" }}
+{{- end }}
+{{- $volumes := list "data" "nodes" "password" "authority" "certificate" "outside" "account" }}
+{{- range concat $v.storage.extra $v.extraVolumes }}
+{{- if has .name $volumes }}
+{{- fail (printf "storage.extra, extraVolumes: the pod has a volume with the name %s already. Choose another name" .name) }}
+{{- end }}
+{{- $volumes = append $volumes .name }}
+{{- end }}
+
+{{- /* Refusals that follow from the cluster in the volumes. 'helm template' cannot see it. */}}
+{{- $before := (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-state")).data }}
+{{- if and $before (include "kraftgo.hasVolumes" .) }}
+{{- if ne $before.secure (toString $v.secure) }}
+{{- fail (printf "secure: the cluster in the volumes data-%s-N was founded with secure=%s, and keeps that. For a new cluster, choose another name, or delete these volumes" $name $before.secure) }}
+{{- end }}
+{{- if and .Release.IsInstall (lt (int $v.replicas) (int $before.replicas)) }}
+{{- fail (printf "replicas: the cluster in the volumes data-%s-N has %s nodes. Install it with replicas=%[2]s; an upgrade to fewer then drains the others" $name $before.replicas) }}
+{{- end }}
+{{- end }}
+# The pods read the number of nodes from here, so that another number does not restart them.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "kraftgo.metadata" (list . "-state") | nindent 2 }}
+  annotations: {helm.sh/resource-policy: keep}
+data:
+  replicas: {{ quote $v.replicas }}
+  secure: {{ quote $v.secure }}

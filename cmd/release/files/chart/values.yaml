@@ -1,0 +1,130 @@
+# The values of the chart. 'kraftgo manual kubernetes' explains their use.
+
+image:
+  repository: kraftgo
+  tag: "" # "": the version of the chart
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # names of Secrets
+
+# The name of the Service for clients, and the beginning of all other names. "": the name of the release.
+name: ""
+# The number of nodes. Before it falls, a hook drains the nodes that go.
+replicas: 3
+# TLS, logins and ACLs. A cluster keeps what it was founded with.
+secure: true
+
+# Names of your own Secrets. The chart makes each one that is not named.
+secrets:
+  nodes: "" # with the key secret: at least 16 random bytes that all nodes share
+  password: "" # with the key password: that of the user admin
+  authority: "" # with tls.crt and tls.key: the authority with which nodes issue their certificates
+  certificate: "" # in place of authority, with tls.crt, tls.key and ca.crt: the certificate of all nodes
+
+# Settings of brokers, as 'kraftgo config reference' lists them. With three nodes or more, min.insync.replicas is 2.
+settings: {}
+
+# Topics, users, ACLs and quotas, which a hook applies after each install and upgrade ('kraftgo manual apply').
+apply:
+  # file: {topics: [{name: orders}]}, or as text with --set-file apply.file=cluster.yaml
+  passwordSecret: "" # a Secret with a key for each user of the file
+  prune: false # delete what the file marks or lacks
+  force: false # allow settings that delete records
+
+storage:
+  size: 100Gi
+  className: "" # "": the default class
+  extra: [] # further volumes of each node, such as {name: disk2, size: 1Ti, className: fast}
+
+# The node keeps its heap below the limit, and the rest is for the page cache.
+resources:
+  requests: {cpu: "1", memory: 2Gi}
+  limits: {memory: 2Gi}
+
+rack:
+  # machine: an init container reads the label, and needs a ClusterRole to get machines.
+  # pod: the pod's own label, which Kubernetes copies from the machine since 1.35.
+  # none: the brokers have no rack.
+  from: machine
+  label: topology.kubernetes.io/zone
+
+scheduling:
+  onePerMachine: true # false, for tests: nodes share a machine if there are too few
+  nodeSelector: {}
+  tolerations: []
+  nodeAffinity: {}
+  topologySpreadConstraints: [] # in place of the even spread over rack.label
+  priorityClassName: ""
+
+# How long a pod that is to stop waits for the replicas of all other nodes.
+stopWaitSeconds: 600
+
+# A listener for clients outside of Kubernetes.
+outside:
+  type: none # onePort or nodePorts
+  certificateSecret: "" # another certificate for this listener, with tls.crt and tls.key
+  onePort:
+    domain: "" # *.DOMAIN must point to the load balancer
+    port: 443
+    serviceType: LoadBalancer
+    annotations: {}
+    sourceRanges: []
+    proxyAddresses: [] # the addresses from which the load balancer sends the PROXY protocol
+  nodePorts:
+    first: 30090 # of pod 0; each further pod has the next one
+    host: "" # a name by which clients reach any machine. "": the address of the pod's machine
+
+console:
+  service:
+    enabled: false
+    type: ClusterIP
+    annotations: {}
+  ingress:
+    enabled: false
+    host: ""
+    className: ""
+    tlsSecret: ""
+    pod: 0 # a session belongs to one node, so the Ingress leads to one pod
+    annotations: {}
+
+monitoring:
+  podMonitor:
+    enabled: false
+    interval: 30s
+    passwordSecret: "" # with username and password of a user who may describe the cluster. "": the chart adds one
+  alerts:
+    enabled: false # a PrometheusRule
+  labels: {} # by which Prometheus selects these two
+  dashboard:
+    enabled: false # a ConfigMap for the sidecar of Grafana
+    labels: {grafana_dashboard: "1"}
+
+# Only nodes reach the ports between nodes. The lists have peers, as in the "from" of a NetworkPolicy.
+networkPolicy:
+  enabled: false
+  clients: [{podSelector: {}}] # who reaches port 9092: all pods of the namespace
+  admin: [{podSelector: {}}] # who reaches the console and the metrics
+
+# For the pods of the nodes.
+podLabels: {}
+podAnnotations: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+serviceAccountAnnotations: {}
+
+# For all pods.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+# For the pods of hooks and of 'helm test', and for the init container.
+hooks:
+  drainThrottle: "" # bytes a second from and to each broker, such as 50MB
+  podAnnotations: {}
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 512Mi}
