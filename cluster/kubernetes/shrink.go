@@ -42,15 +42,21 @@ func (s Set) Shrink(ctx context.Context, c *operate.Client, o operate.MoveOption
 		return err
 	}
 	for _, b := range slices.Backward(leaving) {
-		if err := c.Decommission(ctx, b.ID, o, report); err != nil {
-			return err
-		}
-		if err := Retry(ctx, settleLimit, func(ctx context.Context) error { return checkVoters(ctx, c) }); err != nil {
+		if err := Retry(ctx, settleLimit, func(ctx context.Context) error { return remove(ctx, c, b.ID, o, report) }); err != nil {
 			return err
 		}
 	}
-	// An earlier call may have ended after its last removal.
-	return Retry(ctx, settleLimit, func(ctx context.Context) error { return checkVoters(ctx, c) })
+	return Retry(ctx, settleLimit, func(ctx context.Context) error { return s.checkVoters(ctx, c) })
+}
+
+// remove removes a broker that was drained, unless an earlier try has done so. The controller refuses
+// while the quorum needs that broker, as it may just after another one was removed.
+func remove(ctx context.Context, c *operate.Client, broker int32, o operate.MoveOptions, report func(operate.Event)) error {
+	survey, err := c.Survey(ctx)
+	if err != nil || survey.Broker(broker) == nil {
+		return err
+	}
+	return c.Decommission(ctx, broker, o, report)
 }
 
 // checkRoom returns an error if the replicas of the leaving brokers cannot all be moved.
@@ -115,14 +121,14 @@ func drainAll(ctx context.Context, c *operate.Client, brokers []*operate.Broker,
 	return nil
 }
 
-// checkVoters returns an error while a broker that was removed still has a vote.
-func checkVoters(ctx context.Context, c *operate.Client) error {
+// checkVoters returns an error while a broker that does not stay has a vote.
+func (s Set) checkVoters(ctx context.Context, c *operate.Client) error {
 	survey, err := c.Survey(ctx)
 	if err = errors.Join(err, survey.QuorumErr); err != nil {
 		return err
 	}
 	for _, r := range survey.Quorum.Replicas {
-		if r.Role != operate.RoleObserver && survey.Broker(r.Node) == nil {
+		if b := survey.Broker(r.Node); r.Role != operate.RoleObserver && (b == nil || s.podOf(b) >= s.Pods) {
 			return errors.New("a broker that was removed still has a vote in the metadata quorum: see 'kraftgo cluster quorum'")
 		}
 	}

@@ -56,16 +56,16 @@ func TestLabChartWithOwnSecrets(t *testing.T) {
 		done`)
 	l.expect(t, "kubectl get pods --selector app.kubernetes.io/component=node -o 'jsonpath={..containerStatuses[*].restartCount}'", "0 0 0")
 
-	writeText(t, l.dir, "admin.properties", "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nsasl.username=admin\nsasl.password=a \"given\" pass\\\\word\nssl.ca.location=certs/ca.pem\n")
-	l.expect(t, `echo "$(kubectl get service events-outside -o 'jsonpath={.spec.clusterIP}')" {bootstrap,broker-{0..2}}.kafka.example.com > hosts; mount --bind hosts /etc/hosts
-		`+roundTrip("bootstrap.kafka.example.com:443 --command-config admin.properties"), "100")
+	writeText(t, l.dir, "admin.properties", "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nsasl.username=admin\nsasl.password=a \"given\" pass\\word\nssl.ca.location=certs/ca.pem\n")
+	l.must(t, `echo "$(kubectl get service events-outside -o 'jsonpath={.spec.clusterIP}')" {bootstrap,broker-{0..2}}.kafka.example.com > hosts; mount --bind hosts /etc/hosts
+		`+roundTrip("bootstrap.kafka.example.com:443 --command-config admin.properties"))
 }
 
-// roundTrip returns a script that writes 100 records to all brokers, and prints how many it reads.
+// roundTrip returns a script that writes 100 records to all brokers, and fails unless it reads them back.
 func roundTrip(flags string) string {
-	return fmt.Sprintf(`kraftgo topic create orders --partitions 6 -b %[1]s > /dev/null 2>&1
-		seq 100 | sed 's/.*/&:&/' | kraftgo produce orders --key-separator : -b %[1]s > /dev/null 2>&1
-		kraftgo consume orders --from start --until end -b %[1]s 2> /dev/null | wc -l`, flags)
+	return fmt.Sprintf(`kraftgo topic create orders --partitions 6 -b %[1]s
+		seq 100 | sed 's/.*/&:&/' | kraftgo produce orders --key-separator : -b %[1]s
+		test "$(kraftgo consume orders --from start --until end -b %[1]s | wc -l)" = 100`, flags)
 }
 
 // Clients outside reach a secure cluster through NodePorts. Prometheus and browsers get in as the chart says.
@@ -86,7 +86,7 @@ func TestLabChartWithNodePortsAndMonitoring(t *testing.T) {
 			--connect-to "::$(kubectl get pod events-1 -o 'jsonpath={.status.podIP}'):9644" | grep -c '^kraftgo_'
 		curl --fail --silent --location --cacert ca.crt https://events-console:9644/ | grep -c password
 		curl --fail --silent --location --insecure --header 'Host: events.example.com' https://events-0:9644/login | grep -c password`)
-	l.expect(t, roundTrip("$(kubectl get pod events-2 -o 'jsonpath={.status.hostIP}'):30092 --command-config admin.properties"), "100")
+	l.must(t, roundTrip("$(kubectl get pod events-2 -o 'jsonpath={.status.hostIP}'):30092 --command-config admin.properties"))
 	writeText(t, l.dir, "all.yaml", allValues)
 	l.must(t, l.helm("template", "all", "--values all.yaml")+" | kubectl apply --dry-run=server --validate=strict -f -")
 }
