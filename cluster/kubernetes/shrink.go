@@ -23,6 +23,16 @@ const (
 // them one at a time, and waits until other brokers have their votes. After an error, these pods must
 // stay. A further call goes on where this one ended.
 func (s Set) Shrink(ctx context.Context, c *operate.Client, o operate.MoveOptions, report func(operate.Event)) error {
+	// A pod that goes may get its broker only while the others are drained.
+	for {
+		if hasRemoved, err := s.removeLeaving(ctx, c, o, report); err != nil || !hasRemoved {
+			return err
+		}
+	}
+}
+
+// removeLeaving takes out the brokers that the pods beyond the set have now, and reports whether there were any.
+func (s Set) removeLeaving(ctx context.Context, c *operate.Client, o operate.MoveOptions, report func(operate.Event)) (bool, error) {
 	var survey operate.Survey
 	err := Retry(ctx, settleLimit, func(ctx context.Context) (err error) {
 		if survey, err = c.Survey(ctx); err != nil {
@@ -31,22 +41,22 @@ func (s Set) Shrink(ctx context.Context, c *operate.Client, o operate.MoveOption
 		return s.CheckComplete(survey)
 	})
 	if err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
+		return false, fmt.Errorf("the pods must stay: %w", err)
 	}
 	leaving := slices.DeleteFunc(slices.Clone(survey.Brokers), func(b *operate.Broker) bool { return s.podOf(b) < s.Pods })
 	if err := s.checkRoom(ctx, c, survey, leaving); err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
+		return false, fmt.Errorf("the pods must stay: %w", err)
 	}
 	o.Wait = true
 	if err := drainAll(ctx, c, leaving, o, report); err != nil {
-		return err
+		return false, err
 	}
 	for _, b := range slices.Backward(leaving) {
 		if err := Retry(ctx, settleLimit, func(ctx context.Context) error { return remove(ctx, c, b.ID, o, report) }); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return Retry(ctx, settleLimit, func(ctx context.Context) error { return s.checkVoters(ctx, c) })
+	return len(leaving) > 0, Retry(ctx, settleLimit, func(ctx context.Context) error { return s.checkVoters(ctx, c) })
 }
 
 // remove removes a broker that was drained, unless an earlier try has done so. The controller refuses
@@ -108,12 +118,22 @@ func nameTopics(set map[string]bool) string {
 
 // drainAll empties brokers. It cordons all first, so that no replica moves from one of them to another.
 func drainAll(ctx context.Context, c *operate.Client, brokers []*operate.Broker, o operate.MoveOptions, report func(operate.Event)) error {
+	var cordoned []*operate.Broker
 	for _, b := range brokers {
-		if err := Retry(ctx, settleLimit, func(ctx context.Context) error { return c.Cordon(ctx, b.ID) }); err != nil {
+		err := Retry(ctx, settleLimit, func(ctx context.Context) error {
+			err := c.Cordon(ctx, b.ID)
+			if err == nil {
+				cordoned = append(cordoned, b)
+			} else if survey, surveyErr := c.Survey(ctx); surveyErr == nil && survey.Broker(b.ID) == nil {
+				return nil // the list was older than its removal
+			}
+			return err
+		})
+		if err != nil {
 			return err
 		}
 	}
-	for _, b := range brokers {
+	for _, b := range cordoned {
 		if err := c.Drain(ctx, b.ID, o, report); err != nil {
 			return err
 		}

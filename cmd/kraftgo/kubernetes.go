@@ -38,9 +38,10 @@ func kubernetesCommand() *cli.Command {
 				Action:      endOnSignal(prestop),
 			},
 			{
-				Name: "prepare", Usage: "before an upgrade: check settings, and decommission the brokers of pods that go", UsageText: "kraftgo kubernetes prepare --name NAME --pods NUMBER [flags]",
+				Name: "prepare", Usage: "before an install or upgrade: check settings, and decommission the brokers of pods that go", UsageText: "kraftgo kubernetes prepare --name NAME --pods NUMBER [flags]",
 				Description: example("  kraftgo kubernetes prepare --name events --pods 3 -b events:9092 --login-dir /login") + "\n\nIf no pod goes, the command does not need the brokers, so that an upgrade can repair a cluster that is down.",
 				Flags: setFlags(repeatedFlag("set", "a setting that the nodes are to get, as `KEY=VALUE`"), accountFlag,
+					&cli.IntFlag{Name: "former-pods", EnvVars: []string{"FORMER_PODS"}, Usage: "the `NUMBER` of pods that the cluster had last, also if they do not exist now"},
 					&cli.StringFlag{Name: "throttle", Usage: "copy at most so many `BYTES` a second from each broker, and as many to each"}),
 				Action: endOnSignal(prepareUpgrade),
 			},
@@ -90,13 +91,13 @@ func prepareUpgrade(c *cli.Context) error {
 	}
 	if isLarger, err := api.IsLarger(c.Context, set); err != nil {
 		return refuse("nothing was changed: %w", err)
-	} else if !isLarger {
+	} else if !isLarger && c.Int("former-pods") <= set.Pods {
 		printNote(c, "no pod goes")
 		return nil
 	}
 	s, err := connectAsChart(c, reachTimeout)
 	if err != nil {
-		return refuse("nothing was changed, since the brokers that go cannot be drained: %w", err)
+		return refuse("nothing was changed, since the brokers that go cannot be drained: %w. Let the cluster run with all its nodes first. If its volumes were deleted, delete the ConfigMap %s-state too", err, set.Name)
 	}
 	defer s.close()
 	options := operate.MoveOptions{Wait: true, BytesPerSecond: rate}

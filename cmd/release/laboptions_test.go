@@ -21,12 +21,12 @@ func TestLabRunsTheManual(t *testing.T) {
 				t.Errorf("%s printed\n%s\nwant\n%s", command, got, shown)
 			}
 		}
-		if strings.Contains(block, "helm install") {
+		if strings.Contains(block, "--install") {
 			writeText(t, l.dir, "shop.properties", manualBlocks(t, "properties")[0])
 			l.must(t, `kubectl get secret events-ca -o 'jsonpath={.data.ca\.crt}' | base64 -d > ca.crt
 				kubectl get secret events-admin -o 'jsonpath={.data.admin\.properties}' | base64 -d > admin.properties
 				sed -i "s|/etc/kraftgo/||; s|PASSWORD|$(kubectl get secret users -o 'jsonpath={.data.shop}' | base64 -d)|" shop.properties`)
-			l.expect(t, "kraftgo consume orders --from start --until end --command-config shop.properties 2> /dev/null", "first order")
+			l.expect(t, "kraftgo consume orders --from start --count 1 --group shop --command-config shop.properties 2> /dev/null", "first order")
 			l.must(t, "kraftgo user list --command-config admin.properties | grep shop")
 		}
 	}

@@ -59,6 +59,9 @@ func (s *Set) forgetFormerDirectories() error {
 		if err == nil && found.UUID.String() == k.ID && len(found.Replicas) > 0 {
 			return formerDirectoryError(k.Path, len(found.Replicas))
 		}
+		if err != nil && s.options.KeepsMissing {
+			return fmt.Errorf("%s is not in log.dirs any more, and may have replicas: mount its volume and name it again (in the Helm chart: storage.extra)", k.Path)
+		}
 		s.list.HasLost = s.list.HasLost || err != nil || found.UUID.String() != k.ID
 	}
 	s.list.Directories = kept

@@ -26,6 +26,9 @@ type Options struct {
 	// DiskOptions returns the options for a directory in More. It is required unless More is empty.
 	// The Set replaces the fields Dir, OnOffline and HadFault of these options.
 	DiskOptions func(path string) disk.Options
+	// KeepsMissing makes Open fail if a directory that the broker has used is neither in More nor readable.
+	// Otherwise its replicas count as lost. It is for containers, where a volume that is left out is not mounted.
+	KeepsMissing bool
 	// MayPlace reports whether new replicas may be placed in a directory; nil: in all of them.
 	MayPlace func(path string) bool
 

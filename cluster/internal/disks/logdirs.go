@@ -148,6 +148,7 @@ func (d *Directories) directoryOptions(first string) (logdirs.Options, error) {
 	}
 	return logdirs.Options{
 		First: d.firstDiskOptions(first, 1+len(more)), More: more, DiskOptions: func(path string) disk.Options { return others[path] }, MayPlace: d.mayPlaceIn,
+		KeepsMissing: d.opts.Settings.Static[config.PodName] != "",
 		OnFailure: func(path string, err error) {
 			d.opts.Log.Error("a log directory has failed: its replicas are offline until it works again", "directory", path, "error", err)
 		},

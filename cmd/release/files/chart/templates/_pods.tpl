@@ -44,7 +44,7 @@ labels:
   app.kubernetes.io/component: hook
 {{- end }}
 
-{{/* What the containers of hooks have, which reach the cluster as its administrator. */}}
+{{/* What the containers of hooks have, which reach the cluster as its administrator. It ends with the list env. */}}
 {{- define "kraftgo.hookContainer" -}}
 {{ include "kraftgo.container" . }}
 resources: {{ toJson .Values.hooks.resources }}
@@ -60,7 +60,7 @@ env:
 {{- end }}
 {{- end }}
 
-{{/* The volume for --login-dir. Its Secrets are optional, since Argo CD runs the hook for upgrades before the first install too. */}}
+{{/* The volume for --login-dir. Its Secrets are optional, since a hook runs before the first install too. */}}
 {{- define "kraftgo.loginVolume" -}}
 - name: login
   {{- if .Values.secure }}

@@ -24,5 +24,5 @@ metadata:
     {{- include "kraftgo.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "kraftgo.job" . | quote }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ include "kraftgo.name" . }}, namespace: {{ quote .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "kraftgo.name" . | quote }}, namespace: {{ quote .Release.Namespace }}}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- $name := include "kraftgo.name" . }}
 {{- define "kraftgo.prepareAnnotations" -}}
-helm.sh/hook: pre-upgrade,pre-rollback
+helm.sh/hook: pre-install,pre-upgrade,pre-rollback
 helm.sh/hook-weight: {{ quote . }}
 helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
@@ -53,6 +53,8 @@ spec:
       containers:
         - name: prepare
           {{- include "kraftgo.hookContainer" . | nindent 10 }}
+            - name: FORMER_PODS
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-state, key: replicas, optional: true}}
           args:
             - kubernetes
             - prepare

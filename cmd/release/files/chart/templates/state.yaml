@@ -40,13 +40,37 @@
 {{- end }}
 
 {{- /* Refusals that follow from the cluster in the volumes. 'helm template' cannot see it. */}}
+{{- $extra := list }}
+{{- range $v.storage.extra }}{{ $extra = append $extra .name }}{{ end }}
 {{- $before := (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-state")).data }}
 {{- if and $before (include "kraftgo.hasVolumes" .) }}
 {{- if ne $before.secure (toString $v.secure) }}
-{{- fail (printf "secure: the cluster in the volumes data-%s-N was founded with secure=%s, and keeps that. For a new cluster, choose another name, or delete these volumes" $name $before.secure) }}
+{{- fail (printf "secure: the cluster in the volumes data-%s-N was founded with secure=%s, and keeps that. For a new cluster, choose another name, or delete these volumes. The ConfigMap %[1]s-state has this record" $name $before.secure) }}
 {{- end }}
 {{- if and .Release.IsInstall (lt (int $v.replicas) (int $before.replicas)) }}
 {{- fail (printf "replicas: the cluster in the volumes data-%s-N has %s nodes. Install it with replicas=%[2]s; an upgrade to fewer then drains the others" $name $before.replicas) }}
+{{- end }}
+{{- range splitList "," ($before.extraVolumes | default "") | compact }}
+{{- if not (has . $extra) }}
+{{- fail (printf "storage.extra: the nodes have records in their volumes %s-%s-N. Keep the entry with the name %[1]s" . $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and $before (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
+{{- if ne $before.storage (toJson $v.storage) }}
+{{- fail (printf "storage: Kubernetes does not let a StatefulSet change its volumes, which are %s. 'kraftgo manual kubernetes#larger-or-further-volumes' has the steps" $before.storage) }}
+{{- end }}
+{{- range $value, $secret := merge (dict "apply.passwordSecret" $v.apply.passwordSecret "outside.certificateSecret" $v.outside.certificateSecret) $v.secrets }}
+{{- if and $secret (not (lookup "v1" "Secret" $.Release.Namespace $secret)) }}
+{{- fail (printf "%s: there is no Secret %s. Create it first" (contains "." $value | ternary $value (print "secrets." $value)) $secret) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and .Release.IsUpgrade (not $before) }}
+{{- range (lookup "v1" "ConfigMap" .Release.Namespace "").items }}
+{{- if and (hasSuffix "-state" .metadata.name) (eq (dig "labels" "app.kubernetes.io/name" "" .metadata) "kraftgo") (eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name) }}
+{{- fail (printf "name: the cluster of this release has the name %s, and another name would found an empty one. Keep that name" (trimSuffix "-state" .metadata.name)) }}
+{{- end }}
 {{- end }}
 {{- end }}
 # The pods read the number of nodes from here, so that another number does not restart them.
@@ -58,3 +82,5 @@ metadata:
 data:
   replicas: {{ quote $v.replicas }}
   secure: {{ quote $v.secure }}
+  storage: {{ toJson $v.storage | quote }}
+  extraVolumes: {{ join "," $extra | quote }}

@@ -31,7 +31,7 @@ spec:
       annotations: {{ merge (dict "kubectl.kubernetes.io/default-container" "kraftgo") $v.podAnnotations | toJson }}
     spec:
       {{- include "kraftgo.pod" . | nindent 6 }}
-      serviceAccountName: {{ $name }}
+      serviceAccountName: {{ quote $name }}
       automountServiceAccountToken: false
       # preStop, and a minute in which the node hands its partitions over
       terminationGracePeriodSeconds: {{ add $v.stopWaitSeconds 60 }}
