@@ -1,0 +1,169 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/kraftgo/kraftgo/storage/bucket/store"
+)
+
+const (
+	// defaultTargetBytes is the size at which a piece or a pack is complete.
+	defaultTargetBytes = 8 << 20
+	// maxObjectBytes bounds what is read, since a damaged store may claim any size. A piece has at
+	// least one batch, and a table all partitions.
+	maxObjectBytes = 1 << 30
+	// bufferBytes has room for an object that its last batch has overfilled.
+	bufferBytes = defaultTargetBytes + 2<<20
+
+	descriptorName = "kraftgo.json"
+	format         = 1
+)
+
+// Bucket is a store with the keys for its objects. Any goroutine may call the methods.
+type Bucket struct {
+	Store   store.Store
+	Address string
+	Keys    Keys
+	// TargetBytes is the size at which a piece or a pack is complete.
+	TargetBytes int
+}
+
+// Open returns the bucket at an address of [store.Open], with the keys in a file. It sends no request.
+func Open(address, keyFile string) (*Bucket, error) {
+	s, canonical, err := store.Open(address)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := ReadKeys(keyFile)
+	if err != nil {
+		return nil, err
+	}
+	return &Bucket{Store: s, Address: canonical, Keys: keys, TargetBytes: defaultTargetBytes}, nil
+}
+
+// WithKey returns the bucket such that new objects get the key with an id.
+func (b *Bucket) WithKey(id string) (*Bucket, error) {
+	key, err := b.Keys.find(id)
+	if err != nil {
+		return nil, err
+	}
+	return &Bucket{b.Store, b.Address, append(Keys{key}, b.Keys...), b.TargetBytes}, nil
+}
+
+// Descriptor says whose bucket this is. It is the only object that is not encrypted.
+type Descriptor struct {
+	Format  int      `json:"format"`
+	Cluster string   `json:"cluster"`
+	ID      uint64   `json:"id,string"`
+	Keys    []string `json:"keys"` // the ids of all keys that were ever used
+	Help    string   `json:"help"`
+	// Checksum is the CRC-32 of the text in which it is 0.
+	Checksum uint32 `json:"checksum"`
+}
+
+func (d Descriptor) encode() []byte {
+	d.Checksum = 0
+	text, _ := json.MarshalIndent(d, "", "  ") // never fails for this type
+	d.Checksum = crc32.ChecksumIEEE(text)
+	text, _ = json.MarshalIndent(d, "", "  ")
+	return append(text, '\n')
+}
+
+// ErrNoBackup means that a store has no descriptor.
+var ErrNoBackup = errors.New("there is no backup of kraftgo")
+
+// Descriptor reads the descriptor, and checks that one of the keys is a key of this bucket.
+func (b *Bucket) Descriptor(ctx context.Context) (d Descriptor, err error) {
+	text, err := b.Store.Get(ctx, descriptorName, maxKeyFileBytes, nil)
+	if errors.Is(err, store.ErrNotFound) {
+		return d, fmt.Errorf("%w at %s, since it has no %s", ErrNoBackup, b.Address, descriptorName)
+	}
+	if err != nil {
+		return d, err
+	}
+	switch err := json.Unmarshal(text, &d); {
+	case err != nil || d.Format < 1 || d.Format == format && !bytes.Equal(text, d.encode()):
+		return d, fmt.Errorf("%s: %w", descriptorName, ErrDamaged)
+	case d.Format > format:
+		return d, fmt.Errorf("the backup at %s has format %d, and this kraftgo knows up to %d: use a newer kraftgo", b.Address, d.Format, format)
+	case !slices.ContainsFunc(b.Keys, func(k Key) bool { return slices.Contains(d.Keys, k.ID) }):
+		return d, fmt.Errorf("the key is not one of the backup at %s: its id is %s, and the backup has %s. Give the file with which the backup was made", b.Address, b.Keys[0].ID, strings.Join(d.Keys, ", "))
+	}
+	return d, nil
+}
+
+// PutDescriptor writes a descriptor, to which it adds the key for new objects.
+func (b *Bucket) PutDescriptor(ctx context.Context, d Descriptor) error {
+	if !slices.Contains(d.Keys, b.Keys[0].ID) {
+		d.Keys = append(slices.Clip(d.Keys), b.Keys[0].ID)
+	}
+	d.Format, d.Help = format, "This is the backup of a kraftgo cluster. Delete and change nothing here. 'kraftgo manual backup' says how to restore it."
+	return b.Store.Put(ctx, descriptorName, d.encode())
+}
+
+// buffers has the memory for pieces and packs. The collector empties it while no backup runs.
+var buffers = sync.Pool{New: func() any { return new(make([]byte, 0, bufferBytes)) }}
+
+// put writes a new object for the point with a number. It overwrites plain.
+func (b *Bucket) put(ctx context.Context, folder string, number int64, plain []byte) (Ref, error) {
+	ref := Ref{Number: number, ID: NewID(), Size: int64(sealedSize(len(plain)))}
+	sealed, err := b.Keys[0].seal(ref.name(folder), plain)
+	if err != nil {
+		return Ref{}, err
+	}
+	return ref, b.Store.Put(ctx, ref.name(folder), sealed)
+}
+
+// get returns the plain text of an object, in the memory of buffer if there is room. It reads only as many
+// blocks as have the first atLeast bytes.
+func (b *Bucket) get(ctx context.Context, folder string, ref Ref, atLeast int, buffer []byte) ([]byte, error) {
+	name, size := ref.name(folder), int(min(ref.Size, maxObjectBytes))
+	want := min(size, headerBytes+blocksOf(atLeast)*(blockBytes+tagBytes))
+	limit := want
+	if want == size {
+		limit++ // shows an object that has grown
+	}
+	sealed, err := b.Store.Get(ctx, name, max(limit, 1), buffer[:0])
+	if err != nil {
+		return nil, describeMissing(name, err)
+	}
+	if len(sealed) != want {
+		return nil, fmt.Errorf("%s: %w: it does not have %d bytes", name, ErrDamaged, size)
+	}
+	plain, err := b.Keys.open(name, sealed, size)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return plain, nil
+}
+
+// ErrMissing means that an object which a point names does not exist.
+var ErrMissing = errors.New("the object is missing")
+
+func describeMissing(name string, err error) error {
+	if errors.Is(err, store.ErrNotFound) {
+		return fmt.Errorf("%s: %w", name, ErrMissing)
+	}
+	return err
+}
+
+// IsLost reports whether an error of reading means that the store has answered, and has not what was written.
+func IsLost(err error) bool { return errors.Is(err, ErrMissing) || errors.Is(err, ErrDamaged) }
+
+// PutMetadata writes the metadata for a point. This package does not look into it.
+func (b *Bucket) PutMetadata(ctx context.Context, number int64, content []byte) (Ref, error) {
+	return b.put(ctx, metadataFolder, number, slices.Clone(content))
+}
+
+// Metadata reads what [Bucket.PutMetadata] has written for a point.
+func (b *Bucket) Metadata(ctx context.Context, p *Point) ([]byte, error) {
+	return b.get(ctx, metadataFolder, p.Metadata, maxObjectBytes, nil)
+}

@@ -1,0 +1,40 @@
+package bucket
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Choose returns the kept point with a number. If that is 0, it returns the newest one, or the newest at or
+// before a time that is not zero. That point must be exact: a loose one is only chosen by its number.
+func (b *Bucket) Choose(ctx context.Context, number int64, at time.Time) (*Point, error) {
+	names, err := b.KeptPoints(ctx)
+	if err != nil {
+		return nil, err
+	}
+	first, last := names[0], names[len(names)-1]
+	names = slices.DeleteFunc(names, func(n PointName) bool { return number != 0 && n.Number != number || !at.IsZero() && n.At().After(at) })
+	if len(names) == 0 {
+		return nil, fmt.Errorf("the backup has no such point. It has those from %s to %s", first.describe(), last.describe())
+	}
+	name := names[len(names)-1]
+	if len(names) > 1 && names[len(names)-2].Number == name.Number {
+		return nil, fmt.Errorf("two copies of the cluster have each written a point %d: choose an earlier one with --point %d", name.Number, name.Number-1)
+	}
+	p, err := b.Point(ctx, name)
+	if err != nil || name.IsExact || number != 0 {
+		return p, err
+	}
+	other := "No exact one is kept."
+	if p.LastExact.Number >= first.Number {
+		other = fmt.Sprintf("--point %d chooses the exact %s.", p.LastExact.Number, p.LastExact.describe())
+	}
+	return nil, fmt.Errorf("the newest point is loose, so it may have torn transactions (%s). --point %d chooses it all the same: %s. %s", strings.Join(p.WhyLoose, "; "), name.Number, name.describe(), other)
+}
+
+func (n PointName) describe() string {
+	return fmt.Sprintf("point %d of %s", n.Number, n.At().Format(time.RFC3339))
+}

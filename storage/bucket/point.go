@@ -1,0 +1,119 @@
+package bucket
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Point is a state of the cluster. It is exact if the cluster really had that state, at one instant.
+// Otherwise it is loose: each partition has a beginning of its log, but some are older than others.
+type Point struct {
+	Name   PointName `json:"name"`
+	Parent PointName `json:"parent"`
+	// LastExact is the newest exact point up to this one. Horizon is the oldest point that is kept.
+	LastExact PointName `json:"lastExact"`
+	Horizon   PointName `json:"horizon"`
+
+	Table        Ref    `json:"table"`
+	Metadata     Ref    `json:"metadata"`
+	MetadataHash string `json:"metadataHash"`
+	// Packs are those that were written for this point. The rows also need those of the earlier points
+	// from the number PacksFrom on.
+	Packs     []Ref `json:"packs,omitempty"`
+	PacksFrom int64 `json:"packsFrom"`
+
+	Partitions int `json:"partitions"`
+	// WhyLoose has the reasons why the point is not exact, with the first of the partitions.
+	WhyLoose []string `json:"whyLoose,omitempty"`
+}
+
+// PutPoint writes a point. The cluster must have committed it, and all that it names must be written.
+func (b *Bucket) PutPoint(ctx context.Context, p *Point) error {
+	plain, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	sealed, err := b.Keys[0].seal(p.Name.String(), plain)
+	if err != nil {
+		return err
+	}
+	return b.Store.Put(ctx, p.Name.String(), sealed)
+}
+
+// Point reads a point.
+func (b *Bucket) Point(ctx context.Context, name PointName) (*Point, error) {
+	sealed, err := b.Store.Get(ctx, name.String(), defaultTargetBytes, nil)
+	if err != nil {
+		return nil, describeMissing(name.String(), err)
+	}
+	plain, err := b.Keys.open(name.String(), sealed, len(sealed))
+	p := &Point{}
+	if err == nil && (json.Unmarshal(plain, p) != nil || p.Name != name) {
+		err = ErrDamaged
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return p, nil
+}
+
+// ListPoints returns the names of at most limit points from a number on, in ascending order. 0 is no limit.
+func (b *Bucket) ListPoints(ctx context.Context, from int64, limit int) (names []PointName, err error) {
+	for name, err := range b.Store.List(ctx, pointsFolder, fmt.Sprintf("%s%012d", pointsFolder, from)) {
+		if err != nil {
+			return nil, err
+		}
+		if n, ok := parsePointName(name); ok {
+			if names = append(names, n); len(names) == limit {
+				break
+			}
+		}
+	}
+	return names, nil
+}
+
+// KeptPoints returns the names of the points that can be restored, the oldest first. There is at least one.
+func (b *Bucket) KeptPoints(ctx context.Context) ([]PointName, error) {
+	if _, err := b.Descriptor(ctx); err != nil {
+		return nil, err
+	}
+	names, err := b.ListPoints(ctx, 0, 0)
+	if err != nil {
+		return nil, err
+	}
+	if len(names) == 0 {
+		return nil, fmt.Errorf("the backup at %s has no point yet: 'kraftgo bucket status' asks its cluster why", b.Address)
+	}
+	// A damaged newest point must not hide the others. Reading it later shows the damage.
+	for _, name := range slices.Backward(names) {
+		p, err := b.Point(ctx, name)
+		if err == nil {
+			return slices.DeleteFunc(names, func(n PointName) bool { return n.Number < p.Horizon.Number }), nil
+		}
+		if !IsLost(err) || name.Number+3 <= names[len(names)-1].Number {
+			return nil, err
+		}
+	}
+	return names, nil
+}
+
+// maxHorizonSteps is how many points the horizon passes for each new point. So a wrong clock needs
+// half the window to empty the bucket.
+const maxHorizonSteps = 2
+
+// NextHorizon returns the horizon for a new point. The parameter later has the names of the points
+// after the parent's horizon, or the first of them. The horizon is the newest point that is older than
+// the window, and never passes the newest exact one.
+func NextHorizon(parent *Point, later []PointName, now time.Time, window time.Duration) PointName {
+	horizon := parent.Horizon
+	for _, n := range later[:min(len(later), maxHorizonSteps)] {
+		if n.Number != horizon.Number+1 || now.Sub(n.At()) < window || n.Number > parent.Name.Number || parent.LastExact.Number != 0 && n.Number > parent.LastExact.Number {
+			break
+		}
+		horizon = n
+	}
+	return horizon
+}

@@ -1,0 +1,145 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// s3Tries is how often the library sends a request. Callers try again too, at their own pace.
+const s3Tries = 3
+
+// s3 is a prefix in a bucket of a server that speaks S3.
+type s3 struct {
+	client         minio.Core
+	bucket, prefix string // the prefix is "" or ends with a slash
+}
+
+func openS3(u *url.URL) (*s3, error) {
+	query := u.Query()
+	for name := range query {
+		if name != "endpoint" && name != "region" && name != "instance-role" {
+			return nil, fmt.Errorf("the address of the bucket has the option %q: want endpoint, region or instance-role", name)
+		}
+	}
+	endpoint, err := url.Parse(cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
+	switch role := query.Get("instance-role"); {
+	case u.User != nil || err == nil && endpoint.User != nil:
+		return nil, errors.New("the address of the bucket has a login, which logs would show: give it in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	case u.Host == "" || u.Port() != "":
+		return nil, errors.New("the address of the bucket must begin with s3://BUCKET. For another server than Amazon's, add ?endpoint=https://HOST:PORT")
+	case err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || strings.Trim(endpoint.Path, "/") != "":
+		return nil, errors.New("the endpoint of the bucket must be https://HOST or http://HOST, with a port if needed")
+	case role != "" && role != "true" && role != "false":
+		return nil, fmt.Errorf("the address of the bucket has instance-role=%s: want true or false", role)
+	}
+	client, err := minio.NewCore(endpoint.Host, &minio.Options{
+		Creds: credentials.NewChainCredentials(credentialSources(query.Get("instance-role") == "true")), Secure: endpoint.Scheme == "https",
+		Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")), MaxRetries: s3Tries,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the address of the bucket: %w", err)
+	}
+	return &s3{*client, u.Host, strings.TrimPrefix(strings.Trim(u.Path, "/")+"/", "/")}, nil
+}
+
+// credentialSources returns AWS's usual sources, in their order. The library's source for roles asks
+// the metadata address of a cloud's instance unless variables name another, so it needs one of these or
+// mayAskInstance.
+func credentialSources(mayAskInstance bool) []credentials.Provider {
+	sources := []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}}
+	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
+		mayAskInstance = mayAskInstance || os.Getenv(name) != ""
+	}
+	if mayAskInstance {
+		sources = append(sources, &credentials.IAM{})
+	}
+	return sources
+}
+
+// explain adds the next step to an error of the server. The parameter right is what the request needs.
+func (s *s3) explain(err error, right, name string) error {
+	if err == nil {
+		return nil
+	}
+	switch answer := minio.ToErrorResponse(err); {
+	case answer.Code == minio.NoSuchKey:
+		return fmt.Errorf("%s: %w", name, ErrNotFound)
+	case answer.Code == minio.NoSuchBucket:
+		return fmt.Errorf("the server has no bucket %s: create it, or correct the address", s.bucket)
+	case answer.Code == minio.InvalidAccessKeyID || answer.Code == minio.SignatureDoesNotMatch:
+		return fmt.Errorf("the server refuses the credentials (%s): check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the region", answer.Code)
+	case answer.StatusCode == http.StatusForbidden:
+		return fmt.Errorf("the server denies %s for %s/%s%s (%w): give credentials with that right, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", right, s.bucket, s.prefix, name, err)
+	}
+	return fmt.Errorf("%s for %s/%s%s: %w", right, s.bucket, s.prefix, name, err)
+}
+
+// Put implements [Store]. Content-MD5 is the one checksum that Object Lock and all servers accept.
+func (s *s3) Put(ctx context.Context, name string, content []byte) error {
+	_, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(content), int64(len(content)),
+		minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true})
+	return s.explain(err, "s3:PutObject", name)
+}
+
+// Get implements [Store].
+func (s *s3) Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error) {
+	var options minio.GetObjectOptions
+	if err := options.SetRange(0, int64(limit)-1); err != nil {
+		return nil, err
+	}
+	body, info, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+name, options)
+	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		return buffer, nil // the object is empty
+	}
+	if err != nil {
+		return nil, s.explain(err, "s3:GetObject", name)
+	}
+	defer body.Close()
+	if info.Size < 0 {
+		return nil, fmt.Errorf("the server sends %s without its length", name)
+	}
+	buffer, err = appendFrom(buffer, body, int(min(info.Size, int64(limit))))
+	return buffer, s.explain(err, "s3:GetObject", name)
+}
+
+// List implements [Store].
+func (s *s3) List(ctx context.Context, folder, after string) iter.Seq2[string, error] {
+	options := minio.ListObjectsOptions{Prefix: s.prefix + folder, Recursive: true}
+	if after != "" {
+		options.StartAfter = s.prefix + after
+	}
+	return func(yield func(string, error) bool) {
+		for o := range s.client.ListObjectsIter(ctx, s.bucket, options) {
+			if o.Err != nil {
+				yield("", s.explain(o.Err, "s3:ListBucket", folder))
+				return
+			}
+			// Consoles and some servers keep an empty object for each folder.
+			if !strings.HasSuffix(o.Key, "/") && !yield(strings.TrimPrefix(o.Key, s.prefix), nil) {
+				return
+			}
+		}
+		if err := ctx.Err(); err != nil { // the library ends a cancelled listing as if it were complete
+			yield("", err)
+		}
+	}
+}
+
+// Delete implements [Store].
+func (s *s3) Delete(ctx context.Context, name string) error {
+	if err := s.explain(s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}), "s3:DeleteObject", name); !errors.Is(err, ErrNotFound) {
+		return err
+	}
+	return nil
+}

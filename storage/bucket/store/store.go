@@ -1,0 +1,57 @@
+// Package store has the places that keep the objects of a bucket: a server that speaks S3, a
+// directory, and memory for tests. A store knows names and bytes; package bucket knows what they mean.
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"net/url"
+	"path/filepath"
+	"strings"
+)
+
+// ErrNotFound means that the store has answered, and has no such object.
+var ErrNotFound = fs.ErrNotExist
+
+// Store keeps objects by name. Names have slashes, and are relative to the store's prefix. Any
+// goroutine may call the methods.
+type Store interface {
+	// Put stores an object whole or not at all, durably. After an error, the object may exist, or
+	// appear later.
+	Put(ctx context.Context, name string, content []byte) error
+	// Get appends the first limit bytes of an object to buffer, or all if it has fewer.
+	Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error)
+	// List returns the names below a folder that sort after a name, in ascending order. It ends after
+	// an error. The folder is "" or ends with a slash.
+	List(ctx context.Context, folder, after string) iter.Seq2[string, error]
+	// Delete removes an object, which need not exist.
+	Delete(ctx context.Context, name string) error
+}
+
+// Open returns the store at an address, and that address in a form that is the same on every machine.
+// The address is s3://BUCKET/PREFIX or a directory. Open sends no request.
+func Open(address string) (_ Store, canonical string, err error) {
+	scheme, _, isURL := strings.Cut(address, "://")
+	switch {
+	case address == "":
+		return nil, "", errors.New("the address of the bucket is empty: want s3://BUCKET/PREFIX or a directory")
+	case !isURL:
+		dir, err := filepath.Abs(address)
+		return Directory(dir), dir, err
+	case scheme != "s3":
+		return nil, "", fmt.Errorf("the address of the bucket begins with %s://: want s3://BUCKET/PREFIX or a directory. For another server than Amazon's, add ?endpoint=https://HOST", scheme)
+	}
+	u, err := url.Parse(address)
+	if err != nil {
+		return nil, "", fmt.Errorf("the address of the bucket: %w", errors.Unwrap(err)) // without the URL, which may have a password
+	}
+	s, err := openS3(u)
+	if err != nil {
+		return nil, "", err
+	}
+	u.Path, u.RawQuery = strings.TrimSuffix("/"+s.prefix, "/"), u.Query().Encode()
+	return s, u.String(), nil
+}

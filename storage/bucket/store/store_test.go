@@ -1,0 +1,103 @@
+package store
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+func list(ctx context.Context, s Store, folder, after string) (names []string, err error) {
+	for name, err := range s.List(ctx, folder, after) {
+		if err != nil {
+			return names, err
+		}
+		names = append(names, name)
+	}
+	return names, nil
+}
+
+// All stores behave alike. KRAFTGO_TEST_S3 adds a server, as in s3://bucket?endpoint=http://127.0.0.1:8333.
+func TestStores(t *testing.T) {
+	stores := map[string]Store{"memory": &Memory{}, "directory": Directory(t.TempDir())}
+	if address := os.Getenv("KRAFTGO_TEST_S3"); address != "" {
+		s, _, err := Open(strings.Replace(address, "?", "/"+rand.Text()+"?", 1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		stores["s3"] = s
+	}
+	for name, s := range stores {
+		t.Run(name, func(t *testing.T) {
+			ctx, want := t.Context(), []string{"a.json"}
+			for i := range 1010 { // more than a page of S3
+				want = append(want, fmt.Sprintf("a/%04d", i))
+			}
+			if name == "directory" { // each is synced
+				want = want[:20]
+			}
+			for _, name := range append(want, "b/1") {
+				if err := s.Put(ctx, name, []byte("of "+name)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for limit, want := range map[int]string{4: ">of b", 100: ">of b/1"} {
+				if got, err := s.Get(ctx, "b/1", limit, []byte(">")); string(got) != want || err != nil {
+					t.Errorf("Get of %d bytes: got %q and the error %v, want %q", limit, got, err, want)
+				}
+			}
+			err := errors.Join(s.Delete(ctx, "b/1"), s.Delete(ctx, "b/1"))
+			if _, getErr := s.Get(ctx, "b/1", 1, nil); err != nil || !errors.Is(getErr, ErrNotFound) {
+				t.Errorf("Delete gives %v, and Get then %v; want none and that it is not found", err, getErr)
+			}
+			for _, c := range []struct {
+				folder, after string
+				want          []string
+			}{{"", "", want}, {"a/", "a/0003", want[5:]}, {"a/", "a/001", want[11:]}, {"c/", "", nil}} {
+				if got, err := list(ctx, s, c.folder, c.after); !slices.Equal(got, c.want) || err != nil {
+					t.Errorf("List of %q after %q: got %d names and the error %v, want %d in order", c.folder, c.after, len(got), err, len(c.want))
+				}
+			}
+		})
+	}
+}
+
+func TestAMissingDirectoryIsNoEmptyStore(t *testing.T) {
+	s := Directory(filepath.Join(t.TempDir(), "unmounted"))
+	_, getErr := s.Get(t.Context(), "a", 1, nil)
+	_, listErr := list(t.Context(), s, "a/", "")
+	for _, err := range []error{getErr, listErr, s.Put(t.Context(), "a/b", nil), s.Delete(t.Context(), "a")} {
+		if err == nil || errors.Is(err, ErrNotFound) || !strings.Contains(err.Error(), "mount its disk") {
+			t.Errorf("got the error %v, want one about the directory", err)
+		}
+	}
+}
+
+func TestAddresses(t *testing.T) {
+	for address, want := range map[string]string{
+		"s3://b/prod/": "s3://b/prod", "s3://b": "s3://b", "s3://b/p?region=r&endpoint=http://h:1": "s3://b/p?endpoint=http%3A%2F%2Fh%3A1&region=r",
+		"https://b/p": "want s3://", "s3://u:secret@b/p": "has a login", "s3://h:9000/b": "?endpoint=", "s3://b?endpont=x": `"endpont"`, "s3://b?endpoint=h": "must be https://",
+	} {
+		if _, got, err := Open(address); err == nil && got != want || err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret@")) {
+			t.Errorf("%s: got %q and the error %v, want %q", address, got, err, want)
+		}
+	}
+}
+
+func TestTheInstanceIsAskedOnlyOnRequest(t *testing.T) {
+	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
+		t.Setenv(name, "")
+	}
+	for _, want := range []bool{false, true} {
+		if got := slices.ContainsFunc(credentialSources(want), func(p credentials.Provider) bool { _, ok := p.(*credentials.IAM); return ok }); got != want {
+			t.Errorf("with instance-role=%v, the sources have the role: %v", want, got)
+		}
+	}
+}
