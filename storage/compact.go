@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
 // Compaction has the settings of a compacted log.
@@ -86,6 +87,9 @@ func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, e
 	}
 	p.settings, p.truncations, p.firstDirty = *settings, l.mu.truncations, max(l.CleanedTo(), segments[0].Base)
 	limit = min(limit, l.LastStableOffset(limit))
+	if pin := l.pin.Load(); pin != nil && !mutant.CleanPastPin.On() {
+		limit = min(limit, pin.stable)
+	}
 	segments = segments[:len(segments)-1] // not the active one
 	if len(l.syncer.unsynced) > 0 && !withUnsynced {
 		limit = min(limit, l.syncer.unsynced[0].Base)

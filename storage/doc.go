@@ -55,6 +55,8 @@
 // through a [Receiver]. [Log.Repair] replaces a segment by what the Source of another replica has
 // read. All three follow the rule in package storage/logcopy.
 //
+// The backup reads through a [Pin], which keeps deleted records readable and holds the cleaner back.
+//
 // # Concurrency
 //
 // All methods may be called by any goroutine. Appends, truncations and deletions run one at a time,

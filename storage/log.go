@@ -54,6 +54,7 @@ type Log struct {
 	epochEnds       logcopy.EpochEnds // the method EpochEndOffset, made once since a method value allocates
 	transactions    transactionTable
 	fault           atomic.Pointer[faultBox]
+	pin             atomic.Pointer[Pin]
 
 	// Each of these parts says which lock guards its fields.
 	syncer    syncer

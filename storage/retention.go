@@ -58,6 +58,7 @@ func (l *Log) dropOldestLocked(n int, start wire.Offset) error {
 		}
 	}
 	segments := l.currentSegments()
+	l.pin.Load().keepBelow(start)
 	l.start.Store(int64(max(start, l.Start())))
 	if l.raiseDurable(l.Start()) { // deleted records need not be synced any more
 		l.wal.noteDeletionLocked(l.Start())

@@ -87,6 +87,7 @@ func (l *Log) cutPlaceLocked(s *logSegment, to wire.Offset) (segment.Boundary, e
 // namesAtOpen is that of reloadProducersLocked.
 func (l *Log) cutLocked(i int, at segment.Boundary, indexFrom wire.Offset, namesAtOpen []string) error {
 	l.mu.truncations++
+	l.pin.Swap(nil).end()
 	if err := l.compacted.lowerCleaned(at.Offset); err != nil {
 		return err
 	}
@@ -188,6 +189,7 @@ func (l *Log) truncateFullyLocked(offset wire.Offset) error {
 // reloadProducersLocked.
 func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) error {
 	l.mu.truncations++
+	l.pin.Swap(nil).end()
 	if err := l.compacted.lowerCleaned(0); err != nil {
 		return err
 	}

@@ -72,13 +72,14 @@ type Env struct {
 	sendThrottle, fetchThrottle, rebuildThrottle *Throttle
 	moveShare                                    *atomic.Int32 // percent of the time: see MoveShare in [Rates]
 	changedLagMax                                *atomic.Int64 // replaces LagMax, unless it is 0
+	hold                                         *hold
 }
 
 // prepare creates the values that the partitions of an Env share.
 func (e *Env) prepare() {
 	e.shrinks, e.expands, e.briefFetchLimiter = new(atomic.Int64), new(atomic.Int64), new(burst.Limiter)
 	e.sendThrottle, e.fetchThrottle, e.rebuildThrottle = newThrottle(e.Now), newThrottle(e.Now), newThrottle(e.Now)
-	e.moveShare, e.changedLagMax = new(atomic.Int32), new(atomic.Int64)
+	e.moveShare, e.changedLagMax, e.hold = new(atomic.Int32), new(atomic.Int64), new(hold)
 	e.moveShare.Store(100)
 }
 
@@ -116,6 +117,8 @@ type Partition struct {
 	added    atomic.Bool // a reassignment adds this replica
 	// watermark is the high watermark. On a follower it is the one in the leader's last response.
 	watermark atomic.Int64
+	// removalLimit is one more than the offset of [Partition.LimitRemoval]; 0: there is no limit.
+	removalLimit atomic.Int64
 
 	// roleLock is read-locked while the log is written as leader or follower, and write-locked
 	// while the role changes. So no goroutine writes in a role that has ended. Only Retire changes
@@ -401,7 +404,7 @@ func (p *Partition) CheckServesReads(epoch wire.LeaderEpoch) wire.ErrorCode {
 func (p *Partition) HasSettledWatermark() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.mu.leader != nil && p.mu.leader.HighWatermark() >= p.mu.leader.EpochStart()
+	return p.mu.leader != nil && p.HighWatermark() >= p.mu.leader.EpochStart()
 }
 
 // HighWatermark returns the offset below which records are acknowledged.
@@ -476,6 +479,9 @@ func (p *Partition) updateMarksLocked() wakeups {
 		}
 	}
 	high := l.HighWatermark()
+	if shown := p.HighWatermark(); high > shown && p.env.hold.delays(p) {
+		high = max(shown, min(high, p.log.Start()))
+	}
 	if wire.Offset(p.watermark.Load()) != high {
 		p.watermark.Store(int64(high))
 		for f := range p.mu.watermarkWaits {

@@ -28,9 +28,17 @@ func (p *Partition) AdvanceRemoval() {
 	p.advanceRemovalLocked()
 }
 
+// LimitRemoval makes this replica, while it leads, not raise the offset below which tombstones and markers
+// may be removed past an offset. It is for a copy that is no replica. -1 ends the limit.
+func (p *Partition) LimitRemoval(o wire.Offset) { p.removalLimit.Store(int64(o) + 1) }
+
 func (p *Partition) advanceRemovalLocked() {
 	if l := p.mu.leader; l != nil && p.env.describesLogs() {
-		p.log.AllowRemovalBelow(l.RemovalOffset(p.log.Compacted()))
+		below := l.RemovalOffset(p.log.Compacted())
+		if limit := p.removalLimit.Load(); limit > 0 {
+			below = min(below, wire.Offset(limit-1))
+		}
+		p.log.AllowRemovalBelow(below)
 	}
 }
 
