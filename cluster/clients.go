@@ -67,6 +67,7 @@ func (n *Node) serve() error {
 	}
 	n.shares.open(n, n.clients.handlers)
 	n.openMirrors(n.clients.handlers)
+	n.backups.open(n, n.clients.handlers)
 	n.clients.listenForClients(&n.sockets, n.security, port, n.connections.listener.Streams(rpc.KindFetch), n.settings.atStart.Clients.QueuedMaxBytes, n.run)
 	n.clients.serving.Store(n.clients.handlers)
 	// While serving was nil, no session was ended. Meanwhile some clients may have logged in on

@@ -33,6 +33,9 @@ type controlPlane struct {
 // openMetadata opens this node's copy of the metadata, the quorum, the internal listener, and the
 // puller.
 func (n *Node) openMetadata() (err error) {
+	if err := n.backups.prepare(n); err != nil {
+		return err
+	}
 	// The secrets of a new node are written first. If the node stopped before they were in its data
 	// directory, its next start would have none. They are known to be right: either a seed has
 	// accepted them, or this node makes a new cluster.
@@ -142,6 +145,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 		MaxVoters: n.settings.atStart.Controller.Voters,
 		Mirror:    n.serveMirrorCall,
 		Shares:    n.shares.serveCall,
+		Backup:    n.backups.serveCall,
 		CheckLog:  func(key wire.TopicIDPartition, at wire.Offset) { n.partitions.storage.CheckLog(key, at) },
 	})
 }
@@ -166,7 +170,7 @@ func (n *Node) foundCluster() error {
 		users = append(users, records...)
 	}
 	err = n.controlPlane.controller.Change(ctx, func(*metadata.Image) []metadata.Record {
-		return slices.Concat(control.CreateCluster(n.dir.ClusterID(), n.dir.Broker), control.FoundedDefaults(), users, administrator)
+		return slices.Concat(control.CreateCluster(n.dir.ClusterID(), n.dir.Broker), control.FoundedDefaults(), n.backups.firstRecords, users, administrator)
 	})
 	if err != nil {
 		return fmt.Errorf("write the first records of the new cluster: %w", err)

@@ -57,6 +57,7 @@ type Node struct {
 	clients      clients
 	mirrors      atomic.Pointer[mirror.Service] // nil: the node does not serve clients yet
 	shares       shareGroups
+	backups      backups
 }
 
 const (

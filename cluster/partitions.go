@@ -109,6 +109,9 @@ func (p *partitions) beforeClean(id wire.TopicIDPartition, coordinators *coordin
 // openPartitions opens the partitions that the metadata assigns to this broker. It also opens the
 // coordinator of groups, which stores its state in some of them.
 func (n *Node) openPartitions() error {
+	if err := n.backups.awaitRestore(n); err != nil {
+		return err
+	}
 	manager := n.partitions.storage.Manage(n.partitionOptions())
 	n.partitions.manager = manager
 	if err := n.openCoordinators(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/backup"
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions"
@@ -46,7 +47,7 @@ func (n *Node) openTransactions() {
 			s := live.In(n.settings.Settings, image).Transactions
 			return txn.Config{MaxTimeout: s.MaxTimeout, Expiration: s.Expiration, Version: image.Features()[control.TransactionVersion]}
 		},
-		ProducerID: n.coordinators.producerIDs.Next,
+		ProducerID: n.coordinators.producerIDs.Next, RestoredAt: backup.RestoredAt(n.metadata.Image()),
 		GroupPartition: func(group string) (p wire.TopicPartition, ok bool) {
 			t := n.metadata.Image().Topic(control.OffsetsTopic)
 			if t == nil {

@@ -116,6 +116,9 @@ const LevelOfLetterBatches int16 = 4
 // settings for dead letters, and at which every broker limits the content of letters by that client's rights.
 const LevelOfGroupNotes int16 = 4
 
+// LevelOfBackups is the lowest level at which every broker takes part in the points of a backup.
+const LevelOfBackups int16 = 4
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -141,6 +144,9 @@ type levelled interface{ level() int16 }
 func (c *ConfigRecord) level() int16 {
 	if c.Name == "cluster.replica.rebuild.second.ms" {
 		return LevelOfBrokerNotes
+	}
+	if c.Resource.Type == ResourceBackup || c.Name == "backup.enable" || c.Name == "cluster.restore.paused" {
+		return LevelOfBackups
 	}
 	switch c.Resource.Type {
 	case ResourceCluster:

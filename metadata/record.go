@@ -185,6 +185,8 @@ const (
 	ResourceBrokerNotes ResourceType = -6
 	// ResourceGroupNotes is not one of Kafka's types either. It has the controller's notes about a group's settings.
 	ResourceGroupNotes ResourceType = -9
+	// ResourceBackup is not one of Kafka's types either. It has the newest point of the backup, and the state of a restore.
+	ResourceBackup ResourceType = -10
 )
 
 // Resource is the topic, broker, group or subscription of client metrics to which a setting

@@ -77,6 +77,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	}
 	if s.isKraftgo() {
 		c.addShareProblems(ctx, &h, &s)
+		c.addBackupProblems(ctx, &h, s.Brokers)
 	}
 	return h, nil
 }

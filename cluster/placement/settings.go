@@ -52,7 +52,7 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 		Log: storage.Options{
 			SegmentBytes: int32(number("segment.bytes")), SegmentAge: config.Milliseconds(segmentAge),
 			IndexInterval: int32(max(1, number("index.interval.bytes"))), IndexBytes: int32(min(max(number("segment.index.bytes"), minIndexBytes), math.MaxInt32/2)),
-			RetentionBytes: retentionBytes(number("retention.bytes")), RetentionAge: retentionAge(number("retention.ms")), KeepOld: !deletes,
+			RetentionBytes: retentionBytes(number("retention.bytes")), RetentionAge: retentionAge(number("retention.ms")), KeepOld: !deletes || s.IsPausedByRestore(m),
 			Compaction:           compaction,
 			FileDeleteDelay:      config.Milliseconds(max(1, number("file.delete.delay.ms"))),
 			ProducerIDExpiration: config.Milliseconds(s.Int(m, "producer.id.expiration.ms")),

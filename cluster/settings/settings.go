@@ -243,7 +243,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 		Groups: Groups{
 			InitialRebalanceDelay: duration("group.initial.rebalance.delay.ms"), MinSessionTimeout: duration("group.min.session.timeout.ms"),
 			MaxSessionTimeout: duration("group.max.session.timeout.ms"), MaxSize: number("group.max.size"), MaxMetadataBytes: number("offset.metadata.max.bytes"),
-			OffsetsRetention:      config.Milliseconds(60_000 * s.Int(m, "offsets.retention.minutes")),
+			OffsetsRetention:      offsetsRetention(s, m),
 			OffsetsRetentionCheck: duration("offsets.retention.check.interval.ms"), Consumers: consumerGroupsOf(s, m), Shares: shareGroupsOf(s, m),
 		},
 		Cleaner: cleanerOf(s, m), Scrubber: Scrubber{Interval: duration("cluster.disk.scrub.ms")}, LogLevel: s.Text(m, "log.level"),
@@ -311,4 +311,12 @@ func secondReplicaAfter(s control.Settings, m *metadata.Image) time.Duration {
 		return 0
 	}
 	return config.Milliseconds(s.Int(m, control.SecondReplicaSetting))
+}
+
+// offsetsRetention returns offsets.retention.minutes, or a century while a restore has paused the expiry.
+func offsetsRetention(s control.Settings, m *metadata.Image) time.Duration {
+	if s.IsPausedByRestore(m) {
+		return 100 * 365 * 24 * time.Hour
+	}
+	return config.Milliseconds(60_000 * s.Int(m, "offsets.retention.minutes"))
 }

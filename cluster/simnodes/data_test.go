@@ -60,6 +60,8 @@ import (
 //
 // In some runs a second cluster mirrors all topics (mirror_test.go).
 //
+// Half of the runs have a backup to a bucket that fails, and restore it (backup_test.go).
+//
 // Topics with one replica and with acks=1 are in solo_test.go.
 //
 // The faults are in faults_test.go, surroundings_test.go and supervisor_test.go.
@@ -76,6 +78,7 @@ type dataSimulation struct {
 	writer            *acked.Writer
 	history           []string // the faults and the actions of the operator, with their times; guarded by simulation.mu
 
+	backup   *simBackup // nil: the run has none
 	solo     soloTopics
 	operator operator
 	workload atomic.Pointer[workload.Workload] // nil: it has not started yet
@@ -630,7 +633,9 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	}
 	d.note("the surroundings are %+v", d.surroundings)
 	d.net.setDistances(d.nodeRoundTrip, d.clientRoundTrip)
+	endBackupFaults := d.backup.start()
 	d.causeDataFaults()
+	endBackupFaults()
 	d.net.setDistances(0, 0)
 	cancel()
 	finalizing.Wait()
@@ -644,6 +649,9 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 		mirror.stopSource()
 	}
 	d.checkEnd(stopReading)
+	if !d.hasFailed() {
+		d.backup.checkEnd()
+	}
 	if mirror != nil && !d.hasFailed() {
 		d.workload.Load().Close()
 		mirror.checkEnd()
@@ -664,6 +672,7 @@ func simulateData(t *testing.T, root string, seed uint64) {
 	d.net.latency, d.net.loss = d.between(200*time.Microsecond, 10*time.Millisecond), random.Float64()*0.05
 	maxSyncDelay := d.between(time.Millisecond, 50*time.Millisecond)
 	settings := d.drawSettings()
+	d.backup = d.drawBackup()
 	for i := range []int{3, 3, 3, 4, 5}[random.IntN(5)] { // mostly three nodes
 		x := d.newNode(i + 1)
 		x.disk = d.newDisk(maxSyncDelay, settings())

@@ -211,6 +211,7 @@ func (x *simNode) start(kind startKind) {
 		OnLeadership: func(term wire.Term) { s.noteController(x, n.Dir().ID, term) },
 	}
 	maps.Copy(n.Config.Settings, s.settings)
+	h.OpenBucket = s.openBucket
 	if s.isLarge {
 		n.Config.Settings["broker.rack"], h.Applied = fmt.Sprint(x.number%scaleRacks), nil
 		h.TuneQuorum = func(o *quorum.Options) { o.Store, o.Snapshots = x.store, x.snapshots }

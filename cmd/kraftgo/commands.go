@@ -7,7 +7,7 @@ func commands() []*cli.Command {
 	return []*cli.Command{
 		devCommand(), initCommand(), joinCommand(), startCommand(), runCommand(), containerCommand(), kubernetesCommand(), configCommand(),
 		topicCommand(), produceCommand(), consumeCommand(), groupCommand(), txnCommand(), userCommand(), aclCommand(), quotaCommand(), exportCommand(), applyCommand(),
-		consoleCommand(), clusterCommand(), nodeCommand(), reassignCommand(), mirrorCommand(), metricsCommand(), benchCommand(), storageCommand(), certCommand(), profileCommand(), completionCommand(), completeCommand(),
+		consoleCommand(), clusterCommand(), nodeCommand(), reassignCommand(), mirrorCommand(), bucketCommand(), metricsCommand(), benchCommand(), storageCommand(), certCommand(), profileCommand(), completionCommand(), completeCommand(),
 		versionCommand(), manualCommand(), helpCommand(),
 	}
 }

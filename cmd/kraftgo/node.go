@@ -39,6 +39,8 @@ func nodeFlags() []cli.Flag {
 		&cli.StringFlag{Name: "broker-id", Usage: "the broker's `ID` (broker.id); by default the cluster chooses"},
 		&cli.StringSliceFlag{Name: "seed", Usage: "the gossip address of another node, `HOST:PORT`; may be repeated (cluster.seeds)"},
 		&cli.StringFlag{Name: "secret-file", Usage: "a `FILE` with the secret that all nodes of the cluster share (cluster.secret.file)"},
+		&cli.StringFlag{Name: "bucket", Usage: "back the cluster up to `ADDRESS`: s3://BUCKET/PREFIX, or a directory that all nodes share (cluster.bucket.url)"},
+		bucketKeyFlag(),
 		&cli.StringFlag{Name: "log-level", Usage: "debug, info, warn or error (log.level)"},
 		&cli.StringFlag{Name: "log-format", Usage: "text, or json with one object on each line (log.format)"},
 		&cli.StringFlag{Name: "config", Usage: "read settings from `FILE` (key=value lines, as server.properties)"},
@@ -51,6 +53,7 @@ func nodeFlags() []cli.Flag {
 var flagSettings = map[string]string{
 	"client": "listeners", "advertise": "advertised.listeners", "internal": "internal.listener", "gossip": "gossip.listener",
 	"secret-file": "cluster.secret.file", "admin": "admin.listener", "rack": "broker.rack", "broker-id": "broker.id", "log-level": "log.level", "log-format": "log.format", "data": "data.dir",
+	"bucket": config.BucketURL, "bucket-key-file": config.BucketKeyFile, "restore": config.RestoreURL, "point": config.RestorePoint, "nodes": config.RestoreNodes,
 }
 
 // settingsOf returns the settings of a node. Flags take precedence over environment variables, and
@@ -83,6 +86,9 @@ func settingsOf(c *cli.Context) (map[string]string, error) {
 			out[setting] = c.String(flag)
 		}
 	}
+	if err := addRestoreSettings(c, out); err != nil {
+		return nil, err
+	}
 	return finishSettings(c, out)
 }
 
@@ -106,7 +112,7 @@ func initCommand() *cli.Command {
 		Usage:       "found a cluster of one node, and serve until SIGINT or SIGTERM",
 		UsageText:   "kraftgo init --data DIR [flags]",
 		Description: "Example:\n\n  kraftgo init --data ./n1\n\nThe directory must not hold a node yet; 'kraftgo start' starts it again later.\n\nWith --secure, clients log in over TLS, and may do only what ACLs allow. The file admin.properties in the\ndata directory has the first login.",
-		Flags: append(nodeFlags(), &cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory (data.dir)"},
+		Flags: append(append(nodeFlags(), restoreFlags()...), &cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory (data.dir)"},
 			&cli.BoolFlag{Name: "secure", Usage: "found a cluster with TLS, logins, ACLs and a secret"}),
 		Action: func(c *cli.Context) error { return runNode(c, founding) },
 	}
@@ -492,6 +498,9 @@ func settingSources(c *cli.Context) string {
 func flagsToRepeat(c *cli.Context) (flags string) {
 	if name := c.String("config"); name != "" {
 		flags += " --config " + escape.Word(name)
+	}
+	if c.IsSet("bucket") {
+		flags += " --bucket " + escape.Word(c.String("bucket")) + " --bucket-key-file " + escape.Word(c.String("bucket-key-file"))
 	}
 	for _, pair := range c.StringSlice("set") {
 		name, _, _ := strings.Cut(pair, "=")

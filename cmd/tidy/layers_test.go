@@ -65,7 +65,7 @@ var allowedImports = map[string]string{
 		cluster/internal/laststart cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc
 		cluster/internal/peers/secrets cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
-		cluster/security/quota cluster/security/sasl cluster/settings cluster/shares`,
+		cluster/security/quota cluster/security/sasl cluster/settings cluster/shares cluster/backup storage/bucket`,
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
 		cluster/schemas cluster/security/escape`,
@@ -74,20 +74,25 @@ var allowedImports = map[string]string{
 	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",
 	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata metadata/control
 		coordinator/groups coordinator/transactions cluster/admin/lag cluster/host/space cluster/listen
-		cluster/measure cluster/security/escape`,
+		cluster/measure cluster/security/escape cluster/operate/backupstatus`,
 	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logcopy storage/logdirs replication
 		replication/replica replication/share metadata metadata/config metadata/control metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer coordinator/groups/sharegroup
 		coordinator/shard cluster/admin/metrics cluster/auth cluster/buildinfo cluster/host/space cluster/lifecycle
 		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares`,
-	"cluster/auth":             "metadata",
-	"cluster/buildinfo":        "",
-	"cluster/datadir":          "wire storage/vfs metadata metadata/quorum cluster/security/escape",
-	"cluster/e2e":              "cluster/kraftgotest/port",
-	"cluster/e2e/acked":        "",
-	"cluster/e2e/differential": "",
-	"cluster/e2e/disks":        "",
-	"cluster/e2e/membership":   "",
+	"cluster/auth": "metadata",
+	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
+		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape`,
+	"cluster/operate/backupstatus": "",
+	"storage/bucket":               "wire wire/batch wire/mutant storage/bucket/store storage/logcopy",
+	"storage/bucket/store":         "",
+	"cluster/buildinfo":            "",
+	"cluster/datadir":              "wire storage/vfs metadata metadata/quorum cluster/security/escape",
+	"cluster/e2e":                  "cluster/kraftgotest/port",
+	"cluster/e2e/acked":            "",
+	"cluster/e2e/differential":     "",
+	"cluster/e2e/disks":            "",
+	"cluster/e2e/membership":       "",
 	"cluster/e2e/nodetest": `wire wire/batch wire/message storage/disk metadata metadata/control cluster cluster/auth
 		cluster/internal/hooks cluster/kraftgotest cluster/kraftgotest/wait`,
 	"cluster/e2e/releases":     "",
@@ -106,7 +111,7 @@ var allowedImports = map[string]string{
 	"cluster/internal/hooks": `wire storage/disk storage/kv replication/replica metadata metadata/control metadata/feed
 		metadata/quorum coordinator/transactions cluster/admin/lag cluster/datadir cluster/internal/disks
 		cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/secrets cluster/internal/sockets
-		cluster/lifecycle cluster/placement`,
+		cluster/lifecycle cluster/placement storage/bucket`,
 	"cluster/internal/laststart": `metadata metadata/config metadata/control cluster/datadir cluster/internal/sockets
 		cluster/security/protection cluster/security/sasl`,
 	"cluster/internal/peers/calls": `wire wire/message storage storage/logcopy replication/replica metadata metadata/control metadata/feed
@@ -132,7 +137,7 @@ var allowedImports = map[string]string{
 		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin
 		cluster/security/escape`,
 	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
-		cluster/security/quota`,
+		cluster/security/quota cluster/operate/backupstatus`,
 	"cluster/operate/declare": `metadata metadata/config metadata/control metadata/plural cluster/auth cluster/operate cluster/operate/records
 		cluster/operate/syntax cluster/security/clientlogin cluster/security/escape`,
 	"cluster/operate/loadtest": "metadata/plural",
@@ -163,7 +168,7 @@ var allowedImports = map[string]string{
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
 		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
 		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
-		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/tlskeys`,
+		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/tlskeys storage/bucket cluster/operate/backupstatus`,
 	"cmd/release": "metadata cluster/admin/dashboards cluster/buildinfo",
 	"cmd/tidy":    "",
 	"cmd/wiregen": "",

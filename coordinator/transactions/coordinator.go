@@ -31,6 +31,9 @@ type Options struct {
 	// ExpiryCheck is the time between two searches for expired transactional ids
 	// (transaction.remove.expired.transaction.cleanup.interval.ms).
 	ExpiryCheck time.Duration
+	// RestoredAt is when the cluster was restored from a backup; zero: it was not. Transactions that are
+	// open since before that lack records, and are aborted.
+	RestoredAt time.Time
 	// MaxWait is how long a request waits for the markers of the last transaction, before it is
 	// refused with CONCURRENT_TRANSACTIONS.
 	MaxWait time.Duration

@@ -37,6 +37,7 @@ type entry struct {
 	// isTimingOut is set while the transaction is being aborted because it has lasted too long. The
 	// abort may have to wait for a producer id from the controller.
 	isTimingOut bool
+	isCut       bool // the transaction was open at the point from which the cluster was restored
 }
 
 func newMachine(c *Coordinator, s *shard.Shard) *machine {
@@ -96,6 +97,9 @@ func decode(key, value []byte) (*entry, error) {
 
 // add adds an id that was loaded from the log.
 func (m *machine) add(e *entry) {
+	if _, mayTimeOut := e.transaction.Deadline(); mayTimeOut && int64(e.transaction.StartedAt) < m.c.opts.RestoredAt.UnixMilli() {
+		e.transaction.TimeoutMs, e.isCut = 1, true
+	}
 	m.c.counts.count(nil, e.transaction)
 	m.ids[e.name] = e
 	if e.transaction.Markers() != nil {
@@ -160,7 +164,7 @@ func (m *machine) timeOut(e *entry) {
 	m.c.opts.Log.Info("a transaction has lasted too long, and is aborted", "transactional_id", e.name, "producer_id", e.transaction.ProducerID)
 	e.isTimingOut = true
 	ended := func() { e.isTimingOut = false }
-	m.handleRequest(&request{name: e.name, decide: func(c txn.Config, t *txn.Transaction, call txn.Call) (txn.Decision, func()) {
+	m.handleRequest(&request{name: e.name, isTimeout: true, decide: func(c txn.Config, t *txn.Transaction, call txn.Call) (txn.Decision, func()) {
 		if t == nil {
 			return txn.Decision{}, ended
 		}

@@ -13,8 +13,9 @@ import (
 
 // request is a client's request, or an event, that may change the state of a transactional id.
 type request struct {
-	name    string
-	version int16
+	isTimeout bool // the coordinator itself aborts the transaction
+	name      string
+	version   int16
 	// decide returns the decision, and a function that sends the response. The function decide may
 	// be called again, if the state has changed meanwhile. The transaction is nil if the id is not
 	// known.
@@ -41,6 +42,12 @@ func (m *machine) handleRequest(q *request) {
 	var t *txn.Transaction
 	if e != nil {
 		t = e.transaction
+	}
+	if e != nil && e.isCut && !q.isTimeout {
+		if e.isCut = t != nil && t.State == txn.Ongoing; e.isCut { // its producer must not commit it before it is aborted
+			q.refuse(wire.ErrConcurrentTransactions)
+			return
+		}
 	}
 	if q.awaitsMarkers && t != nil && t.Markers() != nil {
 		m.awaitMarkers(e, q)

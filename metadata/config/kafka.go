@@ -274,9 +274,9 @@ var settingsWithoutEffect = []struct {
 	}},
 }
 
-// allKeys returns the settings in mainSettings, securityKeys, secretKeys, podKeys, settingsWithoutEffect, groupKeys and formerKeys.
+// allKeys returns the settings in mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, settingsWithoutEffect, groupKeys and formerKeys.
 func allKeys() []Key {
-	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys)
+	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys, bucketKeys)
 	for _, group := range settingsWithoutEffect {
 		for _, k := range group.keys {
 			k.Scope, k.Support, k.Reason, k.Doc = Broker, group.support, group.reason, "A setting of Kafka."

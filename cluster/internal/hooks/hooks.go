@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
@@ -25,6 +26,8 @@ type Hooks struct {
 	OpenOffsets  func() (*kv.Store, error) // opens the store of the offsets
 	Applied      func(*metadata.Image)     // called with every new image of the metadata
 	OnLeadership func(wire.Term)           // called when this node becomes the controller
+	// OpenBucket takes the place of [bucket.Open].
+	OpenBucket func(address, keyFile string) (*bucket.Bucket, error)
 	// IsStepwise makes the start return a node that has opened nothing. The test then takes its [Steps].
 	IsStepwise bool
 }

@@ -256,6 +256,9 @@ func (l *Settings) RememberStart(endpoints []sockets.Endpoint, m *metadata.Image
 	return l.dir.KeepStart(s)
 }
 
+// Present returns what protects the node since this start.
+func (l *Settings) Present() datadir.LastStart { return l.written }
+
 // WithLastFlags adds the flags of the last start to an error about the settings of this one.
 func (l *Settings) WithLastFlags(err error) error {
 	if err == nil || l.Flags == "" || l.Flags == l.flags {

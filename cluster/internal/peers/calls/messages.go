@@ -37,6 +37,7 @@ const (
 	callMirror
 	callShares
 	callReach
+	callBackup
 )
 
 // The codes of errors between brokers.

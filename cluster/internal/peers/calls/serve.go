@@ -75,6 +75,19 @@ func (c *Client) Mirror(ctx context.Context, b *metadata.BrokerInfo, request []b
 	return connection.Call(ctx, callMirror, request)
 }
 
+// Backup sends a request of package backup to a broker, which may be this one, and returns the response.
+// Brokers know this call from [metadata.LevelOfBackups] on.
+func (c *Client) Backup(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error) {
+	if b.Directory == c.opts.Addresses.Self {
+		return c.local.opts.Backup(ctx, request)
+	}
+	connection, err := c.connectionTo(connectionKey{Target: Target{b.Directory, b.Internal}, longCalls: true})
+	if err != nil {
+		return nil, err
+	}
+	return connection.Call(ctx, callBackup, request)
+}
+
 // Shares sends a request of package shares to another broker, and returns the response. Brokers know this
 // call from [metadata.LevelOfShareGroups] on.
 func (c *Client) Shares(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error) {

@@ -68,6 +68,8 @@ type ServerOptions struct {
 	MaxVoters int
 	// Mirror serves a call of [Client.Mirror].
 	Mirror func(ctx context.Context, request []byte) ([]byte, error)
+	// Backup serves a call of [Client.Backup].
+	Backup func(ctx context.Context, request []byte) ([]byte, error)
 	// Shares serves a call of [Client.Shares].
 	Shares func(ctx context.Context, request []byte) ([]byte, error)
 }
@@ -145,6 +147,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return s.serveSend(ctx, body)
 	case callMirror:
 		return s.opts.Mirror(ctx, body)
+	case callBackup:
+		return s.opts.Backup(ctx, body)
 	case callShares:
 		return s.opts.Shares(ctx, body)
 	case callReach:

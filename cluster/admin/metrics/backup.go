@@ -1,0 +1,41 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+)
+
+// AddBackupMetrics adds the metrics of the cluster's backup. A cluster without a bucket has none.
+func (m *Metrics) AddBackupMetrics(status func() backupstatus.Status) {
+	m.Registry.MustRegister(backupCollector(status))
+}
+
+type backupCollector func() backupstatus.Status
+
+var (
+	backupAge     = prometheus.NewDesc("kraftgo_backup_exact_point_age_seconds", "Age of the newest exact point of the backup.", nil, nil)
+	backupFailing = prometheus.NewDesc("kraftgo_backup_failing", "1 if the backup takes no points, or has had no exact one for five minutes.", nil, nil)
+)
+
+// Describe implements [prometheus.Collector].
+func (backupCollector) Describe(ch chan<- *prometheus.Desc) {
+	ch <- backupAge
+	ch <- backupFailing
+}
+
+// Collect implements [prometheus.Collector].
+func (c backupCollector) Collect(ch chan<- prometheus.Metric) {
+	s := c()
+	if !s.IsOn {
+		return
+	}
+	failing := 0.0
+	if s.Trouble() != "" {
+		failing = 1
+	}
+	ch <- prometheus.MustNewConstMetric(backupFailing, prometheus.GaugeValue, failing)
+	if s.NewestExact != nil {
+		ch <- prometheus.MustNewConstMetric(backupAge, prometheus.GaugeValue, s.Now.Sub(s.NewestExact.Time).Seconds())
+	}
+}

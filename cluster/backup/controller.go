@@ -1,0 +1,230 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	// idleInterval is how often a node looks whether it is the controller.
+	idleInterval = time.Second
+	// sweepDelay is how long a horizon has been in the bucket before a sweep uses it. A restore of an
+	// older point that has just begun has that much time.
+	sweepDelay    = time.Hour
+	sweepInterval = 24 * time.Hour
+	// listedPoints is how many names of old points the controller lists at once.
+	listedPoints = 1000
+)
+
+// controller is the part of the backup that works during one term of this node as the controller.
+type controller struct {
+	*Service
+	term wire.Term
+
+	bucket    *bucket.Bucket
+	claimed   bucket.Descriptor // zero: it was not read in this term
+	rows      map[wire.TopicIDPartition]bucket.Row
+	rowsOf    bucket.PointName   // the point that rows is of
+	oldPoints []bucket.PointName // the first ones after the horizon
+
+	sweepHorizon bucket.PointName
+	sweepAt      time.Time
+	sweeping     sync.Mutex // is held during a sweep
+}
+
+// takePoints takes a point in each interval while this node is the controller, until ctx ends.
+func (s *Service) takePoints(ctx context.Context) {
+	var c *controller
+	var sweeps sync.WaitGroup
+	defer sweeps.Wait()
+	for pause := time.Duration(0); sleep(ctx, pause); {
+		m := s.Controller.Image()
+		if pause = idleInterval; s.address() == "" && len(m.Config(notes)) == 0 {
+			pause = s.interval // only the note of another node's backup would make work
+			continue
+		}
+		status, err := s.Controller.Quorum()
+		if err != nil || !s.Controller.IsActive() || m.Level() < metadata.LevelOfBackups {
+			c = nil
+			continue
+		}
+		if c == nil || c.term != status.Term {
+			c = &controller{Service: s, term: status.Term}
+		}
+		begin := time.Now()
+		if err := c.takePoint(ctx); err != nil {
+			c.noteProblem(ctx, err)
+		} else if horizon, isDue := c.dueSweep(); isDue {
+			b, c := c.bucket, c
+			sweeps.Go(func() { c.sweep(ctx, b, horizon) })
+		}
+		pause = s.interval - time.Since(begin)
+	}
+}
+
+// noteProblem commits why no point was taken, for the health of the cluster.
+func (c *controller) noteProblem(ctx context.Context, problem error) {
+	if ctx.Err() != nil {
+		return
+	}
+	if problem == errNoBucket {
+		problem = fmt.Errorf("the controller is broker %d, and %w", c.Settings.Broker, problem)
+	}
+	bounded, cancel := context.WithTimeout(ctx, requestLimit)
+	defer cancel()
+	// If this fails, another controller takes over.
+	_ = c.Controller.Change(bounded, func(m *metadata.Image) []metadata.Record {
+		switch {
+		case c.address() == config.NoBucket:
+			return removeNotes(m, pointKey, problemKey)
+		case c.address() == "" && m.Config(notes)[pointKey] == "", readNote[string](m, problemKey) == problem.Error():
+			return nil
+		}
+		c.Log.Error("could not take a point of the backup", "error", problem)
+		return []metadata.Record{setNote(problemKey, problem.Error())}
+	})
+}
+
+// isAbsent reports whether the bucket has answered, and lacks an object.
+func isAbsent(err error) bool {
+	return errors.Is(err, bucket.ErrNoBackup) || errors.Is(err, bucket.ErrMissing)
+}
+
+// claim makes sure that only this cluster writes to the bucket, and that the bucket has the last
+// committed point. It returns that point, which is empty if the backup begins.
+func (c *controller) claim(ctx context.Context, last committed) (*bucket.Point, error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*requestLimit)
+	defer cancel()
+	if c.claimed.ID == 0 || !slices.Contains(c.claimed.Keys, c.bucket.Keys[0].ID) {
+		if err := c.claimDescriptor(ctx, last); err != nil {
+			return nil, err
+		}
+	}
+	parent := &bucket.Point{}
+	if last.Bucket == c.claimed.ID {
+		parent = last.Point
+	}
+	names, err := c.bucket.ListPoints(ctx, parent.Name.Number, 2)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(names, func(n bucket.PointName) bool { return n != parent.Name }); i >= 0 {
+		return nil, fmt.Errorf("%s has point %d of %s, which this cluster does not know. A copy of the cluster writes there, or this one has gone back to older metadata. "+
+			"Nothing is written or deleted there any more: give the nodes another prefix", c.bucket.Address, names[i].Number, names[i].At().Format(time.RFC3339))
+	}
+	if len(names) > 0 || parent.Name.Number == 0 {
+		return parent, nil
+	}
+	// The point was committed, and not written yet. But the bucket may also have been emptied.
+	if err := c.claimDescriptor(ctx, last); err != nil || c.claimed.ID != last.Bucket {
+		return nil, errors.Join(err, errors.New("the bucket lacks the last point"))
+	}
+	return parent, c.bucket.PutPoint(ctx, parent)
+}
+
+// claimDescriptor reads the descriptor, or writes the first one into an empty bucket.
+func (c *controller) claimDescriptor(ctx context.Context, last committed) error {
+	c.claimed = bucket.Descriptor{}
+	cluster, b := c.Controller.Image().ClusterID(), c.bucket
+	d, err := b.Descriptor(ctx)
+	switch {
+	case errors.Is(err, bucket.ErrNoBackup) && last.Address == b.Address:
+		return fmt.Errorf("%w. The backup was there: mount its disk, or give the nodes another prefix to begin a new one", err)
+	case errors.Is(err, bucket.ErrNoBackup):
+		for name, err := range b.Store.List(ctx, "", "") {
+			if err == nil {
+				err = fmt.Errorf("%s is not empty, and has no backup: it has %s. Give the nodes a prefix of their own", b.Address, name)
+			}
+			return err
+		}
+		d = bucket.Descriptor{Cluster: cluster, ID: bucket.NewID()}
+	case err != nil:
+		return err
+	case d.Cluster != cluster:
+		return fmt.Errorf("%s has the backup of cluster %s, and this is %s: give the nodes a prefix of their own", b.Address, d.Cluster, cluster)
+	}
+	if !slices.Contains(d.Keys, b.Keys[0].ID) {
+		if err := b.PutDescriptor(ctx, d); err != nil {
+			return err
+		}
+		d.Keys = append(d.Keys, b.Keys[0].ID)
+	}
+	c.claimed = d
+	return nil
+}
+
+// loadRows makes rows those of a point.
+func (c *controller) loadRows(ctx context.Context, p *bucket.Point) error {
+	if c.rows != nil && c.rowsOf == p.Name {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pinLimit)
+	defer cancel()
+	var rows []bucket.Row
+	var err error
+	if p.Name.Number != 0 {
+		rows, err = c.bucket.Table(ctx, p)
+	}
+	if err != nil {
+		return fmt.Errorf("read the last point: %w. If that stays so, give the nodes another prefix", err)
+	}
+	c.keepRows(p, rows)
+	return nil
+}
+
+func (c *controller) keepRows(p *bucket.Point, rows []bucket.Row) {
+	c.rows, c.rowsOf = make(map[wire.TopicIDPartition]bucket.Row, len(rows)), p.Name
+	for _, r := range rows {
+		c.rows[r.Partition] = r
+	}
+}
+
+// nextHorizon returns the horizon of the point after parent. If the old points cannot be listed, it stays.
+func (c *controller) nextHorizon(ctx context.Context, parent *bucket.Point, now time.Time) bucket.PointName {
+	if now.Sub(parent.Horizon.At()) < c.window {
+		return parent.Horizon
+	}
+	c.oldPoints = slices.DeleteFunc(c.oldPoints, func(n bucket.PointName) bool { return n.Number <= parent.Horizon.Number })
+	if len(c.oldPoints) < 2 {
+		ctx, cancel := context.WithTimeout(ctx, requestLimit)
+		defer cancel()
+		c.oldPoints, _ = c.bucket.ListPoints(ctx, parent.Horizon.Number+1, listedPoints)
+	}
+	return bucket.NextHorizon(parent, c.oldPoints, now, c.window)
+}
+
+// dueSweep is called after each point. It returns the horizon of a sweep that is to begin now.
+func (c *controller) dueSweep() (horizon bucket.PointName, isDue bool) {
+	delay, now := min(sweepDelay, c.window/4), time.Now()
+	switch {
+	case c.sweepHorizon.Number == 0 && now.After(c.sweepAt):
+		c.sweepHorizon, c.sweepAt = readNote[committed](c.Controller.Image(), pointKey).Point.Horizon, now.Add(delay)
+	case c.sweepHorizon.Number != 0 && now.After(c.sweepAt):
+		horizon = c.sweepHorizon
+		c.sweepHorizon, c.sweepAt = bucket.PointName{}, now.Add(min(sweepInterval, c.window/2)-delay)
+	}
+	return horizon, horizon.Number > 1
+}
+
+func (c *controller) sweep(ctx context.Context, b *bucket.Bucket, horizon bucket.PointName) {
+	if !c.sweeping.TryLock() {
+		return
+	}
+	defer c.sweeping.Unlock()
+	bounded, cancel := context.WithTimeout(ctx, min(sweepInterval, max(c.window, time.Minute)))
+	defer cancel()
+	if deleted, err := b.Sweep(bounded, horizon); err != nil && ctx.Err() == nil {
+		c.Log.Warn("could not delete the old objects of the backup", "deleted", deleted, "error", err)
+	} else if deleted > 0 {
+		c.Log.Info("deleted the old objects of the backup", "deleted", deleted, "oldest_point", horizon.Number)
+	}
+}

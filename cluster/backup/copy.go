@@ -1,0 +1,90 @@
+package backup
+
+import (
+	"errors"
+
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+// portionBytes is how much of a log is read at once.
+const portionBytes = 1 << 20
+
+var errBroken = errors.New("the log does not continue its copy in the bucket")
+
+// appender reads checked batches: it is a [storage.Source] or a [storage.Pin].
+type appender interface {
+	Append(b []byte, from wire.Offset, maxBytes int, upTo wire.Offset, d *logcopy.Description) ([]byte, error)
+}
+
+// source is the log of a leader, up to a high watermark.
+type source struct {
+	log   *storage.Log
+	epoch wire.LeaderEpoch
+	end   wire.Offset
+}
+
+// continues reports whether a chain that has come to a mark can go on from this log.
+func (s source) continues(c *bucket.Chain, m bucket.Mark) bool {
+	if c.ID == 0 || m.Offset < s.log.Start() || m.Offset > s.end {
+		return false
+	}
+	if m.IsEmpty() {
+		return true
+	}
+	now := s.log.Compacted()
+	if c.Epoch == s.epoch { // see HasOneSource in [logcopy.Receiver]
+		now.RemovedBelow = min(now.RemovedBelow, now.CleanedTo)
+	}
+	return logcopy.Compare(m.Position, s.log.EpochEndOffset) == logcopy.Comparison{} && logcopy.MayContinue(m.Offset, m.CleanedTo, now.RemovedBelow)
+}
+
+// extends reports whether a chain can get a further piece from this log.
+func (s source) extends(c *bucket.Chain) bool {
+	return s.continues(c, c.End) && c.End.Offset >= c.Start && (c.Head.Number == 0 || c.HasPieces())
+}
+
+// backlog returns about how many bytes the log has from an offset on.
+func (s source) backlog(from wire.Offset) int64 {
+	if from >= s.end {
+		return 0
+	}
+	return s.log.BytesFrom(from)
+}
+
+// newChain returns an empty chain at the start of the log.
+func (s source) newChain(now int64) bucket.Chain {
+	start := min(s.log.Start(), s.end)
+	return bucket.Chain{ID: bucket.NewID(), Start: start, Epoch: s.epoch, End: bucket.EmptyAt(start), Began: now, Extended: now}
+}
+
+// fill returns the function that copies from the log for a chain, by the rule of package logcopy. The
+// caller has checked that the log continues the chain.
+func (s source) fill(c *bucket.Chain, from appender) bucket.Fill {
+	var d logcopy.Description
+	return func(b []byte, limit int, at bucket.Mark) (_ []byte, _ bucket.Mark, err error) {
+		for limit += len(b); len(b) < limit && at.Offset < s.end; {
+			before := len(b)
+			if b, err = from.Append(b, at.Offset, min(portionBytes, limit-before), s.end, &d); err != nil || len(b) == before {
+				return b[:before], at, err
+			}
+			first := batch.Header(b[before:])
+			copied := logcopy.Receiver{Start: -1, End: at.Position, Compaction: at.Compaction, HasOneSource: c.Epoch == s.epoch}
+			if at.IsEmpty() {
+				copied.Start = at.Offset
+			}
+			decision := logcopy.Decide(copied, logcopy.Offer{Start: d.Start, HasBatches: true, FirstBatchStart: first.BaseOffset(), FirstBatchLast: first.LastOffset(), Source: &d})
+			if decision.Kind != logcopy.Continue && decision.Kind != logcopy.Begin {
+				return b[:before], at, errBroken
+			}
+			at.Compaction = decision.Compaction
+			for rest := b[before:]; len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
+				at.Position = logcopy.Position{Offset: batch.Header(rest).NextOffset(), LastEpoch: batch.Header(rest).LeaderEpoch()}
+			}
+		}
+		return b, at, nil
+	}
+}

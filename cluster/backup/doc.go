@@ -1,0 +1,40 @@
+// Package backup takes the points of a cluster's backup, deletes old ones, and restores a cluster from
+// one. Package storage/bucket has their format.
+//
+// # A point
+//
+// The controller takes a point in these steps, each a call of all brokers that lead partitions:
+//
+//  1. Prepare. A broker gets the rows of its partitions, proves that it reads the same bucket, and pins
+//     the logs.
+//  2. Hold. It stops its high watermarks, and notes them.
+//  3. Release, when all have answered. It reads them again, and lets them go on.
+//  4. Upload. It packs the batches up to the noted watermarks, and returns the new rows.
+//
+// A watermark never falls. If it is the same at the hold and at the release, it had that value when
+// the last broker answered the hold. If that is so for all partitions, and no leader has changed, the
+// cluster had all these watermarks at that instant, and the point is exact. The hold only makes this
+// likely, so no clock and no timer can make a point wrong.
+//
+// The controller then writes the table, commits the point to the metadata, and writes the point's object.
+// A deposed controller cannot commit. Before the next point, a controller lists the bucket, and writes
+// the committed point if that is missing. If it finds one that it does not know, another cluster writes
+// there, and this one stops writing and deleting.
+//
+// Between points, leaders upload pieces of the logs that have grown by 8 MiB, so that packs stay small.
+//
+// # A restore
+//
+// The founder commits all metadata but the topics, with a note about the restore. While that note exists,
+// every node stays in its start, and is fenced. The controller places the replicas when enough nodes have
+// joined, and each node fills its own from the bucket. When all have, the replicas become eligible, and the
+// nodes go on as after a power cut.
+//
+// # What if
+//
+//   - the bucket is slow or away: no request waits for it. Pins end after two minutes, and the limit on
+//     the removal of tombstones after an hour;
+//   - a log no longer continues its chain, after an unclean election or a long outage: a new chain begins.
+//     Points are loose until that is complete;
+//   - a node is killed during a restore: it goes on from the ends of its logs.
+package backup

@@ -1,0 +1,195 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	// requestLimit bounds a request to the bucket for a small object.
+	requestLimit = 10 * time.Second
+	// pinLimit bounds the time from the preparation of a point to the end of its upload.
+	pinLimit = 2 * time.Minute
+	// maxPackedTime is the age at which a chain gets a piece, however small, so that old packs can go.
+	maxPackedTime = 24 * time.Hour
+)
+
+// leader is the part of the backup that copies the partitions which this broker leads.
+type leader struct {
+	*Service
+	partitions *replica.Manager
+	round      atomic.Pointer[round] // the last one that was prepared
+
+	mu         sync.Mutex // is not held while the bucket is called
+	logs       map[wire.TopicIDPartition]*ledLog
+	bucket     *bucket.Bucket // nil: no point was prepared lately
+	number     int64          // of the point that was prepared last
+	preparedAt time.Time
+}
+
+// ledLog is what a leader knows of the copy of one log.
+type ledLog struct {
+	row       bucket.Row // of the newest point
+	isKeptOut bool
+	steps     []extension // the pieces that this broker has written since, in their order
+	isBusy    bool        // a piece is being written
+	// isLost has the id of a chain whose newest piece cannot be read.
+	isLost uint64
+	// The log had the size seenBytes at the last look, and at most grownBytes that no piece has.
+	seenBytes, grownBytes int64
+	lookedFor             int64 // the number of the point in whose time it was last a candidate for a piece
+}
+
+// extension is a chain after it has got a piece.
+type extension struct {
+	before bucket.Ref // the newest piece before
+	chain  bucket.Chain
+}
+
+// chains returns the chains of the row with the pieces that were written since.
+func (l *ledLog) chains() (current, next bucket.Chain) {
+	current, next = l.row.Chain, l.row.Next
+	for _, s := range l.steps {
+		switch id := s.chain.ID; {
+		case id == current.ID && s.before == current.Head:
+			s.chain.Start = max(s.chain.Start, current.Start)
+			current = s.chain
+		case id == next.ID && s.before == next.Head:
+			s.chain.Start = max(s.chain.Start, next.Start)
+			next = s.chain
+		case id != current.ID && id != next.ID && s.before.Number == 0:
+			next = s.chain
+		}
+	}
+	return current, next
+}
+
+// adopt takes the row of the newest point, before the point with a number. It forgets the pieces that
+// the row has, and those that are too old for a point to name them first: a sweep may have deleted them.
+func (l *ledLog) adopt(row bucket.Row, number int64) {
+	l.row = row
+	l.steps = slices.DeleteFunc(l.steps, func(s extension) bool {
+		has := func(c *bucket.Chain) bool { return c.ID == s.chain.ID && c.End.Offset >= s.chain.End.Offset }
+		return s.chain.Head.Number < number-1 || has(&row.Chain) || has(&row.Next)
+	})
+}
+
+func (l *leader) targetBytes() int64 { return int64(l.bucket.TargetBytes) }
+
+// packedLimit returns how long the batches of a chain may stay in packs. It differs between chains, so
+// that their pieces are spread over the day.
+func (l *leader) packedLimit(c *bucket.Chain) int64 {
+	half := min(maxPackedTime, l.window).Milliseconds() / 2
+	return half + int64(c.ID%uint64(half))
+}
+
+// isOutdated reports whether a chain should be replaced by a new copy of its log.
+func (l *leader) isOutdated(log *ledLog, c *bucket.Chain, s source, now int64) bool {
+	if log.isLost == c.ID || !s.extends(c) && now-c.Extended > l.packedLimit(c) {
+		return true
+	}
+	inherited := c.End.CleanedTo
+	if c.Head.Number == 0 {
+		inherited = log.row.End.CleanedTo
+	}
+	// Nothing is ever removed from a chain. So a restore would be slow, and deleted keys would stay for ever.
+	return s.log.CleanedTo() > max(inherited, c.Start) && (c.Bytes > 2*s.log.Size()+l.targetBytes() || now-c.Began > l.window.Milliseconds())
+}
+
+// prepare begins a round.
+func (l *leader) prepare(ctx context.Context, q request) error {
+	b, err := l.checkSameBucket(ctx, q)
+	if err != nil {
+		return err
+	}
+	rows, err := bucket.DecodeRows(q.Rows)
+	if err != nil {
+		return err
+	}
+	r := &round{id: q.Round, number: q.Number, bucket: b, partitions: l.partitions}
+	image, keptOut := l.Controller.Image(), map[string]bool{}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.round.Swap(nil).end()
+	l.bucket, l.number, l.preparedAt = b, q.Number, time.Now()
+	logs := make(map[wire.TopicIDPartition]*ledLog, len(rows))
+	for _, row := range rows {
+		p := l.partitions.Partition(row.Partition)
+		if p == nil {
+			r.unsteady = append(r.unsteady, row.Partition)
+			continue
+		}
+		log := l.logs[row.Partition]
+		if log == nil {
+			log = &ledLog{}
+		}
+		if _, ok := keptOut[p.Name.Topic]; !ok {
+			keptOut[p.Name.Topic] = !control.InternalTopic(p.Name.Topic) && l.Settings.TopicText(image, p.Name.Topic, config.BackupEnable) == "false"
+		}
+		logs[row.Partition], log.isKeptOut = log, keptOut[p.Name.Topic]
+		log.adopt(row, q.Number)
+		if leadership, ok := p.SettledLeadership(); ok && leadership.Epoch == row.Epoch {
+			r.copies = append(r.copies, l.plan(log, p, leadership))
+		} else {
+			r.unsteady = append(r.unsteady, row.Partition)
+		}
+	}
+	l.logs = logs
+	for _, p := range l.partitions.All() {
+		p.LimitRemoval(logs[p.ID].removalLimit())
+	}
+	r.expiry = time.AfterFunc(pinLimit, r.unpin)
+	r.packBy = time.Now().Add(pinLimit / 2)
+	l.round.Store(r)
+	return nil
+}
+
+// removalLimit returns the offset from which the chains of a log still need tombstones and markers, or -1. If
+// these go all the same, a new chain begins. l is nil for a follower, which may lead before the next point.
+func (l *ledLog) removalLimit() wire.Offset {
+	if l == nil {
+		return 0
+	}
+	limit := wire.Offset(-1)
+	_, next := l.chains()
+	for _, m := range []bucket.Mark{l.row.End, l.row.Chain.End, next.End} {
+		if own := max(m.Offset, m.CleanedTo); !l.isKeptOut && own > 0 && !m.IsEmpty() && (limit < 0 || own < limit) {
+			limit = own
+		}
+	}
+	return limit
+}
+
+// checkSameBucket returns this broker's bucket, if that has what the controller has written last.
+func (l *leader) checkSameBucket(ctx context.Context, q request) (*bucket.Bucket, error) {
+	b, err := l.openBucket()
+	if err != nil {
+		return nil, err
+	}
+	if b, err = b.WithKey(q.Key); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestLimit)
+	defer cancel()
+	if q.Parent.Number != 0 {
+		_, err = b.Point(ctx, q.Parent)
+	} else if d, readErr := b.Descriptor(ctx); readErr != nil {
+		err = readErr
+	} else if d.ID != q.Bucket {
+		err = bucket.ErrNoBackup
+	}
+	if isAbsent(err) {
+		return nil, fmt.Errorf("its bucket %s is not the controller's: give all nodes the same address. A directory must be one that they share", b.Address)
+	}
+	return b, err
+}

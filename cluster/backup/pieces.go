@@ -1,0 +1,146 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+)
+
+const (
+	// pieceWriters is how many pieces a broker writes at a time. Each takes a buffer.
+	pieceWriters = 3
+	// lookInterval is the time between two searches for pieces that are due.
+	lookInterval = 500 * time.Millisecond
+	// removalPatience is how long tombstones and markers are kept for a backup that takes no points.
+	removalPatience = time.Hour
+)
+
+// uploadPieces writes the pieces that are due, until ctx ends.
+func (l *leader) uploadPieces(ctx context.Context) {
+	var writers sync.WaitGroup
+	defer func() {
+		writers.Wait()
+		l.round.Swap(nil).end()
+	}()
+	slots := make(chan struct{}, pieceWriters)
+	for sleep(ctx, min(lookInterval, l.interval)) {
+		for _, p := range l.candidates() {
+			select {
+			case slots <- struct{}{}:
+			case <-ctx.Done():
+				return
+			}
+			writers.Go(func() {
+				defer func() { <-slots }()
+				// Other logs get their turn in the next search.
+				for end := time.Now().Add(10 * lookInterval); l.writePiece(ctx, p) && time.Now().Before(end); {
+				}
+			})
+		}
+	}
+}
+
+// candidates returns the partitions for which a piece may be due. It reads no file.
+func (l *leader) candidates() (out []*replica.Partition) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.bucket != nil && time.Since(l.preparedAt) > removalPatience {
+		for _, p := range l.partitions.All() {
+			p.LimitRemoval(-1)
+		}
+		l.bucket, l.logs = nil, nil
+	}
+	if !l.mayWriteLocked() {
+		return nil
+	}
+	now := time.Now().UnixMilli()
+	for id, log := range l.logs {
+		p := l.partitions.Partition(id)
+		if p == nil || log.isBusy || log.isKeptOut {
+			continue
+		}
+		size := p.Log().Size()
+		log.grownBytes += max(size-log.seenBytes, log.seenBytes-size)
+		log.seenBytes = size
+		c := &log.row.Chain
+		isOld := c.ID != 0 && (now-c.Extended > l.packedLimit(c) && c.End.Offset < p.HighWatermark() || now-c.Began > l.window.Milliseconds() && p.Log().CleanedTo() > c.End.CleanedTo)
+		if log.grownBytes >= l.targetBytes() || log.lookedFor != l.number && (isOld || size >= l.targetBytes() || p.Log().AwaitedRemoval() > 0) {
+			log.lookedFor, log.grownBytes = l.number, 0
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// mayWriteLocked reports whether the controller has lately found that the bucket is this cluster's.
+func (l *leader) mayWriteLocked() bool {
+	return l.bucket != nil && time.Since(l.preparedAt) < 2*l.interval+pinLimit
+}
+
+// dueChain returns the chain that should get a piece now; false: none.
+func (l *leader) dueChain(log *ledLog, s source) (bucket.Chain, bool) {
+	current, next := log.chains()
+	now := time.Now().UnixMilli()
+	isLarge := func(c *bucket.Chain) bool {
+		backlog := s.backlog(c.End.Offset)
+		log.grownBytes = max(log.grownBytes, backlog)
+		return backlog >= l.targetBytes()
+	}
+	log.grownBytes = 0
+	if s.extends(&next) && log.isLost != next.ID {
+		return next, isLarge(&next)
+	}
+	if s.extends(&current) && !l.isOutdated(log, &current, s, now) {
+		isAwaited := s.log.AwaitedRemoval() > max(current.End.Offset, current.End.CleanedTo) && !current.End.IsEmpty()
+		return current, current.End.Offset < s.end && (isLarge(&current) || isAwaited || now-current.Extended > l.packedLimit(&current))
+	}
+	fresh := s.newChain(now)
+	return fresh, isLarge(&fresh) // a smaller log begins its new chain in a pack
+}
+
+// writePiece writes a piece of a partition if one is due, and reports whether it has.
+func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
+	leadership, leads := p.SettledLeadership()
+	s := source{p.Log(), leadership.Epoch, p.HighWatermark()}
+	l.mu.Lock()
+	log, b, number := l.logs[p.ID], l.bucket, l.number+1
+	if !leads || log == nil || log.isBusy || log.isKeptOut || !l.mayWriteLocked() {
+		l.mu.Unlock()
+		return false
+	}
+	before, isDue := l.dueChain(log, s)
+	log.isBusy = isDue
+	l.mu.Unlock()
+	if !isDue {
+		return false
+	}
+	bounded, cancel := context.WithTimeout(ctx, pinLimit)
+	defer cancel()
+	chain, err := b.Extend(bounded, before, number, s.fill(&before, storage.Source{Log: s.log}))
+	if now, _ := p.SettledLeadership(); err == nil && now != leadership {
+		err = errBroken // the log may have been cut while it was read
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if log.isBusy = false; err != nil {
+		if log.grownBytes = 0; bucket.IsLost(err) {
+			log.isLost = before.ID
+			l.Log.Error("a piece in the bucket cannot be read, so the log is copied again", "partition", p.Name, "error", err)
+		} else if ctx.Err() == nil && !errors.Is(err, errBroken) {
+			l.Log.Warn("could not copy a piece of a log to the bucket", "partition", p.Name, "error", err)
+		}
+		return false
+	}
+	if chain.Head == before.Head {
+		return false
+	}
+	chain.Extended = time.Now().UnixMilli()
+	log.steps = append(log.steps, extension{before.Head, chain})
+	p.LimitRemoval(log.removalLimit())
+	return true
+}

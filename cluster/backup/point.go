@@ -1,0 +1,284 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	maxHolds = 3 // for one point
+	// holdMargin is how long a broker holds at most, beyond two round trips.
+	holdMargin = 20 * time.Millisecond
+	// holdPause is the time after a hold that has failed, in which an election can end.
+	holdPause = 300 * time.Millisecond
+	// callLimit bounds a call that needs no bucket.
+	callLimit = 3 * time.Second
+	// A loose point names at most maxReasons reasons, each with at most maxNamed partitions.
+	maxReasons, maxNamed = 10, 5
+)
+
+// attempt is one try to find the watermarks of an instant.
+type attempt struct {
+	*controller
+	id      uint64
+	brokers []*participant
+	image   *metadata.Image // at that instant
+	at      time.Time
+	reasons []string // why it is not exact
+	// mayPass says that another attempt may do better.
+	mayPass bool
+}
+
+// participant is a broker that leads partitions.
+type participant struct {
+	*metadata.BrokerInfo
+	rows   []bucket.Row
+	answer response
+	err    error // after it, the broker is not called any more
+}
+
+// callAll sends a request to all brokers at once. It returns whether all have answered, and how long that took.
+func (a *attempt) callAll(ctx context.Context, limit time.Duration, of func(*participant) request) (haveAll bool, took time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var all sync.WaitGroup
+	begin := time.Now()
+	for _, p := range a.brokers {
+		if p.err == nil {
+			q := of(p)
+			q.Round = a.id
+			all.Go(func() { p.answer, p.err = a.call(ctx, p.BrokerInfo, q) })
+		}
+	}
+	all.Wait()
+	return !slices.ContainsFunc(a.brokers, func(p *participant) bool { return p.err != nil }), time.Since(begin)
+}
+
+func (a *attempt) step(ctx context.Context, limit time.Duration, q request) (haveAll bool, took time.Duration) {
+	return a.callAll(ctx, limit, func(*participant) request { return q })
+}
+
+// addReason notes a reason why the point is loose, for some partitions.
+func (a *attempt) addReason(reason string, partitions []wire.TopicIDPartition) {
+	var names []string
+	for _, id := range partitions[:min(len(partitions), maxNamed)] {
+		if t := a.image.TopicByID(id.Topic); t != nil {
+			names = append(names, fmt.Sprintf("%s:%d", t.Name, id.Partition))
+		}
+	}
+	if more := len(partitions) - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("%d more", more))
+	}
+	if len(partitions) > 0 {
+		a.reasons = append(a.reasons, strings.Join(names, ", ")+": "+reason)
+	}
+}
+
+func eachPartition(m *metadata.Image, f func(wire.TopicIDPartition, *metadata.PartitionInfo)) {
+	m.Topics(func(t *metadata.Topic) bool {
+		for i := range t.Partitions {
+			f(wire.TopicIDPartition{Topic: t.ID, Partition: wire.Partition(i)}, &t.Partitions[i])
+		}
+		return true
+	})
+}
+
+// rowOf returns the row of a partition in the last point.
+func (c *controller) rowOf(id wire.TopicIDPartition) bucket.Row {
+	if row, ok := c.rows[id]; ok {
+		return row
+	}
+	return bucket.Row{Partition: id, End: bucket.EmptyAt(0)}
+}
+
+// changedLeaders returns the partitions that a later image has with another leader or epoch, or that are new in it.
+func changedLeaders(before, later *metadata.Image) (changed []wire.TopicIDPartition) {
+	eachPartition(later, func(id wire.TopicIDPartition, p *metadata.PartitionInfo) {
+		t := before.TopicByID(id.Topic)
+		if t == nil || int(id.Partition) >= len(t.Partitions) || t.Partitions[id.Partition].Leader != p.Leader || t.Partitions[id.Partition].LeaderEpoch != p.LeaderEpoch {
+			changed = append(changed, id)
+		}
+	})
+	return changed
+}
+
+// findInstant makes the steps of a point up to the release.
+func (c *controller) findInstant(ctx context.Context, parent bucket.PointName) (*attempt, error) {
+	first := c.Controller.Image()
+	a := &attempt{controller: c, id: bucket.NewID(), image: first}
+	byID := map[wire.BrokerID]*participant{}
+	var leaderless []wire.TopicIDPartition
+	eachPartition(first, func(id wire.TopicIDPartition, p *metadata.PartitionInfo) {
+		if first.Broker(p.Leader) == nil {
+			leaderless = append(leaderless, id)
+			return
+		}
+		if byID[p.Leader] == nil {
+			byID[p.Leader] = &participant{BrokerInfo: first.Broker(p.Leader)}
+			a.brokers = append(a.brokers, byID[p.Leader])
+		}
+		row := c.rowOf(id)
+		row.Epoch = p.LeaderEpoch
+		byID[p.Leader].rows = append(byID[p.Leader].rows, row)
+	})
+	a.addReason("no leader", leaderless)
+	a.callAll(ctx, requestLimit+callLimit, func(p *participant) request {
+		return request{Step: stepPrepare, Number: parent.Number + 1, Key: c.bucket.Keys[0].ID, Bucket: c.claimed.ID, Parent: parent, Rows: bucket.AppendRows(nil, p.rows)}
+	})
+	hold := request{Step: stepHold}
+	if haveAll, roundTrip := a.step(ctx, callLimit, request{Step: stepPing}); haveAll && leaderless == nil {
+		a.mayPass, hold.Limit = true, holdMargin+2*min(roundTrip, callLimit/10)
+	}
+	a.step(ctx, callLimit, hold)
+	a.image, a.at = c.Controller.Image(), time.Now()
+	a.step(ctx, callLimit, request{Step: stepRelease})
+	// Another broker may have applied an election before this node has. Change sees all that are committed.
+	bounded, cancel := context.WithTimeout(ctx, requestLimit)
+	defer cancel()
+	var changed []wire.TopicIDPartition
+	if err := c.Controller.Change(bounded, func(m *metadata.Image) []metadata.Record {
+		if changed = changedLeaders(first, a.image); changed == nil {
+			changed = changedLeaders(first, m)
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	a.addReason("new, or with a new leader, while the point was taken", changed)
+	for _, p := range a.brokers {
+		a.addReason(fmt.Sprintf("not at rest on broker %d while the point was taken", p.Broker), p.answer.Unsteady)
+	}
+	return a, nil
+}
+
+// upload makes the last step, and returns the rows of all partitions and the new packs.
+func (a *attempt) upload(ctx context.Context) (rows []bucket.Row, packs []bucket.Ref) {
+	a.step(ctx, pinLimit, request{Step: stepUpload})
+	uploaded := map[wire.TopicIDPartition]bucket.Row{}
+	for _, p := range a.brokers {
+		var answered []bucket.Row
+		if p.err == nil {
+			answered, p.err = bucket.DecodeRows(p.answer.Rows)
+		}
+		if p.err != nil {
+			var ids []wire.TopicIDPartition
+			for _, r := range p.rows {
+				ids = append(ids, r.Partition)
+			}
+			a.addReason(fmt.Sprintf("broker %d has failed: %v", p.Broker, p.err), ids)
+			continue
+		}
+		a.addReason(p.answer.Why, p.answer.Behind)
+		packs = append(packs, p.answer.Packs...)
+		for _, r := range answered {
+			uploaded[r.Partition] = r
+		}
+	}
+	eachPartition(a.image, func(id wire.TopicIDPartition, _ *metadata.PartitionInfo) {
+		row, ok := uploaded[id]
+		if !ok {
+			row = a.rowOf(id)
+		}
+		rows = append(rows, row)
+	})
+	return rows, packs
+}
+
+func (c *controller) takePoint(ctx context.Context) (err error) {
+	if c.bucket, err = c.openBucket(); err != nil {
+		return err
+	}
+	before := c.Controller.Image()
+	parent, err := c.claim(ctx, readNote[committed](before, pointKey))
+	if err == nil {
+		err = c.loadRows(ctx, parent)
+	}
+	if err != nil {
+		return err
+	}
+	var a *attempt
+	for try := 1; ; try++ {
+		if a, err = c.findInstant(ctx, parent.Name); err != nil {
+			return err
+		}
+		hasFailed := slices.ContainsFunc(a.brokers, func(p *participant) bool { return p.err != nil })
+		if a.reasons == nil && !hasFailed || !a.mayPass || try == maxHolds || !sleep(ctx, min(holdPause, c.interval/4)) {
+			break
+		}
+	}
+	rows, packs := a.upload(ctx)
+	p, err := a.writeContent(ctx, parent, rows, packs)
+	if err != nil {
+		return err
+	}
+	if err := c.commit(ctx, before.Config(notes)[pointKey], p); err != nil {
+		return err
+	}
+	c.keepRows(p, rows)
+	if p.Name.IsExact != (parent.Name.IsExact || parent.Name.Number == 0) {
+		c.Log.Info("the points of the backup are "+p.Name.Kind()+" now", "point", p.Name.Number, "why", strings.Join(p.WhyLoose, "; "))
+	}
+	bounded, cancel := context.WithTimeout(ctx, requestLimit)
+	defer cancel()
+	return c.bucket.PutPoint(bounded, p)
+}
+
+// writeContent writes the table and the metadata of a point if they have changed, and returns the point.
+func (a *attempt) writeContent(ctx context.Context, parent *bucket.Point, rows []bucket.Row, packs []bucket.Ref) (p *bucket.Point, err error) {
+	ctx, cancel := context.WithTimeout(ctx, pinLimit)
+	defer cancel()
+	number := parent.Name.Number + 1
+	p = &bucket.Point{
+		Name: bucket.PointName{Number: number, Time: a.at.UnixMilli(), ID: bucket.NewID(), IsExact: a.reasons == nil}, Parent: parent.Name, LastExact: parent.LastExact,
+		Table: parent.Table, Metadata: parent.Metadata, Packs: packs, PacksFrom: number, Partitions: len(rows), WhyLoose: a.reasons[:min(len(a.reasons), maxReasons)],
+	}
+	if p.Horizon = p.Name; number > 1 {
+		p.Horizon = a.nextHorizon(ctx, parent, a.at)
+	}
+	if p.Name.IsExact {
+		p.LastExact = p.Name
+	}
+	isChanged := number == 1 || len(rows) != len(a.rows)
+	for _, r := range rows {
+		if isChanged = isChanged || r != a.rows[r.Partition]; r.PacksFrom != 0 {
+			p.PacksFrom = min(p.PacksFrom, r.PacksFrom)
+		}
+	}
+	if isChanged {
+		if p.Table, err = a.bucket.PutTable(ctx, number, rows); err != nil {
+			return nil, err
+		}
+	}
+	content := (&Content{Level: a.image.Level(), Protection: a.protection, Records: control.PortableRecords(a.image)}).encode()
+	// With the key in the hash, a new key also replaces the metadata, which has the credentials.
+	if p.MetadataHash = fmt.Sprintf("%s-%x", a.bucket.Keys[0].ID, sha256.Sum256(content)); p.MetadataHash != parent.MetadataHash {
+		p.Metadata, err = a.bucket.PutMetadata(ctx, number, content)
+	}
+	return p, err
+}
+
+// commit commits a point, if the note of its parent is still the newest, and this node has been the controller throughout.
+func (c *controller) commit(ctx context.Context, parentNote string, p *bucket.Point) error {
+	ctx, cancel := context.WithTimeout(ctx, requestLimit)
+	defer cancel()
+	var refusal error
+	err := c.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
+		if status, err := c.Controller.Quorum(); err != nil || status.Term != c.term || m.Config(notes)[pointKey] != parentNote {
+			refusal = errors.New("the controller has changed while the point was taken")
+			return nil
+		}
+		return append(removeNotes(m, problemKey), setNote(pointKey, committed{c.bucket.Address, c.claimed.ID, p, c.interval, c.window}))
+	})
+	return errors.Join(err, refusal)
+}

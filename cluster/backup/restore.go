@@ -1,0 +1,180 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/logdirs"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	restorePoll = 200 * time.Millisecond
+	// reportInterval is the time between two lines in the log about the progress of a restore.
+	reportInterval = 10 * time.Second
+	// restoreRetryPause is the wait after the bucket has not answered.
+	restoreRetryPause = 5 * time.Second
+)
+
+// IsRestoring reports whether a cluster is being restored.
+func IsRestoring(m *metadata.Image) bool { return m.Config(notes)[restoreKey] != "" }
+
+// Restore is a node's part in the restore of its cluster.
+type Restore struct {
+	Node
+	Start Start
+	Disk  *logdirs.Set
+	Epoch func() wire.BrokerEpoch // of this broker's registration
+
+	isFilled atomic.Bool
+}
+
+// Serve serves a call of the controller.
+func (r *Restore) Serve(_ context.Context, body []byte) ([]byte, error) {
+	return serve(body, func(q request) (response, error) {
+		if q.Step != stepFilled || !r.isFilled.Load() {
+			return response{}, errors.New("this broker is being restored")
+		}
+		return response{Epoch: r.Epoch()}, nil
+	})
+}
+
+// Run fills the replicas of this broker, and returns when all brokers have filled theirs.
+func (r *Restore) Run(ctx context.Context) error {
+	note := readNote[restoreNote](r.Controller.Image(), restoreKey)
+	if note.Address == "" {
+		return nil
+	}
+	if err := checkProtection(note.Protection, r.Start); err != nil {
+		return err
+	}
+	b, err := openSource(&r.Node, note.Address)
+	if err != nil {
+		return err
+	}
+	var p *bucket.Point
+	var content *Content
+	if err := r.persist(ctx, func() (err error) {
+		if p, err = b.Point(ctx, note.Point); err == nil {
+			content, err = ReadContent(ctx, b, p)
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var controlling sync.WaitGroup
+	defer controlling.Wait()
+	defer cancel()
+	controlling.Go(func() { r.control(ctx, content) })
+	isPlaced := func(m *metadata.Image) bool { return !IsRestoring(m) || readNote[restoreNote](m, restoreKey).IsPlaced }
+	if err := r.await(ctx, isPlaced, fmt.Sprintf("the restore waits until the cluster has %d nodes; let the others join with --bucket-key-file", note.Nodes)); err != nil {
+		return err
+	}
+	if err := r.persist(ctx, func() error { return r.fill(ctx, b, p) }); err != nil {
+		return err
+	}
+	r.isFilled.Store(true)
+	if err := r.await(ctx, func(m *metadata.Image) bool { return !IsRestoring(m) }, "this node has its records, and waits for the restore on the others"); err != nil {
+		return err
+	}
+	r.Log.Warn("the cluster is restored, with the users and ACLs of its point, also those that were revoked since. Mirrors are paused. So are retention and the expiry of offsets, "+
+		"until 'kraftgo config unset brokers cluster.restore.paused'", "point", p.Name.Number, "time", p.Name.At())
+	return nil
+}
+
+// persist calls try until it succeeds, or fails for a reason that does not pass.
+func (r *Restore) persist(ctx context.Context, try func() error) error {
+	for {
+		err := try()
+		switch {
+		case err == nil || ctx.Err() != nil:
+			return err
+		case bucket.IsLost(err):
+			return fmt.Errorf("the restore has failed: %w. If the original cluster runs, it may have deleted this point as too old. Empty the directories of all nodes, and restore another point", err)
+		case errors.As(err, new(diskError)):
+			return fmt.Errorf("the restore has failed: %w. It goes on at the next start", err)
+		}
+		r.Log.Warn("could not read the bucket; the restore tries again", "error", err)
+		if !sleep(ctx, restoreRetryPause) {
+			return ctx.Err()
+		}
+	}
+}
+
+// await waits until the metadata is as wanted, and logs a text meanwhile.
+func (r *Restore) await(ctx context.Context, isDone func(*metadata.Image) bool, text string) error {
+	for logAt := time.Now().Add(time.Second); !isDone(r.Controller.Image()); {
+		if time.Now().After(logAt) {
+			r.Log.Info(text)
+			logAt = time.Now().Add(3 * reportInterval)
+		}
+		if !sleep(ctx, restorePoll) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// control makes the steps of the controller while this node is that, until ctx ends.
+func (r *Restore) control(ctx context.Context, content *Content) {
+	for ok := true; ok; ok = sleep(ctx, restorePoll) {
+		if !r.Controller.IsActive() {
+			continue
+		}
+		bounded, cancel := context.WithTimeout(ctx, time.Minute)
+		filled := r.askHolders(bounded)
+		err := r.Controller.Change(bounded, func(m *metadata.Image) []metadata.Record {
+			note, brokers := readNote[restoreNote](m, restoreKey), 0
+			m.Brokers(func(*metadata.BrokerInfo) bool { brokers++; return true })
+			switch {
+			case note.Address == "":
+			case !note.IsPlaced && brokers >= note.Nodes:
+				note.IsPlaced = true
+				return append(control.PlaceRestored(m, content.Records), setNote(restoreKey, note))
+			// A broker that has started again since its answer may be filling a damaged log anew.
+			case note.IsPlaced && !slices.ContainsFunc(holders(m), func(b *metadata.BrokerInfo) bool { return filled[b.Broker] != b.Epoch }):
+				return slices.Concat(control.EndRestore(m), removeNotes(m, restoreKey), []metadata.Record{setNote(restoredKey, time.Now().UnixMilli())})
+			}
+			return nil
+		})
+		if cancel(); err != nil && ctx.Err() == nil {
+			r.Log.Info("could not make the next step of the restore; trying again", "error", err)
+		}
+	}
+}
+
+// holders returns the brokers that have replicas.
+func holders(m *metadata.Image) (out []*metadata.BrokerInfo) {
+	seen := map[wire.BrokerID]bool{}
+	eachPartition(m, func(_ wire.TopicIDPartition, p *metadata.PartitionInfo) {
+		for _, id := range p.Replicas {
+			if !seen[id] {
+				seen[id], out = true, append(out, m.Broker(id))
+			}
+		}
+	})
+	return out
+}
+
+// askHolders returns the epochs of the brokers that have filled their replicas, up to the first one that has not.
+func (r *Restore) askHolders(ctx context.Context) map[wire.BrokerID]wire.BrokerEpoch {
+	filled := map[wire.BrokerID]wire.BrokerEpoch{}
+	for _, b := range holders(r.Controller.Image()) {
+		bounded, cancel := context.WithTimeout(ctx, callLimit)
+		a, err := r.call(bounded, b, request{Step: stepFilled})
+		if cancel(); err != nil {
+			break
+		}
+		filled[b.Broker] = a.Epoch
+	}
+	return filled
+}

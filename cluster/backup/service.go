@@ -1,0 +1,218 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// Controller changes the metadata while this node is the controller.
+type Controller interface {
+	Image() *metadata.Image
+	IsActive() bool
+	Quorum() (quorum.Status, error)
+	Change(ctx context.Context, decide func(*metadata.Image) []metadata.Record) error
+}
+
+// Node has what a backup and a restore need of their node.
+type Node struct {
+	Log        *slog.Logger
+	Settings   control.Settings
+	Controller Controller
+	// Call sends a request of this package to a broker, which may be this one.
+	Call func(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error)
+	// Open is [bucket.Open], unless a test replaces the store.
+	Open func(address, keyFile string) (*bucket.Bucket, error)
+}
+
+// Service is the backup on one broker.
+type Service struct {
+	Node
+	protection       datadir.LastStart
+	interval, window time.Duration
+	leader           *leader
+	first            atomic.Pointer[bucket.Bucket] // that was opened; its store keeps its connections and credentials
+}
+
+// New returns the backup of a broker with these partitions, and this protection at its start.
+func New(n Node, partitions *replica.Manager, protection datadir.LastStart) *Service {
+	protection.Flags = ""
+	s := &Service{
+		Node: n, protection: protection,
+		interval: config.Milliseconds(n.Settings.StaticInt(config.BucketInterval)), window: config.Milliseconds(n.Settings.StaticInt(config.BucketWindow)),
+	}
+	s.leader = &leader{Service: s, partitions: partitions, logs: map[wire.TopicIDPartition]*ledLog{}}
+	return s
+}
+
+// errNoBucket is the error of a node that was started without a bucket.
+var errNoBucket = errors.New("it was started without a bucket. Give every node --bucket and --bucket-key-file, or --bucket none to end the backup")
+
+func (s *Service) address() string { return s.Settings.StaticText(config.BucketURL) }
+
+// openBucket returns the bucket with the keys that its file has now, so that a new key needs no restart.
+func (s *Service) openBucket() (*bucket.Bucket, error) {
+	switch {
+	case s.address() == "" || s.address() == config.NoBucket:
+		return nil, errNoBucket
+	case s.Settings.StaticText(config.BucketKeyFile) == "":
+		return nil, errors.New("the bucket needs a key: give --bucket-key-file, and make the file with: head -c 32 /dev/urandom | base64")
+	}
+	b, err := s.Open(s.address(), s.Settings.StaticText(config.BucketKeyFile))
+	if err == nil && !s.first.CompareAndSwap(nil, b) {
+		b.Store = s.first.Load().Store
+	}
+	return b, err
+}
+
+// CheckSettings returns an error if a node is given a bucket, and the form of its address or its key is wrong.
+func CheckSettings(n Node) error {
+	if _, err := (&Service{Node: n}).openBucket(); err != errNoBucket {
+		return err
+	}
+	return nil
+}
+
+// Run works until ctx ends: it takes points while this node is the controller, and uploads pieces.
+func (s *Service) Run(ctx context.Context) {
+	var all sync.WaitGroup
+	defer all.Wait()
+	if s.address() != "" && s.address() != config.NoBucket {
+		all.Go(func() { s.checkAtStart(ctx) })
+		all.Go(func() { s.leader.uploadPieces(ctx) })
+	}
+	s.takePoints(ctx)
+}
+
+// checkAtStart logs what keeps this node from using the bucket.
+func (s *Service) checkAtStart(ctx context.Context) {
+	bounded, cancel := context.WithTimeout(ctx, requestLimit)
+	defer cancel()
+	b, err := s.openBucket()
+	if err == nil {
+		_, err = b.Descriptor(bounded)
+	}
+	switch {
+	case ctx.Err() != nil:
+	case err != nil && !errors.Is(err, bucket.ErrNoBackup):
+		s.Log.Error("this node cannot use the bucket, and serves without a backup", "error", err)
+	case s.Controller.Image().Level() < metadata.LevelOfBackups:
+		s.Log.Warn("the backup begins after 'kraftgo cluster upgrade finalize'")
+	default:
+		s.Log.Info("the cluster is backed up to a bucket", "bucket", b.Address, "key", b.Keys[0].ID)
+	}
+}
+
+// step is what a request asks a broker to do.
+type step string
+
+const (
+	stepPrepare step = "prepare"
+	stepPing    step = "ping"
+	stepHold    step = "hold"
+	stepRelease step = "release"
+	stepUpload  step = "upload"
+	stepFilled  step = "filled" // of a restore
+)
+
+// request is a call of the controller.
+type request struct {
+	Step  step   `json:"step"`
+	Round uint64 `json:"round,omitempty,string"` // the same in all steps of one try
+
+	// These are for stepPrepare. The rows have the leader epochs that the controller expects.
+	Number int64            `json:"number,omitempty"`
+	Key    string           `json:"key,omitempty"`
+	Bucket uint64           `json:"bucket,omitempty,string"`
+	Parent bucket.PointName `json:"parent,omitzero"`
+	Rows   []byte           `json:"rows,omitempty"`
+
+	Limit time.Duration `json:"limit,omitempty"` // of the hold; 0: none is made
+}
+
+// response is a broker's answer.
+type response struct {
+	// Unsteady are the partitions whose watermark has moved, or that the broker did not lead throughout.
+	Unsteady []wire.TopicIDPartition `json:"unsteady,omitempty"`
+
+	Rows  []byte       `json:"rows,omitempty"`
+	Packs []bucket.Ref `json:"packs,omitempty"`
+	// Behind are the partitions whose rows do not reach the noted watermark. Why is the first reason.
+	Behind []wire.TopicIDPartition `json:"behind,omitempty"`
+	Why    string                  `json:"why,omitempty"`
+
+	Epoch wire.BrokerEpoch `json:"epoch,omitempty"` // of a broker that has filled its replicas
+}
+
+func (n *Node) call(ctx context.Context, b *metadata.BrokerInfo, q request) (a response, err error) {
+	body, err := json.Marshal(q)
+	if err == nil {
+		body, err = n.Call(ctx, b, body)
+	}
+	if err == nil {
+		err = json.Unmarshal(body, &a)
+	}
+	return a, err
+}
+
+func serve(body []byte, handle func(request) (response, error)) ([]byte, error) {
+	var q request
+	if err := json.Unmarshal(body, &q); err != nil {
+		return nil, err
+	}
+	a, err := handle(q)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(a)
+}
+
+// Serve serves a call of the controller.
+func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
+	return serve(body, func(q request) (response, error) {
+		switch q.Step {
+		case stepPing:
+			return response{}, nil
+		case stepPrepare:
+			return response{}, s.leader.prepare(ctx, q)
+		}
+		r := s.leader.round.Load()
+		if r == nil || r.id != q.Round {
+			return response{}, errors.New("another point has begun meanwhile")
+		}
+		switch q.Step {
+		case stepHold:
+			return response{}, r.hold(q.Limit)
+		case stepRelease:
+			return r.release()
+		case stepUpload:
+			return r.upload(ctx)
+		}
+		return response{}, fmt.Errorf("this broker does not know the step %q of a backup", q.Step)
+	})
+}
+
+func sleep(ctx context.Context, d time.Duration) (goOn bool) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-timer.C:
+		return true
+	}
+}

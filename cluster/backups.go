@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/backup"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+)
+
+// backups has the backup of this node's cluster, and its restore.
+type backups struct {
+	firstRecords []metadata.Record // with which this founder begins a restore
+	restore      atomic.Pointer[backup.Restore]
+	service      atomic.Pointer[backup.Service] // nil: the node does not serve clients yet
+}
+
+func backupNode(n *Node) backup.Node {
+	b := backup.Node{Log: n.log, Settings: n.settings.Settings, Open: bucket.Open}
+	if n.testHooks.OpenBucket != nil {
+		b.Open = n.testHooks.OpenBucket
+	}
+	if n.controlPlane.controller != nil {
+		b.Controller, b.Call = n.controlPlane.controller, n.connections.client.Backup
+	}
+	return b
+}
+
+func backupStart(n *Node) backup.Start {
+	s := backup.Start{Settings: n.config.Settings, IsSecure: n.security.IsSecure()}
+	for _, e := range n.sockets.Endpoints {
+		s.Listeners = append(s.Listeners, datadir.LastListener{Name: e.Name, Protocol: e.Protocol})
+	}
+	return s
+}
+
+// prepare reads the point that a founder is to restore. It is called before the node writes its identity. A
+// wrong address or key stops only a new node, which has no data to serve.
+func (b *backups) prepare(n *Node) (err error) {
+	if n.config.Found || n.config.Join {
+		if err := backup.CheckSettings(backupNode(n)); err != nil {
+			return err
+		}
+	}
+	if n.config.Found && n.config.Settings[config.RestoreURL] != "" {
+		if b.firstRecords, err = backup.PlanRestore(n.run.ctx, backupNode(n), backupStart(n)); err != nil {
+			return fmt.Errorf("nothing was restored: %w", err)
+		}
+	}
+	return nil
+}
+
+// awaitRestore fills this broker's replicas if its cluster is being restored, and returns when that is done on all brokers.
+func (b *backups) awaitRestore(n *Node) error {
+	if b.firstRecords = nil; !backup.IsRestoring(n.metadata.Image()) {
+		return nil
+	}
+	r := &backup.Restore{Node: backupNode(n), Start: backupStart(n), Disk: n.partitions.storage.Set, Epoch: n.agent.Load().Epoch}
+	b.restore.Store(r)
+	return r.Run(n.run.ctx)
+}
+
+// open starts the backup, which needs the partitions.
+func (b *backups) open(n *Node, handlers *api.Broker) {
+	s := backup.New(backupNode(n), n.partitions.manager, n.last.Present())
+	handlers.BackupStatus = func() string {
+		text, _ := json.Marshal(s.Status()) // never fails for this type
+		return string(text)
+	}
+	n.metrics.AddBackupMetrics(s.Status)
+	b.service.Store(s)
+	n.run.background.Go(func() { s.Run(n.run.ctx) })
+}
+
+// serveCall serves a call of the controller about the backup or the restore.
+func (b *backups) serveCall(ctx context.Context, request []byte) ([]byte, error) {
+	if s := b.service.Load(); s != nil {
+		return s.Serve(ctx, request)
+	}
+	if r := b.restore.Load(); r != nil {
+		return r.Serve(ctx, request)
+	}
+	return nil, errors.New("this broker does not serve clients yet")
+}

@@ -1,0 +1,56 @@
+// Package backupstatus has the state of a cluster's backup, as brokers report it and commands show it.
+package backupstatus
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Point is a point of the backup.
+type Point struct {
+	Number  int64     `json:"number"`
+	Time    time.Time `json:"time"`
+	IsExact bool      `json:"exact"`
+}
+
+// Status is the state of the backup.
+type Status struct {
+	IsOn       bool      `json:"on"`
+	Now        time.Time `json:"now"` // by the broker's clock
+	Address    string    `json:"address,omitempty"`
+	IntervalMs int64     `json:"intervalMs,omitempty"`
+	WindowMs   int64     `json:"windowMs,omitempty"`
+
+	Newest      *Point   `json:"newest,omitempty"`
+	NewestExact *Point   `json:"newestExact,omitempty"`
+	Oldest      *Point   `json:"oldest,omitempty"`
+	WhyLoose    []string `json:"whyLoose,omitempty"` // of the newest point
+	Problem     string   `json:"problem,omitempty"`  // why the last try took no point
+
+	// IsPaused says that retention and the expiry of offsets are paused since a restore.
+	IsPaused bool `json:"pausedByRestore,omitempty"`
+}
+
+// MaxAge returns the age of the newest exact point from which the backup counts as failing. An election or a
+// restart makes a few points loose.
+func (s *Status) MaxAge() time.Duration {
+	return max(5*time.Minute, 5*time.Duration(s.IntervalMs)*time.Millisecond)
+}
+
+// Trouble returns why the backup does not protect the cluster as it should, or "".
+func (s *Status) Trouble() string {
+	why := s.Problem
+	if why == "" {
+		why = strings.Join(s.WhyLoose, "; ")
+	}
+	switch {
+	case !s.IsOn:
+		return ""
+	case s.NewestExact == nil && why != "":
+		return "the backup has no exact point yet: " + why
+	case s.NewestExact != nil && (s.Problem != "" || s.Now.Sub(s.NewestExact.Time) > s.MaxAge()):
+		return strings.TrimSuffix(fmt.Sprintf("the newest exact point of the backup is %s old: %s", s.Now.Sub(s.NewestExact.Time).Round(time.Second), why), ": ")
+	}
+	return ""
+}

@@ -1,0 +1,56 @@
+package operate
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+// The kinds of problems and notes about the backup.
+const (
+	BackupFailing   ProblemKind = "backup-failing"
+	PausedByRestore ProblemKind = "paused-by-restore"
+)
+
+// BackupStatus returns the state of the cluster's backup.
+func (c *Client) BackupStatus(ctx context.Context) (backupstatus.Status, error) {
+	s, err := c.listBrokers(ctx)
+	if err != nil {
+		return backupstatus.Status{}, err
+	}
+	return c.backupStatus(ctx, s.Brokers)
+}
+
+func (c *Client) backupStatus(ctx context.Context, brokers []*Broker) (status backupstatus.Status, err error) {
+	for _, b := range brokers {
+		if !b.isAlive() || b.Unreachable {
+			continue
+		}
+		bounded, cancel := context.WithTimeout(ctx, slowResponseTimeout)
+		settings := c.describeSelf(bounded, b.ID, config.BackupStatus)
+		if cancel(); settings == nil {
+			continue
+		}
+		if json.Unmarshal([]byte(settings[config.BackupStatus]), &status) == nil {
+			return status, nil
+		}
+		break
+	}
+	return status, refuse("no broker reports a backup: that needs kraftgo 0.4, and the right describe-configs on the cluster")
+}
+
+// addBackupProblems adds what the state of the backup shows, if the cluster reports one.
+func (c *Client) addBackupProblems(ctx context.Context, h *Health, brokers []*Broker) {
+	status, _ := c.backupStatus(ctx, brokers)
+	if trouble := status.Trouble(); trouble != "" {
+		h.Problems = append(h.Problems, Problem{Kind: BackupFailing, Severity: Warning, Broker: NoBroker, Text: escape.Line(trouble), Next: "'kraftgo bucket status' shows more"})
+		sortBySeverity(h.Problems)
+	}
+	if status.IsPaused {
+		h.Notes = append(h.Notes, Problem{Kind: PausedByRestore, Severity: Note, Broker: NoBroker, Text: "retention and the expiry of offsets are paused since the restore",
+			Next: "'kraftgo config unset brokers cluster.restore.paused' lets them go on"})
+	}
+}

@@ -1,0 +1,192 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+)
+
+func bucketKeyFlag() cli.Flag {
+	return &cli.StringFlag{Name: "bucket-key-file", Usage: "a `FILE` with the key of the backup (cluster.bucket.key.file)"}
+}
+
+// pointFlags returns the flags that choose a point of a backup.
+func pointFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "at", Usage: "take the newest point of the backup at or before `TIME`, such as -2h or '2026-12-27 10:00'"},
+		&cli.StringFlag{Name: "point", Usage: "take the point of the backup with this `NUMBER`, also if it is loose"},
+	}
+}
+
+func bucketCommand() *cli.Command {
+	return &cli.Command{
+		Name: "bucket", Usage: "show and verify the backup of a cluster",
+		Subcommands: []*cli.Command{
+			{
+				Name: "status", Usage: "ask a cluster about its backup; exit code 0 if that works, 2 if not", UsageText: "kraftgo bucket status [flags]",
+				Description: example("  kraftgo bucket status"),
+				Flags:       connectionFlags(formatFlag()),
+				Action:      bucketStatus,
+			},
+			{
+				Name: "points", Usage: "list the points that can be restored", UsageText: "kraftgo bucket points ADDRESS --bucket-key-file FILE [flags]",
+				Description: example("  kraftgo bucket points s3://backups/prod --bucket-key-file key") + "\n\nThe command needs no cluster.",
+				Flags:       []cli.Flag{bucketKeyFlag(), formatFlag()},
+				Action:      endOnSignal(bucketPoints),
+			},
+			{
+				Name: "verify", Usage: "read all that a restore of a point needs; exit code 0 if it is sound, 2 if not", UsageText: "kraftgo bucket verify ADDRESS --bucket-key-file FILE [flags]",
+				Description: example("  kraftgo bucket verify s3://backups/prod --bucket-key-file key") + "\n\nThe command needs no cluster. Give it the copy of the key that you would have after the loss of all nodes.",
+				Flags:       append(pointFlags(), bucketKeyFlag(), formatFlag()),
+				Action:      endOnSignal(bucketVerify),
+			},
+		},
+	}
+}
+
+func bucketStatus(c *cli.Context) error {
+	if err := checkFormatAndNoArguments(c); err != nil {
+		return err
+	}
+	return withSession(c, func(s *session) error {
+		status, err := s.cluster.BackupStatus(s.ctx)
+		if err != nil {
+			return err
+		}
+		err = printData(c, status, func(t *table) {
+			addPoint := func(label string, p *backupstatus.Point) {
+				if p != nil {
+					t.addRow(label, fmt.Sprintf("%d, of %s (%s ago)", p.Number, p.Time.Format(time.RFC3339), status.Now.Sub(p.Time).Round(time.Second)))
+				}
+			}
+			if status.Address != "" {
+				t.addRow("bucket", status.Address)
+			}
+			addPoint("newest exact point", status.NewestExact)
+			if status.Newest != nil && !status.Newest.IsExact {
+				addPoint("newest loose point", status.Newest)
+				t.addRow("why it is loose", strings.Join(status.WhyLoose, "; "))
+			}
+			addPoint("oldest point", status.Oldest)
+		})
+		switch {
+		case err != nil:
+			return err
+		case !status.IsOn:
+			return refuse("this cluster has no backup: start its nodes with --bucket and --bucket-key-file")
+		case status.Trouble() != "":
+			return refuse("%s", status.Trouble())
+		case status.NewestExact == nil:
+			return refuse("the backup has no exact point yet")
+		}
+		return nil
+	})
+}
+
+func openBucket(c *cli.Context) (*bucket.Bucket, error) {
+	addresses, err := readNames(c, "bucket", 1, 1)
+	if err = errors.Join(err, checkFormat(c)); err != nil {
+		return nil, err
+	}
+	if c.String("bucket-key-file") == "" {
+		return nil, errors.New("which key? Give --bucket-key-file FILE")
+	}
+	return bucket.Open(addresses[0], c.String("bucket-key-file"))
+}
+
+func bucketPoints(c *cli.Context) error {
+	b, err := openBucket(c)
+	if err != nil {
+		return err
+	}
+	names, err := b.KeptPoints(c.Context)
+	if err != nil {
+		return refuse("%w", err)
+	}
+	points := make([]backupstatus.Point, len(names))
+	for i, n := range names {
+		points[i] = backupstatus.Point{Number: n.Number, Time: n.At(), IsExact: n.IsExact}
+	}
+	return printData(c, points, func(t *table) {
+		t.addRow("POINT", "TIME", "KIND")
+		for _, n := range names {
+			t.addRow(n.Number, n.At().Format(time.RFC3339), n.Kind())
+		}
+	})
+}
+
+// readPointTime returns the value of --at, or the zero time.
+func readPointTime(c *cli.Context) (time.Time, error) {
+	if !c.IsSet("at") {
+		return time.Time{}, nil
+	}
+	if c.IsSet("point") {
+		return time.Time{}, errors.New("give either --at or --point")
+	}
+	at, err := syntax.ParsePosition(c.String("at"), time.Now())
+	if err != nil || at.Kind != operate.AtTime {
+		return time.Time{}, fmt.Errorf("--at %s: want a time, such as -2h, '2026-12-27 10:00' or 2026-12-27T10:00:00Z", c.String("at"))
+	}
+	noteLocalTime(c, "at", c.String("at"))
+	t := time.UnixMilli(at.Value).UTC()
+	if t.Nanosecond() == 0 {
+		t = t.Add(time.Second - time.Millisecond) // a time as 'bucket points' shows it includes that point
+	}
+	return t, nil
+}
+
+// verifiedPoint is the output of 'bucket verify'.
+type verifiedPoint struct {
+	backupstatus.Point
+	Partitions int   `json:"partitions"`
+	Bytes      int64 `json:"bytes"` // of records
+}
+
+func bucketVerify(c *cli.Context) error {
+	b, err := openBucket(c)
+	if err != nil {
+		return err
+	}
+	at, err := readPointTime(c)
+	if err != nil {
+		return err
+	}
+	number, err := strconv.ParseInt(c.String("point"), 10, 64)
+	if c.IsSet("point") && (err != nil || number < 1) {
+		return fmt.Errorf("--point %s: want a number that 'kraftgo bucket points' shows", c.String("point"))
+	}
+	p, err := b.Choose(c.Context, number, at)
+	if err != nil {
+		return refuse("%w", err)
+	}
+	_, err = b.Metadata(c.Context, p)
+	rows, tableErr := b.Table(c.Context, p)
+	var bytes atomic.Int64
+	logs := make([]bucket.Log, len(rows))
+	for i := range rows {
+		logs[i] = bucket.Log{Row: &rows[i], Visit: func(batches []byte) error { bytes.Add(int64(len(batches))); return nil }}
+	}
+	reported := time.Now()
+	err = errors.Join(err, tableErr, b.Read(c.Context, p, logs, func(p bucket.Progress) {
+		if time.Since(reported) > 10*time.Second {
+			reported = time.Now()
+			printNote(c, "read %s of %s", operate.FormatBytes(p.Done), operate.FormatBytes(p.Total))
+		}
+	}))
+	if err != nil {
+		return refuse("point %d cannot be restored: %w", p.Name.Number, err)
+	}
+	result := verifiedPoint{backupstatus.Point{Number: p.Name.Number, Time: p.Name.At(), IsExact: p.Name.IsExact}, len(rows), bytes.Load()}
+	return printResult(c, result, "the %s point %d of %s is sound: %s with %s", p.Name.Kind(), p.Name.Number, p.Name.At().Format(time.RFC3339), plural.Count(len(rows), "partition"), operate.FormatBytes(result.Bytes))
+}
