@@ -183,8 +183,8 @@ func (r *round) pack(ctx context.Context, packer *bucket.Packer, c *logCopy) (bu
 	if mutant.RowOfLeadersCompaction.On() {
 		row.End.CleanedTo = s.log.CleanedTo()
 	}
-	// What was packed for the row's own chain must count, since later packs continue there.
-	if err != nil && (row.Chain.ID != c.kept.Chain.ID || c.target.End != c.kept.End) {
+	// What was packed for the row's own chain must count, since a reader of that chain finds it.
+	if err != nil && (row.Chain.ID != c.kept.Chain.ID || end == c.target.End) {
 		return c.kept, err
 	}
 	return row, err

@@ -113,7 +113,7 @@ func (s *Service) checkAtStart(ctx context.Context) {
 	case s.Controller.Image().Level() < metadata.LevelOfBackups:
 		s.Log.Warn("the backup begins after 'kraftgo cluster upgrade finalize'")
 	default:
-		s.Log.Info("the cluster is backed up to a bucket", "bucket", b.Address, "key", b.Keys[0].ID)
+		s.Log.Info("this node has a bucket for the backup", "bucket", b.Address, "key", b.Keys[0].ID)
 	}
 }
 

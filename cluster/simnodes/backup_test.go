@@ -64,7 +64,7 @@ func (d *dataSimulation) drawBackup() *simBackup {
 		config.BucketInterval: strconv.Itoa(1000 + random.IntN(2000)), config.BucketWindow: []string{"8000", "20000", "600000"}[random.IntN(3)],
 	}
 	if len(fromMenu(bucketFaults)) > 0 {
-		b.targetBytes, d.settings[config.BucketInterval], d.settings[config.BucketWindow] = 512, "1000", "6000"
+		b.targetBytes, d.settings[config.BucketInterval], d.settings[config.BucketWindow] = 4096, "1000", "6000"
 	}
 	return b
 }
@@ -111,7 +111,7 @@ func (b *simBackup) start() (end func()) {
 				b.store.setFault(bucketFaults[b.random.IntN(len(bucketFaults))], []float64{0.1, 0.3, 1}[b.random.IntN(3)])
 			}
 			if menu := fromMenu(bucketFaults); len(menu) > 0 {
-				b.store.setFault(menu[0], 0.05)
+				b.store.setFault(menu[0], 0.1)
 			}
 			select {
 			case <-ctx.Done():

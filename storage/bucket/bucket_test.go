@@ -225,7 +225,7 @@ func TestASweepThatCannotReadDeletesNothing(t *testing.T) {
 	_ = h.Store.Put(t.Context(), h.row.Chain.Head.name(piecesFolder), []byte("damaged"))
 	before := names(h.Store)
 	if _, err := h.Sweep(t.Context(), h.points[7].Name); err == nil || !slices.Equal(names(h.Store), before) {
-		t.Errorf("got the error %v, and %d of %d objects are left; want an error and all", err, len(names(h.Store)), len(before))
+		t.Errorf("broken: got the error %v, and %d of %d objects are left; want an error and all", err, len(names(h.Store)), len(before))
 	}
 }
 

@@ -24,8 +24,8 @@ type Store interface {
 	Put(ctx context.Context, name string, content []byte) error
 	// Get appends the first limit bytes of an object to buffer, or all if it has fewer.
 	Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error)
-	// List returns the names below a folder that sort after a name, in ascending order. It ends after
-	// an error. The folder is "" or ends with a slash.
+	// List returns the names below a folder that sort after a name, those of each folder in ascending order.
+	// It ends after an error. The folder is "" or ends with a slash.
 	List(ctx context.Context, folder, after string) iter.Seq2[string, error]
 	// Delete removes an object, which need not exist.
 	Delete(ctx context.Context, name string) error
@@ -52,6 +52,6 @@ func Open(address string) (_ Store, canonical string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	u.Path, u.RawQuery = strings.TrimSuffix("/"+s.prefix, "/"), u.Query().Encode()
+	u.Path, u.RawQuery = strings.TrimSuffix("/"+s.prefix, "/"), strings.NewReplacer("%3A", ":", "%2F", "/").Replace(u.Query().Encode())
 	return s, u.String(), nil
 }

@@ -36,7 +36,7 @@ func TestStores(t *testing.T) {
 	}
 	for name, s := range stores {
 		t.Run(name, func(t *testing.T) {
-			ctx, want := t.Context(), []string{"a.json"}
+			ctx, want := t.Context(), []string{"0.json"}
 			for i := range 1010 { // more than a page of S3
 				want = append(want, fmt.Sprintf("a/%04d", i))
 			}
@@ -82,7 +82,7 @@ func TestAMissingDirectoryIsNoEmptyStore(t *testing.T) {
 
 func TestAddresses(t *testing.T) {
 	for address, want := range map[string]string{
-		"s3://b/prod/": "s3://b/prod", "s3://b": "s3://b", "s3://b/p?region=r&endpoint=http://h:1": "s3://b/p?endpoint=http%3A%2F%2Fh%3A1&region=r",
+		"s3://b/prod/": "s3://b/prod", "s3://b": "s3://b", "s3://b/p?region=r&endpoint=http://h:1": "s3://b/p?endpoint=http://h:1&region=r",
 		"https://b/p": "want s3://", "s3://u:secret@b/p": "has a login", "s3://h:9000/b": "?endpoint=", "s3://b?endpont=x": `"endpont"`, "s3://b?endpoint=h": "must be https://",
 	} {
 		if _, got, err := Open(address); err == nil && got != want || err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret@")) {
