@@ -118,7 +118,7 @@ func (c *controller) claim(ctx context.Context, last committed) (*bucket.Point, 
 		return nil, err
 	}
 	if i := slices.IndexFunc(names, func(n bucket.PointName) bool { return n != parent.Name }); i >= 0 {
-		return nil, fmt.Errorf("%s has point %d of %s, which this cluster does not know. A copy of the cluster writes there, or this one has gone back to older metadata. "+
+		return nil, fmt.Errorf("%s has point %d of %s, which this cluster does not know. A copy of the cluster writes there, or this one has gone back to older metadata, or has ended its backup before. "+
 			"Nothing is written or deleted there any more: give the nodes another prefix", c.bucket.Address, names[i].Number, names[i].At().Format(time.RFC3339))
 	}
 	if len(names) > 0 || parent.Name.Number == 0 {
@@ -199,7 +199,26 @@ func (c *controller) nextHorizon(ctx context.Context, parent *bucket.Point, now 
 		defer cancel()
 		c.oldPoints, _ = c.bucket.ListPoints(ctx, parent.Horizon.Number+1, listedPoints)
 	}
+	if len(c.oldPoints) > 0 && c.oldPoints[0].Number > parent.Horizon.Number+1 && c.followsGap(ctx, c.oldPoints[0]) {
+		past := *parent
+		past.Horizon.Number = c.oldPoints[0].Number - 1
+		if horizon := bucket.NextHorizon(&past, c.oldPoints[:1], now, c.window); horizon != past.Horizon {
+			return horizon
+		}
+	}
 	return bucket.NextHorizon(parent, c.oldPoints, now, c.window)
+}
+
+// followsGap reports whether the parent of a point is gone. That a listing lacks it is no proof.
+func (c *controller) followsGap(ctx context.Context, name bucket.PointName) bool {
+	ctx, cancel := context.WithTimeout(ctx, requestLimit)
+	defer cancel()
+	p, err := c.bucket.Point(ctx, name)
+	if err != nil {
+		return false
+	}
+	_, err = c.bucket.Point(ctx, p.Parent)
+	return errors.Is(err, bucket.ErrMissing)
 }
 
 // dueSweep is called after each point. It returns the horizon of a sweep that is to begin now.

@@ -29,11 +29,12 @@ type source struct {
 
 // continues reports whether a chain that has come to a mark can go on from this log.
 func (s source) continues(c *bucket.Chain, m bucket.Mark) bool {
-	if c.ID == 0 || m.Offset < s.log.Start() || m.Offset > s.end {
+	// After an unclean election, the log may have new records below the chain's start, which no reader would get.
+	if c.ID == 0 || m.Offset < max(s.log.Start(), c.Start) || m.Offset > s.end {
 		return false
 	}
 	if m.IsEmpty() {
-		return true
+		return m.Offset == s.log.Start()
 	}
 	now := s.log.Compacted()
 	if c.Epoch == s.epoch { // see HasOneSource in [logcopy.Receiver]
@@ -44,7 +45,7 @@ func (s source) continues(c *bucket.Chain, m bucket.Mark) bool {
 
 // extends reports whether a chain can get a further piece from this log.
 func (s source) extends(c *bucket.Chain) bool {
-	return s.continues(c, c.End) && c.End.Offset >= c.Start && (c.Head.Number == 0 || c.HasPieces())
+	return s.continues(c, c.End) && (c.Head.Number == 0 || c.HasPieces())
 }
 
 // backlog returns about how many bytes the log has from an offset on.

@@ -35,6 +35,7 @@ type leader struct {
 	bucket     *bucket.Bucket // nil: no point was prepared lately
 	number     int64          // of the point that was prepared last
 	preparedAt time.Time
+	advancedAt time.Time // when number last changed, since a point was committed
 }
 
 // ledLog is what a leader knows of the copy of one log.
@@ -103,7 +104,9 @@ func (l *leader) isOutdated(log *ledLog, c *bucket.Chain, s source, now int64) b
 		inherited = log.row.End.CleanedTo
 	}
 	// Nothing is ever removed from a chain. So a restore would be slow, and deleted keys would stay for ever.
-	return s.log.CleanedTo() > max(inherited, c.Start) && (c.Bytes > 2*s.log.Size()+l.targetBytes() || now-c.Began > l.window.Milliseconds())
+	// If the log is not compacted any more, no cleaner would remove them after a restore either.
+	return s.log.CleanedTo() > max(inherited, c.Start) &&
+		(c.Bytes > 2*s.log.Size()+l.targetBytes() || now-c.Began > l.window.Milliseconds() || s.log.Options().Compaction == nil)
 }
 
 // prepare begins a round.
@@ -121,6 +124,9 @@ func (l *leader) prepare(ctx context.Context, q request) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.round.Swap(nil).end()
+	if q.Number != l.number {
+		l.advancedAt = time.Now()
+	}
 	l.bucket, l.number, l.preparedAt = b, q.Number, time.Now()
 	logs := make(map[wire.TopicIDPartition]*ledLog, len(rows))
 	for _, row := range rows {
@@ -146,12 +152,21 @@ func (l *leader) prepare(ctx context.Context, q request) error {
 	}
 	l.logs = logs
 	for _, p := range l.partitions.All() {
-		p.LimitRemoval(logs[p.ID].removalLimit())
+		l.limitRemovalLocked(p)
 	}
 	r.expiry = time.AfterFunc(pinLimit, r.unpin)
 	r.packBy = time.Now().Add(pinLimit / 2)
 	l.round.Store(r)
 	return nil
+}
+
+// limitRemovalLocked keeps the tombstones and markers that the backup needs, unless that has stood still for too long.
+func (l *leader) limitRemovalLocked(p *replica.Partition) {
+	if time.Since(l.advancedAt) > removalPatience {
+		p.LimitRemoval(-1)
+	} else {
+		p.LimitRemoval(l.logs[p.ID].removalLimit())
+	}
 }
 
 // removalLimit returns the offset from which the chains of a log still need tombstones and markers, or -1. If

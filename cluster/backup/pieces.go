@@ -49,9 +49,9 @@ func (l *leader) uploadPieces(ctx context.Context) {
 func (l *leader) candidates() (out []*replica.Partition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.bucket != nil && time.Since(l.preparedAt) > removalPatience {
+	if l.bucket != nil && time.Since(l.advancedAt) > removalPatience && !l.mayWriteLocked() {
 		for _, p := range l.partitions.All() {
-			p.LimitRemoval(-1)
+			l.limitRemovalLocked(p)
 		}
 		l.bucket, l.logs = nil, nil
 	}
@@ -141,6 +141,6 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 	}
 	chain.Extended = time.Now().UnixMilli()
 	log.steps = append(log.steps, extension{before.Head, chain})
-	p.LimitRemoval(log.removalLimit())
+	l.limitRemovalLocked(p)
 	return true
 }

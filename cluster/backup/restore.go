@@ -34,7 +34,8 @@ type Restore struct {
 	Disk  *logdirs.Set
 	Epoch func() wire.BrokerEpoch // of this broker's registration
 
-	isFilled atomic.Bool
+	isFilled   atomic.Bool
+	reportedAt time.Time // when the controller last logged for whom it waits
 }
 
 // Serve serves a call of the controller.
@@ -74,6 +75,7 @@ func (r *Restore) Run(ctx context.Context) error {
 	var controlling sync.WaitGroup
 	defer controlling.Wait()
 	defer cancel()
+	r.reportedAt = time.Now().Add(-2 * reportInterval)
 	controlling.Go(func() { r.control(ctx, content) })
 	isPlaced := func(m *metadata.Image) bool { return !IsRestoring(m) || readNote[restoreNote](m, restoreKey).IsPlaced }
 	if err := r.await(ctx, isPlaced, fmt.Sprintf("the restore waits until the cluster has %d nodes; let the others join with --bucket-key-file", note.Nodes)); err != nil {
@@ -98,6 +100,8 @@ func (r *Restore) persist(ctx context.Context, try func() error) error {
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return err
+		case errors.Is(err, bucket.ErrUnknownKey):
+			return fmt.Errorf("the restore cannot go on: %w. Start this node again, with all keys of the backup in --bucket-key-file", err)
 		case bucket.IsLost(err):
 			return fmt.Errorf("the restore has failed: %w. If the original cluster runs, it may have deleted this point as too old. Empty the directories of all nodes, and restore another point", err)
 		case errors.As(err, new(diskError)):
@@ -172,6 +176,10 @@ func (r *Restore) askHolders(ctx context.Context) map[wire.BrokerID]wire.BrokerE
 		bounded, cancel := context.WithTimeout(ctx, callLimit)
 		a, err := r.call(bounded, b, request{Step: stepFilled})
 		if cancel(); err != nil {
+			if time.Since(r.reportedAt) > 3*reportInterval {
+				r.reportedAt = time.Now()
+				r.Log.Info("the restore waits for a broker. If its directory is lost, empty those of all nodes, and begin again", "broker", b.Broker, "address", b.Internal, "state", err)
+			}
 			break
 		}
 		filled[b.Broker] = a.Epoch

@@ -67,6 +67,12 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 	if err := checkProtection(content.Protection, start); err != nil {
 		return nil, err
 	}
+	if start.IsSecure { // the founder gives the administrator a new password, for one mechanism
+		content.Records = slices.DeleteFunc(content.Records, func(r metadata.Record) bool {
+			c, ok := r.(*metadata.Credential)
+			return ok && c.User == "admin"
+		})
+	}
 	note := restoreNote{Address: b.Address, Point: p.Name, Nodes: int(n.Settings.StaticInt(config.RestoreNodes)), Protection: content.Protection}
 	n.Log.Info("restoring the cluster", "bucket", b.Address, "point", p.Name.Number, "time", p.Name.At(), "kind", p.Name.Kind(), "partitions", p.Partitions, "nodes", note.Nodes)
 	return append(control.BeginRestore(content.Records), setNote(restoreKey, note)), nil

@@ -68,7 +68,7 @@ func (l *leader) plan(log *ledLog, p *replica.Partition, leadership replica.Lead
 		c.kept = only(current, next)
 	}
 	candidates := []bucket.Row{only(next, bucket.Chain{}), c.kept, only(current, next), only(s.newChain(now), bucket.Chain{})}
-	if current.ID != 0 && l.isOutdated(log, &current, s, now) && s.log.Size() < l.targetBytes() {
+	if current.ID != 0 && l.isOutdated(log, &current, s, now) && s.backlog(s.log.Start()) < l.targetBytes() {
 		candidates = slices.Insert(candidates, 1, candidates[3])
 	}
 	if log.isLost == current.ID {

@@ -185,7 +185,7 @@ func bucketVerify(c *cli.Context) error {
 		}
 	}))
 	if err != nil {
-		return refuse("point %d cannot be restored: %w", p.Name.Number, err)
+		return refuse("point %d cannot be restored: %w. If later points need that object too, give the nodes another prefix, where they begin a new backup", p.Name.Number, err)
 	}
 	result := verifiedPoint{backupstatus.Point{Number: p.Name.Number, Time: p.Name.At(), IsExact: p.Name.IsExact}, len(rows), bytes.Load()}
 	return printResult(c, result, "the %s point %d of %s is sound: %s with %s", p.Name.Kind(), p.Name.Number, p.Name.At().Format(time.RFC3339), plural.Count(len(rows), "partition"), operate.FormatBytes(result.Bytes))

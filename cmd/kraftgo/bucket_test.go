@@ -72,6 +72,7 @@ func TestASecureClusterIsRestored(t *testing.T) {
 	must(t, "1\n2\n3\n", as(data, "produce", "orders")...)
 	must(t, "1\n2\n", as(data, "produce", "scratch")...)
 	must(t, "", as(data, "consume", "orders", "--from", "start", "--count", "2", "--group", "billing")...)
+	must(t, "", as(data, "user", "passwd", "admin", "--mechanism", "scram-sha-256", "--keep-other", "--generate", "--out", alice+"-admin")...)
 	point := awaitPoint(t, as(data)...)
 	must(t, "4\n", as(data, "produce", "orders")...)
 	must(t, "", as(data, "topic", "delete", "orders")...)
@@ -97,6 +98,9 @@ func TestASecureClusterIsRestored(t *testing.T) {
 		if got := must(t, "", as(data, args...)...); !strings.Contains(got, "alice") {
 			t.Errorf("%v prints %q, want alice", args, got)
 		}
+	}
+	if got := must(t, "", as(data, "user", "list")...); strings.Count(strings.ToUpper(got), "SHA-256") != 1 {
+		t.Errorf("the users are\n%s\nwant that only alice has a password for SCRAM-SHA-256, and the old one of admin is gone", got)
 	}
 	awaitStatus(t, "the restored cluster leaves the original's bucket alone, and is paused", as(data), func(s backupstatus.Status) bool {
 		return s.IsPaused && s.Newest == nil && strings.Contains(s.Problem, "has the backup of cluster")
@@ -165,4 +169,27 @@ func TestADamagedBackupFailsLoudly(t *testing.T) {
 	b.key = writePrivate(t, t.TempDir(), "key", "another key of as many characters")
 	fails(t, 2, "the key is not one of the backup", "bucket", "verify", b.dir, "--bucket-key-file", b.key)
 	startFails(t, "the key is not one of the backup", b.node("init", t.TempDir(), "--restore", b.dir)...)
+}
+
+// Old objects go although a log was trimmed past its pieces, and a point was deleted by hand.
+func TestTheWindowMovesOn(t *testing.T) {
+	wait.Long(t)
+	b := newTestBackup(t)
+	client := readReady(t, start(t, b.node("init", t.TempDir(), "--bucket", b.dir, "--set", "cluster.bucket.window.ms=2000")...))["client"]
+	must(t, "", "topic", "create", "trimmed", "-b", client)
+	must(t, strings.Repeat(strings.Repeat("x", 1000)+"\n", 10_000), "produce", "trimmed", "--compression", "none", "-b", client)
+	awaitPoint(t, "-b", client)
+	must(t, "1\n2\n", "produce", "trimmed", "-b", client)
+	awaitPoint(t, "-b", client)
+	must(t, "", "topic", "trim", "trimmed", "--until", "offset:10001", "--yes", "-b", client)
+	awaitPoint(t, "-b", client)
+	old, _ := filepath.Glob(b.dir + "/points/*-exact")
+	if err := os.Remove(old[len(old)-2]); err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "the points from before the trim are deleted", func() bool {
+		_, err := os.Stat(old[len(old)-1])
+		return err != nil
+	})
+	must(t, "", "bucket", "verify", b.dir, "--bucket-key-file", b.key)
 }

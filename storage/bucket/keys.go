@@ -21,6 +21,9 @@ import (
 // ErrDamaged means that an object does not have what was written to it.
 var ErrDamaged = errors.New("the object is damaged")
 
+// ErrUnknownKey means that an object names a key that is not known. Damage can have that effect too.
+var ErrUnknownKey = errors.New("the key file lacks its key")
+
 const (
 	minKeyBytes     = 32
 	maxKeyFileBytes = 64 << 10
@@ -88,7 +91,7 @@ func ParseKeys(text []byte) (keys Keys, err error) {
 func (keys Keys) find(id string) (Key, error) {
 	i := slices.IndexFunc(keys, func(k Key) bool { return k.ID == id })
 	if i < 0 {
-		return Key{}, fmt.Errorf("it needs the key with the id %s, which the key file lacks", id)
+		return Key{}, fmt.Errorf("%w, which has the id %s", ErrUnknownKey, id)
 	}
 	return keys[i], nil
 }
