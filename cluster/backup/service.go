@@ -53,7 +53,7 @@ func New(n Node, partitions *replica.Manager, protection datadir.LastStart) *Ser
 	protection.Flags = ""
 	s := &Service{
 		Node: n, protection: protection,
-		interval: config.Milliseconds(n.Settings.StaticInt(config.BucketInterval)), window: config.Milliseconds(n.Settings.StaticInt(config.BucketWindow)),
+		interval: min(config.Milliseconds(n.Settings.StaticInt(config.BucketInterval)), 24*time.Hour), window: config.Milliseconds(n.Settings.StaticInt(config.BucketWindow)),
 	}
 	s.leader = &leader{Service: s, partitions: partitions, logs: map[wire.TopicIDPartition]*ledLog{}}
 	return s

@@ -6,7 +6,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 )
 
-// AddBackupMetrics adds the metrics of the cluster's backup. A cluster without a bucket has none.
+// AddBackupMetrics adds the metrics of the cluster's backup.
 func (m *Metrics) AddBackupMetrics(status func() backupstatus.Status) {
 	m.Registry.MustRegister(backupCollector(status))
 }
@@ -27,9 +27,6 @@ func (backupCollector) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements [prometheus.Collector].
 func (c backupCollector) Collect(ch chan<- prometheus.Metric) {
 	s := c()
-	if !s.IsOn {
-		return
-	}
 	failing := 0.0
 	if s.Trouble() != "" {
 		failing = 1
