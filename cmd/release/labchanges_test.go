@@ -26,8 +26,15 @@ const (
 
 // replaceVolume returns a script that gives a pod an empty volume, and waits until it is ready.
 func replaceVolume(pod string) string {
-	return fmt.Sprintf(`kubectl delete pvc data-%[1]s --wait=false; kubectl delete pod %[1]s
-		kubectl wait --for create pod/%[1]s; kubectl wait --for condition=Ready --timeout 5m pod/%[1]s`, pod)
+	return "kubectl delete pvc data-" + pod + " --wait=false; " + replacePods(pod)
+}
+
+// replacePods returns a script that deletes pods at once, and waits until new ones with their names are ready.
+// 'kubectl delete' itself may miss the end of a pod that is made again at once.
+func replacePods(names string) string {
+	return fmt.Sprintf(`kubectl get pod %[1]s -o 'jsonpath={..metadata.uid}' | xargs -n 1 > uids; kubectl delete pod %[1]s --wait=false
+		while kubectl get pods -o 'jsonpath={..metadata.uid}' | grep -c -f uids > /dev/null; do sleep 1; done
+		kubectl wait --for create pod %[1]s; kubectl wait --for condition=Ready --timeout 5m pod %[1]s`, names)
 }
 
 // No change that the chart offers loses a record, under a producer and a consumer that run throughout.
@@ -74,10 +81,10 @@ func TestLabChartKeepsRecordsThroughAllChanges(t *testing.T) {
 		l.expect(t, listBrokers, "3=events-3 1000=events-0 1001=events-1 1002=events-2")
 	})
 	w.step(t, "all pods deleted at once", func() {
-		l.must(t, "kubectl delete pods --selector app.kubernetes.io/component=node --timeout 3m; kubectl wait --for create pod/events-{0..3}")
-		l.must(t, "kubectl wait --for condition=Ready --timeout 5m pod/events-{0..3}")
+		l.must(t, replacePods("events-{0..3}"))
 	})
 	w.step(t, "uninstall and install", func() {
+		w.allowFailures()
 		l.must(t, "helm uninstall events; kubectl wait --for delete --timeout 3m pod/events-{0..3}")
 		l.fails(t, l.helm("install", "events", ""), "Install it with replicas=4")
 		l.fails(t, l.helm("install", "events", "--set replicas=4,secure=false"), "founded with secure=true")

@@ -33,7 +33,9 @@ type load struct {
 	sent     int
 	waiting  map[int]time.Time // when the records without an answer were sent
 	longest  time.Duration     // that a record has waited, since the last step
-	failure  error
+	failed   map[int]bool      // the records that were refused
+	failure  error             // of a record, unless mayFail is set
+	mayFail  bool
 	consumed map[string]bool
 }
 
@@ -74,7 +76,7 @@ func (w *load) newClient(t *testing.T, more ...kgo.Opt) *kgo.Client {
 }
 
 func startLoad(t *testing.T, options ...kgo.Opt) *load {
-	w := &load{options: options, waiting: map[int]time.Time{}, consumed: map[string]bool{}}
+	w := &load{options: options, waiting: map[int]time.Time{}, failed: map[int]bool{}, consumed: map[string]bool{}}
 	w.producer = w.newClient(t, kgo.DefaultProduceTopic(loadTopic), kgo.MaxBufferedRecords(1<<20))
 	consumer := w.newClient(t, kgo.ConsumeTopics(loadTopic), kgo.ConsumerGroup("load"))
 	writing, stopWriting := context.WithCancel(t.Context())
@@ -112,6 +114,9 @@ func (w *load) send(ctx context.Context) {
 		w.longest = max(w.longest, time.Since(w.waiting[number]))
 		delete(w.waiting, number)
 		if err != nil {
+			w.failed[number] = true
+		}
+		if err != nil && !w.mayFail {
 			w.failure = err
 		}
 	})
@@ -130,7 +135,7 @@ func (w *load) settle(t *testing.T) time.Duration {
 		if w.failure != nil {
 			t.Fatalf("the producer got the error %v, want none", w.failure)
 		}
-		for next < sent && w.waiting[next].IsZero() && w.consumed[strconv.Itoa(next)] {
+		for next < sent && w.waiting[next].IsZero() && (w.failed[next] || w.consumed[strconv.Itoa(next)]) {
 			next++
 		}
 		return next == sent
@@ -150,6 +155,13 @@ func (w *load) settle(t *testing.T) time.Duration {
 	return longest
 }
 
+// allowFailures lets records fail from now on. The client does not try a name again that DNS does not know.
+func (w *load) allowFailures() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mayFail = true
+}
+
 // step runs a part of a test under the load, and logs the longest pause of the producer. That is a
 // figure of the machine, so no test fails for it.
 func (w *load) step(t *testing.T, name string, do func()) {
@@ -159,7 +171,7 @@ func (w *load) step(t *testing.T, name string, do func()) {
 	t.Logf("%-45s took %4.0f s; longest pause of the producer %5.2f s", name, time.Since(begin).Seconds(), w.settle(t).Seconds())
 }
 
-// finish stops the producer, and checks that the topic has each of its records once.
+// finish stops the producer, and checks that the topic has each acknowledged record once.
 func (w *load) finish(t *testing.T) {
 	t.Helper()
 	w.stop()
@@ -167,16 +179,20 @@ func (w *load) finish(t *testing.T) {
 	reader, read := w.newClient(t, kgo.ConsumeTopics(loadTopic)), map[string]bool{}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	for len(read) < w.sent && ctx.Err() == nil {
+	missing := w.sent - len(w.failed)
+	for missing > 0 && ctx.Err() == nil {
 		for _, r := range reader.PollFetches(ctx).Records() {
 			if read[string(r.Value)] {
 				t.Fatalf("the topic has the record %s twice, want once", r.Value)
 			}
 			read[string(r.Value)] = true
+			if number, _ := strconv.Atoi(string(r.Value)); !w.failed[number] {
+				missing--
+			}
 		}
 	}
-	if len(read) != w.sent {
-		t.Fatalf("the topic has %d records, want the %d that were acknowledged", len(read), w.sent)
+	if missing > 0 {
+		t.Fatalf("the topic lacks %d acknowledged records, want none", missing)
 	}
-	t.Logf("%d of %d acknowledged records are there", len(read), w.sent)
+	t.Logf("all %d acknowledged records are there; %d others were refused", w.sent-len(w.failed), len(w.failed))
 }

@@ -21,7 +21,7 @@ func TestLabChartRefusesMistakes(t *testing.T) {
 
 	l.must(t, "kubectl delete statefulset events --cascade=orphan; "+upgrade(disk+"--set replicas=4"))
 	for i := range 4 {
-		l.must(t, fmt.Sprintf("kubectl delete pod events-%d; kubectl wait --for create pod/events-%[1]d; kubectl wait --for condition=Ready --timeout 3m pod/events-%[1]d", i))
+		l.must(t, replacePods(fmt.Sprint("events-", i)))
 	}
 	l.must(t, inEvents+"topic create single --partitions 16 --replicas 1; seq 100 | sed 's/.*/&:&/' | "+inEvents+"produce single --key-separator :")
 
