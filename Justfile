@@ -105,6 +105,11 @@ distance SECONDS="600" MS="70":
 chaos-shares SECONDS="600":
     SHARE_CHAOS_SECONDS={{SECONDS}} go test ./cluster/e2e -count 1 -run TestShareChaos -v -timeout 180m
 
+# Kafka Streams counts while nodes and the S3 server of the backup (seaweedfs or garage) fail for SECONDS; then the cluster is deleted and restored (needs Java, Maven and micromamba)
+chaos-backup SECONDS="600" SERVER="seaweedfs":
+    cluster/e2e/clients/install connect {{SERVER}}
+    BACKUP_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,{{SERVER}} go test ./cluster/e2e -count 1 -run 'TestBackupChaos|TestBackupStoreOnS3Servers' -v -timeout 180m
+
 # damaged logs on one of three nodes, and the death of another
 suspects CASES="100":
     SUSPECT_CASES={{CASES}} SUSPECT_SEED=${SUSPECT_SEED:-$(date +%s)} go test ./cluster/e2e -count 1 -run TestSuspectLogs -v -timeout 60m
