@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
@@ -29,6 +30,8 @@ type Pin struct {
 	next    wire.Offset // the end of kept, or where the pin begins
 	kept    []keptRange // deleted records, ascending and without a gap
 	isEnded bool
+	// isDetached says that kept has all records of the pin, since the log is deleted.
+	isDetached atomic.Bool
 }
 
 // keptRange is the batches of a segment that a pin keeps.
@@ -53,6 +56,12 @@ func (s Source) Pin(from, highWatermark wire.Offset) *Pin {
 func (p *Pin) Release() {
 	p.log.pin.CompareAndSwap(p, nil)
 	p.end()
+}
+
+// Detach keeps the pinned records readable although the log is deleted next. Nothing may be appended to the log any more.
+func (p *Pin) Detach() {
+	p.keepBelow(p.log.End())
+	p.isDetached.Store(true)
 }
 
 // end makes further reads fail. p may be nil.
@@ -86,7 +95,10 @@ func (p *Pin) keepBelow(start wire.Offset) {
 
 // Append is [Source.Append] for the pinned records. It fails if the pin has ended before it returns.
 func (p *Pin) Append(b []byte, from wire.Offset, maxBytes int, upTo wire.Offset, d *logcopy.Description) ([]byte, error) {
-	out, err := Source{p.log}.Append(b, from, maxBytes, upTo, d)
+	out, err := b, error(wire.ErrOffsetOutOfRange)
+	if !p.isDetached.Load() {
+		out, err = Source{p.log}.Append(b, from, maxBytes, upTo, d)
+	}
 	p.mu.Lock()
 	if p.isEnded || p.log.pin.Load() != p {
 		p.mu.Unlock()

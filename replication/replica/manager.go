@@ -65,6 +65,9 @@ type Options struct {
 	Log   *slog.Logger
 	// Observer may be nil.
 	Observer Observer
+	// OnDelete is called for each partition of a deleted topic that this broker has led, with its last leader epoch. The
+	// partition acknowledges nothing any more, and its log is still open. OnDelete may be nil.
+	OnDelete func(*Partition, wire.LeaderEpoch)
 }
 
 // Manager has the partitions of this broker, and gives each the role that the metadata says. One
@@ -74,6 +77,7 @@ type Manager struct {
 	disk     *logdirs.Set
 	log      *slog.Logger
 	observer Observer
+	onDelete func(*Partition, wire.LeaderEpoch)
 	fetchers *fetcherSet
 	alterer  *alterer
 	stop     context.CancelFunc
@@ -94,7 +98,7 @@ type Manager struct {
 // NewManager returns a manager without partitions.
 func NewManager(o Options) *Manager {
 	m := &Manager{
-		env: &o.Env, disk: o.Disk, log: o.Log, observer: o.Observer,
+		env: &o.Env, disk: o.Disk, log: o.Log, observer: o.Observer, onDelete: o.OnDelete,
 		partitions: map[wire.TopicIDPartition]*Partition{}, byTopic: map[wire.TopicID]map[wire.Partition]*Partition{}, topics: map[string]wire.TopicID{},
 		traffic: map[wire.TopicID]*Traffic{}, lagMaxChanged: make(chan struct{}, 1),
 	}
@@ -434,6 +438,18 @@ func (m *Manager) Delete(topic wire.TopicID) error {
 	}
 	m.endTrafficLocked(topic)
 	m.mu.Unlock()
+	for _, p := range removed {
+		p.mu.Lock()
+		epoch := wire.NoLeaderEpoch
+		if l := p.mu.leader; l != nil {
+			epoch = l.Epoch()
+		}
+		p.mu.Unlock()
+		if epoch != wire.NoLeaderEpoch && m.onDelete != nil {
+			p.Retire(wire.ErrUnknownTopicOrPartition)
+			m.onDelete(p, epoch)
+		}
+	}
 	return m.remove(removed)
 }
 
