@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/backup"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // backups has the backup of this node's cluster, and its restore.
@@ -23,12 +26,16 @@ type backups struct {
 }
 
 func backupNode(n *Node) backup.Node {
-	b := backup.Node{Log: n.log, Settings: n.settings.Settings, Open: bucket.Open}
+	b := backup.Node{Log: n.log, Settings: n.settings.Settings, Open: bucket.Open, Now: time.Now, Groups: n.coordinators.groups}
+	if n.testHooks.BackupClock != nil {
+		b.Now = n.testHooks.BackupClock
+	}
 	if n.testHooks.OpenBucket != nil {
 		b.Open = n.testHooks.OpenBucket
 	}
 	if n.controlPlane.controller != nil {
 		b.Controller, b.Call = n.controlPlane.controller, n.connections.client.Backup
+		b.Await, b.Disk, b.Epoch = n.metadata.WaitPublished, n.partitions.storage.Set, n.agent.Load().Epoch
 	}
 	return b
 }
@@ -62,7 +69,7 @@ func (b *backups) awaitRestore(n *Node) error {
 	if b.firstRecords = nil; !backup.IsRestoring(n.metadata.Image()) {
 		return nil
 	}
-	r := &backup.Restore{Node: backupNode(n), Start: backupStart(n), Disk: n.partitions.storage.Set, Epoch: n.agent.Load().Epoch}
+	r := &backup.Restore{Node: backupNode(n), Start: backupStart(n)}
 	b.restore.Store(r)
 	return r.Run(n.run.ctx)
 }
@@ -70,13 +77,40 @@ func (b *backups) awaitRestore(n *Node) error {
 // open starts the backup, which needs the partitions.
 func (b *backups) open(n *Node, handlers *api.Broker) {
 	s := backup.New(backupNode(n), n.partitions.manager, n.last.Present())
-	handlers.BackupStatus = func() string {
-		text, _ := json.Marshal(s.Status()) // never fails for this type
-		return string(text)
-	}
+	handlers.Backup = backupHandlers{s}
 	n.metrics.AddBackupMetrics(s.Status)
 	b.service.Store(s)
 	n.run.background.Go(func() { s.Run(n.run.ctx) })
+}
+
+// backupHandlers implements [api.Backup].
+type backupHandlers struct{ *backup.Service }
+
+func (h backupHandlers) StatusText() string {
+	text, _ := json.Marshal(h.Status()) // never fails for this type
+	return string(text)
+}
+
+func (h backupHandlers) ServeClient(ctx context.Context, request string, by api.BackupCaller) (string, error) {
+	return h.Service.ServeClient(ctx, request, backup.Caller(by))
+}
+
+// place calls apply, which makes the partitions follow an image. The logs of restored topics change hands meanwhile.
+func (b *backups) place(m *metadata.Image, apply func()) {
+	s := b.service.Load()
+	if s != nil && s.BeforePlacement(m) {
+		s.Groups.TopicsDeleted() // a cancelled restore may have left offsets
+	}
+	apply()
+	if s != nil {
+		s.AfterPlacement(m)
+	}
+}
+
+func (b *backups) keepTail(p *replica.Partition, epoch wire.LeaderEpoch) {
+	if s := b.service.Load(); s != nil {
+		s.KeepTail(p, epoch)
+	}
 }
 
 // serveCall serves a call of the controller about the backup or the restore.

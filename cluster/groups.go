@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"path/filepath"
+	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
@@ -51,11 +52,16 @@ func (n *Node) openCoordinators() (err error) {
 			}
 			return 0
 		},
-		Topic: func(name string) (id wire.TopicID) {
-			if t := n.metadata.Image().Topic(name); t != nil {
-				id = t.ID
+		Topic: func(name string) wire.TopicID {
+			m := n.metadata.Image()
+			if t := m.Topic(name); t != nil {
+				return t.ID
 			}
-			return id
+			return control.ReservedID(m, name)
+		},
+		IsReserved: func(id wire.TopicID) bool {
+			m := n.metadata.Image() // it may be newer than that of Topics
+			return m.TopicByID(id) != nil || slices.Contains(control.ReservedIDs(m), id)
 		},
 		Topics: n.coordinators.groupTopics.get,
 		GroupSettings: func(group string) map[string]string {

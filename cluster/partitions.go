@@ -147,7 +147,7 @@ func (n *Node) partitionOptions() replica.Options {
 		Alter: func(ctx context.Context, list []replica.Alteration) ([]replica.AlterationResult, error) {
 			return client.AlterISRs(ctx, n.dir.Broker, agent.Epoch(), list)
 		},
-		Fetch: fetch,
+		Fetch: fetch, OnDelete: n.backups.keepTail,
 	}
 }
 

@@ -60,8 +60,7 @@ type Broker struct {
 	Authorizer         *Authorizer    // decides what clients may do; nil: they may do everything
 	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
 	HasLostProtection func() bool
-	// BackupStatus returns the value of [config.BackupStatus]. It may be nil.
-	BackupStatus func() string
+	Backup            Backup // nil: requests about the backup are ignored, as Kafka does
 	// Alive reports whether this broker has a session with the controller, see
 	// [lifecycle.Agent.Alive].
 	Alive func() bool

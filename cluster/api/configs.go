@@ -174,8 +174,8 @@ func (b *Broker) describeSelf(names []string) (out []message.DescribeConfigsResp
 	if slices.Contains(names, measure.ReportSetting) && b.Measure != nil {
 		add(measure.ReportSetting, b.Measure())
 	}
-	if slices.Contains(names, config.BackupStatus) && b.BackupStatus != nil {
-		add(config.BackupStatus, b.BackupStatus())
+	if slices.Contains(names, config.BackupStatus) && b.Backup != nil {
+		add(config.BackupStatus, b.Backup.StatusText())
 	}
 	if slices.Contains(names, measure.CertificatesSetting) {
 		add(measure.CertificatesSetting, b.describeCertificates())

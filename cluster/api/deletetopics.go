@@ -69,6 +69,9 @@ var deleteTopicsHandler = handle(message.KeyDeleteTopics, func(b *Broker, r *lis
 				refuse(requestIndexes[k], refusal.Code, refusal.Message)
 			}
 		}
+		if b.Backup != nil {
+			records = append(records, b.Backup.NoteDeletions(image, ids)...)
+		}
 		return records
 	}, func(failure *control.Refusal) message.Response {
 		out := &message.DeleteTopicsResponse{ThrottleTimeMs: quota.throttleMs()}

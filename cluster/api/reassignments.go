@@ -21,6 +21,12 @@ var alterReassignmentsHandler = handle(message.KeyAlterPartitionReassignments, f
 		response.Mirror = text
 		return response
 	}
+	if m.Backup != "" {
+		text, failure := b.serveBackup(r, m.Backup, true)
+		response := reassignmentResponse(&message.AlterPartitionReassignmentsRequest{}, failure, nil)
+		response.Backup = text
+		return response
+	}
 	var list []control.Reassignment
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
@@ -64,9 +70,14 @@ func reassignmentResponse(m *message.AlterPartitionReassignmentsRequest, failure
 // The response leaves out partitions that are not being reassigned, and unknown ones.
 var listReassignmentsHandler = handle(message.KeyListPartitionReassignments, func(b *Broker, r *listen.Request, m *message.ListPartitionReassignmentsRequest) message.Response {
 	response := &message.ListPartitionReassignmentsResponse{}
-	if m.Mirror != "" {
+	if m.Mirror != "" || m.Backup != "" {
 		var failure *control.Refusal
-		if response.Mirror, failure = b.serveMirror(r, m.Mirror, false); failure != nil {
+		if m.Mirror != "" {
+			response.Mirror, failure = b.serveMirror(r, m.Mirror, false)
+		} else {
+			response.Backup, failure = b.serveBackup(r, m.Backup, false)
+		}
+		if failure != nil {
 			response.ErrorCode, response.ErrorMessage = failure.Code, textOrNil(failure.Message)
 		}
 		return response

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -39,35 +41,57 @@ type controller struct {
 	sweepHorizon bucket.PointName
 	sweepAt      time.Time
 	sweeping     sync.Mutex // is held during a sweep
+
+	sampling  sync.Mutex // is held during a sample
+	mustAudit bool
+	found     atomic.Pointer[bucket.Check] // that has found losses
+	losses    *bucket.Losses               // that the next point does without; nil: none
 }
 
 // takePoints takes a point in each interval while this node is the controller, until ctx ends.
 func (s *Service) takePoints(ctx context.Context) {
 	var c *controller
-	var sweeps sync.WaitGroup
-	defer sweeps.Wait()
-	for pause := time.Duration(0); sleep(ctx, pause); {
+	var background sync.WaitGroup
+	defer background.Wait()
+	for timer := time.NewTimer(0); ; {
+		var o *order
+		select {
+		case <-ctx.Done():
+			return
+		case o = <-s.orders:
+		case <-timer.C:
+		}
 		m := s.Controller.Image()
-		if pause = idleInterval; s.address() == "" && len(m.Config(notes)) == 0 {
-			pause = s.interval // only the note of another node's backup would make work
+		if o == nil && s.address() == "" && len(m.Config(notes)) == 0 {
+			timer.Reset(s.interval) // only the note of another node's backup would make work
 			continue
 		}
 		status, err := s.Controller.Quorum()
 		if err != nil || !s.Controller.IsActive() || m.Level() < metadata.LevelOfBackups {
+			o.finish(nil, metadataError{quorum.ErrNotLeader})
 			c = nil
+			timer.Reset(idleInterval)
 			continue
 		}
 		if c == nil || c.term != status.Term {
 			c = &controller{Service: s, term: status.Term}
 		}
 		begin := time.Now()
-		if err := c.takePoint(ctx); err != nil {
+		p, err := c.takePoint(ctx, o)
+		o.finish(p, err)
+		switch {
+		case errors.As(err, new(refusalError)):
+			continue
+		case err != nil:
 			c.noteProblem(ctx, err)
-		} else if horizon, isDue := c.dueSweep(); isDue {
-			b, c := c.bucket, c
-			sweeps.Go(func() { c.sweep(ctx, b, horizon) })
+		default:
+			horizon, isDue := c.dueSweep(p)
+			if b, c := c.bucket, c; isDue && horizon.Number > 1 {
+				background.Go(func() { c.sweep(ctx, b, horizon) })
+			}
+			c.startSample(ctx, background.Go, p, isDue)
 		}
-		pause = s.interval - time.Since(begin)
+		timer.Reset(s.interval - time.Since(begin))
 	}
 }
 
@@ -85,12 +109,16 @@ func (c *controller) noteProblem(ctx context.Context, problem error) {
 	_ = c.Controller.Change(bounded, func(m *metadata.Image) []metadata.Record {
 		switch {
 		case c.address() == config.NoBucket:
-			return removeNotes(m, pointKey, problemKey)
+			records := removeNotes(m, pointKey, problemKey, damageKey)
+			for _, r := range slices.Concat(noteResources(m, savingPrefix), noteResources(m, deletedPrefix)) {
+				records = append(records, removeResource(m, r)...)
+			}
+			return records
 		case c.address() == "" && m.Config(notes)[pointKey] == "", readNote[string](m, problemKey) == problem.Error():
 			return nil
 		}
 		c.Log.Error("could not take a point of the backup", "error", problem)
-		return []metadata.Record{setNote(problemKey, problem.Error())}
+		return setNote(m, problemKey, problem.Error())
 	})
 }
 
@@ -171,11 +199,13 @@ func (c *controller) loadRows(ctx context.Context, p *bucket.Point) error {
 	defer cancel()
 	var rows []bucket.Row
 	var err error
-	if p.Name.Number != 0 {
+	for i := 0; p.Name.Number != 0 && i < lossReadings && (i == 0 || bucket.IsLost(err)); i++ {
 		rows, err = c.bucket.Table(ctx, p)
 	}
-	if err != nil {
-		return fmt.Errorf("read the last point: %w. If that stays so, give the nodes another prefix", err)
+	if bucket.IsLost(err) {
+		c.noteLosses(&bucket.Losses{First: err}) // without rows, all logs are uploaded again
+	} else if err != nil {
+		return fmt.Errorf("read the last point: %w", err)
 	}
 	c.keepRows(p, rows)
 	return nil
@@ -190,7 +220,7 @@ func (c *controller) keepRows(p *bucket.Point, rows []bucket.Row) {
 
 // nextHorizon returns the horizon of the point after parent. If the old points cannot be listed, it stays.
 func (c *controller) nextHorizon(ctx context.Context, parent *bucket.Point, now time.Time) bucket.PointName {
-	if now.Sub(parent.Horizon.At()) < c.window {
+	if now.Sub(parent.Horizon.At()).Abs() < c.window {
 		return parent.Horizon
 	}
 	c.oldPoints = slices.DeleteFunc(c.oldPoints, func(n bucket.PointName) bool { return n.Number <= parent.Horizon.Number })
@@ -222,16 +252,16 @@ func (c *controller) followsGap(ctx context.Context, name bucket.PointName) bool
 }
 
 // dueSweep is called after each point. It returns the horizon of a sweep that is to begin now.
-func (c *controller) dueSweep() (horizon bucket.PointName, isDue bool) {
+func (c *controller) dueSweep(p *bucket.Point) (horizon bucket.PointName, isDue bool) {
 	delay, now := min(sweepDelay, c.window/4), time.Now()
 	switch {
 	case c.sweepHorizon.Number == 0 && now.After(c.sweepAt):
-		c.sweepHorizon, c.sweepAt = readNote[committed](c.Controller.Image(), pointKey).Point.Horizon, now.Add(delay)
+		c.sweepHorizon, c.sweepAt = p.Horizon, now.Add(delay)
 	case c.sweepHorizon.Number != 0 && now.After(c.sweepAt):
 		horizon = c.sweepHorizon
 		c.sweepHorizon, c.sweepAt = bucket.PointName{}, now.Add(min(sweepInterval, c.window/2)-delay)
 	}
-	return horizon, horizon.Number > 1
+	return horizon, horizon.Number > 0
 }
 
 func (c *controller) sweep(ctx context.Context, b *bucket.Bucket, horizon bucket.PointName) {

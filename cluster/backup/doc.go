@@ -1,5 +1,5 @@
-// Package backup takes the points of a cluster's backup, deletes old ones, and restores a cluster from
-// one. Package storage/bucket has their format.
+// Package backup takes the points of a cluster's backup, deletes old ones, and restores a cluster or a
+// topic from one. Package storage/bucket has their format.
 //
 // # A point
 //
@@ -30,11 +30,31 @@
 // joined, and each node fills its own from the bucket. When all have, the replicas become eligible, and the
 // nodes go on as after a power cut.
 //
+// # A deleted topic
+//
+// A note is committed with the deletion. Each last leader keeps the end of its log open, and the next
+// point takes it as a row that no topic of that point has.
+//
+// # The restore of a topic
+//
+// A note reserves the name, and assigns the replicas. Each broker fills its own, of which the metadata
+// knows nothing yet. The controller finds in the point's internal topics how open transactions end, and
+// where groups were. It gives the groups their positions, and then creates the topic, with the filled
+// replicas in sync. So no client sees a part of it, and elections and moves need not know of restores.
+// The horizon waits for a restore, as it does for a mark.
+//
 // # What if
 //
 //   - the bucket is slow or away: no request waits for it. Pins end after two minutes, and the limit on
 //     the removal of tombstones after an hour;
 //   - a log no longer continues its chain, after an unclean election or a long outage: a new chain begins.
 //     Points are loose until that is complete;
-//   - a node is killed during a restore: it goes on from the ends of its logs.
+//   - a sample finds an object lost: the next point drops the chains and packs that need it, so leaders upload
+//     these logs again;
+//   - a node is killed during the restore of a cluster: it goes on from the ends of its logs;
+//   - a broker is down at the end of a topic's restore: its replicas begin empty, and copy from the leaders.
+//
+// # Locks
+//
+// The order is round.mu or topicJobs.mu, and then leader.mu or topicJob.mu. None but round.mu is held while the bucket is called.
 package backup

@@ -11,6 +11,8 @@ import (
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/storage/logdirs"
+	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
@@ -33,41 +35,64 @@ func (r *Restore) fill(ctx context.Context, b *bucket.Bucket, p *bucket.Point) e
 		return err
 	}
 	m := r.Controller.Image()
-	var replicas []disk.Replica
-	rows = slices.DeleteFunc(rows, func(row bucket.Row) bool {
-		t := m.TopicByID(row.Partition.Topic)
-		if t == nil || !slices.Contains(t.Partitions[row.Partition.Partition].Replicas, r.Settings.Broker) {
-			return true
+	f := filling{disk: r.Disk, options: func(topic string) storage.Options { return placement.TopicSettings(r.Settings, m, topic).Log }}
+	for _, row := range rows {
+		if t := m.TopicByID(row.Partition.Topic); t != nil && slices.Contains(t.Partitions[row.Partition.Partition].Replicas, r.Settings.Broker) {
+			f.rows, f.replicas = append(f.rows, row), append(f.replicas, disk.Replica{TopicID: t.ID, Topic: t.Name, Partition: row.Partition.Partition})
 		}
-		replicas = append(replicas, disk.Replica{TopicID: t.ID, Topic: t.Name, Partition: row.Partition.Partition})
-		return false
-	})
-	if err := r.openReplicas(replicas); err != nil {
-		return ofDisk(err)
 	}
-	logs, wanted := make([]*storage.Log, len(rows)), make([]bucket.Log, len(rows))
-	for i := range rows {
-		log, row := r.Disk.Log(rows[i].Partition), &rows[i]
+	_, err = f.run(ctx, b, p, r.newReport())
+	return err
+}
+
+// filling copies the rows of a point to replicas on this broker.
+type filling struct {
+	disk     *logdirs.Set
+	replicas []disk.Replica
+	rows     []bucket.Row // one for each replica
+	options  func(topic string) storage.Options
+	epoch    wire.LeaderEpoch // is written into all batches, unless it is 0
+}
+
+// run goes on from the ends of the logs, and returns them when they are complete and durable.
+func (f *filling) run(ctx context.Context, b *bucket.Bucket, p *bucket.Point, report func(bucket.Progress)) ([]*storage.Log, error) {
+	if err := f.openReplicas(); err != nil {
+		return nil, ofDisk(err)
+	}
+	logs, wanted := make([]*storage.Log, len(f.rows)), make([]bucket.Log, len(f.rows))
+	for i, replica := range f.replicas {
+		log, row := f.disk.Log(replica.Key()), &f.rows[i]
 		if log == nil {
-			return ofDisk(fmt.Errorf("the log directory of %s does not work", replicas[i].DirName()))
+			return nil, ofDisk(fmt.Errorf("the log directory of %s does not work", replica.DirName()))
 		}
-		options := placement.TopicSettings(r.Settings, m, replicas[i].Topic).Log
+		options := f.options(replica.Topic)
 		options.Replicated, options.FlushRecords, options.FlushInterval = true, 0, 0 // one sync at the end is enough
 		if err := log.SetOptions(options); err != nil {
-			return ofDisk(err)
+			return nil, ofDisk(err)
 		}
-		logs[i], wanted[i] = log, bucket.Log{Row: row, Visit: func(batches []byte) error { return ofDisk(Receive(log, row, batches)) }}
+		logs[i], wanted[i] = log, bucket.Log{Row: row, Visit: func(batches []byte) error {
+			for rest := batches; f.epoch != 0 && len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
+				batch.Header(rest).SetLeaderEpoch(f.epoch)
+			}
+			return ofDisk(Receive(log, row, batches))
+		}}
 		if log.Size() > 0 {
 			wanted[i].From = log.End()
 		}
 	}
-	if err := b.Read(ctx, p, wanted, r.newReport()); err != nil {
-		return err
+	if err := b.Read(ctx, p, wanted, report); err != nil {
+		return nil, err
 	}
 	for i, log := range logs {
-		if err := Complete(log, &rows[i]); err != nil {
-			return ofDisk(err)
+		if err := Complete(log, &f.rows[i]); err != nil {
+			return nil, ofDisk(err)
 		}
+	}
+	return logs, syncAll(logs)
+}
+
+func syncAll(logs []*storage.Log) error {
+	for _, log := range logs {
 		log.RequestSync() // all at once, so that the loop below waits for few
 	}
 	for _, log := range logs {
@@ -78,16 +103,16 @@ func (r *Restore) fill(ctx context.Context, b *bucket.Bucket, p *bucket.Point) e
 	return nil
 }
 
-// openReplicas adds replicas to the disks. Those that a crash has damaged begin again.
-func (r *Restore) openReplicas(replicas []disk.Replica) error {
-	for _, replica := range replicas {
-		if log := r.Disk.Log(replica.Key()); log != nil && log.Suspect() != "" {
-			if err := r.Disk.Delete(replica.Key()); err != nil {
+// openReplicas adds the replicas to the disks. Those that a crash has damaged begin again.
+func (f *filling) openReplicas() error {
+	for _, replica := range f.replicas {
+		if log := f.disk.Log(replica.Key()); log != nil && log.Suspect() != "" {
+			if err := f.disk.Delete(replica.Key()); err != nil {
 				return err
 			}
 		}
 	}
-	return r.Disk.Add(replicas...)
+	return f.disk.Add(f.replicas...)
 }
 
 // Receive appends batches that were read for a row to a log.

@@ -36,6 +36,10 @@ type leader struct {
 	number     int64          // of the point that was prepared last
 	preparedAt time.Time
 	advancedAt time.Time // when number last changed, since a point was committed
+
+	tails       map[wire.TopicIDPartition]*tail
+	pinnedTails int
+	hasTails    atomic.Bool
 }
 
 // ledLog is what a leader knows of the copy of one log.
@@ -119,6 +123,13 @@ func (l *leader) prepare(ctx context.Context, q request) error {
 	if err != nil {
 		return err
 	}
+	isDeleted := map[wire.TopicID]bool{}
+	for _, id := range q.Deleted {
+		isDeleted[id] = true
+	}
+	bounded, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	hasTails := q.Deleted != nil && l.Await(bounded, q.Index) == nil
 	r := &round{id: q.Round, number: q.Number, bucket: b, partitions: l.partitions}
 	image, keptOut := l.Controller.Image(), map[string]bool{}
 	l.mu.Lock()
@@ -130,8 +141,15 @@ func (l *leader) prepare(ctx context.Context, q request) error {
 	l.bucket, l.number, l.preparedAt = b, q.Number, time.Now()
 	logs := make(map[wire.TopicIDPartition]*ledLog, len(rows))
 	for _, row := range rows {
-		p := l.partitions.Partition(row.Partition)
-		if p == nil {
+		p, t := l.partitions.Partition(row.Partition), l.tails[row.Partition]
+		switch isDeleted := isDeleted[row.Partition.Topic]; {
+		case isDeleted && !hasTails:
+			continue // the next point asks again
+		case isDeleted && t != nil && t.epoch == row.Epoch:
+			t.log.adopt(row, q.Number)
+			r.copies = append(r.copies, l.plan(t.log, t.partition, replica.Leadership{Epoch: t.epoch}, t))
+			continue
+		case isDeleted || p == nil:
 			r.unsteady = append(r.unsteady, row.Partition)
 			continue
 		}
@@ -145,7 +163,7 @@ func (l *leader) prepare(ctx context.Context, q request) error {
 		logs[row.Partition], log.isKeptOut = log, keptOut[p.Name.Topic]
 		log.adopt(row, q.Number)
 		if leadership, ok := p.SettledLeadership(); ok && leadership.Epoch == row.Epoch {
-			r.copies = append(r.copies, l.plan(log, p, leadership))
+			r.copies = append(r.copies, l.plan(log, p, leadership, nil))
 		} else {
 			r.unsteady = append(r.unsteady, row.Partition)
 		}

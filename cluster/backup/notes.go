@@ -2,6 +2,9 @@ package backup
 
 import (
 	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
@@ -15,8 +18,10 @@ var notes = metadata.Resource{Type: metadata.ResourceBackup}
 const (
 	pointKey    = "point"    // a committed
 	problemKey  = "problem"  // why the last try took no point
+	damageKey   = "damage"   // a backupstatus.Damage
 	restoreKey  = "restore"  // a restoreNote
 	restoredKey = "restored" // when the restore of this cluster ended, in Unix milliseconds
+	noteKey     = "note"     // in the other resources
 )
 
 // committed is the newest point of the cluster, and where it belongs.
@@ -28,24 +33,70 @@ type committed struct {
 	Window   time.Duration `json:"window"`
 }
 
-// readNote returns a note, or the zero value if there is none.
-func readNote[T any](m *metadata.Image, key string) (note T) {
-	_ = json.Unmarshal([]byte(m.Config(notes)[key]), &note) // setNote has written it
+// maxNotePart is below the limit of a record. A longer note goes on under the keys KEY.1, KEY.2 and so on.
+const maxNotePart = 100 << 10
+
+func partKey(key string, i int) string {
+	if i == 0 {
+		return key
+	}
+	return key + "." + strconv.Itoa(i)
+}
+
+// noteResource returns a resource that has a single note, under noteKey.
+func noteResource(name string) metadata.Resource {
+	return metadata.Resource{Type: metadata.ResourceBackup, Name: name}
+}
+
+// noteResources returns the resources whose names have a prefix, sorted.
+func noteResources(m *metadata.Image, prefix string) (out []metadata.Resource) {
+	for _, name := range m.ConfigResources(metadata.ResourceBackup) {
+		if strings.HasPrefix(name, prefix) {
+			out = append(out, noteResource(name))
+		}
+	}
+	return out
+}
+
+// readNoteOf returns a note, or the zero value if there is none.
+func readNoteOf[T any](m *metadata.Image, r metadata.Resource, key string) (note T) {
+	var text []byte
+	for i, values := 0, m.Config(r); values[partKey(key, i)] != ""; i++ {
+		text = append(text, values[partKey(key, i)]...)
+	}
+	_ = json.Unmarshal(text, &note) // writeNote has written it
 	return note
 }
 
-func setNote(key string, note any) metadata.Record {
-	text, _ := json.Marshal(note) // never fails for the types of notes
-	return &metadata.ConfigRecord{Resource: notes, Name: key, Value: new(string(text))}
+// writeNote returns the records that replace a note, or remove it if the new one is nil. m is nil for a new cluster.
+func writeNote(m *metadata.Image, r metadata.Resource, key string, note any) (out []metadata.Record) {
+	if note != nil {
+		text, _ := json.Marshal(note) // never fails for the types of notes
+		for part := range slices.Chunk(text, maxNotePart) {
+			out = append(out, &metadata.ConfigRecord{Resource: r, Name: partKey(key, len(out)), Value: new(string(part))})
+		}
+	}
+	for m != nil && m.Config(r)[partKey(key, len(out))] != "" {
+		out = append(out, &metadata.ConfigRecord{Resource: r, Name: partKey(key, len(out))})
+	}
+	return out
+}
+
+func readNote[T any](m *metadata.Image, key string) T { return readNoteOf[T](m, notes, key) }
+
+func setNote(m *metadata.Image, key string, note any) []metadata.Record {
+	return writeNote(m, notes, key, note)
 }
 
 func removeNotes(m *metadata.Image, keys ...string) (out []metadata.Record) {
 	for _, key := range keys {
-		if _, ok := m.Config(notes)[key]; ok {
-			out = append(out, &metadata.ConfigRecord{Resource: notes, Name: key})
-		}
+		out = append(out, setNote(m, key, nil)...)
 	}
 	return out
+}
+
+func removeResource(m *metadata.Image, r metadata.Resource) []metadata.Record {
+	return writeNote(m, r, noteKey, nil)
 }
 
 // RestoredAt returns when the restore of a cluster ended, or the zero time if it was not restored.
@@ -59,7 +110,7 @@ func RestoredAt(m *metadata.Image) time.Time {
 // Status returns the state of the backup, as this broker's metadata has it.
 func (s *Service) Status() backupstatus.Status {
 	m := s.Controller.Image()
-	out := backupstatus.Status{Now: time.Now().UTC(), Problem: readNote[string](m, problemKey), IsPaused: s.Settings.IsPausedByRestore(m)}
+	out := backupstatus.Status{Now: s.Now().UTC(), Problem: readNote[string](m, problemKey), IsPaused: s.Settings.IsPausedByRestore(m)}
 	c := readNote[committed](m, pointKey)
 	if c.Point == nil {
 		switch _, err := s.openBucket(); {
@@ -76,9 +127,13 @@ func (s *Service) Status() backupstatus.Status {
 		if n.Number == 0 {
 			return nil
 		}
-		return &backupstatus.Point{Number: n.Number, Time: n.At(), IsExact: n.IsExact}
+		return new(describePoint(n))
 	}
 	out.IsOn, out.Address, out.IntervalMs, out.WindowMs, out.WhyLoose = true, c.Address, c.Interval.Milliseconds(), c.Window.Milliseconds(), c.Point.WhyLoose
 	out.Newest, out.NewestExact, out.Oldest = describe(c.Point.Name), describe(c.Point.LastExact), describe(c.Point.Horizon)
+	for _, mark := range c.Point.Marks {
+		out.Marks = append(out.Marks, backupstatus.Mark{Name: mark.Mark, Point: describePoint(mark.Point)})
+	}
+	out.Damage = readNote[*backupstatus.Damage](m, damageKey)
 	return out
 }

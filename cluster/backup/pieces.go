@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 const (
@@ -26,6 +27,7 @@ func (l *leader) uploadPieces(ctx context.Context) {
 	defer func() {
 		writers.Wait()
 		l.round.Swap(nil).end()
+		l.dropTails(func(wire.TopicID) bool { return true })
 	}()
 	slots := make(chan struct{}, pieceWriters)
 	for sleep(ctx, min(lookInterval, l.interval)) {

@@ -31,21 +31,25 @@ const (
 // attempt is one try to find the watermarks of an instant.
 type attempt struct {
 	*controller
-	id      uint64
-	brokers []*participant
-	image   *metadata.Image // at that instant
-	at      time.Time
-	reasons []string // why it is not exact
+	id         uint64
+	brokers    []*participant
+	image      *metadata.Image // at that instant
+	at         time.Time
+	partitions int      // that exist then
+	reasons    []string // why it is not exact
 	// mayPass says that another attempt may do better.
 	mayPass bool
+	// saving are the deleted topics whose leaders are asked. For those in saved, this point is the last.
+	saving, saved []*deletion
 }
 
 // participant is a broker that leads partitions.
 type participant struct {
 	*metadata.BrokerInfo
-	rows   []bucket.Row
-	answer response
-	err    error // after it, the broker is not called any more
+	rows     []bucket.Row
+	answer   response
+	unsteady []wire.TopicIDPartition // of all answers
+	err      error                   // after it, the broker is not called any more
 }
 
 // callAll sends a request to all brokers at once. It returns whether all have answered, and how long that took.
@@ -58,7 +62,10 @@ func (a *attempt) callAll(ctx context.Context, limit time.Duration, of func(*par
 		if p.err == nil {
 			q := of(p)
 			q.Round = a.id
-			all.Go(func() { p.answer, p.err = a.call(ctx, p.BrokerInfo, q) })
+			all.Go(func() {
+				p.answer, p.err = a.call(ctx, p.BrokerInfo, q)
+				p.unsteady = append(p.unsteady, p.answer.Unsteady...)
+			})
 		}
 	}
 	all.Wait()
@@ -69,13 +76,12 @@ func (a *attempt) step(ctx context.Context, limit time.Duration, q request) (hav
 	return a.callAll(ctx, limit, func(*participant) request { return q })
 }
 
-// addReason notes a reason why the point is loose, for some partitions.
+// addReason notes a reason why the point is loose, for some partitions. Those of deleted topics do not count.
 func (a *attempt) addReason(reason string, partitions []wire.TopicIDPartition) {
+	partitions = slices.DeleteFunc(slices.Clone(partitions), func(id wire.TopicIDPartition) bool { return a.image.TopicByID(id.Topic) == nil })
 	var names []string
 	for _, id := range partitions[:min(len(partitions), maxNamed)] {
-		if t := a.image.TopicByID(id.Topic); t != nil {
-			names = append(names, fmt.Sprintf("%s:%d", t.Name, id.Partition))
-		}
+		names = append(names, fmt.Sprintf("%s:%d", a.image.TopicByID(id.Topic).Name, id.Partition))
 	}
 	if more := len(partitions) - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("%d more", more))
@@ -97,7 +103,7 @@ func eachPartition(m *metadata.Image, f func(wire.TopicIDPartition, *metadata.Pa
 // rowOf returns the row of a partition in the last point.
 func (c *controller) rowOf(id wire.TopicIDPartition) bucket.Row {
 	if row, ok := c.rows[id]; ok {
-		return row
+		return c.losses.Without(row)
 	}
 	return bucket.Row{Partition: id, End: bucket.EmptyAt(0)}
 }
@@ -119,29 +125,36 @@ func (c *controller) findInstant(ctx context.Context, parent bucket.PointName) (
 	a := &attempt{controller: c, id: bucket.NewID(), image: first}
 	byID := map[wire.BrokerID]*participant{}
 	var leaderless []wire.TopicIDPartition
+	add := func(leader wire.BrokerID, row bucket.Row) {
+		if byID[leader] == nil {
+			byID[leader] = &participant{BrokerInfo: first.Broker(leader)}
+			a.brokers = append(a.brokers, byID[leader])
+		}
+		byID[leader].rows = append(byID[leader].rows, row)
+	}
 	eachPartition(first, func(id wire.TopicIDPartition, p *metadata.PartitionInfo) {
 		if first.Broker(p.Leader) == nil {
 			leaderless = append(leaderless, id)
 			return
 		}
-		if byID[p.Leader] == nil {
-			byID[p.Leader] = &participant{BrokerInfo: first.Broker(p.Leader)}
-			a.brokers = append(a.brokers, byID[p.Leader])
-		}
 		row := c.rowOf(id)
 		row.Epoch = p.LeaderEpoch
-		byID[p.Leader].rows = append(byID[p.Leader].rows, row)
+		add(p.Leader, row)
 	})
+	deleted := a.askForTails(first, add)
 	a.addReason("no leader", leaderless)
 	a.callAll(ctx, requestLimit+callLimit, func(p *participant) request {
-		return request{Step: stepPrepare, Number: parent.Number + 1, Key: c.bucket.Keys[0].ID, Bucket: c.claimed.ID, Parent: parent, Rows: bucket.AppendRows(nil, p.rows)}
+		return request{
+			Step: stepPrepare, Number: parent.Number + 1, Key: c.bucket.Keys[0].ID, Bucket: c.claimed.ID, Parent: parent, Rows: bucket.AppendRows(nil, p.rows),
+			Deleted: deleted, Index: first.Index(),
+		}
 	})
 	hold := request{Step: stepHold}
 	if haveAll, roundTrip := a.step(ctx, callLimit, request{Step: stepPing}); haveAll && leaderless == nil {
 		a.mayPass, hold.Limit = true, holdMargin+2*min(roundTrip, callLimit/10)
 	}
 	a.step(ctx, callLimit, hold)
-	a.image, a.at = c.Controller.Image(), time.Now()
+	a.image, a.at = c.Controller.Image(), c.Now()
 	a.step(ctx, callLimit, request{Step: stepRelease})
 	// Another broker may have applied an election before this node has. Change sees all that are committed.
 	bounded, cancel := context.WithTimeout(ctx, requestLimit)
@@ -192,12 +205,17 @@ func (a *attempt) upload(ctx context.Context) (rows []bucket.Row, packs []bucket
 		}
 		rows = append(rows, row)
 	})
-	return rows, packs
+	a.partitions = len(rows)
+	return append(rows, a.deletedRows(uploaded)...), packs
 }
 
-func (c *controller) takePoint(ctx context.Context) (err error) {
+// refusalError is the reason for which an order is not carried out. The backup has no problem.
+type refusalError struct{ error }
+
+// takePoint takes a point, and returns it when it is in the bucket. o may be nil.
+func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, err error) {
 	if c.bucket, err = c.openBucket(); err != nil {
-		return err
+		return nil, err
 	}
 	before := c.Controller.Image()
 	parent, err := c.claim(ctx, readNote[committed](before, pointKey))
@@ -205,12 +223,16 @@ func (c *controller) takePoint(ctx context.Context) (err error) {
 		err = c.loadRows(ctx, parent)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
+	if err := o.check(parent); err != nil {
+		return nil, refusalError{err}
+	}
+	c.takeLosses(parent)
 	var a *attempt
 	for try := 1; ; try++ {
 		if a, err = c.findInstant(ctx, parent.Name); err != nil {
-			return err
+			return nil, err
 		}
 		hasFailed := slices.ContainsFunc(a.brokers, func(p *participant) bool { return p.err != nil })
 		if a.reasons == nil && !hasFailed || !a.mayPass || try == maxHolds || !sleep(ctx, min(holdPause, c.interval/4)) {
@@ -220,18 +242,22 @@ func (c *controller) takePoint(ctx context.Context) (err error) {
 	rows, packs := a.upload(ctx)
 	p, err := a.writeContent(ctx, parent, rows, packs)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := c.commit(ctx, before.Config(notes)[pointKey], p); err != nil {
-		return err
+	o.apply(p)
+	if err := a.commit(ctx, before.Config(notes)[pointKey], parent, p); err != nil {
+		return nil, err
 	}
-	c.keepRows(p, rows)
+	if c.keepRows(p, rows); c.losses != nil {
+		c.losses = nil
+		c.found.Store(nil)
+	}
 	if p.Name.IsExact != (parent.Name.IsExact || parent.Name.Number == 0) {
 		c.Log.Info("the points of the backup are "+p.Name.Kind()+" now", "point", p.Name.Number, "why", strings.Join(p.WhyLoose, "; "))
 	}
 	bounded, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
-	return c.bucket.PutPoint(bounded, p)
+	return p, c.bucket.PutPoint(bounded, p)
 }
 
 // writeContent writes the table and the metadata of a point if they have changed, and returns the point.
@@ -241,7 +267,7 @@ func (a *attempt) writeContent(ctx context.Context, parent *bucket.Point, rows [
 	number := parent.Name.Number + 1
 	p = &bucket.Point{
 		Name: bucket.PointName{Number: number, Time: a.at.UnixMilli(), ID: bucket.NewID(), IsExact: a.reasons == nil}, Parent: parent.Name, LastExact: parent.LastExact,
-		Table: parent.Table, Metadata: parent.Metadata, Packs: packs, PacksFrom: number, Partitions: len(rows), WhyLoose: a.reasons[:min(len(a.reasons), maxReasons)],
+		Table: parent.Table, Metadata: parent.Metadata, Packs: packs, PacksFrom: number, Partitions: a.partitions, Marks: parent.Marks, WhyLoose: a.reasons[:min(len(a.reasons), maxReasons)],
 	}
 	if p.Horizon = p.Name; number > 1 {
 		p.Horizon = a.nextHorizon(ctx, parent, a.at)
@@ -249,7 +275,7 @@ func (a *attempt) writeContent(ctx context.Context, parent *bucket.Point, rows [
 	if p.Name.IsExact {
 		p.LastExact = p.Name
 	}
-	isChanged := number == 1 || len(rows) != len(a.rows)
+	isChanged := number == 1 || a.losses != nil || len(rows) != len(a.rows)
 	for _, r := range rows {
 		if isChanged = isChanged || r != a.rows[r.Partition]; r.PacksFrom != 0 {
 			p.PacksFrom = min(p.PacksFrom, r.PacksFrom)
@@ -262,14 +288,15 @@ func (a *attempt) writeContent(ctx context.Context, parent *bucket.Point, rows [
 	}
 	content := (&Content{Level: a.image.Level(), Protection: a.protection, Records: control.PortableRecords(a.image)}).encode()
 	// With the key in the hash, a new key also replaces the metadata, which has the credentials.
-	if p.MetadataHash = fmt.Sprintf("%s-%x", a.bucket.Keys[0].ID, sha256.Sum256(content)); p.MetadataHash != parent.MetadataHash {
+	if p.MetadataHash = fmt.Sprintf("%s-%x", a.bucket.Keys[0].ID, sha256.Sum256(content)); p.MetadataHash != parent.MetadataHash || a.losses != nil {
 		p.Metadata, err = a.bucket.PutMetadata(ctx, number, content)
 	}
 	return p, err
 }
 
 // commit commits a point, if the note of its parent is still the newest, and this node has been the controller throughout.
-func (c *controller) commit(ctx context.Context, parentNote string, p *bucket.Point) error {
+func (a *attempt) commit(ctx context.Context, parentNote string, parent, p *bucket.Point) error {
+	c := a.controller
 	ctx, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
 	var refusal error
@@ -278,7 +305,11 @@ func (c *controller) commit(ctx context.Context, parentNote string, p *bucket.Po
 			refusal = errors.New("the controller has changed while the point was taken")
 			return nil
 		}
-		return append(removeNotes(m, problemKey), setNote(pointKey, committed{c.bucket.Address, c.claimed.ID, p, c.interval, c.window}))
+		if p.Name.Number > 1 && isHeld(m, p.Horizon) {
+			p.Horizon = parent.Horizon
+		}
+		return slices.Concat(removeNotes(m, problemKey), settleDeletions(m, p, a.saved), c.settleDamage(m, p),
+			setNote(m, pointKey, committed{c.bucket.Address, c.claimed.ID, p, c.interval, c.window}))
 	})
 	return errors.Join(err, refusal)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/bucket"
-	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -31,8 +30,6 @@ func IsRestoring(m *metadata.Image) bool { return m.Config(notes)[restoreKey] !=
 type Restore struct {
 	Node
 	Start Start
-	Disk  *logdirs.Set
-	Epoch func() wire.BrokerEpoch // of this broker's registration
 
 	isFilled   atomic.Bool
 	reportedAt time.Time // when the controller last logged for whom it waits
@@ -93,22 +90,46 @@ func (r *Restore) Run(ctx context.Context) error {
 	return nil
 }
 
+// patience tells the errors of a restore that end it from those that may pass.
+type patience struct {
+	lastLoss string
+	repeats  int
+}
+
+// endsAt reports whether a restore fails with an error. An object counts as lost at the third reading in a row, since
+// the network can damage it too.
+func (p *patience) endsAt(err error) bool {
+	if !bucket.IsLost(err) || err.Error() != p.lastLoss {
+		p.lastLoss, p.repeats = err.Error(), 0
+	}
+	p.repeats++
+	return p.repeats == lossReadings && bucket.IsLost(err) || errors.As(err, new(diskError))
+}
+
+func retryPause(err error) time.Duration {
+	if bucket.IsLost(err) {
+		return restorePoll
+	}
+	return restoreRetryPause
+}
+
 // persist calls try until it succeeds, or fails for a reason that does not pass.
 func (r *Restore) persist(ctx context.Context, try func() error) error {
-	for {
+	for patience := new(patience); ; {
 		err := try()
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return err
 		case errors.Is(err, bucket.ErrUnknownKey):
 			return fmt.Errorf("the restore cannot go on: %w. Start this node again, with all keys of the backup in --bucket-key-file", err)
+		case !patience.endsAt(err):
 		case bucket.IsLost(err):
 			return fmt.Errorf("the restore has failed: %w. If the original cluster runs, it may have deleted this point as too old. Empty the directories of all nodes, and restore another point", err)
-		case errors.As(err, new(diskError)):
+		default:
 			return fmt.Errorf("the restore has failed: %w. It goes on at the next start", err)
 		}
 		r.Log.Warn("could not read the bucket; the restore tries again", "error", err)
-		if !sleep(ctx, restoreRetryPause) {
+		if !sleep(ctx, retryPause(err)) {
 			return ctx.Err()
 		}
 	}
@@ -143,10 +164,10 @@ func (r *Restore) control(ctx context.Context, content *Content) {
 			case note.Address == "":
 			case !note.IsPlaced && brokers >= note.Nodes:
 				note.IsPlaced = true
-				return append(control.PlaceRestored(m, content.Records), setNote(restoreKey, note))
+				return append(control.PlaceRestored(m, content.Records), setNote(m, restoreKey, note)...)
 			// A broker that has started again since its answer may be filling a damaged log anew.
 			case note.IsPlaced && !slices.ContainsFunc(holders(m), func(b *metadata.BrokerInfo) bool { return filled[b.Broker] != b.Epoch }):
-				return slices.Concat(control.EndRestore(m), removeNotes(m, restoreKey), []metadata.Record{setNote(restoredKey, time.Now().UnixMilli())})
+				return slices.Concat(control.EndRestore(m), removeNotes(m, restoreKey), setNote(m, restoredKey, time.Now().UnixMilli()))
 			}
 			return nil
 		})

@@ -53,7 +53,7 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 			return nil, fmt.Errorf("%s=%s: want a time such as 2026-12-27T10:00:00Z", config.RestoreTime, text)
 		}
 	}
-	p, err := b.Choose(ctx, n.Settings.StaticInt(config.RestorePoint), at)
+	p, err := b.Choose(ctx, n.Settings.StaticText(config.RestorePoint), at)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 	}
 	note := restoreNote{Address: b.Address, Point: p.Name, Nodes: int(n.Settings.StaticInt(config.RestoreNodes)), Protection: content.Protection}
 	n.Log.Info("restoring the cluster", "bucket", b.Address, "point", p.Name.Number, "time", p.Name.At(), "kind", p.Name.Kind(), "partitions", p.Partitions, "nodes", note.Nodes)
-	return append(control.BeginRestore(content.Records), setNote(restoreKey, note)), nil
+	return append(control.BeginRestore(content.Records), setNote(nil, restoreKey, note)...), nil
 }
 
 // checkProtection returns an error if a node is less protected than the original, and not on purpose.

@@ -48,15 +48,20 @@ type logCopy struct {
 	backlog      int64
 	pin          *storage.Pin
 	start, end   wire.Offset // of the log, at the hold
+	tail         *tail       // of a deleted partition; it has the pin
 }
 
-// plan chooses the chain that a point continues for a partition, and pins the log from there on.
-func (l *leader) plan(log *ledLog, p *replica.Partition, leadership replica.Leadership) *logCopy {
-	c := &logCopy{partition: p, leadership: leadership, isKeptOut: log.isKeptOut, kept: log.row}
+// plan chooses the chain that a point continues for a partition, and pins the log from there on. t is nil unless the
+// partition is deleted.
+func (l *leader) plan(log *ledLog, p *replica.Partition, leadership replica.Leadership, t *tail) *logCopy {
+	c := &logCopy{partition: p, leadership: leadership, isKeptOut: log.isKeptOut, kept: log.row, tail: t}
 	if c.isKeptOut {
 		return c
 	}
 	s, now := source{p.Log(), leadership.Epoch, p.HighWatermark()}, time.Now().UnixMilli()
+	if t != nil {
+		s.end = t.end
+	}
 	current, next := log.chains()
 	only := func(chain, next bucket.Chain) bucket.Row {
 		return bucket.Row{Partition: p.ID, Epoch: leadership.Epoch, Chain: chain, End: chain.End, Next: next}
@@ -68,15 +73,21 @@ func (l *leader) plan(log *ledLog, p *replica.Partition, leadership replica.Lead
 		c.kept = only(current, next)
 	}
 	candidates := []bucket.Row{only(next, bucket.Chain{}), c.kept, only(current, next), only(s.newChain(now), bucket.Chain{})}
-	if current.ID != 0 && l.isOutdated(log, &current, s, now) && s.backlog(s.log.Start()) < l.targetBytes() {
+	if t != nil {
+		candidates = slices.Insert(candidates, 2, log.row)
+	} else if current.ID != 0 && l.isOutdated(log, &current, s, now) && s.backlog(s.log.Start()) < l.targetBytes() {
 		candidates = slices.Insert(candidates, 1, candidates[3])
 	}
 	if log.isLost == current.ID {
 		candidates = slices.DeleteFunc(candidates, func(r bucket.Row) bool { return r.Chain.ID == current.ID })
 	}
 	for _, r := range candidates {
-		if !s.continues(&r.Chain, r.End) {
+		if !s.continues(&r.Chain, r.End) || t != nil && r.End.Offset < t.from {
 			continue
+		}
+		if t != nil {
+			c.target = r
+			break
 		}
 		if c.backlog = s.backlog(r.End.Offset); c.backlog <= maxPackedPieces*l.targetBytes() {
 			c.target, c.pin = r, storage.Source{Log: s.log}.Pin(r.End.Offset, s.end)
@@ -108,7 +119,9 @@ func (r *round) hold(limit time.Duration) error {
 	for _, c := range r.copies {
 		// The start is read now, since a later deletion may be the consequence of records after the point.
 		c.start = c.partition.Log().Start()
-		c.end = c.partition.HighWatermark()
+		if c.end = c.partition.HighWatermark(); c.tail != nil {
+			c.end = c.tail.end
+		}
 	}
 	return nil
 }
@@ -127,7 +140,7 @@ func (r *round) release() (response, error) {
 		r.endHold()
 	}
 	for i, c := range r.copies {
-		if now, ok := c.partition.SettledLeadership(); hasMoved[i] || !ok || now != c.leadership {
+		if now, ok := c.partition.SettledLeadership(); c.tail == nil && (hasMoved[i] || !ok || now != c.leadership) {
 			r.unsteady = append(r.unsteady, c.partition.ID)
 		}
 	}
@@ -151,6 +164,9 @@ func (r *round) upload(ctx context.Context) (a response, err error) {
 		if err != nil {
 			a.Behind, a.Why = append(a.Behind, row.Partition), cmp.Or(a.Why, err.Error())
 		}
+		if c.tail != nil && c.target.Chain.ID == 0 {
+			a.Unsteady = append(a.Unsteady, row.Partition) // no later point can do better
+		}
 		for _, chain := range []*bucket.Chain{&row.Chain, &row.Next} {
 			if err == nil && chain.ID != 0 {
 				chain.Start = max(chain.Start, c.start)
@@ -173,7 +189,11 @@ func (r *round) pack(ctx context.Context, packer *bucket.Packer, c *logCopy) (bu
 		return c.kept, errBehind
 	}
 	s := source{c.partition.Log(), c.leadership.Epoch, c.end}
-	end, err := packer.Add(ctx, row.Chain.ID, row.End, s.fill(&row.Chain, c.pin))
+	pin := c.pin
+	if c.tail != nil {
+		pin = c.tail.pin // nil: the row is at the end, so nothing is read
+	}
+	end, err := packer.Add(ctx, row.Chain.ID, row.End, s.fill(&row.Chain, pin))
 	if end != row.End {
 		row.End, row.PacksFrom = end, cmp.Or(row.PacksFrom, r.number)
 	}

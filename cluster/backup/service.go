@@ -11,12 +11,15 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -37,6 +40,13 @@ type Node struct {
 	Call func(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error)
 	// Open is [bucket.Open], unless a test replaces the store.
 	Open func(address, keyFile string) (*bucket.Bucket, error)
+	// Now is the wall clock, which gives points their times.
+	Now   func() time.Time
+	Disk  *logdirs.Set
+	Epoch func() wire.BrokerEpoch // of this broker's registration
+	// Await returns when the partitions have followed the metadata up to an index.
+	Await  func(context.Context, wire.Index) error
+	Groups *groups.Coordinator
 }
 
 // Service is the backup on one broker.
@@ -45,6 +55,8 @@ type Service struct {
 	protection       datadir.LastStart
 	interval, window time.Duration
 	leader           *leader
+	orders           chan *order
+	jobs             topicJobs
 	first            atomic.Pointer[bucket.Bucket] // that was opened; its store keeps its connections and credentials
 }
 
@@ -52,10 +64,10 @@ type Service struct {
 func New(n Node, partitions *replica.Manager, protection datadir.LastStart) *Service {
 	protection.Flags = ""
 	s := &Service{
-		Node: n, protection: protection,
+		Node: n, protection: protection, orders: make(chan *order), jobs: topicJobs{turn: make(chan struct{}, 1), byID: map[wire.TopicID]*topicJob{}},
 		interval: min(config.Milliseconds(n.Settings.StaticInt(config.BucketInterval)), 24*time.Hour), window: config.Milliseconds(n.Settings.StaticInt(config.BucketWindow)),
 	}
-	s.leader = &leader{Service: s, partitions: partitions, logs: map[wire.TopicIDPartition]*ledLog{}}
+	s.leader = &leader{Service: s, partitions: partitions, logs: map[wire.TopicIDPartition]*ledLog{}, tails: map[wire.TopicIDPartition]*tail{}}
 	return s
 }
 
@@ -64,10 +76,12 @@ var errNoBucket = errors.New("it was started without a bucket. Give every node -
 
 func (s *Service) address() string { return s.Settings.StaticText(config.BucketURL) }
 
+func (s *Service) hasBucket() bool { return s.address() != "" && s.address() != config.NoBucket }
+
 // openBucket returns the bucket with the keys that its file has now, so that a new key needs no restart.
 func (s *Service) openBucket() (*bucket.Bucket, error) {
 	switch {
-	case s.address() == "" || s.address() == config.NoBucket:
+	case !s.hasBucket():
 		return nil, errNoBucket
 	case s.Settings.StaticText(config.BucketKeyFile) == "":
 		return nil, errors.New("the bucket needs a key: give --bucket-key-file, and make the file with: head -c 32 /dev/urandom | base64")
@@ -87,11 +101,12 @@ func CheckSettings(n Node) error {
 	return nil
 }
 
-// Run works until ctx ends: it takes points while this node is the controller, and uploads pieces.
+// Run works until ctx ends: it takes points while this node is the controller, uploads pieces, and restores topics.
 func (s *Service) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
-	if s.address() != "" && s.address() != config.NoBucket {
+	all.Go(func() { s.runJobs(ctx) })
+	if s.hasBucket() {
 		all.Go(func() { s.checkAtStart(ctx) })
 		all.Go(func() { s.leader.uploadPieces(ctx) })
 	}
@@ -127,6 +142,9 @@ const (
 	stepRelease step = "release"
 	stepUpload  step = "upload"
 	stepFilled  step = "filled" // of a restore
+	// These are for the restore of a topic.
+	stepFill      step = "fill"
+	stepPositions step = "positions"
 )
 
 // request is a call of the controller.
@@ -140,8 +158,17 @@ type request struct {
 	Bucket uint64           `json:"bucket,omitempty,string"`
 	Parent bucket.PointName `json:"parent,omitzero"`
 	Rows   []byte           `json:"rows,omitempty"`
+	// Deleted are those topics of the rows that the metadata at Index has deleted.
+	Deleted []wire.TopicID `json:"deleted,omitempty"`
+	Index   wire.Index     `json:"index,omitempty"`
 
 	Limit time.Duration `json:"limit,omitempty"` // of the hold; 0: none is made
+
+	// These are for the restore of a topic. Commits are the open transactions that are not aborted.
+	Topic     wire.TopicID               `json:"topic,omitzero"`
+	IsDecided bool                       `json:"decided,omitempty"`
+	Commits   []backupstatus.Transaction `json:"commits,omitempty"`
+	Positions []groupPositions           `json:"positions,omitempty"`
 }
 
 // response is a broker's answer.
@@ -156,6 +183,8 @@ type response struct {
 	Why    string                  `json:"why,omitempty"`
 
 	Epoch wire.BrokerEpoch `json:"epoch,omitempty"` // of a broker that has filled its replicas
+	Fill  fillState        `json:"fill,omitzero"`
+	Codes []wire.ErrorCode `json:"codes,omitempty"` // for the positions of each group
 }
 
 func (n *Node) call(ctx context.Context, b *metadata.BrokerInfo, q request) (a response, err error) {
@@ -189,6 +218,10 @@ func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
 			return response{}, nil
 		case stepPrepare:
 			return response{}, s.leader.prepare(ctx, q)
+		case stepFill:
+			return s.serveFill(q)
+		case stepPositions:
+			return s.servePositions(ctx, q)
 		}
 		r := s.leader.round.Load()
 		if r == nil || r.id != q.Round {

@@ -12,6 +12,8 @@ import (
 // The kinds of problems and notes about the backup.
 const (
 	BackupFailing   ProblemKind = "backup-failing"
+	BackupDamaged   ProblemKind = "backup-damaged"
+	BackupHeld      ProblemKind = "backup-held-by-mark"
 	PausedByRestore ProblemKind = "paused-by-restore"
 )
 
@@ -48,6 +50,13 @@ func (c *Client) addBackupProblems(ctx context.Context, h *Health, brokers []*Br
 	if trouble := status.Trouble(); trouble != "" {
 		h.Problems = append(h.Problems, Problem{Kind: BackupFailing, Severity: Warning, Broker: NoBroker, Text: escape.Line(trouble), Next: "'kraftgo bucket status' shows more"})
 		sortBySeverity(h.Problems)
+	} else if status.Damage != nil {
+		h.Notes = append(h.Notes, Problem{Kind: BackupDamaged, Severity: Note, Broker: NoBroker, Text: escape.Line(status.Damage.String()), Next: "find out what deletes or changes objects there"})
+	}
+	if marks := status.Marks; len(marks) > 0 && status.Now.Sub(marks[0].Time).Milliseconds() > status.WindowMs {
+		name := escape.Line(marks[0].Name)
+		h.Notes = append(h.Notes, Problem{Kind: BackupHeld, Severity: Note, Broker: NoBroker, Text: "the mark " + name + " is older than the window of the backup, so the bucket only grows",
+			Next: "'kraftgo bucket unmark " + name + "' lets old points go"})
 	}
 	if status.IsPaused {
 		h.Notes = append(h.Notes, Problem{Kind: PausedByRestore, Severity: Note, Broker: NoBroker, Text: "retention and the expiry of offsets are paused since the restore",

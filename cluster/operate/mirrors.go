@@ -3,14 +3,9 @@ package operate
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kraftgo/kraftgo/wire"
 )
 
 // mirrorTag is the number of a tagged field of kraftgo, which has a [MirrorRequest] or its response. Kafka's
@@ -22,36 +17,12 @@ const mirrorTag = 10_001
 var ErrNoMirrors = errors.New("this cluster has no mirrors: they need kraftgo 0.3 or newer on the cluster that gets the records")
 
 func (c *Client) requestMirror(ctx context.Context, q MirrorRequest) (out MirrorResponse, err error) {
-	text, _ := json.Marshal(q) // it has only texts and numbers
-	field, timeout := wire.AppendString(nil, string(text), true), int32(RequestTimeout.Milliseconds())
-	doing := "mirror " + string(q.Action)
-	var tags kmsg.Tags
-	if q.Action == MirrorActionStatus {
-		request := &kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: timeout, Topics: []kmsg.ListPartitionReassignmentsRequestTopic{}}
-		request.UnknownTags.Set(mirrorTag, field)
-		response, requestErr := request.RequestWith(ctx, c.kafka)
-		if err = WrapError(doing, requestErr); err == nil {
-			tags, err = response.UnknownTags, wrapCode(doing, response.ErrorCode, response.ErrorMessage)
-		}
-	} else {
-		request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-		request.TimeoutMillis = timeout
-		request.UnknownTags.Set(mirrorTag, field)
-		response, requestErr := request.RequestWith(ctx, c.kafka)
-		if err = WrapError(doing, requestErr); err == nil {
-			tags, err = response.UnknownTags, wrapCode(doing, response.ErrorCode, response.ErrorMessage)
-		}
-	}
-	if err != nil {
-		return out, err
-	}
-	err = refuse("%w", ErrNoMirrors)
-	tags.Each(func(tag uint32, value []byte) {
-		if r := wire.NewReader(value); tag == mirrorTag {
-			err = WrapError(doing, json.Unmarshal([]byte(r.String(true)), &out))
-		}
-	})
-	if err == nil && out.Refusal != "" {
+	isKnown, err := c.requestTagged(ctx, "mirror "+string(q.Action), mirrorTag, q.Action == MirrorActionStatus, q, &out)
+	switch {
+	case err != nil:
+	case !isKnown:
+		err = refuse("%w", ErrNoMirrors)
+	case out.Refusal != "":
 		err = refuse("%s", out.Refusal)
 	}
 	return out, err

@@ -35,7 +35,12 @@ import (
 //   - every exact point has the steps that were acknowledged before its time, and none that was sent after it.
 //     So no deleted key is back, and no replaced value. It shows no aborted record, and no other value at an
 //     offset than consumers have read;
-//   - two exact points are restored to clusters (restore_test.go).
+//   - the horizon has passed no mark;
+//   - two exact points are restored to clusters (restore_test.go);
+//   - after a point of another writer has appeared, the cluster writes and deletes nothing.
+//
+// Meanwhile the clocks of nodes jump, nodes are killed between their requests to the bucket, and topics are deleted and
+// undeleted, and copied from points (undelete_test.go).
 type simBackup struct {
 	*dataSimulation
 	random      *rand.Rand
@@ -46,6 +51,7 @@ type simBackup struct {
 	mu              sync.Mutex // no other lock is taken under it
 	sentAt, ackedAt []time.Time
 	deletedAt       map[string]int64 // for each deleted object, the newest point in the bucket at that time
+	counts          map[string]int   // of what was done with topics and marks
 }
 
 // drawBackup gives the nodes of a run a bucket: in every second run without SIM_MENU, and in each if that has "backup".
@@ -55,10 +61,10 @@ func (d *dataSimulation) drawBackup() *simBackup {
 	if (random.IntN(2) == 0 || os.Getenv("SIM_MENU") != "") && len(fromMenu([]string{"backup"})) == 0 {
 		return nil
 	}
-	b := &simBackup{dataSimulation: d, random: random, targetBytes: 1 << (11 + random.IntN(6)), deletedAt: map[string]int64{}}
+	b := &simBackup{dataSimulation: d, random: random, targetBytes: 1 << (11 + random.IntN(6)), deletedAt: map[string]int64{}, counts: map[string]int{}}
 	b.keys, _ = bucket.ParseKeys([]byte(strings.Repeat("k", 32)))
-	b.store.random, b.store.onDelete = rand.New(rand.NewPCG(d.seed, 12)), b.noteDeletion
-	d.openBucket = func(string, string) (*bucket.Bucket, error) { return b.bucketIn(&b.store), nil }
+	b.store.random, b.store.onDelete, b.store.requests = rand.New(rand.NewPCG(d.seed, 12)), b.noteDeletion, make(chan *simNode)
+	d.openBucket = func(x *simNode) *bucket.Bucket { return b.bucketIn(nodeBucket{&b.store, x}) }
 	d.settings = map[string]string{
 		config.BucketURL: "simulated", config.BucketKeyFile: "key",
 		config.BucketInterval: strconv.Itoa(1000 + random.IntN(2000)), config.BucketWindow: []string{"8000", "20000", "600000"}[random.IntN(3)],
@@ -103,12 +109,17 @@ func (b *simBackup) start() (end func()) {
 	if !b.hasMirror() && b.createTopics(ctx, kadm.NewClient(client)) {
 		running.Go(func() { b.writeSteps(ctx, client) })
 		running.Go(func() { b.writeLedger(ctx) })
+		running.Go(func() { b.undeleteTopics(ctx) })
+		running.Go(func() { b.copyFromPoints(ctx) })
 	}
 	running.Go(func() {
 		defer b.store.setFault("", 0)
 		for fault := 0; ctx.Err() == nil; fault++ {
 			if b.store.setFault("", 0); fault%2 == 1 {
 				b.store.setFault(bucketFaults[b.random.IntN(len(bucketFaults))], []float64{0.1, 0.3, 1}[b.random.IntN(3)])
+			}
+			if jumps := b.random.Int64N(12) - 1; jumps <= 1 && b.seed%3 == 0 {
+				b.nodes[b.random.IntN(len(b.nodes))].clockJumps.Store(jumps)
 			}
 			if menu := fromMenu(bucketFaults); len(menu) > 0 {
 				b.store.setFault(menu[0], 0.1)
@@ -123,6 +134,54 @@ func (b *simBackup) start() (end func()) {
 		cancel()
 		client.Close()
 		running.Wait()
+		for _, x := range b.nodes {
+			x.clockJumps.Store(0)
+		}
+	}
+}
+
+// trueTime returns the time at which a clock that may have jumped has shown t.
+func trueTime(t time.Time) time.Time { return t.Add(-time.Until(t).Round(clockJump)) }
+
+// awaitRequest returns soon after one of the next requests of a node to the bucket has begun. b may be nil.
+func (b *simBackup) awaitRequest(x *simNode) (hasCome bool) {
+	if b == nil || b.dataSimulation.random.IntN(2) == 0 {
+		return false
+	}
+	for left, timeout := 1+b.dataSimulation.random.IntN(8), time.After(3*time.Second); left > 0; {
+		select {
+		case from := <-b.store.requests:
+			if from == x {
+				left--
+			}
+		case <-timeout:
+			return false
+		}
+	}
+	b.pause(b.between(0, 80*time.Millisecond))
+	return true
+}
+
+// checkOtherWriter writes a point as a copy of the cluster would.
+func (b *simBackup) checkOtherWriter(newest *bucket.Point) {
+	ctx, other := context.Background(), *newest
+	other.Name.Number, other.Name.ID = b.points()[len(b.points())-1].Number+b.random.Int64N(2), bucket.NewID()
+	if err := b.bucketIn(&b.store).PutPoint(ctx, &other); err != nil {
+		b.t.Fatal(err)
+	}
+	objects := func() (names []string) {
+		for name := range b.store.now.List(ctx, "", "") {
+			if !strings.HasPrefix(name, "logs/") { // leaders go on for two minutes; no point names these pieces
+				names = append(names, name)
+			}
+		}
+		return names
+	}
+	b.pause(15 * time.Second)
+	before := objects()
+	b.pause(10 * time.Second)
+	if after := objects(); !slices.Equal(after, before) {
+		b.addFailure("the bucket has had %d objects after a point of another writer, and has %d now", len(before), len(after))
 	}
 }
 
@@ -137,7 +196,7 @@ func (b *simBackup) checkEnd() {
 		if len(names) == 0 {
 			return "there is no point"
 		}
-		if p, err := ever.Point(ctx, names[len(names)-1]); err != nil || !p.Name.IsExact || p.Name.At().Before(begin) {
+		if p, err := ever.Point(ctx, names[len(names)-1]); err != nil || !p.Name.IsExact || trueTime(p.Name.At()).Before(begin) {
 			return fmt.Sprintf("the newest point is %+v (error %v)", p, err)
 		}
 		return ""
@@ -163,15 +222,21 @@ func (b *simBackup) checkEnd() {
 			exact = append(exact, p)
 		}
 	}
-	b.t.Logf("seed %d: %d points, %d exact; %d steps; %d objects deleted", b.seed, len(all), len(exact), len(b.ackedAt), len(b.deletedAt))
-	during := slices.DeleteFunc(slices.Clone(exact), func(p *bucket.Point) bool { return len(b.sentAt) > 0 && !p.Name.At().After(b.sentAt[0]) })
+	b.t.Logf("seed %d: %d points, %d exact; %d steps; %d objects deleted; %v", b.seed, len(all), len(exact), len(b.ackedAt), len(b.deletedAt), b.counts)
+	during := slices.DeleteFunc(slices.Clone(exact), func(p *bucket.Point) bool { return len(b.sentAt) > 0 && !trueTime(p.Name.At()).After(b.sentAt[0]) })
 	for i, p := range []*bucket.Point{during[b.random.IntN(len(during))], during[b.random.IntN((len(during)+1)/2)]} {
 		b.restore(p, i)
+	}
+	if b.seed%4 == 0 {
+		b.checkOtherWriter(all[len(all)-1])
 	}
 }
 
 // checkPoint returns what is wrong with a point, or "".
 func (b *simBackup) checkPoint(ctx context.Context, ever *bucket.Bucket, p *bucket.Point, all []*bucket.Point) string {
+	if len(p.Marks) > 0 && p.Horizon.Number > p.Marks[0].Point.Number {
+		return fmt.Sprintf("its horizon %d has passed the mark %+v", p.Horizon.Number, p.Marks[0])
+	}
 	// A reading of the store without delays takes no simulated time.
 	named, err := ever.Named(ctx, p)
 	if err != nil {
@@ -215,7 +280,7 @@ func (b *simBackup) checkPoint(ctx context.Context, ever *bucket.Bucket, p *buck
 	if problem != "" {
 		return problem
 	}
-	return b.checkSteps(steps, p.Name.At())
+	return b.checkSteps(steps, trueTime(p.Name.At()))
 }
 
 // readPoint reads all partitions of a point, and returns those of the checked topics as logs in memory.

@@ -19,6 +19,7 @@ type simBucket struct {
 	ever store.Memory // also has what was deleted
 	// onDelete is called before an object is deleted.
 	onDelete func(name string)
+	requests chan *simNode // gets the node of each request while somebody waits
 
 	mu     sync.Mutex // no other lock is taken under it
 	random *rand.Rand
@@ -114,4 +115,27 @@ func (b *simBucket) Delete(ctx context.Context, name string) error {
 	}
 	b.onDelete(name)
 	return b.now.Delete(ctx, name)
+}
+
+// nodeBucket is a simBucket as one node uses it.
+type nodeBucket struct {
+	*simBucket
+	node *simNode
+}
+
+func (b nodeBucket) announce() {
+	select {
+	case b.requests <- b.node:
+	default:
+	}
+}
+
+func (b nodeBucket) Put(ctx context.Context, name string, content []byte) error {
+	b.announce()
+	return b.simBucket.Put(ctx, name, content)
+}
+
+func (b nodeBucket) Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error) {
+	b.announce()
+	return b.simBucket.Get(ctx, name, limit, buffer)
 }

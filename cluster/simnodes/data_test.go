@@ -648,7 +648,9 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	if mirror != nil {
 		mirror.stopSource()
 	}
-	d.checkEnd(stopReading)
+	if d.awaitNoProblem(3*time.Minute, "the restores of topics end", d.backup.restoreProblem) {
+		d.checkEnd(stopReading)
+	}
 	if !d.hasFailed() {
 		d.backup.checkEnd()
 	}

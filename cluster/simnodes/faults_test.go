@@ -30,7 +30,7 @@ var dataFaults = map[string]dataFault{
 	// In most cases, the node is first cut off from the other nodes for a moment. So it has
 	// records that no other replica gets.
 	"kill": func(d *dataSimulation, x *simNode) func() {
-		if d.random.IntN(4) > 0 {
+		if !d.backup.awaitRequest(x) && d.random.IntN(4) > 0 {
 			defer d.cutHosts(x, d.others(x), true, true)()
 			d.pause(d.between(200*time.Millisecond, time.Second))
 		}

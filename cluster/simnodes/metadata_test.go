@@ -44,7 +44,7 @@ import (
 // A seed determines the faults, but not the order in which goroutines run. So two runs of a seed
 // are similar, but not the same.
 type simulation struct {
-	openBucket  func(address, keyFile string) (*bucket.Bucket, error) // nil: the nodes have no bucket
+	openBucket  func(*simNode) *bucket.Bucket // nil: the nodes have no bucket
 	t           *testing.T
 	seed        uint64
 	random      *rand.Rand // used by the goroutine that causes faults

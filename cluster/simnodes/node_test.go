@@ -24,6 +24,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -136,10 +137,15 @@ type simProcess struct {
 	Config cluster.Config
 }
 
+// clockJump is far more than a run lasts, so that the true time can be told from a wrong one.
+const clockJump = 1000 * time.Hour
+
 // simNode is a node of a simulation, with its disks and its place in the network. One process after
 // the other runs on it, each of which is a [simProcess]. Without a simDisk the processes have only the
 // parts for the metadata, and no partitions.
 type simNode struct {
+	clockJumps atomic.Int64 // how far the clock of its backup is wrong, in units of clockJump
+
 	sim       *simulation
 	number    int    // the number of the node, from 1 on
 	host      string // its IP address
@@ -211,7 +217,10 @@ func (x *simNode) start(kind startKind) {
 		OnLeadership: func(term wire.Term) { s.noteController(x, n.Dir().ID, term) },
 	}
 	maps.Copy(n.Config.Settings, s.settings)
-	h.OpenBucket = s.openBucket
+	if s.openBucket != nil {
+		h.OpenBucket = func(string, string) (*bucket.Bucket, error) { return s.openBucket(x), nil }
+		h.BackupClock = func() time.Time { return time.Now().Add(time.Duration(x.clockJumps.Load()) * clockJump) }
+	}
 	if s.isLarge {
 		n.Config.Settings["broker.rack"], h.Applied = fmt.Sprint(x.number%scaleRacks), nil
 		h.TuneQuorum = func(o *quorum.Options) { o.Store, o.Snapshots = x.store, x.snapshots }

@@ -42,7 +42,7 @@ func (b *simBackup) restore(p *bucket.Point, index int) {
 			_ = source.now.Put(context.Background(), name, content)
 		}
 	}
-	r.openBucket = func(string, string) (*bucket.Bucket, error) { return b.bucketIn(source), nil }
+	r.openBucket = func(*simNode) *bucket.Bucket { return b.bucketIn(source) }
 	nodes := 1 + r.random.IntN(4)
 	r.settings = map[string]string{config.RestoreURL: "simulated", config.BucketKeyFile: "key", config.RestoreNodes: strconv.Itoa(nodes)}
 	for i := range nodes {
@@ -121,7 +121,7 @@ func (b *simBackup) checkRestored(r *dataSimulation, p *bucket.Point) {
 	for i := range 3 {
 		r.leaderLog(stepsTopic, i, func(record *batch.Record) { steps.apply(record.Key, record.Value) })
 	}
-	if problem := b.checkSteps(steps, p.Name.At()); problem != "" {
+	if problem := b.checkSteps(steps, trueTime(p.Name.At())); problem != "" {
 		r.addFailure("%s", problem)
 	}
 	// The transactions of the ledger have a timeout of a minute, so some of them end only because of the restore.

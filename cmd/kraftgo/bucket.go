@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -25,13 +24,13 @@ func bucketKeyFlag() cli.Flag {
 func pointFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "at", Usage: "take the newest point of the backup at or before `TIME`, such as -2h or '2026-12-27 10:00'"},
-		&cli.StringFlag{Name: "point", Usage: "take the point of the backup with this `NUMBER`, also if it is loose"},
+		&cli.StringFlag{Name: "point", Usage: "take the point of the backup with this `NUMBER`, also if it is loose, or with this mark"},
 	}
 }
 
 func bucketCommand() *cli.Command {
 	return &cli.Command{
-		Name: "bucket", Usage: "show and verify the backup of a cluster",
+		Name: "bucket", Usage: "show, verify and mark the backup of a cluster",
 		Subcommands: []*cli.Command{
 			{
 				Name: "status", Usage: "ask a cluster about its backup; exit code 0 if that works, 2 if not", UsageText: "kraftgo bucket status [flags]",
@@ -51,8 +50,26 @@ func bucketCommand() *cli.Command {
 				Flags:       append(pointFlags(), bucketKeyFlag(), formatFlag()),
 				Action:      endOnSignal(bucketVerify),
 			},
+			{
+				Name: "mark", Usage: "take an exact point now, and keep it under a name", UsageText: "kraftgo bucket mark NAME [flags]",
+				Description: example("  kraftgo bucket mark before-migration") + "\n\nAll later points are kept too, until the mark is removed.",
+				Flags:       connectionFlags(formatFlag()),
+				Action:      bucketMark,
+			},
+			{
+				Name: "unmark", Usage: "remove a mark, so that its point can go", UsageText: "kraftgo bucket unmark NAME [flags]",
+				Description: example("  kraftgo bucket unmark before-migration"),
+				Flags:       connectionFlags(),
+				Action:      bucketUnmark,
+			},
 		},
 	}
+}
+
+// shownStatus is the output of 'bucket status'.
+type shownStatus struct {
+	backupstatus.Status
+	Restores []backupstatus.TopicRestore `json:"restores,omitempty"`
 }
 
 func bucketStatus(c *cli.Context) error {
@@ -64,7 +81,11 @@ func bucketStatus(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		err = printData(c, status, func(t *table) {
+		out := shownStatus{Status: status}
+		if status.IsOn {
+			_, out.Restores, _ = s.cluster.BackupTopics(s.ctx, "") // that needs a controller, and another right
+		}
+		err = printData(c, out, func(t *table) {
 			addPoint := func(label string, p *backupstatus.Point) {
 				if p != nil {
 					t.addRow(label, fmt.Sprintf("%d, of %s (%s ago)", p.Number, p.Time.Format(time.RFC3339), status.Now.Sub(p.Time).Round(time.Second)))
@@ -79,6 +100,17 @@ func bucketStatus(c *cli.Context) error {
 				t.addRow("why it is loose", strings.Join(status.WhyLoose, "; "))
 			}
 			addPoint("oldest point", status.Oldest)
+			for _, m := range status.Marks {
+				addPoint("mark "+m.Name, &m.Point)
+			}
+			if status.Damage != nil {
+				t.addRow("damage", status.Damage.String())
+			}
+			for _, r := range out.Restores {
+				if r.State == backupstatus.Running || status.Now.Sub(r.BeganAt) < 24*time.Hour {
+					t.addRow("topic "+r.Topic, describeRestore(&r))
+				}
+			}
 		})
 		switch {
 		case err != nil:
@@ -92,6 +124,40 @@ func bucketStatus(c *cli.Context) error {
 		}
 		return nil
 	})
+}
+
+func bucketMark(c *cli.Context) error {
+	names, err := readNames(c, "mark", 1, 1)
+	if err = errors.Join(err, checkFormat(c)); err != nil {
+		return err
+	}
+	return withChange(c, func(s *session) error {
+		m, err := s.cluster.MarkPoint(s.ctx, names[0])
+		if err != nil {
+			return err
+		}
+		return printResult(c, m, "marked the exact point %d of %s as %s", m.Number, m.Time.Format(time.RFC3339), m.Name)
+	})
+}
+
+func bucketUnmark(c *cli.Context) error {
+	names, err := readNames(c, "mark", 1, 1)
+	if err != nil {
+		return err
+	}
+	return withChange(c, func(s *session) error {
+		if err := s.cluster.UnmarkPoint(s.ctx, names[0]); err != nil {
+			return err
+		}
+		fmt.Fprintf(c.App.Writer, "removed mark %s\n", names[0])
+		return nil
+	})
+}
+
+// listedPoint is a point in the output of 'bucket points'.
+type listedPoint struct {
+	backupstatus.Point
+	Mark string `json:"mark,omitempty"`
 }
 
 func openBucket(c *cli.Context) (*bucket.Bucket, error) {
@@ -110,24 +176,31 @@ func bucketPoints(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	names, err := b.KeptPoints(c.Context)
+	names, marks, err := b.KeptPoints(c.Context)
 	if err != nil {
 		return refuse("%w", err)
 	}
-	points := make([]backupstatus.Point, len(names))
+	markOf := map[bucket.PointName]string{}
+	for _, m := range marks {
+		markOf[m.Point] = m.Mark
+	}
+	points := make([]listedPoint, len(names))
 	for i, n := range names {
-		points[i] = backupstatus.Point{Number: n.Number, Time: n.At(), IsExact: n.IsExact}
+		points[i] = listedPoint{backupstatus.Point{Number: n.Number, Time: n.At(), IsExact: n.IsExact}, markOf[n]}
 	}
 	return printData(c, points, func(t *table) {
-		t.addRow("POINT", "TIME", "KIND")
+		t.addRow("POINT", "TIME", "KIND", "MARK")
 		for _, n := range names {
-			t.addRow(n.Number, n.At().Format(time.RFC3339), n.Kind())
+			t.addRow(n.Number, n.At().Format(time.RFC3339), n.Kind(), markOf[n])
 		}
 	})
 }
 
 // readPointTime returns the value of --at, or the zero time.
 func readPointTime(c *cli.Context) (time.Time, error) {
+	if c.IsSet("point") && c.String("point") == "" {
+		return time.Time{}, errors.New("--point is empty: want a number or a mark that 'kraftgo bucket points' shows")
+	}
 	if !c.IsSet("at") {
 		return time.Time{}, nil
 	}
@@ -162,11 +235,7 @@ func bucketVerify(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	number, err := strconv.ParseInt(c.String("point"), 10, 64)
-	if c.IsSet("point") && (err != nil || number < 1) {
-		return fmt.Errorf("--point %s: want a number that 'kraftgo bucket points' shows", c.String("point"))
-	}
-	p, err := b.Choose(c.Context, number, at)
+	p, err := b.Choose(c.Context, c.String("point"), at)
 	if err != nil {
 		return refuse("%w", err)
 	}
@@ -185,7 +254,7 @@ func bucketVerify(c *cli.Context) error {
 		}
 	}))
 	if err != nil {
-		return refuse("point %d cannot be restored: %w. If later points need that object too, give the nodes another prefix, where they begin a new backup", p.Name.Number, err)
+		return refuse("point %d cannot be restored: %w. A running cluster finds a missing object within a day, and uploads again what it still has. With another prefix, its nodes begin a new backup at once", p.Name.Number, err)
 	}
 	result := verifiedPoint{backupstatus.Point{Number: p.Name.Number, Time: p.Name.At(), IsExact: p.Name.IsExact}, len(rows), bytes.Load()}
 	return printResult(c, result, "the %s point %d of %s is sound: %s with %s", p.Name.Kind(), p.Name.Number, p.Name.At().Format(time.RFC3339), plural.Count(len(rows), "partition"), operate.FormatBytes(result.Bytes))

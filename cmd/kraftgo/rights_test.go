@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,13 +27,16 @@ func startWithACLs(t *testing.T) (login string) {
 	return login
 }
 
-func startNodeWithACLs(t *testing.T) (node *kraftgotest.Node, login string) {
+func startNodeWithACLs(t *testing.T, more ...map[string]string) (node *kraftgotest.Node, login string) {
 	t.Helper()
 	plain, login := port.Reserve(t), port.Reserve(t)
 	node = kraftgotest.Start(t, map[string]string{"cluster.voters": "1", "cluster.acls": "enforced", "super.users": "User:ANONYMOUS"}, func(c *cluster.Config) {
 		c.Settings["listeners"] = "PLAINTEXT://" + plain + ",SASL_PLAINTEXT://" + login
 		c.Settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"
 		c.Settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-256,SCRAM-SHA-512"
+		for _, settings := range more {
+			maps.Copy(c.Settings, settings)
+		}
 	})
 	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", plain)
 	return node, login
@@ -66,7 +70,8 @@ func TestEmptyListsNameTheRightThatMayBeMissing(t *testing.T) {
 // A command that is refused for lack of a right names ACLs. With exactly these, it succeeds.
 func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 	wait.Long(t)
-	node, login := startNodeWithACLs(t)
+	b := newTestBackup(t)
+	node, login := startNodeWithACLs(t, map[string]string{"cluster.bucket.url": b.dir, "cluster.bucket.key.file": b.key})
 	fails(t, 2, "with --command-config FILE", "topic", "list", "-b", login)
 	lines := []string{
 		"produce TOPIC", "produce TOPIC --transactional-id ID",
@@ -76,6 +81,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		"bench latency --records 10", "bench latency TOPIC --records 10",
 		"topic create TARGET", "topic describe TOPIC", "topic alter TOPIC --partitions 2 --config retention.ms=100000",
 		"topic trim TOPIC --until end --execute", "topic delete TOPIC --yes", "topic elect TOPIC",
+		"bucket mark TARGET", "bucket unmark MARK", "topic restore TOPIC --point MARK --as TARGET", "topic undelete TOPIC", "topic undelete --format json",
 		"topic compare TOPIC", "topic copy SOURCE TARGET", "topic copy SOURCE TARGET --group GROUP",
 		"group describe GROUP", "group export GROUP", "group reset GROUP --topic TOPIC --to start --execute", "group delete GROUP",
 		"consume TOPIC --from start --count 1 --share TARGET", "group dead-letters GROUP", "group resend GROUP --to-topic TARGET --yes",
@@ -107,6 +113,13 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 			must(t, "a\n", "produce", name, "--transactional-id", name)
 			must(t, "", "group", "reset", name, "--topic", name, "--to", "end", "--execute")
 			names := []string{"USER", name, "TOPIC", name, "SOURCE", name, "GROUP", name, "ID", name, "TARGET", name + "-new", "'", "", `"`, "", "MIRROR", name, "FROM", source}
+			if strings.Contains(line, "MARK") {
+				must(t, "", "bucket", "mark", name)
+				names = append(names, "MARK", name)
+			}
+			if line == "topic undelete TOPIC" {
+				must(t, "", "topic", "delete", name)
+			}
 			if strings.Contains(line, "MIRROR") {
 				must(t, "", "topic", "create", name+"-copy", "-b", source)
 				must(t, "", "mirror", "create", name, "--from", source, "--topics", name+"-copy")

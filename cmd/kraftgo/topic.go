@@ -21,7 +21,7 @@ import (
 func topicCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "topic",
-		Usage: "create, list, describe, alter, copy, trim and delete topics, compare their replicas, elect their leaders",
+		Usage: "create, list, describe, alter, copy, trim, delete and undelete topics, compare their replicas, elect their leaders",
 		Subcommands: []*cli.Command{
 			{
 				Name: "create", Usage: "create topics", UsageText: "kraftgo topic create NAME... [flags]",
@@ -69,6 +69,8 @@ func topicCommand() *cli.Command {
 					&cli.BoolFlag{Name: "yes", Usage: "do not ask before a topic that brokers keep for themselves is deleted; for other topics, and in scripts, the command never asks"}),
 				Action: topicDelete,
 			},
+			undeleteCommand(),
+			restoreTopicCommand(),
 		},
 	}
 }
@@ -297,11 +299,14 @@ func topicDelete(c *cli.Context) error {
 		if err := s.confirmInternal(c, topics); err != nil {
 			return err
 		}
+		before := undeletable(s)
 		refusals, err := s.cluster.DeleteTopics(s.ctx, topics...)
 		if err != nil {
 			return err
 		}
 		var errs []error
+		var deleted []string
+		defer func() { noteUndeletion(c, s, deleted, before) }()
 		for _, topic := range topics {
 			switch err := refusals[topic]; {
 			case errors.Is(err, kerr.UnknownTopicOrPartition) && c.Bool("if-exists"):
@@ -309,6 +314,7 @@ func topicDelete(c *cli.Context) error {
 				errs = append(errs, err)
 			default:
 				fmt.Fprintf(c.App.Writer, "deleted topic %s\n", topic)
+				deleted = append(deleted, topic)
 			}
 		}
 		return errors.Join(errs...)

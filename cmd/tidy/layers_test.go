@@ -82,7 +82,8 @@ var allowedImports = map[string]string{
 		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares`,
 	"cluster/auth": "metadata",
 	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
-		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape`,
+		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
+		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions/txn`,
 	"cluster/operate/backupstatus": "",
 	"storage/bucket":               "wire wire/batch wire/mutant storage/bucket/store storage/logcopy",
 	"storage/bucket/store":         "",

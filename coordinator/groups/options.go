@@ -52,6 +52,8 @@ type Options struct {
 	// Topic returns the id of a topic in the newest metadata; zero: there is no such topic. It
 	// shows whether an offset was committed for an earlier topic with the same name.
 	Topic func(name string) wire.TopicID
+	// IsReserved reports whether a topic is being restored from the backup, or exists. Topic returns its id already. It may be nil.
+	IsReserved func(wire.TopicID) bool
 	// Topics returns the newest metadata of the topics. Classic groups do not need it.
 	Topics func() Topics
 	// GroupSettings returns the settings that are set on a group. nil: none has any.

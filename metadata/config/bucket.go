@@ -27,7 +27,7 @@ var bucketKeys = []Key{
 	{Name: BucketInterval, Scope: Broker, Type: Long, Default: "30000", Min: 100, Max: maxLong, Doc: "The time between two points of the backup. More than a day counts as a day. (kraftgo's own)"},
 	{Name: RestoreURL, Scope: Broker, Type: String, NullDefault: true, Doc: "The backup from which a node that founds a cluster restores it. Other nodes ignore it. (kraftgo's own)"},
 	{Name: RestoreTime, Scope: Broker, Type: String, NullDefault: true, Doc: "Restore the newest point at or before this time, such as 2026-12-27T10:00:00Z. (kraftgo's own)"},
-	{Name: RestorePoint, Scope: Broker, Type: Long, Default: "0", Min: 0, Max: maxLong, Doc: "Restore the point with this number, also if it is loose. 0: the newest one. (kraftgo's own)"},
+	{Name: RestorePoint, Scope: Broker, Type: String, NullDefault: true, Doc: "Restore the point with this mark, or with this number, also if it is loose. (kraftgo's own)"},
 	{Name: RestoreNodes, Scope: Broker, Type: Int, Default: "1", Min: 1, Max: 1000, Doc: "The number of nodes over which a restore spreads the replicas. It waits until they have joined. (kraftgo's own)"},
 	{Name: RestorePaused, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "Retention deletes no records, and offsets do not expire. A restore sets it for all brokers. (kraftgo's own)"},
 	{Name: BackupEnable, Scope: Topic, Type: Boolean, Default: "true", Internal: true, Doc: "Whether the topic's records go into the cluster's backup. Without that, a restore makes the topic empty. Internal topics ignore it. (kraftgo's own)"},

@@ -123,6 +123,9 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 	if m.Topic(t.Name) != nil {
 		return nil, refuse(wire.ErrTopicAlreadyExists, "Topic '%s' already exists.", t.Name)
 	}
+	if !ReservedID(m, t.Name).IsZero() {
+		return nil, refuse(wire.ErrTopicAlreadyExists, "Topic '%s' is being restored from the backup.", t.Name)
+	}
 	if other := taken.find(m, t.Name); other != "" {
 		return nil, refuse(wire.ErrInvalidTopicException, "Topic '%s' collides with existing topic: %s", t.Name, other)
 	}

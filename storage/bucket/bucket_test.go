@@ -134,7 +134,7 @@ func newHistory(ctx context.Context, points int) *history {
 
 // verify reads a point as a restore does, and checks its offsets.
 func verify(ctx context.Context, b *Bucket, number int64) error {
-	p, err := b.Choose(ctx, number, time.Time{})
+	p, err := b.Choose(ctx, strings.TrimPrefix(fmt.Sprint(number), "0"), time.Time{})
 	if err != nil {
 		return err
 	}
@@ -250,10 +250,10 @@ func TestALoosePointIsChosenOnlyByItsNumber(t *testing.T) {
 	ctx := t.Context()
 	h := newHistory(ctx, 2)
 	must(0, h.PutPoint(ctx, &Point{Name: PointName{Number: 3, Time: 3000}, LastExact: h.points[1].Name, WhyLoose: []string{"t:0: no leader"}}))
-	if _, err := h.Choose(ctx, 0, time.Time{}); err == nil || !strings.Contains(err.Error(), "t:0: no leader") || !strings.Contains(err.Error(), "--point 2 chooses the exact") {
+	if _, err := h.Choose(ctx, "", time.Time{}); err == nil || !strings.Contains(err.Error(), "t:0: no leader") || !strings.Contains(err.Error(), "--point 2 chooses the exact") {
 		t.Errorf("got the error %v, want one that offers both points", err)
 	}
-	if byNumber, byTime := must(h.Choose(ctx, 3, time.Time{})), must(h.Choose(ctx, 0, time.UnixMilli(1999))); byNumber.Name.Number != 3 || byTime.Name.Number != 1 {
+	if byNumber, byTime := must(h.Choose(ctx, "3", time.Time{})), must(h.Choose(ctx, "", time.UnixMilli(1999))); byNumber.Name.Number != 3 || byTime.Name.Number != 1 {
 		t.Errorf("got the points %d and %d, want 3 and 1", byNumber.Name.Number, byTime.Name.Number)
 	}
 }

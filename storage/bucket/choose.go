@@ -4,16 +4,23 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
 
-// Choose returns the kept point with a number. If that is 0, it returns the newest one, or the newest at or
+// Choose returns the kept point with a number or a mark. If that is "", it returns the newest one, or the newest at or
 // before a time that is not zero. That point must be exact: a loose one is only chosen by its number.
-func (b *Bucket) Choose(ctx context.Context, number int64, at time.Time) (*Point, error) {
-	names, err := b.KeptPoints(ctx)
+func (b *Bucket) Choose(ctx context.Context, numberOrMark string, at time.Time) (*Point, error) {
+	names, marks, err := b.KeptPoints(ctx)
 	if err != nil {
 		return nil, err
+	}
+	number, _ := strconv.ParseInt(numberOrMark, 10, 64)
+	if i := slices.IndexFunc(marks, func(m MarkedPoint) bool { return m.Mark == numberOrMark }); i >= 0 {
+		number = marks[i].Point.Number
+	} else if number < 1 && numberOrMark != "" {
+		return nil, fmt.Errorf("the backup has no point with the number or mark %q: 'kraftgo bucket points' shows those that it has", numberOrMark)
 	}
 	first, last := names[0], names[len(names)-1]
 	names = slices.DeleteFunc(names, func(n PointName) bool { return number != 0 && n.Number != number || !at.IsZero() && n.At().After(at) })

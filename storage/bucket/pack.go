@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -76,28 +78,78 @@ func (p *Packer) Finish(ctx context.Context) ([]Ref, error) {
 	return p.packs, nil
 }
 
-// readPack returns the parts of a pack, and their batches one after the other.
-func (b *Bucket) readPack(ctx context.Context, ref Ref, buffer []byte) (parts []packPart, batches []byte, err error) {
-	plain, err := b.get(ctx, packsFolder, ref, maxObjectBytes, buffer)
-	if err != nil {
-		return nil, nil, err
+// readPack returns the parts of a pack, and their batches one after the other. If isWanted is not nil, it reads the
+// list first, and leaves out the parts after the last one of a wanted chain.
+func (b *Bucket) readPack(ctx context.Context, ref Ref, isWanted func(chain uint64) bool, buffer []byte) (parts []packPart, batches []byte, err error) {
+	atLeast := maxObjectBytes
+	if isWanted != nil {
+		atLeast = blockBytes
 	}
-	r, total := wire.NewReader(plain), 0
+	for {
+		plain, err := b.get(ctx, packsFolder, ref, atLeast, buffer)
+		if err != nil {
+			return nil, nil, err
+		}
+		parts, listBytes, ok := decodePackList(plain, ref)
+		for isWanted != nil && len(parts) > 0 && !isWanted(parts[len(parts)-1].chain) {
+			parts = parts[:len(parts)-1]
+		}
+		needed := listBytes
+		for _, part := range parts {
+			needed += part.size
+		}
+		switch {
+		case ok && needed <= len(plain):
+			return parts, plain[listBytes:needed], nil
+		case atLeast == maxObjectBytes || ok && needed <= atLeast:
+			return nil, nil, fmt.Errorf("%s: %w: it is not a pack", ref.name(packsFolder), ErrDamaged)
+		case ok:
+			atLeast = min(needed, maxObjectBytes)
+		default: // the list is longer than a block
+			atLeast = maxObjectBytes
+		}
+	}
+}
+
+func decodePackList(plain []byte, ref Ref) (parts []packPart, size int, ok bool) {
+	r := wire.NewReader(plain)
 	for n := r.ArrayLength(true, false, 11); n > 0 && r.Err() == nil; n-- {
 		part := packPart{uint64(r.Int64()), readOffset(&r), readOffset(&r), int(r.Varlong())}
-		if part.size <= 0 || part.size > len(plain) {
-			r.Fail("a part has %d bytes", part.size)
+		if part.size <= 0 || int64(part.size) > min(ref.Size, maxObjectBytes) {
+			return nil, 0, false
 		}
-		parts, total = append(parts, part), total+part.size
+		parts = append(parts, part)
 	}
-	if r.Err() != nil || total != r.Remaining() {
-		return nil, nil, fmt.Errorf("%s: %w: it is not a pack", ref.name(packsFolder), ErrDamaged)
+	return parts, r.Offset(), r.Err() == nil
+}
+
+// pointReaders is how many points are read at a time.
+const pointReaders = 16
+
+// readAhead returns those points from a number up to another that can be listed and read. A day has thousands of
+// points, and each names only its parent.
+func (b *Bucket) readAhead(ctx context.Context, from, upTo int64) map[PointName]*Point {
+	if upTo-from < pointReaders {
+		return nil
 	}
-	return parts, plain[r.Offset():], nil
+	names, _ := b.ListPoints(ctx, from, int(upTo-from)) // the caller reads what is lacking, and gets the error
+	points := make([]*Point, len(names))
+	var group errgroup.Group
+	group.SetLimit(pointReaders)
+	for i, name := range names {
+		group.Go(func() (err error) { points[i], err = b.Point(ctx, name); return err })
+	}
+	_ = group.Wait()
+	found := make(map[PointName]*Point, len(names))
+	for i, name := range names {
+		found[name] = points[i]
+	}
+	return found
 }
 
 // packsOf returns the packs of a point and of its ancestors from a number on, in their order, and the names of these points.
 func (b *Bucket) packsOf(ctx context.Context, p *Point, from int64) (packs []Ref, points []PointName, err error) {
+	ahead := b.readAhead(ctx, max(from, 1), p.Name.Number)
 	for {
 		for _, ref := range slices.Backward(p.Packs) {
 			packs = append(packs, ref)
@@ -106,7 +158,9 @@ func (b *Bucket) packsOf(ctx context.Context, p *Point, from int64) (packs []Ref
 			slices.Reverse(packs)
 			return packs, points, nil
 		}
-		if p, err = b.Point(ctx, p.Parent); err != nil {
+		if parent := ahead[p.Parent]; parent != nil {
+			p = parent
+		} else if p, err = b.Point(ctx, p.Parent); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -16,6 +16,8 @@ type Point struct {
 	// LastExact is the newest exact point up to this one. Horizon is the oldest point that is kept.
 	LastExact PointName `json:"lastExact"`
 	Horizon   PointName `json:"horizon"`
+	// Marks are the marked points up to this one, the oldest first. The horizon passes none of them.
+	Marks []MarkedPoint `json:"marks,omitempty"`
 
 	Table        Ref    `json:"table"`
 	Metadata     Ref    `json:"metadata"`
@@ -28,6 +30,12 @@ type Point struct {
 	Partitions int `json:"partitions"`
 	// WhyLoose has the reasons why the point is not exact, with the first of the partitions.
 	WhyLoose []string `json:"whyLoose,omitempty"`
+}
+
+// MarkedPoint is a point to which an operator has given a name. The name does not begin with a digit.
+type MarkedPoint struct {
+	Mark  string    `json:"mark"`
+	Point PointName `json:"point"`
 }
 
 // PutPoint writes a point. The cluster must have committed it, and all that it names must be written.
@@ -75,29 +83,29 @@ func (b *Bucket) ListPoints(ctx context.Context, from int64, limit int) (names [
 	return names, nil
 }
 
-// KeptPoints returns the names of the points that can be restored, the oldest first. There is at least one.
-func (b *Bucket) KeptPoints(ctx context.Context) ([]PointName, error) {
+// KeptPoints returns the names of the points that can be restored, the oldest first, and their marks. There is at least one point.
+func (b *Bucket) KeptPoints(ctx context.Context) ([]PointName, []MarkedPoint, error) {
 	if _, err := b.Descriptor(ctx); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	names, err := b.ListPoints(ctx, 0, 0)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if len(names) == 0 {
-		return nil, fmt.Errorf("the backup at %s has no point yet: 'kraftgo bucket status' asks its cluster why", b.Address)
+		return nil, nil, fmt.Errorf("the backup at %s has no point yet: 'kraftgo bucket status' asks its cluster why", b.Address)
 	}
 	// A damaged newest point must not hide the others. Reading it later shows the damage.
 	for _, name := range slices.Backward(names) {
 		p, err := b.Point(ctx, name)
 		if err == nil {
-			return slices.DeleteFunc(names, func(n PointName) bool { return n.Number < p.Horizon.Number }), nil
+			return slices.DeleteFunc(names, func(n PointName) bool { return n.Number < p.Horizon.Number }), p.Marks, nil
 		}
 		if !IsLost(err) || name.Number+3 <= names[len(names)-1].Number {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	return names, nil
+	return names, nil, nil
 }
 
 // maxHorizonSteps is how many points the horizon passes for each new point. So a wrong clock needs
@@ -106,11 +114,13 @@ const maxHorizonSteps = 2
 
 // NextHorizon returns the horizon for a new point. The parameter later has the names of the points
 // after the parent's horizon, or the first of them. The horizon is the newest point that is older than
-// the window, and never passes the newest exact one.
+// the window, and never passes the newest exact one or a marked one. A point that lies a window in the
+// future counts as old too: it has its time from a wrong clock, and would keep all later ones for ever.
 func NextHorizon(parent *Point, later []PointName, now time.Time, window time.Duration) PointName {
 	horizon := parent.Horizon
 	for _, n := range later[:min(len(later), maxHorizonSteps)] {
-		if n.Number != horizon.Number+1 || now.Sub(n.At()) < window || n.Number > parent.Name.Number || parent.LastExact.Number != 0 && n.Number > parent.LastExact.Number {
+		if n.Number != horizon.Number+1 || now.Sub(n.At()).Abs() < window || n.Number > parent.Name.Number ||
+			parent.LastExact.Number != 0 && n.Number > parent.LastExact.Number || len(parent.Marks) > 0 && n.Number > parent.Marks[0].Point.Number {
 			break
 		}
 		horizon = n

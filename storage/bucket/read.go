@@ -65,7 +65,7 @@ func (b *Bucket) Read(ctx context.Context, p *Point, logs []Log, report func(Pro
 	if err := eachAtOnce(ctx, all, func(ctx context.Context, r *logReading) error { return b.readPieces(ctx, r, advance) }); err != nil {
 		return err
 	}
-	if err := b.readPacks(ctx, packs, packed, advance); err != nil {
+	if err := b.readPacks(ctx, packs, packed, 2*len(logs) <= p.Partitions, advance); err != nil {
 		return err
 	}
 	for _, r := range all {
@@ -130,8 +130,13 @@ func (b *Bucket) readPieces(ctx context.Context, r *logReading, advance func(Ref
 	return nil
 }
 
-// readPacks passes the parts of packs to the logs of their chains. It reads some packs ahead.
-func (b *Bucket) readPacks(ctx context.Context, packs []Ref, logs map[uint64]*logReading, advance func(Ref)) error {
+// readPacks passes the parts of packs to the logs of their chains. It reads some packs ahead. If the logs are few, it
+// reads of each pack only as much as they need.
+func (b *Bucket) readPacks(ctx context.Context, packs []Ref, logs map[uint64]*logReading, areFew bool, advance func(Ref)) error {
+	var isWanted func(uint64) bool
+	if areFew {
+		isWanted = func(chain uint64) bool { return logs[chain] != nil }
+	}
 	type turn struct {
 		ref        Ref
 		mine, next chan struct{}
@@ -145,7 +150,7 @@ func (b *Bucket) readPacks(ctx context.Context, packs []Ref, logs map[uint64]*lo
 	return eachAtOnce(ctx, turns, func(ctx context.Context, t turn) error {
 		buffer := buffers.Get().(*[]byte)
 		defer buffers.Put(buffer)
-		parts, batches, err := b.readPack(ctx, t.ref, *buffer)
+		parts, batches, err := b.readPack(ctx, t.ref, isWanted, *buffer)
 		if err != nil {
 			return err
 		}

@@ -52,6 +52,14 @@ type Row struct {
 	Next Chain
 }
 
+// Offsets returns how many offsets there are between the start and the end.
+func (r *Row) Offsets() int64 {
+	if r.Chain.ID == 0 {
+		return 0
+	}
+	return max(0, int64(r.End.Offset-r.Chain.Start))
+}
+
 func (m Mark) appendTo(b []byte) []byte {
 	for _, n := range [...]int64{int64(m.Offset), int64(m.LastEpoch), int64(m.CleanedTo), int64(m.CleanedEpoch), int64(m.RemovedBelow)} {
 		b = wire.AppendVarlong(b, n)

@@ -9,7 +9,8 @@ import "github.com/kraftgo/kraftgo/wire"
 // AlterPartitionReassignments starts or cancels reassignments of replicas (KIP-455).
 //
 // IsPlanned is a field of kraftgo: a planner has chosen the replicas, so the topics do not count as
-// assigned by hand. So is Mirror, with a request about a mirror and its response, as JSON.
+// assigned by hand. So is Mirror, with a request about a mirror and its response, as JSON,
+// and Backup, with one about the backup.
 //
 // v1: whether the number of replicas may change (KIP-860).
 type AlterPartitionReassignmentsRequest struct {
@@ -18,6 +19,7 @@ type AlterPartitionReassignmentsRequest struct {
 	Topics                       []AlterPartitionReassignmentsRequestTopic
 	IsPlanned                    bool   // tag 10000
 	Mirror                       string // tag 10001
+	Backup                       string // tag 10002
 }
 
 // AlterPartitionReassignmentsRequestTopic is a part of [AlterPartitionReassignmentsRequest].
@@ -90,6 +92,8 @@ func (m *AlterPartitionReassignmentsRequest) decodeTags(r *wire.Reader, version 
 			m.IsPlanned = r.Bool()
 		case t.Tag == 10001:
 			m.Mirror = r.String(true)
+		case t.Tag == 10002:
+			m.Backup = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -117,6 +121,11 @@ func (m *AlterPartitionReassignmentsRequest) Size(version int16) int {
 		size += wire.SizeString(m.Mirror, true)
 		n += wire.SizeTag(10001, size)
 	}
+	if m.Backup != "" {
+		size := 0
+		size += wire.SizeString(m.Backup, true)
+		n += wire.SizeTag(10002, size)
+	}
 	return n
 }
 
@@ -142,6 +151,9 @@ func (m *AlterPartitionReassignmentsRequest) appendTags(b []byte, version int16)
 	if m.Mirror != "" {
 		tags++
 	}
+	if m.Backup != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.IsPlanned {
 		size := 0
@@ -154,6 +166,12 @@ func (m *AlterPartitionReassignmentsRequest) appendTags(b []byte, version int16)
 		size += wire.SizeString(m.Mirror, true)
 		b = wire.AppendTag(b, 10001, size)
 		b = wire.AppendString(b, m.Mirror, true)
+	}
+	if m.Backup != "" {
+		size := 0
+		size += wire.SizeString(m.Backup, true)
+		b = wire.AppendTag(b, 10002, size)
+		b = wire.AppendString(b, m.Backup, true)
 	}
 	return b
 }
@@ -232,6 +250,7 @@ type AlterPartitionReassignmentsResponse struct {
 	ErrorMessage                 *string
 	Topics                       []AlterPartitionReassignmentsResponseTopic
 	Mirror                       string // tag 10001
+	Backup                       string // tag 10002
 }
 
 // AlterPartitionReassignmentsResponseTopic is a part of [AlterPartitionReassignmentsResponse].
@@ -302,6 +321,8 @@ func (m *AlterPartitionReassignmentsResponse) decodeTags(r *wire.Reader, version
 		switch {
 		case t.Tag == 10001:
 			m.Mirror = r.String(true)
+		case t.Tag == 10002:
+			m.Backup = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -324,6 +345,11 @@ func (m *AlterPartitionReassignmentsResponse) Size(version int16) int {
 		size := 0
 		size += wire.SizeString(m.Mirror, true)
 		n += wire.SizeTag(10001, size)
+	}
+	if m.Backup != "" {
+		size := 0
+		size += wire.SizeString(m.Backup, true)
+		n += wire.SizeTag(10002, size)
 	}
 	return n
 }
@@ -349,12 +375,21 @@ func (m *AlterPartitionReassignmentsResponse) appendTags(b []byte, version int16
 	if m.Mirror != "" {
 		tags++
 	}
+	if m.Backup != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.Mirror != "" {
 		size := 0
 		size += wire.SizeString(m.Mirror, true)
 		b = wire.AppendTag(b, 10001, size)
 		b = wire.AppendString(b, m.Mirror, true)
+	}
+	if m.Backup != "" {
+		size := 0
+		size += wire.SizeString(m.Backup, true)
+		b = wire.AppendTag(b, 10002, size)
+		b = wire.AppendString(b, m.Backup, true)
 	}
 	return b
 }

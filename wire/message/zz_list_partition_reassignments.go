@@ -12,11 +12,13 @@ import "github.com/kraftgo/kraftgo/wire"
 // the balancer as JSON.
 //
 // Mirror is a field of kraftgo, with a request for the status of mirrors and its response, as JSON.
+// Backup is one for the topics that the backup can bring back.
 type ListPartitionReassignmentsRequest struct {
 	TimeoutMs    int32                                    // default 60000
 	Topics       []ListPartitionReassignmentsRequestTopic // nil is null
 	WithBalancer bool                                     // tag 10000
 	Mirror       string                                   // tag 10001
+	Backup       string                                   // tag 10002
 }
 
 // ListPartitionReassignmentsRequestTopic is a part of [ListPartitionReassignmentsRequest].
@@ -76,6 +78,8 @@ func (m *ListPartitionReassignmentsRequest) decodeTags(r *wire.Reader, version i
 			m.WithBalancer = r.Bool()
 		case t.Tag == 10001:
 			m.Mirror = r.String(true)
+		case t.Tag == 10002:
+			m.Backup = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -100,6 +104,11 @@ func (m *ListPartitionReassignmentsRequest) Size(version int16) int {
 		size += wire.SizeString(m.Mirror, true)
 		n += wire.SizeTag(10001, size)
 	}
+	if m.Backup != "" {
+		size := 0
+		size += wire.SizeString(m.Backup, true)
+		n += wire.SizeTag(10002, size)
+	}
 	return n
 }
 
@@ -122,6 +131,9 @@ func (m *ListPartitionReassignmentsRequest) appendTags(b []byte, version int16) 
 	if m.Mirror != "" {
 		tags++
 	}
+	if m.Backup != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.WithBalancer {
 		size := 0
@@ -134,6 +146,12 @@ func (m *ListPartitionReassignmentsRequest) appendTags(b []byte, version int16) 
 		size += wire.SizeString(m.Mirror, true)
 		b = wire.AppendTag(b, 10001, size)
 		b = wire.AppendString(b, m.Mirror, true)
+	}
+	if m.Backup != "" {
+		size := 0
+		size += wire.SizeString(m.Backup, true)
+		b = wire.AppendTag(b, 10002, size)
+		b = wire.AppendString(b, m.Backup, true)
 	}
 	return b
 }
@@ -172,6 +190,7 @@ type ListPartitionReassignmentsResponse struct {
 	Topics         []ListPartitionReassignmentsResponseTopic
 	Balancer       string // tag 10000
 	Mirror         string // tag 10001
+	Backup         string // tag 10002
 }
 
 // ListPartitionReassignmentsResponseTopic is a part of [ListPartitionReassignmentsResponse].
@@ -236,6 +255,8 @@ func (m *ListPartitionReassignmentsResponse) decodeTags(r *wire.Reader, version 
 			m.Balancer = r.String(true)
 		case t.Tag == 10001:
 			m.Mirror = r.String(true)
+		case t.Tag == 10002:
+			m.Backup = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -261,6 +282,11 @@ func (m *ListPartitionReassignmentsResponse) Size(version int16) int {
 		size += wire.SizeString(m.Mirror, true)
 		n += wire.SizeTag(10001, size)
 	}
+	if m.Backup != "" {
+		size := 0
+		size += wire.SizeString(m.Backup, true)
+		n += wire.SizeTag(10002, size)
+	}
 	return n
 }
 
@@ -285,6 +311,9 @@ func (m *ListPartitionReassignmentsResponse) appendTags(b []byte, version int16)
 	if m.Mirror != "" {
 		tags++
 	}
+	if m.Backup != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.Balancer != "" {
 		size := 0
@@ -297,6 +326,12 @@ func (m *ListPartitionReassignmentsResponse) appendTags(b []byte, version int16)
 		size += wire.SizeString(m.Mirror, true)
 		b = wire.AppendTag(b, 10001, size)
 		b = wire.AppendString(b, m.Mirror, true)
+	}
+	if m.Backup != "" {
+		size := 0
+		size += wire.SizeString(m.Backup, true)
+		b = wire.AppendTag(b, 10002, size)
+		b = wire.AppendString(b, m.Backup, true)
 	}
 	return b
 }

@@ -15,4 +15,6 @@ const (
 	SweepSkipsError Mistake = 74
 	// RestoreOldProducerIDs lets a restored cluster give out the producer ids that were given out after its point.
 	RestoreOldProducerIDs Mistake = 75
+	// RestoredTopicKeepsProducers lets an undeleted topic remember its producers. It then takes their first batches for duplicates.
+	RestoredTopicKeepsProducers Mistake = 76
 )

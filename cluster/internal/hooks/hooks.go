@@ -8,6 +8,7 @@ package hooks
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
@@ -28,6 +29,8 @@ type Hooks struct {
 	OnLeadership func(wire.Term)           // called when this node becomes the controller
 	// OpenBucket takes the place of [bucket.Open].
 	OpenBucket func(address, keyFile string) (*bucket.Bucket, error)
+	// BackupClock takes the place of [time.Now] for the times of points.
+	BackupClock func() time.Time
 	// IsStepwise makes the start return a node that has opened nothing. The test then takes its [Steps].
 	IsStepwise bool
 }

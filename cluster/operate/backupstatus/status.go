@@ -27,10 +27,27 @@ type Status struct {
 	Oldest      *Point   `json:"oldest,omitempty"`
 	WhyLoose    []string `json:"whyLoose,omitempty"` // of the newest point
 	Problem     string   `json:"problem,omitempty"`  // why the last try took no point
+	Marks       []Mark   `json:"marks,omitempty"`    // the oldest first
+	Damage      *Damage  `json:"damage,omitempty"`   // while a point that it may affect is kept
 
 	// IsPaused says that retention and the expiry of offsets are paused since a restore.
 	IsPaused bool `json:"pausedByRestore,omitempty"`
 }
+
+// Damage is the last loss of objects that the cluster has found in its bucket. Later points do without them.
+type Damage struct {
+	Text    string    `json:"text"` // about the first object
+	FoundAt time.Time `json:"foundAt"`
+	UpTo    int64     `json:"upTo"` // the number of the last point that may need them
+}
+
+// String says what is lost, and what that means.
+func (d *Damage) String() string {
+	return fmt.Sprintf("the bucket has lost objects, so the points up to %d may not be restorable (%s)", d.UpTo, d.Text)
+}
+
+// damageAlarm is how long a loss counts as a failure of the backup, also if new points are sound.
+const damageAlarm = time.Hour
 
 // MaxAge returns the age of the newest exact point from which the backup counts as failing. An election or a
 // restart makes a few points loose.
@@ -47,6 +64,8 @@ func (s *Status) Trouble() string {
 	switch {
 	case !s.IsOn:
 		return ""
+	case s.Damage != nil && s.Problem == "" && s.Now.Sub(s.Damage.FoundAt) < damageAlarm:
+		return s.Damage.String()
 	case s.NewestExact == nil && why != "":
 		return "the backup has no exact point yet: " + why
 	case s.NewestExact != nil && (s.Problem != "" || s.Now.Sub(s.NewestExact.Time) > s.MaxAge()):

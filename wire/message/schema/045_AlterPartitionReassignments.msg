@@ -1,7 +1,8 @@
 # AlterPartitionReassignments starts or cancels reassignments of replicas (KIP-455).
 #
 # IsPlanned is a field of kraftgo: a planner has chosen the replicas, so the topics do not count as
-# assigned by hand. So is Mirror, with a request about a mirror and its response, as JSON.
+# assigned by hand. So is Mirror, with a request about a mirror and its response, as JSON,
+# and Backup, with one about the backup.
 #
 # v1: whether the number of replicas may change (KIP-860).
 api 45 AlterPartitionReassignments 0-1 flexible 0+
@@ -16,6 +17,7 @@ request
       Replicas        []broker?
   IsPlanned                     bool     0+ tag 10000
   Mirror                        string   0+ tag 10001
+  Backup                        string   0+ tag 10002
 
 response
   ThrottleTimeMs                int32
@@ -29,3 +31,4 @@ response
       ErrorCode       error
       ErrorMessage    string?
   Mirror                        string   0+ tag 10001
+  Backup                        string   0+ tag 10002

@@ -4,6 +4,7 @@
 # the balancer as JSON.
 #
 # Mirror is a field of kraftgo, with a request for the status of mirrors and its response, as JSON.
+# Backup is one for the topics that the backup can bring back.
 api 46 ListPartitionReassignments 0 flexible 0+
 
 request
@@ -13,6 +14,7 @@ request
     PartitionIndexes  []partition
   WithBalancer  bool  0+ tag 10000
   Mirror        string  0+ tag 10001
+  Backup        string  0+ tag 10002
 
 response
   ThrottleTimeMs  int32
@@ -27,3 +29,4 @@ response
       RemovingReplicas  []broker
   Balancer        string    0+ tag 10000
   Mirror          string    0+ tag 10001
+  Backup          string    0+ tag 10002

@@ -1,0 +1,199 @@
+package backup
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	// The name of a deleted topic's resource begins with savingPrefix until a point has its last records. Then it has
+	// deletedPrefix and the number of that point, so that the oldest comes first.
+	savingPrefix, deletedPrefix = "saving/", "deleted/"
+	// maxDeleted bounds the notes of each kind. Older topics can still be restored from a point.
+	maxDeleted = 10_000
+	// tailLimit is how long the last records of a deleted topic wait for a point.
+	tailLimit = 5 * time.Minute
+)
+
+// deletion is the note about a deleted topic.
+type deletion struct {
+	Topic      string            `json:"topic"`
+	ID         wire.TopicID      `json:"id"`
+	At         time.Time         `json:"at"`
+	Settings   map[string]string `json:"settings,omitempty"`
+	Partitions int               `json:"partitions"`
+	Replicas   int16             `json:"replicas"`
+	// Before is the newest point before the deletion. It still has the offsets of groups.
+	Before bucket.PointName `json:"before"`
+
+	// These are set until there is a Point: the last leader of each partition, and its epoch.
+	Leaders []wire.BrokerID    `json:"leaders,omitempty"`
+	Epochs  []wire.LeaderEpoch `json:"epochs,omitempty"`
+
+	Point      bucket.PointName `json:"point,omitzero"` // has the topic's last rows
+	IsComplete bool             `json:"complete,omitempty"`
+	Offsets    int64            `json:"offsets,omitempty"`
+	// IsNameReused says that another topic has had the name before Point. Records that lack a topic's id may be about that one.
+	IsNameReused bool `json:"nameReused,omitempty"`
+}
+
+func (d *deletion) resource() metadata.Resource {
+	if d.Point.Number == 0 {
+		return noteResource(savingPrefix + d.ID.String())
+	}
+	return noteResource(deletedName(d.Point.Number) + d.ID.String())
+}
+
+func deletedName(point int64) string { return fmt.Sprintf("%s%012d/", deletedPrefix, point) }
+
+func (d *deletion) partition(i int) wire.TopicIDPartition {
+	return wire.TopicIDPartition{Topic: d.ID, Partition: wire.Partition(i)}
+}
+
+func (d *deletion) describe(window time.Duration) backupstatus.DeletedTopic {
+	out := backupstatus.DeletedTopic{Topic: d.Topic, ID: d.ID.String(), DeletedAt: d.At, KeptUntil: d.At.Add(window), Partitions: d.Partitions, Offsets: d.Offsets, State: backupstatus.Incomplete}
+	if d.Point.Number == 0 {
+		out.State = backupstatus.Saving
+	} else if d.IsComplete {
+		out.State = backupstatus.Complete
+	}
+	return out
+}
+
+func readDeletions(m *metadata.Image, prefix string) (out []*deletion) {
+	for _, r := range noteResources(m, prefix) {
+		out = append(out, new(readNoteOf[deletion](m, r, noteKey)))
+	}
+	return out
+}
+
+// portableSettings returns those settings of a topic that do not name brokers or partitions.
+func portableSettings(settings map[string]string) map[string]string {
+	out := map[string]string{}
+	for name, value := range settings {
+		if !strings.HasSuffix(name, ".replication.throttled.replicas") {
+			out[name] = value
+		}
+	}
+	return out
+}
+
+// NoteDeletions returns the records by which topics can be undeleted. They are committed with the deletion.
+func (s *Service) NoteDeletions(m *metadata.Image, ids []wire.TopicID) (out []metadata.Record) {
+	last := readNote[committed](m, pointKey).Point
+	if last == nil || len(ids) == 0 {
+		return nil
+	}
+	room := maxDeleted - len(noteResources(m, savingPrefix))
+	for _, id := range ids {
+		t := m.TopicByID(id)
+		if t == nil || room <= 0 || control.InternalTopic(t.Name) || s.Settings.TopicText(m, t.Name, config.BackupEnable) == "false" {
+			continue
+		}
+		d := &deletion{
+			Topic: t.Name, ID: id, At: s.Now().UTC(), Partitions: len(t.Partitions), Replicas: max(t.TargetReplicas, 1), Before: last.Name,
+			Settings: portableSettings(m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: t.Name})),
+		}
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			d.Leaders, d.Epochs, d.Replicas = append(d.Leaders, p.Leader), append(d.Epochs, p.LeaderEpoch), max(d.Replicas, int16(len(p.Replicas)-len(p.Removing)))
+		}
+		out, room = append(out, writeNote(m, d.resource(), noteKey, d)...), room-1
+	}
+	return out
+}
+
+// askForTails adds the partitions of deleted topics to the rows that their last leaders get, and returns the ids of these topics.
+func (a *attempt) askForTails(m *metadata.Image, add func(leader wire.BrokerID, row bucket.Row)) (ids []wire.TopicID) {
+	a.saving = readDeletions(m, savingPrefix)
+	for _, d := range a.saving {
+		ids = append(ids, d.ID)
+		for i, leader := range d.Leaders {
+			if b := m.Broker(leader); b != nil && !b.Fenced {
+				row := a.rowOf(d.partition(i))
+				row.Epoch = d.Epochs[i]
+				add(leader, row)
+			}
+		}
+	}
+	return ids
+}
+
+// deletedRows returns the rows of the deleted topics that no point has completely. It chooses those for which this point
+// is the last: all their records are in, or cannot come any more.
+func (a *attempt) deletedRows(uploaded map[wire.TopicIDPartition]bucket.Row) (rows []bucket.Row) {
+	isBehind, isGone := map[wire.TopicIDPartition]bool{}, map[wire.TopicIDPartition]bool{}
+	for _, p := range a.brokers {
+		for _, id := range p.answer.Behind {
+			isBehind[id] = true
+		}
+		for _, id := range p.unsteady {
+			isGone[id] = true
+		}
+	}
+	wasAsked := map[wire.TopicID]bool{}
+	for _, d := range a.saving {
+		wasAsked[d.ID] = true
+	}
+	saving := readDeletions(a.image, savingPrefix)
+	withName := countRecentNames(a.image, saving)
+	for _, d := range saving {
+		d.IsComplete, d.IsNameReused = true, withName[d.Topic] > 1 || a.image.Topic(d.Topic) != nil
+		mayImprove := !wasAsked[d.ID]
+		for i := range d.Partitions {
+			id := d.partition(i)
+			row, ok := uploaded[id]
+			if !ok {
+				row = a.rowOf(id)
+			}
+			if !ok || isBehind[id] {
+				d.IsComplete, mayImprove = false, mayImprove || !isGone[id] && d.Leaders[i] != wire.NoBroker && a.at.Sub(d.At).Abs() < tailLimit
+			}
+			rows, d.Offsets = append(rows, row), d.Offsets+row.Offsets()
+		}
+		if !mayImprove {
+			a.saved = append(a.saved, d)
+		}
+	}
+	return rows
+}
+
+// countRecentNames counts the names of the topics that are being saved, and of those that were saved since the first of them was deleted.
+func countRecentNames(m *metadata.Image, saving []*deletion) map[string]int {
+	counts, first := map[string]int{}, int64(math.MaxInt64)
+	for _, d := range saving {
+		counts[d.Topic], first = counts[d.Topic]+1, min(first, d.Before.Number)
+	}
+	for _, r := range noteResources(m, deletedPrefix) {
+		if saving != nil && r.Name >= deletedName(first+1) {
+			counts[readNoteOf[deletion](m, r, noteKey).Topic]++
+		}
+	}
+	return counts
+}
+
+// settleDeletions returns the changes of the notes that are committed with a point.
+func settleDeletions(m *metadata.Image, p *bucket.Point, saved []*deletion) (out []metadata.Record) {
+	kept := noteResources(m, deletedPrefix)
+	for i, r := range kept {
+		// The first point is that of another bucket.
+		if r.Name < deletedName(p.Horizon.Number) || p.Name.Number == 1 || len(kept)-i+len(saved) > maxDeleted {
+			out = append(out, removeResource(m, r)...)
+		}
+	}
+	for _, d := range saved {
+		done := *d
+		done.Point, done.Leaders, done.Epochs = p.Name, nil, nil
+		out = append(append(out, removeResource(m, d.resource())...), writeNote(m, done.resource(), noteKey, done)...)
+	}
+	return out
+}

@@ -1,0 +1,85 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+)
+
+const maxMarks = 100
+
+var markName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._-]{0,63}$`)
+
+// order asks the controller for a point now.
+type order struct {
+	mark, unmark string     // may be empty
+	done         chan error // has room for the result
+	point        bucket.PointName
+}
+
+// orderPoint returns when the controller has taken a point, and has written it to the bucket.
+func (s *Service) orderPoint(ctx context.Context, mark, unmark string) (bucket.PointName, error) {
+	o := &order{mark: mark, unmark: unmark, done: make(chan error, 1)}
+	select {
+	case s.orders <- o:
+	case <-ctx.Done():
+		return bucket.PointName{}, errors.New("the bucket is slow, and the last point is not complete yet. Nothing was changed: try again later")
+	}
+	select {
+	case err := <-o.done:
+		return o.point, err
+	case <-ctx.Done():
+		return bucket.PointName{}, errors.New("the bucket is slow, and the point is not complete yet: 'kraftgo bucket status' shows whether it has come")
+	}
+}
+
+// check returns an error if an order cannot follow a point. o may be nil.
+func (o *order) check(parent *bucket.Point) error {
+	has := func(name string) bool {
+		return slices.ContainsFunc(parent.Marks, func(m bucket.MarkedPoint) bool { return m.Mark == name })
+	}
+	switch {
+	case o == nil:
+	case o.unmark != "" && !has(o.unmark):
+		return fmt.Errorf("there is no mark %q: 'kraftgo bucket status' shows the marks", o.unmark)
+	case has(o.mark):
+		return fmt.Errorf("the mark %s exists: choose another name, or remove it with 'kraftgo bucket unmark %[1]s'", o.mark)
+	case o.mark != "" && len(parent.Marks) >= maxMarks:
+		return fmt.Errorf("a backup has at most %d marks: remove one with 'kraftgo bucket unmark'", maxMarks)
+	}
+	return nil
+}
+
+// apply changes the marks of a new point. o may be nil.
+func (o *order) apply(p *bucket.Point) {
+	if o == nil {
+		return
+	}
+	p.Marks = slices.DeleteFunc(slices.Clone(p.Marks), func(m bucket.MarkedPoint) bool { return m.Mark == o.unmark })
+	if o.mark != "" && p.Name.IsExact {
+		p.Marks = append(p.Marks, bucket.MarkedPoint{Mark: o.mark, Point: p.Name})
+	}
+}
+
+// finish passes the result to the client. o may be nil.
+func (o *order) finish(p *bucket.Point, err error) {
+	if o == nil {
+		return
+	}
+	if err == nil {
+		if o.point = p.Name; o.mark != "" && !p.Name.IsExact {
+			err = fmt.Errorf("nothing was marked, since the point is loose: %s", strings.Join(p.WhyLoose, "; "))
+		}
+	}
+	o.done <- err
+}
+
+func describePoint(n bucket.PointName) backupstatus.Point {
+	return backupstatus.Point{Number: n.Number, Time: n.At(), IsExact: n.IsExact}
+}

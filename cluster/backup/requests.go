@@ -1,0 +1,120 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/quorum"
+)
+
+const maxRequestBytes = 64 << 10
+
+// Caller is the client of a request.
+type Caller struct {
+	MayAlter    bool // the cluster
+	MayDescribe func(topic string) bool
+	Audit       func(what string, details ...any)
+}
+
+// metadataError is the failure of a change of the metadata. The client gets it as an error code, and may send its
+// request again.
+type metadataError struct{ error }
+
+func (e metadataError) Unwrap() error { return e.error }
+
+// ServeClient serves a [backupstatus.Request] on the controller. Request and response are JSON. An error is one of the
+// quorum; the response has all other refusals.
+func (s *Service) ServeClient(ctx context.Context, request string, by Caller) (string, error) {
+	var q backupstatus.Request
+	var a backupstatus.Response
+	var err error
+	switch m := s.Controller.Image(); {
+	case len(request) > maxRequestBytes || json.Unmarshal([]byte(request), &q) != nil:
+		err = fmt.Errorf("a request about the backup must be JSON of at most %d bytes", maxRequestBytes)
+	case q.Action != backupstatus.ActionList && !by.MayAlter:
+		err = errors.New("this request may only ask for a list")
+	case !s.Controller.IsActive():
+		err = metadataError{quorum.ErrNotLeader}
+	case q.Action == backupstatus.ActionList:
+		a = s.list(m, &q, by)
+	case q.Action == backupstatus.ActionCancel:
+		err = s.cancelRestore(ctx, q.Name, by)
+	case readNote[committed](m, pointKey).Point == nil:
+		err = errors.New("this cluster has no point of a backup: 'kraftgo bucket status' shows why")
+	default:
+		a, err = s.change(ctx, &q, by)
+	}
+	if failure := (metadataError{}); errors.As(err, &failure) {
+		return "", failure.error
+	}
+	if err != nil {
+		a = backupstatus.Response{Refusal: err.Error()}
+	}
+	text, err := json.Marshal(a)
+	return string(text), err
+}
+
+func (s *Service) change(ctx context.Context, q *backupstatus.Request, by Caller) (a backupstatus.Response, err error) {
+	switch q.Action {
+	case backupstatus.ActionMark, backupstatus.ActionUnmark:
+		if !markName.MatchString(q.Name) {
+			return a, fmt.Errorf("%.80q is no name for a mark: want a letter, and then at most 63 letters, digits, dots, dashes or underscores", q.Name)
+		}
+		if q.Action == backupstatus.ActionUnmark {
+			by.Audit("removal of a mark requested", "mark", q.Name)
+			_, err = s.orderPoint(ctx, "", q.Name)
+			return a, err
+		}
+		by.Audit("mark requested", "mark", q.Name)
+		point, err := s.orderPoint(ctx, q.Name, "")
+		return backupstatus.Response{Mark: &backupstatus.Mark{Name: q.Name, Point: describePoint(point)}}, err
+	case backupstatus.ActionUndelete, backupstatus.ActionRestore:
+		r, err := s.beginRestore(ctx, q, by)
+		if err != nil {
+			return a, err
+		}
+		return backupstatus.Response{Restores: []backupstatus.TopicRestore{s.describeRestore(r)}}, nil
+	}
+	return a, fmt.Errorf("this broker does not know the action %.80q of a backup: upgrade it", q.Action)
+}
+
+func (s *Service) list(m *metadata.Image, q *backupstatus.Request, by Caller) (a backupstatus.Response) {
+	isWanted := func(topic string) bool { return (q.Name == "" || q.Name == topic) && by.MayDescribe(topic) }
+	if q.ID != "" { // only the client that has begun a restore, or may list it, knows its id
+		if r := readRestore(m, q.ID); r != nil {
+			a.Restores = append(a.Restores, s.describeRestore(r))
+		}
+		return a
+	}
+	window := readNote[committed](m, pointKey).Window
+	for _, d := range slices.Concat(readDeletions(m, deletedPrefix), readDeletions(m, savingPrefix)) {
+		if isWanted(d.Topic) {
+			a.Deleted = append(a.Deleted, d.describe(window))
+		}
+	}
+	for _, r := range readRestores(m) {
+		if isWanted(r.Name) && by.MayDescribe(r.From) {
+			a.Restores = append(a.Restores, s.describeRestore(r))
+		}
+	}
+	slices.SortStableFunc(a.Deleted, func(a, b backupstatus.DeletedTopic) int { return b.DeletedAt.Compare(a.DeletedAt) })
+	return a
+}
+
+// changeMetadata makes a change. If plan returns an error, nothing is changed.
+func (s *Service) changeMetadata(ctx context.Context, plan func(*metadata.Image) ([]metadata.Record, error)) (refusal error) {
+	if err := s.Controller.Change(ctx, func(m *metadata.Image) (records []metadata.Record) {
+		if records, refusal = plan(m); refusal != nil {
+			return nil
+		}
+		return records
+	}); err != nil {
+		return metadataError{err}
+	}
+	return refusal
+}

@@ -1,0 +1,92 @@
+package operate
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// backupTag is the number of a tagged field with a [backupstatus.Request] or its response. It travels like mirrorTag.
+const backupTag = 10_002
+
+// ErrNoBackups is the reason of an [Error] if the cluster does not know backups.
+var ErrNoBackups = errors.New("this cluster has no backup: that needs kraftgo 0.4 or newer")
+
+func (c *Client) requestBackup(ctx context.Context, doing string, q backupstatus.Request) (out backupstatus.Response, err error) {
+	isKnown, err := c.requestTagged(ctx, doing, backupTag, q.Action == backupstatus.ActionList, q, &out)
+	switch {
+	case err != nil:
+	case !isKnown:
+		err = refuse("%w", ErrNoBackups)
+	case out.Refusal != "":
+		err = refuse("%s", out.Refusal)
+	}
+	return out, err
+}
+
+// MarkPoint takes an exact point of the backup now, and keeps it and all later ones until [Client.UnmarkPoint].
+func (c *Client) MarkPoint(ctx context.Context, name string) (backupstatus.Mark, error) {
+	a, err := c.requestBackup(ctx, "mark a point", backupstatus.Request{Action: backupstatus.ActionMark, Name: name})
+	if err != nil || a.Mark == nil {
+		return backupstatus.Mark{}, err
+	}
+	return *a.Mark, nil
+}
+
+// UnmarkPoint removes a mark.
+func (c *Client) UnmarkPoint(ctx context.Context, name string) error {
+	_, err := c.requestBackup(ctx, "remove a mark", backupstatus.Request{Action: backupstatus.ActionUnmark, Name: name})
+	return err
+}
+
+// BackupTopics returns the deleted topics that can be undeleted, and the running and the last restores of topics. Unless
+// name is empty, it returns only those with this name.
+func (c *Client) BackupTopics(ctx context.Context, name string) ([]backupstatus.DeletedTopic, []backupstatus.TopicRestore, error) {
+	a, err := c.requestBackup(ctx, "list deleted topics", backupstatus.Request{Action: backupstatus.ActionList, Name: name})
+	return append([]backupstatus.DeletedTopic{}, a.Deleted...), append([]backupstatus.TopicRestore{}, a.Restores...), err
+}
+
+// UndeleteTopic begins to bring a deleted topic back, with its settings and the offsets of groups. The cluster does the
+// work, and [Client.TopicRestore] follows it.
+func (c *Client) UndeleteTopic(ctx context.Context, name string, o backupstatus.TopicOptions) (backupstatus.TopicRestore, error) {
+	return c.requestRestore(ctx, "undelete topic "+name, backupstatus.Request{Action: backupstatus.ActionUndelete, Name: name, ID: newTopicID(), TopicOptions: o})
+}
+
+// RestoreTopic is like [Client.UndeleteTopic] for a topic as a point of the backup has it. Groups get their offsets only
+// if the topic keeps its name.
+func (c *Client) RestoreTopic(ctx context.Context, name string, o backupstatus.TopicOptions) (backupstatus.TopicRestore, error) {
+	return c.requestRestore(ctx, "restore topic "+name, backupstatus.Request{Action: backupstatus.ActionRestore, Name: name, ID: newTopicID(), TopicOptions: o})
+}
+
+// TopicRestore returns the state of the restore with an id.
+func (c *Client) TopicRestore(ctx context.Context, id string) (backupstatus.TopicRestore, error) {
+	return c.requestRestore(ctx, "ask for a restore", backupstatus.Request{Action: backupstatus.ActionList, ID: id})
+}
+
+// CancelTopicRestore ends the restore that is to make a topic, and deletes what that has copied.
+func (c *Client) CancelTopicRestore(ctx context.Context, name string) error {
+	_, err := c.requestBackup(ctx, "cancel the restore of topic "+name, backupstatus.Request{Action: backupstatus.ActionCancel, Name: name})
+	return err
+}
+
+func (c *Client) requestRestore(ctx context.Context, doing string, q backupstatus.Request) (backupstatus.TopicRestore, error) {
+	a, err := c.requestBackup(ctx, doing, q)
+	if err == nil && len(a.Restores) != 1 {
+		err = refuse("the cluster does not know the restore %s", q.ID)
+	}
+	if err != nil {
+		return backupstatus.TopicRestore{}, err
+	}
+	return a.Restores[0], nil
+}
+
+// newTopicID returns a random id that does not begin with a dash, like those of Kafka.
+func newTopicID() string {
+	var id wire.TopicID
+	rand.Read(id[:]) // never fails
+	id[0] &= 0x7f
+	return id.String()
+}
