@@ -86,7 +86,8 @@ var allowedImports = map[string]string{
 		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions/txn`,
 	"cluster/operate/backupstatus": "",
 	"storage/bucket":               "wire wire/batch wire/mutant storage/bucket/store storage/logcopy",
-	"storage/bucket/store":         "",
+	"storage/bucket/awskeys":       "",
+	"storage/bucket/store":         "storage/bucket/awskeys",
 	"cluster/buildinfo":            "",
 	"cluster/datadir":              "wire storage/vfs metadata metadata/quorum cluster/security/escape",
 	"cluster/e2e":                  "cluster/kraftgotest/port",
@@ -147,7 +148,7 @@ var allowedImports = map[string]string{
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":              "",
-	"cluster/security/clientlogin": "cluster/security/sasl cluster/security/tlskeys",
+	"cluster/security/clientlogin": "storage/bucket/awskeys cluster/security/sasl cluster/security/tlskeys",
 	"cluster/security/escape":      "",
 	"cluster/security/protection": `wire storage/vfs metadata metadata/config metadata/control metadata/feed cluster/admin
 		cluster/api cluster/auth cluster/datadir cluster/internal/peers/calls cluster/internal/peers/gossip

@@ -24,7 +24,7 @@ var Properties = []string{
 	"security.protocol", "sasl.mechanism", "sasl.jaas.config",
 	"sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.scope", "sasl.oauthbearer.client.credentials.client.id",
 	"sasl.oauthbearer.client.credentials.client.secret", "sasl.kerberos.service.name", loginHandlerProperty,
-	clientHandlerProperty, awsKeyID, awsSecretKey, awsSessionToken, awsRegion,
+	clientHandlerProperty, awsKeyID, awsSecretKey, awsSessionToken, awsRegion, awsInstanceRole,
 	"ssl.truststore.location", "ssl.truststore.type", "ssl.truststore.password", "ssl.truststore.certificates",
 	"ssl.keystore.location", "ssl.keystore.type", "ssl.keystore.password", "ssl.keystore.key", "ssl.keystore.certificate.chain",
 	"ssl.key.password", "ssl.endpoint.identification.algorithm", "ssl.enabled.protocols", "ssl.cipher.suites",

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
+	"github.com/kraftgo/kraftgo/storage/bucket/awskeys"
 )
 
 // This file has the IAM login of Amazon MSK. It has two forms: a mechanism of its own, and OAUTHBEARER
@@ -46,7 +47,8 @@ func isAmazonClass(name string) bool { return strings.Contains(name, "software.a
 // iamLogin is the mechanism of either form.
 type iamLogin struct {
 	keys     aws.Credentials
-	region   string // for brokers whose names have none; it may be empty
+	renewer  *awskeys.Source // replaces keys at each login; nil in a broker, and for keys that do not expire
+	region   string          // for brokers whose names have none; it may be empty
 	isBearer bool
 }
 
@@ -92,6 +94,13 @@ func (l iamLogin) Authenticate(ctx context.Context, address string) (clientsasl.
 	}
 	if l.isBearer {
 		host = "kafka." + region + ".amazonaws.com"
+	}
+	if l.renewer != nil {
+		keys, err := l.renewer.Get(ctx)
+		if err != nil {
+			return nil, nil, TokenError{err}
+		}
+		l.keys = aws.Credentials{AccessKeyID: keys.ID, SecretAccessKey: keys.Secret, SessionToken: keys.SessionToken}
 	}
 	signed, err := l.sign(ctx, host, region)
 	if err != nil {

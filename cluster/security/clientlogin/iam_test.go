@@ -10,11 +10,15 @@ import (
 	"io"
 	"maps"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -143,7 +147,8 @@ var iamForms = map[string]map[string]string{
 
 // setAWSEnvironment replaces all variables that the login reads.
 func setAWSEnvironment(t *testing.T, values map[string]string) {
-	for _, name := range strings.Fields("ACCESS_KEY_ID SECRET_ACCESS_KEY SESSION_TOKEN REGION DEFAULT_REGION PROFILE CONFIG_FILE SHARED_CREDENTIALS_FILE") {
+	for _, name := range strings.Fields("ACCESS_KEY_ID SECRET_ACCESS_KEY SESSION_TOKEN REGION DEFAULT_REGION PROFILE CONFIG_FILE SHARED_CREDENTIALS_FILE " +
+		"WEB_IDENTITY_TOKEN_FILE CONTAINER_CREDENTIALS_RELATIVE_URI CONTAINER_CREDENTIALS_FULL_URI CONTAINER_AUTHORIZATION_TOKEN_FILE EC2_METADATA_SERVICE_ENDPOINT") {
 		t.Setenv("AWS_"+name, values[name])
 	}
 }
@@ -215,6 +220,53 @@ func TestIAMLogins(t *testing.T) {
 	library := libraryaws.Auth{AccessKey: "LIB", SecretKey: "secret/of+LIB", SessionToken: "a+b"}.AsManagedStreamingIAMMechanism()
 	if got := tryIAM(t, address, []kgo.Opt{kgo.SASL(library)}, nil); got != "as LIB ap-south-1 a+b." {
 		t.Errorf("the client library's login: %s", got)
+	}
+}
+
+// A command logs in with a role, and renews its keys. A broker with the same environment never asks for them.
+func TestOnlyACommandUsesARole(t *testing.T) {
+	var requests atomic.Int32
+	roles := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, "/role") { // the instance's token, and its list of roles
+			fmt.Fprint(w, "role")
+			return
+		}
+		fmt.Fprintf(w, `{"Code": "Success", "AccessKeyId": "R%d", "SecretAccessKey": "secret/of+R%[1]d", "Token": "t", "Expiration": %q}`, requests.Add(1), time.Now().Format(time.RFC3339))
+	}))
+	defer roles.Close()
+	address, none := serveIAM(t), filepath.Join(t.TempDir(), "none")
+	for _, c := range []struct{ containerURI, instanceRole, want string }{
+		{roles.URL + "/role", "", "as R2 eu-west-1 t."}, {"", "true", "as R2 eu-west-1 t."}, {"", "", "aws.instanceRole=true"}, {"", "yes", "want true or false"},
+	} {
+		setAWSEnvironment(t, map[string]string{
+			"CONFIG_FILE": none, "SHARED_CREDENTIALS_FILE": none, "REGION": "eu-west-1", "CONTAINER_CREDENTIALS_FULL_URI": c.containerURI, "EC2_METADATA_SERVICE_ENDPOINT": roles.URL,
+		})
+		properties := map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "AWS_MSK_IAM", "sasl.jaas.config": "a.IAMLoginModule required;"}
+		if c.instanceRole != "" {
+			properties[awsInstanceRole] = c.instanceRole
+		}
+		requests.Store(0)
+		if _, err := PortableOptions(properties, nil); err == nil || requests.Load() > 0 {
+			t.Errorf("%v: a broker has the error %v after %d requests for keys, want an error and no request", c, err, requests.Load())
+		}
+		options, _, err := Options(properties)
+		if got := tryIAM(t, address, options, err); !strings.Contains(got, c.want) {
+			t.Errorf("%v: a command: %s; want %s", c, got, c.want)
+		}
+		if err != nil {
+			continue
+		}
+		portable, notes, err := Portable(properties)
+		if len(notes) != 1 {
+			t.Errorf("%v: the notes are %q, want one about temporary keys", c, notes)
+		}
+		want := fmt.Sprintf("as R%d eu-west-1 t.", requests.Load())
+		if err == nil {
+			options, err = PortableOptions(portable, nil)
+		}
+		if got := tryIAM(t, address, options, err); got != want {
+			t.Errorf("%v: a broker: %s; want the command's keys: %s", c, got, want)
+		}
 	}
 }
 

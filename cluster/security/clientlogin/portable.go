@@ -152,7 +152,7 @@ func encodeLogin(portable, properties map[string]string) (notes []string, err er
 
 // encodeIAMLogin adds the IAM login to portable, with the keys that the command finds.
 func encodeIAMLogin(portable, properties, login map[string]string) (notes []string, err error) {
-	keys, err := findAWSKeys(properties, login)
+	keys, _, err := findAWSKeys(properties, login)
 	maps.Copy(portable, keys)
 	mechanism := properties["sasl.mechanism"]
 	portable["sasl.mechanism"], portable["sasl.jaas.config"] = mechanism, JAASConfig("kraftgo", mechanism, nil)

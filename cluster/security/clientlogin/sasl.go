@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
+	"github.com/kraftgo/kraftgo/storage/bucket/awskeys"
 )
 
 // loginModules has, for each mechanism, the name of Kafka's login module without its package.
@@ -67,13 +68,15 @@ func saslOption(properties map[string]string, isPortable bool) (kgo.Opt, error) 
 	}
 	mechanism := properties["sasl.mechanism"]
 	if UsesIAM(properties) {
+		var renewer *awskeys.Source
 		if !isPortable {
-			if properties, err = findAWSKeys(properties, login); err != nil {
+			if properties, renewer, err = findAWSKeys(properties, login); err != nil {
 				return nil, err
 			}
 			properties["sasl.mechanism"] = mechanism
 		}
 		iam, err := newIAMLogin(properties)
+		iam.renewer = renewer
 		return kgo.SASL(iam), err
 	}
 	switch mechanism {

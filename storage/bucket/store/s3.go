@@ -11,9 +11,12 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/kraftgo/kraftgo/storage/bucket/awskeys"
 )
 
 // s3Tries is how often the library sends a request. Callers try again too, at their own pace.
@@ -22,6 +25,7 @@ const s3Tries = 3
 // s3 is a prefix in a bucket of a server that speaks S3.
 type s3 struct {
 	client         minio.Core
+	keys           *keyProvider
 	bucket, prefix string // the prefix is "" or ends with a slash
 }
 
@@ -43,29 +47,45 @@ func openS3(u *url.URL) (*s3, error) {
 	case role != "" && role != "true" && role != "false":
 		return nil, fmt.Errorf("the address of the bucket has instance-role=%s: want true or false", role)
 	}
+	keys := &keyProvider{source: awskeys.Source{MayAskInstance: query.Get("instance-role") == "true"}}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: credentials.NewChainCredentials(credentialSources(query.Get("instance-role") == "true")), Secure: endpoint.Scheme == "https",
+		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https",
 		Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")), MaxRetries: s3Tries,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the address of the bucket: %w", err)
 	}
-	return &s3{*client, u.Host, strings.TrimPrefix(strings.Trim(u.Path, "/")+"/", "/")}, nil
+	return &s3{*client, keys, u.Host, strings.TrimPrefix(strings.Trim(u.Path, "/")+"/", "/")}, nil
 }
 
-// credentialSources returns AWS's usual sources, in their order. The library's source for roles asks
-// the metadata address of a cloud's instance unless variables name another, so it needs one of these or
-// mayAskInstance.
-func credentialSources(mayAskInstance bool) []credentials.Provider {
-	sources := []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}}
-	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
-		mayAskInstance = mayAskInstance || os.Getenv(name) != ""
-	}
-	if mayAskInstance {
-		sources = append(sources, &credentials.IAM{})
-	}
-	return sources
+// keyProvider gives the library the keys of a source.
+type keyProvider struct {
+	source      awskeys.Source
+	isAnonymous atomic.Bool // the last request had no keys
 }
+
+// RetrieveWithCredContext implements [credentials.Provider]. Without any source, requests are not
+// signed, which some servers accept.
+func (p *keyProvider) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
+	keys, err := p.source.Get(cmp.Or(c.Context, context.Background()))
+	isAnonymous := errors.Is(err, awskeys.ErrNoSource)
+	p.isAnonymous.Store(isAnonymous)
+	switch {
+	case isAnonymous:
+		return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
+	case errors.Is(err, ErrNotFound): // a missing file with a token must not pass for a missing object
+		return credentials.Value{}, errors.New(err.Error())
+	}
+	return credentials.Value{AccessKeyID: keys.ID, SecretAccessKey: keys.Secret, SessionToken: keys.SessionToken, SignerType: credentials.SignatureV4}, err
+}
+
+// Retrieve implements [credentials.Provider].
+func (p *keyProvider) Retrieve() (credentials.Value, error) {
+	return p.RetrieveWithCredContext(&credentials.CredContext{})
+}
+
+// IsExpired implements [credentials.Provider]. The source keeps the keys, so the library need not.
+func (*keyProvider) IsExpired() bool { return true }
 
 // explain adds the next step to an error of the server. The parameter right is what the request needs.
 func (s *s3) explain(err error, right, name string) error {
@@ -79,6 +99,9 @@ func (s *s3) explain(err error, right, name string) error {
 		return fmt.Errorf("the server has no bucket %s: create it, or correct the address", s.bucket)
 	case answer.Code == minio.InvalidAccessKeyID || answer.Code == minio.SignatureDoesNotMatch:
 		return fmt.Errorf("the server refuses the credentials (%s): check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the region", answer.Code)
+	case answer.StatusCode == http.StatusForbidden && s.keys.isAnonymous.Load():
+		return fmt.Errorf("the server denies %s for %s/%s%s, and %w: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add instance-role=true to the address for the role of this instance",
+			right, s.bucket, s.prefix, name, awskeys.ErrNoSource)
 	case answer.StatusCode == http.StatusForbidden:
 		return fmt.Errorf("the server denies %s for %s/%s%s (%w): give credentials with that right, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", right, s.bucket, s.prefix, name, err)
 	}

@@ -5,13 +5,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 func list(ctx context.Context, s Store, folder, after string) (names []string, err error) {
@@ -91,13 +91,38 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
-func TestTheInstanceIsAskedOnlyOnRequest(t *testing.T) {
-	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
-		t.Setenv(name, "")
+// The error of a request names what is wrong with the credentials, and never means a missing object.
+func TestS3ExplainsItsCredentials(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case strings.HasPrefix(r.URL.Path, "/latest/"): // the metadata of an instance; each of its steps accepts this
+			fmt.Fprint(w, `{"Code": "Success", "AccessKeyId": "ROLE", "SecretAccessKey": "s"}`)
+		case strings.Contains(r.Header.Get("Authorization"), "Credential=ROLE/"):
+			w.WriteHeader(http.StatusNoContent)
+		default:
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer server.Close()
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
 	}
-	for _, want := range []bool{false, true} {
-		if got := slices.ContainsFunc(credentialSources(want), func(p credentials.Provider) bool { _, ok := p.(*credentials.IAM); return ok }); got != want {
-			t.Errorf("with instance-role=%v, the sources have the role: %v", want, got)
+	none := filepath.Join(t.TempDir(), "none")
+	for name, value := range map[string]string{"CONFIG_FILE": none, "SHARED_CREDENTIALS_FILE": none, "ENDPOINT_URL_STS": server.URL, "EC2_METADATA_SERVICE_ENDPOINT": server.URL} {
+		t.Setenv("AWS_"+name, value)
+	}
+	for _, c := range []struct{ option, tokenFile, want string }{
+		{"", "", "no AWS credentials are configured"}, {"&instance-role=true", "", "<nil>"}, {"&instance-role=true", none, "AWS_WEB_IDENTITY_TOKEN_FILE: open " + none},
+	} {
+		t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", c.tokenFile)
+		s, _, err := Open("s3://backups/p?region=r&endpoint=" + server.URL + c.option)
+		if err == nil {
+			err = s.Delete(t.Context(), "a")
+		}
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%v: got the error %v, want %q", c, err, c.want)
 		}
 	}
 }
