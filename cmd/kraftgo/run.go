@@ -82,7 +82,11 @@ func chooseStart(ctx context.Context, c *cli.Context, conf *cluster.Config) (sta
 	if err != nil {
 		return choosing, err
 	}
-	return settle(ctx, conf, b)
+	mode, err := settle(ctx, conf, b)
+	if mode == founding && conf.Settings[config.PodName] != "" {
+		err = checkBucketIsNew(ctx, conf.Settings)
+	}
+	return mode, err
 }
 
 // settle waits until it is clear how a node starts.
