@@ -36,6 +36,8 @@ extraEnv: [{name: TZ, value: UTC}]
 extraVolumes: [{name: keytab, secret: {secretName: keytab}}]
 extraVolumeMounts: [{name: keytab, mountPath: /keytab}]
 hooks: {drainThrottle: 50MB}
+backup: {address: /backup/second, window: 30d, keySecret: backup-key, credentialsSecret: aws, claim: backups}
+restore: {address: "s3://backups/first?region=eu-west-1", at: 2026-12-27T10:00:00Z}
 `
 
 const ownSecrets = "secrets: {nodes: my-nodes, password: my-password, certificate: my-tls}\n"
@@ -82,6 +84,7 @@ type chartPod struct {
 
 type chartObject struct {
 	Kind     string
+	Data     map[string]string
 	Metadata struct {
 		Name        string
 		Annotations map[string]string

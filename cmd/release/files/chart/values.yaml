@@ -35,6 +35,20 @@ storage:
   className: "" # "": the default class
   extra: [] # further volumes of each node, such as {name: disk2, size: 1Ti, className: fast}
 
+# A continuous backup to a bucket ('kraftgo manual kubernetes#back-up-and-restore'). A restore uses the Secrets and the claim too.
+backup:
+  address: "" # s3://BUCKET/PREFIX, or /backup/NAME in the claim. none ends a backup
+  window: "" # how long points are kept, such as 30d. "": 7 days
+  keySecret: "" # your own Secret with the key named key, which encrypts the backup. The chart never makes or deletes it
+  credentialsSecret: "" # a Secret with variables, such as AWS_ACCESS_KEY_ID. For a role, use serviceAccountAnnotations
+  claim: "" # an existing claim that all nodes can write (ReadWriteMany). It is mounted at /backup
+
+# Found the cluster from a backup. The volumes must be new, and backup.address another prefix or none.
+restore:
+  address: ""
+  at: "" # the newest point at or before this time, such as 2026-12-27T10:00:00Z. "": the newest point
+  point: 0 # in place of at: the point with this number, also if it is loose
+
 # The node keeps its heap below the limit, and the rest is for the page cache.
 resources:
   requests: {cpu: "1", memory: 2Gi}

@@ -27,9 +27,9 @@ tolerations: {{ toJson . }}
 {{- end }}
 {{- end }}
 
-{{/* The user's settings as arguments. Numbers must not get an exponent, and Kubernetes must not expand $(...). */}}
+{{/* The user's settings and those of the backup, as arguments. Numbers must not get an exponent, and Kubernetes must not expand $(...). */}}
 {{- define "kraftgo.settings" -}}
-{{- range $name, $value := .Values.settings }}
+{{- range $name, $value := merge (include "kraftgo.backupSettings" . | fromJson) (.Values.settings | default dict) }}
 {{- $texts := list }}
 {{- range kindIs "slice" $value | ternary $value (list $value) }}
 {{- $texts = append $texts (kindIs "string" . | ternary . (toJson .)) }}

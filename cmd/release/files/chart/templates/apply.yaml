@@ -41,6 +41,9 @@ spec:
             - kubernetes
             - wait
             - --out=/work/admin.properties
+            {{- if (.Values.restore | default dict).address }}
+            - --wait=168h # no broker serves until the restore is done
+            {{- end }}
             {{- include "kraftgo.hookArguments" . | nindent 12 }}
           volumeMounts:
             - {name: login, mountPath: /login, readOnly: true}

@@ -1,5 +1,7 @@
 {{- $name := include "kraftgo.name" . }}
 {{- $v := .Values }}
+{{- $backup := $v.backup | default dict }}
+{{- $restore := include "kraftgo.restoreState" . | fromJson }}
 
 {{- /* Refusals that the schema cannot express. */}}
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$" $name) }}
@@ -31,7 +33,10 @@
 {{- if and (eq $v.rack.from "pod") (not (has $v.rack.label (list "topology.kubernetes.io/zone" "topology.kubernetes.io/region"))) }}
 {{- fail "rack.label: Kubernetes copies only the labels of the zone and the region to pods. Use rack.from=machine" }}
 {{- end }}
+{{- include "kraftgo.checkBackup" . }}
 {{- $volumes := list "data" "nodes" "password" "authority" "certificate" "outside" "account" }}
+{{- if $backup.keySecret }}{{ $volumes = append $volumes "backup-key" }}{{ end }}
+{{- if $backup.claim }}{{ $volumes = append $volumes "backup-claim" }}{{ end }}
 {{- range concat $v.storage.extra $v.extraVolumes }}
 {{- if has .name $volumes }}
 {{- fail (printf "storage.extra, extraVolumes: the pod has a volume with the name %s already. Choose another name" .name) }}
@@ -50,6 +55,12 @@
 {{- if and .Release.IsInstall (lt (int $v.replicas) (int $before.replicas)) }}
 {{- fail (printf "replicas: the cluster in the volumes data-%s-N has %s nodes. Install it with replicas=%[2]s; an upgrade to fewer then drains the others" $name $before.replicas) }}
 {{- end }}
+{{- /* Nodes with data ignore a restore. An upgrade may correct one that no node has completed. */}}
+{{- if and $restore.restoreAddress (ne (toJson $restore) (pick $before "restoreAddress" "restoreTime" "restorePoint" | toJson)) }}
+{{- if or .Release.IsInstall (not $before.restoreAddress) (dig "status" "readyReplicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace $name)) }}
+{{- fail (printf "restore: a restore needs new volumes, and data-%s-N exist. Restore under another name, or uninstall and delete these claims first. To keep their cluster, remove the values of restore" $name) }}
+{{- end }}
+{{- end }}
 {{- range splitList "," ($before.extraVolumes | default "") | compact }}
 {{- if not (has . $extra) }}
 {{- fail (printf "storage.extra: the nodes have records in their volumes %s-%s-N. Keep the entry with the name %[1]s" . $name) }}
@@ -60,7 +71,7 @@
 {{- if ne $before.storage (toJson $v.storage) }}
 {{- fail (printf "storage: Kubernetes does not let a StatefulSet change its volumes, which are %s. 'kraftgo manual kubernetes#larger-or-further-volumes' has the steps" $before.storage) }}
 {{- end }}
-{{- range $value, $secret := merge (dict "apply.passwordSecret" $v.apply.passwordSecret "outside.certificateSecret" $v.outside.certificateSecret) $v.secrets }}
+{{- range $value, $secret := merge (dict "apply.passwordSecret" $v.apply.passwordSecret "outside.certificateSecret" $v.outside.certificateSecret "backup.keySecret" $backup.keySecret "backup.credentialsSecret" $backup.credentialsSecret) $v.secrets }}
 {{- if and $secret (not (lookup "v1" "Secret" $.Release.Namespace $secret)) }}
 {{- fail (printf "%s: there is no Secret %s. Create it first" (contains "." $value | ternary $value (print "secrets." $value)) $secret) }}
 {{- end }}
@@ -73,7 +84,7 @@
 {{- end }}
 {{- end }}
 {{- end }}
-# The pods read the number of nodes from here, so that another number does not restart them.
+# The pods read the number of nodes from here, so that another number does not restart them. The same holds for a restore.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -84,3 +95,6 @@ data:
   secure: {{ quote $v.secure }}
   storage: {{ toJson $v.storage | quote }}
   extraVolumes: {{ join "," $extra | quote }}
+  {{- if $restore.restoreAddress }}
+  {{- toYaml $restore | nindent 2 }}
+  {{- end }}

@@ -1,6 +1,7 @@
 {{- $name := include "kraftgo.name" . }}
 {{- $namespace := .Release.Namespace }}
 {{- $v := .Values }}
+{{- $backup := $v.backup | default dict }}
 {{- $protocol := ternary "SASL_SSL" "PLAINTEXT" $v.secure }}
 {{- $scheme := ternary "HTTPS" "HTTP" $v.secure }}
 {{- $hasOutside := ne $v.outside.type "none" }}
@@ -129,9 +130,20 @@ spec:
             {{- if $v.secure }}
             - {name: KRAFTGO_COMMAND_CONFIG, value: /data/admin.properties} # for 'kubectl exec'
             {{- end }}
+            {{- if $backup.keySecret }}
+            # Only a founder uses these. A container reads them at each start, so a correction needs no new pod.
+            {{- range $variable, $key := dict "URL" "restoreAddress" "TIME" "restoreTime" "POINT" "restorePoint" }}
+            - name: KRAFTGO_CLUSTER_RESTORE_{{ $variable }}
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-state, key: {{ $key }}, optional: true}}
+            {{- end }}
+            {{- end }}
             {{- range $v.extraEnv }}
             - {{ toJson . }}
             {{- end }}
+          {{- with $backup.credentialsSecret }}
+          envFrom:
+            - secretRef: {name: {{ quote . }}}
+          {{- end }}
           ports:
             - {name: clients, containerPort: 9092}
             - {name: internal, containerPort: 9093}
@@ -142,6 +154,7 @@ spec:
             {{- end }}
             - {name: admin, containerPort: 9644}
           # A node may wait for the others, or read a long log, before it serves. It has an hour.
+          # A restore may take longer: /healthz answers while it runs.
           startupProbe:
             httpGet: {path: /healthz, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 2
@@ -172,6 +185,16 @@ spec:
             {{- if and $hasOutside $v.outside.certificateSecret }}
             - {name: outside, mountPath: /secrets/outside, readOnly: true}
             {{- end }}
+            {{- if $backup.keySecret }}
+            - {name: backup-key, mountPath: /secrets/backup, readOnly: true}
+            {{- end }}
+            {{- if $backup.claim }}
+            - {name: backup-claim, mountPath: /backup}
+            {{- if hasPrefix "/" $backup.address }}
+            # The directory must exist, and Kubernetes makes a subPath.
+            - {name: backup-claim, mountPath: {{ clean $backup.address | quote }}, subPath: {{ clean $backup.address | trimPrefix "/backup/" | quote }}}
+            {{- end }}
+            {{- end }}
             {{- range $v.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -191,6 +214,14 @@ spec:
               - serviceAccountToken: {path: token, expirationSeconds: 600}
               - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
               - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+        {{- end }}
+        {{- with $backup.keySecret }}
+        - name: backup-key
+          secret: {secretName: {{ quote . }}, defaultMode: 0440, items: [{key: key, path: key}]}
+        {{- end }}
+        {{- with $backup.claim }}
+        - name: backup-claim
+          persistentVolumeClaim: {claimName: {{ quote . }}}
         {{- end }}
         {{- range $v.extraVolumes }}
         - {{ toJson . }}
