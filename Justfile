@@ -174,6 +174,11 @@ bench-mirror *ARGS: build
     cluster/e2e/clients/install connect
     go run ./cmd/bench mirror -kraftgo bin/kraftgo {{ARGS}}
 
+# what a backup costs producers, how fast it and a restore are, and in simulated time the points of large clusters
+bench-backup *ARGS: build
+    go run ./cmd/bench backup -kraftgo bin/kraftgo {{ARGS}}
+    SCALE_BROKERS=100 SCALE_PARTITIONS=10000 go test -tags synctests ./cluster/simnodes -count 1 -run ScaleOf -v -timeout 1h
+
 # the console with 10,000 topics and groups and a topic of 2 GB, and what it costs while it is not opened
 bench-console *ARGS: build
     go run ./cmd/bench console -kraftgo bin/kraftgo {{ARGS}}

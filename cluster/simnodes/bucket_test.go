@@ -8,6 +8,7 @@ import (
 	"iter"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
@@ -20,6 +21,7 @@ type simBucket struct {
 	// onDelete is called before an object is deleted.
 	onDelete func(name string)
 	requests chan *simNode // gets the node of each request while somebody waits
+	count    atomic.Int64  // of all requests
 
 	mu     sync.Mutex // no other lock is taken under it
 	random *rand.Rand
@@ -39,6 +41,7 @@ func (b *simBucket) setFault(fault string, share float64) {
 
 // begin waits for the time of a request. It returns the request's fault, and a random number.
 func (b *simBucket) begin(ctx context.Context) (fault string, number int, err error) {
+	b.count.Add(1)
 	b.mu.Lock()
 	if number = b.random.IntN(1 << 30); b.random.Float64() < b.share {
 		fault = b.fault

@@ -32,6 +32,7 @@ func TestChartPassesARestoreWithoutChangingThePods(t *testing.T) {
 	for restore, want := range map[string][3]string{
 		"address: s3://b/second-old":                                {"s3://b/second-old", "", ""},
 		"address: 's3://b/second?endpoint=https://h'":               {"s3://b/second?endpoint=https://h", "", ""},
+		"address: s3://b/first, point: before-migration":            {"s3://b/first", "", "before-migration"},
 		"address: s3://b/first, point: 12345678":                    {"s3://b/first", "", "12345678"},
 		"address: s3://b/first, at: 2026-12-27T10:00:00Z":           {"s3://b/first", "2026-12-27T10:00:00.999Z", ""},
 		"address: s3://b/first, at: '2026-12-27T10:00:00.25+01:00'": {"s3://b/first", "2026-12-27T10:00:00.25+01:00", ""},

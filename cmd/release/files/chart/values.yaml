@@ -47,7 +47,7 @@ backup:
 restore:
   address: ""
   at: "" # the newest point at or before this time, such as 2026-12-27T10:00:00Z. "": the newest point
-  point: 0 # in place of at: the point with this number, also if it is loose
+  point: 0 # in place of at: the point with this mark, or with this number, also if it is loose
 
 # The node keeps its heap below the limit, and the rest is for the page cache.
 resources:

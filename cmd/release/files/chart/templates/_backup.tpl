@@ -16,7 +16,7 @@ The values backup and restore may be missing: 'helm upgrade --reuse-values' take
 {{- define "kraftgo.restoreState" -}}
 {{- $restore := .Values.restore | default dict }}
 {{- $time := regexReplaceAll "(T[0-9:]{8})([Z+-])" ($restore.at | default "") "${1}.999${2}" }}
-{{- $point := empty $restore.point | ternary "" (int64 $restore.point | toString) }}
+{{- $point := empty $restore.point | ternary "" (kindIs "string" $restore.point | ternary $restore.point (int64 $restore.point | toString)) }}
 {{- dict "restoreAddress" ($restore.address | default "") "restoreTime" $time "restorePoint" $point | toJson }}
 {{- end }}
 

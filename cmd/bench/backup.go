@@ -1,0 +1,129 @@
+package main
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// backupCommand measures what a backup costs producers, and how fast it and a restore are. The bucket is a directory.
+func backupCommand(args []string) error {
+	flags := flag.NewFlagSet("backup", flag.ContinueOnError)
+	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
+	pairs := flags.Int("pairs", 3, "pairs of runs with and without a backup")
+	seconds := flags.Int("seconds", 120, "of each of these runs")
+	interval := flags.Duration("interval", 30*time.Second, "between the points of these runs")
+	buckets := flags.String("buckets", "", "a directory for the buckets, which should be on another disk than the nodes' data")
+	sizes := flags.String("gb", "0.5,5", "the sizes in GB that are backed up and restored")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	for pair := range *pairs {
+		for _, isOn := range []bool{pair%2 == 1, pair%2 == 0} {
+			if err := withBucket(*buckets, func(dir, bucket, key string) error {
+				var args []string
+				if isOn {
+					args = []string{"--bucket", bucket, "--bucket-key-file", key, "--set", fmt.Sprint("cluster.bucket.interval.ms=", interval.Milliseconds())}
+				}
+				return measureBackupLatency(*binary, dir, bucket, *seconds, args)
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	for size := range strings.FieldsFuncSeq(*sizes, func(r rune) bool { return r == ',' }) {
+		gigabytes, err := strconv.ParseFloat(size, 64)
+		if err != nil {
+			return fmt.Errorf("-gb: %w", err)
+		}
+		if err := withBucket(*buckets, func(dir, bucket, key string) error { return measureBackupSpeed(*binary, dir, bucket, key, gigabytes) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withBucket calls f with a directory for nodes, an empty bucket below a parent directory, and a key file.
+func withBucket(parent string, f func(dir, bucket, key string) error) error {
+	dir, err := os.MkdirTemp("", "backup-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	bucket, err := os.MkdirTemp(parent, "bucket-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(bucket)
+	if err := os.WriteFile(dir+"/key", []byte(rand.Text()+rand.Text()), 0o600); err != nil {
+		return err
+	}
+	return f(dir, bucket, dir+"/key")
+}
+
+func countPoints(bucket, kind string) int {
+	names, _ := filepath.Glob(bucket + "/points/*-" + kind) // the pattern is valid
+	return len(names)
+}
+
+func measureBackupLatency(binary, dir, bucket string, seconds int, args []string) error {
+	b, err := startKraftgoCluster(binary, dir+"/node", 3, args...)
+	if err != nil {
+		return err
+	}
+	m, err := b.run(-1, "acks", "-size", "1024", "-rate", "20000", "-replicas", "3", "-seconds", strconv.Itoa(seconds))
+	fmt.Printf("backup %t: p50 %.1f ms, p99 %.1f ms, p99.9 %.1f ms, broker CPU %.1f s; %d exact points, %d loose\n",
+		args != nil, m.P50, m.P99, m.P999, m.BrokerCPU, countPoints(bucket, "exact"), countPoints(bucket, "loose"))
+	return errors.Join(err, b.stop())
+}
+
+func measureBackupSpeed(binary, dir, bucket, key string, gigabytes float64) error {
+	// run starts a node, and stops it after f. It returns how long that took, and the most memory that the node had.
+	run := func(data string, f func(*broker) error, args ...string) (seconds, megabytes float64, _ error) {
+		begin := time.Now()
+		b, err := startKraftgo(binary, data, -1, append(args, "--internal", "127.0.0.1:0", "--gossip", "127.0.0.1:0")...)
+		if err != nil {
+			return 0, 0, err
+		}
+		err = f(b)
+		seconds = since(begin)
+		status, statusErr := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.pids[0]))
+		kilobytes, _ := strconv.ParseFloat(string(bytes.TrimSpace(peakMemory.ReplaceAll(status, []byte("$1")))), 64)
+		return seconds, kilobytes * 1024 / 1e6, errors.Join(err, statusErr, b.stop())
+	}
+	if _, _, err := run(dir+"/old", func(b *broker) error {
+		_, err := b.run(-1, "produce", "-size", "1024", "-records", strconv.Itoa(int(gigabytes*1e9/1024)))
+		return err
+	}, "init"); err != nil {
+		return err
+	}
+	_, idle, err := run(dir+"/old", func(*broker) error { pause(2 * time.Second); return nil }, "start")
+	if err != nil {
+		return err
+	}
+	seconds, peak, err := run(dir+"/old", func(*broker) error {
+		for end := time.Now().Add(time.Hour); countPoints(bucket, "exact") == 0; pause(50 * time.Millisecond) {
+			if time.Now().After(end) {
+				return errors.New("there is no exact point after an hour")
+			}
+		}
+		return nil
+	}, "start", "--bucket", bucket, "--bucket-key-file", key, "--set", "cluster.bucket.interval.ms=1000")
+	if err = errors.Join(err, os.RemoveAll(dir+"/old")); err != nil {
+		return err
+	}
+	fmt.Printf("%.1f GB: backup %.0f MB/s, with %.0f MB more memory", gigabytes, gigabytes*1e3/seconds, peak-idle)
+	seconds, peak, err = run(dir+"/new", func(*broker) error { return nil }, "init", "--restore", bucket, "--bucket-key-file", key)
+	fmt.Printf("; restore %.0f MB/s, with %.0f MB more\n", gigabytes*1e3/seconds, peak-idle)
+	return err
+}
+
+var peakMemory = regexp.MustCompile(`(?s).*VmHWM:\s*(\d+) kB.*`)
