@@ -68,7 +68,7 @@ var allowedImports = map[string]string{
 		cluster/security/quota cluster/security/sasl cluster/settings cluster/shares cluster/backup storage/bucket`,
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
-		cluster/schemas cluster/security/escape`,
+		cluster/operate/backupstatus cluster/schemas cluster/security/escape`,
 	"cluster/admin/proxy":      "",
 	"cluster/admin/dashboards": "",
 	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",

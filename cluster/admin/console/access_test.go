@@ -35,8 +35,12 @@ import (
 func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
-	w := startWorld(t, 2, true, nil)
+	w := startWorld(t, 2, true, withBackup(t, nil))
 	w.fill()
+	w.createTopic("erased", 1, 1)
+	w.mark("drill")
+	_, err := w.admin.DeleteTopic(w.ctx, "erased")
+	w.check(err)
 	w.openTransaction(hostileTxn, "single")
 	w.startMirror()
 	w.fillQueue()
@@ -67,9 +71,10 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		"GET /transactions":            {"/transactions", []string{hostileTxn}},
 		"GET /mirrors":                 {"/mirrors", []string{"following"}},
 		"GET /mirror":                  {"/mirror?name=old", []string{"following", "rescued", hostileUser}},
+		"GET /backup":                  {"/backup", []string{w.bucket, "drill", "erased"}},
 		"GET /change/{kind}":           {"/change/add-partitions?topic=single", []string{"It has 1 now"}},
 	}
-	probes["GET /review"] = probe{"/review?" + applyForm(admin.do("/change/delete-topic?topic=single", nil), "").Encode(), []string{"for good"}}
+	probes["GET /review"] = probe{"/review?" + applyForm(admin.do("/change/delete-topic?topic=single", nil), "").Encode(), []string{"can be brought back"}}
 	for _, route := range console.Routes() {
 		method, path, _ := strings.Cut(route, " ")
 		p, ok := probes[route]
@@ -92,7 +97,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		}
 		if route != "GET /change/{kind}" && route != "GET /review" {
 			w.grantOnly(route, map[string][]string{
-				"TOPIC": {"orders", "single", "rescued"}, "GROUP": {hostileGroup, hostileShare}, "ID": {hostileTxn}, "LETTERS": {"dlq.jobs"},
+				"TOPIC": {"orders", "single", "rescued", "erased"}, "GROUP": {hostileGroup, hostileShare}, "ID": {hostileTxn}, "LETTERS": {"dlq.jobs"},
 			})
 			if r := least.want(p.path, p.secrets...); strings.Contains(r.body, `role="alert"`) {
 				t.Errorf("%s with the least rights has an error: %s", route, r.text())
@@ -116,6 +121,10 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	admin.headers = nil
 	viewer.want("/topics/orders/records", "kraftgo acl grant viewer read topic orders")
 	viewer.wantText(viewer.do("/change/create-topic", values("name", "fresh")), http.StatusUnprocessableEntity, "kraftgo acl grant viewer create,describe topic fresh")
+	viewer.want("/backup", "kraftgo acl grant viewer describe,describe-configs cluster")
+	viewer.want("/change/delete-topic?topic=orders", "cannot tell whether the topic can be brought back: that needs the rights")
+	w.grant("viewer", "describe cluster")
+	viewer.want("/backup", "kraftgo acl grant viewer describe,describe-configs cluster", "no deleted topic that you may see")
 	nobody.do("/measure", values())
 	nobody.want("/", "with measurements of 0 nodes")
 	for _, path := range []string{"/login", "/logout"} {

@@ -94,7 +94,7 @@ func (w *world) broker3() operate.Broker {
 }
 
 func (w *world) actions() []action {
-	return slices.Concat(w.topicActions(), w.groupActions(), w.shareActions(), w.securityActions(), w.brokerActions(), w.mirrorActions())
+	return slices.Concat(w.topicActions(), w.groupActions(), w.shareActions(), w.securityActions(), w.brokerActions(), w.mirrorActions(), w.backupActions())
 }
 
 func (w *world) topicActions() []action {

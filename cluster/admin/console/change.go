@@ -36,6 +36,7 @@ var changeKinds = map[string]changeKind{
 	"change-replicas": {"Topics", "Change the replicas of", "topic", replicasFields, planReplicas, "alter cluster; describe topic TOPIC"},
 	"trim":            {"Topics", "Trim", "topic", trimFields, planTrim, "delete topic TOPIC"},
 	"delete-topic":    {"Topics", "Delete topic", "topic", nil, planDeleteTopic, "delete topic TOPIC"},
+	"restore":         {"Topics", "Restore a copy of", "topic", restoreFields, planRestore, "alter cluster; describe topic TOPIC"},
 	"produce":         {"Topics", "Write a record to", "topic", produceFields, planProduce, "produce topic TOPIC"},
 	"send-again":      {"Topics", "Send again a record of", "topic", sendAgainFields, planSendAgain, "read topic TOPIC; write topic TARGET"},
 	"reset":           {"Groups", "Reset the offsets of", "group", resetFields, planReset, "read group GROUP; read topic TOPIC"},
@@ -61,19 +62,24 @@ var changeKinds = map[string]changeKind{
 	"cut-over":        {"Mirrors", "Cut over from mirror", "mirror", nil, planCutOver, "alter cluster; describe topic TOPIC"},
 	"fail-over":       {"Mirrors", "Fail over from mirror", "mirror", nil, planFailOver, "alter cluster; describe topic TOPIC"},
 	"delete-mirror":   {"Mirrors", "Delete mirror", "mirror", nil, planDeleteMirror, "alter cluster"},
+	"mark":            {"Backup", "Mark a point", "", markFields, planMark, "alter cluster"},
+	"unmark":          {"Backup", "Remove mark", "name", nil, planUnmark, "alter cluster"},
+	"undelete":        {"Backup", "Undelete topic", "topic", undeleteFields, planUndelete, "alter cluster; describe topic TOPIC"},
+	"cancel-restore":  {"Backup", "Cancel the restore of", "topic", nil, planCancelRestore, "alter cluster"},
 }
 
 // change is a plan that waits for its confirmation.
 type change struct {
-	Command string // the kraftgo command that does the same
-	Done    string // what the next page says
-	summary string
-	preview *table
-	notes   []string
-	button  string
-	confirm string                      // the name that must be typed; "": the change destroys nothing
-	next    string                      // the URL of the next page
-	apply   func(context.Context) error // nil: there is nothing to do. It may set Done and next
+	Command  string // the kraftgo command that does the same
+	Done     string // what the next page says
+	DoneLink link   // what the next page offers besides; may be empty
+	summary  string
+	preview  *table
+	notes    []string
+	button   string
+	confirm  string                      // the name that must be typed; "": the change destroys nothing
+	next     string                      // the URL of the next page
+	apply    func(context.Context) error // nil: there is nothing to do. It may set Done, DoneLink and next
 
 	topics   []string // that the plan is for, besides the one in the URL
 	topicIDs map[string]kadm.TopicID
@@ -191,7 +197,8 @@ func reviewChange(v *visit) {
 	defer cancel()
 	c, err := changeKinds[kind].plan(ctx, v, v.r.PostForm)
 	if err == nil && c.apply != nil {
-		if changeKinds[kind].subject == "topic" {
+		// The topics of the page Backup are deleted, or do not exist yet.
+		if k := changeKinds[kind]; k.subject == "topic" && k.section != "Backup" {
 			c.topics = append(c.topics, v.param("topic"))
 		}
 		c.topicIDs, err = v.topicIDs(ctx, c.topics)
@@ -292,7 +299,7 @@ func applyChange(v *visit) {
 	case <-ctx.Done():
 	}
 	next, _ := url.Parse(c.next) // the console has made it
-	redirect(v.w, v.r, changeParams(next, "done", v.results.add(&change{Command: c.Command, Done: c.Done}, len(c.Command))))
+	redirect(v.w, v.r, changeParams(next, "done", v.results.add(&change{Command: c.Command, Done: c.Done, DoneLink: c.DoneLink}, len(c.Command))))
 }
 
 // topicIDs returns the ids by which a plan notices that its topics are other ones with the same names.

@@ -123,6 +123,7 @@ var pageRoutes = map[string]func(*visit){
 	"GET /transactions":            transactionsPage,
 	"GET /mirrors":                 mirrorsPage,
 	"GET /mirror":                  mirrorPage,
+	"GET /backup":                  backupPage,
 	"POST /measure":                measureNodes,
 	"GET /change/{kind}":           changeForm,
 	"POST /change/{kind}":          reviewChange,

@@ -124,7 +124,7 @@ func parseTemplates(base string) *template.Template {
 	}
 	assetVersion := hex.EncodeToString(version.Sum(nil)[:6])
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"line": escape.Line, "prose": splitCommands, "sections": func() []section { return sections },
+		"line": escape.Line, "prose": splitCommands, "problemURL": problemURL, "sections": func() []section { return sections },
 		"asset": func(name string) string { return "/static/" + name + "?v=" + assetVersion },
 		"at": func(path string) string {
 			if path == "" {
@@ -145,6 +145,7 @@ var sections = []section{
 	{"Security", "/security", "M12 3l8 3v6c0 4.5-3.5 7.5-8 9-4.5-1.5-8-4.5-8-9V6z"},
 	{"Transactions", "/transactions", "M4 8h15l-4-4M20 16H5l4 4"},
 	{"Mirrors", "/mirrors", "M9 9h11v11H9zM15 5.5V4H4v11h1.5"},
+	{"Backup", backupURL, "M3 4h18v5H3zM5 9v11h14V9M10 13h4"},
 }
 
 func (v *visit) render(name string, data any) {

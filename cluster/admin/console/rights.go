@@ -28,6 +28,7 @@ var pageGrants = map[string]string{
 	"GET /transactions":            "describe transactional-id ID",
 	"GET /mirrors":                 "describe cluster",
 	"GET /mirror":                  "describe cluster; describe topic TOPIC",
+	"GET /backup":                  "describe,describe-configs cluster; describe topic TOPIC",
 }
 
 // grantNames returns the session's user, and the names in the URL and in a form, which may be nil.

@@ -29,7 +29,7 @@ func TestScreenshots(t *testing.T) {
 		t.Skip("needs CONSOLE_SCREENSHOTS")
 	}
 	seconds, _ := strconv.Atoi(os.Getenv("CONSOLE_SECONDS")) // 0 after an error
-	w := startWorld(t, 3, true, map[string]string{"offsets.topic.replication.factor": "3", "transaction.state.log.replication.factor": "3", "min.insync.replicas": "2"})
+	w := startWorld(t, 3, true, withBackup(t, map[string]string{"offsets.topic.replication.factor": "3", "transaction.state.log.replication.factor": "3", "min.insync.replicas": "2"}))
 	b := w.openBrowser()
 	b.shoot(dir, "login", "/login")
 	b.submit("form", values("user", "admin", "password", w.password))
@@ -45,6 +45,7 @@ func TestScreenshots(t *testing.T) {
 		{"record", "/topics/orders/record?partition=1&offset=12"}, {"groups", "/groups"}, {"group", "/group?name=invoicing"}, {"brokers", "/brokers"},
 		{"security", "/security?who=billing&what=read&type=topic&name=orders"}, {"transactions", "/transactions"}, {"create", "/change/create-topic"}, {"kick", "/change/kick?group=invoicing"},
 		{"mirrors", "/mirrors"}, {"mirror", "/mirror?name=old"}, {"cut-over", "/change/cut-over?mirror=old"}, {"fail-over", "/change/fail-over?mirror=old"},
+		{"backup", "/backup"}, {"restore", "/change/restore?topic=orders"}, {"delete", "/change/delete-topic?topic=orders"},
 	}
 	for _, p := range pages {
 		b.shoot(dir, p[0], p[1])

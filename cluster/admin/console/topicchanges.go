@@ -142,7 +142,7 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 			now = cell{Text: *settings[i].Value, Tone: "mono"}
 		}
 		if key == "cleanup.policy" || strings.Contains(key, "retention.") && !keepsMore(now.Text, after.Text) {
-			c.confirm, c.notes = name, []string{"With these settings the brokers may delete records at once, which cannot be undone."}
+			c.confirm = name
 		}
 		for _, value := range []*cell{&now, &after} {
 			if readable := readableValue(key, value.Text); readable != "" {
@@ -157,6 +157,9 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 	}
 	if len(changes) == 0 {
 		return nil, errors.New("no setting was edited")
+	}
+	if c.confirm != "" {
+		c.notes = []string{"With these settings the brokers may delete records at once, which cannot be put back into the topic." + v.copyAdvice(ctx, name)}
 	}
 	c.Command = v.command("topic alter", []string{name}, flags...)
 	c.apply = func(ctx context.Context) error { return v.cluster.ChangeSettings(ctx, topicResource(name), changes) }
@@ -236,7 +239,8 @@ func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
 		return &change{summary: "No record is before that place."}, err
 	}
 	return &change{
-		summary: counted(sum, "record") + " will be deleted for good.", preview: t, button: "Delete records", confirm: name, Done: "The topic was trimmed by " + counted(sum, "record") + ".", next: topicURL(name),
+		summary: counted(sum, "record") + " will be deleted from the topic for good." + v.copyAdvice(ctx, name), preview: t,
+		button: "Delete records", confirm: name, Done: "The topic was trimmed by " + counted(sum, "record") + ".", next: topicURL(name),
 		Command: v.command("topic trim", []string{name}, append(flags, flag("until", word), "--execute")...),
 		apply:   func(ctx context.Context) error { return v.cluster.Trim(ctx, steps) },
 	}, err
@@ -252,12 +256,14 @@ func planDeleteTopic(ctx context.Context, v *visit, _ url.Values) (*change, erro
 	}
 	f, err := v.figures(ctx, t.Topic)
 	records, _, _ := f.sum(t.Partitions.Sorted()...)
-	return &change{
-		summary: fmt.Sprintf("The topic will be deleted for good, with its %s, its records (%s) and the offsets of its groups.", counted(len(t.Partitions), "partition"), records.Text),
-		button:  "Delete topic", confirm: t.Topic, Done: "Topic " + t.Topic + " was deleted.", next: "/topics", Command: v.command("topic delete", []string{t.Topic}),
-		apply: func(ctx context.Context) error {
-			answers, err := v.cluster.DeleteTopics(ctx, t.Topic)
-			return cmp.Or(err, answers[t.Topic])
-		},
-	}, err
+	c := &change{button: "Delete topic", confirm: t.Topic, Done: "Topic " + t.Topic + " was deleted.", next: "/topics", Command: v.command("topic delete", []string{t.Topic})}
+	v.protectionOf(ctx, t.Topic).describeDeletion(c, fmt.Sprintf("its %s, its records (%s) and the offsets of its groups", counted(len(t.Partitions), "partition"), records.Text))
+	c.apply = func(ctx context.Context) error {
+		answers, err := v.cluster.DeleteTopics(ctx, t.Topic)
+		if err = cmp.Or(err, answers[t.Topic]); err == nil {
+			v.reportDeletion(ctx, c, t)
+		}
+		return err
+	}
+	return c, err
 }

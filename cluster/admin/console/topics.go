@@ -157,6 +157,7 @@ func topicPage(v *visit) {
 	p, name := v.newTopicPage("Topic")
 	p.Actions = []link{
 		{"Add partitions", changeURL("add-partitions", "topic", name), ""}, {"Change replicas", changeURL("change-replicas", "topic", name), ""},
+		{"Restore a copy", changeURL("restore", "topic", name), ""},
 		{"Trim", changeURL("trim", "topic", name), "danger"}, {"Delete", changeURL("delete-topic", "topic", name), "danger"},
 	}
 	figures := shared(func(ctx context.Context) (topicFigures, error) { return v.figures(ctx, name) })

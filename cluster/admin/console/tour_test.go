@@ -36,7 +36,7 @@ func TestEveryKindOfChangeHasAnAction(t *testing.T) {
 func TestBrowserOnThreeNodes(t *testing.T) {
 	chromium(t)
 	t.Parallel()
-	w := startWorld(t, 3, false, nil)
+	w := startWorld(t, 3, false, withBackup(t, nil))
 	b := w.openBrowser()
 	b.open("/")
 	b.want("1. Create a topic", "kraftgo topic create orders --partitions 6 -b "+w.nodes[0].Client())
@@ -67,7 +67,7 @@ func TestBrowserOnThreeNodes(t *testing.T) {
 func TestBrowserOnASecureCluster(t *testing.T) {
 	chromium(t)
 	t.Parallel()
-	w := startWorld(t, 3, true, nil)
+	w := startWorld(t, 3, true, withBackup(t, nil))
 	b := w.openBrowser()
 	b.open("/groups")
 	b.submit("form", values("user", "admin", "password", "wrong"))
@@ -138,6 +138,12 @@ func (b *browser) tour() {
 		b.want("There are no mirrors", "kraftgo mirror create old --from")
 	} else if _, err := b.cluster.Mirrors(b.ctx); errors.Is(err, operate.ErrNoMirrors) {
 		b.want("Mirrors need kraftgo")
+	}
+	b.follow("nav a", "Backup")
+	if len(b.nodes) > 0 {
+		b.want("Newest exact point", b.bucket, "There are no marks")
+	} else if _, _, err := b.cluster.BackupTopics(b.ctx, ""); errors.Is(err, operate.ErrNoBackups) {
+		b.want("A backup needs kraftgo")
 	}
 	b.run(func(a action) {
 		b.open(a.page)
@@ -223,7 +229,7 @@ func TestShownCommandsDoTheSame(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", dir, "../../../cmd/kraftgo").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	w := startWorld(t, 3, true, nil)
+	w := startWorld(t, 3, true, withBackup(t, nil))
 	w.addUser(leastUser)
 	properties, err := os.ReadFile(filepath.Join(w.nodes[0].Dir(), cluster.AdminProperties))
 	w.check(err)
@@ -255,7 +261,7 @@ func TestShownCommandsDoTheSame(t *testing.T) {
 func TestChangesNeedTheRightAndTheOrigin(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
-	w := startWorld(t, 3, true, nil)
+	w := startWorld(t, 3, true, withBackup(t, nil))
 	w.fill()
 	w.addUser("nobody")
 	w.addUser("viewer", "describe,describe-configs cluster", "describe,describe-configs topic *", "describe group *", "describe transactional-id *")

@@ -47,6 +47,7 @@ type world struct {
 	nodes    []*kraftgotest.Node // none if the cluster is another one
 	url      string              // of its console, without a slash at the end
 	password string              // of the user admin; "": the cluster has no logins
+	bucket   string              // the directory of its backup; "": it has none
 	tls      *tls.Config
 	options  []kgo.Opt
 	kafka    *kgo.Client
@@ -61,7 +62,7 @@ func startWorld(t *testing.T, brokers int, isSecure bool, settings map[string]st
 	}
 	maps.Copy(all, settings)
 	first := kraftgotest.Start(t, all, func(c *cluster.Config) { c.Secure = isSecure })
-	w := &world{T: t, ctx: t.Context(), nodes: []*kraftgotest.Node{first}, url: strings.TrimSuffix(first.Node().Address().Console, "/")}
+	w := &world{T: t, ctx: t.Context(), nodes: []*kraftgotest.Node{first}, url: strings.TrimSuffix(first.Node().Address().Console, "/"), bucket: all["cluster.bucket.url"]}
 	w.options = []kgo.Opt{kgo.SeedBrokers(first.Client())}
 	var secret, authority []byte
 	if isSecure {
