@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -26,7 +27,7 @@ type backups struct {
 }
 
 func backupNode(n *Node) backup.Node {
-	b := backup.Node{Log: n.log, Settings: n.settings.Settings, Open: bucket.Open, Now: time.Now, Groups: n.coordinators.groups}
+	b := backup.Node{Log: n.log, Settings: n.settings.Settings, Open: bucket.Open, Now: time.Now, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions}
 	if n.testHooks.BackupClock != nil {
 		b.Now = n.testHooks.BackupClock
 	}
@@ -96,10 +97,10 @@ func (h backupHandlers) ServeClient(ctx context.Context, request string, by api.
 }
 
 // place calls apply, which makes the partitions follow an image. The logs of restored topics change hands meanwhile.
-func (b *backups) place(m *metadata.Image, apply func()) {
+func (b *backups) place(m *metadata.Image, records []metadata.Record, apply func()) {
 	s := b.service.Load()
-	if s != nil && s.BeforePlacement(m) {
-		s.Groups.TopicsDeleted() // a cancelled restore may have left offsets
+	if s != nil && (s.BeforePlacement(m) || slices.ContainsFunc(records, backup.EndsSaving)) {
+		s.Groups.TopicsDeleted() // groups have kept their positions for a point, or have got some from a restore that was cancelled
 	}
 	apply()
 	if s != nil {

@@ -69,7 +69,7 @@ func (n *Node) openMetadata() (err error) {
 			n.testHooks.Applied(image)
 		}
 		if p := n.partitions.placement.Load(); p != nil {
-			n.backups.place(image, func() { p.Apply(image, records) })
+			n.backups.place(image, records, func() { p.Apply(image, records) })
 		}
 		if s := n.mirrors.Load(); s != nil {
 			s.MetadataChanged()

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
+	"github.com/kraftgo/kraftgo/cluster/backup"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
@@ -63,7 +64,8 @@ func (n *Node) openCoordinators() (err error) {
 			m := n.metadata.Image() // it may be newer than that of Topics
 			return m.TopicByID(id) != nil || slices.Contains(control.ReservedIDs(m), id)
 		},
-		Topics: n.coordinators.groupTopics.get,
+		IsSaving: func(id wire.TopicID) bool { return backup.IsSaving(n.metadata.Image(), id) },
+		Topics:   n.coordinators.groupTopics.get,
 		GroupSettings: func(group string) map[string]string {
 			return n.metadata.Image().Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})
 		},

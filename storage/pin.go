@@ -59,9 +59,13 @@ func (p *Pin) Release() {
 }
 
 // Detach keeps the pinned records readable although the log is deleted next. Nothing may be appended to the log any more.
-func (p *Pin) Detach() {
-	p.keepBelow(p.log.End())
+// It returns the number of files that the pin holds; false: it would need more than maxFiles, or has ended.
+func (p *Pin) Detach(maxFiles int) (files int, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.keepLocked(p.log.End(), maxFiles)
 	p.isDetached.Store(true)
+	return len(p.kept), !p.isEnded && p.next >= p.log.End()
 }
 
 // end makes further reads fail. p may be nil.
@@ -84,7 +88,11 @@ func (p *Pin) keepBelow(start wire.Offset) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for !p.isEnded && p.next < start && len(p.kept) < maxPinnedSegments {
+	p.keepLocked(start, maxPinnedSegments)
+}
+
+func (p *Pin) keepLocked(below wire.Offset, maxFiles int) {
+	for !p.isEnded && p.next < below && len(p.kept) < maxFiles {
 		k := keptRange{from: p.next}
 		if k.slice, _, _ = (Source{p.log}).Read(p.next, math.MaxInt32, p.log.End(), true, &k.description); k.slice.Len() == 0 {
 			return // the reader gets an error for these records

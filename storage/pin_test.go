@@ -69,3 +69,32 @@ func TestNoCleaningPassesAPin(t *testing.T) {
 		t.Errorf("after the release, the log is cleaned to %d, want past %d", c.log.CleanedTo(), end)
 	}
 }
+
+func TestADetachedPinOutlivesItsLog(t *testing.T) {
+	c := newCompactedLog(t, testFS(t), 1)
+	for len(c.log.currentSegments()) <= 2*maxPinnedSegments {
+		c.append()
+	}
+	end := c.log.End()
+	want := readAll(t, c.log, 0, end, 1<<20)
+	if _, ok := (Source{c.log}).Pin(0, end).Detach(3); ok {
+		t.Error("three files keep the whole log")
+	}
+	pin := Source{c.log}.Pin(0, end)
+	defer pin.Release()
+	if files, ok := pin.Detach(100); !ok {
+		t.Fatalf("%d files do not keep the log", files)
+	}
+	c.log.Abandon()
+	var got []byte
+	for at := wire.Offset(0); at < end; {
+		part, err := pin.Append(nil, at, 1, end, new(logcopy.Description))
+		if err != nil || len(part) == 0 {
+			t.Fatalf("got %d bytes and the error %v at offset %d, want a batch", len(part), err, at)
+		}
+		got, at = append(got, part...), batch.Header(part).NextOffset()
+	}
+	if !bytes.Equal(got, want) {
+		t.Errorf("got %d bytes, want the %d that the log had", len(got), len(want))
+	}
+}

@@ -36,7 +36,7 @@ func (b *Broker) serveBackup(r *listen.Request, request string, mayAlter bool) (
 	ctx, cancel := b.waitContext(r, mirrorTimeout)
 	defer cancel()
 	response, err := b.Backup.ServeClient(ctx, request, BackupCaller{
-		MayAlter:    mayAlter,
+		MayAlter:    mayAlter || b.mayClusterQuietly(r, auth.Alter),
 		MayDescribe: func(topic string) bool { return b.mayQuietly(r, auth.Describe, auth.Topic, topic) },
 		Audit:       func(what string, details ...any) { b.Audit.logBackup(r.Caller(), what, details) },
 	})

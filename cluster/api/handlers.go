@@ -57,7 +57,7 @@ var handlers = []*handler{
 	needsCluster(auth.Alter, servedByController(electLeadersHandler)),
 	needs(servedByControllerUnless(concernsOnlyLoggers, incrementalAlterConfigsHandler), need{auth.AlterConfigs, auth.Topic}, need{auth.AlterConfigs, auth.Cluster}, need{auth.AlterConfigs, auth.Group}, need{auth.Write, auth.Topic}),
 	needsCluster(auth.Alter, needs(servedByController(alterReassignmentsHandler), need{auth.Describe, auth.Topic}, need{auth.Describe, auth.Group}, need{auth.DescribeConfigs, auth.Cluster})),
-	needsCluster(auth.Describe, needs(servedByController(longResponse(listReassignmentsHandler)), need{auth.Describe, auth.Topic}, need{auth.Describe, auth.Group}, need{auth.DescribeConfigs, auth.Cluster})),
+	needsCluster(auth.Describe, needs(servedByController(longResponse(listReassignmentsHandler)), need{auth.Describe, auth.Topic}, need{auth.Describe, auth.Group}, need{auth.DescribeConfigs, auth.Cluster}, need{auth.Alter, auth.Cluster})),
 	needs(offsetDeleteHandler, need{auth.Delete, auth.Group}, need{auth.Read, auth.Topic}),
 	needsCluster(auth.DescribeConfigs, longResponse(describeClientQuotasHandler)),
 	needsCluster(auth.AlterConfigs, servedByController(alterClientQuotasHandler)),

@@ -53,6 +53,7 @@ func (s *Service) takePoints(ctx context.Context) {
 	var c *controller
 	var background sync.WaitGroup
 	defer background.Wait()
+	var dueAt time.Time
 	for timer := time.NewTimer(0); ; {
 		var o *order
 		select {
@@ -77,6 +78,10 @@ func (s *Service) takePoints(ctx context.Context) {
 			c = &controller{Service: s, term: status.Term}
 		}
 		begin := time.Now()
+		if o == nil && begin.Before(dueAt) && c.rows != nil && noteResources(m, savingPrefix) == nil {
+			timer.Reset(min(time.Until(dueAt), savingInterval))
+			continue
+		}
 		p, err := c.takePoint(ctx, o)
 		o.finish(p, err)
 		switch {
@@ -91,7 +96,8 @@ func (s *Service) takePoints(ctx context.Context) {
 			}
 			c.startSample(ctx, background.Go, p, isDue)
 		}
-		timer.Reset(s.interval - time.Since(begin))
+		dueAt = begin.Add(s.interval)
+		timer.Reset(min(s.interval, savingInterval) - time.Since(begin))
 	}
 }
 

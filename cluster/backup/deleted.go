@@ -22,6 +22,8 @@ const (
 	maxDeleted = 10_000
 	// tailLimit is how long the last records of a deleted topic wait for a point.
 	tailLimit = 5 * time.Minute
+	// savingInterval is the longest time between two points meanwhile. After savingLimit, a point takes what it gets.
+	savingInterval, savingLimit = 30 * time.Second, tailLimit - time.Minute
 )
 
 // deletion is the note about a deleted topic.
@@ -32,7 +34,7 @@ type deletion struct {
 	Settings   map[string]string `json:"settings,omitempty"`
 	Partitions int               `json:"partitions"`
 	Replicas   int16             `json:"replicas"`
-	// Before is the newest point before the deletion. It still has the offsets of groups.
+	// Before is the newest point before the deletion. It has the offsets that groups have replaced since, in another topic with the name.
 	Before bucket.PointName `json:"before"`
 
 	// These are set until there is a Point: the last leader of each partition, and its epoch.
@@ -42,6 +44,8 @@ type deletion struct {
 	Point      bucket.PointName `json:"point,omitzero"` // has the topic's last rows
 	IsComplete bool             `json:"complete,omitempty"`
 	Offsets    int64            `json:"offsets,omitempty"`
+	// IsStale says that Point may lack records that the internal topics had at the deletion.
+	IsStale bool `json:"stale,omitempty"`
 	// IsNameReused says that another topic has had the name before Point. Records that lack a topic's id may be about that one.
 	IsNameReused bool `json:"nameReused,omitempty"`
 }
@@ -67,6 +71,18 @@ func (d *deletion) describe(window time.Duration) backupstatus.DeletedTopic {
 		out.State = backupstatus.Complete
 	}
 	return out
+}
+
+// IsSaving reports whether a topic is deleted, and no point has its last records yet. Groups keep their positions in it
+// meanwhile, so that this point has these too.
+func IsSaving(m *metadata.Image, id wire.TopicID) bool {
+	return m.Config(noteResource(savingPrefix+id.String())) != nil
+}
+
+// EndsSaving reports whether a record ends the time in which [IsSaving] is true for a topic.
+func EndsSaving(r metadata.Record) bool {
+	c, ok := r.(*metadata.ConfigRecord)
+	return ok && c.Resource.Type == metadata.ResourceBackup && c.Value == nil && strings.HasPrefix(c.Resource.Name, savingPrefix)
 }
 
 func readDeletions(m *metadata.Image, prefix string) (out []*deletion) {
@@ -148,7 +164,9 @@ func (a *attempt) deletedRows(uploaded map[wire.TopicIDPartition]bucket.Row) (ro
 	withName := countRecentNames(a.image, saving)
 	for _, d := range saving {
 		d.IsComplete, d.IsNameReused = true, withName[d.Topic] > 1 || a.image.Topic(d.Topic) != nil
-		mayImprove := !wasAsked[d.ID]
+		mayWait := a.at.Sub(d.At).Abs() < savingLimit
+		d.IsStale = a.isInternalStale
+		mayImprove := !wasAsked[d.ID] || d.IsStale && mayWait
 		for i := range d.Partitions {
 			id := d.partition(i)
 			row, ok := uploaded[id]
@@ -156,7 +174,7 @@ func (a *attempt) deletedRows(uploaded map[wire.TopicIDPartition]bucket.Row) (ro
 				row = a.rowOf(id)
 			}
 			if !ok || isBehind[id] {
-				d.IsComplete, mayImprove = false, mayImprove || !isGone[id] && d.Leaders[i] != wire.NoBroker && a.at.Sub(d.At).Abs() < tailLimit
+				d.IsComplete, mayImprove = false, mayImprove || !isGone[id] && d.Leaders[i] != wire.NoBroker && mayWait
 			}
 			rows, d.Offsets = append(rows, row), d.Offsets+row.Offsets()
 		}

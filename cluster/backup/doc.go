@@ -33,7 +33,8 @@
 // # A deleted topic
 //
 // A note is committed with the deletion. Each last leader keeps the end of its log open, and the next
-// point takes it as a row that no topic of that point has.
+// point takes it as a row that no topic of that point has. Until then the groups keep their positions in
+// the topic, hidden from clients, so that this point has the last ones.
 //
 // # The restore of a topic
 //

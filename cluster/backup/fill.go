@@ -88,14 +88,17 @@ func (f *filling) run(ctx context.Context, b *bucket.Bucket, p *bucket.Point, re
 			return nil, ofDisk(err)
 		}
 	}
-	return logs, syncAll(logs)
+	return logs, syncAll(ctx, logs)
 }
 
-func syncAll(logs []*storage.Log) error {
+func syncAll(ctx context.Context, logs []*storage.Log) error {
 	for _, log := range logs {
 		log.RequestSync() // all at once, so that the loop below waits for few
 	}
 	for _, log := range logs {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		if err := log.Sync(); err != nil {
 			return ofDisk(err)
 		}

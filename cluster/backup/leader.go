@@ -37,9 +37,9 @@ type leader struct {
 	preparedAt time.Time
 	advancedAt time.Time // when number last changed, since a point was committed
 
-	tails       map[wire.TopicIDPartition]*tail
-	pinnedTails int
-	hasTails    atomic.Bool
+	tails     map[wire.TopicIDPartition]*tail
+	tailFiles int
+	hasTails  atomic.Bool
 }
 
 // ledLog is what a leader knows of the copy of one log.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
@@ -49,7 +50,7 @@ func (o *order) check(parent *bucket.Point) error {
 	case o.unmark != "" && !has(o.unmark):
 		return fmt.Errorf("there is no mark %q: 'kraftgo bucket status' shows the marks", o.unmark)
 	case has(o.mark):
-		return fmt.Errorf("the mark %s exists: choose another name, or remove it with 'kraftgo bucket unmark %[1]s'", o.mark)
+		return fmt.Errorf("the mark %s exists: choose another name, or remove it with 'kraftgo bucket unmark %s'", o.mark, escape.Argument(o.mark))
 	case o.mark != "" && len(parent.Marks) >= maxMarks:
 		return fmt.Errorf("a backup has at most %d marks: remove one with 'kraftgo bucket unmark'", maxMarks)
 	}

@@ -38,7 +38,8 @@ type attempt struct {
 	partitions int      // that exist then
 	reasons    []string // why it is not exact
 	// mayPass says that another attempt may do better.
-	mayPass bool
+	mayPass         bool
+	isInternalStale bool // one of the reasons is about an internal topic
 	// saving are the deleted topics whose leaders are asked. For those in saved, this point is the last.
 	saving, saved []*deletion
 }
@@ -79,6 +80,7 @@ func (a *attempt) step(ctx context.Context, limit time.Duration, q request) (hav
 // addReason notes a reason why the point is loose, for some partitions. Those of deleted topics do not count.
 func (a *attempt) addReason(reason string, partitions []wire.TopicIDPartition) {
 	partitions = slices.DeleteFunc(slices.Clone(partitions), func(id wire.TopicIDPartition) bool { return a.image.TopicByID(id.Topic) == nil })
+	a.isInternalStale = a.isInternalStale || slices.ContainsFunc(partitions, func(id wire.TopicIDPartition) bool { return control.InternalTopic(a.image.TopicByID(id.Topic).Name) })
 	var names []string
 	for _, id := range partitions[:min(len(partitions), maxNamed)] {
 		names = append(names, fmt.Sprintf("%s:%d", a.image.TopicByID(id.Topic).Name, id.Partition))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/storage/bucket"
@@ -23,15 +24,15 @@ const positionsPerCall = 2000
 
 type groupPositions = groups.RestoredPositions
 
-// readPositions returns where the groups were in the restored topic.
-func (j *topicJob) readPositions(ctx context.Context) (out []groupPositions, err error) {
+// readPositions returns where the groups were in the restored topic. mayBeOld says that some may have been further.
+func (j *topicJob) readPositions(ctx context.Context) (out []groupPositions, mayBeOld bool, err error) {
 	b, p, err := j.openPoint(ctx, j.note.Point)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	rows, err := j.note.readRows(ctx, b, p)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	name, found := []byte(j.note.From), map[string]groupPositions{}
 	of := func(group string) groupPositions {
@@ -40,16 +41,24 @@ func (j *topicJob) readPositions(ctx context.Context) (out []groupPositions, err
 		}
 		return found[group]
 	}
+	// A transaction's record is visited at its marker, and counts at its own place. isOwn says that the newest value of
+	// a key is one for the restored topic's id, so that a tombstone is about that.
+	type newest struct {
+		at    wire.Offset
+		isOwn bool
+	}
+	newestOf := map[string]newest{}
 	err = j.replay(ctx, control.OffsetsTopic, &replay{
 		isWanted: func(r *batch.Record) bool {
 			return bytes.Contains(r.Key, name) || bytes.Contains(r.Key, j.note.FromID[:])
 		},
-		visit: func(r *batch.Record, mayFollowDeletion bool) {
+		visit: func(r *batch.Record, at place) {
 			key, value, err := record.DecodeGroupKey(r.Key)
 			if err == nil && r.Value != nil {
 				_, err = record.Decode(value, bytes.Clone(r.Value))
 			}
-			if err != nil || r.Value == nil && mayFollowDeletion { // the deletion has removed all positions
+			last := newestOf[string(r.Key)]
+			if err != nil || r.Offset < last.at {
 				return
 			}
 			switch key := key.(type) {
@@ -57,12 +66,18 @@ func (j *topicJob) readPositions(ctx context.Context) (out []groupPositions, err
 				v := value.(*record.OffsetCommitValue)
 				switch {
 				case key.Topic != j.note.From || key.Partition < 0 || int(key.Partition) >= len(rows):
+					return
 				case r.Value == nil:
-					delete(found[key.Group].Offsets, key.Partition)
-				case v.TopicID == j.note.FromID || v.TopicID.IsZero() && !(mayFollowDeletion && j.note.IsNameReused):
+					if last.isOwn || !at.mayFollowDeletion { // an offset without a topic's id goes with its topic
+						delete(found[key.Group].Offsets, key.Partition)
+					}
+				case v.TopicID == j.note.FromID || v.TopicID.IsZero() && !(at.mayFollowDeletion && j.note.IsNameReused):
 					v.Offset = min(v.Offset, rows[key.Partition].End.Offset)
 					of(key.Group).Offsets[key.Partition] = *v
 				}
+				newestOf[string(r.Key)] = newest{r.Offset, r.Value != nil && v.TopicID == j.note.FromID}
+				// The cleaner may have removed the last offset in the deleted topic.
+				mayBeOld = mayBeOld || at.mayFollowDeletion && at.gaps > 0 && !newestOf[string(r.Key)].isOwn && (!last.isOwn || r.Value != nil)
 			case *record.SharePartitionKey:
 				switch {
 				case key.TopicID != j.note.FromID || key.Partition < 0 || int(key.Partition) >= len(rows):
@@ -79,7 +94,7 @@ func (j *topicJob) readPositions(ctx context.Context) (out []groupPositions, err
 			out = append(out, g)
 		}
 	}
-	return out, err
+	return out, mayBeOld || j.note.IsStale, err
 }
 
 // fitShareState returns the state of a share group for the restored log. If that lacks delivered records, the group begins
@@ -98,7 +113,7 @@ func (j *topicJob) fitShareState(v record.SharePartitionValue, row *bucket.Row) 
 // restoreGroups gives the groups their positions. That comes before the topic exists, so that no running consumer finds it without them.
 func (c *topicControl) restoreGroups(ctx context.Context) (err error) {
 	if !c.hasGroups {
-		if c.positions, err = c.readPositions(ctx); err != nil {
+		if c.positions, c.outcome.HasOldPositions, err = c.readPositions(ctx); err != nil {
 			return err
 		}
 		c.hasGroups = true
@@ -111,6 +126,10 @@ func (c *topicControl) restoreGroups(ctx context.Context) (err error) {
 	return nil
 }
 
+func coordinatorOf(internal *metadata.Topic, name string) wire.BrokerID {
+	return internal.Partitions[shard.PartitionOf(name, len(internal.Partitions))].Leader
+}
+
 // sendPositions makes one call to the coordinator of the first group that is left.
 func (c *topicControl) sendPositions(ctx context.Context) error {
 	m := c.Controller.Image()
@@ -118,9 +137,7 @@ func (c *topicControl) sendPositions(ctx context.Context) error {
 	if t == nil {
 		return errors.New("the cluster has no topic " + control.OffsetsTopic)
 	}
-	leaderOf := func(g groupPositions) wire.BrokerID {
-		return t.Partitions[shard.PartitionOf(g.Group, len(t.Partitions))].Leader
-	}
+	leaderOf := func(g groupPositions) wire.BrokerID { return coordinatorOf(t, g.Group) }
 	leader, q, count := m.Broker(leaderOf(c.positions[0])), request{Step: stepPositions, Topic: c.note.ID}, 0
 	if leader == nil {
 		return fmt.Errorf("group %q has no coordinator", c.positions[0].Group)

@@ -1,31 +1,32 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"sync"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
-	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
-	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
-	"github.com/kraftgo/kraftgo/wire/record"
 )
 
 // replay reads the committed records of an internal topic from the bucket, in the order of each partition.
 type replay struct {
 	isWanted func(*batch.Record) bool
-	// visit is called for one record at a time. mayFollowDeletion says that the record is newer than the last
-	// point before the deletion of the restored topic.
-	visit func(r *batch.Record, mayFollowDeletion bool)
+	visit    func(*batch.Record, place) // is called for one record at a time
 
 	mu         sync.Mutex
 	partitions map[wire.Partition]*replayedLog
 }
 
+// place says where a record is in its log.
+type place struct {
+	mayFollowDeletion bool // it is newer than the last point before the deletion of the restored topic
+	gaps              int  // how many batches since that point, or since the start, lack records or follow missing ones
+}
+
 type replayedLog struct {
+	place
+	next    wire.Offset // after the last batch
 	end     wire.Offset // of the last point that was read
 	pending map[wire.ProducerID][]batch.Record
 }
@@ -71,22 +72,26 @@ func (r *replay) read(ctx context.Context, b *bucket.Bucket, p *bucket.Point, to
 			defer r.mu.Unlock()
 			for h := batch.Header(nil); len(batches) > 0 && err == nil; {
 				if h, batches, err = batch.Next(batches); err == nil {
-					err = r.add(l, h, row.End.CleanedTo, mayFollowDeletion)
+					err = r.add(l, h, row.End.CleanedTo)
 				}
 			}
 			return err
 		}})
-		l.end = row.End.Offset
+		l.end, l.place = row.End.Offset, place{mayFollowDeletion: mayFollowDeletion}
 	}
 	return b.Read(ctx, p, logs, nil)
 }
 
-func (r *replay) add(l *replayedLog, h batch.Header, cleanedTo wire.Offset, mayFollowDeletion bool) error {
+func (r *replay) add(l *replayedLog, h batch.Header, cleanedTo wire.Offset) error {
+	if h.BaseOffset() > l.next || h.Count() <= h.LastOffsetDelta() {
+		l.gaps++
+	}
+	l.next = h.NextOffset()
 	producer := h.ProducerID()
 	if h.Control() {
 		if marker, err := batch.ParseMarker(h); err == nil { // compaction may have emptied the batch
 			for i := 0; marker.Commit && i < len(l.pending[producer]); i++ {
-				r.visit(&l.pending[producer][i], mayFollowDeletion)
+				r.visit(&l.pending[producer][i], l.place)
 			}
 			delete(l.pending, producer)
 		}
@@ -98,40 +103,8 @@ func (r *replay) add(l *replayedLog, h batch.Header, cleanedTo wire.Offset, mayF
 		case h.Transactional() && h.BaseOffset() >= cleanedTo: // below it, only committed records are left
 			l.pending[producer] = append(l.pending[producer], x.Clone())
 		default:
-			r.visit(x, mayFollowDeletion)
+			r.visit(x, l.place)
 		}
 		return true
 	})
-}
-
-// readCommits returns those of the open transactions whose coordinators had decided to commit them.
-func (j *topicJob) readCommits(ctx context.Context, open map[backupstatus.Transaction]bool) (commits []backupstatus.Transaction, err error) {
-	isCommitted, name := map[backupstatus.Transaction]bool{}, []byte(j.note.From)
-	for t := range open {
-		t.FirstOffset = 0
-		isCommitted[t] = false
-	}
-	err = j.replay(ctx, control.TransactionTopic, &replay{
-		isWanted: func(r *batch.Record) bool { return bytes.Contains(r.Value, name) },
-		visit: func(r *batch.Record, _ bool) {
-			var v record.TransactionLogValue
-			if _, err := record.Decode(&v, r.Value); err != nil {
-				return
-			}
-			for _, topic := range v.TransactionPartitions {
-				for _, p := range topic.PartitionIDs {
-					t := backupstatus.Transaction{Partition: int32(p), ProducerID: int64(v.ProducerID)}
-					if _, isOpen := isCommitted[t]; isOpen && topic.Topic == j.note.From {
-						isCommitted[t] = txn.State(v.TransactionStatus) == txn.PrepareCommit
-					}
-				}
-			}
-		},
-	})
-	for t := range open {
-		if isCommitted[backupstatus.Transaction{Partition: t.Partition, ProducerID: t.ProducerID}] {
-			commits = append(commits, t)
-		}
-	}
-	return commits, err
 }

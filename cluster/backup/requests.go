@@ -84,11 +84,22 @@ func (s *Service) change(ctx context.Context, q *backupstatus.Request, by Caller
 }
 
 func (s *Service) list(m *metadata.Image, q *backupstatus.Request, by Caller) (a backupstatus.Response) {
-	isWanted := func(topic string) bool { return (q.Name == "" || q.Name == topic) && by.MayDescribe(topic) }
-	if q.ID != "" { // only the client that has begun a restore, or may list it, knows its id
-		if r := readRestore(m, q.ID); r != nil {
-			a.Restores = append(a.Restores, s.describeRestore(r))
+	mayKnow := func(topic string) bool { return by.MayAlter || by.MayDescribe(topic) }
+	isWanted := func(topic string) bool { return (q.Name == "" || q.Name == topic) && mayKnow(topic) }
+	addRestore := func(r *topicRestore) {
+		if r == nil || !isWanted(r.Name) || !mayKnow(r.From) {
+			return
 		}
+		shown := s.describeRestore(r)
+		if !by.MayAlter { // these name groups, producers and the bucket
+			if shown.SkippedGroups, shown.Aborted = nil, nil; shown.Problem != "" {
+				shown.Problem = "the reason needs the right alter on the cluster"
+			}
+		}
+		a.Restores = append(a.Restores, shown)
+	}
+	if q.ID != "" {
+		addRestore(readRestore(m, q.ID))
 		return a
 	}
 	window := readNote[committed](m, pointKey).Window
@@ -98,9 +109,7 @@ func (s *Service) list(m *metadata.Image, q *backupstatus.Request, by Caller) (a
 		}
 	}
 	for _, r := range readRestores(m) {
-		if isWanted(r.Name) && by.MayDescribe(r.From) {
-			a.Restores = append(a.Restores, s.describeRestore(r))
-		}
+		addRestore(r)
 	}
 	slices.SortStableFunc(a.Deleted, func(a, b backupstatus.DeletedTopic) int { return b.DeletedAt.Compare(a.DeletedAt) })
 	return a

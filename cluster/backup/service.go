@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/coordinator/transactions"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -45,8 +46,9 @@ type Node struct {
 	Disk  *logdirs.Set
 	Epoch func() wire.BrokerEpoch // of this broker's registration
 	// Await returns when the partitions have followed the metadata up to an index.
-	Await  func(context.Context, wire.Index) error
-	Groups *groups.Coordinator
+	Await        func(context.Context, wire.Index) error
+	Groups       *groups.Coordinator
+	Transactions *transactions.Coordinator
 }
 
 // Service is the backup on one broker.
@@ -145,6 +147,7 @@ const (
 	// These are for the restore of a topic.
 	stepFill      step = "fill"
 	stepPositions step = "positions"
+	stepAbort     step = "abort"
 )
 
 // request is a call of the controller.
@@ -169,6 +172,7 @@ type request struct {
 	IsDecided bool                       `json:"decided,omitempty"`
 	Commits   []backupstatus.Transaction `json:"commits,omitempty"`
 	Positions []groupPositions           `json:"positions,omitempty"`
+	Abort     ongoing                    `json:"abort,omitzero"`
 }
 
 // response is a broker's answer.
@@ -220,6 +224,8 @@ func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
 			return response{}, s.leader.prepare(ctx, q)
 		case stepFill:
 			return s.serveFill(q)
+		case stepAbort:
+			return response{}, s.serveAbort(ctx, q.Abort)
 		case stepPositions:
 			return s.servePositions(ctx, q)
 		}

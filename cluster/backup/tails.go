@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxPinnedTails bounds the files that deleted topics keep open.
-	maxPinnedTails = 2000
+	// maxTailFiles bounds the files that deleted topics keep open.
+	maxTailFiles = 4000
 	// maxTailBytes is how far the backup of a log may be behind at its deletion.
 	maxTailBytes = 256 << 20
 )
@@ -23,6 +23,7 @@ type tail struct {
 	log       *ledLog
 	from, end wire.Offset
 	pin       *storage.Pin // of the records between these; nil: there are none
+	files     int
 	expiry    *time.Timer
 }
 
@@ -49,12 +50,13 @@ func (s *Service) KeepTail(p *replica.Partition, epoch wire.LeaderEpoch) {
 		t.from += wire.Offset(sort.Search(int(t.end-from), func(i int) bool { return log.BytesFrom(from+wire.Offset(i)) <= maxTailBytes }))
 	}
 	if t.from < t.end {
-		if l.pinnedTails == maxPinnedTails {
+		var ok bool
+		t.pin = storage.Source{Log: log}.Pin(t.from, t.end)
+		if t.files, ok = t.pin.Detach(maxTailFiles - l.tailFiles); !ok {
+			t.pin.Release()
 			return
 		}
-		l.pinnedTails++
-		t.pin = storage.Source{Log: log}.Pin(t.from, t.end)
-		t.pin.Detach()
+		l.tailFiles += t.files
 	}
 	t.expiry = time.AfterFunc(tailLimit, func() {
 		l.mu.Lock()
@@ -73,7 +75,7 @@ func (l *leader) dropTailLocked(id wire.TopicIDPartition) {
 	delete(l.tails, id)
 	l.hasTails.Store(len(l.tails) > 0)
 	if t.expiry.Stop(); t.pin != nil {
-		l.pinnedTails--
+		l.tailFiles -= t.files
 		t.pin.Release()
 	}
 }

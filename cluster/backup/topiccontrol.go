@@ -118,9 +118,8 @@ func (c *topicControl) askHolders(ctx context.Context, m *metadata.Image) (answe
 
 // decide finds those of the open transactions that were committed, and lack only their markers. The others are aborted.
 func (c *topicControl) decide(ctx context.Context, open map[backupstatus.Transaction]bool) error {
-	// Otherwise the log of the coordinators may be about other transactions of the same producers.
-	if len(open) > 0 && c.note.Point.IsExact && !c.note.IsIncomplete && !c.note.IsNameReused {
-		commits, err := c.readCommits(ctx, open)
+	if len(open) > 0 {
+		commits, err := c.findCommits(ctx, slices.Collect(maps.Keys(open)))
 		if err != nil {
 			return err
 		}

@@ -40,9 +40,10 @@ type topicJob struct {
 	filling  sync.WaitGroup
 	commits  chan []backupstatus.Transaction // has room for the controller's decision
 
-	mu       sync.Mutex // a leaf lock
+	mu       sync.Mutex // only the locks of the disks are taken under it
 	own      fillState
-	progress fillState // of all brokers, while this one is the controller
+	logs     []*storage.Log // of the replicas, when they have all records
+	progress fillState      // of all brokers, while this one is the controller
 }
 
 // fillState is how far a broker has filled its replicas.
@@ -68,7 +69,7 @@ func (s *Service) BeforePlacement(m *metadata.Image) (hasEnded bool) {
 		}
 		j.cancel()
 		j.filling.Wait()
-		t, isDone := m.TopicByID(id), j.state().IsDone
+		t, isDone := m.TopicByID(id), j.own.IsDone
 		j.deleteLogs(func(p wire.Partition) bool {
 			return t == nil || !isDone || !slices.Contains(t.Partitions[p].Replicas, s.Settings.Broker)
 		})
@@ -82,7 +83,7 @@ func (s *Service) BeforePlacement(m *metadata.Image) (hasEnded bool) {
 // the name of a restored one are gone.
 func (s *Service) AfterPlacement(m *metadata.Image) {
 	s.leader.dropTails(func(id wire.TopicID) bool {
-		return m.TopicByID(id) == nil && m.Config(noteResource(savingPrefix+id.String())) == nil
+		return m.TopicByID(id) == nil && !IsSaving(m, id)
 	})
 	ids := control.ReservedIDs(m)
 	if ids == nil {
@@ -143,6 +144,11 @@ func (s *Service) job(id wire.TopicID) *topicJob {
 func (j *topicJob) state() fillState {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	for i, log := range j.logs {
+		if j.Disk.Log(j.replicas[i].Key()) != log {
+			return fillState{HasEnded: true, Problem: "the log directory of " + j.replicas[i].DirName() + " has failed meanwhile"}
+		}
+	}
 	return j.own
 }
 
@@ -245,7 +251,7 @@ func (s *Service) openPoint(ctx context.Context, name bucket.PointName) (*bucket
 // endTransactions appends a marker for each open transaction, as the controller decides. All replicas get the same bytes.
 func (j *topicJob) endTransactions(ctx context.Context, logs []*storage.Log) error {
 	describe := func(i int, p storage.Producer) backupstatus.Transaction {
-		return backupstatus.Transaction{Partition: int32(j.replicas[i].Partition), ProducerID: int64(p.ID), FirstOffset: int64(p.TransactionStart)}
+		return backupstatus.Transaction{Partition: int32(j.replicas[i].Partition), ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch), FirstOffset: int64(p.TransactionStart)}
 	}
 	var open []backupstatus.Transaction
 	for i, log := range logs {
@@ -253,7 +259,7 @@ func (j *topicJob) endTransactions(ctx context.Context, logs []*storage.Log) err
 			open = append(open, describe(i, p))
 		}
 	}
-	j.update(func(s *fillState) { s.IsRead, s.Open, s.Problem = true, open, "" })
+	j.update(func(s *fillState) { s.IsRead, s.Open, s.Problem, j.logs = true, open, "", logs })
 	if open == nil {
 		return nil
 	}
@@ -277,5 +283,5 @@ func (j *topicJob) endTransactions(ctx context.Context, logs []*storage.Log) err
 			}
 		}
 	}
-	return syncAll(logs)
+	return syncAll(ctx, logs)
 }

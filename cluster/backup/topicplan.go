@@ -38,6 +38,7 @@ type topicRestore struct {
 
 	// These are those of a deletion. Before is zero if that point is not kept.
 	IsDeleted    bool             `json:"deleted,omitempty"`
+	IsStale      bool             `json:"stale,omitempty"` // see deletion; also for a loose point
 	IsNameReused bool             `json:"nameReused,omitempty"`
 	Before       bucket.PointName `json:"before,omitzero"`
 	IsIncomplete bool             `json:"incomplete,omitempty"`
@@ -201,10 +202,11 @@ func (s *Service) findDeleted(ctx context.Context, b *bucket.Bucket, q *backupst
 		return nil, err
 	}
 	if d.Point.Number == 0 {
-		return nil, fmt.Errorf("the bucket does not have the last records of topic %s yet, since one of its leaders could not upload them. Try again: the backup waits for them until %s",
-			q.Name, d.At.Add(tailLimit).Format(time.RFC3339))
+		return nil, fmt.Errorf("the bucket does not have the last records of topic %s or of the coordinators yet, since a leader could not upload them. Try again: the backup waits for them until %s",
+			q.Name, d.At.Add(savingLimit).Format(time.RFC3339))
 	}
 	r.FromID, r.Settings, r.Replicas, r.Outcome.Partitions = d.ID, portableSettings(d.Settings), d.Replicas, d.Partitions
+	r.IsStale = d.IsStale
 	r.HasGroups, r.IsDeleted, r.IsNameReused, r.Before, r.IsIncomplete = true, true, d.IsNameReused, d.Before, !d.IsComplete
 	return b.Point(ctx, d.Point)
 }
@@ -256,6 +258,7 @@ func findInPoint(ctx context.Context, b *bucket.Bucket, q *backupstatus.Request,
 	case strings.EqualFold(strings.TrimSpace(settings[config.BackupEnable]), "false"):
 		return nil, fmt.Errorf("%s has no records of topic %s, which had %s=false", when, q.Name, config.BackupEnable)
 	}
+	r.IsStale = !p.Name.IsExact
 	if r.Settings, r.HasGroups = settings, r.Name == r.From; r.Name != r.From && settings["retention.ms"] != "-1" {
 		// Otherwise the copy would lose its oldest records at once.
 		settings["retention.ms"], r.Changed = "-1", map[string]string{"retention.ms": "-1"}

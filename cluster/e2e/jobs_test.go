@@ -150,6 +150,8 @@ func TestDailyJobsHaveAllExamples(t *testing.T) {
 		"backup:9092",               // another cluster
 		"kafka-1:9092",              // another cluster
 		"--registry",                // a schema registry
+		"topic undelete",            // needs a bucket
+		"topic restore",             // needs a bucket
 		"billing-pod-2",             // needs a static member
 		"--unclean",                 // needs a partition that has lost its leader
 		"config reference",          // asks no cluster

@@ -56,7 +56,7 @@ func (c *Client) addBackupProblems(ctx context.Context, h *Health, brokers []*Br
 	if marks := status.Marks; len(marks) > 0 && status.Now.Sub(marks[0].Time).Milliseconds() > status.WindowMs {
 		name := escape.Line(marks[0].Name)
 		h.Notes = append(h.Notes, Problem{Kind: BackupHeld, Severity: Note, Broker: NoBroker, Text: "the mark " + name + " is older than the window of the backup, so the bucket only grows",
-			Next: "'kraftgo bucket unmark " + name + "' lets old points go"})
+			Next: "'kraftgo bucket unmark " + escape.Argument(marks[0].Name) + "' lets old points go"})
 	}
 	if status.IsPaused {
 		h.Notes = append(h.Notes, Problem{Kind: PausedByRestore, Severity: Note, Broker: NoBroker, Text: "retention and the expiry of offsets are paused since the restore",

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -64,7 +65,9 @@ func (p *Placement) DirectoryReturned() {
 	if p.last == nil || p.ended {
 		return
 	}
-	if err := p.discard(p.unassigned(p.last)); err != nil {
+	restoring := control.ReservedIDs(p.last) // their logs are filled before they are assigned
+	gone := slices.DeleteFunc(p.unassigned(p.last), func(key wire.TopicIDPartition) bool { return slices.Contains(restoring, key.Topic) })
+	if err := p.discard(gone); err != nil {
 		p.opts.Log.Error("could not remove replicas that are not assigned to this broker any more", "error", err)
 	}
 	p.openRemaining()

@@ -25,8 +25,8 @@ import (
 )
 
 // undeleter writes to a topic with one partition, deletes it at once, and undeletes it, again and again. Unless the cluster
-// says that records are lost, the topic then has all that were acknowledged, and none of an aborted transaction. If the
-// point is exact too, a group has its last offset.
+// says that records are lost, the topic then has all that were acknowledged, and none of an aborted transaction. Likewise,
+// a group has its last offset.
 type undeleter struct {
 	*simBackup
 	random   *rand.Rand
@@ -234,7 +234,7 @@ func (u *undeleter) check(ctx context.Context, r backupstatus.TopicRestore) bool
 	if slices.Contains(slices.Collect(maps.Values(got)), poison) {
 		u.addFailure("the undeleted %s has an aborted record: %v", u.topic, got)
 	}
-	if r.IsIncomplete || !r.Point.IsExact {
+	if r.IsIncomplete || r.HasOldPositions {
 		u.committed = -1
 	}
 	return u.committed < 0 || u.repeat(ctx, func(ctx context.Context) bool {

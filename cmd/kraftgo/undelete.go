@@ -166,6 +166,9 @@ func printRestore(c *cli.Context, r *backupstatus.TopicRestore) error {
 	if r.IsIncomplete {
 		printNote(c, "the topic may lack its last records: a leader could not upload them after the deletion")
 	}
+	if r.HasOldPositions {
+		printNote(c, "groups may read some records again: the backup may lack their last commits")
+	}
 	for _, name := range slices.Sorted(maps.Keys(r.Changed)) {
 		printNote(c, "the copy has %s=%s, so that its old records stay", name, r.Changed[name])
 	}
@@ -174,6 +177,12 @@ func printRestore(c *cli.Context, r *backupstatus.TopicRestore) error {
 	}
 	if more := r.AbortedCount - len(r.Aborted); more > 0 {
 		printNote(c, "aborted %d more", more)
+	}
+	if r.AbortedCount > 0 {
+		printNote(c, "in other topics, these transactions may be committed")
+	}
+	if c.Command.Name == "restore" && !r.Point.IsExact {
+		printNote(c, "that point is loose, so some partitions may be older than others")
 	}
 	if len(r.SkippedGroups) > 0 {
 		printNote(c, "these groups have another type by now, and got no positions: %s", strings.Join(r.SkippedGroups, ", "))

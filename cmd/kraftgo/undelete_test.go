@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -58,6 +59,8 @@ func TestUndeleteBringsBackAllThatWasAcknowledged(t *testing.T) {
 	wantRecords(t, "2\n3\n", "orders", "--count", "2", "--group", "billing")
 	must(t, "", "group", "reset", "workers", "--share", "--topic", "orders", "--to", "offset:2", "--execute")
 	must(t, "", "topic", "alter", "orders", "--config", "retention.ms=999999999")
+	must(t, "", "group", "reset", "retired", "--topic", "orders", "--to", "end", "--execute")
+	must(t, "", "group", "delete", "retired")
 	if _, notes, _ := command("", "topic", "delete", "orders"); !strings.Contains(notes, "'kraftgo topic undelete orders' brings it back") {
 		t.Errorf("topic delete notes %q, want how to bring the topic back", notes)
 	}
@@ -118,6 +121,9 @@ func TestUndeleteAbortsOpenTransactionsAndForgetsProducers(t *testing.T) {
 	if _, notes, _ := command("", "topic", "undelete", "orders"); !strings.Contains(notes, "aborted the open transaction") {
 		t.Errorf("topic undelete notes %q, want the aborted transaction", notes)
 	}
+	if transactional.EndTransaction(t.Context(), kgo.TryCommit) == nil {
+		t.Error("the producer has committed the transaction whose records are aborted")
+	}
 	plain.PurgeTopicsFromClient("orders") // its sequence begins at 0 again
 	send(plain, "after")
 	wantRecords(t, "before\nafter\n", "orders", "--from", "start", "--until", "end", "--isolation", "read_committed")
@@ -154,6 +160,48 @@ func TestARestoreThatWaitsKeepsItsNameUntilItIsCancelled(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(t, "", "topic", "undelete", "orders")
+	wantAll(t, "orders", "1\n")
+}
+
+// The restore waits for the offsets of groups, while its log is filled and not assigned yet.
+func TestALogDirectoryThatReturnsLeavesARestoreAlone(t *testing.T) {
+	wait.Long(t)
+	b, data, second := newTestBackup(t), t.TempDir(), filepath.Join(t.TempDir(), "second")
+	rename := func(from, to string) {
+		if err := os.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	node := start(t, b.node("init", data, "--set", "log.dirs="+second)...)
+	readReady(t, node)
+	node.signal(t, syscall.SIGTERM)
+	node.waitForExit(t, 0)
+	rename(second, second+".away")
+	args := b.node("start", data, "--set", "log.dirs="+second, "--bucket", b.dir, "--set", "cluster.bucket.interval.ms=3600000")
+	node = start(t, append(args[:5:5], args[7:]...)...)
+	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", readReady(t, node)["client"])
+	awaitStatus(t, "there is a point", nil, func(s backupstatus.Status) bool { return s.Newest != nil })
+	must(t, "", "topic", "create", "orders", "--partitions", "1")
+	must(t, "", "group", "reset", "billing", "--topic", "orders", "--to", "end", "--execute")
+	must(t, "", "bucket", "mark", "offsets")
+	packs, _ := filepath.Glob(b.dir + "/packs/*")
+	must(t, "1\n", "produce", "orders")
+	must(t, "", "topic", "delete", "orders")
+	must(t, "", "bucket", "mark", "records")
+	if rename(packs[0], b.key+".pack"); os.Mkdir(packs[0], 0o700) != nil {
+		t.Fatal("could not hide the pack with the offsets")
+	}
+	must(t, "", "topic", "undelete", "orders", "--no-wait")
+	wait.Until(t, "the restore waits", func() bool {
+		out, _, _ := command("", "bucket", "status")
+		return strings.Contains(out, "the restore waits")
+	})
+	rename(second+".away", second)
+	node.waitForStderr(t, "works again")
+	must(t, "", "topic", "create", "later") // is placed after the directory has returned
+	_ = os.Remove(packs[0])                 // the rename fails otherwise
+	rename(b.key+".pack", packs[0])
+	wait.Until(t, "the topic is back", func() bool { return strings.Contains(must(t, "", "topic", "list"), "orders") })
 	wantAll(t, "orders", "1\n")
 }
 

@@ -83,7 +83,7 @@ var allowedImports = map[string]string{
 	"cluster/auth": "metadata",
 	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
-		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions/txn`,
+		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn`,
 	"cluster/operate/backupstatus": "",
 	"storage/bucket":               "wire wire/batch wire/mutant storage/bucket/store storage/logcopy",
 	"storage/bucket/awskeys":       "",

@@ -157,7 +157,7 @@ func (s *groupShard) topicCleanupStep(from []byte) {
 		group, topic, _, _ := splitOffsetKey(key)
 		present, stale := s.c.opts.Topic(string(topic)), 0
 		for i := range values {
-			if offset.Stale(&values[i], present) {
+			if offset.Stale(&values[i], present) && !s.c.isSaving(values[i].TopicID) {
 				stale++
 			}
 		}

@@ -372,7 +372,9 @@ func (s *groupShard) fetchedOffset(topic string, partition wire.Partition, value
 	if err != nil {
 		return p, false, err
 	}
-	if present := s.c.opts.Topic(topic); !present.IsZero() && offset.Stale(&v, present) {
+	if present := s.c.opts.Topic(topic); present != v.TopicID && s.c.isSaving(v.TopicID) {
+		return p, false, nil
+	} else if !present.IsZero() && offset.Stale(&v, present) {
 		if !s.metadataCoversLog {
 			return p, false, errMetadataMayLag
 		}

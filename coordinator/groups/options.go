@@ -54,6 +54,9 @@ type Options struct {
 	Topic func(name string) wire.TopicID
 	// IsReserved reports whether a topic is being restored from the backup, or exists. Topic returns its id already. It may be nil.
 	IsReserved func(wire.TopicID) bool
+	// IsSaving reports whether the backup still needs the positions in a deleted topic. These are hidden, and
+	// deleted at the first call of [Coordinator.TopicsDeleted] afterwards. It may be nil.
+	IsSaving func(wire.TopicID) bool
 	// Topics returns the newest metadata of the topics. Classic groups do not need it.
 	Topics func() Topics
 	// GroupSettings returns the settings that are set on a group. nil: none has any.

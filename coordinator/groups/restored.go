@@ -87,3 +87,7 @@ func (s *groupShard) restoreShares(id wire.TopicID, p RestoredPositions, reply f
 	s.groups[p.Group] = g
 	s.writeShares(g, changed, reply)
 }
+
+func (c *Coordinator) isSaving(id wire.TopicID) bool {
+	return c.opts.IsSaving != nil && !id.IsZero() && c.opts.IsSaving(id)
+}

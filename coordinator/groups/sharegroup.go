@@ -221,7 +221,7 @@ func (s *groupShard) forgetDeletedTopics() {
 		for id := range g.partitions {
 			switch t, _ := topics.Topic(topics.Name(id.Topic)); {
 			case int(id.Partition) < t.Partitions:
-			case s.c.opts.IsReserved != nil && s.c.opts.IsReserved(id.Topic):
+			case t.Partitions == 0 && (s.c.opts.IsReserved != nil && s.c.opts.IsReserved(id.Topic) || s.c.isSaving(id.Topic)):
 			case s.metadataCoversLog:
 				p := g.partitions[id]
 				ranges, _ := share.DecodeRanges(p.Ranges, p.End) // it is only for the log

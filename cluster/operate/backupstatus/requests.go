@@ -110,6 +110,8 @@ type Outcome struct {
 	Partitions int   `json:"partitions"`
 	Offsets    int64 `json:"offsets"` // between the starts and the ends
 	Groups     int   `json:"groups"`  // that got their positions back
+	// HasOldPositions says that some of them may have been further.
+	HasOldPositions bool `json:"oldPositions,omitempty"`
 	// SkippedGroups could not take their positions, since they have another type by now.
 	SkippedGroups []string `json:"skippedGroups,omitempty"`
 	// Aborted are the transactions that were open in a partition.
@@ -119,7 +121,8 @@ type Outcome struct {
 
 // Transaction is a transaction in one partition.
 type Transaction struct {
-	Partition   int32 `json:"partition"`
-	ProducerID  int64 `json:"producerId"`
-	FirstOffset int64 `json:"firstOffset"`
+	Partition     int32 `json:"partition"`
+	ProducerID    int64 `json:"producerId"`
+	ProducerEpoch int16 `json:"producerEpoch"`
+	FirstOffset   int64 `json:"firstOffset"`
 }

@@ -143,6 +143,14 @@ func TimeOut(c Config, t *Transaction, call Call) Decision {
 	return abort(c, t, call)
 }
 
+// AbortBegunAt decides to abort the transaction that a producer has begun at a time, if that is still open. t may be nil.
+func AbortBegunAt(c Config, t *Transaction, producer wire.ProducerID, startedAt wire.Timestamp, call Call) Decision {
+	if t == nil || t.State != Ongoing || t.ProducerID != producer || t.StartedAt != startedAt {
+		return Decision{}
+	}
+	return abort(c, t, call)
+}
+
 // MarkersWritten decides what follows when some partitions have their markers. m is the value that
 // the driver got with the decision to write them. When all partitions have their markers, the
 // transaction is complete. Until then the decision has no Record, so the log does not say which

@@ -63,15 +63,21 @@ func (d Directory) makeFolder(path string) error {
 
 // Put implements [Store].
 func (d Directory) Put(ctx context.Context, name string, content []byte) error {
+	loan := &loan{bytes: content}
+	defer loan.end()
+	return unlessHung(ctx, func() error { return d.put(name, loan) })
+}
+
+func (d Directory) put(name string, content *loan) error {
 	path := d.path(name)
-	if err := errors.Join(ctx.Err(), d.makeFolder(filepath.Dir(path))); err != nil {
+	if err := d.makeFolder(filepath.Dir(path)); err != nil {
 		return d.explain(err)
 	}
 	f, err := os.OpenFile(path+partialMark+rand.Text()[:8], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return d.explain(err)
 	}
-	_, err = f.Write(content)
+	err = content.writeTo(f)
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)
 	}
@@ -83,16 +89,25 @@ func (d Directory) Put(ctx context.Context, name string, content []byte) error {
 
 // Get implements [Store].
 func (d Directory) Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error) {
+	loan := &loan{bytes: buffer}
+	err := unlessHung(ctx, func() error { return d.get(name, limit, loan) })
+	if buffer = loan.end(); err != nil {
+		return nil, err
+	}
+	return buffer, nil
+}
+
+func (d Directory) get(name string, limit int, buffer *loan) error {
 	f, err := os.Open(d.path(name))
 	if err != nil {
-		return nil, d.explain(err)
+		return d.explain(err)
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err = errors.Join(err, ctx.Err()); err != nil {
-		return nil, err
+	if err != nil {
+		return err
 	}
-	return appendFrom(buffer, f, int(min(info.Size(), int64(limit))))
+	return buffer.appendFrom(f, int(min(info.Size(), int64(limit))))
 }
 
 // appendFrom appends exactly n bytes of r to buffer.
@@ -108,11 +123,15 @@ func (d Directory) List(ctx context.Context, folder, after string) iter.Seq2[str
 }
 
 func (d Directory) list(ctx context.Context, folder, after string, yield func(string, error) bool) (goOn bool) {
-	entries, err := os.ReadDir(d.path(folder))
-	if err = d.explain(err); errors.Is(err, fs.ErrNotExist) {
+	var entries []os.DirEntry
+	err := unlessHung(ctx, func() (err error) {
+		entries, err = os.ReadDir(d.path(folder))
+		return d.explain(err)
+	})
+	if errors.Is(err, fs.ErrNotExist) {
 		return true
 	}
-	if err = errors.Join(err, ctx.Err()); err != nil {
+	if err != nil {
 		yield("", err)
 		return false
 	}
@@ -139,8 +158,8 @@ func (d Directory) list(ctx context.Context, folder, after string, yield func(st
 }
 
 // Delete implements [Store].
-func (d Directory) Delete(_ context.Context, name string) error {
-	if err := d.explain(os.Remove(d.path(name))); !errors.Is(err, fs.ErrNotExist) {
+func (d Directory) Delete(ctx context.Context, name string) error {
+	if err := unlessHung(ctx, func() error { return d.explain(os.Remove(d.path(name))) }); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
