@@ -41,6 +41,7 @@ type controller struct {
 	sweepHorizon bucket.PointName
 	sweepAt      time.Time
 	sweeping     sync.Mutex // is held during a sweep
+	stopSweep    func()     // ends the last sweep; nil: none has begun
 
 	sampling  sync.Mutex // is held during a sample
 	mustAudit bool
@@ -91,8 +92,8 @@ func (s *Service) takePoints(ctx context.Context) {
 			c.noteProblem(ctx, err)
 		default:
 			horizon, isDue := c.dueSweep(p)
-			if b, c := c.bucket, c; isDue && horizon.Number > 1 {
-				background.Go(func() { c.sweep(ctx, b, horizon) })
+			if isDue && horizon.Number > 1 {
+				c.startSweep(ctx, background.Go, horizon)
 			}
 			c.startSample(ctx, background.Go, p, isDue)
 		}
@@ -152,6 +153,9 @@ func (c *controller) claim(ctx context.Context, last committed) (*bucket.Point, 
 		return nil, err
 	}
 	if i := slices.IndexFunc(names, func(n bucket.PointName) bool { return n != parent.Name }); i >= 0 {
+		if c.stopSweep != nil {
+			c.stopSweep()
+		}
 		return nil, fmt.Errorf("%s has point %d of %s, which this cluster does not know. A copy of the cluster writes there, or this one has gone back to older metadata, or has ended its backup before. "+
 			"Nothing is written or deleted there any more: give the nodes another prefix", c.bucket.Address, names[i].Number, names[i].At().Format(time.RFC3339))
 	}
@@ -270,16 +274,21 @@ func (c *controller) dueSweep(p *bucket.Point) (horizon bucket.PointName, isDue 
 	return horizon, horizon.Number > 0
 }
 
-func (c *controller) sweep(ctx context.Context, b *bucket.Bucket, horizon bucket.PointName) {
+// startSweep deletes old objects in the background, unless the last sweep still runs.
+func (c *controller) startSweep(ctx context.Context, spawn func(func()), horizon bucket.PointName) {
 	if !c.sweeping.TryLock() {
 		return
 	}
-	defer c.sweeping.Unlock()
+	b := c.bucket
 	bounded, cancel := context.WithTimeout(ctx, min(sweepInterval, max(c.window, time.Minute)))
-	defer cancel()
-	if deleted, err := b.Sweep(bounded, horizon); err != nil && ctx.Err() == nil {
-		c.Log.Warn("could not delete the old objects of the backup", "deleted", deleted, "error", err)
-	} else if deleted > 0 {
-		c.Log.Info("deleted the old objects of the backup", "deleted", deleted, "oldest_point", horizon.Number)
-	}
+	c.stopSweep = cancel
+	spawn(func() {
+		defer c.sweeping.Unlock()
+		defer cancel()
+		if deleted, err := b.Sweep(bounded, horizon); err != nil && ctx.Err() == nil {
+			c.Log.Warn("could not delete the old objects of the backup", "deleted", deleted, "error", err)
+		} else if deleted > 0 {
+			c.Log.Info("deleted the old objects of the backup", "deleted", deleted, "oldest_point", horizon.Number)
+		}
+	})
 }
