@@ -130,7 +130,7 @@ func (l *leader) prepare(ctx context.Context, q request) error {
 	bounded, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	hasTails := q.Deleted != nil && l.Await(bounded, q.Index) == nil
-	r := &round{id: q.Round, number: q.Number, bucket: b, partitions: l.partitions}
+	r := &round{id: q.Round, number: q.Number, bucket: b, partitions: l.partitions, spacing: l.spacing()}
 	image, keptOut := l.Controller.Image(), map[string]bool{}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -31,7 +31,9 @@ func (l *leader) uploadPieces(ctx context.Context) {
 	}()
 	slots := make(chan struct{}, pieceWriters)
 	for sleep(ctx, min(lookInterval, l.interval)) {
-		for _, p := range l.candidates() {
+		due := l.candidates()
+		for _, p := range due {
+			sleep(ctx, min(l.spacing(), 12*l.spacing()/time.Duration(len(due))))
 			select {
 			case slots <- struct{}{}:
 			case <-ctx.Done():
@@ -46,6 +48,10 @@ func (l *leader) uploadPieces(ctx context.Context) {
 		}
 	}
 }
+
+// spacing returns the pause between two uploads of a broker that is not behind. The partitions of a topic get their pieces
+// at the same time, and all at once would take the processors and the disk from the clients.
+func (l *leader) spacing() time.Duration { return min(l.interval/120, 250*time.Millisecond) }
 
 // candidates returns the partitions for which a piece may be due. It reads no file.
 func (l *leader) candidates() (out []*replica.Partition) {

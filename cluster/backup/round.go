@@ -19,6 +19,9 @@ import (
 // pieces have caught up.
 const maxPackedPieces = 8
 
+// maxSpacedPacks is how many packs of a point are followed by a pause.
+const maxSpacedPacks = 12
+
 var errBehind = errors.New("the upload of earlier records is not complete yet")
 
 // round is a broker's part in one try to take a point.
@@ -28,8 +31,9 @@ type round struct {
 	bucket     *bucket.Bucket
 	partitions *replica.Manager
 	copies     []*logCopy
-	expiry     *time.Timer // ends the pins
-	packBy     time.Time   // after it, no further log is begun
+	expiry     *time.Timer   // ends the pins
+	packBy     time.Time     // after it, no further log is begun
+	spacing    time.Duration // between the first packs
 
 	mu       sync.Mutex // is held during a step
 	done     step       // the last step after the preparation
@@ -156,6 +160,11 @@ func (r *round) upload(ctx context.Context) (a response, err error) {
 	}
 	defer r.end()
 	packer, rows := r.bucket.NewPacker(r.number), make([]bucket.Row, 0, len(r.copies))
+	packer.AfterPack = func(packs int) {
+		if packs <= maxSpacedPacks {
+			sleep(ctx, r.spacing)
+		}
+	}
 	for _, c := range slices.SortedFunc(slices.Values(r.copies), func(a, b *logCopy) int { return cmp.Compare(a.backlog, b.backlog) }) {
 		row, err := r.pack(ctx, packer, c)
 		if c.pin != nil {

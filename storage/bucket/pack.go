@@ -19,6 +19,9 @@ type packPart struct {
 
 // Packer writes the packs of one broker for a point. One goroutine may use it.
 type Packer struct {
+	// AfterPack is called by Add when it has written a pack, with their number so far. It may be nil.
+	AfterPack func(packs int)
+
 	bucket  *Bucket
 	number  int64
 	buffer  *[]byte
@@ -44,7 +47,9 @@ func (p *Packer) Add(ctx context.Context, chain uint64, at Mark, fill Fill) (Mar
 		}
 		p.parts = append(p.parts, packPart{chain, at.Offset, end.Offset, len(batches) - len(p.batches)})
 		if p.batches, at = batches, end; len(batches) >= p.bucket.TargetBytes {
-			p.flush(ctx)
+			if p.flush(ctx); p.AfterPack != nil {
+				p.AfterPack(len(p.packs))
+			}
 		}
 	}
 	return at, p.err
