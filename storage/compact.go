@@ -142,7 +142,7 @@ func (l *Log) RollOutdated() error {
 		return nil
 	}
 	s := l.Compacted()
-	isBehind := s.RemovedBelow > max(s.CleanedTo, active.Base, l.Start()) && s.RemovedBelow <= l.End()
+	isBehind := s.RemovedBelow > max(s.CleanedTo, active.Base, l.LocalStart()) && s.RemovedBelow <= l.End()
 	size := active.Size()
 	isOld := !active.begunAt.IsZero() && l.config.Now().Sub(active.begunAt) >= l.mu.options.Compaction.RollOutdated
 	l.mu.Unlock()

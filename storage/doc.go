@@ -26,6 +26,7 @@
 //	suspect                          the reason, if the replica is suspect; otherwise absent
 //	cleaned-offset                   the offset below which the log was compacted
 //	removed-offset                   the offset below which tombstones and markers may be gone
+//	tier, tier.copy                  where a bucket has the records before the first segment
 //
 // # Suspect replicas
 //
@@ -56,6 +57,12 @@
 // read. All three follow the rule in package storage/logcopy.
 //
 // The backup reads through a [Pin], which keeps deleted records readable and holds the cleaner back.
+//
+// # Tiers
+//
+// [Tiers.MoveToTier] deletes the oldest segments, and keeps their records as a [Tier] that a [Remote] reads. Start
+// stays, and [Log.LocalStart] rises. Only [Tiers.ReadAny] and the look-ups by time reach the tier. A copy of
+// such a log begins with a [Seed].
 //
 // # Concurrency
 //

@@ -39,7 +39,7 @@ type Log struct {
 	parentDir  string
 	segmentDir *segment.Dir // what the segments share, such as the path of their directory
 
-	start   atomic.Int64
+	start   atomic.Int64 // of the records in the files
 	durable atomic.Int64
 	// end is stored after readers can read the bytes below it.
 	end   atomic.Int64
@@ -55,6 +55,8 @@ type Log struct {
 	transactions    transactionTable
 	fault           atomic.Pointer[faultBox]
 	pin             atomic.Pointer[Pin]
+	tier            atomic.Pointer[Tier] // is stored before start rises to its end
+	remote          atomic.Pointer[Remote]
 
 	// Each of these parts says which lock guards its fields.
 	syncer    syncer
@@ -147,8 +149,14 @@ func (l *Log) SetOptions(o Options) error {
 // Dir returns the partition's directory.
 func (l *Log) Dir() string { return l.config.Dir }
 
-// Start returns the first offset that may be read.
-func (l *Log) Start() wire.Offset { return wire.Offset(l.start.Load()) }
+// Start returns the first offset that may be read. The offsets below [Log.LocalStart] need [Tiers.ReadAny].
+func (l *Log) Start() wire.Offset {
+	local := l.LocalStart()
+	if t := l.Tier(); t != nil {
+		return t.Start
+	}
+	return local
+}
 
 // End returns the offset that the next record gets.
 func (l *Log) End() wire.Offset { return wire.Offset(l.end.Load()) }
@@ -196,6 +204,9 @@ func (l *Log) ClearSuspect() error {
 		// is removed last: it must not be gone while partition.metadata still names the other
 		// partition.
 		err := l.writePartitionMetadata()
+		if err == nil && l.Tier() == nil { // Open may have left the files of a tier that does not fit
+			err = l.Tiers().removeFiles()
+		}
 		if err == nil {
 			err = l.removeNames(format.SuspectFile)
 		}

@@ -15,8 +15,13 @@ import (
 // The caller then searches the batch for its first record with a timestamp of at least t. If all
 // such records of the batch are below `from` or Start, the caller continues with the next batch.
 func (l *Log) BatchAtTimestamp(t wire.Timestamp, from wire.Offset) (Slice, error) {
-	return l.lookUp(func(segments []*logSegment) (Slice, error) {
-		return l.batchAtTimestamp(segments, t, max(from, l.Start()))
+	return l.Tiers().inBothTiers(from, func(tier *Tier) (Slice, error) {
+		if s, err := l.Tiers().tieredBatchAt(tier, t, max(from, l.Start())); err != nil || s.Len() > 0 {
+			return s, err
+		}
+		return l.lookUp(func(segments []*logSegment) (Slice, error) {
+			return l.batchAtTimestamp(segments, t, max(from, l.Start()))
+		})
 	})
 }
 
@@ -50,12 +55,25 @@ func (l *Log) BatchOfMaxTimestamp() (Slice, error) { return l.BatchOfMaxTimestam
 // timestamp, it returns the first of them. The slice is empty if no batch has a timestamp. The
 // caller releases the slice.
 func (l *Log) BatchOfMaxTimestampFrom(from wire.Offset) (Slice, error) {
-	return l.lookUp(func(segments []*logSegment) (Slice, error) {
-		return l.batchOfMaxTimestamp(segments, max(from, l.Start()))
+	return l.Tiers().inBothTiers(from, func(tier *Tier) (Slice, error) {
+		from, local, tiered := max(from, l.Start()), wire.NoTimestamp, wire.NoTimestamp
+		s, err := l.lookUp(func(segments []*logSegment) (Slice, error) { return l.batchOfMaxTimestamp(segments, from, &local) })
+		if err != nil || tier == nil {
+			return s, err
+		}
+		err = l.Tiers().withRemote(func(r Remote) (err error) { tiered, err = r.MaxTimestamp(tier, from, local); return err })
+		if err == nil && tiered < max(local, 0) {
+			return s, nil
+		}
+		if s.Release(); err != nil {
+			return Slice{}, err
+		}
+		return l.Tiers().tieredBatchAt(tier, tiered, from)
 	})
 }
 
-func (l *Log) batchOfMaxTimestamp(segments []*logSegment, from wire.Offset) (Slice, error) {
+// batchOfMaxTimestamp also sets largest to that timestamp.
+func (l *Log) batchOfMaxTimestamp(segments []*logSegment, from wire.Offset, largest *wire.Timestamp) (Slice, error) {
 	var best *logSegment
 	newest, at := wire.NoTimestamp, noOffset
 	for _, s := range segments {
@@ -73,7 +91,7 @@ func (l *Log) batchOfMaxTimestamp(segments []*logSegment, from wire.Offset) (Sli
 			best, newest, at = s, t, o
 		}
 	}
-	if best == nil {
+	if *largest = newest; best == nil {
 		return Slice{}, nil
 	}
 	r, err := best.FindBatch(at, func(h batch.Header) bool { return h.MaxTimestamp() >= newest })
@@ -103,7 +121,12 @@ func (l *Log) OffsetsBefore(before int64, n int) []wire.Offset {
 		}
 		out = append(out, start)
 	}
-	if len(segments) == 0 && before == -2 {
+	if l.Tier() != nil { // the tier counts as one segment, which is old enough for every time
+		if before == -2 {
+			out = nil
+		}
+		out = append(out, l.Start())
+	} else if len(segments) == 0 && before == -2 {
 		out = append(out, l.Start())
 	}
 	return out[:min(len(out), max(n, 0))]
@@ -111,6 +134,7 @@ func (l *Log) OffsetsBefore(before int64, n int) []wire.Offset {
 
 // BytesFrom returns about how many bytes the log has from offset o on. The result may be too large
 // by index.interval.bytes and one batch.
+// The tier does not count.
 func (l *Log) BytesFrom(o wire.Offset) (n int64) {
 	for _, s := range l.currentSegments() {
 		if s.End() <= o {
@@ -142,6 +166,10 @@ func (l *Log) lookupError(err error) error {
 // is no next record either.
 func (l *Log) TimestampAt(o wire.Offset) (wire.Timestamp, error) {
 	t := wire.NoTimestamp
+	if tier := l.Tier(); tier != nil && o < tier.End {
+		err := l.Tiers().withRemote(func(r Remote) (err error) { t, err = r.TimestampAt(tier, max(o, tier.Start)); return err })
+		return t, err
+	}
 	s, err := l.lookUp(func(segments []*logSegment) (Slice, error) {
 		for i := max(findSegment(segments, o), 0); i < len(segments); i++ {
 			r, err := segments[i].FindBatch(o, func(h batch.Header) bool { t = timestampIn(h, o); return true })

@@ -60,6 +60,9 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	if err == nil {
 		err = p.openLocked()
 	}
+	if err == nil {
+		err = p.adoptTier()
+	}
 	l.wal.client = client
 	if err != nil {
 		l.dropFilesLocked()
@@ -79,6 +82,9 @@ type opener struct {
 	// listed again, so a file that Open has removed since then is still in the list.
 	names  []string
 	report OpenReport
+	// These are the content of the tier's file. The log gets them last.
+	tier       *Tier
+	tierEpochs []wire.EpochStart
 }
 
 func (p *opener) openLocked() error {
@@ -98,11 +104,17 @@ func (p *opener) openLocked() error {
 	if err := p.readDirectory(); err != nil {
 		return err
 	}
+	if err := p.loadTier(); err != nil {
+		return err
+	}
 	kept := p.kept
 	start := kept.LogStart
 	l.mu.savedStart = start
 	segments := l.currentSegments()
 	if len(segments) == 0 {
+		if p.tier != nil { // the keeper may have lost its start, or not have stored it yet
+			start = max(start, p.tier.End)
+		}
 		l.end.Store(int64(start))
 		return p.openEmptyLocked(start)
 	}
@@ -179,7 +191,11 @@ func (p *opener) openEmptyLocked(start wire.Offset) error {
 	l.start.Store(int64(start))
 	l.durable.Store(int64(start))
 	l.snapshots.last = start
-	if l.mu.dirMade {
+	if p.keepsTier(start) {
+		if err := p.keepProducersLocked(start); err != nil {
+			return err
+		}
+	} else if l.mu.dirMade {
 		// The process may have ended while it emptied the log, after the segments were removed and
 		// before the snapshots were. These snapshots must not be applied to records that producers
 		// write from now on. The first sync of a new segment makes the removal of the snapshots

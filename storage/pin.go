@@ -113,7 +113,7 @@ func (p *Pin) Append(b []byte, from wire.Offset, maxBytes int, upTo wire.Offset,
 		return b, ErrUnpinned
 	}
 	i := slices.IndexFunc(p.kept, func(k keptRange) bool { return k.from <= from && from < k.slice.End() })
-	if i < 0 || !errors.Is(err, wire.ErrOffsetOutOfRange) {
+	if i < 0 || !errors.Is(err, wire.ErrOffsetOutOfRange) && !errors.Is(err, wire.ErrOffsetMovedToTieredStorage) {
 		p.mu.Unlock()
 		return out, err
 	}

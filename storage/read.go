@@ -176,11 +176,12 @@ func (s *Slice) Release() {
 // batch even if that is larger than maxBytes. The slice is empty if there is no such batch, for
 // example if `from` is End. The caller releases the slice.
 //
-// An offset below Start or above End is refused with OFFSET_OUT_OF_RANGE.
+// An offset below Start or above End is refused with OFFSET_OUT_OF_RANGE, and one in the tier with
+// OFFSET_MOVED_TO_TIERED_STORAGE.
 func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch bool) (Slice, wire.ErrorCode, error) {
 	end := l.End()
-	if from < l.Start() || from > end {
-		return Slice{}, wire.ErrOffsetOutOfRange, nil
+	if from < l.LocalStart() || from > end {
+		return Slice{}, l.Tiers().whyAbsent(from), nil
 	}
 	upTo = min(upTo, end)
 	if from >= upTo || (maxBytes <= 0 && !minOneBatch) {
@@ -190,6 +191,9 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 		return Slice{}, wire.ErrNone, fmt.Errorf("%w: %w", ErrClosed, l.Err())
 	}
 	segments := l.currentSegments()
+	if from < l.LocalStart() { // the segments are those after a deletion, and the loop would skip records
+		return Slice{}, l.Tiers().whyAbsent(from), nil
+	}
 	for i := max(findSegment(segments, from), 0); i < len(segments); i++ {
 		s := segments[i]
 		if s.Base >= upTo {
@@ -201,7 +205,7 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 			case s.replaced.Load():
 				return l.Read(from, maxBytes, upTo, minOneBatch)
 			case s.deleted.Load():
-				return Slice{}, wire.ErrOffsetOutOfRange, nil // the segment was deleted meanwhile
+				return Slice{}, l.Tiers().whyAbsent(from), nil // the segment was deleted meanwhile
 			}
 			// The whole directory was moved or removed. That does not mean that the offset is out
 			// of range: another directory or broker has the records.
@@ -217,6 +221,15 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 		}
 	}
 	return Slice{}, wire.ErrNone, nil
+}
+
+// whyAbsent returns the code for an offset that the log's files do not have.
+func (v Tiers) whyAbsent(o wire.Offset) wire.ErrorCode {
+	l := v.log
+	if t := l.Tier(); t != nil && o >= t.Start && o < t.End {
+		return wire.ErrOffsetMovedToTieredStorage
+	}
+	return wire.ErrOffsetOutOfRange
 }
 
 // readAhead makes the kernel read what a reader that is behind will want after its next read. The

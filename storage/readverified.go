@@ -21,7 +21,7 @@ func (l *Log) ReadVerified(from wire.Offset, maxBytes int, upTo wire.Offset) ([]
 	for {
 		cuts, segments := l.countCuts(), l.segments.Load()
 		end := l.End()
-		if from < l.Start() || from > end {
+		if from < l.LocalStart() || from > end {
 			return nil, wire.ErrOffsetOutOfRange, nil
 		}
 		if err := l.Err(); err != nil {

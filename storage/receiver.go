@@ -22,7 +22,7 @@ func (r Receiver) Position() logcopy.Position {
 
 // State returns what [logcopy.Decide] needs to know of the log.
 func (r Receiver) State() logcopy.Receiver {
-	return logcopy.Receiver{Start: r.Log.Start(), End: r.Position(), Ends: r.Log.epochEnds, Compaction: r.Log.Compacted()}
+	return logcopy.Receiver{Start: r.Log.Start(), TierEnd: r.Log.Tiers().tierEnd(), End: r.Position(), Ends: r.Log.epochEnds, Compaction: r.Log.Compacted()}
 }
 
 // Apply carries out a decision. The batches and the description are those of the offer; source may

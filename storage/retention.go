@@ -28,7 +28,10 @@ func (l *Log) SetLogStart(offset wire.Offset) (wire.ErrorCode, error) {
 	if offset > l.End() {
 		return wire.ErrOffsetOutOfRange, nil
 	}
-	if offset <= l.mu.savedStart {
+	if err := l.Tiers().trimTierLocked(offset); err != nil {
+		return wire.ErrNone, fmt.Errorf("move start of %s to %d: %w", l.config.Dir, offset, err)
+	}
+	if offset <= l.mu.savedStart || l.Tier() != nil {
 		return wire.ErrNone, nil
 	}
 	if err := l.saveStartLocked(offset); err != nil {
@@ -59,9 +62,9 @@ func (l *Log) dropOldestLocked(n int, start wire.Offset) error {
 	}
 	segments := l.currentSegments()
 	l.pin.Load().keepBelow(start)
-	l.start.Store(int64(max(start, l.Start())))
-	if l.raiseDurable(l.Start()) { // deleted records need not be synced any more
-		l.wal.noteDeletionLocked(l.Start())
+	l.start.Store(int64(max(start, l.LocalStart())))
+	if l.raiseDurable(l.LocalStart()) { // deleted records need not be synced any more
+		l.wal.noteDeletionLocked(l.LocalStart())
 	}
 	l.epochs.cutStart(l.Start())
 	l.setSegments(slices.Clone(segments[n:]))
@@ -117,7 +120,8 @@ func ignoreFull(err error) error {
 }
 
 // Retain deletes the oldest segments, by age and by size, and returns how many it deleted. It does
-// not delete a segment that reaches past highWatermark. It also forgets idle producers.
+// not delete a segment that reaches past highWatermark. It also forgets idle producers. While the log has
+// a tier, its oldest records are there, so Retain deletes nothing.
 func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 	// This waits for a running sync, which may still have to write a snapshot of the producers.
 	// That snapshot must be on the disk before segments are deleted.
@@ -132,13 +136,13 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 	l.mu.producers.expire(now.UnixMilli(), l.mu.options.ProducerIDExpiration.Milliseconds())
 	// A damaged log refuses appends, so it does not grow. Its records are kept, so that the offset
 	// of the damage stays valid for Accept.
-	if l.mu.options.KeepOld || l.suspect.damagedAt != noOffset {
+	if l.mu.options.KeepOld || l.Tier() != nil || l.suspect.damagedAt != noOffset {
 		return 0, nil
 	}
 	segments := l.currentSegments()
 	size, n := l.Size(), 0
 	for ; n < len(segments) && segments[n].End() <= highWatermark; n++ {
-		due, err := l.mustDeleteLocked(segments[n], now, size)
+		due, err := l.mustDeleteLocked(&l.mu.options, segments[n], now, size)
 		if err != nil {
 			return 0, err
 		}
@@ -174,8 +178,7 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 
 // mustDeleteLocked reports whether s, the oldest segment, must be deleted because of its age or of
 // the log's size. The parameter size is the size of the log, including s.
-func (l *Log) mustDeleteLocked(s *logSegment, now time.Time, size int64) (bool, error) {
-	o := &l.mu.options
+func (l *Log) mustDeleteLocked(o *Options, s *logSegment, now time.Time, size int64) (bool, error) {
 	if s.Size() == 0 {
 		return false, nil
 	}
@@ -242,7 +245,7 @@ func (l *Log) RetentionDue() (at time.Time, ok bool) {
 func (l *Log) oldestDueLocked() (at time.Time, ok bool) {
 	o := &l.mu.options
 	segments := l.currentSegments()
-	if o.KeepOld || len(segments) == 0 || segments[0].Size() == 0 || l.suspect.damagedAt != noOffset {
+	if o.KeepOld || l.Tier() != nil || len(segments) == 0 || segments[0].Size() == 0 || l.suspect.damagedAt != noOffset {
 		return at, false
 	}
 	// If the log is too large, the segment is due now. Perhaps Retain could not delete it before,

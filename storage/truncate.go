@@ -206,6 +206,7 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) e
 	l.setSegments(nil)
 	l.end.Store(int64(offset))
 	l.start.Store(int64(offset))
+	hadTier := l.tier.Swap(nil) != nil
 	l.durable.Store(int64(offset))
 	l.bytes.Store(0)
 	l.wal.forgetDeletionLocked()
@@ -219,6 +220,17 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) e
 	}
 	if err := l.snapshots.removeAll(namesAtOpen); err != nil {
 		return err
+	}
+	// The tier goes last. A log with records but without its tier would pass for one whose oldest records were deleted.
+	if hadTier {
+		if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
+			return err
+		}
+	}
+	if namesAtOpen == nil { // Open decides on the tier later
+		if err := l.Tiers().removeFiles(); err != nil {
+			return err
+		}
 	}
 	if b := l.epochs.encode(); b != nil {
 		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, b); err != nil {

@@ -40,7 +40,7 @@ func (d *Disk) writeCheckpoints() error {
 	d.mu.RLock()
 	for _, r := range all {
 		points = append(points, format.LogOffset{Topic: r.Topic, Partition: r.Partition, Offset: r.recoveryPoint})
-		if s := r.log.Start(); s > 0 {
+		if s := r.log.LocalStart(); s > 0 {
 			starts = append(starts, format.LogOffset{Topic: r.Topic, Partition: r.Partition, Offset: s})
 		}
 	}

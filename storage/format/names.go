@@ -13,10 +13,12 @@ const (
 
 // The files of a partition's directory that belong to no segment.
 const (
-	EpochsFile  = "leader-epoch-checkpoint"
-	OwnerFile   = "partition.metadata"
-	SuspectFile = "suspect"
-	CleanedFile = "cleaned-offset"
+	EpochsFile   = "leader-epoch-checkpoint"
+	OwnerFile    = "partition.metadata"
+	SuspectFile  = "suspect"
+	CleanedFile  = "cleaned-offset"
+	TierCopyFile = "tier.copy" // has the same, since nothing else on the disk shows the tier
+	TierFile     = "tier"
 )
 
 // SnapshotSuffix is the suffix of a producer snapshot. The others are added to the names of a

@@ -20,6 +20,8 @@ const (
 	// DamagedSnapshot means that a snapshot of the producers is damaged. The next start does not
 	// use it, and reads more of the log instead.
 	DamagedSnapshot Kind = "damaged-snapshot"
+	// LostTier means that no valid file says where the bucket has the older records of a replica.
+	LostTier Kind = "lost-tier"
 	// DamagedFile means that another file of a partition is damaged.
 	DamagedFile Kind = "damaged-file"
 	// DamagedDirectory means that a file which the log directory itself needs is damaged.

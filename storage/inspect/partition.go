@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -73,6 +74,7 @@ func (l *logCheck) checkSmallFiles(files *partitionFiles) (epochs []format.Epoch
 	if b := l.readFile(format.OwnerFile); b != nil {
 		l.checkOwner(b)
 	}
+	l.checkTier()
 	if b := l.readFile(format.EpochsFile); b != nil {
 		var err error
 		if epochs, err = parseEpochs(b); err != nil {
@@ -88,6 +90,24 @@ func (l *logCheck) checkSmallFiles(files *partitionFiles) (epochs []format.Epoch
 		}
 	}
 	return epochs
+}
+
+// checkTier checks the two files that say where the bucket has the oldest records. A start makes one anew from the other.
+func (l *logCheck) checkTier() {
+	hasValid, damaged := false, map[string]error{}
+	for _, name := range []string{format.TierFile, format.TierCopyFile} {
+		if b := l.readFile(name); b != nil {
+			_, _, damaged[name] = storage.ParseTier(b)
+			hasValid = hasValid || damaged[name] == nil
+		}
+	}
+	for _, name := range []string{format.TierFile, format.TierCopyFile} {
+		if err := damaged[name]; err != nil && hasValid {
+			l.reportFinding(Finding{Kind: DamagedSnapshot, File: l.dir + "/" + name, Detail: err.Error()})
+		} else if err != nil {
+			l.reportFinding(Finding{Kind: LostTier, File: l.dir + "/" + name, Detail: "the replica does not know where the bucket has its older records: " + err.Error()})
+		}
+	}
 }
 
 // readFile returns the content of a file of the partition. If the file does not exist, readFile

@@ -198,7 +198,7 @@ func (r *Repair) Plan(partitions []string, o CheckOptions) ([]*Plan, Report, err
 		if passOn != nil {
 			passOn(f)
 		}
-		if !f.Kind.IsDamage() && f.Kind != UnfinishedTail && f.Kind != UnfinishedCompaction {
+		if f.Kind == LostTier || !f.Kind.IsDamage() && f.Kind != UnfinishedTail && f.Kind != UnfinishedCompaction {
 			return
 		}
 		i := slices.IndexFunc(plans, func(p *Plan) bool { return p.Partition == f.Partition })

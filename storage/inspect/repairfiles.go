@@ -105,7 +105,7 @@ func (w *dirRepair) writeAborted(base wire.Offset) error {
 func (w *dirRepair) writeSmallFiles(isCut bool) error {
 	v := w.plan.futureLog
 	for _, f := range w.plan.Findings {
-		if strings.HasSuffix(f.File, format.SnapshotSuffix) {
+		if f.Kind == DamagedSnapshot || strings.HasSuffix(f.File, format.SnapshotSuffix) {
 			if err := w.moveAside(f.File[len(w.dir)+1:]); err != nil {
 				return err
 			}

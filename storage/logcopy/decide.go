@@ -19,6 +19,8 @@ type Receiver struct {
 	// IsReliedOn means that the cluster may elect this replica. Such a log is never emptied because
 	// of compaction.
 	IsReliedOn bool
+	// TierEnd is the offset below which only a bucket has the records. The log cannot be truncated below it.
+	TierEnd wire.Offset
 }
 
 // Offer is a source's answer to the position of a receiver.
@@ -174,6 +176,8 @@ func decideDivergence(r Receiver, o Offer) Decision {
 		// The source reported that the logs differ before the receiver's end. But the epochs of the
 		// logs agree up to this end. So one of the two logs is wrong.
 		return Decision{Kind: Fail}
+	case truncateTo < r.TierEnd:
+		return Decision{Kind: BeginAgain, Offset: max(o.Start, 0)}
 	case r.Start < o.Start && truncateTo <= o.Start:
 		// The source has deleted all records that the truncated log would keep. That log might end
 		// within the batch in which the source starts, and then this batch could not be appended.

@@ -82,6 +82,9 @@ func (c *copier) write(isInRange bool) (hasContinued bool, _ error) {
 	own.HasOneSource = true
 	offer := logcopy.Offer{Comparison: logcopy.Compare(own.End, c.source.EpochEndOffset), Start: c.source.Start()}
 	offer.IsOutOfRange = !isInRange && !offer.Diverges || offer.Unknown
+	if offer.IsOutOfRange {
+		offer.Start = c.source.LocalStart()
+	}
 	if isInRange {
 		offer.Source = &c.description
 	}
@@ -95,6 +98,13 @@ func (c *copier) write(isInRange bool) (hasContinued bool, _ error) {
 	case d.Kind == logcopy.Wait, own.Start > offer.Start:
 		// Unlike a leader, the source itself may have been truncated or emptied.
 		d = logcopy.Decision{Kind: logcopy.BeginAgain, Offset: offer.Start}
+	}
+	if d.Kind == logcopy.BeginAgain {
+		if seed, err := (storage.Source{Log: c.source}).Seed(); err != nil {
+			return false, err
+		} else if seed != nil {
+			return false, receiver.BeginWith(seed)
+		}
 	}
 	if err := receiver.Apply(d, c.portion, offer.Source); err != nil || d.Kind != logcopy.Continue && d.Kind != logcopy.Begin {
 		return false, err

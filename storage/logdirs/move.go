@@ -228,9 +228,9 @@ func (s *Set) Moves() []Moving {
 	for _, m := range all {
 		state := Moving{Replica: m.replica, Path: m.path}
 		if source := s.Log(m.replica.Key()); source != nil {
-			state.Lag = int64(source.End() - source.Start())
+			state.Lag = int64(source.End() - source.LocalStart())
 			if c := copies[m]; c != nil {
-				state.Bytes, state.Lag = c.Size(), int64(max(0, source.End()-max(c.End(), source.Start())))
+				state.Bytes, state.Lag = c.Size(), int64(max(0, source.End()-max(c.End(), source.LocalStart())))
 			}
 		}
 		out = append(out, state)

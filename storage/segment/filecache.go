@@ -136,12 +136,8 @@ func (c *FileCache) openFile(name string, create bool) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{File: file, Descriptor: -1}
-	if fd, ok := vfs.Descriptor(file); ok {
-		f.Descriptor = fd
-	}
-	f.users.Store(2)
-	f.recent.Store(true)
+	f := NewFile(file)
+	f.Acquire()
 	c.add(f)
 	return f, nil
 }
@@ -231,4 +227,14 @@ func (c *FileCache) removeLocked(f *File) {
 	c.mu.ring[last] = nil
 	c.mu.ring = c.mu.ring[:last]
 	f.ringNumber = 0
+}
+
+// NewFile returns a file that is in no cache, with the caller as its only user.
+func NewFile(file vfs.File) *File {
+	f := &File{File: file, Descriptor: -1}
+	if fd, ok := vfs.Descriptor(file); ok {
+		f.Descriptor = fd
+	}
+	f.users.Store(1)
+	return f
 }
