@@ -16,12 +16,14 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/tier"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // backups has the backup of this node's cluster, and its restore.
 type backups struct {
 	firstRecords []metadata.Record // with which this founder begins a restore
+	reader       *tier.Reader
 	restore      atomic.Pointer[backup.Restore]
 	service      atomic.Pointer[backup.Service] // nil: the node does not serve clients yet
 }
@@ -80,6 +82,7 @@ func (b *backups) open(n *Node, handlers *api.Broker) {
 	s := backup.New(backupNode(n), n.partitions.manager, n.last.Present())
 	handlers.Backup = backupHandlers{s}
 	n.metrics.AddBackupMetrics(s.Status)
+	b.openTiering(n, s)
 	b.service.Store(s)
 	n.run.background.Go(func() { s.Run(n.run.ctx) })
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/backup"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
@@ -112,6 +113,9 @@ func (n *Node) openPartitions() error {
 	if err := n.backups.awaitRestore(n); err != nil {
 		return err
 	}
+	if err := backup.CheckStart(n.run.ctx, backupNode(n)); err != nil {
+		return err
+	}
 	manager := n.partitions.storage.Manage(n.partitionOptions())
 	n.partitions.manager = manager
 	if err := n.openCoordinators(); err != nil {
@@ -157,6 +161,7 @@ func (n *Node) partitionEnv() replica.Env {
 	return replica.Env{
 		OnBadRecords:  n.reportBadRecords,
 		OnDamaged:     n.run.requestStop,
+		Remote:        n.backups.newTierReader(n),
 		DescribesLogs: func() bool { return n.metadata.Image().Level() >= metadata.LevelOfLogDescriptions },
 		Broker:        n.dir.Broker, LagMax: n.settings.atStart.Replication.LagMax,
 		Now: func() time.Duration { return time.Since(start) },

@@ -145,7 +145,7 @@ func (c *ConfigRecord) level() int16 {
 	if c.Name == "cluster.replica.rebuild.second.ms" {
 		return LevelOfBrokerNotes
 	}
-	if c.Resource.Type == ResourceBackup || c.Name == "backup.enable" || c.Name == "cluster.restore.paused" {
+	if c.Resource.Type == ResourceBackup || c.Name == "backup.enable" || c.Name == "cluster.restore.paused" || strings.HasPrefix(c.Name, "cluster.tiering.") {
 		return LevelOfBackups
 	}
 	switch c.Resource.Type {

@@ -27,6 +27,10 @@ type Response struct {
 	FirstBatchStart, FirstBatchLast wire.Offset
 	// Source describes the leader's log. nil: the leader has sent no description.
 	Source *logcopy.Description
+	// Seed is the state at the end of the leader's tier, if the position was out of range. It may be empty.
+	Seed []byte
+	// IsTiered says that the topic is tiered, so a follower must have all records from the leader's start on.
+	IsTiered bool
 }
 
 // ActionKind is what a follower must do with a response.
@@ -153,6 +157,10 @@ func (f *Follower) HandleResponse(epoch wire.LeaderEpoch, fetchedFrom Position, 
 		return Action{Kind: Wait}
 	default: // for example ErrUnknownLeaderEpoch, ErrKafkaStorageError or ErrStaleBrokerEpoch
 		return Action{Kind: Retry}
+	}
+	// The leader of a tiered partition has no other way to find out that this log has lost its tier.
+	if r.IsTiered && !f.validated && r.Code == wire.ErrNone && r.LogStart >= 0 && log.Start > r.LogStart && !log.IsReliedOn {
+		return Action{Kind: ClearLog, Offset: r.LogStart}
 	}
 	log.HasOneSource = f.beganEmpty
 	d := logcopy.Decide(log, logcopy.Offer{

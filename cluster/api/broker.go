@@ -316,6 +316,7 @@ func (b *Broker) topicDefaults(m *metadata.Image) control.TopicRules {
 		Replicas:           t.ReplicationFactor,
 		AllowFewerReplicas: !t.IsReplicationFactorSet,
 		MaxPartitions:      maxPartitionsPerRequest,
+		Settings:           b.Settings,
 	}
 }
 

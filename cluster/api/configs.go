@@ -289,6 +289,8 @@ func (b *Broker) alterAll(r *listen.Request, validateOnly bool, list []resourceA
 				continue
 			} else if a.refusal = b.Settings.CheckGroupLimits(image, a.resource, records); a.refusal != nil {
 				continue
+			} else if a.refusal = b.Settings.CheckTiering(image, a.resource, records); a.refusal != nil {
+				continue
 			} else if records, a.refusal = b.guardDeadLetters(r, image, a.resource, records); a.refusal == nil {
 				all = append(all, records...)
 			}

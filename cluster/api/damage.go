@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -15,6 +16,9 @@ import (
 // recordReadFailure notes that a part of a log could not be read. If the log seems to be damaged
 // there, it is checked and repaired.
 func (b *Broker) recordReadFailure(operation string, p *replica.Partition, at wire.Offset, err error) {
+	if errors.Is(err, storage.ErrRemote) { // its reader has logged it, and the disk has no fault
+		return
+	}
 	b.Faults.Record(operation, p.Name, err, "offset", at)
 	if storage.IsDamage(err) {
 		b.Disk.CheckLog(p.ID, at)

@@ -84,12 +84,15 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 	if f.respondNow && f.follower == wire.NoBroker {
 		f.confirmOffsetErrors()
 	}
-	if m.MaxWaitMs <= 0 || f.available >= f.minBytes || f.respondNow || len(f.targets) == 0 || b.isStopping.Load() {
+	wait := time.Duration(m.MaxWaitMs) * time.Millisecond
+	if f.awaitsBucket && f.bytes == 0 {
+		wait, f.minBytes = max(wait, remoteWait), max(f.minBytes, 1)
+	}
+	if wait <= 0 || f.available >= f.minBytes || f.respondNow || len(f.targets) == 0 || b.isStopping.Load() {
 		f.reply()
 		return
 	}
 	f.sessionEpoch = m.SessionEpoch
-	wait := time.Duration(m.MaxWaitMs) * time.Millisecond
 	if r.HoldsBudget() {
 		wait = min(wait, maxWaitHoldingBudget)
 	}
@@ -173,6 +176,7 @@ type fetch struct {
 	available      int       // bytes that count for minBytes, see availableOf
 	throttledBytes int       // of records in results that count for the replication throttle; 0 for a consumer
 	isHeldBack     bool      // the replication throttle holds back records of some target
+	awaitsBucket   bool      // the records of some target are on their way from the bucket
 	// respondNow is true if the response must not wait for more records. One target is enough for
 	// this, if its result is one of these:
 	//
@@ -209,8 +213,9 @@ type fetched struct {
 	highWatermark    wire.Offset
 	lastStable       wire.Offset
 	logStart         wire.Offset
-	preferredReplica wire.BrokerID // replica that the consumer should fetch from, or NoBroker
-	description      []byte        // of the log, encoded, for a follower; empty: it gets none
+	preferredReplica wire.BrokerID   // replica that the consumer should fetch from, or NoBroker
+	description      []byte          // of the log, or its seed, encoded, for a follower; empty: it gets none
+	pending          context.Context // is done when the bucket has answered; nil: nothing is awaited
 	aborted          []storage.AbortedTransaction
 	isDiverging      bool // the log here differs from what the client fetched before
 	divergingEpoch   wire.LeaderEpoch
@@ -231,7 +236,7 @@ func (f *fetch) read() {
 		f.results = make([]fetched, len(f.targets))
 	}
 	f.bytes, f.available, f.respondNow, f.throttledBytes, f.isHeldBack = 0, 0, false, 0, false
-	f.descriptions = f.descriptions[:0]
+	f.descriptions, f.awaitsBucket = f.descriptions[:0], false
 	f.isLeadershipDoubtful = f.follower == wire.NoBroker && !f.broker.MayServeReads()
 	if f.broker.Authorizer != nil && f.follower == wire.NoBroker {
 		f.topicCodes = map[fetchedTopic]wire.ErrorCode{}
@@ -284,8 +289,9 @@ func isRefusal(code wire.ErrorCode) bool {
 // follower, the result of the target becomes an error.
 func (f *fetch) noteFollower(o *fetched, t *replica.FetchTarget) {
 	switch {
-	case o.code == wire.ErrOffsetOutOfRange && o.partition != nil:
-		o.logStart = o.partition.Log().Start() // where the follower can begin again
+	case (o.code == wire.ErrOffsetOutOfRange || o.code == wire.ErrOffsetMovedToTieredStorage) && o.partition != nil:
+		o.code, o.logStart = wire.ErrOffsetOutOfRange, o.partition.Log().Start() // where the follower can begin again
+		f.addSeed(o)
 	case o.code != wire.ErrNone, o.isDiverging, f.hasReadOnce:
 	default:
 		if code := o.partition.FollowerFetchedFrom(f.follower, f.followerEpoch, t.LeaderEpoch, t.Offset, max(t.LogStart, 0)); code != wire.ErrNone {
@@ -388,8 +394,8 @@ func (f *fetch) readRecords(o *fetched, t *replica.FetchTarget, maxBytes int, li
 			f.descriptions = f.description.AppendTo(slices.Grow(f.descriptions, 64))
 			o.description = f.descriptions[start:]
 		}
-	case f.readCommitted:
-		slice, o.aborted, code, err = log.ReadCommitted(t.Offset, maxBytes, limit, minOneBatch)
+	case f.follower == wire.NoBroker:
+		return f.readForConsumer(o, storage.Request{From: t.Offset, UpTo: limit, MaxBytes: maxBytes, MinOneBatch: minOneBatch, IsCommitted: f.readCommitted})
 	default:
 		slice, code, err = log.Read(t.Offset, maxBytes, limit, minOneBatch)
 	}
@@ -506,7 +512,7 @@ func (f *fetch) startWait() (waits, cancelled bool) {
 	// A fetch that waits for a single byte will read only what was just written. This takes so
 	// little time that the goroutine which ends the wait may do it. But for an old client the
 	// records are converted, which may have to wait for other conversions.
-	mayRunOnWaker := f.version >= firstVersionOfFormat2 && f.minBytes <= 1 && len(f.targets) <= maxTargetsOnWaker && !f.isHeldBack
+	mayRunOnWaker := f.version >= firstVersionOfFormat2 && f.minBytes <= 1 && len(f.targets) <= maxTargetsOnWaker && !f.isHeldBack && !f.awaitsBucket
 	w = replica.NewFetchWait(mayRunOnWaker, func() {
 		stop()
 		f.resume(w.Cancelled())
@@ -523,6 +529,8 @@ func (f *fetch) startWait() (waits, cancelled bool) {
 			if f.broker.fetchesByRack() {
 				w.Watch(p, f.results[i].highWatermark)
 			}
+		case f.results[i].pending != nil:
+			w.WatchContext(f.results[i].pending)
 		default:
 			w.Watch(p, f.results[i].highWatermark)
 		}

@@ -1,8 +1,12 @@
 package api
 
 import (
+	"errors"
+	"time"
+
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
@@ -28,6 +32,9 @@ const (
 	debuggingID wire.BrokerID = -2
 )
 
+// maxTierLookUps is the time after which a request begins no further look-up that may wait for the bucket.
+const maxTierLookUps = 8 * time.Second
+
 var listOffsetsHandler = handle(message.KeyListOffsets, func(b *Broker, r *listen.Request, m *message.ListOffsetsRequest) message.Response {
 	occurrences := map[wire.TopicPartition]int{}
 	for _, t := range m.Topics {
@@ -36,7 +43,7 @@ var listOffsetsHandler = handle(message.KeyListOffsets, func(b *Broker, r *liste
 		}
 	}
 	const refused = -1 // in occurrences: the response has the refusal of this partition already
-	response := &message.ListOffsetsResponse{}
+	response, begin := &message.ListOffsetsResponse{}, time.Now()
 	for _, t := range m.Topics {
 		out := message.ListOffsetsResponseTopic{Name: t.Name}
 		isAllowed := b.may(r, auth.Describe, auth.Topic, t.Name)
@@ -52,6 +59,12 @@ var listOffsetsHandler = handle(message.KeyListOffsets, func(b *Broker, r *liste
 				a.ErrorCode = wire.ErrInvalidRequest
 				occurrences[name] = refused
 			default:
+				if (q.Timestamp >= 0 || q.Timestamp == maxTimestamp) && control.IsTiered(b.Controller.Image(), t.Name) {
+					if r.BeginWait(); time.Since(begin) > maxTierLookUps {
+						a.ErrorCode = wire.ErrKafkaStorageError // the client retries these partitions
+						break
+					}
+				}
 				b.listOffset(r.Header.Version, m, t.Name, q, &a)
 			}
 			out.Partitions = append(out.Partitions, a)
@@ -104,12 +117,15 @@ func (b *Broker) listOffset(version int16, m *message.ListOffsetsRequest, topic 
 			a.ErrorCode = wire.ErrUnsupportedVersion
 			return
 		}
-		a.Offset = log.Start()
+		if a.Offset = log.Start(); q.Timestamp == earliestLocal {
+			a.Offset = log.LocalStart()
+		}
 		a.LeaderEpoch = log.EpochAt(a.Offset)
 	case latestTiered, earliestPendingLocal:
-		// There is no tiered storage, so there is no such offset.
 		if q.Timestamp == latestTiered && version < 9 || q.Timestamp == earliestPendingLocal && version < 11 {
 			a.ErrorCode = wire.ErrUnsupportedVersion
+		} else if a.Offset = tieredOffset(p, q.Timestamp); a.Offset >= 0 {
+			a.LeaderEpoch = log.EpochAt(a.Offset)
 		}
 	case maxTimestamp:
 		if version < 7 {
@@ -134,6 +150,20 @@ func (b *Broker) listOffset(version int16, m *message.ListOffsetsRequest, topic 
 				})
 		}
 	}
+}
+
+// tieredOffset returns the offset for latestTiered or earliestPendingLocal, or -1.
+func tieredOffset(p *replica.Partition, which int64) wire.Offset {
+	log := p.Log()
+	end := max(min(wire.Offset(p.Tiering().Uploaded.Load()), p.LastStableOffset()), log.LocalStart())
+	switch {
+	case !p.Settings().IsTiered:
+	case which == latestTiered && end > log.Start():
+		return end - 1
+	case which == earliestPendingLocal && log.Size() > 0:
+		return end
+	}
+	return -1
 }
 
 // maxTimestampOffset puts the offset and timestamp of the record with the largest timestamp into
@@ -190,7 +220,9 @@ func maxTimestampFrom(h batch.Header, start wire.Offset, maxBytes int) (o wire.O
 func (b *Broker) timestampOffset(p *replica.Partition, limit wire.Offset, a *message.ListOffsetsResponsePartition, get func() (storage.Slice, error), find func(batch.Header, int) (wire.Offset, wire.Timestamp, bool, error)) (next wire.Offset, missed bool) {
 	slice, err := get()
 	if err != nil {
-		b.Faults.Record("look-up by timestamp", p.Name, err)
+		if !errors.Is(err, storage.ErrRemote) { // which is no fault of the disk
+			b.Faults.Record("look-up by timestamp", p.Name, err)
+		}
 		a.ErrorCode = wire.ErrKafkaStorageError
 		return 0, false
 	}

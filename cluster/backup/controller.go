@@ -36,9 +36,11 @@ type controller struct {
 	claimed   bucket.Descriptor // zero: it was not read in this term
 	rows      map[wire.TopicIDPartition]bucket.Row
 	rowsOf    bucket.PointName   // the point that rows is of
+	isAdopted bool               // rows are not those of that point
 	oldPoints []bucket.PointName // the first ones after the horizon
 
 	sweepHorizon bucket.PointName
+	sweepRoots   []bucket.PointName // of the points since sweepHorizon was chosen
 	sweepAt      time.Time
 	sweeping     sync.Mutex // is held during a sweep
 	stopSweep    func()     // ends the last sweep; nil: none has begun
@@ -115,8 +117,8 @@ func (c *controller) noteProblem(ctx context.Context, problem error) {
 	// If this fails, another controller takes over.
 	_ = c.Controller.Change(bounded, func(m *metadata.Image) []metadata.Record {
 		switch {
-		case c.address() == config.NoBucket:
-			records := removeNotes(m, pointKey, problemKey, damageKey)
+		case c.address() == config.NoBucket && !hasOnlyCopy(m, readNote[committed](m, pointKey)):
+			records := removeNotes(m, pointKey, problemKey, damageKey, tieringKey, takeOverKey)
 			for _, r := range slices.Concat(noteResources(m, savingPrefix), noteResources(m, deletedPrefix)) {
 				records = append(records, removeResource(m, r)...)
 			}
@@ -156,8 +158,8 @@ func (c *controller) claim(ctx context.Context, last committed) (*bucket.Point, 
 		if c.stopSweep != nil {
 			c.stopSweep()
 		}
-		return nil, fmt.Errorf("%s has point %d of %s, which this cluster does not know. A copy of the cluster writes there, or this one has gone back to older metadata, or has ended its backup before. "+
-			"Nothing is written or deleted there any more: give the nodes another prefix", c.bucket.Address, names[i].Number, names[i].At().Format(time.RFC3339))
+		return nil, fmt.Errorf("%s has point %d of %s, which this cluster does not know. A copy of the cluster writes there or has taken it over, or this one has gone back to older metadata, or has ended its backup before. "+
+			"Nothing is written or deleted there any more: give the nodes another prefix, or if no other cluster needs it, go on there with 'kraftgo bucket adopt'", c.bucket.Address, names[i].Number, names[i].At().Format(time.RFC3339))
 	}
 	if len(names) > 0 || parent.Name.Number == 0 {
 		return parent, nil
@@ -174,7 +176,9 @@ func (c *controller) claimDescriptor(ctx context.Context, last committed) error 
 	c.claimed = bucket.Descriptor{}
 	cluster, b := c.Controller.Image().ClusterID(), c.bucket
 	d, err := b.Descriptor(ctx)
-	switch {
+	switch isOther := errors.Is(err, bucket.ErrNoBackup) || err == nil && d.ID != last.Bucket; {
+	case isOther && hasOnlyCopy(c.Controller.Image(), last):
+		return onlyCopyError(last.Address, fmt.Errorf("the controller does not find that backup at %s", b.Address))
 	case errors.Is(err, bucket.ErrNoBackup) && last.Address == b.Address:
 		return fmt.Errorf("%w. The backup was there: mount its disk, or give the nodes another prefix to begin a new one", err)
 	case errors.Is(err, bucket.ErrNoBackup):
@@ -214,6 +218,12 @@ func (c *controller) loadRows(ctx context.Context, p *bucket.Point) error {
 	}
 	if bucket.IsLost(err) {
 		c.noteLosses(&bucket.Losses{First: err}) // without rows, all logs are uploaded again
+		if p.Tiered > 0 {                        // a partition without a leader must keep its pieces
+			if rows, err = c.earlierRows(ctx, p); err == nil {
+				c.adoptRows(p, rows)
+			}
+			return err
+		}
 	} else if err != nil {
 		return fmt.Errorf("read the last point: %w", err)
 	}
@@ -222,7 +232,7 @@ func (c *controller) loadRows(ctx context.Context, p *bucket.Point) error {
 }
 
 func (c *controller) keepRows(p *bucket.Point, rows []bucket.Row) {
-	c.rows, c.rowsOf = make(map[wire.TopicIDPartition]bucket.Row, len(rows)), p.Name
+	c.rows, c.rowsOf, c.isAdopted = make(map[wire.TopicIDPartition]bucket.Row, len(rows)), p.Name, false
 	for _, r := range rows {
 		c.rows[r.Partition] = r
 	}
@@ -264,6 +274,14 @@ func (c *controller) followsGap(ctx context.Context, name bucket.PointName) bool
 // dueSweep is called after each point. It returns the horizon of a sweep that is to begin now.
 func (c *controller) dueSweep(p *bucket.Point) (horizon bucket.PointName, isDue bool) {
 	delay, now := min(sweepDelay, c.window/4), time.Now()
+	if c.sweepHorizon.Number == 0 {
+		c.sweepRoots = nil
+	}
+	for _, root := range p.Roots {
+		if !slices.Contains(c.sweepRoots, root) {
+			c.sweepRoots = append(c.sweepRoots, root)
+		}
+	}
 	switch {
 	case c.sweepHorizon.Number == 0 && now.After(c.sweepAt):
 		c.sweepHorizon, c.sweepAt = p.Horizon, now.Add(delay)
@@ -279,13 +297,13 @@ func (c *controller) startSweep(ctx context.Context, spawn func(func()), horizon
 	if !c.sweeping.TryLock() {
 		return
 	}
-	b := c.bucket
+	b, roots := c.bucket, slices.DeleteFunc(slices.Clone(c.sweepRoots), func(n bucket.PointName) bool { return n.Number <= horizon.Number })
 	bounded, cancel := context.WithTimeout(ctx, min(sweepInterval, max(c.window, time.Minute)))
 	c.stopSweep = cancel
 	spawn(func() {
 		defer c.sweeping.Unlock()
 		defer cancel()
-		if deleted, err := b.Sweep(bounded, horizon); err != nil && ctx.Err() == nil {
+		if deleted, err := b.Sweep(bounded, horizon, roots...); err != nil && ctx.Err() == nil {
 			c.Log.Warn("could not delete the old objects of the backup", "deleted", deleted, "error", err)
 		} else if deleted > 0 {
 			c.Log.Info("deleted the old objects of the backup", "deleted", deleted, "oldest_point", horizon.Number)

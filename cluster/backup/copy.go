@@ -5,6 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -30,7 +31,7 @@ type source struct {
 // continues reports whether a chain that has come to a mark can go on from this log.
 func (s source) continues(c *bucket.Chain, m bucket.Mark) bool {
 	// After an unclean election, the log may have new records below the chain's start, which no reader would get.
-	if c.ID == 0 || m.Offset < max(s.log.Start(), c.Start) || m.Offset > s.end {
+	if c.ID == 0 || m.Offset < max(s.log.LocalStart(), c.Start) || m.Offset > s.end {
 		return false
 	}
 	if m.IsEmpty() {
@@ -56,10 +57,29 @@ func (s source) backlog(from wire.Offset) int64 {
 	return s.log.BytesFrom(from)
 }
 
-// newChain returns an empty chain at the start of the log.
+// newChain returns an empty chain at the start of the log, or one with the pieces of its tier.
 func (s source) newChain(now int64) bucket.Chain {
+	if t := s.log.Tier(); t != nil {
+		place, err := bucket.DecodePlace(t.Place)
+		if err != nil {
+			return bucket.Chain{} // no log continues it, so the row stays, and says that it is behind
+		}
+		c := place.AsChain(t.Start, logcopy.Position{Offset: t.End, LastEpoch: s.log.EpochAt(t.End - 1)})
+		c.ID, c.Epoch, c.Began, c.Extended, c.IsGrafted = bucket.NewID(), s.epoch, now, now, true
+		return c
+	}
 	start := min(s.log.Start(), s.end)
 	return bucket.Chain{ID: bucket.NewID(), Start: start, Epoch: s.epoch, End: bucket.EmptyAt(start), Began: now, Extended: now}
+}
+
+// transactions is for [bucket.Extension].
+func (s source) transactions(from, to wire.Offset) ([]format.AbortedEntry, wire.Offset, error) {
+	stable := s.log.LastStableOffset(s.end)
+	aborted, err := s.log.Tiers().AbortedEntries(from, to)
+	if t := s.log.Tier(); t != nil && t.End > from { // markers may have gone with their files
+		err = errBroken
+	}
+	return aborted, stable, err
 }
 
 // fill returns the function that copies from the log for a chain, by the rule of package logcopy. The

@@ -29,13 +29,13 @@ func ofDisk(err error) error {
 }
 
 // fill makes the replicas of this broker have the records of a point, durably.
-func (r *Restore) fill(ctx context.Context, b *bucket.Bucket, p *bucket.Point) error {
+func (r *Restore) fill(ctx context.Context, b *bucket.Bucket, p *bucket.Point, takesOver bool) error {
 	rows, err := b.Table(ctx, p)
 	if err != nil {
 		return err
 	}
 	m := r.Controller.Image()
-	f := filling{disk: r.Disk, options: func(topic string) storage.Options { return placement.TopicSettings(r.Settings, m, topic).Log }}
+	f := filling{disk: r.Disk, takesOver: takesOver, options: func(topic string) storage.Options { return placement.TopicSettings(r.Settings, m, topic).Log }}
 	for _, row := range rows {
 		if t := m.TopicByID(row.Partition.Topic); t != nil && slices.Contains(t.Partitions[row.Partition.Partition].Replicas, r.Settings.Broker) {
 			f.rows, f.replicas = append(f.rows, row), append(f.replicas, disk.Replica{TopicID: t.ID, Topic: t.Name, Partition: row.Partition.Partition})
@@ -47,11 +47,12 @@ func (r *Restore) fill(ctx context.Context, b *bucket.Bucket, p *bucket.Point) e
 
 // filling copies the rows of a point to replicas on this broker.
 type filling struct {
-	disk     *logdirs.Set
-	replicas []disk.Replica
-	rows     []bucket.Row // one for each replica
-	options  func(topic string) storage.Options
-	epoch    wire.LeaderEpoch // is written into all batches, unless it is 0
+	disk      *logdirs.Set
+	replicas  []disk.Replica
+	rows      []bucket.Row // one for each replica
+	options   func(topic string) storage.Options
+	epoch     wire.LeaderEpoch // is written into all batches, unless it is 0
+	takesOver bool             // tiered records stay in the bucket
 }
 
 // run goes on from the ends of the logs, and returns them when they are complete and durable.
@@ -70,13 +71,18 @@ func (f *filling) run(ctx context.Context, b *bucket.Bucket, p *bucket.Point, re
 		if err := log.SetOptions(options); err != nil {
 			return nil, ofDisk(err)
 		}
+		if f.takesOver {
+			if err := BeginAtTail(ctx, b, log, row); err != nil {
+				return nil, err
+			}
+		}
 		logs[i], wanted[i] = log, bucket.Log{Row: row, Visit: func(batches []byte) error {
 			for rest := batches; f.epoch != 0 && len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
 				batch.Header(rest).SetLeaderEpoch(f.epoch)
 			}
 			return ofDisk(Receive(log, row, batches))
 		}}
-		if log.Size() > 0 {
+		if log.Size() > 0 || log.Tier() != nil {
 			wanted[i].From = log.End()
 		}
 	}
@@ -126,7 +132,7 @@ func Receive(log *storage.Log, row *bucket.Row, batches []byte) error {
 			size += batch.Header(batches[size:]).Size()
 		}
 		decision := logcopy.Decision{Kind: logcopy.Continue}
-		if log.Size() == 0 {
+		if log.Size() == 0 && log.Tier() == nil {
 			own := row.End.Compaction
 			decision = logcopy.Decision{Kind: logcopy.Begin, Offset: min(row.Chain.Start, batch.Header(batches).BaseOffset()), Compaction: own, MustStore: max(own.CleanedTo, own.RemovedBelow) > 0}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/pace"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -29,6 +30,7 @@ type leader struct {
 	*Service
 	partitions *replica.Manager
 	round      atomic.Pointer[round] // the last one that was prepared
+	tieredRate pace.Limiter
 
 	mu         sync.Mutex // is not held while the bucket is called
 	logs       map[wire.TopicIDPartition]*ledLog
@@ -46,8 +48,12 @@ type leader struct {
 type ledLog struct {
 	row       bucket.Row // of the newest point
 	isKeptOut bool
-	steps     []extension // the pieces that this broker has written since, in their order
-	isBusy    bool        // a piece is being written
+	isTiered  bool
+	// awaited is the offset up to which the tiering wants pieces. catchUpTo is that after the chain was replaced, since
+	// other replicas may have given up more than this one.
+	awaited, catchUpTo wire.Offset
+	steps              []extension // the pieces that this broker has written since, in their order
+	isBusy             bool        // a piece is being written
 	// isLost has the id of a chain whose newest piece cannot be read.
 	isLost uint64
 	// The log had the size seenBytes at the last look, and at most grownBytes that no piece has.
@@ -57,8 +63,9 @@ type ledLog struct {
 
 // extension is a chain after it has got a piece.
 type extension struct {
-	before bucket.Ref // the newest piece before
-	chain  bucket.Chain
+	before  bucket.Ref // the newest piece before
+	chain   bucket.Chain
+	isFirst bool // the chain is new
 }
 
 // chains returns the chains of the row with the pieces that were written since.
@@ -67,12 +74,12 @@ func (l *ledLog) chains() (current, next bucket.Chain) {
 	for _, s := range l.steps {
 		switch id := s.chain.ID; {
 		case id == current.ID && s.before == current.Head:
-			s.chain.Start = max(s.chain.Start, current.Start)
+			s.chain.Start, s.chain.LostTo = max(s.chain.Start, current.Start), current.LostTo
 			current = s.chain
 		case id == next.ID && s.before == next.Head:
-			s.chain.Start = max(s.chain.Start, next.Start)
+			s.chain.Start, s.chain.LostTo = max(s.chain.Start, next.Start), next.LostTo
 			next = s.chain
-		case id != current.ID && id != next.ID && s.before.Number == 0:
+		case id != current.ID && id != next.ID && s.isFirst:
 			next = s.chain
 		}
 	}
@@ -89,6 +96,24 @@ func (l *ledLog) adopt(row bucket.Row, number int64) {
 	})
 }
 
+// noteTiering notes what a new row means for a log that may be tiered. It is called before adopt.
+func (l *ledLog) noteTiering(p *replica.Partition, row *bucket.Row) {
+	log := p.Log()
+	if l.isTiered = p.Settings().IsTiered || log.Tier() != nil; l.isTiered {
+		l.isKeptOut = false
+		if row.Chain.ID != l.row.Chain.ID && (l.row.Chain.ID != 0 || row.Chain.IsGrafted) {
+			l.catchUpTo = p.HighWatermark()
+		}
+	}
+	// Below the local start, a new chain would name the same objects.
+	if row.Chain.LostTo > log.LocalStart() {
+		l.isLost = row.Chain.ID
+	}
+	if row.Next.LostTo > log.LocalStart() {
+		row.Next = bucket.Chain{}
+	}
+}
+
 func (l *leader) targetBytes() int64 { return int64(l.bucket.TargetBytes) }
 
 // packedLimit returns how long the batches of a chain may stay in packs. It differs between chains, so
@@ -100,8 +125,11 @@ func (l *leader) packedLimit(c *bucket.Chain) int64 {
 
 // isOutdated reports whether a chain should be replaced by a new copy of its log.
 func (l *leader) isOutdated(log *ledLog, c *bucket.Chain, s source, now int64) bool {
-	if log.isLost == c.ID || !s.extends(c) && now-c.Extended > l.packedLimit(c) {
+	switch hasTier := s.log.Tier() != nil; {
+	case log.isLost == c.ID, log.isTiered && c.IsOfCompacted, !s.extends(c) && (hasTier || log.awaited > 0 || now-c.Extended > l.packedLimit(c)):
 		return true
+	case hasTier:
+		return false
 	}
 	inherited := c.End.CleanedTo
 	if c.Head.Number == 0 {
@@ -132,6 +160,7 @@ func (l *leader) prepare(ctx context.Context, q request) error {
 	hasTails := q.Deleted != nil && l.Await(bounded, q.Index) == nil
 	r := &round{id: q.Round, number: q.Number, bucket: b, partitions: l.partitions, spacing: l.spacing()}
 	image, keptOut := l.Controller.Image(), map[string]bool{}
+	l.tieredRate.SetRate(float64(l.Settings.Int(image, config.RemoteCopyRate)))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.round.Swap(nil).end()
@@ -161,6 +190,7 @@ func (l *leader) prepare(ctx context.Context, q request) error {
 			keptOut[p.Name.Topic] = !control.InternalTopic(p.Name.Topic) && l.Settings.TopicText(image, p.Name.Topic, config.BackupEnable) == "false"
 		}
 		logs[row.Partition], log.isKeptOut = log, keptOut[p.Name.Topic]
+		log.noteTiering(p, &row)
 		log.adopt(row, q.Number)
 		if leadership, ok := p.SettledLeadership(); ok && leadership.Epoch == row.Epoch {
 			r.copies = append(r.copies, l.plan(log, p, leadership, nil))

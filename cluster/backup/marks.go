@@ -19,14 +19,15 @@ var markName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._-]{0,63}$`)
 
 // order asks the controller for a point now.
 type order struct {
-	mark, unmark string     // may be empty
+	mark, unmark string // may be empty
+	adopts       bool
 	done         chan error // has room for the result
 	point        bucket.PointName
 }
 
 // orderPoint returns when the controller has taken a point, and has written it to the bucket.
-func (s *Service) orderPoint(ctx context.Context, mark, unmark string) (bucket.PointName, error) {
-	o := &order{mark: mark, unmark: unmark, done: make(chan error, 1)}
+func (s *Service) orderPoint(ctx context.Context, o *order) (bucket.PointName, error) {
+	o.done = make(chan error, 1)
 	select {
 	case s.orders <- o:
 	case <-ctx.Done():

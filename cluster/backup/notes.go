@@ -16,12 +16,14 @@ import (
 var notes = metadata.Resource{Type: metadata.ResourceBackup}
 
 const (
-	pointKey    = "point"    // a committed
-	problemKey  = "problem"  // why the last try took no point
-	damageKey   = "damage"   // a backupstatus.Damage
-	restoreKey  = "restore"  // a restoreNote
-	restoredKey = "restored" // when the restore of this cluster ended, in Unix milliseconds
-	noteKey     = "note"     // in the other resources
+	pointKey    = "point"     // a committed
+	problemKey  = "problem"   // why the last try took no point
+	damageKey   = "damage"    // a backupstatus.Damage
+	restoreKey  = "restore"   // a restoreNote
+	restoredKey = "restored"  // when the restore of this cluster ended, in Unix milliseconds
+	takeOverKey = "take-over" // a committed with the restored point, until this cluster has its own
+	tieringKey  = "tiering"   // why the tiering needs an operator
+	noteKey     = "note"      // in the other resources
 )
 
 // committed is the newest point of the cluster, and where it belongs.
@@ -134,6 +136,7 @@ func (s *Service) Status() backupstatus.Status {
 	for _, mark := range c.Point.Marks {
 		out.Marks = append(out.Marks, backupstatus.Mark{Name: mark.Mark, Point: describePoint(mark.Point)})
 	}
+	out.TieredPartitions, out.TieringProblem = c.Point.Tiered, readNote[string](m, tieringKey)
 	out.Damage = readNote[*backupstatus.Damage](m, damageKey)
 	return out
 }

@@ -77,7 +77,10 @@ func (l *leader) candidates() (out []*replica.Partition) {
 		log.seenBytes = size
 		c := &log.row.Chain
 		isOld := c.ID != 0 && (now-c.Extended > l.packedLimit(c) && c.End.Offset < p.HighWatermark() || now-c.Began > l.window.Milliseconds() && p.Log().CleanedTo() > c.End.CleanedTo)
-		if log.grownBytes >= l.targetBytes() || log.lookedFor != l.number && (isOld || size >= l.targetBytes() || p.Log().AwaitedRemoval() > 0) {
+		if log.awaited = max(wire.Offset(p.Tiering().Awaited.Load()), log.catchUpTo); log.catchUpTo <= c.End.Offset {
+			log.catchUpTo = 0
+		}
+		if log.grownBytes >= l.targetBytes() || log.lookedFor != l.number && (log.awaited > 0 || isOld || size >= l.targetBytes() || p.Log().AwaitedRemoval() > 0) {
 			log.lookedFor, log.grownBytes = l.number, 0
 			out = append(out, p)
 		}
@@ -94,21 +97,21 @@ func (l *leader) mayWriteLocked() bool {
 func (l *leader) dueChain(log *ledLog, s source) (bucket.Chain, bool) {
 	current, next := log.chains()
 	now := time.Now().UnixMilli()
-	isLarge := func(c *bucket.Chain) bool {
+	isDue := func(c *bucket.Chain) bool {
 		backlog := s.backlog(c.End.Offset)
 		log.grownBytes = max(log.grownBytes, backlog)
-		return backlog >= l.targetBytes()
+		return backlog >= l.targetBytes() || backlog > 0 && log.awaited > c.End.Offset
 	}
 	log.grownBytes = 0
 	if s.extends(&next) && log.isLost != next.ID {
-		return next, isLarge(&next)
+		return next, isDue(&next)
 	}
 	if s.extends(&current) && !l.isOutdated(log, &current, s, now) {
 		isAwaited := s.log.AwaitedRemoval() > max(current.End.Offset, current.End.CleanedTo) && !current.End.IsEmpty()
-		return current, current.End.Offset < s.end && (isLarge(&current) || isAwaited || now-current.Extended > l.packedLimit(&current))
+		return current, current.End.Offset < s.end && (isDue(&current) || isAwaited || now-current.Extended > l.packedLimit(&current))
 	}
 	fresh := s.newChain(now)
-	return fresh, isLarge(&fresh) // a smaller log begins its new chain in a pack
+	return fresh, fresh.ID != 0 && isDue(&fresh) // a smaller log begins its new chain in a pack
 }
 
 // writePiece writes a piece of a partition if one is due, and reports whether it has.
@@ -122,6 +125,8 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 		return false
 	}
 	before, isDue := l.dueChain(log, s)
+	current, next := log.chains()
+	isFirst, isTiered := before.ID != current.ID && before.ID != next.ID, log.isTiered
 	log.isBusy = isDue
 	l.mu.Unlock()
 	if !isDue {
@@ -129,7 +134,14 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 	}
 	bounded, cancel := context.WithTimeout(ctx, pinLimit)
 	defer cancel()
-	chain, err := b.Extend(bounded, before, number, s.fill(&before, storage.Source{Log: s.log}))
+	before.IsOfCompacted = before.IsOfCompacted || s.log.Options().Compaction != nil
+	chain, err := b.Extend(bounded, before, number, bucket.Extension{
+		Fill: s.fill(&before, storage.Source{Log: s.log}), Transactions: s.transactions, Now: wire.Timestamp(time.Now().UnixMilli()),
+		ReadsBack: isTiered, OutlivesHead: s.log.Tier() != nil && before.End.Offset <= s.log.LocalStart(),
+	})
+	if err == nil && isTiered {
+		defer l.tieredRate.Wait(int(chain.Bytes-before.Bytes), 0, ctx.Done())
+	}
 	if now, _ := p.SettledLeadership(); err == nil && now != leadership {
 		err = errBroken // the log may have been cut while it was read
 	}
@@ -148,7 +160,7 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 		return false
 	}
 	chain.Extended = time.Now().UnixMilli()
-	log.steps = append(log.steps, extension{before.Head, chain})
+	log.steps = append(log.steps, extension{before.Head, chain, isFirst})
 	l.limitRemovalLocked(p)
 	return true
 }

@@ -220,8 +220,16 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 		return nil, err
 	}
 	before := c.Controller.Image()
-	parent, err := c.claim(ctx, readNote[committed](before, pointKey))
-	if err == nil {
+	var parent *bucket.Point
+	last, restored := readNote[committed](before, pointKey), readNote[committed](before, takeOverKey).Point
+	if hasOnlyCopy(before, last) {
+		if err := checkKeys(c.bucket, last.Point); err != nil {
+			return nil, onlyCopyError(last.Address, err)
+		}
+	}
+	if restored != nil || o != nil && o.adopts {
+		parent, err = c.adopt(ctx, last, restored)
+	} else if parent, err = c.claim(ctx, last); err == nil {
 		err = c.loadRows(ctx, parent)
 	}
 	if err != nil {
@@ -250,7 +258,8 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 	if err := a.commit(ctx, before.Config(notes)[pointKey], parent, p); err != nil {
 		return nil, err
 	}
-	if c.keepRows(p, rows); c.losses != nil {
+	c.keepRows(p, rows)
+	if c.losses != nil {
 		c.losses = nil
 		c.found.Store(nil)
 	}
@@ -277,7 +286,8 @@ func (a *attempt) writeContent(ctx context.Context, parent *bucket.Point, rows [
 	if p.Name.IsExact {
 		p.LastExact = p.Name
 	}
-	isChanged := number == 1 || a.losses != nil || len(rows) != len(a.rows)
+	a.noteTiers(p, parent, rows)
+	isChanged := number == 1 || a.losses != nil || a.isAdopted || len(rows) != len(a.rows)
 	for _, r := range rows {
 		if isChanged = isChanged || r != a.rows[r.Partition]; r.PacksFrom != 0 {
 			p.PacksFrom = min(p.PacksFrom, r.PacksFrom)
@@ -310,7 +320,7 @@ func (a *attempt) commit(ctx context.Context, parentNote string, parent, p *buck
 		if p.Name.Number > 1 && isHeld(m, p.Horizon) {
 			p.Horizon = parent.Horizon
 		}
-		return slices.Concat(removeNotes(m, problemKey), settleDeletions(m, p, a.saved), c.settleDamage(m, p),
+		return slices.Concat(removeNotes(m, problemKey, takeOverKey), a.settleTiering(m), settleDeletions(m, p, a.saved), c.settleDamage(m, p),
 			setNote(m, pointKey, committed{c.bucket.Address, c.claimed.ID, p, c.interval, c.window}))
 	})
 	return errors.Join(err, refusal)

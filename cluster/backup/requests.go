@@ -44,6 +44,9 @@ func (s *Service) ServeClient(ctx context.Context, request string, by Caller) (s
 		a = s.list(m, &q, by)
 	case q.Action == backupstatus.ActionCancel:
 		err = s.cancelRestore(ctx, q.Name, by)
+	case q.Action == backupstatus.ActionAdopt:
+		by.Audit("adoption of the bucket requested")
+		_, err = s.orderPoint(ctx, &order{adopts: true})
 	case readNote[committed](m, pointKey).Point == nil:
 		err = errors.New("this cluster has no point of a backup: 'kraftgo bucket status' shows why")
 	default:
@@ -67,11 +70,11 @@ func (s *Service) change(ctx context.Context, q *backupstatus.Request, by Caller
 		}
 		if q.Action == backupstatus.ActionUnmark {
 			by.Audit("removal of a mark requested", "mark", q.Name)
-			_, err = s.orderPoint(ctx, "", q.Name)
+			_, err = s.orderPoint(ctx, &order{unmark: q.Name})
 			return a, err
 		}
 		by.Audit("mark requested", "mark", q.Name)
-		point, err := s.orderPoint(ctx, q.Name, "")
+		point, err := s.orderPoint(ctx, &order{mark: q.Name})
 		return backupstatus.Response{Mark: &backupstatus.Mark{Name: q.Name, Point: describePoint(point)}}, err
 	case backupstatus.ActionUndelete, backupstatus.ActionRestore:
 		r, err := s.beginRestore(ctx, q, by)

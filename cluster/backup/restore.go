@@ -54,6 +54,11 @@ func (r *Restore) Run(ctx context.Context) error {
 	if err := checkProtection(note.Protection, r.Start); err != nil {
 		return err
 	}
+	if note.IsTakeOver {
+		if err := checkTakesOver(&r.Node, note.Address); err != nil {
+			return err
+		}
+	}
 	b, err := openSource(&r.Node, note.Address)
 	if err != nil {
 		return err
@@ -73,12 +78,12 @@ func (r *Restore) Run(ctx context.Context) error {
 	defer controlling.Wait()
 	defer cancel()
 	r.reportedAt = time.Now().Add(-2 * reportInterval)
-	controlling.Go(func() { r.control(ctx, content) })
+	controlling.Go(func() { r.control(ctx, p, content) })
 	isPlaced := func(m *metadata.Image) bool { return !IsRestoring(m) || readNote[restoreNote](m, restoreKey).IsPlaced }
 	if err := r.await(ctx, isPlaced, fmt.Sprintf("the restore waits until the cluster has %d nodes; let the others join with --bucket-key-file", note.Nodes)); err != nil {
 		return err
 	}
-	if err := r.persist(ctx, func() error { return r.fill(ctx, b, p) }); err != nil {
+	if err := r.persist(ctx, func() error { return r.fill(ctx, b, p, note.IsTakeOver) }); err != nil {
 		return err
 	}
 	r.isFilled.Store(true)
@@ -150,7 +155,7 @@ func (r *Restore) await(ctx context.Context, isDone func(*metadata.Image) bool, 
 }
 
 // control makes the steps of the controller while this node is that, until ctx ends.
-func (r *Restore) control(ctx context.Context, content *Content) {
+func (r *Restore) control(ctx context.Context, p *bucket.Point, content *Content) {
 	for ok := true; ok; ok = sleep(ctx, restorePoll) {
 		if !r.Controller.IsActive() {
 			continue
@@ -167,7 +172,11 @@ func (r *Restore) control(ctx context.Context, content *Content) {
 				return append(control.PlaceRestored(m, content.Records), setNote(m, restoreKey, note)...)
 			// A broker that has started again since its answer may be filling a damaged log anew.
 			case note.IsPlaced && !slices.ContainsFunc(holders(m), func(b *metadata.BrokerInfo) bool { return filled[b.Broker] != b.Epoch }):
-				return slices.Concat(control.EndRestore(m), removeNotes(m, restoreKey), setNote(m, restoredKey, time.Now().UnixMilli()))
+				records := slices.Concat(control.EndRestore(m), removeNotes(m, restoreKey), setNote(m, restoredKey, time.Now().UnixMilli()))
+				if note.IsTakeOver {
+					records = append(records, setNote(m, takeOverKey, committed{Address: note.Address, Point: p})...)
+				}
+				return records
 			}
 			return nil
 		})

@@ -23,6 +23,7 @@ type restoreNote struct {
 	Point      bucket.PointName  `json:"point"`
 	Nodes      int               `json:"nodes"`
 	Protection datadir.LastStart `json:"protection"`
+	IsTakeOver bool              `json:"takeOver,omitempty"`
 	IsPlaced   bool              `json:"placed,omitempty"` // the topics exist
 }
 
@@ -36,7 +37,7 @@ type Start struct {
 func openSource(n *Node, address string) (*bucket.Bucket, error) {
 	keyFile := n.Settings.StaticText(config.BucketKeyFile)
 	if keyFile == "" {
-		return nil, fmt.Errorf("the cluster is restored from %s, and this node needs the key for that: give --bucket-key-file", address)
+		return nil, fmt.Errorf("the cluster is restored from %s, and this node needs the key for that: give --bucket-key-file. A node that has just joined goes on with 'kraftgo start'", address)
 	}
 	return n.Open(address, keyFile)
 }
@@ -74,8 +75,21 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 		})
 	}
 	note := restoreNote{Address: b.Address, Point: p.Name, Nodes: int(n.Settings.StaticInt(config.RestoreNodes)), Protection: content.Protection}
+	if note.IsTakeOver = strings.EqualFold(n.Settings.StaticText(config.RestoreTakeOver), "true"); note.IsTakeOver {
+		if err := checkTakesOver(&n, b.Address); err != nil {
+			return nil, err
+		}
+	}
 	n.Log.Info("restoring the cluster", "bucket", b.Address, "point", p.Name.Number, "time", p.Name.At(), "kind", p.Name.Kind(), "partitions", p.Partitions, "nodes", note.Nodes)
 	return append(control.BeginRestore(content.Records), setNote(nil, restoreKey, note)...), nil
+}
+
+// checkTakesOver returns an error unless the backup of a node goes to an address.
+func checkTakesOver(n *Node, address string) error {
+	if b, err := (&Service{Node: *n}).openBucket(); err != nil || b.Address != address {
+		return fmt.Errorf("the cluster takes over the backup at %s: give every node that address with --bucket", address)
+	}
+	return nil
 }
 
 // checkProtection returns an error if a node is less protected than the original, and not on purpose.

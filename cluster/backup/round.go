@@ -46,6 +46,7 @@ type logCopy struct {
 	partition  *replica.Partition
 	leadership replica.Leadership
 	isKeptOut  bool
+	isTiered   bool
 	// kept is the row if nothing is packed. target is the row that the packed batches continue; it has no
 	// chain if the log is too far ahead.
 	kept, target bucket.Row
@@ -58,7 +59,7 @@ type logCopy struct {
 // plan chooses the chain that a point continues for a partition, and pins the log from there on. t is nil unless the
 // partition is deleted.
 func (l *leader) plan(log *ledLog, p *replica.Partition, leadership replica.Leadership, t *tail) *logCopy {
-	c := &logCopy{partition: p, leadership: leadership, isKeptOut: log.isKeptOut, kept: log.row, tail: t}
+	c := &logCopy{partition: p, leadership: leadership, isKeptOut: log.isKeptOut, isTiered: log.isTiered, kept: log.row, tail: t}
 	if c.isKeptOut {
 		return c
 	}
@@ -181,6 +182,7 @@ func (r *round) upload(ctx context.Context) (a response, err error) {
 				chain.Start = max(chain.Start, c.start)
 			}
 		}
+		row.IsTiered = c.isTiered
 		rows = append(rows, row)
 	}
 	a.Rows = bucket.AppendRows(nil, rows)

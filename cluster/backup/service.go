@@ -54,12 +54,23 @@ type Node struct {
 // Service is the backup on one broker.
 type Service struct {
 	Node
+	// TieringProblem returns why this broker's tiering needs an operator, if files may be due for a time. It is set before Run.
+	TieringProblem func(patience time.Duration) string
+
 	protection       datadir.LastStart
 	interval, window time.Duration
 	leader           *leader
 	orders           chan *order
 	jobs             topicJobs
 	first            atomic.Pointer[bucket.Bucket] // that was opened; its store keeps its connections and credentials
+
+	// known is what the tiering has last been given.
+	known struct {
+		sync.Mutex
+		bucket *bucket.Bucket
+		image  *metadata.Image
+		point  *bucket.Point
+	}
 }
 
 // New returns the backup of a broker with these partitions, and this protection at its start.
@@ -183,8 +194,9 @@ type response struct {
 	Rows  []byte       `json:"rows,omitempty"`
 	Packs []bucket.Ref `json:"packs,omitempty"`
 	// Behind are the partitions whose rows do not reach the noted watermark. Why is the first reason.
-	Behind []wire.TopicIDPartition `json:"behind,omitempty"`
-	Why    string                  `json:"why,omitempty"`
+	Behind  []wire.TopicIDPartition `json:"behind,omitempty"`
+	Why     string                  `json:"why,omitempty"`
+	Tiering string                  `json:"tiering,omitempty"` // a problem
 
 	Epoch wire.BrokerEpoch `json:"epoch,omitempty"` // of a broker that has filled its replicas
 	Fill  fillState        `json:"fill,omitzero"`
@@ -239,7 +251,11 @@ func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		case stepRelease:
 			return r.release()
 		case stepUpload:
-			return r.upload(ctx)
+			a, err := r.upload(ctx)
+			if s.TieringProblem != nil {
+				a.Tiering = s.TieringProblem((&backupstatus.Status{IntervalMs: s.interval.Milliseconds()}).MaxAge())
+			}
+			return a, err
 		}
 		return response{}, fmt.Errorf("this broker does not know the step %q of a backup", q.Step)
 	})

@@ -36,7 +36,7 @@ func (s *Service) KeepTail(p *replica.Partition, epoch wire.LeaderEpoch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// No other replica will lead, so the records above the high watermark are final too.
-	t := &tail{partition: p, epoch: epoch, log: l.logs[p.ID], from: log.Start(), end: log.End()}
+	t := &tail{partition: p, epoch: epoch, log: l.logs[p.ID], from: log.LocalStart(), end: log.End()}
 	if t.log == nil {
 		t.log = &ledLog{}
 	}

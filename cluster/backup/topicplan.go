@@ -144,7 +144,7 @@ func (s *Service) beginRestore(ctx context.Context, q *backupstatus.Request, by 
 	}
 	maps.Copy(r.Settings, q.Settings)
 	maps.DeleteFunc(r.Changed, func(name, _ string) bool { _, ok := q.Settings[name]; return ok })
-	if err := s.changeMetadata(ctx, func(m *metadata.Image) ([]metadata.Record, error) { return r.begin(m) }); err != nil {
+	if err := s.changeMetadata(ctx, func(m *metadata.Image) ([]metadata.Record, error) { return r.begin(s.Settings, m) }); err != nil {
 		return nil, err
 	}
 	by.Audit("restore of a topic begun", "topic", r.Name, "from", r.From, "point", r.Point.Number)
@@ -166,7 +166,7 @@ func checkNewName(m *metadata.Image, r *topicRestore) error {
 }
 
 // begin places the replicas, and returns the records that begin a restore.
-func (r *topicRestore) begin(m *metadata.Image) ([]metadata.Record, error) {
+func (r *topicRestore) begin(s control.Settings, m *metadata.Image) ([]metadata.Record, error) {
 	if readRestore(m, r.ID.String()) != nil {
 		return nil, nil // a copy of the request was faster
 	}
@@ -183,7 +183,7 @@ func (r *topicRestore) begin(m *metadata.Image) ([]metadata.Record, error) {
 	case r.Before.Number < last.Horizon.Number || r.Before.Number >= r.Point.Number:
 		r.Before = bucket.PointName{}
 	}
-	if refusal := control.PlaceRestoredTopic(m, &r.RestoredTopic, r.Outcome.Partitions, bucket.NewID()); refusal != nil {
+	if refusal := control.PlaceRestoredTopic(m, s, &r.RestoredTopic, r.Outcome.Partitions, bucket.NewID()); refusal != nil {
 		return nil, errors.New(refusal.Message)
 	}
 	return append(writeNote(m, r.resource(), noteKey, r), control.Reserve(r.Name, r.ID)), nil
@@ -193,7 +193,7 @@ func (r *topicRestore) begin(m *metadata.Image) ([]metadata.Record, error) {
 func (s *Service) findDeleted(ctx context.Context, b *bucket.Bucket, q *backupstatus.Request, r *topicRestore) (*bucket.Point, error) {
 	d, err := chooseDeleted(s.Controller.Image(), q)
 	if err == nil && d.Point.Number == 0 {
-		if _, err = s.orderPoint(ctx, "", ""); err != nil {
+		if _, err = s.orderPoint(ctx, &order{}); err != nil {
 			return nil, fmt.Errorf("the bucket does not have the last records of topic %s yet: %w", q.Name, err)
 		}
 		d, err = chooseDeleted(s.Controller.Image(), q)
@@ -202,7 +202,8 @@ func (s *Service) findDeleted(ctx context.Context, b *bucket.Bucket, q *backupst
 		return nil, err
 	}
 	if d.Point.Number == 0 {
-		return nil, fmt.Errorf("the bucket does not have the last records of topic %s or of the coordinators yet, since a leader could not upload them. Try again: the backup waits for them until %s",
+		return nil, fmt.Errorf("the bucket does not have the last records of topic %s or of the coordinators yet, since a leader could not upload them: 'kraftgo bucket status' has the reason. "+
+			"Try again: the backup waits for them until %s. A restart of that leader loses them",
 			q.Name, d.At.Add(savingLimit).Format(time.RFC3339))
 	}
 	r.FromID, r.Settings, r.Replicas, r.Outcome.Partitions = d.ID, portableSettings(d.Settings), d.Replicas, d.Partitions

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -331,12 +332,24 @@ func abortMarkers(log *storage.Log, end wire.Offset) (markers []batch.Header, _ 
 
 // readBatches reads batches of a log, at least one if the range has any.
 func readBatches(log *storage.Log, from, upTo wire.Offset, maxBytes int) ([]batch.Header, error) {
-	slice, code, err := log.Read(from, maxBytes, upTo, true)
+	ctx, cancel := context.WithTimeout(context.Background(), tierPatience)
+	defer cancel()
+	part, code, err := log.Tiers().AwaitAny(ctx, storage.Request{From: from, UpTo: upTo, MaxBytes: maxBytes, MinOneBatch: true})
 	if code != wire.ErrNone {
 		return nil, code
-	}
-	if err != nil || slice.Len() == 0 {
+	} else if err != nil {
 		return nil, err
+	}
+	return batchesOf(&part.Slice, from)
+}
+
+// tierPatience is how long the copy of a partition waits for its own records from the bucket. It tries again later.
+const tierPatience = 2 * time.Second
+
+// batchesOf returns the batches of a slice that was read from an offset on, and releases it.
+func batchesOf(slice *storage.Slice, from wire.Offset) ([]batch.Header, error) {
+	if slice.Len() == 0 {
+		return nil, nil
 	}
 	defer slice.Release()
 	records := make([]byte, slice.Len())
@@ -476,8 +489,8 @@ func (c *partitionCopy) describe(s *partitionStatus) {
 	s.IsStopped = c.isStopped && c.trouble.lasting() != ""
 	if c.copiedOffsets > 0 {
 		s.OffsetBytes = max(c.copiedBytes/c.copiedOffsets, 1)
-	} else if log := c.partition.Log(); s.End > log.Start() {
-		s.OffsetBytes = max(log.Size()/int64(s.End-log.Start()), 1)
+	} else if log := c.partition.Log(); s.End > log.LocalStart() {
+		s.OffsetBytes = max(log.Size()/int64(s.End-log.LocalStart()), 1)
 	}
 	if !c.isVerified || c.end < c.sourceEnd {
 		since := c.currentAt

@@ -40,14 +40,17 @@ func (s *localScan) next(ctx context.Context) (p part, err error) {
 		if s.from = max(s.from, s.log.Start()); s.from >= s.upTo {
 			return p, nil
 		}
-		// A cleaning removes the records of an aborted transaction together with its entry. So the entries are read first.
-		if p.aborted, err = s.log.AbortedTransactions(s.from, s.upTo); err != nil {
+		read, code, err := s.log.Tiers().AwaitAny(ctx, storage.Request{From: s.from, UpTo: s.upTo, MaxBytes: scanBytes, MinOneBatch: true, IsCommitted: true})
+		switch {
+		case code == wire.ErrOffsetOutOfRange && s.from < s.log.Start():
+			continue
+		case code != wire.ErrNone:
+			return p, code
+		case err != nil:
 			return p, err
 		}
-		p.batches, err = readBatches(s.log, s.from, s.upTo, scanBytes)
-		if errors.Is(err, wire.ErrOffsetOutOfRange) && s.from < s.log.Start() {
-			continue
-		}
+		p.aborted = read.Aborted
+		p.batches, err = batchesOf(&read.Slice, s.from)
 		if len(p.batches) > 0 {
 			s.from = p.batches[len(p.batches)-1].NextOffset()
 		}

@@ -111,13 +111,15 @@ func (s *Service) settingsFor(m *metadata.Image, topic string, theirs sourceSett
 		}
 	}
 	for name := range present {
-		if isThrottle(name) || slices.Contains(ownSettings, name) {
+		if isThrottle(name) || slices.Contains(ownSettings, name) || slices.Contains(config.TieringSettings, name) {
 			keep(name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(theirs)) {
 		switch k, v := config.Lookup(config.Topic, name), theirs[name]; {
 		case isThrottle(name):
+		case slices.Contains(config.TieringSettings, name):
+			omit("%s=%s: the settings for tiered storage are this cluster's own", name, v.value)
 		case k == nil || k.Internal:
 			omit("%s=%s: kraftgo does not have this setting", name, v.value)
 		case k.Check(v.value) != nil:
@@ -151,6 +153,9 @@ func (s *Service) settingsFor(m *metadata.Image, topic string, theirs sourceSett
 			}
 		}
 		omit("%s=%s: it stays %s here, since the mirror deletes no records without --follow-deletes", name, next, now)
+	}
+	if control.IsTiered(m, topic) && hasPolicy(values[cleanupPolicy], "compact") {
+		omit("%s=%s: the topic is tiered here, so it is not compacted", cleanupPolicy, values[cleanupPolicy])
 	}
 	if keepsAll {
 		values["retention.ms"], values["retention.bytes"] = "-1", "-1"

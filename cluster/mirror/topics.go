@@ -217,7 +217,7 @@ func (w *steward) createTopics(ctx context.Context, d *definition, src *source, 
 				list, sources = append(list, q), append(sources, t)
 			}
 		}
-		records, results = control.CreateTopics(m, control.TopicRules{MaxPartitions: partitionsPerChange + maxPartitions}, list)
+		records, results = control.CreateTopics(m, control.TopicRules{MaxPartitions: partitionsPerChange + maxPartitions, Settings: s.opts.Settings}, list)
 		byID := map[wire.TopicID]*sourceTopic{}
 		created = nil
 		for i, r := range results {

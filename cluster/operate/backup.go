@@ -36,6 +36,13 @@ func (c *Client) MarkPoint(ctx context.Context, name string) (backupstatus.Mark,
 	return *a.Mark, nil
 }
 
+// AdoptBucket makes the cluster go on with its backup after points that it does not know, as after a recovery of its
+// metadata. Any other cluster that writes there stops doing so.
+func (c *Client) AdoptBucket(ctx context.Context) error {
+	_, err := c.requestBackup(ctx, "adopt the bucket", backupstatus.Request{Action: backupstatus.ActionAdopt})
+	return err
+}
+
 // UnmarkPoint removes a mark.
 func (c *Client) UnmarkPoint(ctx context.Context, name string) error {
 	_, err := c.requestBackup(ctx, "remove a mark", backupstatus.Request{Action: backupstatus.ActionUnmark, Name: name})

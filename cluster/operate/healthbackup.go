@@ -14,6 +14,7 @@ const (
 	BackupFailing   ProblemKind = "backup-failing"
 	BackupDamaged   ProblemKind = "backup-damaged"
 	BackupHeld      ProblemKind = "backup-held-by-mark"
+	TieringBehind   ProblemKind = "tiering-behind"
 	PausedByRestore ProblemKind = "paused-by-restore"
 )
 
@@ -52,6 +53,10 @@ func (c *Client) addBackupProblems(ctx context.Context, h *Health, brokers []*Br
 		sortBySeverity(h.Problems)
 	} else if status.Damage != nil {
 		h.Notes = append(h.Notes, Problem{Kind: BackupDamaged, Severity: Note, Broker: NoBroker, Text: escape.Line(status.Damage.String()), Next: "find out what deletes or changes objects there"})
+	}
+	if status.TieringProblem != "" {
+		h.Problems = append(h.Problems, Problem{Kind: TieringBehind, Severity: Warning, Broker: NoBroker, Text: escape.Line(status.TieringProblem), Next: "'kraftgo manual tiering' says what can hold the files back"})
+		sortBySeverity(h.Problems)
 	}
 	if marks := status.Marks; len(marks) > 0 && status.Now.Sub(marks[0].Time).Milliseconds() > status.WindowMs {
 		name := escape.Line(marks[0].Name)

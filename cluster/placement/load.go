@@ -32,7 +32,7 @@ func Load(set *logdirs.Set, m *metadata.Image, self wire.BrokerID) (r control.Lo
 		if !ok {
 			i, topics[t.ID], r.Topics = len(r.Topics), len(r.Topics), append(r.Topics, control.TopicLoad{Topic: t.ID})
 		}
-		r.Topics[i].Partitions = append(r.Topics[i].Partitions, [4]int64{int64(replica.Partition), l.Size(), int64(l.Start()), int64(l.End())})
+		r.Topics[i].Partitions = append(r.Topics[i].Partitions, [4]int64{int64(replica.Partition), l.Size(), int64(l.LocalStart()), int64(l.End())})
 	}
 	return r
 }

@@ -31,7 +31,8 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 	codec, level := codecOf(s, m, topic)
 	segmentAge := max(1, number("segment.ms"))
 	var compaction *storage.Compaction
-	if slices.Contains(policies, "compact") {
+	isTiered := control.IsTiered(m, topic)
+	if slices.Contains(policies, "compact") && !isTiered { // a default of the brokers or a mirror can bring these together
 		ratio, _ := strconv.ParseFloat(s.TopicText(m, topic, "min.cleanable.dirty.ratio"), 64)
 		compaction = &storage.Compaction{
 			MinDirtyRatio: ratio, MinLag: config.Milliseconds(number("min.compaction.lag.ms")), MaxLag: config.Milliseconds(number("max.compaction.lag.ms")),
@@ -67,7 +68,7 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 			Durability: durability, MinInSync: int(number("min.insync.replicas")), MaxMessageBytes: int(number("max.message.bytes")),
 			LogAppendTime:     s.TopicText(m, topic, "message.timestamp.type") == "LogAppendTime",
 			TimestampBeforeMs: number("message.timestamp.before.max.ms"), TimestampAfterMs: number("message.timestamp.after.max.ms"),
-			Codec: codec, Level: level, Compact: slices.Contains(policies, "compact"), Delete: deletes, Mirror: control.MirrorOf(m, topic),
+			Codec: codec, Level: level, Compact: slices.Contains(policies, "compact"), Delete: deletes, IsTiered: isTiered, Mirror: control.MirrorOf(m, topic),
 			ThrottledLeader:   replication.ParseThrottled(s.TopicText(m, topic, "leader.replication.throttled.replicas"), s.Broker),
 			ThrottledFollower: replication.ParseThrottled(s.TopicText(m, topic, "follower.replication.throttled.replicas"), s.Broker),
 		},

@@ -95,7 +95,7 @@ func (e *exchange) acquire(targets []target, isLate bool) (a attempt) {
 	refused, checked, checkedCode := 0, wire.TopicID{}, wire.ErrUnknownTopicID
 	for i := range targets {
 		t := &targets[i]
-		if t.ID.Topic != checked {
+		if t.pending = nil; t.ID.Topic != checked {
 			checked, checkedCode = t.ID.Topic, e.CheckTopic(t.ID.Topic)
 		}
 		switch e.findQueue(t, checkedCode); t.Code {
@@ -130,6 +130,7 @@ func (e *exchange) acquire(targets []target, isLate bool) (a attempt) {
 			r := newReader(t.partition.Log(), limit, e.settings.readsCommitted, bytesLeft, !a.hasRecords)
 			t.grant = q.machine.Acquire(&e.settings.Config, request, r)
 			t.Records, bytesLeft, a.hasMore = r.finish(), r.bytesLeft, a.hasMore || r.hasMore
+			t.pending = r.pending
 			if r.err != nil && t.grant.Records == 0 {
 				if t.Code, a.hasError = q.checkLeads(t.partition), true; t.Code == wire.ErrNone {
 					t.Code = wire.ErrKafkaStorageError
@@ -181,7 +182,10 @@ func (e *exchange) bytesToDeliver(targets []target) (n int64) {
 		if q := targets[i].queue; q != nil {
 			q.step(e.settings, func(wire.Timestamp) {
 				if next, ok := q.machine.Next(&e.settings.Config); ok && next < targets[i].highWatermark {
-					n += q.partition().Log().BytesFrom(next)
+					log := q.partition().Log()
+					if n += log.BytesFrom(next); next < log.LocalStart() { // the size of the tier is not at hand
+						n += int64(e.MinBytes)
+					}
 				}
 			})
 		}
@@ -235,7 +239,11 @@ func (e *exchange) wait(targets []target, timeout time.Duration) {
 			}
 		}
 	}
-	eachQueue(func(t *target) { logs.Watch(t.partition, t.highWatermark) })
+	eachQueue(func(t *target) {
+		if logs.Watch(t.partition, t.highWatermark); t.pending != nil {
+			logs.WatchContext(t.pending)
+		}
+	})
 	if !logs.Start(timeout) {
 		return
 	}

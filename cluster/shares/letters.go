@@ -2,6 +2,7 @@ package shares
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strconv"
 	"time"
@@ -14,6 +15,9 @@ import (
 
 // maxCopiedRecordBytes limits a record of a compressed batch that a letter copies.
 const maxCopiedRecordBytes = 16 << 20
+
+// tierPatience is how long a letter waits for its record from the bucket, before other queues get their turn.
+const tierPatience = time.Second
 
 // omittedHeader says why a letter lacks its record's content, although the group copies records. Kafka has
 // no such header.
@@ -96,7 +100,10 @@ func (b *letterBuilder) wantsMore() bool { return len(b.dead) > 0 && !b.isFull }
 // addFromBatch adds the letters of the dead records in the batch that has the next one. The letter of a record
 // that retention or compaction has removed is empty.
 func (b *letterBuilder) addFromBatch(log *storage.Log) error {
-	slice, _, err := log.Read(b.next, 1, log.End(), true)
+	ctx, cancel := context.WithTimeout(b.queue.s.ctx, tierPatience)
+	defer cancel()
+	part, _, err := log.Tiers().AwaitAny(ctx, storage.Request{From: b.next, UpTo: log.End(), MaxBytes: 1, MinOneBatch: true})
+	slice := &part.Slice
 	if slice.Len() == 0 {
 		if err == nil {
 			err = b.add(batch.Record{}, recordIsGone)

@@ -2,6 +2,7 @@ package shares
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -55,7 +56,8 @@ type reader struct {
 
 	steps   int
 	hasMore bool
-	from    wire.Offset // of the last call
+	from    wire.Offset     // of the last call
+	pending context.Context // is done when the bucket has answered; nil: nothing is awaited
 	err     error
 }
 
@@ -87,13 +89,14 @@ func (r *reader) Batch(from wire.Offset) (share.Batch, bool) {
 func (r *reader) seek(from wire.Offset) bool {
 	r.endSlice()
 	r.position, r.size, r.window = 0, 0, nil
-	var code wire.ErrorCode
+	q := storage.Request{From: from, UpTo: r.limit, MaxBytes: math.MaxInt, MinOneBatch: true, IsCommitted: r.readsCommitted}
 	if r.readsCommitted {
-		r.slice, r.aborted, code, r.err = r.log.ReadCommitted(from, committedReadBytes, r.limit, true)
+		q.MaxBytes = committedReadBytes
+	}
+	part, code, err := r.log.Tiers().ReadAny(q)
+	if r.slice, r.aborted, r.pending, r.err = part.Slice, part.Aborted, part.Pending, err; r.readsCommitted {
 		slices.SortFunc(r.aborted, func(a, b storage.AbortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 		clear(r.inAbort)
-	} else {
-		r.slice, code, r.err = r.log.Read(from, math.MaxInt, r.limit, true)
 	}
 	r.hasMore = code == wire.ErrOffsetOutOfRange && from < r.log.Start() // retention has just deleted it
 	return r.slice.Len() > 0

@@ -81,6 +81,7 @@ type target struct {
 	partition     *replica.Partition
 	highWatermark wire.Offset
 	wakeups       int64
+	pending       context.Context // is done when the bucket has answered; nil: nothing is awaited
 }
 
 // storeTimeout is how long a request waits for the coordinator.

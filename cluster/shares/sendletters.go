@@ -132,6 +132,9 @@ func (w *letterWriter) build(c *groupSettings, dead []share.Range, isRepeat bool
 	if errors.Is(err, compress.ErrTooLarge) {
 		return b, w.omit(b.below, "the record is too large to be decompressed")
 	}
+	if errors.Is(err, storage.ErrRemote) {
+		return b, fmt.Errorf("the record at offset %d is not at hand (%w); 'kraftgo bucket status' shows whether the bucket works", b.below, err)
+	}
 	if storage.IsDamage(err) {
 		w.s.opts.Logs.ReadFailed(partition, b.below, err)
 	}

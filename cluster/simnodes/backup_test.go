@@ -47,6 +47,7 @@ type simBackup struct {
 	store       simBucket
 	keys        bucket.Keys
 	targetBytes int
+	isTiered    bool // see tiering_test.go
 
 	mu              sync.Mutex // no other lock is taken under it
 	sentAt, ackedAt []time.Time
@@ -58,7 +59,7 @@ type simBackup struct {
 // If it also has one of bucketFaults, a bucket with small objects and a short window has that fault throughout.
 func (d *dataSimulation) drawBackup() *simBackup {
 	random := rand.New(rand.NewPCG(d.seed, 11))
-	if (random.IntN(2) == 0 || os.Getenv("SIM_MENU") != "") && len(fromMenu([]string{"backup"})) == 0 {
+	if (random.IntN(2) == 0 || os.Getenv("SIM_MENU") != "") && len(fromMenu([]string{"backup", "tiering"})) == 0 {
 		return nil
 	}
 	b := &simBackup{dataSimulation: d, random: random, targetBytes: 1 << (11 + random.IntN(6)), deletedAt: map[string]int64{}, counts: map[string]int{}}
@@ -72,6 +73,7 @@ func (d *dataSimulation) drawBackup() *simBackup {
 	if len(fromMenu(bucketFaults)) > 0 {
 		b.targetBytes, d.settings[config.BucketInterval], d.settings[config.BucketWindow] = 4096, "1000", "6000"
 	}
+	b.drawTiering()
 	return b
 }
 
@@ -111,6 +113,7 @@ func (b *simBackup) start() (end func()) {
 		running.Go(func() { b.writeLedger(ctx) })
 		running.Go(func() { b.undeleteTopics(ctx) })
 		running.Go(func() { b.copyFromPoints(ctx) })
+		b.startTiering(ctx, kadm.NewClient(client), &running)
 	}
 	running.Go(func() {
 		defer b.store.setFault("", 0)
@@ -188,6 +191,9 @@ func (b *simBackup) checkOtherWriter(newest *bucket.Point) {
 // checkEnd checks all points, after the faults have ended. b may be nil.
 func (b *simBackup) checkEnd() {
 	if b == nil || b.newest().Level() < metadata.LevelOfBackups {
+		return
+	}
+	if b.checkTiering(); b.hasFailed() {
 		return
 	}
 	ctx, ever, begin := context.Background(), b.bucketIn(&b.store.ever), time.Now()

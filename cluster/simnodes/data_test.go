@@ -405,7 +405,8 @@ func (d *dataSimulation) partitionProblem(equalLength bool) (why string) {
 func logBytes(log *storage.Log, from wire.Offset) ([]byte, error) {
 	var out bytes.Buffer
 	for at := from; at < log.End(); {
-		slice, code, err := log.Read(at, 1<<20, log.End(), true)
+		part, code, err := log.Tiers().AwaitAny(context.Background(), storage.Request{From: at, UpTo: log.End(), MaxBytes: 1 << 20, MinOneBatch: true})
+		slice := &part.Slice
 		if err != nil || code != wire.ErrNone {
 			return nil, errors.Join(err, fmt.Errorf("read at %d: %s", at, code))
 		}

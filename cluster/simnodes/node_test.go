@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -144,7 +145,8 @@ const clockJump = 1000 * time.Hour
 // the other runs on it, each of which is a [simProcess]. Without a simDisk the processes have only the
 // parts for the metadata, and no partitions.
 type simNode struct {
-	clockJumps atomic.Int64 // how far the clock of its backup is wrong, in units of clockJump
+	clockJumps  atomic.Int64 // how far the clock of its backup is wrong, in units of clockJump
+	usedPercent atomic.Int64 // of its disks, as the tiering finds them
 
 	sim       *simulation
 	number    int    // the number of the node, from 1 on
@@ -219,6 +221,7 @@ func (x *simNode) start(kind startKind) {
 	maps.Copy(n.Config.Settings, s.settings)
 	if s.openBucket != nil {
 		h.OpenBucket = func(string, string) (*bucket.Bucket, error) { return s.openBucket(x), nil }
+		h.DescribeDisk = x.describeDisk
 		h.BackupClock = func() time.Time { return time.Now().Add(time.Duration(x.clockJumps.Load()) * clockJump) }
 	}
 	if s.isLarge {
@@ -373,4 +376,10 @@ func (x *simNode) image() *metadata.Image {
 func (x *simNode) ready() bool {
 	n := x.process.Load()
 	return n != nil && n.IsServing()
+}
+
+// describeDisk returns the room that the tiering of a node finds.
+func (x *simNode) describeDisk(string) (space.FileSystem, error) {
+	const capacity = 100 << 30
+	return space.FileSystem{Capacity: capacity, Free: capacity / 100 * (100 - x.usedPercent.Load())}, nil
 }

@@ -26,7 +26,7 @@ import (
 // restore restores an exact point to a cluster of one to four nodes, one of which may be killed or lose power
 // meanwhile. Then:
 //
-//   - all replicas are in sync, and the bucket is as it was;
+//   - all replicas are in sync, and the bucket is as it was, unless the restore takes it over;
 //   - the steps are those of the point's time, and the two partitions of the ledger are equal at once;
 //   - no committed offset is past the end of its partition;
 //   - no producer id is given out that the original has given out.
@@ -45,6 +45,10 @@ func (b *simBackup) restore(p *bucket.Point, index int) {
 	r.openBucket = func(*simNode) *bucket.Bucket { return b.bucketIn(source) }
 	nodes := 1 + r.random.IntN(4)
 	r.settings = map[string]string{config.RestoreURL: "simulated", config.BucketKeyFile: "key", config.RestoreNodes: strconv.Itoa(nodes)}
+	takesOver := b.isTiered && index == 0
+	if takesOver {
+		source.onDelete, r.settings[config.RestoreTakeOver], r.settings[config.BucketURL], r.settings[config.BucketInterval] = func(string) {}, "true", "simulated", "2000"
+	}
 	for i := range nodes {
 		settings := maps.Clone(b.nodes[0].disk.settings)
 		for _, x := range b.nodes { // the point has those of any node
@@ -59,9 +63,18 @@ func (b *simBackup) restore(p *bucket.Point, index int) {
 	}
 	if r.startRestore() && r.awaitNoProblem(2*time.Minute, "the restore ends", r.clusterProblem) && r.awaitNoProblem(time.Minute, "all replicas are restored", r.lengthProblem) {
 		b.checkRestored(r, p)
+		r.checkTwins()
+	}
+	if takesOver && !r.hasFailed() {
+		r.wait(time.Minute, "the restored cluster takes an exact point", func() bool {
+			names, _ := b.bucketIn(&source.ever).ListPoints(context.Background(), 0, 0) // memory does not fail
+			return len(names) > 0 && names[0].Number == p.Name.Number+1 && names[len(names)-1].IsExact
+		})
 	}
 	for name := range source.ever.List(context.Background(), "", "") {
-		r.addFailure("the restore writes %s", name)
+		if !takesOver {
+			r.addFailure("the restore writes %s", name)
+		}
 	}
 	for _, x := range r.nodes {
 		x.detach()

@@ -65,7 +65,8 @@ var allowedImports = map[string]string{
 		cluster/internal/laststart cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc
 		cluster/internal/peers/secrets cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
-		cluster/security/quota cluster/security/sasl cluster/settings cluster/shares cluster/backup storage/bucket`,
+		cluster/security/quota cluster/security/sasl cluster/settings cluster/shares cluster/backup storage/bucket
+		cluster/host/space cluster/tiering storage/tier storage/vfs`,
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
 		cluster/operate/backupstatus cluster/schemas cluster/security/escape`,
@@ -83,9 +84,13 @@ var allowedImports = map[string]string{
 	"cluster/auth": "metadata",
 	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
-		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn`,
+		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn
+		storage/format storage/pace`,
+	"cluster/tiering": `wire wire/mutant storage storage/bucket storage/logcopy storage/tier replication/replica metadata metadata/config
+		metadata/control cluster/host/space cluster/operate/backupstatus`,
+	"storage/tier":                 "wire wire/batch wire/mutant storage storage/bucket storage/logcopy storage/pace storage/segment storage/vfs",
 	"cluster/operate/backupstatus": "",
-	"storage/bucket":               "wire wire/batch wire/mutant storage/bucket/store storage/logcopy",
+	"storage/bucket":               "wire wire/batch wire/mutant storage/bucket/store storage/format storage/logcopy",
 	"storage/bucket/awskeys":       "",
 	"storage/bucket/store":         "storage/bucket/awskeys",
 	"cluster/buildinfo":            "",
@@ -113,7 +118,7 @@ var allowedImports = map[string]string{
 	"cluster/internal/hooks": `wire storage/disk storage/kv replication/replica metadata metadata/control metadata/feed
 		metadata/quorum coordinator/transactions cluster/admin/lag cluster/datadir cluster/internal/disks
 		cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/secrets cluster/internal/sockets
-		cluster/lifecycle cluster/placement storage/bucket`,
+		cluster/lifecycle cluster/placement storage/bucket cluster/host/space`,
 	"cluster/internal/laststart": `metadata metadata/config metadata/control cluster/datadir cluster/internal/sockets
 		cluster/security/protection cluster/security/sasl`,
 	"cluster/internal/peers/calls": `wire wire/message storage storage/logcopy replication/replica metadata metadata/control metadata/feed
@@ -166,7 +171,7 @@ var allowedImports = map[string]string{
 		replication/replica metadata metadata/control`,
 	"cluster/simnodes": "",
 
-	"cmd/bench": "storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
+	"cmd/bench": "storage/bucket/store storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
 		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
 		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas

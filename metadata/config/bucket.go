@@ -2,16 +2,17 @@ package config
 
 // The settings of the backup to a bucket, and of a restore from it.
 const (
-	BucketURL      = "cluster.bucket.url"
-	BucketKeyFile  = "cluster.bucket.key.file"
-	BucketWindow   = "cluster.bucket.window.ms"
-	BucketInterval = "cluster.bucket.interval.ms"
-	RestoreURL     = "cluster.restore.url"
-	RestoreTime    = "cluster.restore.time"
-	RestorePoint   = "cluster.restore.point"
-	RestoreNodes   = "cluster.restore.nodes"
-	RestorePaused  = "cluster.restore.paused"
-	BackupEnable   = "backup.enable" // of a topic
+	BucketURL       = "cluster.bucket.url"
+	BucketKeyFile   = "cluster.bucket.key.file"
+	BucketWindow    = "cluster.bucket.window.ms"
+	BucketInterval  = "cluster.bucket.interval.ms"
+	RestoreURL      = "cluster.restore.url"
+	RestoreTime     = "cluster.restore.time"
+	RestorePoint    = "cluster.restore.point"
+	RestoreNodes    = "cluster.restore.nodes"
+	RestoreTakeOver = "cluster.restore.take.over"
+	RestorePaused   = "cluster.restore.paused"
+	BackupEnable    = "backup.enable" // of a topic
 )
 
 // NoBucket as the value of [BucketURL] ends the backup on purpose.
@@ -29,6 +30,7 @@ var bucketKeys = []Key{
 	{Name: RestoreTime, Scope: Broker, Type: String, NullDefault: true, Doc: "Restore the newest point at or before this time, such as 2026-12-27T10:00:00Z. (kraftgo's own)"},
 	{Name: RestorePoint, Scope: Broker, Type: String, NullDefault: true, Doc: "Restore the point with this mark, or with this number, also if it is loose. (kraftgo's own)"},
 	{Name: RestoreNodes, Scope: Broker, Type: Int, Default: "1", Min: 1, Max: 1000, Doc: "The number of nodes over which a restore spreads the replicas. It waits until they have joined. (kraftgo's own)"},
+	{Name: RestoreTakeOver, Scope: Broker, Type: Boolean, Default: "false", Doc: "The restored cluster goes on with that backup, which stops the original's. Tiered records stay in the bucket. (kraftgo's own)"},
 	{Name: RestorePaused, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "Retention deletes no records, and offsets do not expire. A restore sets it for all brokers. (kraftgo's own)"},
 	{Name: BackupEnable, Scope: Topic, Type: Boolean, Default: "true", Internal: true, Doc: "Whether the topic's records go into the cluster's backup. Without that, a restore makes the topic empty. Internal topics ignore it. (kraftgo's own)"},
 }

@@ -45,7 +45,7 @@ var ignoredNames = []struct{ reason, names string }{
 	{"its name is delegation.token.secret.key now", "delegation.token.master.key"},
 	{"it is a setting of clients", "max.partition.fetch.bytes max.request.size"},
 	{"it is a setting of Confluent's programs", "confluent."},
-	{noTieredStorage, "rlmm.config. rsm.config."},
+	{tieringIsBuiltIn, "rlmm.config. rsm.config."},
 }
 
 // IgnoredNameReason returns why a name in a settings file is ignored, if it is one that Kafka

@@ -28,7 +28,7 @@ var settingsWithoutEffect = []struct {
 	{NotBuilt, "config providers work only in the file, the flags and the environment with which the program is started", []Key{
 		{Name: "config.providers", Type: List, Dynamic: ClusterWide},
 	}},
-	{NotBuilt, noTieredStorage, []Key{
+	{Ignored, tieringIsBuiltIn, []Key{
 		{Name: "remote.log.storage.system.enable", Type: Boolean, Default: "false"},
 	}},
 	{NotBuilt, "kraftgo aborts every transaction that is still open after transaction.timeout.ms, so no other system can prepare a transaction and commit it later (KIP-939)", []Key{
@@ -88,10 +88,8 @@ var settingsWithoutEffect = []struct {
 	{Ignored, "the maximum size of a client's SASL message is always 64 KiB", []Key{
 		{Name: "sasl.server.max.receive.size", Type: Int, Default: "524288"},
 	}},
-	{Ignored, noTieredStorage, []Key{
+	{Ignored, tieringIsBuiltIn, []Key{
 		{Name: "follower.fetch.last.tiered.offset.enable", Type: Boolean, Default: "false", Dynamic: ClusterWide},
-		{Name: "log.local.retention.bytes", Type: Long, Default: "-2", Min: -2, Max: maxLong, Dynamic: ClusterWide},
-		{Name: "log.local.retention.ms", Type: Long, Default: "-2", Min: -2, Max: maxLong, Dynamic: ClusterWide},
 		{Name: "log.remote.copy.lag.bytes", Type: Long, Default: "-1", Min: -1, Max: maxLong, Dynamic: ClusterWide},
 		{Name: "log.remote.copy.lag.ms", Type: Long, Default: "0", Min: -1, Max: maxLong, Dynamic: ClusterWide},
 		{Name: "remote.fetch.max.wait.ms", Type: Int, Default: "500", Min: 1, Max: maxInt, Dynamic: ClusterWide},
@@ -99,11 +97,9 @@ var settingsWithoutEffect = []struct {
 		{Name: "remote.log.index.file.cache.total.size.bytes", Type: Long, Default: "1073741824", Min: 1, Max: maxLong, Dynamic: ClusterWide},
 		{Name: "remote.log.index.file.cache.ttl.ms", Type: Long, Default: "900000", Min: -1, Max: maxLong, Internal: true},
 		{Name: "remote.log.manager.copier.thread.pool.size", Type: Int, Default: "10", Min: 1, Max: maxInt, Dynamic: ClusterWide},
-		{Name: "remote.log.manager.copy.max.bytes.per.second", Type: Long, Default: "9223372036854775807", Min: 1, Max: maxLong, Dynamic: ClusterWide},
 		{Name: "remote.log.manager.copy.quota.window.num", Type: Int, Default: "11", Min: 1, Max: maxInt},
 		{Name: "remote.log.manager.copy.quota.window.size.seconds", Type: Int, Default: "1", Min: 1, Max: maxInt},
 		{Name: "remote.log.manager.expiration.thread.pool.size", Type: Int, Default: "10", Min: 1, Max: maxInt, Dynamic: ClusterWide},
-		{Name: "remote.log.manager.fetch.max.bytes.per.second", Type: Long, Default: "9223372036854775807", Min: 1, Max: maxLong, Dynamic: ClusterWide},
 		{Name: "remote.log.manager.fetch.quota.window.num", Type: Int, Default: "11", Min: 1, Max: maxInt},
 		{Name: "remote.log.manager.fetch.quota.window.size.seconds", Type: Int, Default: "1", Min: 1, Max: maxInt},
 		{Name: "remote.log.manager.follower.thread.pool.size", Type: Int, Default: "2", Min: 1, Max: maxInt, Dynamic: ClusterWide},
@@ -274,9 +270,9 @@ var settingsWithoutEffect = []struct {
 	}},
 }
 
-// allKeys returns the settings in mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, settingsWithoutEffect, groupKeys and formerKeys.
+// allKeys returns the settings in mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, settingsWithoutEffect, groupKeys and formerKeys.
 func allKeys() []Key {
-	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys, bucketKeys)
+	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys)
 	for _, group := range settingsWithoutEffect {
 		for _, k := range group.keys {
 			k.Scope, k.Support, k.Reason, k.Doc = Broker, group.support, group.reason, "A setting of Kafka."

@@ -72,7 +72,7 @@ var kafkaValues = []struct {
 	{Topic, "remote.copy.lag.ms", "-1|0|2147483648|9223372036854775807|+5|007", "-9223372036854775808|-131073|-131072|-3|-2|0.5|1.1|1.5|9223372036854775808|| |x|1e3|0x10"},
 	{Topic, "remote.log.copy.disable", "false| false |true|TRUE|False", "| |x|yes|1"},
 	{Topic, "remote.log.delete.on.disable", "false| false |true|TRUE|False", "| |x|yes|1"},
-	{Topic, "remote.storage.enable", "false| false |False", "| |x|true|TRUE|yes|1"},
+	{Topic, "remote.storage.enable", "false| false |False|true|TRUE", "| |x|yes|1"},
 	{Topic, "retention.bytes", "-9223372036854775808|-131073|2147483648|9223372036854775807|+5|007", "0.5|1.1|1.5|9223372036854775808|| |x|1e3|0x10|1_000|10L"},
 	{Topic, "retention.ms", "-1|0|2147483648|9223372036854775807|+5|007", "-9223372036854775808|-131073|-131072|-3|-2|0.5|1.1|1.5|9223372036854775808|| |x|1e3|0x10"},
 	{Topic, "segment.bytes", "1048576|1073741824|2147483647", "-9223372036854775808|-131073|-131072|-3|-2|-1|0|0.5|1|1.1|1.5|2|| "},

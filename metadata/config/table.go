@@ -61,11 +61,10 @@ var codecs = []string{"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer
 
 // Values of [Key.Reason].
 const (
-	noThreadPools   = "kraftgo has no thread pools to size"
-	noTieredStorage = "there is no tiered storage yet"
-	fixedBuffers    = "the cleaner reads and writes 256 KiB at a time, and fills its table of keys to nine tenths"
-	fixedLimit      = "the size of a decompressed batch has a fixed limit"
-	noRoles         = "every kraftgo node is a broker, and the quorum chooses its voters by itself"
+	noThreadPools = "kraftgo has no thread pools to size"
+	fixedBuffers  = "the cleaner reads and writes 256 KiB at a time, and fills its table of keys to nine tenths"
+	fixedLimit    = "the size of a decompressed batch has a fixed limit"
+	noRoles       = "every kraftgo node is a broker, and the quorum chooses its voters by itself"
 )
 
 // CordonedLogDirs is the name of the setting that lists the log directories that get no new
@@ -105,14 +104,14 @@ var mainSettings = []Key{
 	{Name: "min.compaction.lag.ms", Scope: Topic, Type: Long, Default: "0", Min: 0, Max: maxLong, Synonyms: synonym("log.cleaner.min.compaction.lag.ms"), Doc: "The shortest that a record stays uncompacted, in milliseconds."},
 	{Name: "min.insync.replicas", Scope: Topic, Type: Int, Default: "1", Min: 1, Max: maxInt, Synonyms: synonym("min.insync.replicas"), Doc: "How many replicas must be in sync for acks=all to be accepted."},
 	{Name: "errors.deadletterqueue.group.enable", Scope: Topic, Type: Boolean, Default: "false", Doc: "Whether the topic may receive records that share groups have given up."},
-	{Name: "local.retention.bytes", Scope: Topic, Type: Long, Default: "-2", Min: -2, Max: maxLong, Synonyms: synonym("log.local.retention.bytes"), Support: Ignored, Reason: noTieredStorage, Doc: "The size above which segments that have been copied to tiered storage are deleted locally, in bytes; -2: that of retention.bytes."},
-	{Name: "local.retention.ms", Scope: Topic, Type: Long, Default: "-2", Min: -2, Max: maxLong, Synonyms: synonym("log.local.retention.ms"), Support: Ignored, Reason: noTieredStorage, Doc: "The age at which segments that have been copied to tiered storage are deleted locally, in milliseconds; -2: that of retention.ms."},
+	{Name: "local.retention.bytes", Scope: Topic, Type: Long, Default: "-2", Min: -2, Max: maxLong, Synonyms: synonym("log.local.retention.bytes"), Doc: "The size above which segments that have been copied to tiered storage are deleted locally, in bytes; -2: that of retention.bytes."},
+	{Name: "local.retention.ms", Scope: Topic, Type: Long, Default: "-2", Min: -2, Max: maxLong, Synonyms: synonym("log.local.retention.ms"), Doc: "The age at which segments that have been copied to tiered storage are deleted locally, in milliseconds; -2: that of retention.ms."},
 	{Name: "max.decompressed.message.bytes", Scope: Topic, Type: Int, Default: "2147483639", Min: 1, Max: 2147483639, Synonyms: synonym("max.decompressed.message.bytes"), Support: NotBuilt, Reason: fixedLimit, Doc: "The maximum size of a record after decompression, in bytes."},
-	{Name: "remote.copy.lag.bytes", Scope: Topic, Type: Long, Default: "-1", Min: -1, Max: maxLong, Synonyms: synonym("log.remote.copy.lag.bytes"), Support: Ignored, Reason: noTieredStorage, Doc: "How many bytes stay uncopied to tiered storage."},
-	{Name: "remote.copy.lag.ms", Scope: Topic, Type: Long, Default: "0", Min: -1, Max: maxLong, Synonyms: synonym("log.remote.copy.lag.ms"), Support: Ignored, Reason: noTieredStorage, Doc: "How long a segment stays uncopied to tiered storage, in milliseconds."},
-	{Name: "remote.log.copy.disable", Scope: Topic, Type: Boolean, Default: "false", Support: Ignored, Reason: noTieredStorage, Doc: "Whether a topic in tiered storage is read from there, and not copied any more."},
-	{Name: "remote.log.delete.on.disable", Scope: Topic, Type: Boolean, Default: "false", Support: Ignored, Reason: noTieredStorage, Doc: "Whether a topic's segments in tiered storage are deleted when tiered storage is disabled for the topic."},
-	{Name: "remote.storage.enable", Scope: Topic, Type: Boolean, Default: "false", Support: NotBuilt, Reason: noTieredStorage, Doc: "Whether the topic's segments are copied to tiered storage."},
+	{Name: "remote.copy.lag.bytes", Scope: Topic, Type: Long, Default: "-1", Min: -1, Max: maxLong, Synonyms: synonym("log.remote.copy.lag.bytes"), Support: Ignored, Reason: backupCopiesAll, Doc: "How many bytes stay uncopied to tiered storage."},
+	{Name: "remote.copy.lag.ms", Scope: Topic, Type: Long, Default: "0", Min: -1, Max: maxLong, Synonyms: synonym("log.remote.copy.lag.ms"), Support: Ignored, Reason: backupCopiesAll, Doc: "How long a segment stays uncopied to tiered storage, in milliseconds."},
+	{Name: "remote.log.copy.disable", Scope: Topic, Type: Boolean, Default: "false", Doc: "Whether a tiered topic keeps all further segments on the disks. The backup goes on."},
+	{Name: "remote.log.delete.on.disable", Scope: Topic, Type: Boolean, Default: "false", Doc: "Whether a topic's segments in tiered storage are deleted when tiered storage is disabled for the topic."},
+	{Name: "remote.storage.enable", Scope: Topic, Type: Boolean, Default: "false", Doc: "Whether replicas remove the segments that the bucket has, and read them from there."},
 	{Name: "preallocate", Scope: Topic, Type: Boolean, Default: "false", Synonyms: synonym("log.preallocate"), Support: Ignored, Reason: "kraftgo never preallocates segments, since this has a cost and no gain", Doc: "Whether a segment's file is made in its full size."},
 	{Name: "retention.bytes", Scope: Topic, Type: Long, Default: "-1", Synonyms: synonym("log.retention.bytes"), Doc: "The size above which a partition's oldest segments are deleted, in bytes; -1: no limit."},
 	{Name: "retention.ms", Scope: Topic, Type: Long, Default: "604800000", Min: -1, Max: maxLong, Synonyms: []Synonym{{"log.retention.ms", 1}, {"log.retention.minutes", 60_000}, {"log.retention.hours", hourMs}}, Doc: "The age at which a segment is deleted, in milliseconds; -1 for never."},

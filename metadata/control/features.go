@@ -123,6 +123,9 @@ func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpda
 		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfBrokerNotes && u.Level >= metadata.LevelOfBrokerNotes {
 			records = append(records, notePresumedSuccessors(m)...)
 		}
+		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfBackups && u.Level >= metadata.LevelOfBackups {
+			records = append(records, forgetCopiedTiering(m)...)
+		}
 		for _, f := range followingFeatures {
 			if _, isUpdated := last[f.name]; u.Name == metadata.VersionFeature && m.Level() < f.needs && u.Level >= f.needs && !isUpdated {
 				records = append(records, featureRecord(f.name, f.highest))

@@ -47,7 +47,7 @@ type RestoredTopic struct {
 }
 
 // PlaceRestoredTopic checks the name and the settings of a topic, and sets its assignment. It prefers live brokers.
-func PlaceRestoredTopic(m *metadata.Image, t *RestoredTopic, partitions int, seed uint64) *Refusal {
+func PlaceRestoredTopic(m *metadata.Image, s Settings, t *RestoredTopic, partitions int, seed uint64) *Refusal {
 	brokers := uncordoned(m)
 	if live := slices.DeleteFunc(slices.Clone(brokers), func(b *metadata.BrokerInfo) bool { return !b.Live() }); len(live) >= int(t.Replicas) {
 		brokers = live
@@ -56,7 +56,7 @@ func PlaceRestoredTopic(m *metadata.Image, t *RestoredTopic, partitions int, see
 	for name, value := range t.Settings {
 		q.Configs = append(q.Configs, Setting{name, &value})
 	}
-	records, refusal := createTopic(m, TopicRules{MaxPartitions: partitions}, q, brokers, &collisions{names: map[string]string{}}, &TopicResult{})
+	records, refusal := createTopic(m, TopicRules{MaxPartitions: partitions, Settings: s}, q, brokers, &collisions{names: map[string]string{}}, &TopicResult{})
 	t.Assignment = nil
 	for _, r := range records {
 		if p, ok := r.(*metadata.PartitionRecord); ok {

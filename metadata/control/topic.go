@@ -21,6 +21,8 @@ type TopicRules struct {
 	// Admit is called last, with the number of new partitions of a topic. It returns the refusal if
 	// the client has to wait before it may create them. If Admit is nil, no client has to wait.
 	Admit func(partitions int) *Refusal
+	// Settings says whether new topics may be tiered, and whether all are.
+	Settings Settings
 }
 
 // admit calls Admit.
@@ -130,6 +132,9 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 		return nil, refuse(wire.ErrInvalidTopicException, "Topic '%s' collides with existing topic: %s", t.Name, other)
 	}
 	configs, refusal := newTopicConfigs(t.Configs)
+	if refusal == nil {
+		configs, refusal = d.Settings.withTiering(m, t.Name, configs)
+	}
 	if refusal != nil {
 		return nil, refusal
 	}

@@ -18,6 +18,7 @@ type Description struct {
 	Leader        wire.BrokerID     `json:"leader"`
 	LeaderEpoch   wire.LeaderEpoch  `json:"leader_epoch"` // with the role "none": the latest epoch in the log
 	Start         wire.Offset       `json:"start"`
+	LocalStart    wire.Offset       `json:"local_start,omitempty"` // only if the log has a tier
 	HighWatermark wire.Offset       `json:"high_watermark"`
 	Durable       wire.Offset       `json:"durable"`
 	End           wire.Offset       `json:"end"`
@@ -61,6 +62,9 @@ func (p *Partition) Describe() Description {
 	d := Description{
 		Topic: p.Name.Topic, Partition: p.Name.Partition, Role: "none", Leader: wire.NoBroker, LeaderEpoch: p.log.LatestEpoch(),
 		Start: p.log.Start(), HighWatermark: p.HighWatermark(), Durable: p.log.Durable(), End: p.log.End(), Suspect: p.log.Suspect(),
+	}
+	if t := p.log.Tier(); t != nil {
+		d.LocalStart = t.End
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -24,6 +25,7 @@ type FetchWait struct {
 		cancelled  bool // Cancel was called
 		timer      *time.Timer
 		partitions []*Partition
+		stops      []func() bool // end the watches of contexts
 	}
 }
 
@@ -48,6 +50,14 @@ func (w *FetchWait) WatchEnd(p *Partition, seen, start wire.Offset) {
 	w.watch(p, p.mu.logEndWaits, func() bool {
 		return p.log.End() > seen || p.log.Start() > start || p.CheckLeads(wire.NoLeaderEpoch) != wire.ErrNone
 	})
+}
+
+// WatchContext ends the wait when ctx is done.
+func (w *FetchWait) WatchContext(ctx context.Context) {
+	stop := context.AfterFunc(ctx, func() { w.endWait(false) })
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.stops = append(w.mu.stops, stop)
 }
 
 func (w *FetchWait) watch(p *Partition, waits map[*FetchWait]struct{}, moved func() bool) {
@@ -135,9 +145,12 @@ func (w *FetchWait) finish() {
 // unwatch removes the wait, which has ended, from all partitions.
 func (w *FetchWait) unwatch() {
 	w.mu.Lock()
-	partitions := w.mu.partitions
-	w.mu.partitions = nil
+	partitions, stops := w.mu.partitions, w.mu.stops
+	w.mu.partitions, w.mu.stops = nil, nil
 	w.mu.Unlock()
+	for _, stop := range stops {
+		stop()
+	}
 	for _, p := range partitions {
 		p.mu.Lock()
 		delete(p.mu.watermarkWaits, w)

@@ -384,7 +384,9 @@ func (f *fetcher) handlePartition(now time.Time, key wire.TopicIDPartition, a *m
 		Code: a.ErrorCode, HighWatermark: a.HighWatermark, LogStart: a.LogStartOffset,
 		Diverges: a.DivergingEpoch.EndOffset >= 0, DivergingEpoch: a.DivergingEpoch.Epoch, DivergingEnd: a.DivergingEpoch.EndOffset,
 	}
-	if len(a.LogDescription) > 0 {
+	if a.ErrorCode == wire.ErrOffsetOutOfRange {
+		response.Seed = a.LogDescription
+	} else if len(a.LogDescription) > 0 {
 		if err := f.source.Decode(a.LogDescription); err != nil {
 			return fmt.Errorf("broker %d: %w", f.leader, err)
 		}

@@ -124,6 +124,14 @@ func (p *Partition) HandleResponse(request FollowerFetch, response replication.R
 	if err != nil {
 		return replication.Fail, fmt.Errorf("%s: %w: %w", p.Name, errBadRecords, err)
 	}
+	if len(records) > 0 && p.tiering.IsShortOfRoom.Load() {
+		return replication.Retry, nil
+	}
+	response.IsTiered = p.Settings().IsTiered
+	seed, err := seedOf(&response)
+	if err != nil {
+		return replication.Fail, fmt.Errorf("%s: %w", p.Name, err)
+	}
 	response.RecordBytes, response.FirstBatchStart, response.FirstBatchLast = len(records), -1, -1
 	if len(records) > 0 {
 		response.FirstBatchStart, response.FirstBatchLast = batch.Header(records).BaseOffset(), batch.Header(records).LastOffset()
@@ -159,7 +167,12 @@ func (p *Partition) HandleResponse(request FollowerFetch, response replication.R
 		}
 		p.lowerWatermark()
 	case replication.ClearLog:
-		if err := receiver.Apply(action.Decision(), nil, nil); err != nil {
+		if seed != nil {
+			err = receiver.BeginWith(seed)
+		} else {
+			err = receiver.Apply(action.Decision(), nil, nil)
+		}
+		if err != nil {
 			p.requireRefetch()
 			return replication.Fail, err
 		}
@@ -226,7 +239,7 @@ func (p *Partition) appendFromLeader(records []byte, action replication.Action, 
 		}
 	}
 	if action.HighWatermark >= 0 {
-		p.adoptWatermark(max(min(action.HighWatermark, end), p.log.Start()))
+		p.adoptWatermark(max(min(action.HighWatermark, end), p.log.LocalStart()))
 	}
 	p.traffic.ReplicationIn.Add(int64(len(records)))
 	if len(records) > 0 && p.env.OnReplicated != nil {

@@ -58,16 +58,21 @@ func (p *Partition) DeleteRecords(w *ProduceWait, i int, before wire.Offset) {
 		w.Refuse(i, code)
 		return
 	}
+	p.wakeFollowers()
+	p.waitForMark(w, i, lowWatermark, leadership, before)
+}
+
+// wakeFollowers ends the fetches of the followers, which learn a new log start from their responses.
+func (p *Partition) wakeFollowers() {
 	p.mu.Lock()
 	fetches := make([]*FetchWait, 0, len(p.mu.logEndWaits))
-	for f := range p.mu.logEndWaits { // followers learn the new log start from their responses
+	for f := range p.mu.logEndWaits {
 		fetches = append(fetches, f)
 	}
 	p.mu.Unlock()
 	for _, f := range fetches {
 		f.endWait(false)
 	}
-	p.waitForMark(w, i, lowWatermark, leadership, before)
 }
 
 // deleteRecords deletes the records from this replica, if it leads. It holds roleLock, so that the

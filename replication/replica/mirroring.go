@@ -44,6 +44,9 @@ func (p *Partition) appendMirrored(m Mirrored) error {
 	if !m.Epoch.IsMirrored() || p.log.End() != m.End || m.Begin > 0 && m.End > 0 {
 		return wire.ErrOffsetOutOfRange
 	}
+	if len(m.Batches) > 0 && p.tiering.IsShortOfRoom.Load() {
+		return ErrShortOfRoom
+	}
 	if m.Begin > 0 {
 		if err := p.log.TruncateFullyAndStartAt(m.Begin); err != nil {
 			return err

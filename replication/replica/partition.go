@@ -24,6 +24,7 @@ type Settings struct {
 	Level             int   // compression level of Codec
 	Compact           bool  // cleanup.policy has compact
 	Delete            bool  // cleanup.policy has delete
+	IsTiered          bool  // remote.storage.enable
 	// Mirror is the name of the mirror that alone may write to the partition, or "".
 	Mirror string
 	// ThrottledLeader has the partitions whose replicas on this broker are throttled while they
@@ -62,6 +63,8 @@ type Env struct {
 	// DescribesLogs reports whether brokers send each other how far their logs are compacted (see
 	// package logcopy). nil: they do not.
 	DescribesLogs func() bool
+	// Remote reads the tiers of the logs. It may be nil.
+	Remote storage.Remote
 
 	// shrinks counts how often an ISR became smaller, and expands how often one became larger.
 	shrinks, expands *atomic.Int64
@@ -119,6 +122,7 @@ type Partition struct {
 	watermark atomic.Int64
 	// removalLimit is one more than the offset of [Partition.LimitRemoval]; 0: there is no limit.
 	removalLimit atomic.Int64
+	tiering      Tiering
 
 	// roleLock is read-locked while the log is written as leader or follower, and write-locked
 	// while the role changes. So no goroutine writes in a role that has ended. Only Retire changes
@@ -179,8 +183,9 @@ func NewPartition(name wire.TopicPartition, id wire.TopicIDPartition, env *Env, 
 	}
 	p := &Partition{Name: name, ID: id, log: log, env: env, traffic: &Traffic{}}
 	p.settings.Store(&s)
+	log.Tiers().SetRemote(env.Remote)
 	watermark = max(watermark, log.CommittedBelow())
-	p.watermark.Store(int64(max(log.Start(), min(watermark, log.End()))))
+	p.watermark.Store(int64(max(log.LocalStart(), min(watermark, log.End()))))
 	p.mu.watermarkWaits, p.mu.logEndWaits = map[*FetchWait]struct{}{}, map[*FetchWait]struct{}{}
 	p.mu.leaderID = wire.NoBroker
 	return p
@@ -236,7 +241,7 @@ func (p *Partition) Lead(a replication.Assignment) {
 	}
 	p.mu.follower, p.mu.leaderID = nil, wire.NoBroker
 	p.mu.leader = replication.NewLeader(replication.LeaderConfig{
-		ID: p.env.Broker, Assigned: a, OwnMarks: own, HighWatermark: max(wire.Offset(p.watermark.Load()), p.log.Start()),
+		ID: p.env.Broker, Assigned: a, OwnMarks: own, HighWatermark: max(wire.Offset(p.watermark.Load()), p.log.LocalStart()),
 		Durability: s.Durability, MinInSync: s.MinInSync, LagMax: p.env.lagMax(), Eligible: p.env.Eligible, Now: p.env.Now(),
 	})
 	p.mu.notifiedEnd = own.End

@@ -195,6 +195,9 @@ func (p *Partition) append(epoch wire.LeaderEpoch, out *Outcome, acks Acks, a *s
 	if code != wire.ErrNone {
 		return leadership, code
 	}
+	if a.Origin == storage.FromClient && p.tiering.IsShortOfRoom.Load() {
+		return leadership, wire.ErrKafkaStorageError
+	}
 	out.Appended, out.Code, out.Err = p.log.AppendAsLeader(*a)
 	if out.Err != nil && out.Code == wire.ErrNone {
 		out.Code = wire.ErrKafkaStorageError

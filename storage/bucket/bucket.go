@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -112,6 +113,18 @@ func (b *Bucket) PutDescriptor(ctx context.Context, d Descriptor) error {
 // buffers has the memory for pieces and packs. The collector empties it while no backup runs.
 var buffers = sync.Pool{New: func() any { return new(make([]byte, 0, bufferBytes)) }}
 
+// turns leaves half of the processors to the clients, whose requests would wait for the end of a time slice.
+var turns = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+
+// Turn waits until a pass over so many bytes of an object may begin. The caller calls the result after it.
+func Turn(bytes int) (end func()) {
+	if bytes < 1<<20 {
+		return func() {}
+	}
+	turns <- struct{}{}
+	return func() { <-turns }
+}
+
 // put writes a new object for the point with a number. It overwrites plain.
 func (b *Bucket) put(ctx context.Context, folder string, number int64, plain []byte) (Ref, error) {
 	ref := Ref{Number: number, ID: NewID(), Size: int64(sealedSize(len(plain)))}
@@ -138,7 +151,9 @@ func (b *Bucket) get(ctx context.Context, folder string, ref Ref, atLeast int, b
 	if len(sealed) != want {
 		return nil, fmt.Errorf("%s: %w: it does not have %d bytes", name, ErrDamaged, size)
 	}
+	endTurn := Turn(len(sealed))
 	plain, err := b.Keys.open(name, sealed, size)
+	endTurn()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -88,7 +88,7 @@ func TestPiecesAreFoundFromTheNewest(t *testing.T) {
 		for ; n%500 == 0 && int(c.Start) < n/7; c.Start++ {
 			_ = b.Store.Delete(ctx, refs[c.Start].name(piecesFolder))
 		}
-		c = must(b.Extend(ctx, c, 1, fillTo(wire.Offset(n))))
+		c = must(b.Extend(ctx, c, 1, Extension{Fill: fillTo(wire.Offset(n))}))
 		if refs = append(refs, c.Head); n > 2*fanOut+2 && n%211 != 0 && n%fanOut > 1 {
 			continue
 		}
@@ -116,7 +116,7 @@ func newHistory(ctx context.Context, points int) *history {
 		n, row := parent.Name.Number+1, &h.row
 		end := wire.Offset(10 * n)
 		for n%3 == 0 && row.Chain.End.Offset < end-10 {
-			row.Chain = must(h.Extend(ctx, row.Chain, n, fillTo(end-10)))
+			row.Chain = must(h.Extend(ctx, row.Chain, n, Extension{Fill: fillTo(end - 10)}))
 			row.End, row.PacksFrom = row.Chain.End, n
 		}
 		must(h.put(ctx, packsFolder, n, []byte("of an upload that has failed")))

@@ -7,25 +7,30 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // Losses says what a point has lost. The zero value is no loss. With any other, its table and its metadata may be lost too.
 type Losses struct {
 	First  error
-	Chains map[uint64]bool // by id
+	Chains map[uint64]wire.Offset // by id, the end of the last lost piece
 	// PacksThrough is the highest number of a point whose packs cannot all be read.
 	PacksThrough int64
 }
 
-// Without returns a row that needs nothing that is lost. l may be nil.
+// Without returns a row that needs nothing that is lost. A tiered one keeps its chain, since that may have the only
+// copy of records, and says how far it is lost. l may be nil.
 func (l *Losses) Without(r Row) Row {
 	if l == nil {
 		return r
 	}
-	if l.Chains[r.Next.ID] {
+	if l.Chains[r.Next.ID] > 0 && !r.IsTiered {
 		r.Next = Chain{}
 	}
-	if l.Chains[r.Chain.ID] {
+	if r.IsTiered {
+		r.Chain.LostTo, r.Next.LostTo = max(r.Chain.LostTo, l.Chains[r.Chain.ID]), max(r.Next.LostTo, l.Chains[r.Next.ID])
+	} else if l.Chains[r.Chain.ID] > 0 {
 		r.Chain, r.End, r.PacksFrom = Chain{}, EmptyAt(0), 0
 	}
 	if r.PacksFrom != 0 && r.PacksFrom <= l.PacksThrough {
@@ -62,7 +67,7 @@ func (c *Check) try(ctx context.Context, read func(context.Context) error, note 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.Losses.First == nil {
-		c.Losses.First, c.Losses.Chains = err, map[uint64]bool{}
+		c.Losses.First, c.Losses.Chains = err, map[uint64]wire.Offset{}
 	}
 	note(&c.Losses)
 	return nil
@@ -86,11 +91,18 @@ func lostPacks(number int64) func(*Losses) {
 // lostOther notes the loss of the table or the metadata, which First shows well enough.
 func lostOther(*Losses) {}
 
-func lostChain(id uint64) func(*Losses) { return func(l *Losses) { l.Chains[id] = true } }
+func lostChain(id uint64, to wire.Offset) func(*Losses) {
+	return func(l *Losses) { l.Chains[id] = max(l.Chains[id], to) }
+}
 
 // pieces returns the pieces of a chain, or none if their list is lost.
 func (c *Check) pieces(ctx context.Context, chain *Chain) (pieces []Piece, err error) {
-	err = c.try(ctx, func(ctx context.Context) (err error) { pieces, err = c.Pieces(ctx, chain); return err }, lostChain(chain.ID))
+	lost := &PieceError{To: chain.End.Offset}
+	err = c.try(ctx, func(ctx context.Context) (err error) {
+		pieces, err = c.Pieces(ctx, chain)
+		errors.As(err, &lost)
+		return err
+	}, func(l *Losses) { lostChain(chain.ID, lost.To)(l) })
 	return pieces, err
 }
 
@@ -121,7 +133,8 @@ func (c *Check) Sample(ctx context.Context, seed uint64, isWhole bool) error {
 	if len(pieces) == 0 {
 		return err
 	}
-	return c.tryObject(ctx, piecesFolder, pieces[random.IntN(len(pieces))*random.IntN(2)].Ref, isWhole, lostChain(chain.ID))
+	p := pieces[random.IntN(len(pieces))*random.IntN(2)]
+	return c.tryObject(ctx, piecesFolder, p.Ref, isWhole, lostChain(chain.ID, p.To))
 }
 
 func (c *Check) samplePack(ctx context.Context, random *rand.Rand, isWhole bool) error {
@@ -175,8 +188,8 @@ func (c *Check) Audit(ctx context.Context) error {
 	return eachAtOnce(ctx, c.Rows, func(ctx context.Context, r Row) error {
 		for _, chain := range []*Chain{&r.Chain, &r.Next} {
 			pieces, err := c.pieces(ctx, chain)
-			for i, isLost := 0, false; err == nil && !isLost && i < len(pieces); i++ {
-				err = look(ctx, piecesFolder, pieces[i].Ref, func(l *Losses) { l.Chains[chain.ID], isLost = true, true })
+			for i, isLost := len(pieces)-1, false; err == nil && !isLost && i >= 0; i-- {
+				err = look(ctx, piecesFolder, pieces[i].Ref, func(l *Losses) { isLost = true; lostChain(chain.ID, pieces[i].To)(l) })
 			}
 			if err != nil {
 				return err

@@ -39,7 +39,11 @@ func (b *Bucket) Choose(ctx context.Context, numberOrMark string, at time.Time) 
 	if p.LastExact.Number >= first.Number {
 		other = fmt.Sprintf("--point %d chooses the exact %s.", p.LastExact.Number, p.LastExact.describe())
 	}
-	return nil, fmt.Errorf("the newest point is loose, so it may have torn transactions (%s). --point %d chooses it all the same: %s. %s", strings.Join(p.WhyLoose, "; "), name.Number, name.describe(), other)
+	which := "the newest point"
+	if name != last {
+		which = "the point for that time"
+	}
+	return nil, fmt.Errorf("%s is loose, so it may have torn transactions (%s). --point %d chooses it all the same: %s. %s", which, strings.Join(p.WhyLoose, "; "), name.Number, name.describe(), other)
 }
 
 func (n PointName) describe() string {

@@ -18,6 +18,8 @@ type Point struct {
 	Horizon   PointName `json:"horizon"`
 	// Marks are the marked points up to this one, the oldest first. The horizon passes none of them.
 	Marks []MarkedPoint `json:"marks,omitempty"`
+	// Roots are the points up to this one that name old objects which their parent does not, as far as a sweep may still need them.
+	Roots []PointName `json:"roots,omitempty"`
 
 	Table        Ref    `json:"table"`
 	Metadata     Ref    `json:"metadata"`
@@ -28,6 +30,9 @@ type Point struct {
 	PacksFrom int64 `json:"packsFrom"`
 
 	Partitions int `json:"partitions"`
+	// Tiered is how many partitions are tiered and have pieces. These may need all of Keys, which are ids.
+	Tiered int      `json:"tiered,omitempty"`
+	Keys   []string `json:"keys,omitempty"`
 	// WhyLoose has the reasons why the point is not exact, with the first of the partitions.
 	WhyLoose []string `json:"whyLoose,omitempty"`
 }

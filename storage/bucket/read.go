@@ -118,11 +118,14 @@ func (b *Bucket) readPieces(ctx context.Context, r *logReading, advance func(Ref
 	buffer := buffers.Get().(*[]byte)
 	defer buffers.Put(buffer)
 	for _, p := range r.pieces {
-		_, batches, err := b.readPiece(ctx, r.Row.Chain.ID, p.Ref, p.To, maxObjectBytes, *buffer)
+		x, batches, err := b.readPiece(ctx, p, maxObjectBytes, *buffer)
 		if err != nil {
 			return err
 		}
-		if err := r.pass(p.Ref.name(piecesFolder), p.From, p.To, batches); err != nil {
+		if x.Own.To > p.To {
+			batches = batchesBelow(batches, p.To)
+		}
+		if err := r.pass(p.Name(), p.From, p.To, x.Own.To > p.To, batches); err != nil {
 			return err
 		}
 		advance(p.Ref)
@@ -161,7 +164,7 @@ func (b *Bucket) readPacks(ctx context.Context, packs []Ref, logs map[uint64]*lo
 		}
 		for _, part := range parts {
 			if r := logs[part.chain]; r != nil && t.ref.Number >= r.Row.PacksFrom {
-				if err := r.pass(t.ref.name(packsFolder), part.from, part.to, batches[:part.size]); err != nil {
+				if err := r.pass(t.ref.name(packsFolder), part.from, part.to, false, batches[:part.size]); err != nil {
 					return err
 				}
 			}
@@ -173,8 +176,9 @@ func (b *Bucket) readPacks(ctx context.Context, packs []Ref, logs map[uint64]*lo
 	})
 }
 
-// pass checks the batches that an object has for the offsets [from, to), and visits those that are wanted.
-func (r *logReading) pass(object string, from, to wire.Offset, batches []byte) error {
+// pass checks the batches that an object has for the offsets [from, to), and visits those that are wanted. If the
+// object was cut at to, that offset may lie in a gap.
+func (r *logReading) pass(object string, from, to wire.Offset, isCut bool, batches []byte) error {
 	if to <= r.at {
 		return nil
 	}
@@ -194,9 +198,20 @@ func (r *logReading) pass(object string, from, to wire.Offset, batches []byte) e
 			wanted = rest
 		}
 	}
-	if end != to {
+	if end != to && !isCut {
 		return fmt.Errorf("%s: %w: its batches end at offset %d instead of %d", object, ErrDamaged, end, to)
 	}
 	r.at = to
 	return r.Visit(wanted)
+}
+
+// batchesBelow returns the first batches, up to the one that reaches past an offset or is damaged.
+func batchesBelow(batches []byte, end wire.Offset) []byte {
+	for rest := batches; ; {
+		h, after, err := batch.Next(rest)
+		if err != nil || h.NextOffset() > end {
+			return batches[:len(batches)-len(rest)]
+		}
+		rest = after
+	}
 }

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"context"
+	"maps"
 	"sync"
 
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
@@ -28,13 +29,17 @@ func (b *Bucket) Named(ctx context.Context, p *Point) (map[string]bool, error) {
 	var mu sync.Mutex
 	return named, eachAtOnce(ctx, rows, func(ctx context.Context, r Row) error {
 		for _, chain := range []*Chain{&r.Chain, &r.Next} {
-			pieces, err := b.Pieces(ctx, chain)
+			var lists []Piece
+			pieces, err := b.pieces(ctx, chain, func(p Piece) { lists = append(lists, p) })
+			if r.IsTiered && len(pieces) > 1 && mutant.SweepForgetsTieredPiece.On() {
+				pieces = pieces[1:]
+			}
 			if err != nil && !mutant.SweepSkipsError.On() {
 				return err
 			}
 			mu.Lock()
-			for _, piece := range pieces {
-				named[piece.Ref.name(piecesFolder)] = true
+			for _, piece := range append(pieces, lists...) {
+				named[piece.Name()] = true
 			}
 			mu.Unlock()
 		}
@@ -46,15 +51,21 @@ func (b *Bucket) Named(ctx context.Context, p *Point) (map[string]bool, error) {
 // are the objects with a lower number than the horizon that the horizon itself does not name: a later
 // point names an old object only if its parent does. So garbage stays garbage, and a late sweep does no harm.
 //
+// The exceptions are the roots of the newest point, whose objects stay too. See [Point.Roots].
+//
 // Sweep deletes nothing unless it has read all that the horizon names. It leaves unknown names alone.
-func (b *Bucket) Sweep(ctx context.Context, horizon PointName) (deleted int, err error) {
-	p, err := b.Point(ctx, horizon)
-	if err != nil {
-		return 0, err
-	}
-	named, err := b.Named(ctx, p)
-	if err != nil {
-		return 0, err
+func (b *Bucket) Sweep(ctx context.Context, horizon PointName, roots ...PointName) (deleted int, err error) {
+	named := map[string]bool{}
+	for _, name := range append([]PointName{horizon}, roots...) {
+		p, err := b.Point(ctx, name)
+		if err != nil {
+			return 0, err
+		}
+		its, err := b.Named(ctx, p)
+		if err != nil {
+			return 0, err
+		}
+		maps.Copy(named, its)
 	}
 	for _, folder := range []string{pointsFolder, tablesFolder, metadataFolder, packsFolder, piecesFolder} {
 		var garbage []string

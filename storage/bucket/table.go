@@ -34,6 +34,15 @@ type Chain struct {
 	Bytes int64            // of all pieces that the chain ever had
 	// Began is when the chain began, and Extended when it last got a piece, in Unix milliseconds.
 	Began, Extended int64
+
+	// UncheckedTo is the end of the last piece that was not read back when it was written.
+	UncheckedTo wire.Offset
+	// LostTo is the end of the last piece that was found lost since the last point.
+	LostTo wire.Offset
+	// IsOfCompacted says that the log was being compacted while a piece was written, so its aborted transactions may be incomplete.
+	IsOfCompacted bool
+	// IsGrafted says that the chain began with pieces of another one, which the last point need not name.
+	IsGrafted bool
 }
 
 // HasPieces reports whether a piece has records that are not deleted. Other pieces may be gone.
@@ -50,6 +59,8 @@ type Row struct {
 	PacksFrom int64
 	// Next is a chain that takes the place of Chain when it is complete.
 	Next Chain
+	// IsTiered says that replicas may give up what the chain has, so its pieces may be the only copy.
+	IsTiered bool
 }
 
 // Offsets returns how many offsets there are between the start and the end.
@@ -67,6 +78,13 @@ func (m Mark) appendTo(b []byte) []byte {
 	return b
 }
 
+func flag(is bool) int64 {
+	if is {
+		return 1
+	}
+	return 0
+}
+
 func readOffset(r *wire.Reader) wire.Offset     { return wire.Offset(r.Varlong()) }
 func readEpoch(r *wire.Reader) wire.LeaderEpoch { return wire.LeaderEpoch(r.Varlong()) }
 
@@ -78,7 +96,7 @@ func (c *Chain) appendTo(b []byte) []byte {
 	if b = wire.AppendInt64(b, int64(c.ID)); c.ID == 0 {
 		return b
 	}
-	for _, n := range [...]int64{int64(c.Start), int64(c.Epoch), c.Bytes, c.Began, c.Extended} {
+	for _, n := range [...]int64{int64(c.Start), int64(c.Epoch), c.Bytes, c.Began, c.Extended, int64(c.UncheckedTo), int64(c.LostTo), flag(c.IsOfCompacted), flag(c.IsGrafted)} {
 		b = wire.AppendVarlong(b, n)
 	}
 	return c.End.appendTo(c.Head.appendTo(b))
@@ -87,13 +105,14 @@ func (c *Chain) appendTo(b []byte) []byte {
 func readChain(r *wire.Reader) (c Chain) {
 	if c.ID = uint64(r.Int64()); c.ID != 0 {
 		c.Start, c.Epoch, c.Bytes, c.Began, c.Extended = readOffset(r), readEpoch(r), r.Varlong(), r.Varlong(), r.Varlong()
+		c.UncheckedTo, c.LostTo, c.IsOfCompacted, c.IsGrafted = readOffset(r), readOffset(r), r.Varlong() != 0, r.Varlong() != 0
 		c.Head, c.End = readRef(r), readMark(r)
 	}
 	return c
 }
 
 // minRowBytes is the size of the shortest row.
-const minRowBytes = 16 + 2 + 8 + 5 + 1 + 8
+const minRowBytes = 16 + 2 + 8 + 5 + 1 + 8 + 1
 
 // AppendRows appends rows in the form of a table.
 func AppendRows(b []byte, rows []Row) []byte {
@@ -102,7 +121,7 @@ func AppendRows(b []byte, rows []Row) []byte {
 		r := &rows[i]
 		b = wire.AppendUUID(b, wire.UUID(r.Partition.Topic))
 		b = wire.AppendVarlong(wire.AppendVarlong(b, int64(r.Partition.Partition)), int64(r.Epoch))
-		b = r.Next.appendTo(wire.AppendVarlong(r.End.appendTo(r.Chain.appendTo(b)), r.PacksFrom))
+		b = wire.AppendVarlong(r.Next.appendTo(wire.AppendVarlong(r.End.appendTo(r.Chain.appendTo(b)), r.PacksFrom)), flag(r.IsTiered))
 	}
 	return b
 }
@@ -113,7 +132,7 @@ func DecodeRows(b []byte) (rows []Row, err error) {
 	for n := r.ArrayLength(true, false, minRowBytes); n > 0 && r.Err() == nil; n-- {
 		rows = append(rows, Row{
 			Partition: wire.TopicIDPartition{Topic: wire.TopicID(r.UUID()), Partition: wire.Partition(r.Varlong())}, Epoch: readEpoch(&r),
-			Chain: readChain(&r), End: readMark(&r), PacksFrom: r.Varlong(), Next: readChain(&r),
+			Chain: readChain(&r), End: readMark(&r), PacksFrom: r.Varlong(), Next: readChain(&r), IsTiered: r.Varlong() != 0,
 		})
 	}
 	if r.Err() != nil || r.Remaining() > 0 {

@@ -23,7 +23,8 @@ import "github.com/kraftgo/kraftgo/wire"
 //
 // The fields with tags from 10000 on are kraftgo's own, and only its brokers use them, from level 3
 // of kraftgo.version on. With DescribeLogs, a follower says how far its logs are compacted, and gets
-// a description of the leader's log with the records (package storage/logcopy).
+// a description of the leader's log with the records (package storage/logcopy). With
+// OFFSET_OUT_OF_RANGE, that field has the seed of a log with a tier, which needs level 4.
 type FetchRequest struct {
 	ClusterID       *string                  // v12+, tag 0
 	ReplicaID       wire.BrokerID            // v0-14, default -1

@@ -17,4 +17,10 @@ const (
 	RestoreOldProducerIDs Mistake = 75
 	// RestoredTopicKeepsProducers lets an undeleted topic remember its producers. It then takes their first batches for duplicates.
 	RestoredTopicKeepsProducers Mistake = 76
+	// DeleteBeforeCommit lets a tiered replica give up files that no committed piece has.
+	DeleteBeforeCommit Mistake = 77
+	// MissingPieceIsGap lets a reader of tiered records skip a piece that it cannot get.
+	MissingPieceIsGap Mistake = 78
+	// SweepForgetsTieredPiece lets a sweep delete the oldest piece of a tiered partition.
+	SweepForgetsTieredPiece Mistake = 79
 )

@@ -47,6 +47,20 @@
 //
 //	go test ./cluster/e2e/differential -run TestShareGroups -record-shares 127.0.0.1:29092
 //
+// TestTiering is about tiered storage. Kafka's transcripts are in testdata/tiering.kafka. They were recorded from a new
+// broker that has the test fixtures of kafka-storage among its jars, and these settings:
+//
+//	remote.log.storage.system.enable=true
+//	remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage
+//	remote.log.metadata.manager.listener.name=PLAINTEXT
+//	rlmm.config.remote.log.metadata.topic.replication.factor=1
+//	rlmm.config.remote.log.metadata.topic.min.isr=1
+//	remote.log.manager.task.interval.ms=300
+//	log.retention.check.interval.ms=300
+//	log.initial.task.delay.ms=100
+//
+//	go test ./cluster/e2e/differential -run TestTiering -record-tiering 127.0.0.1:29092
+//
 // The cases of TestAccess send each request in the highest stable version that kraftgo serves. So do
 // the scripts of TestShareGroups that are not about fetches and acknowledgements. All other cases
 // run twice: once with these highest versions, and once with the lowest versions that Kafka serves.

@@ -10,6 +10,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/storage/bucket"
@@ -31,6 +32,8 @@ type Hooks struct {
 	OpenBucket func(address, keyFile string) (*bucket.Bucket, error)
 	// BackupClock takes the place of [time.Now] for the times of points.
 	BackupClock func() time.Time
+	// DescribeDisk replaces the measurement of disks for tiered storage.
+	DescribeDisk func(dir string) (space.FileSystem, error)
 	// IsStepwise makes the start return a node that has opened nothing. The test then takes its [Steps].
 	IsStepwise bool
 }

@@ -10,6 +10,7 @@ const (
 	ActionList     Action = "list"
 	ActionMark     Action = "mark"
 	ActionUnmark   Action = "unmark"
+	ActionAdopt    Action = "adopt"
 	ActionUndelete Action = "undelete"
 	ActionRestore  Action = "restore"
 	ActionCancel   Action = "cancel"

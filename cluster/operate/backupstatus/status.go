@@ -30,6 +30,10 @@ type Status struct {
 	Marks       []Mark   `json:"marks,omitempty"`    // the oldest first
 	Damage      *Damage  `json:"damage,omitempty"`   // while a point that it may affect is kept
 
+	// TieredPartitions is how many partitions may have records only in the bucket.
+	TieredPartitions int    `json:"tieredPartitions,omitempty"`
+	TieringProblem   string `json:"tieringProblem,omitempty"` // at the newest point
+
 	// IsPaused says that retention and the expiry of offsets are paused since a restore.
 	IsPaused bool `json:"pausedByRestore,omitempty"`
 }

@@ -34,7 +34,7 @@ func (d Directory) path(name string) string {
 // explain returns err, unless the reason for it is that the directory itself is missing.
 func (d Directory) explain(err error) error {
 	if _, statErr := os.Stat(string(d)); errors.Is(err, fs.ErrNotExist) && statErr != nil {
-		return fmt.Errorf("the directory %s does not exist: make it, or mount its disk", d)
+		return fmt.Errorf("the directory %s does not exist: mount its disk or put it back, or make it for a new backup", d)
 	}
 	return err
 }

@@ -38,6 +38,8 @@ func Open(address string) (_ Store, canonical string, err error) {
 	switch {
 	case address == "":
 		return nil, "", errors.New("the address of the bucket is empty: want s3://BUCKET/PREFIX or a directory")
+	case !isURL && strings.HasPrefix(address, "s3:"):
+		return nil, "", errors.New("the address of the bucket has too few slashes: want s3://BUCKET/PREFIX")
 	case !isURL:
 		dir, err := filepath.Abs(address)
 		return Directory(dir), dir, err

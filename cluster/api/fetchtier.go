@@ -1,0 +1,37 @@
+package api
+
+import (
+	"errors"
+	"time"
+
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// remoteWait is how long a fetch that has nothing else waits for records from the bucket, whatever it has asked for. It is
+// the default of Kafka's remote.fetch.max.wait.ms.
+const remoteWait = 500 * time.Millisecond
+
+// readForConsumer reads from the log's files or from its tier.
+func (f *fetch) readForConsumer(o *fetched, q storage.Request) (storage.Slice, wire.ErrorCode, error) {
+	part, code, err := o.partition.Log().Tiers().ReadAny(q)
+	if errors.Is(err, storage.ErrRemote) { // the reader has logged it, and the disk has no fault
+		o.partition.Traffic().FailedFetches.Add(1)
+		return storage.Slice{}, wire.ErrKafkaStorageError, nil
+	}
+	if o.aborted, o.pending = part.Aborted, part.Pending; part.Pending != nil {
+		f.awaitsBucket = true
+	}
+	return part.Slice, code, err
+}
+
+// addSeed adds the state at the end of the tier to the result for a follower that must begin again.
+func (f *fetch) addSeed(o *fetched) {
+	seed, err := storage.Source{Log: o.partition.Log()}.Seed()
+	if err != nil {
+		f.broker.Faults.Record("read", o.partition.Name, err)
+		o.code = wire.ErrKafkaStorageError
+	} else if seed != nil {
+		o.description = seed.Encode()
+	}
+}

@@ -1,0 +1,33 @@
+package config
+
+// The settings of tiered storage that the code names more than once.
+const (
+	RemoteStorageEnable   = "remote.storage.enable" // of a topic, as the next four
+	LocalRetentionMs      = "local.retention.ms"
+	LocalRetentionBytes   = "local.retention.bytes"
+	RemoteCopyDisable     = "remote.log.copy.disable"
+	RemoteDeleteOnDisable = "remote.log.delete.on.disable"
+
+	TierNewTopics   = "cluster.tiering.new.topics"
+	TierCacheBytes  = "cluster.tiering.cache.bytes"
+	RemoteCopyRate  = "remote.log.manager.copy.max.bytes.per.second"
+	RemoteFetchRate = "remote.log.manager.fetch.max.bytes.per.second"
+)
+
+// TieringSettings are the settings of a topic that concern tiered storage.
+var TieringSettings = []string{RemoteStorageEnable, LocalRetentionMs, LocalRetentionBytes, RemoteCopyDisable, RemoteDeleteOnDisable, "remote.copy.lag.ms", "remote.copy.lag.bytes"}
+
+// Values of [Key.Reason].
+const (
+	tieringIsBuiltIn = "tiered storage is built in, and uses the bucket of the backup"
+	backupCopiesAll  = "the backup copies every record at its next point"
+)
+
+var tieringKeys = []Key{
+	{Name: "log." + LocalRetentionBytes, Scope: Broker, Type: Long, Default: "-2", Min: -2, Max: maxLong, Dynamic: ClusterWide, Doc: "The default of local.retention.bytes."},
+	{Name: "log." + LocalRetentionMs, Scope: Broker, Type: Long, Default: "-2", Min: -2, Max: maxLong, Dynamic: ClusterWide, Doc: "The default of local.retention.ms."},
+	{Name: RemoteCopyRate, Scope: Broker, Type: Long, Default: "9223372036854775807", Min: 1, Max: maxLong, Dynamic: ClusterWide, Doc: "How fast a broker uploads the pieces of tiered topics."},
+	{Name: RemoteFetchRate, Scope: Broker, Type: Long, Default: "9223372036854775807", Min: 1, Max: maxLong, Dynamic: ClusterWide, Doc: "How fast a broker downloads tiered records for its consumers."},
+	{Name: TierNewTopics, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "New topics get remote.storage.enable=true, unless they are compacted or set it themselves. (kraftgo's own)"},
+	{Name: TierCacheBytes, Scope: Broker, Type: Long, Default: "1073741824", Min: 0, Max: maxLong, Dynamic: ClusterWide, Doc: "How much of the data directory's disk may hold tiered records that consumers read. (kraftgo's own)"},
+}
