@@ -207,8 +207,11 @@ func (r *replicaReader) fill(ctx context.Context, end int64) error {
 		case next > offset || offset >= end:
 			r.records, r.next, r.hasGaps = fetched.Records, next, r.hasGaps || int64(stored) < next-offset
 			return nil
-		case len(answer.RecordBatches) == 0 && r.stable >= end:
+		case len(answer.RecordBatches) == 0 && r.stable >= end && empty < emptyFetchesForGap:
 			if empty++; empty == emptyFetchesForGap {
+				if own, ok := r.source.(brokerReplica); ok && own.mayBeTiered(ctx) {
+					break // the bucket may be slow
+				}
 				r.next, r.hasGaps = end, true
 				return nil
 			}

@@ -73,6 +73,8 @@ type PartitionDescription struct {
 	// replica is in sync or eligible, the partition has no leader until a replica in LastKnown
 	// comes back.
 	LastKnown []int32 `json:"last_known"`
+	// Tiers is nil unless the topic is tiered.
+	Tiers *PartitionTiers `json:"tiers,omitempty"`
 }
 
 // DescribeTopics describes topics, in the order of names. It is an error if one does not exist.
@@ -94,6 +96,10 @@ func (c *Client) DescribeTopics(ctx context.Context, names ...string) ([]TopicDe
 		d := newTopicDescription(detail, config)
 		if slices.ContainsFunc(d.Partitions, func(p PartitionDescription) bool { return len(p.InSync) < len(p.Replicas) }) {
 			c.addEligible(ctx, &d)
+		}
+		tiers := c.Tiers(ctx, name, d.Configs)
+		for i := range d.Partitions {
+			d.Partitions[i].Tiers = tiers[d.Partitions[i].Partition]
 		}
 		out = append(out, d)
 	}

@@ -62,6 +62,12 @@ func bucketCommand() *cli.Command {
 				Flags:       connectionFlags(),
 				Action:      bucketUnmark,
 			},
+			{
+				Name: "adopt", Usage: "go on with a backup that has points which the cluster has forgotten", UsageText: "kraftgo bucket adopt [flags]",
+				Description: example("  kraftgo bucket adopt") + "\n\nIt is for a cluster that was recovered, or started from an old copy of its disks. Any other cluster that writes to the bucket stops doing so.",
+				Flags:       connectionFlags(),
+				Action:      bucketAdopt,
+			},
 		},
 	}
 }
@@ -102,6 +108,12 @@ func bucketStatus(c *cli.Context) error {
 			addPoint("oldest point", status.Oldest)
 			for _, m := range status.Marks {
 				addPoint("mark "+m.Name, &m.Point)
+			}
+			if status.TieredPartitions > 0 {
+				t.addRow("tiered partitions", status.TieredPartitions)
+			}
+			if status.TieringProblem != "" {
+				t.addRow("tiering is behind", status.TieringProblem)
 			}
 			if status.Damage != nil {
 				t.addRow("damage", status.Damage.String())
@@ -150,6 +162,19 @@ func bucketUnmark(c *cli.Context) error {
 			return err
 		}
 		fmt.Fprintf(c.App.Writer, "removed mark %s\n", names[0])
+		return nil
+	})
+}
+
+func bucketAdopt(c *cli.Context) error {
+	if c.NArg() > 0 {
+		return errors.New("this command takes no argument: it is about the bucket that the nodes were started with")
+	}
+	return withChange(c, func(s *session) error {
+		if err := s.cluster.AdoptBucket(s.ctx); err != nil {
+			return err
+		}
+		fmt.Fprintln(c.App.Writer, "the backup goes on after the newest point of the bucket")
 		return nil
 	})
 }
@@ -213,6 +238,9 @@ func readPointTime(c *cli.Context) (time.Time, error) {
 	}
 	noteLocalTime(c, "at", c.String("at"))
 	t := time.UnixMilli(at.Value).UTC()
+	if time.Until(t) > time.Minute { // a wrong year or zone would choose the newest point
+		return time.Time{}, fmt.Errorf("--at %s is in the future: give an earlier time, or none for the newest point", c.String("at"))
+	}
 	if t.Nanosecond() == 0 {
 		t = t.Add(time.Second - time.Millisecond) // a time as 'bucket points' shows it includes that point
 	}

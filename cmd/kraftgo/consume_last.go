@@ -65,11 +65,12 @@ func (r *consumeRun) printLast(ctx context.Context, c *cli.Context, s *session, 
 // readRange reads a range of each partition. It puts the last matching records of the range in
 // front of the records that are already in the map found.
 func (r *consumeRun) readRange(ctx context.Context, c *cli.Context, s *session, begins, ends operate.PartitionOffsets, found map[string]map[int32][]*kgo.Record) error {
-	remaining, offsets := &endOffsets{at: map[string]map[int32]int64{}}, map[string]map[int32]kgo.Offset{}
+	remaining, offsets := newEndOffsets(), map[string]map[int32]kgo.Offset{}
 	for topic, partitions := range begins {
 		remaining.at[topic], offsets[topic] = map[int32]int64{}, map[int32]kgo.Offset{}
 		for p, begin := range partitions {
 			remaining.at[topic][p], offsets[topic][p] = ends[topic][p], kgo.NewOffset().At(begin)
+			remaining.next[operate.TopicPartition{Topic: topic, Partition: p}] = begin
 		}
 	}
 	options := []kgo.Opt{kgo.ConsumePartitions(offsets), kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * 1e6), kgo.WithHooks(&outageReporter{c: c})}

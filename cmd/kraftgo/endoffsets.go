@@ -13,13 +13,18 @@ import (
 // there. A partition is removed from endOffsets when the run has read it up to this offset.
 type endOffsets struct {
 	at         map[string]map[int32]int64
-	emptyPolls int // in a row
+	next       map[operate.TopicPartition]int64 // where the run is in each partition
+	emptyPolls int                              // in a row
+}
+
+func newEndOffsets() *endOffsets {
+	return &endOffsets{at: map[string]map[int32]int64{}, next: map[operate.TopicPartition]int64{}}
 }
 
 // findEndOffsets looks up the offset at which the run stops in each partition. It leaves out
 // partitions in which the run has nothing to read, since it would begin at this offset or after it.
 func findEndOffsets(s *session, r *consumeRun) (*endOffsets, error) {
-	out := &endOffsets{at: map[string]map[int32]int64{}}
+	out := newEndOffsets()
 	if len(r.readable) == 0 {
 		return out, nil
 	}
@@ -58,7 +63,7 @@ func findEndOffsets(s *session, r *consumeRun) (*endOffsets, error) {
 		out.at[topic] = map[int32]int64{}
 		for p := range partitions {
 			if end := min(ends[topic][p], places[topic][p]); begins[topic][p] < end {
-				out.at[topic][p] = end
+				out.at[topic][p], out.next[operate.TopicPartition{Topic: topic, Partition: p}] = end, begins[topic][p]
 			}
 		}
 	}
@@ -93,7 +98,7 @@ func (e *endOffsets) noteRecord(r *kgo.Record) bool {
 	if !ok {
 		return false
 	}
-	e.emptyPolls = 0
+	e.emptyPolls, e.next[operate.TopicPartition{Topic: r.Topic, Partition: r.Partition}] = 0, r.Offset+1
 	if r.Offset+1 >= end {
 		delete(e.at[r.Topic], r.Partition)
 	}
@@ -117,14 +122,19 @@ func (e *endOffsets) handleEmptyPoll(c *cli.Context, r *consumeRun) (bool, error
 	if r.group != "" && !r.assigned.Load() {
 		return false, nil // the group has not assigned partitions yet
 	}
-	if e.emptyPolls++; e.emptyPolls != pollsBeforeCheck {
-		return e.emptyPolls >= pollsBeforeCheck+pollsAfterCheck, nil
+	e.emptyPolls++
+	isLast := e.emptyPolls >= pollsBeforeCheck+pollsAfterCheck
+	if e.emptyPolls != pollsBeforeCheck && !isLast {
+		return false, nil
 	}
 	s, err := connect(c)
 	if err != nil {
 		return false, err
 	}
 	defer s.close()
+	if isLast {
+		return true, e.checkNoneTiered(s)
+	}
 	topics := []string{}
 	for topic, partitions := range e.at {
 		if len(partitions) > 0 {
@@ -135,4 +145,21 @@ func (e *endOffsets) handleEmptyPoll(c *cli.Context, r *consumeRun) (bool, error
 		return false, err
 	}
 	return false, nil
+}
+
+// checkNoneTiered returns an error if the run has stopped at records that only the bucket has.
+func (e *endOffsets) checkNoneTiered(s *session) error {
+	for topic, partitions := range e.at {
+		for p := range partitions {
+			at := operate.TopicPartition{Topic: topic, Partition: p}
+			start, err := s.cluster.LocalStart(s.ctx, at)
+			if err != nil {
+				return err
+			}
+			if e.next[at] < start {
+				return refuse("%s-%d is not read to its end: the records from offset %d on are in the bucket, and do not come. 'kraftgo bucket status' and the broker's log have the reason", topic, p, e.next[at])
+			}
+		}
+	}
+	return nil
 }

@@ -19,7 +19,8 @@ func TestARunIsNotOverWhileALeaderMayHaveChanged(t *testing.T) {
 	flags.String("bootstrap-server", node.Client(), "")
 	flags.String("command-config", "", "")
 	c := cli.NewContext(newApp(nil, io.Discard, io.Discard), flags, nil)
-	e := &endOffsets{at: map[string]map[int32]int64{"t": {0: 9}}}
+	e := newEndOffsets()
+	e.at["t"] = map[int32]int64{0: 9}
 	for n := 1; ; n++ {
 		over, err := e.handleEmptyPoll(c, &consumeRun{})
 		if err != nil {

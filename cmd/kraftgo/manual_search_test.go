@@ -20,7 +20,7 @@ func TestSearchFindsTheRightSection(t *testing.T) {
 		"FAILOVER":              "repair#failover",
 		"JBOD":                  "operations#several-disks-jbod",
 		"backup":                "backup",
-		"tiered storage":        "kafka-differences#not-yet",
+		"tiered storage":        "tiering",
 		"super users may do":    "security#authorization-acls",
 	} {
 		out := must(t, "", append([]string{"manual", "--search"}, strings.Fields(phrase)...)...)

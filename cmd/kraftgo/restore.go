@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 func restoreFlags() []cli.Flag {
 	return append(pointFlags(),
 		&cli.StringFlag{Name: "restore", Usage: "found the cluster as a point of the backup at `ADDRESS` has it; the backup is only read (cluster.restore.url)"},
+		&cli.BoolFlag{Name: "take-over", Usage: "go on with that backup, which stops the original's, and leave tiered records in the bucket (cluster.restore.take.over)"},
 		&cli.StringFlag{Name: "nodes", Usage: "spread the restored replicas over `N` nodes, and wait until these have joined; by default 1, or --expect (cluster.restore.nodes)"})
 }
 
@@ -29,6 +31,9 @@ func addRestoreSettings(c *cli.Context, settings map[string]string) error {
 		}
 	}
 	if settings[config.RestoreURL] == "" {
+		if c.IsSet("take-over") {
+			return errors.New("--take-over is for a restore: give --restore with the address of the backup")
+		}
 		if c.IsSet("at") || c.IsSet("point") || c.IsSet("nodes") {
 			return errors.New("--at, --point and --nodes are for a restore: give --restore with the address of the backup")
 		}
@@ -36,6 +41,9 @@ func addRestoreSettings(c *cli.Context, settings map[string]string) error {
 	}
 	if settings[config.RestoreNodes] == "" && c.Int("expect") > 0 {
 		settings[config.RestoreNodes] = strconv.Itoa(c.Int("expect"))
+	}
+	if c.Bool("take-over") {
+		settings[config.RestoreTakeOver], settings[config.BucketURL] = "true", cmp.Or(settings[config.BucketURL], settings[config.RestoreURL])
 	}
 	at, err := readPointTime(c)
 	if !at.IsZero() {

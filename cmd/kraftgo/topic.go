@@ -199,6 +199,10 @@ func printTopics(t *table, topics []operate.TopicDescription) {
 		if hasEligibleOrLastKnown {
 			row = append(row, "ELIGIBLE", "LAST KNOWN")
 		}
+		isTiered := slices.ContainsFunc(d.Partitions, func(p operate.PartitionDescription) bool { return p.Tiers != nil })
+		if isTiered {
+			row = append(row, "IN BUCKET", "ON DISK")
+		}
 		t.addRow(row...)
 		for _, p := range d.Partitions {
 			leader := any(p.Leader)
@@ -208,6 +212,11 @@ func printTopics(t *table, topics []operate.TopicDescription) {
 			row = append(row[:0], p.Partition, leader, p.Epoch, operate.FormatIDs(p.Replicas), operate.FormatIDs(p.InSync), operate.FormatIDs(p.Offline))
 			if hasEligibleOrLastKnown {
 				row = append(row, operate.FormatIDs(p.Eligible), operate.FormatIDs(p.LastKnown))
+			}
+			if p.Tiers != nil {
+				row = append(row, p.Tiers.LocalStart-p.Tiers.Start, p.Tiers.End-p.Tiers.LocalStart)
+			} else if isTiered {
+				row = append(row, "-", "-")
 			}
 			t.addRow(row...)
 		}

@@ -163,7 +163,9 @@ func topicPage(v *visit) {
 	figures := shared(func(ctx context.Context) (topicFigures, error) { return v.figures(ctx, name) })
 	p.Parts = []*part{
 		{ID: "summary", IsBare: true, load: with(figures, func(ctx context.Context, f topicFigures) (*content, error) { return v.topicSummary(ctx, &f, name), nil })},
-		{ID: "partitions", Title: "Partitions", load: with(figures, func(_ context.Context, f topicFigures) (*content, error) { return partitionsOf(&f, name), nil })},
+		{ID: "partitions", Title: "Partitions", load: with(figures, func(ctx context.Context, f topicFigures) (*content, error) {
+			return partitionsOf(&f, name, v.tiersOf(ctx, name)), nil
+		})},
 		{ID: "groups", Title: "Groups that read it", load: with(figures, func(ctx context.Context, f topicFigures) (*content, error) { return v.readersOf(ctx, &f, name), nil })},
 		{
 			ID: "settings", Title: "Settings", Filter: "settings", Actions: []link{{Text: "Change settings", URL: changeURL("alter-topic", "topic", name)}},
@@ -193,8 +195,21 @@ func (v *visit) topicSummary(ctx context.Context, f *topicFigures, name string) 
 	return c
 }
 
-func partitionsOf(f *topicFigures, name string) *content {
-	t := newTable("", "#Partition", "State", "#Leader", "Replicas", "In sync", "#Start", "#End", "#Size", "#Records/s", "")
+// tiersOf returns the tiers of a topic by partition; nil: it is not tiered.
+func (v *visit) tiersOf(ctx context.Context, name string) map[int32]*operate.PartitionTiers {
+	const setting = "remote.storage.enable"
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	return v.cluster.Tiers(ctx, name, map[string]string{setting: v.cluster.TopicSetting(ctx, name, setting)})
+}
+
+func partitionsOf(f *topicFigures, name string, tiers map[int32]*operate.PartitionTiers) *content {
+	const localColumn = 6
+	columns := []string{"#Partition", "State", "#Leader", "Replicas", "In sync", "#Start", "#End", "#Size", "#Records/s", ""}
+	if tiers != nil {
+		columns = slices.Insert(columns, localColumn, "#On disk from")
+	}
+	t := newTable("", columns...)
 	for _, p := range f.Topics[name].Partitions.Sorted() {
 		state, leader := badge("in sync", "good"), plainNumber(p.Leader)
 		switch {
@@ -210,8 +225,16 @@ func partitionsOf(f *topicFigures, name string) *content {
 			return unknown
 		}
 		_, bytes, rate := f.sum(p)
-		t.add(plainNumber(p.Partition), state, leader, text(operate.FormatIDs(p.Replicas)), text(operate.FormatIDs(slices.Sorted(slices.Values(p.ISR)))), offset(f.starts), offset(f.ends), bytes, rate,
-			links(link{Text: "Records", URL: withParams("/topics/"+name+"/records", "partition", itoa(p.Partition))}))
+		cells := []cell{
+			plainNumber(p.Partition), state, leader, text(operate.FormatIDs(p.Replicas)), text(operate.FormatIDs(slices.Sorted(slices.Values(p.ISR)))), offset(f.starts), offset(f.ends), bytes, rate,
+			links(link{Text: "Records", URL: withParams("/topics/"+name+"/records", "partition", itoa(p.Partition))}),
+		}
+		if its := tiers[p.Partition]; its != nil {
+			cells = slices.Insert(cells, localColumn, plainNumber(its.LocalStart))
+		} else if tiers != nil {
+			cells = slices.Insert(cells, localColumn, unknown)
+		}
+		t.add(cells...)
 	}
 	return &content{Table: t}
 }

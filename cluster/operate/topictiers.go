@@ -1,0 +1,60 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// PartitionTiers says where the leader of a tiered partition has its records. Only the bucket has those from Start up to LocalStart.
+type PartitionTiers struct {
+	Start      int64 `json:"start"`
+	LocalStart int64 `json:"local_start"`
+	End        int64 `json:"end"`
+}
+
+// Tiers returns the tiers of a topic with these settings, by partition. It has none unless the topic is tiered, and leaves out
+// the partitions whose leader does not answer.
+func (c *Client) Tiers(ctx context.Context, topic string, configs map[string]string) map[int32]*PartitionTiers {
+	if !strings.EqualFold(strings.TrimSpace(configs["remote.storage.enable"]), "true") {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, slowResponseTimeout)
+	defer cancel()
+	starts, _ := c.admin.ListStartOffsets(ctx, topic) // each partition has its own error
+	locals, _ := c.admin.ListLocalLogStartOffsets(ctx, topic)
+	ends, _ := c.admin.ListEndOffsets(ctx, topic)
+	tiers := map[int32]*PartitionTiers{}
+	starts.Each(func(start kadm.ListedOffset) {
+		local, hasLocal := locals.Lookup(topic, start.Partition)
+		end, hasEnd := ends.Lookup(topic, start.Partition)
+		if hasLocal && hasEnd && start.Err == nil && local.Err == nil && end.Err == nil {
+			tiers[start.Partition] = &PartitionTiers{start.Offset, local.Offset, end.Offset}
+		}
+	})
+	return tiers
+}
+
+// LocalStart returns the first offset that the leader of a partition has on disk. Records below it may be slow to come, so silence
+// does not show that there are none. The result is 0 if the broker does not know tiers.
+func (c *Client) LocalStart(ctx context.Context, at TopicPartition) (int64, error) {
+	if !strings.EqualFold(c.TopicSetting(ctx, at.Topic, "remote.storage.enable"), "true") {
+		return 0, ctx.Err()
+	}
+	starts, err := c.admin.ListLocalLogStartOffsets(ctx, at.Topic)
+	if start, ok := starts.Lookup(at.Topic, at.Partition); ok {
+		return start.Offset, WrapError("look up the tiers of "+at.logName(), start.Err)
+	}
+	return 0, WrapError("look up the tiers of "+at.logName(), cmp.Or(err, error(kerr.UnknownTopicOrPartition)))
+}
+
+// mayBeTiered reports whether records of the replica may be in the bucket. A follower may have given up more than its leader.
+func (r brokerReplica) mayBeTiered(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, slowResponseTimeout)
+	defer cancel()
+	start, err := r.client.LocalStart(ctx, r.at)
+	return err != nil || start > 0
+}
