@@ -60,6 +60,8 @@ type backupChaos struct {
 // was acknowledged before the point's time, and nothing that was sent later. Streams goes on without
 // its local state, and its counts equal the restored input and what is written after the restore.
 //
+// The topics that are not compacted are tiered.
+//
 // The faults last for BACKUP_SECONDS, and until each kind has occurred. From 60 seconds on, a point
 // from the middle is restored too. CHAOS_SEED sets the seed. With an odd seed, the newest point is
 // loose, and the last exact one is restored.
@@ -70,7 +72,9 @@ func TestBackupChaos(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := startBackupChaos(t, name, duration)
 			begin := time.Now()
+			endReader := b.startColdReader()
 			b.disturb(duration)
+			endReader()
 			middle := begin.Add(time.Since(begin) / 2)
 			b.loseCluster()
 
@@ -111,7 +115,7 @@ func startBackupChaos(t *testing.T, serverName string, duration time.Duration) *
 	b.proxy = startCutProxy(t, b.server.endpoint)
 	// In a long run, the oldest points leave the window and are deleted. The middle stays.
 	window := duration/2 + 2*time.Minute
-	args := append(slices.Clone(backupNodeSettings), "--bucket", s3Address(b.proxy.address, "cluster"), "--bucket-key-file", b.keyFile,
+	args := append(slices.Concat(backupNodeSettings, tieringArgs), "--bucket", s3Address(b.proxy.address, "cluster"), "--bucket-key-file", b.keyFile,
 		"--set", "cluster.bucket.interval.ms=500", "--set", fmt.Sprint("cluster.bucket.window.ms=", window.Milliseconds()))
 	b.nodes, b.cluster = startNodesTogether(t, 3, s3Writer, args)
 	if r, err := newAdminClient(t, b.nodes).CreateTopics(t.Context(), 4, 3, nil, "lines", "counts"); err != nil || r.Error() != nil {
