@@ -110,6 +110,11 @@ chaos-backup SECONDS="600" SERVER="seaweedfs":
     cluster/e2e/clients/install connect {{SERVER}}
     BACKUP_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,{{SERVER}} go test ./cluster/e2e -count 1 -run 'TestBackupChaos|TestBackupStoreOnS3Servers' -v -timeout 180m
 
+# GB are written to three nodes with disks of 1 GB and read back by three clients, while nodes are killed (needs root, Java, Maven and Python)
+tiering GB="5":
+    cluster/e2e/clients/install tools librdkafka
+    TIERING_GB={{GB}} KRAFTGO_CLIENTS=tools,librdkafka go test ./cluster/e2e -count 1 -run TestTieringOnSmallDisks -v -timeout 60m
+
 # damaged logs on one of three nodes, and the death of another
 suspects CASES="100":
     SUSPECT_CASES={{CASES}} SUSPECT_SEED=${SUSPECT_SEED:-$(date +%s)} go test ./cluster/e2e -count 1 -run TestSuspectLogs -v -timeout 60m
@@ -173,6 +178,10 @@ bench-shares *ARGS: build
 bench-mirror *ARGS: build
     cluster/e2e/clients/install connect
     go run ./cmd/bench mirror -kraftgo bin/kraftgo {{ARGS}}
+
+# reads of tiered records from a slow bucket and beside Kafka's plugin; start and failover with 0.5 and 5 GB (needs Java and Maven)
+bench-tiering *ARGS: build
+    go run ./cmd/bench tiering -kraftgo bin/kraftgo {{ARGS}}
 
 # what a backup costs producers, how fast it and a restore are, and in simulated time the points of large clusters
 bench-backup *ARGS: build
