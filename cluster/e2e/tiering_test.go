@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/host/space"
 )
 
 const (
@@ -115,15 +118,16 @@ func localBytes(t *testing.T, admin *kadm.Client) map[int32]int64 {
 }
 
 // TIERING_GB are written to three nodes with disks of 1 GB, and read back by three clients, while nodes are killed. A fourth
-// node then gets its share, and copies little more than that has on disk. The test needs root.
+// node then gets its share, and copies little more than that has on disk. Without the bucket, no disk gets full. The test needs root.
 func TestTieringOnSmallDisks(t *testing.T) {
 	count := envInt("TIERING_GB", 0) * 1e9 / tieredValueBytes
 	if count == 0 || os.Getuid() != 0 {
 		t.Skip("it needs root, and TIERING_GB: see 'just tiering'")
 	}
 	python, java := filepath.Join(requireClient(t, "librdkafka"), "venv", "bin", "python"), kafkaTools(t)
+	bucket := t.TempDir()
 	c := &smallDisks{t: t, args: []string{
-		"--bucket", t.TempDir(), "--bucket-key-file", writeFile(t, filepath.Join(t.TempDir(), "key"), rand.Text()+rand.Text()),
+		"--bucket", bucket, "--bucket-key-file", writeFile(t, filepath.Join(t.TempDir(), "key"), rand.Text()+rand.Text()),
 		"--set", "cluster.bucket.interval.ms=2000", "--set", fmt.Sprint("log.wal.bytes=", 64<<20), "--set", "min.insync.replicas=2",
 	}}
 	for range 3 {
@@ -165,6 +169,38 @@ func TestTieringOnSmallDisks(t *testing.T) {
 		}
 	}
 	c.checkFourthNode(admin)
+	c.checkOutage(bucket)
+}
+
+// checkOutage writes more than the disks have room for, while the bucket is away.
+func (c *smallDisks) checkOutage(bucket string) {
+	t := c.t
+	if err := os.Rename(bucket, bucket+".away"); err != nil {
+		t.Fatal(err)
+	}
+	var writing sync.WaitGroup
+	writing.Go(func() { c.write(1.5e9 / tieredValueBytes) })
+	eventuallyWithin(t, 3*time.Minute, "a node refuses records", func() error {
+		if !slices.ContainsFunc(c.nodes, func(p *process) bool { return strings.Contains(p.stderr.String(), "the disk is nearly full") }) {
+			return errors.New("none has logged that")
+		}
+		return nil
+	})
+	pauseFor(t, 15*time.Second)
+	for _, p := range c.nodes {
+		if _, free, err := space.Of(p.dir); err != nil || free < 20<<20 {
+			t.Errorf("broker %d has %d bytes free (error %v), want a reserve", p.brokerID, free, err)
+		}
+	}
+	if _, err := newAdminClient(t, c.nodes).CreateTopic(t.Context(), 1, 3, nil, "other"); err != nil {
+		t.Error(err)
+	} else if err := c.client(kgo.RecordDeliveryTimeout(time.Minute)).ProduceSync(t.Context(), &kgo.Record{Topic: "other"}).FirstErr(); err != nil {
+		t.Errorf("a topic that is not tiered: %v", err)
+	}
+	if err := os.Rename(bucket+".away", bucket); err != nil {
+		t.Fatal(err)
+	}
+	writing.Wait()
 }
 
 func (c *smallDisks) checkFourthNode(admin *kadm.Client) {

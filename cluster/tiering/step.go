@@ -25,9 +25,9 @@ type tiered struct {
 	// first is the first piece of the tier firstOf.
 	first   bucket.Piece
 	firstOf *storage.Tier
-	// Each piece of the chain checkedChain that ends in (LocalStart, checkedTo] was read back.
-	checkedChain uint64
-	checkedTo    wire.Offset
+	// Each piece of the chain checkedChain that ends in (LocalStart, checkedTo] was read back, since its LostTo was lostTo.
+	checkedChain      uint64
+	checkedTo, lostTo wire.Offset
 
 	// These are for reports.
 	failure     atomic.Pointer[error]
@@ -95,11 +95,8 @@ func (s *Service) giveUpFiles(ctx context.Context, t *tiered) error {
 		}
 	}
 	for _, end := range ends {
-		switch {
-		case !s.rows[t.ID].IsTiered || end > c.End.Offset && !mutant.DeleteBeforeCommit.On():
+		if !s.rows[t.ID].IsTiered || end > c.End.Offset && !mutant.DeleteBeforeCommit.On() {
 			return nil
-		case c.LostTo > log.LocalStart():
-			return fmt.Errorf("the bucket has lost records below offset %d, which this replica still has. As the leader, it uploads them again", c.LostTo)
 		}
 		before := log.Size()
 		if err := s.moveUpTo(ctx, t, c, end, s.image.Index()); err != nil {
@@ -137,15 +134,15 @@ func (s *Service) moveUpTo(ctx context.Context, t *tiered, c *bucket.Chain, end 
 	if log.EpochAt(c.End.Offset-1) != c.End.LastEpoch { // the log was cut before to was read
 		return storage.ErrLogChanged
 	}
-	if t.checkedChain != c.ID || t.checkedTo < local {
-		t.checkedChain, t.checkedTo = c.ID, local
+	if t.checkedChain != c.ID || t.checkedTo < local || t.lostTo != c.LostTo {
+		t.checkedChain, t.checkedTo, t.lostTo = c.ID, local, c.LostTo
 	}
 	var last bucket.Piece
 	var failure error
 	search := bucket.Search{
 		Index: func(p bucket.Piece) (*bucket.Index, error) { return s.bucket.ReadIndex(ctx, p) },
 		Visit: func(p bucket.Piece) bool {
-			if last = p; p.To > t.checkedTo && p.From < c.UncheckedTo {
+			if last = p; p.To > t.checkedTo && p.From < max(c.UncheckedTo, c.LostTo) { // a lost piece may be back
 				if failure = s.bucket.ReadPiece(ctx, p, func(*bucket.Index, []byte) error { return nil }); failure == nil {
 					t.checkedTo = p.To // a large segment may need several steps
 				}

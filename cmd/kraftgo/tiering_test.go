@@ -54,6 +54,11 @@ func startTiered(t *testing.T, b testBackup) tieredNode {
 func produceToBucket(t *testing.T, lines string, end int64) {
 	t.Helper()
 	must(t, lines, "produce", "events")
+	awaitLocalStart(t, end)
+}
+
+func awaitLocalStart(t *testing.T, end int64) {
+	t.Helper()
 	wait.Until(t, "the records leave the disk", func() bool {
 		var topics []operate.TopicDescription
 		out, _, _ := command("", "topic", "describe", "events", "--format", "json")
@@ -250,4 +255,67 @@ func TestAnAdoptedBucketKeepsTheTier(t *testing.T) {
 	n.stop(t)
 	b.startNode(t, "start", copied, short...)
 	wantAll(t, "events", "1\n2\n")
+}
+
+// The bucket has records that an unclean election drops. The older ones stay, and the new history follows them.
+func TestAnUncleanElectionKeepsTheOlderTier(t *testing.T) {
+	wait.Long(t)
+	b := newTestBackup(t)
+	first := b.startNode(t, "init", t.TempDir())
+	nodes := map[string]tieredNode{first.ready["broker"]: first}
+	for range 2 {
+		n := b.startNode(t, "join", t.TempDir(), "--seed", first.ready["gossip"])
+		nodes[n.ready["broker"]] = n
+	}
+	must(t, "", "topic", "create", "events", "--partitions", "1", "--replicas", "2", "--config", "remote.storage.enable=true", "--config", "local.retention.ms=1",
+		"--config", "min.insync.replicas=1", "--config", "unclean.leader.election.enable=true")
+	produceToBucket(t, "1\n", 1)
+	var topics []operate.TopicDescription
+	if err := json.Unmarshal([]byte(must(t, "", "topic", "describe", "events", "--format", "json")), &topics); err != nil {
+		t.Fatal(err)
+	}
+	replicas := topics[0].Partitions[0].Replicas
+	ahead, behind := nodes[fmt.Sprint(replicas[0])], nodes[fmt.Sprint(replicas[1])]
+	wait.Until(t, "the follower gives up its files", func() bool { _, err := os.Stat(behind.data + "/logs/events-0/tier"); return err == nil })
+	must(t, "", "cluster", "health", "--wait", "1m")
+	behind.stop(t)
+	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", ahead.ready["client"])
+	produceToBucket(t, "lost\nlost\n", 3)
+	ahead.signal(t, syscall.SIGKILL)
+	behind = b.startNode(t, "start", behind.data)
+	produceToBucket(t, "2\n", 2)
+	wantAll(t, "events", "1\n2\n")
+
+	b.startNode(t, "start", ahead.data)
+	must(t, "", "cluster", "health", "--wait", "1m")
+	behind.stop(t)
+	produceToBucket(t, "3\n", 3)
+	wantAll(t, "events", "1\n2\n3\n")
+	must(t, "", "topic", "restore", "events", "--as", "copy", "--point", awaitPoint(t))
+	wantAll(t, "copy", "1\n2\n3\n")
+}
+
+func TestAMirrorHasItsOwnTiering(t *testing.T) {
+	wait.Long(t)
+	source := startTiered(t, newTestBackup(t))
+	produceToBucket(t, "1\n2\n", 2)
+	must(t, "", "topic", "alter", "events", "--config", "remote.log.delete.on.disable=true")
+	newTestBackup(t).startNode(t, "init", t.TempDir(), "--set", "cluster.tiering.new.topics=true", "--set", "log.local.retention.ms=1")
+	must(t, "", "mirror", "create", "old", "--from", source.ready["client"])
+	awaitLocalStart(t, 2)
+	must(t, "", "topic", "alter", "events", "--config", "local.retention.ms=-2", "--config", "max.message.bytes=77777", "-b", source.ready["client"])
+	must(t, "3\n", "produce", "events", "-b", source.ready["client"])
+	var described string
+	wait.Until(t, "the mirror follows the settings", func() bool {
+		described = must(t, "", "topic", "describe", "events")
+		return strings.Contains(described, "77777")
+	})
+	if !strings.Contains(described, "remote.storage.enable=true") || strings.Contains(described, "local.retention") || strings.Contains(described, "delete.on.disable") {
+		t.Errorf("the copy is\n%s\nwant it tiered, without the source's settings for that", described)
+	}
+	awaitLocalStart(t, 3)
+	must(t, "", "mirror", "verify", "old")
+	must(t, "", "mirror", "cutover", "old")
+	produceToBucket(t, "4\n", 4)
+	wantAll(t, "events", "1\n2\n3\n4\n")
 }
