@@ -334,25 +334,30 @@ func readPoint(ctx context.Context, b *bucket.Bucket, p *bucket.Point) (map[wire
 // eachCommitted visits the records of a log that a read_committed consumer gets.
 func eachCommitted(log *storage.Log, visit func(*batch.Record)) error {
 	stable := log.LastStableOffset(log.End())
-	aborted, err := log.AbortedTransactions(log.Start(), stable)
-	if err != nil {
-		return err
-	}
-	rest, err := logBytes(log, log.Start())
-	for err == nil && len(rest) > 0 {
-		var h batch.Header
-		if h, rest, err = batch.Next(rest); err != nil || h.BaseOffset() >= stable {
-			break
+	for at := log.Start(); at < stable; {
+		part, rest, err := readPart(log, storage.Request{From: at, UpTo: stable, MaxBytes: 1 << 20, MinOneBatch: true, IsCommitted: true})
+		if err != nil || len(rest) == 0 {
+			return err
 		}
-		if h.Control() {
-			aborted = slices.DeleteFunc(aborted, func(a storage.AbortedTransaction) bool {
+		aborted := part.Aborted
+		for len(rest) > 0 {
+			var h batch.Header
+			if h, rest, err = batch.Next(rest); err != nil {
+				return err
+			}
+			at = h.LastOffset() + 1
+			isOfBatch := func(a storage.AbortedTransaction) bool {
 				return a.ProducerID == h.ProducerID() && a.FirstOffset <= h.BaseOffset()
-			})
-		} else if !h.Transactional() || !slices.ContainsFunc(aborted, func(a storage.AbortedTransaction) bool {
-			return a.ProducerID == h.ProducerID() && a.FirstOffset <= h.BaseOffset()
-		}) {
-			err = h.EachRecord(batch.Selection{NeedsContent: func(wire.Offset) bool { return true }}, func(r *batch.Record) bool { visit(r); return true })
+			}
+			if h.Control() {
+				aborted = slices.DeleteFunc(aborted, isOfBatch)
+			} else if !h.Transactional() || !slices.ContainsFunc(aborted, isOfBatch) {
+				err = h.EachRecord(batch.Selection{NeedsContent: func(wire.Offset) bool { return true }}, func(r *batch.Record) bool { visit(r); return true })
+			}
+			if err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }

@@ -400,19 +400,24 @@ func (d *dataSimulation) partitionProblem(equalLength bool) (why string) {
 	return why
 }
 
+// readPart makes one read of a log, in whichever tier has the records, and returns their bytes too.
+func readPart(log *storage.Log, q storage.Request) (storage.Part, []byte, error) {
+	part, code, err := log.Tiers().AwaitAny(context.Background(), q)
+	if err != nil || code != wire.ErrNone {
+		return part, nil, errors.Join(err, fmt.Errorf("read at %d: %s", q.From, code))
+	}
+	defer part.Slice.Release()
+	b := make([]byte, part.Slice.Len())
+	_, err = part.Slice.ReadInto(b)
+	return part, b, err
+}
+
 // logBytes returns the bytes of all batches of a log, beginning with the batch that contains the
 // offset `from`.
 func logBytes(log *storage.Log, from wire.Offset) ([]byte, error) {
 	var out bytes.Buffer
 	for at := from; at < log.End(); {
-		part, code, err := log.Tiers().AwaitAny(context.Background(), storage.Request{From: at, UpTo: log.End(), MaxBytes: 1 << 20, MinOneBatch: true})
-		slice := &part.Slice
-		if err != nil || code != wire.ErrNone {
-			return nil, errors.Join(err, fmt.Errorf("read at %d: %s", at, code))
-		}
-		b := make([]byte, slice.Len())
-		_, err = slice.ReadInto(b)
-		slice.Release()
+		_, b, err := readPart(log, storage.Request{From: at, UpTo: log.End(), MaxBytes: 1 << 20, MinOneBatch: true})
 		if err != nil {
 			return nil, err
 		}
