@@ -44,6 +44,11 @@
 // replicas in sync. So no client sees a part of it, and elections and moves need not know of restores.
 // The horizon waits for a restore, as it does for a mark.
 //
+// # Tiered topics
+//
+// Their chains may have the only copy of records, so none is dropped for a loss, and a new one begins with the
+// pieces of its leader's tier. A take-over and the restore of such a topic load only the last pieces.
+//
 // # What if
 //
 //   - the bucket is slow or away: no request waits for it. Pins end after two minutes, and the limit on

@@ -35,7 +35,7 @@ func (r *Restore) fill(ctx context.Context, b *bucket.Bucket, p *bucket.Point, t
 		return err
 	}
 	m := r.Controller.Image()
-	f := filling{disk: r.Disk, takesOver: takesOver, options: func(topic string) storage.Options { return placement.TopicSettings(r.Settings, m, topic).Log }}
+	f := filling{disk: r.Disk, loadsTails: takesOver, options: func(topic string) storage.Options { return placement.TopicSettings(r.Settings, m, topic).Log }}
 	for _, row := range rows {
 		if t := m.TopicByID(row.Partition.Topic); t != nil && slices.Contains(t.Partitions[row.Partition.Partition].Replicas, r.Settings.Broker) {
 			f.rows, f.replicas = append(f.rows, row), append(f.replicas, disk.Replica{TopicID: t.ID, Topic: t.Name, Partition: row.Partition.Partition})
@@ -47,12 +47,12 @@ func (r *Restore) fill(ctx context.Context, b *bucket.Bucket, p *bucket.Point, t
 
 // filling copies the rows of a point to replicas on this broker.
 type filling struct {
-	disk      *logdirs.Set
-	replicas  []disk.Replica
-	rows      []bucket.Row // one for each replica
-	options   func(topic string) storage.Options
-	epoch     wire.LeaderEpoch // is written into all batches, unless it is 0
-	takesOver bool             // tiered records stay in the bucket
+	disk       *logdirs.Set
+	replicas   []disk.Replica
+	rows       []bucket.Row // one for each replica
+	options    func(topic string) storage.Options
+	epoch      wire.LeaderEpoch // is written into all batches, unless it is 0
+	loadsTails bool             // tiered records stay in the bucket
 }
 
 // run goes on from the ends of the logs, and returns them when they are complete and durable.
@@ -71,8 +71,8 @@ func (f *filling) run(ctx context.Context, b *bucket.Bucket, p *bucket.Point, re
 		if err := log.SetOptions(options); err != nil {
 			return nil, ofDisk(err)
 		}
-		if f.takesOver {
-			if err := BeginAtTail(ctx, b, log, row); err != nil {
+		if f.loadsTails {
+			if err := beginAtTail(ctx, b, log, row); err != nil {
 				return nil, err
 			}
 		}

@@ -320,7 +320,7 @@ func (a *attempt) commit(ctx context.Context, parentNote string, parent, p *buck
 		if p.Name.Number > 1 && isHeld(m, p.Horizon) {
 			p.Horizon = parent.Horizon
 		}
-		return slices.Concat(removeNotes(m, problemKey, takeOverKey), a.settleTiering(m), settleDeletions(m, p, a.saved), c.settleDamage(m, p),
+		return slices.Concat(removeNotes(m, problemKey, takeOverKey), a.settleTiering(m), a.settleBorrowing(m, p), settleDeletions(m, p, a.saved), c.settleDamage(m, p),
 			setNote(m, pointKey, committed{c.bucket.Address, c.claimed.ID, p, c.interval, c.window}))
 	})
 	return errors.Join(err, refusal)

@@ -54,8 +54,8 @@ func seedOf(ctx context.Context, b *bucket.Bucket, row *bucket.Row) (*storage.Se
 	return seed, nil
 }
 
-// BeginAtTail gives an empty log the tier of a row, if that is tiered.
-func BeginAtTail(ctx context.Context, b *bucket.Bucket, log *storage.Log, row *bucket.Row) error {
+// beginAtTail gives an empty log the tier of a row, if that is tiered.
+func beginAtTail(ctx context.Context, b *bucket.Bucket, log *storage.Log, row *bucket.Row) error {
 	if log.Size() > 0 || log.Tier() != nil {
 		return nil
 	}

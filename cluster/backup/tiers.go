@@ -15,7 +15,8 @@ import (
 
 // hasOnlyCopy reports whether the bucket may have records that no disk has, and nobody has given these up.
 func hasOnlyCopy(m *metadata.Image, last committed) bool {
-	return last.Point != nil && last.Point.Tiered > 0 && control.HasTieredTopic(m)
+	borrows := func(r *topicRestore) bool { return r.Borrows }
+	return last.Point != nil && (last.Point.Tiered > 0 || slices.ContainsFunc(readRestores(m), borrows)) && control.HasTieredTopic(m)
 }
 
 // onlyCopyError says why a node must go on with the bucket at an address.

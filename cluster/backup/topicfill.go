@@ -221,7 +221,7 @@ func (j *topicJob) read(ctx context.Context) ([]*storage.Log, error) {
 	// These are the options of a topic without settings. Nothing is deleted or cleaned before the topic exists.
 	options := placement.TopicSettings(j.Settings, j.Controller.Image(), j.note.Name).Log
 	options.KeepOld, options.Compaction = true, nil
-	f := filling{disk: j.Disk, replicas: j.replicas, options: func(string) storage.Options { return options }}
+	f := filling{disk: j.Disk, replicas: j.replicas, loadsTails: j.note.IsTiered(), options: func(string) storage.Options { return options }}
 	if !mutant.RestoredTopicKeepsProducers.On() {
 		f.epoch = j.note.CopyEpoch
 	}

@@ -35,6 +35,8 @@ type topicRestore struct {
 	// Otherwise a producer's first batches for the new topic could count as duplicates of those for the old one.
 	CopyEpoch wire.LeaderEpoch `json:"copyEpoch"`
 	HasGroups bool             `json:"hasGroups,omitempty"` // their positions are restored
+	// Borrows says that the topic is tiered and exists, and that no point names yet the pieces which its replicas have not loaded.
+	Borrows bool `json:"borrows,omitempty"`
 
 	// These are those of a deletion. Before is zero if that point is not kept.
 	IsDeleted    bool             `json:"deleted,omitempty"`
@@ -74,19 +76,33 @@ func (r *topicRestore) resource() metadata.Resource {
 // oldestPoint returns the number of the oldest point that a restore reads.
 func (r *topicRestore) oldestPoint() int64 { return cmp.Or(r.Before.Number, r.Point.Number) }
 
-// isHeld reports whether a running restore needs a point below a horizon.
+func (r *topicRestore) needsPoint() bool { return r.State == backupstatus.Running || r.Borrows }
+
+// isHeld reports whether a restore needs a point below a horizon.
 func isHeld(m *metadata.Image, horizon bucket.PointName) bool {
-	return slices.ContainsFunc(control.ReservedIDs(m), func(id wire.TopicID) bool { return readRestore(m, id.String()).oldestPoint() < horizon.Number })
+	return slices.ContainsFunc(readRestores(m), func(r *topicRestore) bool { return r.needsPoint() && r.oldestPoint() < horizon.Number })
+}
+
+// settleBorrowing returns the change of the restores whose pieces a new point names, or nobody needs any more.
+func (a *attempt) settleBorrowing(m *metadata.Image, p *bucket.Point) (records []metadata.Record) {
+	for _, r := range readRestores(m) {
+		if r.Borrows && (p.Name.IsExact && a.image.TopicByID(r.ID) != nil || m.TopicByID(r.ID) == nil && !IsSaving(m, r.ID)) {
+			r.Borrows = false
+			records = append(records, writeNote(m, r.resource(), noteKey, r)...)
+		}
+	}
+	return records
 }
 
 // end returns the records that end a restore, apart from those about its name.
 func (r topicRestore) end(m *metadata.Image, failure string) []metadata.Record {
+	r.Borrows = failure == "" && r.IsTiered()
 	r.State, r.Failure, r.Assignment, r.Settings = backupstatus.Done, failure, nil, nil
 	if failure != "" {
 		r.State = backupstatus.Failed
 	}
 	records := writeNote(m, r.resource(), noteKey, r)
-	ended := slices.DeleteFunc(readRestores(m), func(r *topicRestore) bool { return r.State == backupstatus.Running })
+	ended := slices.DeleteFunc(readRestores(m), (*topicRestore).needsPoint)
 	for _, old := range ended[min(len(ended), keptRestores-1):] {
 		records = append(records, removeResource(m, old.resource())...)
 	}

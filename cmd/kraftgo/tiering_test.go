@@ -319,3 +319,25 @@ func TestAMirrorHasItsOwnTiering(t *testing.T) {
 	produceToBucket(t, "4\n", 4)
 	wantAll(t, "events", "1\n2\n3\n4\n")
 }
+
+// The new topic has the pieces of the old one, also after a sweep has passed all points of that.
+func TestUndeleteLeavesTieredRecordsInTheBucket(t *testing.T) {
+	wait.Long(t)
+	b, short := newTestBackup(t), []string{"--set", "cluster.tiering.new.topics=true", "--set", "cluster.bucket.window.ms=4000"}
+	n := b.startNode(t, "init", t.TempDir(), short...)
+	must(t, "", "topic", "create", "events", "--partitions", "1", "--config", "local.retention.ms=1")
+	produceToBucket(t, "1\n2\n", 2)
+	produceToBucket(t, "3\n", 3)
+	must(t, "", "bucket", "mark", "slow-machine")
+	must(t, "", "topic", "delete", "events")
+	must(t, "", "topic", "undelete", "events", "--config", "local.retention.ms=-2")
+	must(t, "", "bucket", "unmark", "slow-machine")
+	if got := n.segments(); len(got) != 1 || filepath.Base(got[0]) != fmt.Sprintf("%020d.log", 2) {
+		t.Errorf("the replica has the segments %v, want one from offset 2", got)
+	}
+	last := fmt.Sprintf("%s/points/%012s-*", b.dir, awaitPoint(t))
+	wait.Until(t, "a sweep has passed the deletion", func() bool { names, _ := filepath.Glob(last); return len(names) == 0 })
+	n.stop(t)
+	b.startNode(t, "start", n.data, short...)
+	wantAll(t, "events", "1\n2\n3\n")
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -45,6 +46,9 @@ type RestoredTopic struct {
 	Assignment  [][]wire.BrokerID `json:"assignment,omitempty"`
 	LeaderEpoch wire.LeaderEpoch  `json:"epoch"` // the first one of all partitions
 }
+
+// IsTiered reports whether the topic will be tiered.
+func (t *RestoredTopic) IsTiered() bool { return isTrue(t.Settings[config.RemoteStorageEnable]) }
 
 // PlaceRestoredTopic checks the name and the settings of a topic, and sets its assignment. It prefers live brokers.
 func PlaceRestoredTopic(m *metadata.Image, s Settings, t *RestoredTopic, partitions int, seed uint64) *Refusal {
