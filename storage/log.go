@@ -152,7 +152,7 @@ func (l *Log) Dir() string { return l.config.Dir }
 // Start returns the first offset that may be read. The offsets below [Log.LocalStart] need [Tiers.ReadAny].
 func (l *Log) Start() wire.Offset {
 	local := l.LocalStart()
-	if t := l.Tier(); t != nil {
+	if t := l.tier.Load(); t != nil {
 		return t.Start
 	}
 	return local
@@ -204,7 +204,7 @@ func (l *Log) ClearSuspect() error {
 		// is removed last: it must not be gone while partition.metadata still names the other
 		// partition.
 		err := l.writePartitionMetadata()
-		if err == nil && l.Tier() == nil { // Open may have left the files of a tier that does not fit
+		if err == nil && l.tier.Load() == nil { // Open may have left the files of a tier that does not fit
 			err = l.Tiers().removeFiles()
 		}
 		if err == nil {

@@ -121,7 +121,7 @@ func (l *Log) OffsetsBefore(before int64, n int) []wire.Offset {
 		}
 		out = append(out, start)
 	}
-	if l.Tier() != nil { // the tier counts as one segment, which is old enough for every time
+	if l.tier.Load() != nil { // the tier counts as one segment, which is old enough for every time
 		if before == -2 {
 			out = nil
 		}
@@ -166,7 +166,7 @@ func (l *Log) lookupError(err error) error {
 // is no next record either.
 func (l *Log) TimestampAt(o wire.Offset) (wire.Timestamp, error) {
 	t := wire.NoTimestamp
-	if tier := l.Tier(); tier != nil && o < tier.End {
+	if tier := l.tier.Load(); tier != nil && o < tier.End {
 		err := l.Tiers().withRemote(func(r Remote) (err error) { t, err = r.TimestampAt(tier, max(o, tier.Start)); return err })
 		return t, err
 	}

@@ -226,7 +226,7 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 // whyAbsent returns the code for an offset that the log's files do not have.
 func (v Tiers) whyAbsent(o wire.Offset) wire.ErrorCode {
 	l := v.log
-	if t := l.Tier(); t != nil && o >= t.Start && o < t.End {
+	if t := l.tier.Load(); t != nil && o >= t.Start && o < t.End {
 		return wire.ErrOffsetMovedToTieredStorage
 	}
 	return wire.ErrOffsetOutOfRange

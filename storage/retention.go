@@ -31,7 +31,7 @@ func (l *Log) SetLogStart(offset wire.Offset) (wire.ErrorCode, error) {
 	if err := l.Tiers().trimTierLocked(offset); err != nil {
 		return wire.ErrNone, fmt.Errorf("move start of %s to %d: %w", l.config.Dir, offset, err)
 	}
-	if offset <= l.mu.savedStart || l.Tier() != nil {
+	if offset <= l.mu.savedStart || l.tier.Load() != nil {
 		return wire.ErrNone, nil
 	}
 	if err := l.saveStartLocked(offset); err != nil {
@@ -136,7 +136,7 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 	l.mu.producers.expire(now.UnixMilli(), l.mu.options.ProducerIDExpiration.Milliseconds())
 	// A damaged log refuses appends, so it does not grow. Its records are kept, so that the offset
 	// of the damage stays valid for Accept.
-	if l.mu.options.KeepOld || l.Tier() != nil || l.suspect.damagedAt != noOffset {
+	if l.mu.options.KeepOld || l.tier.Load() != nil || l.suspect.damagedAt != noOffset {
 		return 0, nil
 	}
 	segments := l.currentSegments()
@@ -245,7 +245,7 @@ func (l *Log) RetentionDue() (at time.Time, ok bool) {
 func (l *Log) oldestDueLocked() (at time.Time, ok bool) {
 	o := &l.mu.options
 	segments := l.currentSegments()
-	if o.KeepOld || l.Tier() != nil || len(segments) == 0 || segments[0].Size() == 0 || l.suspect.damagedAt != noOffset {
+	if o.KeepOld || l.tier.Load() != nil || len(segments) == 0 || segments[0].Size() == 0 || l.suspect.damagedAt != noOffset {
 		return at, false
 	}
 	// If the log is too large, the segment is due now. Perhaps Retain could not delete it before,

@@ -22,8 +22,8 @@ type Tier struct {
 	Place      []byte // tells the Remote where the records are
 }
 
-// Tier returns the log's tier, which ends at LocalStart, or nil if all records are in its files.
-func (l *Log) Tier() *Tier { return l.tier.Load() }
+// Remote returns the log's tier, which ends at [Log.LocalStart], or nil if all records are in its files.
+func (v Tiers) Remote() *Tier { return v.log.tier.Load() }
 
 // Tiers moves the records of a log to its tier, and reads those of both. Any goroutine may call the methods.
 type Tiers struct{ log *Log }
@@ -108,7 +108,7 @@ func (v Tiers) removeFiles() error {
 // removeTierLocked deletes the tier's records, durably. It does nothing for a log without a tier.
 func (v Tiers) removeTierLocked() error {
 	l := v.log
-	if l.Tier() == nil {
+	if l.tier.Load() == nil {
 		return nil
 	}
 	if err := l.Tiers().removeFiles(); err != nil {
@@ -125,7 +125,7 @@ func (v Tiers) removeTierLocked() error {
 // trimTierLocked deletes the tier's records below an offset, durably.
 func (v Tiers) trimTierLocked(start wire.Offset) error {
 	l := v.log
-	switch t := l.Tier(); {
+	switch t := l.tier.Load(); {
 	case t == nil || start <= t.Start:
 		return nil
 	case start >= t.End:
@@ -242,7 +242,7 @@ func (v Tiers) MoveToTier(from wire.Offset, to logcopy.Position, place []byte) e
 	}
 	t := &Tier{l.Start(), to.Offset, place}
 	var err error
-	if l.Tier() == nil { // the files must not begin below the tier after a crash
+	if l.tier.Load() == nil { // the files must not begin below the tier after a crash
 		err = l.saveStartLocked(t.Start)
 	}
 	if err == nil {
@@ -346,7 +346,7 @@ func (c *epochCache) prepend(earlier []wire.EpochStart, known wire.Offset) {
 // tierEnd returns the end of the tier, or 0 if there is none.
 func (v Tiers) tierEnd() wire.Offset {
 	l := v.log
-	if t := l.Tier(); t != nil {
+	if t := l.tier.Load(); t != nil {
 		return t.End
 	}
 	return 0

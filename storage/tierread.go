@@ -91,7 +91,7 @@ func (v Tiers) ReadAny(q Request) (p Part, code wire.ErrorCode, err error) {
 // readTier makes one try. It moves q.From past offsets without a batch.
 func (v Tiers) readTier(q *Request) (_ Part, isDone bool, err error) {
 	l := v.log
-	t := l.Tier()
+	t := l.tier.Load()
 	if t == nil || q.From < t.Start || q.From >= t.End {
 		return Part{}, false, nil
 	}
@@ -109,7 +109,7 @@ func (v Tiers) readTier(q *Request) (_ Part, isDone bool, err error) {
 	p := Part{Slice: Slice{r.Range, r.End < q.UpTo}, Aborted: r.Aborted}
 	if r.MayLackAborted {
 		later, err := l.AbortedTransactions(t.End, r.End)
-		if isCurrent := l.Tier() == t; err != nil || !isCurrent {
+		if isCurrent := l.tier.Load() == t; err != nil || !isCurrent {
 			if p.Slice.Release(); !isCurrent {
 				err = nil
 			}
@@ -143,13 +143,13 @@ func (v Tiers) AwaitAny(ctx context.Context, q Request) (Part, wire.ErrorCode, e
 func (v Tiers) inBothTiers(from wire.Offset, find func(*Tier) (Slice, error)) (Slice, error) {
 	l := v.log
 	for {
-		t := l.Tier()
+		t := l.tier.Load()
 		wanted := t
 		if t != nil && from >= t.End {
 			wanted = nil
 		}
 		s, err := find(wanted)
-		if now := l.Tier(); now == t || now == nil || t != nil && now.End == t.End || errors.Is(err, ErrRemote) {
+		if now := l.tier.Load(); now == t || now == nil || t != nil && now.End == t.End || errors.Is(err, ErrRemote) {
 			return s, err
 		}
 		s.Release()

@@ -54,14 +54,14 @@ func DecodeSeed(b []byte) (*Seed, error) {
 // Seed returns what a copy begins with, or nil if the log has no tier.
 func (s Source) Seed() (*Seed, error) {
 	l := s.Log
-	if l.Tier() == nil {
+	if l.tier.Load() == nil {
 		return nil, nil
 	}
 	l.syncing.Lock() // a sync has snapshots that are neither pending nor written
 	defer l.syncing.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t := l.Tier()
+	t := l.tier.Load()
 	if err := l.checkOpenLocked(); err != nil || t == nil {
 		return nil, err
 	}

@@ -59,7 +59,7 @@ func (s source) backlog(from wire.Offset) int64 {
 
 // newChain returns an empty chain at the start of the log, or one with the pieces of its tier.
 func (s source) newChain(now int64) bucket.Chain {
-	if t := s.log.Tier(); t != nil {
+	if t := s.log.Tiers().Remote(); t != nil {
 		place, err := bucket.DecodePlace(t.Place)
 		if err != nil {
 			return bucket.Chain{} // no log continues it, so the row stays, and says that it is behind
@@ -76,7 +76,7 @@ func (s source) newChain(now int64) bucket.Chain {
 func (s source) transactions(from, to wire.Offset) ([]format.AbortedEntry, wire.Offset, error) {
 	stable := s.log.LastStableOffset(s.end)
 	aborted, err := s.log.Tiers().AbortedEntries(from, to)
-	if t := s.log.Tier(); t != nil && t.End > from { // markers may have gone with their files
+	if t := s.log.Tiers().Remote(); t != nil && t.End > from { // markers may have gone with their files
 		err = errBroken
 	}
 	return aborted, stable, err

@@ -82,7 +82,7 @@ func (f *filling) run(ctx context.Context, b *bucket.Bucket, p *bucket.Point, re
 			}
 			return ofDisk(Receive(log, row, batches))
 		}}
-		if log.Size() > 0 || log.Tier() != nil {
+		if log.Size() > 0 || log.Tiers().Remote() != nil {
 			wanted[i].From = log.End()
 		}
 	}
@@ -132,7 +132,7 @@ func Receive(log *storage.Log, row *bucket.Row, batches []byte) error {
 			size += batch.Header(batches[size:]).Size()
 		}
 		decision := logcopy.Decision{Kind: logcopy.Continue}
-		if log.Size() == 0 && log.Tier() == nil {
+		if log.Size() == 0 && log.Tiers().Remote() == nil {
 			own := row.End.Compaction
 			decision = logcopy.Decision{Kind: logcopy.Begin, Offset: min(row.Chain.Start, batch.Header(batches).BaseOffset()), Compaction: own, MustStore: max(own.CleanedTo, own.RemovedBelow) > 0}
 		}

@@ -99,7 +99,7 @@ func (l *ledLog) adopt(row bucket.Row, number int64) {
 // noteTiering notes what a new row means for a log that may be tiered. It is called before adopt.
 func (l *ledLog) noteTiering(p *replica.Partition, row *bucket.Row) {
 	log := p.Log()
-	if l.isTiered = p.Settings().IsTiered || log.Tier() != nil; l.isTiered {
+	if l.isTiered = p.Settings().IsTiered || log.Tiers().Remote() != nil; l.isTiered {
 		l.isKeptOut = false
 		if row.Chain.ID != l.row.Chain.ID && (l.row.Chain.ID != 0 || row.Chain.IsGrafted) {
 			l.catchUpTo = p.HighWatermark()
@@ -125,7 +125,7 @@ func (l *leader) packedLimit(c *bucket.Chain) int64 {
 
 // isOutdated reports whether a chain should be replaced by a new copy of its log.
 func (l *leader) isOutdated(log *ledLog, c *bucket.Chain, s source, now int64) bool {
-	switch hasTier := s.log.Tier() != nil; {
+	switch hasTier := s.log.Tiers().Remote() != nil; {
 	case log.isLost == c.ID, log.isTiered && c.IsOfCompacted, !s.extends(c) && (hasTier || log.awaited > 0 || now-c.Extended > l.packedLimit(c)):
 		return true
 	case hasTier:

@@ -137,7 +137,7 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 	before.IsOfCompacted = before.IsOfCompacted || s.log.Options().Compaction != nil
 	chain, err := b.Extend(bounded, before, number, bucket.Extension{
 		Fill: s.fill(&before, storage.Source{Log: s.log}), Transactions: s.transactions, Now: wire.Timestamp(time.Now().UnixMilli()),
-		ReadsBack: isTiered, OutlivesHead: s.log.Tier() != nil && before.End.Offset <= s.log.LocalStart(),
+		ReadsBack: isTiered, OutlivesHead: s.log.Tiers().Remote() != nil && before.End.Offset <= s.log.LocalStart(),
 	})
 	if err == nil && isTiered {
 		defer l.tieredRate.Wait(int(chain.Bytes-before.Bytes), 0, ctx.Done())

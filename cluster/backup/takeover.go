@@ -56,7 +56,7 @@ func seedOf(ctx context.Context, b *bucket.Bucket, row *bucket.Row) (*storage.Se
 
 // beginAtTail gives an empty log the tier of a row, if that is tiered.
 func beginAtTail(ctx context.Context, b *bucket.Bucket, log *storage.Log, row *bucket.Row) error {
-	if log.Size() > 0 || log.Tier() != nil {
+	if log.Size() > 0 || log.Tiers().Remote() != nil {
 		return nil
 	}
 	seed, err := seedOf(ctx, b, row)

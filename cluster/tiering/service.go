@@ -110,7 +110,7 @@ func (s *Service) findReplicas() {
 	isNew, rules := s.image != m, map[string]*topicRules{}
 	states, list := map[*replica.Partition]*tiered{}, []*tiered{}
 	for _, p := range s.opts.Partitions.All() {
-		if topic := m.TopicByID(p.ID.Topic); topic == nil || !control.IsTiered(m, topic.Name) && p.Log().Tier() == nil {
+		if topic := m.TopicByID(p.ID.Topic); topic == nil || !control.IsTiered(m, topic.Name) && p.Log().Tiers().Remote() == nil {
 			p.Tiering().Uploaded.Store(0)
 			p.Tiering().Awaited.Store(0)
 			p.Tiering().IsShortOfRoom.Store(false)

@@ -41,7 +41,7 @@ func (t *tiered) leads() bool { return t.HasSettledWatermark() }
 // step does what is due for a replica.
 func (s *Service) step(ctx context.Context, t *tiered) error {
 	log := t.Log()
-	if tier := log.Tier(); tier != nil && t.rules.drops {
+	if tier := log.Tiers().Remote(); tier != nil && t.rules.drops {
 		if place, err := bucket.DecodePlace(tier.Place); err != nil || place.Index >= s.image.Index() {
 			return err
 		}
@@ -87,7 +87,7 @@ func (s *Service) giveUpFiles(ctx context.Context, t *tiered) error {
 	if c.Start > log.Start() { // an earlier leader has deleted these records, and a follower learns that from this one
 		return t.RaiseStart(c.Start)
 	}
-	if tier := log.Tier(); tier != nil {
+	if tier := log.Tiers().Remote(); tier != nil {
 		if place, err := bucket.DecodePlace(tier.Place); err != nil || place.Chain != c.ID {
 			if err := s.moveUpTo(ctx, t, c, tier.End, place.Index); err != nil {
 				return err
@@ -167,7 +167,7 @@ func (s *Service) moveUpTo(ctx context.Context, t *tiered, c *bucket.Chain, end 
 // retain applies the retention to the tier of a leader. It deletes whole pieces, and only those whose sizes and times it knows.
 func (s *Service) retain(t *tiered) error {
 	log := t.Log()
-	tier := log.Tier()
+	tier := log.Tiers().Remote()
 	if tier == nil || !t.leads() {
 		t.remoteBytes.Store(0)
 		return nil

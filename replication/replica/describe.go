@@ -63,7 +63,7 @@ func (p *Partition) Describe() Description {
 		Topic: p.Name.Topic, Partition: p.Name.Partition, Role: "none", Leader: wire.NoBroker, LeaderEpoch: p.log.LatestEpoch(),
 		Start: p.log.Start(), HighWatermark: p.HighWatermark(), Durable: p.log.Durable(), End: p.log.End(), Suspect: p.log.Suspect(),
 	}
-	if t := p.log.Tier(); t != nil {
+	if t := p.log.Tiers().Remote(); t != nil {
 		d.LocalStart = t.End
 	}
 	p.mu.Lock()

@@ -226,7 +226,7 @@ func (w *world) compare() {
 		return
 	}
 	if got, want := describe(w.log), describe(w.twin); got != want {
-		w.Fatalf("from offset %d, with the tier %+v, the log has\n%swant\n%s", from, w.log.Tier(), got, want)
+		w.Fatalf("from offset %d, with the tier %+v, the log has\n%swant\n%s", from, w.log.Tiers().Remote(), got, want)
 	}
 }
 
@@ -246,15 +246,15 @@ func TestALogWithATierReadsLikeItsTwin(t *testing.T) {
 					w.moveToTier()
 				case n < 192:
 					w.copyAgain()
-				case n < 193 && w.log.Tier() != nil: // a new chain, as after an unclean election
-					tier := w.log.Tier()
+				case n < 193 && w.log.Tiers().Remote() != nil: // a new chain, as after an unclean election
+					tier := w.log.Tiers().Remote()
 					w.chain = must(bucket.DecodePlace(tier.Place)).AsChain(tier.Start, logcopy.Position{Offset: tier.End, LastEpoch: w.log.EpochAt(tier.End - 1)})
-				case n < 194 && w.log.Tier() != nil:
+				case n < 194 && w.log.Tiers().Remote() != nil:
 					to := w.log.Start() + wire.Offset(w.random.Int64N(int64(w.log.LocalStart()-w.log.Start())/4+1))
 					w.withPowerCut(func() { must(w.log.SetLogStart(to)) })
 					must(w.twin.SetLogStart(w.log.Start()))
 				default:
-					if w.compare(); w.log.Tier() != nil {
+					if w.compare(); w.log.Tiers().Remote() != nil {
 						tiers++
 					}
 				}
