@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -52,9 +53,9 @@ type simMirror struct {
 
 const simMirrorName = "sim"
 
-// hasMirror reports whether a run has a second cluster: one in four, or each if SIM_MENU has "mirror".
+// hasMirror reports whether a run has a second cluster: one in four without SIM_MENU, and each if that has "mirror".
 func (d *dataSimulation) hasMirror() bool {
-	return d.seed%8 == 2 || d.seed%8 == 7 || len(fromMenu([]string{"mirror"})) > 0
+	return os.Getenv("SIM_MENU") == "" && (d.seed%8 == 2 || d.seed%8 == 7) || len(fromMenu([]string{"mirror"})) > 0
 }
 
 // startMirror starts the second cluster, its mirror and its faults. The caller calls close.
