@@ -165,10 +165,11 @@ func (b *simBackup) awaitRequest(x *simNode) (hasCome bool) {
 	return true
 }
 
-// checkOtherWriter writes a point as a copy of the cluster would.
+// checkOtherWriter writes a point as a copy of the cluster would that is not behind. A copy that writes an earlier number
+// may go unseen, but then it finds this cluster's point with that number, and stops itself.
 func (b *simBackup) checkOtherWriter(newest *bucket.Point) {
 	ctx, other := context.Background(), *newest
-	other.Name.Number, other.Name.ID = b.points()[len(b.points())-1].Number+b.random.Int64N(2), bucket.NewID()
+	other.Name.Number, other.Name.ID = b.points()[len(b.points())-1].Number+1+b.random.Int64N(2), bucket.NewID()
 	if err := b.bucketIn(&b.store).PutPoint(ctx, &other); err != nil {
 		b.t.Fatal(err)
 	}
