@@ -113,7 +113,11 @@ func (d *dataSimulation) readFromStart(ctx context.Context, topic string, isComm
 			d.addFailure("a reader of %s gets %v", topic, err)
 			return
 		}
-		d.checkDataLoss("reader of "+topic, fetches)
+		// If a response has only aborted records, franz-go moves its offset and keeps its leader epoch. It then takes
+		// the end of that epoch for a loss.
+		if !isCommitted {
+			d.checkDataLoss("reader of "+topic, fetches)
+		}
 		if slices.ContainsFunc(fetches.Records(), func(r *kgo.Record) bool { return !visit(r) }) {
 			return
 		}
