@@ -153,6 +153,7 @@ var allowedImports = map[string]string{
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":              "",
+	"cluster/schemas/schema":       "",
 	"cluster/security/clientlogin": "storage/bucket/awskeys cluster/security/sasl cluster/security/tlskeys",
 	"cluster/security/escape":      "",
 	"cluster/security/protection": `wire storage/vfs metadata metadata/config metadata/control metadata/feed cluster/admin
