@@ -1,7 +1,6 @@
 package schemas
 
 import (
-	"encoding/binary"
 	"math"
 	"strconv"
 
@@ -57,27 +56,4 @@ func (p Part) split() (id schemaID, rest []byte, ok bool) {
 		return schemaID{guid: guid}, rest, true
 	}
 	return schemaID{number: number, subject: p.Subject}, rest, err == nil && number >= 1 && number <= math.MaxInt32
-}
-
-// maxPathLength limits the path of a Protobuf message. Data with a longer one is in another format.
-const maxPathLength = 100
-
-// cutMessagePath returns the path that says which message of a Protobuf schema data is, and the data
-// after it. The path has a number for each type in which the message is nested, and one for itself.
-func cutMessagePath(data []byte) (path []int, rest []byte, ok bool) {
-	if len(data) == 0 || data[0]&1 == 0 {
-		path, rest, err := new(sr.ConfluentHeader).DecodeIndex(data, maxPathLength)
-		return path, rest, err == nil
-	}
-	// The length would be negative. With use.deprecated.format, the serializer for Python wrote the
-	// numbers without a sign.
-	length, rest := int(data[0]), data[1:]
-	for length <= maxPathLength && len(path) < length {
-		index, n := binary.Uvarint(rest)
-		if n <= 0 || index > math.MaxInt32 {
-			return nil, nil, false
-		}
-		path, rest = append(path, int(index)), rest[n:]
-	}
-	return path, rest, len(path) == length
 }

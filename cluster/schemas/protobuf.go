@@ -11,6 +11,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 )
 
 // protobufDecoder decodes data that has a Protobuf schema.
@@ -53,7 +55,7 @@ func registerFile(files *protoregistry.Files, file protoreflect.FileDescriptor) 
 
 // decode is a [decodeFunc].
 func (d *protobufDecoder) decode(data []byte) ([]byte, error) {
-	path, data, ok := cutMessagePath(data)
+	path, data, ok := protobuf.CutMessagePath(data)
 	if !ok {
 		return nil, errors.New("it does not say which message of the schema it is")
 	}

@@ -11,6 +11,9 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
+	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
 
 // field returns a field of the kinds bytes, string and message.
@@ -142,4 +145,41 @@ func FuzzProtobuf(f *testing.F) {
 	f.Add([]byte("\x02\x02" + varintField(1, 5) + field(4, varintField(1, 9)) + field(6, field(1, "x/shop.Order")+field(2, varintField(1, 1)))))
 	f.Add([]byte("\x02\x04" + field(1, field(5, varintField(1, 1)+field(2, ""))) + varintField(8, 3)))
 	f.Fuzz(func(t *testing.T, data []byte) { checkText(t, decode, data) })
+}
+
+// Package protobuf encodes what the decoder prints, also values for which Protobuf's JSON has no text.
+func TestPrintedProtobufIsEncodedAgain(t *testing.T) {
+	const text = `syntax = "proto3"; import "google/protobuf/any.proto"; import "google/protobuf/timestamp.proto"; import "google/protobuf/duration.proto";
+		import "google/protobuf/field_mask.proto";
+		message M { int64 n = 1; repeated google.protobuf.Timestamp times = 2; map<bool, google.protobuf.Any> flags = 3; map<sint64, M> more = 4;
+			google.protobuf.Duration span = 5; google.protobuf.FieldMask mask = 6; bytes raw = 7; E e = 8; double d = 9; } enum E { A = 0; }`
+	decode, err := newProtobufDecoder(t.Context(), text, nil, output{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := protobuf.Parse(t.Context(), schema.Source{Text: text})
+	if err != nil {
+		t.Fatal(err)
+	}
+	far := varintField(1, 1<<50)
+	inAny := func(url, value string) string {
+		return field(3, varintField(1, 1)+field(2, field(1, url)+field(2, value)))
+	}
+	for _, want := range []string{
+		varintField(1, 1<<60) + field(2, varintField(1, 5)) + field(7, "\xff") + varintField(8, 9) + "\x49\x00\x00\x00\x00\x00\x00\xf0\x7f",
+		varintField(1, 3) + field(2, "") + field(2, far+varintField(2, 7)),
+		field(4, varintField(1, 3)+field(2, field(5, far))),
+		field(6, field(1, "notSnake")),
+		inAny("x/M", varintField(1, 1)),
+		inAny("x/M", field(2, far)),
+		inAny("x/Unknown", "\x08\x01"),
+	} {
+		printed, err := decode([]byte("\x00" + want))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, got, err := s.Encode("", printed); err != nil || string(got) != want {
+			t.Errorf("%s: got %q, %v; want %q", printed, got, err, want)
+		}
+	}
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 )
 
 // mainFile is the name under which the compiler gets the schema itself. No import has this name,
@@ -56,21 +57,16 @@ func (f *protobufFiles) compile(ctx context.Context) (protoreflect.FileDescripto
 	return nil, err
 }
 
-// standardFiles has the files that come with Protobuf.
-var standardFiles = protocompile.WithStandardImports(protocompile.ResolverFunc(func(string) (protocompile.SearchResult, error) {
-	return protocompile.SearchResult{}, protoregistry.NotFound
-}))
-
 // FindFileByPath implements [protocompile.Resolver]. The files that come with Protobuf are taken from
 // the library, even if the registry has them too. A missing import counts as empty: often it defines
 // only options.
 func (f *protobufFiles) FindFileByPath(path string) (protocompile.SearchResult, error) {
-	if found, err := standardFiles.FindFileByPath(path); err == nil {
-		return found, nil
+	if file, ok := protobuf.StandardFile(path); ok {
+		return protocompile.SearchResult{Desc: file}, nil
 	}
 	text, ok := f.sources[path]
 	if !ok {
-		text, ok = builtinFile(path)
+		text, ok = protobuf.BuiltinFile(path)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -114,7 +110,7 @@ func (f *protobufFiles) read(path, text string) (*descriptorpb.FileDescriptorPro
 func addJSONNames(fields []*descriptorpb.FieldDescriptorProto, messages []*descriptorpb.DescriptorProto) {
 	for _, field := range fields {
 		if field.JsonName == nil {
-			field.JsonName = new(camelCase(field.GetName()))
+			field.JsonName = new(protobuf.JSONName(field.GetName()))
 		}
 	}
 	for _, m := range messages {
@@ -122,20 +118,10 @@ func addJSONNames(fields []*descriptorpb.FieldDescriptorProto, messages []*descr
 	}
 }
 
-// camelCase removes the underscores of a name, and makes the letters after them capitals.
-func camelCase(name string) string {
-	words := strings.Split(name, "_")
-	for i, word := range words {
-		if i > 0 && word != "" {
-			words[i] = strings.ToUpper(word[:1]) + word[1:]
-		}
-	}
-	return strings.Join(words, "")
-}
-
 // markMapEntries finds the map entries in a message and below it. Confluent's registry writes a map as
 // a repeated field of a message with the option map_entry, which a source file may not have.
 func (f *protobufFiles) markMapEntries(name protoreflect.FullName, m *descriptorpb.DescriptorProto) {
+	entries := protobuf.MapEntries(m)
 	for _, nested := range m.NestedType {
 		full := name.Append(protoreflect.Name(nested.GetName()))
 		if nested.GetOptions().GetMapEntry() {
@@ -144,7 +130,7 @@ func (f *protobufFiles) markMapEntries(name protoreflect.FullName, m *descriptor
 		hasOption := slices.ContainsFunc(nested.GetOptions().GetUninterpretedOption(), func(o *descriptorpb.UninterpretedOption) bool {
 			return optionName(o) == "map_entry" && o.GetIdentifierValue() == "true"
 		})
-		if hasOption && isMapEntry(m, nested) {
+		if hasOption && entries[nested] {
 			nested.Options.MapEntry = proto.Bool(true)
 			for _, field := range nested.Field {
 				field.Proto3Optional, field.OneofIndex = nil, nil
@@ -153,17 +139,6 @@ func (f *protobufFiles) markMapEntries(name protoreflect.FullName, m *descriptor
 		}
 		f.markMapEntries(full, nested)
 	}
-}
-
-// isMapEntry reports whether a nested message has the name and the fields that Protobuf would give
-// to the entries of a field of its parent.
-func isMapEntry(parent, entry *descriptorpb.DescriptorProto) bool {
-	if len(entry.Field) != 2 || entry.Field[0].GetNumber() != 1 || entry.Field[1].GetNumber() != 2 {
-		return false
-	}
-	return slices.ContainsFunc(parent.Field, func(field *descriptorpb.FieldDescriptorProto) bool {
-		return camelCase("_"+field.GetName())+"Entry" == entry.GetName() && field.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED
-	})
 }
 
 // optionName returns the first part of the name of an option, or "" if an extension defines it.

@@ -152,7 +152,8 @@ var allowedImports = map[string]string{
 	"cluster/operate/syntax":   "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
-	"cluster/schemas":              "",
+	"cluster/schemas":              "cluster/schemas/protobuf",
+	"cluster/schemas/protobuf":     "cluster/schemas/schema",
 	"cluster/schemas/schema":       "",
 	"cluster/security/clientlogin": "storage/bucket/awskeys cluster/security/sasl cluster/security/tlskeys",
 	"cluster/security/escape":      "",

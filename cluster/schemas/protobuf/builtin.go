@@ -1,13 +1,30 @@
-package schemas
+package protobuf
 
 import (
 	"path"
 	"strings"
+
+	"github.com/bufbuild/protocompile"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// builtinFile returns a file that Confluent's serializers never register, since their deserializers
+// metaFile defines confluent.field_meta and its siblings.
+const metaFile = "confluent/meta.proto"
+
+var standardFiles = protocompile.WithStandardImports(protocompile.ResolverFunc(func(string) (protocompile.SearchResult, error) {
+	return protocompile.SearchResult{}, protoregistry.NotFound
+}))
+
+// StandardFile returns a file that comes with Protobuf, such as google/protobuf/timestamp.proto.
+func StandardFile(name string) (file protoreflect.FileDescriptor, ok bool) {
+	found, err := standardFiles.FindFileByPath(name)
+	return found.Desc, err == nil
+}
+
+// BuiltinFile returns a file that Confluent's serializers never register, since their deserializers
 // have it. It has only the names and numbers of the original.
-func builtinFile(name string) (text string, ok bool) {
+func BuiltinFile(name string) (text string, ok bool) {
 	if name == "confluent/types/decimal.proto" { // the path that older serializers for Python use
 		return `syntax = "proto3"; import public "confluent/type/decimal.proto";`, true
 	}
@@ -19,8 +36,14 @@ func builtinFile(name string) (text string, ok bool) {
 
 // builtinTypes has the types of each file. The package is that of its folder.
 var builtinTypes = map[string]string{
-	"confluent/meta.proto": `message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
-		message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }`,
+	metaFile: `import "google/protobuf/descriptor.proto";
+		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
+		message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
+		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
+		extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
+		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
+		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
+		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
 	"confluent/type/decimal.proto": `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
 	"confluent/type/variant.proto": `message Variant { bytes metadata = 1; bytes value = 2; }`,
 

@@ -1,0 +1,32 @@
+// Package protobuf is the Protobuf format of the schema registry. [Parse] reads a .proto text or a
+// FileDescriptorProto in base64, and returns a schema that can be printed, compared with another
+// one, and used to validate and encode records.
+//
+// # The printed form
+//
+// A text and its descriptor have the same printed form, so it has only what both have. It has no
+// comments, no file name, no json_name that is the usual one, and no options with source retention,
+// which protoc leaves out of generated code. Names of types are fully qualified. Options are in the
+// order of their numbers. Oneofs follow the other fields, messages precede enums.
+//
+// Records name their message by its index, so messages keep their order. A map field and a group
+// each declare a nested message too. Nested messages therefore stand between the fields where that
+// is needed to keep their indexes.
+//
+// The normalized form also sorts imports, fields, enum values and reserved numbers and names, and
+// has the options in the order of their names.
+//
+// # What if
+//
+//   - a text spells a map as a repeated message with the option map_entry, as the serializer for
+//     Java does: it is read and printed as a map;
+//   - a text uses confluent.field_meta or a sibling without the import: the import is added;
+//   - a text uses another option that nothing defines: a strict parse refuses it. Otherwise it is
+//     printed as it is written. The descriptor lacks it, since it has no number;
+//   - a reference has the name of a file that comes with Protobuf: the reference is ignored. A
+//     reference does replace a file in confluent/ or google/type/;
+//   - a schema is within the limits of package schema, but would take seconds to compile: Parse
+//     estimates the work before each step, and returns [schema.ErrTooLarge];
+//   - the index of a nested message depends on whether map entries count, on which serializers
+//     disagree: Validate accepts a value of either message. Encode counts the entries.
+package protobuf
