@@ -173,6 +173,11 @@ var allowedImports = map[string]string{
 		replication/replica metadata metadata/control`,
 	"cluster/simnodes": "",
 
+	"cluster/schemas/avro":                "cluster/schemas/internal/jsontext cluster/schemas/internal/judge cluster/schemas/schema",
+	"cluster/schemas/internal/jsontext":   "cluster/schemas/schema",
+	"cluster/schemas/internal/judge":      "cluster/schemas/internal/jsontext cluster/schemas/schema",
+	"cluster/schemas/internal/schematest": "cluster/schemas/schema",
+
 	"cmd/bench": "storage/bucket/store storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
 		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
