@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
@@ -60,7 +61,7 @@ type unit struct {
 	// of the file is "".
 	undefinedOptions map[protoreflect.FullName][]option
 	textTokens       int
-	searchSteps      float64
+	searchCost       searchCost
 }
 
 // fileImport is an import statement. Its modifier is "", "public " or "weak ".
@@ -70,6 +71,11 @@ type fileImport struct{ modifier, path string }
 type placedError struct {
 	line, column int
 	cause        error
+}
+
+func errorAt(text string, offset int, cause error) error {
+	before := text[:offset]
+	return &placedError{1 + strings.Count(before, "\n"), 1 + utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]), cause}
 }
 
 func (e *placedError) Error() string {
@@ -140,7 +146,7 @@ func (c *compiler) loadStandard(ctx context.Context, file protoreflect.FileDescr
 		return nil, err
 	}
 	c.memoryBytes += 4 << 10 // the file is shared, but its names are indexed
-	u := &unit{linked: linked, file: file, searchSteps: 20}
+	u := &unit{linked: linked, file: file, searchCost: searchCost{1, visitSteps}}
 	return u, c.register(u)
 }
 
@@ -165,7 +171,7 @@ func (c *compiler) compile(ctx context.Context, path, text string) (*unit, error
 	c.units[path] = nil
 	text = cleanText(text)
 	data, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
-	if err != nil || len(data) == 0 {
+	if err != nil || len(data) == 0 || data[0] == 0xff { // slashes are base64 too, but begin no descriptor
 		return c.compileText(ctx, path, text)
 	}
 	var u *unit
@@ -182,11 +188,13 @@ func (c *compiler) compile(ctx context.Context, path, text string) (*unit, error
 }
 
 func (c *compiler) compileText(ctx context.Context, path, text string) (_ *unit, err error) {
+	wrapped, breaks := wrapLines(text)
 	defer func() {
 		if positioned, ok := err.(reporter.ErrorWithPos); ok {
 			err = positioned.Unwrap()
 			if at := positioned.GetPosition(); at.Line > 0 {
-				err = &placedError{at.Line, at.Col, err}
+				added, _ := slices.BinarySearch(breaks, at.Offset)
+				err = errorAt(text, min(at.Offset-added, len(text)), err)
 			}
 		}
 	}()
@@ -195,7 +203,7 @@ func (c *compiler) compileText(ctx context.Context, path, text string) (_ *unit,
 		return nil, err
 	}
 	u := &unit{textTokens: c.budget.tokens - before}
-	parsed, err := parseText(path, text)
+	parsed, err := parseText(path, wrapped)
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +212,7 @@ func (c *compiler) compileText(ctx context.Context, path, text string) (_ *unit,
 	if err != nil {
 		return nil, err
 	}
-	if u.searchSteps, err = c.charge(path, file, imports); err != nil {
+	if u.searchCost, err = c.charge(path, file, imports); err != nil {
 		return nil, err
 	}
 	entries := takeMapEntryOptions(file)
@@ -308,12 +316,16 @@ func importsOf(file *descriptorpb.FileDescriptorProto) []fileImport {
 	imports := make([]fileImport, len(file.Dependency))
 	for i, path := range file.Dependency {
 		imports[i].path = path
-		if slices.Contains(file.PublicDependency, int32(i)) {
-			imports[i].modifier = "public "
-		} else if slices.Contains(file.WeakDependency, int32(i)) {
-			imports[i].modifier = "weak "
+	}
+	mark := func(indexes []int32, modifier string) {
+		for _, i := range indexes {
+			if i >= 0 && int(i) < len(imports) {
+				imports[i].modifier = modifier
+			}
 		}
 	}
+	mark(file.WeakDependency, "weak ")
+	mark(file.PublicDependency, "public ")
 	return imports
 }
 
@@ -329,6 +341,9 @@ func (c *compiler) printDescriptor(ctx context.Context, path string, data []byte
 	}
 	if !isWellFormed || proto.Unmarshal(data, file) != nil {
 		return "", errors.New("it is no FileDescriptorProto, and no .proto text either")
+	}
+	if err := checkEdition(file); err != nil {
+		return "", err
 	}
 	file.Name = &path
 	imports, err := c.loadImports(ctx, file, nil)
@@ -351,6 +366,25 @@ func (c *compiler) printDescriptor(ctx context.Context, path string, data []byte
 	}
 	p := printer{compiler: c, unit: u, maxBytes: schema.MaxTextBytes}
 	return p.print()
+}
+
+// checkEdition refuses a descriptor of an edition that the compiler cannot read, or whose fields
+// would mean something else in its text. For some file names, package protodesc ends the process
+// if it does not know the edition.
+func checkEdition(file *descriptorpb.FileDescriptorProto) (err error) {
+	if file.GetSyntax() != "editions" {
+		return nil
+	}
+	if file.GetEdition() != descriptorpb.Edition_EDITION_2023 {
+		return fmt.Errorf("%v is not supported; use edition 2023, proto2 or proto3", file.GetEdition())
+	}
+	walkElements(file, func(e element) {
+		f, _ := e.proto.(*descriptorpb.FieldDescriptorProto)
+		if err == nil && (f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REQUIRED || f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP) {
+			err = fmt.Errorf("%s is required or a group, which an edition says with features", e.fullName())
+		}
+	})
+	return err
 }
 
 // withoutSourceInfo removes the positions and comments from an encoded descriptor, in place.

@@ -27,9 +27,7 @@ func (s *Schema) Encode(messageName string, text []byte) (path []int, data []byt
 	if err != nil {
 		return nil, nil, err
 	}
-	for outer := protoreflect.Descriptor(d); outer.Parent() != nil; outer = outer.Parent() {
-		path = slices.Insert(path, 0, outer.Index())
-	}
+	path = pathOf(d)
 	m := dynamicpb.NewMessage(d)
 	if err := s.readJSON(m, text, 0); err != nil {
 		return nil, nil, fmt.Errorf("the text is no %s: %w", d.FullName(), err)
@@ -45,6 +43,13 @@ func (s *Schema) Encode(messageName string, text []byte) (path []int, data []byt
 		data = []byte{} // nil would be a tombstone
 	}
 	return path, data, nil
+}
+
+func pathOf(message protoreflect.Descriptor) (path []int) {
+	for ; message.Parent() != nil; message = message.Parent() {
+		path = slices.Insert(path, 0, message.Index())
+	}
+	return path
 }
 
 func (s *Schema) findByName(name string) (protoreflect.MessageDescriptor, error) {

@@ -3,7 +3,6 @@ package protobuf
 import (
 	"fmt"
 	"strings"
-	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -15,7 +14,8 @@ import (
 // The compiler cannot be interrupted, and the size of a text does not bound its time or memory. The
 // limits here do. They are checked before the step whose cost they bound.
 const (
-	// maxTokens limits the words, strings and signs of a schema with its imports. A field has five.
+	// maxTokens limits the words, strings and signs of a schema with its imports. A plain field has
+	// five. Some count more: see extraTokens.
 	maxTokens = 300_000
 	// maxSteps limits the work that grows faster than the text. A step takes a few nanoseconds.
 	maxSteps = 100_000_000
@@ -28,6 +28,9 @@ const (
 	// commentSteps is the cost of a comment.
 	commentSteps = 100
 )
+
+// extraTokens has the additional cost of the signs that open a message, a map or options.
+var extraTokens = [256]int{'{': 4, '<': 10, '(': 4, '[': 4}
 
 func tooLarge(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", schema.ErrTooLarge, fmt.Sprintf(format, args...))
@@ -88,7 +91,7 @@ func (b *budget) scan(text string) error {
 			}
 			continue
 		}
-		b.tokens++
+		b.tokens += 1 + extraTokens[char]
 		if ranges > 1 && len(scopes) > rangesDepth {
 			b.tokens += (ranges - 1) * (1 + (at-start)/bytesPerToken)
 		}
@@ -122,11 +125,32 @@ func (b *budget) scan(text string) error {
 			err = b.check()
 		}
 		if err != nil {
-			line := text[strings.LastIndexByte(text[:start], '\n')+1 : start]
-			return &placedError{1 + strings.Count(text[:start], "\n"), 1 + utf8.RuneCountInString(line), err}
+			return errorAt(text, start, err)
 		}
 	}
-	return nil
+	return b.check()
+}
+
+// wrapLines breaks long lines after statements, list items, strings and comments. The compiler
+// counts columns from the start of the line for each comment, reserved name and warning, which takes
+// seconds in a long one. breaks has the offsets of the added line breaks in wrapped.
+func wrapLines(text string) (wrapped string, breaks []int) {
+	const maxLineBytes = 200
+	var out strings.Builder
+	lineStart, copied := 0, 0
+	for at := 0; at < len(text); {
+		char := text[at]
+		at, _ = skipToken(text, at)
+		switch {
+		case text[at-1] == '\n':
+			lineStart = at
+		case at-lineStart > maxLineBytes && (strings.IndexByte(`;,{}"'`, char) >= 0 || char == '/' && strings.HasSuffix(text[:at], "*/")):
+			out.WriteString(text[copied:at])
+			breaks, lineStart, copied = append(breaks, out.Len()), at, at
+			out.WriteByte('\n')
+		}
+	}
+	return out.String() + text[copied:], breaks
 }
 
 // startsWithDigit reports whether the next token from an offset on is a number.
@@ -184,8 +208,9 @@ func (b *budget) scanDescriptor(part protoreflect.MessageDescriptor, data []byte
 		b.tokens++
 		switch f := part.Fields().ByNumber(number); {
 		case f == nil: // a custom option, which may have a message in every second byte
-			b.tokens += size / 4
+			b.tokens += size / 2
 		case f.Message() != nil && wireType == protowire.BytesType:
+			b.tokens += 2
 			_, _, tagSize := protowire.ConsumeTag(data)
 			value, _ := protowire.ConsumeBytes(data[tagSize:])
 			if depth == schema.MaxDepth || !b.scanDescriptor(f.Message(), value, depth+1) {
@@ -205,6 +230,8 @@ type census struct {
 	searches           int // for a name in the imports
 	scopeSteps         int // to build the names that are searched
 	extensions, ranges int
+	memberPairs        int // of a field with a oneof or nested message, which the linker tries all
+	defaults           int // that are names, and are searched in an enum
 	optionValues       int // options, and messages in them
 	widestType         int // the most fields or values in a type
 	hasComplexOption   bool
@@ -212,12 +239,17 @@ type census struct {
 
 func takeCensus(file *descriptorpb.FileDescriptorProto) census {
 	c := census{packageParts: strings.Count(file.GetPackage(), ".") + 2}
+	c.hasComplexOption = file.GetPackage() == "google.protobuf" // it may define the standard options anew
 	walkElements(file, func(e element) {
 		c.elements++
 		c.nameBytes += e.nameBytes()
 		switch d := e.proto.(type) {
 		case *descriptorpb.DescriptorProto:
 			c.widestType = max(c.widestType, len(d.Field))
+			c.memberPairs += len(d.Field) * len(d.OneofDecl)
+			if file.Edition != nil {
+				c.memberPairs += len(d.Field) * len(d.NestedType)
+			}
 		case *descriptorpb.EnumDescriptorProto:
 			c.widestType = max(c.widestType, len(d.Value))
 		case *descriptorpb.DescriptorProto_ExtensionRange:
@@ -234,6 +266,12 @@ func takeCensus(file *descriptorpb.FileDescriptorProto) census {
 			}
 		}
 		for _, option := range e.uninterpretedOptions() {
+			if len(option.Name) == 0 { // a descriptor is not checked yet
+				continue
+			}
+			if option.IdentifierValue != nil && option.Name[0].GetNamePart() == "default" {
+				c.defaults++
+			}
 			value := option.GetAggregateValue()
 			c.optionValues += len(option.Name) + strings.Count(value, " ")/2
 			c.searches += (c.packageParts + 1) * strings.Count(value, "[")
@@ -261,19 +299,30 @@ func (c *census) addSearch(e element, name string) {
 	}
 }
 
-// charge adds the cost of linking a file to the budget, and returns the steps that a search takes
-// in the file when it is imported.
-func (c *compiler) charge(name string, file *descriptorpb.FileDescriptorProto, imports []*unit) (searchSteps float64, _ error) {
-	// A search finds each import in a list, and visits a file once for each way to it through public
-	// imports. On each visit it looks through the files on the way.
-	const visitSteps = 20
-	ownSteps, searchSteps := float64(visitSteps), float64(visitSteps+len(imports)+len(c.units))
+// searchCost is what a search for a name costs in a file and in those that it imports publicly. It
+// visits a file once for each way to it.
+type searchCost struct{ visits, steps float64 }
+
+// visitSteps is the cost of looking up a name in one file.
+const visitSteps = 20
+
+// add counts a search in the import with an index. The linker finds the import in a list, and on
+// each visit looks through the files on the way there.
+func (s *searchCost) add(index int, imported searchCost) {
+	s.visits += imported.visits
+	s.steps += float64(index) + imported.steps + imported.visits
+}
+
+// charge adds the cost of linking a file to the budget, and returns that of a search in the file
+// when it is imported.
+func (c *compiler) charge(name string, file *descriptorpb.FileDescriptorProto, imports []*unit) (searchCost, error) {
+	own, exported := searchCost{1, visitSteps}, searchCost{1, visitSteps + float64(len(imports))}
 	for i, imported := range imports {
-		ownSteps += float64(i) + imported.searchSteps
+		own.add(i, imported.searchCost)
 	}
 	for _, i := range file.PublicDependency {
 		if i >= 0 && int(i) < len(imports) {
-			searchSteps += float64(i) + imports[i].searchSteps
+			exported.add(int(i), imports[i].searchCost)
 		}
 	}
 	counts := takeCensus(file)
@@ -284,10 +333,11 @@ func (c *compiler) charge(name string, file *descriptorpb.FileDescriptorProto, i
 	c.widestType = max(c.widestType, counts.widestType)
 	c.ranges += counts.ranges
 	c.budget.tokens += counts.nameBytes / bytesPerToken
-	c.budget.steps += float64(counts.searches+1)*ownSteps + float64(counts.scopeSteps) + 4*float64(counts.extensions)*float64(c.ranges)
+	c.budget.steps += float64(counts.searches+1)*own.steps + float64(counts.scopeSteps) + 4*float64(counts.extensions)*float64(c.ranges)
+	c.budget.steps += 2*float64(counts.memberPairs) + 2*float64(counts.defaults)*float64(c.widestType)
 	if c.hasComplexOption { // all fields of a type are checked for each value of it
 		c.budget.steps += 4 * float64(counts.optionValues) * float64(c.widestType)
 	}
-	c.memoryBytes += 600*counts.elements + 2*counts.nameBytes
-	return searchSteps, c.budget.check()
+	c.memoryBytes += 750*counts.elements + 2*counts.nameBytes
+	return exported, c.budget.check()
 }

@@ -214,20 +214,27 @@ func TestErrorsNameThePlaceAndTheCause(t *testing.T) {
 		reference("bad.proto", "\nmessage B { optional Nothing n = 1; }"), reference("via.proto", `import "bad.proto";`),
 		reference("loop.proto", `import "loop.proto";`), reference("inner.proto", `message Inner {}`), reference("outer.proto", `import "inner.proto";`),
 	}
+	const exemptPath = "cmd/protoc-gen-go/testdata/a.proto" // from the library's check of the edition
+	references = append(references, reference(exemptPath, serialize(t, &descriptorpb.FileDescriptorProto{Syntax: new("editions"), Edition: descriptorpb.Edition_EDITION_1_TEST_ONLY.Enum()})))
+	required := protodesc.ToFileDescriptorProto(parse(t, `edition = "2023"; message M { bool a = 1; }`).file)
+	required.MessageType[0].Field[0].Label = descriptorpb.FieldDescriptorProto_LABEL_REQUIRED.Enum()
 	unknownOption := &descriptorpb.FileOptions{}
 	unknownOption.ProtoReflect().SetUnknown([]byte("\x80\xb5\x18\x01"))
 	for text, want := range map[string]string{
 		" \n":                                   "line 1, column 1: the schema is empty",
 		"message M {\n  optional int32 a 1;\n}": "line 2, column 20: syntax error",
-		"\ufeffmessage M {\r\n optional N a = 1;}":                  "line 2, column 11: field M.a: unknown type N",
-		proto3 + "\nmessage M { bool a = 1; bool b = 1; }":          "line 2, column 34: message M: fields a and b both have the same tag 1",
-		"\nimport \"testdata/orders.proto\";":                       `line 2, column 8: the import "testdata/orders.proto" is not among the references`,
-		`import "via.proto";`:                                       `in the reference "bad.proto": line 2, column 22: field B.n: unknown type Nothing`,
-		`import "loop.proto";`:                                      `in the reference "loop.proto": line 1, column 8: the import "loop.proto" leads back`,
-		`import "outer.proto"; message M { optional Inner i = 1; }`: "line 1, column 44: field M.i: unknown type Inner",
-		`option java_package = 1;`:                                  "line 1, column 23: option java_package: expecting string",
-		`{"type": "string"}`:                                        "line 1, column 1: syntax error",
-		"AAAA":                                                      "in the base64 descriptor: it is no FileDescriptorProto",
+		"\ufeffmessage M {\r\n optional N a = 1;}":                                       "line 2, column 11: field M.a: unknown type N",
+		proto3 + "\nmessage M { bool a = 1; bool b = 1; }":                               "line 2, column 34: message M: fields a and b both have the same tag 1",
+		"\nimport \"testdata/orders.proto\";":                                            `line 2, column 8: the import "testdata/orders.proto" is not among the references`,
+		`import "via.proto";`:                                                            `in the reference "bad.proto": line 2, column 22: field B.n: unknown type Nothing`,
+		`import "loop.proto";`:                                                           `in the reference "loop.proto": line 1, column 8: the import "loop.proto" leads back`,
+		`import "outer.proto"; message M { optional Inner i = 1; }`:                      "line 1, column 44: field M.i: unknown type Inner",
+		`option java_package = 1;`:                                                       "line 1, column 23: option java_package: expecting string",
+		`{"type": "string"}`:                                                             "line 1, column 1: syntax error",
+		"\n" + strings.Repeat("/* \u00e4 */\t", 100) + "message M { optional N n = 1; }": "line 2, column 822: field M.n: unknown type N",
+		`import "` + exemptPath + `";`:                                                   `in the reference "` + exemptPath + `": in the base64 descriptor: EDITION_1_TEST_ONLY is not supported`,
+		serialize(t, required):                                                           "in the base64 descriptor: M.a is required or a group",
+		"AAAA":                                                                           "in the base64 descriptor: it is no FileDescriptorProto",
 		serialize(t, &descriptorpb.FileDescriptorProto{Dependency: []string{"x.proto"}}): `in the base64 descriptor: the import "x.proto" is not among`,
 		serialize(t, &descriptorpb.FileDescriptorProto{Options: unknownOption}):          "in the base64 descriptor: an option of the file has the field 50000",
 	} {

@@ -67,7 +67,7 @@ func Parse(ctx context.Context, s schema.Source) (_ schema.Schema, err error) {
 var errCompilerPanic = errors.New("the schema could not be compiled")
 
 // baseMemoryBytes is what the smallest schema holds.
-const baseMemoryBytes = 4 << 10
+const baseMemoryBytes = 1 << 10
 
 // cleanText removes a byte order mark and the white space at the end. Lines and columns stay.
 func cleanText(text string) string {

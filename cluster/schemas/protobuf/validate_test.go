@@ -2,6 +2,8 @@ package protobuf
 
 import (
 	"fmt"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -117,6 +119,35 @@ func TestPathMayOrMayNotCountMapEntries(t *testing.T) {
 	expectVerdict(t, s, []int{1, 2}, a, "M.B.b: the record has")
 	for _, path := range [][]int{{2}, {-1}, {1, 3}, {0, 0}} {
 		expectVerdict(t, s, path, "", fmt.Sprint("the schema has no message with the index ", path))
+	}
+}
+
+func TestValidationBytesCoversStackAndError(t *testing.T) {
+	name := strings.Repeat("n", maxWordBytes)
+	s := parse(t, proto3+"message M { M "+name+" = 1; }")
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would shrink the stacks
+	for _, levels := range []int{0, 10, 2 * schema.MaxDepth} {
+		const goroutines = 64
+		data := []byte(nest(levels, 1, "\x08\x01"))
+		var before, after runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&before)
+		verdicts, release := make(chan error), make(chan struct{})
+		for range goroutines {
+			go func() {
+				verdicts <- s.Validate(nil, data)
+				<-release
+			}()
+			if <-verdicts == nil {
+				t.Error("got a valid record, want an error")
+			}
+		}
+		runtime.ReadMemStats(&after)
+		close(release)
+		got := (int(after.StackInuse+after.TotalAlloc) - int(before.StackInuse+before.TotalAlloc)) / goroutines
+		if want := s.ValidationBytes(len(data)); got > want {
+			t.Errorf("%d levels: got %d bytes, want at most %d", levels, got, want)
+		}
 	}
 }
 
