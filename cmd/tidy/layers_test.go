@@ -174,6 +174,7 @@ var allowedImports = map[string]string{
 	"cluster/simnodes": "",
 
 	"cluster/schemas/avro":                "cluster/schemas/internal/jsontext cluster/schemas/internal/judge cluster/schemas/schema",
+	"cluster/schemas/jsonschema":          "cluster/schemas/internal/jsontext cluster/schemas/internal/judge cluster/schemas/schema",
 	"cluster/schemas/internal/jsontext":   "cluster/schemas/schema",
 	"cluster/schemas/internal/judge":      "cluster/schemas/internal/jsontext cluster/schemas/schema",
 	"cluster/schemas/internal/schematest": "cluster/schemas/schema",

@@ -143,6 +143,12 @@ func TestStrictRefusesWhatIsOtherwiseTolerated(t *testing.T) {
 	}
 }
 
+func TestMemoryBytesIsClose(t *testing.T) {
+	for _, text := range []string{order, record(schematest.List(1000, `{"name":"f<i>","type":["null","int"],"doc":"a field"}`))} {
+		schematest.CheckMemoryBytes(t, func() schema.Schema { return parse(t, text) })
+	}
+}
+
 func TestACanceledContextEndsTheWork(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -13,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/schemas"
+	"github.com/kraftgo/kraftgo/cluster/schemas/internal/jsontext"
+	"github.com/kraftgo/kraftgo/cluster/schemas/internal/judge"
 	"github.com/kraftgo/kraftgo/cluster/schemas/internal/schematest"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
@@ -228,9 +231,13 @@ func FuzzValidateAndEncode(f *testing.F) {
 		if s.Validate(nil, data) == nil && s.(*parsed).root.kind != kindBytes && s.Validate(nil, append(bytes.Clone(data), 0)) == nil {
 			t.Error("the record is valid with and without a further byte; want only one of the two")
 		}
+		// Encode validates its result, which may fail only for the limit on values without bytes.
 		_, _, err = s.Encode("", data)
-		if err != nil && strings.Contains(err.Error(), ": the data ends before") && !bytes.Contains(data, []byte("the data")) {
-			t.Errorf("Encode wrote an invalid record: %v", err)
+		if _, isFault := errors.AsType[*judge.Fault](err); isFault && !strings.Contains(err.Error(), "take no bytes") {
+			v, _ := jsontext.Parse(data) // Encode has parsed it
+			if e := (encoder{budget: judge.NewBudget(t.Context(), "encoding", maxDefaultSteps, schema.MaxDepth)}); e.value(s.(*parsed).root, v) == nil {
+				t.Errorf("Encode wrote an invalid record: %v", err)
+			}
 		}
 	})
 }

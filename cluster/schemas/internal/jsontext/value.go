@@ -95,6 +95,9 @@ func (v Value) Text() string {
 	return string(v.Bytes(&buffer))
 }
 
+// HasEscapes reports whether a string is written with a backslash.
+func (v Value) HasEscapes() bool { return v.document.tokens[v.index].after != 0 }
+
 // Bytes returns the characters of a string. If it has escapes, the result is in buffer, which grows
 // as needed. Half of a surrogate pair becomes U+FFFD.
 func (v Value) Bytes(buffer *[]byte) []byte {

@@ -94,6 +94,26 @@ func Memory(f func()) int {
 	return int(after.TotalAlloc-before.TotalAlloc) + max(int(after.StackInuse)-int(before.StackInuse), 0)
 }
 
+// CheckMemoryBytes fails the test unless MemoryBytes is within a factor of two of what a schema holds.
+func CheckMemoryBytes(t *testing.T, parse func() schema.Schema) {
+	t.Helper()
+	heapBytes := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	copies := make([]schema.Schema, 30)
+	before := heapBytes()
+	for i := range copies {
+		copies[i] = parse()
+	}
+	if held, got := (heapBytes()-before)/len(copies), copies[0].MemoryBytes(); got < held/2 || got > 2*held {
+		t.Errorf("%.100s: MemoryBytes is %d; want about %d", copies[0].Text(), got, held)
+	}
+}
+
 // Verdict checks a pair, and returns "compatible", "too large", or the problems, one in each line.
 func Verdict(t testing.TB, reader, writer schema.Schema) string {
 	t.Helper()
