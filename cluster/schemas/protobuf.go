@@ -112,7 +112,7 @@ func (d *protobufDecoder) unmarshalAt(path []int, data []byte) (protoreflect.Mes
 // unmarshal returns data as a message of a type, and whether the type has all its fields.
 func (d *protobufDecoder) unmarshal(descriptor protoreflect.MessageDescriptor, data []byte) (_ protoreflect.Message, fits bool, _ error) {
 	message := dynamicpb.NewMessage(descriptor)
-	if err := (proto.UnmarshalOptions{Resolver: d.types, AllowPartial: true}).Unmarshal(data, message); err != nil {
+	if err := d.fill(message, data); err != nil {
 		return nil, false, err
 	}
 	d.hasUnknown = false
@@ -120,6 +120,17 @@ func (d *protobufDecoder) unmarshal(descriptor protoreflect.MessageDescriptor, d
 		return nil, false, err
 	}
 	return message, !d.hasUnknown, nil
+}
+
+// fill decodes data into a message. The library panics if an entry of a map has a second key with
+// another wire type.
+func (d *protobufDecoder) fill(message proto.Message, data []byte) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("it is malformed: %v", cause)
+		}
+	}()
+	return proto.UnmarshalOptions{Resolver: d.types, AllowPartial: true}.Unmarshal(data, message)
 }
 
 // find returns the message at a path, or nil. The path begins with the place of a message in the file.

@@ -75,6 +75,10 @@ func TestProtobuf(t *testing.T) {
 	expectReason(t, d, withID(1, 0x02, 0x08), Unfit, "message [4] of the schema, which does not exist")
 	expectReason(t, d, withID(1, 0x02, 0x01), Unfit, "message [-1] of the schema, which does not exist")
 	expectReason(t, d, withID(1, 0, 0xff), Unfit, "does not fit schema 1")
+
+	twoKeys := field(8, field(1, "k")+varintField(1, 1))
+	expectReason(t, d, withID(1, []byte("\x02\x02"+twoKeys)...), Unfit, "does not fit schema 1")
+	expectReason(t, d, withID(1, []byte("\x02\x02"+field(6, field(1, "x/shop.Order")+field(2, twoKeys)))...), Unfit, "does not fit schema 1")
 }
 
 func TestProtobufSchemas(t *testing.T) {

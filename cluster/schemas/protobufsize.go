@@ -3,7 +3,6 @@ package schemas
 import (
 	"errors"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
@@ -83,8 +82,7 @@ func (d *protobufDecoder) openAny(m protoreflect.Message) (url string, _ protore
 		return url, nil, nil
 	}
 	content := dynamicpb.NewMessage(inner.Descriptor())
-	options := proto.UnmarshalOptions{Resolver: d.types, AllowPartial: true}
-	if err := options.Unmarshal(m.Get(fields.ByName("value")).Bytes(), content); err != nil {
+	if err := d.fill(content, m.Get(fields.ByName("value")).Bytes()); err != nil {
 		return url, nil, err
 	}
 	return url, content, nil
