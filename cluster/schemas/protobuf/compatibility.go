@@ -107,7 +107,7 @@ func (c *comparison) compareFields(p messagePair) {
 		switch {
 		case r.requiredIndex >= 0 && w == nil:
 			c.report(p.placeOf(r), "have the field in both schemas, or make it optional", "the reader requires field %d, and the writer lacks it", r.number)
-		case r.requiredIndex >= 0 && w.requiredIndex < 0:
+		case r.requiredIndex >= 0 && w.requiredIndex < 0 && !p.writer.descriptor.IsMapEntry():
 			c.report(p.placeOf(r), "give the field the same label in both schemas", "the reader requires field %d, and the writer may leave it out", r.number)
 		case w != nil:
 			c.compareTypes(p, r, w)

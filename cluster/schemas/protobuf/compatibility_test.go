@@ -72,6 +72,7 @@ func TestRulesOfCompatibility(t *testing.T) {
 		{"oneofs merged", m3(`oneof o { int32 a = 1; } oneof p { int32 b = 2; }`), m3(`oneof o { int32 a = 1; int32 b = 2; }`), "M.b: keeps only one", ""},
 		{"map removed", m3(`map<string, int32> a = 1;`), m3(``), "", ""},
 		{"map renamed", m3(`map<int32, string> a = 1;`), m3(`map<int64, bytes> b = 1;`), "", ""},
+		{"required added to a map value", m2(`map<int32, M> a = 1;`), m2(`map<int32, M> a = 1; required bool b = 2;`), "M.b: reader requires", "M.b: writer requires"},
 		{"map key changed", m3(`map<int32, M> a = 1;`), m3(`map<string, M> a = 1;`), "M.a[].key: encoded differently", "M.a[].key: encoded differently"},
 		{"map value changed", m3(`map<int32, A> a = 1;` + twoTypes), m3(`map<int32, B> a = 1;` + twoTypes), "M.a[].value: message types", "M.a[].value: message types"},
 		{"map to other messages", m3(`map<int32, M> a = 1;`), m3(`repeated M a = 1;`), "M.a[]: map<int32, M> for the writer", "M.a[]: map<int32, M> for the reader"},

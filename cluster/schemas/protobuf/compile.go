@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -235,9 +236,21 @@ func (c *compiler) compileText(ctx context.Context, path, text string) (_ *unit,
 	return u, c.finish(u, file)
 }
 
+// parseSyntax returns the syntax tree of a .proto text, or its first error.
+func parseSyntax(path, text string) (_ *ast.FileNode, err error) {
+	handler := reporter.NewHandler(nil)
+	// The parser goes on after an error, and can panic at an incomplete statement.
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = cmp.Or(handler.Error(), fmt.Errorf("%w: %v", errCompilerPanic, cause))
+		}
+	}()
+	return parser.Parse(path, strings.NewReader(text), handler)
+}
+
 // parseText parses a text, and checks all that needs no imports.
 func parseText(path, text string) (parser.Result, error) {
-	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+	tree, err := parseSyntax(path, text)
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,8 @@
 //     reference does replace a file in confluent/ or google/type/;
 //   - a schema is within the limits of package schema, but would take seconds to compile: Parse
 //     estimates the work before each step, and returns [schema.ErrTooLarge];
+//   - the writer has a value of an enum that the reader lacks: they are compatible, unless the field
+//     is required. A reader with a closed enum, as in proto2, keeps the value as an unknown field;
 //   - the index of a nested message depends on whether map entries count, on which serializers
 //     disagree: Validate accepts a value of either message. Encode counts the entries.
 package protobuf

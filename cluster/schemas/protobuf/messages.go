@@ -102,7 +102,8 @@ func (b *messageBuilder) fill(m *message) {
 		if d.Message() != nil {
 			f.message = b.message(d.Message())
 		}
-		if d.Cardinality() == protoreflect.Required {
+		// A map entry without a value stands for an empty message, which lacks its required fields.
+		if d.Cardinality() == protoreflect.Required || m.descriptor.IsMapEntry() && d.Message() != nil && d.Message().RequiredNumbers().Len() > 0 {
 			f.requiredIndex = int16(m.requiredCount)
 			m.requiredCount++
 		}

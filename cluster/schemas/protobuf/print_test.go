@@ -234,6 +234,7 @@ func TestErrorsNameThePlaceAndTheCause(t *testing.T) {
 		"\n" + strings.Repeat("/* \u00e4 */\t", 100) + "message M { optional N n = 1; }": "line 2, column 822: field M.n: unknown type N",
 		`import "` + exemptPath + `";`:                                                   `in the reference "` + exemptPath + `": in the base64 descriptor: EDITION_1_TEST_ONLY is not supported`,
 		serialize(t, required):                                                           "in the base64 descriptor: M.a is required or a group",
+		"message M { extensions 1 [a = b] }":                                             "line 1, column 34: syntax error",
 		"AAAA":                                                                           "in the base64 descriptor: it is no FileDescriptorProto",
 		serialize(t, &descriptorpb.FileDescriptorProto{Dependency: []string{"x.proto"}}): `in the base64 descriptor: the import "x.proto" is not among`,
 		serialize(t, &descriptorpb.FileDescriptorProto{Options: unknownOption}):          "in the base64 descriptor: an option of the file has the field 50000",

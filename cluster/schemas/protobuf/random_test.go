@@ -300,13 +300,18 @@ func eachMessage(m protoreflect.Message, visit func(protoreflect.Message)) {
 }
 
 // readWithRuntime decodes data as a message of s.
-func readWithRuntime(t testing.TB, s *Schema, name string, data []byte) (protoreflect.Message, error) {
+func readWithRuntime(t testing.TB, s *Schema, name string, data []byte) (m protoreflect.Message, err error) {
 	d, err := s.findByName(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := dynamicpb.NewMessage(d)
-	return m, proto.UnmarshalOptions{Resolver: s.types}.Unmarshal(data, m)
+	defer func() { // the runtime panics at some malformed entries of maps
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("panic: %v", cause)
+		}
+	}()
+	m = dynamicpb.NewMessage(d)
+	return m, proto.UnmarshalOptions{Resolver: s.types}.Unmarshal(data, m.Interface())
 }
 
 func TestCompatibleReadersReadRandomValues(t *testing.T) {

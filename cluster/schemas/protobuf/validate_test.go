@@ -93,6 +93,10 @@ func TestValidateProto2AndEditions(t *testing.T) {
 	expectVerdict(t, s, nil, whole+delimited(3, ""), "M.g: the record has a value with a length for field 3, whose type is group M.G")
 	expectVerdict(t, s, nil, whole+delimited(4, ""), "M.x.a: the field is required")
 
+	s = parse(t, `message M { map<string, V> m = 1; } message V { required bool b = 1; }`)
+	expectVerdict(t, s, nil, delimited(1, delimited(2, "\x08\x00")), "")
+	expectVerdict(t, s, nil, delimited(1, ""), "M.m[].value: the field is required")
+
 	s = parse(t, example(t, "editions"))
 	expectVerdict(t, s, nil, delimited(1, "\xff")+"\x13\x14", "")
 	expectVerdict(t, s, nil, delimited(1, "")+delimited(4, delimited(2, "\xff")), "modern.Event.labels[].value: the string")
