@@ -1,0 +1,79 @@
+package subjects
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// OwnURL is the URL for a [Transport], which ignores scheme and host.
+const OwnURL = "http://kraftgo"
+
+// registryTag is the number of kraftgo's tagged field in DescribeCluster that carries a request to the registry.
+const registryTag = 10_002
+
+// ErrNoRegistry says that a cluster has ignored a request to its registry.
+var ErrNoRegistry = errors.New("this cluster has no schema registry of its own, which needs kraftgo 0.4 or newer: give the URL of a registry")
+
+// Transport sends the requests of the REST API in some other way than HTTP. The URL has a path and a query.
+// It implements [http.RoundTripper].
+type Transport func(ctx context.Context, method, url string, body []byte) (status int, response []byte, err error)
+
+// RoundTrip implements [http.RoundTripper].
+func (t Transport) RoundTrip(r *http.Request) (_ *http.Response, err error) {
+	var body []byte
+	if r.Body != nil {
+		defer r.Body.Close()
+		if body, err = io.ReadAll(r.Body); err != nil {
+			return nil, err
+		}
+	}
+	status, body, err := t(r.Context(), r.Method, r.URL.RequestURI(), body)
+	if err != nil {
+		return nil, err
+	}
+	return &http.Response{StatusCode: status, Header: http.Header{"Content-Type": {ContentType}}, Body: io.NopCloser(bytes.NewReader(body)), Request: r}, nil
+}
+
+// Client returns a client that uses the transport.
+func (t Transport) Client() *Client {
+	c, _ := New(Options{URLs: []string{OwnURL}, Transport: t}) // the URL is valid
+	return c
+}
+
+// Through returns a transport to the registry of the cluster to which a Kafka client is connected. It needs no listener
+// of the registry, and has the rights of the client.
+func Through(kafka kmsg.Requestor) Transport {
+	return func(ctx context.Context, method, url string, body []byte) (int, []byte, error) {
+		request := kmsg.NewPtrDescribeClusterRequest()
+		request.UnknownTags.Set(registryTag, wire.AppendString(nil, method+" "+url+"\n"+string(body), true))
+		response, err := request.RequestWith(ctx, kafka)
+		if err != nil {
+			return 0, nil, err
+		}
+		var text string
+		response.UnknownTags.Each(func(tag uint32, value []byte) {
+			if r := wire.NewReader(value); tag == registryTag {
+				text = r.String(true)
+			}
+		})
+		if text == "" {
+			return 0, nil, ErrNoRegistry
+		}
+		head, rest, _ := strings.Cut(text, " ")
+		status, err := strconv.Atoi(head)
+		if err != nil {
+			return 0, nil, fmt.Errorf("the response of the schema registry has no status: %w", err)
+		}
+		return status, []byte(rest), nil
+	}
+}
