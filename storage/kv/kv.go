@@ -225,7 +225,7 @@ type Applied struct {
 const appliedBytes = 8 + 4 + 16
 
 // get returns a copy of a value; nil: there is none.
-func get(db *pebble.DB, key []byte) ([]byte, error) {
+func get(db pebble.Reader, key []byte) ([]byte, error) {
 	v, closer, err := db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, nil

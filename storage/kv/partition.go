@@ -19,6 +19,7 @@ type Topic byte
 const (
 	ConsumerOffsets  Topic = 1 // __consumer_offsets
 	TransactionState Topic = 2 // __transaction_state
+	Schemas          Topic = 3 // __kraftgo_schemas
 )
 
 // Partition is the part of a store that belongs to one partition of an internal topic. Any
@@ -103,12 +104,16 @@ func (p *Partition) Scan(prefix []byte, f func(key, value []byte) error) error {
 // `from` is nil. It returns the key at which the next call must start, or nil if there are no more
 // keys.
 func (p *Partition) ScanSome(prefix, from []byte, n int, f func(key, value []byte) error) (next []byte, err error) {
+	return p.scan(p.db, prefix, from, n, f)
+}
+
+func (p *Partition) scan(db pebble.Reader, prefix, from []byte, n int, f func(key, value []byte) error) (next []byte, err error) {
 	lower, skip := p.key(kindRecord, prefix), 1+len(p.id)
 	upper := prefixEnd(lower)
 	if from != nil {
 		lower = p.key(kindRecord, from)
 	}
-	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	it, err := db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return nil, fmt.Errorf("offset store: %w", err)
 	}
