@@ -47,6 +47,9 @@ func (n *Node) serve() error {
 	if err != nil {
 		return err
 	}
+	if err := n.registry.bindDefault(n); err != nil {
+		return err
+	}
 	n.clients.handlers = n.newHandlers()
 	audit, err := api.NewAuditLog(n.clients.handlers.Settings, n.log)
 	if err != nil {
@@ -65,6 +68,7 @@ func (n *Node) serve() error {
 		n.clients.handlers.HasLostProtection = func() bool { return authorizer == nil && n.config.Settings[control.ACLsSetting] == "" }
 		n.run.background.Go(func() { n.security.RestoreProtection(n.controlPlane.controller, n.clients.handlers.Settings) })
 	}
+	n.registry.open(n, n.clients.handlers)
 	n.shares.open(n, n.clients.handlers)
 	n.openMirrors(n.clients.handlers)
 	n.backups.open(n, n.clients.handlers)
@@ -77,6 +81,9 @@ func (n *Node) serve() error {
 	// The listeners are open before the broker is unfenced, because clients find an unfenced broker
 	// in the metadata, and connect to it.
 	if err := awaitUnfencing(n.run.ctx, n.agent.Load(), n.metadata); err != nil {
+		return err
+	}
+	if err := n.registry.listen(n); err != nil {
 		return err
 	}
 	image, self := n.metadata.Image(), n.dir.Broker

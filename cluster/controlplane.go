@@ -146,6 +146,8 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 		Mirror:    n.serveMirrorCall,
 		Shares:    n.shares.serveCall,
 		Backup:    n.backups.serveCall,
+		Registry:  n.registry.serveCall,
+		SchemaIDs: controller.ReserveSchemaIDs,
 		CheckLog:  func(key wire.TopicIDPartition, at wire.Offset) { n.partitions.storage.CheckLog(key, at) },
 	})
 }

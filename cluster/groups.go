@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/journal"
+	"github.com/kraftgo/kraftgo/coordinator/registry"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -20,7 +21,7 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// coordinators has the coordinators of consumer groups and of transactions, and the store with
+// coordinators has the coordinators of consumer groups, transactions and schemas, and the store with
 // their state.
 type coordinators struct {
 	store        *kv.Store
@@ -28,6 +29,7 @@ type coordinators struct {
 	confirmer    *confirmer
 	groups       *groups.Coordinator
 	transactions *transactions.Coordinator
+	schemas      *registry.Coordinator
 	producerIDs  *lifecycle.ProducerIDs
 	groupTopics  latestGroupTopics
 	knownTopics  topicsAtCoordinators // of all brokers to which this one has added partitions of transactions
@@ -78,6 +80,10 @@ func (n *Node) openCoordinators() (err error) {
 	client, id := n.connections.client, n.dir.Broker
 	n.coordinators.producerIDs = lifecycle.NewProducerIDs(func(ctx context.Context) (wire.ProducerID, error) { return client.AllocateProducerIDs(ctx, id) })
 	n.openTransactions()
+	n.coordinators.schemas = registry.New(registry.Options{
+		Topic: control.SchemasTopic, Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log,
+		MayServe: n.agent.Load().MayServeReads, Confirm: n.coordinators.confirmer.confirm, IDs: schemaIDs{client, n.metadata.Image},
+	})
 	return nil
 }
 
@@ -98,6 +104,8 @@ func (c *coordinators) coordinatorOf(topic string) shard.ReplicaWatcher {
 		return c.groups
 	case control.TransactionTopic:
 		return c.transactions
+	case control.SchemasTopic:
+		return c.schemas
 	}
 	return nil
 }

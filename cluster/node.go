@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -58,6 +59,7 @@ type Node struct {
 	mirrors      atomic.Pointer[mirror.Service] // nil: the node does not serve clients yet
 	shares       shareGroups
 	backups      backups
+	registry     schemaRegistry
 }
 
 const (
@@ -127,11 +129,16 @@ type Address struct {
 	Cluster, Client, Internal, Gossip, Admin string
 	Broker                                   wire.BrokerID
 	Console                                  string // its URL; "": it is turned off
+	// Registry is the address of the schema registry, and RegistryURL its URL on this machine; "": the node has no such listener.
+	Registry, RegistryURL string
 }
 
 // Address returns the addresses at which clients, other nodes and operators reach this node.
 func (n *Node) Address() Address {
-	a := Address{Cluster: n.dir.ClusterID(), Broker: n.dir.Broker, Client: n.sockets.Endpoints[0].Advertise, Internal: n.sockets.InternalAddr, Gossip: n.sockets.GossipAddr}
+	a := Address{Cluster: n.dir.ClusterID(), Broker: n.dir.Broker, Client: n.sockets.Endpoints[0].Advertise, Internal: n.sockets.InternalAddr, Gossip: n.sockets.GossipAddr, Registry: n.sockets.RegistryAddr}
+	if a.Registry != "" {
+		a.RegistryURL = strings.TrimSuffix(consoleURL(a.Registry, n.security.RegistryUsesTLS()), "/")
+	}
 	if n.admin != nil {
 		a.Admin = n.admin.Addr()
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"maps"
 	"strconv"
 	"strings"
@@ -50,6 +51,7 @@ func (n *Node) staticInForce() map[string]string {
 		"internal.listener": n.dir.Addresses["internal"], "internal.advertised.listener": n.sockets.InternalAddr,
 		"gossip.listener": n.dir.Addresses["gossip"], "gossip.advertised.listener": n.sockets.GossipAddr, "admin.listener": n.dir.Addresses["admin"],
 	}
+	chosen[config.RegistryListener] = cmp.Or(n.sockets.RegistryAddr, config.NoRegistry)
 	if n.dir.Rack != nil {
 		chosen["broker.rack"] = *n.dir.Rack
 	}

@@ -94,6 +94,10 @@ func (n *Node) close(ctx context.Context) error {
 	if s := n.shares.Load(); s != nil {
 		s.Close()
 	}
+	add(n.registry.close(ctx, n))
+	if n.coordinators.schemas != nil {
+		n.coordinators.schemas.Close()
+	}
 	if n.coordinators.transactions != nil {
 		n.coordinators.transactions.Close()
 	}

@@ -119,6 +119,9 @@ const LevelOfGroupNotes int16 = 4
 // LevelOfBackups is the lowest level at which every broker takes part in the points of a backup.
 const LevelOfBackups int16 = 4
 
+// LevelOfSchemas is the lowest level at which every broker can lead the schema registry, and validates records.
+const LevelOfSchemas int16 = 4
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -147,6 +150,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Resource.Type == ResourceBackup || c.Name == "backup.enable" || c.Name == "cluster.restore.paused" || strings.HasPrefix(c.Name, "cluster.tiering.") {
 		return LevelOfBackups
+	}
+	if c.Resource.Type == ResourceRegistry || strings.HasPrefix(c.Name, "schema.validation.") || strings.HasPrefix(c.Name, "confluent.") {
+		return LevelOfSchemas
 	}
 	switch c.Resource.Type {
 	case ResourceCluster:

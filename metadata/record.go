@@ -187,6 +187,8 @@ const (
 	ResourceGroupNotes ResourceType = -9
 	// ResourceBackup is not one of Kafka's types either. It has the newest point of the backup, and the state of a restore.
 	ResourceBackup ResourceType = -10
+	// ResourceRegistry is not one of Kafka's types either. It has the ids that are reserved for schemas.
+	ResourceRegistry ResourceType = -11
 )
 
 // Resource is the topic, broker, group or subscription of client metrics to which a setting

@@ -34,6 +34,7 @@ const (
 	eventTopics   = "topics"
 	eventSettings = "settings"
 	eventTokens   = "tokens"
+	eventSchemas  = "schemas"
 )
 
 // NewAuditLog returns the audit log that the settings ask for. If they name no file, it writes to
@@ -41,7 +42,7 @@ const (
 // event, or a file that cannot be written.
 func NewAuditLog(s control.Settings, log *slog.Logger) (*AuditLog, error) {
 	a := &AuditLog{log: log, events: config.SplitList(s.StaticText("audit.log.events"))}
-	known := []string{eventDenials, eventUsers, eventACLs, eventQuotas, eventTopics, eventSettings, eventTokens}
+	known := []string{eventDenials, eventUsers, eventACLs, eventQuotas, eventTopics, eventSettings, eventTokens, eventSchemas}
 	for _, e := range a.events {
 		if !slices.Contains(known, e) {
 			return nil, fmt.Errorf("audit.log.events: there is no event %q; want some of %s", e, strings.Join(known, ", "))

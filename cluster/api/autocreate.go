@@ -92,6 +92,8 @@ func (b *Broker) autoCreatedTopic(image *metadata.Image, name string) control.Ne
 			{Name: "cleanup.policy", Value: new("compact")}, {Name: "compression.type", Value: new("uncompressed")}, {Name: "segment.bytes", Value: new(s.TransactionSegmentSize)},
 			{Name: "min.insync.replicas", Value: new(s.TransactionMinInSync)}, {Name: "unclean.leader.election.enable", Value: new("false")},
 		}
+	case control.SchemasTopic:
+		t.Partitions, t.Replicas, t.Configs = 1, max(3, s.OffsetsReplicas), control.SchemasTopicSettings()
 	default:
 		if shares := &b.settingsIn(image).Groups.Shares; shares.CreatesDeadLetterTopics && strings.HasPrefix(name, shares.DeadLetterPrefix) && isDeadLetterTopic(image, name) {
 			t.Configs = []control.Setting{{Name: config.DeadLettersEnabled, Value: new("true")}}

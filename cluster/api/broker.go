@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/registry"
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/cluster/shares"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -60,7 +61,8 @@ type Broker struct {
 	Authorizer         *Authorizer    // decides what clients may do; nil: they may do everything
 	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
 	HasLostProtection func() bool
-	Backup            Backup // nil: requests about the backup are ignored, as Kafka does
+	Backup            Backup            // nil: requests about the backup are ignored, as Kafka does
+	Registry          *registry.Service // nil: requests to the schema registry are ignored, and no topic may validate records
 	// Alive reports whether this broker has a session with the controller, see
 	// [lifecycle.Agent.Alive].
 	Alive func() bool

@@ -78,8 +78,12 @@ func (d *denialLog) report(denied denial, decision auth.Decision) {
 	if !mustLog {
 		return
 	}
+	request := "SchemaRegistry"
+	if denied.key != keyOfRegistry {
+		request = message.Name(denied.key)
+	}
 	d.log.Info("denied", "principal", denied.principal.String(), "host", denied.host, "operation", denied.operation.String(),
-		"resource", denied.resource.Type.String()+":"+denied.resource.Name, "request", message.Name(denied.key), "rule", ruleOf(decision))
+		"resource", denied.resource.Type.String()+":"+denied.resource.Name, "request", request, "rule", ruleOf(decision))
 }
 
 // count notes a denial, and reports whether it must be logged. If a new period begins with it,

@@ -19,6 +19,9 @@ var describeClusterHandler = handle(message.KeyDescribeCluster, func(b *Broker, 
 	image := b.Controller.Image()
 	a := &message.DescribeClusterResponse{EndpointType: endpointBrokers, ControllerID: wire.NoBroker, ClusterAuthorizedOperations: operationsOmitted}
 	switch {
+	case m.Registry != "" && b.Registry != nil:
+		a.Registry = b.serveRegistry(r, m.Registry)
+		return a
 	case m.EndpointType == endpointControllers:
 		a.ErrorCode, a.ErrorMessage = wire.ErrMismatchedEndpointType, textOrNil("The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
 		return a

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/registry"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -175,6 +176,11 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 	}
 	o := validationOptions(partition, s, version, now, &p.errorsLeft)
 	result, refusal := batch.Validate(q.Records, &o)
+	if refusal == nil && s.Validation.IsOn() {
+		refusal = p.broker.Registry.Validate(registry.Batch{
+			Topic: partition.Name.Topic, Rules: &s.Validation, Records: result.Batch, MaxRecordBytes: o.MaxPlainBytes, ErrorsLeft: &p.errorsLeft, Client: p.request,
+		})
+	}
 	if refusal != nil {
 		p.refusals[i] = refusal
 		wait.Refuse(i, refusal.Code)

@@ -172,7 +172,8 @@ func (r *Restore) control(ctx context.Context, p *bucket.Point, content *Content
 				return append(control.PlaceRestored(m, content.Records), setNote(m, restoreKey, note)...)
 			// A broker that has started again since its answer may be filling a damaged log anew.
 			case note.IsPlaced && !slices.ContainsFunc(holders(m), func(b *metadata.BrokerInfo) bool { return filled[b.Broker] != b.Epoch }):
-				records := slices.Concat(control.EndRestore(m), removeNotes(m, restoreKey), setNote(m, restoredKey, time.Now().UnixMilli()))
+				records := slices.Concat(control.EndRestore(m), removeNotes(m, restoreKey), setNote(m, restoredKey, time.Now().UnixMilli()),
+					control.SkipSchemaIDs(m, time.Since(p.Name.At())))
 				if note.IsTakeOver {
 					records = append(records, setNote(m, takeOverKey, committed{Address: note.Address, Point: p})...)
 				}

@@ -123,7 +123,7 @@ func (p *process) startNew(command string, args ...string) {
 	})
 }
 
-var readyLine = regexp.MustCompile(`^ready cluster=(\S+) broker=(\d+) client=(\S+) internal=\S+ gossip=(\S+) admin=(\S+)$`)
+var readyLine = regexp.MustCompile(`^ready cluster=(\S+) broker=(\d+) client=(\S+) internal=\S+ gossip=(\S+) admin=(\S+)(?: registry=(\S+))?$`)
 
 // start runs the node with the given subcommand of kraftgo, and returns when the node is ready.
 func (p *process) start(command string, args ...string) {

@@ -66,7 +66,7 @@ func (n *Node) reserve() {
 }
 
 // listeners has the names of the settings with a node's addresses.
-var listeners = []string{"listeners", "admin.listener", "internal.listener", "gossip.listener"}
+var listeners = []string{"listeners", "admin.listener", "internal.listener", "gossip.listener", "registry.listener"}
 
 // Node is a node of a test, which can be stopped and started again.
 type Node struct {
@@ -83,6 +83,9 @@ func (n *Node) Client() string { return n.node.Address().Client }
 
 // Admin returns the address of the admin listener.
 func (n *Node) Admin() string { return n.node.Address().Admin }
+
+// Registry returns the URL of the node's schema registry.
+func (n *Node) Registry() string { return n.node.Address().RegistryURL }
 
 // Running reports whether the node was started and not stopped.
 func (n *Node) Running() bool { return n.node != nil }

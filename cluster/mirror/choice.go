@@ -91,5 +91,5 @@ func (d *definition) checkLevel(m *metadata.Image) error {
 	if d.Exclude+d.ExcludeGroups != "" && m.Level() < metadata.LevelOfMirrorNotes {
 		return &metadata.LevelTooLowError{Needs: metadata.LevelOfMirrorNotes, Finalized: m.Level()}
 	}
-	return nil
+	return d.checkRegistry(m)
 }

@@ -74,7 +74,7 @@ func (d *definition) isCurrent(m *metadata.Image) bool {
 
 // records plans that the metadata has the mirror as d is.
 func (d *definition) records(m *metadata.Image) []metadata.Record {
-	return setValues(m, mirrorResource(d.name), map[string]string{control.MirrorDefinitionKey: toJSON(d), loginKey: d.login})
+	return append(endSchemas(m, d.name, d), setValues(m, mirrorResource(d.name), map[string]string{control.MirrorDefinitionKey: toJSON(d), loginKey: d.login})...)
 }
 
 // setValues plans the changes of the settings of a resource. An empty value removes its setting.

@@ -15,7 +15,7 @@ import (
 
 // failOver makes the topics writable with what they have.
 func (a *attempt) failOver() bool {
-	if a.request.DryRun {
+	if a.warnOfOldSchemas(); a.request.DryRun {
 		statuses, ok := a.ask(callStatus)
 		ok = ok && a.settleOffsets(statuses)
 		for _, t := range a.topics {

@@ -63,7 +63,7 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 	}
 	lacks("DescribeConfigs on the topics", denied)
 	for _, t := range chosen.fresh {
-		_, omitted := s.settingsFor(m, t.name, settings[t.name], true)
+		_, omitted := s.settingsFor(m, d, t.name, settings[t.name], true)
 		plan.NotCarried = append(plan.NotCarried, omitted...)
 	}
 	// The rest only informs. A broker of the source that is down must not keep the mirror from being created.

@@ -118,6 +118,7 @@ func (s *Service) serve(ctx context.Context, q *operate.MirrorRequest, by Caller
 		w.dueAt, w.troubles = [taskCount]time.Time{}, [taskCount]trouble{}
 		w.mu.Unlock()
 		signal(w.woken)
+		w.schemas.restart()
 		s.awaitBrokers(ctx, q.Name)
 	}
 	return a, err
@@ -232,6 +233,9 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 		return nil, err
 	}
 	plan, err := s.plan(ctx, d)
+	if err == nil {
+		plan.Schemas, err = s.trySchemas(ctx, d)
+	}
 	if err == nil && d.Reverse && len(plan.Topics) == 0 {
 		if i := slices.IndexFunc(plan.NotCarried, func(o operate.MirrorOmitted) bool { return o.Kind == "topic" && o.Name != "" }); i >= 0 && !q.DryRun {
 			return nil, fmt.Errorf("no topic can be reversed. For %s: %s", plan.NotCarried[i].Name, plan.NotCarried[i].Reason)
@@ -297,7 +301,7 @@ func (s *Service) alter(ctx context.Context, q *operate.MirrorRequest, by Caller
 	if d == nil {
 		return s.refuseMissing(q.Name)
 	}
-	servers := d.Servers
+	servers, registry := d.Servers, d.Registry
 	if _, err := edit(nil, d); err != nil {
 		return err
 	}
@@ -308,6 +312,11 @@ func (s *Service) alter(ctx context.Context, q *operate.MirrorRequest, by Caller
 		}
 		defer src.client.Close()
 		if _, err := src.topics(ctx, []string{}); err != nil {
+			return err
+		}
+	}
+	if q.Login != nil || registry != d.Registry {
+		if _, err := s.trySchemas(ctx, d); err != nil {
 			return err
 		}
 	}
@@ -342,7 +351,7 @@ func (s *Service) delete(ctx context.Context, name string, by Caller) error {
 				records = append(records, replaceValues(m, metadata.Resource{Type: metadata.ResourceMirroredAccess, Name: note}, nil)...)
 			}
 		}
-		return append(records, replaceValues(m, mirrorResource(name), nil)...), nil
+		return slices.Concat(records, endSchemas(m, name, nil), replaceValues(m, mirrorResource(name), nil)), nil
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -36,8 +37,9 @@ type Options struct {
 	Call func(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error)
 	// CreateTopics creates topics with default settings, unless they exist.
 	CreateTopics func(ctx context.Context, names ...string) error
-	MemoryBytes  int64            // that the node may use; 0: not known
-	Dial         clientlogin.Dial // opens connections to a source; nil: over TCP
+	Registry     subjects.Transport // to this cluster's schema registry, with all rights
+	MemoryBytes  int64              // that the node may use; 0: not known
+	Dial         clientlogin.Dial   // opens connections to a source; nil: over TCP
 }
 
 // Service runs all mirrors on one broker. Any goroutine may call its methods.

@@ -96,7 +96,7 @@ func (s *source) settings(ctx context.Context, topics []string) (all map[string]
 }
 
 // settingsFor returns all settings that a topic must have here, and the reasons for those that differ from the source.
-func (s *Service) settingsFor(m *metadata.Image, topic string, theirs sourceSettings, mayDeleteMore bool) (values map[string]string, omitted []operate.MirrorOmitted) {
+func (s *Service) settingsFor(m *metadata.Image, d *definition, topic string, theirs sourceSettings, mayDeleteMore bool) (values map[string]string, omitted []operate.MirrorOmitted) {
 	omit := func(format string, args ...any) {
 		omitted = append(omitted, operate.MirrorOmitted{Kind: "setting", Name: topic, Reason: fmt.Sprintf(format, args...)})
 	}
@@ -111,7 +111,7 @@ func (s *Service) settingsFor(m *metadata.Image, topic string, theirs sourceSett
 		}
 	}
 	for name := range present {
-		if isThrottle(name) || slices.Contains(ownSettings, name) || slices.Contains(config.TieringSettings, name) {
+		if isThrottle(name) || slices.Contains(ownSettings, name) || slices.Contains(config.TieringSettings, name) || slices.Contains(config.ValidationSettings, name) {
 			keep(name)
 		}
 	}
@@ -120,7 +120,9 @@ func (s *Service) settingsFor(m *metadata.Image, topic string, theirs sourceSett
 		case isThrottle(name):
 		case slices.Contains(config.TieringSettings, name):
 			omit("%s=%s: the settings for tiered storage are this cluster's own", name, v.value)
-		case k == nil || k.Internal:
+		case slices.Contains(config.ValidationSettings, name) && d.Registry == "":
+			omit("%s=%s: the settings for the validation of records are carried only with --registry", name, v.value)
+		case k == nil || k.Internal && !slices.Contains(config.ValidationSettings, name):
 			omit("%s=%s: kraftgo does not have this setting", name, v.value)
 		case k.Check(v.value) != nil:
 			keep(name)
@@ -212,7 +214,7 @@ func (w *steward) followSettings(ctx context.Context, d *definition, src *source
 			if !ok || !isKnown || t.isWritable() {
 				continue
 			}
-			values, omitted := w.service.settingsFor(m, name, theirs, d.FollowDeletes)
+			values, omitted := w.service.settingsFor(m, d, name, theirs, d.FollowDeletes)
 			f.notCarried = append(f.notCarried, omitted...)
 			resource := metadata.Resource{Type: metadata.ResourceTopic, Name: name}
 			if there, _, _ := found.of(name, t.sourceID()); maps.Equal(values, m.Config(resource)) || found != nil && there == nil {

@@ -60,6 +60,7 @@ type steward struct {
 	cancel  context.CancelFunc
 	ctx     context.Context
 	woken   chan struct{}
+	schemas schemaCopy
 	// turn holds a token while a task or a request that changes the mirror runs. It guards the fields up to mu.
 	turn    chan struct{}
 	offsets offsetMemory
@@ -85,6 +86,8 @@ type steward struct {
 func startSteward(s *Service, name string) *steward {
 	w := &steward{service: s, name: name, woken: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	w.ctx, w.cancel = context.WithCancel(s.ctx)
+	w.schemas.woken = make(chan struct{}, 1)
+	s.running.Go(w.followSchemas)
 	s.running.Go(func() {
 		for w.ctx.Err() == nil {
 			sleep(w.ctx, w.runDueTasks(), w.woken)

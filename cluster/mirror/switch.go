@@ -155,7 +155,7 @@ func (a *attempt) cutOver() bool {
 	if a.isQuiet(&last, &first); len(readers) > 0 {
 		a.refuseInUse(fmt.Sprintf("%s members at the source: stop %s consumers", theGroups(readers, "still has", "still have"), plural.Pick(len(readers), "its", "their")))
 	}
-	if !a.refuse() || !a.check(err) || !a.isComplete(callConfirm, &last) {
+	if !a.refuse() || !a.check(err) || !a.isComplete(callConfirm, &last) || !a.hasAllSchemas(&last) {
 		return false
 	}
 	a.findRepeatedRecords(&last)

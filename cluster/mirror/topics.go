@@ -210,7 +210,7 @@ func (w *steward) createTopics(ctx context.Context, d *definition, src *source, 
 		for _, t := range topics {
 			if theirs, ok := settings[t.name]; ok && m.Topic(t.name) == nil {
 				q := control.NewTopic{Name: t.name, Partitions: int32(len(t.partitions)), Replicas: s.replicasFor(m, t), AllowFewerReplicas: true, ID: lifecycle.NewUUID(), Seed: rand.Uint64()}
-				values, _ := s.settingsFor(m, t.name, theirs, true)
+				values, _ := s.settingsFor(m, d, t.name, theirs, true)
 				for name, value := range values {
 					q.Configs = append(q.Configs, control.Setting{Name: name, Value: &value})
 				}

@@ -27,6 +27,9 @@ func (o MirrorOptions) Summary() string {
 	if o.Quotas {
 		parts = append(parts, "quotas")
 	}
+	if o.Registry != "" {
+		parts = append(parts, "the schemas of "+o.Registry)
+	}
 	if o.FollowDeletes {
 		parts = append(parts, "deletions")
 	}

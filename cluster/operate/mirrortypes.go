@@ -19,6 +19,16 @@ type MirrorOptions struct {
 	// Reverse makes the mirror continue the topics that exist here, if the source has taken them over
 	// from this cluster in a planned cut-over.
 	Reverse bool `json:"reverse"`
+	// Registry has the URLs of a schema registry, with commas and without a login. All its schemas are copied. "": none.
+	Registry string `json:"registry,omitempty"`
+}
+
+// MirrorSchemas says what the source's schema registry has.
+type MirrorSchemas struct {
+	Subjects int `json:"subjects"`
+	Versions int `json:"versions"` // -1: not known
+	// CopiedAt is the time up to which all are here. A plan has none.
+	CopiedAt time.Time `json:"copiedAt,omitzero"`
 }
 
 // MirrorState is the state of a mirror, or of one of its topics.
@@ -41,10 +51,11 @@ func (s MirrorState) IsWritable() bool { return s == MirrorCutOver || s == Mirro
 type Mirror struct {
 	Name string `json:"name"`
 	MirrorOptions
-	State         MirrorState   `json:"state"`
-	SourceCluster string        `json:"sourceCluster"` // its id
-	TopicStates   []MirrorTopic `json:"topicStates"`   // sorted by name; only those that the client may describe
-	GroupCount    int           `json:"groupCount"`    // groups whose offsets are followed
+	State         MirrorState    `json:"state"`
+	SourceCluster string         `json:"sourceCluster"`     // its id
+	TopicStates   []MirrorTopic  `json:"topicStates"`       // sorted by name; only those that the client may describe
+	GroupCount    int            `json:"groupCount"`        // groups whose offsets are followed
+	Schemas       *MirrorSchemas `json:"schemas,omitempty"` // nil: none are copied, or not all yet
 	// Problems has what keeps the mirror from working, such as a wrong password. It tries again by itself.
 	Problems   []string        `json:"problems"`
 	NotCarried []MirrorOmitted `json:"notCarried"`
@@ -103,6 +114,7 @@ type MirrorPlan struct {
 	Groups        []string             `json:"groups"`
 	ACLs          int                  `json:"acls"`
 	Quotas        int                  `json:"quotas"`
+	Schemas       *MirrorSchemas       `json:"schemas,omitempty"` // nil: the mirror has no registry
 	// Bytes is the room that all replicas need here. -1: the source does not report its sizes.
 	Bytes         int64           `json:"bytes"`
 	MissingRights []string        `json:"missingRights"` // of the mirror's user at the source

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -69,10 +70,29 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 			LogAppendTime:     s.TopicText(m, topic, "message.timestamp.type") == "LogAppendTime",
 			TimestampBeforeMs: number("message.timestamp.before.max.ms"), TimestampAfterMs: number("message.timestamp.after.max.ms"),
 			Codec: codec, Level: level, Compact: slices.Contains(policies, "compact"), Delete: deletes, IsTiered: isTiered, Mirror: control.MirrorOf(m, topic),
+			Validation:        replica.Validation{schemaRule(m, topic, "key"), schemaRule(m, topic, "value")},
 			ThrottledLeader:   replication.ParseThrottled(s.TopicText(m, topic, "leader.replication.throttled.replicas"), s.Broker),
 			ThrottledFollower: replication.ParseThrottled(s.TopicText(m, topic, "follower.replication.throttled.replicas"), s.Broker),
 		},
 	}
+}
+
+// schemaRule returns the validation of a part of a topic's records, which is "key" or "value".
+func schemaRule(m *metadata.Image, topic, part string) replica.SchemaRule {
+	kind := control.Validation(m, topic, part)
+	if kind == config.ValidationOff {
+		return replica.SchemaRule{}
+	}
+	depth, onlyCounts := strings.CutPrefix(kind, "count-")
+	rule := replica.SchemaRule{IsOn: true, IsFull: depth == config.ValidationFull, OnlyCounts: onlyCounts, Subject: topic + "-" + part}
+	strategy := m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic})["confluent."+part+".subject.name.strategy"]
+	switch strings.TrimPrefix(strings.TrimSpace(strategy), config.StrategyPackage) {
+	case "RecordNameStrategy":
+		rule.Subject, rule.HasRecordName = "", true
+	case "TopicRecordNameStrategy":
+		rule.Subject, rule.HasRecordName = topic+"-", true
+	}
+	return rule
 }
 
 // codecOf returns the codec and the level with which the records of a topic are stored.

@@ -79,6 +79,7 @@ func mirrorFlags(own ...cli.Flag) []cli.Flag {
 		&cli.StringFlag{Name: "exclude-groups", Usage: "leave out the groups whose whole name matches `REGEX`"},
 		&cli.BoolFlag{Name: "acls", Usage: "copy ACLs too"},
 		&cli.BoolFlag{Name: "quotas", Usage: "copy quotas too"},
+		&cli.StringFlag{Name: "registry", Usage: "copy all schemas of the registry at `URL` too, with their ids; its login is in --from-config"},
 		&cli.BoolFlag{Name: "follow-deletes", Usage: "delete records here that the source has trimmed, and follow a shortened retention"},
 		&cli.StringFlag{Name: "rate", Usage: "each broker fetches at most so many `BYTES` a second", DefaultText: "0, no limit"},
 	}, own...), formatFlag())...)
@@ -98,8 +99,8 @@ func mirrorArguments(c *cli.Context, takesTopics bool) (name string, topics []st
 }
 
 // readMirrorSource returns the addresses and the login that the flags give for the source. Each is nil if
-// they give none.
-func readMirrorSource(c *cli.Context) (servers []string, login map[string]string, err error) {
+// they give none. It puts the login for the registry of o into that login, and takes it out of the URL.
+func readMirrorSource(c *cli.Context, o *operate.MirrorOptions) (servers []string, login map[string]string, err error) {
 	origin, written := "--from-config "+c.String("from-config"), map[string]string(nil)
 	switch {
 	case c.IsSet("from-config") && c.IsSet("from-profile"):
@@ -121,11 +122,21 @@ func readMirrorSource(c *cli.Context) (servers []string, login map[string]string
 	list, flag := c.String("from"), "--from"
 	if c.IsSet("from-config") || c.IsSet("from-profile") {
 		var inFile string
-		if inFile, login, err = portableLogin(c, written); err != nil {
+		if inFile, login, err = portableLogin(c, written, o); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", origin, err)
 		}
 		if !c.IsSet("from") {
 			list, flag = inFile, origin+": bootstrap.servers"
+		}
+	} else if c.IsSet("registry") && o.Registry != "" {
+		own := map[string]string{}
+		if o.Registry, err = clientlogin.PortableRegistry(own, o.Registry, nil); err != nil {
+			return nil, nil, fmt.Errorf("--registry: %w", err)
+		}
+		if len(own) > 0 && c.Command.Name != "create" {
+			return nil, nil, errors.New("--registry: a login in the URL would replace the whole stored login. Give both with --from-config")
+		} else if len(own) > 0 {
+			login = own
 		}
 	}
 	if list != "" || c.IsSet("from") {
@@ -135,7 +146,7 @@ func readMirrorSource(c *cli.Context) (servers []string, login map[string]string
 }
 
 // portableLogin returns bootstrap.servers of client properties, and their login in the form for brokers.
-func portableLogin(c *cli.Context, written map[string]string) (servers string, login map[string]string, err error) {
+func portableLogin(c *cli.Context, written map[string]string, o *operate.MirrorOptions) (servers string, login map[string]string, err error) {
 	properties, err := resolveProperties(c, written)
 	if err == nil {
 		err = checkProperties(properties)
@@ -146,6 +157,9 @@ func portableLogin(c *cli.Context, written map[string]string) (servers string, l
 	login, notes, err := clientlogin.Portable(properties)
 	for _, note := range notes {
 		fmt.Fprintln(c.App.ErrWriter, "kraftgo:", escape.Line(note))
+	}
+	if err == nil && o.Registry != "" {
+		o.Registry, err = clientlogin.PortableRegistry(login, o.Registry, properties)
 	}
 	return properties["bootstrap.servers"], login, err
 }
@@ -174,6 +188,9 @@ func applyMirrorFlags(c *cli.Context, o *operate.MirrorOptions) (err error) {
 			*option = c.Bool(flag)
 		}
 	}
+	if c.IsSet("registry") {
+		o.Registry = strings.TrimSpace(c.String("registry"))
+	}
 	if c.String("rate") == "0" {
 		o.BytesPerSecond = 0
 	} else if c.IsSet("rate") {
@@ -194,7 +211,7 @@ func mirrorCreate(c *cli.Context) error {
 		return err
 	}
 	var login map[string]string
-	if o.Servers, login, err = readMirrorSource(c); err != nil {
+	if o.Servers, login, err = readMirrorSource(c, &o); err != nil {
 		return err
 	}
 	if o.Servers == nil {
@@ -247,6 +264,9 @@ func addMirrorPlan(t *table, plan operate.MirrorPlan, o operate.MirrorOptions) {
 	if o.Quotas {
 		parts = append(parts, plural.Count(plan.Quotas, "quota"))
 	}
+	if plan.Schemas != nil {
+		parts = append(parts, plural.Count(plan.Schemas.Subjects, "subject"))
+	}
 	room := "the source does not report their size"
 	if plan.Bytes >= 0 {
 		room = "all replicas need " + size(plan.Bytes) + " here"
@@ -276,15 +296,16 @@ func mirrorAlter(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := applyMirrorFlags(c, new(operate.MirrorOptions)); err != nil { // before a request is sent
+	var given operate.MirrorOptions
+	if err := applyMirrorFlags(c, &given); err != nil { // before a request is sent
 		return err
 	}
-	servers, login, err := readMirrorSource(c)
+	servers, login, err := readMirrorSource(c, &given)
 	if err != nil {
 		return err
 	}
 	isGiven := servers != nil || login != nil
-	for _, flag := range []string{"topics", "groups", "exclude", "exclude-groups", "acls", "quotas", "follow-deletes", "rate"} {
+	for _, flag := range []string{"topics", "groups", "exclude", "exclude-groups", "acls", "quotas", "follow-deletes", "rate", "registry"} {
 		isGiven = isGiven || c.IsSet(flag)
 	}
 	if !isGiven {
@@ -294,6 +315,11 @@ func mirrorAlter(c *cli.Context) error {
 		m, err := s.cluster.Mirror(s.ctx, name)
 		if err == nil {
 			err = applyMirrorFlags(c, &m.MirrorOptions)
+		}
+		if c.IsSet("registry") {
+			m.Registry = given.Registry
+		} else if err == nil && login != nil && m.Registry != "" {
+			_, login, err = readMirrorSource(c, &m.MirrorOptions) // with the login for the registry that the mirror has
 		}
 		if err != nil {
 			return err

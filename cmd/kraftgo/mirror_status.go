@@ -166,6 +166,11 @@ func addMirror(t *table, m operate.Mirror) {
 	t.addRow("source", fmt.Sprintf("%s (cluster %s)", strings.Join(m.Servers, ","), m.SourceCluster))
 	t.addRow("copies", escape.Line(m.Summary()))
 	t.addRow("groups", m.GroupCount)
+	if s := m.Schemas; s != nil {
+		t.addRow("schemas", fmt.Sprintf("%s of %s, as of %s", plural.Count(s.Versions, "version"), plural.Count(s.Subjects, "subject"), s.CopiedAt.Format(time.DateTime+" UTC")))
+	} else if m.Registry != "" && !m.State.IsWritable() {
+		t.addRow("schemas", "not all copied yet")
+	}
 	if len(m.TopicStates) > 0 {
 		t.startTable()
 		t.addRow("TOPIC", "STATE", "PARTITIONS", "RECORDS BEHIND", "BYTES", "TIME")

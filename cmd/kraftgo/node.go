@@ -35,6 +35,7 @@ func nodeFlags() []cli.Flag {
 		&cli.StringFlag{Name: "internal", Usage: "where other brokers connect, `HOST:PORT` (internal.listener)"},
 		&cli.StringFlag{Name: "gossip", Usage: "where members are found, `HOST:PORT` (gossip.listener)"},
 		&cli.StringFlag{Name: "admin", Usage: "HTTP for metrics and health, `HOST:PORT` (admin.listener)"},
+		&cli.StringFlag{Name: "registry", Usage: "HTTP for the schema registry, `HOST:PORT` or none (registry.listener)"},
 		&cli.StringFlag{Name: "rack", Usage: "the `RACK` the broker stands in (broker.rack)"},
 		&cli.StringFlag{Name: "broker-id", Usage: "the broker's `ID` (broker.id); by default the cluster chooses"},
 		&cli.StringSliceFlag{Name: "seed", Usage: "the gossip address of another node, `HOST:PORT`; may be repeated (cluster.seeds)"},
@@ -53,7 +54,7 @@ func nodeFlags() []cli.Flag {
 var flagSettings = map[string]string{
 	"client": "listeners", "advertise": "advertised.listeners", "internal": "internal.listener", "gossip": "gossip.listener",
 	"secret-file": "cluster.secret.file", "admin": "admin.listener", "rack": "broker.rack", "broker-id": "broker.id", "log-level": "log.level", "log-format": "log.format", "data": "data.dir",
-	"bucket": config.BucketURL, "bucket-key-file": config.BucketKeyFile, "restore": config.RestoreURL, "point": config.RestorePoint, "nodes": config.RestoreNodes,
+	"registry": config.RegistryListener, "bucket": config.BucketURL, "bucket-key-file": config.BucketKeyFile, "restore": config.RestoreURL, "point": config.RestorePoint, "nodes": config.RestoreNodes,
 }
 
 // settingsOf returns the settings of a node. Flags take precedence over environment variables, and
@@ -389,7 +390,7 @@ func startDev(ctx context.Context, base cluster.Config, dir string, count int) (
 		n.Data, n.Found = filepath.Join(dir, fmt.Sprintf("n%d", i+1)), i == 0
 		n.Log = base.Log.With("node", i+1)
 		n.Settings = maps.Clone(base.Settings)
-		for _, name := range []string{"listeners", "internal.listener", "gossip.listener", "admin.listener"} {
+		for _, name := range []string{"listeners", "internal.listener", "gossip.listener", "admin.listener", config.RegistryListener} {
 			if given, ok := n.Settings[name]; ok {
 				n.Settings[name] = shiftPorts(given, 10*i)
 			}
@@ -443,7 +444,7 @@ func logLevel(settings map[string]string) *slog.LevelVar {
 // error the next steps for a user.
 func printReady(c *cli.Context, n *cluster.Node, conf cluster.Config, mode startMode) {
 	a, dir, w := n.Address(), conf.Data, textOutput(c, conf.Settings)
-	fmt.Fprintf(c.App.Writer, "ready cluster=%s broker=%d client=%s internal=%s gossip=%s admin=%s\n", a.Cluster, a.Broker, a.Client, a.Internal, a.Gossip, a.Admin)
+	fmt.Fprintf(c.App.Writer, "ready cluster=%s broker=%d client=%s internal=%s gossip=%s admin=%s%s\n", a.Cluster, a.Broker, a.Client, a.Internal, a.Gossip, a.Admin, readyRegistry(a))
 	if c.Command.Name == "container" || conf.Settings[config.PodName] != "" { // the next steps are for a terminal, and for other commands
 		return
 	}
@@ -460,6 +461,14 @@ func printReady(c *cli.Context, n *cluster.Node, conf cluster.Config, mode start
 	}
 }
 
+// readyRegistry returns the end of the ready line.
+func readyRegistry(a cluster.Address) string {
+	if a.Registry == "" {
+		return ""
+	}
+	return " registry=" + a.Registry
+}
+
 func printDevReady(c *cli.Context, nodes []*cluster.Node, dir string, w io.Writer) {
 	var clients []string
 	for _, n := range nodes {
@@ -467,7 +476,7 @@ func printDevReady(c *cli.Context, nodes []*cluster.Node, dir string, w io.Write
 	}
 	a := nodes[0].Address()
 	a.Client = strings.Join(clients, ",")
-	fmt.Fprintf(c.App.Writer, "ready cluster=%s brokers=%d client=%s admin=%s\n", a.Cluster, len(nodes), a.Client, a.Admin)
+	fmt.Fprintf(c.App.Writer, "ready cluster=%s brokers=%d client=%s admin=%s%s\n", a.Cluster, len(nodes), a.Client, a.Admin, readyRegistry(a))
 	printFounded(w, a, dir, false, false)
 }
 
@@ -517,6 +526,9 @@ func printFounded(w io.Writer, a cluster.Address, dir string, secure, isPassword
 	fmt.Fprintf(w, "\nCluster %s is founded.\n  bootstrap server  %s\n  data directory    %s\n", a.Cluster, a.Client, absolutePath(dir))
 	if a.Console != "" {
 		fmt.Fprintf(w, "  console           %s\n", a.Console)
+	}
+	if a.RegistryURL != "" {
+		fmt.Fprintf(w, "  schema registry   %s\n", a.RegistryURL)
 	}
 	clusterFlag := "-b " + escape.Word(a.Client)
 	if secure {

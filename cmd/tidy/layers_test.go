@@ -54,6 +54,7 @@ var allowedImports = map[string]string{
 	"coordinator/leadership":       "wire",
 	"coordinator/shard":            "wire wire/batch storage storage/kv storage/logcopy",
 	"coordinator/shard/shardtest":  "wire wire/batch storage/logcopy coordinator/shard",
+	"coordinator/registry":         "wire wire/mutant storage/kv coordinator/shard",
 	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
 	"coordinator/transactions/txn": "wire wire/message wire/record",
 
@@ -66,7 +67,9 @@ var allowedImports = map[string]string{
 		cluster/internal/peers/secrets cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
 		cluster/security/quota cluster/security/sasl cluster/settings cluster/shares cluster/backup storage/bucket
-		cluster/host/space cluster/tiering storage/tier storage/vfs`,
+		cluster/host/space cluster/tiering storage/tier storage/vfs coordinator/registry cluster/registry`,
+	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/proxy cluster/auth
+		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema`,
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
 		cluster/operate/backupstatus cluster/schemas cluster/security/escape`,
@@ -80,7 +83,7 @@ var allowedImports = map[string]string{
 		replication/replica replication/share metadata metadata/config metadata/control metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer coordinator/groups/sharegroup
 		coordinator/shard cluster/admin/metrics cluster/auth cluster/buildinfo cluster/host/space cluster/lifecycle
-		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares`,
+		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares cluster/registry`,
 	"cluster/auth": "metadata",
 	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
@@ -142,7 +145,7 @@ var allowedImports = map[string]string{
 	"cluster/mirror": `wire wire/mutant wire/batch storage storage/pace replication/replica metadata metadata/config metadata/control
 		metadata/plural metadata/quorum coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth
 		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin
-		cluster/security/escape`,
+		cluster/security/escape cluster/operate/subjects`,
 	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota cluster/operate/backupstatus`,
 	"cluster/operate/declare": `metadata metadata/config metadata/control metadata/plural cluster/auth cluster/operate cluster/operate/records
@@ -152,16 +155,18 @@ var allowedImports = map[string]string{
 	"cluster/operate/syntax":   "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
-	"cluster/schemas":              "cluster/schemas/protobuf",
-	"cluster/schemas/protobuf":     "cluster/schemas/schema",
-	"cluster/schemas/schema":       "",
-	"cluster/security/clientlogin": "storage/bucket/awskeys cluster/security/sasl cluster/security/tlskeys",
-	"cluster/security/escape":      "",
+	"cluster/schemas":               "cluster/schemas/protobuf",
+	"cluster/schemas/protobuf":      "cluster/schemas/schema",
+	"cluster/operate/subjects":      "wire",
+	"cluster/schemas/compatibility": "cluster/schemas/avro cluster/schemas/jsonschema cluster/schemas/protobuf cluster/schemas/schema",
+	"cluster/schemas/schema":        "",
+	"cluster/security/clientlogin":  "storage/bucket/awskeys cluster/security/sasl cluster/security/tlskeys cluster/operate/subjects",
+	"cluster/security/escape":       "",
 	"cluster/security/protection": `wire storage/vfs metadata metadata/config metadata/control metadata/feed cluster/admin
 		cluster/api cluster/auth cluster/datadir cluster/internal/peers/calls cluster/internal/peers/gossip
 		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/listen/login cluster/measure cluster/mirror cluster/security/escape cluster/security/sasl
-		cluster/security/tlskeys`,
+		cluster/security/tlskeys cluster/registry`,
 	"cluster/security/quota":   "metadata",
 	"cluster/security/sasl":    "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys",
 	"cluster/security/tlskeys": "metadata/config",

@@ -270,9 +270,9 @@ var settingsWithoutEffect = []struct {
 	}},
 }
 
-// allKeys returns the settings in mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, settingsWithoutEffect, groupKeys and formerKeys.
+// allKeys returns the settings in mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, settingsWithoutEffect, groupKeys and formerKeys.
 func allKeys() []Key {
-	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys)
+	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys)
 	for _, group := range settingsWithoutEffect {
 		for _, k := range group.keys {
 			k.Scope, k.Support, k.Reason, k.Doc = Broker, group.support, group.reason, "A setting of Kafka."

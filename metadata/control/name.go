@@ -14,7 +14,9 @@ const (
 )
 
 // InternalTopic reports whether responses mark the topic as internal.
-func InternalTopic(name string) bool { return name == OffsetsTopic || name == TransactionTopic }
+func InternalTopic(name string) bool {
+	return name == OffsetsTopic || name == TransactionTopic || name == SchemasTopic
+}
 
 // CheckTopicName returns what is wrong with the name of a topic, or "" if the name is valid. The
 // rules and the texts are those of Kafka's class Topic.

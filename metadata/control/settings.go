@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -321,7 +322,7 @@ func checkCombination(m *metadata.Image, r metadata.Resource, records []metadata
 	}
 	switch r.Type {
 	case metadata.ResourceTopic:
-		return checkTopicCombination(after)
+		return cmp.Or(checkSchemasSettings(r, records), checkTopicCombination(after))
 	case metadata.ResourceBroker:
 		const perIP, overrides = "max.connections.per.ip", "max.connections.per.ip.overrides"
 		defaultOverrides := m.Config(metadata.Resource{Type: metadata.ResourceBroker})[overrides]

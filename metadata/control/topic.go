@@ -119,6 +119,9 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 	if t.Name == metadataTopic {
 		return nil, refuse(wire.ErrInvalidRequest, "Creation of internal topic %s is prohibited.", t.Name)
 	}
+	if refusal := checkNewSchemasTopic(m, t); refusal != nil {
+		return nil, refusal
+	}
 	if why := CheckTopicName(t.Name); why != "" {
 		return nil, refuse(wire.ErrInvalidTopicException, "Topic name is invalid: %s", why)
 	}
@@ -369,6 +372,9 @@ func DeleteTopics(m *metadata.Image, ids []wire.TopicID) ([]metadata.Record, []*
 	for i, id := range ids {
 		if m.TopicByID(id) == nil || planned[id] {
 			refusals[i] = refuse(wire.ErrUnknownTopicID, "This server does not host this topic ID.")
+			continue
+		}
+		if refusals[i] = checkSchemasDeletion(m, m.TopicByID(id)); refusals[i] != nil {
 			continue
 		}
 		planned[id] = true

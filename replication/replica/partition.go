@@ -26,7 +26,8 @@ type Settings struct {
 	Delete            bool  // cleanup.policy has delete
 	IsTiered          bool  // remote.storage.enable
 	// Mirror is the name of the mirror that alone may write to the partition, or "".
-	Mirror string
+	Mirror     string
+	Validation Validation
 	// ThrottledLeader has the partitions whose replicas on this broker are throttled while they
 	// lead, and ThrottledFollower those that are throttled while they follow. Nil means none.
 	ThrottledLeader, ThrottledFollower *replication.ThrottledPartitions

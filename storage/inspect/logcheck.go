@@ -69,7 +69,7 @@ type damage struct {
 var errOrder = errors.New("wrong offset")
 
 // compactedTopics are the topics that are compacted in every cluster.
-var compactedTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
+var compactedTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__kraftgo_schemas"}
 
 func newLogCheck(c *checker, s *Source, name string) *logCheck {
 	l := &logCheck{c: c, name: name, dir: s.partitionPath(name)}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/compress"
@@ -51,6 +52,18 @@ func (r *Record) Headers(dst []RecordHeader) []RecordHeader {
 		dst = append(dst, RecordHeader{Key: c.bytes(), Value: c.bytes()})
 	}
 	return dst
+}
+
+// AllHeaders returns the headers of the record one by one, without an allocation.
+func (r *Record) AllHeaders() iter.Seq[RecordHeader] {
+	return func(yield func(RecordHeader) bool) {
+		c := cursor{b: r.headers}
+		for range r.headerCount {
+			if !yield(RecordHeader{Key: c.bytes(), Value: c.bytes()}) {
+				return
+			}
+		}
+	}
 }
 
 // Iterator returns the records of a batch in their order. Like Kafka, it accepts exactly as many

@@ -12,12 +12,15 @@ import "github.com/kraftgo/kraftgo/wire"
 //
 // The tagged fields are kraftgo's own. If the request has WithHistory, History has the broker's figures
 // of the last hour as JSON. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
+// Registry has a request to the schema registry (method, a space, URL, a line feed, body), and its response
+// (HTTP status, a space, body). The response has nothing else then.
 type DescribeClusterRequest struct {
 	IncludeClusterAuthorizedOperations bool
-	EndpointType                       int8 // v1+, default 1
-	IncludeFencedBrokers               bool // v2
-	WithHistory                        bool // tag 10000
-	WithNotes                          bool // tag 10001
+	EndpointType                       int8   // v1+, default 1
+	IncludeFencedBrokers               bool   // v2
+	WithHistory                        bool   // tag 10000
+	WithNotes                          bool   // tag 10001
+	Registry                           string // tag 10002
 }
 
 // APIKey returns KeyDescribeCluster.
@@ -68,6 +71,8 @@ func (m *DescribeClusterRequest) decodeTags(r *wire.Reader, version int16) {
 			m.WithHistory = r.Bool()
 		case t.Tag == 10001:
 			m.WithNotes = r.Bool()
+		case t.Tag == 10002:
+			m.Registry = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -94,6 +99,11 @@ func (m *DescribeClusterRequest) Size(version int16) int {
 		size += 1
 		n += wire.SizeTag(10001, size)
 	}
+	if m.Registry != "" {
+		size := 0
+		size += wire.SizeString(m.Registry, true)
+		n += wire.SizeTag(10002, size)
+	}
 	return n
 }
 
@@ -118,6 +128,9 @@ func (m *DescribeClusterRequest) appendTags(b []byte, version int16) []byte {
 	if m.WithNotes {
 		tags++
 	}
+	if m.Registry != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.WithHistory {
 		size := 0
@@ -130,6 +143,12 @@ func (m *DescribeClusterRequest) appendTags(b []byte, version int16) []byte {
 		size += 1
 		b = wire.AppendTag(b, 10001, size)
 		b = wire.AppendBool(b, m.WithNotes)
+	}
+	if m.Registry != "" {
+		size := 0
+		size += wire.SizeString(m.Registry, true)
+		b = wire.AppendTag(b, 10002, size)
+		b = wire.AppendString(b, m.Registry, true)
 	}
 	return b
 }
@@ -146,6 +165,7 @@ type DescribeClusterResponse struct {
 	ClusterAuthorizedOperations int32  // default -2147483648
 	History                     string // tag 10000
 	Notes                       string // tag 10001
+	Registry                    string // tag 10002
 }
 
 // DescribeClusterResponseBroker is a part of [DescribeClusterResponse].
@@ -217,6 +237,8 @@ func (m *DescribeClusterResponse) decodeTags(r *wire.Reader, version int16) {
 			m.History = r.String(true)
 		case t.Tag == 10001:
 			m.Notes = r.String(true)
+		case t.Tag == 10002:
+			m.Registry = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -245,6 +267,11 @@ func (m *DescribeClusterResponse) Size(version int16) int {
 		size := 0
 		size += wire.SizeString(m.Notes, true)
 		n += wire.SizeTag(10001, size)
+	}
+	if m.Registry != "" {
+		size := 0
+		size += wire.SizeString(m.Registry, true)
+		n += wire.SizeTag(10002, size)
 	}
 	return n
 }
@@ -276,6 +303,9 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 	if m.Notes != "" {
 		tags++
 	}
+	if m.Registry != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.History != "" {
 		size := 0
@@ -288,6 +318,12 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 		size += wire.SizeString(m.Notes, true)
 		b = wire.AppendTag(b, 10001, size)
 		b = wire.AppendString(b, m.Notes, true)
+	}
+	if m.Registry != "" {
+		size := 0
+		size += wire.SizeString(m.Registry, true)
+		b = wire.AppendTag(b, 10002, size)
+		b = wire.AppendString(b, m.Registry, true)
 	}
 	return b
 }

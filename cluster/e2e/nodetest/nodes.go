@@ -35,7 +35,7 @@ func StartThree(t *testing.T) []*kraftgotest.Node {
 
 // LoopbackSettings returns settings for listeners on free ports of the loopback interface.
 func LoopbackSettings() map[string]string {
-	return map[string]string{"listeners": "127.0.0.1:0", "admin.listener": "127.0.0.1:0", "internal.listener": "127.0.0.1:0", "gossip.listener": "127.0.0.1:0"}
+	return map[string]string{"listeners": "127.0.0.1:0", "admin.listener": "127.0.0.1:0", "internal.listener": "127.0.0.1:0", "gossip.listener": "127.0.0.1:0", "registry.listener": "127.0.0.1:0"}
 }
 
 // StartNode starts a node from a data directory, on free ports of this machine. If found is true,

@@ -27,7 +27,7 @@ type binder struct {
 // addresses of the last start. OwnHost returns the address at which other nodes reach this machine.
 func NewBinder(s *Sockets, settings, last map[string]string, hasSecret bool, ownHost func() (string, error)) *binder {
 	b := &binder{sockets: s, settings: settings, Addresses: map[string]string{}, hasSecret: hasSecret, ownHost: ownHost}
-	for _, name := range []string{"admin", "internal", "gossip", "told.internal", "told.gossip"} {
+	for _, name := range []string{"admin", "internal", "gossip", "told.internal", "told.gossip", givenRegistry, chosenRegistry} {
 		if a, ok := last[name]; ok {
 			b.Addresses[name] = a
 		}
@@ -49,6 +49,9 @@ func (b *binder) Bind() (admin net.Listener, err error) {
 	if err := b.bindClients(); err != nil {
 		return nil, err
 	}
+	if err := b.bindRegistry(); err != nil {
+		return nil, err
+	}
 	address, isFixed := b.ListenAddress("admin")
 	if admin, err = b.claims.bind("admin", address, isFixed); err != nil {
 		return nil, err
@@ -61,8 +64,8 @@ func (b *binder) Bind() (admin net.Listener, err error) {
 // none of them. If another process has taken such a port, the node does not start.
 func (b *binder) collectClaims() (claims, error) {
 	out := claims{}
-	for _, listener := range []string{"internal", "gossip", "admin"} {
-		if address, isFixed := b.ListenAddress(listener); isFixed {
+	for _, listener := range []string{"internal", "gossip", "admin", givenRegistry} {
+		if address, isFixed := b.ListenAddress(listener); isFixed && !(listener == givenRegistry && isNone(address)) {
 			if err := out.add(listener, address); err != nil {
 				return nil, err
 			}

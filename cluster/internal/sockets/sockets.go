@@ -16,8 +16,10 @@ type Sockets struct {
 	GossipUDP net.PacketConn
 	Clients   []net.Listener // in the order of endpoints; empty after listenForClients, which passes them to [listen.Serve]
 	Endpoints []Endpoint
+	Registry  net.Listener // of the schema registry; nil: there is none, or it is being served
 
 	InternalAddr, GossipAddr string // the addresses that other nodes get
+	RegistryAddr             string // "": there is no such listener
 }
 
 // CloseGossip closes the sockets of gossip. It must only be called if gossip has not started, since

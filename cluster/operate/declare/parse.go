@@ -72,7 +72,7 @@ func (p *parser) isDeleted(fields map[string]*yaml.Node) bool {
 }
 
 // internalTopics are known by name, since a new cluster does not have them yet.
-var internalTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata"}
+var internalTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__kraftgo_schemas"}
 
 func (p *parser) parseTopic(n *yaml.Node) {
 	name, fields := p.entry(n, "topic", "partitions", "replicas", "settings", "unset", "delete")

@@ -223,6 +223,7 @@ type Dial = func(ctx context.Context, network, address string) (net.Conn, error)
 // them. Connections to brokers are opened with dial, or by TCP if that is nil. Those to an issuer of tokens
 // and to Kerberos are not.
 func PortableOptions(portable map[string]string, dial Dial) ([]kgo.Opt, error) {
+	portable = withoutRegistry(portable)
 	usesTLS, usesSASL, err := readProtocol(portable)
 	if err == nil {
 		err = checkPortable(portable)
@@ -294,5 +295,5 @@ func HasSecret(portable map[string]string) bool {
 		return true
 	}
 	return login.Options["password"] != "" || login.Options["clientSecret"] != "" || slices.ContainsFunc(slices.Collect(maps.Values(portable)), hasKey) ||
-		slices.ContainsFunc([]string{"sasl.oauthbearer.client.credentials.client.secret", tokenProperty, keytabProperty, ticketProperty, awsSecretKey, awsSessionToken}, func(name string) bool { return portable[name] != "" })
+		slices.ContainsFunc([]string{"sasl.oauthbearer.client.credentials.client.secret", tokenProperty, keytabProperty, ticketProperty, awsSecretKey, awsSessionToken, registryUser, registryToken}, func(name string) bool { return portable[name] != "" })
 }

@@ -4,6 +4,8 @@
 #
 # The tagged fields are kraftgo's own. If the request has WithHistory, History has the broker's figures
 # of the last hour as JSON. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
+# Registry has a request to the schema registry (method, a space, URL, a line feed, body), and its response
+# (HTTP status, a space, body). The response has nothing else then.
 api 60 DescribeCluster 0-2 flexible 0+
 
 request
@@ -12,6 +14,7 @@ request
   IncludeFencedBrokers                bool  2+
   WithHistory                         bool  0+ tag 10000
   WithNotes                           bool  0+ tag 10001
+  Registry                            string  0+ tag 10002
 
 response
   ThrottleTimeMs               int32
@@ -29,3 +32,4 @@ response
   ClusterAuthorizedOperations  int32     = -2147483648
   History                      string    0+ tag 10000
   Notes                        string    0+ tag 10001
+  Registry                     string    0+ tag 10002

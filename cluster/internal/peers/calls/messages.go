@@ -38,6 +38,8 @@ const (
 	callShares
 	callReach
 	callBackup
+	callRegistry
+	callSchemaIDs
 )
 
 // The codes of errors between brokers.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -86,6 +87,22 @@ func (c *Client) Backup(ctx context.Context, b *metadata.BrokerInfo, request []b
 		return nil, err
 	}
 	return connection.Call(ctx, callBackup, request)
+}
+
+// Registry sends a request of package registry to another broker, and returns the response. Brokers know this
+// call from [metadata.LevelOfSchemas] on.
+func (c *Client) Registry(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error) {
+	connection, err := c.connectionTo(connectionKey{Target: Target{b.Directory, b.Internal}, apiKey: message.KeyDescribeCluster})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", rpc.ErrNotSent, err)
+	}
+	return connection.Call(ctx, callRegistry, request)
+}
+
+// ReserveSchemaIDs returns the first id of a new block, which lies above an id. The controller knows this call from
+// [metadata.LevelOfSchemas] on.
+func (c *Client) ReserveSchemaIDs(ctx context.Context, above int32) (int32, error) {
+	return callControllerJSON[int32, int32](ctx, c, callSchemaIDs, above)
 }
 
 // Shares sends a request of package shares to another broker, and returns the response. Brokers know this

@@ -68,6 +68,9 @@ type ServerOptions struct {
 	MaxVoters int
 	// Mirror serves a call of [Client.Mirror].
 	Mirror func(ctx context.Context, request []byte) ([]byte, error)
+	// Registry serves a call of [Client.Registry], and SchemaIDs one of [Client.ReserveSchemaIDs].
+	Registry  func(ctx context.Context, request []byte) ([]byte, error)
+	SchemaIDs func(ctx context.Context, above int32) (int32, error)
 	// Backup serves a call of [Client.Backup].
 	Backup func(ctx context.Context, request []byte) ([]byte, error)
 	// Shares serves a call of [Client.Shares].
@@ -149,6 +152,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return s.opts.Mirror(ctx, body)
 	case callBackup:
 		return s.opts.Backup(ctx, body)
+	case callRegistry:
+		return s.opts.Registry(ctx, body)
 	case callShares:
 		return s.opts.Shares(ctx, body)
 	case callReach:
@@ -170,6 +175,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return serveJSON(ctx, body, s.opts.Controller.AlterPartition)
 	case callTakeOffline:
 		return serveJSON(ctx, body, s.opts.Controller.TakeOffline)
+	case callSchemaIDs:
+		return serveJSON(ctx, body, s.opts.SchemaIDs)
 	case callProducerIDs:
 		return serveJSON(ctx, body, s.opts.ProducerIDs)
 	case callCreateTopics:

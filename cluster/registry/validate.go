@@ -1,0 +1,296 @@
+package registry
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/schemas"
+	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
+	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
+	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+// validation is the state of the validation of records on one broker.
+type validation struct {
+	accepted *cache[acceptKey, *accepted]
+	memory   *semaphore.Weighted // for validators that need much
+	// failedAt is when a question for records that are only counted last had no answer.
+	failedAt atomic.Int64
+
+	mu       sync.Mutex
+	loggedAt map[string]time.Duration // by topic and producer
+}
+
+const (
+	acceptedCacheBytes = 8 << 20
+	// validationBytes is the memory for all validations that need more than smallValidationBytes each.
+	validationBytes      = 64 << 20
+	smallValidationBytes = 256 << 10
+	// logInterval is the time between two lines about the invalid records of one producer in one topic.
+	logInterval = time.Minute
+	maxLogged   = 1000
+)
+
+func newValidation() validation {
+	return validation{accepted: newCache[acceptKey, *accepted](acceptedCacheBytes), memory: semaphore.NewWeighted(validationBytes), loggedAt: map[string]time.Duration{}}
+}
+
+// Batch is a batch that a client wants to append.
+type Batch struct {
+	Topic   string
+	Rules   *replica.Validation
+	Records batch.Header // whole, and with the base offset 0
+	// MaxRecordBytes limits a record after its decompression.
+	MaxRecordBytes int
+	// ErrorsLeft is as in [batch.Options].
+	ErrorsLeft *int
+	// Client is the request. It is used only for a log line, and before a wait for the leader.
+	Client interface {
+		Caller() auth.Caller
+		Context() context.Context
+		BeginWait()
+	}
+}
+
+// Validate checks the records of a batch against the registry, and returns nil if they may be appended.
+func (s *Service) Validate(b Batch) *batch.Refusal {
+	v := &validator{s: s, Batch: b}
+	for i := range v.parts {
+		v.parts[i] = part{rule: &b.Rules[i], isKey: i == 0}
+	}
+	for {
+		v.missing = nil
+		err := b.Records.EachRecord(batch.Selection{NeedsContent: func(wire.Offset) bool { return true }, MaxRecordBytes: b.MaxRecordBytes}, v.visit)
+		if err != nil && !b.Rules.Refuses() {
+			s.opts.CountInvalid(b.Topic, "unchecked", int(b.Records.Count()))
+			return nil
+		} else if err != nil {
+			return &batch.Refusal{Code: wire.ErrInvalidRecord, ByLog: true, Message: fmt.Sprintf("The records for topic %s cannot be validated: %v", b.Topic, err)}
+		}
+		if v.missing == nil {
+			return v.result()
+		}
+		if err := v.resolve(); err != nil {
+			// Kafka's producers retry after this code, and keep their partition's leader.
+			return &batch.Refusal{Code: wire.ErrNotEnoughReplicas, Message: fmt.Sprintf("The records for topic %s cannot be validated now: %v", b.Topic, err)}
+		}
+	}
+}
+
+// validator validates one batch. It goes through the records until one needs an answer of the registry, since it
+// must not wait while it has decompressed records. With the answer it goes on at that record.
+type validator struct {
+	s *Service
+	Batch
+	parts   [2]part
+	next    wire.Offset             // the first record that is not checked
+	missing *part                   // whose name needs an answer
+	answers map[acceptKey]*accepted // that this batch has got
+
+	errors                      []batch.RecordError // of records that are refused
+	refused, counted, unchecked int
+	firstCounted                string
+}
+
+// part is the key or the value of the records.
+type part struct {
+	rule  *replica.SchemaRule
+	isKey bool
+	name  schemaID  // of the last record
+	last  *accepted // for that name; nil: it is not known
+	// rejections counts the answers that were a no. Unless the part is only counted, one of them refuses the batch.
+	rejections int
+}
+
+// schemaID is how a record names its schema: by a number, or else by a GUID.
+type schemaID struct {
+	number int32
+	guid   [16]byte
+}
+
+func (p *part) String() string {
+	if p.isKey {
+		return "key"
+	}
+	return "value"
+}
+
+var (
+	errMissing   = errors.New("the registry must be asked")
+	errUnchecked = errors.New("the registry has not answered")
+	errNoID      = errors.New("it does not begin with the id of a schema, as the serializers for a schema registry write it")
+)
+
+func (v *validator) visit(r *batch.Record) bool {
+	if r.Offset < v.next {
+		return true
+	}
+	var errs [2]error
+	if v.parts[0].rule.IsOn && r.Key != nil {
+		errs[0] = v.check(&v.parts[0], r, r.Key)
+	}
+	if v.parts[1].rule.IsOn && r.Value != nil && v.missing == nil {
+		errs[1] = v.check(&v.parts[1], r, r.Value)
+	}
+	if v.missing != nil {
+		v.next = r.Offset
+		return false
+	}
+	if errs[0] != nil || errs[1] != nil {
+		v.note(r, errs)
+	}
+	return true
+}
+
+// check returns why the key or the value of a record is not valid.
+func (v *validator) check(p *part, r *batch.Record, data []byte) error {
+	framed, isInHeader := data, false
+	if r.HeaderCount() > 0 {
+		if header := v.schemaHeader(p, r); header != nil {
+			framed, isInHeader = header, true
+		}
+	}
+	name, rest, ok := cutSchemaID(framed)
+	if !ok {
+		return errNoID
+	}
+	if p.last == nil || name != p.name {
+		if p.name, p.last = name, v.lookUp(p, name); p.last == nil {
+			v.missing = p
+			return errMissing
+		}
+	}
+	if a := p.last; a.err != nil || a.parsed == nil {
+		return a.err
+	}
+	var message []int
+	if p.last.parsed.Format() == schema.Protobuf {
+		if message, rest, ok = protobuf.CutMessagePath(rest); !ok {
+			return errors.New("the path of its Protobuf message cannot be read")
+		}
+	}
+	if !isInHeader {
+		data = rest
+	}
+	return v.s.verdicts.validate(p.last, message, data)
+}
+
+// schemaHeader returns the last header that names the schema of a part, or nil.
+func (v *validator) schemaHeader(p *part, r *batch.Record) []byte {
+	name := schemas.ValueSchemaHeader
+	if p.isKey {
+		name = schemas.KeySchemaHeader
+	}
+	var found []byte
+	for h := range r.AllHeaders() {
+		if string(h.Key) == name {
+			found = h.Value
+		}
+	}
+	return found
+}
+
+func cutSchemaID(data []byte) (id schemaID, rest []byte, ok bool) {
+	switch {
+	case len(data) >= 5 && data[0] == 0:
+		id.number = int32(binary.BigEndian.Uint32(data[1:]))
+		return id, data[5:], id.number > 0
+	case len(data) >= 17 && data[0] == 1:
+		return schemaID{guid: [16]byte(data[1:])}, data[17:], true
+	}
+	return id, nil, false
+}
+
+// validate checks data against a schema. It waits only for other validations, which wait for nothing.
+func (v *validation) validate(a *accepted, message []int, data []byte) error {
+	if bytes := int64(a.parsed.ValidationBytes(len(data))); bytes > validationBytes {
+		return fmt.Errorf("it has %d bytes, and their validation could take more than %d MiB of memory; check only the id of such records", len(data), validationBytes>>20)
+	} else if bytes > smallValidationBytes {
+		_ = v.memory.Acquire(context.Background(), bytes) // fails only if the context ends
+		defer v.memory.Release(bytes)
+	}
+	if err := a.parsed.Validate(message, data); err != nil {
+		return fmt.Errorf("it does not fit schema %d: %w", a.id, err)
+	}
+	return nil
+}
+
+// maxReasonBytes limits the reason for one record, which may quote the record.
+const maxReasonBytes = 500
+
+// note counts a record whose key or value is not valid, or could not be checked.
+func (v *validator) note(r *batch.Record, errs [2]error) {
+	reason := func(i int) string {
+		text := fmt.Sprintf("The %s of record %d is not valid: %v", &v.parts[i], r.Offset, errs[i])
+		return strings.ToValidUTF8(text[:min(len(text), maxReasonBytes)], "")
+	}
+	counted := -1
+	for i, err := range errs {
+		switch {
+		case err == nil || err == errUnchecked:
+		case v.parts[i].rule.OnlyCounts:
+			counted = i
+		default:
+			if v.refused++; len(v.errors) == 0 || len(v.errors) < min(batch.MaxRecordErrors, *v.ErrorsLeft) {
+				v.errors = append(v.errors, batch.RecordError{Index: int32(r.Offset), Message: reason(i)})
+			}
+			return
+		}
+	}
+	if counted < 0 {
+		v.unchecked++
+	} else if v.counted++; v.counted == 1 {
+		v.firstCounted = reason(counted)
+	}
+}
+
+func (v *validator) result() *batch.Refusal {
+	if v.refused > 0 {
+		v.s.opts.CountInvalid(v.Topic, "refused", v.refused)
+		v.log("records refused by the validation of schemas", v.refused, v.errors[0].Message)
+		refusal := &batch.Refusal{Code: wire.ErrInvalidRecord, ByLog: true, Message: fmt.Sprintf("Topic %s validates its records, and refuses %d of this batch. %s", v.Topic, v.refused, v.errors[0].Message)}
+		refusal.Records = v.errors[:min(len(v.errors), *v.ErrorsLeft)]
+		*v.ErrorsLeft -= len(refusal.Records)
+		return refusal
+	}
+	if v.counted > 0 {
+		v.s.opts.CountInvalid(v.Topic, "counted", v.counted)
+		v.log("records would be refused by the validation of schemas", v.counted, v.firstCounted)
+	}
+	if v.unchecked > 0 {
+		v.s.opts.CountInvalid(v.Topic, "unchecked", v.unchecked)
+	}
+	return nil
+}
+
+// log names a producer of invalid records, unless that was done a short time ago.
+func (v *validator) log(what string, records int, reason string) {
+	caller, state, now := v.Client.Caller(), &v.s.verdicts, v.s.now()
+	caller.ClientID = caller.ClientID[:min(len(caller.ClientID), 255)]
+	key := fmt.Sprint(what, v.Topic, caller)
+	state.mu.Lock()
+	if len(state.loggedAt) >= maxLogged {
+		maps.DeleteFunc(state.loggedAt, func(_ string, at time.Duration) bool { return now-at >= logInterval })
+	}
+	at, isKnown := state.loggedAt[key]
+	isDue := isKnown && now-at >= logInterval || !isKnown && len(state.loggedAt) < maxLogged
+	if isDue {
+		state.loggedAt[key] = now
+	}
+	state.mu.Unlock()
+	if isDue {
+		v.s.opts.Log.Warn(what, "topic", v.Topic, "principal", caller.Principal.String(), "host", caller.Host, "client", caller.ClientID, "records", records, "reason", reason)
+	}
+}

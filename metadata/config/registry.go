@@ -1,0 +1,47 @@
+package config
+
+// The settings of the schema registry's listener.
+const (
+	RegistryListener = "registry.listener"
+	RegistryProtocol = "registry.security.protocol"
+)
+
+// NoRegistry as the value of [RegistryListener] opens no listener.
+const NoRegistry = "none"
+
+// The values of schema.validation.key and schema.validation.value.
+const (
+	ValidationOff       = "off"
+	ValidationID        = "id"
+	ValidationFull      = "full"
+	ValidationCountID   = "count-id"
+	ValidationCountFull = "count-full"
+)
+
+// ValidationSettings are the settings of a topic that concern the schemas of its records.
+var ValidationSettings = []string{
+	"schema.validation.key", "schema.validation.value", "confluent.key.schema.validation", "confluent.value.schema.validation",
+	"confluent.key.subject.name.strategy", "confluent.value.subject.name.strategy",
+}
+
+// StrategyPackage is the Java package of the strategies that name the subject of a record.
+const StrategyPackage = "io.confluent.kafka.serializers.subject."
+
+var (
+	validations = []string{ValidationOff, ValidationID, ValidationFull, ValidationCountID, ValidationCountFull}
+	strategies  = []string{
+		StrategyPackage + "TopicNameStrategy", StrategyPackage + "RecordNameStrategy", StrategyPackage + "TopicRecordNameStrategy",
+		"TopicNameStrategy", "RecordNameStrategy", "TopicRecordNameStrategy",
+	}
+)
+
+var registryKeys = []Key{
+	{Name: RegistryListener, Scope: Broker, Type: String, Default: "127.0.0.1:9681", Doc: "HTTP for the schema registry, as host:port, or none. In a cluster that was founded before release 0.4, the default is none. Flag --registry. (kraftgo's own)"},
+	{Name: RegistryProtocol, Scope: Broker, Type: String, NullDefault: true, OneOf: []string{"PLAINTEXT", "SASL_SSL"}, Doc: "SASL_SSL: the schema registry speaks HTTPS, with the certificate of the listeners for clients, and every caller logs in. By default it is as admin.security.protocol. (kraftgo's own)"},
+	{Name: "schema.validation.key", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Doc: "As schema.validation.value, for keys. (kraftgo's own)"},
+	{Name: "schema.validation.value", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Doc: "id: a value must name a schema of the topic's subject. full: it must also fit that schema. count-id and count-full count such records, and refuse none. (kraftgo's own)"},
+	{Name: "confluent.key.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Doc: "true stands for schema.validation.key=id, unless that is set."},
+	{Name: "confluent.value.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Doc: "true stands for schema.validation.value=id, unless that is set."},
+	{Name: "confluent.key.subject.name.strategy", Scope: Topic, Type: String, Default: strategies[0], OneOf: strategies, Internal: true, Doc: "The subject that must have the schema of a key: TOPIC-key, the name of its record, or TOPIC- and that name."},
+	{Name: "confluent.value.subject.name.strategy", Scope: Topic, Type: String, Default: strategies[0], OneOf: strategies, Internal: true, Doc: "The same for values."},
+}
