@@ -62,6 +62,8 @@ import (
 //
 // Half of the runs have a backup to a bucket that fails, and restore it (backup_test.go).
 //
+// Schemas are registered and deleted, and a topic validates its records (schemas_test.go).
+//
 // Topics with one replica and with acks=1 are in solo_test.go.
 //
 // The faults are in faults_test.go, surroundings_test.go and supervisor_test.go.
@@ -80,6 +82,7 @@ type dataSimulation struct {
 
 	backup   *simBackup // nil: the run has none
 	solo     soloTopics
+	schemas  *simSchemas // nil: the run has none
 	operator operator
 	workload atomic.Pointer[workload.Workload] // nil: it has not started yet
 
@@ -627,6 +630,9 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	if !ok {
 		return
 	}
+	if d.schemas = d.startSchemas(); d.schemas != nil {
+		defer d.schemas.close()
+	}
 	var mirror *simMirror
 	if d.hasMirror() {
 		mirror = d.startMirror()
@@ -651,13 +657,16 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	}
 	d.workload.Load().StopOperator()
 	endOperator()
+	if d.schemas != nil {
+		d.schemas.stop()
+	}
 	if mirror != nil {
 		mirror.stopSource()
 	}
 	if d.awaitNoProblem(3*time.Minute, "the restores of topics end", d.backup.restoreProblem) {
 		d.checkEnd(stopReading)
 	}
-	if !d.hasFailed() {
+	if d.schemas.check(d, time.Now(), false); !d.hasFailed() {
 		d.backup.checkEnd()
 	}
 	if mirror != nil && !d.hasFailed() {

@@ -44,6 +44,7 @@ type simMirror struct {
 	*dataSimulation // the second cluster
 	source          *dataSimulation
 	followsDeletes  bool
+	registry        string // the URL of the source's; "": it is not copied
 	client          *kgo.Client
 	cluster         *operate.Client
 	stopFaults      func()
@@ -92,8 +93,11 @@ func (d *dataSimulation) startMirror() *simMirror {
 		d.t.Fatal(err)
 	}
 	m.cluster = operate.NewClient(m.client)
+	if d.schemas != nil && !d.finalizes && d.wait(time.Minute, "a schema is registered", d.schemas.hasValidated) {
+		m.registry = "http://" + simRegistry
+	}
 	if m.awaitNoProblem(time.Minute, "all nodes join", m.clusterProblem) && m.retry("create the mirror", func(ctx context.Context) error {
-		_, err := m.cluster.CreateMirror(ctx, simMirrorName, operate.MirrorOptions{Servers: d.seedBrokers(), FollowDeletes: m.followsDeletes}, nil, false)
+		_, err := m.cluster.CreateMirror(ctx, simMirrorName, operate.MirrorOptions{Servers: d.seedBrokers(), FollowDeletes: m.followsDeletes, Registry: m.registry}, nil, false)
 		return err
 	}) {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -244,7 +248,9 @@ func (m *simMirror) checkEnd() {
 	if !isSwitched || !m.awaitNoProblem(time.Minute, "the second cluster recovers", m.clusterProblem) || !m.awaitNoProblem(time.Minute, "its replicas have the same length", m.lengthProblem) {
 		return
 	}
-	m.checkReplicas()
+	if m.checkReplicas(); m.registry != "" {
+		m.source.schemas.check(m.dataSimulation, time.Now(), true)
+	}
 	source, err := kgo.NewClient(m.source.clientOptions()...)
 	if err != nil {
 		m.t.Fatal(err)

@@ -64,6 +64,7 @@ func (b *simBackup) restore(p *bucket.Point, index int) {
 	if r.startRestore() && r.awaitNoProblem(2*time.Minute, "the restore ends", r.clusterProblem) && r.awaitNoProblem(time.Minute, "all replicas are restored", r.lengthProblem) {
 		b.checkRestored(r, p)
 		r.checkTwins()
+		b.schemas.check(r, trueTime(p.Name.At()), false)
 	}
 	if takesOver && !r.hasFailed() {
 		r.wait(time.Minute, "the restored cluster takes an exact point", func() bool {
