@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	store "github.com/kraftgo/kraftgo/coordinator/registry"
+	"github.com/kraftgo/kraftgo/replication/replica"
 )
 
 // acceptKey is the question whether the keys or values of a topic may have a schema.
@@ -46,13 +47,13 @@ const (
 	maxRejections = 4
 )
 
-func (v *validator) key(p *part, name schemaID) acceptKey {
-	return acceptKey{subject: p.rule.Subject, hasName: p.rule.HasRecordName, isFull: p.rule.IsFull, name: name}
+func keyOf(rule *replica.SchemaRule, name schemaID) acceptKey {
+	return acceptKey{subject: rule.Subject, hasName: rule.HasRecordName, isFull: rule.IsFull, name: name}
 }
 
 // lookUp returns the answer for a schema if that needs no waiting, or nil.
 func (v *validator) lookUp(p *part, name schemaID) *accepted {
-	key := v.key(p, name)
+	key := keyOf(p.rule, name)
 	if a := v.answers[key]; a != nil {
 		return a
 	}
@@ -74,7 +75,7 @@ var unanswered = &accepted{err: errUnchecked}
 // resolve gets the answer that the validator lacks. It returns an error if the batch cannot be accepted without it.
 func (v *validator) resolve() error {
 	p := v.missing
-	key, now := v.key(p, p.name), v.s.now()
+	key, now := keyOf(p.rule, p.name), v.s.now()
 	last, isCached := v.s.verdicts.accepted.get(key)
 	hasFallback, wait := isCached && last.err == nil, firstAnswerWait
 	if hasFallback {

@@ -11,7 +11,7 @@
 // snapshot, which parses and checks outside of the writers' turn, and then in its turn, with the remembered results.
 //
 // What belongs to an id never changes, so every broker caches it. Which subjects have the id does change, and
-// decides who may read it. A broker asks for that again after a second, and uses its last answer while no leader responds.
+// decides who may read it. A broker asks once a second whether any was removed, and uses its last answer while no leader responds.
 //
 // # What if
 //

@@ -129,7 +129,7 @@ func (c *call) importVersion(tx *store.Tx, q *subjects.Version) (isChanged bool,
 		if err != nil {
 			return false, err
 		}
-		switch s.GUID = cmp.Or(guid, s.GUID); {
+		switch s.Subject, s.GUID = q.Subject, cmp.Or(guid, s.GUID); {
 		case stored == nil || stored.IsRetired && stored.Hashes[0] == s.Hashes[0]:
 			tx.PutSchema(s)
 			isChanged = true

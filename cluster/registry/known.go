@@ -1,8 +1,10 @@
 package registry
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -23,14 +25,20 @@ type schemaName struct {
 
 // knownSchema is a schema as the leader has sent it. It is not changed once it is in the cache.
 type knownSchema struct {
-	ID      int32
-	Schema  store.Schema // with the text in the format that was asked for
-	Reader  string       // a subject by which the caller may read it
-	readers []reader     // those of all callers so far, the newest first
+	Schema   store.Schema // with the text in the format that was asked for
+	Reader   string       // a subject by which the caller may read it
+	Removals int64        // see [store.Tx.Removals]
+	readers  []reader     // those of all callers so far, the newest first
 }
 
 type reader struct {
-	subject string
+	subject  string
+	removals int64 // when the subject had the schema
+}
+
+// removalCount is the newest count of permanent deletions that the leader has sent. One answer renews all cached schemas.
+type removalCount struct {
+	n       int64
 	askedAt time.Duration
 }
 
@@ -64,6 +72,9 @@ func schemasNamed(tx *store.Tx, kind, value string) (out []*store.Schema) {
 func (c *call) readableSchema(tx *store.Tx, kind, value string) (*store.Schema, string, error) {
 	found := schemasNamed(tx, kind, value)
 	for _, s := range found {
+		if s.Subject != "" && c.reads(s.Subject) {
+			return s, s.Subject, nil
+		}
 		if subject := c.readerOf(tx, s.ID); subject != "" {
 			return s, subject, nil
 		}
@@ -77,17 +88,55 @@ func (c *call) readableSchema(tx *store.Tx, kind, value string) (*store.Schema, 
 	return nil, "", noSchema(strconv.Quote(value))
 }
 
-// getKnown is the leader's part of getSchema.
+// getKnown is the leader's part of getSchema. The text follows the JSON in a line of its own, so that no broker has to escape it.
 func (c *call) getKnown() (any, error) {
-	return glance(c, func(tx *store.Tx) (knownSchema, error) {
-		s, subject, err := c.readableSchema(tx, c.params[0], c.params[1])
+	k, err := c.readKnown(c.params[0], c.params[1])
+	if err != nil {
+		return nil, err
+	}
+	text := k.Schema.Text
+	k.Schema.Text = ""
+	head, err := json.Marshal(k)
+	return rawText(string(head) + "\n" + text), err
+}
+
+func (c *call) readKnown(kind, value string) (*knownSchema, error) {
+	return glance(c, func(tx *store.Tx) (*knownSchema, error) {
+		s, subject, err := c.readableSchema(tx, kind, value)
 		if err != nil {
-			return knownSchema{}, err
+			return nil, err
 		}
-		s.Text, err = c.formatted(tx, s)
-		s.Hashes = nil
-		return knownSchema{ID: s.ID, Schema: *s, Reader: subject}, err
+		k := &knownSchema{Schema: store.Schema{Content: s.Content, GUID: s.GUID}, Reader: subject, Removals: tx.Removals()}
+		k.Schema.Text, err = c.formatted(tx, s)
+		return k, err
 	})
+}
+
+func (c *call) askForSchema(ctx context.Context, name schemaName, patience time.Duration) (*knownSchema, error) {
+	if b := leader(c.s.opts.Image()); b != nil && b.Broker == c.s.opts.Broker {
+		own := *c
+		own.ctx = ctx
+		if k, err := own.readKnown(name.kind, name.value); !errors.Is(err, store.ErrNotLeader) {
+			return k, err
+		}
+	}
+	question := c.Request
+	if question.URL = "/kraftgo/known/" + name.kind + "/" + url.PathEscape(name.value); name.format != "" {
+		question.URL += "?format=" + url.QueryEscape(name.format)
+	}
+	response := c.s.askLeader(ctx, question, false, patience)
+	if err := response.err(); err != nil {
+		return nil, err
+	}
+	head, text, _ := bytes.Cut(response.Body, []byte("\n"))
+	k := &knownSchema{}
+	err := json.Unmarshal(head, k)
+	k.Schema.Text = string(text)
+	return k, err
+}
+
+func (k *knownSchema) bytes() int {
+	return len(k.Schema.Text) + len(k.Schema.Metadata) + len(k.Schema.RuleSet) + 200*len(k.Schema.References)
 }
 
 // knownSchema returns the schema of the path from the cache, or from the leader.
@@ -101,7 +150,7 @@ func (c *call) knownSchema() (*knownSchema, error) {
 	ctx, patience, hasFallback := c.ctx, leaderWait, false
 	if isCached {
 		if i := slices.IndexFunc(last.readers, func(r reader) bool { return c.reads(r.subject) }); i >= 0 {
-			if c.s.isFresh(last.readers[i].askedAt, maxReaderAge) {
+			if now := c.s.removals.Load(); now.n == last.readers[i].removals && c.s.isFresh(now.askedAt, maxReaderAge) {
 				return last, nil
 			}
 			var cancel context.CancelFunc
@@ -110,31 +159,27 @@ func (c *call) knownSchema() (*knownSchema, error) {
 			patience, hasFallback = 0, true
 		}
 	}
-	askedAt, question := c.s.now(), c.Request
-	if question.URL = "/kraftgo/known/" + name.kind + "/" + url.PathEscape(name.value); name.format != "" {
-		question.URL += "?format=" + url.QueryEscape(name.format)
-	}
-	response := c.s.askLeader(ctx, question, false, patience)
-	if err := response.err(); err != nil {
-		if hasFallback && response.Status >= http.StatusInternalServerError {
+	askedAt := c.s.now()
+	next, err := c.askForSchema(ctx, name, patience)
+	if err != nil {
+		if status := errorResponse(err).Status; hasFallback && status >= http.StatusInternalServerError {
 			return last, nil
-		} else if hasFallback || response.Status == http.StatusNotFound {
+		} else if hasFallback || status == http.StatusNotFound {
 			c.s.known.remove(name)
 		}
 		return nil, err
 	}
-	next := &knownSchema{}
-	if err := json.Unmarshal(response.Body, next); err != nil {
-		return nil, err
+	if last := c.s.removals.Load(); last == nil || last.askedAt < askedAt {
+		c.s.removals.CompareAndSwap(last, &removalCount{next.Removals, askedAt}) // it fails only if another answer has come
 	}
-	if next.readers = []reader{{next.Reader, askedAt}}; isCached {
+	if next.readers = []reader{{next.Reader, next.Removals}}; isCached {
 		for _, r := range last.readers {
 			if r.subject != next.Reader && len(next.readers) < maxReaders {
 				next.readers = append(next.readers, r)
 			}
 		}
 	}
-	c.s.known.put(name, next, len(response.Body)+len(name.format)+len(name.value)+100*len(next.readers))
+	c.s.known.put(name, next, next.bytes()+len(name.format)+len(name.value)+100*len(next.readers))
 	return next, nil
 }
 

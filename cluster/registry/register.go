@@ -272,7 +272,7 @@ func (c *call) addVersion(tx *store.Tx, k *candidate, wanted int32) (v store.Ver
 			return v, err
 		}
 		s := newSchema(v.ID, k.Content, k.parsed)
-		s.Hashes[0] = hash // of the normalized text, if that is stored
+		s.Subject, s.Hashes[0] = c.subject, hash // of the normalized text, if that is stored
 		tx.PutSchema(s)
 	}
 	tx.PutVersion(v)

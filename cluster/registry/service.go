@@ -56,6 +56,7 @@ type Service struct {
 	parsing  *semaphore.Weighted // bounds the parsers and checks that run at once, and so their memory
 	parsed   *cache[int32, schema.Schema]
 	known    *cache[schemaName, *knownSchema]
+	removals atomic.Pointer[removalCount] // not nil if known has entries
 	verdicts validation
 	start    time.Time
 	// deletedAt is when a deletion last went through this broker, as [Service.now] counts. Earlier answers of the leader

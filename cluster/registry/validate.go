@@ -66,6 +66,9 @@ type Batch struct {
 
 // Validate checks the records of a batch against the registry, and returns nil if they may be appended.
 func (s *Service) Validate(b Batch) *batch.Refusal {
+	if s.hasAcceptedID(&b, 0) && s.hasAcceptedID(&b, 1) {
+		return nil
+	}
 	v := &validator{s: s, Batch: b}
 	for i := range v.parts {
 		v.parts[i] = part{rule: &b.Rules[i], isKey: i == 0}
@@ -87,6 +90,18 @@ func (s *Service) Validate(b Batch) *batch.Refusal {
 			return &batch.Refusal{Code: wire.ErrNotEnoughReplicas, Message: fmt.Sprintf("The records for topic %s cannot be validated now: %v", b.Topic, err)}
 		}
 	}
+}
+
+// hasAcceptedID reports whether a part of the records is valid, for the common batch in which all have one id that is known.
+func (s *Service) hasAcceptedID(b *Batch, part int) bool {
+	rule := &b.Rules[part]
+	if !rule.IsOn || rule.IsFull {
+		return !rule.IsOn
+	}
+	prefix, isShared := b.Records.SharedPrefix(part == 0)
+	name, _, hasID := cutSchemaID(prefix[:])
+	a, isCached := s.verdicts.accepted.get(keyOf(rule, name))
+	return isShared && hasID && isCached && a.err == nil && s.isFresh(time.Duration(a.askedAt.Load()), maxAcceptedAge)
 }
 
 // validator validates one batch. It goes through the records until one needs an answer of the registry, since it

@@ -105,6 +105,7 @@ func TestTopicsRefuseInvalidRecords(t *testing.T) {
 		// Keys that are only counted do not use up the questions for the values.
 		{[]string{id, "schema.validation.key=count-id"}, []testRecord{{key: unknown[0]}, {key: unknown[1]}, {key: unknown[2]}, {key: unknown[3]}, {key: unknown[4], value: unknown[5]}}, "[4]", "The value of record 4"},
 		{[]string{"schema.validation.value=count-full"}, values(good, short, []byte("x")), "[]", ""},
+		{[]string{id}, []testRecord{{value: good}, {value: good, header: framed(foreign.ID, "")}}, "[1]", "no version of the subject"},
 	} {
 		topic := fmt.Sprint("t", i)
 		nodetest.CreateTopic(t, n, topic, 1, settings(c.settings...))
@@ -113,7 +114,7 @@ func TestTopicsRefuseInvalidRecords(t *testing.T) {
 			register(t, clientOf(t, n), topic+"-value", v.Schema)
 		}
 		register(t, clientOf(t, n), topic+"-key", avro.Schema)
-		for _, codec := range []batch.Codec{batch.CodecNone, batch.CodecZstd} {
+		for _, codec := range []batch.Codec{batch.CodecZstd, batch.CodecNone} {
 			got, indexes, text := produce(t, n, topic, codec, c.records), []int32{}, ""
 			for _, e := range got.RecordErrors {
 				indexes, text = append(indexes, e.BatchIndex), text+*e.BatchIndexErrorMessage

@@ -26,6 +26,8 @@ type Schema struct {
 	ID int32 `json:"-"`
 	Content
 	GUID string `json:"guid"`
+	// Subject is one of those that have the schema. It saves most lookups a search for them.
+	Subject string `json:"subject,omitempty"`
 	// OtherGUIDs find it too. They are those that another registry has for the same id and schema.
 	OtherGUIDs []string `json:"otherGuids,omitempty"`
 	Name       string   `json:"name,omitempty"`   // of its record or first message
@@ -55,6 +57,7 @@ const (
 const (
 	versionsPrefix = "V"
 	highestKey     = "T"
+	removalsKey    = "D"
 	barrierKey     = "B"
 )
 

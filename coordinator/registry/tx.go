@@ -111,6 +111,12 @@ func (t *Tx) HighestID() (id int32) {
 	return id
 }
 
+// Removals returns how many versions were deleted permanently. While it stays the same, no subject loses a schema.
+func (t *Tx) Removals() (n int64) {
+	t.entries.decode(t.entries.get(removalsKey), &n)
+	return n
+}
+
 // NewID returns an id that has never been given. It may have to ask the controller.
 func (t *Tx) NewID(ctx context.Context) (int32, error) {
 	if t.ids == nil {
@@ -119,7 +125,7 @@ func (t *Tx) NewID(ctx context.Context) (int32, error) {
 	return t.ids.take(ctx, t.HighestID())
 }
 
-// PutSchema stores a schema whose id is new or retired. The caller must add a version that has it.
+// PutSchema stores a schema whose id is new or retired. The caller must add a version of s.Subject that has it.
 func (t *Tx) PutSchema(s *Schema) {
 	t.entries.setJSON(schemaKey(s.ID), s)
 	for _, key := range s.indexKeys() {
@@ -150,13 +156,20 @@ func (t *Tx) PutVersion(v Version) {
 func (t *Tx) RemoveVersion(v Version) {
 	t.entries.set(versionKey(v.Subject, v.Number), nil)
 	t.entries.set(useKey(v), nil)
-	for range t.Uses(v.ID, "") {
+	t.entries.setJSON(removalsKey, t.Removals()+1)
+	s := t.Schema(v.ID)
+	if s == nil {
 		return
 	}
-	if s := t.Schema(v.ID); s != nil {
-		for _, key := range s.indexKeys() {
-			t.entries.set(key, nil)
+	for other := range t.Uses(v.ID, "") {
+		if s.Subject == v.Subject {
+			s.Subject = other.Subject
+			t.entries.setJSON(schemaKey(s.ID), s)
 		}
-		t.entries.setJSON(schemaKey(s.ID), Schema{GUID: s.GUID, Hashes: s.Hashes, IsRetired: true})
+		return
 	}
+	for _, key := range s.indexKeys() {
+		t.entries.set(key, nil)
+	}
+	t.entries.setJSON(schemaKey(s.ID), Schema{GUID: s.GUID, Hashes: s.Hashes, IsRetired: true})
 }
