@@ -14,13 +14,13 @@ import (
 
 // node is one process of a kraftgo cluster.
 type node struct {
-	id             int32
-	client, gossip string // addresses of the listeners, HOST:PORT
-	dir, log       string // data directory, and the file for the standard error output
-	cmd            *exec.Cmd
+	id                       int32
+	client, gossip, registry string // addresses of the listeners, HOST:PORT
+	dir, log                 string // data directory, and the file for the standard error output
+	cmd                      *exec.Cmd
 }
 
-var nodeReady = regexp.MustCompile(`broker=(\d+) client=(\S+) internal=\S+ gossip=(\S+)`)
+var nodeReady = regexp.MustCompile(`broker=(\d+) client=(\S+) internal=\S+ gossip=(\S+) admin=\S+(?: registry=(\S+))?`)
 
 // start starts the node's process, and waits until it prints its ready line. The first of args is
 // the command, such as init or join.
@@ -45,7 +45,7 @@ func (n *node) start(binary string, args ...string) error {
 		return errors.Join(fmt.Errorf("kraftgo is not ready: %q, see %s", line, n.log), err, n.cmd.Process.Kill())
 	}
 	id, err := strconv.ParseInt(m[1], 10, 32)
-	n.id, n.client, n.gossip = int32(id), m[2], m[3]
+	n.id, n.client, n.gossip, n.registry = int32(id), m[2], m[3], m[4]
 	return err
 }
 

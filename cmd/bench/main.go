@@ -24,6 +24,7 @@
 //	bench mirror                 a mirror from Kafka beside MirrorMaker 2: rate, CPU and delay; many idle partitions; a cut-over
 //	bench backup                 what a backup costs producers; the rate and memory of a backup and a restore
 //	bench tiering                reads of tiered records, also beside Kafka; start and failover with many
+//	bench schemas                lookups, registrations and failover of the schema registry; the cost of validating records
 //	bench overhead               CPU for a record, beside a loop that only checks, appends and answers (bench bare-loop)
 //	bench footprint              start-up times, idle memory and binary size of kraftgo
 //
@@ -52,11 +53,11 @@ import (
 func main() {
 	commands := map[string]func([]string) error{
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand, "groups": groupsCommand,
-		"shares": sharesCommand, "overhead": overheadCommand, "console": consoleCommand, "mirror": mirrorCommand, "backup": backupCommand, "tiering": tieringCommand, "bare-loop": bareLoopCommand,
+		"shares": sharesCommand, "overhead": overheadCommand, "console": consoleCommand, "mirror": mirrorCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand, "bare-loop": bareLoopCommand,
 		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror|backup|tiering [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror|backup|tiering|schemas [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

@@ -184,7 +184,7 @@ var allowedImports = map[string]string{
 	"cluster/schemas/internal/judge":      "cluster/schemas/internal/jsontext cluster/schemas/schema",
 	"cluster/schemas/internal/schematest": "cluster/schemas/schema",
 
-	"cmd/bench": "storage/bucket/store storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys",
+	"cmd/bench": "wire wire/batch storage/bucket/store storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
 		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
 		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
