@@ -85,7 +85,9 @@ func TestLabChartWithNodePortsAndMonitoring(t *testing.T) {
 		curl --fail --silent --cacert ca.crt --user "$(value events-metrics username):$(value events-metrics password)" https://events.default.svc:9644/metrics \
 			--connect-to "::$(kubectl get pod events-1 -o 'jsonpath={.status.podIP}'):9644" | grep -c '^kraftgo_'
 		curl --fail --silent --location --cacert ca.crt https://events-console:9644/ | grep -c password
-		curl --fail --silent --location --insecure --header 'Host: events.example.com' https://events-0:9644/login | grep -c password`)
+		curl --fail --silent --location --insecure --header 'Host: events.example.com' https://events-0:9644/login | grep -c password
+		curl --fail --silent --cacert ca.crt --user "admin:$(value events-password password)" https://events:9681/subjects/orders-value/versions --data '{"schema":"\"int\""}' | grep '"id":1'
+		curl --silent --cacert ca.crt https://events:9681/schemas/ids/1 | grep '"error_code":401'`)
 	l.must(t, roundTrip("$(kubectl get pod events-2 -o 'jsonpath={.status.hostIP}'):30092 --command-config admin.properties"))
 	writeText(t, l.dir, "all.yaml", allValues)
 	l.must(t, l.helm("template", "all", "--values all.yaml")+" | kubectl apply --dry-run=server --validate=strict -f -")

@@ -78,7 +78,7 @@ func TestComposeFile(t *testing.T) {
 			t.Errorf("%s: settings with the notes %q and the error %v, want neither", name, notes, err)
 		}
 		_, outside, _ := strings.Cut(settings["advertised.listeners"], "OUTSIDE://localhost:")
-		if want := fmt.Sprintf("127.0.0.1:%[1]s:%[1]s", outside); outside == "" || !slices.Equal(s.Ports, []string{want}) || !strings.HasSuffix(settings["listeners"], ":"+outside) {
+		if want := fmt.Sprintf("127.0.0.1:%[1]s:%[1]s", outside); outside == "" || !slices.Equal(s.Ports, []string{want, "127.0.0.1:" + outside[:1] + "9681" + settings["registry.listener"]}) || !strings.HasSuffix(settings["listeners"], ":"+outside) {
 			t.Errorf("%s publishes %v, listens at %s, and tells clients %s; want the same port in all three", name, s.Ports, settings["listeners"], settings["advertised.listeners"])
 		}
 		volume, path, _ := strings.Cut(s.Volumes[0], ":")

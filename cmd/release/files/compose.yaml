@@ -5,7 +5,8 @@
 #   docker compose up --detach --wait
 #   kraftgo topic list -b localhost:19092,localhost:29092,localhost:39092
 #
-# Containers in this network connect to kraftgo-1:9092. Clients need no login, so the ports are open to
+# Containers in this network connect to kraftgo-1:9092, and to the schema registry at http://kraftgo-1:9681,
+# which this machine reaches at http://localhost:19681. Clients need no login, so the ports are open to
 # this machine alone.
 name: kraftgo
 
@@ -24,6 +25,8 @@ x-environment: &environment
   KRAFTGO_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT
   KRAFTGO_DEFAULT_REPLICATION_FACTOR: "3"
   KRAFTGO_MIN_INSYNC_REPLICAS: "2"
+  KRAFTGO_REGISTRY_LISTENER: ":9681"
+  KRAFTGO_CONSOLE_REMOTE_ANONYMOUS_ENABLE: "true" # also for the schema registry
 
 services:
   kraftgo-1:
@@ -34,7 +37,7 @@ services:
       <<: *environment
       KRAFTGO_LISTENERS: INSIDE://:9092,OUTSIDE://:19092
       KRAFTGO_ADVERTISED_LISTENERS: INSIDE://kraftgo-1:9092,OUTSIDE://localhost:19092
-    ports: ["127.0.0.1:19092:19092"]
+    ports: ["127.0.0.1:19092:19092", "127.0.0.1:19681:9681"]
     volumes: ["kraftgo-1:/data"]
   kraftgo-2:
     <<: *node
@@ -44,7 +47,7 @@ services:
       <<: *environment
       KRAFTGO_LISTENERS: INSIDE://:9092,OUTSIDE://:29092
       KRAFTGO_ADVERTISED_LISTENERS: INSIDE://kraftgo-2:9092,OUTSIDE://localhost:29092
-    ports: ["127.0.0.1:29092:29092"]
+    ports: ["127.0.0.1:29092:29092", "127.0.0.1:29681:9681"]
     volumes: ["kraftgo-2:/data"]
   kraftgo-3:
     <<: *node
@@ -54,7 +57,7 @@ services:
       <<: *environment
       KRAFTGO_LISTENERS: INSIDE://:9092,OUTSIDE://:39092
       KRAFTGO_ADVERTISED_LISTENERS: INSIDE://kraftgo-3:9092,OUTSIDE://localhost:39092
-    ports: ["127.0.0.1:39092:39092"]
+    ports: ["127.0.0.1:39092:39092", "127.0.0.1:39681:9681"]
     volumes: ["kraftgo-3:/data"]
 
 secrets:

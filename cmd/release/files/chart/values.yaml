@@ -87,6 +87,9 @@ outside:
     first: 30090 # of pod 0; each further pod has the next one
     host: "" # a name by which clients reach any machine. "": the address of the pod's machine
 
+registry:
+  enabled: true # the schema registry, at port 9681 of the Service for clients
+
 console:
   service:
     enabled: false
@@ -115,7 +118,7 @@ monitoring:
 # Only nodes reach the ports between nodes. The lists have peers, as in the "from" of a NetworkPolicy.
 networkPolicy:
   enabled: false
-  clients: [{podSelector: {}}] # who reaches port 9092: all pods of the namespace
+  clients: [{podSelector: {}}] # who reaches port 9092 and the schema registry: all pods of the namespace
   admin: [{podSelector: {}}] # who reaches the console and the metrics
 
 # For the pods of the nodes.

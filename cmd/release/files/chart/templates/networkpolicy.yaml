@@ -17,7 +17,7 @@ spec:
         {{- range $policy.clients }}
         - {{ toJson . }}
         {{- end }}
-      ports: [{port: 9092}]
+      ports: [{port: 9092}{{ if .Values.registry.enabled }}, {port: 9681}{{ end }}]
     {{- /* A rule without peers would admit everybody. */}}
     {{- with $policy.admin }}
     - from: {{ toJson . }}

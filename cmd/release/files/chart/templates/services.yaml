@@ -9,6 +9,9 @@ spec:
     {{- include "kraftgo.nodeLabels" . | nindent 4 }}
   ports:
     - {name: clients, port: 9092}
+    {{- if .Values.registry.enabled }}
+    - {name: registry, port: 9681, appProtocol: {{ ternary "https" "http" .Values.secure }}}
+    {{- end }}
 ---
 # The name stands for all pods. Nodes find each other by it before they are ready.
 apiVersion: v1

@@ -8,7 +8,7 @@
 {{- fail (printf "name: %q cannot name a Service. Set name to at most 40 small letters, digits and hyphens, with a letter first" $name) }}
 {{- end }}
 {{- range $setting, $_ := $v.settings }}
-{{- if regexMatch "^((advertised\\.)?listeners|advertised\\.domain|listener\\.security\\.protocol\\.map|(internal|gossip|admin)\\.(advertised\\.)?listener|(broker|node)\\.id|data\\.dir|log\\.dirs?|cluster\\.(seeds|secret.*|admin\\..*|authority\\..*|pod\\..*))$" $setting }}
+{{- if regexMatch "^((advertised\\.)?listeners|advertised\\.domain|listener\\.security\\.protocol\\.map|(internal|gossip|admin|registry)\\.(advertised\\.)?listener|(broker|node)\\.id|data\\.dir|log\\.dirs?|cluster\\.(seeds|secret.*|admin\\..*|authority\\..*|pod\\..*))$" $setting }}
 {{- fail (printf "settings: the chart sets %s itself. Remove it, and use the values outside, storage and secrets" $setting) }}
 {{- end }}
 {{- end }}

@@ -108,6 +108,7 @@ spec:
             - --set=listener.name.outside.ssl.keystore.location=/secrets/outside
             {{- end }}
             {{- end }}
+            - --registry={{ ternary ":9681" "none" $v.registry.enabled }}
             - --set=console.hosts={{ append $names $v.console.ingress.host | compact | join "," }}
             - --set=min.insync.replicas={{ ge (int $v.replicas) 3 | ternary 2 1 }}
             {{- with $v.storage.extra }}
@@ -153,6 +154,9 @@ spec:
             - {name: outside, containerPort: 9095}
             {{- end }}
             - {name: admin, containerPort: 9644}
+            {{- if $v.registry.enabled }}
+            - {name: registry, containerPort: 9681}
+            {{- end }}
           # A node may wait for the others, or read a long log, before it serves. It has an hour.
           # A restore may take longer: /healthz answers while it runs.
           startupProbe:
