@@ -31,7 +31,7 @@ func TestManualRunsAsTyped(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
 	files := map[string]string{"README": "../../README.md"}
-	for _, name := range []string{"tutorial", "transactions", "queues", "production", "backup", "tiering", "security", "securing", "certificates", "kafka-migration", "mirrors", "apply"} {
+	for _, name := range []string{"tutorial", "transactions", "queues", "schemas", "production", "backup", "tiering", "security", "securing", "certificates", "kafka-migration", "mirrors", "apply"} {
 		files[name] = "../../cmd/kraftgo/manual/" + name + ".md"
 	}
 	for name, file := range files {
