@@ -125,11 +125,11 @@ func floatBits(k kind) int {
 }
 
 func (e *encoder) float(n *node, v jsontext.Value) *judge.Fault {
-	f, ok := quotedFloat(v)
+	f, ok := quotedFloat(v, &e.budget)
 	ok = ok && (e.isDefault || math.IsNaN(f) || math.IsInf(f, 0))
 	if v.Kind() == jsontext.Number {
 		var err error
-		f, err = strconv.ParseFloat(string(v.Raw()), floatBits(n.kind))
+		f, err = parseFloat(string(v.Raw()), floatBits(n.kind), &e.budget)
 		ok = err == nil || e.isDefault
 	}
 	switch {
@@ -273,7 +273,7 @@ func (e *encoder) union(n *node, v jsontext.Value) (deepest *judge.Fault) {
 			if !e.budget.Spend(valueSteps) {
 				return gaveUp()
 			}
-			if rounds(b, v) == mayRound && try(i, v) {
+			if e.rounds(b, v) == mayRound && try(i, v) {
 				return nil
 			}
 		}
@@ -285,11 +285,11 @@ func (e *encoder) union(n *node, v jsontext.Value) (deepest *judge.Fault) {
 }
 
 // rounds reports whether v is a number that the type n would round.
-func rounds(n *node, v jsontext.Value) bool {
+func (e *encoder) rounds(n *node, v jsontext.Value) bool {
 	if v.Kind() != jsontext.Number || n.kind != kindFloat && n.kind != kindDouble {
 		return false
 	}
-	f, err := strconv.ParseFloat(string(v.Raw()), floatBits(n.kind))
+	f, err := parseFloat(string(v.Raw()), floatBits(n.kind), &e.budget)
 	if err != nil {
 		return true
 	}

@@ -190,6 +190,7 @@ func hostilePairs() []hostilePair {
 		{"union of twins", twins("a"), twins("a"), "too large"},
 		{"ring", ring(6000), ring(6001), "too large"},
 		{"long namespace", longNamespace, `"int"`, "too large"},
+		{"tiny numbers", `{"type":"int","x":[` + list(100_000, `1e-323`) + `]}`, `"int"`, "too large"},
 		{"many unions", `[` + list(330_000, `[]`) + `]`, `"int"`, "a union cannot be a branch"},
 	}
 }

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/schemas/internal/jsontext"
+	"github.com/kraftgo/kraftgo/cluster/schemas/internal/judge"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
 
@@ -26,6 +28,7 @@ const (
 
 type printer struct {
 	form    form
+	budget  *judge.Budget
 	style   jsontext.Style
 	named   map[string]*node
 	defined map[*node]bool
@@ -37,8 +40,11 @@ type printer struct {
 // print returns an error if the result could not be parsed again. It can be longer than the source
 // since names are qualified, and deeper since definitions move to the first use.
 func (p *parser) print(n *node, f form) (string, error) {
-	w := printer{form: f, style: jsontext.Style{SortKeys: f != formPlain, AppendNumber: appendJavaNumber}, named: p.named, defined: map[*node]bool{}}
-	w.node(n, "")
+	w := printer{form: f, budget: &p.budget, named: p.named, defined: map[*node]bool{}}
+	w.style = jsontext.Style{SortKeys: f != formPlain, AppendNumber: w.appendJavaNumber}
+	if w.node(n, ""); p.budget.Err() != nil {
+		return "", p.budget.Err()
+	}
 	if w.isCut || len(w.out) > schema.MaxTextBytes || new(jsontext.Document).Parse(w.out) != nil {
 		return "", fmt.Errorf("%w: its printed form has more than %d bytes, or is nested more than %d deep", schema.ErrTooLarge, schema.MaxTextBytes, schema.MaxDepth)
 	}
@@ -168,7 +174,7 @@ func (w *printer) field(f *field, namespace string) {
 	w.doc(f.doc)
 	if f.defaultValue.Exists() {
 		w.key("default")
-		if number, ok := quotedFloat(f.defaultValue); ok && (f.node.kind == kindFloat || f.node.kind == kindDouble) {
+		if number, ok := quotedFloat(f.defaultValue, w.budget); ok && (f.node.kind == kindFloat || f.node.kind == kindDouble) {
 			w.out = appendJavaDouble(w.out, number)
 		} else {
 			w.out = w.style.Append(w.out, f.defaultValue)
@@ -208,26 +214,45 @@ func (w *printer) properties(properties []jsontext.Member) {
 	}
 }
 
+// parseFloat counts the work for a number at the edge of the range, which takes strconv several
+// hundred times as long as others.
+func parseFloat(text string, bits int, budget *judge.Budget) (float64, error) {
+	if err := budget.Err(); err != nil {
+		return 0, err
+	}
+	f, err := strconv.ParseFloat(text, bits)
+	smallest := 1e-300
+	if bits == 32 {
+		smallest = 1e-37
+	}
+	if err != nil || math.Abs(f) < smallest && strings.ContainsAny(text, "123456789") {
+		budget.Spend(8 << 10)
+	}
+	return f, err
+}
+
 // quotedFloat reads a string that has a number, NaN or an infinity.
-func quotedFloat(v jsontext.Value) (float64, bool) {
+func quotedFloat(v jsontext.Value, budget *judge.Budget) (float64, bool) {
 	text := v.Text()
-	if text != "NaN" && text != "Infinity" && text != "-Infinity" && strings.Trim(text, "0123456789+-.eE") != "" {
+	if !quotedFloatText.MatchString(text) {
 		return 0, false
 	}
-	f, err := strconv.ParseFloat(text, 64)
+	f, err := parseFloat(text, 64, budget)
 	return f, err == nil
 }
 
+var quotedFloatText = regexp.MustCompile(`^(NaN|-?Infinity|[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?)$`)
+
 // appendJavaNumber prints a number as Java does after reading it: an integer with all its digits,
 // and any other number as a double.
-func appendJavaNumber(dst, text []byte) []byte {
+func (w *printer) appendJavaNumber(dst, text []byte) []byte {
 	if string(text) == "-0" {
 		return append(dst, '0')
 	}
 	if !bytes.ContainsAny(text, ".eE") {
 		return append(dst, text...)
 	}
-	f, _ := strconv.ParseFloat(string(text), 64) // out of range is an infinity
+	f, _ := parseFloat(string(text), 64, w.budget) // out of range is an infinity
 	return appendJavaDouble(dst, f)
 }
 

@@ -182,7 +182,7 @@ func (c *checker) prove(r *node, t term, at *judge.Place) bool {
 
 // excludes shows that no value of t matches n.
 func (c *checker) excludes(t term, n *node) bool {
-	return t.types&^n.excluded == 0 || c.prove(never, c.and(t, n), nil)
+	return t.types&^n.excluded == 0 || c.lacksTag(t, n) || c.prove(never, c.and(t, n), nil)
 }
 
 // proveValues shows that r accepts those of some values that belong to t.
@@ -406,7 +406,7 @@ func (c *checker) holdsCombinations(r *node, t term, at *judge.Place) bool {
 func (c *checker) holdsAlternatives(alternatives []*node, isOneOf bool, t term, at *judge.Place) bool {
 	match := slices.IndexFunc(alternatives, func(n *node) bool { return c.hasSame(t, n) })
 	if match < 0 {
-		match = slices.IndexFunc(alternatives, func(n *node) bool { return c.holds(n, t, nil) })
+		match = slices.IndexFunc(alternatives, func(n *node) bool { return !c.lacksTag(t, n) && c.holds(n, t, nil) })
 	}
 	if match < 0 {
 		return at != nil && c.reportAlternatives(alternatives, t, at)

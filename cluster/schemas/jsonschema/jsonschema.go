@@ -100,6 +100,7 @@ type node struct {
 	properties            []property // sorted by name
 	propertyIndexes       map[string]int
 	requiredCount         int
+	tags                  []tag
 	patternProperties     []patternProperty // sorted by pattern
 	additionalProperties  *node
 	propertyNames         *node
@@ -129,6 +130,12 @@ type property struct {
 	node       *node // nil unless the keyword properties has the name
 	isRequired bool
 	dependent  *node // what the object must match if it has the property, or nil
+}
+
+// tag is a required property that can have only one value.
+type tag struct {
+	name  string
+	value digest
 }
 
 type patternProperty struct {
@@ -178,6 +185,11 @@ func (s span) intersect(other span) span {
 type valueSet struct {
 	list    []jsontext.Value
 	digests map[digest]struct{}
+}
+
+func (s *valueSet) has(value digest) bool {
+	_, ok := s.digests[value]
+	return ok
 }
 
 // dynamicReference is a $dynamicRef or $recursiveRef with several possible targets.

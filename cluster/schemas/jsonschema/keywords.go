@@ -158,7 +158,7 @@ func (k *keywords) readValues() {
 	}
 	for _, v := range list.Items() {
 		d := digestValue(v, &k.buffer)
-		if _, isRepeated := set.digests[d]; !isRepeated && (!constant.Exists() || d == only) {
+		if !set.has(d) && (!constant.Exists() || d == only) {
 			set.list, set.digests[d] = append(set.list, v), struct{}{}
 		}
 	}

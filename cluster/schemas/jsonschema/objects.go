@@ -113,7 +113,7 @@ func (c *checker) holdsOtherProperties(r *node, t term, at *judge.Place) bool {
 	// An additional property matches none of the reader's patterns.
 	options := func(w *node) (options []*node) {
 		for _, other := range w.patternProperties {
-			if !slices.ContainsFunc(r.patternProperties, func(p patternProperty) bool { return c.samePattern(p.pattern, other.pattern) }) {
+			if c.budget.Err() == nil && !slices.ContainsFunc(r.patternProperties, func(p patternProperty) bool { return c.samePattern(p.pattern, other.pattern) }) {
 				options = append(options, other.node)
 			}
 		}

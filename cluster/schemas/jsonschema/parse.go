@@ -166,6 +166,7 @@ func (p *parser) link() error {
 		for slot := range w.node.subschemas() {
 			unwrap(slot)
 		}
+		w.node.findTags()
 	}
 	const outlineLevels = 3
 	outlines := make([]digest, len(p.written))
@@ -181,6 +182,16 @@ func (p *parser) link() error {
 		}
 	}
 	return nil
+}
+
+func (n *node) findTags() {
+	for _, p := range n.properties {
+		if p.isRequired && p.node != nil && p.node.values != nil && len(p.node.values.digests) == 1 {
+			for value := range p.node.values.digests {
+				n.tags = append(n.tags, tag{p.name, value})
+			}
+		}
+	}
 }
 
 // endless is the depth of a node on a cycle.

@@ -173,6 +173,9 @@ func hostilePairs() []hostilePair {
 	patterns := func(n int, pattern string) string {
 		return `{"allOf":[` + list(n, `{"pattern":"`+pattern+`<i>"}`) + `]}`
 	}
+	closings := func(rest string) string {
+		return in(draft2020, `{"allOf":[`+list(3000, `{"$ref":"#/$defs/a","unevaluatedProperties":`+rest+`}`)+`],"$defs":{"a":{"properties":{`+list(2000, `"p<i>":{}`)+`}}}}`)
+	}
 	return []hostilePair{
 		{"deep", schematest.Nest(199, `{"items":`, integer, `}`), schematest.Nest(199, `{"items":`, number, `}`), "number with a fraction"},
 		{"doubling properties", chain(1000, `{"properties":{"a":NEXT,"b":NEXT}}`, integer), chain(1000, `{"properties":{"a":NEXT,"b":NEXT}}`, number), "number with a fraction"},
@@ -183,7 +186,8 @@ func hostilePairs() []hostilePair {
 		{"rings", ring(3000, ""), ring(3001, `,"type":"array"`), "too large"},
 		{"huge enum", enum(100_000), enum(100_001), `the value "v100000"`},
 		{"huge object", properties(number), properties(integer), "compatible"},
-		{"300 events", events(301, "number"), events(300, "integer"), "compatible"},
+		{"1000 events", events(1001, "number"), events(1000, "integer"), "compatible"},
+		{"many closings", closings("false"), closings("true"), "too large"},
 		{"7000 events", events(7001, "number"), events(7000, "integer"), "too large"},
 		{"many subschemas", `{"allOf":[` + list(340_000, `{}`) + `]}`, integer, "too large"},
 		{"wide allOf", `{"allOf":[` + list(40_000, `{"minimum":<i>}`) + `]}`, `{"allOf":[` + list(40_000, `{"minimum":<j>}`) + `]}`, "too large"},

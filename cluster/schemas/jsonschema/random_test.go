@@ -89,6 +89,9 @@ func (g *generator) addKeyword(s site, kind string, depth int) {
 	if name == "dependencies" && g.draft >= draft2019 {
 		return // validators disagree on whether it still counts
 	}
+	if name == "unevaluatedItems" && g.draft == draft2019 {
+		return // Python lets contains evaluate items in this draft, which only 2020-12 does
+	}
 	switch name {
 	case "type":
 		value = some(g, 3, types)
@@ -215,9 +218,9 @@ func (g *generator) value(schema any, depth int) any {
 	case kind == "boolean":
 		return g.oneIn(2)
 	case kind == "integer" || kind == "number":
-		return pick(g, numbers...)
+		return pick(g, pick(g, numbers...), pick(g, numbers...), pick[any](g, -6, -2.5, -1, 0.125, 5, 10.5, 12))
 	case kind == "string":
-		return pick(g, texts...)
+		return pick(g, pick(g, texts...), pick(g, texts...), pick[any](g, "x", "y", "xy", "y1b", "abca", "xy12"))
 	case kind == "array":
 		items := []any{}
 		for i := range g.IntN(4) * min(depth, 1) {

@@ -247,7 +247,7 @@ func (p *parser) readReference(n *node, ref jsontext.Value, isDynamic bool) erro
 		return err
 	}
 	if isDynamic {
-		p.budget.Spend(target.value.Len())
+		p.budget.Spend(8 * target.value.Len())
 		if name, ok := dynamicAnchor(target); ok && name == fragment && len(p.dynamicAnchors[name]) > 1 {
 			n.dynamic, p.hasDynamic = &dynamicReference{p.nodeAt(target), p.dynamicTargets(name)}, true
 			return nil

@@ -1,7 +1,6 @@
 package jsonschema
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 
@@ -94,7 +93,7 @@ func (c *checker) mayApply(n *node) []*node {
 func (c *checker) closings(n *node, evaluators []*node, isLoose bool) (closings []*node) {
 	object, array := &node{additionalProperties: n.unevaluatedProperties}, &node{items: n.unevaluatedItems}
 	for _, e := range evaluators {
-		if !c.budget.Spend(termSteps * (len(e.properties) + len(e.patternProperties) + len(e.prefixItems))) {
+		if !c.budget.Spend(claimSteps * (len(e.properties) + len(e.patternProperties) + len(e.prefixItems))) {
 			return nil
 		}
 		if e.additionalProperties != nil || e != n && e.unevaluatedProperties != nil {
@@ -334,7 +333,7 @@ func (c *checker) contradicts(t term) bool {
 	case typeArray:
 		count := t.itemCount()
 		for i := range int(min(count.min, int64(t.prefixLength()+1))) {
-			if c.covers(never, t.item(i), nil) || c.budget.Err() != nil {
+			if !c.budget.Spend(len(t.nodes)) || c.covers(never, t.item(i), nil) {
 				return true
 			}
 		}
@@ -343,31 +342,36 @@ func (c *checker) contradicts(t term) bool {
 	return c.lacksRequired(t) || c.propertyCount(t).isEmpty()
 }
 
-// lacksRequired reports whether t has a required property that can have no value. It looks at those
-// with an enum first, since they commonly tell alternatives apart.
+// lacksRequired reports whether t has a required property that can have no value.
 func (c *checker) lacksRequired(t term) bool {
-	for _, wantsEnum := range []bool{true, false} {
-		for _, n := range t.nodes {
-			if n.requiredCount == 0 || !c.budget.Spend(len(n.properties)/4) {
-				continue
-			}
-			for _, p := range n.properties {
-				if p.isRequired && (cmp.Or(p.node, always).values != nil) == wantsEnum && c.excludeEachOther(c.property(t, p.name)) {
-					return true
-				}
+	for _, n := range t.nodes {
+		if n.requiredCount == 0 || !c.budget.Spend(len(n.properties)/4) {
+			continue
+		}
+		for _, p := range n.properties {
+			if p.isRequired && (c.covers(never, c.property(t, p.name), nil) || c.budget.Err() != nil) {
+				return true
 			}
 		}
 	}
 	return false
 }
 
-// excludeEachOther reports whether no value matches all nodes. Two different constants are found
-// without a claim, since a oneOf compares each of its alternatives with each other.
-func (c *checker) excludeEachOther(nodes []*node) bool {
-	if len(nodes) == 2 && nodes[0].values != nil && nodes[1].values != nil && len(nodes[0].values.list) == 1 {
-		if _, ok := nodes[1].values.digests[c.validator.digest(nodes[0].values.list[0])]; !ok {
-			return true
+// lacksTag reports whether t has only objects, which lack a constant that n requires. That is the usual
+// way to tell alternatives apart. It must be cheap, since a oneOf compares each with each other.
+func (c *checker) lacksTag(t term, n *node) bool {
+	if t.types != typeObject {
+		return false
+	}
+	for _, tag := range n.tags {
+		for _, w := range t.nodes {
+			if !c.spendOn(tag.name) {
+				return false
+			}
+			if p := w.property(tag.name).node; p != nil && p.values != nil && !p.values.has(tag.value) {
+				return true
+			}
 		}
 	}
-	return c.covers(never, nodes, nil)
+	return false
 }

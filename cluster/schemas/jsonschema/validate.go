@@ -254,10 +254,8 @@ func (v *validator) checkValue(n *node, x jsontext.Value, at visit) verdict {
 			return fmt.Sprintf("the value is %s, and must be of type %s", describe(x), typeAny&^n.excluded)
 		})
 	}
-	if n.values != nil {
-		if _, ok := n.values.digests[v.digest(x)]; !ok {
-			return v.refuse(at, func() string { return `the value is not among those of "enum" or "const"` })
-		}
+	if n.values != nil && !n.values.has(v.digest(x)) {
+		return v.refuse(at, func() string { return `the value is not among those of "enum" or "const"` })
 	}
 	switch t {
 	case typeInteger, typeFraction:

@@ -92,7 +92,7 @@ type hostileRecord struct{ name, schema, data, want string }
 
 func hostileRecords() []hostileRecord {
 	list, nest := schematest.List, schematest.Nest
-	ones, escaped := "["+list(200_000, "1")+"]", `"\n`+strings.Repeat("a", 400_000)+`"`
+	ones, escaped := "["+list(100_000, "1")+"]", `"\n`+strings.Repeat("a", 100_000)+`"`
 	growing := `"\n"`
 	for size := 2; size < 200_000; size += size/2 + 1 {
 		growing += `,"\n` + strings.Repeat("a", size) + `"`

@@ -101,42 +101,53 @@ func (v *Verdicts[Claim]) Decide(claim Claim, decide func() bool) bool {
 type Place struct {
 	parent          *Place
 	separator, name string
+	depth           int
+	// head is the last of the steps that are kept at the start of a long path, or nil in a short one.
+	head *Place
 }
+
+// keptSteps is how many steps are printed at each end of a long path.
+const keptSteps = 10
 
 // Root returns the start of a path.
-func Root(name string) *Place { return &Place{name: name} }
+func Root(name string) *Place { return &Place{name: name, depth: 1} }
+
+func (p *Place) step(separator, name string) *Place {
+	if p == nil {
+		return nil
+	}
+	next := &Place{p, separator, name, p.depth + 1, p.head}
+	if p.depth == keptSteps {
+		next.head = p
+	}
+	return next
+}
 
 // Field returns the place of a field of p.
-func (p *Place) Field(name string) *Place {
-	if p == nil {
-		return nil
-	}
-	return &Place{p, ".", name}
-}
+func (p *Place) Field(name string) *Place { return p.step(".", name) }
 
 // Inside returns p with a suffix, such as "[]".
-func (p *Place) Inside(suffix string) *Place {
-	if p == nil {
-		return nil
-	}
-	return &Place{p, "", suffix}
-}
+func (p *Place) Inside(suffix string) *Place { return p.step("", suffix) }
 
-// String returns the path.
+// String returns the path. Its time does not depend on the depth.
 func (p *Place) String() string {
 	var steps []string
 	for ; p != nil; p = p.parent {
+		if len(steps) == keptSteps && p.depth > keptSteps+1 {
+			steps, p = append(steps, gap), p.head
+		}
 		steps = append(steps, p.separator+jsontext.Shorten(p.name))
 	}
 	return joinBackwards(steps)
 }
 
-// joinBackwards joins the steps of a path from the last to the first. It leaves out the middle of a
-// long path.
+// gap stands for the middle of a long path.
+const gap = "(...)"
+
+// joinBackwards joins the steps of a path from the last to the first.
 func joinBackwards(steps []string) string {
-	const kept = 10
-	if slices.Reverse(steps); len(steps) > 2*kept+1 {
-		steps = slices.Concat(steps[:kept], []string{"(...)"}, steps[len(steps)-kept:])
+	if slices.Reverse(steps); len(steps) > 2*keptSteps+1 {
+		steps = slices.Concat(steps[:keptSteps], []string{gap}, steps[len(steps)-keptSteps:])
 	}
 	return strings.Join(steps, "")
 }

@@ -25,6 +25,18 @@ func TestAVerdictDoesNotOutliveItsAssumption(t *testing.T) {
 	}
 }
 
+func TestALongPathLosesItsMiddle(t *testing.T) {
+	place, fault := Root("$"), Faultf("bad")
+	for i := range 26 {
+		place = place.Field(string(rune('a' + i)))
+		fault.InField(string(rune('z' - i)))
+	}
+	const want = "$.a.b.c.d.e.f.g.h.i(...).q.r.s.t.u.v.w.x.y.z"
+	if got := fault.In("$").Error(); place.String() != want || got != want+": bad" {
+		t.Errorf("got %s and %s; want %s in both", place, got, want)
+	}
+}
+
 func TestABudgetEnds(t *testing.T) {
 	b := NewBudget(t.Context(), "counting", 100, 1)
 	if !b.Spend(100) || b.Spend(1) || b.Spend(0) || !errors.Is(b.Err(), schema.ErrTooLarge) {
