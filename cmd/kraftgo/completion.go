@@ -46,7 +46,7 @@ func completionCommand() *cli.Command {
 func completeCommand() *cli.Command {
 	return &cli.Command{
 		Name: "__complete", Hidden: true, UsageText: "kraftgo __complete -- WORD...",
-		Flags: connectionFlags(), // so that __complete reads their environment variables
+		Flags: registryFlags(), // so that __complete reads their environment variables
 		Action: func(c *cli.Context) error {
 			for _, candidate := range complete(c, c.Args().Slice()) {
 				// A shell would print such a name as it is, and split it at line ends.
@@ -66,11 +66,13 @@ var flagValues = map[string][]string{
 	"state":     strings.Fields(strings.ToLower(joinStates(" "))),
 	"mechanism": {"scram-sha-256", "scram-sha-512", "both"},
 	"only":      {"topics", "groups", "users", "acls", "quotas"},
+	"type":      {"avro", "protobuf", "json"},
+	"level":     {"none", "backward", "forward", "full", "backward_transitive", "forward_transitive", "full_transitive"},
 	"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"},
 }
 
 // argumentKinds has, for each command that takes names as arguments, the kind of these names:
-// topics, groups, transactional ids, mirrors, shells, pages of the manual or profiles.
+// topics, groups, transactional ids, mirrors, subjects, shells, pages of the manual or profiles.
 var argumentKinds = map[string]string{
 	"topic describe": "topic", "topic alter": "topic", "topic delete": "topic", "topic copy": "topic", "topic compare": "topic", "topic trim": "topic", "topic elect": "topic", "produce": "topic", "consume": "topic",
 	"group describe": "group", "group reset": "group", "group delete": "group", "group export": "group", "group dead-letters": "group", "group resend": "group",
@@ -79,6 +81,7 @@ var argumentKinds = map[string]string{
 	"txn describe": "transactional-id", "txn abort": "transactional-id", "txn hanging": "topic",
 	"mirror alter": "mirror", "mirror status": "mirror", "mirror pause": "mirror", "mirror resume": "mirror", "mirror verify": "mirror",
 	"mirror cutover": "mirror", "mirror failover": "mirror", "mirror delete": "mirror",
+	"schema show": "subject", "schema diff": "subject", "schema delete": "subject", "schema level": "subject or level", "schema mode": "subject or mode",
 	"profile set": "profile", "profile show": "profile", "profile use": "profile", "profile remove": "profile",
 }
 
@@ -148,8 +151,18 @@ func valuesOf(c *cli.Context, name string, given map[string]bool, path []string)
 		return []string{"bash", "fish", "zsh"}
 	case "page":
 		return manualPages
-	case "topic", "group", "transactional-id", "mirror":
+	case "topic", "group", "transactional-id", "mirror", "subject":
 		return fetchNames(c, name, given)
+	case "key-subject":
+		return fetchNames(c, "subject", given)
+	case "subject or level":
+		return append(fetchNames(c, "subject", given), flagValues["level"]...)
+	case "subject or mode":
+		return append(fetchNames(c, "subject", given), strings.Fields(strings.ToLower(strings.Join(schemaModes, " ")))...)
+	case "type", "level":
+		if len(path) == 0 || path[0] != "schema" {
+			return nil
+		}
 	case "share":
 		return fetchNames(c, "group", given)
 	case "to-topic", "dead-letter-topic":
@@ -162,7 +175,7 @@ func valuesOf(c *cli.Context, name string, given map[string]bool, path []string)
 		names, _ := profiles.names() // none if there is an error
 		return names
 	case "from":
-		if len(path) > 0 && path[0] == "mirror" { // an address, and no place in a log
+		if len(path) > 0 && (path[0] == "mirror" || path[0] == "schema") { // an address, and no place in a log
 			return nil
 		}
 	case "format", "output":
@@ -177,8 +190,8 @@ func valuesOf(c *cli.Context, name string, given map[string]bool, path []string)
 	return flagValues[name]
 }
 
-// fetchNames asks a broker for the names of all topics, groups, transactional ids or mirrors: the parameter
-// kind is topic, group, transactional-id or mirror. It returns nil if no answer comes within a second. The
+// fetchNames asks a broker for the names of all topics, groups, transactional ids, mirrors or subjects: the parameter
+// kind is topic, group, transactional-id, mirror or subject. It returns nil if no answer comes within a second. The
 // parameter given has the names of the connection flags that are among the words to complete.
 func fetchNames(c *cli.Context, kind string, given map[string]bool) []string {
 	if err := chooseProfile(c, func(flag string) bool { return given[flag] }); err != nil {
@@ -202,6 +215,14 @@ func fetchNames(c *cli.Context, kind string, given map[string]bool) []string {
 			return nil
 		}
 		return topics.Names()
+	case "subject":
+		registry, err := (&session{settings: s, client: client}).registry(c)
+		if err != nil {
+			return nil
+		}
+		defer registry.Close()
+		names, _ := registry.Names(ctx, false) // none after an error
+		return names
 	case "mirror":
 		mirrors, _ := operate.NewClient(client).Mirrors(ctx) // none after an error
 		var names []string

@@ -10,8 +10,9 @@
 //	0    done
 //	1    the command was used wrongly, a node could not start, 'storage check' found damage, or
 //	     'topic compare' found replicas that differ or cannot be read
-//	2    a broker answered with an error, or no broker could be reached
-//	3    'apply --dry-run' found a difference
+//	2    a broker answered with an error, or no broker could be reached; the same for a schema
+//	     registry; or 'schema check' refused a schema
+//	3    'apply --dry-run' or 'schema diff --exit-code' found a difference
 //	130  a signal ended the command before it was done
 package main
 

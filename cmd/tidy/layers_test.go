@@ -157,7 +157,7 @@ var allowedImports = map[string]string{
 		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":               "cluster/schemas/protobuf",
 	"cluster/schemas/protobuf":      "cluster/schemas/schema",
-	"cluster/operate/subjects":      "wire",
+	"cluster/operate/subjects":      "wire cluster/schemas/schema",
 	"cluster/schemas/compatibility": "cluster/schemas/avro cluster/schemas/jsonschema cluster/schemas/protobuf cluster/schemas/schema",
 	"cluster/schemas/schema":        "",
 	"cluster/security/clientlogin":  "storage/bucket/awskeys cluster/security/sasl cluster/security/tlskeys cluster/operate/subjects",
@@ -188,6 +188,7 @@ var allowedImports = map[string]string{
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
 		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
 		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
+		cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/schema
 		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/tlskeys storage/bucket cluster/operate/backupstatus`,
 	"cmd/release": "metadata cluster/admin/dashboards cluster/buildinfo",
 	"cmd/tidy":    "",

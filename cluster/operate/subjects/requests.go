@@ -47,6 +47,13 @@ func (c *Client) Version(ctx context.Context, subject string, number int32) (Ver
 	return get[Version](ctx, c, versionPath(subject, number)+"?deleted="+strconv.FormatBool(number != Latest))
 }
 
+// Numbers returns the numbers of a subject's versions that are not deleted, sorted. If there are none, the error is [IsNotFound].
+func (c *Client) Numbers(ctx context.Context, subject string) ([]int32, error) {
+	numbers, err := get[[]int32](ctx, c, "/subjects"+segment(subject)+"/versions")
+	slices.Sort(numbers)
+	return numbers, err
+}
+
 // Schema returns the schema with an id.
 func (c *Client) Schema(ctx context.Context, id int32) (Schema, error) {
 	return get[Schema](ctx, c, fmt.Sprintf("/schemas/ids/%d", id))
@@ -121,6 +128,15 @@ func (c *Client) SetLevel(ctx context.Context, subject, level string) error {
 // Mode returns the mode that is in force for a subject, or for the registry.
 func (c *Client) Mode(ctx context.Context, subject string) (string, error) {
 	body, err := get[struct{ Mode string }](ctx, c, "/mode"+segment(subject)+"?defaultToGlobal=true")
+	return body.Mode, err
+}
+
+// OwnMode is Mode, but returns "" for a subject that has no mode of its own.
+func (c *Client) OwnMode(ctx context.Context, subject string) (string, error) {
+	body, err := get[struct{ Mode string }](ctx, c, "/mode"+segment(subject))
+	if subject != "" && IsNotFound(err) {
+		return "", nil
+	}
 	return body.Mode, err
 }
 

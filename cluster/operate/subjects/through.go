@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -57,7 +58,9 @@ func Through(kafka kmsg.Requestor) Transport {
 		request := kmsg.NewPtrDescribeClusterRequest()
 		request.UnknownTags.Set(registryTag, wire.AppendString(nil, method+" "+url+"\n"+string(body), true))
 		response, err := request.RequestWith(ctx, kafka)
-		if err != nil {
+		if err != nil && lacksRequest(ctx, kafka, request.Key()) {
+			return 0, nil, ErrNoRegistry
+		} else if err != nil {
 			return 0, nil, err
 		}
 		var text string
@@ -76,4 +79,10 @@ func Through(kafka kmsg.Requestor) Transport {
 		}
 		return status, []byte(rest), nil
 	}
+}
+
+// lacksRequest reports whether a broker says that it does not know a request. Apache Kafka has DescribeCluster from 2.8 on.
+func lacksRequest(ctx context.Context, kafka kmsg.Requestor, key int16) bool {
+	response, err := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "kraftgo", ClientSoftwareVersion: "client"}).RequestWith(ctx, kafka)
+	return err == nil && response.ErrorCode == 0 && !slices.ContainsFunc(response.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
 }

@@ -1,0 +1,182 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+)
+
+const (
+	orderV1     = `{"type":"record","name":"Order","fields":[{"name":"id","type":"int"}]}`
+	orderV2     = `{"type":"record","name":"Order","fields":[{"name":"id","type":"int"},{"name":"note","type":"string","default":""}]}`
+	orderBroken = `{"type":"record","name":"Order","fields":[{"name":"id","type":"string"},{"name":"shop","type":"int"}]}`
+	moneyProto  = "syntax = \"proto3\";\npackage shop;\nmessage Money { int64 cents = 1; }\n"
+	billProto   = "syntax = \"proto3\";\npackage shop;\nimport \"money.proto\";\nmessage Bill { Money sum = 1; }\nmessage Refund { Money sum = 1; string why = 2; }\n"
+	userJSON    = `{"type":"object","properties":{"name":{"type":"string"}},"required":["name"],"additionalProperties":false}`
+)
+
+// writeIn writes a file into a directory, and returns its path.
+func writeIn(t *testing.T, dir, name, text string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// ends runs a command that must end with code, and print the texts on either stream.
+func ends(t *testing.T, code int, stdin, line string, texts ...string) {
+	t.Helper()
+	out, stderr, got := command(stdin, strings.Fields(line)...)
+	if got != code {
+		t.Errorf("kraftgo %s: exit %d, want %d; it printed:\n%s%s", line, got, code, out, stderr)
+	}
+	wantTexts(t, out+stderr, texts...)
+}
+
+// foreignRegistry serves a node's registry without kraftgo's own paths and fields, and only to the user joe.
+func foreignRegistry(t *testing.T, node *kraftgotest.Node) string {
+	t.Helper()
+	target, err := url.Parse(node.Registry())
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(target)
+		r.Out.Header.Del("Authorization")
+		r.Out.Header.Del(subjects.AllFieldsHeader)
+	}}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if user, password, _ := r.BasicAuth(); user != "joe" || password != "secret" {
+			http.Error(w, `{"error_code":401,"message":"Unauthorized"}`, http.StatusUnauthorized)
+		} else if strings.HasPrefix(r.URL.Path, "/kraftgo/") {
+			http.NotFound(w, r)
+		} else {
+			proxy.ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestSchemaCommands(t *testing.T) {
+	node := startBroker(t, nil)
+	t.Chdir(t.TempDir())
+	t.Run("register", testSchemaRegister)
+	t.Run("show and diff", testSchemaShowAndDiff)
+	t.Run("check, level and mode", testSchemaSettings)
+	t.Run("delete", testSchemaDelete)
+	t.Run("another registry", func(t *testing.T) { testSchemaImport(t, foreignRegistry(t, node)) })
+}
+
+func testSchemaRegister(t *testing.T) {
+	ends(t, 0, orderV1, "schema register orders-value -", "registered version 1 of subject orders-value, with the id 1")
+	ends(t, 0, orderV2, "schema register orders-value - --format json", `"version": 2, "id": 2, "new": true`)
+	ends(t, 0, orderV1, "schema register orders-value -", "has this schema already, as version 1")
+	ends(t, 2, orderBroken, "schema register orders-value -", "at Order.id", "at Order.shop")
+	ends(t, 0, userJSON, "schema register users-value -")
+	ends(t, 2, billProto, "schema register bills-value - --reference money.proto=lib/money", "--reference money.proto: Subject 'lib/money' not found")
+	ends(t, 0, moneyProto, "schema register lib/money -")
+	ends(t, 0, billProto, "schema register bills-value - --reference money.proto=lib/money")
+	asOnWindows, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(billProto, "\n", "\r\n"))
+	ends(t, 0, asOnWindows, "schema register bills-value - --reference money.proto=lib/money:1", "already")
+	ends(t, 0, `{"type":"int","b":1,"a":2}`, "schema register n - --normalize")
+	ends(t, 0, `{"type":"int","a":2,"b":1}`, "schema register n -", "already")
+	ends(t, 1, `{"type":"string"}`, "schema register s -", "give --type")
+	ends(t, 1, orderV1, "schema register s - --reference a=b:0", "want a number from 1")
+	ends(t, 0, "", "schema list", "bills-value PROTOBUF 1 5 -", "orders-value AVRO 1-2 2 -", "users-value JSON 1 3 -")
+	if got := must(t, "", "__complete", "--", "schema", "show", "o"); got != "orders-value\n" {
+		t.Errorf("completion offers %q, want orders-value", got)
+	}
+}
+
+func testSchemaShowAndDiff(t *testing.T) {
+	ends(t, 0, "", "schema show bills-value", "version 1 id 5", "reference money.proto=lib/money:1", "message Refund {")
+	ends(t, 0, "", "schema show --id 2", "used by orders-value:2", `"name": "note"`)
+	ends(t, 2, "", "schema show orders-value 9", "Version 9 not found", "kraftgo schema list")
+	ends(t, 0, "", "schema show orders-value 1 --text --out v1.avsc")
+	ends(t, 0, "", "schema diff orders-value 1 --file v1.avsc --exit-code", "are the same")
+	ends(t, 3, "", "schema diff orders-value --file v1.avsc --exit-code", "+++ v1.avsc", `- "name": "note",`)
+	ends(t, 0, "", "schema diff orders-value", "--- orders-value version 1 +++ orders-value version 2", `+ "name": "note",`)
+	ends(t, 0, billProto, "schema diff bills-value --file -", "are the same")
+	ends(t, 2, "", "schema diff bills-value", "no version before 1")
+}
+
+func testSchemaSettings(t *testing.T) {
+	ends(t, 2, orderBroken, "schema check - --subject orders-value", "at Order.id", "at Order.shop", "is not compatible with subject orders-value")
+	ends(t, 2, `{"type":"record"}`, "schema check - --subject orders-value", "not a valid schema")
+	ends(t, 0, orderBroken, "schema check - --subject order-value", "has no version yet")
+	ends(t, 0, billProto, "schema check - --reference money.proto=lib/money", "is a valid schema")
+	ends(t, 0, "", "schema level orders-value none", "subject orders-value has the level NONE")
+	ends(t, 0, orderBroken, "schema check - --subject orders-value", "is compatible")
+	ends(t, 0, "", "schema level full-transitive", "the registry has the level FULL_TRANSITIVE")
+	ends(t, 0, "", "schema level orders-value --unset", "FULL_TRANSITIVE, which is that of the registry")
+	ends(t, 0, "", "schema level --unset", "BACKWARD")
+	ends(t, 2, "", "schema level backwrd", "there is no subject backwrd, and there is no level")
+	ends(t, 0, "", "schema level --subject full forward", "subject full has the level FORWARD")
+
+	ends(t, 0, "", "schema mode readonly", "the registry has the mode READONLY")
+	ends(t, 2, orderV1, "schema register other -", "read-only mode")
+	ends(t, 0, "", "schema mode n read-write", "subject n has the mode READWRITE")
+	ends(t, 0, "", "schema mode readonly_override")
+	ends(t, 0, "", "schema mode n", "subject n has the mode READONLY_OVERRIDE")
+	ends(t, 2, "", "schema mode import", "--force")
+	ends(t, 0, "", "schema mode --unset", "READWRITE")
+}
+
+func testSchemaDelete(t *testing.T) {
+	ends(t, 2, "", "schema delete lib/money --permanent", "references exist")
+	ends(t, 0, "", "schema delete orders-value latest", "deleted version 2 of subject orders-value softly")
+	ends(t, 2, "", "schema delete orders-value 2", "--permanent deletes it for good")
+	ends(t, 0, "", "schema list orders --deleted", "orders-value AVRO 1 1 - 2")
+	ends(t, 0, "", "schema show --id 2")
+	ends(t, 0, "", "schema delete n --permanent", "deleted subject n permanently")
+	ends(t, 2, "", "schema show --id 6", "not found")
+	ends(t, 2, "", "schema delete n", "not found")
+	ends(t, 0, "", "schema delete n --if-exists")
+}
+
+func testSchemaImport(t *testing.T, source string) {
+	want := must(t, "", "schema", "list", "--deleted")
+	startBroker(t, nil)
+	writeIn(t, ".", "old.properties", "schema.registry.url="+source+"\nbasic.auth.user.info=joe:secret\n")
+	ends(t, 2, "", "schema list --registry "+source, "basic.auth.user.info")
+	ends(t, 0, "", "schema list --command-config old.properties", "users-value JSON 1 3")
+	ends(t, 0, "", "schema import --from-config old.properties --dry-run", "would import 5 versions")
+	ends(t, 0, "", "schema import --from "+source+" --from-config old.properties", "imported 5 versions")
+	if got := must(t, "", "schema", "list", "--deleted"); got != want {
+		t.Errorf("after the import, the list is\n%s\nwant\n%s", got, want)
+	}
+	ends(t, 0, `"long"`, "schema register both - --command-config old.properties", "registered version 1")
+	ends(t, 0, orderV1, "schema register both -")
+	ends(t, 2, "", "schema import --from-config old.properties", `conflict: version 1 of subject "both"`)
+}
+
+func TestSchemaCheckComparesFilesWithoutARegistry(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withoutDefault := strings.Replace(orderV2, `,"default":""`, "", 1)
+	for name, text := range map[string]string{"1.avsc": orderV1, "2.json": "\ufeff" + orderV2, "3.avsc": withoutDefault, "money.proto": moneyProto, "bill.proto": billProto} {
+		writeIn(t, ".", name, text)
+	}
+	ends(t, 0, "", "schema check 2.json", "2.json is a valid schema of the type AVRO")
+	ends(t, 0, "", "schema check 3.avsc --against 1.avsc --against 2.json", "is compatible with 2.json at the level BACKWARD")
+	ends(t, 2, "", "schema check 3.avsc --against 1.avsc --against 2.json --level backward_transitive", "cannot read what 1.avsc (the writer) wrote, at Order.note")
+	ends(t, 2, userJSON, "schema check 1.avsc --against - --format json", `"valid": true, "compatible": false`, "of the type JSON")
+	ends(t, 2, "", "schema check bill.proto", "money.proto", "not a valid schema")
+	ends(t, 0, "", "schema check bill.proto --reference-file money.proto=money.proto --against bill.proto")
+	ends(t, 2, "{\n\"type\": \"record\" \"fields\": []}", "schema check -", "line 2")
+	ends(t, 1, "{\n\"doc\": \"caf\xe9\"}", "schema check -", "line 2 is not UTF-8")
+	ends(t, 1, "", "schema check 1.avsc --against -", "--against: standard input: it is empty")
+	ends(t, 1, "", "schema check 1.avsc --level full", "--level needs --against")
+}
