@@ -41,6 +41,9 @@ type Options struct {
 	// Token is sent with each request if there is no user, neither in User nor in a URL. "": there
 	// is no token.
 	Token string
+	// Transport sends the requests; nil: they go over the network. With a Transport and without URLs,
+	// the registry is the cluster's own, as subjects.Through reaches it.
+	Transport http.RoundTripper
 	// Timeout is how long the registry may take for an answer; 0: 5 s.
 	Timeout time.Duration
 	// UnionBranches prints a value of an Avro union with the name of its type, as Avro's own JSON
@@ -56,6 +59,7 @@ type Options struct {
 type registry struct {
 	client *sr.Client
 	urls   []string // without users and passwords
+	isOwn  bool     // it is the cluster's own, and has no address
 	output output
 }
 
@@ -75,11 +79,17 @@ func newRegistry(o Options) (*registry, error) {
 		u.User = nil
 		out.urls = append(out.urls, u.String())
 	}
+	if out.isOwn = len(out.urls) == 0 && o.Transport != nil; out.isOwn {
+		out.urls = []string{"http://kraftgo"} // the transport ignores the host
+	}
 	if len(out.urls) == 0 {
 		return nil, errors.New("the URL of the schema registry is missing")
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.TLSClientConfig = o.TLS
+	transport := o.Transport
+	if transport == nil {
+		network := http.DefaultTransport.(*http.Transport).Clone()
+		network.TLSClientConfig, transport = o.TLS, network
+	}
 	options := []sr.ClientOpt{
 		sr.URLs(out.urls...), sr.UserAgent("kraftgo"),
 		sr.HTTPClient(&http.Client{Timeout: cmp.Or(o.Timeout, defaultTimeout), Transport: limitedTransport{transport}}),
@@ -95,7 +105,12 @@ func newRegistry(o Options) (*registry, error) {
 }
 
 // String returns the addresses of the registry, without users and passwords.
-func (r *registry) String() string { return strings.Join(r.urls, ", ") }
+func (r *registry) String() string {
+	if r.isOwn {
+		return "this cluster"
+	}
+	return strings.Join(r.urls, ", ")
+}
 
 // limitedTransport limits the size of responses.
 type limitedTransport struct{ http.RoundTripper }
@@ -239,6 +254,9 @@ func (r *registry) explain(what string, err error) error {
 	case http.StatusNotFound:
 		return &Error{Reason: NotFound, text: fmt.Sprintf("%s is not in the registry at %s", what, r)}
 	case http.StatusUnauthorized, http.StatusForbidden:
+		if r.isOwn { // the login is that for the brokers, and the message names the missing right
+			break
+		}
 		return &Error{Reason: Unreachable, text: fmt.Sprintf("the schema registry at %s refuses this user (%d); set the user and password with basic.auth.user.info=USER:PASSWORD in the client properties", r, refusal.StatusCode)}
 	}
 	message := strings.Join(strings.Fields(cmp.Or(refusal.Message, string(refusal.Raw))), " ")

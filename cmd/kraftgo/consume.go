@@ -36,6 +36,7 @@ const consumeHelp = `Example:
   kraftgo consume orders --from -10m --until end --format '%D %p:%o %k=%v\n'
   kraftgo consume orders --until end --key 4711 --partitioner murmur2
   kraftgo consume orders --until end --value '/"status": *"(failed|late)"/'
+  kraftgo consume orders --decode
   kraftgo consume orders --registry http://127.0.0.1:8081
 
 Ctrl-C ends the command with exit code 0. With --group, it first commits its offsets, and leaves the group.
@@ -83,7 +84,7 @@ func consumeCommand() *cli.Command {
 			&cli.StringFlag{Name: "format", Value: "raw", Usage: "`FORMAT`: raw, json or a text with %k %v and more"},
 			&cli.StringFlag{Name: "registry", Usage: "decode records with the schemas of the schema registry at `URL`"},
 			&cli.BoolFlag{Name: "union-branches", Usage: "print a value of an Avro union with the name of its type, as Confluent's console consumer does"},
-			&cli.BoolFlag{Name: "decode", Usage: "decode records with the registry that --command-config or the profile names (schema.registry.url)"},
+			&cli.BoolFlag{Name: "decode", Usage: "decode records with the cluster's own registry, or the one that --command-config or the profile names (schema.registry.url)"},
 			&cli.BoolFlag{Name: "regex", Usage: "topics are regular expressions, which match whole names; topics that are created later are read too"},
 			&cli.StringFlag{Name: "isolation", Value: "read_uncommitted", Usage: "`LEVEL`: read_committed leaves out what transactions aborted"}),
 		Action: consume,
@@ -108,6 +109,8 @@ type consumeRun struct {
 	schemas       *records.Decoder // nil: records are not decoded
 	sink          recordSink
 	openSink      func(context.Context, *session) (recordSink, error) // opens sink when it is certain that the run can begin
+
+	usesOwnRegistry bool // schemas is set once the run is connected to the cluster
 
 	readable   kadm.TopicsSet // partitions of the run that had a leader when it began
 	leaderless []string       // the other partitions of the run, as TOPIC-PARTITION
@@ -139,7 +142,7 @@ func consume(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if run.schemas, err = newRecordDecoder(c); err != nil {
+	if err := run.readDecodeFlags(c); err != nil {
 		return err
 	}
 	if isTerminal(c.App.Writer) {
@@ -163,6 +166,9 @@ func (r *consumeRun) do(c *cli.Context) error {
 		return err
 	}
 	defer s.close()
+	if err := r.connectOwnRegistry(c, s); err != nil {
+		return err
+	}
 	if err := r.checkGroupProtocol(s); err != nil {
 		return err
 	}

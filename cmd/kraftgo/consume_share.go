@@ -85,6 +85,9 @@ func (r *shareRun) do() error {
 		return err
 	}
 	defer s.close()
+	if err := r.connectOwnRegistry(r.c, s); err != nil {
+		return err
+	}
 	if err := r.prepareGroup(s); err != nil {
 		return err
 	}

@@ -27,12 +27,17 @@ const produceHelp = `Example:
   kraftgo produce logs --file app.log --progress-file app.progress
   kraftgo consume orders --from start --until end --format json | kraftgo produce copy --input json
   kraftgo produce orders --input csv --key-column id --json-column amount < orders.csv
+  echo '{"id": 7, "state": "paid"}' | kraftgo produce orders --encode
 
 Each line of the input is a record, without the line feed. With --input json, each line is an object with
 key, value (a string, null, or other JSON, which is sent as its text), keyBase64, valueBase64 (for bytes that
 are no text), headers ([{"key":"k","value":"v"}]), partition and timestamp (ms or RFC 3339). With --input csv, the
 first row names the columns, and each further row becomes a JSON object with these fields. Empty rows are left out. If
 the names have blanks after all separators, blanks around fields are left out too. A first column without a name is column1.
+
+With --encode, each value is JSON as 'kraftgo consume --decode' prints it. It is sent as Avro, Protobuf or JSON with the id of
+its schema, as Confluent's serializers do it. The schema is the latest version of the subject TOPIC-value. --subject,
+--schema-version and --message choose another one, and imply --encode. --encode-key and its flags do the same for keys.
 
 --progress-file notes, as a number, how many records from the start of the input were acknowledged. After a
 failure, run the same command with the same input again: it skips that many. It sends all later records again,
@@ -55,7 +60,7 @@ func produceCommand() *cli.Command {
 	return &cli.Command{
 		Name: "produce", Usage: "send lines of the standard input, or of a file, as records",
 		UsageText: "kraftgo produce TOPIC [flags] < FILE", Description: produceHelp,
-		Flags: connectionFlags(
+		Flags: connectionFlags(encodeFlags(
 			&cli.StringFlag{Name: "file", Usage: "read `FILE` instead of the standard input"},
 			&cli.StringFlag{Name: "input", Value: "raw", Usage: "what a line is, `FORMAT`: raw, json or csv"},
 			&cli.StringFlag{Name: "separator", Usage: "the `CHARACTER` between the fields of CSV, or tab", DefaultText: "comma, semicolon, tab or |, as the first rows show"},
@@ -74,7 +79,7 @@ func produceCommand() *cli.Command {
 			&cli.DurationFlag{Name: "timeout", Value: 30 * time.Second, Usage: "give up when nothing is acknowledged for this `TIME`"},
 			&cli.StringFlag{Name: "progress-file", Usage: "note in `FILE` how many records were acknowledged, and skip as many as it says"},
 			&cli.StringFlag{Name: "transactional-id", Usage: "send all records in one transaction, with this transactional `ID`; another producer with the same id is fenced"},
-			&cli.DurationFlag{Name: "transaction-timeout", Value: 15 * time.Minute, Usage: "the cluster aborts the transaction if it is open for longer than `TIME`"}),
+			&cli.DurationFlag{Name: "transaction-timeout", Value: 15 * time.Minute, Usage: "the cluster aborts the transaction if it is open for longer than `TIME`"})...),
 		Action: produce,
 	}
 }
@@ -97,6 +102,7 @@ type produceRun struct {
 	// record is valid as soon as it is acknowledged.
 	transaction *transaction
 
+	refusals      refusalWatcher
 	acked         ackCounter
 	inputRead     atomic.Bool  // the input was read to its end
 	sent          atomic.Int64 // records that were passed to the client
@@ -146,7 +152,7 @@ func produce(c *cli.Context) error {
 	if run.transaction != nil {
 		options = append(options, run.transaction.options()...)
 	}
-	if run.client, err = produceClient(c, run.topic, reader.Partition, options); err != nil {
+	if err := run.connect(c, options); err != nil {
 		return err
 	}
 	defer run.client.Close()
@@ -166,6 +172,7 @@ func produce(c *cli.Context) error {
 	run.started = time.Now()
 	run.lastCompleted.Store(run.started.UnixNano())
 	interrupted, err := run.sendInput(c)
+	err = run.refusals.withCulprit(err)
 	if run.transaction != nil {
 		err = run.endTransaction(c, interrupted, err)
 	}
@@ -179,27 +186,35 @@ func produce(c *cli.Context) error {
 	return err
 }
 
-// produceClient returns the client that produces. It is an error if the topic or the partition does
-// not exist.
-func produceClient(c *cli.Context, topic string, partition int32, options []kgo.Opt) (*kgo.Client, error) {
+// connect creates the client that produces, and gives the reader its schemas. It is an error if the
+// topic or the partition does not exist.
+func (p *produceRun) connect(c *cli.Context, options []kgo.Opt) error {
 	noteDefaultProfile(c)
 	s, err := connect(c)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer s.close()
+	topic, partition := p.topic, p.reader.Partition
 	detail, err := s.cluster.Topic(s.ctx, topic)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if _, ok := detail.Partitions[partition]; partition != records.AnyPartition && !ok {
-		return nil, refuse("topic %s has no partition %d: it has %d", topic, partition, len(detail.Partitions))
+		return refuse("topic %s has no partition %d: it has %d", topic, partition, len(detail.Partitions))
 	}
 	options = append(options, kgo.DefaultProduceTopicAlways(), kgo.DefaultProduceTopic(topic))
 	if limit := s.batchLimit(topic); limit > 0 {
 		options = append(options, kgo.ProducerBatchMaxBytes(limit))
 	}
-	return kgo.NewClient(append(s.options, options...)...)
+	if p.acks != "0" { // without acknowledgements there are no responses
+		options = append(options, p.refusals.option(s.client))
+	}
+	if p.reader.Encoder, err = newRecordEncoder(c, s, topic); err != nil {
+		return err
+	}
+	p.client, err = kgo.NewClient(append(s.options, options...)...)
+	return err
 }
 
 // sendInput starts the feeder. It waits until the input ends, a record fails or a signal comes, and
@@ -266,8 +281,8 @@ func (p *produceRun) sendInput(c *cli.Context) (interrupted bool, err error) {
 	}
 }
 
-// refusal returns the error for records that a broker has refused. The client library does not pass
-// on the broker's reason for INVALID_RECORD, so refusal names the usual one.
+// refusal returns the error for records that a broker has refused. If the broker's reason for
+// INVALID_RECORD is not known, refusal names the usual one.
 func (p *produceRun) refusal(failure error) error {
 	if err := p.transaction.refusal(failure); err != nil {
 		return err
@@ -277,6 +292,9 @@ func (p *produceRun) refusal(failure error) error {
 		if mirror != "" {
 			return refuse("produce to %s: it is a read-only copy that mirror %s keeps. Write to its source, or make it writable with 'kraftgo mirror cutover %s'",
 				p.topic, mirror, escape.Argument(mirror))
+		}
+		if reason := p.refusals.explain(failure); reason != nil {
+			return refuse("produce to %s: %w", p.topic, reason)
 		}
 		other := ""
 		if lacksRight(err) {
@@ -396,7 +414,7 @@ func (p *produceRun) send(ctx context.Context, record *kgo.Record, number int64)
 	}
 	p.sent.Add(1)
 	p.underWay.Add(1)
-	size := int64(len(record.Key) + len(record.Value))
+	size, line := int64(len(record.Key)+len(record.Value)), p.reader.Line()
 	p.client.Produce(ctx, record, func(_ *kgo.Record, err error) {
 		defer p.underWay.Done()
 		now := time.Now().UnixNano()
@@ -405,6 +423,7 @@ func (p *produceRun) send(ctx context.Context, record *kgo.Record, number int64)
 		}
 		p.completed.Add(1)
 		if err != nil {
+			p.refusals.noteFailure(record, err, "line %d of the input", line)
 			p.failOnce.Do(func() { p.failure <- err })
 			return
 		}

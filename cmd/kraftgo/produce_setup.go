@@ -49,13 +49,13 @@ func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 		}
 		in, closeInput = f, func() { f.Close() } //nolint:errcheck // it was only read
 	}
-	text := in
-	if syntax == "json" {
+	text, isEncoded := in, encodedValue.isWanted(c)
+	if syntax == "json" || syntax == "raw" && isEncoded {
 		text = records.NewTextReader(in)
 	}
 	r = &input{records.NewReader(text, limit), isFile(in)}
 	r.Note = func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", text) }
-	r.CRLF = c.Bool("crlf")
+	r.CRLF = c.Bool("crlf") || isEncoded
 	r.JSON, r.Separator = syntax == "json", []byte(c.String("key-separator"))
 	if c.IsSet("null-value") {
 		r.Null = []byte(c.String("null-value"))

@@ -128,6 +128,7 @@ type copySink struct {
 	// mustAwait says that flush waits until all records are acknowledged, because their offsets are
 	// committed next.
 	mustAwait bool
+	refusals  refusalWatcher
 
 	ctx    context.Context // ends when nothing was acknowledged for copyTimeout
 	cancel func()
@@ -176,6 +177,7 @@ func newCopySink(ctx context.Context, c *cli.Context, from *session, target sett
 	options := []kgo.Opt{
 		kgo.RecordPartitioner(newPresetPartitioner()), kgo.UnknownTopicRetries(unknownTopicRetries),
 		kgo.ProducerBatchCompression(kgo.Lz4Compression(), kgo.NoCompression()), kgo.WithHooks(&outageReporter{c: c}),
+		out.refusals.option(to.client),
 	}
 	if limit := to.batchLimit(topic); limit > 0 {
 		options = append(options, kgo.ProducerBatchMaxBytes(limit))
@@ -249,12 +251,14 @@ func (s *copySink) add(r *kgo.Record) {
 	if s.keepsPartition {
 		record.Partition = r.Partition
 	}
+	partition, offset := r.Partition, r.Offset
 	s.countUnderWay(1)
 	// This call may wait until the client has room for the record. It does not end when the user
 	// interrupts the run: a record that was read is also copied.
 	s.client.Produce(s.ctx, record, func(_ *kgo.Record, err error) {
 		s.countUnderWay(-1)
 		if err != nil {
+			s.refusals.noteFailure(record, err, "offset %d in partition %d of the source", offset, partition)
 			s.fail(refuse("copy to %s: %w", s.topic, err))
 		}
 	})
@@ -296,7 +300,15 @@ func (s *copySink) explainFailure() error {
 	s.mu.Lock()
 	failure := s.mu.failure
 	s.mu.Unlock()
-	return operate.NewClient(s.client).ExplainRefusedWrite(s.ctx, s.topic, failure)
+	cluster := operate.NewClient(s.client)
+	if reason := s.refusals.explain(failure); reason != nil {
+		if mirror, _ := cluster.MirrorOf(s.ctx, s.topic); mirror == "" {
+			// The client may still be failing the records before the invalid one.
+			_ = s.client.Flush(s.ctx) // the refusal matters more than its error
+			return s.refusals.withCulprit(refuse("copy to %s: %w", s.topic, reason))
+		}
+	}
+	return cluster.ExplainRefusedWrite(s.ctx, s.topic, failure)
 }
 
 // finish implements [recordSink]. It waits until all records are acknowledged or have failed.

@@ -151,8 +151,9 @@ var allowedImports = map[string]string{
 	"cluster/operate/declare": `metadata metadata/config metadata/control metadata/plural cluster/auth cluster/operate cluster/operate/records
 		cluster/operate/syntax cluster/security/clientlogin cluster/security/escape`,
 	"cluster/operate/loadtest": "metadata/plural",
-	"cluster/operate/records":  "metadata/plural cluster/schemas cluster/security/escape",
-	"cluster/operate/syntax":   "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
+	"cluster/operate/records": `metadata/plural cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf
+		cluster/schemas/schema cluster/security/escape`,
+	"cluster/operate/syntax": "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":               "cluster/schemas/protobuf",

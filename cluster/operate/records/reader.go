@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -33,6 +34,7 @@ type Reader struct {
 	Key       []byte             // of records without a key of their own
 	Headers   []kgo.RecordHeader // of all records; a JSON line may add more
 	Partition int32              // of records whose line names none
+	Encoder   *Encoder           // nil: keys and values are sent as they are written
 }
 
 // NewReader returns a reader of raw lines of up to limit bytes.
@@ -59,6 +61,25 @@ func (r *Reader) Skip(n int64) error {
 
 // Next returns the next record, or io.EOF. The record stays valid when further lines are read.
 func (r *Reader) Next() (*kgo.Record, error) {
+	out, err := r.nextAsWritten()
+	if err != nil || r.Encoder == nil {
+		return out, err
+	}
+	if err := r.Encoder.Encode(out); err != nil {
+		return nil, fmt.Errorf("line %d: %s", r.Line(), escape.Line(err.Error()))
+	}
+	return out, nil
+}
+
+// Line returns the number of the line of the last record. The first line is 1.
+func (r *Reader) Line() int64 {
+	if r.csv != nil {
+		return int64(r.csv.rows.line)
+	}
+	return r.line
+}
+
+func (r *Reader) nextAsWritten() (*kgo.Record, error) {
 	out := &kgo.Record{Key: r.Key, Headers: r.Headers[:len(r.Headers):len(r.Headers)], Partition: r.Partition}
 	if r.csv != nil {
 		if err := r.csv.next(out, r.Null); err != nil {
@@ -117,10 +138,15 @@ func (r *Reader) nextLine() ([]byte, error) {
 		if !r.JSON {
 			line = r.removeCR(line)
 		}
-		if !r.JSON || len(bytes.TrimSpace(line)) > 0 {
+		if !r.skipsBlankLines() || len(bytes.TrimSpace(line)) > 0 {
 			return line, nil
 		}
 	}
+}
+
+// skipsBlankLines reports whether lines are JSON, and an empty one does not stand for a tombstone.
+func (r *Reader) skipsBlankLines() bool {
+	return r.JSON || r.Encoder != nil && r.Encoder.Value != nil && (r.Null == nil || len(r.Null) > 0)
 }
 
 // removeByteOrderMark removes the byte-order mark from the first line. Some editors write one, and

@@ -45,6 +45,12 @@ func (s *Schema) Encode(messageName string, text []byte) (path []int, data []byt
 	return path, data, nil
 }
 
+// CheckMessage returns an error if [Schema.Encode] does not know the name of a message.
+func (s *Schema) CheckMessage(name string) error {
+	_, err := s.findByName(name)
+	return err
+}
+
 func pathOf(message protoreflect.Descriptor) (path []int) {
 	for ; message.Parent() != nil; message = message.Parent() {
 		path = slices.Insert(path, 0, message.Index())

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+)
+
+func TestProduceWithSchemas(t *testing.T) {
+	node := startBroker(t, nil)
+	must(t, "", "topic", "create", "orders", "bills", "users", "plain", "--partitions", "1")
+	must(t, orderV1, "schema", "register", "orders-value", "-")
+	must(t, orderV2, "schema", "register", "orders-value", "-")
+	must(t, `"string"`, "schema", "register", "orders-key", "-")
+	must(t, moneyProto, "schema", "register", "money", "-")
+	must(t, billProto, "schema", "register", "bills-value", "-", "--reference", "money.proto=money")
+	must(t, userJSON, "schema", "register", "users-value", "-")
+	t.Run("round trip", testEncodedRoundTrip)
+	t.Run("bad input", func(t *testing.T) { testEncodeRefuses(t, node) })
+	t.Run("validation", testReasonOfAValidatingTopic)
+}
+
+func testEncodedRoundTrip(t *testing.T) {
+	for _, c := range []struct{ topic, flags, input, sent, decoded string }{
+		{"orders", "--encode --encode-key --key k1", "\ufeff{\"id\": 7}\r\n\r\n", "\x00\x00\x00\x00\x03\x04k1=\x00\x00\x00\x00\x02\x0e\x00", `"k1"={"id":7,"note":""}`},
+		{"orders", "--schema-version 1 --input csv --json-column id", "id\n7\n", "=\x00\x00\x00\x00\x01\x0e", `={"id":7}`},
+		{"orders", "--encode --input json", `{"key":"gone","value":null}`, "gone=", "gone="},
+		{"bills", "--encode", `{"sum":{"cents":5}}`, "=\x00\x00\x00\x00\x05\x00\x0a\x02\x08\x05", `={"sum":{"cents":"5"}}`},
+		{"bills", "--message Refund", `{"sum":{},"why":"x"}`, "=\x00\x00\x00\x00\x05\x02\x02\x0a\x00\x12\x01x", `={"sum":{"cents":"0"},"why":"x"}`},
+		{"users", "--encode --input json", `{"value":{"name": "a"},"headers":[{"key":"__value_schema_id","valueBase64":"AAAAAAE="}]}`, "=\x00\x00\x00\x00\x06{\"name\":\"a\"}", `={"name":"a"}`},
+	} {
+		last := func(flags ...string) string {
+			return must(t, "", append([]string{"consume", c.topic, "--last", "1"}, flags...)...)
+		}
+		ends(t, 0, c.input, "produce "+c.topic+" "+c.flags, "1 record read")
+		if sent, decoded := last("--format", "%k=%v"), last("--format", "%k=%v", "--decode"); sent != c.sent || decoded != c.decoded {
+			t.Errorf("%s %s: sent %q, which is decoded as %s; want %q and %s", c.topic, c.flags, sent, decoded, c.sent, c.decoded)
+		}
+		flags, _, _ := strings.Cut(c.flags, " --input")
+		ends(t, 0, last("--decode", "--format", "json"), "produce "+c.topic+" --input json "+flags)
+		if again := last("--format", "%k=%v"); again != c.sent {
+			t.Errorf("%s %s: the decoded record is sent as %q, want %q", c.topic, c.flags, again, c.sent)
+		}
+	}
+}
+
+func testEncodeRefuses(t *testing.T, node *kraftgotest.Node) {
+	ends(t, 1, "{\"id\":1}\n\n{\"id\":\"x\"}\n", "produce orders --encode", "line 3: the value does not fit version 2 of subject orders-value", "Order.id", "1 acknowledged")
+	ends(t, 1, `{"name":1}`, "produce users --registry "+node.Registry(), "line 1: the value does not fit", "name")
+	ends(t, 2, "", "produce plain --encode", "kraftgo schema register plain-value FILE")
+	ends(t, 2, "", "produce bills --message Order", "no message Order")
+	ends(t, 2, "", "produce orders --message Order", "only Protobuf has messages")
+
+	registry, err := subjects.New(subjects.Options{URLs: []string{node.Registry()}})
+	if err == nil {
+		defer registry.Close()
+		_, err = registry.Register(t.Context(), "secret", subjects.Schema{Text: orderV1, RuleSet: json.RawMessage(`{"domainRules":[{"name":"pii","type":"ENCRYPT"}]}`)}, false)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	ends(t, 2, `{"id":1}`, "produce orders --subject secret", "sent in clear")
+	ends(t, 0, `{"id":1}`, "produce orders --subject secret --force")
+}
+
+func testReasonOfAValidatingTopic(t *testing.T) {
+	must(t, "", "topic", "alter", "users", "--config", "schema.validation.value=full")
+	valid := "\x00\x00\x00\x00\x06{\"name\":\"a\"}\n"
+	input := valid + valid + "\x00\x00\x00\x00\x06{\"name\":1}\n" + valid
+	ends(t, 2, input, "produce users", "INVALID_RECORD: Topic users validates its records", "does not fit schema 6", "That is line 3 of the input")
+	must(t, input, "produce", "plain")
+	ends(t, 2, "", "topic copy plain users", "does not fit schema 6", "That is offset 2 in partition 0 of the source")
+}
