@@ -214,6 +214,10 @@ func (c *call) register() (any, error) {
 	if err == nil && isNew {
 		c.audit("schema registered", "subject", c.subject, "version", v.Number, "id", v.ID)
 	}
+	// The client for Python caches the text of the response, and its deserializer can read only a descriptor.
+	if v.Type == string(schema.Protobuf) && r.Text != "" && !strings.ContainsAny(r.Text, " ;{") {
+		v.Text = r.Text
+	}
 	return c.registered(v), err
 }
 

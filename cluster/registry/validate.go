@@ -38,6 +38,8 @@ const (
 	// validationBytes is the memory for all validations that need more than smallValidationBytes each.
 	validationBytes      = 64 << 20
 	smallValidationBytes = 256 << 10
+	// batchTimeout bounds a batch, since a JSON Schema can be made to take milliseconds for a tiny record.
+	batchTimeout = 10 * time.Second
 	// logInterval is the time between two lines about the invalid records of one producer in one topic.
 	logInterval = time.Minute
 	maxLogged   = 1000
@@ -69,13 +71,16 @@ func (s *Service) Validate(b Batch) *batch.Refusal {
 	if s.hasAcceptedID(&b, 0) && s.hasAcceptedID(&b, 1) {
 		return nil
 	}
-	v := &validator{s: s, Batch: b}
+	v := &validator{s: s, Batch: b, deadline: s.now() + batchTimeout}
 	for i := range v.parts {
 		v.parts[i] = part{rule: &b.Rules[i], isKey: i == 0}
 	}
 	for {
 		v.missing = nil
 		err := b.Records.EachRecord(batch.Selection{NeedsContent: func(wire.Offset) bool { return true }, MaxRecordBytes: b.MaxRecordBytes}, v.visit)
+		if v.isLate {
+			err = fmt.Errorf("that takes longer than %v; send smaller batches, or simplify the schema", batchTimeout)
+		}
 		if err != nil && !b.Rules.Refuses() {
 			s.opts.CountInvalid(b.Topic, "unchecked", int(b.Records.Count()))
 			return nil
@@ -109,10 +114,12 @@ func (s *Service) hasAcceptedID(b *Batch, part int) bool {
 type validator struct {
 	s *Service
 	Batch
-	parts   [2]part
-	next    wire.Offset             // the first record that is not checked
-	missing *part                   // whose name needs an answer
-	answers map[acceptKey]*accepted // that this batch has got
+	parts    [2]part
+	deadline time.Duration // as [Service.now] counts
+	isLate   bool
+	next     wire.Offset             // the first record that is not checked
+	missing  *part                   // whose name needs an answer
+	answers  map[acceptKey]*accepted // that this batch has got
 
 	errors                      []batch.RecordError // of records that are refused
 	refused, counted, unchecked int
@@ -151,6 +158,9 @@ var (
 func (v *validator) visit(r *batch.Record) bool {
 	if r.Offset < v.next {
 		return true
+	}
+	if v.isLate = r.Offset%16 == 15 && v.s.now() > v.deadline; v.isLate {
+		return false
 	}
 	var errs [2]error
 	if v.parts[0].rule.IsOn && r.Key != nil {
