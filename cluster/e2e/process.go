@@ -71,6 +71,7 @@ type process struct {
 	clientAddr    string
 	gossipAddr    string
 	adminAddr     string
+	registryAddr  string // "": the node has no such listener
 	args          []string
 	program       string   // path of the kraftgo command to run; "": start uses the path that binary returns
 	commandPrefix []string // words before the command itself, for example a shell that joins a cgroup
@@ -166,7 +167,7 @@ func (p *process) start(command string, args ...string) {
 	}()
 	select {
 	case m := <-ready:
-		p.clientAddr, p.gossipAddr, p.adminAddr = m[3], m[4], m[5]
+		p.clientAddr, p.gossipAddr, p.adminAddr, p.registryAddr = m[3], m[4], m[5], m[6]
 		id, err := strconv.ParseInt(m[2], 10, 32)
 		if err != nil {
 			p.t.Fatal(err)

@@ -27,15 +27,24 @@ func TestClientSchemas(t *testing.T) {
 	if stdout, stderr, err := runCommand(t, 2*time.Minute, "", python, clientSource(t, "schemas", "produce.py"), servers, registry); err != nil {
 		t.Fatalf("the serializers failed: %v\n%s%s", err, stdout, stderr)
 	}
+	sources := [][]string{{"--registry", registry}}
+	if os.Getenv("JOBS_SERVERS") == "" { // the node's own registry decodes them too, after an import
+		if stdout, stderr, err := runCommand(t, commandTimeout, "", binary(t), "schema", "import", "--from", registry, "-b", servers); err != nil {
+			t.Fatalf("the import failed: %v\n%s%s", err, stdout, stderr)
+		}
+		sources = append(sources, []string{"--decode"})
+	}
 	order := `{"orderId":3,"price":{"cents":"250"},"made":"2024-10-04T12:30:00Z"}`
 	for topic, want := range map[string]string{
 		"avro":     `"k1" {"id":1,"made":"2024-10-04T12:30:00Z","price":{"amount":12.50},"note":null}`,
 		"json":     `{"id":2} {"id":2,"note":"a < b"}`,
 		"protobuf": order + " " + order,
 	} {
-		stdout, stderr, err := runCommand(t, commandTimeout, "", binary(t), "consume", topic, "--until", "end", "--format", `%k %v\n`, "--registry", registry, "-b", servers)
-		if err != nil || string(stdout) != want+"\n" {
-			t.Errorf("%s: error %v, got\n%swant\n%s\nstandard error:\n%s", topic, err, stdout, want, stderr)
+		for _, flags := range sources {
+			stdout, stderr, err := runCommand(t, commandTimeout, "", binary(t), append([]string{"consume", topic, "--until", "end", "--format", `%k %v\n`, "-b", servers}, flags...)...)
+			if err != nil || string(stdout) != want+"\n" {
+				t.Errorf("%s with %s: error %v, got\n%swant\n%s\nstandard error:\n%s", topic, flags[0], err, stdout, want, stderr)
+			}
 		}
 	}
 }

@@ -1,0 +1,229 @@
+package e2e
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bufbuild/protocompile"
+	"github.com/twmb/avro"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+// A serializer writes an order in each format and in two versions, and prints "wrote TOPIC HEX" for each. Then it reads
+// lines with "TOPIC HEX", and prints "read ID CENTS NOTE". The arguments of a program are the URL of the registry, the file
+// with its authority, USER:PASSWORD, and a folder with the schemas, in which orderN.pb has the descriptors of orderN.proto.
+type serializer func(t *testing.T, input string) (output string)
+
+// The serializers of five libraries log in over TLS, register the same schemas with references, and evolve them. Topics
+// with full validation accept their records, and each reads what all have written. KafkaJS frames Protobuf in its own way.
+func TestSerializers(t *testing.T) {
+	s := startSecuredNode(t)
+	admin := newAdminClient(t, nil, kgoOptions(t, s.admin)...)
+	for _, prefix := range []string{"avro", "json", "protobuf", "kafkajs", "money."} {
+		allow(t, admin, "User:alice", kadm.ACLPatternPrefixed, prefix, kadm.OpWrite)
+		allow(t, admin, "User:alice", kadm.ACLPatternPrefixed, prefix, kadm.OpAlter) // KafkaJS sets a level for each subject
+	}
+	if _, err := admin.CreateTopics(t.Context(), 1, 1, map[string]*string{"schema.validation.value": new("full")}, "avro", "json", "protobuf"); err != nil {
+		t.Fatal(err)
+	}
+	arguments := []string{"https://" + s.registryAddr, s.admin.authority, "alice:" + alicePassword, compileOrders(t)}
+	franz := newFranzSerializer(t, arguments)
+	serializers := map[string]serializer{"franz-go": franz.run}
+	t.Run("others", func(t *testing.T) {
+		home, script := requireClient(t, "serializers", "node"), clientSource(t, "serializers", "serializers")
+		for name, words := range map[string][]string{
+			"confluent-python": {filepath.Join(home, "venv", "bin", "python"), script + ".py"}, "confluent-go": {filepath.Join(home, "confluentgo")},
+			"confluent-javascript": {"node", script + ".mjs", home, "confluent"}, "kafkajs": {"node", script + ".mjs", home, "kafkajs"},
+		} {
+			serializers[name] = func(t *testing.T, input string) string {
+				stdout, stderr, err := runCommand(t, 2*time.Minute, input, words[0], slices.Concat(words[1:], arguments)...)
+				if err != nil {
+					t.Fatalf("%s: %v\n%s%s", name, err, stdout, stderr)
+				}
+				return string(stdout)
+			}
+		}
+	})
+	producer, err := kgo.NewClient(kgoOptions(t, s.configFor("SASL_SSL", "SCRAM-SHA-512"))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	var written []string
+	for _, name := range slices.Sorted(maps.Keys(serializers)) {
+		lines := strings.Split(strings.TrimSpace(strings.ReplaceAll(serializers[name](t, ""), "wrote ", "")), "\n")
+		if written = append(written, lines...); len(lines) != 6 {
+			t.Fatalf("%s has written %q, want six records", name, lines)
+		}
+		for _, line := range lines {
+			topic, text, _ := strings.Cut(line, " ")
+			if value, _ := hex.DecodeString(text); topic != "kafkajs" {
+				if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: value}).FirstErr(); err != nil {
+					t.Errorf("the record %q of %s: %v", line, name, err)
+				}
+			}
+		}
+	}
+	for name, run := range serializers {
+		var input, want string
+		for i, line := range written {
+			if isOwnFraming := name == "kafkajs"; !strings.HasPrefix(line, map[bool]string{true: "protobuf", false: "kafkajs"}[isOwnFraming]) {
+				input, want = input+line+"\n", want+[]string{"read 1 250 -\n", "read 2 250 n\n"}[i%6/3]
+			}
+		}
+		if got := run(t, input); !strings.HasSuffix(got, "\n"+want) || strings.Count(got, "\n") != 6+strings.Count(want, "\n") {
+			t.Errorf("%s prints\n%swant at the end\n%s", name, got, want)
+		}
+	}
+	for subject, want := range map[string]int{"avro-value": 2, "json-value": 2, "protobuf-value": 2, "money.avsc": 1, "money.json": 1, "money.proto": 1} {
+		if all, err := franz.client.Schemas(t.Context(), subject); err != nil || len(all) != want {
+			t.Errorf("%s has %+v (%v); want %d versions, since all have sent the same schemas", subject, all, err, want)
+		}
+	}
+	t.Logf("figures: %d serializers have read %d records", len(serializers), len(written))
+}
+
+// compileOrder returns the file with the message Order. The texts have that file as order.proto, and its imports.
+func compileOrder(t *testing.T, texts map[string]string) protoreflect.FileDescriptor {
+	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(texts)})}
+	return must(t, func() (protoreflect.FileDescriptor, error) {
+		files, err := compiler.Compile(t.Context(), "order.proto")
+		if err != nil {
+			return nil, err
+		}
+		return files[0], nil
+	})
+}
+
+func must[T any](t *testing.T, f func() (T, error)) T {
+	t.Helper()
+	v, err := f()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+func readFile(t *testing.T, name string) string {
+	return string(must(t, func() ([]byte, error) { return os.ReadFile(name) }))
+}
+
+// compileOrders returns a folder with the schemas and their descriptors.
+func compileOrders(t *testing.T) string {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(clientSource(t, "serializers", "schemas"))); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"order1", "order2"} {
+		file := compileOrder(t, map[string]string{"order.proto": readFile(t, filepath.Join(dir, name+".proto")), "money.proto": readFile(t, filepath.Join(dir, "money.proto"))})
+		var set descriptorpb.FileDescriptorSet
+		for i := range file.Imports().Len() {
+			set.File = append(set.File, protodesc.ToFileDescriptorProto(file.Imports().Get(i)))
+		}
+		set.File = append(set.File, protodesc.ToFileDescriptorProto(file))
+		writeFile(t, filepath.Join(dir, name+".pb"), string(must(t, func() ([]byte, error) { return proto.Marshal(&set) })))
+	}
+	return dir
+}
+
+// franzSerializer has franz-go's client, which leaves the formats to its user. It parses the texts that the registry returns.
+type franzSerializer struct {
+	client *sr.Client
+	folder string
+}
+
+func newFranzSerializer(t *testing.T, arguments []string) franzSerializer {
+	trusted := x509.NewCertPool()
+	trusted.AppendCertsFromPEM([]byte(readFile(t, arguments[1])))
+	return franzSerializer{must(t, func() (*sr.Client, error) {
+		return sr.NewClient(sr.URLs(arguments[0]), sr.DialTLSConfig(&tls.Config{RootCAs: trusted}), sr.BasicAuth("alice", alicePassword))
+	}), arguments[3]}
+}
+
+type testOrder struct {
+	ID    int `json:"id" avro:"id"`
+	Price struct {
+		Cents int `json:"cents" avro:"cents"`
+	} `json:"price" avro:"price"`
+	Note string `json:"note,omitempty" avro:"note"`
+}
+
+// serde returns the encoding of the schema with an id.
+func (f franzSerializer) serde(t *testing.T, id int) *sr.Serde {
+	s := must(t, func() (sr.Schema, error) { return f.client.SchemaByID(t.Context(), id) })
+	r := s.References[0]
+	money := must(t, func() (sr.SubjectSchema, error) { return f.client.SchemaByVersion(t.Context(), r.Subject, r.Version) }).Schema.Schema
+	options := []sr.EncodingOpt{sr.EncodeFn(json.Marshal), sr.DecodeFn(json.Unmarshal)}
+	switch s.Type {
+	case sr.TypeAvro:
+		var cache avro.SchemaCache
+		must(t, func() (*avro.Schema, error) { return cache.Parse(money) })
+		schema := must(t, func() (*avro.Schema, error) { return cache.Parse(s.Schema) })
+		options = []sr.EncodingOpt{sr.EncodeFn(func(v any) ([]byte, error) { return schema.Encode(v) }), sr.DecodeFn(func(b []byte, v any) error { _, err := schema.Decode(b, v); return err })}
+	case sr.TypeProtobuf:
+		m := dynamicpb.NewMessage(compileOrder(t, map[string]string{"order.proto": s.Schema, r.Name: money}).Messages().Get(0))
+		options = []sr.EncodingOpt{sr.Index(0), sr.EncodeFn(func(v any) ([]byte, error) {
+			if err := protojson.Unmarshal(must(t, func() ([]byte, error) { return json.Marshal(v) }), m); err != nil {
+				return nil, err
+			}
+			return proto.Marshal(m)
+		}), sr.DecodeFn(func(b []byte, v any) error {
+			if err := proto.Unmarshal(b, m); err != nil {
+				return err
+			}
+			return json.Unmarshal([]byte(protojson.Format(m)), v)
+		})}
+	}
+	var serde sr.Serde
+	serde.Register(id, testOrder{}, options...)
+	return &serde
+}
+
+func (f franzSerializer) run(t *testing.T, input string) (output string) {
+	create := func(subject, file string, kind sr.SchemaType, references ...sr.SchemaReference) sr.SubjectSchema {
+		return must(t, func() (sr.SubjectSchema, error) {
+			return f.client.CreateSchema(t.Context(), subject, sr.Schema{Type: kind, Schema: readFile(t, filepath.Join(f.folder, file)), References: references})
+		})
+	}
+	for version := 1; version <= 2; version++ {
+		o := testOrder{ID: version, Note: map[int]string{2: "n"}[version]}
+		o.Price.Cents = 250
+		for kind, names := range [][3]string{sr.TypeAvro: {"avro", "avsc", "shop.Money"}, sr.TypeProtobuf: {"protobuf", "proto", "money.proto"}, sr.TypeJSON: {"json", "json", "money.json"}} {
+			money := create("money."+names[1], "money."+names[1], sr.SchemaType(kind))
+			s := create(names[0]+"-value", fmt.Sprintf("order%d.%s", version, names[1]), sr.SchemaType(kind), sr.SchemaReference{Name: names[2], Subject: money.Subject, Version: money.Version})
+			output += fmt.Sprintf("wrote %s %x\n", names[0], must(t, func() ([]byte, error) { return f.serde(t, s.ID).Encode(o) }))
+		}
+	}
+	for line := range strings.Lines(input) {
+		data, _ := hex.DecodeString(strings.Fields(line)[1])
+		id, _, err := new(sr.ConfluentHeader).DecodeID(data)
+		var o testOrder
+		if err == nil {
+			err = f.serde(t, id).Decode(data, &o)
+		}
+		if err != nil {
+			t.Fatalf("franz-go reads %q: %v", line, err)
+		}
+		output += fmt.Sprintln("read", o.ID, o.Price.Cents, cmp.Or(o.Note, "-"))
+	}
+	return output
+}
