@@ -20,13 +20,13 @@ const differsExitCode = 3
 
 func applyCommand() *cli.Command {
 	return &cli.Command{
-		Name: "apply", Usage: "make topics, group settings, users, ACLs and quotas match YAML files", UsageText: "kraftgo apply FILE... [flags]",
+		Name: "apply", Usage: "make topics, group settings, users, ACLs, quotas and subjects match YAML files", UsageText: "kraftgo apply FILE... [flags]",
 		Description: example("  kraftgo apply cluster.yaml --dry-run\n  kraftgo apply kafka/ --password-dir /run/secrets/users\n  kraftgo export -b old:9092 --only topics | kraftgo apply -") +
 			"\n\nFILE may be a directory, or - for standard input. 'kraftgo manual apply' describes the files. The command checks all of them\n" +
 			"before it changes anything. Settings that they omit stay, and nothing is deleted without --prune.",
 		Flags: connectionFlags(
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show the difference; the exit code is 3 if there is one"},
-			&cli.BoolFlag{Name: "prune", Usage: "delete topics with 'delete: true', and the users, ACLs and quotas that their sections lack"},
+			&cli.BoolFlag{Name: "prune", Usage: "delete topics and subjects with 'delete: true', and the users, ACLs and quotas that their sections lack"},
 			&cli.BoolFlag{Name: "force", Usage: "allow settings that delete records, such as a shorter retention or another cleanup policy"},
 			&cli.StringFlag{Name: "password-dir", Usage: "read passwords from the files in `DIR` that have the names of their users"},
 			formatFlag()),

@@ -65,7 +65,7 @@ var flagValues = map[string][]string{
 	"from": {"start", "end", "offset:"}, "to": {"start", "end", "offset:"}, "isolation": {"read_committed", "read_uncommitted"},
 	"state":     strings.Fields(strings.ToLower(joinStates(" "))),
 	"mechanism": {"scram-sha-256", "scram-sha-512", "both"},
-	"only":      {"topics", "groups", "users", "acls", "quotas"},
+	"only":      {"topics", "groups", "users", "acls", "quotas", "subjects"},
 	"type":      {"avro", "protobuf", "json"},
 	"level":     {"none", "backward", "forward", "full", "backward_transitive", "forward_transitive", "full_transitive"},
 	"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"},

@@ -15,11 +15,11 @@ import (
 
 func exportCommand() *cli.Command {
 	command := &cli.Command{
-		Name: "export", Usage: "write topics, group settings, users, ACLs and quotas as YAML", UsageText: "kraftgo export [flags]",
+		Name: "export", Usage: "write topics, group settings, users, ACLs, quotas and subjects as YAML", UsageText: "kraftgo export [flags]",
 		Description: example("  kraftgo export --out cluster.yaml\n  kraftgo export --only topics,acls") +
 			"\n\n'kraftgo apply' reads the result. It has no passwords, no internal topics, and only the settings that differ by topic or group.",
 		Flags: connectionFlags(
-			&cli.StringFlag{Name: "only", Usage: "write only these `SECTIONS`, with commas: topics, groups, users, acls, quotas"},
+			&cli.StringFlag{Name: "only", Usage: "write only these `SECTIONS`, with commas: topics, groups, users, acls, quotas, subjects"},
 			&cli.StringFlag{Name: "format", Value: "yaml", Usage: "`FORMAT`: yaml or json"}),
 		Action: export,
 	}
@@ -36,7 +36,7 @@ func exportedSections(c *cli.Context) (sections []declare.Section, _ error) {
 		sections = append(sections, declare.Section(word))
 	}
 	if len(sections) == 0 || slices.ContainsFunc(sections, func(s declare.Section) bool { return !slices.Contains(declare.Sections, s) }) {
-		return nil, fmt.Errorf("--only %s: want some of topics, groups, users, acls and quotas, with commas", c.String("only"))
+		return nil, fmt.Errorf("--only %s: want some of topics, groups, users, acls, quotas and subjects, with commas", c.String("only"))
 	}
 	return sections, nil
 }

@@ -149,7 +149,8 @@ var allowedImports = map[string]string{
 	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota cluster/operate/backupstatus`,
 	"cluster/operate/declare": `metadata metadata/config metadata/control metadata/plural cluster/auth cluster/operate cluster/operate/records
-		cluster/operate/syntax cluster/security/clientlogin cluster/security/escape`,
+		cluster/operate/subjects cluster/operate/syntax cluster/schemas/compatibility cluster/schemas/schema cluster/security/clientlogin
+		cluster/security/escape`,
 	"cluster/operate/loadtest": "metadata/plural",
 	"cluster/operate/records": `metadata/plural cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf
 		cluster/schemas/schema cluster/security/escape`,

@@ -54,6 +54,8 @@ func (c *Change) records() int {
 	switch {
 	case c.step == setPasswords || c.step == removePasswords:
 		return maxBatchRecords // each user has requests of its own
+	case c.step == setSchemaLevels || c.step == registerSchemas || c.step == deleteSubjects:
+		return maxBatchRecords // each has requests of its own, and may need the one before it
 	case c.step == deleteTopics || c.step == removeACLs:
 		return 10 // these take brokers longer
 	case c.topic == nil:

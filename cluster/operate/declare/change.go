@@ -42,7 +42,7 @@ const (
 // Change is one thing that is created, changed or deleted.
 type Change struct {
 	Action         string   `json:"action"` // create, change or delete
-	Kind           string   `json:"kind"`   // topic, group, user, acl or quota
+	Kind           string   `json:"kind"`   // topic, group, user, acl, quota, subject or registry
 	Name           string   `json:"name"`
 	Details        []string `json:"details,omitempty"`
 	DeletesRecords bool     `json:"deletesRecords"`
@@ -58,6 +58,7 @@ type Change struct {
 	credentials []operate.Credential
 	acl         operate.ACL
 	quotas      operate.Quotas
+	registry    registryChange
 }
 
 const (
@@ -91,9 +92,12 @@ const (
 	addPartitions
 	alterGroups // after topics, since a group's settings may name one
 	setQuotas
+	setSchemaLevels // before the schemas that they are to allow
+	registerSchemas // each after those that it refers to
 	setPasswords
 	addACLs // after the steps whose rights a new ACL could take away
 	deleteTopics
+	deleteSubjects
 	removePasswords
 	removeACLs // after users, so that a user who is to go cannot log in when its DENY is gone
 	removeQuotas

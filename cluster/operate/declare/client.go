@@ -12,18 +12,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // Client exports and changes one cluster. Each of its requests has a time limit of its own, so the
 // contexts of its methods need none.
 type Client struct {
-	kafka   *kgo.Client
-	cluster *operate.Client
+	kafka    *kgo.Client
+	cluster  *operate.Client
+	registry *subjects.Client
 }
 
 // NewClient returns a Client that sends its requests with client. The caller closes client.
-func NewClient(client *kgo.Client) *Client { return &Client{client, operate.NewClient(client)} }
+func NewClient(client *kgo.Client) *Client {
+	return &Client{client, operate.NewClient(client), subjects.Through(client).Client()}
+}
 
 const (
 	// requestTimeout is longer than the timeout within a request, so that the broker's error arrives.

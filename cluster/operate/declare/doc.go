@@ -1,5 +1,5 @@
-// Package declare keeps the topics, group settings, users, ACLs and quotas of a cluster in YAML
-// files. It is a client of any Kafka cluster. The commands 'kraftgo export' and 'kraftgo apply' call
+// Package declare keeps the topics, group settings, users, ACLs, quotas and subjects of a cluster in
+// YAML files. It is a client of any Kafka cluster. The commands 'kraftgo export' and 'kraftgo apply' call
 // it, and the manual's page "apply" describes the files.
 //
 // [Client.Export] reads a [State] from a cluster, and [Load] reads one from files. [Client.Plan]
@@ -10,6 +10,8 @@
 //
 //   - a file has a mistake: Load returns [Problems], each with its line;
 //   - a change would delete records: the plan has a refusal, unless [Options.Force] is set;
+//   - a schema is not valid or not compatible, or the cluster has no schema registry: the plan has a refusal;
+//   - a subject is pruned: it is deleted softly, so its records can still be decoded;
 //   - a change would lock the caller out: the plan has a refusal, and no option overrides it;
 //   - it is not known whether a user or an ACL may be pruned: it is kept, and the plan has a note;
 //   - a password or a secret setting cannot be compared: it stays, and the plan has a note;

@@ -29,13 +29,16 @@ type exporter struct {
 // is missing or may be missing in them. It is an error if the client may not read a section.
 func (c *Client) Export(ctx context.Context, sections []Section) (_ *State, gaps []string, _ error) {
 	e := &exporter{Client: c, state: &State{has: map[Section]bool{}}}
-	readers := map[Section]func(context.Context) error{Topics: e.readTopics, Groups: e.readGroups, Users: e.readUsers, ACLs: e.readACLs, Quotas: e.readQuotas}
+	readers := map[Section]func(context.Context) error{Topics: e.readTopics, Groups: e.readGroups, Users: e.readUsers, ACLs: e.readACLs, Quotas: e.readQuotas, Subjects: e.readSubjects}
 	for _, section := range Sections {
 		if e.state.has[section] = slices.Contains(sections, section); e.state.has[section] {
 			if err := readers[section](ctx); err != nil {
 				return nil, nil, err
 			}
 		}
+	}
+	if slices.Equal(sections, []Section{Subjects}) { // a file without any section could not be applied
+		e.state.has[Subjects] = true
 	}
 	return e.state, e.gaps, nil
 }

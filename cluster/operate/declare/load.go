@@ -28,14 +28,23 @@ const (
 
 // Load reads files and the passwords that they refer to. It returns [Problems] if they have mistakes.
 func Load(in Input) (*State, error) {
-	p := newParser()
+	var files []inputFile
 	for _, path := range in.Paths {
-		if err := p.readPath(path, in.Stdin); err != nil {
+		more, err := readPath(path, in.Stdin)
+		if err != nil {
 			return nil, err
+		}
+		files = append(files, more...)
+	}
+	p := parseFiles(files)
+	// A schema may be in a .json file beside the YAML file that names it. Which files these are is known only now.
+	if count := len(files); len(p.schemaFiles) > 0 {
+		if files = slices.DeleteFunc(files, func(f inputFile) bool { return p.schemaFiles[absolute(f.name)] }); len(files) < count {
+			p = parseFiles(files)
 		}
 	}
 	if p.documents == 0 && len(p.problems) == 0 {
-		return nil, errors.New("the input is empty: want topics, groups, users, acls or quotas, as 'kraftgo export' writes them")
+		return nil, errors.New("the input is empty: want topics, groups, users, acls, quotas or subjects, as 'kraftgo export' writes them")
 	}
 	if in.PasswordDir != "" {
 		if _, err := os.ReadDir(in.PasswordDir); err != nil {
@@ -54,36 +63,56 @@ func Load(in Input) (*State, error) {
 	return p.state, nil
 }
 
-func (p *parser) readPath(path string, stdin io.Reader) error {
+// inputFile is a file with its text. Relative paths in it begin at dir.
+type inputFile struct {
+	name, dir string
+	text      []byte
+}
+
+func parseFiles(files []inputFile) *parser {
+	p := newParser()
+	for _, f := range files {
+		p.parseFile(f.name, f.dir, f.text)
+	}
+	return p
+}
+
+func absolute(path string) string {
+	if full, err := filepath.Abs(path); err == nil {
+		return full
+	}
+	return path
+}
+
+func readPath(path string, stdin io.Reader) (files []inputFile, _ error) {
 	if path == "-" {
 		text, err := readText(stdin, maxFileBytes)
 		if err != nil {
-			return fmt.Errorf("%s: %w", stdinName, err)
+			return nil, fmt.Errorf("%s: %w", stdinName, err)
 		}
-		p.parseFile(stdinName, "", text)
-		return nil
+		return []inputFile{{stdinName, "", text}}, nil
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	files := []string{path}
+	names := []string{path}
 	if info.IsDir() {
-		if files, err = filesBelow(path); err != nil {
-			return err
+		if names, err = filesBelow(path); err != nil {
+			return nil, err
 		}
-		if len(files) == 0 {
-			return fmt.Errorf("the directory %s has no file whose name ends with .yaml, .yml or .json", path)
+		if len(names) == 0 {
+			return nil, fmt.Errorf("the directory %s has no file whose name ends with .yaml, .yml or .json", path)
 		}
 	}
-	for _, name := range files {
+	for _, name := range names {
 		text, err := readFile(name, maxFileBytes)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		p.parseFile(name, filepath.Dir(name), text)
+		files = append(files, inputFile{name, filepath.Dir(name), text})
 	}
-	return nil
+	return files, nil
 }
 
 // filesBelow returns the YAML and JSON files below a directory. It follows links, and skips names

@@ -29,12 +29,14 @@ type parser struct {
 	reported  map[Problem]bool      // a mistake below an anchor is found at each alias
 	defined   map[string]Place      // by kind and name
 	pairsOf   map[*yaml.Node][]pair // of the mappings that were merged into others
+
+	schemaFiles map[string]bool // by absolute path
 }
 
 type pair struct{ key, value *yaml.Node }
 
 func newParser() *parser {
-	return &parser{state: &State{has: map[Section]bool{}}, reported: map[Problem]bool{}, defined: map[string]Place{}, pairsOf: map[*yaml.Node][]pair{}}
+	return &parser{state: &State{has: map[Section]bool{}}, reported: map[Problem]bool{}, defined: map[string]Place{}, pairsOf: map[*yaml.Node][]pair{}, schemaFiles: map[string]bool{}}
 }
 
 func (p *parser) at(n *yaml.Node) Place { return Place{p.file, n.Line} }
@@ -151,7 +153,7 @@ func (p *parser) pairs(n *yaml.Node, what string) (out []pair) {
 // otherSpellings has the keys of these files for keys that other tools have.
 var otherSpellings = map[string]string{
 	"config": "settings", "configs": "settings", "replicationfactor": "replicas", "replication_factor": "replicas", "replication-factor": "replicas",
-	"operation": "allow", "operations": "allow", "ip": "address", "mechanism": "mechanisms",
+	"operation": "allow", "operations": "allow", "ip": "address", "mechanism": "mechanisms", "compatibility": "level", "compatibilitylevel": "level", "schematype": "type", "schemas": "subjects",
 }
 
 // fields returns the values of a mapping by their keys, which must be among known. It returns nil

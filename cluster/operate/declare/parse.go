@@ -14,14 +14,19 @@ import (
 // This file reads the sections of a document, and the entries that have settings.
 
 func (p *parser) parseDocument(root *yaml.Node) {
-	parsers := map[Section]func(*yaml.Node){Topics: p.parseTopic, Groups: p.parseGroup, Users: p.parseUser, ACLs: p.parseACL, Quotas: p.parseQuota}
+	parsers := map[Section]func(*yaml.Node){Topics: p.parseTopic, Groups: p.parseGroup, Users: p.parseUser, ACLs: p.parseACL, Quotas: p.parseQuota, Subjects: p.parseSubject}
 	var known []string
 	for _, section := range Sections {
 		known = append(known, string(section))
 	}
+	known = append(known, schemaLevelKey)
 	for _, entry := range p.pairs(root, "the file") {
 		switch section := Section(entry.key.Value); {
 		case strings.HasPrefix(entry.key.Value, "x-"): // a place for anchors, as in Compose files
+		case entry.key.Value == schemaLevelKey:
+			if p.define(p.at(entry.key), schemaLevelKey) {
+				p.state.schemaLevel = p.parseLevel(entry.value, schemaLevelKey)
+			}
 		case parsers[section] == nil:
 			p.failKey(entry.key, "the file", known)
 		case isNull(entry.value): // unlike [], this may be a template's mistake, and must not prune
@@ -47,7 +52,7 @@ func (p *parser) define(at Place, what string) bool {
 	return !isDefined
 }
 
-// entry returns the name and fields of a topic, group or user. The name is "" after a mistake.
+// entry returns the name and fields of a topic, group, user or subject. The name is "" after a mistake.
 func (p *parser) entry(n *yaml.Node, kind string, keys ...string) (name string, fields map[string]*yaml.Node) {
 	if fields = p.fields(n, "a "+kind, append([]string{"name"}, keys...)...); fields == nil {
 		return "", nil

@@ -15,7 +15,7 @@ import (
 
 // Options say what a plan may do.
 type Options struct {
-	// Prune deletes the topics and users that the files mark, and the users, ACLs and quotas that
+	// Prune deletes the topics, users and subjects that the files mark, and the users, ACLs and quotas that
 	// are missing in a section that the files have.
 	Prune bool
 	// Force allows changes of settings that delete records.
@@ -60,7 +60,7 @@ func (c *Client) Plan(ctx context.Context, want *State, o Options) (*Plan, error
 }
 
 func (p *planner) run(ctx context.Context) error {
-	for _, part := range []func(context.Context) error{p.planTopics, p.planGroups, p.planAccess, p.planQuotas, p.validate} {
+	for _, part := range []func(context.Context) error{p.planTopics, p.planGroups, p.planAccess, p.planQuotas, p.planSubjects, p.validate} {
 		if err := part(ctx); err != nil {
 			return err
 		}

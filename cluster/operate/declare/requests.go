@@ -33,6 +33,8 @@ func (c *Client) request(ctx context.Context, batch []*Change, validateOnly bool
 		return c.addPartitions(ctx, batch, validateOnly)
 	case setQuotas, removeQuotas:
 		return c.alterQuotas(ctx, batch, validateOnly)
+	case setSchemaLevels, registerSchemas, deleteSubjects:
+		return []error{c.changeRegistry(ctx, batch[0])}, nil // such a batch has one change
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -2,6 +2,7 @@ package declare
 
 import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
 // Section is a key at the top of a file.
@@ -14,10 +15,13 @@ const (
 	Users  Section = "users"
 	ACLs   Section = "acls"
 	Quotas Section = "quotas"
+
+	// Subjects are those of the cluster's own schema registry. An export of them has the registry's level too.
+	Subjects Section = "subjects"
 )
 
 // Sections has all sections, in the order in which they are written.
-var Sections = []Section{Topics, Groups, Users, ACLs, Quotas}
+var Sections = []Section{Topics, Groups, Users, ACLs, Quotas, Subjects}
 
 // State is what files say about a cluster, or what a cluster has.
 type State struct {
@@ -28,6 +32,9 @@ type State struct {
 	users  []user
 	acls   []acl
 	quotas []quota
+
+	subjects    []subject
+	schemaLevel level // of the whole registry
 }
 
 type topic struct {
@@ -78,4 +85,33 @@ type acl struct {
 type quota struct {
 	at Place
 	operate.Quotas
+}
+
+type subject struct {
+	at        Place
+	name      string
+	level     level
+	versions  []version // the oldest first
+	isDeleted bool
+}
+
+// level is a level of compatibility.
+type level struct {
+	at   Place
+	name string // "": it stays as it is; defaultLevel: it is removed
+}
+
+type version struct {
+	at Place
+	// label is the number by which references in the files name it. The registry may give it another one.
+	label      count
+	file       string          // "": the schema is in the YAML file
+	schema     subjects.Schema // only an export has the references here
+	references []reference
+}
+
+type reference struct {
+	at            Place
+	name, subject string
+	number        int32 // 0: the last version in the files, or else the latest in the registry
 }

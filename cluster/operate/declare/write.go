@@ -23,6 +23,9 @@ type Document struct {
 	Users  *[]userEntry  `json:"users,omitempty" yaml:"users,omitempty"`
 	ACLs   *[]aclEntry   `json:"acls,omitempty" yaml:"acls,omitempty"`
 	Quotas *[]quotaEntry `json:"quotas,omitempty" yaml:"quotas,omitempty"`
+
+	SchemaLevel string          `json:"schemaLevel,omitempty" yaml:"schemaLevel,omitempty"`
+	Subjects    *[]subjectEntry `json:"subjects,omitempty" yaml:"subjects,omitempty"`
 }
 
 type topicEntry struct {
@@ -124,6 +127,9 @@ func (s *State) Document() Document {
 		Users:  entries(s.has[Users], s.users, newUserEntry),
 		ACLs:   entries(s.has[ACLs], byAllButOperation(s.acls), newACLEntry),
 		Quotas: entries(s.has[Quotas], s.quotas, newQuotaEntry),
+
+		SchemaLevel: s.schemaLevel.name,
+		Subjects:    entries(s.has[Subjects], s.subjects, newSubjectEntry),
 	}
 }
 

@@ -64,6 +64,22 @@ func (c *Client) Uses(ctx context.Context, id int32) ([]Version, error) {
 	return get[[]Version](ctx, c, fmt.Sprintf("/schemas/ids/%d/versions", id))
 }
 
+// Referrers returns subject and number of the versions that refer to a version, and are not deleted.
+func (c *Client) Referrers(ctx context.Context, subject string, number int32) (out []Version, _ error) {
+	ids, err := get[[]int32](ctx, c, versionPath(subject, number)+"/referencedby")
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		uses, err := c.Uses(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, uses...)
+	}
+	return out, nil
+}
+
 // Lookup returns the version of a subject that has a schema. If there is none, the error is [IsNotFound].
 func (c *Client) Lookup(ctx context.Context, subject string, s Schema, normalize bool) (v Version, err error) {
 	err = c.Do(ctx, http.MethodPost, "/subjects"+segment(subject)+normalizing(normalize), s, &v)

@@ -124,6 +124,7 @@ const (
 	CodeTimeout           = 50002
 	CodeForwardingFailed  = 50003
 	CodeNoLeader          = 50004
+	CodeNotAvailable      = 50301 // kraftgo's own: the upgrade of the cluster is not finalized
 )
 
 // Error implements error.
