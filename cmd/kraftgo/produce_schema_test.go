@@ -50,7 +50,8 @@ func testEncodedRoundTrip(t *testing.T) {
 func testEncodeRefuses(t *testing.T, node *kraftgotest.Node) {
 	ends(t, 1, "{\"id\":1}\n\n{\"id\":\"x\"}\n", "produce orders --encode", "line 3: the value does not fit version 2 of subject orders-value", "Order.id", "1 acknowledged")
 	ends(t, 1, `{"name":1}`, "produce users --registry "+node.Registry(), "line 1: the value does not fit", "name")
-	ends(t, 2, "", "produce plain --encode", "kraftgo schema register plain-value FILE")
+	ends(t, 1, "{\"id\":1}\n{\"id\":1,}", "produce orders --encode", "line 2: the value does not fit version 2 of subject orders-value: column 9")
+	ends(t, 2, "", "produce plain --encode", "has no subject plain-value")
 	ends(t, 2, "", "produce bills --message Order", "no message Order")
 	ends(t, 2, "", "produce orders --message Order", "only Protobuf has messages")
 
@@ -73,4 +74,20 @@ func testReasonOfAValidatingTopic(t *testing.T) {
 	ends(t, 2, input, "produce users", "INVALID_RECORD: Topic users validates its records", "does not fit schema 6", "That is line 3 of the input")
 	must(t, input, "produce", "plain")
 	ends(t, 2, "", "topic copy plain users", "does not fit schema 6", "That is offset 2 in partition 0 of the source")
+}
+
+func TestSchemasHaveTheLoginAndRightsOfTheirTopic(t *testing.T) {
+	address := startWithACLs(t)
+	must(t, `
+topics: [{name: orders, partitions: 1, settings: {schema.validation.value: id}}]
+users: [{name: shop, mechanisms: [SCRAM-SHA-512]}]
+acls: [{user: shop, allow: [read, write], topic: orders}]
+subjects: [{name: orders-value, schema: '`+orderV1+`'}, {name: hidden-value, schema: '"int"'}]
+`, "apply", "-", "--password-dir", passwordDir(t, "shop"))
+	login := " " + strings.Join(loginFlags(t, address, "shop"), " ")
+	ends(t, 0, `{"id":1}`, "produce orders --encode"+login)
+	ends(t, 0, "", "consume orders --until end --decode"+login, `{"id":1}`)
+	ends(t, 2, "text", "produce orders"+login, "does not begin with the id of a schema", "That is line 1 of the input")
+	ends(t, 2, "", "schema show hidden-value"+login, `needs the right READ on the topic "hidden"`)
+	ends(t, 2, `subjects: [{name: hidden-value, schema: '"int"'}]`, "apply -"+login, "standard input:1: look up the schema in subject hidden-value")
 }
