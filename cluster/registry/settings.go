@@ -246,7 +246,10 @@ func (c *call) getMode() (any, error) {
 		return nil, err
 	}
 	return view(c, func(tx *store.Tx) (modeBody, error) {
-		if c.subject != "" && !c.flag("defaultToGlobal") && ownMode(tx, c.subject) == "" {
+		if c.subject != "" && !c.flag("defaultToGlobal") {
+			if own := ownMode(tx, c.subject); own != "" {
+				return modeBody{own}, nil
+			}
 			return modeBody{}, failure(subjects.CodeNoMode, "Subject '%s' does not have subject-level mode configured.", c.subject)
 		}
 		m, _ := c.modeInForce(tx, c.subject)
