@@ -26,16 +26,19 @@ func (s Schema) Format() schema.Format { return cmp.Or(schema.Format(s.Type), sc
 func (s Schema) Indented() string {
 	text := strings.TrimSpace(s.Text)
 	var out bytes.Buffer
-	// Indentation grows with the square of the depth, so a text that no parser accepts stays as it is.
-	if s.Format() != schema.Protobuf && depthOf(text) <= schema.MaxDepth && json.Indent(&out, []byte(text), "", "  ") == nil {
+	if s.Format() != schema.Protobuf && isIndentable(text) && json.Indent(&out, []byte(text), "", "  ") == nil {
 		text = out.String()
 	}
 	return text + "\n"
 }
 
-// depthOf returns how deep the brackets of JSON are nested.
-func depthOf(text string) (deepest int) {
-	depth, isInString := 0, false
+// maxIndentBytes limits the blanks that Indented adds. Each line has two for each level of
+// brackets, so 1 MiB of short values at a deep level would get hundreds of MiB.
+const maxIndentBytes = 8 << 20
+
+// isIndentable reports whether JSON is within schema.MaxDepth and maxIndentBytes.
+func isIndentable(text string) bool {
+	depth, deepest, blanks, isInString := 0, 0, 0, false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '\\':
@@ -45,12 +48,14 @@ func depthOf(text string) (deepest int) {
 		case isInString:
 		case c == '{' || c == '[':
 			depth++
-			deepest = max(deepest, depth)
+			deepest, blanks = max(deepest, depth), blanks+4*depth // the closing bracket has a line too
 		case c == '}' || c == ']':
 			depth--
+		case c == ',':
+			blanks += 2 * depth
 		}
 	}
-	return deepest
+	return deepest <= schema.MaxDepth && blanks <= maxIndentBytes
 }
 
 // Diff returns the lines in which two schemas differ, in the unified format, or "" if there are

@@ -66,3 +66,10 @@ func TestApacheKafkaHasNoRegistry(t *testing.T) {
 		}
 	}
 }
+
+func TestIndentationIsBounded(t *testing.T) {
+	text := strings.Repeat("[", 150) + strings.Repeat("1,", 50_000) + "1" + strings.Repeat("]", 150)
+	if got := (Schema{Text: text}).Indented(); got != text+"\n" {
+		t.Errorf("a text of %d bytes is indented to %d, want it unchanged", len(text), len(got))
+	}
+}
