@@ -24,6 +24,18 @@ type Part struct {
 	Subject string
 }
 
+// SchemaID returns the number or the GUID of the schema that the part names. If it names none, they
+// are 0 and "".
+func (p Part) SchemaID() (number int32, guid string) {
+	if p.SchemaHeader != nil {
+		p.Data = p.Data[:min(len(p.Data), 17)] // split copies the data; a GUID with its mark fits
+	}
+	if id, _, ok := p.split(); ok {
+		return int32(id.number), id.guid
+	}
+	return 0, ""
+}
+
 // schemaID names a schema: by its number in the context of a subject, or by its GUID.
 type schemaID struct {
 	number        int

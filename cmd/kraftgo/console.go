@@ -28,7 +28,7 @@ func consoleCommand() *cli.Command {
 			&cli.IntFlag{Name: "port", Usage: "listen on this `PORT` of 127.0.0.1", DefaultText: "any free one"},
 			&cli.BoolFlag{Name: "read-only", Usage: "change nothing in the cluster"},
 			&cli.BoolFlag{Name: "no-export", Usage: "offer no records as files"},
-			&cli.StringFlag{Name: "registry", Usage: "decode records with the schemas of the schema registry at `URL`", DefaultText: "schema.registry.url of --command-config"}),
+			&cli.StringFlag{Name: "registry", Usage: "show the schema registry at `URL`, and decode records with it", DefaultText: "schema.registry.url of --command-config, or else the cluster's own"}),
 		Action: endOnSignal(runConsole),
 	}
 }

@@ -37,6 +37,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	t.Parallel()
 	w := startWorld(t, 2, true, withBackup(t, nil))
 	w.fill()
+	order, _ := w.fillSchemas()
 	w.createTopic("erased", 1, 1)
 	w.mark("drill")
 	_, err := w.admin.DeleteTopic(w.ctx, "erased")
@@ -63,6 +64,11 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		"GET /topics/{topic}/record":   {"/topics/orders/record?partition=2&offset=39", []string{"key119"}},
 		"GET /topics/{topic}/download": {"/topics/orders/download?partition=2&offset=39&part=key", []string{"key119"}},
 		"GET /topics/{topic}/export":   {"/topics/orders/export?format=CSV", []string{"key119"}},
+		"GET /schemas":                 {"/schemas", []string{"orders-value"}},
+		"GET /schema":                  {fmt.Sprint("/schema?id=", order.ID), []string{"city", "orders-value"}},
+		"GET /subject":                 {"/subject?name=orders-value", []string{"city", "hasCity", hostileSubject}},
+		"GET /subject/diff":            {"/subject/diff?name=orders-value", []string{"price"}},
+		"GET /subject/check":           {"/subject/check?name=orders-value", []string{"city"}},
 		"GET /groups":                  {"/groups", []string{hostileGroup}},
 		"GET /group":                   {withQuery("/group", "name", hostileGroup), []string{"orders", "classic"}},
 		"GET /dead-letters":            {withQuery("/dead-letters", "group", hostileShare), []string{"jobs:0@0"}},

@@ -23,7 +23,7 @@ type browse struct {
 	scanner
 	lanes      []*lane
 	isBackward bool
-	matches    func(*kgo.Record) bool // may change the record
+	matches    func(*kgo.Record) (recordSchemas, bool) // may decode the record
 	isSearch   bool
 	wanted     []byte // see newRecordRow
 }
@@ -46,13 +46,16 @@ func (b *browse) addLane(partition, leader int32, low, high int64) {
 	l := &lane{span: span{partition: partition, leader: leader, limit: 32 << 10}, low: low, high: max(low, high)}
 	l.visit = func(r *kgo.Record) bool {
 		size := len(r.Key) + len(r.Value)
-		if !b.matches(r) {
+		names, isMatch := b.matches(r)
+		if !isMatch {
 			return true
 		}
 		if len(l.hits) == l.keep {
 			l.hits, l.hasDropped = l.hits[1:], true
 		}
-		l.hits = append(l.hits, newRecordRow(r, size, b.wanted))
+		row := newRecordRow(r, size, b.wanted)
+		row.schemas = names
+		l.hits = append(l.hits, row)
 		return b.isBackward || len(l.hits) < l.keep
 	}
 	b.lanes = append(b.lanes, l)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 )
 
@@ -46,7 +47,7 @@ type Options struct {
 	Hosts                 []string // names of this machine, besides localhost and its own
 	IsReadOnly            bool
 	ForbidsExport         bool
-	Registry              *schemas.Options // nil: records are not decoded
+	Registry              *schemas.Options // nil: the cluster's own, with the rights of each session
 	Unavailable           func() error     // returns why the console cannot serve now; may be nil
 	Log                   *slog.Logger
 }
@@ -61,7 +62,7 @@ const (
 	brokerTimeout      = 3 * time.Second
 	responseTimeout    = time.Minute
 	maxFormBytes       = 64 << 10
-	maxRecordFormBytes = 1 << 20
+	maxRecordFormBytes = 1 << 20 // also of the form with a schema
 )
 
 // maxSearches leaves half of the processors to the broker. A search keeps one busy.
@@ -77,15 +78,21 @@ type Console struct {
 	logins   loginLimits
 
 	pages, reads, searches, exports, measurements turns
-	decoders                                      sync.Pool // of *schemas.Decoder
+	configured                                    *subjects.Client // of Options.Registry; nil: there is none
 }
 
 // New returns a console. It fails only if the options of the registry are wrong.
 func New(o Options) (*Console, error) {
+	var configured *subjects.Client
 	if o.Registry != nil {
 		o.Registry = new(*o.Registry)
 		o.Registry.MaxTextBytes = maxDecodedText
-		if _, err := schemas.NewDecoder(*o.Registry); err != nil {
+		r := o.Registry
+		_, err := schemas.NewDecoder(*r)
+		if err == nil {
+			configured, err = subjects.New(subjects.Options{URLs: r.URLs, TLS: r.TLS, User: r.User, Password: r.Password, Token: r.Token, Transport: r.Transport})
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -95,7 +102,7 @@ func New(o Options) (*Console, error) {
 	machine, _ := os.Hostname()
 	o.Hosts = append([]string{"localhost", machine}, o.Hosts...)
 	c := &Console{
-		opts: o, pages: make(turns, maxPages), reads: make(turns, maxReads), searches: make(turns, maxSearches()),
+		opts: o, configured: configured, pages: make(turns, maxPages), reads: make(turns, maxReads), searches: make(turns, maxSearches()),
 		exports: make(turns, maxExports), measurements: make(turns, 1), logins: loginLimits{running: make(turns, maxLogins)},
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -115,6 +122,12 @@ var pageRoutes = map[string]func(*visit){
 	"GET /topics/{topic}/record":   recordPage,
 	"GET /topics/{topic}/download": downloadRecord,
 	"GET /topics/{topic}/export":   exportRecords,
+	"GET /schemas":                 schemasPage,
+	"GET /schema":                  schemaPage,
+	"GET /subject":                 subjectPage,
+	"GET /subject/diff":            diffPage,
+	"GET /subject/check":           checkPage,
+	"POST /subject/check":          checkPage,
 	"GET /groups":                  groupsPage,
 	"GET /group":                   groupPage,
 	"GET /dead-letters":            deadLettersPage,
@@ -160,6 +173,9 @@ func (c *Console) Close() {
 	c.cancel()
 	c.sessions.mu.Unlock()
 	c.sessions.running.Wait()
+	if c.configured != nil {
+		c.configured.Close()
+	}
 }
 
 // survive must be deferred by each goroutine that reads what brokers or browsers have sent. The console

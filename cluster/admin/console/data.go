@@ -60,10 +60,11 @@ func newSnippet(data []byte, limit int) snippet {
 
 // dataView is a key or value as a tree, as text, or as a hex dump.
 type dataView struct {
-	Kind  string
-	Tree  *node
-	Text  string
-	IsCut bool
+	Kind   string
+	Tree   *node
+	Text   string
+	IsCut  bool
+	Schema link // with which it was decoded
 }
 
 // node is a value of JSON. Unlike a map, the tree keeps the order of fields, repeated ones, and the digits of numbers.

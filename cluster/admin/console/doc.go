@@ -17,6 +17,9 @@
 // Records are read in steps of about a second. Each step ends with a cursor, which has an offset for each
 // partition. A search or a live tail is a series of such requests, so none outlives its page or its login.
 //
+// Schemas come from the cluster's registry, with the session's login, and no session gets what another one has
+// read. A configured registry replaces that one, and has one login for all sessions: see registry.go.
+//
 // # What if
 //
 //   - a broker does not answer: requests to single brokers end after brokerTimeout, and the part says

@@ -105,13 +105,22 @@ func (v *visit) exportForm(ctx context.Context, topic string) (*content, error) 
 	for _, name := range queryParams {
 		f.Fields = append(f.Fields, field{Name: name, Kind: "hidden", Value: v.param(name)})
 	}
+	decoded := "it has decoded data, and"
+	if v.console.configured == nil {
+		// The page of a search has looked at decoded data, and the file should get the same records.
+		decode := field{Name: "decode", Label: "Decode with the cluster's schemas, for the search and for CSV", Kind: "checkbox"}
+		if !e.filter.IsEmpty() {
+			decode.Value = "1"
+		}
+		f.Fields, decoded = append(f.Fields, decode), "it has"
+	}
 	chosen := counted(e.offsets, "record")
 	if !e.filter.IsEmpty() {
 		chosen = "those of " + chosen + " that match your search"
 	}
 	return &content{
 		Text: fmt.Sprintf("The file gets %s, the oldest of each partition first. It may have 1 GiB, and take five minutes. JSON Lines has the exact bytes, "+
-			"and 'kraftgo produce --input json' reads it. CSV is for spreadsheets: it has decoded data, and an apostrophe before what would be a formula.", chosen),
+			"and 'kraftgo produce --input json' reads it. CSV is for spreadsheets: %s an apostrophe before what would be a formula.", chosen, decoded),
 		Command: v.exportCommand(e), Form: f,
 	}, err
 }
@@ -134,11 +143,12 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 	if lines.SetEscapeHTML(false); format == commaSeparated {
 		_, err = out.WriteString("\ufeffpartition,offset,time,key,value,headers,base64\r\n")
 	}
-	d, release := v.console.newDecoder()
+	d, release := v.takeDecoder(e.topic.Topic)
 	defer release()
+	decodes := v.console.configured != nil || v.param("decode") != ""
 	visit := func(r *kgo.Record) bool {
 		key, value := r.Key, r.Value
-		if format == commaSeparated || !e.filter.IsEmpty() {
+		if decodes && (format == commaSeparated || !e.filter.IsEmpty()) {
 			d.decode(ctx, r)
 		}
 		switch err = cmp.Or(err, ctx.Err()); {

@@ -30,7 +30,7 @@ func (c *Console) guard(next http.Handler) http.Handler {
 		setDeadline(w, responseTimeout)
 		defer context.AfterFunc(c.ctx, func() { setDeadline(w, 0) })()
 		limit := int64(maxFormBytes)
-		if r.URL.Path == "/change/produce" {
+		if r.URL.Path == "/change/produce" || r.URL.Path == "/subject/check" {
 			limit = maxRecordFormBytes
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, limit)

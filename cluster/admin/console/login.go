@@ -238,7 +238,7 @@ func (c *Console) authenticate(r *http.Request, user string, mechanisms []sasl.M
 				s.id, s.base, s.user, s.hasLogin = rand.Text(), newBase(), user, true
 				return s, nil
 			}
-			s.kafka.Close()
+			s.closeClients()
 			if !errors.Is(err, kerr.SaslAuthenticationFailed) {
 				failure = err
 			}

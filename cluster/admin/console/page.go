@@ -59,6 +59,7 @@ type content struct {
 	Table     *table
 	Records   *recordList
 	Data      *dataView
+	Code      []codeView
 	Steps     []step
 	Command   string
 	Form      *form
@@ -86,7 +87,7 @@ type form struct {
 
 type field struct {
 	Name, Label, Hint, Value, Example string
-	Kind                              string // "" for text, or hidden, password, number, checkbox, textarea
+	Kind                              string // "" for text, or hidden, password, number, checkbox, textarea, document (a large textarea)
 	Options                           []string
 	Complete                          string // for the attribute autocomplete
 }
@@ -140,6 +141,7 @@ type section struct{ Name, URL, Icon string }
 var sections = []section{
 	{"Overview", "/", "M3 12h4l3-7 4 14 3-7h4"},
 	{"Topics", "/topics", "M4 6h16M4 12h16M4 18h10"},
+	{"Schemas", "/schemas", "M9 4H8a2 2 0 0 0-2 2v4l-2.5 2L6 14v4a2 2 0 0 0 2 2h1M15 4h1a2 2 0 0 1 2 2v4l2.5 2-2.5 2v4a2 2 0 0 1-2 2h-1"},
 	{"Groups", "/groups", "M9 11a3.5 3.5 0 1 0 0-7 3.5 3.5 0 0 0 0 7M2.5 20a6.5 6.5 0 0 1 13 0M16 4.5a3.5 3.5 0 0 1 0 6M18 14.5a6.5 6.5 0 0 1 3.5 5.5"},
 	{"Brokers", "/brokers", "M4 4h16v6H4zM4 14h16v6H4zM7.5 7h.01M7.5 17h.01"},
 	{"Security", "/security", "M12 3l8 3v6c0 4.5-3.5 7.5-8 9-4.5-1.5-8-4.5-8-9V6z"},

@@ -99,10 +99,12 @@ func recordPage(v *visit) {
 
 // describeRecord returns the contents for a record's place, key, value and headers.
 func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
-	d, release := v.console.newDecoder()
-	defer release()
+	d := v.newDecoder(r.Topic) // one that was used before does not remember why it lacks a schema
 	keyBytes, valueBytes := len(r.Key), len(r.Value)
-	isKeyDecoded, isValueDecoded := d.decode(ctx, r)
+	names := d.decode(ctx, r)
+	key, value := newDataView(r.Key, keyBytes, names.key.isSet()), newDataView(r.Value, valueBytes, names.value.isSet())
+	labels := v.labelSchemas(ctx, d, []schemaName{names.key, names.value})
+	key.Schema, value.Schema = labels[names.key].link(false), labels[names.value].link(false)
 	headers := newTable("It has none.", "Name", "Value", "")
 	q := readTableQuery(v.r.URL, "headers")
 	for i, h := range r.Headers {
@@ -110,11 +112,11 @@ func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
 			links(link{Text: "Show all", URL: recordURL("record", r.Topic, r.Partition, r.Offset, "header", itoa(i))}))
 	}
 	return [4]*content{
-		{Notes: d.notes(), Facts: []fact{
+		{Notes: v.decodingNotes(cmp.Or(d.failure, d.doubt)), Facts: []fact{
 			{Label: "Partition", Value: itoa(r.Partition)}, {Label: "Offset", Value: itoa(r.Offset)},
 			{Label: "Size", Value: formatBytes(float64(keyBytes + valueBytes))}, {Label: "Time (UTC)", Value: formatTime(r.Timestamp.UnixMilli()), Tone: "mono"},
 		}},
-		{Data: newDataView(r.Key, keyBytes, isKeyDecoded)}, {Data: newDataView(r.Value, valueBytes, isValueDecoded)}, {Table: headers},
+		{Data: key}, {Data: value}, {Table: headers},
 	}
 }
 

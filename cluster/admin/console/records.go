@@ -38,12 +38,14 @@ type recordList struct {
 }
 
 type recordRow struct {
-	Partition       int32
-	Offset          int64
-	Time, URL, Size string
-	Key, Value      snippet
-	Headers         int
-	millis          int64
+	Partition              int32
+	Offset                 int64
+	Time, URL, Size        string
+	Key, Value             snippet
+	KeySchema, ValueSchema link
+	Headers                int
+	schemas                recordSchemas
+	millis                 int64
 }
 
 // newRecordRow shows the value from a little before the text in the parameter wanted.
@@ -255,14 +257,14 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 		return nil, errBusy
 	}
 	defer turn.release()
-	d, release := v.console.newDecoder()
+	d, release := v.takeDecoder(topic)
 	defer release()
-	b.matches = func(r *kgo.Record) bool {
+	b.matches = func(r *kgo.Record) (recordSchemas, bool) {
 		if ctx.Err() != nil { // an expression may take long for a large batch
-			return false
+			return recordSchemas{}, false
 		}
-		d.decode(ctx, r)
-		return q.filter.MatchesWithin(ctx, r)
+		names := d.decode(ctx, r)
+		return names, q.filter.MatchesWithin(ctx, r)
 	}
 	var total int64
 	for _, r := range ranges {
@@ -283,12 +285,13 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	if notes = slices.Concat(notes, failures, d.notes()); !isOrdered && !b.isSearch {
+	if notes = slices.Concat(notes, failures, v.decodingNotes(d.failure)); !isOrdered && !b.isSearch {
 		notes = append(notes, "There was not time to read all partitions, so records of the next page may belong before these.")
 	}
 	for i := range rows {
 		rows[i].Time, rows[i].URL = formatTime(rows[i].millis), recordURL("record", topic, rows[i].Partition, rows[i].Offset)
 	}
+	v.labelRows(ctx, d, rows)
 	list := &recordList{Rows: rows, Empty: "There are no records here."}
 	if v.param("live") != "" && b.isBackward {
 		for i, l := range b.lanes {

@@ -20,6 +20,12 @@ var pageGrants = map[string]string{
 	"GET /topics/{topic}/record":   readGrant,
 	"GET /topics/{topic}/download": readGrant,
 	"GET /topics/{topic}/export":   readGrant,
+	"GET /schemas":                 readGrant,
+	"GET /schema":                  readGrant,
+	"GET /subject":                 readGrant,
+	"GET /subject/diff":            readGrant,
+	"GET /subject/check":           readGrant,
+	"POST /subject/check":          readGrant,
 	"GET /groups":                  "describe group GROUP",
 	"GET /group":                   "describe group GROUP; describe topic TOPIC",
 	"GET /dead-letters":            "describe,describe-configs group GROUP; read topic LETTERS",
@@ -46,6 +52,8 @@ func (v *visit) grantNames(form url.Values) syntax.GrantNames {
 		group = v.param("name")
 	} else if v.r.PathValue("kind") == "create-topic" {
 		topic = get("name")
+	} else if strings.HasPrefix(v.r.URL.Path, "/subject") {
+		topic, _ = topicOfSubject(v.param("name"))
 	}
 	n.Names = map[string][]string{"TOPIC": {topic}, "GROUP": {group}, "ID": {v.param("id")}, "TARGET": {get("target")}}
 	return n

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
 // TestScreenshots writes pictures of all pages into the directory CONSOLE_SCREENSHOTS. The cluster is busy for
@@ -38,6 +40,7 @@ func TestScreenshots(t *testing.T) {
 	w.startMirror()
 	stop := w.keepBusy()
 	defer stop()
+	w.fillShopSchemas()
 	b.open("/group?name=invoicing")
 	<-time.After(time.Duration(max(seconds, 25)) * time.Second)
 	pages := [][2]string{
@@ -46,12 +49,17 @@ func TestScreenshots(t *testing.T) {
 		{"security", "/security?who=billing&what=read&type=topic&name=orders"}, {"transactions", "/transactions"}, {"create", "/change/create-topic"}, {"kick", "/change/kick?group=invoicing"},
 		{"mirrors", "/mirrors"}, {"mirror", "/mirror?name=old"}, {"cut-over", "/change/cut-over?mirror=old"}, {"fail-over", "/change/fail-over?mirror=old"},
 		{"backup", "/backup"}, {"restore", "/change/restore?topic=orders"}, {"delete", "/change/delete-topic?topic=orders"},
+		{"schemas", "/schemas"}, {"subject", "/subject?name=returns-value"}, {"diff", "/subject/diff?name=returns-value"}, {"check", "/subject/check?name=returns-value"},
+		{"schema", "/schema?id=3"}, {"validated", "/topics/returns"}, {"decoded", "/topics/returns/records"}, {"decoded-record", "/topics/returns/record?partition=0&offset=1"},
 	}
 	for _, p := range pages {
 		b.shoot(dir, p[0], p[1])
 	}
+	b.open("/subject/check?name=returns-value")
+	b.submit("#check form", values("schema", orderSchema(`{"name":"city","type":"int"}`, `{"name":"zip","type":"int"}`)))
+	b.shoot(dir, "verdict", "")
 	b.do(chromedp.EmulateViewport(390, 800))
-	for _, p := range append(pages[:4:4], pages[14]) {
+	for _, p := range slices.Concat(pages[:4], pages[14:15], pages[20:]) {
 		b.shoot(dir, "narrow-"+p[0], p[1])
 	}
 	b.do(chromedp.EmulateViewport(1360, 900))
@@ -61,8 +69,11 @@ func TestScreenshots(t *testing.T) {
 	}
 }
 
+// shoot takes pictures of a path, or of the present page if that is "".
 func (b *browser) shoot(dir, name, path string) {
-	b.open(path)
+	if path != "" {
+		b.open(path)
+	}
 	wait.Until(b.T, "all parts have loaded", func() bool { return b.eval(`document.querySelector(".loading")`) == "null" })
 	if name == "topics" || name == "topic" {
 		<-time.After(3 * time.Second) // for the rates
@@ -77,6 +88,20 @@ func (b *browser) shoot(dir, name, path string) {
 		b.check(err)
 		b.check(os.WriteFile(filepath.Join(dir, name+"-"+scheme+".png"), picture, 0o666))
 	}
+}
+
+// fillShopSchemas adds the topic returns, whose records have schemas.
+func (w *world) fillShopSchemas() {
+	w.createTopic("returns", 1, 3, "schema.validation.value=full")
+	w.register("common/money.avsc", subjects.Schema{Text: moneySchema})
+	first := w.register("returns-value", subjects.Schema{Text: orderSchema(cityField)})
+	second := w.register("returns-value", subjects.Schema{
+		Text: orderSchema(cityField, priceField), References: []subjects.Reference{{Name: "Money", Subject: "common/money.avsc", Version: 1}},
+		Metadata: []byte(`{"properties":{"owner":"storefront"}}`),
+	})
+	w.register("payments-value", subjects.Schema{Type: "PROTOBUF", Text: `syntax = "proto3"; message Payment { int64 cents = 1; }`})
+	w.check(w.registry().SetLevel(w.ctx, "payments-value", "FULL_TRANSITIVE"))
+	w.produce(&kgo.Record{Topic: "returns", Key: []byte("return-1"), Value: framed(first.ID, "\x08Oslo")}, &kgo.Record{Topic: "returns", Key: []byte("return-2"), Value: framed(second.ID, "\x08Rome\x02\x64")})
 }
 
 // keepBusy writes and reads the made-up data of a shop, until stop is called.

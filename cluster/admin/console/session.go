@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
 const (
@@ -44,6 +45,11 @@ type session struct {
 	kafka   *kgo.Client
 	admin   *kadm.Client
 	cluster *operate.Client
+	// registryKafka carries the requests to the cluster's registry. While that has no leader they wait
+	// for seconds, and would hold up all other requests on their connection.
+	registryKafka *kgo.Client
+	ownRegistry   subjects.Transport // through registryKafka
+	decoders      sync.Pool          // of *decoder, which has schemas that other users may not read
 
 	plans, results recent[*change]
 	cursors        recent[string] // those that are too long for a URL
@@ -61,7 +67,7 @@ type sessions struct {
 }
 
 // newSession returns a session that is not in the list yet. The caller must pass it to addSession, or close
-// its client.
+// its clients.
 func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (s *session, err error) {
 	s = &session{console: c, browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerUser)}
 	s.templates = sync.OnceValue(func() *template.Template { return parseTemplates(s.base) })
@@ -74,8 +80,17 @@ func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (s *s
 	if s.kafka, err = kgo.NewClient(s.options...); err != nil {
 		return nil, err
 	}
-	s.admin, s.cluster = kadm.NewClient(s.kafka), operate.NewClient(s.kafka)
+	if s.registryKafka, err = kgo.NewClient(s.options...); err != nil {
+		s.kafka.Close()
+		return nil, err
+	}
+	s.admin, s.cluster, s.ownRegistry = kadm.NewClient(s.kafka), operate.NewClient(s.kafka), subjects.Through(s.registryKafka)
 	return s, nil
+}
+
+func (s *session) closeClients() {
+	s.kafka.Close()
+	s.registryKafka.Close()
 }
 
 var errTooManySessions = errors.New("the console has too many sessions; try again later, or use that of another node")
@@ -89,17 +104,17 @@ func (c *Console) addSession(s *session) (*session, error) {
 	all.list = slices.DeleteFunc(all.list, func(o *session) bool { return o.ctx.Err() != nil })
 	own := slices.DeleteFunc(slices.Clone(all.list), func(o *session) bool { return o.user != s.user })
 	if i := slices.IndexFunc(own, func(o *session) bool { return o.id == s.id && o.browser == s.browser }); i >= 0 {
-		s.kafka.Close()
+		s.closeClients()
 		return own[i], nil
 	}
 	switch {
 	case c.ctx.Err() != nil:
-		s.kafka.Close()
+		s.closeClients()
 		return nil, errors.New("the console is stopping")
 	case len(own) >= maxSessionsPerUser || len(all.list) >= maxSessions && len(own) > 0:
 		slices.MinFunc(own, func(a, b *session) int { return a.lastUsed.Compare(b.lastUsed) }).end()
 	case len(all.list) >= maxSessions:
-		s.kafka.Close()
+		s.closeClients()
 		return nil, errTooManySessions
 	}
 	if len(own) > 0 {
@@ -116,7 +131,7 @@ func (s *session) run() {
 	all := &s.console.sessions
 	defer func() {
 		s.end()
-		s.kafka.Close()
+		s.closeClients()
 		all.mu.Lock()
 		defer all.mu.Unlock()
 		all.list = slices.DeleteFunc(all.list, func(o *session) bool { return o == s })

@@ -21,6 +21,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
 func TestEveryKindOfChangeHasAnAction(t *testing.T) {
@@ -126,6 +127,7 @@ func (b *browser) tour() {
 	b.follow("#groups td a", hostileGroup)
 	b.want(hostileGroup, "Lag in records, since your first look\n34")
 	b.browseRecords()
+	b.browseSchemas()
 	b.join("modern", "orders", kgo.ServerSideBalancer())
 	b.open("/groups")
 	b.want("modern\tconsumer\tStable", hostileGroup+"\tclassic\tEmpty\torders\t0\t34")
@@ -203,6 +205,28 @@ func (b *browser) browseRecords() {
 	b.follow("a", "Live tail")
 	b.produce(&kgo.Record{Topic: "orders", Partition: 1, Value: []byte("late" + hostile)})
 	b.want("late" + hostile)
+}
+
+func (b *browser) browseSchemas() {
+	b.follow("nav a", "Schemas")
+	if _, err := b.registry().Names(b.ctx, false); errors.Is(err, subjects.ErrNoRegistry) {
+		b.want("has no schema registry of its own")
+		return
+	}
+	b.fillSchemas()
+	b.open("/schemas")
+	b.follow("td a", hostileSubject)
+	b.want(hostileSubject, `"name": "cents"`)
+	b.follow("#referrers td:nth-child(2) a", "orders-value")
+	b.want("the latest", "onerror=alert(1)", "hasCity")
+	b.follow(".tabs a", "Compare")
+	b.submit("#query form", values("old", "2", "new", "1"))
+	b.want("-reference Money=" + hostileSubject)
+	b.follow(".tabs a", "Check")
+	b.submit("#check form", values())
+	b.want("has this schema already, as version 2")
+	b.submit("#check form", values("schema", orderSchema(`{"name":"zip","type":"int"}`)))
+	b.want("does not allow this schema", "zip")
 }
 
 // stopSearch stops a search that would take minutes.

@@ -176,19 +176,36 @@ func (c *Client) Subjects(ctx context.Context, prefix string) ([]Subject, error)
 		return nil, err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
-	out, err = inParallel(ctx, names, func(ctx context.Context, name string) (Subject, error) {
-		s, err := c.subject(ctx, name)
-		if err != nil || len(s.Versions) == 0 {
-			return s, err
-		}
-		newest := &s.Versions[len(s.Versions)-1]
-		v, err := c.Version(ctx, name, newest.Number)
-		if s.Type, newest.ID = v.Type, v.ID; s.Type == "" {
-			s.Type = "AVRO"
-		}
-		return s, err
-	})
+	out, err = inParallel(ctx, names, c.subjectWithNewest)
 	return slices.DeleteFunc(out, func(s Subject) bool { return len(s.Versions) == 0 }), err
+}
+
+// SubjectsNamed is Subjects for some names, in their order. A subject has no versions if it does not
+// exist, or if kraftgo's registry hides it from this login.
+func (c *Client) SubjectsNamed(ctx context.Context, names ...string) ([]Subject, error) {
+	return inParallel(ctx, names, func(ctx context.Context, name string) (Subject, error) {
+		// A name sorts before all others that begin with it.
+		page, err := get[Page](ctx, c, "/kraftgo/subjects?"+url.Values{"subjectPrefix": {name}, "limit": {"1"}}.Encode())
+		switch {
+		case isNoRoute(err):
+			return c.subjectWithNewest(ctx, name)
+		case len(page.Subjects) > 0 && page.Subjects[0].Name == name:
+			return page.Subjects[0], err
+		}
+		return Subject{Name: name}, err
+	})
+}
+
+// subjectWithNewest is subject with the type and the id of the newest version.
+func (c *Client) subjectWithNewest(ctx context.Context, name string) (Subject, error) {
+	s, err := c.subject(ctx, name)
+	if err != nil || len(s.Versions) == 0 {
+		return s, err
+	}
+	newest := &s.Versions[len(s.Versions)-1]
+	v, err := c.Version(ctx, name, newest.Number)
+	s.Type, newest.ID = string(v.Format()), v.ID
+	return s, err
 }
 
 // ownSubjects is Subjects for kraftgo's registry.
