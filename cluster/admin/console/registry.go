@@ -55,8 +55,8 @@ func (v *visit) fromRegistry(show func(context.Context, *subjects.Client) (*cont
 	}
 }
 
-const noRegistryText = "This cluster has no schema registry of its own, which needs kraftgo 0.4 or newer. To see the schemas of another registry, and to decode " +
-	"records with them, run 'kraftgo console --registry URL'."
+const noRegistryText = "this cluster has no schema registry of its own, which needs kraftgo 0.4 or newer. To see the schemas of another registry, and to decode " +
+	"records with them, run 'kraftgo console --registry URL'"
 
 // registryError returns an error of the registry with the next step, or nil.
 func (v *visit) registryError(err error) error {

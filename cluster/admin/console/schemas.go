@@ -71,7 +71,7 @@ func (v *visit) subjectList(ctx context.Context, registry *subjects.Client, with
 	names, err := registry.Names(ctx, withDeleted)
 	switch {
 	case errors.Is(err, subjects.ErrNoRegistry):
-		return &content{Text: noRegistryText}, nil
+		return &content{Text: "There are no schemas: " + noRegistryText + "."}, nil
 	case err != nil:
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func (v *visit) schemasOfTopic(ctx context.Context, topic string) *content {
 	}
 	list, level, err := readSubjects(ctx, registry, topic+"-key", topic+"-value")
 	if lacksRegistry(err) {
-		c.Text = explain(v.registryError(err))
+		c.Text = "Not shown: " + explain(v.registryError(err))
 		return c
 	} else if err != nil {
 		c.Notes = []string{"The subjects are missing: " + explain(v.registryError(err))}
@@ -266,7 +266,13 @@ func usesOf(ctx context.Context, registry *subjects.Client, s subjects.Version) 
 	uses, err := registry.Uses(ctx, s.ID)
 	t := newTable("Its versions are deleted, or in subjects that you may not see.", "Subject", "#Version")
 	for _, use := range uses {
-		t.add(cell{Text: use.Subject, URL: versionURL(use.Subject, use.Number)}, versionCell(use.Subject, use.Number))
+		t.add(text(use.Subject), plainNumber(use.Number))
+	}
+	// The keys of all topics may have one schema, so only the rows that are shown get links.
+	t.complete = func(_ context.Context, rows [][]cell) {
+		for _, row := range rows {
+			row[0].URL = versionURL(row[0].Text, int32(row[1].number))
+		}
 	}
 	return &content{Table: t}, err
 }

@@ -129,7 +129,8 @@ func (u *user) browseSchemas(first, second subjects.Version) {
 	}
 	u.see("/subject/diff?name=orders-value&old=2&new=1", `- "name": "price"`)
 	u.see("/subject/diff?name=orders-value&old=2", "do not differ")
-	u.click(page, "Id<", `"name": "price"`, "Versions that have it Subject Version orders-value 2", hostileSubject, fmt.Sprint("kraftgo schema show --id ", second.ID))
+	byID := u.click(page, "Id<", `"name": "price"`, "Versions that have it Subject Version orders-value 2", hostileSubject, fmt.Sprint("kraftgo schema show --id ", second.ID))
+	u.click(byID, "orders-value", "Version 2 the latest")
 	for path, text := range map[string]string{
 		"/schema?id=" + strings.ToUpper(first.GUID): `"name": "city"`, "/schema?id=99999": "not found", "/schema?id=../subjects": "neither an id", "/schema": "Id or GUID",
 		"/subject?name=orders": "The page Schemas lists", "/subject": "which subject?", "/subject?name=orders-value&version=7": "Version 7 not found",
