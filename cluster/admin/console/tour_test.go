@@ -127,7 +127,6 @@ func (b *browser) tour() {
 	b.follow("#groups td a", hostileGroup)
 	b.want(hostileGroup, "Lag in records, since your first look\n34")
 	b.browseRecords()
-	b.browseSchemas()
 	b.join("modern", "orders", kgo.ServerSideBalancer())
 	b.open("/groups")
 	b.want("modern\tconsumer\tStable", hostileGroup+"\tclassic\tEmpty\torders\t0\t34")
@@ -177,6 +176,8 @@ func (b *browser) tour() {
 			b.Fatalf("after %s, the page shows no result:\n%s", a.kind, b.eval("document.body.innerText"))
 		}
 	})
+	// This comes last, since the registry's topic changes what the action balance finds to do.
+	b.browseSchemas()
 }
 
 func (b *browser) browseRecords() {
