@@ -1,8 +1,8 @@
 package backup
 
 import (
-	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -49,7 +49,11 @@ func newDecisions(topic string, isInOrder bool, open []backupstatus.Transaction)
 }
 
 func (d *decisions) isWanted(r *batch.Record) bool {
-	return d.byKey[string(r.Key)] != nil || bytes.Contains(r.Value, []byte(d.topic))
+	const versionBytes = 2 // the producer's id follows the version
+	if len(r.Value) >= versionBytes+8 && d.open[wire.ProducerID(binary.BigEndian.Uint64(r.Value[versionBytes:]))] != nil {
+		return true
+	}
+	return d.byKey[string(r.Key)] != nil
 }
 
 func (d *decisions) visit(r *batch.Record, at place) {
@@ -65,7 +69,13 @@ func (d *decisions) visit(r *batch.Record, at place) {
 	if _, err := record.Decode(&v, r.Value); err != nil || keyErr != nil {
 		return
 	}
+	state, hasOwnEpoch := txn.State(v.TransactionStatus), v.ClientTransactionVersion >= 2
 	for _, t := range d.open[v.ProducerID] {
+		// From version 2 of transactions on, the end of each raises the epoch. So the record of a completed commit is proof enough,
+		// although it names no partitions. The cleaner may have left no other.
+		if hasOwnEpoch && int16(v.ProducerEpoch)-1 == t.ProducerEpoch && (state == txn.PrepareCommit || state == txn.CompleteCommit) {
+			t.isCertain = true
+		}
 		if !slices.ContainsFunc(v.TransactionPartitions, func(p record.TransactionLogValueTransactionPartition) bool {
 			return p.Topic == d.topic && slices.Contains(p.PartitionIDs, wire.Partition(t.Partition))
 		}) {
@@ -74,11 +84,8 @@ func (d *decisions) visit(r *batch.Record, at place) {
 		if !slices.Contains(d.byKey[string(r.Key)], t) {
 			d.byKey[string(r.Key)] = append(d.byKey[string(r.Key)], t)
 		}
-		// From version 2 of transactions on, the end of each raises the epoch.
-		isCommit, hasOwnEpoch := txn.State(v.TransactionStatus) == txn.PrepareCommit, v.ClientTransactionVersion >= 2
-		t.isCertain = t.isCertain || isCommit && hasOwnEpoch && int16(v.ProducerEpoch)-1 == t.ProducerEpoch
-		t.isLikely, t.at = isCommit && !hasOwnEpoch && int16(v.ProducerEpoch) == t.ProducerEpoch, at
-		if txn.State(v.TransactionStatus) == txn.Ongoing && int16(v.ProducerEpoch) == t.ProducerEpoch {
+		t.isLikely, t.at = state == txn.PrepareCommit && !hasOwnEpoch && int16(v.ProducerEpoch) == t.ProducerEpoch, at
+		if state == txn.Ongoing && int16(v.ProducerEpoch) == t.ProducerEpoch {
 			t.lastOngoing = ongoing{key.(*record.TransactionLogKey).TransactionalID, v.ProducerID, wire.Timestamp(v.TransactionStartTimestampMs)}
 		}
 	}

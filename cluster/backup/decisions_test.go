@@ -25,6 +25,9 @@ func TestOnlyAProvenCommitIsRestored(t *testing.T) {
 	}{
 		"it is open":                           {[]entry{{txn.PrepareCommit, 5, 2, 0}, {txn.CompleteCommit, 5, 2, 0}, {txn.Ongoing, 5, 2, 0}}, true, false, true},
 		"its epoch shows the commit":           {[]entry{{txn.Ongoing, 5, 2, 0}, {txn.PrepareCommit, 6, 2, 1}, {txn.Ongoing, 6, 2, 2}, {txn.PrepareAbort, 7, 2, 2}}, false, true, false},
+		"the cleaner has left only its end":    {[]entry{{txn.CompleteCommit, 6, 2, 1}}, false, true, false},
+		"only the end of the one before":       {[]entry{{txn.CompleteCommit, 5, 2, 1}}, true, false, false},
+		"only the end of an old client's":      {[]entry{{txn.CompleteCommit, 6, 0, 1}}, true, false, false},
 		"only the next one is committed":       {[]entry{{txn.PrepareAbort, 6, 2, 0}, {txn.Ongoing, 6, 2, 0}, {txn.PrepareCommit, 7, 2, 0}}, true, false, false},
 		"only the one before is known":         {[]entry{{txn.PrepareCommit, 5, 2, 0}, {txn.CompleteAbort, 6, 2, 1}}, true, false, false},
 		"an old client commits":                {[]entry{{txn.PrepareCommit, 5, 0, 3}, {txn.CompleteCommit, 5, 0, 3}}, true, true, false},
