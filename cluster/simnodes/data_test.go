@@ -449,6 +449,8 @@ func (d *dataSimulation) checkReplicas() {
 				}
 				b, err := logBytes(r.Log(), from)
 				switch {
+				case d.logStart(t, i) != from: // retention has moved the start while the bucket was read
+					from, of = d.logStart(t, i), nil
 				case err != nil:
 					d.addFailure("node %d, %s-%d: %v", x.number, t.Name, i, err)
 				case of == nil:

@@ -239,9 +239,12 @@ func (u *undeleter) check(ctx context.Context, r backupstatus.TopicRestore) bool
 	}
 	return u.committed < 0 || u.repeat(ctx, func(ctx context.Context) bool {
 		offsets, err := kadm.NewClient(u.admin).FetchOffsets(ctx, u.topic)
+		if _, isUnnamed := offsets[""]; isUnnamed { // the client has asked a broker that does not know the topic's id yet
+			return false
+		}
 		o, _ := offsets.Lookup(u.topic, 0)
 		if err == nil && o.Err == nil && (o.Topic == "" || o.At != u.committed) {
-			u.addFailure("the group of the undeleted %s has the offset %+v, want %d: %+v", u.topic, o, u.committed, r)
+			u.addFailure("the group of the undeleted %s has the offsets %+v, want %d: %+v", u.topic, offsets, u.committed, r)
 		}
 		return err == nil
 	})
