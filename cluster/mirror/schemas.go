@@ -121,14 +121,17 @@ type schemaCopy struct {
 	last     schemaPass
 	lastGood schemaPass
 	compared string // the source with which all versions were compared, without a conflict since
-	trouble  trouble
-	cancel   context.CancelFunc // ends the pass that runs
+	// comparedAt is when the last good pass over all versions began. A cut-over needs one from compareAfter on.
+	comparedAt, compareAfter time.Time
+	trouble                  trouble
+	cancel                   context.CancelFunc // ends the pass that runs
 }
 
 // schemaPass is one comparison of the two registries, which has copied what was missing.
 type schemaPass struct {
 	source       string // the URL and the login
 	began, ended time.Time
+	isQuick      bool
 	report       subjects.CopyReport
 	err          error
 }
@@ -146,9 +149,9 @@ func (w *steward) followSchemas() {
 		ctx, cancel := context.WithCancel(w.ctx)
 		c.mu.Lock()
 		c.cancel = cancel
-		isQuick := c.compared == d.registryKey()
+		isQuick := c.compared == d.registryKey() && !c.comparedAt.Before(c.compareAfter)
 		c.mu.Unlock()
-		pass := schemaPass{source: d.registryKey(), began: time.Now()}
+		pass := schemaPass{source: d.registryKey(), began: time.Now(), isQuick: isQuick}
 		from, err := w.service.connectRegistry(d)
 		if err == nil {
 			pass.report, err = w.service.opts.Registry.Client().Copy(ctx, from, subjects.CopyOptions{IsQuick: isQuick, DeletesOthers: true})
@@ -168,6 +171,9 @@ func (c *schemaCopy) note(pass schemaPass) {
 	defer c.mu.Unlock()
 	if c.last = pass; pass.err == nil {
 		c.lastGood, c.compared, c.trouble = pass, pass.source, trouble{}
+		if !pass.isQuick {
+			c.comparedAt = pass.began
+		}
 		return
 	}
 	if c.trouble.note("schemas are not copied: " + pass.err.Error()); pass.report.Err() != nil {
@@ -212,7 +218,8 @@ func (a *attempt) hasAllSchemas(s *sample) bool {
 	}
 	for ; time.Since(begin) < schemasWait && a.ctx.Err() == nil; sleep(a.ctx, minRetryPause, nil) {
 		c.mu.Lock()
-		pass := c.last
+		c.compareAfter = c.endsSince
+		pass, isCompared := c.last, !c.comparedAt.Before(c.endsSince)
 		c.mu.Unlock()
 		isRecent := !pass.began.Before(begin) || pass.ended.Sub(pass.began) > schemasWait/2 && time.Since(pass.ended) < 30*time.Second
 		switch code := subjects.Code(pass.err); {
@@ -221,7 +228,7 @@ func (a *attempt) hasAllSchemas(s *sample) bool {
 			return a.refuse("the schemas differ from the source's, or cannot be read: " + pass.err.Error())
 		case pass.err != nil:
 			return a.wait("the schemas are being compared with the source: %v", pass.err)
-		case pass.report.Added == 0:
+		case pass.report.Added == 0 && isCompared:
 			return a.hasSeenSchemas(pass.report)
 		}
 		signal(c.woken)

@@ -147,6 +147,40 @@ func TestSchemasThatDifferStopTheCutOver(t *testing.T) {
 	}
 }
 
+func TestTheCutOverComparesOlderVersionsToo(t *testing.T) {
+	source, target := newSites(t)
+	source.create("orders", 1)
+	source.register("s", "first")
+	source.register("s", "second")
+	source.register("other", "second") // keeps the id
+	target.mirror(source, operate.MirrorOptions{Registry: source.foreignRegistry(nil)})
+	target.awaitText(source.schemas(), target.schemas)
+	target.awaitTopic("orders")
+	target.pause()
+	for _, isPermanent := range []bool{false, true} {
+		_, err := source.registry().DeleteSubject(source.ctx, "s", isPermanent)
+		source.check(err)
+	}
+	source.register("s", "anew")
+	source.register("s", "second")
+	target.resume()
+	target.wantRefusal(`version 1 of subject "s" has the id 3 at the source, and 1 here`)
+}
+
+func TestASubjectThatCannotBeReachedIsNotLeftOut(t *testing.T) {
+	source, target := newSites(t)
+	source.register("common/money.proto", "first")
+	// A proxy that decodes the slash in a path leads to a path that the registry does not have.
+	from, err := subjects.New(subjects.Options{URLs: []string{source.foreignRegistry(func(_ http.ResponseWriter, r *http.Request) bool {
+		r.URL.RawPath = ""
+		return false
+	})}})
+	source.check(err)
+	defer from.Close()
+	_, err = target.registry().Copy(target.ctx, from, subjects.CopyOptions{})
+	target.wantError(err, `subject "common/money.proto"`)
+}
+
 func TestAFailoverSkipsTheIDsThatTheSourceMayHaveGiven(t *testing.T) {
 	source, target := newSites(t)
 	source.create("orders", 1)

@@ -219,12 +219,13 @@ func (c *Client) ownSubjects(ctx context.Context, prefix string) (out []Subject,
 }
 
 // subject returns the configuration of a subject and the numbers of its versions. It has none if it does not exist.
+// An unknown path does not say that: a proxy may have decoded a slash in the name.
 func (c *Client) subject(ctx context.Context, name string) (s Subject, _ error) {
 	var lists [2][]int32
 	// The live versions are read last, so that a version that is registered meanwhile does not seem deleted.
 	for i, query := range []string{"?deleted=true", ""} {
 		var err error
-		if lists[i], err = get[[]int32](ctx, c, "/subjects"+segment(name)+"/versions"+query); err != nil && !IsNotFound(err) {
+		if lists[i], err = get[[]int32](ctx, c, "/subjects"+segment(name)+"/versions"+query); err != nil && (!IsNotFound(err) || Code(err) == CodeNoRoute) {
 			return s, err
 		}
 		slices.Sort(lists[i])
