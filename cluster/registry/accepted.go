@@ -54,7 +54,8 @@ func keyOf(rule *replica.SchemaRule, name schemaID) acceptKey {
 // lookUp returns the answer for a schema if that needs no waiting, or nil.
 func (v *validator) lookUp(p *part, name schemaID) *accepted {
 	key := keyOf(p.rule, name)
-	if a := v.answers[key]; a != nil {
+	// Keys and values can ask the same question, and only a part that is counted may go without an answer.
+	if a := v.answers[key]; a != nil && (a != unanswered || p.rule.OnlyCounts) {
 		return a
 	}
 	a, isCached := v.s.verdicts.accepted.get(key)

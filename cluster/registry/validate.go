@@ -76,7 +76,7 @@ func (s *Service) Validate(b Batch) *batch.Refusal {
 		v.parts[i] = part{rule: &b.Rules[i], isKey: i == 0}
 	}
 	for {
-		v.missing = nil
+		v.missing, v.index = nil, -1
 		err := b.Records.EachRecord(batch.Selection{NeedsContent: func(wire.Offset) bool { return true }, MaxRecordBytes: b.MaxRecordBytes}, v.visit)
 		if v.isLate {
 			err = fmt.Errorf("that takes longer than %v; send smaller batches, or simplify the schema", batchTimeout)
@@ -117,9 +117,11 @@ type validator struct {
 	parts    [2]part
 	deadline time.Duration // as [Service.now] counts
 	isLate   bool
-	next     wire.Offset             // the first record that is not checked
-	missing  *part                   // whose name needs an answer
-	answers  map[acceptKey]*accepted // that this batch has got
+	// Records count by their position, since a compressed batch has whatever offsets its producer has written.
+	index   int32                   // of the record that is being visited
+	next    int32                   // the index of the first record that is not checked
+	missing *part                   // whose name needs an answer
+	answers map[acceptKey]*accepted // that this batch has got
 
 	errors                      []batch.RecordError // of records that are refused
 	refused, counted, unchecked int
@@ -156,10 +158,10 @@ var (
 )
 
 func (v *validator) visit(r *batch.Record) bool {
-	if r.Offset < v.next {
+	if v.index++; v.index < v.next {
 		return true
 	}
-	if v.isLate = r.Offset%16 == 15 && v.s.now() > v.deadline; v.isLate {
+	if v.isLate = v.index%16 == 15 && v.s.now() > v.deadline; v.isLate {
 		return false
 	}
 	var errs [2]error
@@ -170,11 +172,11 @@ func (v *validator) visit(r *batch.Record) bool {
 		errs[1] = v.check(&v.parts[1], r, r.Value)
 	}
 	if v.missing != nil {
-		v.next = r.Offset
+		v.next = v.index
 		return false
 	}
 	if errs[0] != nil || errs[1] != nil {
-		v.note(r, errs)
+		v.note(errs)
 	}
 	return true
 }
@@ -256,9 +258,9 @@ func (v *validation) validate(a *accepted, message []int, data []byte) error {
 const maxReasonBytes = 500
 
 // note counts a record whose key or value is not valid, or could not be checked.
-func (v *validator) note(r *batch.Record, errs [2]error) {
+func (v *validator) note(errs [2]error) {
 	reason := func(i int) string {
-		text := fmt.Sprintf("The %s of record %d is not valid: %v", &v.parts[i], r.Offset, errs[i])
+		text := fmt.Sprintf("The %s of record %d is not valid: %v", &v.parts[i], v.index, errs[i])
 		return strings.ToValidUTF8(text[:min(len(text), maxReasonBytes)], "")
 	}
 	counted := -1
@@ -269,7 +271,7 @@ func (v *validator) note(r *batch.Record, errs [2]error) {
 			counted = i
 		default:
 			if v.refused++; len(v.errors) == 0 || len(v.errors) < min(batch.MaxRecordErrors, *v.ErrorsLeft) {
-				v.errors = append(v.errors, batch.RecordError{Index: int32(r.Offset), Message: reason(i)})
+				v.errors = append(v.errors, batch.RecordError{Index: v.index, Message: reason(i)})
 			}
 			return
 		}

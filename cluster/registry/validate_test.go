@@ -1,6 +1,8 @@
 package registry_test
 
 import (
+	"bytes"
+	"compress/gzip"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -9,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
@@ -51,6 +54,11 @@ func produce(t *testing.T, n *kraftgotest.Node, topic string, codec batch.Codec,
 	}
 	raw, err := b.Finish()
 	check(t, err)
+	return produceBatch(t, n, topic, raw)
+}
+
+func produceBatch(t *testing.T, n *kraftgotest.Node, topic string, raw batch.Header) message.ProduceResponsePartition {
+	t.Helper()
 	var response message.ProduceResponse
 	wait.Until(t, "the partition has its leader", func() bool {
 		nodetest.DialRaw(t, n).RoundTrip(9, &message.ProduceRequest{Acks: 1, TimeoutMs: 5000, Topics: []message.ProduceRequestTopic{{Name: topic, Partitions: []message.ProduceRequestPartition{{Records: raw}}}}}, &response)
@@ -133,6 +141,49 @@ func TestTopicsRefuseInvalidRecords(t *testing.T) {
 	}
 }
 
+// gzipped returns a compressed batch whose header has a count, and whose records have some offsets.
+func gzipped(t *testing.T, count int32, offsets []int32, values ...[]byte) batch.Header {
+	var records bytes.Buffer
+	w := gzip.NewWriter(&records)
+	for i, value := range values {
+		r := kmsg.Record{OffsetDelta: offsets[i], Value: value}
+		r.Length = int32(len(r.AppendTo(nil)) - 1)
+		_, err := w.Write(r.AppendTo(nil))
+		check(t, err)
+	}
+	check(t, w.Close())
+	h := batch.Header((&kmsg.RecordBatch{
+		Length: int32(batch.HeaderSize - batch.Overhead + records.Len()), Magic: 2, Attributes: int16(batch.CodecGzip), LastOffsetDelta: count - 1,
+		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: count, Records: records.Bytes(),
+	}).AppendTo(nil))
+	h.SetCRC()
+	return h
+}
+
+func TestNoRecordOfACompressedBatchIsPassedOver(t *testing.T) {
+	t.Parallel()
+	n := kraftgotest.Start(t, nil)
+	id := register(t, clientOf(t, n), "t-value", record("A")).ID
+	nodetest.CreateTopic(t, n, "t", 1, settings("schema.validation.value=id"))
+	good, bad := framed(id, ""), []byte("bad")
+	for _, c := range []struct {
+		name  string
+		batch batch.Header
+	}{
+		{"falling offsets", gzipped(t, 2, []int32{1, 0}, good, bad)},
+		{"a negative offset", gzipped(t, 1, []int32{-1}, bad)},
+		{"more records than the header counts", gzipped(t, 1, []int32{0, 1}, good, bad)},
+		{"the same, and read in pieces", gzipped(t, 1, []int32{0, 1}, framed(id, strings.Repeat("x", 20<<20)), bad)},
+	} {
+		if got := produceBatch(t, n, "t", c.batch); got.ErrorCode != wire.ErrInvalidRecord {
+			t.Errorf("%s: %s, want %s", c.name, got.ErrorCode, wire.ErrInvalidRecord)
+		}
+	}
+	if got := produceBatch(t, n, "t", gzipped(t, 2, []int32{0, 1}, framed(id, strings.Repeat("x", 20<<20)), good)); got.ErrorCode != wire.ErrNone {
+		t.Errorf("a valid batch: %s", got.ErrorCode)
+	}
+}
+
 func TestValidationFollowsTheRegistry(t *testing.T) {
 	t.Parallel()
 	n := kraftgotest.Start(t, nil)
@@ -176,6 +227,9 @@ func TestValidationWithoutALeader(t *testing.T) {
 		nodetest.CreateTopic(t, nodes[0], topic, 1, settings("schema.validation.value="+kind))
 		move(topic, nodes[0].Broker())
 	}
+	nodetest.CreateTopic(t, nodes[0], "both", 1, settings("schema.validation.key=count-id", "schema.validation.value=id",
+		"confluent.key.subject.name.strategy=RecordNameStrategy", "confluent.value.subject.name.strategy=RecordNameStrategy"))
+	move("both", nodes[0].Broker())
 	want := func(topic string, value []byte, code wire.ErrorCode) {
 		t.Helper()
 		if got := produce(t, nodes[0], topic, batch.CodecNone, values(value)); got.ErrorCode != code {
@@ -188,6 +242,10 @@ func TestValidationWithoutALeader(t *testing.T) {
 	want("refuses", framed(cold.ID, "\x02"), wire.ErrNotEnoughReplicas)
 	want("refuses", framed(known.ID, "\x02"), wire.ErrNone)
 	want("refuses", framed(known.ID, ""), wire.ErrInvalidRecord)
+	// The key and the value ask the same question, and only the key may go without an answer.
+	if got := produce(t, nodes[0], "both", batch.CodecNone, []testRecord{{key: framed(999, ""), value: framed(999, "")}}); got.ErrorCode != wire.ErrNotEnoughReplicas {
+		t.Errorf("a value with the id of a key that is only counted: %s, want %s", got.ErrorCode, wire.ErrNotEnoughReplicas)
+	}
 	want("counts", framed(cold.ID, "\x02"), wire.ErrNone)
 	if metrics, _ := nodetest.GetAdmin(t, nodes[0], "/metrics"); !strings.Contains(metrics, `{outcome="unchecked",topic="counts"} 1`) {
 		t.Error("the record that could not be checked is not counted")

@@ -98,6 +98,9 @@ func (s *recordStream) read(step *expansionStep, maxRecordBytes int) error {
 			}
 		}
 	}
+	if _, err := in.Peek(1); err == nil {
+		return fmt.Errorf("%w: bytes after the last record", ErrRecords)
+	}
 	return it.Err()
 }
 
