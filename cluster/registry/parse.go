@@ -90,14 +90,18 @@ func missingReference(r store.Reference) error {
 	return failure(subjects.CodeInvalidSchema, "Invalid schema: its reference %q is version %d of subject '%s', which does not exist. Register that first.", r.Name, r.Version, r.Subject)
 }
 
-// parseStored parses a stored schema, or returns it from the cache.
+// parseStored parses a stored schema, or returns it from the cache. The cache is not for a transaction with changes,
+// whose new id may yet go to another schema.
 func (c *call) parseStored(tx *store.Tx, s *store.Schema) (schema.Schema, error) {
-	if p, ok := c.s.parsed.get(s.ID); ok {
+	if p, ok := c.s.parsed.get(s.ID); ok && !tx.HasChanges() {
 		return p, nil
 	}
 	source, err := sourceOf(tx, &s.Content)
 	if err != nil {
 		return nil, err
+	}
+	if tx.HasChanges() {
+		return c.s.parse(c.ctx, "Invalid schema", source)
 	}
 	return c.s.parseWithID(c.ctx, s.ID, source)
 }

@@ -17,6 +17,9 @@ type Tx struct {
 	highest int32    // the highest id that the transaction has stored
 }
 
+// HasChanges reports whether the transaction has changed anything. What it reads from then on may never be committed.
+func (t *Tx) HasChanges() bool { return t.entries.changes != nil }
+
 // Schema returns the schema with an id, which may be retired, or nil.
 func (t *Tx) Schema(id int32) *Schema {
 	s := &Schema{ID: id}
