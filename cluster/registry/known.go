@@ -172,7 +172,8 @@ func (c *call) knownSchema() (*knownSchema, error) {
 	if last := c.s.removals.Load(); last == nil || last.askedAt < askedAt {
 		c.s.removals.CompareAndSwap(last, &removalCount{next.Removals, askedAt}) // it fails only if another answer has come
 	}
-	if next.readers = []reader{{next.Reader, next.Removals}}; isCached {
+	// A GUID can stand for several schemas, and the readers of one need not be those of another.
+	if next.readers = []reader{{next.Reader, next.Removals}}; isCached && isSameContent(&last.Schema.Content, &next.Schema.Content) {
 		for _, r := range last.readers {
 			if r.subject != next.Reader && len(next.readers) < maxReaders {
 				next.readers = append(next.readers, r)
