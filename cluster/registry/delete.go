@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -20,7 +21,7 @@ func (c *call) deleteSubject() (any, error) {
 		case len(versions) == 0:
 			return nil, noSubject(c.subject)
 		case isPermanent && isLive:
-			return nil, failure(subjects.CodeSubjectNotDeleted, "Subject '%s' was not deleted first before being permanently deleted.", c.subject)
+			return nil, failure(subjects.CodeSubjectNotDeleted, "Subject '%s' was not deleted first before being permanently deleted. Send the request without permanent=true first.", c.subject)
 		case !isPermanent && !isLive:
 			return nil, failure(subjects.CodeSubjectDeleted, "Subject '%s' was soft deleted. Set permanent=true to delete it permanently.", c.subject)
 		case !isPermanent:
@@ -49,7 +50,7 @@ func (c *call) deleteVersion() (any, error) {
 		case err != nil:
 			return 0, err
 		case isPermanent && !v.IsDeleted:
-			return 0, failure(subjects.CodeVersionNotDeleted, "Subject '%s' Version %d was not deleted first before being permanently deleted.", c.subject, v.Number)
+			return 0, failure(subjects.CodeVersionNotDeleted, "Subject '%s' Version %d was not deleted first before being permanently deleted. Send the request without permanent=true first.", c.subject, v.Number)
 		case !isPermanent && v.IsDeleted:
 			return 0, failure(subjects.CodeVersionDeleted, "Subject '%s' Version %d was soft deleted. Set permanent=true to delete it permanently.", c.subject, v.Number)
 		}
@@ -74,7 +75,11 @@ func (c *call) delete(tx *store.Tx, versions []store.Version, isPermanent bool) 
 		for id := range tx.Referrers(v.Subject, v.Number) {
 			for use := range tx.Uses(id, "") {
 				if (isPermanent || !use.IsDeleted) && !slices.Contains(versions, use) {
-					return failure(subjects.CodeReferenced, "One or more references exist to version %d of subject '%s': schema %d refers to it. Delete the versions with that schema first, in the same way.", v.Number, v.Subject, id)
+					referrer := fmt.Sprintf("schema %d", id)
+					if c.reads(use.Subject) {
+						referrer = fmt.Sprintf("version %d of subject '%s'", use.Number, use.Subject)
+					}
+					return failure(subjects.CodeReferenced, "One or more references exist to version %d of subject '%s': %s refers to it. Delete that first, in the same way.", v.Number, v.Subject, referrer)
 				}
 			}
 		}

@@ -138,5 +138,28 @@ func TestRequestsPastTheLimitsAreRefused(t *testing.T) {
 	}
 	_, err := subjects.Through(nodetest.Client(t, n)).Client().Register(t.Context(), "s", subjects.Schema{Text: strings.Repeat(" ", 5<<20)}, false)
 	wantCode(t, "a long request", err, subjects.CodeTooLarge)
-	register(t, c, "s", subjects.Schema{Text: `{"type":"int","doc":"` + strings.Repeat("<", 1<<19) + `"}`}) // its record is larger than the topic allows
+	wantCode(t, "many elements", c.Do(t.Context(), http.MethodPost, "/subjects/s/versions", map[string]any{"schema": `"int"`, "x": make([]int, 200_000)}, nil), subjects.CodeTooLarge)
+	register(t, c, "s", subjects.Schema{Text: `{"type":"int","note":"` + strings.Repeat("<", 1<<19) + `"}`}) // its record is larger than the topic allows
+}
+
+func TestSlowReadersHoldABoundedNumberOfLargeResponses(t *testing.T) {
+	t.Parallel()
+	n := kraftgotest.Start(t, nil)
+	c := clientOf(t, n)
+	for i := range 14 {
+		register(t, c, fmt.Sprint("s", i), subjects.Schema{Text: `{"type":"int","note":"` + strings.Repeat("x", 1_000_000) + `"}`})
+	}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	for held := 0; ; held++ {
+		response, err := client.Get(n.Registry() + "/schemas")
+		check(t, err)
+		defer response.Body.Close()
+		if response.StatusCode != http.StatusOK {
+			break
+		} else if held > 20 {
+			t.Fatalf("%d unread responses of 14 MB are held", held)
+		}
+	}
+	_, err := c.Names(t.Context(), false)
+	check(t, err)
 }

@@ -41,6 +41,7 @@ type Listener struct {
 	protection Protection
 	origins    *http.CrossOriginProtection
 	bodies     *semaphore.Weighted // the bytes of the requests that are being served
+	responses  *semaphore.Weighted // the bytes of the large responses that are being sent
 	server     *http.Server
 	ended      chan struct{}
 }
@@ -50,11 +51,15 @@ const (
 	allBodiesBytes = 4 * MaxBodyBytes
 	// smallBodyBytes is the size up to which a body never waits for others, which slow callers may hold up.
 	smallBodyBytes = 16 << 10
+	// A large response stays in memory until a slow caller has read it. The socket's buffer takes a small one.
+	allResponsesBytes  = 4*maxResponseBytes + 4<<20
+	smallResponseBytes = 64 << 10
 )
 
 // Listen begins to serve a socket, and returns at once.
 func (s *Service) Listen(socket net.Listener, p Protection) *Listener {
-	l := &Listener{service: s, protection: p, origins: http.NewCrossOriginProtection(), bodies: semaphore.NewWeighted(allBodiesBytes), ended: make(chan struct{})}
+	l := &Listener{service: s, protection: p, origins: http.NewCrossOriginProtection(), ended: make(chan struct{})}
+	l.bodies, l.responses = semaphore.NewWeighted(allBodiesBytes), semaphore.NewWeighted(allResponsesBytes)
 	l.server = &http.Server{
 		Handler: l, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: requestTimeout, WriteTimeout: 3 * requestTimeout, IdleTimeout: 2 * time.Minute,
 		MaxHeaderBytes: 32 << 10, ErrorLog: slog.NewLogLogger(s.opts.Log.Handler(), slog.LevelDebug),
@@ -86,6 +91,13 @@ func (l *Listener) Close(ctx context.Context) error {
 // ServeHTTP implements [http.Handler].
 func (l *Listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	response := l.serve(w, r)
+	if size := int64(len(response.Body)); size > smallResponseBytes && r.Method == http.MethodGet {
+		if l.responses.TryAcquire(size) {
+			defer l.responses.Release(size)
+		} else {
+			response = errorResponse(failure(subjects.CodeTimeout, "This node is sending too many large responses. Try again, or ask for a part, with offset and limit."))
+		}
+	}
 	header := w.Header()
 	header["Content-Type"], header["X-Content-Type-Options"] = []string{subjects.ContentType}, []string{"nosniff"}
 	header["Content-Length"] = []string{strconv.Itoa(len(response.Body))}

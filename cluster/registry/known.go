@@ -136,7 +136,11 @@ func (c *call) askForSchema(ctx context.Context, name schemaName, patience time.
 }
 
 func (k *knownSchema) bytes() int {
-	return len(k.Schema.Text) + len(k.Schema.Metadata) + len(k.Schema.RuleSet) + 200*len(k.Schema.References)
+	n := len(k.Schema.Text) + len(k.Schema.Metadata) + len(k.Schema.RuleSet)
+	for _, r := range k.Schema.References {
+		n += 50 + len(r.Name) + len(r.Subject)
+	}
+	return n
 }
 
 // knownSchema returns the schema of the path from the cache, or from the leader.

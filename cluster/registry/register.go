@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -101,6 +102,11 @@ func (c *call) prepare(tx *store.Tx, r *registration) (*candidate, error) {
 	}
 	k.isNormalized = c.flag("normalize") || k.config.Normalize != nil && *k.config.Normalize
 	if k.parsed, err = c.parseNew(tx, &content, k.isNormalized); err != nil {
+		if e, ok := errors.AsType[*subjects.Error](err); ok && e.Code == subjects.CodeInvalidSchema && r.Type == "" {
+			if guess, _ := subjects.FromFile("", []byte(content.Text), ""); guess.Type != "" && guess.Type != content.Type {
+				return nil, failure(e.Code, "%s. It was read as Avro, since the request has no \"schemaType\": %q.", strings.TrimSuffix(e.Message, "."), guess.Type)
+			}
+		}
 		return nil, err
 	}
 	if content.Text = k.parsed.Text(); k.isNormalized {

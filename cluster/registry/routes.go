@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -224,10 +226,41 @@ func (c *call) decodeBody(into any) error {
 	if !utf8.Valid(c.Body) {
 		return failure(subjects.CodeBadRequest, "The body of the request is not UTF-8.")
 	}
-	if err := json.Unmarshal(bytes.TrimPrefix(c.Body, []byte("\ufeff")), into); err != nil {
+	if countElements(c.Body) > maxBodyElements {
+		return failure(subjects.CodeTooLarge, "A request has at most %d objects and elements of arrays.", maxBodyElements)
+	}
+	err := json.Unmarshal(bytes.TrimPrefix(c.Body, []byte("\ufeff")), into)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		err = fmt.Errorf("the field %q cannot be this %s", wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], wrong.Value)
+	} else if ok {
+		err = errors.New("it must be an object")
+	}
+	if err != nil {
 		return failure(subjects.CodeBadRequest, "The body of the request is not the JSON that this path takes: %v. A schema is sent as a string in the field \"schema\".", err)
 	}
 	return nil
+}
+
+// maxBodyElements bounds the memory of a decoded body, in which two bytes can become a struct of 200.
+const maxBodyElements = 100_000
+
+// countElements returns about how many objects and elements of arrays a JSON text has.
+func countElements(text []byte) (n int) {
+	isInString := false
+	for i := 0; i < len(text); i++ {
+		switch b := text[i]; {
+		case b == '"':
+			isInString = !isInString
+		case isInString && b == '\\':
+			i++
+		case isInString:
+		case b == '{' || b == ',':
+			n++
+		case b == ':':
+			n--
+		}
+	}
+	return n
 }
 
 func (c *call) flag(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }
