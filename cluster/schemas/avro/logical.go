@@ -92,6 +92,7 @@ func (e *encoder) logicalValue(n *node, v jsontext.Value) (isDone bool, _ *judge
 		if v.Kind() == jsontext.Number {
 			return true, e.decimal(n, v)
 		}
+		return true, judge.Faultf("a decimal is written as a number without quotes, and this is %s", v.Brief())
 	case v.Kind() != jsontext.String:
 		return false, nil
 	case name == "uuid":

@@ -98,6 +98,9 @@ func (p *parser) parseText(text jsontext.Value) (root *node, err error) {
 		if slices.Contains(kindNames, f.at.Text()) {
 			return nil, f.at.Errorf(`%s is not a type by itself; write an object as the type: "type": {"type": %[1]s, ...}`, f.at.Brief())
 		}
+		if name := typesOfOtherLanguages[strings.ToLower(f.at.Text())]; name != "" {
+			return nil, f.at.Errorf("Avro has no type %s; write %q, or add a reference to a schema that defines it", f.at.Brief(), name)
+		}
 		return nil, f.at.Errorf("the type %q is not defined; define it, or add a reference to a schema that does", jsontext.Shorten(f.fullName))
 	}
 	for _, w := range p.written {
@@ -546,3 +549,6 @@ func (p *parser) parseFixed(slot **node, n *node, v jsontext.Value, namespace st
 	}
 	return nil
 }
+
+// typesOfOtherLanguages has the Avro type for names that are often written instead.
+var typesOfOtherLanguages = map[string]string{"integer": "int", "int32": "int", "int64": "long", "number": "double", "bool": "boolean", "str": "string", "string": "string"}

@@ -87,6 +87,7 @@ func TestEncode(t *testing.T) {
 		{record(`{"name":"a","type":`+decimal+`,"default":"\u00ff"}`, `{"name":"b","type":["null","int"],"default":null}`), `{}`, "\x02\xff\x00", ""},
 		{record(`{"name":"a","type":["null","int"],"logicalType":"date"}`), `{"a":"1970-01-02"}`, "\x02\x02", ""},
 		{decimal, `1.234`, "", "does not fit a decimal with the precision 5 and the scale 2"},
+		{decimal, `"12.50"`, "", "without quotes"},
 		{decimal, `1e999999999`, "", "does not fit"},
 		{`{"type":"long","logicalType":"timestamp-millis"}`, `"1970-01-01T00:00:00.0001Z"`, "", "not a value of the logical type timestamp-millis"},
 		{`{"type":"long","logicalType":"timestamp-nanos"}`, `"9999-01-01T00:00:00Z"`, "", "not a value of the logical type"},

@@ -72,7 +72,7 @@ func (c *checker) holdsProperty(r *node, t term, name string, at *judge.Place) b
 			c.problems.Add(at.Field(name), "the writer allows this property, and the reader does not", `keep it among the reader's "properties"`)
 		case !slices.ContainsFunc(writers, func(w *node) bool { return !w.isAny }) && !c.declares(t, name):
 			c.problems.Add(at.Field(name), "the reader restricts this property, and the writer's object is open, so it may have any value under this name",
-				"a property can be added only to an object that has additionalProperties: false in the writer's schema; otherwise leave its value unrestricted")
+				"a property can be added only to an object that has additionalProperties: false in the writer's schema; otherwise leave its value unrestricted, or, if no record has it yet, register this version at the level NONE")
 		default:
 			c.covers(n, writers, at.Field(name))
 		}

@@ -96,6 +96,8 @@ func (p *parser) unexpected(wanted string) error {
 	found := "the text ends"
 	if r, size := utf8.DecodeRune(p.text[p.at:]); r == utf8.RuneError && size == 1 {
 		found = fmt.Sprintf("found the byte 0x%02x", p.text[p.at])
+	} else if r == '/' || r == '#' {
+		found = fmt.Sprintf("found %q; JSON has no comments", r)
 	} else if size > 0 {
 		found = fmt.Sprintf("found %q", r)
 	}
