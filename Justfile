@@ -188,6 +188,10 @@ bench-backup *ARGS: build
     go run ./cmd/bench backup -kraftgo bin/kraftgo {{ARGS}}
     SCALE_BROKERS=100 SCALE_PARTITIONS=10000 go test -tags synctests ./cluster/simnodes -count 1 -run ScaleOf -v -timeout 1h
 
+# the schema registry with 100,000 schemas, and what the validation of a record costs
+bench-schemas *ARGS: build
+    go run ./cmd/bench schemas -kraftgo bin/kraftgo {{ARGS}}
+
 # the console with 10,000 topics and groups and a topic of 2 GB, and what it costs while it is not opened
 bench-console *ARGS: build
     go run ./cmd/bench console -kraftgo bin/kraftgo {{ARGS}}
