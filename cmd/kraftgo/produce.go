@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os/signal"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -294,6 +295,9 @@ func (p *produceRun) refusal(failure error) error {
 				p.topic, mirror, escape.Argument(mirror))
 		}
 		if reason := p.refusals.explain(failure); reason != nil {
+			if p.reader.Encoder == nil && strings.Contains(reason.Error(), "does not begin with the id of a schema") {
+				return refuse("produce to %s: %w; --encode and --encode-key do that for JSON", p.topic, reason)
+			}
 			return refuse("produce to %s: %w", p.topic, reason)
 		}
 		other := ""

@@ -76,7 +76,7 @@ func (p encodedPart) load(c *cli.Context, registry *subjects.Client, topic strin
 	subject := cmp.Or(c.String(p.subject), topic+p.suffix)
 	v, err := registry.Version(c.Context, subject, number)
 	if subjects.Code(err) == subjects.CodeNoSubject {
-		return nil, refuse("%s has no subject %s. Add it with 'kraftgo schema register', or name another one with --%s", registry, escape.Name(subject), p.subject)
+		return nil, refuse("%s has no subject %s, or it is deleted. Add it with 'kraftgo schema register', or name another one with --%s", registry, escape.Name(subject), p.subject)
 	} else if err != nil {
 		return nil, registryError(err, "read subject %s", subject)
 	}

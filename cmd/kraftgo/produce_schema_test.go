@@ -51,6 +51,8 @@ func testEncodeRefuses(t *testing.T, node *kraftgotest.Node) {
 	ends(t, 1, "{\"id\":1}\n\n{\"id\":\"x\"}\n", "produce orders --encode", "line 3: the value does not fit version 2 of subject orders-value", "Order.id", "1 acknowledged")
 	ends(t, 1, `{"name":1}`, "produce users --registry "+node.Registry(), "line 1: the value does not fit", "name")
 	ends(t, 1, "{\"id\":1}\n{\"id\":1,}", "produce orders --encode", "line 2: the value does not fit version 2 of subject orders-value: column 9")
+	ends(t, 1, "{\n\"id\": 1\n}\n", "produce orders --encode", "Each record is one line")
+	ends(t, 1, "id\n7\n", "produce orders --encode --input csv", "--json-column")
 	ends(t, 2, "", "produce plain --encode", "has no subject plain-value")
 	ends(t, 2, "", "produce bills --message Order", "no message Order")
 	ends(t, 2, "", "produce orders --message Order", "only Protobuf has messages")
@@ -72,6 +74,7 @@ func testReasonOfAValidatingTopic(t *testing.T) {
 	valid := "\x00\x00\x00\x00\x06{\"name\":\"a\"}\n"
 	input := valid + valid + "\x00\x00\x00\x00\x06{\"name\":1}\n" + valid
 	ends(t, 2, input, "produce users", "INVALID_RECORD: Topic users validates its records", "does not fit schema 6", "That is line 3 of the input")
+	ends(t, 2, `{"name":"a"}`, "produce users", "--encode")
 	must(t, input, "produce", "plain")
 	ends(t, 2, "", "topic copy plain users", "does not fit schema 6", "That is offset 2 in partition 0 of the source")
 }

@@ -80,7 +80,7 @@ func deleteSchemas(c *cli.Context, registry *subjects.Client, subject string, nu
 		if err := remove(true); err != nil {
 			return registryError(err, "%s is deleted softly, but not permanently", what)
 		}
-		fmt.Fprintf(c.App.Writer, "deleted %s permanently\n", what)
+		fmt.Fprintf(c.App.Writer, "deleted %s permanently; its records cannot be decoded any more, unless another subject has their schema\n", what)
 	case !wasDeleted:
 		fmt.Fprintf(c.App.Writer, "deleted %s softly; its records can still be decoded\n", what)
 	case !c.Bool("if-exists"):
@@ -159,6 +159,11 @@ func schemaModeCommand() *cli.Command {
 	setting := registrySetting{
 		name: "mode", parse: parseSchemaMode,
 		own: func(c *cli.Context, registry *subjects.Client, subject string) (string, error) {
+			if subject != "" {
+				if mode, err := registry.OwnMode(c.Context, ""); err == nil && mode == "READONLY_OVERRIDE" {
+					return "", nil
+				}
+			}
 			return registry.OwnMode(c.Context, subject)
 		},
 		set: func(c *cli.Context, registry *subjects.Client, subject, mode string) error {

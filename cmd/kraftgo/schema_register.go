@@ -139,7 +139,9 @@ func schemaRegister(c *cli.Context) error {
 	}
 	subject := words[0]
 	s, err := readSchemaFile(c, words[1])
-	if err != nil {
+	if _, statErr := os.Stat(subject); errors.Is(err, os.ErrNotExist) && statErr == nil {
+		return fmt.Errorf("%w. The subject comes first: %s", err, c.Command.UsageText)
+	} else if err != nil {
 		return err
 	}
 	return withRegistryChange(c, func(registry *subjects.Client) error {
@@ -154,8 +156,12 @@ func schemaRegister(c *cli.Context) error {
 			v, err = registry.Lookup(c.Context, subject, s, c.Bool("normalize"))
 		}
 		if err != nil {
+			if subjects.Code(err) == subjects.CodeInvalidSchema {
+				err = rewordedError{err, withSchemaAdvice(c, s, err.Error())}
+			}
 			return registryError(err, "register %s in subject %s", schemaFileName(words[1]), subject)
 		}
+		warnOfTolerated(c, registry, s, schemaFileName(words[1]))
 		result := struct {
 			subjectVersion
 			ID    int32 `json:"id"`
@@ -238,6 +244,9 @@ func schemaCheck(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	if !v.IsValid {
+		v.Reasons[0] = withSchemaAdvice(c, s, v.Reasons[0])
+	}
 	return v.report(c)
 }
 
@@ -253,8 +262,9 @@ func (v *schemaVerdict) askRegistry(c *cli.Context, registry *subjects.Client, s
 	v.IsValid, v.IsCompatible, v.Reasons, v.comparedWith = true, answer.IsCompatible, append(v.Reasons, answer.Messages...), "subject "+escape.Name(subject)
 	// Without this note, a mistyped subject would pass every check unnoticed.
 	if _, err := registry.Numbers(c.Context, subject); subjects.IsNotFound(err) {
-		printNote(c, "note: subject %s has no version yet, so any valid schema is compatible", escape.Name(subject))
+		printNote(c, "note: subject %s has no version yet, so any valid schema is compatible%s", escape.Name(subject), suggestSubject(c, registry, subject))
 	}
+	warnOfTolerated(c, registry, s, v.File)
 	return nil
 }
 
@@ -280,6 +290,7 @@ func (v *schemaVerdict) compareFiles(c *cli.Context, source schema.Source) error
 		v.Reasons = append(v.Reasons, err.Error())
 		return nil
 	}
+	warnUnlessStrict(c, source, v.File)
 	files := repeatedValues(c, "against")
 	if !level.IsTransitive() {
 		files = files[max(len(files)-1, 0):]

@@ -87,6 +87,9 @@ func testSchemaRegister(t *testing.T) {
 	ends(t, 2, orderBroken, "schema register orders-value -", "at Order.id", "at Order.shop")
 	ends(t, 0, userJSON, "schema register users-value -")
 	ends(t, 2, billProto, "schema register bills-value - --reference money.proto=lib/money", "--reference money.proto: Subject 'lib/money' not found")
+	ends(t, 2, billProto, "schema register bills-value -", "(--reference NAME=SUBJECT)")
+	ends(t, 2, moneyProto, "schema register lib/money - --type avro", "looks like --type protobuf")
+	ends(t, 1, "", "schema register "+writeIn(t, ".", "money.proto", moneyProto)+" lib/money", "The subject comes first")
 	ends(t, 0, moneyProto, "schema register lib/money -")
 	ends(t, 0, billProto, "schema register bills-value - --reference money.proto=lib/money")
 	asOnWindows, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(billProto, "\n", "\r\n"))
@@ -116,7 +119,8 @@ func testSchemaShowAndDiff(t *testing.T) {
 func testSchemaSettings(t *testing.T) {
 	ends(t, 2, orderBroken, "schema check - --subject orders-value", "at Order.id", "at Order.shop", "is not compatible with subject orders-value")
 	ends(t, 2, `{"type":"record"}`, "schema check - --subject orders-value", "not a valid schema")
-	ends(t, 0, orderBroken, "schema check - --subject order-value", "has no version yet")
+	ends(t, 0, orderBroken, "schema check - --subject order-value", "has no version yet", "did you mean orders-value?")
+	ends(t, 0, strings.Replace(orderV2, `""`, "null", 1), "schema check - --subject orders-value", "warning: standard input: line 1", "the default does not fit")
 	ends(t, 0, billProto, "schema check - --reference money.proto=lib/money", "is a valid schema")
 	ends(t, 0, "", "schema level orders-value none", "subject orders-value has the level NONE")
 	ends(t, 0, orderBroken, "schema check - --subject orders-value", "is compatible")
@@ -136,7 +140,7 @@ func testSchemaSettings(t *testing.T) {
 }
 
 func testSchemaDelete(t *testing.T) {
-	ends(t, 2, "", "schema delete lib/money --permanent", "references exist")
+	ends(t, 2, "", "schema delete lib/money --permanent", "references exist", "version 1 of subject 'bills-value' refers to it")
 	ends(t, 0, "", "schema delete orders-value latest", "deleted version 2 of subject orders-value softly")
 	ends(t, 2, "", "schema delete orders-value 2", "--permanent deletes it for good")
 	ends(t, 0, "", "schema list orders --deleted", "orders-value AVRO 1 1 - 2")
@@ -178,5 +182,8 @@ func TestSchemaCheckComparesFilesWithoutARegistry(t *testing.T) {
 	ends(t, 2, "{\n\"type\": \"record\" \"fields\": []}", "schema check -", "line 2")
 	ends(t, 1, "{\n\"doc\": \"caf\xe9\"}", "schema check -", "line 2 is not UTF-8")
 	ends(t, 1, "", "schema check 1.avsc --against -", "--against: standard input: it is empty")
+	ends(t, 0, strings.Replace(orderV2, `""`, "0", 1), "schema check -", "the default does not fit")
+	ends(t, 2, strings.Replace(orderV1, `"int"`, `"integer"`, 1), "schema check - --type avro", `write "int"`)
+	ends(t, 2, "// a user\n"+userJSON, "schema check - --type json", "JSON has no comments")
 	ends(t, 1, "", "schema check 1.avsc --level full", "--level needs --against")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -66,7 +67,13 @@ func (r *Reader) Next() (*kgo.Record, error) {
 		return out, err
 	}
 	if err := r.Encoder.Encode(out); err != nil {
-		return nil, fmt.Errorf("line %d: %s", r.Line(), escape.Line(err.Error()))
+		next := ""
+		if r.csv != nil {
+			next = ". The columns of CSV are text, but for those that --json-column names"
+		} else if strings.HasSuffix(err.Error(), "the text ends") {
+			next = ". Each record is one line; 'jq -c' writes JSON that way"
+		}
+		return nil, fmt.Errorf("line %d: %s%s", r.Line(), escape.Line(err.Error()), next)
 	}
 	return out, nil
 }
