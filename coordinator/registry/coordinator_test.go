@@ -88,7 +88,7 @@ func TestIDsAndVersionsUnderFaults(t *testing.T) {
 						}
 					})
 				}
-				time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
+				<-time.After(time.Duration(random.IntN(200)) * time.Millisecond) // of simulated time
 				c.StopLeading(partition)
 				writers.Wait()
 				if synctest.Wait(); losesRecords {
