@@ -5,7 +5,7 @@ import { Agent } from 'node:https'
 import { createRequire } from 'node:module'
 
 const [directory, which, url, authority, login, folder] = process.argv.slice(2)
-const require = createRequire(directory + '/')
+const load = createRequire(directory + '/')
 const agent = new Agent({ ca: readFileSync(authority) })
 const [username, password] = [login.slice(0, login.indexOf(':')), login.slice(login.indexOf(':') + 1)]
 /** @type {Record<string, {type: string, extension: string, reference: string}>} */
@@ -21,9 +21,9 @@ const text = (/** @type {string} */ name) => readFileSync(`${folder}/${name}`, '
 
 /** @returns {Client} */
 function confluent() {
-  const c = require('@confluentinc/schemaregistry')
-  const { create, createFileRegistry, createMutableRegistry, fromBinary } = require('@bufbuild/protobuf')
-  const { FileDescriptorSetSchema } = require('@bufbuild/protobuf/wkt')
+  const c = load('@confluentinc/schemaregistry')
+  const { create, createFileRegistry, createMutableRegistry, fromBinary } = load('@bufbuild/protobuf')
+  const { FileDescriptorSetSchema } = load('@bufbuild/protobuf/wkt')
   const client = new c.SchemaRegistryClient({
     baseURLs: [url], createAxiosDefaults: { httpsAgent: agent }, basicAuthCredentials: { credentialsSource: 'USER_INFO', userInfo: login },
   })
@@ -47,7 +47,7 @@ function confluent() {
 
 /** @returns {Client} */
 function kafkajs() {
-  const { SchemaRegistry } = require('@kafkajs/confluent-schema-registry')
+  const { SchemaRegistry } = load('@kafkajs/confluent-schema-registry')
   const connect = () => new SchemaRegistry({ host: url, agent, auth: { username, password } })
   const registry = connect()
   return {
