@@ -41,7 +41,20 @@ func (s source) continues(c *bucket.Chain, m bucket.Mark) bool {
 	if c.Epoch == s.epoch { // see HasOneSource in [logcopy.Receiver]
 		now.RemovedBelow = min(now.RemovedBelow, now.CleanedTo)
 	}
-	return logcopy.Compare(m.Position, s.log.EpochEndOffset) == logcopy.Comparison{} && logcopy.MayContinue(m.Offset, m.CleanedTo, now.RemovedBelow)
+	// As in [logcopy.Decide], or fill would refuse the chain in every point. A restored log lacks the epochs whose batches were all removed.
+	cleanedTo := m.CleanedTo
+	if cleanedTo > m.Offset && s.epochAt(cleanedTo-1, now) != m.CleanedEpoch {
+		cleanedTo = m.Offset
+	}
+	return logcopy.Compare(m.Position, s.log.EpochEndOffset) == logcopy.Comparison{} && logcopy.MayContinue(m.Offset, cleanedTo, now.RemovedBelow)
+}
+
+// epochAt returns what [logcopy.Description.EpochAt] does for the log with a state of compaction.
+func (s source) epochAt(o wire.Offset, c logcopy.Compaction) wire.LeaderEpoch {
+	if o == c.CleanedTo-1 && c.CleanedTo > s.log.End() {
+		return c.CleanedEpoch
+	}
+	return s.log.EpochAt(o)
 }
 
 // extends reports whether a chain can get a further piece from this log.

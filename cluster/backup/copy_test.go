@@ -45,3 +45,29 @@ func TestWhichChainsALogContinues(t *testing.T) {
 		}
 	}
 }
+
+// A chain that is chosen and then refused would leave all points loose. The log is a restored one, cleaned up to 80.
+func TestAChainThatALogContinuesCanBeFilled(t *testing.T) {
+	log, _, err := storage.Open(storage.Config{FS: vfs.NewMem(), Dir: "/t-0"}, storage.Options{Replicated: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Abandon()
+	var batches []byte
+	for o := range wire.Offset(100) {
+		h, _ := batch.Empty(o, o+1, 0)
+		batches = append(batches, h...)
+	}
+	begin := logcopy.Decision{Kind: logcopy.Begin, Compaction: logcopy.Compaction{CleanedTo: 80, RemovedBelow: 80}, MustStore: true}
+	if err := (storage.Receiver{Log: log}).Apply(begin, batches, nil); err != nil {
+		t.Fatal(err)
+	}
+	s, chain := source{log, 2, 100}, &bucket.Chain{ID: 1}
+	for epoch, want := range []bool{true, false} {
+		mark := bucket.Mark{Position: logcopy.Position{Offset: 10}, Compaction: logcopy.Compaction{CleanedTo: 80, CleanedEpoch: wire.LeaderEpoch(epoch)}}
+		_, _, err := s.fill(chain, storage.Source{Log: log})(nil, 1<<20, mark)
+		if got := s.continues(chain, mark); got != want || (err == nil) != want {
+			t.Errorf("cleaned in epoch %d: the log continues the chain: %v, and fills it with the error %v; want %v", epoch, got, err, want)
+		}
+	}
+}
