@@ -56,8 +56,10 @@ func TestNoCleaningPassesAPin(t *testing.T) {
 		}
 	}
 	c.checkpoint()
-	if err := c.clean(); err != nil || c.log.CleanedTo() == 0 || c.log.CleanedTo() > end {
-		t.Fatalf("broken: the log is cleaned to %d (error %v), want up to the pin at %d", c.log.CleanedTo(), err, end)
+	for range 20 { // a cleaning with a small table of keys gets only a little further
+		if err := c.clean(); err != nil || c.log.CleanedTo() == 0 || c.log.CleanedTo() > end {
+			t.Fatalf("broken: the log is cleaned to %d (error %v), want up to the pin at %d", c.log.CleanedTo(), err, end)
+		}
 	}
 	pin.Release()
 	for i := 0; i < 100 && c.log.CleanedTo() <= end; i++ {
