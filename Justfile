@@ -192,6 +192,10 @@ bench-backup *ARGS: build
 bench-schemas *ARGS: build
     go run ./cmd/bench schemas -kraftgo bin/kraftgo {{ARGS}}
 
+# what 10,000 clients cost that push their metrics
+bench-clients *ARGS: build
+    go run ./cmd/bench clients -kraftgo bin/kraftgo {{ARGS}}
+
 # the console with 10,000 topics and groups and a topic of 2 GB, and what it costs while it is not opened
 bench-console *ARGS: build
     go run ./cmd/bench console -kraftgo bin/kraftgo {{ARGS}}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	tracking "github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
@@ -68,6 +69,8 @@ func (n *Node) serve() error {
 		n.clients.handlers.HasLostProtection = func() bool { return authorizer == nil && n.config.Settings[control.ACLsSetting] == "" }
 		n.run.background.Go(func() { n.security.RestoreProtection(n.controlPlane.controller, n.clients.handlers.Settings) })
 	}
+	n.clients.handlers.Clients = tracking.NewTracker(time.Now)
+	n.run.background.Go(func() { n.clients.handlers.Clients.Run(n.run.ctx) })
 	n.registry.open(n, n.clients.handlers)
 	n.shares.open(n, n.clients.handlers)
 	n.openMirrors(n.clients.handlers)

@@ -122,6 +122,9 @@ const LevelOfBackups int16 = 4
 // LevelOfSchemas is the lowest level at which every broker can lead the schema registry, and validates records.
 const LevelOfSchemas int16 = 4
 
+// LevelOfClientMetrics is the lowest level at which every broker knows the setting client.metrics.enable.
+const LevelOfClientMetrics int16 = 4
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -153,6 +156,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Resource.Type == ResourceRegistry || strings.HasPrefix(c.Name, "schema.validation.") || strings.HasPrefix(c.Name, "confluent.") {
 		return LevelOfSchemas
+	}
+	if c.Name == "client.metrics.enable" {
+		return LevelOfClientMetrics
 	}
 	switch c.Resource.Type {
 	case ResourceCluster:

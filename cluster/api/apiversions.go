@@ -19,7 +19,7 @@ var apiVersionsHandler = handle(message.KeyAPIVersions, func(b *Broker, r *liste
 	if v >= 3 && (!validSoftwareText.MatchString(m.ClientSoftwareName) || !validSoftwareText.MatchString(m.ClientSoftwareVersion)) {
 		return &message.APIVersionsResponse{ErrorCode: wire.ErrInvalidRequest, FinalizedFeaturesEpoch: -1}
 	}
-	r.NoteSoftware(m.ClientSoftwareName)
+	r.NoteSoftware(m.ClientSoftwareName, m.ClientSoftwareVersion)
 	image := b.Controller.Image()
 	// KIP-1242: the client names both the cluster and the node that it wants to reach, or neither.
 	switch {
@@ -28,7 +28,7 @@ var apiVersionsHandler = handle(message.KeyAPIVersions, func(b *Broker, r *liste
 	case m.ClusterID != nil && (*m.ClusterID != image.ClusterID() || m.NodeID != b.ID):
 		return &message.APIVersionsResponse{ErrorCode: wire.ErrRebootstrapRequired, FinalizedFeaturesEpoch: -1}
 	}
-	a := &message.APIVersionsResponse{APIKeys: advertised(), FinalizedFeaturesEpoch: int64(image.Index())}
+	a := &message.APIVersionsResponse{APIKeys: b.advertised(), FinalizedFeaturesEpoch: int64(image.Index())}
 	for _, f := range control.SupportedFeatures() {
 		if v < 4 && f.Min == 0 {
 			f.Min = 1 // clients that send version 3 refuse a feature with the minimum 0
@@ -43,11 +43,12 @@ var apiVersionsHandler = handle(message.KeyAPIVersions, func(b *Broker, r *liste
 })
 
 // advertised returns the API keys that are served, with their versions, in the order of their
-// numbers.
-func advertised() []message.APIVersionsResponseAPIKey {
+// numbers. Like Kafka, it leaves out those for the metrics of clients unless it wants these.
+func (b *Broker) advertised() []message.APIVersionsResponseAPIKey {
 	var out []message.APIVersionsResponseAPIKey
+	wantsMetrics := b.Clients != nil && b.metricsRules(b.Controller.Image()).Asks()
 	for _, h := range handlerByKey {
-		if h != nil {
+		if h != nil && (wantsMetrics || h.key != message.KeyGetTelemetrySubscriptions && h.key != message.KeyPushTelemetry) {
 			out = append(out, message.APIVersionsResponseAPIKey{APIKey: h.key, MinVersion: h.min, MaxVersion: h.max})
 		}
 	}
@@ -57,5 +58,5 @@ func advertised() []message.APIVersionsResponseAPIKey {
 // refuseAPIVersions answers an ApiVersions request of an unknown version. The response is in
 // version 0 and lists the versions that are served, so that the client can choose one.
 func (b *Broker) refuseAPIVersions(r *listen.Request) {
-	r.ReplyVersion(&message.APIVersionsResponse{ErrorCode: wire.ErrUnsupportedVersion, APIKeys: advertised(), FinalizedFeaturesEpoch: -1}, 0)
+	r.ReplyVersion(&message.APIVersionsResponse{ErrorCode: wire.ErrUnsupportedVersion, APIKeys: b.advertised(), FinalizedFeaturesEpoch: -1}, 0)
 }

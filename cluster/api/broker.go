@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
@@ -53,6 +54,7 @@ type Broker struct {
 	Mirrors            MirrorServer   // nil: requests about mirrors are ignored, as Kafka does
 	GroupMemory        *listen.Budget // limits the memory for members of groups; nil: no limit
 	Metrics            *metrics.Metrics
+	Clients            *clients.Tracker // nil: no client is listed, or asked for metrics
 	Faults             *Faults
 	Quotas             *Quotas   // measures what clients use; the limits are in the metadata
 	Audit              *AuditLog // nil: nothing is logged
@@ -195,6 +197,7 @@ func (b *Broker) Handle(r *listen.Request) {
 		return
 	}
 	b.Metrics.CountRequest(key)
+	b.trackRequest(r, m)
 	if h.onController && (h.servedHere == nil || !h.servedHere(m)) && !b.Controller.IsActive() && !r.IsRelayed() && b.relayWithNewID(r) {
 		return
 	}
@@ -227,6 +230,7 @@ func (b *Broker) relay(r *listen.Request, id metadata.RequestID) bool {
 		return false
 	}
 	b.applyControllerThrottle(r, response)
+	countRelayed(r, response)
 	r.ReplyFrame(response)
 	return true
 }

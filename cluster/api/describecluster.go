@@ -22,6 +22,9 @@ var describeClusterHandler = handle(message.KeyDescribeCluster, func(b *Broker, 
 	case m.Registry != "" && b.Registry != nil:
 		a.Registry = b.serveRegistry(r, m.Registry)
 		return a
+	case m.Clients != "" && b.Clients != nil:
+		b.reportClients(r, m.Clients, a)
+		return a
 	case m.EndpointType == endpointControllers:
 		a.ErrorCode, a.ErrorMessage = wire.ErrMismatchedEndpointType, textOrNil("The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
 		return a

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -56,8 +57,11 @@ func (f *fetch) reply() {
 // countResults adds the results with the given indexes to the metrics.
 func (f *fetch) countResults(reported []int) {
 	f.countCodes(reported)
-	for _, i := range reported {
+	for k, i := range reported {
 		o := &f.results[i]
+		if t := f.targets[i]; k == 0 || !sameTopic(f.targets[reported[k-1]], t) {
+			f.broker.noteTopic(f.request, clients.Reads, t.Topic, t.TopicID)
+		}
 		switch {
 		case o.size == 0:
 		case f.follower == wire.NoBroker:
@@ -355,6 +359,7 @@ func (f *fetch) countCodes(reported []int) {
 	for _, i := range reported {
 		if code := f.results[i].code; code != wire.ErrNone {
 			f.broker.Metrics.CountFetchCode(code, 1)
+			clientOf(f.request).CountCode(code)
 		} else {
 			successes++
 		}

@@ -69,6 +69,8 @@ var handlers = []*handler{
 	needs(describeClusterHandler, need{auth.Describe, auth.Cluster}, need{auth.Describe, auth.Group}, need{auth.Describe, auth.Topic}),
 	needsCluster(auth.Alter, servedByController(unregisterBrokerHandler)),
 	needs(longResponse(describeProducersHandler), need{auth.Read, auth.Topic}),
+	openToAll(getTelemetrySubscriptionsHandler),
+	openToAll(pushTelemetryHandler),
 	needsCluster(auth.DescribeConfigs, longResponse(listConfigResourcesHandler)),
 	needs(describeTopicPartitionsHandler, need{auth.Describe, auth.Topic}),
 	needsCluster(auth.Alter, servedByController(addRaftVoterHandler)),

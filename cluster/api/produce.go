@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/registry"
@@ -58,6 +59,7 @@ var produceHandler = handleAsync(message.KeyProduce, func(b *Broker, r *listen.R
 	i := 0
 	for t := range m.Topics {
 		topic := &m.Topics[t]
+		b.noteTopic(r, clients.Writes, topic.Name, topic.TopicID)
 		for q := range topic.Partitions {
 			if topicCodes != nil && topicCodes[t] != wire.ErrNone {
 				wait.Refuse(i, topicCodes[t])
@@ -289,6 +291,7 @@ func (p *produce) finishWithoutResponse(outcomes []replica.Outcome) {
 	p.request.ThrottleFor(p.throttle())
 	for i := range outcomes {
 		if code := outcomes[i].Code; code != wire.ErrNone {
+			clientOf(p.request).CountCode(code)
 			p.request.Abort("produce with acks=0 failed: " + code.String())
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/shares"
@@ -194,6 +195,7 @@ func (b *Broker) replyToShareFetch(r *listen.Request, a shares.Response, softwar
 				topicEnd++
 			}
 			w = wire.AppendArrayLength(wire.AppendUUID(w, p.ID.Topic), topicEnd-i, true)
+			b.noteTopic(r, clients.Reads, "", p.ID.Topic)
 		}
 		w = append(wire.AppendInt16(wire.AppendInt32(w, int32(p.ID.Partition)), int16(shareFetchCode(p.Code, software))), 0)
 		w = wire.AppendNullableString(wire.AppendInt16(w, int16(p.Acknowledged.Code)), textOrNil(p.Acknowledged.Message), true)
@@ -216,8 +218,10 @@ func (b *Broker) replyToShareFetch(r *listen.Request, a shares.Response, softwar
 			w = append(w, 0)
 		}
 		b.Metrics.CountShareFetchCode(cmp.Or(p.Code, p.Acknowledged.Code))
+		clientOf(r).CountCode(cmp.Or(p.Code, p.Acknowledged.Code))
 	}
 	b.Metrics.CountShareFetchCode(a.Code)
+	clientOf(r).CountCode(a.Code)
 	w = wire.AppendArrayLength(w, len(endpoints), true)
 	for _, e := range endpoints {
 		w = wire.AppendInt32(wire.AppendString(wire.AppendInt32(w, int32(e.NodeID)), e.Host, true), e.Port)

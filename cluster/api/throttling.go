@@ -80,6 +80,7 @@ func (b *Broker) limitByQuota(r *listen.Request, maxBytes int) (_ int, isOverQuo
 // in any case.
 func (b *Broker) spendDelivered(r *listen.Request, size int) int32 {
 	b.Metrics.FetchedBytes.Add(float64(size))
+	clientOf(r).CountDelivered(size)
 	q := b.Quotas.fetched
 	if limit, ok := q.limitOf(b.Controller.Image(), r); ok {
 		return throttleMs(q.meters.Spend(b.Now(), limit, float64(size)))
@@ -104,6 +105,7 @@ func (f *fetch) spendFetched() int32 {
 		}
 	}
 	f.broker.Metrics.FetchedBytes.Add(float64(size))
+	clientOf(f.request).CountDelivered(size)
 	return throttleMs(wait)
 }
 

@@ -311,7 +311,6 @@ func versionRanges(t *testing.T, text string) map[int]versionRange {
 // notServed has the API keys of Kafka 4.4 that kraftgo does not serve, each with what it is for.
 // Some will come later. Others will never be served on a port for clients.
 var notServed = map[int]string{
-	71: "telemetry, which Kafka serves only if a metrics reporter receives it", 72: "telemetry, which Kafka serves only if a metrics reporter receives it",
 	83: "between Kafka's brokers", 84: "between Kafka's brokers", 85: "between Kafka's brokers", 86: "between Kafka's brokers", 87: "between Kafka's brokers",
 	88: "streams groups", 89: "streams groups", 93: "streams groups", 94: "UnregisterController, for controllers that are not brokers",
 }

@@ -19,6 +19,24 @@ type Observer interface {
 	ObserveRequest(r *Request, t Times)
 }
 
+// Account counts for the client of a request. Any goroutine may call its methods.
+type Account interface {
+	// CountResponse is called like [Observer.ObserveResponse].
+	CountResponse(m message.Response)
+	// CountThrottle is called with the time for which a response throttles the client.
+	CountThrottle(ms int32)
+}
+
+func (r *Request) observeResponse(m message.Message) {
+	response, ok := m.(message.Response)
+	if ok && r.Conn.listener.opts.Observer != nil {
+		r.Conn.listener.opts.Observer.ObserveResponse(r.Header.Key, response)
+	}
+	if ok && r.Account != nil {
+		r.Account.CountResponse(response)
+	}
+}
+
 // Times says how long a request took. Each part begins when the part before it ends.
 type Times struct {
 	Local  time.Duration // the reader goroutine worked on the request

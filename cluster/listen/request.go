@@ -20,6 +20,8 @@ type Request struct {
 	// It is set when the request is first sent to a controller, and kept for the case that the
 	// handler has to send the request to another controller.
 	ChangeID wire.UUID
+	// Account is told of the response. The handler may set it before it completes the request.
+	Account Account
 
 	frame         frame
 	pieces        []Piece // the response
@@ -119,9 +121,7 @@ func (r *Request) Reply(m message.Message) { r.ReplyVersion(m, r.Header.Version)
 // ApiVersions needs this.
 func (r *Request) ReplyVersion(m message.Message, version int16) {
 	r.enforceThrottleTime(m)
-	if response, ok := m.(message.Response); ok && r.Conn.listener.opts.Observer != nil {
-		r.Conn.listener.opts.Observer.ObserveResponse(r.Header.Key, response)
-	}
+	r.observeResponse(m)
 	head := message.ResponseHeaderSize(r.Header.Key, version)
 	size := head + m.Size(version)
 	r.out = GetBuffer(4 + size)

@@ -8,6 +8,7 @@ import (
 // software is what the ApiVersions requests of a connection have shown of its client.
 type software struct {
 	name       string
+	version    string
 	answeredAt time.Time // of an ApiVersions request after which no other has come; zero: there is none
 	roundTrip  time.Duration
 }
@@ -26,9 +27,10 @@ func (s *software) noteRequest() {
 	s.answeredAt = time.Time{}
 }
 
-// NoteSoftware is called by Handle when it answers an ApiVersions request with the name of the
-// client's library.
-func (r *Request) NoteSoftware(name string) {
+// NoteSoftware is called by Handle when it answers an ApiVersions request with the name and the
+// version of the client's library.
+func (r *Request) NoteSoftware(name, version string) {
+	r.software.version = strings.Clone(version[:min(len(version), maxSoftwareName)])
 	if len(name) > maxSoftwareName {
 		name = ""
 	}
@@ -41,3 +43,6 @@ func (r *Request) NoteSoftware(name string) {
 func (r *Request) Software() (name string, roundTrip time.Duration) {
 	return r.software.name, r.software.roundTrip
 }
+
+// SoftwareVersion returns the version of the client's library, or "". Only Handle may call it.
+func (r *Request) SoftwareVersion() string { return r.software.version }

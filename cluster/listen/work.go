@@ -69,5 +69,8 @@ func (r *Request) enforceThrottleTime(m message.Message) {
 func (r *Request) ThrottleFor(ms int32) {
 	if ms > 0 {
 		r.Throttle(time.Now().Add(time.Duration(ms) * time.Millisecond))
+		if r.Account != nil {
+			r.Account.CountThrottle(ms)
+		}
 	}
 }

@@ -78,6 +78,9 @@ type Clients struct {
 	StoredACLs bool
 	// FetchByRack makes consumers fetch from a replica in their rack (replica.selector.class).
 	FetchByRack bool
+	// AsksForMetrics makes the broker ask clients for metrics without a subscription.
+	AsksForMetrics  bool
+	MetricsMaxBytes int
 }
 
 // Topics has the settings of new topics.
@@ -214,6 +217,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			RequestMaxBytes: number("socket.request.max.bytes"), QueuedMaxBytes: s.Int(m, "queued.max.request.bytes"), FetchMaxBytes: number("fetch.max.bytes"),
 			FetchSessions: number("max.incremental.fetch.session.cache.slots"), PartitionsPerDescription: number("max.request.partition.size.limit"),
 			StoredACLs: s.Text(m, "cluster.acls") == "stored", FetchByRack: s.Text(m, "replica.selector.class") == config.RackAwareSelector,
+			AsksForMetrics: s.Bool(m, "client.metrics.enable"), MetricsMaxBytes: number("telemetry.max.bytes"),
 		},
 		Topics: Topics{
 			Partitions: int32(number("num.partitions")), ReplicationFactor: int16(number("default.replication.factor")),

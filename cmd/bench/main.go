@@ -53,11 +53,11 @@ import (
 func main() {
 	commands := map[string]func([]string) error{
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand, "groups": groupsCommand,
-		"shares": sharesCommand, "overhead": overheadCommand, "console": consoleCommand, "mirror": mirrorCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand, "bare-loop": bareLoopCommand,
+		"shares": sharesCommand, "overhead": overheadCommand, "console": consoleCommand, "mirror": mirrorCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand, "clients": clientsCommand, "bare-loop": bareLoopCommand,
 		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror|backup|tiering|schemas [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror|backup|tiering|schemas|clients [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

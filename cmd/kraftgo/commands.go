@@ -6,7 +6,7 @@ import "github.com/urfave/cli/v2"
 func commands() []*cli.Command {
 	return []*cli.Command{
 		devCommand(), initCommand(), joinCommand(), startCommand(), runCommand(), containerCommand(), kubernetesCommand(), configCommand(),
-		topicCommand(), produceCommand(), consumeCommand(), groupCommand(), schemaCommand(), txnCommand(), userCommand(), aclCommand(), quotaCommand(), exportCommand(), applyCommand(),
+		topicCommand(), produceCommand(), consumeCommand(), groupCommand(), clientCommand(), schemaCommand(), txnCommand(), userCommand(), aclCommand(), quotaCommand(), exportCommand(), applyCommand(),
 		consoleCommand(), clusterCommand(), nodeCommand(), reassignCommand(), mirrorCommand(), bucketCommand(), metricsCommand(), benchCommand(), storageCommand(), certCommand(), profileCommand(), completionCommand(), completeCommand(),
 		versionCommand(), manualCommand(), helpCommand(),
 	}

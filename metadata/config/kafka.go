@@ -265,7 +265,6 @@ var settingsWithoutEffect = []struct {
 		{Name: "server.max.startup.time.ms", Type: Long, Default: "9223372036854775807", Min: 0, Max: maxLong, Internal: true},
 		{Name: "socket.connection.setup.timeout.max.ms", Type: Long, Default: "30000"},
 		{Name: "socket.connection.setup.timeout.ms", Type: Long, Default: "10000"},
-		{Name: "telemetry.max.bytes", Type: Int, Default: "1048576", Min: 1, Max: maxInt},
 		{Name: "unclean.leader.election.interval.ms", Type: Long, Default: "300000", Min: 1, Max: maxLong, Internal: true},
 	}},
 }

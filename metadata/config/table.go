@@ -268,9 +268,9 @@ var mainSettings = []Key{
 	{Name: "offsets.retention.minutes", Scope: Broker, Type: Int, Default: "10080", Min: 1, Max: maxInt, Doc: "How long the offsets of an empty group are kept, in minutes."},
 	{Name: "offsets.retention.check.interval.ms", Scope: Broker, Type: Long, Default: "600000", Min: 1, Max: maxLong, Doc: "How often expired offsets are looked for, in milliseconds."},
 
-	// Settings of subscriptions to the metrics of clients. They have no effect. Like a Kafka broker
-	// without a plugin for such metrics, kraftgo does not offer to receive them. So no client
-	// requests its subscriptions.
+	// The metrics of clients, and the settings of subscriptions to them.
+	{Name: "client.metrics.enable", Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "Whether clients are asked for the metrics that 'kraftgo client' shows, besides those of subscriptions. A cluster that was founded with release 0.4 or later has the default true. (kraftgo's own)"},
+	{Name: "telemetry.max.bytes", Scope: Broker, Type: Int, Default: "1048576", Min: 1, Max: maxInt, Doc: "The most bytes of metrics that a client may push at once."},
 	{Name: "interval.ms", Scope: ClientMetrics, Type: Int, Default: "300000", Min: 100, Max: 3600_000, Doc: "How often clients push metrics, in milliseconds."},
 	{Name: "match", Scope: ClientMetrics, Type: List, Verify: verifyClientMatch, Doc: "Which clients push metrics, as FIELD=EXPRESSION,... with client_id, client_instance_id, client_software_name, client_software_version, client_source_address, client_source_port; empty: all clients."},
 	{Name: "metrics", Scope: ClientMetrics, Type: List, Doc: "Prefixes of the names of the metrics that clients push; * stands for all metrics."},

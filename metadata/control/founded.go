@@ -43,6 +43,7 @@ func FoundedDefaults() []metadata.Record {
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: ReplicasSetting, Value: new("3")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: "cluster.balance.enable", Value: new("true")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: SecondReplicaSetting, Value: new("60000")},
+		&metadata.ConfigRecord{Resource: wholeCluster, Name: "client.metrics.enable", Value: new("true")},
 		&metadata.ConfigRecord{Resource: registryNotes, Name: listenKey, Value: new("true")},
 	}
 }

@@ -13,7 +13,8 @@ import "github.com/kraftgo/kraftgo/wire"
 // The tagged fields are kraftgo's own. If the request has WithHistory, History has the broker's figures
 // of the last hour as JSON. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
 // Registry has a request to the schema registry (method, a space, URL, a line feed, body), and its response
-// (HTTP status, a space, body). The response has nothing else then.
+// (HTTP status, a space, body). The response has nothing else then. The same holds for Clients, which has a
+// query for the broker's clients and its report, as JSON.
 type DescribeClusterRequest struct {
 	IncludeClusterAuthorizedOperations bool
 	EndpointType                       int8   // v1+, default 1
@@ -21,6 +22,7 @@ type DescribeClusterRequest struct {
 	WithHistory                        bool   // tag 10000
 	WithNotes                          bool   // tag 10001
 	Registry                           string // tag 10002
+	Clients                            string // tag 10003
 }
 
 // APIKey returns KeyDescribeCluster.
@@ -73,6 +75,8 @@ func (m *DescribeClusterRequest) decodeTags(r *wire.Reader, version int16) {
 			m.WithNotes = r.Bool()
 		case t.Tag == 10002:
 			m.Registry = r.String(true)
+		case t.Tag == 10003:
+			m.Clients = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -104,6 +108,11 @@ func (m *DescribeClusterRequest) Size(version int16) int {
 		size += wire.SizeString(m.Registry, true)
 		n += wire.SizeTag(10002, size)
 	}
+	if m.Clients != "" {
+		size := 0
+		size += wire.SizeString(m.Clients, true)
+		n += wire.SizeTag(10003, size)
+	}
 	return n
 }
 
@@ -131,6 +140,9 @@ func (m *DescribeClusterRequest) appendTags(b []byte, version int16) []byte {
 	if m.Registry != "" {
 		tags++
 	}
+	if m.Clients != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.WithHistory {
 		size := 0
@@ -150,6 +162,12 @@ func (m *DescribeClusterRequest) appendTags(b []byte, version int16) []byte {
 		b = wire.AppendTag(b, 10002, size)
 		b = wire.AppendString(b, m.Registry, true)
 	}
+	if m.Clients != "" {
+		size := 0
+		size += wire.SizeString(m.Clients, true)
+		b = wire.AppendTag(b, 10003, size)
+		b = wire.AppendString(b, m.Clients, true)
+	}
 	return b
 }
 
@@ -166,6 +184,7 @@ type DescribeClusterResponse struct {
 	History                     string // tag 10000
 	Notes                       string // tag 10001
 	Registry                    string // tag 10002
+	Clients                     string // tag 10003
 }
 
 // DescribeClusterResponseBroker is a part of [DescribeClusterResponse].
@@ -239,6 +258,8 @@ func (m *DescribeClusterResponse) decodeTags(r *wire.Reader, version int16) {
 			m.Notes = r.String(true)
 		case t.Tag == 10002:
 			m.Registry = r.String(true)
+		case t.Tag == 10003:
+			m.Clients = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -273,6 +294,11 @@ func (m *DescribeClusterResponse) Size(version int16) int {
 		size += wire.SizeString(m.Registry, true)
 		n += wire.SizeTag(10002, size)
 	}
+	if m.Clients != "" {
+		size := 0
+		size += wire.SizeString(m.Clients, true)
+		n += wire.SizeTag(10003, size)
+	}
 	return n
 }
 
@@ -306,6 +332,9 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 	if m.Registry != "" {
 		tags++
 	}
+	if m.Clients != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.History != "" {
 		size := 0
@@ -324,6 +353,12 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 		size += wire.SizeString(m.Registry, true)
 		b = wire.AppendTag(b, 10002, size)
 		b = wire.AppendString(b, m.Registry, true)
+	}
+	if m.Clients != "" {
+		size := 0
+		size += wire.SizeString(m.Clients, true)
+		b = wire.AppendTag(b, 10003, size)
+		b = wire.AppendString(b, m.Clients, true)
 	}
 	return b
 }

@@ -72,6 +72,8 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		"GET /groups":                  {"/groups", []string{hostileGroup}},
 		"GET /group":                   {withQuery("/group", "name", hostileGroup), []string{"orders", "classic"}},
 		"GET /dead-letters":            {withQuery("/dead-letters", "group", hostileShare), []string{"jobs:0@0"}},
+		"GET /clients":                 {"/clients", []string{"client" + hostile, "kgo"}},
+		"GET /client":                  {withQuery("/client", "id", "client"+hostile), []string{"orders", "admin at 127.0.0.1"}},
 		"GET /brokers":                 {"/brokers", []string{w.nodes[0].Dir(), "controller in epoch"}},
 		"GET /security":                {"/security?who=somebody&what=read&type=topic&name=hidden-prefix1", []string{"User:somebody", "Yes: ", "viewer", "limited"}},
 		"GET /transactions":            {"/transactions", []string{hostileTxn}},

@@ -131,6 +131,8 @@ var pageRoutes = map[string]func(*visit){
 	"GET /groups":                  groupsPage,
 	"GET /group":                   groupPage,
 	"GET /dead-letters":            deadLettersPage,
+	"GET /clients":                 clientsPage,
+	"GET /client":                  clientPage,
 	"GET /brokers":                 brokersPage,
 	"GET /security":                securityPage,
 	"GET /transactions":            transactionsPage,

@@ -143,6 +143,7 @@ var sections = []section{
 	{"Topics", "/topics", "M4 6h16M4 12h16M4 18h10"},
 	{"Schemas", "/schemas", "M9 4H8a2 2 0 0 0-2 2v4l-2.5 2L6 14v4a2 2 0 0 0 2 2h1M15 4h1a2 2 0 0 1 2 2v4l2.5 2-2.5 2v4a2 2 0 0 1-2 2h-1"},
 	{"Groups", "/groups", "M9 11a3.5 3.5 0 1 0 0-7 3.5 3.5 0 0 0 0 7M2.5 20a6.5 6.5 0 0 1 13 0M16 4.5a3.5 3.5 0 0 1 0 6M18 14.5a6.5 6.5 0 0 1 3.5 5.5"},
+	{"Clients", "/clients", "M4 5h16v11H4zM9 20h6M12 16v4"},
 	{"Brokers", "/brokers", "M4 4h16v6H4zM4 14h16v6H4zM7.5 7h.01M7.5 17h.01"},
 	{"Security", "/security", "M12 3l8 3v6c0 4.5-3.5 7.5-8 9-4.5-1.5-8-4.5-8-9V6z"},
 	{"Transactions", "/transactions", "M4 8h15l-4-4M20 16H5l4 4"},

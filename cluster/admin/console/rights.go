@@ -29,6 +29,8 @@ var pageGrants = map[string]string{
 	"GET /groups":                  "describe group GROUP",
 	"GET /group":                   "describe group GROUP; describe topic TOPIC",
 	"GET /dead-letters":            "describe,describe-configs group GROUP; read topic LETTERS",
+	"GET /clients":                 "describe cluster",
+	"GET /client":                  "describe cluster; describe topic TOPIC; describe group GROUP",
 	"GET /brokers":                 "describe cluster",
 	"GET /security":                "describe,describe-configs cluster",
 	"GET /transactions":            "describe transactional-id ID",

@@ -5,7 +5,8 @@
 # The tagged fields are kraftgo's own. If the request has WithHistory, History has the broker's figures
 # of the last hour as JSON. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
 # Registry has a request to the schema registry (method, a space, URL, a line feed, body), and its response
-# (HTTP status, a space, body). The response has nothing else then.
+# (HTTP status, a space, body). The response has nothing else then. The same holds for Clients, which has a
+# query for the broker's clients and its report, as JSON.
 api 60 DescribeCluster 0-2 flexible 0+
 
 request
@@ -15,6 +16,7 @@ request
   WithHistory                         bool  0+ tag 10000
   WithNotes                           bool  0+ tag 10001
   Registry                            string  0+ tag 10002
+  Clients                             string  0+ tag 10003
 
 response
   ThrottleTimeMs               int32
@@ -33,3 +35,4 @@ response
   History                      string    0+ tag 10000
   Notes                        string    0+ tag 10001
   Registry                     string    0+ tag 10002
+  Clients                      string    0+ tag 10003

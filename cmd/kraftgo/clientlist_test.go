@@ -1,0 +1,48 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/wire/message"
+)
+
+func TestClientCommands(t *testing.T) {
+	node := startBroker(t, nil)
+	other := node.Join(nil)
+	must(t, "", "topic", "create", "table", "--partitions", "1", "--config", "cleanup.policy=compact")
+	client := nodetest.Client(t, node, kgo.ClientID("old\x1b[2J"), kgo.SoftwareNameAndVersion("lib", "0.9"), kgo.DisableClientMetrics())
+	if client.ProduceSync(t.Context(), &kgo.Record{Topic: "table"}).FirstErr() == nil {
+		t.Fatal("a record without a key is accepted")
+	}
+	// The controller answers this request, and the broker that relays it counts the error.
+	exists := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "table", NumPartitions: 1, ReplicationFactor: 1}}}
+	wait.Until(t, "the other broker answers", func() bool {
+		_, err := client.Broker(int(other.Broker())).Request(t.Context(), exists)
+		return err == nil
+	})
+	ends(t, 0, "", "client list --errors --topic table", `$'old\x1b\x5b2J' ANONYMOUS 127.0.0.1 lib 0.9`, "0 2 ", "table")
+	wantTexts(t, must(t, "", "client", "describe", "old\x1b[2J"), "INVALID_RECORD error 1", "TOPIC_ALREADY_EXISTS error 1", "writes table", "It has pushed no metrics.")
+	if out := must(t, "", "client", "list", "--group", "none"); strings.Contains(out, "lib") {
+		t.Errorf("the list of a group has a client without one:\n%s", out)
+	}
+	ends(t, 2, "", "client describe nobody", "no client with the id nobody")
+
+	offers := func() bool {
+		versions, err := kadm.NewClient(nodetest.Client(t, node)).ApiVersions(t.Context())
+		own := versions[int32(node.Broker())]
+		_, ok := own.KeyMaxVersion(int16(message.KeyPushTelemetry))
+		return err == nil && ok
+	}
+	if !offers() {
+		t.Error("a new cluster does not ask for metrics")
+	}
+	must(t, "", "config", "set", "brokers", "client.metrics.enable=false")
+	wait.Until(t, "the requests are not offered any more", func() bool { return !offers() })
+}
