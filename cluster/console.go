@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
+	"github.com/kraftgo/kraftgo/cluster/operate/connect"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
@@ -45,6 +46,14 @@ func (n *Node) openConsole() error {
 	}
 	if o.NeedsLogin && o.AllowsRemoteAnonymous {
 		n.log.Warn("console.remote.anonymous.enable has no effect, since the admin listener needs a login (admin.security.protocol=SASL_SSL)")
+	}
+	o.Name, o.Color = setting("console.cluster.name"), setting("console.cluster.color")
+	if urls := config.SplitList(n.config.Settings["console.connect.url"]); len(urls) > 0 {
+		var err error
+		if o.Connect, err = connect.New(urls); err != nil {
+			return fmt.Errorf("console.connect.url: %w", err)
+		}
+		context.AfterFunc(n.run.ctx, o.Connect.Close)
 	}
 	if urls := config.SplitList(n.config.Settings["console.schema.registry.url"]); len(urls) > 0 {
 		o.Registry = &schemas.Options{URLs: urls}

@@ -37,10 +37,15 @@ var describeClusterHandler = handle(message.KeyDescribeCluster, func(b *Broker, 
 		a.ClusterAuthorizedOperations = b.allowedClusterOperations(r)
 	}
 	if m.WithHistory && b.mayClusterQuietly(r, auth.Describe) {
-		text, _ := json.Marshal(b.Metrics.History(func(group, topic string) bool { // it has only finite numbers
+		mayDescribe := func(group, topic string) bool {
 			return b.mayQuietly(r, auth.Describe, auth.Group, group) && b.mayQuietly(r, auth.Describe, auth.Topic, topic)
-		}))
+		}
+		text, _ := json.Marshal(b.Metrics.History(mayDescribe)) // it has only finite numbers
 		a.History = string(text)
+		if l, ok := b.Metrics.LargestLag(mayDescribe); ok {
+			text, _ = json.Marshal(map[string]any{"group": l.Group, "records": l.Records})
+			a.LargestLag = string(text)
+		}
 	}
 	if m.WithNotes && b.mayClusterQuietly(r, auth.Describe) {
 		a.Notes = brokerNotes(image)

@@ -47,6 +47,11 @@ func HideSecrets(properties map[string]string) map[string]string {
 	return newRedactor(nil).cleanSettings(properties)
 }
 
+// HideSecretsIn returns a text without some known secrets, and without what looks like one.
+func HideSecretsIn(text string, known []string) string {
+	return string(newRedactor(known).clean([]byte(text)))
+}
+
 // Secrets returns the values of client properties that HideSecrets hides because of their names.
 func Secrets(properties map[string]string) []string {
 	var out []string

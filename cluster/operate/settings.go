@@ -41,6 +41,8 @@ type Setting struct {
 	Value  *string `json:"value"`  // nil: it has none, or is secret
 	Source string  `json:"source"` // where the value comes from: topic, group, broker, brokers, file or default
 	Secret bool    `json:"secret"`
+	// IsReadOnly is true if the setting cannot be changed while the broker runs.
+	IsReadOnly bool `json:"-"`
 }
 
 // settingSources has the words for the sources of values.
@@ -80,7 +82,7 @@ func (c *Client) Settings(ctx context.Context, r Resource, names ...string) ([]S
 	}
 	out := []Setting{}
 	for _, s := range answer.Configs {
-		out = append(out, Setting{Name: s.Name, Value: s.Value, Source: cmp.Or(settingSources[s.Source], "unknown"), Secret: s.IsSensitive})
+		out = append(out, Setting{Name: s.Name, Value: s.Value, Source: cmp.Or(settingSources[s.Source], "unknown"), Secret: s.IsSensitive, IsReadOnly: s.ReadOnly})
 	}
 	slices.SortFunc(out, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
 	for _, name := range names {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
@@ -15,19 +14,7 @@ func TestConsoleCommandServesItsLinkOnce(t *testing.T) {
 	fails(t, 1, "--port 70000", "console", "--port", "70000")
 	fails(t, 1, "choose another --port", "console", "--port", strings.Split(node.Admin(), ":")[1])
 	fails(t, 1, "schema registry", "console", "--registry", "ftp://registry")
-	ctx, cancel := context.WithCancel(t.Context())
-	lines, out := io.Pipe()
-	ended, links := make(chan error, 1), make(chan string, 3)
-	go func() {
-		ended <- newApp(strings.NewReader(""), out, io.Discard).RunContext(ctx, []string{"kraftgo", "console", "--read-only"})
-		out.Close()
-	}()
-	go func() {
-		defer close(links)
-		for scanner := bufio.NewScanner(lines); scanner.Scan(); {
-			links <- scanner.Text()
-		}
-	}()
+	links := startConsole(t, "--read-only")
 	link := <-links
 	for _, want := range []string{"kraftgo topic create orders --partitions 6 -b " + node.Client(), "Each link works once"} {
 		jar, _ := cookiejar.New(nil) // returns no error
@@ -43,7 +30,58 @@ func TestConsoleCommandServesItsLinkOnce(t *testing.T) {
 	if next := <-links; next == link || !strings.HasPrefix(next, "http://127.0.0.1:") {
 		t.Errorf("after %s the command prints %q, want another link", link, next)
 	}
-	if cancel(); <-ended != nil {
-		t.Error("the command fails when it is interrupted")
+}
+
+// startConsole runs the command until the end of the test, and returns the lines that it prints.
+func startConsole(t *testing.T, args ...string) <-chan string {
+	lines, out := io.Pipe()
+	ended, links := make(chan error, 1), make(chan string, 10)
+	go func() {
+		ended <- newApp(strings.NewReader(""), out, io.Discard).RunContext(t.Context(), append([]string{"kraftgo", "console"}, args...))
+		out.Close()
+	}()
+	go func() {
+		defer close(links)
+		for scanner := bufio.NewScanner(lines); scanner.Scan(); {
+			links <- scanner.Text()
+		}
+	}()
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Errorf("the command fails: %v", err)
+		}
+	})
+	return links
+}
+
+func TestConsoleCommandSwitchesBetweenProfiles(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	for _, name := range []string{"prod", "test"} {
+		node := startBroker(t, nil)
+		must(t, "", "topic", "create", "in-"+name)
+		must(t, "", "profile", "set", name, "-b", node.Client())
 	}
+	fails(t, 1, "does not go with profiles", "console", "prod", "--connect", "http://127.0.0.1:1")
+	fails(t, 1, "want one of red", "console", "prod:pink")
+	jar, _ := cookiejar.New(nil) // returns no error
+	base := ""
+	get := func(url, site string, texts ...string) {
+		t.Helper()
+		request, _ := http.NewRequest(http.MethodGet, url, nil) // a wrong URL fails below
+		request.Header = http.Header{"Sec-Fetch-Site": {site}, "Sec-Fetch-Dest": {"document"}}
+		response, err := (&http.Client{Jar: jar}).Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body)
+		if wantTexts(t, string(body), texts...); response.StatusCode == http.StatusOK {
+			base = strings.TrimSuffix(response.Request.URL.String(), "/")
+		}
+	}
+	get(<-startConsole(t, "prod:red", "test"), "none", `"cluster red"`, "produce in-prod --profile prod", "Switch to test")
+	get(base+"/switch?to=test", "cross-site", "There is no such cluster")
+	get(strings.Split(base, "/s/")[0]+"/switch?to=test", "same-origin", "This browser has no session")
+	get(base+"/switch?to=test", "same-origin", "produce in-test --profile test", "Switch to prod")
+	get(base+"/switch?to=prod", "same-origin", "produce in-prod --profile prod")
 }

@@ -57,6 +57,9 @@ func verifyClientMatch(value string) string {
 	return ""
 }
 
+// ConsoleColors are the values of console.cluster.color.
+var ConsoleColors = []string{"red", "orange", "green", "blue", "purple"}
+
 var codecs = []string{"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"}
 
 // Values of [Key.Reason].
@@ -208,6 +211,9 @@ var mainSettings = []Key{
 	{Name: "console.remote.anonymous.enable", Scope: Broker, Type: Boolean, Default: "false", Doc: "Browsers on other machines may use the console without a login, if a listener for clients and the admin listener need none. They have the rights of that listener's clients. (kraftgo's own)"},
 	{Name: "console.hosts", Scope: Broker, Type: List, Default: "", Doc: "Further host names by which browsers reach the console, besides IP addresses, localhost and the names of the node's listeners. (kraftgo's own)"},
 	{Name: "console.schema.registry.url", Scope: Broker, Type: Password, NullDefault: true, Doc: "The URLs of a schema registry, with which the console decodes records. A URL may have a user and password in it. (kraftgo's own)"},
+	{Name: "console.connect.url", Scope: Broker, Type: Password, NullDefault: true, Doc: "The URLs of workers of Kafka Connect, whose connectors the console shows. A URL may have a user and password in it. (kraftgo's own)"},
+	{Name: "console.cluster.name", Scope: Broker, Type: String, Default: "", Doc: "The name of the cluster on every page of the console. (kraftgo's own)"},
+	{Name: "console.cluster.color", Scope: Broker, Type: String, NullDefault: true, OneOf: ConsoleColors, Doc: "The color of that name, and of a line at the top of every page. (kraftgo's own)"},
 	{Name: "audit.log.events", Scope: Broker, Type: List, Default: "denials,users,tokens,acls,quotas,settings,schemas", Doc: "The events in the audit log. denials: what clients were denied; users, tokens (for delegation), acls, quotas, settings (of brokers), topics, schemas: changes of these, with the client that made them; empty: none. (kraftgo's own)"},
 	{Name: "audit.log.file", Scope: Broker, Type: String, Doc: "The file to which the audit log is appended; empty: it is a part of the node's log. It may be renamed at any time. (kraftgo's own)"},
 	{Name: "log.level", Scope: Broker, Type: String, Default: "info", OneOf: []string{"debug", "info", "warn", "error"}, Doc: "The lowest level of the log lines that are written to standard error. Flag --log-level. (kraftgo's own)"},

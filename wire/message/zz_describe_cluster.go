@@ -11,7 +11,7 @@ import "github.com/kraftgo/kraftgo/wire"
 // v1: brokers or controllers (KIP-919). v2: fenced brokers (KIP-1073).
 //
 // The tagged fields are kraftgo's own. If the request has WithHistory, History has the broker's figures
-// of the last hour as JSON. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
+// of the last hour as JSON, and LargestLag names the group of the last lag in it. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
 // Registry has a request to the schema registry (method, a space, URL, a line feed, body), and its response
 // (HTTP status, a space, body). The response has nothing else then. The same holds for Clients, which has a
 // query for the broker's clients and its report, as JSON.
@@ -185,6 +185,7 @@ type DescribeClusterResponse struct {
 	Notes                       string // tag 10001
 	Registry                    string // tag 10002
 	Clients                     string // tag 10003
+	LargestLag                  string // tag 10004
 }
 
 // DescribeClusterResponseBroker is a part of [DescribeClusterResponse].
@@ -260,6 +261,8 @@ func (m *DescribeClusterResponse) decodeTags(r *wire.Reader, version int16) {
 			m.Registry = r.String(true)
 		case t.Tag == 10003:
 			m.Clients = r.String(true)
+		case t.Tag == 10004:
+			m.LargestLag = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -299,6 +302,11 @@ func (m *DescribeClusterResponse) Size(version int16) int {
 		size += wire.SizeString(m.Clients, true)
 		n += wire.SizeTag(10003, size)
 	}
+	if m.LargestLag != "" {
+		size := 0
+		size += wire.SizeString(m.LargestLag, true)
+		n += wire.SizeTag(10004, size)
+	}
 	return n
 }
 
@@ -335,6 +343,9 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 	if m.Clients != "" {
 		tags++
 	}
+	if m.LargestLag != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.History != "" {
 		size := 0
@@ -359,6 +370,12 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 		size += wire.SizeString(m.Clients, true)
 		b = wire.AppendTag(b, 10003, size)
 		b = wire.AppendString(b, m.Clients, true)
+	}
+	if m.LargestLag != "" {
+		size := 0
+		size += wire.SizeString(m.LargestLag, true)
+		b = wire.AppendTag(b, 10004, size)
+		b = wire.AppendString(b, m.LargestLag, true)
 	}
 	return b
 }

@@ -45,6 +45,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	w.openTransaction(hostileTxn, "single")
 	w.startMirror()
 	w.fillQueue()
+	w.join("readers", "orders")
 	w.addUser("nobody")
 	w.addUser("viewer", "describe topic orders")
 	w.addUser("somebody", "read topic hidden-prefix*")
@@ -75,8 +76,11 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		"GET /clients":                 {"/clients", []string{"client" + hostile, "kgo"}},
 		"GET /client":                  {withQuery("/client", "id", "client"+hostile), []string{"orders", "admin at 127.0.0.1"}},
 		"GET /brokers":                 {"/brokers", []string{w.nodes[0].Dir(), "controller in epoch"}},
+		"GET /broker":                  {"/broker?id=1&settings.filter=log.retention", []string{w.nodes[0].Dir(), "log.retention.ms"}},
+		"GET /connect":                 {"/connect", []string{hostileConnector, "JdbcSink"}},
+		"GET /connector":               {withQuery("/connector", "name", hostileConnector), []string{"JdbcSink", "w:8083"}},
 		"GET /security":                {"/security?who=somebody&what=read&type=topic&name=hidden-prefix1", []string{"User:somebody", "Yes: ", "viewer", "limited"}},
-		"GET /transactions":            {"/transactions", []string{hostileTxn}},
+		"GET /transactions":            {"/transactions", []string{hostileTxn, "single"}},
 		"GET /mirrors":                 {"/mirrors", []string{"following"}},
 		"GET /mirror":                  {"/mirror?name=old", []string{"following", "rescued", hostileUser}},
 		"GET /backup":                  {"/backup", []string{w.bucket, "drill", "erased"}},
@@ -97,7 +101,11 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 			}
 			continue
 		}
-		if admin.headers = nil; !ok {
+		if admin.headers = nil; route == "GET /switch" { // the command's test has it
+			admin.wantText(admin.do(path, nil), http.StatusNotFound, "no such cluster")
+			continue
+		}
+		if !ok {
 			t.Fatalf("%s has no probe", route)
 		}
 		if r := admin.want(p.path, p.secrets...); !strings.Contains(r.header.Get("Content-Security-Policy"), "default-src 'none'") || r.header.Get("X-Frame-Options") != "DENY" {
@@ -127,6 +135,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		}
 	}
 	admin.headers = nil
+	admin.want("/topics/copied", "Mirror old keeps this topic as a read-only copy")
 	viewer.want("/topics/orders/records", "kraftgo acl grant viewer read topic orders")
 	viewer.wantText(viewer.do("/change/create-topic", values("name", "fresh")), http.StatusUnprocessableEntity, "kraftgo acl grant viewer create,describe topic fresh")
 	viewer.want("/backup", "kraftgo acl grant viewer describe,describe-configs cluster")

@@ -39,6 +39,8 @@ type action struct {
 	needs   string // "acls" or "kraftgo"; "": it works on every cluster
 	prepare func()
 	isDone  func() bool
+
+	hasNoCommand bool // no kraftgo command does the same
 }
 
 // fill writes the data that pages show and actions need.
@@ -94,7 +96,7 @@ func (w *world) broker3() operate.Broker {
 }
 
 func (w *world) actions() []action {
-	return slices.Concat(w.topicActions(), w.groupActions(), w.shareActions(), w.securityActions(), w.brokerActions(), w.mirrorActions(), w.backupActions())
+	return slices.Concat(w.topicActions(), w.groupActions(), w.shareActions(), w.securityActions(), w.brokerActions(), w.mirrorActions(), w.backupActions(), w.connectActions())
 }
 
 func (w *world) topicActions() []action {
@@ -116,6 +118,14 @@ func (w *world) topicActions() []action {
 	}
 }
 
+// hasSetting reports whether a setting has a value and a source.
+func (w *world) hasSetting(kind kmsg.ConfigResourceType, resource, name, want string) func() bool {
+	return func() bool {
+		found, err := w.cluster.Settings(w.ctx, operate.Resource{Type: kind, Name: resource}, name)
+		return err == nil && found[0].Value != nil && *found[0].Value+" "+found[0].Source == want
+	}
+}
+
 func (w *world) groupActions() []action {
 	var member string
 	return []action{
@@ -123,6 +133,8 @@ func (w *world) groupActions() []action {
 			offsets, _ := w.admin.FetchOffsets(w.ctx, hostileGroup)
 			return offsets["orders"][0].At == 20
 		}},
+		{kind: "alter-group", page: withQuery("/group", "name", hostileGroup), row: "consumer.session.timeout.ms", form: values("value", "50s"), needs: "kraftgo",
+			isDone: w.hasSetting(kmsg.ConfigResourceTypeGroupConfig, hostileGroup, "consumer.session.timeout.ms", "50000 group")},
 		{kind: "delete-group", page: withQuery("/group", "name", hostileGroup), confirm: hostileGroup, isDone: func() bool {
 			exists, _, err := w.cluster.GroupExists(w.ctx, hostileGroup)
 			return err == nil && !exists
@@ -214,6 +226,8 @@ func (w *world) securityActions() []action {
 
 func (w *world) brokerActions() []action {
 	return []action{
+		{kind: "alter-broker", page: "/broker?id=2&settings.filter=log.retention.ms", row: "log.retention.ms", form: values("value", "9d", "for", "this broker"), confirm: "log.retention.ms",
+			isDone: w.hasSetting(kmsg.ConfigResourceTypeBroker, "2", "log.retention.ms", "777600000 broker")},
 		{kind: "elect", page: "/brokers", prepare: func() {
 			p := w.partitions("single")[0]
 			other := p.Replicas[0] + p.Replicas[1] - p.Leader

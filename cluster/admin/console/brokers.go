@@ -18,7 +18,7 @@ func brokersPage(v *visit) {
 		Parts: []*part{
 			{ID: "brokers", load: v.brokerList},
 			{ID: "moves", Title: "Moves", Actions: []link{{Text: "Cancel all", URL: changeURL("cancel-moves")}}, load: v.moves},
-			{ID: "disks", Title: "Disks", load: v.disks},
+			{ID: "disks", Title: "Disks", load: func(ctx context.Context) (*content, error) { return v.disksOf(ctx, operate.NoBroker) }},
 			{ID: "quorum", Title: "Metadata quorum", load: v.quorum},
 		},
 	})
@@ -39,21 +39,19 @@ func (v *visit) brokerList(ctx context.Context) (*content, error) {
 	call.Wait()
 	c := &content{Table: newTable("", "#Broker", "State", "Address", "Rack", "Quorum", "#Leaders", "#Replicas", "#Size", "Version", "")}
 	for _, b := range s.Brokers {
-		state, action := badge("alive", "good"), link{Text: "Drain", URL: changeURL("drain", "broker", itoa(b.ID))}
+		state, action := brokerState(b), link{Text: "Drain", URL: changeURL("drain", "broker", itoa(b.ID))}
 		switch {
 		case b.State == operate.StateFenced:
-			state = badge("down", "critical")
 		case b.Unreachable:
-			state = badge("no answer", "critical")
 			c.Notes = append(c.Notes, fmt.Sprintf("Broker %d does not answer: %s", b.ID, b.UnreachableWhy))
 		case b.Cordoned:
-			state, action = badge("cordoned", "warning"), link{Text: "Uncordon", URL: changeURL("uncordon", "broker", itoa(b.ID))}
+			action = link{Text: "Uncordon", URL: changeURL("uncordon", "broker", itoa(b.ID))}
 		}
 		role := text(string(b.Quorum))
 		if b.Quorum == operate.RoleLeader {
 			role = badge("controller", "note")
 		}
-		c.Table.add(plainNumber(b.ID), state, cell{Text: b.Address(), Tone: "mono"}, text(cmp.Or(b.Rack, "-")), role, count(b.Leads), count(b.ReplicaCount), optional(b.Bytes, size),
+		c.Table.add(brokerCell(b.ID), state, cell{Text: b.Address(), Tone: "mono"}, text(cmp.Or(b.Rack, "-")), role, count(b.Leads), count(b.ReplicaCount), optional(b.Bytes, size),
 			cell{Text: cmp.Or(b.Version, "-"), Tone: "muted"}, links(action))
 	}
 	return c, nil
@@ -76,8 +74,10 @@ func (v *visit) moves(ctx context.Context) (*content, error) {
 	return c, nil
 }
 
-func (v *visit) disks(ctx context.Context) (*content, error) {
+// disksOf lists the disks of one broker, or of all for [operate.NoBroker].
+func (v *visit) disksOf(ctx context.Context, broker int32) (*content, error) {
 	dirs, err := v.cluster.LogDirs(ctx)
+	dirs = slices.DeleteFunc(dirs, func(d operate.LogDir) bool { return broker != operate.NoBroker && d.Broker != broker })
 	t := newTable("No broker has reported its disks. That needs the right to describe the cluster.", "#Broker", "Directory", "Disk used", "#Free", "#Topics")
 	for _, d := range dirs {
 		used, free := unknown, unknown

@@ -43,6 +43,8 @@ var changeKinds = map[string]changeKind{
 	"kick":            {"Groups", "Remove members from", "group", nil, planKick, "read group GROUP"},
 	"delete-group":    {"Groups", "Delete group", "group", nil, planDeleteGroup, "delete group GROUP"},
 	"resend":          {"Groups", "Send again the dead letters of", "group", resendFields, planResend, "describe,describe-configs group GROUP; read topic LETTERS; read topic ORIGIN; write topic TARGET"},
+	"alter-group":     {"Groups", "Change a setting of", "group", settingFields, planSetting, "alter-configs group GROUP"},
+	"alter-broker":    {"Brokers", "Change a setting of broker", "broker", settingFields, planSetting, "alter-configs cluster"},
 	"drain":           {"Brokers", "Drain broker", "broker", nil, planDrain, "alter,alter-configs cluster; describe topic *"},
 	"uncordon":        {"Brokers", "Uncordon broker", "broker", nil, planUncordon, "alter-configs cluster"},
 	"balance":         {"Brokers", "Balance the brokers", "", nil, planBalance, "alter cluster; describe topic *"},
@@ -66,11 +68,15 @@ var changeKinds = map[string]changeKind{
 	"unmark":          {"Backup", "Remove mark", "name", nil, planUnmark, "alter cluster"},
 	"undelete":        {"Backup", "Undelete topic", "topic", undeleteFields, planUndelete, "alter cluster; describe topic TOPIC"},
 	"cancel-restore":  {"Backup", "Cancel the restore of", "topic", nil, planCancelRestore, "alter cluster"},
+
+	"pause-connector":   {"Connect", "Pause connector", "connector", nil, planConnector(pauseConnector), "alter cluster"},
+	"resume-connector":  {"Connect", "Resume connector", "connector", nil, planConnector(resumeConnector), "alter cluster"},
+	"restart-connector": {"Connect", "Restart connector", "connector", nil, planConnector(restartConnector), "alter cluster"},
 }
 
 // change is a plan that waits for its confirmation.
 type change struct {
-	Command  string // the kraftgo command that does the same
+	Command  string // the kraftgo command that does the same; "": there is none
 	Done     string // what the next page says
 	DoneLink link   // what the next page offers besides; may be empty
 	summary  string
@@ -95,9 +101,11 @@ func changeURL(kind string, namesAndValues ...string) string {
 	return withParams("/change/"+kind, namesAndValues...)
 }
 
-// allowed returns the links without those to changes, if the console is read-only.
+// allowed returns the links without those to changes, if the console is read-only or the user lacks a right.
 func (v *visit) allowed(list []link) []link {
-	return slices.DeleteFunc(list, func(l link) bool { return v.console.opts.IsReadOnly && strings.HasPrefix(l.URL, "/change/") })
+	return slices.DeleteFunc(list, func(l link) bool {
+		return strings.HasPrefix(l.URL, "/change/") && (v.console.opts.IsReadOnly || v.isRefused(l))
+	})
 }
 
 // mayChange answers the request, and returns false, if the console is read-only.
@@ -125,6 +133,10 @@ func (v *visit) backURL(k changeKind) string {
 		return topicURL(v.param("topic"))
 	case k.section == "Groups":
 		return groupCell(v.param("group")).URL
+	case k.section == "Connect":
+		return connectorURL(v.param("connector"))
+	case k.section == "Brokers" && k.fields != nil:
+		return brokerURL(v.param("broker"))
 	case k.section == "Mirrors":
 		return mirrorURL(v.param("mirror"))
 	}

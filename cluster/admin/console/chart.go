@@ -18,6 +18,7 @@ type chart struct {
 	Title, Now, Top string
 	Since           string // the label of the left edge
 	Line, Area      string // paths; empty while there are no points
+	Link            link   // to what the last point is about; may be empty
 	Points          string // for the script: x and the label of each point
 }
 
@@ -78,4 +79,9 @@ func roundUp(x float64) float64 {
 		}
 	}
 	return 10 * unit
+}
+
+func (c chart) withLink(l link) chart {
+	c.Link = l
+	return c
 }

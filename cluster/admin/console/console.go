@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/connect"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 )
@@ -48,6 +49,8 @@ type Options struct {
 	IsReadOnly            bool
 	ForbidsExport         bool
 	Registry              *schemas.Options // nil: the cluster's own, with the rights of each session
+	Connect               *connect.Client  // nil: the console has no pages for Kafka Connect
+	Name, Color           string           // of the cluster, for every page; the color is a value of console.cluster.color
 	Unavailable           func() error     // returns why the console cannot serve now; may be nil
 	Log                   *slog.Logger
 }
@@ -76,6 +79,7 @@ type Console struct {
 	cancel   context.CancelFunc
 	sessions sessions
 	logins   loginLimits
+	siblings []Sibling
 
 	pages, reads, searches, exports, measurements turns
 	configured                                    *subjects.Client // of Options.Registry; nil: there is none
@@ -134,11 +138,15 @@ var pageRoutes = map[string]func(*visit){
 	"GET /clients":                 clientsPage,
 	"GET /client":                  clientPage,
 	"GET /brokers":                 brokersPage,
+	"GET /broker":                  brokerPage,
+	"GET /connect":                 connectPage,
+	"GET /connector":               connectorPage,
 	"GET /security":                securityPage,
 	"GET /transactions":            transactionsPage,
 	"GET /mirrors":                 mirrorsPage,
 	"GET /mirror":                  mirrorPage,
 	"GET /backup":                  backupPage,
+	"GET /switch":                  switchCluster,
 	"POST /measure":                measureNodes,
 	"GET /change/{kind}":           changeForm,
 	"POST /change/{kind}":          reviewChange,

@@ -160,8 +160,25 @@ func groupPage(v *visit) {
 			{ID: "summary", IsBare: true, load: with(described, v.groupSummary)},
 			{ID: "partitions", Title: "Partitions", Filter: "partitions", load: with(described, groupPartitions)},
 			{ID: "members", Title: "Members", Actions: []link{{"Kick all", changeURL("kick", "group", name), "danger"}}, load: with(listed, v.groupMembers)},
+			{ID: "settings", Title: "Settings", IsStatic: true, load: with(listed, v.groupSettings)},
 		},
 	})
+}
+
+// groupSettings lists the settings that concern a group's type. Many users may see a group, but not these.
+func (v *visit) groupSettings(ctx context.Context, g operate.Group) (*content, error) {
+	c, err := v.settingsOf(ctx, groupResource(g.Group), func(setting string) string { return changeURL("alter-group", "group", g.Group, "setting", setting) })
+	if err != nil {
+		return &content{Text: "They cannot be shown: " + explain(v.withGrants("describe-configs group GROUP", nil, err))}, nil
+	}
+	c.Table.Rows = slices.DeleteFunc(c.Table.Rows, func(row []cell) bool {
+		isForConsumers := strings.HasPrefix(row[0].Text, "consumer.")
+		return !row[3].IsBadge() && (strings.HasPrefix(row[0].Text, "streams.") || isForConsumers == (g.Type == operate.ShareGroup))
+	})
+	if g.Type == operate.ClassicGroup {
+		c.Text = "These apply once the group's consumers use group.protocol=consumer."
+	}
+	return c, nil
 }
 
 func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*content, error) {
@@ -172,7 +189,7 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 			{Label: "State", Value: d.State, Hint: string(d.Type) + " group", Tone: groupState(d.State).Tone},
 			{Label: "Members", Value: formatCount(int64(len(d.Members))), Hint: cmp.Or(d.Assignor, "no assignor")},
 			{Label: "Partitions", Value: formatCount(int64(len(d.Offsets))), Hint: "assigned or with an offset"},
-			{Label: "Coordinator", Value: "broker " + itoa(d.Coordinator), URL: "/brokers"},
+			{Label: "Coordinator", Value: "broker " + itoa(d.Coordinator), URL: brokerURL(itoa(d.Coordinator))},
 		},
 		Charts: []chart{newChart("Lag in records, since your first look", records, formatAmount), newChart("Age of the oldest unread record", behind, formatMillis)},
 	}
@@ -242,7 +259,7 @@ func (v *visit) groupMembers(ctx context.Context, g operate.Group) (*content, er
 		if m.Progress != "" && m.Progress != operate.MemberDone {
 			progress = badge(string(m.Progress), "warning")
 		}
-		t.add(text(m.Client), text(strings.TrimPrefix(m.Host, "/")), cell{Text: cmp.Or(m.Instance, m.Member), Tone: "mono"}, text(formatAssignment(m.Assignment)), progress,
+		t.add(cell{Text: m.Client, URL: withParams("/client", "id", m.Client)}, text(strings.TrimPrefix(m.Host, "/")), cell{Text: cmp.Or(m.Instance, m.Member), Tone: "mono"}, text(formatAssignment(m.Assignment)), progress,
 			links(link{"Kick", changeURL("kick", "group", d.Group, "member", m.Member), "danger"}))
 	}
 	return &content{Table: t}, err

@@ -155,6 +155,7 @@ func (c *Console) showLogin(w http.ResponseWriter, r *http.Request, status int, 
 		f.Fields = append(f.Fields, field{Name: "token", Label: "OAuth token", Kind: "password", Hint: "An access token, in place of a user and password."})
 	}
 	p := alonePage{Title: "Log in", Content: &content{Text: "Use your Kafka login. You see and do here what its ACLs allow.", Form: f}, Base: baseOf(r)}
+	p.Cluster, p.Color = c.opts.Name, c.opts.Color
 	if r.Method == http.MethodGet {
 		p.Resume = localTarget(r.URL.Query().Get("next"))
 	}

@@ -112,8 +112,24 @@ func (v *visit) health(ctx context.Context) (*content, error) {
 // figures of the last hour, and in the response it has them.
 const historyTag = 10_000
 
+// largestLagTag is the field of that response with the largest lag of the last row.
+const largestLagTag = 10_004
+
+// groupLag names the group with the largest lag.
+type groupLag struct {
+	Group   string
+	Records float64
+}
+
+func (l groupLag) link() link {
+	if l.Records <= 0 {
+		return link{}
+	}
+	return link{Text: "group " + l.Group, URL: groupCell(l.Group).URL}
+}
+
 // histories returns the rows of each broker that gives this user its history: see metrics.History.
-func (s *session) histories(ctx context.Context, brokers kadm.BrokerDetails) (out [][][6]float64, notes []string) {
+func (s *session) histories(ctx context.Context, brokers kadm.BrokerDetails) (out [][][6]float64, largest groupLag, notes []string) {
 	responses, notes := askEach[*kmsg.DescribeClusterResponse](ctx, s, "figures", toAll(brokers, func() kmsg.Request {
 		r := kmsg.NewPtrDescribeClusterRequest()
 		r.UnknownTags.Set(historyTag, []byte{1})
@@ -125,9 +141,13 @@ func (s *session) histories(ctx context.Context, brokers kadm.BrokerDetails) (ou
 			if text := wire.NewReader(value); tag == historyTag && json.Unmarshal([]byte(text.String(true)), &rows) == nil {
 				out = append(out, rows)
 			}
+			var lag groupLag
+			if text := wire.NewReader(value); tag == largestLagTag && json.Unmarshal([]byte(text.String(true)), &lag) == nil && lag.Records > largest.Records {
+				largest = lag
+			}
 		})
 	}
-	return out, notes
+	return out, largest, notes
 }
 
 // combineHistories returns the five series of the cluster. Rates are added up, and of the others the largest
@@ -161,13 +181,13 @@ func combineHistories(histories [][][6]float64, now time.Time) (series [5][]poin
 }
 
 func (v *visit) traffic(ctx context.Context, m kadm.Metadata) (*content, error) {
-	histories, notes := v.histories(ctx, m.Brokers)
+	histories, largest, notes := v.histories(ctx, m.Brokers)
 	if len(histories) > 0 {
 		s := combineHistories(histories, time.Now())
 		perSecond := func(x float64) string { return formatBytes(x) + "/s" }
 		return &content{Notes: notes, Text: "The charts have the figures of " + counted(len(histories), "broker") + plural.Pick(len(histories), "", ", each") + " since its start, and leave out internal topics.", Charts: []chart{
 			newChart("Records written per second", s[0], formatAmount), newChart("Written", s[1], perSecond), newChart("Read", s[2], perSecond),
-			newChart("Produce latency, p99 of the slowest broker", s[3], formatMillis), newChart("Largest lag of a group in a topic, in records", s[4], formatAmount),
+			newChart("Produce latency, p99 of the slowest broker", s[3], formatMillis), newChart("Largest lag of a group in a topic, in records", s[4], formatAmount).withLink(largest.link()),
 		}}, nil
 	}
 	v.watch.mu.Lock()
@@ -182,7 +202,7 @@ func (v *visit) traffic(ctx context.Context, m kadm.Metadata) (*content, error) 
 	defer v.watch.mu.Unlock()
 	return &content{
 		Text:   "From the offsets that you may see, since your first look. Bytes and latency need kraftgo's brokers, and the right to describe the cluster.",
-		Charts: []chart{newChart("Records written per second", v.watch.records, formatAmount), newChart("Largest lag of a group, in records", v.watch.lag, formatAmount)},
+		Charts: []chart{newChart("Records written per second", v.watch.records, formatAmount), newChart("Largest lag of a group, in records", v.watch.lag, formatAmount).withLink(v.watch.largest.link())},
 	}, nil
 }
 

@@ -24,6 +24,10 @@ type page struct {
 	Parts   []*part
 
 	// show sets these.
+	Cluster     string // its name; "": it has none
+	Color       string
+	Siblings    []link
+	HasConnect  bool
 	User        string
 	Base        string
 	HasCookie   bool
@@ -60,6 +64,7 @@ type content struct {
 	Records   *recordList
 	Data      *dataView
 	Code      []codeView
+	Traces    []trace
 	Steps     []step
 	Command   string
 	Form      *form
@@ -125,7 +130,7 @@ func parseTemplates(base string) *template.Template {
 	}
 	assetVersion := hex.EncodeToString(version.Sum(nil)[:6])
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"line": escape.Line, "prose": splitCommands, "problemURL": problemURL, "sections": func() []section { return sections },
+		"line": escape.Line, "prose": splitCommands, "problemURL": problemURL, "problemText": problemText, "sections": func() []section { return sections },
 		"asset": func(name string) string { return "/static/" + name + "?v=" + assetVersion },
 		"at": func(path string) string {
 			if path == "" {
@@ -147,6 +152,7 @@ var sections = []section{
 	{"Brokers", "/brokers", "M4 4h16v6H4zM4 14h16v6H4zM7.5 7h.01M7.5 17h.01"},
 	{"Security", "/security", "M12 3l8 3v6c0 4.5-3.5 7.5-8 9-4.5-1.5-8-4.5-8-9V6z"},
 	{"Transactions", "/transactions", "M4 8h15l-4-4M20 16H5l4 4"},
+	{"Connect", connectURL, "M9 3v5M15 3v5M6 8h12v3a6 6 0 0 1-12 0zM12 17v4"},
 	{"Mirrors", "/mirrors", "M9 9h11v11H9zM15 5.5V4H4v11h1.5"},
 	{"Backup", backupURL, "M3 4h18v5H3zM5 9v11h14V9M10 13h4"},
 }
@@ -166,6 +172,8 @@ type alonePage struct {
 	Title   string
 	Content *content
 	Base    string // of the request, which has no session
+	Cluster string // as in page; they may be empty
+	Color   string
 	Resume  string // the path to which the script leads a browser that has a session below another base; "": none
 }
 
@@ -191,6 +199,7 @@ func (v *visit) show(p *page) { v.showWithStatus(http.StatusOK, p) }
 func (v *visit) showWithStatus(status int, p *page) {
 	c := v.console
 	p.User, p.HasCookie, p.OffersLogin, p.IsReadOnly = v.user, v.id != "", c.offersLogin(), c.opts.IsReadOnly
+	p.Cluster, p.Color, p.Siblings, p.HasConnect = c.opts.Name, c.opts.Color, c.siblingLinks(), c.opts.Connect != nil
 	p.Base = baseOf(v.r)
 	p.Result, _ = v.results.get(v.param("done"), false)
 	p.Actions = v.allowed(p.Actions)

@@ -54,6 +54,7 @@ type session struct {
 	plans, results recent[*change]
 	cursors        recent[string] // those that are too long for a URL
 	watch          watch
+	rights         knownRights
 	templates      func() *template.Template // whose links are below base
 
 	lastUsed time.Time // guarded by sessions.mu

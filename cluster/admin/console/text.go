@@ -66,6 +66,7 @@ func itoa[N int | int32 | int64](n N) string { return strconv.FormatInt(int64(n)
 type piece struct {
 	Text      string
 	IsCommand bool
+	URL       string
 }
 
 var quotedCommand = regexp.MustCompile(`'kraftgo\s[^']*'`)
@@ -75,7 +76,7 @@ func splitCommands(sentence string) (out []piece) {
 	sentence = escape.Line(sentence)
 	end := 0
 	for _, at := range quotedCommand.FindAllStringIndex(sentence, -1) {
-		out, end = append(out, piece{Text: sentence[end:at[0]]}, piece{sentence[at[0]+1 : at[1]-1], true}), at[1]
+		out, end = append(out, piece{Text: sentence[end:at[0]]}, piece{Text: sentence[at[0]+1 : at[1]-1], IsCommand: true}), at[1]
 	}
 	return append(out, piece{Text: sentence[end:]})
 }

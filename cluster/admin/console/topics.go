@@ -170,7 +170,9 @@ func topicPage(v *visit) {
 		{ID: "schemas", Title: "Schemas", IsStatic: true, load: with(figures, func(ctx context.Context, _ topicFigures) (*content, error) { return v.schemasOfTopic(ctx, name), nil })},
 		{
 			ID: "settings", Title: "Settings", Filter: "settings", Actions: []link{{Text: "Change settings", URL: changeURL("alter-topic", "topic", name)}},
-			load: with(figures, func(ctx context.Context, _ topicFigures) (*content, error) { return v.settingsOf(ctx, name) }),
+			load: with(figures, func(ctx context.Context, _ topicFigures) (*content, error) {
+				return v.settingsOf(ctx, topicResource(name), nil)
+			}),
 		},
 	}
 	v.show(p)
@@ -189,6 +191,9 @@ func (v *visit) topicSummary(ctx context.Context, f *topicFigures, name string) 
 	}}
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
+	if mirror, _ := v.cluster.MirrorOf(ctx, name); mirror != "" { // "" after an error
+		c.Facts = append(c.Facts, fact{Label: "Mirror", Value: mirror, Hint: "keeps this topic as a read-only copy", URL: mirrorURL(mirror)})
+	}
 	var err error
 	if c.Problems, err = v.cluster.TopicProblems(ctx, name); err != nil && !lacksRight(err) {
 		c.Notes = append(slices.Clip(c.Notes), "Problems may be missing: "+err.Error())
@@ -212,7 +217,7 @@ func partitionsOf(f *topicFigures, name string, tiers map[int32]*operate.Partiti
 	}
 	t := newTable("", columns...)
 	for _, p := range f.Topics[name].Partitions.Sorted() {
-		state, leader := badge("in sync", "good"), plainNumber(p.Leader)
+		state, leader := badge("in sync", "good"), brokerCell(p.Leader)
 		switch {
 		case p.Leader < 0:
 			state, leader = badge("no leader", "critical"), unknown
@@ -257,26 +262,6 @@ func (v *visit) readersOf(ctx context.Context, f *topicFigures, name string) *co
 
 func topicResource(name string) operate.Resource {
 	return operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: name}
-}
-
-func (v *visit) settingsOf(ctx context.Context, name string) (*content, error) {
-	settings, err := v.cluster.Settings(ctx, topicResource(name))
-	t := newTable("", "Setting", "Value", "", "Source")
-	rank := func(s operate.Setting) int {
-		return -slices.Index([]string{"file", "brokers", "broker", "topic"}, s.Source)
-	}
-	slices.SortStableFunc(settings, func(a, b operate.Setting) int { return rank(a) - rank(b) })
-	for _, s := range settings {
-		value, source := unknown, cell{Text: s.Source, Tone: "muted"}
-		if s.Value != nil {
-			value = cell{Text: *s.Value, Tone: "mono"}
-		}
-		if s.Source != "default" {
-			source = badge(s.Source, "note")
-		}
-		t.add(text(s.Name), value, cell{Text: readableValue(s.Name, value.Text), Tone: "muted"}, source)
-	}
-	return &content{Table: t}, err
 }
 
 // readableValue returns a time or a size with a larger unit; "" for other settings.

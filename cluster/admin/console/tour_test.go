@@ -155,7 +155,9 @@ func (b *browser) tour() {
 		if a.form != nil {
 			b.submit("#change form", a.form)
 		}
-		b.want("The same in a terminal", "kraftgo ")
+		if !a.hasNoCommand {
+			b.want("The same in a terminal", "kraftgo ")
+		}
 		if b.eval("document.activeElement.tagName") == "BUTTON" {
 			b.Errorf("the button of %s has the focus", a.kind)
 		}
@@ -264,6 +266,10 @@ func TestShownCommandsDoTheSame(t *testing.T) {
 	u := w.logIn("admin", w.password)
 	w.run(func(a action) {
 		link := u.linkOf(a)
+		if a.hasNoCommand {
+			u.do("/apply", applyForm(u.review(link, a), a.confirm))
+			return
+		}
 		var commands []string
 		w.eventually(a.kind+" shows a command", func() error {
 			r := u.review(link, a)

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"time"
@@ -20,15 +21,33 @@ func transactionsPage(v *visit) {
 func (v *visit) openTransactions(ctx context.Context) (*content, error) {
 	states := slices.DeleteFunc(slices.Clone(operate.TransactionStates), func(s operate.TransactionState) bool { return !s.IsOpen() })
 	list, err := v.cluster.Transactions(ctx, operate.TransactionFilter{States: states})
-	t := newTable("No transaction that you may see is open.", "Transactional id", "State", "#Open for", "#Producer", "#Coordinator", "")
+	t := newTable("No transaction that you may see is open.", "Transactional id", "State", "~Topics", "#Open for", "#Producer", "#Coordinator", "")
 	for _, x := range list {
 		state := badge(string(x.State), "note")
 		if x.OpenMillis != nil && *x.OpenMillis > time.Minute.Milliseconds() {
 			state = badge(string(x.State), "warning")
 		}
-		t.add(text(x.ID), state, optional(x.OpenMillis, age), plainNumber(x.ProducerID), plainNumber(x.Coordinator), links(link{"Abort", changeURL("abort", "id", x.ID), "danger"}))
+		t.add(text(x.ID), state, unknown, optional(x.OpenMillis, age), plainNumber(x.ProducerID), brokerCell(x.Coordinator), links(link{"Abort", changeURL("abort", "id", x.ID), "danger"}))
 	}
+	t.complete = v.addTransactionTopics
 	return &content{Table: t}, err
+}
+
+// addTransactionTopics fills in the topics of the rows of open transactions. After an error they stay open.
+func (v *visit) addTransactionTopics(ctx context.Context, rows [][]cell) {
+	const id, topics = 0, 2
+	var ids []string
+	for _, row := range rows {
+		ids = append(ids, row[id].Text)
+	}
+	described, _ := v.cluster.DescribeTransactions(ctx, ids...)
+	for _, d := range described {
+		if i, names := slices.Index(ids, d.ID), slices.Sorted(maps.Keys(d.Partitions)); i >= 0 && len(names) == 1 {
+			rows[i][topics] = topicCell(names[0])
+		} else if i >= 0 {
+			rows[i][topics] = nameList(names)
+		}
+	}
 }
 
 func (v *visit) hangingTransactions(ctx context.Context) (*content, error) {

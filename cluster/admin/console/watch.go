@@ -24,6 +24,7 @@ type watch struct {
 	hasCluster bool            // records and lag are sampled, since the brokers give this user no history
 	records    []point
 	lag        []point
+	largest    groupLag // of the last point
 	checkup    *checkup
 }
 
@@ -151,16 +152,18 @@ func (s *session) sampleCluster(ctx context.Context) error {
 	groups, _ := s.listGroups(ctx, m.Brokers) // the health names brokers that do not answer
 	s.addCommitted(ctx, groups, m.Topics)
 	ends, _ := s.listOffsets(ctx, m.Topics, logEnd, false)
-	rates, sum, largest := s.watch.rates(ends, time.Now()), 0.0, 0.0
+	rates, sum, largest := s.watch.rates(ends, time.Now()), 0.0, groupLag{}
 	for _, rate := range rates {
 		sum += rate
 	}
 	for _, g := range groups {
-		largest = max(largest, g.lag(ends, "").number)
+		if records := g.lag(ends, "").number; records > largest.Records {
+			largest = groupLag{g.Group.Group, records}
+		}
 	}
 	s.watch.mu.Lock()
 	defer s.watch.mu.Unlock()
-	if s.watch.hasCluster, s.watch.lag = true, addPoint(s.watch.lag, largest); len(rates) > 0 || len(ends) == 0 {
+	if s.watch.hasCluster, s.watch.lag, s.watch.largest = true, addPoint(s.watch.lag, largest.Records), largest; len(rates) > 0 || len(ends) == 0 {
 		s.watch.records = addPoint(s.watch.records, sum)
 	}
 	return nil

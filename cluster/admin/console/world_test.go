@@ -48,6 +48,7 @@ type world struct {
 	url      string              // of its console, without a slash at the end
 	password string              // of the user admin; "": the cluster has no logins
 	bucket   string              // the directory of its backup; "": it has none
+	worker   *connectWorker      // nil if the cluster is another one
 	tls      *tls.Config
 	options  []kgo.Opt
 	kafka    *kgo.Client
@@ -60,9 +61,11 @@ func startWorld(t *testing.T, brokers int, isSecure bool, settings map[string]st
 		"offsets.topic.replication.factor": "2", "transaction.state.log.replication.factor": "2", "transaction.state.log.num.partitions": "2", "transaction.state.log.min.isr": "1",
 		"min.insync.replicas": "1", "transaction.partition.verification.enable": "false", "connection.failed.authentication.delay.ms": "1",
 	}
+	worker := startConnectWorker(t)
+	all["console.connect.url"] = worker.url
 	maps.Copy(all, settings)
 	first := kraftgotest.Start(t, all, func(c *cluster.Config) { c.Secure = isSecure })
-	w := &world{T: t, ctx: t.Context(), nodes: []*kraftgotest.Node{first}, url: strings.TrimSuffix(first.Node().Address().Console, "/"), bucket: all["cluster.bucket.url"]}
+	w := &world{T: t, ctx: t.Context(), worker: worker, nodes: []*kraftgotest.Node{first}, url: strings.TrimSuffix(first.Node().Address().Console, "/"), bucket: all["cluster.bucket.url"]}
 	w.options = []kgo.Opt{kgo.SeedBrokers(first.Client())}
 	var secret, authority []byte
 	if isSecure {

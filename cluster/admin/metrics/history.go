@@ -127,3 +127,18 @@ func (m *Metrics) History(mayDescribe func(group, topic string) bool) [][6]float
 	}
 	return out
 }
+
+// LargestLag returns the lag in the last row of History; false: there is none.
+func (m *Metrics) LargestLag(mayDescribe func(group, topic string) bool) (lag.Lag, bool) {
+	m.history.mu.Lock()
+	samples := m.history.samples
+	m.history.mu.Unlock()
+	if len(samples) > 0 {
+		for _, l := range samples[len(samples)-1].lags {
+			if mayDescribe(l.Group, l.Topic) {
+				return l, true
+			}
+		}
+	}
+	return lag.Lag{}, false
+}

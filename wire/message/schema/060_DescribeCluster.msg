@@ -3,7 +3,7 @@
 # v1: brokers or controllers (KIP-919). v2: fenced brokers (KIP-1073).
 #
 # The tagged fields are kraftgo's own. If the request has WithHistory, History has the broker's figures
-# of the last hour as JSON. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
+# of the last hour as JSON, and LargestLag names the group of the last lag in it. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
 # Registry has a request to the schema registry (method, a space, URL, a line feed, body), and its response
 # (HTTP status, a space, body). The response has nothing else then. The same holds for Clients, which has a
 # query for the broker's clients and its report, as JSON.
@@ -36,3 +36,4 @@ response
   Notes                        string    0+ tag 10001
   Registry                     string    0+ tag 10002
   Clients                      string    0+ tag 10003
+  LargestLag                   string    0+ tag 10004

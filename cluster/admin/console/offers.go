@@ -1,0 +1,149 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// This file leaves out the links to changes that the brokers would refuse. A link stays while that is not known.
+
+// rightsKey names the cluster, a topic or a group.
+type rightsKey struct{ kind, name string }
+
+// knownRights has the operations that a session's user may do, as bits; negative: they are not known.
+type knownRights struct {
+	mu      sync.Mutex
+	answers map[rightsKey]*rightsAnswer
+}
+
+type rightsAnswer struct {
+	askedAt time.Time
+	done    chan struct{}
+	granted int32
+}
+
+const rightsLifetime = 5 * time.Second
+
+// askRights asks a broker what the user may do with a resource.
+func (s *session) askRights(ctx context.Context, key rightsKey) (granted int32, _ error) {
+	switch key.kind {
+	case "topic":
+		r := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &key.name}}, IncludeTopicAuthorizedOperations: true}
+		a, err := r.RequestWith(ctx, s.kafka)
+		if err != nil || len(a.Topics) != 1 {
+			return -1, err
+		}
+		return a.Topics[0].AuthorizedOperations, kerr.ErrorForCode(a.Topics[0].ErrorCode)
+	case "group":
+		// Brokers answer this request with an error for the other types of groups, so these have requests of their own.
+		classic, err := (&kmsg.DescribeGroupsRequest{Groups: []string{key.name}, IncludeAuthorizedOperations: true}).RequestWith(ctx, s.kafka)
+		if err != nil || len(classic.Groups) != 1 {
+			return -1, err
+		} else if g := classic.Groups[0]; g.ErrorCode != kerr.GroupIDNotFound.Code {
+			return g.AuthorizedOperations, kerr.ErrorForCode(g.ErrorCode)
+		}
+		consumer, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: []string{key.name}, IncludeAuthorizedOperations: true}).RequestWith(ctx, s.kafka)
+		if err == nil && len(consumer.Groups) == 1 && consumer.Groups[0].ErrorCode == 0 {
+			return consumer.Groups[0].AuthorizedOperations, nil
+		}
+		share, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{key.name}, IncludeAuthorizedOperations: true}).RequestWith(ctx, s.kafka)
+		if err != nil || len(share.Groups) != 1 {
+			return -1, err
+		}
+		return share.Groups[0].AuthorizedOperations, kerr.ErrorForCode(share.Groups[0].ErrorCode)
+	}
+	r := kmsg.NewPtrDescribeClusterRequest()
+	r.IncludeClusterAuthorizedOperations = true
+	a, err := r.RequestWith(ctx, s.kafka)
+	if err != nil {
+		return -1, err
+	}
+	return a.ClusterAuthorizedOperations, kerr.ErrorForCode(a.ErrorCode)
+}
+
+// rightsOn returns a recent answer of askRights. It does not keep a page waiting for a slow broker.
+func (s *session) rightsOn(key rightsKey) int32 {
+	known := &s.rights
+	known.mu.Lock()
+	for other, a := range known.answers {
+		if time.Since(a.askedAt) > rightsLifetime {
+			delete(known.answers, other)
+		}
+	}
+	a := known.answers[key]
+	if a == nil {
+		if a = (&rightsAnswer{time.Now(), make(chan struct{}), -1}); known.answers == nil {
+			known.answers = map[rightsKey]*rightsAnswer{}
+		}
+		known.answers[key] = a
+		go func() {
+			defer close(a.done)
+			defer s.console.survive(nil)
+			ctx, cancel := context.WithTimeout(s.ctx, brokerTimeout)
+			defer cancel()
+			if granted, err := s.askRights(ctx, key); err == nil {
+				a.granted = granted
+			} else if lacksRight(err) {
+				a.granted = 0
+			}
+		}()
+	}
+	known.mu.Unlock()
+	select {
+	case <-a.done:
+	case <-time.After(time.Until(a.askedAt.Add(rightsWait))):
+	}
+	select {
+	case <-a.done:
+		return a.granted
+	default:
+		return -1
+	}
+}
+
+const rightsWait = time.Second
+
+var operationsByWord = map[string]kmsg.ACLOperation{
+	"read": kmsg.ACLOperationRead, "write": kmsg.ACLOperationWrite, "produce": kmsg.ACLOperationWrite, "delete": kmsg.ACLOperationDelete,
+	"alter": kmsg.ACLOperationAlter, "alter-configs": kmsg.ACLOperationAlterConfigs,
+}
+
+// isRefused reports whether the user lacks a right that the change behind a link needs: one on the cluster, or on the
+// topic or the group of the page.
+func (v *visit) isRefused(l link) bool {
+	u, err := url.Parse(l.URL)
+	if err != nil {
+		return false
+	}
+	own := map[string]string{"topic TOPIC": v.r.PathValue("topic")}
+	if v.r.Pattern == "GET /group" || v.r.Pattern == "GET /dead-letters" {
+		own["group GROUP"] = cmp.Or(v.param("name"), v.param("group"))
+	}
+	for grant := range strings.SplitSeq(changeKinds[strings.TrimPrefix(u.Path, "/change/")].grant, "; ") {
+		words, resource, _ := strings.Cut(grant, " ")
+		kind, _, _ := strings.Cut(resource, " ")
+		if resource != "cluster" && (own[resource] == "" || own[resource] != u.Query().Get(kind)) {
+			continue
+		}
+		if slices.ContainsFunc(strings.Split(words, ","), func(word string) bool {
+			op, ok := operationsByWord[word]
+			if !ok {
+				return false
+			}
+			granted := v.rightsOn(rightsKey{kind, own[resource]})
+			// A user who may not describe a resource is told no rights. All of these but AlterConfigs would imply that one.
+			return granted >= 0 && granted&(1<<op) == 0 && (granted != 0 || op != kmsg.ACLOperationAlterConfigs)
+		}) {
+			return true
+		}
+	}
+	return false
+}
