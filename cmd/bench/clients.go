@@ -30,7 +30,7 @@ func clientsCommand(args []string) (err error) {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	b, err := startKraftgo(*program, "", -1, "dev")
+	b, err := startKraftgo(*program, "", -1, "dev", "--set", fmt.Sprint("max.connections=", *count+100), "--set", fmt.Sprint("max.connections.per.ip=", *count+100))
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,10 @@ func clientsCommand(args []string) (err error) {
 		do     func(i int) error
 	}{
 		{"before they connect", 1, func(int) error { return nil }},
-		{"connected, and silent", 1, func(i int) (err error) { pushers[i], err = dialPusher(b.addr, fmt.Sprint("client-", i)); return err }},
+		{"while they connect", 1, func(i int) (err error) { pushers[i], err = dialPusher(b.addr, fmt.Sprint("client-", i)); return err }},
+		{"asking for metadata every 30 s", 3, func(i int) error {
+			return roundTrip(pushers[i].conn, pushers[i].id, message.KeyMetadata, &message.MetadataRequest{}, &message.MetadataResponse{})
+		}},
 		{"pushing every 30 s", 3, func(i int) error { return pushers[i].push() }},
 	} {
 		before, cpuErr := b.cpu()
