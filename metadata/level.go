@@ -125,6 +125,10 @@ const LevelOfSchemas int16 = 4
 // LevelOfClientMetrics is the lowest level at which every broker knows the setting client.metrics.enable.
 const LevelOfClientMetrics int16 = 4
 
+// LevelOfUserGroups is the lowest level at which every broker applies ACLs to the groups of a client for which
+// another broker has forwarded a request.
+const LevelOfUserGroups int16 = 4
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.

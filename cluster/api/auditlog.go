@@ -112,9 +112,39 @@ func (a *AuditLog) logChange(by auth.Caller, before *metadata.Image, records []m
 	for _, r := range records {
 		event, what, details := describeChange(before, newPartitions, r)
 		if event != "" {
-			a.loggerFor(event).Info(what, append([]any{"by", by.Principal.String(), "host", by.Host}, details...)...)
+			a.loggerFor(event).Info(what, append(authorDetails(by), details...)...)
 		}
 	}
+}
+
+// authorDetails returns the attributes of a log line that name the client that has made a change.
+func authorDetails(by auth.Caller) []any {
+	return append([]any{"by", by.Principal.String(), "host", by.Host}, groupDetails(by)...)
+}
+
+// groupDetails returns the attribute of a log line with the groups of a client, if it has any.
+func groupDetails(c auth.Caller) []any {
+	if len(c.Groups.Names()) == 0 {
+		return nil
+	}
+	return []any{"groups", loggedGroups{c.Groups}}
+}
+
+// maxLoggedGroupBytes limits the names of groups in a log line. A token may have thousands.
+const maxLoggedGroupBytes = 2048
+
+// loggedGroups joins the names of groups only if their line is written, which most denials are not.
+type loggedGroups struct{ groups *auth.Groups }
+
+// LogValue implements [slog.LogValuer].
+func (g loggedGroups) LogValue() slog.Value {
+	names, bytes := g.groups.Names(), 0
+	for i, name := range names {
+		if bytes += len(name) + 1; bytes > maxLoggedGroupBytes {
+			return slog.StringValue(fmt.Sprintf("%s and %d more", strings.Join(names[:i], ","), len(names)-i))
+		}
+	}
+	return slog.StringValue(strings.Join(names, ","))
 }
 
 // describeChange returns the event to which a record belongs, what the record changes, and the
@@ -203,7 +233,7 @@ func describeBrokerSetting(r *metadata.ConfigRecord) (event, what string, detail
 func (a *AuditLog) logAutoCreation(by auth.Caller, after *metadata.Image, names []string) {
 	for _, name := range names {
 		if t := after.Topic(name); t != nil {
-			a.loggerFor(eventTopics).Info("topic created", "by", by.Principal.String(), "host", by.Host, "topic", name, "partitions", len(t.Partitions), "cause", "first use")
+			a.loggerFor(eventTopics).Info("topic created", append(authorDetails(by), "topic", name, "partitions", len(t.Partitions), "cause", "first use")...)
 		}
 	}
 }

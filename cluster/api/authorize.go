@@ -138,7 +138,7 @@ func (b *Broker) decide(r *listen.Request, op auth.Operation, resource auth.Reso
 	caller := r.Caller()
 	d := b.Authorizer.rules.Decide(image, caller, op, resource)
 	if !d.Allowed && logsDenial {
-		b.Authorizer.denials.report(denial{caller.Principal, caller.Host, op, resource, r.Header.Key}, d)
+		b.Authorizer.denials.report(denial{caller.Principal, caller.Host, op, resource, r.Header.Key}, d, groupDetails(caller)...)
 	}
 	return d.Allowed
 }

@@ -45,6 +45,6 @@ func (b *Broker) serveBackup(r *listen.Request, request string, mayAlter bool) (
 
 func (a *AuditLog) logBackup(by auth.Caller, what string, details []any) {
 	if a != nil && len(a.events) > 0 {
-		a.loggerFor(eventTopics).Info(what, append([]any{"by", by.Principal.String(), "host", by.Host}, details...)...)
+		a.loggerFor(eventTopics).Info(what, append(authorDetails(by), details...)...)
 	}
 }

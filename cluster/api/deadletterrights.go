@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -17,6 +18,10 @@ func (b *Broker) guardDeadLetters(r *listen.Request, image *metadata.Image, reso
 	if b.imageWithACLs() != nil {
 		caller := r.Caller()
 		author = control.LetterAuthor{Principal: caller.Principal.String(), Host: caller.Host}
+		if len(caller.Groups.Names()) > 0 {
+			names, _ := json.Marshal(caller.Groups) // texts can always be marshalled
+			author.Groups = string(names)
+		}
 	}
 	if topic := control.NewDeadLetterTopic(image, resource, records); topic != "" && !b.may(r, auth.Write, auth.Topic, topic) {
 		text := fmt.Sprintf("Naming %.249q as a dead letter topic needs the right to write to it, which %s lacks.", topic, author.Principal)
@@ -28,5 +33,9 @@ func (b *Broker) guardDeadLetters(r *listen.Request, image *metadata.Image, reso
 // MayCopy reports whether dead letters whose settings are from an author may have the content of a topic.
 func (b *Broker) MayCopy(author control.LetterAuthor, topic string) bool {
 	principal, _ := auth.ParsePrincipal(author.Principal) // the zero value has no rights of its own
-	return author == control.LetterAuthor{} || b.Allows(auth.Caller{Principal: principal, Host: author.Host}, auth.Read, auth.Resource{Type: auth.Topic, Name: topic})
+	caller := auth.Caller{Principal: principal, Host: author.Host}
+	if author.Groups != "" && json.Unmarshal([]byte(author.Groups), &caller.Groups) != nil {
+		return false
+	}
+	return author == control.LetterAuthor{} || b.Allows(caller, auth.Read, auth.Resource{Type: auth.Topic, Name: topic})
 }

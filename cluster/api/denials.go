@@ -60,7 +60,8 @@ type denialLog struct {
 }
 
 // report logs a denial and the rule that decided it, if the limits above allow another log line.
-func (d *denialLog) report(denied denial, decision auth.Decision) {
+// The line ends with the attributes in more.
+func (d *denialLog) report(denied denial, decision auth.Decision, more ...any) {
 	previous, mustLog := d.count(denied, time.Now())
 	for user, denials := range previous {
 		if denials.unlogged == 0 {
@@ -82,8 +83,9 @@ func (d *denialLog) report(denied denial, decision auth.Decision) {
 	if denied.key != keyOfRegistry {
 		request = message.Name(denied.key)
 	}
-	d.log.Info("denied", "principal", denied.principal.String(), "host", denied.host, "operation", denied.operation.String(),
-		"resource", denied.resource.Type.String()+":"+denied.resource.Name, "request", request, "rule", ruleOf(decision))
+	details := []any{"principal", denied.principal.String(), "host", denied.host, "operation", denied.operation.String(),
+		"resource", denied.resource.Type.String() + ":" + denied.resource.Name, "request", request, "rule", ruleOf(decision)}
+	d.log.Info("denied", append(details, more...)...)
 }
 
 // count notes a denial, and reports whether it must be logged. If a new period begins with it,

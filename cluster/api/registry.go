@@ -20,11 +20,11 @@ func (b *Broker) serveRegistry(r *listen.Request, request string) string {
 // LogDenial logs that a caller of the schema registry may not do an operation.
 func (b *Broker) LogDenial(c auth.Caller, op auth.Operation, on auth.Resource) {
 	if image := b.imageWithACLs(); image != nil {
-		b.Authorizer.denials.report(denial{c.Principal, c.Host, op, on, keyOfRegistry}, b.Authorizer.rules.Decide(image, c, op, on))
+		b.Authorizer.denials.report(denial{c.Principal, c.Host, op, on, keyOfRegistry}, b.Authorizer.rules.Decide(image, c, op, on), groupDetails(c)...)
 	}
 }
 
 // LogSchemaChange writes a change of the schema registry to the audit log.
 func (b *Broker) LogSchemaChange(by auth.Caller, what string, details ...any) {
-	b.Audit.loggerFor(eventSchemas).Info(what, append([]any{"by", by.Principal.String(), "host", by.Host}, details...)...)
+	b.Audit.loggerFor(eventSchemas).Info(what, append(authorDetails(by), details...)...)
 }

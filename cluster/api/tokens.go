@@ -36,8 +36,10 @@ func (b *Broker) tokenLifetimes() control.TokenLifetimes {
 
 // mayManageTokens reports whether a client may make requests about tokens at all. It must be
 // authenticated, and not by a token. Otherwise a stolen token could be replaced by new ones without
-// end.
-func mayManageTokens(c auth.Caller) bool { return c.Mechanism != "" && !c.UsesDelegationToken }
+// end. Nor may its login have groups: with a token, the client would escape a DENY for its group.
+func mayManageTokens(c auth.Caller) bool {
+	return c.Mechanism != "" && !c.UsesDelegationToken && c.Groups == nil
+}
 
 var createDelegationTokenHandler = handle(message.KeyCreateDelegationToken, func(b *Broker, r *listen.Request, m *message.CreateDelegationTokenRequest) message.Response {
 	caller := r.Caller()

@@ -30,7 +30,7 @@ func (r *Rules) AllowedOnAny(m *metadata.Image, c Caller, op Operation, resource
 			deniedNames[a.ResourceName] = true
 		}
 	}
-	for _, p := range principalsInACLs(principal, c.Principal.Type) {
+	for _, p := range append(principalsInACLs(principal, c.Principal.Type), c.Groups.principalsInACLs()...) {
 		m.ACLsOfPrincipal(p, int8(resourceType), note)
 	}
 	if deniedNames[metadata.WildcardResource] {

@@ -14,6 +14,9 @@
 //   - if ACLs cover the resource and none of them applies, the request is refused;
 //   - if no ACL covers the resource, the request is refused, unless allow.everyone.if.no.acl.found
 //     is set.
+//
+// A caller may also have [Groups]. An ACL for Group:NAME then applies as one for its principal does,
+// and Group:* stands for any group.
 package auth
 
 import (
@@ -144,6 +147,9 @@ type Caller struct {
 	ClientID            string // from the request; a client can choose any text
 	Mechanism           string // of the authentication: a SASL mechanism, "SSL" for a client certificate, or "" for none
 	UsesDelegationToken bool   // the client authenticated with a delegation token, and may not create another
+	// Groups is nil unless the client has logged in with an OAuth token, at a broker that takes groups
+	// from tokens. Otherwise the client may not use delegation tokens, which would not have its groups.
+	Groups *Groups `json:",omitempty"`
 }
 
 // Reason says which kind of rule a decision follows.
@@ -189,12 +195,12 @@ func ParseSuperUsers(value string) (users map[Principal]bool, bad string) {
 
 // Decide returns whether the caller may do an operation on a resource, and which rule decided.
 func (r *Rules) Decide(m *metadata.Image, c Caller, op Operation, resource Resource) Decision {
-	if r.SuperUsers[c.Principal] {
+	if _, ok := r.SuperUserOf(c); ok {
 		return Decision{Allowed: true, Reason: BySuperUser}
 	}
 	var allow, deny *metadata.ACL
 	principal := c.Principal.String()
-	covered := m.MatchingACLs(int8(resource.Type), resource.Name, principalsInACLs(principal, c.Principal.Type), func(a *metadata.ACL) bool {
+	note := func(a *metadata.ACL) bool {
 		if !matchesCaller(a, c, principal) || !matchesOperation(a, op) {
 			return true
 		}
@@ -206,7 +212,11 @@ func (r *Rules) Decide(m *metadata.Image, c Caller, op Operation, resource Resou
 			allow = a
 		}
 		return true
-	})
+	}
+	covered := m.MatchingACLs(int8(resource.Type), resource.Name, principalsInACLs(principal, c.Principal.Type), note)
+	if groups := c.Groups.principalsInACLs(); covered && deny == nil && len(groups) > 0 {
+		m.MatchingACLs(int8(resource.Type), resource.Name, groups, note)
+	}
 	switch {
 	case deny != nil:
 		return Decision{Reason: ByACL, ACL: deny}
@@ -252,7 +262,7 @@ func principalsInACLs(principal, kind string) []string {
 // matchesCaller reports whether an ACL is for the principal and the host of a caller. The parameter
 // principal is the caller's principal as text.
 func matchesCaller(a *metadata.ACL, c Caller, principal string) bool {
-	if a.Principal != principal {
+	if a.Principal != principal && !c.Groups.matches(a.Principal) {
 		kind, name, _ := strings.Cut(a.Principal, ":")
 		if name != "*" || kind != c.Principal.Type {
 			return false

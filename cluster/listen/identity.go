@@ -11,9 +11,10 @@ import (
 // Identity is the client of a connection, as it was authenticated.
 type Identity struct {
 	Principal           auth.Principal
-	Mechanism           string // a SASL mechanism, or "SSL" for a client certificate
-	UsesDelegationToken bool   // the client authenticated with a delegation token
-	TokenID             string // of that token
+	Mechanism           string       // a SASL mechanism, or "SSL" for a client certificate
+	UsesDelegationToken bool         // the client authenticated with a delegation token
+	TokenID             string       // of that token
+	Groups              *auth.Groups // see [auth.Caller]
 }
 
 // Authentication authenticates the client of one connection. The reader goroutine calls it.
@@ -89,6 +90,7 @@ func (r *Request) Caller() auth.Caller {
 		id = anonymous
 	}
 	caller := auth.Caller{Principal: id.Principal, Host: r.RemoteIP(), Listener: r.Listener(), Mechanism: id.Mechanism, UsesDelegationToken: id.UsesDelegationToken}
+	caller.Groups = id.Groups
 	if r.Header.ClientID != nil {
 		caller.ClientID = *r.Header.ClientID
 	}

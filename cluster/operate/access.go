@@ -3,12 +3,14 @@ package operate
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // Access says whether a client may do an operation, and why.
@@ -45,7 +47,7 @@ func (c *Client) CheckAccess(ctx context.Context, caller auth.Caller, op auth.Op
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		// This client is allowed to read ACLs, but not settings. A nil value means that the setting
 		// exists, and that its value is not known.
-		settings, err = map[string]*string{superUsersSetting: nil, allowIfNoACLSetting: nil}, nil
+		settings, err = map[string]*string{superUsersSetting: nil, allowIfNoACLSetting: nil, config.GroupsClaim: nil}, nil
 	}
 	if err != nil {
 		return Access{}, err
@@ -103,11 +105,18 @@ func decideAccess(acls []ACL, settings map[string]*string, caller auth.Caller, o
 	if err != nil {
 		return Access{}, err
 	}
+	// Brokers that take no groups from tokens know of none. A nil value says that this is not known.
+	claim, hasSetting := settings[config.GroupsClaim]
+	ignoresGroups := len(caller.Groups.Names()) > 0 && (!hasSetting || claim != nil && strings.TrimSpace(*claim) == "")
+	if ignoresGroups {
+		caller.Groups = nil
+	}
 	decision := rules.Decide(image, caller, op, resource)
 	out.Allowed = decision.Allowed
 	switch decision.Reason {
 	case auth.BySuperUser:
-		out.Reason = caller.Principal.String() + " is a super user"
+		superUser, _ := rules.SuperUserOf(caller)
+		out.Reason = superUser.String() + " is a super user"
 	case auth.ByACL:
 		acl := newACL(*decision.ACL)
 		out.ACL, out.Reason = &acl, "by the ACL '"+acl.String()+"'"
@@ -120,6 +129,9 @@ func decideAccess(acls []ACL, settings map[string]*string, caller auth.Caller, o
 		} else if out.Allowed {
 			out.Reason += ", and " + allowIfNoACLSetting + " is true"
 		}
+	}
+	if ignoresGroups {
+		out.Reason += "; groups do not count, since the brokers have no " + config.GroupsClaim
 	}
 	if out.Allowed {
 		out.Doubt = ""

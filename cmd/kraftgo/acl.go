@@ -18,7 +18,8 @@ WHO is the name of a user, or '*' for every user. WHAT is one operation or sever
 alter, describe, describe-configs, alter-configs, idempotent-write, cluster-action, create-tokens, describe-tokens,
 two-phase-commit, all), or produce, or consume with --group.
 The resource is topic NAME, group NAME, transactional-id NAME, delegation-token ID, user NAME, or cluster. A name that ends with
-an asterisk stands for all names that begin so, and '*' for every one.`
+an asterisk stands for all names that begin so, and '*' for every one.
+WHO may also be Group:NAME, a group of users in OAuth tokens ('kraftgo manual security').`
 
 // grantFlags returns the flags of grant and revoke. Both commands have the same arguments and
 // flags.
@@ -56,9 +57,10 @@ func aclCommand() *cli.Command {
 			},
 			{
 				Name: "can", Usage: "say whether a user may do something, and which rule decides", UsageText: "kraftgo acl can USER OPERATION RESOURCE [NAME] [flags]",
-				Description: example("  kraftgo acl can alice read topic orders\n  kraftgo acl can alice write topic orders --host 10.0.0.7 && echo yes") + "\n\nThe exit code is 0 for yes and 1 for no.",
-				Flags:       connectionFlags(formatFlag(), &cli.StringFlag{Name: "host", Usage: "the `ADDRESS` of the client; by default an address that no rule names"}),
-				Action:      aclCan,
+				Description: example("  kraftgo acl can alice read topic orders\n  kraftgo acl can alice write topic orders --host 10.0.0.7 && echo yes\n  kraftgo acl can alice read topic orders --member-of billing --member-of staff") + "\n\nThe exit code is 0 for yes and 1 for no.",
+				Flags: connectionFlags(formatFlag(), &cli.StringFlag{Name: "host", Usage: "the `ADDRESS` of the client; by default an address that no rule names"},
+					repeatedFlag("member-of", "the user's OAuth token names this `GROUP`")),
+				Action: aclCan,
 			},
 		},
 	}
@@ -193,7 +195,7 @@ func aclCan(c *cli.Context) error {
 	if err := checkFormat(c); err != nil {
 		return err
 	}
-	q, err := syntax.ParseAccessQuestion(words, c.String("host"))
+	q, err := syntax.ParseAccessQuestion(words, c.String("host"), repeatedValues(c, "member-of")...)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ var securityKeys = []Key{
 	{Name: "sasl.oauthbearer.clock.skew.seconds", Scope: Broker, Type: Int, Default: "30", Doc: "By how much the clocks of broker and issuer may differ."},
 	{Name: "sasl.oauthbearer.expected.audience", Scope: Broker, Type: List, Doc: "The valid audiences: a token must name at least one of them."},
 	{Name: "sasl.oauthbearer.expected.issuer", Scope: Broker, Type: String, NullDefault: true, Doc: "The issuer that a token must name."},
+	{Name: GroupsClaim, Scope: Broker, Type: String, Doc: "The name of the claim in which a token lists the groups of its user, for ACLs of Group:NAME; empty: clients have no groups. With it, OAuth connections end with their token, and cannot make delegation tokens. (kraftgo's own)"},
 	{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Scope: Broker, Type: Long, Default: "3600000", Doc: "How often the public keys of the issuer are fetched."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Scope: Broker, Type: Long, Default: "10000", Doc: "The longest pause between attempts to fetch the keys."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Scope: Broker, Type: Long, Default: "100", Doc: "The first pause between attempts to fetch the keys."},
@@ -41,3 +42,6 @@ var securityKeys = []Key{
 	{Name: "ssl.truststore.password", Scope: Broker, Type: Password, NullDefault: true, Doc: "The password of the truststore."},
 	{Name: "ssl.truststore.type", Scope: Broker, Type: String, Default: "JKS", Doc: "The form of the truststore: PEM, PKCS12 or JKS."},
 }
+
+// GroupsClaim is the setting that gives groups to clients that log in with an OAuth token.
+const GroupsClaim = "sasl.oauthbearer.groups.claim.name"

@@ -16,11 +16,13 @@ import (
 type LetterAuthor struct {
 	Principal string // as in an ACL
 	Host      string
+	Groups    string // the groups of users that the client was in, as a list in JSON; "": none
 }
 
 const (
 	authorPrincipalNote = "letters.principal"
 	authorHostNote      = "letters.host"
+	authorGroupsNote    = "letters.groups"
 )
 
 func notesOfGroup(group string) metadata.Resource {
@@ -30,7 +32,7 @@ func notesOfGroup(group string) metadata.Resource {
 // LetterAuthorOf returns the author of a group's settings for dead letters.
 func LetterAuthorOf(m *metadata.Image, group string) LetterAuthor {
 	notes := m.Config(notesOfGroup(group))
-	return LetterAuthor{notes[authorPrincipalNote], notes[authorHostNote]}
+	return LetterAuthor{notes[authorPrincipalNote], notes[authorHostNote], notes[authorGroupsNote]}
 }
 
 // letterSettings are the values in force of the two settings.
@@ -78,7 +80,9 @@ func NoteLetterAuthor(m *metadata.Image, r metadata.Resource, records []metadata
 		by = LetterAuthor{}
 	}
 	old := LetterAuthorOf(m, r.Name)
-	for _, n := range []struct{ name, old, value string }{{authorPrincipalNote, old.Principal, by.Principal}, {authorHostNote, old.Host, by.Host}} {
+	for _, n := range []struct{ name, old, value string }{
+		{authorPrincipalNote, old.Principal, by.Principal}, {authorHostNote, old.Host, by.Host}, {authorGroupsNote, old.Groups, by.Groups},
+	} {
 		if record := (&metadata.ConfigRecord{Resource: notesOfGroup(r.Name), Name: n.name}); n.value != n.old {
 			if n.value != "" {
 				record.Value = &n.value

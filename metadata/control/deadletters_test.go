@@ -9,7 +9,7 @@ import (
 
 func TestAuthorOfDeadLettersIsNoted(t *testing.T) {
 	group, m := metadata.Resource{Type: metadata.ResourceGroup, Name: "g"}, metadata.NewState().Image()
-	nobody, a, b := LetterAuthor{}, LetterAuthor{"User:a", "10.0.0.1"}, LetterAuthor{"User:b", "10.0.0.2"}
+	nobody, a, b := LetterAuthor{}, LetterAuthor{"User:a", "10.0.0.1", `["staff"]`}, LetterAuthor{"User:b", "10.0.0.2", ""}
 	for _, step := range []struct {
 		what, name, value string
 		level             int16

@@ -29,6 +29,7 @@ func (v *visit) accessCheck(ctx context.Context) (*content, error) {
 	c := &content{Form: &form{Action: "/security", IsQuery: true, Button: "Check", Fields: []field{
 		{Name: "who", Label: "User", Example: "alice"}, {Name: "what", Label: "Operation", Options: operationWords},
 		{Name: "type", Label: "Resource", Options: resourceWords}, {Name: "name", Label: "Name", Example: "orders"}, {Name: "client", Label: "Client's IP", Example: "any"},
+		{Name: "groups", Label: "Member of", Example: "billing; staff"},
 	}}}
 	for i := range c.Form.Fields {
 		c.Form.Fields[i].Value = v.param(c.Form.Fields[i].Name)
@@ -57,7 +58,13 @@ func resourceWordsOf(kind, name string) []string {
 
 func (v *visit) checkAccess(ctx context.Context) (operate.Access, error) {
 	get := func(name string) string { return strings.TrimSpace(v.param(name)) }
-	q, err := syntax.ParseAccessQuestion(append([]string{get("who"), get("what")}, resourceWordsOf(get("type"), get("name"))...), get("client"))
+	var groups []string
+	for name := range strings.SplitSeq(get("groups"), ";") { // names from LDAP have commas
+		if name = strings.TrimSpace(name); name != "" {
+			groups = append(groups, name)
+		}
+	}
+	q, err := syntax.ParseAccessQuestion(append([]string{get("who"), get("what")}, resourceWordsOf(get("type"), get("name"))...), get("client"), groups...)
 	if err != nil {
 		return operate.Access{}, err
 	}

@@ -10,7 +10,8 @@
 // connections.max.reauth.ms is set, every session ends after that time at the latest. The last
 // response of the authentication says how long the session lasts. Before the session ends, the
 // client authenticates anew on the same connection (KIP-368). If it does not, its next request
-// after the end closes the connection.
+// after the end closes the connection. If the token has given groups to the client, the connection
+// closes when the token expires, so that no waiting request outlasts the membership.
 //
 // # What if
 //
@@ -28,6 +29,7 @@
 package login
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -79,7 +81,8 @@ type authentication struct {
 	// identity is the result of the last authentication that succeeded. Its Mechanism is "" if the
 	// client has never been authenticated.
 	identity sasl.Identity
-	endsAt   time.Time // of the session; zero: it does not end
+	endsAt   time.Time   // of the session; zero: it does not end
+	expiry   *time.Timer // ends the session of a client with groups; nil: there is none
 }
 
 func (s *authentication) now() time.Time {
@@ -213,11 +216,15 @@ func (s *authentication) answerMessage(r *listen.Request, clientMessage []byte) 
 func (s *authentication) finish(answer *message.SASLAuthenticateResponse) {
 	s.identity, s.exchange = s.exchange.Identity(), nil
 	id := listen.Identity{Principal: s.identity.Principal, Mechanism: s.identity.Mechanism, UsesDelegationToken: s.identity.UsesDelegationToken, TokenID: s.identity.TokenID}
+	id.Groups = s.identity.Groups
 	s.conn.SetIdentity(id)
 	if s.opts.IsChanged != nil && s.opts.IsChanged(id, s.handshakeAt) {
 		s.conn.EndSession("the credential was changed during the login")
 	}
 	now := s.now()
+	if id.Groups != nil {
+		s.endSessionAfter(s.identity.Expires.Sub(now))
+	}
 	lifetime := s.opts.MaxSession(s.identity.Mechanism)
 	if !s.identity.Expires.IsZero() {
 		if untilExpiry := max(s.identity.Expires.Sub(now), 0); lifetime <= 0 || untilExpiry < lifetime {
@@ -229,6 +236,17 @@ func (s *authentication) finish(answer *message.SASLAuthenticateResponse) {
 	}
 	s.endsAt = now.Add(lifetime)
 	answer.SessionLifetimeMs = lifetime.Milliseconds()
+}
+
+// endSessionAfter ends the session after some time, unless it is called again before.
+func (s *authentication) endSessionAfter(d time.Duration) {
+	if s.expiry != nil {
+		s.expiry.Reset(d)
+		return
+	}
+	timer := time.AfterFunc(d, func() { s.conn.EndSession("its token has expired") })
+	context.AfterFunc(s.conn.Context(), func() { timer.Stop() })
+	s.expiry = timer
 }
 
 func (s *authentication) logRefusal(reason error) {

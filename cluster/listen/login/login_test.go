@@ -24,6 +24,7 @@ import (
 type fakeMechanism struct {
 	name    string
 	expires func() time.Time // when the credential expires; nil: never
+	groups  *auth.Groups
 }
 
 func (m fakeMechanism) Name() string                        { return m.name }
@@ -49,7 +50,7 @@ func (e *fakeExchange) Next(b []byte) ([]byte, bool, error) {
 func (*fakeExchange) Refusal() error { return nil }
 
 func (e *fakeExchange) Identity() sasl.Identity {
-	id := sasl.Identity{Principal: auth.User(e.user), Mechanism: e.mechanism.name}
+	id := sasl.Identity{Principal: auth.User(e.user), Mechanism: e.mechanism.name, Groups: e.mechanism.groups}
 	if e.mechanism.expires != nil {
 		id.Expires = e.mechanism.expires()
 	}
@@ -282,7 +283,7 @@ func TestSessionsEnd(t *testing.T) {
 	if c.heartbeat() != -1 {
 		t.Error("a request was served after the end of the session, want the connection closed")
 	}
-	c = start(t, options, fakeMechanism{"ONE", func() time.Time { return now.Add(10 * time.Second) }})
+	c = start(t, options, fakeMechanism{name: "ONE", expires: func() time.Time { return now.Add(10 * time.Second) }})
 	if a := c.login("alice"); a == nil || a.SessionLifetimeMs != 10_000 {
 		t.Errorf("login with a credential that ends in 10 s: got %+v, want a lifetime of 10 s", a)
 	}
@@ -291,7 +292,7 @@ func TestSessionsEnd(t *testing.T) {
 func TestASessionEndsWithItsTokenAfterASuspend(t *testing.T) {
 	now := time.Now()
 	expires := now.Round(0).Add(time.Hour)
-	c := start(t, Options{Now: func() time.Time { return now }}, fakeMechanism{"ONE", func() time.Time { return expires }})
+	c := start(t, Options{Now: func() time.Time { return now }}, fakeMechanism{name: "ONE", expires: func() time.Time { return expires }})
 	c.login("alice")
 	if c.heartbeat() == -1 {
 		t.Fatal("the connection is closed, want it served while the token is valid")

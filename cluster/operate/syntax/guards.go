@@ -38,8 +38,8 @@ type AccessQuestion struct {
 }
 
 // ParseAccessQuestion reads the words of 'kraftgo acl can', of which there must be at least three.
-// The client's host may be "".
-func ParseAccessQuestion(words []string, host string) (q AccessQuestion, err error) {
+// The client's host may be "". Its groups are names, with or without Group: before them.
+func ParseAccessQuestion(words []string, host string, groups ...string) (q AccessQuestion, err error) {
 	if words[0] == "" {
 		return q, errors.New("the name of the user is empty")
 	}
@@ -58,6 +58,17 @@ func ParseAccessQuestion(words []string, host string) (q AccessQuestion, err err
 	}
 	q.Operation = operations[0]
 	q.Caller.Principal, _ = auth.ParsePrincipal(PrincipalOf(words[0])) // it has a type
+	var names []string
+	for _, group := range groups {
+		name := strings.TrimPrefix(group, auth.GroupType+":")
+		if name == "" {
+			return q, errors.New("the name of a group is empty")
+		}
+		names = append(names, name)
+	}
+	if len(names) > 0 {
+		q.Caller.Groups = auth.NewGroups(names...)
+	}
 	if host != "" {
 		q.Caller.Host, err = ParseHost(host, false)
 	}

@@ -47,6 +47,12 @@ func (s *Security) Protect() error {
 	if err != nil {
 		return err
 	}
+	for name := range settings {
+		// A member of a group could avoid its DENY at another listener, in the console or at the registry.
+		if strings.HasPrefix(name, ListenerPrefix) && strings.HasSuffix(name, "."+config.GroupsClaim) {
+			return fmt.Errorf("%s: groups cannot be for one listener alone; set %s", name, config.GroupsClaim)
+		}
+	}
 	s.protections = make([]protection, len(s.opts.Sockets.Endpoints))
 	for i, e := range s.opts.Sockets.Endpoints {
 		// After an error, the protections of earlier listeners are closed with the node.
@@ -228,7 +234,9 @@ func (s *Security) saslSources() sasl.Sources {
 			}
 			return nil
 		},
-		Token: sasl.DelegationTokens(auth.TokenKey(control.Settings{Static: s.opts.Settings}.StaticText("delegation.token.secret.key")), func(id string) *metadata.DelegationToken { return s.opts.Image().DelegationToken(id) }),
+		Token:       sasl.DelegationTokens(auth.TokenKey(control.Settings{Static: s.opts.Settings}.StaticText("delegation.token.secret.key")), func(id string) *metadata.DelegationToken { return s.opts.Image().DelegationToken(id) }),
+		GroupsClaim: strings.TrimSpace(s.opts.Settings[config.GroupsClaim]),
+		CheckGroups: func() error { return checkGroupsLevel(s.opts.Image().Level()) },
 		Warn: func(err error) {
 			s.opts.Log.Warn("authentication of clients needs attention", "error", err)
 		},
@@ -237,6 +245,15 @@ func (s *Security) saslSources() sasl.Sources {
 		sources.Secret = secrets.Derive(s.opts.Secret, "kraftgo salts of unknown users")
 	}
 	return sources
+}
+
+// checkGroupsLevel returns an error if the cluster may have brokers that do not know groups. Such a
+// broker would serve a forwarded request without the DENY for a group of its client.
+func checkGroupsLevel(level int16) error {
+	if level >= metadata.LevelOfUserGroups {
+		return nil
+	}
+	return fmt.Errorf("%s is set, and %w", config.GroupsClaim, &metadata.LevelTooLowError{Needs: metadata.LevelOfUserGroups, Finalized: level})
 }
 
 // WithProtection adds the protection to the options of a listener.

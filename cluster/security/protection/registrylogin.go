@@ -109,7 +109,7 @@ func authenticate(ctx context.Context, mechanisms []sasl.Mechanism, message stri
 		exchange := m.Start(ctx)
 		_, isDone, failure := exchange.Next([]byte(message))
 		if isDone && failure == nil {
-			return auth.Caller{Principal: exchange.Identity().Principal, Mechanism: m.Name()}, true, nil
+			return auth.Caller{Principal: exchange.Identity().Principal, Mechanism: m.Name(), Groups: exchange.Identity().Groups}, true, nil
 		}
 		err = cmp.Or(failure, exchange.Refusal(), err)
 	}

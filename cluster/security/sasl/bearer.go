@@ -8,14 +8,13 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/kraftgo/kraftgo/cluster/auth"
 )
 
 // bearer is the OAUTHBEARER mechanism (RFC 7628).
 type bearer struct {
-	check *tokenCheck
-	keys  *keySet // the issuer's public keys; nil: tokens are not signed
+	check       *tokenCheck
+	keys        *keySet      // the issuer's public keys; nil: tokens are not signed
+	checkGroups func() error // see [Sources.CheckGroups]
 }
 
 // The names of Kafka's classes that check tokens. The default here is signedHandler, which checks
@@ -44,7 +43,8 @@ func newBearer(settings Settings, sources Sources) (*bearer, error) {
 		if err != nil {
 			return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 		}
-		return &bearer{check: check}, nil
+		check.groupsClaim = sources.GroupsClaim
+		return &bearer{check: check, checkGroups: sources.CheckGroups}, nil
 	case class != "" && !isClass(class, signedHandler):
 		return nil, fmt.Errorf("sasl.server.callback.handler.class=%s: want %s", class, signedHandler)
 	}
@@ -63,8 +63,8 @@ func newBearer(settings Settings, sources Sources) (*bearer, error) {
 	if err != nil {
 		return nil, err
 	}
-	check.findKeys = keys.findKeys
-	return &bearer{check: check, keys: keys}, nil
+	check.findKeys, check.groupsClaim = keys.findKeys, sources.GroupsClaim
+	return &bearer{check: check, keys: keys, checkGroups: sources.CheckGroups}, nil
 }
 
 // durationSetting returns the duration to which a setting is set. The value of the setting is a
@@ -110,15 +110,21 @@ func (b *bearer) authenticate(message []byte) ([]byte, step, *Identity, *Error) 
 	if err != nil {
 		return nil, nil, nil, failure("", "", "the client's first message is not understood: "+err.Error())
 	}
-	subject, expires, refusal := b.check.verify(token)
+	id, refusal := b.check.verify(token)
 	if refusal != nil {
 		return b.refuse(refusal)
 	}
+	if id.Groups != nil {
+		if err := b.checkGroups(); err != nil {
+			return b.refuse(invalidToken(err.Error()))
+		}
+	}
+	subject := id.Principal.Name
 	if authorizationID != "" && authorizationID != subject {
 		text := fmt.Sprintf("Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)", authorizationID, subject)
 		return nil, nil, nil, failure(subject, text, "the client wants to act as another user")
 	}
-	return []byte{}, nil, &Identity{Principal: auth.User(subject), Expires: expires}, nil
+	return []byte{}, nil, &id, nil
 }
 
 // refuse responds with an error in JSON. The client then sends one more message, to confirm the

@@ -121,7 +121,8 @@ func TestTokensOfEveryAlgorithm(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		user, _, refusal := check.verify(text)
+		id, refusal := check.verify(text)
+		user := id.Principal.Name
 		if (refusal == nil) != c.accepted || c.accepted != (user == "alice") {
 			t.Errorf("%s with key %q: got %q and refusal %+v, want accepted %v", c.algorithm, c.id, user, refusal, c.accepted)
 		}

@@ -34,6 +34,7 @@
 //   - a SCRAM credential is changed: exchanges that have begun still use the former credential;
 //   - the public keys of a token issuer cannot be fetched: the last keys stay in use, and Next does
 //     not wait. The failure is reported to [Sources.Warn];
+//   - the claim with the groups of a token cannot be read completely: the token is refused;
 //   - a keytab is replaced: tickets are checked with the new keytab after a few seconds. If it
 //     cannot be used, the last keytab stays in use, and the failure is reported to Sources.Warn.
 //
@@ -99,6 +100,8 @@ type Identity struct {
 	// client may not create further delegation tokens.
 	UsesDelegationToken bool
 	TokenID             string // of that delegation token
+	// Groups is nil unless the mechanism is OAUTHBEARER and has [Sources.GroupsClaim].
+	Groups *auth.Groups
 }
 
 // Sources has what a mechanism needs besides its settings. Its functions must be safe for
@@ -116,6 +119,11 @@ type Sources struct {
 	// salts, or compare the salts of two brokers, and so find out which users exist. Nil: a random
 	// key.
 	Secret []byte
+	// GroupsClaim is the claim of a JWT that has the groups of its user. "": clients have no groups.
+	GroupsClaim string
+	// CheckGroups returns why the cluster cannot apply ACLs to groups now. With a GroupsClaim, every
+	// JWT is refused then. Nil: it always can.
+	CheckGroups func() error
 	// Now returns the current time. It decides whether a token has expired. Nil: time.Now.
 	Now func() time.Time
 	// Warn is called with errors that do not end the mechanism. For example, the keys of a token
@@ -227,6 +235,9 @@ type Settings func(name string) string
 func New(mechanism string, settings Settings, sources Sources) (Mechanism, error) {
 	if sources.Now == nil {
 		sources.Now = time.Now
+	}
+	if sources.CheckGroups == nil {
+		sources.CheckGroups = func() error { return nil }
 	}
 	if sources.Warn == nil {
 		sources.Warn = func(error) {}

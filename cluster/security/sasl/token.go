@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/kraftgo/kraftgo/cluster/auth"
 )
 
 // publicKeyAlgorithms are the accepted signature algorithms of JWTs: those with a public key.
@@ -23,6 +25,7 @@ type tokenCheck struct {
 	findKeys        func(algorithm, id string) []jwt.VerificationKey // the issuer's keys; nil: tokens are not signed
 	subjectClaim    string                                           // the claim with the user's name
 	scopeClaim      string                                           // the claim with the token's scopes
+	groupsClaim     string                                           // the claim with the user's groups; "": groups are not read
 	requiredScopes  []string                                         // the scopes that a token must have
 	requireIssuedAt bool                                             // a token must have the iat claim
 }
@@ -99,12 +102,12 @@ func orDefault(value, defaultValue string) string {
 	return value
 }
 
-// verify returns the user that a token was issued for, and when the token expires. If the token is
+// verify returns the user that a token was issued for, its groups, and when the token expires. If the token is
 // not accepted, it returns a refusal.
-func (c *tokenCheck) verify(text string) (subject string, expires time.Time, r *refusal) {
+func (c *tokenCheck) verify(text string) (id Identity, r *refusal) {
 	claims := jwt.MapClaims{}
 	if _, err := c.parser.ParseWithClaims(text, claims, c.verificationKeys); err != nil {
-		return "", expires, invalidToken(err.Error())
+		return id, invalidToken(err.Error())
 	}
 	// The errors can be ignored. The parser has refused an exp or nbf claim that is not a time, and
 	// an iat claim that is not a time counts as missing.
@@ -113,32 +116,39 @@ func (c *tokenCheck) verify(text string) (subject string, expires time.Time, r *
 	notBefore, _ := claims.GetNotBefore()
 	switch {
 	case expiresAt == nil:
-		return "", expires, invalidToken("it never expires")
+		return id, invalidToken("it never expires")
 	case issuedAt == nil && c.requireIssuedAt:
-		return "", expires, invalidToken("it has no iat claim, the time at which it was issued")
+		return id, invalidToken("it has no iat claim, the time at which it was issued")
 	case issuedAt != nil && expiresAt.Before(issuedAt.Time), notBefore != nil && expiresAt.Before(notBefore.Time):
-		return "", expires, invalidToken("it expires before it was issued, or before it becomes valid")
+		return id, invalidToken("it expires before it was issued, or before it becomes valid")
 	}
-	subject, _ = claims[c.subjectClaim].(string)
+	subject, _ := claims[c.subjectClaim].(string)
 	// Java trims no spaces beyond ASCII. With strings.TrimSpace, "admin" and a no-break space would
 	// be the user admin.
 	if subject = strings.Trim(subject, " \t\n\v\f\r"); subject == "" {
-		return "", expires, invalidToken(fmt.Sprintf("its %s claim, which names the user, is empty or not a string", c.subjectClaim))
+		return id, invalidToken(fmt.Sprintf("its %s claim, which names the user, is empty or not a string", c.subjectClaim))
 	}
 	// The JSON decoder turns every lone surrogate into U+FFFD, and so different names into one.
 	if strings.ContainsRune(subject, utf8.RuneError) {
-		return "", expires, invalidToken(fmt.Sprintf("its %s claim, which names the user, is not valid Unicode", c.subjectClaim))
+		return id, invalidToken(fmt.Sprintf("its %s claim, which names the user, is not valid Unicode", c.subjectClaim))
 	}
 	scopes, ok := scopesOf(claims[c.scopeClaim])
 	if !ok {
-		return "", expires, invalidToken(fmt.Sprintf("its %s claim has a scope that is empty, repeated or not a string", c.scopeClaim))
+		return id, invalidToken(fmt.Sprintf("its %s claim has a scope that is empty, repeated or not a string", c.scopeClaim))
 	}
 	for _, s := range c.requiredScopes {
 		if !slices.Contains(scopes, s) {
-			return "", expires, &refusal{"insufficient_scope", "[" + strings.Join(c.requiredScopes, ", ") + "]", "the token lacks the scope " + s}
+			return id, &refusal{"insufficient_scope", "[" + strings.Join(c.requiredScopes, ", ") + "]", "the token lacks the scope " + s}
 		}
 	}
-	return subject, expiresAt.Time, nil
+	id = Identity{Principal: auth.User(subject), Expires: expiresAt.Time}
+	if c.groupsClaim != "" {
+		var err error
+		if id.Groups, err = groupsOf(claims, c.groupsClaim); err != nil {
+			return Identity{}, invalidToken(err.Error())
+		}
+	}
+	return id, nil
 }
 
 // verificationKeys returns the public keys of the issuer that fit the key id and the algorithm in a

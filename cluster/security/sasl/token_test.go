@@ -13,8 +13,8 @@ func TestDifferentSubjectsStayDifferentUsers(t *testing.T) {
 		` admin\n`: "admin", `admin\u00a0`: "admin\u00a0", `\u2003admin`: "\u2003admin", `admin\u0085`: "admin\u0085",
 		`admin\ud800`: "", "admin\xff": "", // refused
 	} {
-		if got, _, _ := check.verify(encode(`{"alg":"none"}`) + encode(`{"exp":99999999999,"sub":"`+claim+`"}`)); got != want {
-			t.Errorf("the subject %s is the user %+q, want %+q", claim, got, want)
+		if id, _ := check.verify(encode(`{"alg":"none"}`) + encode(`{"exp":99999999999,"sub":"`+claim+`"}`)); id.Principal.Name != want {
+			t.Errorf("the subject %s is the user %+q, want %+q", claim, id.Principal.Name, want)
 		}
 	}
 }

@@ -15,7 +15,8 @@ type relayRequest struct {
 }
 
 // encode returns the message. Brokers of the first release, whose [metadata.MaxLevel] is 1, write
-// and read only the fields before the principal.
+// and read only the fields before the principal. The groups are at the end, if the caller has any list
+// of them. That is only so from [metadata.LevelOfUserGroups] on.
 func (q relayRequest) encode() []byte {
 	b := wire.AppendString(wire.AppendUUID(nil, q.id), q.caller.Listener, true)
 	b = wire.AppendString(b, q.clientAddress, true)
@@ -23,7 +24,14 @@ func (q relayRequest) encode() []byte {
 	b = wire.AppendString(b, q.caller.Principal.Type, true)
 	b = wire.AppendString(b, q.caller.Principal.Name, true)
 	b = wire.AppendString(b, q.caller.Mechanism, true)
-	return wire.AppendBool(b, q.caller.UsesDelegationToken)
+	b = wire.AppendBool(b, q.caller.UsesDelegationToken)
+	if q.caller.Groups != nil {
+		b = wire.AppendArrayLength(b, len(q.caller.Groups.Names()), true)
+		for _, name := range q.caller.Groups.Names() {
+			b = wire.AppendString(b, name, true)
+		}
+	}
+	return b
 }
 
 // decodeRelay decodes a message. If it ends before the principal, the caller has no principal.
@@ -34,6 +42,13 @@ func decodeRelay(b []byte) (q relayRequest, err error) {
 	if r.Err() == nil && r.Remaining() > 0 {
 		q.caller.Principal = auth.Principal{Type: r.String(true), Name: r.String(true)}
 		q.caller.Mechanism, q.caller.UsesDelegationToken = r.String(true), r.Bool()
+	}
+	if r.Err() == nil && r.Remaining() > 0 {
+		var names []string
+		for n := r.ArrayLength(true, false, 1); n > 0 && r.Err() == nil; n-- {
+			names = append(names, r.String(true))
+		}
+		q.caller.Groups = auth.NewGroups(names...)
 	}
 	return q, r.Err()
 }

@@ -34,3 +34,17 @@ func TestRelayedRequestsHaveTheirCaller(t *testing.T) {
 		t.Error("a message without its last byte was decoded; want an error")
 	}
 }
+
+// An empty list of groups differs from none: it forbids delegation tokens.
+func TestRelayedRequestsHaveTheGroupsOfTheirCaller(t *testing.T) {
+	for _, groups := range []*auth.Groups{auth.NewGroups(), auth.NewGroups("a", "b,c")} {
+		want := relayRequest{frame: []byte("request"), caller: auth.Caller{Principal: auth.User("alice"), Groups: groups}}
+		if got, err := decodeRelay(want.encode()); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("decoded %+v, error %v; want the groups %q", got, err, groups.Names())
+		}
+	}
+	message := relayRequest{caller: auth.Caller{Groups: auth.NewGroups("a", "b")}, frame: []byte("request")}.encode()
+	if got, err := decodeRelay(message[:len(message)-2]); err == nil {
+		t.Errorf("a message without its last group has the groups %q; want an error", got.caller.Groups.Names())
+	}
+}
