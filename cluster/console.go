@@ -58,6 +58,12 @@ func (n *Node) openConsole() error {
 	if urls := config.SplitList(n.config.Settings["console.schema.registry.url"]); len(urls) > 0 {
 		o.Registry = &schemas.Options{URLs: urls}
 	}
+	if text := setting("console.url"); text != "" {
+		var err error
+		if o.URL, err = console.ParseURL(text); err != nil {
+			return fmt.Errorf("console.url: %w", err)
+		}
+	}
 	for i, e := range n.sockets.Endpoints {
 		if n.security.OfEndpoint(i).NeedsCertificate() {
 			continue

@@ -210,6 +210,7 @@ var mainSettings = []Key{
 	{Name: "console.export.enable", Scope: Broker, Type: Boolean, Default: "true", Doc: "The console offers records as files. (kraftgo's own)"},
 	{Name: "console.remote.anonymous.enable", Scope: Broker, Type: Boolean, Default: "false", Doc: "Browsers on other machines may use the console without a login, if a listener for clients and the admin listener need none. They have the rights of that listener's clients. (kraftgo's own)"},
 	{Name: "console.hosts", Scope: Broker, Type: List, Default: "", Doc: "Further host names by which browsers reach the console, besides IP addresses, localhost and the names of the node's listeners. (kraftgo's own)"},
+	{Name: "console.url", Scope: Broker, Type: String, Doc: "The address at which browsers reach the console through a proxy, such as https://ops.example.com/kafka/. The console also serves its pages below the path of this URL. (kraftgo's own)"},
 	{Name: "console.schema.registry.url", Scope: Broker, Type: Password, NullDefault: true, Doc: "The URLs of a schema registry, with which the console decodes records. A URL may have a user and password in it. (kraftgo's own)"},
 	{Name: "console.connect.url", Scope: Broker, Type: Password, NullDefault: true, Doc: "The URLs of workers of Kafka Connect, whose connectors the console shows. A URL may have a user and password in it. (kraftgo's own)"},
 	{Name: "console.cluster.name", Scope: Broker, Type: String, Default: "", Doc: "The name of the cluster on every page of the console. (kraftgo's own)"},

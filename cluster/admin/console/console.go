@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -46,6 +47,7 @@ type Options struct {
 	AllowsRemoteAnonymous bool
 	NeedsLogin            bool     // no browser may use an entrance without a login
 	Hosts                 []string // names of this machine, besides localhost and its own
+	URL                   *url.URL // at which browsers reach the console, from [ParseURL]; nil: not known
 	IsReadOnly            bool
 	ForbidsExport         bool
 	Registry              *schemas.Options // nil: the cluster's own, with the rights of each session
@@ -105,6 +107,9 @@ func New(o Options) (*Console, error) {
 	}
 	machine, _ := os.Hostname()
 	o.Hosts = append([]string{"localhost", machine}, o.Hosts...)
+	if o.URL != nil {
+		o.Hosts = append(o.Hosts, o.URL.Hostname())
+	}
 	c := &Console{
 		opts: o, configured: configured, pages: make(turns, maxPages), reads: make(turns, maxReads), searches: make(turns, maxSearches()),
 		exports: make(turns, maxExports), measurements: make(turns, 1), logins: loginLimits{running: make(turns, maxLogins)},

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"net"
@@ -17,7 +18,8 @@ import (
 
 var basePattern = regexp.MustCompile(`^(/s/[A-Z2-7]{26,})/`)
 
-func newBase() string { return "/s/" + rand.Text() }
+// newBase returns a base, which begins with the root of a request.
+func newBase(r *http.Request) string { return rootOf(r) + "/s/" + rand.Text() }
 
 type baseKey struct{}
 
@@ -27,7 +29,7 @@ func cutBase(r *http.Request) *http.Request {
 	if match == nil {
 		return r
 	}
-	r = r.Clone(context.WithValue(r.Context(), baseKey{}, match[1]))
+	r = r.Clone(context.WithValue(r.Context(), baseKey{}, rootOf(r)+match[1]))
 	r.URL.Path, r.URL.RawPath = strings.TrimPrefix(r.URL.Path, match[1]), strings.TrimPrefix(r.URL.RawPath, match[1])
 	return r
 }
@@ -38,22 +40,25 @@ func baseOf(r *http.Request) string {
 	return base
 }
 
+// prefixOf returns all that was cut from the path of a request: its base, or else its root.
+func prefixOf(r *http.Request) string { return cmp.Or(baseOf(r), rootOf(r)) }
+
 // redirect leads to a path below the request's base.
 func redirect(w http.ResponseWriter, r *http.Request, path string) {
-	http.Redirect(w, r, baseOf(r)+path, http.StatusSeeOther)
+	http.Redirect(w, r, prefixOf(r)+path, http.StatusSeeOther)
 }
 
 // cookieName has the port, so that the consoles of one host do not read each other's cookies.
 func cookieName(r *http.Request) string {
 	_, port, _ := net.SplitHostPort(r.Host)
-	if r.TLS != nil {
+	if isEncrypted(r) {
 		return "__Secure-kraftgo-console-" + port
 	}
 	return "kraftgo-console-" + port
 }
 
 func newCookie(r *http.Request, id, base string) *http.Cookie {
-	return &http.Cookie{Name: cookieName(r), Value: id, Path: base + "/", HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: r.TLS != nil}
+	return &http.Cookie{Name: cookieName(r), Value: id, Path: base + "/", HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: isEncrypted(r)}
 }
 
 // enter gives the browser the cookie of a new session, and leads it to a path below the session's base.
@@ -66,7 +71,7 @@ func (s *session) enter(w http.ResponseWriter, r *http.Request, path string) {
 }
 
 func removeCookie(w http.ResponseWriter, r *http.Request) {
-	cookie := newCookie(r, "", baseOf(r))
+	cookie := newCookie(r, "", prefixOf(r))
 	cookie.MaxAge = -1
 	http.SetCookie(w, cookie)
 }

@@ -5,7 +5,7 @@
 //	request -> guard (host, origin) -> session (cookie, or anonymous) -> page or change
 //
 // Code names pages by paths from the root. Templates and redirects put the base of a session with a cookie
-// before them: see cookie.go.
+// before them: see cookie.go. Behind a proxy, the path of the public URL comes first: see publicurl.go.
 //
 // A page is a list of parts, which load at the same time. A part that fails shows its error, and one that
 // is slow is sent later in the same response. The script in web/ puts late parts in their places, and

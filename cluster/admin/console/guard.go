@@ -26,7 +26,7 @@ func (c *Console) guard(next http.Handler) http.Handler {
 		} {
 			w.Header().Set(name, value)
 		}
-		r = cutBase(r)
+		r = cutBase(c.cutRoot(r))
 		setDeadline(w, responseTimeout)
 		defer context.AfterFunc(c.ctx, func() { setDeadline(w, 0) })()
 		limit := int64(maxFormBytes)
@@ -34,6 +34,7 @@ func (c *Console) guard(next http.Handler) http.Handler {
 			limit = maxRecordFormBytes
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, limit)
+		w = rootedWriter{w, rootOf(r)}
 		var unavailable error
 		if c.opts.Unavailable != nil && !strings.HasPrefix(r.URL.Path, "/static/") {
 			unavailable = c.opts.Unavailable()
@@ -43,6 +44,8 @@ func (c *Console) guard(next http.Handler) http.Handler {
 			http.Error(w, fmt.Sprintf("host %q: use the address of this machine, or the name localhost; a node takes further names from the setting console.hosts", r.Host), http.StatusForbidden)
 		case origins.Check(r) != nil || isForeignFetch(r):
 			refuse(w, http.StatusForbidden, "This request came from another site", "Open the console itself, and try again there.")
+		case arrivalOf(r).lacksRoot:
+			http.Error(w, fmt.Sprintf("the console is at %s/; a proxy must pass the path unchanged (in nginx: proxy_pass without a path)", c.opts.URL), http.StatusNotFound)
 		case unavailable != nil:
 			refuse(w, http.StatusServiceUnavailable, "The console is not available yet", unavailable.Error())
 		default:
@@ -82,5 +85,5 @@ func browserOf(r *http.Request) netip.Addr {
 
 // isLocal reports whether a request is from this machine, and not passed on by a proxy on it.
 func isLocal(r *http.Request) bool {
-	return browserOf(r).IsLoopback() && !proxy.HasHeader(r)
+	return browserOf(r).IsLoopback() && !proxy.HasHeader(r) && !arrivalOf(r).isRemote
 }

@@ -83,7 +83,7 @@ func (c *Console) useToken(w http.ResponseWriter, r *http.Request, s *session) {
 		}
 		s, err := c.newSession(r, c.opts.Entrances[0])
 		if err == nil {
-			s.id, s.base, s.user = rand.Text(), newBase(), c.opts.TokenUser
+			s.id, s.base, s.user = rand.Text(), newBase(r), c.opts.TokenUser
 			s, err = c.addSession(s)
 		}
 		if err != nil {
@@ -117,7 +117,7 @@ func (c *Console) mayLogIn(w http.ResponseWriter, r *http.Request) bool {
 	hasAnonymous := slices.ContainsFunc(c.opts.Entrances, Entrance.isAnonymous)
 	switch {
 	case c.opts.OnToken != nil, !c.offersLogin() && hasAnonymous && (isLocal(r) || c.opts.AllowsRemoteAnonymous):
-		http.Redirect(w, r, "/", http.StatusSeeOther)
+		http.Redirect(w, r, rootOf(r)+"/", http.StatusSeeOther)
 	case !c.offersLogin() && hasAnonymous:
 		refuse(w, http.StatusForbidden, "This console is for its own machine",
 			"The cluster has no logins. Run 'kraftgo console -b HOST:PORT' on your machine, or start the node with console.remote.anonymous.enable=true, which lets in all who can reach this port.")
@@ -127,7 +127,10 @@ func (c *Console) mayLogIn(w http.ResponseWriter, r *http.Request) bool {
 	case !c.offersLogin():
 		refuse(w, http.StatusForbidden, "This console cannot log you in",
 			"Clients of this node need a certificate or a Kerberos ticket. Run 'kraftgo console --command-config FILE' on your machine.")
-	case r.TLS == nil && !isLocal(r):
+	case !isEncrypted(r) && !isLocal(r) && c.opts.URL != nil:
+		refuse(w, http.StatusForbidden, "A login needs TLS",
+			"Your login would travel in clear. A proxy on the node's machine must set X-Forwarded-Proto to https, and console.url must begin with https. For a proxy elsewhere, start the node with admin.security.protocol=SASL_SSL.")
+	case !isEncrypted(r) && !isLocal(r):
 		refuse(w, http.StatusForbidden, "A login needs TLS",
 			"Your password would travel in clear. Start the node with admin.security.protocol=SASL_SSL, or run 'kraftgo console --command-config FILE' on your machine.")
 	default:
@@ -147,7 +150,7 @@ func (c *Console) loginForm(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) showLogin(w http.ResponseWriter, r *http.Request, status int, problem string) {
-	f := &form{Action: baseOf(r) + r.URL.RequestURI(), Button: "Log in", Error: problem}
+	f := &form{Action: strings.TrimPrefix(baseOf(r), rootOf(r)) + r.URL.RequestURI(), Button: "Log in", Error: problem}
 	if c.offers(passwordMechanisms) {
 		f.Fields = []field{{Name: "user", Label: "User", Value: r.PostFormValue("user"), Complete: "username"}, {Name: "password", Label: "Password", Kind: "password", Complete: "current-password"}}
 	}
@@ -198,7 +201,7 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 // localTarget returns next if it is a path of this console, and otherwise "/".
 func localTarget(next string) string {
 	u, err := url.Parse(next)
-	if err != nil || !strings.HasPrefix(u.Path, "/") || strings.Contains(u.Path, "//") || strings.Contains(u.Path, `\`) {
+	if err != nil || !strings.HasPrefix(u.Path, "/") || strings.Contains(u.Path, "//") || strings.Contains(u.Path, `\`) || strings.Contains(u.Path+"/", "/../") {
 		return "/"
 	}
 	return (&url.URL{Path: u.Path, RawQuery: u.RawQuery}).RequestURI()
@@ -236,7 +239,7 @@ func (c *Console) authenticate(r *http.Request, user string, mechanisms []sasl.M
 				return nil, err
 			}
 			if err = ping(r.Context(), s.kafka); err == nil {
-				s.id, s.base, s.user, s.hasLogin = rand.Text(), newBase(), user, true
+				s.id, s.base, s.user, s.hasLogin = rand.Text(), newBase(r), user, true
 				return s, nil
 			}
 			s.closeClients()
@@ -253,5 +256,5 @@ func (c *Console) logOut(w http.ResponseWriter, r *http.Request) {
 		s.end()
 	}
 	removeCookie(w, r)
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	http.Redirect(w, r, rootOf(r)+"/", http.StatusSeeOther)
 }

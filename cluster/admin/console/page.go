@@ -118,11 +118,19 @@ func changeParams(u *url.URL, namesAndValues ...string) string {
 	return (&url.URL{Path: u.Path, RawQuery: query.Encode()}).RequestURI()
 }
 
+var templatesByRoot sync.Map // a console has at most one root besides ""
+
 // rootTemplates are for requests without a base, and for pages without a session.
-var rootTemplates = sync.OnceValue(func() *template.Template { return parseTemplates("") })
+func rootTemplates(root string) *template.Template {
+	templates, ok := templatesByRoot.Load(root)
+	if !ok {
+		templates, _ = templatesByRoot.LoadOrStore(root, parseTemplates(root, root))
+	}
+	return templates.(*template.Template)
+}
 
 // parseTemplates returns templates whose function "at" puts a base before a path.
-func parseTemplates(base string) *template.Template {
+func parseTemplates(root, base string) *template.Template {
 	version := sha256.New()
 	for _, name := range []string{"console.css", "console.js", "icon.svg"} {
 		text, _ := web.ReadFile("web/" + name) // it is embedded
@@ -131,7 +139,7 @@ func parseTemplates(base string) *template.Template {
 	assetVersion := hex.EncodeToString(version.Sum(nil)[:6])
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"line": escape.Line, "prose": splitCommands, "problemURL": problemURL, "problemText": problemText, "sections": func() []section { return sections },
-		"asset": func(name string) string { return "/static/" + name + "?v=" + assetVersion },
+		"asset": func(name string) string { return root + "/static/" + name + "?v=" + assetVersion },
 		"at": func(path string) string {
 			if path == "" {
 				return ""
@@ -158,11 +166,11 @@ var sections = []section{
 }
 
 func (v *visit) render(name string, data any) {
-	templates := rootTemplates
+	templates := rootTemplates(rootOf(v.r))
 	if baseOf(v.r) != "" {
-		templates = v.templates
+		templates = v.templates()
 	}
-	if err := templates().ExecuteTemplate(v.w, name, data); err != nil {
+	if err := templates.ExecuteTemplate(v.w, name, data); err != nil {
 		v.console.opts.Log.Debug("could not write a page of the console", "error", err)
 	}
 }
@@ -181,7 +189,8 @@ type alonePage struct {
 func showAlone(w http.ResponseWriter, status int, p alonePage) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_ = rootTemplates().ExecuteTemplate(w, "alone", p) // fails if the browser is gone
+	rooted, _ := w.(rootedWriter)
+	_ = rootTemplates(rooted.root).ExecuteTemplate(w, "alone", p) // fails if the browser is gone
 }
 
 func refuse(w http.ResponseWriter, status int, title, text string) {

@@ -37,7 +37,7 @@ func changePasswordFields(_ context.Context, v *visit) ([]field, error) {
 }
 
 func (v *visit) checkEncrypted() error {
-	if v.r.TLS == nil && !isLocal(v.r) {
+	if !isEncrypted(v.r) && !isLocal(v.r) {
 		return errors.New("the password would travel in clear; use 'kraftgo user add' or 'kraftgo user passwd'")
 	}
 	return nil

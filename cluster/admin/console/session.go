@@ -71,7 +71,8 @@ type sessions struct {
 // its clients.
 func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (s *session, err error) {
 	s = &session{console: c, browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerUser)}
-	s.templates = sync.OnceValue(func() *template.Template { return parseTemplates(s.base) })
+	root := rootOf(r)
+	s.templates = sync.OnceValue(func() *template.Template { return parseTemplates(root, s.base) })
 	s.options = slices.Concat(e.Connect(r.RemoteAddr), more, []kgo.Opt{
 		kgo.ClientID("kraftgo-console"), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(brokerTimeout),
 	})

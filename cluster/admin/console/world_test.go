@@ -271,8 +271,16 @@ func (u *user) do(path string, form url.Values) response {
 	defer r.Body.Close()
 	body, err := io.ReadAll(r.Body)
 	u.check(err)
-	u.base = sessionBase.FindString(r.Request.URL.Path)
-	out := response{r.StatusCode, strings.TrimPrefix(r.Request.URL.Path, u.base), string(body), r.Header}
+	u.base = sessionBase.FindString(strings.TrimPrefix(r.Request.URL.Path, publicRoot))
+	out := response{r.StatusCode, strings.TrimPrefix(strings.TrimPrefix(r.Request.URL.Path, publicRoot), u.base), string(body), r.Header}
+	if strings.HasSuffix(u.url, publicRoot) {
+		for _, link := range out.find(`(?:href|src|action|data-search|data-tail)="(/[^"]*)"`) {
+			if !strings.HasPrefix(link, publicRoot+"/") || strings.HasPrefix(link, publicRoot+publicRoot) {
+				u.Errorf("%s has the link %s, want one below %s", path, link, publicRoot)
+			}
+		}
+		out.body = strings.ReplaceAll(out.body, `="`+publicRoot, `="`)
+	}
 	if u.base != "" && strings.Contains(out.body, "<aside>") {
 		for _, link := range out.find(`(?:href|action|data-search|data-tail)="(/[^"]*)"`) {
 			if !strings.HasPrefix(link, u.base+"/") && !strings.HasPrefix(link, "/static/") {

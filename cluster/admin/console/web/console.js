@@ -7,6 +7,8 @@
   const searchRows = 50; // a search pauses when it has found so many
   const tailRows = 200;
   const maxNotes = 5;
+  // Consoles below several paths of one proxy share the local storage.
+  const baseKey = `base${document.currentScript?.getAttribute("src")?.replace(/\/static\/console\.js.*/, "") ?? ""}`;
 
   const root = document.documentElement;
   root.classList.add("has-script");
@@ -201,10 +203,10 @@
    */
   function resumeSession() {
     const { base = "", resume } = document.body.dataset;
-    const kept = localStorage.getItem("base");
-    if (resume === undefined && base !== "") localStorage.setItem("base", base);
+    const kept = localStorage.getItem(baseKey);
+    if (resume === undefined && base !== "") localStorage.setItem(baseKey, base);
     if (!resume || kept === null) return false;
-    if (kept === base) localStorage.removeItem("base"); // the session has ended
+    if (kept === base) localStorage.removeItem(baseKey); // the session has ended
     else location.replace(kept + resume);
     return kept !== base;
   }
@@ -249,7 +251,7 @@
     if (event.target instanceof HTMLElement && event.target.matches(".filter")) event.preventDefault(); // onInput has done it
     const action = event.target instanceof HTMLFormElement ? event.target.getAttribute("action") : null;
     if (action?.endsWith("/apply")) event.submitter?.setAttribute("disabled", "");
-    if (action?.endsWith("/logout")) localStorage.removeItem("base");
+    if (action?.endsWith("/logout")) localStorage.removeItem(baseKey);
   });
 
   const arrivals = new MutationObserver(() => placeLateParts(document));
