@@ -79,6 +79,11 @@ func (n *Node) openConsole() error {
 			o.Entrances = append(o.Entrances, entrance)
 		}
 	}
+	provider, err := consoleSignOn(setting, o)
+	if err != nil {
+		return err
+	}
+	o.SignOn, o.UserClaim = provider, setting("sasl.oauthbearer.sub.claim.name")
 	c, err := console.New(o)
 	if err != nil {
 		return fmt.Errorf("console.schema.registry.url: %w", err)

@@ -66,13 +66,13 @@ var allowedImports = map[string]string{
 		cluster/internal/laststart cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc
 		cluster/internal/peers/secrets cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
-		cluster/security/quota cluster/security/sasl cluster/settings cluster/shares cluster/backup storage/bucket
+		cluster/security/quota cluster/security/sasl cluster/security/sso cluster/settings cluster/shares cluster/backup storage/bucket
 		cluster/host/space cluster/tiering storage/tier storage/vfs coordinator/registry cluster/registry`,
 	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/proxy cluster/auth
 		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema`,
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
-		cluster/operate/backupstatus cluster/operate/subjects cluster/schemas cluster/security/escape`,
+		cluster/operate/backupstatus cluster/operate/subjects cluster/schemas cluster/security/escape cluster/security/sso`,
 	"cluster/admin/proxy":      "",
 	"cluster/admin/dashboards": "",
 	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",
@@ -172,7 +172,11 @@ var allowedImports = map[string]string{
 	"cluster/security/quota":   "metadata",
 	"cluster/security/sasl":    "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys",
 	"cluster/security/tlskeys": "metadata/config",
-	"cluster/settings":         "metadata metadata/config metadata/control",
+
+	"cluster/security/sso":         "cluster/security/escape",
+	"cluster/security/sso/ssotest": "",
+
+	"cluster/settings": "metadata metadata/config metadata/control",
 	"cluster/shares": `wire wire/batch wire/compress wire/mutant storage storage/segment replication/replica replication/share metadata
 		metadata/config metadata/control coordinator/groups coordinator/groups/assignor coordinator/groups/consumer
 		coordinator/shard cluster/settings`,

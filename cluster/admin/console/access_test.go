@@ -151,6 +151,9 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		}
 	}
 	admin.headers = nil
+	for _, path := range []string{"/login/start", "/login/callback"} { // signon_test.go has a console with a provider
+		stranger.wantText(stranger.do(path, nil), http.StatusNotFound, "no single sign-on")
+	}
 	admin.base = ""
 	if r := admin.do("/metrics", nil); r.status != http.StatusUnauthorized || r.header.Get("WWW-Authenticate") == "" {
 		t.Errorf("/metrics with the console's cookie has status %d, want 401 and the Basic login", r.status)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"crypto/rand"
 	"embed"
 	"fmt"
 	"log/slog"
@@ -19,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/connect"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
+	"github.com/kraftgo/kraftgo/cluster/security/sso"
 )
 
 //go:embed web
@@ -45,9 +47,11 @@ type Options struct {
 	IsDelegated bool // the first entrance logs in with a delegation token, which may be any user's
 	// AllowsRemoteAnonymous lets browsers on other machines use an entrance without a login.
 	AllowsRemoteAnonymous bool
-	NeedsLogin            bool     // no browser may use an entrance without a login
-	Hosts                 []string // names of this machine, besides localhost and its own
-	URL                   *url.URL // at which browsers reach the console, from [ParseURL]; nil: not known
+	NeedsLogin            bool          // no browser may use an entrance without a login
+	Hosts                 []string      // names of this machine, besides localhost and its own
+	URL                   *url.URL      // at which browsers reach the console, from [ParseURL]; nil: not known
+	SignOn                *sso.Provider // at which users log in; nil: there is none. It needs URL
+	UserClaim             string        // has the user's name in the access tokens of SignOn; "": sub
 	IsReadOnly            bool
 	ForbidsExport         bool
 	Registry              *schemas.Options // nil: the cluster's own, with the rights of each session
@@ -82,6 +86,7 @@ type Console struct {
 	sessions sessions
 	logins   loginLimits
 	siblings []Sibling
+	signOns  signOns
 
 	pages, reads, searches, exports, measurements turns
 	configured                                    *subjects.Client // of Options.Registry; nil: there is none
@@ -114,6 +119,7 @@ func New(o Options) (*Console, error) {
 		opts: o, configured: configured, pages: make(turns, maxPages), reads: make(turns, maxReads), searches: make(turns, maxSearches()),
 		exports: make(turns, maxExports), measurements: make(turns, 1), logins: loginLimits{running: make(turns, maxLogins)},
 	}
+	c.signOns = signOns{key: rand.Text(), running: make(turns, maxSignOns)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.handler = sync.OnceValue(c.newHandler)
 	if o.OnToken != nil {
@@ -172,6 +178,8 @@ func (c *Console) newHandler() http.Handler {
 	}
 	mux.HandleFunc("GET /login", c.loginForm)
 	mux.HandleFunc("POST /login", c.logIn)
+	mux.HandleFunc("GET "+signOnPath, c.serveSignOn(c.beginSignOn))
+	mux.HandleFunc("GET "+CallbackPath, c.serveSignOn(c.finishSignOn))
 	mux.HandleFunc("POST /logout", c.logOut)
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, "There is no such page", "The overview has links to all pages.")

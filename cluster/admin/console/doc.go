@@ -29,6 +29,8 @@
 //     what is missing. Requests that any broker can answer avoid it for some seconds;
 //   - a user is removed, or its password changes: the broker closes its connections. Each request begins
 //     with a Kafka request, which then fails to log in, and ends the session;
+//   - the OpenID provider of a session refuses to renew its token: the session ends. If the provider is
+//     down, the session works until its token expires, and again when the provider is back. See signon.go;
 //   - too many pages or reads run: further ones wait for their turn, and then get status 503;
 //   - code of a page panics: the part or request fails, and the node goes on.
 package console

@@ -159,6 +159,12 @@ func (c *Console) showLogin(w http.ResponseWriter, r *http.Request, status int, 
 	}
 	p := alonePage{Title: "Log in", Content: &content{Text: "Use your Kafka login. You see and do here what its ACLs allow.", Form: f}, Base: baseOf(r)}
 	p.Cluster, p.Color = c.opts.Name, c.opts.Color
+	if c.opts.SignOn != nil {
+		p.Link = c.signOnLink(r.URL.Query().Get("next"))
+		if !c.offers(passwordMechanisms) { // a form only for a pasted token would confuse
+			p.Content.Form, p.Content.Error = nil, problem
+		}
+	}
 	if r.Method == http.MethodGet {
 		p.Resume = localTarget(r.URL.Query().Get("next"))
 	}
@@ -252,9 +258,14 @@ func (c *Console) authenticate(r *http.Request, user string, mechanisms []sasl.M
 }
 
 func (c *Console) logOut(w http.ResponseWriter, r *http.Request) {
-	if s := c.sessionByCookie(r); s != nil {
+	s := c.sessionByCookie(r)
+	if s != nil {
 		s.end()
 	}
 	removeCookie(w, r)
+	if s != nil && s.signOn != nil {
+		c.finishSignOff(w, r, s.signOn)
+		return
+	}
 	http.Redirect(w, r, rootOf(r)+"/", http.StatusSeeOther)
 }

@@ -179,6 +179,7 @@ func (v *visit) render(name string, data any) {
 type alonePage struct {
 	Title   string
 	Content *content
+	Link    *link  // with a whole URL; nil: none
 	Base    string // of the request, which has no session
 	Cluster string // as in page; they may be empty
 	Color   string

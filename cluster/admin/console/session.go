@@ -30,10 +30,11 @@ const (
 // session is a user at one address. All anonymous browsers at an address share one.
 type session struct {
 	console  *Console
-	id       string // the value of its cookie; "": it is anonymous
-	base     string // the path of its cookie; see [newBase]
-	user     string // "": it is anonymous, or not known
-	hasLogin bool   // it has logged in with a password or an OAuth token
+	id       string        // the value of its cookie; "": it is anonymous
+	base     string        // the path of its cookie; see [newBase]
+	user     string        // "": it is anonymous, or not known
+	hasLogin bool          // it has logged in with a password or an OAuth token
+	signOn   *renewedLogin // nil: its login is not from a provider
 	browser  netip.Addr
 	flags    string // see [Entrance.CommandFlags]
 	began    time.Time
@@ -175,7 +176,13 @@ func (s *session) checkLogin(ctx context.Context) error {
 	if !s.hasLogin {
 		return nil
 	}
-	err := ping(ctx, s.kafka)
+	var err error
+	if s.signOn != nil { // the provider may have ended a login whose connections are still open
+		_, err = s.signOn.auth(ctx)
+	}
+	if err == nil {
+		err = ping(ctx, s.kafka)
+	}
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {
 		s.end()
 	}
