@@ -7,8 +7,8 @@ func commands() []*cli.Command {
 	return []*cli.Command{
 		devCommand(), initCommand(), joinCommand(), startCommand(), runCommand(), containerCommand(), kubernetesCommand(), configCommand(),
 		topicCommand(), produceCommand(), consumeCommand(), groupCommand(), clientCommand(), schemaCommand(), txnCommand(), userCommand(), aclCommand(), quotaCommand(), exportCommand(), applyCommand(),
-		consoleCommand(), clusterCommand(), nodeCommand(), reassignCommand(), mirrorCommand(), bucketCommand(), metricsCommand(), benchCommand(), storageCommand(), certCommand(), profileCommand(), completionCommand(), completeCommand(),
-		versionCommand(), manualCommand(), helpCommand(),
+		consoleCommand(), clusterCommand(), nodeCommand(), reassignCommand(), mirrorCommand(), bucketCommand(), metricsCommand(), benchCommand(), storageCommand(), certCommand(), profileCommand(),
+		loginCommand(), logoutCommand(), completionCommand(), completeCommand(), versionCommand(), manualCommand(), helpCommand(),
 	}
 }
 

@@ -82,7 +82,7 @@ var argumentKinds = map[string]string{
 	"mirror alter": "mirror", "mirror status": "mirror", "mirror pause": "mirror", "mirror resume": "mirror", "mirror verify": "mirror",
 	"mirror cutover": "mirror", "mirror failover": "mirror", "mirror delete": "mirror",
 	"schema show": "subject", "schema diff": "subject", "schema delete": "subject", "schema level": "subject or level", "schema mode": "subject or mode",
-	"profile set": "profile", "profile show": "profile", "profile use": "profile", "profile remove": "profile",
+	"profile set": "profile", "profile show": "profile", "profile use": "profile", "profile remove": "profile", "login": "profile", "logout": "profile",
 }
 
 // complete returns the words that may take the place of the last word.

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/security/sso"
 )
 
 // profileStore is the directory that has the user's profiles. Each is a file of Kafka's client
@@ -37,6 +39,11 @@ func openProfiles() (profileStore, error) {
 // file returns the path of a profile.
 func (s profileStore) file(name string) string {
 	return filepath.Join(s.dir, "profiles", name+profileSuffix)
+}
+
+// loginFile returns where 'kraftgo login' keeps the tokens of a profile.
+func (s profileStore) loginFile(name string) sso.File {
+	return sso.File(filepath.Join(s.dir, "logins", name+".token"))
 }
 
 // defaultFile returns the path of the file that contains the name of the default profile.
@@ -113,6 +120,9 @@ func (s profileStore) remove(name string) (wasDefault bool, err error) {
 	if err := os.Remove(s.file(name)); errors.Is(err, fs.ErrNotExist) {
 		return false, fmt.Errorf("profile %s %w; 'kraftgo profile list' shows those that do", name, errNoProfile)
 	} else if err != nil {
+		return false, err
+	}
+	if err := s.loginFile(name).Remove(); err != nil {
 		return false, err
 	}
 	if name != chosen {

@@ -162,7 +162,7 @@ var allowedImports = map[string]string{
 	"cluster/operate/subjects":      "wire cluster/schemas/schema",
 	"cluster/schemas/compatibility": "cluster/schemas/avro cluster/schemas/jsonschema cluster/schemas/protobuf cluster/schemas/schema",
 	"cluster/schemas/schema":        "",
-	"cluster/security/clientlogin":  "storage/bucket/awskeys cluster/security/sasl cluster/security/tlskeys cluster/operate/subjects",
+	"cluster/security/clientlogin":  "storage/bucket/awskeys cluster/security/sasl cluster/security/sso cluster/security/tlskeys cluster/operate/subjects",
 	"cluster/security/escape":       "",
 	"cluster/security/protection": `wire storage/vfs metadata metadata/config metadata/control metadata/feed cluster/admin
 		cluster/api cluster/auth cluster/datadir cluster/internal/peers/calls cluster/internal/peers/gossip
@@ -195,7 +195,7 @@ var allowedImports = map[string]string{
 		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
 		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
 		cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/schema
-		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/tlskeys storage/bucket cluster/operate/backupstatus`,
+		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/sso cluster/security/tlskeys storage/bucket cluster/operate/backupstatus`,
 	"cmd/release": "metadata cluster/admin/dashboards cluster/buildinfo",
 	"cmd/tidy":    "",
 	"cmd/wiregen": "",

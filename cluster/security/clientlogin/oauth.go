@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -29,6 +28,7 @@ type tokenSource struct {
 	endpoint    *url.URL
 	credentials clientcredentials.Config
 	extensions  map[string]string // for the brokers (KIP-342)
+	properties  map[string]string // of the client, if the endpoint is a file
 	http        *http.Client
 	now         func() time.Time
 
@@ -60,6 +60,7 @@ func newTokenSource(properties, login map[string]string) (*tokenSource, error) {
 		return nil, err
 	}
 	if endpoint.Scheme == "file" {
+		s.properties = properties
 		return s, nil
 	}
 	if s.credentials.ClientID == "" || s.credentials.ClientSecret == "" {
@@ -131,8 +132,7 @@ func (s *tokenSource) auth(ctx context.Context) (oauth.Auth, error) {
 
 func (s *tokenSource) currentToken(ctx context.Context) (string, error) {
 	if s.endpoint.Scheme == "file" {
-		b, err := os.ReadFile(s.endpoint.Path)
-		return strings.TrimSpace(string(b)), err
+		return readTokenFile(ctx, s.endpoint.Path, s.properties)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

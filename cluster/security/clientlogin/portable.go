@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -141,7 +140,7 @@ func encodeLogin(portable, properties map[string]string) (notes []string, err er
 	case sasl.OAuthBearer:
 		if endpoint, _ := url.Parse(properties[endpointProperty]); endpoint.Scheme == "file" { // Options has checked the URL
 			delete(kept, "clientSecret")
-			notes, err = encodeToken(portable, endpoint.Path)
+			notes, err = encodeToken(portable, properties, endpoint.Path)
 		} else {
 			err = encodeIssuer(portable, kept, properties, login, endpoint.Scheme == "https")
 		}
@@ -181,9 +180,8 @@ func encodeIssuer(portable, kept, properties, login map[string]string, usesTLS b
 }
 
 // encodeToken adds the token in a file to portable.
-func encodeToken(portable map[string]string, file string) (notes []string, err error) {
-	text, err := os.ReadFile(file)
-	token := strings.TrimSpace(string(text))
+func encodeToken(portable, properties map[string]string, file string) (notes []string, err error) {
+	token, err := readTokenFile(context.Background(), file, properties)
 	if err == nil && token == "" {
 		err = errors.New(file + " is empty")
 	}

@@ -2,9 +2,11 @@
 // token, which is the person's Kafka login. Brokers check it; this package only reads when it expires.
 //
 //	browser:  Provider.AuthURL -> the person logs in -> Provider.Exchange   (authorization code with PKCE)
+//	terminal: Provider.LogInDevice, while the person logs in elsewhere      (device flow, RFC 8628)
 //	then:     Provider.Renew before each use, and Provider.Revoke at the end
 //
-// A Provider is safe for concurrent use, and has no goroutine or connection between calls.
+// A Provider is safe for concurrent use, and has no goroutine or connection between calls. A [File] keeps
+// a login for several commands.
 //
 // # What if
 //

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/security/sso/ssotest"
+)
+
+func TestLoginByTheDeviceFlow(t *testing.T) {
+	useConfigDir(t)
+	provider := ssotest.Start(t)
+	_, address := startNodeWithACLs(t, provider.BrokerSettings())
+	must(t, "", "topic", "create", "orders")
+	must(t, "", "acl", "grant", "Group:staff", "describe", "topic", "orders")
+	must(t, "", "profile", "set", "prod", "-b", address)
+	store, err := openProfiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := func(line string, code int, texts ...string) string {
+		t.Helper()
+		output := (&queue{T: t}).want(line, code, texts...)
+		for _, secret := range provider.Secrets() {
+			if strings.Contains(output, secret) {
+				t.Errorf("%s prints a token: %s", line, output)
+			}
+		}
+		return output
+	}
+	file := store.loginFile("prod")
+	makeRenewalDue := func() {
+		t.Helper()
+		login, err := file.Read()
+		if login.Tokens.RenewAt = time.Now(); err != nil || file.Write(t.Context(), login) != nil {
+			t.Fatal("could not change the login:", err)
+		}
+	}
+
+	provider.Behave(ssotest.Behavior{Groups: []string{"staff"}, Response: map[string]any{"user_code": "WDJB" + hostileName}, AccessClaims: map[string]any{"preferred_username": hostileName}})
+	checkStaysText(t, "login", want("login prod --no-tls --client-id commands --parameter resource=urn:kafka --issuer "+provider.URL, 0, provider.URL+"/activate", "code WDJB", "profile prod is logged in as "))
+	want("topic list --profile prod", 0, "orders")
+	want("profile show prod", 0, "OAUTHBEARER")
+	files, _ := filepath.Glob(string(file) + "*")
+	for _, name := range files {
+		if info, err := os.Stat(name); err != nil || info.Mode() != 0o600 {
+			t.Errorf("%s has the mode %v (%v), want 0600", name, info.Mode(), err)
+		}
+	}
+
+	provider.Behave(ssotest.Behavior{})
+	makeRenewalDue()
+	if output := want("topic list --profile prod", 0); strings.Contains(output, "orders") {
+		t.Errorf("a user who has left the group still sees its topic: %s", output)
+	}
+	provider.Behave(ssotest.Behavior{Refusal: "invalid_grant"})
+	makeRenewalDue()
+	want("topic list --profile prod", 2, "invalid_grant", "run 'kraftgo login prod'")
+
+	provider.Behave(ssotest.Behavior{AccessClaims: map[string]any{"aud": "other"}})
+	must(t, "", "profile", "use", "prod")
+	want("login", 2, "the provider has logged you in, but the login is refused at "+address)
+	want("logout", 0, "profile prod is logged out")
+	if token, err := os.ReadFile(string(file)); err != nil || len(token) > 0 || provider.OpenGrants() > 0 {
+		t.Errorf("after the logout, the file has %d bytes (%v) and the provider %d grants; want none", len(token), err, provider.OpenGrants())
+	}
+	want("topic list --profile prod", 2, "run 'kraftgo login prod'")
+	must(t, "", "profile", "remove", "prod")
+	if left, _ := filepath.Glob(string(file) + "*"); len(left) > 0 || len(files) == 0 {
+		t.Errorf("of the files %q, the removed profile leaves %q; want none", files, left)
+	}
+}
+
+func TestWrongLoginsNameTheNextStep(t *testing.T) {
+	useConfigDir(t)
+	fails(t, 1, "kraftgo profile set NAME", "login")
+	fails(t, 1, "profile prod does not exist", "login", "prod")
+	must(t, "", "profile", "set", "prod", "-b", "127.0.0.1:1")
+	fails(t, 1, "--issuer URL and --client-id ID", "login", "prod")
+	fails(t, 1, "want https", "login", "prod", "--client-id", "c", "--issuer", "ftp://127.0.0.1")
+	fails(t, 1, "has no login", "logout", "prod")
+	must(t, "", "profile", "set", "prod", "--command-config", writeFile(t, "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.username=u\nsasl.password=p\n"))
+	fails(t, 1, "it has another login", "login", "prod")
+}
