@@ -36,6 +36,7 @@ const consumeHelp = `Example:
   kraftgo consume orders --from -10m --until end --format '%D %p:%o %k=%v\n'
   kraftgo consume orders --until end --key 4711 --partitioner murmur2
   kraftgo consume orders --until end --value '/"status": *"(failed|late)"/'
+  kraftgo consume orders --until end --where 'status = FAILED and data.amount > 100'
   kraftgo consume orders --decode
   kraftgo consume orders --registry http://127.0.0.1:8081
 
@@ -59,6 +60,11 @@ the text, and a value must contain it. /EXPRESSION/ is a regular expression. Wit
 partition to which clients with this HASH send the key. HASH is
 ` + records.PartitionerNames + `.
 
+--where prints only the records whose value is JSON with certain fields. A condition is PATH present, PATH absent, or
+PATH, one of = != < <= > >= contains, and a value. Join conditions with "and". A PATH is like data.items[0].price, and [*]
+stands for any item. A name or value with blanks or signs needs double quotes. Records with a schema need --decode or
+--registry. 'kraftgo manual console' has the details, under "Filters by field".
+
 With --registry or --decode, keys and values that Confluent's serializers wrote are decoded to JSON: Avro, Protobuf and
 JSON Schema. The filters and --format get that text. What cannot be decoded is printed as it is.
 
@@ -80,6 +86,7 @@ func consumeCommand() *cli.Command {
 			&cli.StringFlag{Name: "key", Usage: "only records with this key: `TEXT` or /EXPRESSION/"},
 			&cli.StringFlag{Name: "value", Usage: "only records whose value contains `TEXT`, or matches /EXPRESSION/"},
 			repeatedFlag("header", "only records with the header `NAME=TEXT` or NAME=/EXPRESSION/"),
+			repeatedFlag("where", "only records whose value has fields that meet `CONDITIONS`, such as 'status = FAILED'"),
 			&cli.StringFlag{Name: "partitioner", Usage: "read only the partition of --key, by `HASH`: murmur2, crc32 or fnv1a"},
 			&cli.StringFlag{Name: "format", Value: "raw", Usage: "`FORMAT`: raw, json or a text with %k %v and more"},
 			&cli.StringFlag{Name: "registry", Usage: "decode records with the schemas of the schema registry at `URL`"},

@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -24,6 +25,9 @@ func readFilter(c *cli.Context) (f records.Filter, err error) {
 			return f, err
 		}
 	}
+	if f.Where, err = readWhere(c); err != nil {
+		return f, err
+	}
 	pairs, err := readPairs(c, "header")
 	for _, h := range pairs {
 		value, patternErr := records.ParsePattern("header", h.value, false)
@@ -31,6 +35,27 @@ func readFilter(c *cli.Context) (f records.Filter, err error) {
 		f.Headers = append(f.Headers, records.HeaderPattern{Name: h.key, Value: value})
 	}
 	return f, err
+}
+
+// readWhere returns the conditions of all flags --where.
+func readWhere(c *cli.Context) (all fields.Filter, _ error) {
+	if !c.IsSet("where") { // 'topic copy' does not have the flag
+		return nil, nil
+	}
+	for _, text := range repeatedValues(c, "where") {
+		f, err := fields.Parse(text)
+		if err != nil {
+			return nil, fmt.Errorf("--where: %w", err)
+		}
+		if len(f) == 0 {
+			return nil, errors.New("--where is empty: want a condition such as 'status = FAILED'")
+		}
+		all = append(all, f...)
+	}
+	if len(all) > fields.MaxConditions {
+		return nil, fmt.Errorf("--where: all together may have %d conditions; leave some out", fields.MaxConditions)
+	}
+	return all, nil
 }
 
 // readKeyToFind checks --partitioner, and returns the key whose partition is to be read. It returns

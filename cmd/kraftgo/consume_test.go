@@ -37,6 +37,12 @@ func TestSearch(t *testing.T) {
 	if got := must(t, "", "consume", "t", "--last", "3", "--format", `%D %v\n`); !strings.Contains(got, time.UnixMilli(1_000_297).Format("2006-01-02T15:04:05.000Z07:00")+` {"number": 297}`) || strings.Count(got, "\n") != 3 {
 		t.Errorf("the last records are\n%s\nwant those with the numbers 297 to 299", got)
 	}
+	find("298 299 ", "--until", "end", "--where", "number > 297")
+	find("37 ", "--until", "end", "--where", "number >= 8 and other absent", "--where", "number<67", "--key", "k7")
+	find("8 9 ", "--last", "2", "--where", "number < 10")
+	fails(t, 1, "--where: at the end: want a value", "consume", "t", "--where", "number >")
+	fails(t, 1, "--where is empty", "consume", "t", "--where", " ")
+	fails(t, 1, "--where does not go with --share", "consume", "t", "--where", "a = 1", "--share", "g")
 	find("", "--last", "5", "--key", "none")
 	fails(t, 1, "want a number from 1", "consume", "t", "--last", "0")
 	fails(t, 1, "--partitioner needs --key", "consume", "t", "--partitioner", "crc32")

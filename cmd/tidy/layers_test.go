@@ -153,8 +153,9 @@ var allowedImports = map[string]string{
 		cluster/security/escape`,
 	"cluster/operate/loadtest": "metadata/plural",
 	"cluster/operate/records": `metadata/plural cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf
-		cluster/schemas/schema cluster/security/escape`,
-	"cluster/operate/syntax": "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
+		cluster/schemas/schema cluster/security/escape cluster/operate/records/fields`,
+	"cluster/operate/records/fields": "",
+	"cluster/operate/syntax":         "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":               "cluster/schemas/protobuf",
@@ -194,7 +195,7 @@ var allowedImports = map[string]string{
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
 		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
 		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
-		cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/schema
+		cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/schema cluster/operate/records/fields
 		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/sso cluster/security/tlskeys storage/bucket cluster/operate/backupstatus`,
 	"cmd/release": "metadata cluster/admin/dashboards cluster/buildinfo",
 	"cmd/tidy":    "",

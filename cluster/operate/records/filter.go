@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 )
 
 // Filter says which records 'kraftgo consume' prints. If the filter is empty, the command
@@ -16,6 +18,7 @@ import (
 type Filter struct {
 	Key, Value *Pattern // nil: any
 	Headers    []HeaderPattern
+	Where      fields.Filter // for the fields of the value
 }
 
 // HeaderPattern says which header a record must have: one with this name, whose value matches the
@@ -88,7 +91,9 @@ func (p *Pattern) matches(ctx context.Context, b []byte) bool {
 }
 
 // IsEmpty reports whether all records match.
-func (f *Filter) IsEmpty() bool { return f.Key == nil && f.Value == nil && len(f.Headers) == 0 }
+func (f *Filter) IsEmpty() bool {
+	return f.Key == nil && f.Value == nil && len(f.Headers) == 0 && len(f.Where) == 0
+}
 
 // Matches reports whether a record matches all patterns.
 func (f *Filter) Matches(r *kgo.Record) bool { return f.MatchesWithin(context.Background(), r) }
@@ -107,5 +112,5 @@ func (f *Filter) MatchesWithin(ctx context.Context, r *kgo.Record) bool {
 			return false
 		}
 	}
-	return true
+	return f.Where.Matches(r.Value)
 }
