@@ -23,9 +23,8 @@ type browse struct {
 	scanner
 	lanes      []*lane
 	isBackward bool
-	matches    func(*kgo.Record) (recordSchemas, bool) // may decode the record
+	match      func(*kgo.Record) *recordRow // nil: the record is no match. It may decode the record
 	isSearch   bool
-	wanted     []byte // see newRecordRow
 }
 
 type lane struct {
@@ -45,17 +44,14 @@ type lane struct {
 func (b *browse) addLane(partition, leader int32, low, high int64) {
 	l := &lane{span: span{partition: partition, leader: leader, limit: 32 << 10}, low: low, high: max(low, high)}
 	l.visit = func(r *kgo.Record) bool {
-		size := len(r.Key) + len(r.Value)
-		names, isMatch := b.matches(r)
-		if !isMatch {
+		row := b.match(r)
+		if row == nil {
 			return true
 		}
 		if len(l.hits) == l.keep {
 			l.hits, l.hasDropped = l.hits[1:], true
 		}
-		row := newRecordRow(r, size, b.wanted)
-		row.schemas = names
-		l.hits = append(l.hits, row)
+		l.hits = append(l.hits, *row)
 		return b.isBackward || len(l.hits) < l.keep
 	}
 	b.lanes = append(b.lanes, l)

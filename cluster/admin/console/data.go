@@ -78,7 +78,7 @@ type node struct {
 
 func newDataView(data []byte, size int, isDecoded bool) *dataView {
 	v := &dataView{}
-	if first := bytes.TrimLeft(data[:min(len(data), 100)], " \t\r\n"); len(data) <= maxTreeBytes && len(first) > 0 && (first[0] == '{' || first[0] == '[') && utf8.Valid(data) && json.Valid(data) {
+	if len(data) <= maxTreeBytes && beginsLikeJSON(data) && utf8.Valid(data) && json.Valid(data) {
 		t := &treeReader{Decoder: json.NewDecoder(bytes.NewReader(data))}
 		t.UseNumber()
 		v.Kind, v.Tree = "JSON", t.read(0)

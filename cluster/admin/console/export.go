@@ -96,7 +96,11 @@ func (v *visit) planExport(ctx context.Context, topic string) (e export, err err
 }
 
 func (v *visit) exportCommand(e export) string {
-	return v.command("consume", []string{e.topic.Topic}, append(slices.Clone(e.flags), "--until end --format json")...)
+	flags := slices.Clone(e.flags)
+	if e.until == nil {
+		flags = append(flags, "--until end")
+	}
+	return v.command("consume", []string{e.topic.Topic}, append(flags, "--format json")...)
 }
 
 func (v *visit) exportForm(ctx context.Context, topic string) (*content, error) {
@@ -146,17 +150,23 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 	d, release := v.takeDecoder(e.topic.Topic)
 	defer release()
 	decodes := v.console.configured != nil || v.param("decode") != ""
+	// A filter by field cannot match data that is not decoded.
+	searchDecodes := decodes && !e.filter.IsEmpty() || len(e.filter.Where) > 0
 	visit := func(r *kgo.Record) bool {
 		key, value := r.Key, r.Value
-		if decodes && (format == commaSeparated || !e.filter.IsEmpty()) {
+		if searchDecodes {
 			d.decode(ctx, r)
 		}
-		switch err = cmp.Or(err, ctx.Err()); {
-		case err != nil || !e.filter.MatchesWithin(ctx, r):
-		case format == commaSeparated:
+		if err = cmp.Or(err, ctx.Err()); err != nil || !e.filter.MatchesWithin(ctx, r) {
+			return err == nil
+		}
+		switch r.Key, r.Value = key, value; format {
+		case commaSeparated:
+			if decodes {
+				d.decode(ctx, r)
+			}
 			_, err = out.WriteString(csvRow(r))
 		default:
-			r.Key, r.Value = key, value
 			line := jsonRecord(r)
 			line.Topic, line.Offset, line.Timestamp = r.Topic, &r.Offset, records.JSONValue(itoa(r.Timestamp.UnixMilli()))
 			err = lines.Encode(line)

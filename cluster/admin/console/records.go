@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -35,7 +36,13 @@ type recordList struct {
 	Pages    []link
 	Search   string // the URL of a search's next step
 	Tail     string // that of a tail's
+	Columns  []link // the fields in place of the value, each with the URL that hides it
+	Views    []link // to other columns
+	shown    string // the columns that the next step must keep; "": it may choose them
 }
+
+// ValueSpan returns how many columns the value of a row without cells takes.
+func (l *recordList) ValueSpan() int { return len(l.Columns) + 1 }
 
 type recordRow struct {
 	Partition              int32
@@ -44,6 +51,9 @@ type recordRow struct {
 	Key, Value             snippet
 	KeySchema, ValueSchema link
 	Headers                int
+	Cells                  []snippet // for recordList.Columns; nil: the row shows Value
+	head                   []byte    // see fieldColumns.fill
+	isHeadCut              bool
 	schemas                recordSchemas
 	millis                 int64
 }
@@ -65,6 +75,7 @@ func recordURL(page, topic string, partition int32, offset int64, more ...string
 // recordQuery says which records of a topic a URL asks for.
 type recordQuery struct {
 	from        *operate.Position // nil: the newest first
+	until       *operate.Position // the first record that is left out; nil: the end
 	partitions  []int32           // nil: all
 	filter      records.Filter
 	isCommitted bool
@@ -72,7 +83,7 @@ type recordQuery struct {
 }
 
 // queryParams are the parameters of a recordQuery.
-var queryParams = []string{"from", "partition", "key", "value", "header", "committed"}
+var queryParams = []string{"from", "until", "partition", "key", "value", "header", "where", "committed"}
 
 func (v *visit) recordQuery() (q recordQuery, err error) {
 	if q.partitions, q.flags, err = parsePartition(v.param("partition")); err != nil {
@@ -84,6 +95,19 @@ func (v *visit) recordQuery() (q recordQuery, err error) {
 			return q, err
 		}
 		q.from, q.flags = &from, append(q.flags, flag("from", word))
+	}
+	if text := strings.TrimSpace(v.param("until")); text != "" {
+		until, word, err := parseReadPosition(text)
+		if err != nil {
+			return q, fmt.Errorf("until: %w", err)
+		}
+		q.until, q.flags = &until, append(q.flags, flag("until", word))
+	}
+	if q.filter.Where, err = fields.Parse(v.param("where")); err != nil {
+		return q, fmt.Errorf("where: %w", err)
+	}
+	if len(q.filter.Where) > 0 {
+		q.flags = append(q.flags, flag("where", v.param("where")))
 	}
 	if q.isCommitted = v.param("committed") != ""; q.isCommitted {
 		q.flags = append(q.flags, "--isolation read_committed")
@@ -167,27 +191,39 @@ func (s *session) ranges(ctx context.Context, t kadm.TopicDetail, q recordQuery)
 	}
 	topics := kadm.TopicDetails{t.Topic: t}
 	starts, ends, notes := s.bounds(ctx, topics, q.isCommitted)
-	var atTime offsets
-	if q.from != nil && q.from.Kind == operate.AtTime {
-		atTime, _ = s.listOffsets(ctx, topics, max(q.from.Value, 0), q.isCommitted) // has the same notes
+	// locate returns the offsets of a position, which may be outside of the log.
+	locate := func(p *operate.Position, otherwise offsets) offsets {
+		switch {
+		case p == nil:
+			return otherwise
+		case p.Kind == operate.AtStart:
+			return starts
+		case p.Kind == operate.AtEnd:
+			return ends
+		case p.Kind == operate.AtTime:
+			found, _ := s.listOffsets(ctx, topics, max(p.Value, 0), q.isCommitted) // has the same notes
+			for at, offset := range found {
+				if offset < 0 {
+					found[at] = ends[at]
+				}
+			}
+			return found
+		}
+		found := offsets{}
+		for at := range ends {
+			found[at] = p.Value
+		}
+		return found
 	}
+	froms, untils := locate(q.from, starts), locate(q.until, ends)
 	var missing []int32
 	for _, p := range t.Partitions.Sorted() {
 		start, hasStart := starts.of(t.Topic, p.Partition)
-		end, ok := ends.of(t.Topic, p.Partition)
-		from := start
-		switch {
-		case q.from == nil || !ok:
-		case q.from.Kind == operate.AtOffset:
-			from = q.from.Value
-		case q.from.Kind == operate.AtEnd:
-			from = end
-		case q.from.Kind == operate.AtTime:
-			if from, ok = atTime.of(t.Topic, p.Partition); from < 0 {
-				from = end
-			}
-		}
-		if ok && hasStart {
+		end, hasEnd := ends.of(t.Topic, p.Partition)
+		from, hasFrom := froms.of(t.Topic, p.Partition)
+		until, hasUntil := untils.of(t.Topic, p.Partition)
+		if hasStart && hasEnd && hasFrom && hasUntil {
+			end = min(max(until, start), end)
 			out = append(out, logRange{p, min(max(from, start), end), end, start})
 		} else {
 			missing = append(missing, p.Partition)
@@ -202,11 +238,11 @@ func (s *session) ranges(ctx context.Context, t kadm.TopicDetail, q recordQuery)
 func recordsPage(v *visit) {
 	p, topic := v.newTopicPage("Records")
 	path := "/topics/" + topic
-	var query []string
+	query := []string{"columns", v.param("columns")}
 	for _, name := range queryParams {
 		query = append(query, name, v.param(name))
 	}
-	live := link{Text: "Live tail", URL: withParams(path+"/records", append(slices.Clone(query), "from", "", "live", "1")...)}
+	live := link{Text: "Live tail", URL: withParams(path+"/records", append(slices.Clone(query), "from", "", "until", "", "live", "1")...)}
 	if v.param("live") != "" {
 		live = link{Text: "Stop the tail", URL: withParams(path+"/records", query...), Style: "current"}
 	}
@@ -215,9 +251,12 @@ func recordsPage(v *visit) {
 		p.Actions = slices.Insert(p.Actions, 1, link{Text: "Export", URL: withParams(path+"/export", query...)})
 	}
 	f := &form{Action: path + "/records", IsQuery: true, Button: "Show", Fields: []field{
-		{Name: "from", Label: "From", Example: "newest", Hint: "From takes " + positionHint + " A search tells upper from lower case, unless it is like /(?i)text/."}, {Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
+		{Name: "where", Label: "Where", Example: "status = FAILED and data.amount > 100", Hint: "Where takes a field with =, !=, <, <=, >, >=, contains, present or absent."},
+		{Name: "from", Label: "From", Example: "newest", Hint: "From and Until take " + positionHint + " A search tells upper from lower case, unless it is like /(?i)text/."},
+		{Name: "until", Label: "Until", Example: "end"}, {Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 		{Name: "key", Label: "Key is", Example: "text or /regex/"}, {Name: "value", Label: "Value contains", Example: "text or /regex/"},
-		{Name: "header", Label: "Header", Example: "name=text"}, {Name: "committed", Label: "Committed only", Kind: "checkbox"},
+		{Name: "header", Label: "Header", Example: "name=text"}, {Name: "columns", Label: "Columns", Example: "id, data.status"},
+		{Name: "committed", Label: "Committed only", Kind: "checkbox"},
 	}}
 	for i := range f.Fields {
 		f.Fields[i].Value = v.param(f.Fields[i].Name)
@@ -248,7 +287,11 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	if err != nil {
 		return nil, err
 	}
-	b := &browse{scanner: scanner{session: v.session, topic: t, isCommitted: q.isCommitted}, isBackward: q.from == nil, isSearch: !q.filter.IsEmpty(), wanted: []byte(v.param("value"))}
+	columns, err := v.fieldColumns(len(ranges))
+	if err != nil {
+		return nil, err
+	}
+	b := &browse{scanner: scanner{session: v.session, topic: t, isCommitted: q.isCommitted}, isBackward: q.from == nil, isSearch: !q.filter.IsEmpty()}
 	turn, budget := v.console.reads, pageBudget
 	if b.isSearch {
 		turn, budget = v.console.searches, searchBudget
@@ -259,12 +302,21 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	defer turn.release()
 	d, release := v.takeDecoder(topic)
 	defer release()
-	b.matches = func(r *kgo.Record) (recordSchemas, bool) {
+	wanted := []byte(v.param("value"))
+	b.match = func(r *kgo.Record) *recordRow {
 		if ctx.Err() != nil { // an expression may take long for a large batch
-			return recordSchemas{}, false
+			return nil
 		}
+		size := len(r.Key) + len(r.Value)
 		names := d.decode(ctx, r)
-		return names, q.filter.MatchesWithin(ctx, r)
+		if !q.filter.MatchesWithin(ctx, r) {
+			columns.passOver(r.Value)
+			return nil
+		}
+		row := newRecordRow(r, size, wanted)
+		row.schemas = names
+		columns.fill(&row, r.Value)
+		return &row
 	}
 	var total int64
 	for _, r := range ranges {
@@ -292,7 +344,9 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 		rows[i].Time, rows[i].URL = formatTime(rows[i].millis), recordURL("record", topic, rows[i].Partition, rows[i].Offset)
 	}
 	v.labelRows(ctx, d, rows)
+	columns.finish(rows)
 	list := &recordList{Rows: rows, Empty: "There are no records here."}
+	v.describeColumns(list, columns, b.isSearch)
 	if v.param("live") != "" && b.isBackward {
 		for i, l := range b.lanes {
 			if l.err == nil {
@@ -311,7 +365,7 @@ func (v *visit) describeTail(list *recordList, b *browse, ends cursor) {
 	if left := b.left(); left > 0 && v.param("after") != "" {
 		list.Status = "Live; " + counted(left, "record") + " of the last second " + plural.Pick(left, "was", "were") + " passed over"
 	}
-	list.Tail = changeParams(v.r.URL, "after", v.encodeCursor(ends))
+	list.Tail = changeParams(v.r.URL, "after", v.encodeCursor(ends), "shown", list.shown)
 }
 
 func (v *visit) describePage(list *recordList, b *browse, position cursor, total int64) {
@@ -325,11 +379,11 @@ func (v *visit) describePage(list *recordList, b *browse, position cursor, total
 		list.Status, first.Text, more.Text = "Oldest first", "First", "Newer"
 	}
 	if v.param("cursor") != "" {
-		first.URL = changeParams(v.r.URL, "cursor", "")
+		first.URL = changeParams(v.r.URL, "cursor", "", "shown", "")
 	}
 	left := b.left()
 	if left > 0 {
-		more.URL = changeParams(v.r.URL, "cursor", v.encodeCursor(position))
+		more.URL = changeParams(v.r.URL, "cursor", v.encodeCursor(position), "shown", list.shown)
 	}
 	if b.isSearch {
 		list.Status = fmt.Sprintf("Searched %s of %s", formatCount(total-left), counted(total, "record"))

@@ -126,7 +126,9 @@
     if (next === null) return null;
     list.dataset[kind] = next.dataset[kind];
     const rows = findAll(next, "tbody tr");
-    for (const selector of [".status", ".pages", ".empty"]) find(list, selector)?.replaceWith(find(next, selector) ?? "");
+    // The first step with rows chooses the columns.
+    const replaced = [".status", ".pages", ".empty", ...(find(list, "tbody tr") ? [] : ["thead", ".views"])];
+    for (const selector of replaced) find(list, selector)?.replaceWith(find(next, selector) ?? "");
     find(list, ".empty")?.toggleAttribute("hidden", rows.length + findAll(list, "tbody tr").length > 0);
     return rows;
   }

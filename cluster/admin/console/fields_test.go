@@ -1,0 +1,99 @@
+package console_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+)
+
+// cloudEvent returns the event about order number n. Every hundredth order has failed.
+func cloudEvent(n int, at time.Time) []byte {
+	return fmt.Appendf(nil, `{"specversion":"1.0","type":"com.example.shop.order.updated","source":"/shop/checkout","id":"%08x-7c1e-4b6a-9d3f-%012x","time":%q,`+
+		`"datacontenttype":"application/json","data":{"orderId":"order-%d","status":%q,"amount":%d.5,"customer":{"id":%d,"country":"DE"},"items":[{"sku":"A-%d","quantity":2}]}}`,
+		uint32(n)*2654435761, n, at.UTC().Format(time.RFC3339), n, orderStatus(n), n%200, n%9000, n%900)
+}
+
+func orderStatus(n int) string {
+	if n%100 == 7 {
+		return "FAILED"
+	}
+	return []string{"PAID", "SHIPPED"}[n%2]
+}
+
+func columnsOf(r response) string {
+	return strings.Join(r.find(`<th scope="col" class="field"><span>([^<]*)`), " ")
+}
+
+func TestRecordsAreFilteredAndShownByField(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 1, 1)
+	begin := time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC)
+	var records []*kgo.Record
+	for n := range 300 {
+		at := begin.Add(time.Duration(n) * time.Minute)
+		records = append(records, &kgo.Record{Topic: "t", Timestamp: at, Value: cloudEvent(n, at)})
+	}
+	w.produce(records...)
+	const path = "/topics/t/records"
+	for _, c := range [][]string{
+		{"0:207 0:107 0:7", "where", "data.status = FAILED"},
+		{"0:107", "where", "data.status = FAILED and data.amount > 100"},
+		{"0:107 0:7", "where", "data.status = FAILED", "until", "2026-01-01 13:27"},
+		{"0:60 0:61", "from", "2026-01-01 11:00", "until", "2026-01-01T12:02+01:00"},
+		{"0:1 0:0", "until", "2"},
+		{"0:299", "from", "299", "until", "2030-01-01"},
+		{"", "from", "9", "until", "5"},
+	} {
+		query := withQuery("", c[1:]...)
+		if got := strings.Join(u.pageThrough(path+query), " "); got != c[0] {
+			t.Errorf("%q finds %q, want %q", c[1:], got, c[0])
+		}
+		if got := strings.Count(u.do("/topics/t/export"+query+"&format=JSON+Lines", nil).body, "\n"); got != len(strings.Fields(c[0])) {
+			t.Errorf("the export of %q has %d lines, want the records %q", c[1:], got, c[0])
+		}
+	}
+	u.see(withQuery("/topics/t/export", "where", "a = 1", "until", "7"), `--until offset:7 --where "a = 1" --format json`)
+
+	page := u.see(path, "order-299 SHIPPED 99.5")
+	if got, want := columnsOf(page), "id time data.orderId data.status data.amount data.customer.id data.items"; got != want {
+		t.Errorf("the columns are %q, want %q", got, want)
+	}
+	if got := columnsOf(u.see(page.find(`href="([^"]*)" aria-label="Hide the column time"`)[0])); !strings.HasPrefix(got, "id data.orderId data.status") {
+		t.Errorf("after time was hidden, the columns are %q", got)
+	}
+	u.click(u.click(page, "Whole values", `{"specversion"`), "Fields that differ", "order-299 SHIPPED")
+	u.see(withQuery(path, "columns", "data.items[0].sku, nothing, source"), "A-299 - /shop/checkout")
+	if next := u.see(path + "?live=1").find(`data-tail="([^"]*)"`)[0]; columnsOf(u.see(next)) != columnsOf(page) {
+		t.Errorf("the next step of a tail, %s, has other columns than the first", next)
+	}
+	for want, query := range map[string][]string{
+		"where: at the end: want a value": {"where", "a ="}, "columns: at character 3": {"columns", "a b"}, "until: the place": {"until", "soon"},
+		"shows at most 16": {"columns", strings.Repeat("a,", 16) + "a"}, "may have 4096": {"where", strings.Repeat("a", 5000)},
+	} {
+		u.see(withQuery(path, query...), want)
+	}
+
+	w.createTopic("odd", 1, 1)
+	for _, suffix := range []string{"1", "2"} {
+		value, _ := json.Marshal(map[string]string{hostile: hostile + suffix, "same": ""}) // they are strings
+		w.produce(&kgo.Record{Topic: "odd", Value: value})
+	}
+	u.see("/topics/odd/records", "onerror=alert(1)", hostile+"2")
+	u.see(withQuery("/topics/odd/records", "where", hostile, "columns", hostile), "where: at character 1")
+
+	w.createTopic("avro", 1, 1)
+	id := w.register("avro-value", subjects.Schema{Text: orderSchema(cityField)}).ID
+	w.produce(&kgo.Record{Topic: "avro", Value: framed(id, "\x08Oslo")}, &kgo.Record{Topic: "avro", Value: framed(id, "\x08Rome")})
+	if got := u.pageThrough("/topics/avro/records?where=city%3DOslo"); !slices.Equal(got, []string{"0:0"}) {
+		t.Errorf("among decoded records, the filter finds %v, want the first", got)
+	}
+	u.lack(u.see("/topics/avro/export?where=city%3DOslo&format=JSON+Lines", `"offset":0`), `"offset":1`, "city")
+}
