@@ -136,6 +136,9 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	}
 	admin.headers = nil
 	admin.want("/topics/copied", "Mirror old keeps this topic as a read-only copy")
+	const opened = "/topics/orders/record?partition=2&offset=39&list="
+	admin.want(opened, "key119")
+	viewer.lack(viewer.want(opened, "kraftgo acl grant viewer read topic orders"), "key119")
 	viewer.want("/topics/orders/records", "kraftgo acl grant viewer read topic orders")
 	viewer.wantText(viewer.do("/change/create-topic", values("name", "fresh")), http.StatusUnprocessableEntity, "kraftgo acl grant viewer create,describe topic fresh")
 	viewer.want("/backup", "kraftgo acl grant viewer describe,describe-configs cluster")

@@ -2,12 +2,14 @@ package console
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
@@ -17,6 +19,7 @@ const (
 	maxShownBinary = 4 << 10
 	maxTreeBytes   = 1 << 20
 	maxTreeNodes   = 3000
+	maxActiveNodes = 500 // that have a link, and can be copied
 	maxTreeDepth   = 24
 	maxTreeString  = 2000
 )
@@ -58,13 +61,17 @@ func newSnippet(data []byte, limit int) snippet {
 	return s
 }
 
-// dataView is a key or value as a tree, as text, or as a hex dump.
+// dataView is a key or value as a tree, as text, and as a hex dump. The first of these that it has is shown at first.
 type dataView struct {
-	Kind   string
-	Tree   *node
-	Text   string
-	IsCut  bool
-	Schema link // with which it was decoded
+	Kind      string
+	Tree      *node
+	Text, Hex string
+	Source    string // the exact text in base64, for the script to copy from; "": it is too long, or no text
+	IsCut     bool   // in the view that is shown at first
+	IsTextCut bool
+	IsHexCut  bool
+	Schema    link   // with which it was decoded
+	Link      string // the URL of its record, for the script to copy; may be empty
 }
 
 // node is a value of JSON. Unlike a map, the tree keeps the order of fields, repeated ones, and the digits of numbers.
@@ -74,37 +81,44 @@ type node struct {
 	Type     string // string, number, word, or "" for an object or array
 	Children []*node
 	IsOpen   bool
+	Path     string // "": the script offers nothing for it
+	Range    string // "BEGIN,END" in dataView.Source; "": Text has all of it
+	URL      string // of the records that have the same field; may be empty
 }
 
-func newDataView(data []byte, size int, isDecoded bool) *dataView {
-	v := &dataView{}
+// newDataView shows data, which is the same as stored unless it was decoded. The parameter filterURL may be nil.
+func newDataView(data, stored []byte, filterURL func(fields.Condition) string) *dataView {
+	if data == nil {
+		return &dataView{Kind: "null"}
+	}
+	v := &dataView{Kind: "Binary", Hex: hex.Dump(stored[:min(len(stored), maxShownBinary)]), IsHexCut: len(stored) > maxShownBinary}
+	v.IsCut = v.IsHexCut
+	if shown := cutText(data, maxShownText); isText(shown) {
+		v.Kind, v.Text, v.IsTextCut = "Text", escape.Text(string(shown)), len(shown) < len(data)
+		if v.IsCut = v.IsTextCut; !v.IsCut {
+			v.Source = base64.StdEncoding.EncodeToString(data)
+		}
+	}
 	if len(data) <= maxTreeBytes && beginsLikeJSON(data) && utf8.Valid(data) && json.Valid(data) {
-		t := &treeReader{Decoder: json.NewDecoder(bytes.NewReader(data))}
+		t := &treeReader{Decoder: json.NewDecoder(bytes.NewReader(data)), text: data, filterURL: filterURL}
 		t.UseNumber()
-		v.Kind, v.Tree = "JSON", t.read(0)
+		v.Kind, v.Tree = "JSON", t.read(nil)
 		v.IsCut = t.isCut
 	}
-	switch shown := cutText(data, maxShownText); {
-	case data == nil:
-		return &dataView{Kind: "null"}
-	case v.Tree != nil:
-	case isText(shown):
-		v.Kind, v.Text, v.IsCut = "Text", escape.Text(string(shown)), len(shown) < len(data)
-	default:
-		v.Kind, v.Text, v.IsCut = "Binary", hex.Dump(data[:min(len(data), maxShownBinary)]), len(data) > maxShownBinary
-	}
-	if isDecoded {
+	if !bytes.Equal(data, stored) {
 		v.Kind = "Decoded with the registry's schema"
 	}
-	v.Kind += ", " + formatBytes(float64(size))
+	v.Kind += ", " + formatBytes(float64(len(stored)))
 	return v
 }
 
 // treeReader reads valid JSON, so its decoder returns no error.
 type treeReader struct {
 	*json.Decoder
-	nodes int
-	isCut bool
+	text      []byte
+	filterURL func(fields.Condition) string
+	nodes     int
+	isCut     bool
 }
 
 func (t *treeReader) quote(s string) string {
@@ -120,7 +134,29 @@ func (t *treeReader) quote(s string) string {
 	return text
 }
 
-func (t *treeReader) read(depth int) *node {
+// read returns the next value, which is at a path.
+func (t *treeReader) read(path fields.Path) *node {
+	begin, hasActions := int(t.InputOffset()), t.nodes < maxActiveNodes
+	n := t.readValue(path)
+	if !hasActions {
+		return n
+	}
+	if n.Path = escape.JSON(path.String()); len(n.Path) > maxPathBytes {
+		n.Path = ""
+		return n
+	}
+	end := int(t.InputOffset())
+	value := bytes.TrimLeft(t.text[begin:end], " \t\r\n:,")
+	if n.Type == "" || len(value) > maxTreeString {
+		n.Range = fmt.Sprint(end-len(value), ",", end)
+	}
+	if t.filterURL != nil && n.Children == nil {
+		n.URL = t.filterURL(fields.Like(path, value))
+	}
+	return n
+}
+
+func (t *treeReader) readValue(path fields.Path) *node {
 	t.nodes++
 	token, _ := t.Token()
 	switch token := token.(type) {
@@ -129,26 +165,28 @@ func (t *treeReader) read(depth int) *node {
 	case json.Number:
 		return &node{Text: newSnippet([]byte(token), maxTreeString).Text, Type: "number"}
 	case json.Delim:
-		return t.readChildren(token == '{', depth)
+		return t.readChildren(token == '{', path)
 	case nil:
 		return &node{Text: "null", Type: "word"}
 	}
 	return &node{Text: fmt.Sprint(token), Type: "word"}
 }
 
-func (t *treeReader) readChildren(isObject bool, depth int) *node {
-	n, size := &node{IsOpen: depth < 4}, 0
+func (t *treeReader) readChildren(isObject bool, path fields.Path) *node {
+	n, size := &node{IsOpen: len(path) < 4}, 0
 	for ; t.More(); size++ {
 		var name json.Token
+		step := fields.Index(size)
 		if isObject {
 			name, _ = t.Token()
+			step = fields.Name(string(cutText([]byte(name.(string)), 2*maxPathBytes))) // a longer path is not used
 		}
-		if depth >= maxTreeDepth || t.nodes >= maxTreeNodes {
+		if len(path) >= maxTreeDepth || t.nodes >= maxTreeNodes {
 			t.isCut = true
 			_ = t.Decode(new(json.RawMessage))
 			continue
 		}
-		child := t.read(depth + 1)
+		child := t.read(append(path, step))
 		if n.Children = append(n.Children, child); isObject {
 			child.Name = t.quote(name.(string))
 		}

@@ -87,6 +87,11 @@ func TestRecordsAreFilteredAndShownByField(t *testing.T) {
 		w.produce(&kgo.Record{Topic: "odd", Value: value})
 	}
 	u.see("/topics/odd/records", "onerror=alert(1)", hostile+"2")
+	opened := u.see(withQuery("/topics/odd/record", "partition", "0", "offset", "1", "list", values("from", "start", "where", "same present", "cursor", "AAU").Encode()), "Tree Raw Hex")
+	filter := opened.find(`<div data-path="[^"]*"><a href="([^"]*)"`)[0]
+	if got := u.pageThrough(filter); !slices.Equal(got, []string{"0:1"}) || !strings.Contains(filter, "?from=start&where=same+present+and+") {
+		t.Errorf("the link of a field, %s, finds %v; want the list's query with a further condition, and the second record", filter, got)
+	}
 	u.see(withQuery("/topics/odd/records", "where", hostile, "columns", hostile), "where: at character 1")
 
 	w.createTopic("avro", 1, 1)

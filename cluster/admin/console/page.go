@@ -62,6 +62,7 @@ type content struct {
 	Charts    []chart
 	Table     *table
 	Records   *recordList
+	Opened    *openedRecord
 	Data      *dataView
 	Code      []codeView
 	Traces    []trace

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 )
 
 func TestListsAreFilteredSortedAndPagedByTheURL(t *testing.T) {
@@ -136,7 +137,7 @@ func FuzzInput(f *testing.F) {
 			t.Errorf("the cell %s has a formula", cell)
 		}
 		newSnippet([]byte(text), 4)
-		if v := newDataView([]byte(text), len(text), false); v.Tree != nil && !json.Valid([]byte(text)) {
+		if v := newDataView([]byte(text), []byte(text), fields.Condition.String); v.Tree != nil && !json.Valid([]byte(text)) {
 			t.Error("a tree of something that is no JSON")
 		}
 	})

@@ -73,6 +73,10 @@ func recordPage(v *visit) {
 		{Text: "Records from here", URL: withParams("/topics/"+topic+"/records", "partition", place[1], "from", "offset:"+place[3])},
 		{Text: "Send again", URL: changeURL("send-again", append(place, "topic", topic)...)},
 	}
+	if v.r.URL.Query().Has("list") {
+		v.showOpenedRecord(p, topic, place)
+		return
+	}
 	ids, titles := []string{"place", "key", "value", "headers"}, []string{"", "Key", "Value", "Headers"}
 	describe := func(ctx context.Context, r *kgo.Record) ([4]*content, error) { return v.describeRecord(ctx, r), nil }
 	if v.param("header") != "" {
@@ -100,9 +104,10 @@ func recordPage(v *visit) {
 // describeRecord returns the contents for a record's place, key, value and headers.
 func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
 	d := v.newDecoder(r.Topic) // one that was used before does not remember why it lacks a schema
-	keyBytes, valueBytes := len(r.Key), len(r.Value)
+	storedKey, storedValue := r.Key, r.Value
 	names := d.decode(ctx, r)
-	key, value := newDataView(r.Key, keyBytes, names.key.isSet()), newDataView(r.Value, valueBytes, names.value.isSet())
+	key, value := newDataView(r.Key, storedKey, nil), newDataView(r.Value, storedValue, v.filterLinks(r.Topic))
+	value.Link = recordURL("record", r.Topic, r.Partition, r.Offset)
 	labels := v.labelSchemas(ctx, d, []schemaName{names.key, names.value})
 	key.Schema, value.Schema = labels[names.key].link(false), labels[names.value].link(false)
 	headers := newTable("It has none.", "Name", "Value", "")
@@ -114,7 +119,7 @@ func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
 	return [4]*content{
 		{Notes: v.decodingNotes(cmp.Or(d.failure, d.doubt)), Facts: []fact{
 			{Label: "Partition", Value: itoa(r.Partition)}, {Label: "Offset", Value: itoa(r.Offset)},
-			{Label: "Size", Value: formatBytes(float64(keyBytes + valueBytes))}, {Label: "Time (UTC)", Value: formatTime(r.Timestamp.UnixMilli()), Tone: "mono"},
+			{Label: "Size", Value: formatBytes(float64(len(storedKey) + len(storedValue)))}, {Label: "Time (UTC)", Value: formatTime(r.Timestamp.UnixMilli()), Tone: "mono"},
 		}},
 		{Data: key}, {Data: value}, {Table: headers},
 	}
@@ -134,7 +139,7 @@ func (v *visit) describeHeader(_ context.Context, r *kgo.Record) ([4]*content, e
 	h, err := v.chosenHeader(r)
 	return [4]*content{
 		{Facts: []fact{{Label: "Partition", Value: itoa(r.Partition)}, {Label: "Offset", Value: itoa(r.Offset)}}},
-		{Data: newDataView([]byte(h.Key), len(h.Key), false)}, {Data: newDataView(h.Value, len(h.Value), false)},
+		{Data: newDataView([]byte(h.Key), []byte(h.Key), nil)}, {Data: newDataView(h.Value, h.Value, nil)},
 	}, err
 }
 

@@ -38,6 +38,8 @@ type recordList struct {
 	Tail     string // that of a tail's
 	Columns  []link // the fields in place of the value, each with the URL that hides it
 	Views    []link // to other columns
+	Query    string // of the list, for the rows that the script opens
+	Paths    string // of Columns, as the parameter columns takes them
 	shown    string // the columns that the next step must keep; "": it may choose them
 }
 
@@ -238,10 +240,7 @@ func (s *session) ranges(ctx context.Context, t kadm.TopicDetail, q recordQuery)
 func recordsPage(v *visit) {
 	p, topic := v.newTopicPage("Records")
 	path := "/topics/" + topic
-	query := []string{"columns", v.param("columns")}
-	for _, name := range queryParams {
-		query = append(query, name, v.param(name))
-	}
+	query := listParams(v.r.URL.Query())
 	live := link{Text: "Live tail", URL: withParams(path+"/records", append(slices.Clone(query), "from", "", "until", "", "live", "1")...)}
 	if v.param("live") != "" {
 		live = link{Text: "Stop the tail", URL: withParams(path+"/records", query...), Style: "current"}
@@ -347,6 +346,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	columns.finish(rows)
 	list := &recordList{Rows: rows, Empty: "There are no records here."}
 	v.describeColumns(list, columns, b.isSearch)
+	v.describeOpening(list, columns)
 	if v.param("live") != "" && b.isBackward {
 		for i, l := range b.lanes {
 			if l.err == nil {

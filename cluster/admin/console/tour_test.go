@@ -196,8 +196,16 @@ func (b *browser) browseRecords() {
 	if b.want("key110", "key119"); b.rows() != 10 {
 		b.Errorf("the search finds %d records, want 10", b.rows())
 	}
-	b.follow("td a", "key112")
+	b.eval(`[...document.querySelectorAll("td")].find(e => e.innerText == "key112").click()`)
 	b.want("{ 1 field }", `"n": 112`)
+	b.follow(".opened .tree a", "112")
+	if b.want("key112", "Searched 121 of 121 records"); b.rows() != 1 {
+		b.Errorf("the filter of a field leaves %d records, want 1", b.rows())
+	}
+	b.open("/topics/orders/records?partition=0&from=40")
+	b.want("key" + hostile)
+	b.eval(`document.querySelector("td a").click()`)
+	b.want("name"+hostile, "header"+hostile)
 	b.open("/topics/orders/record?partition=0&offset=40")
 	b.want("key"+hostile, "value"+hostile, "name"+hostile, "header"+hostile)
 	b.open("/topics/orders/records")

@@ -139,7 +139,7 @@
     const rows = find(list, "tbody");
     if (stop === null || rows === null) return;
     stop.addEventListener("click", () => (stop.hidden = true));
-    for (stop.hidden = false; !stop.hidden && list.dataset.search && rows.children.length < searchRows; ) {
+    for (stop.hidden = false; !stop.hidden && list.dataset.search && findAll(rows, "tr:not(.opened)").length < searchRows; ) {
       const found = await step(list, "search");
       if (found === null) break;
       rows.append(...found);
@@ -152,7 +152,7 @@
   async function tail(list) {
     for (;;) {
       await pause(tailMillis);
-      const isHeld = isInUse(list);
+      const isHeld = isInUse(list) || find(list, ".opened") !== null;
       showHeld(isHeld);
       if (document.hidden || isHeld) continue;
       const found = await step(list, "tail");
@@ -164,6 +164,122 @@
       find(list, "tbody")?.prepend(...found);
       for (const row of findAll(list, "tbody tr").slice(tailRows)) row.remove();
     }
+  }
+
+  const rowLinks = ".records tr:not(.opened) > td:first-child > a";
+
+  /** Shows the record of a row below it, or hides it again. @param {HTMLAnchorElement} link */
+  async function toggleRow(link) {
+    const row = link.closest("tr");
+    if (row === null) return;
+    const isOpen = link.ariaExpanded === "true";
+    link.ariaExpanded = String(!isOpen);
+    if (isOpen) {
+      row.nextElementSibling?.remove();
+      return;
+    }
+    const opened = document.createElement("tr");
+    const cell = opened.insertCell();
+    opened.className = "opened";
+    cell.colSpan = findAll(document, ".records th").length;
+    cell.append("Loading");
+    row.after(opened);
+    const url = new URL(link.href);
+    url.searchParams.set("list", find(document, ".records")?.dataset.query ?? "");
+    const page = await load(url.href);
+    cell.replaceChildren((page && find(page, "#opened > .body")) ?? "The record could not be loaded. Close the row, and open it again.");
+  }
+
+  /** Returns the link of the row that has an element, or whose open record has it. @param {Element} element */
+  function linkOfRow(element) {
+    const row = element.closest(".opened")?.previousElementSibling ?? element.closest(".records tbody tr");
+    return row?.querySelector("a") ?? null;
+  }
+
+  /** @type {HTMLElement | null} the value in a tree that has the buttons */
+  let activeField = null;
+
+  /** Moves the buttons of a tree to the value under the pointer or with the focus. @param {Event} event */
+  function offerTools(event) {
+    const field = event.target instanceof Element ? event.target.closest("[data-path]") : null;
+    const viewer = field?.closest(".viewer");
+    const tools = viewer && find(viewer, ".tools");
+    if (!(field instanceof HTMLElement) || !tools || field === activeField) return;
+    for (const other of findAll(document, ".tools")) other.hidden = other !== tools;
+    activeField = field;
+    // A summary is a button itself, and cannot contain others.
+    if (field.matches("summary")) field.parentElement?.before(tools);
+    else field.append(tools);
+    find(tools, "[data-take=field]")?.toggleAttribute("hidden", "range" in field.dataset && !viewer.matches("[data-source]"));
+    find(tools, "[data-column]")?.toggleAttribute("hidden", !field.matches(".halves > :first-child *") || field.dataset.path === ".");
+  }
+
+  /** Returns the text that a button of a key or value copies. @param {HTMLElement} button */
+  function textToCopy(button) {
+    const { take, link = "" } = button.dataset;
+    if (take === "link") return location.origin + link.replace(/\/s\/[A-Z2-7]{26,}\//, "/"); // the session's path stays private
+    if (take === "path") return activeField?.dataset.path ?? "";
+    const source = Uint8Array.from(atob(button.closest(".viewer")?.getAttribute("data-source") ?? ""), (c) => c.charCodeAt(0));
+    const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+    if (take === "all" || activeField === null) return decoder.decode(source);
+    const range = activeField.dataset.range?.split(",").map(Number);
+    const text = range ? decoder.decode(source.subarray(range[0], range[1])) : (find(activeField, "[class^=json-]")?.textContent ?? "");
+    return text.startsWith('"') ? String(JSON.parse(text)) : text; // a number keeps all its digits
+  }
+
+  /** @param {HTMLElement} button */
+  async function copy(button) {
+    const text = textToCopy(button);
+    let isCopied = true;
+    try {
+      await navigator.clipboard.writeText(text);
+    } catch {
+      // Without TLS, pages from other machines have only this older way.
+      const fill = (/** @type {ClipboardEvent} */ event) => {
+        event.clipboardData?.setData("text/plain", text);
+        event.preventDefault();
+      };
+      document.addEventListener("copy", fill);
+      isCopied = document.execCommand("copy");
+      document.removeEventListener("copy", fill);
+    }
+    const label = (button.dataset.label ??= button.textContent ?? "");
+    button.textContent = isCopied ? "Copied" : "The browser refuses";
+    await pause(1200);
+    button.textContent = label;
+  }
+
+  function addColumn() {
+    const url = new URL(location.href);
+    url.searchParams.set("columns", [find(document, ".records thead")?.dataset.paths, activeField?.dataset.path].filter(Boolean).join(", "));
+    url.searchParams.delete("shown");
+    location.assign(url);
+  }
+
+  /** Moves the focus to the next row or field that is visible. @param {Element} from @param {1 | -1} direction */
+  function moveFocus(from, direction) {
+    const stops = findAll(document, `${rowLinks}, .tree summary, .tree div[data-path] > :first-child`).filter((e) => e.checkVisibility());
+    const side = direction > 0 ? Node.DOCUMENT_POSITION_FOLLOWING : Node.DOCUMENT_POSITION_PRECEDING;
+    stops.filter((e) => from.compareDocumentPosition(e) & side).at(direction > 0 ? 0 : -1)?.focus();
+  }
+
+  /** Handles a key on a page of records, and reports whether it has a meaning there. @param {string} key @param {Element} target */
+  function onRecordKey(key, target) {
+    const isAtStop = target.matches(`${rowLinks}, .tree *`);
+    const row = linkOfRow(target);
+    if (find(document, ".records, .tree") === null) return false;
+    if (key === "j" || (key === "ArrowDown" && isAtStop)) moveFocus(target, 1);
+    else if (key === "k" || (key === "ArrowUp" && isAtStop)) moveFocus(target, -1);
+    else if (key === "w") find(document, ".query input[name=where]")?.focus();
+    else if ((key === "c" || key === "p") && target.closest("[data-path]")) {
+      activeField = null; // the pointer may have taken the buttons elsewhere
+      target.dispatchEvent(new Event("focusin", { bubbles: true }));
+      find(document, `.tools:not([hidden]) [data-take=${key === "c" ? "field" : "path"}]:not([hidden])`)?.click();
+    } else if (key === "Escape" && row?.ariaExpanded === "true") {
+      row.focus();
+      void toggleRow(row);
+    } else return false;
+    return true;
   }
 
   /** Shows the value of a chart under the pointer. @param {PointerEvent} event */
@@ -193,9 +309,15 @@
       getSelection()?.selectAllChildren(target.previousElementSibling);
       await navigator.clipboard?.writeText(target.previousElementSibling.textContent ?? "");
       target.textContent = navigator.clipboard ? "Copied" : "Selected";
-    } else if (getSelection()?.isCollapsed && !target.closest("a")) {
-      const row = target.closest(".records tbody tr");
-      if (row) find(row, "a")?.click();
+    } else if (target.matches("[data-take]")) {
+      await copy(target);
+    } else if (target.matches("[data-column]")) {
+      addColumn();
+    } else if (target.closest(rowLinks) || (getSelection()?.isCollapsed && !target.closest("a, .opened"))) {
+      const link = linkOfRow(target);
+      if (link === null || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return; // the browser opens the record's page
+      event.preventDefault();
+      await toggleRow(link);
     }
   }
 
@@ -232,10 +354,15 @@
   /** @param {KeyboardEvent} event */
   function onKey(event) {
     const filter = find(document, ".filter input[type=search], .query input[name=value]");
-    if (event.key === "/" && filter && !(event.target instanceof Element && event.target.matches("input, textarea, select"))) {
+    const target = event.target instanceof Element ? event.target : document.body;
+    const isTyping = target.matches("input:not([type=radio]), textarea, select");
+    if (event.key === "/" && filter && !isTyping) {
       event.preventDefault();
       filter.focus();
+    } else if (!isTyping && !event.ctrlKey && !event.metaKey && !event.altKey && onRecordKey(event.key, target)) {
+      event.preventDefault();
     } else if (event.key === "Escape" && find(document, "#held:not([hidden])")) {
+      for (const link of findAll(document, ".records [aria-expanded=true]")) if (link instanceof HTMLAnchorElement) void toggleRow(link);
       find(document, ":focus")?.blur();
       getSelection()?.removeAllRanges();
       showHeld(false);
@@ -246,11 +373,13 @@
   document.addEventListener("click", onClick);
   document.addEventListener("input", onInput);
   document.addEventListener("keydown", onKey);
+  document.addEventListener("focusin", offerTools);
+  document.addEventListener("pointerover", offerTools);
   document.addEventListener("pointermove", showReading);
   document.addEventListener("pointerout", showReading);
   // A second click on a change's button would report that its plan is used.
   document.addEventListener("submit", (event) => {
-    if (event.target instanceof HTMLElement && event.target.matches(".filter")) event.preventDefault(); // onInput has done it
+    if (event.target instanceof HTMLElement && event.target.matches(".filter, .switch")) event.preventDefault(); // onInput has done it
     const action = event.target instanceof HTMLFormElement ? event.target.getAttribute("action") : null;
     if (action?.endsWith("/apply")) event.submitter?.setAttribute("disabled", "");
     if (action?.endsWith("/logout")) localStorage.removeItem(baseKey);
