@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -81,15 +80,9 @@ func (p encodedPart) load(c *cli.Context, registry *subjects.Client, topic strin
 		return nil, registryError(err, "read subject %s", subject)
 	}
 	doing := fmt.Sprintf("encode with version %d of subject %s", v.Number, escape.Name(subject))
-	if hasWriteRules(v.RuleSet) && !c.Bool("force") {
+	if records.HasWriteRules(v.RuleSet) && !c.Bool("force") {
 		return nil, refuse("%s: it has rules, which this command does not run, so a field that they encrypt would be sent in clear; --force sends the records nevertheless", doing)
 	}
 	encoding, err := records.NewEncoding(c.Context, registry, v, c.String(p.message))
 	return encoding, registryError(err, "%s", doing)
-}
-
-// hasWriteRules reports whether a rule set has rules that serializers run. Only deserializers run those of migrations.
-func hasWriteRules(ruleSet json.RawMessage) bool {
-	var rules struct{ DomainRules, EncodingRules []json.RawMessage }
-	return len(ruleSet) > 0 && (json.Unmarshal(ruleSet, &rules) != nil || len(rules.DomainRules)+len(rules.EncodingRules) > 0)
 }

@@ -139,6 +139,14 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	const opened = "/topics/orders/record?partition=2&offset=39&list="
 	admin.want(opened, "key119")
 	viewer.lack(viewer.want(opened, "kraftgo acl grant viewer read topic orders"), "key119")
+	const edit = "/change/produce?topic=orders&partition=2&offset=39"
+	if r := admin.do(edit, nil); !strings.Contains(r.body, "key119") {
+		t.Errorf("the form to edit a record lacks its key: %s", r.text())
+	}
+	w.addUser("writer", "produce topic orders")
+	writer := w.logIn("writer", userPassword)
+	writer.lack(writer.want(edit, "kraftgo acl grant writer read topic orders"), "key119")
+	writer.lack(writer.wantText(writer.do(edit, values("keep", "1")), http.StatusUnprocessableEntity, "read topic orders"), "key119")
 	viewer.want("/topics/orders/records", "kraftgo acl grant viewer read topic orders")
 	viewer.wantText(viewer.do("/change/create-topic", values("name", "fresh")), http.StatusUnprocessableEntity, "kraftgo acl grant viewer create,describe topic fresh")
 	viewer.want("/backup", "kraftgo acl grant viewer describe,describe-configs cluster")

@@ -61,14 +61,16 @@ func (n schemaName) isSet() bool { return n != schemaName{} }
 
 type recordSchemas struct{ key, value schemaName }
 
-func (s *session) newDecoder(topic string) *decoder {
+// newDecoder returns a decoder. See [schemas.Options] for unionBranches.
+func (s *session) newDecoder(topic string, unionBranches bool) *decoder {
 	d := &decoder{topic: topic, isOwn: s.console.configured == nil, began: time.Now(), labels: map[schemaName]schemaLabel{}}
-	o := s.console.opts.Registry
-	if d.isOwn {
-		o = &schemas.Options{Transport: d.watching(s.ownRegistry), Timeout: schemaTimeout, MaxTextBytes: maxDecodedText}
+	o := schemas.Options{Transport: d.watching(s.ownRegistry), Timeout: schemaTimeout, MaxTextBytes: maxDecodedText}
+	if !d.isOwn {
+		o = *s.console.opts.Registry
 	}
-	d.keys, _ = schemas.NewDecoder(*o) // New has checked the options
-	d.values, _ = schemas.NewDecoder(*o)
+	o.UnionBranches = unionBranches
+	d.keys, _ = schemas.NewDecoder(o) // New has checked the options
+	d.values, _ = schemas.NewDecoder(o)
 	return d
 }
 
@@ -77,7 +79,7 @@ func (s *session) newDecoder(topic string) *decoder {
 func (s *session) takeDecoder(topic string) (_ *decoder, release func()) {
 	d, ok := s.decoders.Get().(*decoder)
 	if !ok || d.topic != topic || time.Since(d.began) > maxDecoderAge {
-		d = s.newDecoder(topic)
+		d = s.newDecoder(topic, false)
 	}
 	d.failure, d.doubt = nil, nil
 	return d, func() { s.decoders.Put(d) }
@@ -107,24 +109,19 @@ func (d *decoder) watching(inner subjects.Transport) subjects.Transport {
 
 // decode replaces the key and the value of a record, and returns the schemas of those that it has replaced.
 func (d *decoder) decode(ctx context.Context, r *kgo.Record) recordSchemas {
-	return recordSchemas{
-		d.decodePart(ctx, d.keys, r, &r.Key, "-key", schemas.KeySchemaHeader),
-		d.decodePart(ctx, d.values, r, &r.Value, "-value", schemas.ValueSchemaHeader),
-	}
+	return recordSchemas{d.decodePart(ctx, r, keyPart), d.decodePart(ctx, r, valuePart)}
 }
 
-func (d *decoder) decodePart(ctx context.Context, with *schemas.Decoder, r *kgo.Record, data *[]byte, suffix, header string) (name schemaName) {
-	part := schemas.Part{Data: *data}
-	for _, h := range r.Headers {
-		if h.Key == header {
-			part.SchemaHeader = h.Value
-		}
+func (d *decoder) decodePart(ctx context.Context, r *kgo.Record, p recordPart) (name schemaName) {
+	data, part, with := p.of(r), p.withSchemaHeader(r), d.values
+	if p.name == keyPart.name {
+		with = d.keys
 	}
 	if *data == nil || part.SchemaHeader == nil && (len(*data) < 5 || (*data)[0] > 1) {
 		return name
 	}
 	isTooLarge := len(*data) > maxDecodedBytes
-	if part.Subject = r.Topic + suffix; isTooLarge {
+	if part.Subject = r.Topic + "-" + p.name; isTooLarge {
 		part.Data = part.Data[:32] // enough to learn whether it has a schema
 	}
 	text, err := with.DecodePart(ctx, part)

@@ -95,8 +95,11 @@ type field struct {
 	Name, Label, Hint, Value, Example string
 	Kind                              string // "" for text, or hidden, password, number, checkbox, textarea, document (a large textarea)
 	Options                           []string
-	Complete                          string // for the attribute autocomplete
+	Choices                           []choice // in place of Options, if their values are not their texts
+	Complete                          string   // for the attribute autocomplete
 }
+
+type choice struct{ Value, Text string }
 
 func fixed(c *content) func(context.Context) (*content, error) {
 	return func(context.Context) (*content, error) { return c, nil }

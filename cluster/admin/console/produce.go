@@ -18,46 +18,17 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
-func produceFields(context.Context, *visit) ([]field, error) {
-	return []field{
-		{Name: "key", Label: "Key", Example: "none"}, {Name: "value", Label: "Value", Kind: "textarea", Hint: "Text in UTF-8. It is sent as it is, without a schema."},
-		{Name: "null", Label: "No value: a tombstone, which deletes the key in a compacted topic", Kind: "checkbox"},
-		{Name: "headers", Label: "Headers", Kind: "textarea", Hint: "One NAME=VALUE on each line."}, {Name: "partition", Label: "Partition", Kind: "number", Example: "by the key"},
-	}, nil
-}
-
-func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error) {
-	// Browsers send each line break of a text area as CR LF.
-	r := &kgo.Record{Topic: v.param("topic"), Partition: records.AnyPartition, Value: []byte(strings.ReplaceAll(form.Get("value"), "\r\n", "\n"))}
-	if key := form.Get("key"); key != "" {
-		r.Key = []byte(key)
-	}
-	if form.Get("null") != "" {
-		if len(r.Value) > 0 {
-			return nil, errors.New("a tombstone has no value: clear one of the two")
-		}
-		r.Value = nil
-	}
-	headers, err := parsePairs("headers", form.Get("headers"))
-	for _, h := range headers {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
-	}
-	partitions, _, partitionErr := parsePartition(form.Get("partition"))
-	if err = cmp.Or(err, partitionErr); err != nil {
-		return nil, err
-	}
-	if partitions != nil {
-		r.Partition = partitions[0]
-	}
-	c, err := v.writeChange(ctx, r)
-	if err == nil {
-		c.apply = func(ctx context.Context) error { return v.write(ctx, c, r) }
-	}
-	return c, err
-}
-
 // maxCommandBytes is the size of the largest record that a command has in its text.
 const maxCommandBytes = 8 << 10
+
+// recordBytes estimates the size of a record as text.
+func recordBytes(r *kgo.Record) int {
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value) + 20
+	}
+	return size
+}
 
 // writeChange returns the change for a record, without its function apply.
 func (v *visit) writeChange(ctx context.Context, r *kgo.Record) (*change, error) {
@@ -81,11 +52,7 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record) (*change, error)
 	if r.Value == nil {
 		c.confirm = r.Topic
 	}
-	size := len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
-		size += len(h.Key) + len(h.Value) + 20
-	}
-	if size > maxCommandBytes {
+	if c.notes = v.schemaWarnings(ctx, r); recordBytes(r) > maxCommandBytes {
 		c.Command = v.command("produce", []string{r.Topic}, "--input json --file record.json")
 		return c, nil
 	}

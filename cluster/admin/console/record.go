@@ -71,6 +71,7 @@ func recordPage(v *visit) {
 	place := []string{"partition", v.param("partition"), "offset", v.param("offset")}
 	p.Actions = []link{
 		{Text: "Records from here", URL: withParams("/topics/"+topic+"/records", "partition", place[1], "from", "offset:"+place[3])},
+		{Text: "Edit and send again", URL: changeURL("produce", append(place, "topic", topic)...)},
 		{Text: "Send again", URL: changeURL("send-again", append(place, "topic", topic)...)},
 	}
 	if v.r.URL.Query().Has("list") {
@@ -103,7 +104,7 @@ func recordPage(v *visit) {
 
 // describeRecord returns the contents for a record's place, key, value and headers.
 func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
-	d := v.newDecoder(r.Topic) // one that was used before does not remember why it lacks a schema
+	d := v.newDecoder(r.Topic, false) // one that was used before does not remember why it lacks a schema
 	storedKey, storedValue := r.Key, r.Value
 	names := d.decode(ctx, r)
 	key, value := newDataView(r.Key, storedKey, nil), newDataView(r.Value, storedValue, v.filterLinks(r.Topic))

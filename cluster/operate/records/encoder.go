@@ -114,3 +114,48 @@ func (e *Encoding) encodeKey(text []byte) ([]byte, error) {
 	}
 	return nil, err
 }
+
+// Encode returns the bytes for the text of one key or value.
+func (e *Encoding) Encode(text []byte, isKey bool) ([]byte, error) {
+	encode := e.encode
+	if isKey {
+		encode = e.encodeKey
+	}
+	data, err := encode(text)
+	if err != nil {
+		return nil, fmt.Errorf("it does not fit version %d of subject %s: %w", e.version.Number, e.version.Subject, err)
+	}
+	return data, nil
+}
+
+// Skeleton returns a text for a user to fill in, or nil. See [schema.Schema].
+func (e *Encoding) Skeleton() []byte { return e.parsed.Skeleton(e.message) }
+
+// UseMessageOf chooses the Protobuf message that a key or value with this schema has. Otherwise it does nothing.
+func (e *Encoding) UseMessageOf(part schemas.Part) {
+	if file, ok := e.parsed.(*protobuf.Schema); ok {
+		if path, _, ok := protobuf.CutMessagePath(Payload(part)); ok {
+			e.message = file.MessageName(path)
+		}
+	}
+}
+
+// Payload returns what follows the id or GUID of a part's schema, or nil if it names no schema.
+func Payload(part schemas.Part) []byte {
+	prefixBytes := 5
+	if id, guid := part.SchemaID(); guid != "" {
+		prefixBytes = 17
+	} else if id == 0 {
+		return nil
+	}
+	if id, guid := (schemas.Part{Data: part.SchemaHeader}).SchemaID(); id != 0 || guid != "" {
+		return slices.Concat(part.SchemaHeader[prefixBytes:], part.Data)
+	}
+	return part.Data[prefixBytes:]
+}
+
+// HasWriteRules reports whether a rule set has rules that serializers run. Only deserializers run those of migrations.
+func HasWriteRules(ruleSet json.RawMessage) bool {
+	var rules struct{ DomainRules, EncodingRules []json.RawMessage }
+	return len(ruleSet) > 0 && (json.Unmarshal(ruleSet, &rules) != nil || len(rules.DomainRules)+len(rules.EncodingRules) > 0)
+}

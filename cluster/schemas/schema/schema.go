@@ -27,6 +27,9 @@ const (
 	MaxReferences = 500
 	// MaxDepth limits how deep the brackets of a text, and the values of a record, are nested.
 	MaxDepth = 200
+	// MaxSkeletonBytes and MaxSkeletonDepth limit the result of [Schema.Skeleton].
+	MaxSkeletonBytes = 32 << 10
+	MaxSkeletonDepth = 24
 )
 
 // ErrTooLarge is wrapped by the error for a schema that is past a limit.
@@ -69,6 +72,9 @@ type Schema interface {
 	// Encode turns one JSON text, as package schemas prints it, into a value of the schema. messageName chooses a
 	// Protobuf message; "": the first one.
 	Encode(messageName string, text []byte) (message []int, data []byte, err error)
+	// Skeleton returns a JSON text for Encode with an empty or default value in each field, for a user to fill in.
+	// It need not be valid. It is nil if it would have more than MaxSkeletonBytes.
+	Skeleton(messageName string) []byte
 	// MemoryBytes estimates how much memory the parsed schema holds.
 	MemoryBytes() int
 }

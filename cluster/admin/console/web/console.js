@@ -271,6 +271,7 @@
     if (key === "j" || (key === "ArrowDown" && isAtStop)) moveFocus(target, 1);
     else if (key === "k" || (key === "ArrowUp" && isAtStop)) moveFocus(target, -1);
     else if (key === "w") find(document, ".query input[name=where]")?.focus();
+    else if (key === "e") find(row === null ? document : (row.closest("tr")?.nextElementSibling ?? row), `:is(.opened, .top) a[href*="/change/produce?offset="]`)?.click();
     else if ((key === "c" || key === "p") && target.closest("[data-path]")) {
       activeField = null; // the pointer may have taken the buttons elsewhere
       target.dispatchEvent(new Event("focusin", { bubbles: true }));
@@ -359,6 +360,8 @@
     if (event.key === "/" && filter && !isTyping) {
       event.preventDefault();
       filter.focus();
+    } else if (event.key === "Enter" && (event.ctrlKey || event.metaKey) && !event.repeat && !target.matches("a")) {
+      find(document, "#change .fields button")?.click();
     } else if (!isTyping && !event.ctrlKey && !event.metaKey && !event.altKey && onRecordKey(event.key, target)) {
       event.preventDefault();
     } else if (event.key === "Escape" && find(document, "#held:not([hidden])")) {
@@ -393,7 +396,8 @@
     placeLateParts(document);
     if (/[?&]done=/.test(location.search)) history.replaceState(null, "", location.href.replace(/done=\w+&?/, "").replace(/[?&]$/, ""));
     // A button gets no focus: a link of another site may have led here, and the next key would press it.
-    find(document, "#change .fields :is(input:not([type=hidden]), textarea), .alone input")?.focus({ preventScroll: true });
+    const first = find(document, "#change .document") ?? find(document, "#change .fields :is(input:not([type=hidden]), textarea), .alone input");
+    first?.focus({ preventScroll: true });
     const list = find(document, ".records");
     if (list?.dataset.search) void search(list);
     if (list?.dataset.tail) void tail(list);

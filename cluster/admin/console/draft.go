@@ -1,0 +1,185 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/schemas"
+	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
+)
+
+// maxEditedBytes limits the texts of a record in its form together. A browser may send three bytes for each.
+const maxEditedBytes = 256 << 10
+
+// draft is what the form for a record has at first: a record to edit, or the skeletons of the topic's schemas.
+// The plan makes the draft again, and compares the form with it.
+type draft struct {
+	original   *kgo.Record // nil: the record is new
+	key, value draftPart
+	headers    string             // the lines of those that are text
+	others     []kgo.RecordHeader // those that lines cannot hold
+}
+
+type draftPart struct {
+	recordPart
+	encodings []encoding // the first is chosen
+	text      string
+	example   string
+	stored    []byte // in the original
+	isLossy   bool   // encoding the text does not give the stored bytes
+}
+
+// newDraft returns the draft for the URL. It edits a record if that has an offset.
+func (v *visit) newDraft(ctx context.Context) (*draft, error) {
+	if !v.console.reads.take(ctx) { // a large schema takes as much memory as a large record
+		return nil, errBusy
+	}
+	defer v.console.reads.release()
+	d, topic := &draft{key: draftPart{recordPart: keyPart}, value: draftPart{recordPart: valuePart}}, v.param("topic")
+	tooLarge := errors.New("the record is too large to edit: the form takes 256 KiB of text. Download its value, or use 'kraftgo consume' and 'kraftgo produce'")
+	if v.param("offset") != "" {
+		var err error
+		if d.original, err = v.readRecord(ctx, topic); err != nil {
+			return nil, v.withGrants(readGrant, nil, err)
+		}
+		if len(d.original.Key)+len(d.original.Value) > maxEditedBytes {
+			return nil, tooLarge
+		}
+		d.splitHeaders()
+	}
+	for _, p := range []*draftPart{&d.key, &d.value} {
+		if d.original != nil && *p.of(d.original) != nil {
+			v.draftStored(ctx, p, d.original)
+		}
+		v.addEncodings(ctx, p, topic, d.original == nil)
+	}
+	if len(d.key.text)+len(d.value.text)+len(d.headers) > maxEditedBytes {
+		return nil, tooLarge
+	}
+	return d, nil
+}
+
+// splitHeaders sets headers and others.
+func (d *draft) splitHeaders() {
+	var lines []string
+	for _, h := range d.original.Headers {
+		line := h.Key + "=" + string(h.Value)
+		pairs, _ := parsePairs("", line) // empty after an error
+		if len(lines) < maxPairs && h.Value != nil && fitsLine([]byte(line)) && slices.Equal(pairs, [][2]string{{h.Key, string(h.Value)}}) {
+			lines = append(lines, line)
+		} else {
+			d.others = append(d.others, h)
+		}
+	}
+	d.headers = strings.Join(lines, "\n")
+}
+
+// fitsLine reports whether a browser sends data back unchanged from a field of one line.
+func fitsLine(data []byte) bool { return isText(data) && !bytes.ContainsAny(data, "\r\n") }
+
+// addEncodings adds those that every part has. A new record begins with the topic's schema.
+func (v *visit) addEncodings(ctx context.Context, p *draftPart, topic string, isNew bool) {
+	latest, _ := v.latestVersion(ctx, topic, p.recordPart) // the review reports the error
+	if latest.Number != 0 && (len(p.encodings) == 0 || p.encodings[0].version.ID != latest.ID) {
+		e, parse := v.schemaEncoding("schema", p.recordPart, latest, schemas.Part{})
+		if p.encodings = append(p.encodings, e); isNew {
+			p.setSkeleton(parse(ctx))
+		}
+	}
+	for _, e := range []encoding{textEncoding, jsonEncoding, hexEncoding} {
+		if p.find(e.name) == nil {
+			p.encodings = append(p.encodings, e)
+		}
+	}
+}
+
+func (p *draftPart) setSkeleton(e *records.Encoding, err error) {
+	switch {
+	case err != nil: // the review reports it
+	case p.name == valuePart.name:
+		p.text = string(indentJSON(e.Skeleton()))
+	case beginsLikeJSON(e.Skeleton()):
+		p.text = string(e.Skeleton())
+	default:
+		p.example = string(e.Skeleton()) // as a text, it would give all records one key
+	}
+}
+
+func (p *draftPart) find(name string) *encoding {
+	if i := slices.IndexFunc(p.encodings, func(e encoding) bool { return e.name == name }); i >= 0 {
+		return &p.encodings[i]
+	}
+	return nil
+}
+
+// draftStored sets the text of a part of a record, and the encoding that turns it back.
+func (v *visit) draftStored(ctx context.Context, p *draftPart, r *kgo.Record) {
+	p.stored = *p.of(r)
+	isKey := p.name == keyPart.name
+	e, text, isDecoded := v.draftDecoded(ctx, p, r)
+	switch {
+	case isDecoded:
+	case !isText(p.stored) || isKey && !fitsLine(p.stored):
+		e, text = hexEncoding, fmt.Appendf(nil, "% x", p.stored)
+	default:
+		e, text = textEncoding, p.stored
+		if compact, _ := compactJSON(text); !isKey && beginsLikeJSON(text) && bytes.Equal(compact, text) {
+			e = jsonEncoding
+		}
+		p.isLossy = bytes.ContainsRune(text, '\r')
+	}
+	if !isKey && (isDecoded || e.name == jsonEncoding.name) {
+		text = indentJSON(text)
+	}
+	p.encodings, p.text = []encoding{e}, withLineFeeds(string(text))
+}
+
+// draftDecoded returns the JSON of a part that has a schema, and the encoding with the same schema.
+func (v *visit) draftDecoded(ctx context.Context, p *draftPart, r *kgo.Record) (e encoding, text []byte, ok bool) {
+	decode := func(withBranches bool) ([]byte, schemaName) {
+		copied := *r
+		name := v.newDecoder(r.Topic, withBranches).decodePart(ctx, &copied, p.recordPart)
+		return *p.of(&copied), name
+	}
+	text, name := decode(false)
+	if !name.isSet() {
+		return e, nil, false
+	}
+	registry, err := v.registry(ctx)
+	if err != nil {
+		return e, nil, false
+	}
+	version := findUse(ctx, registry, name)
+	if version.Number != 0 {
+		version, err = registry.Version(ctx, version.Subject, version.Number)
+	}
+	if version.Number == 0 || err != nil {
+		return e, nil, false
+	}
+	stored := p.withSchemaHeader(r)
+	e, _ = v.schemaEncoding("own", p.recordPart, version, stored)
+	isExact := func(text []byte) bool {
+		data, _ := e.encode(ctx, text) // nil after an error
+		return data != nil && bytes.Equal(records.Payload(schemas.Part{Data: data}), records.Payload(stored))
+	}
+	p.isLossy = version.Format() != schema.JSON && !isExact(text)
+	// Without the names of a union's branches, the encoder takes the first branch that fits.
+	if p.isLossy && version.Format() == schema.Avro {
+		if tagged, name := decode(true); name.isSet() && isExact(tagged) {
+			text, p.isLossy = tagged, false
+		}
+	}
+	return e, text, true
+}
+
+// withLineFeeds undoes what browsers do to the line breaks of a text area.
+func withLineFeeds(text string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
+}

@@ -1,0 +1,195 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
+)
+
+// This file has the form for a record that is new or edited, and its plan.
+
+func produceFields(ctx context.Context, v *visit) ([]field, error) {
+	d, err := v.newDraft(ctx)
+	if err != nil {
+		return nil, err
+	}
+	value := field{Name: "value", Label: "Value", Kind: "textarea", Value: d.value.text, Hint: "Text in UTF-8. Ctrl+Enter goes on to the review."}
+	null := field{Name: "null", Label: "No value: a tombstone, which deletes the key in a compacted topic", Kind: "checkbox"}
+	partition := field{Name: "partition", Label: "Partition", Kind: "number", Example: "by the key"}
+	if d.value.text != "" {
+		value.Kind = "document"
+	}
+	if d.original != nil {
+		if partition.Value = itoa(d.original.Partition); d.original.Value == nil {
+			null.Value = "1"
+		}
+	}
+	list := []field{
+		{Name: "key", Label: "Key", Example: cmp.Or(d.key.example, "none"), Value: d.key.text}, d.key.encodingField(), value, d.value.encodingField(), null,
+		{Name: "headers", Label: "Headers", Kind: "textarea", Value: d.headers, Hint: "One NAME=VALUE on each line."},
+	}
+	if len(d.others) > 0 {
+		list = append(list, field{Name: "keep", Label: "Keep " + counted(len(d.others), "further header") + " that this form cannot show", Kind: "checkbox", Value: "1"})
+	}
+	return append(list, partition), nil
+}
+
+func (p *draftPart) encodingField() field {
+	f := field{Name: p.name + "as", Label: "The " + p.name + " is", Value: p.encodings[0].name}
+	for _, e := range p.encodings {
+		f.Choices = append(f.Choices, choice{e.name, e.label})
+	}
+	return f
+}
+
+// editedPart is a key or value of a form that was sent.
+type editedPart struct {
+	text     string
+	encoding *encoding
+	isKept   bool // it has the bytes of the original
+}
+
+// read sets a part of a record from a form.
+func (p *draftPart) read(ctx context.Context, form url.Values, r *kgo.Record) (out editedPart, err error) {
+	// Browsers send each line break of a text area as CR LF.
+	out.text = strings.ReplaceAll(form.Get(p.name), "\r\n", "\n")
+	if out.encoding = p.find(cmp.Or(form.Get(p.name+"as"), textEncoding.name)); out.encoding == nil {
+		return out, fmt.Errorf("%s: the chosen schema or format is not available now; choose another one", p.name)
+	}
+	isNull := p.name == valuePart.name && form.Get("null") != ""
+	switch {
+	case isNull && out.text != "":
+		return out, errors.New("a tombstone has no value: clear one of the two")
+	case !isNull && p.stored != nil && out.text == p.text && out.encoding == &p.encodings[0]:
+		*p.of(r), out.isKept = p.stored, true
+		return out, nil
+	case !isNull && (out.text != "" || p.name == valuePart.name):
+		if *p.of(r), err = out.encoding.encode(ctx, []byte(out.text)); err != nil {
+			return out, fmt.Errorf("%s: %w", p.name, err)
+		}
+	}
+	// Deserializers would prefer the schema in the original's header. Bytes in hex may still have that schema.
+	if p.stored != nil && out.encoding.name != hexEncoding.name || out.encoding.version.Number != 0 {
+		r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == p.header })
+	}
+	return out, nil
+}
+
+func (d *draft) readHeaders(form url.Values) (headers []kgo.RecordHeader, _ error) {
+	text, keepsOthers := withLineFeeds(form.Get("headers")), form.Get("keep") != ""
+	if d.original != nil && text == d.headers && keepsOthers {
+		return slices.Clone(d.original.Headers), nil // in their order
+	}
+	pairs, err := parsePairs("headers", form.Get("headers"))
+	for _, h := range pairs {
+		headers = append(headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
+	}
+	if keepsOthers {
+		headers = append(headers, d.others...)
+	}
+	return headers, err
+}
+
+func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error) {
+	d, err := v.newDraft(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &kgo.Record{Topic: v.param("topic"), Partition: records.AnyPartition}
+	r.Headers, err = d.readHeaders(form)
+	partitions, _, partitionErr := parsePartition(form.Get("partition"))
+	key, keyErr := d.key.read(ctx, form, r)
+	value, valueErr := d.value.read(ctx, form, r)
+	if err = cmp.Or(keyErr, valueErr, err, partitionErr); err != nil {
+		return nil, err
+	}
+	if partitions != nil {
+		r.Partition = partitions[0]
+	}
+	if recordBytes(r) > maxRecordFormBytes { // the plan keeps the record
+		return nil, errors.New("the record would have more than 1 MiB; leave out its large headers, or use 'kraftgo produce'")
+	}
+	c, err := v.writeChange(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	d.key.describe(c, key, &c.preview.Rows[0][0])
+	d.value.describe(c, value, &c.preview.Rows[0][1])
+	if d.original != nil {
+		c.summary += " The original stays at offset " + itoa(d.original.Offset) + "."
+		if !bytes.Equal(r.Key, d.original.Key) && r.Partition == d.original.Partition {
+			c.notes = append(c.notes, "The key has changed, but the partition is still that of the original. Clear the partition to choose it by the key.")
+		}
+	}
+	c.apply = func(ctx context.Context) error { return v.write(ctx, c, r) }
+	return c, nil
+}
+
+// describe adds to a plan how a part is encoded and what has changed in it, and shows its text in the preview.
+func (p *draftPart) describe(c *change, edited editedPart, preview *cell) {
+	if name := edited.encoding.name; edited.text != "" && name != textEncoding.name && name != hexEncoding.name {
+		text := []byte(edited.text)
+		if compact, err := compactJSON(text); err == nil {
+			text = compact
+		}
+		*preview = cell{Text: newSnippet(text, 300).Text, Tone: "mono"}
+	}
+	if version := edited.encoding.version; edited.text != "" && version.Number != 0 {
+		c.summary += fmt.Sprintf(" Its %s is encoded with version %d of subject %s.", p.name, version.Number, version.Subject)
+	}
+	if edited.isKept || p.stored == nil {
+		return
+	}
+	if changes := changedFields([]byte(p.text), []byte(edited.text)); len(changes) > 0 {
+		c.summary += " In its " + p.name + ", " + strings.Join(changes, "; ") + "."
+	}
+	if p.isLossy {
+		c.notes = append(c.notes, "Warning: encoding the original's text again does not give the original's bytes, so more than your edit may change in the "+p.name+
+			", such as the order of a map, the line breaks, or what the text cannot express.")
+	}
+}
+
+// changedFields describes how the fields of two JSON objects differ.
+func changedFields(before, after []byte) (changes []string) {
+	const maxChanges = 8
+	var paths []string
+	contents := map[string][2]string{}
+	for i, text := range [][]byte{before, after} {
+		compact, err := compactJSON(text)
+		if err != nil {
+			return nil
+		}
+		fields.Walk(compact, func(path fields.Path, value []byte) bool {
+			name := newSnippet([]byte(path.String()), maxPathBytes).Text
+			pair, isKnown := contents[name]
+			if !isKnown {
+				paths = append(paths, name)
+			}
+			pair[i] = string(value)
+			contents[name] = pair
+			return len(paths) < maxTreeNodes
+		})
+	}
+	for _, name := range paths {
+		pair := contents[name]
+		if pair[0] == pair[1] {
+			continue
+		}
+		if len(changes) == maxChanges {
+			return append(changes, "and more")
+		}
+		from, to := newSnippet([]byte(cmp.Or(pair[0], "absent")), 60), newSnippet([]byte(cmp.Or(pair[1], "absent")), 60)
+		changes = append(changes, name+" changes from "+from.Text+" to "+to.Text)
+	}
+	return changes
+}
