@@ -72,7 +72,8 @@ var allowedImports = map[string]string{
 		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema`,
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
-		cluster/operate/backupstatus cluster/operate/subjects cluster/schemas cluster/security/escape cluster/operate/records/fields cluster/schemas/schema cluster/security/sso`,
+		cluster/operate/backupstatus cluster/operate/subjects cluster/schemas cluster/security/escape cluster/operate/records/fields cluster/schemas/schema
+		cluster/operate/records/formats storage/inspect cluster/security/sso`,
 	"cluster/admin/proxy":      "",
 	"cluster/admin/dashboards": "",
 	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",
@@ -154,8 +155,9 @@ var allowedImports = map[string]string{
 	"cluster/operate/loadtest": "metadata/plural",
 	"cluster/operate/records": `metadata/plural cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf
 		cluster/schemas/schema cluster/security/escape cluster/operate/records/fields`,
-	"cluster/operate/records/fields": "",
-	"cluster/operate/syntax":         "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
+	"cluster/operate/records/formats": "",
+	"cluster/operate/records/fields":  "",
+	"cluster/operate/syntax":          "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":               "cluster/schemas/protobuf",

@@ -29,9 +29,9 @@ var decoders = map[string]func([]byte) (record.Key, record.Data, error){
 	"__transaction_state": record.DecodeTransactionKey,
 }
 
-// decodeRecord decodes a record of a topic. It returns nil if the topic is not in decoders, or if
+// DecodeRecord decodes a record of a topic. It returns nil if the topic is not in decoders, or if
 // the record cannot be decoded, for example because its type is newer than this code.
-func decodeRecord(topic string, key, value []byte) *Decoded {
+func DecodeRecord(topic string, key, value []byte) *Decoded {
 	decodeKey := decoders[topic]
 	if decodeKey == nil {
 		return nil

@@ -154,7 +154,7 @@ func (d *dumper) emitRecords(whole batch.Header, topic string) error {
 		if whole.Control() {
 			item.Decoded = decodeMarker(r.Key, r.Value)
 		} else {
-			item.Decoded = decodeRecord(topic, r.Key, r.Value)
+			item.Decoded = DecodeRecord(topic, r.Key, r.Value)
 		}
 		d.emit(item)
 	}

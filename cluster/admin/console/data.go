@@ -63,15 +63,15 @@ func newSnippet(data []byte, limit int) snippet {
 
 // dataView is a key or value as a tree, as text, and as a hex dump. The first of these that it has is shown at first.
 type dataView struct {
-	Kind      string
-	Tree      *node
-	Text, Hex string
-	Source    string // the exact text in base64, for the script to copy from; "": it is too long, or no text
-	IsCut     bool   // in the view that is shown at first
-	IsTextCut bool
-	IsHexCut  bool
-	Schema    link   // with which it was decoded
-	Link      string // the URL of its record, for the script to copy; may be empty
+	Kind, Size string
+	Tree       *node
+	Text, Hex  string
+	Source     string // the exact text in base64, for the script to copy from; "": it is too long, or no text
+	IsCut      bool   // in the view that is shown at first
+	IsTextCut  bool
+	IsHexCut   bool
+	Schema     link   // with which it was decoded
+	Link       string // the URL of its record, for the script to copy; may be empty
 }
 
 // node is a value of JSON. Unlike a map, the tree keeps the order of fields, repeated ones, and the digits of numbers.
@@ -105,11 +105,17 @@ func newDataView(data, stored []byte, filterURL func(fields.Condition) string) *
 		v.Kind, v.Tree = "JSON", t.read(nil)
 		v.IsCut = t.isCut
 	}
-	if !bytes.Equal(data, stored) {
+	v.Size = formatBytes(float64(len(stored)))
+	return v
+}
+
+// setLabel says how the data was decoded, if it was.
+func (v *dataView) setLabel(l schemaLabel) {
+	if v.Schema = l.link(false); l.format != "" {
+		v.Kind = "Decoded"
+	} else if l.isSet() {
 		v.Kind = "Decoded with the registry's schema"
 	}
-	v.Kind += ", " + formatBytes(float64(len(stored)))
-	return v
 }
 
 // treeReader reads valid JSON, so its decoder returns no error.

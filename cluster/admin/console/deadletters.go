@@ -90,6 +90,15 @@ func letterRow(l operate.DeadLetter, q *tableQuery) []cell {
 	return []cell{written, origin, count(l.Deliveries), key, value, q.dataCell([]byte(l.Reason), 200, "")}
 }
 
+// decodeLetter returns a letter with a decoded copy of its record.
+func (d *decoder) decodeLetter(ctx context.Context, l operate.DeadLetter) operate.DeadLetter {
+	if l.Record != nil {
+		l.Record = &kgo.Record{Topic: d.topic, Key: l.Record.Key, Value: l.Record.Value, Headers: l.Record.Headers}
+		d.decodeAs(ctx, l.Record, chosenFormats{asGuessed, asGuessed})
+	}
+	return l
+}
+
 func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 	letters, err := v.cluster.FindDeadLetters(ctx, v.param("group"), operate.DeadLetterQuery{})
 	if err != nil {
@@ -106,18 +115,20 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 		c.Notes = append(c.Notes, "There are "+letters.Pending+".")
 	}
 	areCopied, q := true, readTableQuery(v.r.URL, "letters")
+	d, release := v.takeDecoder(letters.Topic)
+	defer release()
 	err = v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
 		return v.cluster.EachDeadLetter(ctx, letters, func(l operate.DeadLetter) bool {
 			areCopied = areCopied && l.IsCopied
 			again := changeURL("resend", "group", letters.Group, "partition", itoa(l.Partition), "offset", itoa(l.Offset))
-			c.Table.add(append(letterRow(l, q), links(link{Text: "Send again", URL: again}))...)
+			c.Table.add(append(letterRow(d.decodeLetter(ctx, l), q), links(link{Text: "Send again", URL: again}))...)
 			return true
 		})
 	})
 	if err != nil && len(c.Table.Rows) > 0 {
 		c.Notes, err = append(c.Notes, "Letters are missing: "+explain(err)), nil
 	}
-	if !areCopied {
+	if c.Notes = append(c.Notes, v.decodingNotes(d.failure)...); !areCopied {
 		c.Notes = append(c.Notes, "A record that is not copied is at its origin, as long as retention leaves it there. The command below reads it from there.")
 	}
 	slices.Reverse(c.Table.Rows)
@@ -207,13 +218,15 @@ func (v *visit) previewResend(ctx context.Context, c *change, letters operate.De
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c.preview = newTable("", letterColumns[:len(letterColumns)-1]...)
+	d, release := v.takeDecoder(letters.Topic)
+	defer release()
 	seen := 0
 	onLetter := func(l operate.DeadLetter) {
 		switch seen++; {
 		case seen > maxResentLetters:
 			cancel()
 		case l.Record != nil:
-			c.preview.add(letterRow(l, nil)...)
+			c.preview.add(letterRow(d.decodeLetter(ctx, l), nil)...)
 		case len(c.notes) < maxNotes:
 			c.notes = append(c.notes, newSnippet(fmt.Appendf(nil, "Not sendable: letter %s has no copy of %s, and %s.", l.RecordPlace, l.Origin, l.Unsendable), 1000).Text)
 		}

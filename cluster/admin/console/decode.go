@@ -55,6 +55,7 @@ type schemaName struct {
 	id      int32
 	guid    string
 	subject string // TOPIC-key or TOPIC-value, which need not have the schema
+	format  string // what a page says in place of a schema; if it is set, the other fields are not
 }
 
 func (n schemaName) isSet() bool { return n != schemaName{} }
@@ -167,6 +168,8 @@ type schemaLabel struct {
 // link returns the label for a page. A short one leaves out the subject if that is the topic's own.
 func (l schemaLabel) link(isShort bool) (out link) {
 	switch {
+	case l.format != "":
+		out.Text = l.format
 	case l.id != 0:
 		out = link{Text: "id " + itoa(l.id), URL: schemaURL(itoa(l.id))}
 	case l.guid != "" && isShort:
@@ -199,8 +202,10 @@ func (v *visit) labelSchemas(ctx context.Context, d *decoder, names []schemaName
 			continue
 		}
 		label := schemaLabel{schemaName: name}
-		if client, err := registry(); err == nil {
-			label.use, label.isLinked = findUse(ctx, client, name), true
+		if name.format == "" {
+			if client, err := registry(); err == nil {
+				label.use, label.isLinked = findUse(ctx, client, name), true
+			}
 		}
 		d.labels[name] = label
 	}

@@ -17,6 +17,9 @@
 // Records are read in steps of about a second. Each step ends with a cursor, which has an offset for each
 // partition. A search or a live tail is a series of such requests, so none outlives its page or its login.
 //
+// A page decodes a key or value to text by its schema or its format (decode.go, formats.go). Searches, columns
+// and the form for editing work on that text. An edit encodes only what the user has changed (draft.go, edit.go).
+//
 // Schemas come from the cluster's registry, with the session's login, and no session gets what another one has
 // read. A configured registry replaces that one, and has one login for all sessions: see registry.go.
 //

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/records/formats"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
@@ -21,7 +22,7 @@ const maxEditedBytes = 256 << 10
 // draft is what the form for a record has at first: a record to edit, or the skeletons of the topic's schemas.
 // The plan makes the draft again, and compares the form with it.
 type draft struct {
-	original   *kgo.Record // nil: the record is new
+	original   *storedRecord // nil: the record is new
 	key, value draftPart
 	headers    string             // the lines of those that are text
 	others     []kgo.RecordHeader // those that lines cannot hold
@@ -44,8 +45,11 @@ func (v *visit) newDraft(ctx context.Context) (*draft, error) {
 	defer v.console.reads.release()
 	d, topic := &draft{key: draftPart{recordPart: keyPart}, value: draftPart{recordPart: valuePart}}, v.param("topic")
 	tooLarge := errors.New("the record is too large to edit: the form takes 256 KiB of text. Download its value, or use 'kraftgo consume' and 'kraftgo produce'")
+	chosen, err := readFormats(v.r.URL.Query())
+	if err != nil {
+		return nil, err
+	}
 	if v.param("offset") != "" {
-		var err error
 		if d.original, err = v.readRecord(ctx, topic); err != nil {
 			return nil, v.withGrants(readGrant, nil, err)
 		}
@@ -55,8 +59,8 @@ func (v *visit) newDraft(ctx context.Context) (*draft, error) {
 		d.splitHeaders()
 	}
 	for _, p := range []*draftPart{&d.key, &d.value} {
-		if d.original != nil && *p.of(d.original) != nil {
-			v.draftStored(ctx, p, d.original)
+		if d.original != nil && *p.of(d.original.Record) != nil {
+			v.draftStored(ctx, p, d.original.Record, chosen.of(p.recordPart))
 		}
 		v.addEncodings(ctx, p, topic, d.original == nil)
 	}
@@ -93,7 +97,11 @@ func (v *visit) addEncodings(ctx context.Context, p *draftPart, topic string, is
 			p.setSkeleton(parse(ctx))
 		}
 	}
-	for _, e := range []encoding{textEncoding, jsonEncoding, hexEncoding} {
+	others := []encoding{textEncoding, jsonEncoding, hexEncoding}
+	for _, f := range formats.All {
+		others = append(others, formatEncoding(f))
+	}
+	for _, e := range others {
 		if p.find(e.name) == nil {
 			p.encodings = append(p.encodings, e)
 		}
@@ -120,10 +128,19 @@ func (p *draftPart) find(name string) *encoding {
 }
 
 // draftStored sets the text of a part of a record, and the encoding that turns it back.
-func (v *visit) draftStored(ctx context.Context, p *draftPart, r *kgo.Record) {
+func (v *visit) draftStored(ctx context.Context, p *draftPart, r *kgo.Record, chosen string) {
 	p.stored = *p.of(r)
 	isKey := p.name == keyPart.name
-	e, text, isDecoded := v.draftDecoded(ctx, p, r)
+	var e encoding
+	var text []byte
+	isDecoded := false
+	if chosen == asGuessed {
+		e, text, isDecoded = v.draftDecoded(ctx, p, r)
+	}
+	if f, decoded, _ := decodeFormat(p.stored, chosen); f != nil && !isDecoded { // data that does not fit is shown as it is
+		again, _ := f.Encode(decoded) // nil after an error
+		e, text, isDecoded, p.isLossy = formatEncoding(f), decoded, true, !bytes.Equal(again, p.stored)
+	}
 	switch {
 	case isDecoded:
 	case !isText(p.stored) || isKey && !fitsLine(p.stored):

@@ -126,6 +126,7 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 	d.key.describe(c, key, &c.preview.Rows[0][0])
 	d.value.describe(c, value, &c.preview.Rows[0][1])
 	if d.original != nil {
+		c.notes = append(d.original.outcome.notes(), c.notes...)
 		c.summary += " The original stays at offset " + itoa(d.original.Offset) + "."
 		if !bytes.Equal(r.Key, d.original.Key) && r.Partition == d.original.Partition {
 			c.notes = append(c.notes, "The key has changed, but the partition is still that of the original. Clear the partition to choose it by the key.")

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
@@ -14,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -31,14 +33,14 @@ const (
 
 var errExporting = errors.New("another export or download runs; try again when it has ended")
 
-const jsonLines, commaSeparated = "JSON Lines", "CSV"
+const jsonLines, decodedLines, commaSeparated = "JSON Lines", "Decoded JSON Lines", "CSV"
 
 func exportRecords(v *visit) {
 	if !v.mayExport() {
 		return
 	}
 	topic, format := v.r.PathValue("topic"), v.param("format")
-	if format != jsonLines && format != commaSeparated {
+	if format != jsonLines && format != decodedLines && format != commaSeparated {
 		p, _ := v.newTopicPage("Records")
 		p.Parts = []*part{{ID: "export", Title: "Export", IsStatic: true, load: func(ctx context.Context) (*content, error) { return v.exportForm(ctx, topic) }}}
 		v.show(p)
@@ -56,7 +58,7 @@ func exportRecords(v *visit) {
 	}
 	defer v.console.exports.release()
 	setDeadline(v.w, exportTimeout)
-	v.beginFile(topic + map[string]string{jsonLines: ".jsonl", commaSeparated: ".csv"}[format])
+	v.beginFile(topic + map[string]string{jsonLines: ".jsonl", decodedLines: "-decoded.jsonl", commaSeparated: ".csv"}[format])
 	out := &countingWriter{Writer: v.w}
 	if err := v.writeExport(ctx, e, format, out); err != nil && out.bytes == 0 {
 		v.w.Header().Del("Content-Disposition")
@@ -90,13 +92,21 @@ func (v *visit) planExport(ctx context.Context, topic string) (e export, err err
 	}
 	if e.offsets > maxExportedOffsets {
 		err = fmt.Errorf("the export would read %s, and the console reads at most %s; choose a later From or one partition, or run: %s",
-			counted(e.offsets, "record"), formatCount(maxExportedOffsets), v.exportCommand(e))
+			counted(e.offsets, "record"), formatCount(maxExportedOffsets), v.exportCommand(ctx, e))
 	}
 	return e, err
 }
 
-func (v *visit) exportCommand(e export) string {
+func (v *visit) exportCommand(ctx context.Context, e export) string {
 	flags := slices.Clone(e.flags)
+	if len(e.filter.Where) > 0 {
+		version, _ := v.latestVersion(ctx, e.topic.Topic, valuePart) // zero after an error
+		if c := v.console.configured; version.Number != 0 && c != nil {
+			flags = append(flags, flag("registry", strings.ReplaceAll(c.String(), ", ", ",")))
+		} else if version.Number != 0 {
+			flags = append(flags, "--decode")
+		}
+	}
 	if e.until == nil {
 		flags = append(flags, "--until end")
 	}
@@ -105,9 +115,13 @@ func (v *visit) exportCommand(e export) string {
 
 func (v *visit) exportForm(ctx context.Context, topic string) (*content, error) {
 	e, err := v.planExport(ctx, topic)
-	f := &form{Action: v.r.URL.EscapedPath(), IsQuery: true, Button: "Download", Fields: []field{{Name: "format", Label: "Format", Options: []string{jsonLines, commaSeparated}}}}
+	f := &form{Action: v.r.URL.EscapedPath(), IsQuery: true, Button: "Download", Fields: []field{{Name: "format", Label: "Format", Options: []string{jsonLines, commaSeparated, decodedLines}}}}
 	for _, name := range queryParams {
-		f.Fields = append(f.Fields, field{Name: name, Kind: "hidden", Value: v.param(name)})
+		hidden := field{Name: name, Kind: "hidden", Value: v.param(name)}
+		if name == "keyas" {
+			hidden.Value = e.formats.key // see searchDecoder
+		}
+		f.Fields = append(f.Fields, hidden)
 	}
 	decoded := "it has decoded data, and"
 	if v.console.configured == nil {
@@ -122,10 +136,15 @@ func (v *visit) exportForm(ctx context.Context, topic string) (*content, error) 
 	if !e.filter.IsEmpty() {
 		chosen = "those of " + chosen + " that match your search"
 	}
+	command := ""
+	if e.formats.areGuessed() { // the command has no formats
+		command = v.exportCommand(ctx, e)
+	}
 	return &content{
 		Text: fmt.Sprintf("The file gets %s, the oldest of each partition first. It may have 1 GiB, and take five minutes. JSON Lines has the exact bytes, "+
-			"and 'kraftgo produce --input json' reads it. CSV is for spreadsheets: %s an apostrophe before what would be a formula.", chosen, decoded),
-		Command: v.exportCommand(e), Form: f,
+			"and 'kraftgo produce --input json' reads it. CSV is for spreadsheets: %s an apostrophe before what would be a formula. "+
+			"Decoded JSON Lines has keys and values as the pages show them, for tools such as jq.", chosen, decoded),
+		Command: command, Form: f,
 	}, err
 }
 
@@ -141,6 +160,19 @@ func (w *countingWriter) Write(b []byte) (int, error) {
 	return w.Writer.Write(b)
 }
 
+// searchDecoder returns the function that decodes a record before the filter of an export gets it. A program
+// that requests a plain export with none of where, keyas and valueas gets no guessed formats.
+func (v *visit) searchDecoder(ctx context.Context, d *decoder, e export, format string, usesSchemas bool) func(*kgo.Record) {
+	switch {
+	case format != decodedLines && e.filter.IsEmpty():
+	case format == decodedLines || len(e.filter.Where) > 0 || !e.formats.areGuessed() || usesSchemas && v.param("keyas") != "":
+		return func(r *kgo.Record) { d.decodeAs(ctx, r, e.formats) }
+	case usesSchemas:
+		return func(r *kgo.Record) { d.decode(ctx, r) }
+	}
+	return func(*kgo.Record) {}
+}
+
 func (v *visit) writeExport(ctx context.Context, e export, format string, to io.Writer) (err error) {
 	out := bufio.NewWriterSize(to, 64<<10)
 	lines := json.NewEncoder(out)
@@ -150,17 +182,20 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 	d, release := v.takeDecoder(e.topic.Topic)
 	defer release()
 	decodes := v.console.configured != nil || v.param("decode") != ""
-	// A filter by field cannot match data that is not decoded.
-	searchDecodes := decodes && !e.filter.IsEmpty() || len(e.filter.Where) > 0
+	decodeForSearch := v.searchDecoder(ctx, d, e, format, decodes)
+	sc := &scanner{session: v.session, topic: e.topic, isCommitted: e.isCommitted, findsOutcomes: format == decodedLines}
 	visit := func(r *kgo.Record) bool {
 		key, value := r.Key, r.Value
-		if searchDecodes {
-			d.decode(ctx, r)
-		}
+		decodeForSearch(r)
 		if err = cmp.Or(err, ctx.Err()); err != nil || !e.filter.MatchesWithin(ctx, r) {
 			return err == nil
 		}
-		switch r.Key, r.Value = key, value; format {
+		if format != decodedLines {
+			r.Key, r.Value = key, value
+		}
+		switch format {
+		case decodedLines:
+			err = lines.Encode(decodedRecord(r, key, value, sc.outcome))
 		case commaSeparated:
 			if decodes {
 				d.decode(ctx, r)
@@ -177,7 +212,7 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 	for _, r := range e.ranges {
 		spans = append(spans, &span{partition: r.Partition, leader: r.Leader, next: r.start, floor: r.start, end: r.end, limit: 1 << 20, visit: visit})
 	}
-	for sc := (&scanner{session: v.session, topic: e.topic, isCommitted: e.isCommitted}); err == nil; {
+	for err == nil {
 		if spans = slices.DeleteFunc(spans, func(s *span) bool { return s.next >= s.end }); len(spans) == 0 {
 			if err = ctx.Err(); err != nil { // the last match may have been cut short
 				return err
@@ -205,6 +240,28 @@ func jsonRecord(r *kgo.Record) (line records.JSONRecord) {
 		line.Headers = append(line.Headers, header)
 	}
 	return line
+}
+
+// decodedLine is a line of an export in the format decodedLines.
+type decodedLine struct {
+	records.JSONRecord
+	Transaction outcome `json:"transaction,omitempty"`
+}
+
+// decodedRecord returns a decoded record, in which JSON is not a string. Text such as 42 stays a string.
+func decodedRecord(r *kgo.Record, storedKey, storedValue []byte, o outcome) decodedLine {
+	line := jsonRecord(r)
+	line.Topic, line.Offset, line.Timestamp = r.Topic, &r.Offset, records.JSONValue(itoa(r.Timestamp.UnixMilli()))
+	isJSON := func(data, stored []byte) bool {
+		return (beginsLikeJSON(data) || !bytes.Equal(data, stored)) && utf8.Valid(data) && json.Valid(data)
+	}
+	if isJSON(r.Key, storedKey) {
+		line.Key = r.Key
+	}
+	if isJSON(r.Value, storedValue) {
+		line.Value = r.Value
+	}
+	return decodedLine{line, o}
 }
 
 // csvRow returns a record for a spreadsheet. The last cell names the cells that are in base64.

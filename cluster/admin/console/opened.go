@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 )
 
@@ -26,8 +24,11 @@ type openedRecord struct {
 func (v *visit) showOpenedRecord(p *page, topic string, place []string) {
 	actions := v.allowed(append(p.Actions, link{Text: "Its page", URL: withParams("/topics/"+topic+"/record", place...)}))
 	p.Parts = []*part{{ID: "opened", IsStatic: true, load: func(ctx context.Context) (c *content, err error) {
-		err = v.withRecord(ctx, topic, func(r *kgo.Record) error {
-			views := v.describeRecord(ctx, r)
+		err = v.withRecord(ctx, topic, func(r *storedRecord) error {
+			views, err := v.describeRecord(ctx, r)
+			if err != nil {
+				return err
+			}
 			opened := &openedRecord{Actions: actions, Key: views[1].Data, Value: views[2].Data, HasMore: len(r.Headers) > maxOpenedHeaders}
 			for _, h := range r.Headers[:min(len(r.Headers), maxOpenedHeaders)] {
 				value := newSnippet(h.Value, 300)
@@ -58,7 +59,7 @@ func (v *visit) filterLinks(topic string) func(fields.Condition) string {
 	if text := v.param("list"); len(text) <= maxListQueryBytes {
 		list, _ = url.ParseQuery(text) // it has the parameters that are not damaged
 	}
-	params := listParams(list)
+	params := append(listParams(list), v.formatParams()...)
 	where, _ := fields.Parse(list.Get("where")) // empty after an error
 	return func(c fields.Condition) string {
 		others := slices.DeleteFunc(slices.Clone(where), func(other fields.Condition) bool { return other.String() == c.String() })

@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
+	"github.com/kraftgo/kraftgo/wire/record"
 )
 
 func TestListsAreFilteredSortedAndPagedByTheURL(t *testing.T) {
@@ -169,4 +170,23 @@ func TestLongExpressionsAreRefusedOrInterrupted(t *testing.T) {
 	if (&records.Filter{Value: pattern}).MatchesWithin(ctx, &kgo.Record{Value: []byte(strings.Repeat("a", 20<<20) + "1")}) {
 		t.Error("the match went on after its context had ended")
 	}
+}
+
+// FuzzInternalTopics gives any record to the decoder of Kafka's internal topics.
+func FuzzInternalTopics(f *testing.F) {
+	for kind := range int16(40) {
+		for _, newRecord := range []func(int16) (record.Key, record.Data){record.NewGroupRecord, record.NewTransactionRecord} {
+			if key, value := newRecord(kind); key != nil {
+				f.Add(record.AppendKey(nil, key), record.Append(nil, value, 0))
+			}
+		}
+	}
+	f.Fuzz(func(t *testing.T, key, value []byte) {
+		for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
+			r := &kgo.Record{Topic: topic, Key: key, Value: value}
+			if _, ok := decodeInternal(r); ok && (!json.Valid(r.Key) || value != nil && !json.Valid(r.Value)) {
+				t.Errorf("in %s, got the key %s and the value %s; want JSON", topic, r.Key, r.Value)
+			}
+		}
+	})
 }

@@ -99,9 +99,10 @@ func sendAgainFields(_ context.Context, v *visit) ([]field, error) {
 // planSendAgain keeps only the record's place, and reads it again later: a session may have several plans.
 func planSendAgain(ctx context.Context, v *visit, form url.Values) (c *change, err error) {
 	source, target := v.param("topic"), strings.TrimSpace(form.Get("target"))
+	var notes []string
 	withCopy := func(ctx context.Context, use func(*kgo.Record) error) error {
-		return v.withRecord(ctx, source, func(r *kgo.Record) error {
-			if target != source {
+		return v.withRecord(ctx, source, func(r *storedRecord) error {
+			if notes = r.outcome.notes(); target != source {
 				r.Partition = records.AnyPartition
 			}
 			return use(&kgo.Record{Topic: target, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
@@ -112,6 +113,7 @@ func planSendAgain(ctx context.Context, v *visit, form url.Values) (c *change, e
 		return err
 	})
 	if err == nil {
+		c.notes = append(notes, c.notes...)
 		c.apply = func(ctx context.Context) error {
 			return withCopy(ctx, func(r *kgo.Record) error { return v.write(ctx, c, r) })
 		}

@@ -18,8 +18,14 @@ func (v *visit) recordParams() (partition int32, offset int64, _ error) {
 	return int32(p), offset, cmp.Or(err, offsetErr)
 }
 
+// storedRecord is a record as it is in its log.
+type storedRecord struct {
+	*kgo.Record
+	outcome outcome
+}
+
 // readRecord returns a copy of the record that the URL names. The caller must have a turn of reads or exports.
-func (v *visit) readRecord(ctx context.Context, topic string) (found *kgo.Record, _ error) {
+func (v *visit) readRecord(ctx context.Context, topic string) (found *storedRecord, _ error) {
 	partition, offset, err := v.recordParams()
 	if err != nil {
 		return nil, err
@@ -36,14 +42,15 @@ func (v *visit) readRecord(ctx context.Context, topic string) (found *kgo.Record
 		return nil, fmt.Errorf("there is no record at offset %d: partition %d begins at %d, and its next record gets %d", offset, partition, r.start, r.end)
 	}
 	s := &span{partition: partition, leader: ranges[0].Leader, next: offset, begin: offset, floor: offset, end: offset + 1, limit: 1}
+	sc := &scanner{session: v.session, topic: t, findsOutcomes: true}
 	s.visit = func(r *kgo.Record) bool {
-		found = &kgo.Record{Topic: topic, Partition: partition, Offset: offset, Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Headers: slices.Clone(r.Headers)}
+		found = &storedRecord{outcome: sc.outcome}
+		found.Record = &kgo.Record{Topic: topic, Partition: partition, Offset: offset, Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Headers: slices.Clone(r.Headers)}
 		for i := range found.Headers {
 			found.Headers[i].Value = bytes.Clone(found.Headers[i].Value)
 		}
 		return false
 	}
-	sc := &scanner{session: v.session, topic: t}
 	for s.next < s.end && s.err == nil {
 		sc.fetch(ctx, []*span{s})
 	}
@@ -54,7 +61,7 @@ func (v *visit) readRecord(ctx context.Context, topic string) (found *kgo.Record
 }
 
 // withRecord calls use with the URL's record. It keeps its turn meanwhile, since the record may be large.
-func (v *visit) withRecord(ctx context.Context, topic string, use func(*kgo.Record) error) error {
+func (v *visit) withRecord(ctx context.Context, topic string, use func(*storedRecord) error) error {
 	if !v.console.reads.take(ctx) {
 		return errBusy
 	}
@@ -69,8 +76,9 @@ func (v *visit) withRecord(ctx context.Context, topic string, use func(*kgo.Reco
 func recordPage(v *visit) {
 	p, topic := v.newTopicPage("Records")
 	place := []string{"partition", v.param("partition"), "offset", v.param("offset")}
+	place = slices.Clip(append(place, v.formatParams()...))
 	p.Actions = []link{
-		{Text: "Records from here", URL: withParams("/topics/"+topic+"/records", "partition", place[1], "from", "offset:"+place[3])},
+		{Text: "Records from here", URL: withParams("/topics/"+topic+"/records", append(v.formatParams(), "partition", place[1], "from", "offset:"+place[3])...)},
 		{Text: "Edit and send again", URL: changeURL("produce", append(place, "topic", topic)...)},
 		{Text: "Send again", URL: changeURL("send-again", append(place, "topic", topic)...)},
 	}
@@ -79,13 +87,13 @@ func recordPage(v *visit) {
 		return
 	}
 	ids, titles := []string{"place", "key", "value", "headers"}, []string{"", "Key", "Value", "Headers"}
-	describe := func(ctx context.Context, r *kgo.Record) ([4]*content, error) { return v.describeRecord(ctx, r), nil }
+	describe := v.describeRecord
 	if v.param("header") != "" {
 		p.Actions = []link{{Text: "The record", URL: withParams("/topics/"+topic+"/record", place...)}}
 		titles, describe, place = []string{"", "Name of the header", "Value of the header"}, v.describeHeader, append(place, "header", v.param("header"))
 	}
 	views := shared(func(ctx context.Context) (out [4]*content, err error) {
-		err = v.withRecord(ctx, topic, func(r *kgo.Record) (err error) {
+		err = v.withRecord(ctx, topic, func(r *storedRecord) (err error) {
 			out, err = describe(ctx, r)
 			return err
 		})
@@ -103,14 +111,19 @@ func recordPage(v *visit) {
 }
 
 // describeRecord returns the contents for a record's place, key, value and headers.
-func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
+func (v *visit) describeRecord(ctx context.Context, r *storedRecord) ([4]*content, error) {
+	chosen, err := readFormats(v.r.URL.Query())
+	if err != nil {
+		return [4]*content{}, err
+	}
 	d := v.newDecoder(r.Topic, false) // one that was used before does not remember why it lacks a schema
 	storedKey, storedValue := r.Key, r.Value
-	names := d.decode(ctx, r)
+	names := d.decodeAs(ctx, r.Record, chosen)
 	key, value := newDataView(r.Key, storedKey, nil), newDataView(r.Value, storedValue, v.filterLinks(r.Topic))
-	value.Link = recordURL("record", r.Topic, r.Partition, r.Offset)
+	value.Link = recordURL("record", r.Topic, r.Partition, r.Offset, v.formatParams()...)
 	labels := v.labelSchemas(ctx, d, []schemaName{names.key, names.value})
-	key.Schema, value.Schema = labels[names.key].link(false), labels[names.value].link(false)
+	key.setLabel(labels[names.key])
+	value.setLabel(labels[names.value])
 	headers := newTable("It has none.", "Name", "Value", "")
 	q := readTableQuery(v.r.URL, "headers")
 	for i, h := range r.Headers {
@@ -118,16 +131,16 @@ func (v *visit) describeRecord(ctx context.Context, r *kgo.Record) [4]*content {
 			links(link{Text: "Show all", URL: recordURL("record", r.Topic, r.Partition, r.Offset, "header", itoa(i))}))
 	}
 	return [4]*content{
-		{Notes: v.decodingNotes(cmp.Or(d.failure, d.doubt)), Facts: []fact{
+		{Notes: append(r.outcome.notes(), v.decodingNotes(cmp.Or(d.failure, d.doubt))...), Facts: []fact{
 			{Label: "Partition", Value: itoa(r.Partition)}, {Label: "Offset", Value: itoa(r.Offset)},
 			{Label: "Size", Value: formatBytes(float64(len(storedKey) + len(storedValue)))}, {Label: "Time (UTC)", Value: formatTime(r.Timestamp.UnixMilli()), Tone: "mono"},
 		}},
 		{Data: key}, {Data: value}, {Table: headers},
-	}
+	}, nil
 }
 
 // chosenHeader returns the header whose number, from 0, is in the URL.
-func (v *visit) chosenHeader(r *kgo.Record) (kgo.RecordHeader, error) {
+func (v *visit) chosenHeader(r *storedRecord) (kgo.RecordHeader, error) {
 	i, err := parseNumber("header", v.param("header"), 0, 1<<31-1)
 	if err != nil || i >= int64(len(r.Headers)) {
 		return kgo.RecordHeader{}, cmp.Or(err, fmt.Errorf("there is no header %d: the record has %s", i, counted(len(r.Headers), "header")))
@@ -136,7 +149,7 @@ func (v *visit) chosenHeader(r *kgo.Record) (kgo.RecordHeader, error) {
 }
 
 // describeHeader returns the contents for the place, name and value of the URL's header.
-func (v *visit) describeHeader(_ context.Context, r *kgo.Record) ([4]*content, error) {
+func (v *visit) describeHeader(_ context.Context, r *storedRecord) ([4]*content, error) {
 	h, err := v.chosenHeader(r)
 	return [4]*content{
 		{Facts: []fact{{Label: "Partition", Value: itoa(r.Partition)}, {Label: "Offset", Value: itoa(r.Offset)}}},

@@ -53,6 +53,7 @@ type recordRow struct {
 	Key, Value             snippet
 	KeySchema, ValueSchema link
 	Headers                int
+	Outcome                outcome
 	Cells                  []snippet // for recordList.Columns; nil: the row shows Value
 	head                   []byte    // see fieldColumns.fill
 	isHeadCut              bool
@@ -81,11 +82,12 @@ type recordQuery struct {
 	partitions  []int32           // nil: all
 	filter      records.Filter
 	isCommitted bool
+	formats     chosenFormats
 	flags       []string // of 'kraftgo consume' for the same
 }
 
 // queryParams are the parameters of a recordQuery.
-var queryParams = []string{"from", "until", "partition", "key", "value", "header", "where", "committed"}
+var queryParams = []string{"from", "until", "partition", "key", "value", "header", "where", "keyas", "valueas", "committed"}
 
 func (v *visit) recordQuery() (q recordQuery, err error) {
 	if q.partitions, q.flags, err = parsePartition(v.param("partition")); err != nil {
@@ -110,6 +112,9 @@ func (v *visit) recordQuery() (q recordQuery, err error) {
 	}
 	if len(q.filter.Where) > 0 {
 		q.flags = append(q.flags, flag("where", v.param("where")))
+	}
+	if q.formats, err = readFormats(v.r.URL.Query()); err != nil {
+		return q, err
 	}
 	if q.isCommitted = v.param("committed") != ""; q.isCommitted {
 		q.flags = append(q.flags, "--isolation read_committed")
@@ -255,6 +260,7 @@ func recordsPage(v *visit) {
 		{Name: "until", Label: "Until", Example: "end"}, {Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 		{Name: "key", Label: "Key is", Example: "text or /regex/"}, {Name: "value", Label: "Value contains", Example: "text or /regex/"},
 		{Name: "header", Label: "Header", Example: "name=text"}, {Name: "columns", Label: "Columns", Example: "id, data.status"},
+		{Name: "keyas", Label: "Key as", Choices: formatChoices()}, {Name: "valueas", Label: "Value as", Choices: formatChoices()},
 		{Name: "committed", Label: "Committed only", Kind: "checkbox"},
 	}}
 	for i := range f.Fields {
@@ -290,7 +296,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	if err != nil {
 		return nil, err
 	}
-	b := &browse{scanner: scanner{session: v.session, topic: t, isCommitted: q.isCommitted}, isBackward: q.from == nil, isSearch: !q.filter.IsEmpty()}
+	b := &browse{scanner: scanner{session: v.session, topic: t, isCommitted: q.isCommitted, findsOutcomes: true}, isBackward: q.from == nil, isSearch: !q.filter.IsEmpty()}
 	turn, budget := v.console.reads, pageBudget
 	if b.isSearch {
 		turn, budget = v.console.searches, searchBudget
@@ -307,13 +313,13 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 			return nil
 		}
 		size := len(r.Key) + len(r.Value)
-		names := d.decode(ctx, r)
+		names := d.decodeAs(ctx, r, q.formats)
 		if !q.filter.MatchesWithin(ctx, r) {
 			columns.passOver(r.Value)
 			return nil
 		}
 		row := newRecordRow(r, size, wanted)
-		row.schemas = names
+		row.schemas, row.Outcome = names, b.outcome
 		columns.fill(&row, r.Value)
 		return &row
 	}
@@ -340,7 +346,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 		notes = append(notes, "There was not time to read all partitions, so records of the next page may belong before these.")
 	}
 	for i := range rows {
-		rows[i].Time, rows[i].URL = formatTime(rows[i].millis), recordURL("record", topic, rows[i].Partition, rows[i].Offset)
+		rows[i].Time, rows[i].URL = formatTime(rows[i].millis), recordURL("record", topic, rows[i].Partition, rows[i].Offset, v.formatParams()...)
 	}
 	v.labelRows(ctx, d, rows)
 	columns.finish(rows)

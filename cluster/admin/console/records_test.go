@@ -89,6 +89,19 @@ func TestPagesOfRecordsMatchAModel(t *testing.T) {
 	w.check(err)
 	w.check(w.cluster.Trim(w.ctx, steps))
 	u := w.newUser(w.url)
+	isAborted := map[string]bool{}
+	for _, e := range model {
+		isAborted[fmt.Sprintf("offset=%d&partition=%d", e.Offset, e.Partition)] = e.isAborted
+	}
+	for next := []string{"/topics/t/records"}; len(next) > 0; {
+		page := u.do(next[0], nil)
+		for _, row := range strings.Split(page.body, "\n<tr>")[1:] {
+			if place := (response{body: row}).find(`/record\?([^"]*)"`)[0]; strings.Contains(row, ">aborted<") != isAborted[place] || strings.Contains(row, "undecided") {
+				t.Errorf("the row of %s is %.300s; want it marked as aborted: %v", place, row, isAborted[place])
+			}
+		}
+		next = page.find(`href="([^"]*)">Older<`)
+	}
 	for query, matches := range map[string]func(entry) bool{
 		"":                        func(entry) bool { return true },
 		"committed=1":             func(e entry) bool { return !e.isAborted },

@@ -40,9 +40,27 @@ type span struct {
 	limit        int   // bytes of the next fetch
 	bytes        int64 // of the batches that were read
 	emptyAnswers int   // in a row, without a throttle
+	stableOffset int64 // the last stable offset, if hasStable is set
+	hasStable    bool
 	err          error // why the rest cannot be read
 	// visit gets each record, which is valid until it returns. If it returns false, the fetch ends after that record.
 	visit func(*kgo.Record) bool
+}
+
+// outcome says what has become of a record's transaction. It is empty for a record that is committed, or in no transaction.
+type outcome string
+
+const (
+	aborted   outcome = "aborted"
+	undecided outcome = "undecided" // the record is not below the last stable offset
+)
+
+// notes returns what a page says about a record with the outcome.
+func (o outcome) notes() []string {
+	return map[outcome][]string{
+		aborted:   {"This record's transaction was aborted. Consumers with read_committed never get the record."},
+		undecided: {"Whether this record is committed is not known yet: its transaction, or an earlier one in its partition, is open."},
+	}[o]
 }
 
 // scanner fetches records with requests of its own. A consumer of the client library would need further
@@ -51,47 +69,62 @@ type scanner struct {
 	*session
 	topic       kadm.TopicDetail
 	isCommitted bool
-	skipped     error // the first batch that could not be shown
+	// findsOutcomes makes a scanner without isCommitted set outcome. Brokers name aborted transactions only
+	// to fetches with read_committed, so it uses such fetches up to the last stable offset.
+	findsOutcomes bool
+	outcome       outcome // of the record that is being visited
+	skipped       error   // the first batch that could not be shown
 
 	record  kgo.Record
 	headers []batch.RecordHeader
 }
 
+func (sc *scanner) fetchesCommitted(s *span) bool {
+	return sc.isCommitted || sc.findsOutcomes && (!s.hasStable || s.next < s.stableOffset)
+}
+
+// fetchTarget is what the spans of one request have in common.
+type fetchTarget struct {
+	leader      int32
+	isCommitted bool
+}
+
 // fetch reads once from each span, and returns when all leaders have answered or failed.
 func (sc *scanner) fetch(ctx context.Context, spans []*span) {
-	byLeader := map[int32][]*span{}
+	byTarget := map[fetchTarget][]*span{}
 	for _, s := range spans {
-		byLeader[s.leader] = append(byLeader[s.leader], s)
+		target := fetchTarget{s.leader, sc.fetchesCommitted(s)}
+		byTarget[target] = append(byTarget[target], s)
 	}
 	type answer struct {
-		leader   int32
+		fetchTarget
 		response kmsg.Response
 		err      error
 	}
 	waiting, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
 	defer cancel()
-	answers := make(chan answer, len(byLeader))
-	for leader, list := range byLeader {
-		request := sc.newFetch(list, max(roundBytes/len(byLeader), 1<<20))
+	answers := make(chan answer, len(byTarget))
+	for target, list := range byTarget {
+		request := sc.newFetch(list, max(roundBytes/len(byTarget), 1<<20), target.isCommitted)
 		go func() {
-			response, err := sc.kafka.Broker(int(leader)).RetriableRequest(waiting, request)
-			answers <- answer{leader, response, err}
+			response, err := sc.kafka.Broker(int(target.leader)).RetriableRequest(waiting, request)
+			answers <- answer{target, response, err}
 		}()
 	}
-	for range byLeader {
+	for range byTarget {
 		a := <-answers
 		if a.err == nil {
-			a.err = sc.readResponse(ctx, a.response.(*kmsg.FetchResponse), byLeader[a.leader])
+			a.err = sc.readResponse(ctx, a.response.(*kmsg.FetchResponse), byTarget[a.fetchTarget])
 		}
-		for _, s := range byLeader[a.leader] {
+		for _, s := range byTarget[a.fetchTarget] {
 			s.err = cmp.Or(s.err, operate.WrapError(fmt.Sprintf("fetch from broker %d", a.leader), a.err))
 		}
 	}
 }
 
-func (sc *scanner) newFetch(spans []*span, limit int) *kmsg.FetchRequest {
+func (sc *scanner) newFetch(spans []*span, limit int, isCommitted bool) *kmsg.FetchRequest {
 	request := kmsg.NewPtrFetchRequest()
-	if request.MaxBytes, request.SessionEpoch = int32(limit), -1; sc.isCommitted {
+	if request.MaxBytes, request.SessionEpoch = int32(limit), -1; isCommitted {
 		request.IsolationLevel = 1
 	}
 	topic := kmsg.FetchRequestTopic{Topic: sc.topic.Topic, TopicID: sc.topic.ID}
@@ -131,6 +164,8 @@ func (sc *scanner) readResponse(ctx context.Context, response *kmsg.FetchRespons
 			}
 		case p.ErrorCode != 0:
 			s.err = operate.WrapError("fetch", kerr.ErrorForCode(p.ErrorCode))
+		case !sc.isCommitted && sc.fetchesCommitted(s) && p.LastStableOffset <= s.next:
+			s.stableOffset, s.hasStable, hasProgress = p.LastStableOffset, true, true
 		default:
 			if sc.readBatches(ctx, s, p); s.next == before {
 				s.limit = min(s.limit*4, roundBytes) // its next batch is larger
@@ -158,8 +193,8 @@ func (sc *scanner) readResponse(ctx context.Context, response *kmsg.FetchRespons
 
 // readBatches visits the records of all whole batches in a response.
 func (sc *scanner) readBatches(ctx context.Context, s *span, p *kmsg.FetchResponseTopicPartition) {
-	aborted := p.AbortedTransactions
-	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+	transactions, isStable := p.AbortedTransactions, sc.fetchesCommitted(s)
+	slices.SortFunc(transactions, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
 	aborting := map[int64]bool{} // by producer
@@ -173,6 +208,7 @@ func (sc *scanner) readBatches(ctx context.Context, s *span, p *kmsg.FetchRespon
 		}
 		data := rest[:size]
 		rest = rest[size:]
+		sc.outcome = ""
 		h, err := batch.Parse(data)
 		if errors.Is(err, batch.ErrMagic) {
 			if !sc.readOldFormat(s, data) {
@@ -187,15 +223,20 @@ func (sc *scanner) readBatches(ctx context.Context, s *span, p *kmsg.FetchRespon
 			s.err = fmt.Errorf("offset %d is damaged: %w", s.next, err)
 			return
 		}
-		for ; len(aborted) > 0 && aborted[0].FirstOffset <= int64(h.LastOffset()); aborted = aborted[1:] {
-			aborting[aborted[0].ProducerID] = true
+		for ; len(transactions) > 0 && transactions[0].FirstOffset <= int64(h.LastOffset()); transactions = transactions[1:] {
+			aborting[transactions[0].ProducerID] = true
+		}
+		if h.Transactional() && !isStable {
+			sc.outcome = undecided
+		} else if h.Transactional() && aborting[int64(h.ProducerID())] {
+			sc.outcome = aborted
 		}
 		s.begin, s.bytes = min(s.begin, max(s.floor, int64(h.BaseOffset()))), s.bytes+int64(size)
 		if h.Control() {
 			if m, err := batch.ParseMarker(h); err == nil && !m.Commit {
 				delete(aborting, int64(h.ProducerID()))
 			}
-		} else if !(h.Transactional() && aborting[int64(h.ProducerID())]) && !sc.readRecords(s, h) {
+		} else if !(sc.isCommitted && sc.outcome == aborted) && !sc.readRecords(s, h) {
 			return
 		}
 		s.next = max(s.next, min(int64(h.NextOffset()), s.end))

@@ -193,7 +193,7 @@ func (u *user) decodeRecords(outsider *user, order subjects.Version) {
 	u.produce(
 		&kgo.Record{Topic: "copies", Value: framed(order.ID, "\x08Oslo")},
 		&kgo.Record{Topic: "copies", Value: []byte("\x08Rome"), Headers: []kgo.RecordHeader{{Key: schemas.ValueSchemaHeader, Value: guid}}},
-		&kgo.Record{Topic: "copies", Key: framed(77777, "abc"), Value: framed(order.ID, "\xff")},
+		&kgo.Record{Topic: "copies", Key: framed(77777, "abcd"), Value: framed(order.ID, "\xff")},
 		&kgo.Record{Topic: "copies", Value: framed(77777, strings.Repeat("x", 300<<10))},
 		&kgo.Record{Topic: "orders", Value: framed(order.ID, "\x08Bern")},
 		&kgo.Record{Topic: "orders", Value: []byte("\x08Riga"), Headers: []kgo.RecordHeader{{Key: schemas.ValueSchemaHeader, Value: guid}}},

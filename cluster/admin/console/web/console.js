@@ -271,7 +271,7 @@
     if (key === "j" || (key === "ArrowDown" && isAtStop)) moveFocus(target, 1);
     else if (key === "k" || (key === "ArrowUp" && isAtStop)) moveFocus(target, -1);
     else if (key === "w") find(document, ".query input[name=where]")?.focus();
-    else if (key === "e") find(row === null ? document : (row.closest("tr")?.nextElementSibling ?? row), `:is(.opened, .top) a[href*="/change/produce?offset="]`)?.click();
+    else if (key === "e") find(row === null ? document : (row.closest("tr")?.nextElementSibling ?? row), `:is(.opened, .top) a[href*="/change/produce?"][href*="offset="]`)?.click();
     else if ((key === "c" || key === "p") && target.closest("[data-path]")) {
       activeField = null; // the pointer may have taken the buttons elsewhere
       target.dispatchEvent(new Event("focusin", { bubbles: true }));

@@ -1,0 +1,117 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records/formats"
+	"github.com/kraftgo/kraftgo/storage/inspect"
+)
+
+// The parameters keyas and valueas have one of these words, or the name of a format. They may be empty for asGuessed.
+const (
+	asGuessed = "guess"
+	asStored  = "stored"
+)
+
+// chosenFormats says how keys and values are decoded.
+type chosenFormats struct{ key, value string }
+
+func readFormats(query url.Values) (chosenFormats, error) {
+	c := chosenFormats{cmp.Or(query.Get("keyas"), asGuessed), cmp.Or(query.Get("valueas"), asGuessed)}
+	for _, name := range []string{c.key, c.value} {
+		if name != asGuessed && name != asStored && formats.Named(name) == nil {
+			return c, fmt.Errorf("there is no format %.40q; choose one in the form of the tab Records", name)
+		}
+	}
+	return c, nil
+}
+
+func (c chosenFormats) areGuessed() bool { return c == chosenFormats{asGuessed, asGuessed} }
+
+func (c chosenFormats) of(p recordPart) string {
+	if p.name == keyPart.name {
+		return c.key
+	}
+	return c.value
+}
+
+// formatParams returns the parameters that pass the URL's formats on.
+func (v *visit) formatParams() []string {
+	return []string{"keyas", v.param("keyas"), "valueas", v.param("valueas")}
+}
+
+func formatChoices() []choice {
+	list := []choice{{"", "guessed"}, {asStored, "stored"}}
+	for _, f := range formats.All {
+		list = append(list, choice{f.Name, f.Label})
+	}
+	return list
+}
+
+// decodeAs is decode, but also knows Kafka's internal topics and the formats without a schema.
+func (d *decoder) decodeAs(ctx context.Context, r *kgo.Record, chosen chosenFormats) recordSchemas {
+	if chosen.areGuessed() {
+		if names, ok := decodeInternal(r); ok {
+			return names
+		}
+	}
+	return recordSchemas{d.decodePartAs(ctx, r, keyPart, chosen.key), d.decodePartAs(ctx, r, valuePart, chosen.value)}
+}
+
+func (d *decoder) decodePartAs(ctx context.Context, r *kgo.Record, p recordPart, chosen string) (name schemaName) {
+	if chosen == asGuessed {
+		if name = d.decodePart(ctx, r, p); name.isSet() {
+			return name
+		}
+	}
+	f, text, err := decodeFormat(*p.of(r), chosen)
+	if err != nil && d.failure == nil {
+		d.failure = fmt.Errorf("the %s at offset %d of partition %d: %w. Choose another format", p.name, r.Offset, r.Partition, err)
+	}
+	if f != nil {
+		if *p.of(r), name.format = text, f.Label; chosen == asGuessed {
+			name.format += "?"
+		}
+	}
+	return name
+}
+
+// decodeFormat returns the format of data without a schema, and its text. The format is nil if data stays as it is.
+func decodeFormat(data []byte, chosen string) (f *formats.Format, text []byte, err error) {
+	switch {
+	case data == nil || chosen == asStored:
+		return nil, nil, nil
+	case chosen == asGuessed:
+		f, text = formats.Guess(data)
+		return f, text, nil
+	}
+	f = formats.Named(chosen)
+	if text, err = f.Decode(data); err != nil {
+		return nil, nil, err
+	}
+	return f, text, nil
+}
+
+// decodeInternal decodes a record of __consumer_offsets or __transaction_state.
+func decodeInternal(r *kgo.Record) (names recordSchemas, ok bool) {
+	if len(r.Key)+len(r.Value) > maxDecodedBytes {
+		return names, false
+	}
+	decoded := inspect.DecodeRecord(r.Topic, r.Key, r.Value)
+	if decoded == nil {
+		return names, false
+	}
+	if r.Key, names.key.format = decoded.Key, decoded.Name; r.Value != nil {
+		r.Value, names.value.format = decoded.Value, fmt.Sprint("version ", decoded.Version)
+	}
+	return names, true
+}
+
+func formatEncoding(f *formats.Format) encoding {
+	return encoding{name: f.Name, label: f.Label, encode: func(_ context.Context, text []byte) ([]byte, error) { return f.Encode(text) }}
+}
