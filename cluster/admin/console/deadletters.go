@@ -86,7 +86,7 @@ func letterRow(l operate.DeadLetter, q *tableQuery) []cell {
 	if len(l.Origin.Topic) < 250 && !strings.Contains(l.Origin.Topic, "/") && strings.Trim(l.Origin.Topic, ".") != "" {
 		origin.URL = recordURL("record", l.Origin.Topic, l.Origin.Partition, l.Origin.Offset)
 	}
-	written := cell{Text: formatTime(l.Timestamp), URL: recordURL("record", l.Topic, l.Partition, l.Offset), number: float64(l.Timestamp)}
+	written := cell{Text: formatTime(l.Timestamp), URL: recordURL("record", l.Topic, l.Partition, l.Offset), IsTime: true, number: float64(l.Timestamp)}
 	return []cell{written, origin, count(l.Deliveries), key, value, q.dataCell([]byte(l.Reason), 200, "")}
 }
 

@@ -71,7 +71,10 @@ type content struct {
 	Form      *form
 }
 
-type fact struct{ Label, Value, Hint, Tone, URL string }
+type fact struct {
+	Label, Value, Hint, Tone, URL string
+	IsTime                        bool // as for a cell
+}
 
 // step is advice for a newcomer.
 type step struct {

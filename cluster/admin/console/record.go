@@ -133,7 +133,7 @@ func (v *visit) describeRecord(ctx context.Context, r *storedRecord) ([4]*conten
 	return [4]*content{
 		{Notes: append(r.outcome.notes(), v.decodingNotes(cmp.Or(d.failure, d.doubt))...), Facts: []fact{
 			{Label: "Partition", Value: itoa(r.Partition)}, {Label: "Offset", Value: itoa(r.Offset)},
-			{Label: "Size", Value: formatBytes(float64(len(storedKey) + len(storedValue)))}, {Label: "Time (UTC)", Value: formatTime(r.Timestamp.UnixMilli()), Tone: "mono"},
+			{Label: "Size", Value: formatBytes(float64(len(storedKey) + len(storedValue)))}, {Label: "Time (UTC)", Value: formatTime(r.Timestamp.UnixMilli()), Tone: "mono", IsTime: true},
 		}},
 		{Data: key}, {Data: value}, {Table: headers},
 	}, nil

@@ -256,7 +256,7 @@ func recordsPage(v *visit) {
 	}
 	f := &form{Action: path + "/records", IsQuery: true, Button: "Show", Fields: []field{
 		{Name: "where", Label: "Where", Example: "status = FAILED and data.amount > 100", Hint: "Where takes a field with =, !=, <, <=, >, >=, contains, present or absent."},
-		{Name: "from", Label: "From", Example: "newest", Hint: "From and Until take " + positionHint + " A search tells upper from lower case, unless it is like /(?i)text/."},
+		{Name: "from", Label: "From", Example: "newest", Hint: "From and Until take " + strings.Replace(positionHint, "in UTC", "in the zone of the column Time,", 1) + " A search tells upper from lower case, unless it is like /(?i)text/."},
 		{Name: "until", Label: "Until", Example: "end"}, {Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 		{Name: "key", Label: "Key is", Example: "text or /regex/"}, {Name: "value", Label: "Value contains", Example: "text or /regex/"},
 		{Name: "header", Label: "Header", Example: "name=text"}, {Name: "columns", Label: "Columns", Example: "id, data.status"},

@@ -41,6 +41,7 @@ type cell struct {
 	Tone      string // "", "muted", "mono", or for a badge "good", "warning", "critical", "note"
 	Meter     string // a share from 0 to 1
 	Links     []link // only in the last column
+	IsTime    bool   // Text is from formatTime, and the script may show it in another zone
 	number    float64
 	// These are set if Text is shortened. Filters search in searched, and sorting compares sorted.
 	searched, sorted string

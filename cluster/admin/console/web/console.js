@@ -22,6 +22,34 @@
   /** @type {(millis: number) => Promise<void>} */
   const pause = (millis) => new Promise((resolve) => setTimeout(resolve, millis));
 
+  const localZone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const showsUTC = () => localStorage.getItem("zone") === "UTC";
+
+  /** Shows the times of records in the zone that the user has chosen. */
+  function showTimes() {
+    for (const time of findAll(document, "time")) {
+      const at = new Date((time.getAttribute("datetime") ?? "").replace(" ", "T"));
+      const shifted = new Date(at.getTime() - (showsUTC() ? 0 : at.getTimezoneOffset() * 60_000));
+      if (Number.isNaN(shifted.getTime())) continue; // the record has no time, or one after the year 9999
+      const text = shifted.toISOString().replace("T", " ").slice(0, -1);
+      if (time.textContent !== text) time.textContent = text; // a change would end the user's selection
+    }
+    const label = `Time (${showsUTC() ? "UTC" : localZone})`;
+    for (const heading of findAll(document, ":is(.records table, table:has(time)) th:first-child, .fact:has(time) .label")) (find(heading, "a") ?? heading).textContent = label;
+    const button = find(document, "[data-zone]");
+    button?.replaceChildren(showsUTC() ? "Show local time" : "Show UTC");
+    button?.toggleAttribute("hidden", localZone === "UTC");
+  }
+
+  /** Adds the zone of the page to a time that the user has typed, since the server would take it for UTC. @param {HTMLElement} input */
+  function addZone(input) {
+    if (!(input instanceof HTMLInputElement) || input.value === input.defaultValue || showsUTC()) return;
+    const [, date, time = "00:00"] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))?$/.exec(input.value.trim()) ?? [];
+    const minutes = -new Date(`${date}T${time}`).getTimezoneOffset();
+    if (date === undefined || Number.isNaN(minutes)) return;
+    input.value = `${date} ${time}${minutes < 0 ? "-" : "+"}${new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16)}`;
+  }
+
   /** Moves the parts that came late to their places. @param {Document} page */
   function placeLateParts(page) {
     for (const body of findAll(page, "[data-late]:has(+ hr)")) {
@@ -143,6 +171,7 @@
       const found = await step(list, "search");
       if (found === null) break;
       rows.append(...found);
+      showTimes();
     }
     stop.hidden = true;
     if (list.dataset.search) find(list, ".status")?.append("; stopped");
@@ -163,6 +192,7 @@
       for (const row of found) row.classList.add("new");
       find(list, "tbody")?.prepend(...found);
       for (const row of findAll(list, "tbody tr").slice(tailRows)) row.remove();
+      showTimes();
     }
   }
 
@@ -312,6 +342,9 @@
       target.textContent = navigator.clipboard ? "Copied" : "Selected";
     } else if (target.matches("[data-take]")) {
       await copy(target);
+    } else if (target.matches("[data-zone]")) {
+      localStorage.setItem("zone", showsUTC() ? "local" : "UTC");
+      showTimes();
     } else if (target.matches("[data-column]")) {
       addColumn();
     } else if (target.closest(rowLinks) || (getSelection()?.isCollapsed && !target.closest("a, .opened"))) {
@@ -384,6 +417,7 @@
   document.addEventListener("submit", (event) => {
     if (event.target instanceof HTMLElement && event.target.matches(".filter, .switch")) event.preventDefault(); // onInput has done it
     const action = event.target instanceof HTMLFormElement ? event.target.getAttribute("action") : null;
+    if (action?.endsWith("/records")) for (const input of findAll(document, ".query :is([name=from], [name=until])")) addZone(input);
     if (action?.endsWith("/apply")) event.submitter?.setAttribute("disabled", "");
     if (action?.endsWith("/logout")) localStorage.removeItem(baseKey);
   });
@@ -394,6 +428,7 @@
     arrivals.disconnect();
     if (resumeSession()) return;
     placeLateParts(document);
+    showTimes();
     if (/[?&]done=/.test(location.search)) history.replaceState(null, "", location.href.replace(/done=\w+&?/, "").replace(/[?&]$/, ""));
     // A button gets no focus: a link of another site may have led here, and the next key would press it.
     const first = find(document, "#change .document") ?? find(document, "#change .fields :is(input:not([type=hidden]), textarea), .alone input");
