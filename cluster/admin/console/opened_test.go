@@ -80,6 +80,14 @@ func TestBrowserOpensRowsAndCopiesFromThem(t *testing.T) {
 	b.want("Time (UTC)", "2026-01-02 01:30:00.000")
 	b.open("/topics/t/records")
 	b.want("Time (UTC)", "2026-01-01 23:30:00.000", "Show local time")
+
+	w.fillQueue()
+	w.produce(letter("jobs", 1, []byte("\x81\xa1s\xa6needle")))
+	b.open(withQuery("/dead-letters", "group", hostileShare))
+	b.want("jobs:0@0", `{"s":"needle"}`)
+	b.clickOn(".filter [type=search]", "")
+	b.press("needle" + kb.Enter)
+	b.await(`document.querySelectorAll("tbody tr").length == 1`)
 }
 
 func (b *browser) allowClipboard() {

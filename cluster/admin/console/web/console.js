@@ -374,7 +374,7 @@
   /** Filters a list while the user types. @param {Event} event */
   function onInput(event) {
     const input = event.target;
-    if (!(input instanceof HTMLInputElement) || !input.closest(".filter")) return;
+    if (!(input instanceof HTMLInputElement) || !input.closest("[data-live] .filter")) return;
     clearTimeout(filterTimer);
     filterTimer = window.setTimeout(() => {
       const url = new URL(location.href);
@@ -415,7 +415,7 @@
   document.addEventListener("pointerout", showReading);
   // A second click on a change's button would report that its plan is used.
   document.addEventListener("submit", (event) => {
-    if (event.target instanceof HTMLElement && event.target.matches(".filter, .switch")) event.preventDefault(); // onInput has done it
+    if (event.target instanceof HTMLElement && event.target.matches("[data-live] .filter, .switch")) event.preventDefault(); // onInput has done it
     const action = event.target instanceof HTMLFormElement ? event.target.getAttribute("action") : null;
     if (action?.endsWith("/records")) for (const input of findAll(document, ".query :is([name=from], [name=until])")) addZone(input);
     if (action?.endsWith("/apply")) event.submitter?.setAttribute("disabled", "");
