@@ -206,6 +206,12 @@ screenshots SECONDS="300":
     CONSOLE_SCREENSHOTS=$PWD/bin/screenshots CONSOLE_SECONDS={{SECONDS}} go test ./cluster/admin/console -count 1 -run Screenshots -timeout 2h
     cp bin/screenshots/overview-light.png cluster/admin/console/testdata/overview.png
 
+# correct a record among many in Chromium; rates of searches, axe-core, and pictures in bin/screenshots (needs npm)
+console-records RECORDS="1000000":
+    mkdir -p bin/screenshots
+    npm install --silent --no-audit --no-fund --prefix bin/axe axe-core@4
+    CONSOLE_RECORDS={{RECORDS}} CONSOLE_AXE=$PWD/bin/axe/node_modules/axe-core/axe.min.js CONSOLE_SCREENSHOTS=$PWD/bin/screenshots go test ./cluster/admin/console -count 1 -v -run CorrectsAFailedOrder
+
 # start-up times, idle memory, size of the binary
 bench-footprint *ARGS: build
     go run ./cmd/bench footprint -kraftgo bin/kraftgo {{ARGS}}
