@@ -67,13 +67,16 @@ var allowedImports = map[string]string{
 		cluster/internal/peers/secrets cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
 		cluster/security/quota cluster/security/sasl cluster/security/sso cluster/settings cluster/shares cluster/backup storage/bucket
-		cluster/host/space cluster/tiering storage/tier storage/vfs coordinator/registry cluster/registry`,
+		cluster/host/space cluster/tiering storage/tier storage/vfs coordinator/registry cluster/registry
+		cluster/admin/clients cluster/operate/connect`,
 	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/proxy cluster/auth
 		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema`,
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
 		cluster/operate/backupstatus cluster/operate/subjects cluster/schemas cluster/security/escape cluster/operate/records/fields cluster/schemas/schema
-		cluster/operate/records/formats storage/inspect cluster/security/sso`,
+		cluster/operate/records/formats storage/inspect cluster/security/sso
+		cluster/operate/clientreport cluster/operate/connect`,
+	"cluster/admin/clients":    "wire wire/compress wire/message metadata metadata/config cluster/operate/clientreport",
 	"cluster/admin/proxy":      "",
 	"cluster/admin/dashboards": "",
 	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",
@@ -84,7 +87,8 @@ var allowedImports = map[string]string{
 		replication/replica replication/share metadata metadata/config metadata/control metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer coordinator/groups/sharegroup
 		coordinator/shard cluster/admin/metrics cluster/auth cluster/buildinfo cluster/host/space cluster/lifecycle
-		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares cluster/registry`,
+		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares cluster/registry
+		cluster/admin/clients cluster/operate/clientreport`,
 	"cluster/auth": "metadata",
 	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
@@ -148,7 +152,8 @@ var allowedImports = map[string]string{
 		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin
 		cluster/security/escape cluster/operate/subjects`,
 	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
-		cluster/security/quota cluster/operate/backupstatus`,
+		cluster/security/quota cluster/operate/backupstatus
+		cluster/operate/clientreport`,
 	"cluster/operate/declare": `metadata metadata/config metadata/control metadata/plural cluster/auth cluster/operate cluster/operate/records
 		cluster/operate/subjects cluster/operate/syntax cluster/schemas/compatibility cluster/schemas/schema cluster/security/clientlogin
 		cluster/security/escape`,
@@ -162,6 +167,8 @@ var allowedImports = map[string]string{
 		metadata/control cluster/host/space cluster/settings`,
 	"cluster/schemas":               "cluster/schemas/protobuf",
 	"cluster/schemas/protobuf":      "cluster/schemas/schema",
+	"cluster/operate/clientreport":  "",
+	"cluster/operate/connect":       "cluster/operate",
 	"cluster/operate/subjects":      "wire cluster/schemas/schema",
 	"cluster/schemas/compatibility": "cluster/schemas/avro cluster/schemas/jsonschema cluster/schemas/protobuf cluster/schemas/schema",
 	"cluster/schemas/schema":        "",
@@ -193,12 +200,13 @@ var allowedImports = map[string]string{
 	"cluster/schemas/internal/judge":      "cluster/schemas/internal/jsontext cluster/schemas/schema",
 	"cluster/schemas/internal/schematest": "cluster/schemas/schema",
 
-	"cmd/bench": "wire wire/batch storage/bucket/store storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema",
+	"cmd/bench": "wire wire/batch storage/bucket/store storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema wire/message cluster/operate/clientreport",
 	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
 		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
 		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
 		cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/schema cluster/operate/records/fields
-		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/sso cluster/security/tlskeys storage/bucket cluster/operate/backupstatus`,
+		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/sso cluster/security/tlskeys storage/bucket cluster/operate/backupstatus
+		cluster/operate/clientreport cluster/operate/connect`,
 	"cmd/release": "metadata cluster/admin/dashboards cluster/buildinfo",
 	"cmd/tidy":    "",
 	"cmd/wiregen": "",
