@@ -130,7 +130,11 @@ func (b *browser) correctByKeyboard(topic orderTopic, n int) []func() {
 		func() { b.shortcut("w"); b.press(topic.statusPath + " = FAILED") },
 		func() { b.press(kb.Tab + "-1h") },
 		func() { b.press(kb.Enter); b.wantFailedOrders() },
-		func() { b.moveTo(`e.closest("tr")?.innerText.includes(%s)`, id); b.press(kb.Enter); b.want("Copy link") },
+		func() {
+			b.moveTo(`e.closest("tr")?.innerText.includes(%s)`, id)
+			b.press(kb.Enter)
+			b.want("Copy link")
+		},
 		func() {
 			b.moveTo(`e.parentElement.dataset.path == %s`, topic.idPath)
 			b.shortcut("c")
