@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/storage/inspect"
+	"github.com/kraftgo/kraftgo/storage/inspect/decode"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -86,7 +87,7 @@ type recordLine struct {
 	Value       records.JSONValue    `json:"value,omitempty"`
 	ValueBase64 *string              `json:"valueBase64,omitempty"`
 	Headers     []records.JSONHeader `json:"headers,omitempty"`
-	Decoded     *inspect.Decoded     `json:"decoded,omitempty"`
+	Decoded     *decode.Decoded      `json:"decoded,omitempty"`
 }
 
 func newRecordLine(r *inspect.Record) recordLine {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 
+	"github.com/kraftgo/kraftgo/storage/inspect/decode"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -152,9 +153,9 @@ func (d *dumper) emitRecords(whole batch.Header, topic string) error {
 			item.Sequence = batch.AddSequence(first, int32(r.Offset-whole.BaseOffset()))
 		}
 		if whole.Control() {
-			item.Decoded = decodeMarker(r.Key, r.Value)
+			item.Decoded = decode.Marker(r.Key, r.Value)
 		} else {
-			item.Decoded = DecodeRecord(topic, r.Key, r.Value)
+			item.Decoded = decode.Record(topic, r.Key, r.Value)
 		}
 		d.emit(item)
 	}

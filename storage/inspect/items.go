@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"github.com/kraftgo/kraftgo/storage/inspect/decode"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -58,7 +59,7 @@ type Record struct {
 	Headers    []batch.RecordHeader
 	// Decoded is the content of a record that brokers write for themselves. nil: this is no such
 	// record, or it cannot be decoded.
-	Decoded *Decoded
+	Decoded *decode.Decoded
 }
 
 // Note is one line of a text file, such as kraftgo.manifest. Dump shows it as it is.

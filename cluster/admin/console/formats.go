@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records/formats"
-	"github.com/kraftgo/kraftgo/storage/inspect"
+	"github.com/kraftgo/kraftgo/storage/inspect/decode"
 )
 
 // The parameters keyas and valueas have one of these words, or the name of a format. They may be empty for asGuessed.
@@ -102,7 +102,7 @@ func decodeInternal(r *kgo.Record) (names recordSchemas, ok bool) {
 	if len(r.Key)+len(r.Value) > maxDecodedBytes {
 		return names, false
 	}
-	decoded := inspect.DecodeRecord(r.Topic, r.Key, r.Value)
+	decoded := decode.Record(r.Topic, r.Key, r.Value)
 	if decoded == nil {
 		return names, false
 	}

@@ -1,4 +1,5 @@
-package inspect
+// Package decode shows the records that brokers write for themselves as JSON. It builds on every system.
+package decode
 
 import (
 	"encoding/json"
@@ -29,9 +30,9 @@ var decoders = map[string]func([]byte) (record.Key, record.Data, error){
 	"__transaction_state": record.DecodeTransactionKey,
 }
 
-// DecodeRecord decodes a record of a topic. It returns nil if the topic is not in decoders, or if
+// Record decodes a record of a topic. It returns nil if the topic is not in decoders, or if
 // the record cannot be decoded, for example because its type is newer than this code.
-func DecodeRecord(topic string, key, value []byte) *Decoded {
+func Record(topic string, key, value []byte) *Decoded {
 	decodeKey := decoders[topic]
 	if decodeKey == nil {
 		return nil
@@ -51,9 +52,9 @@ func DecodeRecord(topic string, key, value []byte) *Decoded {
 	return d
 }
 
-// decodeMarker decodes the record that ends a transaction. It returns nil for other control
+// Marker decodes the record that ends a transaction. It returns nil for other control
 // records.
-func decodeMarker(key, value []byte) *Decoded {
+func Marker(key, value []byte) *Decoded {
 	var k record.ControlRecordTypeSchema
 	var v record.EndTxnMarker
 	kind, err := batch.ParseControlKey(key)
