@@ -13,18 +13,19 @@ var allowedImports = map[string]string{
 
 	"storage": `wire wire/batch wire/mutant storage/clean storage/format storage/segment storage/vfs storage/wal
 		storage/logcopy`,
-	"storage/clean":       "wire wire/batch",
-	"storage/disk":        "wire storage storage/clean storage/format storage/pace storage/segment storage/vfs storage/wal",
-	"storage/format":      "wire",
-	"storage/inspect":     "wire wire/batch wire/compress wire/record storage storage/format storage/segment storage/vfs storage/wal",
-	"storage/kv":          "wire",
-	"storage/logcopy":     "wire wire/mutant",
-	"storage/logdirs":     "wire wire/batch storage storage/disk storage/pace storage/vfs storage/logcopy",
-	"storage/pace":        "storage/pace/bucket",
-	"storage/pace/bucket": "",
-	"storage/segment":     "wire wire/batch storage/format storage/vfs",
-	"storage/vfs":         "",
-	"storage/wal":         "wire storage/format storage/vfs",
+	"storage/clean":          "wire wire/batch",
+	"storage/disk":           "wire storage storage/clean storage/format storage/pace storage/segment storage/vfs storage/wal",
+	"storage/format":         "wire",
+	"storage/inspect/decode": "wire wire/batch wire/record",
+	"storage/inspect":        "storage/inspect/decode wire wire/batch wire/compress storage storage/format storage/segment storage/vfs storage/wal",
+	"storage/kv":             "wire",
+	"storage/logcopy":        "wire wire/mutant",
+	"storage/logdirs":        "wire wire/batch storage storage/disk storage/pace storage/vfs storage/logcopy",
+	"storage/pace":           "storage/pace/bucket",
+	"storage/pace/bucket":    "",
+	"storage/segment":        "wire wire/batch storage/format storage/vfs",
+	"storage/vfs":            "",
+	"storage/wal":            "wire storage/format storage/vfs",
 
 	"replication":         "wire wire/mutant storage/logcopy",
 	"replication/burst":   "",
@@ -74,9 +75,9 @@ var allowedImports = map[string]string{
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
 		cluster/operate/backupstatus cluster/operate/subjects cluster/schemas cluster/security/escape cluster/operate/records/fields cluster/schemas/schema
-		cluster/operate/records/formats storage/inspect cluster/security/sso
+		cluster/operate/records/formats storage/inspect/decode cluster/security/sso
 		cluster/operate/clientreport cluster/operate/connect`,
-	"cluster/admin/clients":    "wire wire/compress wire/message metadata metadata/config cluster/operate/clientreport",
+	"cluster/admin/clients":    "wire wire/message metadata metadata/config cluster/operate/clientreport",
 	"cluster/admin/proxy":      "",
 	"cluster/admin/dashboards": "",
 	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",
@@ -201,7 +202,7 @@ var allowedImports = map[string]string{
 	"cluster/schemas/internal/schematest": "cluster/schemas/schema",
 
 	"cmd/bench": "wire wire/batch storage/bucket/store storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema wire/message cluster/operate/clientreport",
-	"cmd/kraftgo": `wire storage/inspect storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
+	"cmd/kraftgo": `wire storage/inspect storage/inspect/decode storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
 		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
 		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
 		cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/schema cluster/operate/records/fields

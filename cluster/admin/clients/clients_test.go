@@ -18,7 +18,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
-	"github.com/kraftgo/kraftgo/wire/compress"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -90,19 +89,16 @@ func TestSubscriptionsChooseClientsAndAreCombined(t *testing.T) {
 
 func TestWrongPushesGetKafkasErrors(t *testing.T) {
 	rules, id := rulesWith(true), wire.UUID{1}
-	bomb, _ := compress.Compress(nil, make([]byte, 2<<20), compress.Gzip, 1)
-	zipped, _ := compress.Compress(nil, gauge("a", 1), compress.Zstd, 1)
 	for i, c := range []struct {
 		change       func(*message.PushTelemetryRequest)
 		want, second wire.ErrorCode
 	}{
-		{func(m *message.PushTelemetryRequest) { m.CompressionType, m.Metrics = 4, zipped }, wire.ErrNone, wire.ErrThrottlingQuotaExceeded},
+		{func(m *message.PushTelemetryRequest) {}, wire.ErrNone, wire.ErrThrottlingQuotaExceeded},
 		{func(m *message.PushTelemetryRequest) { m.Terminating = true }, wire.ErrNone, wire.ErrInvalidRequest},
 		{func(m *message.PushTelemetryRequest) { m.ClientInstanceID = wire.UUID{} }, wire.ErrInvalidRequest, wire.ErrInvalidRequest},
 		{func(m *message.PushTelemetryRequest) { m.SubscriptionID++ }, wire.ErrUnknownSubscriptionID, wire.ErrUnknownSubscriptionID},
-		{func(m *message.PushTelemetryRequest) { m.CompressionType = 9 }, wire.ErrUnsupportedCompressionType, wire.ErrUnsupportedCompressionType},
+		{func(m *message.PushTelemetryRequest) { m.CompressionType = 1 }, wire.ErrUnsupportedCompressionType, wire.ErrUnsupportedCompressionType},
 		{func(m *message.PushTelemetryRequest) { m.Metrics = make([]byte, 2<<20) }, wire.ErrTelemetryTooLarge, wire.ErrTelemetryTooLarge},
-		{func(m *message.PushTelemetryRequest) { m.CompressionType, m.Metrics = 1, bomb }, wire.ErrTelemetryTooLarge, wire.ErrThrottlingQuotaExceeded},
 		{func(m *message.PushTelemetryRequest) { m.Metrics = m.Metrics[:9] }, wire.ErrInvalidRecord, wire.ErrThrottlingQuotaExceeded},
 	} {
 		tracker := NewTracker(func() time.Time { return time.Unix(1e9, 0) })

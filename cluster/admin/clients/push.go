@@ -2,13 +2,11 @@ package clients
 
 import (
 	"crypto/rand"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
 	"github.com/kraftgo/kraftgo/wire"
-	"github.com/kraftgo/kraftgo/wire/compress"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -47,7 +45,7 @@ func (c *Connection) Subscribe(r Rules, m *message.GetTelemetrySubscriptionsRequ
 
 // Push takes the metrics of a client, and returns the code of the response.
 func (c *Connection) Push(r Rules, m *message.PushTelemetryRequest) wire.ErrorCode {
-	id, now, codec := m.ClientInstanceID, c.tracker.now(), compress.Codec(m.CompressionType)
+	id, now := m.ClientInstanceID, c.tracker.now()
 	if id.IsZero() || id == c.pusher.id && c.pusher.hasEnded {
 		return wire.ErrInvalidRequest
 	}
@@ -58,23 +56,13 @@ func (c *Connection) Push(r Rules, m *message.PushTelemetryRequest) wire.ErrorCo
 	// Clients shift their pushes at random. The time counts for the connection, whatever ids it uses.
 	case now.Sub(c.pusher.pushedAt) < o.interval/4 && !(m.Terminating && id == c.pusher.id):
 		return wire.ErrThrottlingQuotaExceeded
-	case m.CompressionType < 0 || !codec.Known():
+	case m.CompressionType != 0:
 		return wire.ErrUnsupportedCompressionType
 	case len(m.Metrics) > r.MaxBytes:
 		return wire.ErrTelemetryTooLarge
 	}
 	c.pusher = pusher{id, now, m.Terminating}
-	data := m.Metrics
-	var err error
-	if codec != compress.None && len(data) > 0 {
-		if data, err = compress.Decompress(nil, data, codec, r.MaxBytes); errors.Is(err, compress.ErrTooLarge) {
-			return wire.ErrTelemetryTooLarge
-		}
-	}
-	var metrics []metric
-	if err == nil {
-		metrics, err = decodeMetrics(data)
-	}
+	metrics, err := decodeMetrics(m.Metrics)
 	if err != nil {
 		return wire.ErrInvalidRecord
 	}

@@ -28,7 +28,7 @@ func (c *Console) siblingLinks() (out []link) {
 func switchCluster(v *visit) {
 	i := slices.IndexFunc(v.console.siblings, func(s Sibling) bool { return s.Name == v.param("to") })
 	if site := v.r.Header.Get("Sec-Fetch-Site"); i < 0 || site != "" && site != "same-origin" {
-		refuse(v.w, http.StatusNotFound, "There is no such cluster", "'kraftgo console PROFILE PROFILE' serves several, and its pages have links to them.")
+		refuse(v.w, http.StatusNotFound, "There is no such cluster", "With several profiles, 'kraftgo console' has links to them on its pages.")
 		return
 	}
 	to := v.console.siblings[i]

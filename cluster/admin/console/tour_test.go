@@ -174,7 +174,11 @@ func (b *browser) tour() {
 		} else {
 			b.submit("#change form", values())
 		}
-		if b.want(); !strings.Contains(b.eval(`document.querySelector("#result")?.innerText`), "kraftgo ") {
+		result := "kraftgo "
+		if strings.HasSuffix(a.kind, "-connector") { // no command does the same
+			result = "Kafka Connect"
+		}
+		if b.want(); !strings.Contains(b.eval(`document.querySelector("#result")?.innerText`), result) {
 			b.Fatalf("after %s, the page shows no result:\n%s", a.kind, b.eval("document.body.innerText"))
 		}
 	})
