@@ -8,6 +8,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -58,6 +59,8 @@ var createDelegationTokenHandler = handle(message.KeyCreateDelegationToken, func
 	switch {
 	case !mayManageTokens(caller):
 		return refusedToken(wire.ErrDelegationTokenRequestNotAllowed, owner, caller.Principal)
+	case owner.Type == auth.GroupType && b.Settings.StaticText(config.GroupsClaim) != "": // it would have the rights of that group
+		return refusedToken(wire.ErrInvalidPrincipalType, owner, caller.Principal)
 	case owner != caller.Principal && !b.may(r, auth.CreateTokens, auth.UserResource, owner.String()):
 		return refusedToken(wire.ErrDelegationTokenAuthorizationFailed, owner, caller.Principal)
 	case refusal != nil:
