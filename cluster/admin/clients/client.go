@@ -122,6 +122,9 @@ var routineCodes = []wire.ErrorCode{
 	wire.ErrNone, wire.ErrMemberIDRequired, wire.ErrRebalanceInProgress, wire.ErrFetchSessionIDNotFound, wire.ErrUnknownSubscriptionID, wire.ErrElectionNotNeeded,
 }
 
+// consoleID is the client id of the console, which tries requests to find out what its user may see.
+const consoleID = "kraftgo-console"
+
 // retryCodes send a client to another broker, or make it wait a moment.
 var retryCodes = []wire.ErrorCode{
 	wire.ErrNotLeaderOrFollower, wire.ErrLeaderNotAvailable, wire.ErrFencedLeaderEpoch, wire.ErrUnknownLeaderEpoch, wire.ErrOffsetNotAvailable, wire.ErrNotController,
@@ -131,7 +134,7 @@ var retryCodes = []wire.ErrorCode{
 
 // CountCode counts an error code of a response. If the client has got too many different ones, the oldest gives way.
 func (c *Client) CountCode(e wire.ErrorCode) {
-	if c == nil || slices.Contains(routineCodes, e) {
+	if c == nil || slices.Contains(routineCodes, e) || c.key.ClientID == consoleID {
 		return
 	}
 	now := c.tracker.now()

@@ -25,6 +25,7 @@ type instance struct {
 }
 
 const (
+	maxInstances  = 1000 // of one client
 	instanceBytes = 160
 	metricBytes   = 24 // besides its name
 )
@@ -102,7 +103,7 @@ func (c *Client) store(id wire.UUID, i *instance) {
 	last := c.instances[id]
 	c.failed.add(i.total(clientreport.FailedRecords)-last.total(clientreport.FailedRecords), i.pushedAt)
 	c.retried.add(i.total(clientreport.RetriedRecords)-last.total(clientreport.RetriedRecords), i.pushedAt)
-	if c.dropInstanceLocked(id); c.isClosed {
+	if c.dropInstanceLocked(id); c.isClosed || len(c.instances) == maxInstances {
 		return
 	}
 	if !c.tracker.reserve(i.measure(), budgetBytes/2) {

@@ -177,12 +177,13 @@ func (t *Tracker) Report(q clientreport.Query, v Visible) clientreport.Report {
 		}
 	}
 	now, room := t.now(), maxReportBytes
-	for i, e := range chosen {
+	for _, e := range chosen {
 		c, bytes := e.client.describe(now, q.ClientID != nil)
-		if room -= bytes; room < 0 {
-			out.Omitted += len(chosen) - i
-			break
+		if bytes > room {
+			out.Omitted++
+			continue
 		}
+		room -= bytes
 		c.Connections, c.Writes, c.Reads, c.Groups = e.connections, keepVisible(c.Writes, v.Topic), keepVisible(c.Reads, v.Topic), keepVisible(c.Groups, v.Group)
 		out.Clients = append(out.Clients, c)
 	}
