@@ -16,7 +16,7 @@ import (
 const leftOut = "(left-out)"
 
 // secretName matches names of settings and options whose value may be a secret.
-const secretName = `[\w.-]*(?:password|passwd|passphrase|secret|credential|token|hmac|user\.info|api[_-]?key|private[_-]?key|keystore\.key)[\w.-]*`
+const secretName = `[\w.-]*(?:password|passwd|pwd|passphrase|secret|credential|token|hmac|user\.info|api[_-]?key|private[_-]?key|keystore\.key)[\w.-]*`
 
 // secretPatterns match secrets in a text. The groups of each are kept: what is before the secret,
 // and what is behind it.
@@ -29,6 +29,7 @@ var secretPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)(\w+LoginModule\s+(?:required|requisite|sufficient|optional)).*`),
 	// The name and password in an address, and the header of a login over HTTP.
 	regexp.MustCompile(`(://)[^/\s"'@]+@`),
+	regexp.MustCompile(`(?i)(jdbc:oracle:\w+:)[^\s@]+@`),
 	regexp.MustCompile(`(?i)(\bauthorization["']?\s*:).*`),
 	regexp.MustCompile(`(?i)(\b(?:basic|bearer)\s+)[a-z0-9+/=._~-]{8,}`),
 	// A token of 'kraftgo cluster token', and one of OAuth.

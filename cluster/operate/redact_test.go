@@ -13,6 +13,7 @@ func TestSecretsAreRemoved(t *testing.T) {
 		`kept password: "PLANTED with blanks \" and quotes", kept`,
 		`kept {"client_secret":"PLANTED","user":"kept"}`,
 		`kept --password PLANTED kept`,
+		`kept jdbc:oracle:thin:scott/PLANTED@db;pwd=PLANTED kept`,
 		`kept --token 'PLANTED' kept`,
 		`kept KRAFTGO_TOKEN=PLANTED kept`,
 		"kept sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=\"a\" password=\"PLANTED\";\nkept",

@@ -24,8 +24,8 @@ const maxEditedBytes = 256 << 10
 type draft struct {
 	original   *storedRecord // nil: the record is new
 	key, value draftPart
-	headers    string             // the lines of those that are text
-	others     []kgo.RecordHeader // those that lines cannot hold
+	headers    string // the lines of those that are text
+	others     []int  // the indexes of those that lines cannot hold
 }
 
 type draftPart struct {
@@ -35,6 +35,9 @@ type draftPart struct {
 	example   string
 	stored    []byte // in the original
 	isLossy   bool   // encoding the text does not give the stored bytes
+
+	hasBranches bool // the text names the branches of unions
+	hasHeader   bool // a header of the original names its schema
 }
 
 // newDraft returns the draft for the URL. It edits a record if that has an offset.
@@ -73,13 +76,13 @@ func (v *visit) newDraft(ctx context.Context) (*draft, error) {
 // splitHeaders sets headers and others.
 func (d *draft) splitHeaders() {
 	var lines []string
-	for _, h := range d.original.Headers {
+	for i, h := range d.original.Headers {
 		line := h.Key + "=" + string(h.Value)
 		pairs, _ := parsePairs("", line) // empty after an error
 		if len(lines) < maxPairs && h.Value != nil && fitsLine([]byte(line)) && slices.Equal(pairs, [][2]string{{h.Key, string(h.Value)}}) {
 			lines = append(lines, line)
 		} else {
-			d.others = append(d.others, h)
+			d.others = append(d.others, i)
 		}
 	}
 	d.headers = strings.Join(lines, "\n")
@@ -129,7 +132,7 @@ func (p *draftPart) find(name string) *encoding {
 
 // draftStored sets the text of a part of a record, and the encoding that turns it back.
 func (v *visit) draftStored(ctx context.Context, p *draftPart, r *kgo.Record, chosen string) {
-	p.stored = *p.of(r)
+	p.stored, p.hasHeader = *p.of(r), p.withSchemaHeader(r).SchemaHeader != nil
 	isKey := p.name == keyPart.name
 	var e encoding
 	var text []byte
@@ -190,7 +193,7 @@ func (v *visit) draftDecoded(ctx context.Context, p *draftPart, r *kgo.Record) (
 	// Without the names of a union's branches, the encoder takes the first branch that fits.
 	if p.isLossy && version.Format() == schema.Avro {
 		if tagged, name := decode(true); name.isSet() && isExact(tagged) {
-			text, p.isLossy = tagged, false
+			text, p.isLossy, p.hasBranches = tagged, false, true
 		}
 	}
 	return e, text, true

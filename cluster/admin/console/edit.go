@@ -14,6 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
+	"github.com/kraftgo/kraftgo/cluster/operate/records/formats"
 )
 
 // This file has the form for a record that is new or edited, and its plan.
@@ -57,6 +58,8 @@ type editedPart struct {
 	text     string
 	encoding *encoding
 	isKept   bool // it has the bytes of the original
+	// losesSchema says that the header with the original's schema was removed, and nothing names a schema in its place.
+	losesSchema bool
 }
 
 // read sets a part of a record from a form.
@@ -67,10 +70,11 @@ func (p *draftPart) read(ctx context.Context, form url.Values, r *kgo.Record) (o
 		return out, fmt.Errorf("%s: the chosen schema or format is not available now; choose another one", p.name)
 	}
 	isNull := p.name == valuePart.name && form.Get("null") != ""
+	lacksHeader := p.hasHeader && p.withSchemaHeader(r).SchemaHeader == nil
 	switch {
 	case isNull && out.text != "":
 		return out, errors.New("a tombstone has no value: clear one of the two")
-	case !isNull && p.stored != nil && out.text == p.text && out.encoding == &p.encodings[0]:
+	case !isNull && p.stored != nil && out.text == p.text && out.encoding == &p.encodings[0] && !(lacksHeader && out.encoding.version.Number != 0):
 		*p.of(r), out.isKept = p.stored, true
 		return out, nil
 	case !isNull && (out.text != "" || p.name == valuePart.name):
@@ -80,6 +84,7 @@ func (p *draftPart) read(ctx context.Context, form url.Values, r *kgo.Record) (o
 	}
 	// Deserializers would prefer the schema in the original's header. Bytes in hex may still have that schema.
 	if p.stored != nil && out.encoding.name != hexEncoding.name || out.encoding.version.Number != 0 {
+		out.losesSchema = p.hasHeader && !lacksHeader && !isNull && out.encoding.version.Number == 0
 		r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == p.header })
 	}
 	return out, nil
@@ -95,7 +100,9 @@ func (d *draft) readHeaders(form url.Values) (headers []kgo.RecordHeader, _ erro
 		headers = append(headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 	}
 	if keepsOthers {
-		headers = append(headers, d.others...)
+		for _, i := range d.others { // of several headers with one name, the last one counts
+			headers = slices.Insert(headers, min(i, len(headers)), d.original.Headers[i])
+		}
 	}
 	return headers, err
 }
@@ -123,8 +130,8 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 	if err != nil {
 		return nil, err
 	}
-	d.key.describe(c, key, &c.preview.Rows[0][0])
-	d.value.describe(c, value, &c.preview.Rows[0][1])
+	d.key.describe(c, v.asWritten(ctx, &d.key, key, r), &c.preview.Rows[0][0])
+	d.value.describe(c, v.asWritten(ctx, &d.value, value, r), &c.preview.Rows[0][1])
 	if d.original != nil {
 		c.notes = append(d.original.outcome.notes(), c.notes...)
 		c.summary += " The original stays at offset " + itoa(d.original.Offset) + "."
@@ -134,6 +141,22 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 	}
 	c.apply = func(ctx context.Context) error { return v.write(ctx, c, r) }
 	return c, nil
+}
+
+// asWritten replaces the typed text by the one that readers will get. An encoding may round numbers, and fill in defaults.
+func (v *visit) asWritten(ctx context.Context, p *draftPart, edited editedPart, r *kgo.Record) editedPart {
+	written := *r
+	if edited.isKept || *p.of(r) == nil {
+		return edited
+	}
+	if edited.encoding.version.Number != 0 && v.newDecoder(r.Topic, p.hasBranches).decodePart(ctx, &written, p.recordPart).isSet() {
+		edited.text = string(*p.of(&written))
+	} else if f := formats.Named(edited.encoding.name); f != nil {
+		if text, err := f.Decode(*p.of(r)); err == nil {
+			edited.text = string(text)
+		}
+	}
+	return edited
 }
 
 // describe adds to a plan how a part is encoded and what has changed in it, and shows its text in the preview.
@@ -154,9 +177,12 @@ func (p *draftPart) describe(c *change, edited editedPart, preview *cell) {
 	if changes := changedFields([]byte(p.text), []byte(edited.text)); len(changes) > 0 {
 		c.summary += " In its " + p.name + ", " + strings.Join(changes, "; ") + "."
 	}
+	if edited.losesSchema {
+		c.notes = append(c.notes, "Warning: the header "+p.header+" is removed, since the edited "+p.name+" is not encoded with its schema.")
+	}
 	if p.isLossy {
 		c.notes = append(c.notes, "Warning: encoding the original's text again does not give the original's bytes, so more than your edit may change in the "+p.name+
-			", such as the order of a map, the line breaks, or what the text cannot express.")
+			", such as the order of a map, the line breaks, or what the text cannot express: in MessagePack and CBOR, bytes and times become strings.")
 	}
 }
 
@@ -170,6 +196,7 @@ func changedFields(before, after []byte) (changes []string) {
 		if err != nil {
 			return nil
 		}
+		visited := 0
 		fields.Walk(compact, func(path fields.Path, value []byte) bool {
 			name := newSnippet([]byte(path.String()), maxPathBytes).Text
 			pair, isKnown := contents[name]
@@ -178,8 +205,12 @@ func changedFields(before, after []byte) (changes []string) {
 			}
 			pair[i] = string(value)
 			contents[name] = pair
-			return len(paths) < maxTreeNodes
+			visited++
+			return visited < maxTreeNodes
 		})
+		if visited >= maxTreeNodes {
+			return []string{"there are too many fields to list those that change"}
+		}
 	}
 	for _, name := range paths {
 		pair := contents[name]
@@ -188,6 +219,16 @@ func changedFields(before, after []byte) (changes []string) {
 		}
 		if len(changes) == maxChanges {
 			return append(changes, "and more")
+		}
+		// Long values, such as arrays, are shown from a little before their first difference.
+		same := 0
+		for same < min(len(pair[0]), len(pair[1])) && pair[0][same] == pair[1][same] {
+			same++
+		}
+		for i := range pair {
+			if same > 40 {
+				pair[i] = "... " + strings.ToValidUTF8(pair[i][same-25:], "")
+			}
 		}
 		from, to := newSnippet([]byte(cmp.Or(pair[0], "absent")), 60), newSnippet([]byte(cmp.Or(pair[1], "absent")), 60)
 		changes = append(changes, name+" changes from "+from.Text+" to "+to.Text)

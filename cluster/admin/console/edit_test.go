@@ -76,7 +76,7 @@ func TestEditedRecordsKeepWhatWasNotEdited(t *testing.T) {
 	review := u.edit(record("a\nb", `{"n":12345678901234567890,"d":{"s":"FAILED"}}`, binary, plain), "value", `"s": "FAILED"`, `"s": "<img src=x>"`)
 	u.lack(u.wantText(review, http.StatusOK, `d.s changes from "FAILED" to "<img src=x>"`), "Warning")
 	u.wantWritten(review, record("a\nb", `{"n":12345678901234567890,"d":{"s":"<img src=x>"}}`, binary, plain))
-	u.wantWritten(u.edit(record("", "one\r\n"+hostile, binary, plain), "headers", "plain", "other"), record("", "one\r\n"+hostile, kgo.RecordHeader{Key: "other", Value: plain.Value}, binary))
+	u.wantWritten(u.edit(record("", "one\r\n"+hostile, binary, plain), "headers", "plain", "other"), record("", "one\r\n"+hostile, binary, kgo.RecordHeader{Key: "other", Value: plain.Value}))
 	u.wantWritten(u.edit(record("k", "\x00\x01\xff", binary), "keep", "1", ""), record("k", "\x00\x01\xff"))
 	u.wantWritten(u.edit(record("k", "\x00\x01\xff"), "value", "01 ff", "02"), record("k", "\x00\x02"))
 	u.wantText(u.edit(record("k", "one\r\ntwo"), "value", "one", "1"), http.StatusOK, "more than your edit may change")
@@ -116,6 +116,14 @@ func TestRecordsAreWrittenWithTheirSchemas(t *testing.T) {
 	guid, err := hex.DecodeString("01" + strings.ReplaceAll(first.GUID, "-", ""))
 	w.check(err)
 	u.wantWritten(u.edit(record([]byte("\x08Oslo"), kgo.RecordHeader{Key: schemas.ValueSchemaHeader, Value: guid}), "value", "Oslo", "Rome"), record(framed(first.ID, "\x08Rome")))
+
+	withHeader := record([]byte("\x08Oslo"), kgo.RecordHeader{Key: schemas.ValueSchemaHeader, Value: guid})
+	u.wantWritten(u.edit(withHeader, "keep", "1", ""), record(framed(first.ID, "\x08Oslo")))
+	u.wantText(u.edit(withHeader, "valueas", "own", "json"), http.StatusOK, "the header __value_schema_id is removed")
+	float := w.register("float", subjects.Schema{Text: orderSchema(`{"name":"f","type":"float"}`)})
+	u.wantText(u.edit(record(framed(float.ID, "\x00\x00\xc0\x3f")), "value", "1.5", "16777217"), http.StatusOK, "f changes from 1.5 to 16777216")
+	w.produce(record(framed(first.ID, "\xc0\xcf\x24"+strings.Repeat("x", 300_000))))
+	u.wantText(u.do("/topics/t/export?format=JSON+Lines&where=city+present", nil), http.StatusUnprocessableEntity, "at most 256 KiB")
 
 	union := w.register("union", subjects.Schema{Text: `[` + orderSchema(cityField) + `,{"type":"record","name":"Return","fields":[` + cityField + `]}]`})
 	u.wantWritten(u.edit(record(framed(union.ID, "\x02\x08Oslo")), "value", "Oslo", "Rome"), record(framed(union.ID, "\x02\x08Rome")))

@@ -162,15 +162,15 @@ func (w *countingWriter) Write(b []byte) (int, error) {
 
 // searchDecoder returns the function that decodes a record before the filter of an export gets it. A program
 // that requests a plain export with none of where, keyas and valueas gets no guessed formats.
-func (v *visit) searchDecoder(ctx context.Context, d *decoder, e export, format string, usesSchemas bool) func(*kgo.Record) {
+func (v *visit) searchDecoder(ctx context.Context, d *decoder, e export, format string, usesSchemas bool) func(*kgo.Record) recordSchemas {
 	switch {
 	case format != decodedLines && e.filter.IsEmpty():
 	case format == decodedLines || len(e.filter.Where) > 0 || !e.formats.areGuessed() || usesSchemas && v.param("keyas") != "":
-		return func(r *kgo.Record) { d.decodeAs(ctx, r, e.formats) }
+		return func(r *kgo.Record) recordSchemas { return d.decodeAs(ctx, r, e.formats) }
 	case usesSchemas:
-		return func(r *kgo.Record) { d.decode(ctx, r) }
+		return func(r *kgo.Record) recordSchemas { return d.decode(ctx, r) }
 	}
-	return func(*kgo.Record) {}
+	return func(*kgo.Record) recordSchemas { return recordSchemas{} }
 }
 
 func (v *visit) writeExport(ctx context.Context, e export, format string, to io.Writer) (err error) {
@@ -186,8 +186,13 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 	sc := &scanner{session: v.session, topic: e.topic, isCommitted: e.isCommitted, findsOutcomes: format == decodedLines}
 	visit := func(r *kgo.Record) bool {
 		key, value := r.Key, r.Value
-		decodeForSearch(r)
-		if err = cmp.Or(err, ctx.Err()); err != nil || !e.filter.MatchesWithin(ctx, r) {
+		d.failure = nil
+		names := decodeForSearch(r)
+		// The file must not seem complete without a record whose fields could not be read.
+		if len(e.filter.Where) > 0 && !errors.As(d.failure, new(formatError)) {
+			err = cmp.Or(err, d.failure)
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil || !e.filter.MatchesWithin(ctx, r) && !matchesAsStored(ctx, &e.filter, r, names, key, value) {
 			return err == nil
 		}
 		if format != decodedLines {

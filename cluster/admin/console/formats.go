@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/formats"
 	"github.com/kraftgo/kraftgo/storage/inspect/decode"
 )
@@ -71,7 +73,7 @@ func (d *decoder) decodePartAs(ctx context.Context, r *kgo.Record, p recordPart,
 	}
 	f, text, err := decodeFormat(*p.of(r), chosen)
 	if err != nil && d.failure == nil {
-		d.failure = fmt.Errorf("the %s at offset %d of partition %d: %w. Choose another format", p.name, r.Offset, r.Partition, err)
+		d.failure = formatError{fmt.Errorf("the %s at offset %d of partition %d: %w. Choose another format", p.name, r.Offset, r.Partition, err)}
 	}
 	if f != nil {
 		if *p.of(r), name.format = text, f.Label; chosen == asGuessed {
@@ -79,6 +81,25 @@ func (d *decoder) decodePartAs(ctx context.Context, r *kgo.Record, p recordPart,
 		}
 	}
 	return name
+}
+
+// formatError says that data is not in the format that the user has chosen.
+type formatError struct{ error }
+
+// matchesAsStored reports whether a record matches a filter with the stored bytes of the parts whose format was only guessed.
+func matchesAsStored(ctx context.Context, f *records.Filter, r *kgo.Record, names recordSchemas, key, value []byte) bool {
+	isKeyGuessed, isValueGuessed := strings.HasSuffix(names.key.format, "?"), strings.HasSuffix(names.value.format, "?")
+	if !isKeyGuessed && !isValueGuessed {
+		return false
+	}
+	stored := *r
+	if isKeyGuessed {
+		stored.Key = key
+	}
+	if isValueGuessed {
+		stored.Value = value
+	}
+	return f.MatchesWithin(ctx, &stored)
 }
 
 // decodeFormat returns the format of data without a schema, and its text. The format is nil if data stays as it is.

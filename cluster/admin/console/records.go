@@ -313,8 +313,9 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 			return nil
 		}
 		size := len(r.Key) + len(r.Value)
+		key, value := r.Key, r.Value
 		names := d.decodeAs(ctx, r, q.formats)
-		if !q.filter.MatchesWithin(ctx, r) {
+		if !q.filter.MatchesWithin(ctx, r) && !matchesAsStored(ctx, &q.filter, r, names, key, value) {
 			columns.passOver(r.Value)
 			return nil
 		}

@@ -106,6 +106,16 @@ func planSetting(ctx context.Context, v *visit, form url.Values) (*change, error
 		}
 		wanted.Value, after, c.Command = &value, cell{Text: value, Tone: "mono"}, v.command("config set", append(words, s.Name+"="+value))
 	}
+	if r.Name == "" && s.Source == "broker" { // the value for all brokers changes, which is another one
+		all, err := v.cluster.Settings(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		s.Value = nil
+		if i := slices.IndexFunc(all, func(o operate.Setting) bool { return o.Name == s.Name }); i >= 0 {
+			s = all[i]
+		}
+	}
 	if s.Value != nil {
 		now = cell{Text: *s.Value, Tone: "mono"}
 	}

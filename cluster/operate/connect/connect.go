@@ -132,7 +132,7 @@ func (c *Client) do(ctx context.Context, method, path string, out any) (err erro
 		var response *http.Response
 		var body []byte
 		if response, body, err = c.send(ctx, worker, method, path); err != nil {
-			err = fmt.Errorf("no answer from Kafka Connect at %s: %w", worker.Host, err)
+			err = fmt.Errorf("no answer from Kafka Connect at %s: %w. Check that the worker runs, and its URL in console.connect.url or --connect", worker.Host, err)
 			continue
 		}
 		switch status := response.StatusCode; {

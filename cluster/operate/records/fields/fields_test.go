@@ -60,6 +60,7 @@ func TestErrorsNameThePlaceAndWhatIsWanted(t *testing.T) {
 		`a = "b`:           "closing quote",
 		"a[-1] = 1":        "an index such as",
 		"a..b = 1":         "want the path",
+		"a > .5":           "is no number",
 		"a presently":      "want =",
 		"a = \xff":         "not UTF-8",
 		"a = 1 \x1b[2J = ": `("\x1b[2J = ")`,

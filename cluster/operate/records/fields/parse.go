@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -168,7 +169,14 @@ func (p *parser) condition() (Condition, error) {
 		}
 		p.skipBlanks()
 		operand, isQuoted, err := p.wordOrString(isValueRune, `a value, such as FAILED, 100 or "two words" in double quotes`)
-		return newCondition(path, op, operand, isQuoted), err
+		c := newCondition(path, op, operand, isQuoted)
+		if err == nil && op != equal && op != notEqual && op != contains && !isQuoted && !c.isNumber && almostNumber.MatchString(operand) {
+			err = fmt.Errorf("%.20q is no number: write it like 0.5 or 1000, or in double quotes to compare texts", operand)
+		}
+		return c, err
 	}
 	return Condition{}, p.want("=, !=, <, <=, >, >=, contains, present or absent")
 }
+
+// almostNumber matches numbers as people may write them. As texts, they would match no number.
+var almostNumber = regexp.MustCompile(`^[+-]?[\d_]*\.?\d*$`)
