@@ -28,7 +28,7 @@ func consoleSignOn(setting func(name string) string, c console.Options) (*sso.Pr
 	case c.URL == nil:
 		return nil, errors.New("console.oidc.issuer.url needs console.url, the address to which the provider sends browsers back")
 	case !slices.ContainsFunc(c.Entrances, takesTokens):
-		return nil, errors.New("console.oidc.issuer.url needs a listener for clients that takes the provider's tokens without a certificate; add OAUTHBEARER to sasl.enabled.mechanisms")
+		return nil, errors.New("console.oidc.issuer.url needs a listener for clients that takes the provider's tokens without a certificate: one with SASL_SSL, as init --secure makes it, and with OAUTHBEARER in sasl.enabled.mechanisms")
 	}
 	if name := setting("console.oidc.authority.file"); name != "" {
 		var err error

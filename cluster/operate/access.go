@@ -22,6 +22,8 @@ type Access struct {
 	// settings say that ACLs are not enforced, or they do not report a setting that could allow the
 	// operation. Doubt says which reason there is. It is empty if there is none.
 	Doubt string `json:"doubt,omitempty"`
+	// IgnoresGroups says that the client has groups, and the brokers take none from tokens.
+	IgnoresGroups bool `json:"-"`
 }
 
 // Besides ACLs, these settings of brokers decide what clients may do.
@@ -131,6 +133,7 @@ func decideAccess(acls []ACL, settings map[string]*string, caller auth.Caller, o
 		}
 	}
 	if ignoresGroups {
+		out.IgnoresGroups = true
 		out.Reason += "; groups do not count, since the brokers have no " + config.GroupsClaim
 	}
 	if out.Allowed {

@@ -4,12 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 const aclWordsHelp = `
@@ -104,8 +107,21 @@ func aclGrant(c *cli.Context) error {
 		for _, a := range list {
 			fmt.Fprintln(c.App.Writer, a)
 		}
+		warnOfGroupRule(c, s, list[0].Principal)
 		return nil
 	})
+}
+
+// warnOfGroupRule says if a rule seems to be for a group of users, and applies to none of its members.
+func warnOfGroupRule(c *cli.Context, s *session, principal string) {
+	if name, ok := strings.CutPrefix(principal, auth.GroupType+":"); ok {
+		member := auth.Caller{Principal: auth.Anonymous, Groups: auth.NewGroups(name)}
+		if access, err := s.cluster.CheckAccess(s.ctx, member, auth.Describe, auth.ClusterResource); err == nil && access.IgnoresGroups {
+			printNote(c, "warning: the rule has no effect, since the brokers have no %s", config.GroupsClaim)
+		}
+	} else if strings.HasPrefix(strings.ToLower(principal), "user:group:") {
+		printNote(c, "warning: this is the name of a user; a group is written as Group:NAME")
+	}
 }
 
 func aclRevoke(c *cli.Context) error {

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -111,6 +112,7 @@ type consumeRun struct {
 	limit         int               // of records; 0: no limit
 	lastCount     int               // how many of the last records to print; 0: all
 	filter        records.Filter
+	noteSchemas   func()           // tells the user once that --where needs --decode; nil: there is no need
 	keyToFind     []byte           // read only the partition of this key; nil: all partitions
 	partitioner   string           // by which the partition is chosen
 	schemas       *records.Decoder // nil: records are not decoded
@@ -228,6 +230,11 @@ func newConsumeRun(c *cli.Context, topics []string, now time.Time) (*consumeRun,
 		return nil, err
 	}
 	var err error
+	if c.IsSet("where") {
+		run.noteSchemas = sync.OnceFunc(func() {
+			printNote(c, "note: values seem to have a schema, and --where sees their fields only with --decode")
+		})
+	}
 	if run.filter, err = readFilter(c); err != nil {
 		return nil, err
 	}
@@ -494,6 +501,9 @@ func (r *consumeRun) pass(ctx context.Context, fetches kgo.Fetches) (committable
 		}
 		committable = append(committable, record)
 		if isControl || !r.filter.Matches(record) {
+			if !isControl && r.noteSchemas != nil && r.schemas == nil && len(record.Value) >= 5 && record.Value[0] == 0 {
+				r.noteSchemas()
+			}
 			continue
 		}
 		r.sink.add(record)

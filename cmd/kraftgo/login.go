@@ -139,13 +139,18 @@ func logIn(c *cli.Context) error {
 	if err := p.store.write(p.name, properties); err != nil {
 		return err
 	}
-	if err := checkLoginAtCluster(c, p); err != nil {
+	if err := checkLoginAtCluster(c, p); err != nil && strings.Contains(err.Error(), "x509:") {
+		return refuse("the provider has logged you in, but %w. Set the profile from a file with security.protocol=SSL and the cluster's truststore, and log in again", err)
+	} else if err != nil {
 		return refuse("the provider has logged you in, but %w. A broker's log says why it refuses a token", err)
 	}
 	if login.Tokens.Refresh == "" {
 		fmt.Fprintf(c.App.ErrWriter, "note: the provider has given no refresh token, so the login ends at %s. Many need the scope offline_access for one\n", login.Tokens.Expires.UTC().Format(time.RFC3339))
 	}
 	_, err = fmt.Fprintf(c.App.Writer, "profile %s is logged in as %s\n", p.name, escape.Line(cmp.Or(login.Tokens.Claim("preferred_username"), login.Tokens.Claim("sub"))))
+	if name, sub := login.Tokens.Claim("preferred_username"), login.Tokens.Claim("sub"); name != "" && name != sub {
+		printNote(c, "note: ACLs know you as %s, unless the brokers have sasl.oauthbearer.sub.claim.name", escape.Name(sub))
+	}
 	return err
 }
 

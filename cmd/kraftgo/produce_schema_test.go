@@ -53,6 +53,7 @@ func testEncodeRefuses(t *testing.T, node *kraftgotest.Node) {
 	ends(t, 1, "{\"id\":1}\n{\"id\":1,}", "produce orders --encode", "line 2: the value does not fit version 2 of subject orders-value: column 9")
 	ends(t, 1, "{\n\"id\": 1\n}\n", "produce orders --encode", "Each record is one line")
 	ends(t, 1, "id\n7\n", "produce orders --encode --input csv", "--json-column")
+	ends(t, 0, "", "consume orders --until end --where id=7", "only with --decode")
 	ends(t, 2, "", "produce plain --encode", "has no subject plain-value")
 	ends(t, 2, "", "produce bills --message Order", "no message Order")
 	ends(t, 2, "", "produce orders --message Order", "only Protobuf has messages")

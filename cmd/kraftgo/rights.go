@@ -88,6 +88,8 @@ var neededRights = map[string][]neededRight{
 	"group dead-letters": {{grant: "describe,describe-configs group GROUP"}, {grant: "read topic LETTERS"}, {grant: "read topic ORIGIN"}},
 	"group resend":       {{grant: "describe,describe-configs group GROUP"}, {grant: "read topic LETTERS"}, {grant: "read topic ORIGIN"}, {grant: "write topic TARGET"}},
 	"txn describe":       {{grant: "describe transactional-id ID"}},
+	"client list":        {{grant: "describe cluster"}},
+	"client describe":    {{grant: "describe cluster"}},
 	"mirror list":        {{grant: "describe cluster"}},
 	"mirror status":      {{grant: "describe cluster"}},
 	"mirror create":      {{grant: "alter cluster"}},
