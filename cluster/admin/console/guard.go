@@ -28,7 +28,8 @@ func (c *Console) guard(next http.Handler) http.Handler {
 		}
 		r = cutBase(c.cutRoot(r))
 		setDeadline(w, responseTimeout)
-		defer context.AfterFunc(c.ctx, func() { setDeadline(w, 0) })()
+		direct := w // w is replaced below
+		defer context.AfterFunc(c.ctx, func() { setDeadline(direct, 0) })()
 		limit := int64(maxFormBytes)
 		if r.URL.Path == "/change/produce" || r.URL.Path == "/subject/check" {
 			limit = maxRecordFormBytes

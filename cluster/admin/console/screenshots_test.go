@@ -31,7 +31,7 @@ func TestScreenshots(t *testing.T) {
 		t.Skip("needs CONSOLE_SCREENSHOTS")
 	}
 	seconds, _ := strconv.Atoi(os.Getenv("CONSOLE_SECONDS")) // 0 after an error
-	w := startWorld(t, 3, true, withBackup(t, map[string]string{"offsets.topic.replication.factor": "3", "transaction.state.log.replication.factor": "3", "min.insync.replicas": "2"}))
+	w := startWorld(t, 3, true, withBackup(t, map[string]string{"offsets.topic.replication.factor": "3", "transaction.state.log.replication.factor": "3", "min.insync.replicas": "2", "console.cluster.name": "production", "console.cluster.color": "red"}))
 	b := w.openBrowser()
 	b.shoot(dir, "login", "/login")
 	b.submit("form", values("user", "admin", "password", w.password))
@@ -51,6 +51,7 @@ func TestScreenshots(t *testing.T) {
 		{"backup", "/backup"}, {"restore", "/change/restore?topic=orders"}, {"delete", "/change/delete-topic?topic=orders"},
 		{"schemas", "/schemas"}, {"subject", "/subject?name=returns-value"}, {"diff", "/subject/diff?name=returns-value"}, {"check", "/subject/check?name=returns-value"},
 		{"schema", "/schema?id=3"}, {"validated", "/topics/returns"}, {"decoded", "/topics/returns/records"}, {"decoded-record", "/topics/returns/record?partition=0&offset=1"},
+		{"broker", "/broker?id=1"}, {"clients", "/clients"}, {"client", "/client?id=kgo"}, {"connect", "/connect"}, {"connector", withQuery("/connector", "name", hostileConnector)},
 	}
 	for _, p := range pages {
 		b.shoot(dir, p[0], p[1])
@@ -59,7 +60,7 @@ func TestScreenshots(t *testing.T) {
 	b.submit("#check form", values("schema", orderSchema(`{"name":"city","type":"int"}`, `{"name":"zip","type":"int"}`)))
 	b.shoot(dir, "verdict", "")
 	b.do(chromedp.EmulateViewport(390, 800))
-	for _, p := range slices.Concat(pages[:4], pages[14:15], pages[20:]) {
+	for _, p := range slices.Concat(pages[:4], pages[6:8], pages[14:15], pages[20:]) {
 		b.shoot(dir, "narrow-"+p[0], p[1])
 	}
 	b.do(chromedp.EmulateViewport(1360, 900))
