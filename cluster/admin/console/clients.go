@@ -56,7 +56,7 @@ func libraryName(k clientreport.Key) string {
 func origin(k clientreport.Key) cell { return text(k.User + " at " + k.Address) }
 
 func listClients(list []clientreport.Client) *content {
-	t := newTable("No such client is connected.", "Client id", "State", "From", "Library", "Topics and groups", "#In/s", "#Out/s", "#Latency", "#Throttled", "#Retries", "#Errors")
+	t := newTable("No such client is connected.", "Client id", "State", "#Errors", "#Retries", "#Latency", "Library", "From", "#In/s", "#Out/s", "#Throttled", "Topics and groups")
 	for _, c := range list {
 		state := badge("connected", "good")
 		if name := c.LastError(); name != "" {
@@ -69,8 +69,8 @@ func listClients(list []clientreport.Client) *content {
 			latency = cell{Text: formatMillis(ms), number: ms}
 		}
 		errors, retries := c.Counts()
-		t.add(cell{Text: clientName(c.ClientID), URL: withParams("/client", "id", c.ClientID)}, state, origin(c.Key), text(libraryName(c.Key)), nameList(append(c.Topics(), c.Groups...)),
-			size(int64(c.BytesInRate)), size(int64(c.BytesOutRate)), latency, cell{Text: fmt.Sprintf("%d %%", c.ThrottledPercent()), number: c.ThrottledRate}, count(retries), count(errors))
+		t.add(cell{Text: clientName(c.ClientID), URL: withParams("/client", "id", c.ClientID)}, state, count(errors), count(retries), latency, text(libraryName(c.Key)), origin(c.Key),
+			size(int64(c.BytesInRate)), size(int64(c.BytesOutRate)), cell{Text: fmt.Sprintf("%d %%", c.ThrottledPercent()), number: c.ThrottledRate}, nameList(append(c.Topics(), c.Groups...)))
 	}
 	return &content{Table: t}
 }
