@@ -455,8 +455,8 @@ func (d *dataSimulation) checkReplicas() {
 					d.addFailure("node %d, %s-%d: %v", x.number, t.Name, i, err)
 				case of == nil:
 					of, first = x, b
-				case !bytes.Equal(b, first):
-					d.addFailure("node %d has other bytes than node %d in %s-%d", x.number, of.number, t.Name, i)
+				case !bytes.HasPrefix(b, first) && !bytes.HasPrefix(first, b): // the lengths were equal, but a transaction may time out at any moment
+					d.addFailure("node %d has other bytes than node %d in %s-%d from offset %d on: %d and %d%s", x.number, of.number, t.Name, i, from, len(b), len(first), d.describeReplicas(t, i))
 				}
 			}
 		}
