@@ -19,7 +19,7 @@ func TestWrongSettingsOfSignOnNameTheirCause(t *testing.T) {
 		want    string
 	}{
 		{console.Options{Entrances: tokens}, nil, "needs console.url"},
-		{console.Options{URL: public, Entrances: []console.Entrance{{}}}, nil, "add OAUTHBEARER"},
+		{console.Options{URL: public, Entrances: []console.Entrance{{}}}, nil, "with OAUTHBEARER in sasl.enabled.mechanisms"},
 		{complete, map[string]string{"console.oidc.issuer.url": ""}, "console.oidc.issuer.url is missing"},
 		{complete, map[string]string{"console.oidc.client.id": ""}, "client id is missing"},
 		{complete, map[string]string{"console.oidc.authority.file": filepath.Join(t.TempDir(), "ca.pem")}, "console.oidc.authority.file"},
