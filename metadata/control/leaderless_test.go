@@ -75,3 +75,38 @@ func TestUncleanElectionsPreferAcknowledgedRecords(t *testing.T) {
 		}
 	}
 }
+
+// All nodes lose power. Brokers 2 and 3 return first, and then the leader with a damaged log. With
+// min.insync.replicas=1, the metadata is the same as if the leader had run meanwhile, and had
+// acknowledged records alone. So an operator must elect. With 2 it could not have done that.
+func TestADamagedLeaderIsReplacedOnlyIfItCouldNotAcknowledgeAlone(t *testing.T) {
+	id := wire.TopicIDPartition{Topic: testTopicID}
+	intact := ReplicaState{LastEpoch: 5, End: 4, EpochStarts: []wire.EpochStart{{Epoch: 5}}}
+	states := map[wire.BrokerID]ReplicaState{1: {LastEpoch: wire.NoLeaderEpoch, Suspect: true}, 2: intact, 3: intact}
+	for minInSync, want := range map[string]wire.BrokerID{"1": wire.NoBroker, "2": 3} {
+		state := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), topicSetting("min.insync.replicas", minInSync))
+		survey := SurveyResults{}
+		for _, b := range ids(2, 3, 1) {
+			var damage Damage
+			if states[b].Suspect {
+				damage.Suspects = []wire.TopicIDPartition{id}
+			}
+			records, _, refusal := Register(state.image(), metadata.RegisterBroker{Broker: b, Directory: wire.UUID{byte(b)}, Generation: 2}, damage)
+			if refusal != nil {
+				t.Fatal(refusal)
+			}
+			state.commit(records...)
+			state.commit(Unfence(state.image(), b)...)
+			survey[SurveyKey{id, b, state.image().Broker(b).Epoch}] = states[b]
+		}
+		state.commit(ElectLeaderless(state.image(), func(string) bool { return false }, survey)...)
+		if p := state.partition(); p.Leader != want {
+			t.Errorf("min.insync.replicas=%s: broker %d leads, want %d: %+v", minInSync, p.Leader, want, p)
+		}
+		records, _ := ElectUnclean(state.image(), nil, survey)
+		state.commit(records...)
+		if p := state.partition(); p.Leader != 2 && p.Leader != 3 {
+			t.Errorf("min.insync.replicas=%s: broker %d leads after an operator's election, want one with an intact log", minInSync, p.Leader)
+		}
+	}
+}
