@@ -147,7 +147,7 @@ func (d *dataSimulation) createTopic() bool {
 	// Segments are short, so that retention.ms can delete some of them during the run.
 	minInSync, segmentMs, replicated := "2", "3000", "replicated"
 	settings := map[string]*string{"min.insync.replicas": &minInSync, "segment.ms": &segmentMs}
-	if d.hasDefaults {
+	if d.hasDefaultMinInSync {
 		delete(settings, "min.insync.replicas")
 	}
 	if d.replicatedAtFirst {

@@ -148,7 +148,7 @@ func (d *dataSimulation) awaitAllReplicated() bool {
 
 // keepsTwoEligible reports whether two replicas stay eligible when all nodes are down. With the default
 // min.insync.replicas only the last one to be fenced does, and if it is damaged, an operator must elect.
-func (d *dataSimulation) keepsTwoEligible() bool { return !d.hasDefaults }
+func (d *dataSimulation) keepsTwoEligible() bool { return !d.hasDefaultMinInSync }
 
 // wipe replaces the log directories of a node by empty ones. Either only that node is down
 // meanwhile, or all nodes are.

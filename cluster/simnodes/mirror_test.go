@@ -65,7 +65,7 @@ func (d *dataSimulation) startMirror() *simMirror {
 		t: d.t, seed: d.seed, random: rand.New(rand.NewPCG(d.seed, 7)), net: d.net, root: d.root, faultCounts: map[string]int{},
 		hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
 	}}}
-	m.hasDefaults, m.stopSource = d.hasDefaults, d.startSourceClients()
+	m.hasDefaults, m.hasDefaultMinInSync, m.stopSource = d.hasDefaults, d.hasDefaultMinInSync, d.startSourceClients()
 	m.durability.mayBeUnsynced.Store(true) // it gets the durability of the source's topics
 	m.followsDeletes = m.random.IntN(2) == 0
 	settings := m.drawSettings()

@@ -19,11 +19,16 @@ import (
 
 // surroundings are what a run has besides its faults.
 type surroundings struct {
-	// hasDefaults says that the brokers have the product's timeouts, leases and min.insync.replicas. Only
-	// the settings that make logs roll and get cleaned within seconds differ.
+	// hasDefaults says that the brokers have the product's timeouts and leases. The settings that make
+	// logs roll and get cleaned within seconds differ.
 	hasDefaults bool
-	racks       int  // 0: the brokers have none
-	finalizes   bool // the cluster begins at the level of the last release
+	// hasDefaultMinInSync says that min.insync.replicas is the product's too, which is 1. A leader may
+	// then acknowledge records alone, and be the only eligible replica. If its log is damaged, an
+	// operator must elect, and records may be lost. So no bit flips in such a run.
+	hasDefaultMinInSync bool
+
+	racks     int  // 0: the brokers have none
+	finalizes bool // the cluster begins at the level of the last release
 	// The round trips between nodes and to clients while there are faults.
 	nodeRoundTrip, clientRoundTrip time.Duration
 }
@@ -38,6 +43,7 @@ func drawSurroundings(seed uint64) (s surroundings) {
 	if has("distance", 6) {
 		s.nodeRoundTrip, s.clientRoundTrip = time.Duration(random.IntN(151))*time.Millisecond, time.Duration(random.IntN(601))*time.Millisecond
 	}
+	s.hasDefaultMinInSync = s.hasDefaults && random.IntN(3) > 0 && len(fromMenu(flipOperations)) == 0
 	return s
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/workload"
@@ -24,8 +25,10 @@ func (d *dataSimulation) drawSettings() func() map[string]string {
 	brokers := 0
 	return func() map[string]string {
 		settings := workload.BrokerSettings(d.random)
-		if d.hasDefaults {
+		if d.hasDefaultMinInSync {
 			delete(settings, "min.insync.replicas")
+		}
+		if d.hasDefaults {
 			delete(settings, "group.consumer.session.timeout.ms")
 			delete(settings, "group.share.session.timeout.ms")
 		} else {
@@ -49,6 +52,9 @@ func fromMenu(known []string) []string {
 	return slices.DeleteFunc(strings.Split(os.Getenv("SIM_MENU"), ","), func(name string) bool { return !slices.Contains(known, name) })
 }
 
+// flipOperations are the operations of the workload that damage logs.
+var flipOperations = []string{"flip", "flip and elect"}
+
 // drawOperations draws what the operator of the workload does in a run. With all operations in
 // every run, one would too often undo what another has caused. A reassignment, for example, deletes
 // a replica that diverges.
@@ -57,8 +63,34 @@ func (d *dataSimulation) drawOperations() []string {
 	if menu := fromMenu(names); len(menu) > 0 {
 		return menu
 	}
+	if !d.keepsTwoEligible() {
+		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(flipOperations, name) })
+	}
 	random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	return names[:[]int{2, 2, 3, 5, len(names)}[random.IntN(5)]]
+}
+
+// Bits flip only in runs in which a second replica stays eligible, also with the default timeouts.
+func TestBitsFlipOnlyWhereTwoReplicasStayEligible(t *testing.T) {
+	for _, menu := range []string{"", "flip", "flip and elect,defaults"} {
+		t.Setenv("SIM_MENU", menu)
+		runsWithDefaults := 0
+		for seed := range uint64(100) {
+			d := &dataSimulation{simulation: &simulation{seed: seed, random: rand.New(rand.NewPCG(seed, 1))}, surroundings: drawSurroundings(seed)}
+			if !slices.ContainsFunc(d.drawOperations(), func(name string) bool { return strings.Contains(name, "flip") }) {
+				continue
+			}
+			if got := d.drawSettings()()["min.insync.replicas"]; got != "2" {
+				t.Errorf("menu %q, seed %d: bits flip with min.insync.replicas %q, want 2", menu, seed, got)
+			}
+			if d.hasDefaults {
+				runsWithDefaults++
+			}
+		}
+		if runsWithDefaults == 0 {
+			t.Errorf("menu %q: no run flips bits with the default timeouts, want some", menu)
+		}
+	}
 }
 
 // startWorkload starts the clients and checks of package workload.
