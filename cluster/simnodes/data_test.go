@@ -4,6 +4,7 @@ package simnodes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -726,7 +727,7 @@ func simulateData(t *testing.T, root string, seed uint64) {
 // TestSimulatedClusters runs SIM_DATA_SEEDS seeds, beginning with SIM_FIRST. With -failfast no new
 // run begins after one has failed. A failure shows the last SIM_LOG_LINES lines of the nodes' logs.
 func TestSimulatedClusters(t *testing.T) {
-	root, err := os.MkdirTemp("/dev/shm", "kraftgo-sim-")
+	root, err := os.MkdirTemp(cmp.Or(os.Getenv("SIM_DIR"), "/dev/shm"), "kraftgo-sim-")
 	if err != nil {
 		root = t.TempDir()
 	}

@@ -88,11 +88,16 @@ func (s *simulation) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// addFailure notes a reason why the run fails. The run continues.
+// addFailure notes a reason why the run fails. The run continues, unless SIM_EXIT_AT_FAILURE is set.
+// Then the program ends at once, and leaves its files in SIM_DIR.
 func (s *simulation) addFailure(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failures = append(s.failures, fmt.Sprintf("%s: ", time.Now().UTC().Format("04:05.000"))+fmt.Sprintf(format, args...))
+	if os.Getenv("SIM_EXIT_AT_FAILURE") != "" {
+		fmt.Printf("seed %d: broken: %s\n", s.seed, s.failures[0])
+		os.Exit(1)
+	}
 }
 
 // checkImage is called with every new image of the metadata on every node. It fails the run if
