@@ -47,7 +47,7 @@ func TestRequestHeaderRefusals(t *testing.T) {
 			t.Errorf("SplitRequest of the first %d of %d bytes returned %v, want ErrMalformed", n, len(good), err)
 		}
 	}
-	unknown := (&RequestHeader{Key: 93, CorrelationID: 5}).AppendTo(nil)
+	unknown := (&RequestHeader{Key: 95, CorrelationID: 5}).AppendTo(nil)
 	if h, _, err := SplitRequest(unknown); !errors.Is(err, wire.ErrVersion) || h.CorrelationID != 5 {
 		t.Errorf("SplitRequest of an unknown key returned %+v, %v; want the correlation id 5, and ErrVersion", h, err)
 	}

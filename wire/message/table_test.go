@@ -75,7 +75,7 @@ func TestCountErrors(t *testing.T) {
 // The package does not have keys that Kafka does not have, or that Kafka uses only between brokers
 // and controllers. No function panics if it gets such a key.
 func TestAbsentKeys(t *testing.T) {
-	for _, key := range []wire.APIKey{-32768, -1, 4, 5, 6, 7, 52, 56, 58, 67, 93, 95, 32767} {
+	for _, key := range []wire.APIKey{-32768, -1, 4, 5, 6, 7, 52, 56, 58, 67, 95, 32767} {
 		if info, ok := Lookup(key); ok || NewRequest(key) != nil || Name(key) != "" {
 			t.Errorf("key %d was found as %+v, want that it is absent", key, info)
 		}

@@ -6,154 +6,156 @@ import "github.com/kraftgo/kraftgo/wire"
 
 // The API keys.
 const (
-	KeyProduce                      wire.APIKey = 0
-	KeyFetch                        wire.APIKey = 1
-	KeyListOffsets                  wire.APIKey = 2
-	KeyMetadata                     wire.APIKey = 3
-	KeyOffsetCommit                 wire.APIKey = 8
-	KeyOffsetFetch                  wire.APIKey = 9
-	KeyFindCoordinator              wire.APIKey = 10
-	KeyJoinGroup                    wire.APIKey = 11
-	KeyHeartbeat                    wire.APIKey = 12
-	KeyLeaveGroup                   wire.APIKey = 13
-	KeySyncGroup                    wire.APIKey = 14
-	KeyDescribeGroups               wire.APIKey = 15
-	KeyListGroups                   wire.APIKey = 16
-	KeySASLHandshake                wire.APIKey = 17
-	KeyAPIVersions                  wire.APIKey = 18
-	KeyCreateTopics                 wire.APIKey = 19
-	KeyDeleteTopics                 wire.APIKey = 20
-	KeyDeleteRecords                wire.APIKey = 21
-	KeyInitProducerID               wire.APIKey = 22
-	KeyOffsetForLeaderEpoch         wire.APIKey = 23
-	KeyAddPartitionsToTxn           wire.APIKey = 24
-	KeyAddOffsetsToTxn              wire.APIKey = 25
-	KeyEndTxn                       wire.APIKey = 26
-	KeyWriteTxnMarkers              wire.APIKey = 27
-	KeyTxnOffsetCommit              wire.APIKey = 28
-	KeyDescribeACLs                 wire.APIKey = 29
-	KeyCreateACLs                   wire.APIKey = 30
-	KeyDeleteACLs                   wire.APIKey = 31
-	KeyDescribeConfigs              wire.APIKey = 32
-	KeyAlterConfigs                 wire.APIKey = 33
-	KeyAlterReplicaLogDirs          wire.APIKey = 34
-	KeyDescribeLogDirs              wire.APIKey = 35
-	KeySASLAuthenticate             wire.APIKey = 36
-	KeyCreatePartitions             wire.APIKey = 37
-	KeyCreateDelegationToken        wire.APIKey = 38
-	KeyRenewDelegationToken         wire.APIKey = 39
-	KeyExpireDelegationToken        wire.APIKey = 40
-	KeyDescribeDelegationToken      wire.APIKey = 41
-	KeyDeleteGroups                 wire.APIKey = 42
-	KeyElectLeaders                 wire.APIKey = 43
-	KeyIncrementalAlterConfigs      wire.APIKey = 44
-	KeyAlterPartitionReassignments  wire.APIKey = 45
-	KeyListPartitionReassignments   wire.APIKey = 46
-	KeyOffsetDelete                 wire.APIKey = 47
-	KeyDescribeClientQuotas         wire.APIKey = 48
-	KeyAlterClientQuotas            wire.APIKey = 49
-	KeyDescribeUserScramCredentials wire.APIKey = 50
-	KeyAlterUserScramCredentials    wire.APIKey = 51
-	KeyDescribeQuorum               wire.APIKey = 55
-	KeyUpdateFeatures               wire.APIKey = 57
-	KeyDescribeCluster              wire.APIKey = 60
-	KeyDescribeProducers            wire.APIKey = 61
-	KeyUnregisterBroker             wire.APIKey = 64
-	KeyDescribeTransactions         wire.APIKey = 65
-	KeyListTransactions             wire.APIKey = 66
-	KeyConsumerGroupHeartbeat       wire.APIKey = 68
-	KeyConsumerGroupDescribe        wire.APIKey = 69
-	KeyGetTelemetrySubscriptions    wire.APIKey = 71
-	KeyPushTelemetry                wire.APIKey = 72
-	KeyListConfigResources          wire.APIKey = 74
-	KeyDescribeTopicPartitions      wire.APIKey = 75
-	KeyShareGroupHeartbeat          wire.APIKey = 76
-	KeyShareGroupDescribe           wire.APIKey = 77
-	KeyShareFetch                   wire.APIKey = 78
-	KeyShareAcknowledge             wire.APIKey = 79
-	KeyAddRaftVoter                 wire.APIKey = 80
-	KeyRemoveRaftVoter              wire.APIKey = 81
-	KeyStreamsGroupHeartbeat        wire.APIKey = 88
-	KeyStreamsGroupDescribe         wire.APIKey = 89
-	KeyDescribeShareGroupOffsets    wire.APIKey = 90
-	KeyAlterShareGroupOffsets       wire.APIKey = 91
-	KeyDeleteShareGroupOffsets      wire.APIKey = 92
-	KeyUnregisterController         wire.APIKey = 94
+	KeyProduce                               wire.APIKey = 0
+	KeyFetch                                 wire.APIKey = 1
+	KeyListOffsets                           wire.APIKey = 2
+	KeyMetadata                              wire.APIKey = 3
+	KeyOffsetCommit                          wire.APIKey = 8
+	KeyOffsetFetch                           wire.APIKey = 9
+	KeyFindCoordinator                       wire.APIKey = 10
+	KeyJoinGroup                             wire.APIKey = 11
+	KeyHeartbeat                             wire.APIKey = 12
+	KeyLeaveGroup                            wire.APIKey = 13
+	KeySyncGroup                             wire.APIKey = 14
+	KeyDescribeGroups                        wire.APIKey = 15
+	KeyListGroups                            wire.APIKey = 16
+	KeySASLHandshake                         wire.APIKey = 17
+	KeyAPIVersions                           wire.APIKey = 18
+	KeyCreateTopics                          wire.APIKey = 19
+	KeyDeleteTopics                          wire.APIKey = 20
+	KeyDeleteRecords                         wire.APIKey = 21
+	KeyInitProducerID                        wire.APIKey = 22
+	KeyOffsetForLeaderEpoch                  wire.APIKey = 23
+	KeyAddPartitionsToTxn                    wire.APIKey = 24
+	KeyAddOffsetsToTxn                       wire.APIKey = 25
+	KeyEndTxn                                wire.APIKey = 26
+	KeyWriteTxnMarkers                       wire.APIKey = 27
+	KeyTxnOffsetCommit                       wire.APIKey = 28
+	KeyDescribeACLs                          wire.APIKey = 29
+	KeyCreateACLs                            wire.APIKey = 30
+	KeyDeleteACLs                            wire.APIKey = 31
+	KeyDescribeConfigs                       wire.APIKey = 32
+	KeyAlterConfigs                          wire.APIKey = 33
+	KeyAlterReplicaLogDirs                   wire.APIKey = 34
+	KeyDescribeLogDirs                       wire.APIKey = 35
+	KeySASLAuthenticate                      wire.APIKey = 36
+	KeyCreatePartitions                      wire.APIKey = 37
+	KeyCreateDelegationToken                 wire.APIKey = 38
+	KeyRenewDelegationToken                  wire.APIKey = 39
+	KeyExpireDelegationToken                 wire.APIKey = 40
+	KeyDescribeDelegationToken               wire.APIKey = 41
+	KeyDeleteGroups                          wire.APIKey = 42
+	KeyElectLeaders                          wire.APIKey = 43
+	KeyIncrementalAlterConfigs               wire.APIKey = 44
+	KeyAlterPartitionReassignments           wire.APIKey = 45
+	KeyListPartitionReassignments            wire.APIKey = 46
+	KeyOffsetDelete                          wire.APIKey = 47
+	KeyDescribeClientQuotas                  wire.APIKey = 48
+	KeyAlterClientQuotas                     wire.APIKey = 49
+	KeyDescribeUserScramCredentials          wire.APIKey = 50
+	KeyAlterUserScramCredentials             wire.APIKey = 51
+	KeyDescribeQuorum                        wire.APIKey = 55
+	KeyUpdateFeatures                        wire.APIKey = 57
+	KeyDescribeCluster                       wire.APIKey = 60
+	KeyDescribeProducers                     wire.APIKey = 61
+	KeyUnregisterBroker                      wire.APIKey = 64
+	KeyDescribeTransactions                  wire.APIKey = 65
+	KeyListTransactions                      wire.APIKey = 66
+	KeyConsumerGroupHeartbeat                wire.APIKey = 68
+	KeyConsumerGroupDescribe                 wire.APIKey = 69
+	KeyGetTelemetrySubscriptions             wire.APIKey = 71
+	KeyPushTelemetry                         wire.APIKey = 72
+	KeyListConfigResources                   wire.APIKey = 74
+	KeyDescribeTopicPartitions               wire.APIKey = 75
+	KeyShareGroupHeartbeat                   wire.APIKey = 76
+	KeyShareGroupDescribe                    wire.APIKey = 77
+	KeyShareFetch                            wire.APIKey = 78
+	KeyShareAcknowledge                      wire.APIKey = 79
+	KeyAddRaftVoter                          wire.APIKey = 80
+	KeyRemoveRaftVoter                       wire.APIKey = 81
+	KeyStreamsGroupHeartbeat                 wire.APIKey = 88
+	KeyStreamsGroupDescribe                  wire.APIKey = 89
+	KeyDescribeShareGroupOffsets             wire.APIKey = 90
+	KeyAlterShareGroupOffsets                wire.APIKey = 91
+	KeyDeleteShareGroupOffsets               wire.APIKey = 92
+	KeyStreamsGroupTopologyDescriptionUpdate wire.APIKey = 93
+	KeyUnregisterController                  wire.APIKey = 94
 )
 
 // infos is indexed by key. The keys that this package lacks have no name.
 var infos = [...]entry{
-	KeyProduce:                      {Info{KeyProduce, "Produce", 0, 13, 9, 13}, func() Request { return new(ProduceRequest) }},
-	KeyFetch:                        {Info{KeyFetch, "Fetch", 0, 18, 12, 18}, func() Request { return new(FetchRequest) }},
-	KeyListOffsets:                  {Info{KeyListOffsets, "ListOffsets", 0, 11, 6, 11}, func() Request { return new(ListOffsetsRequest) }},
-	KeyMetadata:                     {Info{KeyMetadata, "Metadata", 0, 13, 9, 13}, func() Request { return new(MetadataRequest) }},
-	KeyOffsetCommit:                 {Info{KeyOffsetCommit, "OffsetCommit", 0, 10, 8, 10}, func() Request { return new(OffsetCommitRequest) }},
-	KeyOffsetFetch:                  {Info{KeyOffsetFetch, "OffsetFetch", 0, 10, 6, 10}, func() Request { return new(OffsetFetchRequest) }},
-	KeyFindCoordinator:              {Info{KeyFindCoordinator, "FindCoordinator", 0, 6, 3, 6}, func() Request { return new(FindCoordinatorRequest) }},
-	KeyJoinGroup:                    {Info{KeyJoinGroup, "JoinGroup", 0, 9, 6, 9}, func() Request { return new(JoinGroupRequest) }},
-	KeyHeartbeat:                    {Info{KeyHeartbeat, "Heartbeat", 0, 4, 4, 4}, func() Request { return new(HeartbeatRequest) }},
-	KeyLeaveGroup:                   {Info{KeyLeaveGroup, "LeaveGroup", 0, 5, 4, 5}, func() Request { return new(LeaveGroupRequest) }},
-	KeySyncGroup:                    {Info{KeySyncGroup, "SyncGroup", 0, 5, 4, 5}, func() Request { return new(SyncGroupRequest) }},
-	KeyDescribeGroups:               {Info{KeyDescribeGroups, "DescribeGroups", 0, 6, 5, 6}, func() Request { return new(DescribeGroupsRequest) }},
-	KeyListGroups:                   {Info{KeyListGroups, "ListGroups", 0, 5, 3, 5}, func() Request { return new(ListGroupsRequest) }},
-	KeySASLHandshake:                {Info{KeySASLHandshake, "SaslHandshake", 0, 1, -1, 1}, func() Request { return new(SASLHandshakeRequest) }},
-	KeyAPIVersions:                  {Info{KeyAPIVersions, "ApiVersions", 0, 5, 3, 5}, func() Request { return new(APIVersionsRequest) }},
-	KeyCreateTopics:                 {Info{KeyCreateTopics, "CreateTopics", 0, 7, 5, 7}, func() Request { return new(CreateTopicsRequest) }},
-	KeyDeleteTopics:                 {Info{KeyDeleteTopics, "DeleteTopics", 0, 6, 4, 6}, func() Request { return new(DeleteTopicsRequest) }},
-	KeyDeleteRecords:                {Info{KeyDeleteRecords, "DeleteRecords", 0, 2, 2, 2}, func() Request { return new(DeleteRecordsRequest) }},
-	KeyInitProducerID:               {Info{KeyInitProducerID, "InitProducerId", 0, 6, 2, 5}, func() Request { return new(InitProducerIDRequest) }},
-	KeyOffsetForLeaderEpoch:         {Info{KeyOffsetForLeaderEpoch, "OffsetForLeaderEpoch", 0, 4, 4, 4}, func() Request { return new(OffsetForLeaderEpochRequest) }},
-	KeyAddPartitionsToTxn:           {Info{KeyAddPartitionsToTxn, "AddPartitionsToTxn", 0, 5, 3, 5}, func() Request { return new(AddPartitionsToTxnRequest) }},
-	KeyAddOffsetsToTxn:              {Info{KeyAddOffsetsToTxn, "AddOffsetsToTxn", 0, 4, 3, 4}, func() Request { return new(AddOffsetsToTxnRequest) }},
-	KeyEndTxn:                       {Info{KeyEndTxn, "EndTxn", 0, 5, 3, 5}, func() Request { return new(EndTxnRequest) }},
-	KeyWriteTxnMarkers:              {Info{KeyWriteTxnMarkers, "WriteTxnMarkers", 0, 2, 1, 2}, func() Request { return new(WriteTxnMarkersRequest) }},
-	KeyTxnOffsetCommit:              {Info{KeyTxnOffsetCommit, "TxnOffsetCommit", 0, 6, 3, 6}, func() Request { return new(TxnOffsetCommitRequest) }},
-	KeyDescribeACLs:                 {Info{KeyDescribeACLs, "DescribeAcls", 0, 3, 2, 3}, func() Request { return new(DescribeACLsRequest) }},
-	KeyCreateACLs:                   {Info{KeyCreateACLs, "CreateAcls", 0, 3, 2, 3}, func() Request { return new(CreateACLsRequest) }},
-	KeyDeleteACLs:                   {Info{KeyDeleteACLs, "DeleteAcls", 0, 3, 2, 3}, func() Request { return new(DeleteACLsRequest) }},
-	KeyDescribeConfigs:              {Info{KeyDescribeConfigs, "DescribeConfigs", 0, 4, 4, 4}, func() Request { return new(DescribeConfigsRequest) }},
-	KeyAlterConfigs:                 {Info{KeyAlterConfigs, "AlterConfigs", 0, 2, 2, 2}, func() Request { return new(AlterConfigsRequest) }},
-	KeyAlterReplicaLogDirs:          {Info{KeyAlterReplicaLogDirs, "AlterReplicaLogDirs", 0, 2, 2, 2}, func() Request { return new(AlterReplicaLogDirsRequest) }},
-	KeyDescribeLogDirs:              {Info{KeyDescribeLogDirs, "DescribeLogDirs", 0, 5, 2, 5}, func() Request { return new(DescribeLogDirsRequest) }},
-	KeySASLAuthenticate:             {Info{KeySASLAuthenticate, "SaslAuthenticate", 0, 2, 2, 2}, func() Request { return new(SASLAuthenticateRequest) }},
-	KeyCreatePartitions:             {Info{KeyCreatePartitions, "CreatePartitions", 0, 3, 2, 3}, func() Request { return new(CreatePartitionsRequest) }},
-	KeyCreateDelegationToken:        {Info{KeyCreateDelegationToken, "CreateDelegationToken", 0, 3, 2, 3}, func() Request { return new(CreateDelegationTokenRequest) }},
-	KeyRenewDelegationToken:         {Info{KeyRenewDelegationToken, "RenewDelegationToken", 0, 2, 2, 2}, func() Request { return new(RenewDelegationTokenRequest) }},
-	KeyExpireDelegationToken:        {Info{KeyExpireDelegationToken, "ExpireDelegationToken", 0, 2, 2, 2}, func() Request { return new(ExpireDelegationTokenRequest) }},
-	KeyDescribeDelegationToken:      {Info{KeyDescribeDelegationToken, "DescribeDelegationToken", 0, 3, 2, 3}, func() Request { return new(DescribeDelegationTokenRequest) }},
-	KeyDeleteGroups:                 {Info{KeyDeleteGroups, "DeleteGroups", 0, 3, 2, 3}, func() Request { return new(DeleteGroupsRequest) }},
-	KeyElectLeaders:                 {Info{KeyElectLeaders, "ElectLeaders", 0, 2, 2, 2}, func() Request { return new(ElectLeadersRequest) }},
-	KeyIncrementalAlterConfigs:      {Info{KeyIncrementalAlterConfigs, "IncrementalAlterConfigs", 0, 1, 1, 1}, func() Request { return new(IncrementalAlterConfigsRequest) }},
-	KeyAlterPartitionReassignments:  {Info{KeyAlterPartitionReassignments, "AlterPartitionReassignments", 0, 1, 0, 1}, func() Request { return new(AlterPartitionReassignmentsRequest) }},
-	KeyListPartitionReassignments:   {Info{KeyListPartitionReassignments, "ListPartitionReassignments", 0, 0, 0, 0}, func() Request { return new(ListPartitionReassignmentsRequest) }},
-	KeyOffsetDelete:                 {Info{KeyOffsetDelete, "OffsetDelete", 0, 0, -1, 0}, func() Request { return new(OffsetDeleteRequest) }},
-	KeyDescribeClientQuotas:         {Info{KeyDescribeClientQuotas, "DescribeClientQuotas", 0, 1, 1, 1}, func() Request { return new(DescribeClientQuotasRequest) }},
-	KeyAlterClientQuotas:            {Info{KeyAlterClientQuotas, "AlterClientQuotas", 0, 1, 1, 1}, func() Request { return new(AlterClientQuotasRequest) }},
-	KeyDescribeUserScramCredentials: {Info{KeyDescribeUserScramCredentials, "DescribeUserScramCredentials", 0, 0, 0, 0}, func() Request { return new(DescribeUserScramCredentialsRequest) }},
-	KeyAlterUserScramCredentials:    {Info{KeyAlterUserScramCredentials, "AlterUserScramCredentials", 0, 0, 0, 0}, func() Request { return new(AlterUserScramCredentialsRequest) }},
-	KeyDescribeQuorum:               {Info{KeyDescribeQuorum, "DescribeQuorum", 0, 2, 0, 2}, func() Request { return new(DescribeQuorumRequest) }},
-	KeyUpdateFeatures:               {Info{KeyUpdateFeatures, "UpdateFeatures", 0, 2, 0, 2}, func() Request { return new(UpdateFeaturesRequest) }},
-	KeyDescribeCluster:              {Info{KeyDescribeCluster, "DescribeCluster", 0, 2, 0, 2}, func() Request { return new(DescribeClusterRequest) }},
-	KeyDescribeProducers:            {Info{KeyDescribeProducers, "DescribeProducers", 0, 0, 0, 0}, func() Request { return new(DescribeProducersRequest) }},
-	KeyUnregisterBroker:             {Info{KeyUnregisterBroker, "UnregisterBroker", 0, 0, 0, 0}, func() Request { return new(UnregisterBrokerRequest) }},
-	KeyDescribeTransactions:         {Info{KeyDescribeTransactions, "DescribeTransactions", 0, 0, 0, 0}, func() Request { return new(DescribeTransactionsRequest) }},
-	KeyListTransactions:             {Info{KeyListTransactions, "ListTransactions", 0, 2, 0, 2}, func() Request { return new(ListTransactionsRequest) }},
-	KeyConsumerGroupHeartbeat:       {Info{KeyConsumerGroupHeartbeat, "ConsumerGroupHeartbeat", 0, 1, 0, 1}, func() Request { return new(ConsumerGroupHeartbeatRequest) }},
-	KeyConsumerGroupDescribe:        {Info{KeyConsumerGroupDescribe, "ConsumerGroupDescribe", 0, 1, 0, 1}, func() Request { return new(ConsumerGroupDescribeRequest) }},
-	KeyGetTelemetrySubscriptions:    {Info{KeyGetTelemetrySubscriptions, "GetTelemetrySubscriptions", 0, 0, 0, 0}, func() Request { return new(GetTelemetrySubscriptionsRequest) }},
-	KeyPushTelemetry:                {Info{KeyPushTelemetry, "PushTelemetry", 0, 0, 0, 0}, func() Request { return new(PushTelemetryRequest) }},
-	KeyListConfigResources:          {Info{KeyListConfigResources, "ListConfigResources", 0, 1, 0, 1}, func() Request { return new(ListConfigResourcesRequest) }},
-	KeyDescribeTopicPartitions:      {Info{KeyDescribeTopicPartitions, "DescribeTopicPartitions", 0, 0, 0, 0}, func() Request { return new(DescribeTopicPartitionsRequest) }},
-	KeyShareGroupHeartbeat:          {Info{KeyShareGroupHeartbeat, "ShareGroupHeartbeat", 1, 1, 1, 1}, func() Request { return new(ShareGroupHeartbeatRequest) }},
-	KeyShareGroupDescribe:           {Info{KeyShareGroupDescribe, "ShareGroupDescribe", 1, 1, 1, 1}, func() Request { return new(ShareGroupDescribeRequest) }},
-	KeyShareFetch:                   {Info{KeyShareFetch, "ShareFetch", 1, 2, 1, 2}, func() Request { return new(ShareFetchRequest) }},
-	KeyShareAcknowledge:             {Info{KeyShareAcknowledge, "ShareAcknowledge", 1, 2, 1, 2}, func() Request { return new(ShareAcknowledgeRequest) }},
-	KeyAddRaftVoter:                 {Info{KeyAddRaftVoter, "AddRaftVoter", 0, 1, 0, 1}, func() Request { return new(AddRaftVoterRequest) }},
-	KeyRemoveRaftVoter:              {Info{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0}, func() Request { return new(RemoveRaftVoterRequest) }},
-	KeyStreamsGroupHeartbeat:        {Info{KeyStreamsGroupHeartbeat, "StreamsGroupHeartbeat", 0, 1, 0, 1}, func() Request { return new(StreamsGroupHeartbeatRequest) }},
-	KeyStreamsGroupDescribe:         {Info{KeyStreamsGroupDescribe, "StreamsGroupDescribe", 0, 1, 0, 1}, func() Request { return new(StreamsGroupDescribeRequest) }},
-	KeyDescribeShareGroupOffsets:    {Info{KeyDescribeShareGroupOffsets, "DescribeShareGroupOffsets", 0, 1, 0, 1}, func() Request { return new(DescribeShareGroupOffsetsRequest) }},
-	KeyAlterShareGroupOffsets:       {Info{KeyAlterShareGroupOffsets, "AlterShareGroupOffsets", 0, 0, 0, 0}, func() Request { return new(AlterShareGroupOffsetsRequest) }},
-	KeyDeleteShareGroupOffsets:      {Info{KeyDeleteShareGroupOffsets, "DeleteShareGroupOffsets", 0, 0, 0, 0}, func() Request { return new(DeleteShareGroupOffsetsRequest) }},
-	KeyUnregisterController:         {Info{KeyUnregisterController, "UnregisterController", 0, 0, 0, 0}, func() Request { return new(UnregisterControllerRequest) }},
+	KeyProduce:                               {Info{KeyProduce, "Produce", 0, 13, 9, 13}, func() Request { return new(ProduceRequest) }},
+	KeyFetch:                                 {Info{KeyFetch, "Fetch", 0, 18, 12, 18}, func() Request { return new(FetchRequest) }},
+	KeyListOffsets:                           {Info{KeyListOffsets, "ListOffsets", 0, 11, 6, 11}, func() Request { return new(ListOffsetsRequest) }},
+	KeyMetadata:                              {Info{KeyMetadata, "Metadata", 0, 13, 9, 13}, func() Request { return new(MetadataRequest) }},
+	KeyOffsetCommit:                          {Info{KeyOffsetCommit, "OffsetCommit", 0, 10, 8, 10}, func() Request { return new(OffsetCommitRequest) }},
+	KeyOffsetFetch:                           {Info{KeyOffsetFetch, "OffsetFetch", 0, 10, 6, 10}, func() Request { return new(OffsetFetchRequest) }},
+	KeyFindCoordinator:                       {Info{KeyFindCoordinator, "FindCoordinator", 0, 6, 3, 6}, func() Request { return new(FindCoordinatorRequest) }},
+	KeyJoinGroup:                             {Info{KeyJoinGroup, "JoinGroup", 0, 9, 6, 9}, func() Request { return new(JoinGroupRequest) }},
+	KeyHeartbeat:                             {Info{KeyHeartbeat, "Heartbeat", 0, 4, 4, 4}, func() Request { return new(HeartbeatRequest) }},
+	KeyLeaveGroup:                            {Info{KeyLeaveGroup, "LeaveGroup", 0, 5, 4, 5}, func() Request { return new(LeaveGroupRequest) }},
+	KeySyncGroup:                             {Info{KeySyncGroup, "SyncGroup", 0, 5, 4, 5}, func() Request { return new(SyncGroupRequest) }},
+	KeyDescribeGroups:                        {Info{KeyDescribeGroups, "DescribeGroups", 0, 6, 5, 6}, func() Request { return new(DescribeGroupsRequest) }},
+	KeyListGroups:                            {Info{KeyListGroups, "ListGroups", 0, 5, 3, 5}, func() Request { return new(ListGroupsRequest) }},
+	KeySASLHandshake:                         {Info{KeySASLHandshake, "SaslHandshake", 0, 1, -1, 1}, func() Request { return new(SASLHandshakeRequest) }},
+	KeyAPIVersions:                           {Info{KeyAPIVersions, "ApiVersions", 0, 5, 3, 5}, func() Request { return new(APIVersionsRequest) }},
+	KeyCreateTopics:                          {Info{KeyCreateTopics, "CreateTopics", 0, 7, 5, 7}, func() Request { return new(CreateTopicsRequest) }},
+	KeyDeleteTopics:                          {Info{KeyDeleteTopics, "DeleteTopics", 0, 6, 4, 6}, func() Request { return new(DeleteTopicsRequest) }},
+	KeyDeleteRecords:                         {Info{KeyDeleteRecords, "DeleteRecords", 0, 2, 2, 2}, func() Request { return new(DeleteRecordsRequest) }},
+	KeyInitProducerID:                        {Info{KeyInitProducerID, "InitProducerId", 0, 6, 2, 5}, func() Request { return new(InitProducerIDRequest) }},
+	KeyOffsetForLeaderEpoch:                  {Info{KeyOffsetForLeaderEpoch, "OffsetForLeaderEpoch", 0, 4, 4, 4}, func() Request { return new(OffsetForLeaderEpochRequest) }},
+	KeyAddPartitionsToTxn:                    {Info{KeyAddPartitionsToTxn, "AddPartitionsToTxn", 0, 5, 3, 5}, func() Request { return new(AddPartitionsToTxnRequest) }},
+	KeyAddOffsetsToTxn:                       {Info{KeyAddOffsetsToTxn, "AddOffsetsToTxn", 0, 4, 3, 4}, func() Request { return new(AddOffsetsToTxnRequest) }},
+	KeyEndTxn:                                {Info{KeyEndTxn, "EndTxn", 0, 5, 3, 5}, func() Request { return new(EndTxnRequest) }},
+	KeyWriteTxnMarkers:                       {Info{KeyWriteTxnMarkers, "WriteTxnMarkers", 0, 2, 1, 2}, func() Request { return new(WriteTxnMarkersRequest) }},
+	KeyTxnOffsetCommit:                       {Info{KeyTxnOffsetCommit, "TxnOffsetCommit", 0, 6, 3, 6}, func() Request { return new(TxnOffsetCommitRequest) }},
+	KeyDescribeACLs:                          {Info{KeyDescribeACLs, "DescribeAcls", 0, 3, 2, 3}, func() Request { return new(DescribeACLsRequest) }},
+	KeyCreateACLs:                            {Info{KeyCreateACLs, "CreateAcls", 0, 3, 2, 3}, func() Request { return new(CreateACLsRequest) }},
+	KeyDeleteACLs:                            {Info{KeyDeleteACLs, "DeleteAcls", 0, 3, 2, 3}, func() Request { return new(DeleteACLsRequest) }},
+	KeyDescribeConfigs:                       {Info{KeyDescribeConfigs, "DescribeConfigs", 0, 4, 4, 4}, func() Request { return new(DescribeConfigsRequest) }},
+	KeyAlterConfigs:                          {Info{KeyAlterConfigs, "AlterConfigs", 0, 2, 2, 2}, func() Request { return new(AlterConfigsRequest) }},
+	KeyAlterReplicaLogDirs:                   {Info{KeyAlterReplicaLogDirs, "AlterReplicaLogDirs", 0, 2, 2, 2}, func() Request { return new(AlterReplicaLogDirsRequest) }},
+	KeyDescribeLogDirs:                       {Info{KeyDescribeLogDirs, "DescribeLogDirs", 0, 5, 2, 5}, func() Request { return new(DescribeLogDirsRequest) }},
+	KeySASLAuthenticate:                      {Info{KeySASLAuthenticate, "SaslAuthenticate", 0, 2, 2, 2}, func() Request { return new(SASLAuthenticateRequest) }},
+	KeyCreatePartitions:                      {Info{KeyCreatePartitions, "CreatePartitions", 0, 3, 2, 3}, func() Request { return new(CreatePartitionsRequest) }},
+	KeyCreateDelegationToken:                 {Info{KeyCreateDelegationToken, "CreateDelegationToken", 0, 3, 2, 3}, func() Request { return new(CreateDelegationTokenRequest) }},
+	KeyRenewDelegationToken:                  {Info{KeyRenewDelegationToken, "RenewDelegationToken", 0, 2, 2, 2}, func() Request { return new(RenewDelegationTokenRequest) }},
+	KeyExpireDelegationToken:                 {Info{KeyExpireDelegationToken, "ExpireDelegationToken", 0, 2, 2, 2}, func() Request { return new(ExpireDelegationTokenRequest) }},
+	KeyDescribeDelegationToken:               {Info{KeyDescribeDelegationToken, "DescribeDelegationToken", 0, 3, 2, 3}, func() Request { return new(DescribeDelegationTokenRequest) }},
+	KeyDeleteGroups:                          {Info{KeyDeleteGroups, "DeleteGroups", 0, 3, 2, 3}, func() Request { return new(DeleteGroupsRequest) }},
+	KeyElectLeaders:                          {Info{KeyElectLeaders, "ElectLeaders", 0, 2, 2, 2}, func() Request { return new(ElectLeadersRequest) }},
+	KeyIncrementalAlterConfigs:               {Info{KeyIncrementalAlterConfigs, "IncrementalAlterConfigs", 0, 1, 1, 1}, func() Request { return new(IncrementalAlterConfigsRequest) }},
+	KeyAlterPartitionReassignments:           {Info{KeyAlterPartitionReassignments, "AlterPartitionReassignments", 0, 1, 0, 1}, func() Request { return new(AlterPartitionReassignmentsRequest) }},
+	KeyListPartitionReassignments:            {Info{KeyListPartitionReassignments, "ListPartitionReassignments", 0, 0, 0, 0}, func() Request { return new(ListPartitionReassignmentsRequest) }},
+	KeyOffsetDelete:                          {Info{KeyOffsetDelete, "OffsetDelete", 0, 0, -1, 0}, func() Request { return new(OffsetDeleteRequest) }},
+	KeyDescribeClientQuotas:                  {Info{KeyDescribeClientQuotas, "DescribeClientQuotas", 0, 1, 1, 1}, func() Request { return new(DescribeClientQuotasRequest) }},
+	KeyAlterClientQuotas:                     {Info{KeyAlterClientQuotas, "AlterClientQuotas", 0, 1, 1, 1}, func() Request { return new(AlterClientQuotasRequest) }},
+	KeyDescribeUserScramCredentials:          {Info{KeyDescribeUserScramCredentials, "DescribeUserScramCredentials", 0, 0, 0, 0}, func() Request { return new(DescribeUserScramCredentialsRequest) }},
+	KeyAlterUserScramCredentials:             {Info{KeyAlterUserScramCredentials, "AlterUserScramCredentials", 0, 0, 0, 0}, func() Request { return new(AlterUserScramCredentialsRequest) }},
+	KeyDescribeQuorum:                        {Info{KeyDescribeQuorum, "DescribeQuorum", 0, 2, 0, 2}, func() Request { return new(DescribeQuorumRequest) }},
+	KeyUpdateFeatures:                        {Info{KeyUpdateFeatures, "UpdateFeatures", 0, 2, 0, 2}, func() Request { return new(UpdateFeaturesRequest) }},
+	KeyDescribeCluster:                       {Info{KeyDescribeCluster, "DescribeCluster", 0, 2, 0, 2}, func() Request { return new(DescribeClusterRequest) }},
+	KeyDescribeProducers:                     {Info{KeyDescribeProducers, "DescribeProducers", 0, 0, 0, 0}, func() Request { return new(DescribeProducersRequest) }},
+	KeyUnregisterBroker:                      {Info{KeyUnregisterBroker, "UnregisterBroker", 0, 0, 0, 0}, func() Request { return new(UnregisterBrokerRequest) }},
+	KeyDescribeTransactions:                  {Info{KeyDescribeTransactions, "DescribeTransactions", 0, 0, 0, 0}, func() Request { return new(DescribeTransactionsRequest) }},
+	KeyListTransactions:                      {Info{KeyListTransactions, "ListTransactions", 0, 2, 0, 2}, func() Request { return new(ListTransactionsRequest) }},
+	KeyConsumerGroupHeartbeat:                {Info{KeyConsumerGroupHeartbeat, "ConsumerGroupHeartbeat", 0, 1, 0, 1}, func() Request { return new(ConsumerGroupHeartbeatRequest) }},
+	KeyConsumerGroupDescribe:                 {Info{KeyConsumerGroupDescribe, "ConsumerGroupDescribe", 0, 1, 0, 1}, func() Request { return new(ConsumerGroupDescribeRequest) }},
+	KeyGetTelemetrySubscriptions:             {Info{KeyGetTelemetrySubscriptions, "GetTelemetrySubscriptions", 0, 0, 0, 0}, func() Request { return new(GetTelemetrySubscriptionsRequest) }},
+	KeyPushTelemetry:                         {Info{KeyPushTelemetry, "PushTelemetry", 0, 0, 0, 0}, func() Request { return new(PushTelemetryRequest) }},
+	KeyListConfigResources:                   {Info{KeyListConfigResources, "ListConfigResources", 0, 1, 0, 1}, func() Request { return new(ListConfigResourcesRequest) }},
+	KeyDescribeTopicPartitions:               {Info{KeyDescribeTopicPartitions, "DescribeTopicPartitions", 0, 0, 0, 0}, func() Request { return new(DescribeTopicPartitionsRequest) }},
+	KeyShareGroupHeartbeat:                   {Info{KeyShareGroupHeartbeat, "ShareGroupHeartbeat", 1, 1, 1, 1}, func() Request { return new(ShareGroupHeartbeatRequest) }},
+	KeyShareGroupDescribe:                    {Info{KeyShareGroupDescribe, "ShareGroupDescribe", 1, 1, 1, 1}, func() Request { return new(ShareGroupDescribeRequest) }},
+	KeyShareFetch:                            {Info{KeyShareFetch, "ShareFetch", 1, 2, 1, 2}, func() Request { return new(ShareFetchRequest) }},
+	KeyShareAcknowledge:                      {Info{KeyShareAcknowledge, "ShareAcknowledge", 1, 2, 1, 2}, func() Request { return new(ShareAcknowledgeRequest) }},
+	KeyAddRaftVoter:                          {Info{KeyAddRaftVoter, "AddRaftVoter", 0, 1, 0, 1}, func() Request { return new(AddRaftVoterRequest) }},
+	KeyRemoveRaftVoter:                       {Info{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0}, func() Request { return new(RemoveRaftVoterRequest) }},
+	KeyStreamsGroupHeartbeat:                 {Info{KeyStreamsGroupHeartbeat, "StreamsGroupHeartbeat", 0, 1, 0, 1}, func() Request { return new(StreamsGroupHeartbeatRequest) }},
+	KeyStreamsGroupDescribe:                  {Info{KeyStreamsGroupDescribe, "StreamsGroupDescribe", 0, 1, 0, 1}, func() Request { return new(StreamsGroupDescribeRequest) }},
+	KeyDescribeShareGroupOffsets:             {Info{KeyDescribeShareGroupOffsets, "DescribeShareGroupOffsets", 0, 1, 0, 1}, func() Request { return new(DescribeShareGroupOffsetsRequest) }},
+	KeyAlterShareGroupOffsets:                {Info{KeyAlterShareGroupOffsets, "AlterShareGroupOffsets", 0, 0, 0, 0}, func() Request { return new(AlterShareGroupOffsetsRequest) }},
+	KeyDeleteShareGroupOffsets:               {Info{KeyDeleteShareGroupOffsets, "DeleteShareGroupOffsets", 0, 0, 0, 0}, func() Request { return new(DeleteShareGroupOffsetsRequest) }},
+	KeyStreamsGroupTopologyDescriptionUpdate: {Info{KeyStreamsGroupTopologyDescriptionUpdate, "StreamsGroupTopologyDescriptionUpdate", 0, 0, 0, 0}, func() Request { return new(StreamsGroupTopologyDescriptionUpdateRequest) }},
+	KeyUnregisterController:                  {Info{KeyUnregisterController, "UnregisterController", 0, 0, 0, 0}, func() Request { return new(UnregisterControllerRequest) }},
 }

@@ -2,7 +2,7 @@
 // data that members of classic groups send each other in bytes fields of their requests.
 // cmd/wiregen generates the types from the schemas in the folder schema:
 //
-//   - __consumer_offsets: keys and values of classic, consumer and share groups. For the number of a
+//   - __consumer_offsets: keys and values of the groups of all types. For the number of a
 //     record type, [NewGroupRecord] returns an empty key and an empty value of the right Go types;
 //   - __transaction_state: [TransactionLogKey] and [TransactionLogValue]. [NewTransactionRecord]
 //     returns both;

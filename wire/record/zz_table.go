@@ -31,6 +31,18 @@ func NewGroupRecord(recordType int16) (Key, Data) {
 		return new(SharePartitionKey), new(SharePartitionValue)
 	case 16:
 		return new(ConsumerGroupRegularExpressionKey), new(ConsumerGroupRegularExpressionValue)
+	case 17:
+		return new(StreamsGroupMetadataKey), new(StreamsGroupMetadataValue)
+	case 19:
+		return new(StreamsGroupMemberMetadataKey), new(StreamsGroupMemberMetadataValue)
+	case 20:
+		return new(StreamsGroupTargetAssignmentMetadataKey), new(StreamsGroupTargetAssignmentMetadataValue)
+	case 21:
+		return new(StreamsGroupTargetAssignmentMemberKey), new(StreamsGroupTargetAssignmentMemberValue)
+	case 22:
+		return new(StreamsGroupCurrentMemberAssignmentKey), new(StreamsGroupCurrentMemberAssignmentValue)
+	case 23:
+		return new(StreamsGroupTopologyKey), new(StreamsGroupTopologyValue)
 	}
 	return nil, nil
 }
