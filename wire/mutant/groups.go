@@ -9,6 +9,15 @@ const (
 	CommitWithoutEpoch Mistake = 42
 )
 
+// The mistakes of streams groups (KIP-1071).
+const (
+	// AssignTaskBeforeRevoke makes a task active on a member while one of another process still runs it.
+	AssignTaskBeforeRevoke Mistake = 43
+	// RevokeUnreportedTask takes a task as given up if a member's report lacks it, although the member
+	// has not reported it yet, and may be about to start it.
+	RevokeUnreportedTask Mistake = 44
+)
+
 // The mistakes of a coordinator that was replaced, and has not learned of it. kraftgo has made both.
 const (
 	// TrustLease answers without a confirmation while the broker's lease lasts. But the controller does

@@ -1,0 +1,84 @@
+package streams
+
+import (
+	"testing"
+	"time"
+)
+
+func TestAStatefulTaskMovesWhenItsCopyHasCaughtUp(t *testing.T) {
+	a := newApp(t, 1, 8, 2)
+	a.start("a", 0)
+	a.want("a 10/0/0")
+	b := a.start("b", 101)
+	a.want("a 9/0/0, b 1/0/2") // a stateless task moves at once
+	a.Group = a.store.load(a.step)
+	a.want("a 9/0/0, b 1/0/2")
+	b.lag = 100
+	a.want("a 5/0/0, b 5/0/0")
+}
+
+func TestAStatefulTaskMovesCold(t *testing.T) {
+	for name, change := range map[string]func(*app) string{
+		"after the time limit": func(a *app) string {
+			a.step.Now += time.Minute - 1
+			a.want("a 4/0/0, b 0/0/2")
+			a.step.Now++
+			return "a 2/0/0, b 2/0/0"
+		},
+		"if its owner leaves": func(a *app) string { a.stop("a"); return "b 4/0/0" },
+		"without warm-ups":    func(a *app) string { a.step.Warmups = 0; return "a 2/0/0, b 2/0/0" },
+		"to a member that reports no progress": func(a *app) string {
+			a.stop("b")
+			a.start("c", -1)
+			return "a 2/0/0, c 2/0/0"
+		},
+		"within a process": func(a *app) string {
+			a.stop("b")
+			a.start("a2", 900)
+			return "a 2/0/0, a2 2/0/0"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newApp(t, 1, 4)
+			a.start("a", 0)
+			a.settle()
+			a.start("b", 900)
+			a.want("a 4/0/0, b 0/0/2")
+			a.want(change(a))
+		})
+	}
+}
+
+func TestTheStandbysOfALostMemberTakeItsTasks(t *testing.T) {
+	a := newApp(t, 1, 6)
+	a.step.Standbys = 1
+	for _, id := range []string{"a", "b", "c"} {
+		a.start(id, 0)
+	}
+	a.want("a 2/2/0, b 2/2/0, c 2/2/0")
+	before := map[string]holdings{"b": a.instances["b"].tasks, "c": a.instances["c"].tasks}
+	a.stop("a")
+	a.start("d", 900)
+	a.beat("d")
+	a.settle()
+	for task, owner := range a.owners() {
+		if _, had := before[owner].find(task); !had {
+			t.Errorf("task %x runs on %s, which had no copy of it: %s", task, owner, a)
+		}
+	}
+	a.instances["d"].lag = 0
+	a.want("b 2/2/0, c 2/2/0, d 2/2/0")
+}
+
+func TestAnApplicationFindsItsFilesAfterARestart(t *testing.T) {
+	a := newApp(t, 1, 2)
+	a.step.InitialDelay = time.Second
+	a.start("a", 0).join.TaskOffsets = []sentTaskOffset{{SubtopologyID: "0", Partition: 1, Offset: 500}}
+	a.start("b", 0).join.TaskOffsets = []sentTaskOffset{{SubtopologyID: "0", Partition: 0, Offset: 500}, {SubtopologyID: "0", Partition: 1, Offset: 20}}
+	a.beat("a")
+	a.step.Now += time.Second
+	a.beat("b")
+	if a.want("a 1/0/0, b 1/0/0"); a.owners()[taskOf(0, 1)] != "a" {
+		t.Errorf("the owners are %v, want that a has task 1", a.owners())
+	}
+}
