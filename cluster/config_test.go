@@ -77,7 +77,7 @@ func TestSettingsOfEarlierKafkasAreAcceptedAndNamed(t *testing.T) {
 		remote.log.manager.copier.thread.pool.size=-1 metadata.log.segment.bytes=12
 
 		group.consumer.assignors=range,com.example.Assignor group.consumer.migration.policy=never
-		group.coordinator.rebalance.protocols=consumer group.coordinator.rebalance.protocols=classic,streams`) {
+		group.coordinator.rebalance.protocols=consumer`) {
 		name, value, _ := strings.Cut(pair, "=")
 		settings, err := Environment([]string{"KRAFTGO_" + strings.ToUpper(strings.ReplaceAll(name, ".", "_")) + "=" + value})
 		notes, checkErr := CheckSettings(settings)

@@ -79,12 +79,17 @@ func connectionLimits(c *settings.Clients) listen.Limits {
 
 // groupConfig returns the settings of the coordinator of groups.
 func groupConfig(g *settings.Groups) groups.Config {
-	c := &g.Consumers
+	c, t := &g.Consumers, &g.Streams
 	return groups.Config{
 		InitialRebalanceDelay: g.InitialRebalanceDelay, MinSessionTimeout: g.MinSessionTimeout, MaxSessionTimeout: g.MaxSessionTimeout,
 		MaxSize: g.MaxSize, MaxMetadataBytes: g.MaxMetadataBytes, OffsetsRetention: g.OffsetsRetention, OffsetsRetentionCheck: g.OffsetsRetentionCheck,
 		Shares: groups.ShareConfig{
 			SessionTimeout: g.Shares.SessionTimeout, HeartbeatInterval: g.Shares.HeartbeatInterval, AssignmentInterval: g.Shares.AssignmentInterval, MaxSize: g.Shares.MaxSize,
+		},
+		Streams: groups.StreamsConfig{
+			SessionTimeout: t.SessionTimeout, HeartbeatInterval: t.HeartbeatInterval, AssignmentInterval: t.AssignmentInterval, TaskOffsetInterval: t.TaskOffsetInterval,
+			InitialDelay: t.InitialDelay, IsInitialDelaySet: t.IsInitialDelaySet, MaxSize: t.MaxSize, Standbys: t.Standbys, RackTags: t.RackTags,
+			Warmups: t.Warmups, AcceptableLag: t.AcceptableLag, WarmupTimeout: t.WarmupTimeout,
 		},
 		Consumers: groups.ConsumerConfig{
 			SessionTimeout: c.SessionTimeout, HeartbeatInterval: c.HeartbeatInterval, AssignmentInterval: c.AssignmentInterval, RegexRefresh: c.RegexRefresh,

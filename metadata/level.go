@@ -129,6 +129,9 @@ const LevelOfClientMetrics int16 = 4
 // another broker has forwarded a request.
 const LevelOfUserGroups int16 = 4
 
+// LevelOfStreamsGroups is the level from which there are streams groups (KIP-1071), and settings for them.
+const LevelOfStreamsGroups int16 = 4
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -160,6 +163,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Resource.Type == ResourceRegistry || strings.HasPrefix(c.Name, "schema.validation.") || strings.HasPrefix(c.Name, "confluent.") {
 		return LevelOfSchemas
+	}
+	if strings.HasPrefix(c.Name, "kraftgo.streams.") {
+		return LevelOfStreamsGroups
 	}
 	if c.Name == "client.metrics.enable" {
 		return LevelOfClientMetrics

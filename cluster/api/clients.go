@@ -56,6 +56,8 @@ func groupOf(m message.Request) string {
 		return m.GroupID
 	case *message.ShareGroupHeartbeatRequest:
 		return m.GroupID
+	case *message.StreamsGroupHeartbeatRequest:
+		return m.GroupID
 	case *message.OffsetCommitRequest:
 		return m.GroupID
 	case *message.TxnOffsetCommitRequest:

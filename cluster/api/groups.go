@@ -7,6 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
+	"github.com/kraftgo/kraftgo/coordinator/groups/streams"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -26,6 +27,8 @@ type Groups interface {
 	DescribeConsumers(c groups.Caller, m *message.ConsumerGroupDescribeRequest, reply func(*message.ConsumerGroupDescribeResponse))
 	ShareHeartbeat(c groups.Caller, m *message.ShareGroupHeartbeatRequest, reply func(*message.ShareGroupHeartbeatResponse))
 	DescribeShares(c groups.Caller, m *message.ShareGroupDescribeRequest, reply func(*message.ShareGroupDescribeResponse))
+	StreamsHeartbeat(c groups.Caller, m *message.StreamsGroupHeartbeatRequest, reply func(*streams.Response))
+	DescribeStreams(c groups.Caller, m *message.StreamsGroupDescribeRequest, reply func(*message.StreamsGroupDescribeResponse))
 	ShareStates(group string, reply func([]groups.ShareState, wire.ErrorCode))
 	DeleteShares(group string, topics map[wire.TopicID]bool, reply func(found map[wire.TopicID]bool, _ consumer.Refusal))
 	CommitOffsets(c groups.Caller, m *message.OffsetCommitRequest, reply func(*message.OffsetCommitResponse))

@@ -125,6 +125,7 @@ type Groups struct {
 	OffsetsRetention, OffsetsRetentionCheck                     time.Duration
 	Consumers                                                   ConsumerGroups
 	Shares                                                      ShareGroups
+	Streams                                                     StreamsGroups
 }
 
 // ConsumerGroups has the settings of the groups of KIP-848.
@@ -248,7 +249,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			InitialRebalanceDelay: duration("group.initial.rebalance.delay.ms"), MinSessionTimeout: duration("group.min.session.timeout.ms"),
 			MaxSessionTimeout: duration("group.max.session.timeout.ms"), MaxSize: number("group.max.size"), MaxMetadataBytes: number("offset.metadata.max.bytes"),
 			OffsetsRetention:      offsetsRetention(s, m),
-			OffsetsRetentionCheck: duration("offsets.retention.check.interval.ms"), Consumers: consumerGroupsOf(s, m), Shares: shareGroupsOf(s, m),
+			OffsetsRetentionCheck: duration("offsets.retention.check.interval.ms"), Consumers: consumerGroupsOf(s, m), Shares: shareGroupsOf(s, m), Streams: streamsGroupsOf(s, m),
 		},
 		Cleaner: cleanerOf(s, m), Scrubber: Scrubber{Interval: duration("cluster.disk.scrub.ms")}, LogLevel: s.Text(m, "log.level"),
 	}

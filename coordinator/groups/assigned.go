@@ -26,6 +26,8 @@ func (c *Coordinator) Assignments() []Assignment {
 			}
 		case *consumerGroup:
 			list = g.Assignments(c.opts.Topics())
+		case *streamsGroup:
+			list = g.Assignments(c.opts.Topics())
 		}
 		for _, data := range list {
 			found = append(found, Assignment{g.ID(), data})
@@ -49,7 +51,7 @@ func (c *Coordinator) Summaries() []Summary {
 		}
 		l := g.listed()
 		s := Summary{Group: l.GroupID, Type: l.GroupType, State: l.GroupState, Members: g.Size()}
-		if g, ok := g.(*consumerGroup); ok {
+		if g, ok := g.(batchedGroup); ok {
 			s.HoldingUp = g.HoldingUp()
 		}
 		return append(found, s)

@@ -86,7 +86,7 @@ func (s *groupShard) groupForHeartbeat(step *consumer.Step, m *message.ConsumerG
 	switch old := s.groups[m.GroupID].(type) {
 	case *consumerGroup:
 		return old, nil
-	case *shareGroup:
+	case *shareGroup, *streamsGroup:
 		return notFound("Group %s is not a consumer group.")
 	case classicGroup:
 		switch {
@@ -147,9 +147,9 @@ func (s *groupShard) joinConsumerGroup(g *consumerGroup, j *classic.Join, reply 
 	s.afterChanges(g, answer)
 }
 
-// makeClassic replaces an empty consumer group, none of whose records is being written, by a classic
-// one. The offsets stay.
-func (s *groupShard) makeClassic(g *consumerGroup) classicGroup {
+// makeClassic replaces an empty consumer or streams group, none of whose records is being written, by
+// a classic one. The offsets stay.
+func (s *groupShard) makeClassic(g batchedGroup) classicGroup {
 	s.WriteWhole(g.ID(), g.tombstones(), func(code wire.ErrorCode) {
 		if code != wire.ErrNone {
 			s.lose(g.ID(), g.barrier())

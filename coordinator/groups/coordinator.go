@@ -25,7 +25,7 @@ type Coordinator struct {
 	running sync.WaitGroup // goroutines that wait for the controller, or match regular expressions
 	// resolving has a token while regular expressions are matched, so that this takes one processor.
 	resolving   chan struct{}
-	members     atomic.Int64 // of all consumer and share groups
+	members     atomic.Int64 // of all consumer, share and streams groups
 	shareStates atomic.Int64 // the share groups, and their states of partitions
 }
 

@@ -1,5 +1,5 @@
 // Package groups is the group coordinator: it runs the groups of the packages classic, consumer
-// (KIP-848) and sharegroup (KIP-932), through one interface (kind.go). For each partition of
+// (KIP-848), sharegroup (KIP-932) and streams (KIP-1071), through one interface (kind.go). For each partition of
 // __consumer_offsets that this broker leads, it has the groups that hash to the partition. Package shard drives them: it writes
 // and reads the log, and keeps the store.
 //
@@ -26,7 +26,7 @@
 //
 //   - this broker is cut off, and perhaps replaced: a response that needs no write waits until the
 //     leadership is confirmed, or is NOT_COORDINATOR (confirm.go). Only descriptions and lists do not;
-//   - a write of a consumer or share group fails: the group is dropped, and loaded from the store when it is
+//   - a write of a consumer, share or streams group fails: the group is dropped, and loaded from the store when it is
 //     known what the log has ([shard.Shard.Lose]). Its members repeat their heartbeats;
 //   - a topic is deleted: its offsets are deleted too. If that fails, or if the partition of
 //     __consumer_offsets has no coordinator at that time, they are deleted later. Until then,

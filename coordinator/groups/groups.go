@@ -75,21 +75,22 @@ func (c *Coordinator) Join(caller Caller, m *message.JoinGroupRequest, reply fun
 func (s *groupShard) join(id string, j classic.Join, reply func(*message.JoinGroupResponse), refuse func(wire.ErrorCode)) {
 	j.StepTime = s.now()
 	g, isClassic := s.groups[id].(classicGroup)
-	switch other, isConsumer := s.groups[id].(*consumerGroup); {
+	consumers, isConsumer := s.groups[id].(*consumerGroup)
+	switch other, isBatched := s.groups[id].(batchedGroup); {
 	case isClassic:
-	case isShareGroup(s.groups[id]):
-		refuse(wire.ErrInconsistentGroupProtocol)
-		return
 	case isConsumer && !other.isEmpty():
-		s.joinConsumerGroup(other, &j, reply)
+		s.joinConsumerGroup(consumers, &j, reply)
+		return
+	case isShareGroup(s.groups[id]), isBatched && !other.isEmpty():
+		refuse(wire.ErrInconsistentGroupProtocol)
 		return
 	case j.Member != "":
 		refuse(wire.ErrUnknownMemberID)
 		return
-	case isConsumer && other.isWriting:
+	case isBatched && other.writer().isWriting:
 		s.whenWritten(id, func(*groupShard) { s.join(id, j, reply, refuse) }, refuse)
 		return
-	case isConsumer:
+	case isBatched:
 		g = s.makeClassic(other)
 	default:
 		g = s.addClassic(id)
@@ -280,6 +281,9 @@ func (c *Coordinator) List(_ Caller, m *message.ListGroupsRequest, reply func(*m
 	wanted := func(filter []string, value string) bool {
 		return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, value) })
 	}
+	isInState := func(state string) bool { // Kafka's filter knows one state by another name than its list
+		return wanted(m.StatesFilter, state) || state == "NotReady" && wanted(m.StatesFilter, "not_ready")
+	}
 	var mu sync.Mutex
 	partitions := c.driver.Partitions()
 	done := shard.CallAfter(len(partitions), func() {
@@ -295,7 +299,7 @@ func (c *Coordinator) List(_ Caller, m *message.ListGroupsRequest, reply func(*m
 			isComplete := s.findAllGroups()
 			mu.Lock()
 			for _, g := range s.groups {
-				if l := g.listed(); wanted(m.StatesFilter, l.GroupState) && wanted(m.TypesFilter, l.GroupType) {
+				if l := g.listed(); isInState(l.GroupState) && wanted(m.TypesFilter, l.GroupType) {
 					a.Groups = append(a.Groups, l)
 				}
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
+	"github.com/kraftgo/kraftgo/coordinator/groups/streams"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
@@ -51,8 +52,8 @@ func (s *groupShard) Reload(store *kv.Partition, id string) error {
 // members begin now, and not before the log was read.
 func (s *groupShard) loadGroups(store *kv.Partition, prefix []byte) error {
 	loaders, classics := map[string]*consumer.Loader{}, map[string]*record.GroupMetadataValue{}
-	shares := map[string]*shareGroup{}
-	for _, recordType := range slices.Concat(consumer.RecordTypes, []uint16{groupType}, shareRecordTypes) {
+	shares, ofStreams := map[string]*shareGroup{}, map[string][]consumer.Record{}
+	for _, recordType := range slices.Concat(consumer.RecordTypes, []uint16{groupType}, streams.RecordTypes, shareRecordTypes) {
 		err := store.Scan(append(prefixOf(recordType), prefix...), func(key, value []byte) error {
 			if s.IsStopped() {
 				return shard.ErrStopped
@@ -72,6 +73,8 @@ func (s *groupShard) loadGroups(store *kv.Partition, prefix []byte) error {
 					shares[id] = newShareGroup(id)
 				}
 				shares[id].load(s, consumer.Record{Key: k, Value: v})
+			case slices.Contains(streams.RecordTypes, recordType):
+				ofStreams[id] = append(ofStreams[id], consumer.Record{Key: k, Value: v})
 			default:
 				if loaders[id] == nil {
 					loaders[id] = consumer.NewLoader(id)
@@ -84,16 +87,30 @@ func (s *groupShard) loadGroups(store *kv.Partition, prefix []byte) error {
 			return err
 		}
 	}
-	for id, l := range loaders {
-		g := &consumerGroup{Group: l.Finish(s.step(id)), resolvedVersion: -1}
+	addBatched := func(g batchedGroup) {
 		// Both kinds have records if a downgrade failed, and a later record of the classic group did
 		// not. No member has learned of that record.
-		if classics[id] != nil {
-			g.replaced = []shard.Record{{Key: groupKey(id)}}
+		if id := g.ID(); classics[id] != nil {
+			g.writer().replaced = append(g.writer().replaced, shard.Record{Key: groupKey(id)})
 			delete(classics, id)
 		}
 		s.add(g)
 		s.countMembers(g, g.Size())
+	}
+	for id, l := range loaders {
+		addBatched(&consumerGroup{Group: l.Finish(s.step(id)), resolvedVersion: -1})
+	}
+	for id, records := range ofStreams {
+		g := s.newStreamsGroup(streams.Load(s.streamsStep(id), id, records))
+		// A change of the type failed in part. The type that was left had no members.
+		if other, isTaken := s.groups[id].(*consumerGroup); isTaken && g.isEmpty() {
+			other.replaced = append(other.replaced, g.tombstones()...)
+			continue
+		} else if isTaken {
+			g.replaced = other.tombstones()
+			other.stop(s, wire.ErrCoordinatorNotAvailable)
+		}
+		addBatched(g)
 	}
 	for id, v := range classics {
 		s.loadClassic(id, v)

@@ -397,7 +397,7 @@ func (c *Coordinator) DeleteOffsets(_ Caller, m *message.OffsetDeleteRequest, re
 		case g == nil || isShareGroup(g):
 			s.confirm(wire.ErrGroupIDNotFound, func() { refuse(wire.ErrGroupIDNotFound) }, refuse)
 			return
-		case !g.isEmpty() && g.listed().ProtocolType != consumerProtocol:
+		case !g.isEmpty() && g.listed().ProtocolType != consumerProtocol && g.listed().GroupType != streamsType:
 			s.confirm(wire.ErrNonEmptyGroup, func() { refuse(wire.ErrNonEmptyGroup) }, refuse)
 			return
 		}

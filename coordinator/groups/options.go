@@ -17,7 +17,7 @@ type Caller struct {
 	ClientHost string // in Kafka's form: "/127.0.0.1"
 	Version    int16  // of the request
 	// Software is the name that the client's library has given in ApiVersions, or "". RoundTrip is
-	// an estimate for its connection, or 0. Only heartbeats of consumer and share groups have them.
+	// an estimate for its connection, or 0. Only heartbeats of consumer, share and streams groups have them.
 	Software  string
 	RoundTrip time.Duration
 	// Connection is higher for a connection that was opened later.
@@ -28,6 +28,8 @@ type Caller struct {
 	// Memory is the memory that is reserved for a member. The coordinator releases it
 	// when it keeps nothing of the request any more. It may be nil.
 	Memory classic.Memory
+	// TopologyMemory is the same for the topology in a heartbeat of a streams group.
+	TopologyMemory classic.Memory
 }
 
 // Config has the broker's settings for groups.
@@ -41,6 +43,7 @@ type Config struct {
 	OffsetsRetentionCheck time.Duration // offsets.retention.check.interval.ms
 	Consumers             ConsumerConfig
 	Shares                ShareConfig
+	Streams               StreamsConfig
 }
 
 // Options are the options of a Coordinator.

@@ -20,7 +20,7 @@ var consumerGroupSettings = []Key{
 	{Name: "group.consumer.assignors", Type: List, Default: "uniform,range", Doc: "The assignors that members can ask for, of uniform and range. The first is the default."},
 	{Name: "group.consumer.migration.policy", Type: String, Default: "bidirectional", Doc: "In which direction a group with members can change its protocol: bidirectional, upgrade, downgrade or disabled."},
 	{Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", Min: 10000, Max: maxInt, Internal: true, Doc: "How often regular expressions are matched again although no topic or ACL has changed, in milliseconds."},
-	{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic,consumer,streams", OneOf: []string{"consumer", "classic", "share", "streams"}, Doc: "Without consumer, this broker refuses group.protocol=consumer. The other elements have no effect."},
+	{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic,consumer,streams", OneOf: []string{"consumer", "classic", "share", "streams"}, Doc: "Without consumer or streams, this broker refuses that value of group.protocol. The other elements have no effect."},
 }
 
 // Assignors are the names of the assignors that brokers have.
@@ -46,12 +46,10 @@ func shortAssignorName(name string) string {
 
 var migrationPolicies = []string{"bidirectional", "upgrade", "downgrade", "disabled"}
 
-const noStreamsGroups = "there are no streams groups yet"
-
 // groupKeys returns the settings of groups, and those of brokers for them. The parameter others has the
 // other broker settings. Most settings of groups are a broker setting without "group." before it.
 func groupKeys(others []Key) []Key {
-	out := slices.Concat(consumerGroupSettings, shareBrokerSettings)
+	out := slices.Concat(consumerGroupSettings, shareBrokerSettings, streamsBrokerSettings)
 	for i := range out {
 		out[i].Scope = Broker
 	}
@@ -65,8 +63,8 @@ func groupKeys(others []Key) []Key {
 			k.Max = find("group.share.max.delivery.count.limit").Max
 		}
 		k.Name, k.Scope, k.Dynamic, k.Synonyms = name, Group, ReadOnly, []Synonym{{ofBroker, 1}}
-		if k.Support != InForce {
-			k.Support = NotBuilt
+		if name == "streams.rack.aware.assignment.tags" {
+			k.Verify = verifyRackTags
 		}
 		return k
 	}
@@ -74,18 +72,15 @@ func groupKeys(others []Key) []Key {
 		share.session.timeout.ms share.heartbeat.interval.ms share.assignment.interval.ms share.delivery.count.limit
 		share.partition.max.record.locks share.record.lock.duration.ms streams.session.timeout.ms streams.heartbeat.interval.ms
 		streams.assignment.interval.ms streams.initial.rebalance.delay.ms streams.num.standby.replicas streams.rack.aware.assignment.tags
-		streams.acceptable.recovery.lag streams.num.warmup.replicas streams.task.offset.interval.ms streams.assignor.offload.enable`) {
+		streams.acceptable.recovery.lag streams.num.warmup.replicas streams.task.offset.interval.ms`) {
 		out = append(out, inherit(name, "group."+name))
 	}
-	for _, name := range []string{"consumer.assignor.offload.enable", "share.assignor.offload.enable"} {
+	for _, name := range []string{"consumer.assignor.offload.enable", "share.assignor.offload.enable", "streams.assignor.offload.enable"} {
 		k := inherit(name, "group."+name)
 		k.Support = Ignored
 		out = append(out, k)
 	}
-	assignor := inherit("streams.assignor.name", "group.streams.assignors")
-	assignor.Type = String
-	out = append(out, assignor)
-	for _, k := range shareGroupSettings {
+	for _, k := range slices.Concat(shareGroupSettings, streamsGroupSettings) {
 		k.Scope = Group
 		out = append(out, k)
 	}

@@ -24,9 +24,6 @@ func (k *Key) WhyNoEffect(value string) string {
 		if !slices.Contains(list, "classic") {
 			return "the classic protocol cannot be turned off"
 		}
-		if slices.Contains(list, "streams") {
-			return "it has streams, and " + noStreamsGroups
-		}
 	}
 	return ""
 }

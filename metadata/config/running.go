@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -46,7 +47,7 @@ func init() {
 		k := Lookup(Broker, name)
 		k.Dynamic, k.WasReadOnly = ClusterWide, true
 	}
-	for _, setting := range shareBrokerSettings {
+	for _, setting := range slices.Concat(shareBrokerSettings, streamsBrokerSettings) {
 		if k := Lookup(Broker, setting.Name); k.Dynamic == ReadOnly {
 			k.Dynamic, k.WasReadOnly = ClusterWide, true
 		}

@@ -30,6 +30,9 @@ const (
 	ShareVersionOfDeadLetters = 2
 )
 
+// StreamsVersion is Kafka's feature for streams groups (KIP-1071).
+const StreamsVersion = "streams.version"
+
 // followingFeatures are the features that rise to their highest level when kraftgo.version reaches
 // the level that they need.
 var followingFeatures = []struct {
@@ -37,7 +40,7 @@ var followingFeatures = []struct {
 	highest, needs int16
 }{
 	{TransactionVersion, highestTransactionVersion, metadata.LevelOfTransactions}, {GroupVersion, 1, metadata.LevelOfConsumerGroups},
-	{ShareVersion, ShareVersionOfDeadLetters, metadata.LevelOfShareGroups},
+	{ShareVersion, ShareVersionOfDeadLetters, metadata.LevelOfShareGroups}, {StreamsVersion, 1, metadata.LevelOfStreamsGroups},
 }
 
 // supportedRanges has the features that this program supports, sorted by name.
@@ -46,6 +49,7 @@ var supportedRanges = []metadata.FeatureRange{
 	{Name: metadata.VersionFeature, Min: 1, Max: metadata.MaxLevel},
 	{Name: metadataVersion, Min: 7, Max: 33},
 	{Name: ShareVersion, Min: 0, Max: ShareVersionOfDeadLetters},
+	{Name: StreamsVersion, Min: 0, Max: 1},
 	{Name: TransactionVersion, Min: 0, Max: highestTransactionVersion},
 }
 
@@ -88,14 +92,14 @@ type FeatureUpdate struct {
 }
 
 // UpdateFeatures plans the new levels of the features in a request. If one of the updates is
-// refused, none takes effect. Only transaction.version, group.version and share.version can be lowered.
+// refused, none takes effect. Only transaction.version, group.version, share.version and streams.version can be lowered.
 // If a feature is updated twice in a request, the last update counts. The parameter self is the id of the broker
 // that is the controller.
 //
 // Clients can use transactions from a certain level of kraftgo.version on
 // ([metadata.LevelOfTransactions]). When kraftgo.version rises to this level or above, the plan
 // also sets transaction.version to its highest level, unless the request itself updates
-// transaction.version. The same holds for group.version and share.version, with their levels.
+// transaction.version. The same holds for group.version, share.version and streams.version, with their levels.
 func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpdate) ([]metadata.Record, *Refusal) {
 	last := map[string]int{}
 	for i, u := range updates {
@@ -177,7 +181,7 @@ func (u FeatureUpdate) refusalReason(m *metadata.Image, self wire.BrokerID) stri
 		return invalid("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
 	case u.Level > present && u.Type != Upgrade:
 		return invalid("Can't downgrade to a newer version.")
-	case u.Name == TransactionVersion, u.Name == GroupVersion, u.Name == ShareVersion:
+	case u.Name == TransactionVersion, u.Name == GroupVersion, u.Name == ShareVersion, u.Name == StreamsVersion:
 		return ""
 	case u.Level < present && u.Type == UnsafeDowngrade:
 		return fmt.Sprintf("Unsupported %s downgrade from %d to %d. Unsafe metadata downgrade is not supported in this version.", u.Name, present, u.Level)

@@ -47,6 +47,13 @@ func (s Settings) CheckGroupLimits(m *metadata.Image, r metadata.Resource, recor
 				return refuse(wire.ErrInvalidConfig, "%s must be in the range %d to %d inclusive. The broker setting %s changes this limit.", c.Name, low, high, limit)
 			}
 		}
+		if limit := oneSidedLimits[c.Name]; limit != "" && c.Value != nil {
+			if n, bound := number(c.Name), s.Int(m, limit); strings.Contains(limit, ".max.") && n > bound {
+				return refuse(wire.ErrInvalidConfig, "%s must be less than or equal to %d. The broker setting %s changes this limit.", c.Name, bound, limit)
+			} else if strings.Contains(limit, ".min.") && n < bound {
+				return refuse(wire.ErrInvalidConfig, "%s must be greater than or equal to %d. The broker setting %s changes this limit.", c.Name, bound, limit)
+			}
+		}
 	}
 	for _, kind := range groupKinds {
 		session, heartbeat := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
@@ -64,12 +71,20 @@ func (s Settings) CheckGroupLimits(m *metadata.Image, r metadata.Resource, recor
 
 // limitedSettings has, for each of groupKinds, the settings for which brokers have a lowest and a highest value.
 var (
-	groupKinds      = []string{"consumer", "share"}
+	groupKinds      = []string{"consumer", "share", "streams"}
 	limitedSettings = map[string][]string{
 		"consumer": {"session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms"},
+		"streams":  {"session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms"},
 		"share":    {"session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms", "record.lock.duration.ms", "delivery.count.limit", "partition.max.record.locks"},
 	}
 )
+
+// oneSidedLimits has the broker setting with the highest or the lowest value for a setting of groups.
+var oneSidedLimits = map[string]string{
+	"streams.num.standby.replicas":    "group.streams.max.standby.replicas",
+	"streams.num.warmup.replicas":     "group.streams.max.warmup.replicas",
+	"streams.task.offset.interval.ms": "group.streams.min.task.offset.interval.ms",
+}
 
 // checkGroupDefaults is CheckGroupLimits for the settings of one broker, or of all.
 func (s Settings) checkGroupDefaults(m *metadata.Image, r metadata.Resource, records []metadata.Record) *Refusal {

@@ -271,13 +271,21 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 		if err := k.Check(value); err != nil {
 			return refuse(wire.ErrInvalidConfig, "%v", err)
 		}
+		// The releases without streams groups accept only the defaults.
+		if strings.HasPrefix(name, "streams.") && k.Canonical(value) != k.Default && m.Level() < metadata.LevelOfStreamsGroups {
+			return refuse(wire.ErrInvalidConfig, "%s cannot be changed yet: %v", name, &metadata.LevelTooLowError{Needs: metadata.LevelOfStreamsGroups, Finalized: m.Level()})
+		}
 		return nil
 	}
 	if k.Dynamic == config.ReadOnly {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s)", name)
 	}
-	if k.WasReadOnly && m.Level() < metadata.LevelOfRunningSettings {
-		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s): %v", name, &metadata.LevelTooLowError{Needs: metadata.LevelOfRunningSettings, Finalized: m.Level()})
+	needs := metadata.LevelOfRunningSettings
+	if strings.HasPrefix(name, "group.streams.") {
+		needs = metadata.LevelOfStreamsGroups
+	}
+	if k.WasReadOnly && m.Level() < needs {
+		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s): %v", name, &metadata.LevelTooLowError{Needs: needs, Finalized: m.Level()})
 	}
 	if k.Dynamic == config.OneBroker && r.Name == "" {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: [%s]", name)

@@ -1,0 +1,166 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/coordinator/groups/streams"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/message"
+)
+
+// whyNoStreamsGroups returns why the protocol of KIP-1071 is off, or "" if it is on.
+func (b *Broker) whyNoStreamsGroups() string {
+	switch image := b.Controller.Image(); {
+	case image.Level() < metadata.LevelOfStreamsGroups:
+		return "Use group.protocol=classic: " + (&metadata.LevelTooLowError{Needs: metadata.LevelOfStreamsGroups, Finalized: image.Level()}).Error()
+	case image.Features()[control.StreamsVersion] < 1:
+		return "Use group.protocol=classic: the feature streams.version is 0"
+	case !b.settingsIn(image).Groups.Streams.IsOffered:
+		return "Use group.protocol=classic: the broker's group.coordinator.rebalance.protocols lacks streams"
+	}
+	return ""
+}
+
+var streamsGroupHeartbeatHandler = handleAsync(message.KeyStreamsGroupHeartbeat, func(b *Broker, r *listen.Request, m *message.StreamsGroupHeartbeatRequest) {
+	refuse := func(code wire.ErrorCode, text string) {
+		r.Reply(&streams.Refused(code, text).StreamsGroupHeartbeatResponse)
+	}
+	if why := b.whyNoStreamsGroups(); why != "" {
+		refuse(wire.ErrUnsupportedVersion, why)
+		return
+	}
+	if !b.mayReadGroup(r, m.GroupID) {
+		refuse(wire.ErrGroupAuthorizationFailed, "")
+		return
+	}
+	if code, text := b.checkTopologyTopics(r, m); code != wire.ErrNone {
+		refuse(code, text)
+		return
+	}
+	from := coordinatorCaller(r)
+	from.Connection = r.Conn.Number()
+	from.Software, from.RoundTrip = r.Software()
+	if !b.holdStreamsMember(r, m, &from) {
+		refuse(wire.ErrCoordinatorLoadInProgress, "")
+		return
+	}
+	b.Groups.StreamsHeartbeat(from, m, func(response *streams.Response) {
+		if response.MissingTopics == nil {
+			r.Reply(&response.StreamsGroupHeartbeatResponse)
+			return
+		}
+		go func() { // the coordinator's goroutine must not wait for the controller
+			b.createInternalTopics(r, response)
+			r.Reply(&response.StreamsGroupHeartbeatResponse)
+		}()
+	})
+})
+
+// checkTopologyTopics refuses a topology with a topic that no application can use, or that the client may not
+// describe. A topology that is too large is left to [streams.Validate].
+func (b *Broker) checkTopologyTopics(r *listen.Request, m *message.StreamsGroupHeartbeatRequest) (_ wire.ErrorCode, text string) {
+	if m.Topology == nil || streams.TopologyBytes(m) > streams.MaxTopologyBytes {
+		return wire.ErrNone, ""
+	}
+	names := streams.TopicsOf(m.Topology)
+	var internal, invalid []string
+	for _, name := range names {
+		if control.InternalTopic(name) {
+			internal = append(internal, name)
+		} else if control.CheckTopicName(name) != "" {
+			invalid = append(invalid, name)
+		}
+	}
+	switch {
+	case internal != nil:
+		return wire.ErrStreamsInvalidTopology, fmt.Sprintf("Use of Kafka internal topics %.1000s in a Kafka Streams topology is prohibited.", strings.Join(internal, ","))
+	case invalid != nil:
+		return wire.ErrStreamsInvalidTopology, fmt.Sprintf("Topic names %.1000s are not valid topic names.", strings.Join(invalid, ","))
+	case slices.ContainsFunc(names, func(name string) bool { return !b.may(r, auth.Describe, auth.Topic, name) }):
+		return wire.ErrTopicAuthorizationFailed, ""
+	}
+	return wire.ErrNone, ""
+}
+
+// holdStreamsMember reserves memory for what the group may keep of a heartbeat. It reports whether there is enough.
+func (b *Broker) holdStreamsMember(r *listen.Request, m *message.StreamsGroupHeartbeatRequest, from *groups.Caller) bool {
+	size := streams.MemberBytes(m)
+	if b.GroupMemory == nil || m.MemberEpoch < 0 || m.MemberEpoch > 0 && size == 0 {
+		return true
+	}
+	from.Memory = b.holdMember(r, m.GroupID, len(m.MemberID)+len(from.ClientID)+size)
+	if m.MemberEpoch > 0 { // a member is not put out of its group for a report; its first reservation stays
+		return from.Memory != nil || size < memberBytes
+	}
+	if from.Memory == nil {
+		return false
+	}
+	const decodedFactor = 4 // a topology has many short strings
+	if from.TopologyMemory = b.holdMember(r, m.GroupID, decodedFactor*min(streams.TopologyBytes(m), streams.MaxTopologyBytes)); from.TopologyMemory == nil {
+		from.Memory.Release()
+	}
+	return from.TopologyMemory != nil
+}
+
+var streamsGroupDescribeHandler = handleAsync(message.KeyStreamsGroupDescribe, func(b *Broker, r *listen.Request, m *message.StreamsGroupDescribeRequest) {
+	type group = message.StreamsGroupDescribeResponseGroup
+	refused := func(ids []string, code wire.ErrorCode, text *string) (out []group) {
+		for _, id := range ids {
+			out = append(out, group{GroupID: id, ErrorCode: code, ErrorMessage: text, AuthorizedOperations: operationsOmitted})
+		}
+		return out
+	}
+	// If the protocol was only turned off, such groups may still exist.
+	if b.Controller.Image().Level() < metadata.LevelOfStreamsGroups {
+		r.Reply(&message.StreamsGroupDescribeResponse{Groups: refused(m.GroupIDs, wire.ErrUnsupportedVersion, nil)})
+		return
+	}
+	var denied []string
+	m.GroupIDs, denied = b.allowedGroups(r, auth.Describe, m.GroupIDs)
+	b.Groups.DescribeStreams(coordinatorCaller(r), m, func(response *message.StreamsGroupDescribeResponse) {
+		described := refused(denied, wire.ErrGroupAuthorizationFailed, nil)
+		for _, g := range response.Groups {
+			if g.AuthorizedOperations != operationsOmitted {
+				g.AuthorizedOperations = b.allowedOperations(r, auth.Group, g.GroupID, groups.GroupOperations)
+			}
+			if !b.mayDescribeTopology(r, g.Topology) {
+				g = refused([]string{g.GroupID}, wire.ErrTopicAuthorizationFailed, new("The described group uses topics that the client is not authorized to describe."))[0]
+			}
+			described = append(described, g)
+		}
+		response.Groups = described
+		r.Reply(response)
+	})
+})
+
+// mayDescribeTopology reports whether the client may describe all topics of a topology, which may be nil.
+func (b *Broker) mayDescribeTopology(r *listen.Request, t *message.StreamsGroupDescribeResponseTopology) bool {
+	if b.Authorizer == nil || t == nil {
+		return true
+	}
+	for _, s := range t.Subtopologies {
+		names := slices.Concat(s.SourceTopics, s.RepartitionSinkTopics)
+		for _, topic := range slices.Concat(s.RepartitionSourceTopics, s.StateChangelogTopics) {
+			names = append(names, topic.Name)
+		}
+		if slices.ContainsFunc(names, func(name string) bool { return !b.may(r, auth.Describe, auth.Topic, name) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// Kafka stores descriptions of topologies only with a plugin. Like a Kafka without one, this broker never asks for them.
+var streamsTopologyDescriptionHandler = handle(message.KeyStreamsGroupTopologyDescriptionUpdate, func(b *Broker, r *listen.Request, m *message.StreamsGroupTopologyDescriptionUpdateRequest) message.Response {
+	if !b.mayReadGroup(r, m.GroupID) {
+		return &message.StreamsGroupTopologyDescriptionUpdateResponse{ErrorCode: wire.ErrGroupAuthorizationFailed}
+	}
+	return &message.StreamsGroupTopologyDescriptionUpdateResponse{ErrorCode: wire.ErrUnsupportedVersion, ErrorMessage: new("The broker has no streams group topology description plugin configured.")}
+})
