@@ -34,7 +34,7 @@ func (n *Node) applySettings(s *settings.Broker) {
 	n.clients.sessions.SetMaxSessions(s.Clients.FetchSessions)
 	n.partitions.manager.SetTimings(s.Replication.LagMax, fetchOptions(&s.Replication))
 	if s.Storage != last.Storage {
-		n.partitions.storage.SetIntervals(disk.Intervals{Checkpoint: s.Storage.CheckpointInterval, Retention: s.Storage.RetentionCheckInterval})
+		n.partitions.storage.SetIntervals(disk.Intervals{Checkpoint: s.Storage.CheckpointInterval, Retention: s.Storage.RetentionCheckInterval, Producers: s.Storage.ProducerCheckInterval})
 	}
 	if s.Groups != last.Groups {
 		n.coordinators.groups.SetConfig(groupConfig(&s.Groups))

@@ -204,7 +204,7 @@ func (l *Log) newestTime(s *logSegment) (time.Time, error) {
 		// was last written when its last record was appended, or later, so the segment does not
 		// look older than that record. The time index cannot be used, because it may end before the
 		// damage, and then lacks the largest timestamp.
-		l.reportDamage(s, err)
+		s.reportDamage(l.config.OnDamage, err)
 		newest, err = wire.NoTimestamp, nil
 	}
 	if err != nil || newest >= 0 {
@@ -215,9 +215,9 @@ func (l *Log) newestTime(s *logSegment) (time.Time, error) {
 }
 
 // reportDamage calls Config.OnDamage for a damaged segment, once for each segment.
-func (l *Log) reportDamage(s *logSegment, err error) {
-	if !s.damageReported && l.config.OnDamage != nil {
-		l.config.OnDamage(err)
+func (s *logSegment) reportDamage(onDamage func(error), err error) {
+	if !s.damageReported && onDamage != nil {
+		onDamage(err)
 	}
 	s.damageReported = true
 }
@@ -238,6 +238,26 @@ func (l *Log) RetentionDue() (at time.Time, ok bool) {
 		}
 	}
 	return at, ok
+}
+
+// ProducersDue returns when the first producer expires if it stays idle. Retain forgets it from then
+// on. ok is false if the log has no producer that can expire.
+func (l *Log) ProducersDue() (at time.Time, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.checkOpenLocked() != nil {
+		return at, false
+	}
+	var oldest int64
+	for _, p := range l.mu.producers.states {
+		if p.transactionStart == noOffset && (!ok || p.wroteAt < oldest) {
+			oldest, ok = p.wroteAt, true
+		}
+	}
+	if !ok {
+		return at, false
+	}
+	return time.UnixMilli(oldest).Add(l.mu.options.ProducerIDExpiration), true
 }
 
 // oldestDueLocked returns when the oldest segment may have to be deleted. ok is false if retention

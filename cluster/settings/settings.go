@@ -60,6 +60,7 @@ type Replication struct {
 // node starts.
 type Storage struct {
 	CheckpointInterval, RetentionCheckInterval, HangTimeout time.Duration
+	ProducerCheckInterval                                   time.Duration
 	WALBytes                                                int64
 }
 
@@ -209,7 +210,8 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			DirectoryMoveRate: float64(s.Int(m, "replica.alter.log.dirs.io.max.bytes.per.second")),
 		},
 		Storage: Storage{
-			CheckpointInterval: duration("log.flush.offset.checkpoint.interval.ms"), RetentionCheckInterval: duration("log.retention.check.interval.ms"),
+			ProducerCheckInterval: duration("producer.id.expiration.check.interval.ms"),
+			CheckpointInterval:    duration("log.flush.offset.checkpoint.interval.ms"), RetentionCheckInterval: duration("log.retention.check.interval.ms"),
 			HangTimeout: duration("cluster.disk.hang.ms"), WALBytes: s.Int(m, "log.wal.bytes"),
 		},
 		Clients: Clients{

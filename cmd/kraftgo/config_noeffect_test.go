@@ -25,6 +25,5 @@ func TestSettingsOfEarlierKafkasAreAcceptedAndNamed(t *testing.T) {
 	if out := q.want("config get topic TOPIC-old --all", 0, "message.format.version"); strings.Contains(out, "downconversion") {
 		t.Errorf("got %q, want only those former settings that are set", out)
 	}
-	q.want("config set group GROUP streams.num.warmup.replicas=2", 0)
-	q.want("config set group GROUP streams.num.warmup.replicas=3", 2, "no streams groups")
+	q.want("config set group GROUP streams.assignor.offload.enable=false", 0, "is not honored")
 }

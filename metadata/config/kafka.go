@@ -239,7 +239,6 @@ var settingsWithoutEffect = []struct {
 		{Name: "log.dir.failure.timeout.ms", Type: Long, Default: "30000", Min: 1, Max: maxLong},
 		{Name: "log.flush.start.offset.checkpoint.interval.ms", Type: Int, Default: "60000", Min: 0, Max: maxInt},
 		{Name: "log.initial.task.delay.ms", Type: Long, Default: "30000", Min: 0, Max: maxLong, Internal: true},
-		{Name: "producer.id.expiration.check.interval.ms", Type: Int, Default: "600000", Min: 1, Max: maxInt, Internal: true},
 		{Name: "replica.fetch.min.bytes", Type: Int, Default: "1"},
 		{Name: "replica.high.watermark.checkpoint.interval.ms", Type: Long, Default: "5000"},
 		{Name: "request.timeout.ms", Type: Int, Default: "30000"},

@@ -244,6 +244,7 @@ var mainSettings = []Key{
 	{Name: "transaction.partition.verification.enable", Scope: Broker, Type: Boolean, Default: "true", Dynamic: ClusterWide, Doc: "Whether the leader of a partition asks the transaction coordinator before it accepts the first records of a transaction. If leaders do not ask, a late record of an old producer can begin a transaction that never ends."},
 	{Name: "log.retention.check.interval.ms", Scope: Broker, Type: Long, Default: "300000", Min: 1, Max: maxLong, Doc: "How often segments are checked for retention, in milliseconds."},
 	{Name: "log.flush.offset.checkpoint.interval.ms", Scope: Broker, Type: Int, Default: "60000", Min: 0, Max: maxInt, Doc: "How often the recovery points are written, in milliseconds."},
+	{Name: "producer.id.expiration.check.interval.ms", Scope: Broker, Type: Int, Default: "600000", Min: 1, Max: maxInt, Dynamic: ClusterWide, Internal: true, Doc: "How long an expired producer may still be remembered, in milliseconds."},
 	{Name: "producer.id.expiration.ms", Scope: Broker, Type: Int, Default: "86400000", Min: 1, Max: maxInt, Dynamic: ClusterWide, Doc: "How long an idle producer is remembered, in milliseconds."},
 	{Name: "num.replica.fetchers", Scope: Broker, Type: Int, Default: "1", Min: 1, Max: 64, Dynamic: ClusterWide, Doc: "Connections on which a follower fetches from each leader."},
 	{Name: "replica.fetch.max.bytes", Scope: Broker, Type: Int, Default: "1048576", Min: 0, Max: maxInt, Doc: "The maximum that a follower fetches of one partition in one request, in bytes; a larger batch is sent whole."},

@@ -5,13 +5,17 @@ import (
 	"time"
 )
 
-// Intervals are [Options.CheckpointInterval] and [Options.RetentionInterval], with their defaults
-// for 0.
-type Intervals struct{ Checkpoint, Retention time.Duration }
+// Intervals are [Options.CheckpointInterval], [Options.RetentionInterval] and
+// [Options.ProducersInterval], with their defaults for 0.
+type Intervals struct{ Checkpoint, Retention, Producers time.Duration }
 
 func (i Intervals) withDefaults() Intervals {
-	return Intervals{cmp.Or(i.Checkpoint, time.Minute), max(cmp.Or(i.Retention, time.Minute), 100*time.Millisecond)}
+	const least = 100 * time.Millisecond
+	return Intervals{cmp.Or(i.Checkpoint, time.Minute), max(cmp.Or(i.Retention, time.Minute), least), max(cmp.Or(i.Producers, 10*time.Minute), least)}
 }
+
+// firstCheck returns the time from a change of a log to its maintenance.
+func (i Intervals) firstCheck() time.Duration { return min(i.Retention, i.Producers) }
 
 // SetIntervals changes the intervals. Work that was scheduled with a longer one is brought forward.
 func (d *Disk) SetIntervals(i Intervals) {
@@ -28,7 +32,7 @@ func (d *Disk) SetIntervals(i Intervals) {
 		waiting = append(waiting, s.r)
 	}
 	for _, r := range waiting {
-		m.scheduleLocked(r, now.Add(i.Retention))
+		m.scheduleLocked(r, now.Add(i.firstCheck()))
 	}
 	m.mu.Unlock()
 	m.wakeUp()
@@ -39,5 +43,5 @@ func (d *Disk) intervals() Intervals {
 	if i := d.changedIntervals.Load(); i != nil {
 		return *i
 	}
-	return Intervals{d.options.CheckpointInterval, d.options.RetentionInterval}
+	return Intervals{d.options.CheckpointInterval, d.options.RetentionInterval, d.options.ProducersInterval}
 }

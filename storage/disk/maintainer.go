@@ -106,8 +106,8 @@ func (d *Disk) markDirty(r *replica) {
 		m.mu.checkpointAt = now.Add(d.intervals().Checkpoint)
 	}
 	// If the checkpoint comes first, it checks the retention too.
-	if d.intervals().Retention < d.intervals().Checkpoint {
-		wakesEarlier = m.scheduleLocked(r, now.Add(d.intervals().Retention)) || wakesEarlier
+	if d.intervals().firstCheck() < d.intervals().Checkpoint {
+		wakesEarlier = m.scheduleLocked(r, now.Add(d.intervals().firstCheck())) || wakesEarlier
 	}
 	m.mu.Unlock()
 	if wakesEarlier {
@@ -309,6 +309,15 @@ func (m *maintainer) maintainLog(r *replica) {
 	}
 	if ok && (next.IsZero() || at.Before(next)) {
 		next = at
+	}
+	// A log that is dirty gets no new schedule from its next append, which may bring a new producer.
+	if at, ok = r.log.ProducersDue(); ok || r.dirty.Load() && d.intervals().Producers < d.intervals().Checkpoint {
+		if earliest := d.options.Now().Add(d.intervals().Producers); at.Before(earliest) {
+			at = earliest
+		}
+		if next.IsZero() || at.Before(next) {
+			next = at
+		}
 	}
 	if next.IsZero() {
 		return

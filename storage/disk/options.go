@@ -86,6 +86,9 @@ type Options struct {
 	// time. RetentionInterval is also the minimum time between two such checks of a log. Besides, a
 	// checkpoint checks each log that it makes durable. Default 1 minute, at least 100 ms.
 	RetentionInterval time.Duration
+	// ProducersInterval is how long a log may still know a producer that has expired. Default 10
+	// minutes, at least 100 ms.
+	ProducersInterval time.Duration
 
 	Now    func() time.Time // nil: time.Now
 	BootID func() string    // returns the running kernel's boot id; "": unknown. nil: read /proc
@@ -103,8 +106,8 @@ func (o Options) withDefaults() Options {
 	o.Syncers = cmp.Or(o.Syncers, 32)
 	o.Openers = cmp.Or(o.Openers, 4*runtime.GOMAXPROCS(0))
 	o.OpenFiles = cmp.Or(o.OpenFiles, storage.DefaultOpenFiles)
-	intervals := Intervals{o.CheckpointInterval, o.RetentionInterval}.withDefaults()
-	o.CheckpointInterval, o.RetentionInterval = intervals.Checkpoint, intervals.Retention
+	intervals := Intervals{o.CheckpointInterval, o.RetentionInterval, o.ProducersInterval}.withDefaults()
+	o.CheckpointInterval, o.RetentionInterval, o.ProducersInterval = intervals.Checkpoint, intervals.Retention, intervals.Producers
 	o.CheckpointBytes = cmp.Or(o.CheckpointBytes, 512<<20)
 	if o.Now == nil {
 		o.Now = time.Now

@@ -126,6 +126,25 @@ func TestIdleProducersOfAnIdleLogExpire(t *testing.T) {
 	}
 }
 
+// The interval for producers counts although the checkpoints and the checks of retention are rarer.
+func TestProducersExpireWithinTheirOwnInterval(t *testing.T) {
+	k := newClockDisk(t, storage.Options{KeepOld: true, ProducerIDExpiration: 5 * time.Second}, func(o *Options) { o.RetentionInterval, o.ProducersInterval = 5*time.Minute, time.Second })
+	l := k.Log(firstReplica.Key())
+	for id := range uint64(2) {
+		b := oneBatch()
+		binary.BigEndian.PutUint64(b[43:], id)
+		batch.Header(b).SetCRC()
+		if _, code, err := l.AppendAsLeader(storage.Append{Batches: b}); code != 0 || err != nil {
+			t.Fatalf("AppendAsLeader returned %v, %v; want success", code, err)
+		}
+		for second, want := range []int{1, 1, 1, 1, -1, 0, 0} {
+			if k.advance(time.Second); want >= 0 && len(l.ActiveProducers()) != want {
+				t.Fatalf("%d producers after %d s, want %d", len(l.ActiveProducers()), second+1, want)
+			}
+		}
+	}
+}
+
 // An incomplete copy may have only expired records so far, although its source's segment has newer
 // ones. If retention deleted them, the move would begin again and again.
 func TestRetentionLeavesACopyAlone(t *testing.T) {

@@ -369,6 +369,7 @@ func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 		},
 		CheckpointInterval: d.opts.Storage.CheckpointInterval,
 		RetentionInterval:  d.opts.Storage.RetentionCheckInterval,
+		ProducersInterval:  d.opts.Storage.ProducerCheckInterval,
 		WALBytes:           d.opts.Storage.WALBytes,
 		OpenFiles:          logFileLimit(directories),
 	}
