@@ -112,7 +112,7 @@ func (n *Node) newHandlers() *api.Broker {
 		Partitions:    n.partitions.manager, Disk: n.partitions.storage.Set, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions,
 		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now,
 		Sessions: n.clients.sessions, GroupMemory: listen.NewBudget(groupMemory(memory.Limit())), MaxFetchPartitions: maxSessionPartitions(memory.Limit()) / 4,
-		Followers: api.NewFollowers(), LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.security.Certificates,
+		Followers: api.NewFollowers(), LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.security.Certificates, Keys: n.security.Keys,
 	}
 }
 

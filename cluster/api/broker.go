@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/registry"
+	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/cluster/shares"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -34,6 +35,8 @@ type Broker struct {
 	Build string // version and commit of this kraftgo
 	// Certificates has a function for each listener with TLS, which returns its present certificate.
 	Certificates []func() measure.Certificate
+	// Keys has the keys of each listener with TLS, by its name.
+	Keys map[string]*tlskeys.ListenerKeys
 	// Measure measures this node, and returns a [measure.Report] as JSON; nil: it is not possible.
 	Measure     func() string
 	Log         *slog.Logger
@@ -241,6 +244,26 @@ func (b *Broker) relayWithNewID(r *listen.Request) bool {
 	var err error
 	r.ChangeID, err = lifecycle.NewRequestID()
 	return err == nil && b.relay(r, r.ChangeID)
+}
+
+// askController has the controller serve a request as if the client of r had sent it, and decodes the response.
+func (b *Broker) askController(r *listen.Request, request message.Request, version int16, timeout time.Duration, response message.Response) error {
+	id, err := lifecycle.NewRequestID()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := b.waitContext(r, timeout)
+	defer cancel()
+	header := message.RequestHeader{Key: request.APIKey(), Version: version, ClientID: r.Header.ClientID}
+	frame, err := b.Cluster.Relay(ctx, id, r.Caller(), r.RemoteAddr(), request.AppendTo(header.AppendTo(nil), version))
+	if err != nil {
+		return err
+	}
+	_, body, err := message.SplitResponse(frame, header.Key, version)
+	if err != nil {
+		return err
+	}
+	return response.Decode(body, version)
 }
 
 // longResponse marks a handler whose response can be long. See handler.hasLongResponse.

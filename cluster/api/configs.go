@@ -314,6 +314,9 @@ var incrementalAlterConfigsHandler = handle(message.KeyIncrementalAlterConfigs, 
 	if concernsOnlyLoggers(m) {
 		return b.alterLoggers(r, m)
 	}
+	if namesKeyFiles(m) && !r.IsRelayed() {
+		return b.renewKeysIncrementally(r, m)
+	}
 	list := make([]resourceAlteration, len(m.Resources))
 	for i, q := range m.Resources {
 		resource := metadata.Resource{Type: metadata.ResourceType(q.ResourceType), Name: q.ResourceName}
@@ -339,6 +342,9 @@ var incrementalAlterConfigsHandler = handle(message.KeyIncrementalAlterConfigs, 
 })
 
 var alterConfigsHandler = handle(message.KeyAlterConfigs, func(b *Broker, r *listen.Request, m *message.AlterConfigsRequest) message.Response {
+	if namesKeyFiles(m) && !r.IsRelayed() {
+		return b.renewKeysAndReplace(r, m)
+	}
 	list := make([]resourceAlteration, len(m.Resources))
 	for i, q := range m.Resources {
 		resource := metadata.Resource{Type: metadata.ResourceType(q.ResourceType), Name: q.ResourceName}

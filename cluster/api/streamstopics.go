@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/coordinator/groups/streams"
 	"github.com/kraftgo/kraftgo/wire"
@@ -68,8 +67,9 @@ func creationOf(topics []record.StreamsGroupTopologyValueTopicInfo) *message.Cre
 // createAsClient has the controller serve a request as if the client of r had sent it. It returns each topic that does
 // not exist afterwards, with the reason.
 func (b *Broker) createAsClient(r *listen.Request, request *message.CreateTopicsRequest) (failures []string) {
-	response, err := b.relayCreation(r, request)
-	if err != nil {
+	const version = 7
+	var response message.CreateTopicsResponse
+	if err := b.askController(r, request, version, internalTopicsTimeout, &response); err != nil {
 		for _, t := range request.Topics {
 			failures = append(failures, fmt.Sprintf("%s (%v)", t.Name, err))
 		}
@@ -85,24 +85,4 @@ func (b *Broker) createAsClient(r *listen.Request, request *message.CreateTopics
 		}
 	}
 	return failures
-}
-
-func (b *Broker) relayCreation(r *listen.Request, request *message.CreateTopicsRequest) (*message.CreateTopicsResponse, error) {
-	id, err := lifecycle.NewRequestID()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := b.waitContext(r, internalTopicsTimeout)
-	defer cancel()
-	header := message.RequestHeader{Key: message.KeyCreateTopics, Version: 7, ClientID: r.Header.ClientID}
-	frame, err := b.Cluster.Relay(ctx, id, r.Caller(), r.RemoteAddr(), request.AppendTo(header.AppendTo(nil), header.Version))
-	if err != nil {
-		return nil, err
-	}
-	_, body, err := message.SplitResponse(frame, header.Key, header.Version)
-	if err != nil {
-		return nil, err
-	}
-	var response message.CreateTopicsResponse
-	return &response, response.Decode(body, header.Version)
 }

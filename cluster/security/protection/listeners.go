@@ -118,6 +118,10 @@ func (s *Security) readProtection(e sockets.Endpoint, all map[string]string) (p 
 // none is that of the admin listener.
 func (s *Security) watchKeys(listener string, keys *tlskeys.ListenerKeys) {
 	s.opts.Background.Go(func() { keys.Watch(s.opts.Context) })
+	if s.Keys == nil {
+		s.Keys = map[string]*tlskeys.ListenerKeys{}
+	}
+	s.Keys[listener] = keys
 	s.Certificates = append(s.Certificates, func() measure.Certificate {
 		k := keys.Status()
 		return measure.Certificate{Listener: listener, Subject: k.Subject, Expires: k.Expires, Refusal: k.Refusal}

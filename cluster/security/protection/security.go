@@ -41,10 +41,11 @@ type Security struct {
 	// authority issues the certificates that nodes show to clients; nil: the cluster is not a
 	// secure one.
 	authority    *tlskeys.Authority
-	Hosts        []string                     // see OwnHosts
-	issuedAt     time.Time                    // of the node's certificate; after the start, only RenewCertificate uses it
-	Certificates []func() measure.Certificate // see watchKeys
-	protections  []protection                 // in the order of the endpoints
+	Hosts        []string                         // see OwnHosts
+	issuedAt     time.Time                        // of the node's certificate; after the start, only RenewCertificate uses it
+	Certificates []func() measure.Certificate     // see watchKeys
+	Keys         map[string]*tlskeys.ListenerKeys // by the name of the listener
+	protections  []protection                     // in the order of the endpoints
 	// credentials knows which credentials were changed, so that the node can end the sessions that
 	// began with them.
 	credentials credentialChanges

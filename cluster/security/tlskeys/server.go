@@ -3,6 +3,7 @@ package tlskeys
 import (
 	"context"
 	"crypto/sha256"
+	"crypto/subtle"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // checkInterval is how often a [ListenerKeys] looks for changed files.
@@ -94,9 +97,30 @@ func (s *ListenerKeys) useChangedFiles() {
 		s.refusal.Store(nil)
 		return
 	}
-	if sum != before {
-		return
+	if sum == before {
+		_ = s.tryFiles(files, sum) // it logs the error
 	}
+}
+
+// Renew reads the files, and uses them at once if their content has changed. After an error, the former
+// keys stay in use.
+func (s *ListenerKeys) Renew() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	files, sum := readFiles(s.settings)
+	if s.seen = sum; sum == s.used {
+		return nil
+	}
+	return s.tryFiles(files, sum)
+}
+
+// Has reports whether a setting, named without the prefix of a listener, has a value.
+func (s *ListenerKeys) Has(name, value string) bool {
+	return config.Lookup(config.Broker, name) != nil && subtle.ConstantTimeCompare([]byte(s.settings.value(name)), []byte(value)) == 1
+}
+
+// tryFiles uses changed files if they are valid. The caller must hold s.mu.
+func (s *ListenerKeys) tryFiles(files map[string]storeFile, sum filesSum) error {
 	// Files that could not be used are tried again at each check, although they have not changed. A
 	// certificate that was not valid yet may have become valid.
 	if err := s.use(files); err != nil {
@@ -105,11 +129,12 @@ func (s *ListenerKeys) useChangedFiles() {
 		}
 		s.refused = sum
 		s.refusal.Store(new(err.Error()))
-		return
+		return err
 	}
 	s.used = sum
 	s.refusal.Store(nil)
 	s.log.Info("changed TLS keys are in use for new connections")
+	return nil
 }
 
 // use makes a configuration from files, and puts it in force for new connections. After an error,
