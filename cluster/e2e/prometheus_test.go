@@ -184,6 +184,7 @@ var alertFaults = map[string]alertFault{
 	"KraftgoWritesSlow":                {`(requestmetrics_totaltimems{quantile="0.99",request="Produce"}) .*`, "$1 4000", "4000 ms", nil},
 	"KraftgoGroupBehind":               {`$`, `kraftgo_group_lag_seconds{consumergroup="slow",topic="orders"} 4000` + "\n", "group slow", nil},
 	"KraftgoGroupNeverCommits":         {`$`, `kraftgo_group_uncommitted_records{consumergroup="stuck",topic="orders"} COUNT` + "\n", "group stuck", nil},
+	"KraftgoStreamsGroupNotReady":      {`$`, `kraftgo_group_members{consumergroup="app",state="NotReady",type="streams"} 1` + "\n", "streams group app", nil},
 	"KraftgoTransactionsHang":          {`(partitionswithlatetransactionscount) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoRecordsDamaged":            {`(kraftgo_log_damaged_ranges) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoCompactionFails":           {`(uncleanable_partitions_count) 0`, "$1 1", "127.0.0.1:", nil},

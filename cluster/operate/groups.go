@@ -128,6 +128,14 @@ func (c *Client) memberCounts(ctx context.Context, groupType GroupType, names []
 		for name, g := range answers {
 			count(name, len(g.Members), g.Err, "")
 		}
+	case StreamsGroup:
+		var answers []describedStreamsGroup
+		answers, _, err = c.askStreamsGroups(ctx, names...)
+		for _, g := range answers {
+			if g.ErrorCode != kerr.TopicAuthorizationFailed.Code { // the group is listed without the right on its topics
+				count(g.Group, len(g.Members), kerr.ErrorForCode(g.ErrorCode), "")
+			}
+		}
 	}
 	return out, cmp.Or(first, WrapError("describe groups", err))
 }
@@ -141,6 +149,8 @@ type GroupDescription struct {
 	Coordinator int32            `json:"coordinator"`
 	Members     []GroupMember    `json:"members"`
 	Offsets     []GroupPartition `json:"offsets"` // sorted by topic and partition
+	// Problem says why a streams group gets no tasks, with the next step.
+	Problem string `json:"problem,omitempty"`
 }
 
 // GroupMember is a member with the partitions that are assigned to it.
@@ -150,10 +160,11 @@ type GroupMember struct {
 	Client     string             `json:"client"`
 	Host       string             `json:"host"`
 	Assignment map[string][]int32 `json:"assignment"`
-	// The rest is set only in a group of the type [ConsumerGroup].
+	// The rest is set only in groups of the types [ConsumerGroup] and [StreamsGroup].
 	Target   map[string][]int32 `json:"target,omitempty"`   // what it has when the rebalance is over
 	Protocol GroupType          `json:"protocol,omitempty"` // classic while the group is being migrated
 	Progress MemberProgress     `json:"progress,omitempty"`
+	Tasks    *MemberTasks       `json:"tasks,omitempty"` // only in a streams group
 }
 
 // MemberProgress says how far a member is on the way to its target.
@@ -164,6 +175,7 @@ const (
 	MemberDone    MemberProgress = "done"
 	MemberHoldsUp MemberProgress = "holds-up" // it has not asked since the target changed, or has not given up partitions
 	MemberWaits   MemberProgress = "waits"    // for partitions of others
+	MemberWarmsUp MemberProgress = "warms-up" // it copies the state of tasks, which move to it afterwards
 	MemberAway    MemberProgress = "away"     // a static member has stopped, and keeps its partitions until its session ends
 )
 
@@ -369,6 +381,12 @@ func (c *Client) groupMembers(ctx context.Context, names []string) map[string][]
 		for name, g := range consumers {
 			for _, m := range g.Members {
 				out[name] = append(out[name], newGroupMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, m.Assignment))
+			}
+		}
+		if others = slices.DeleteFunc(others, func(name string) bool { return !errors.Is(consumers[name].Err, kerr.GroupIDNotFound) }); len(others) > 0 {
+			groups, _, _ := c.askStreamsGroups(ctx, others...) // fails on brokers without such groups
+			for i, g := range groups {
+				out[g.Group] = streamsMembers(&groups[i])
 			}
 		}
 	}

@@ -42,6 +42,9 @@ func (c *Client) Kick(ctx context.Context, group string, members []GroupMember) 
 	if len(members) == 0 {
 		return nil
 	}
+	if members[0].Tasks != nil {
+		return c.kickStreamsMembers(ctx, group, members)
+	}
 	if c.IsShareGroup(ctx, group) {
 		return c.kickShareMembers(ctx, group, members)
 	}

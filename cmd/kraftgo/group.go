@@ -253,6 +253,9 @@ func printGroups(t *table, groups []operate.GroupDescription, withLag bool) {
 		t.addRow("group", g.Group)
 		t.addRow("type", g.Type)
 		t.addRow("state", g.State)
+		if g.Problem != "" {
+			t.addRow("problem", g.Problem)
+		}
 		t.addRow("assignor", g.Assignor)
 		t.addRow("coordinator", g.Coordinator)
 		if g.Type == operate.ShareGroup {

@@ -56,6 +56,10 @@ func groupKick(c *cli.Context) error {
 // printMembers prints the members of a group. For a consumer group (KIP-848) it adds what each is to
 // get, and who holds up a rebalance.
 func printMembers(t *table, g operate.GroupDescription) {
+	if g.Type == operate.StreamsGroup {
+		printStreamsMembers(t, g)
+		return
+	}
 	heads := []any{"MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT"}
 	if g.Type == operate.ConsumerGroup {
 		heads = append(heads, "TARGET", "PROTOCOL", "PROGRESS")
@@ -67,6 +71,15 @@ func printMembers(t *table, g operate.GroupDescription) {
 			row = append(row, formatAssignment(m.Target), m.Protocol, m.Progress)
 		}
 		t.addRow(row...)
+	}
+}
+
+// printStreamsMembers prints the members of a streams group with their tasks.
+func printStreamsMembers(t *table, g operate.GroupDescription) {
+	t.addRow("MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT", "ACTIVE", "STANDBY", "WARM-UP", "COPY-LAG", "PROGRESS")
+	for _, m := range g.Members {
+		t.addRow(m.Member, m.Instance, m.Client, m.Host, formatAssignment(m.Assignment),
+			operate.FormatTasks(m.Tasks.Active), operate.FormatTasks(m.Tasks.Standby), operate.FormatTasks(m.Tasks.Warmup), numberText(m.Tasks.Lag), m.Progress)
 	}
 }
 

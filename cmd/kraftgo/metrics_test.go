@@ -8,6 +8,8 @@ import (
 	"testing"
 	"text/template"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kraftgo/kraftgo/cluster/admin/dashboards"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
@@ -29,6 +31,12 @@ func TestQueriesNameMetricsThatBrokersExport(t *testing.T) {
 	must(t, "c\n", "produce", "t", "--transactional-id", "x")
 	must(t, "", "consume", "t", "--from", "start", "--until", "end", "--group", "g")
 	must(t, "", "consume", "t", "--from", "start", "--count", "1", "--share", "workers")
+	member, err := kgo.NewClient(kgo.SeedBrokers(node.Client()), kgo.ConsumerGroup("live"), kgo.ConsumeTopics("t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer member.Close()
+	member.PollRecords(t.Context(), 1)
 	source := kraftgotest.Start(t, nil)
 	must(t, "", "topic", "create", "mirrored", "-b", source.Client())
 	must(t, "", "mirror", "create", "m", "--from", source.Client())

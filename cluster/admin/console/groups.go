@@ -172,8 +172,11 @@ func (v *visit) groupSettings(ctx context.Context, g operate.Group) (*content, e
 		return &content{Text: "They cannot be shown: " + explain(v.withGrants("describe-configs group GROUP", nil, err))}, nil
 	}
 	c.Table.Rows = slices.DeleteFunc(c.Table.Rows, func(row []cell) bool {
-		isForConsumers := strings.HasPrefix(row[0].Text, "consumer.")
-		return !row[3].IsBadge() && (strings.HasPrefix(row[0].Text, "streams.") || isForConsumers == (g.Type == operate.ShareGroup))
+		concerned, _, _ := strings.Cut(strings.TrimPrefix(row[0].Text, "kraftgo."), ".")
+		if concerned == "errors" {
+			concerned = string(operate.ShareGroup)
+		}
+		return !row[3].IsBadge() && concerned != string(g.Type) && (g.Type != operate.ClassicGroup || concerned != string(operate.ConsumerGroup))
 	})
 	if g.Type == operate.ClassicGroup {
 		c.Text = "These apply once the group's consumers use group.protocol=consumer."
@@ -195,6 +198,9 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 	}
 	if d.Type == operate.ShareGroup {
 		addShareSummary(c, d)
+	}
+	if d.Problem != "" {
+		c.Notes = append(c.Notes, d.Problem)
 	}
 	if records, _ := lagOf(d); math.IsNaN(records) {
 		c.Notes = append(c.Notes, "The lag is not known, since the leaders of some partitions do not answer.")
@@ -250,16 +256,39 @@ func formatAssignment(assignment map[string][]int32) string {
 	return strings.Join(topics, "; ")
 }
 
+// formatWork returns the tasks of a member of a streams group, and the partitions of another member.
+func formatWork(m operate.GroupMember) string {
+	if m.Tasks == nil {
+		return formatAssignment(m.Assignment)
+	}
+	var parts []string
+	add := func(role string, tasks map[string][]int32) {
+		if len(tasks) > 0 {
+			parts = append(parts, role+": "+strings.ReplaceAll(operate.FormatTasks(tasks), ",", ", "))
+		}
+	}
+	add("active", m.Tasks.Active)
+	add("standby", m.Tasks.Standby)
+	add("warm-up", m.Tasks.Warmup)
+	if m.Tasks.Lag != nil {
+		parts = append(parts, "the copies are "+counted(*m.Tasks.Lag, "record")+" behind")
+	}
+	return strings.Join(parts, "; ")
+}
+
 func (v *visit) groupMembers(ctx context.Context, g operate.Group) (*content, error) {
 	d, err := v.cluster.DescribeMembers(ctx, g)
 	t := newTable("The group has no members now.", "Client", "Host", "Member", "Assignment", "", "")
+	if g.Type == operate.StreamsGroup {
+		t.Columns[3].Name = "Tasks"
+	}
 	slices.SortFunc(d.Members, func(a, b operate.GroupMember) int { return strings.Compare(a.Member, b.Member) })
 	for _, m := range d.Members {
 		var progress cell
 		if m.Progress != "" && m.Progress != operate.MemberDone {
 			progress = badge(string(m.Progress), "warning")
 		}
-		t.add(cell{Text: m.Client, URL: withParams("/client", "id", m.Client)}, text(strings.TrimPrefix(m.Host, "/")), cell{Text: cmp.Or(m.Instance, m.Member), Tone: "mono"}, text(formatAssignment(m.Assignment)), progress,
+		t.add(cell{Text: m.Client, URL: withParams("/client", "id", m.Client)}, text(strings.TrimPrefix(m.Host, "/")), cell{Text: cmp.Or(m.Instance, m.Member), Tone: "mono"}, text(formatWork(m)), progress,
 			links(link{"Kick", changeURL("kick", "group", d.Group, "member", m.Member), "danger"}))
 	}
 	return &content{Table: t}, err

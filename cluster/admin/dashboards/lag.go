@@ -25,3 +25,10 @@ var lagAlert = Alert{
 	"group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in topic {{ $labels.topic }}",
 	"'kraftgo group describe " + alertArgument("consumergroup", "GROUP") + " --lag' shows its members and partitions.",
 }
+
+// A streams group without tasks has no lag if it has never committed an offset.
+var notReadyAlert = Alert{
+	"KraftgoStreamsGroupNotReady", `max by (job, consumergroup) (kraftgo_group_members{JOB,state="NotReady"}) > 0`, "5m", "warning",
+	"streams group {{ $labels.consumergroup }} gets no tasks, since its topics are missing or do not fit together",
+	"'kraftgo group describe " + alertArgument("consumergroup", "GROUP") + "' names the topics.",
+}

@@ -16,7 +16,7 @@ type groupCollector func() []groups.Summary
 
 var (
 	groupMembers = prometheus.NewDesc("kraftgo_group_members", "Members of a group, with its type and state.", []string{"consumergroup", "type", "state"}, nil)
-	holdingUp    = prometheus.NewDesc("kraftgo_group_members_holding_up", "Members of a group of the type consumer that have not followed its last assignment yet.", []string{"consumergroup"}, nil)
+	holdingUp    = prometheus.NewDesc("kraftgo_group_members_holding_up", "Members of a group of the type consumer or streams that have not followed its last assignment yet.", []string{"consumergroup"}, nil)
 )
 
 // Describe implements [prometheus.Collector].
@@ -29,7 +29,7 @@ func (groupCollector) Describe(ch chan<- *prometheus.Desc) {
 func (c groupCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, g := range c() {
 		ch <- prometheus.MustNewConstMetric(groupMembers, prometheus.GaugeValue, float64(g.Members), escape.Name(g.Group), g.Type, g.State)
-		if g.Type == "consumer" {
+		if g.Type == "consumer" || g.Type == "streams" {
 			ch <- prometheus.MustNewConstMetric(holdingUp, prometheus.GaugeValue, float64(g.HoldingUp), escape.Name(g.Group))
 		}
 	}
