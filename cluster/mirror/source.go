@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -36,6 +37,8 @@ type source struct {
 	admin     *kadm.Client
 	cluster   *operate.Client
 	clusterID string // that the source must have; "": any
+	// hasStreamsGroups reports whether this cluster, not the source, offers streams groups.
+	hasStreamsGroups func() bool
 }
 
 // connect returns a client for the source of a mirror. It opens no connection yet.
@@ -55,7 +58,8 @@ func (s *Service) connect(d *definition) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &source{client: client, admin: kadm.NewClient(client), cluster: operate.NewClient(client), clusterID: d.SourceCluster}, nil
+	hasStreamsGroups := func() bool { return s.image().Features()[control.StreamsVersion] > 0 }
+	return &source{hasStreamsGroups: hasStreamsGroups, client: client, admin: kadm.NewClient(client), cluster: operate.NewClient(client), clusterID: d.SourceCluster}, nil
 }
 
 // sourceError returns an error of a request to the source, with the next step.

@@ -78,7 +78,7 @@ func (s *source) groups(ctx context.Context, d *definition, wanted func(topic st
 		}
 	}
 	slices.SortFunc(out.groups, func(a, b operate.Group) int { return strings.Compare(a.Group, b.Group) })
-	out.findOtherUsers()
+	out.findOtherUsers(s.hasStreamsGroups())
 	// A group is not listed if its coordinator is down, or without a right. Some services list none without members.
 	named, _ := d.namedGroups()
 	for _, name := range slices.Concat(named, memory.groupsHere) {
@@ -155,11 +155,11 @@ func hasMembers(g operate.Group) bool {
 }
 
 // findOtherUsers names the groups that are not those of consumers.
-func (g *sourceGroups) findOtherUsers() {
+func (g *sourceGroups) findOtherUsers(hasStreamsGroups bool) {
 	for _, group := range g.groups {
 		switch {
-		case group.Type == operate.StreamsGroup:
-			g.omit(group.Group, "it is a streams group; its offsets are copied, and its application needs group.protocol=classic here")
+		case group.Type == operate.StreamsGroup && !hasStreamsGroups:
+			g.omit(group.Group, "it is a streams group, and the feature streams.version is 0 here; its offsets are copied, and its application needs group.protocol=classic")
 		case group.Protocol == "connect" && hasMembers(group):
 			g.omit(group.Group, "workers of Kafka Connect run at the source, and write there too rarely to be noticed; stop them before the cut-over")
 		case group.Protocol == "sr" && hasMembers(group):

@@ -82,7 +82,7 @@ func TestOtherUsersOfTheSourceAreNamed(t *testing.T) {
 	for _, o := range target.mirror(source, operate.MirrorOptions{}).NotCarried {
 		names = append(names, o.Name)
 	}
-	if want := []string{"app", "registry", "workers"}; !slices.Equal(names, want) {
+	if want := []string{"registry", "workers"}; !slices.Equal(names, want) {
 		t.Errorf("the plan names %q, want %q", names, want)
 	}
 }
