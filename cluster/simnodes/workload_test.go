@@ -31,6 +31,8 @@ func (d *dataSimulation) drawSettings() func() map[string]string {
 		if d.hasDefaults {
 			delete(settings, "group.consumer.session.timeout.ms")
 			delete(settings, "group.share.session.timeout.ms")
+			delete(settings, "group.streams.session.timeout.ms")
+			delete(settings, "group.streams.num.standby.replicas")
 		} else {
 			maps.Copy(settings, map[string]string{
 				"broker.heartbeat.interval.ms": "500", "broker.session.timeout.ms": "3000", "replica.lag.time.max.ms": "4000",

@@ -9,7 +9,7 @@
 //     are committed, aborted or abandoned, and some have the offset of a group. Some writers use
 //     the protocol of Kafka 3.5, and some brokers do not verify their transactions.
 //   - Groups commit offsets, and are deleted (groups.go).
-//   - Several members of both protocols read a topic at a time (groupmember.go), and every broker is asked
+//   - Members of classic, consumer and streams groups read a topic (groupmember.go), and every broker is asked
 //     for offsets (offsets.go). The rules for owners and offsets are in owners.go.
 //   - Members of a share group accept, release, reject or ignore the records of three topics, and die
 //     (queuemember.go). The rules for them and their dead letters are in queue.go.

@@ -21,7 +21,7 @@ const (
 )
 
 // MemberGroups are the groups whose members read CompactedTopic.
-var MemberGroups = []string{classicGroup, mixedGroup}
+var MemberGroups = []string{classicGroup, mixedGroup, streamsGroup}
 
 // groupMember reads CompactedTopic in a group. It stays with a broker for as long as that answers its
 // heartbeats, and keeps its partitions until a coordinator takes them away.
@@ -35,6 +35,8 @@ type groupMember struct {
 	owned     map[int32]*ownedPartition
 	// mustReport says that its partitions have changed since the last heartbeat that was answered.
 	mustReport bool
+	// A member of streamsGroup also has these tasks.
+	standbys, warmups []int32
 }
 
 type ownedPartition struct {
@@ -45,7 +47,7 @@ type ownedPartition struct {
 // runGroupMembers runs one member of a group after the other, until ctx ends. Some die without a word.
 func (c groupClient) runGroupMembers(ctx context.Context, random *rand.Rand, group string) {
 	for ctx.Err() == nil {
-		m := &groupMember{groupClient: c, random: random, group: group, isClassic: group == classicGroup || random.IntN(4) == 0, seed: random.IntN(len(c.seeds))}
+		m := &groupMember{groupClient: c, random: random, group: group, isClassic: group == classicGroup || group == mixedGroup && random.IntN(4) == 0, seed: random.IntN(len(c.seeds))}
 		for end := time.Now().Add(milliseconds(random, 5000, 30000)); time.Now().Before(end) && pause(ctx, milliseconds(random, 200, 900)); {
 			m.step(ctx)
 		}
@@ -59,6 +61,8 @@ func (m *groupMember) step(ctx context.Context) {
 	beat := m.consumerHeartbeat
 	if m.isClassic {
 		beat = m.classicHeartbeat
+	} else if m.group == streamsGroup {
+		beat = m.streamsHeartbeat
 	}
 	switch err := beat(ctx); err {
 	case nil:
@@ -220,6 +224,8 @@ func (m *groupMember) leave() {
 	var request kmsg.Request = &kmsg.ConsumerGroupHeartbeatRequest{Group: m.group, MemberID: m.id, MemberEpoch: -1, RebalanceTimeoutMillis: -1}
 	if m.isClassic {
 		request = &kmsg.LeaveGroupRequest{Group: m.group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}
+	} else if m.group == streamsGroup {
+		request = &kmsg.StreamsGroupHeartbeatRequest{Group: m.group, MemberID: m.id, MemberEpoch: -1, RebalanceTimeoutMillis: -1}
 	}
 	_, _ = m.send(context.Background(), m.seed, request) // else its session ends
 }

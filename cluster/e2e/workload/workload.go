@@ -109,6 +109,8 @@ func BrokerSettings(random *rand.Rand) map[string]string {
 		"group.share.record.lock.duration.ms":       strconv.Itoa(int(lockDuration.Milliseconds())),
 		"group.consumer.session.timeout.ms":         strconv.Itoa(int(memberSession.Milliseconds())),
 		"group.share.session.timeout.ms":            "6000",
+		"group.streams.session.timeout.ms":          strconv.Itoa(int(memberSession.Milliseconds())),
+		"group.streams.num.standby.replicas":        "1",
 		"min.insync.replicas":                       "2",
 	}
 }
@@ -152,7 +154,8 @@ func Start(o Options) (*Workload, error) {
 			w.withGroupClient(func(c groupClient) { run(c, ctx, random) })
 		})
 	}
-	for _, group := range slices.Repeat(MemberGroups, membersPerGroup) {
+	// The streams group has as many members as tasks, so that each new member warms one up.
+	for _, group := range append(slices.Repeat([]string{classicGroup, mixedGroup}, membersPerGroup), slices.Repeat([]string{streamsGroup}, tablePartitions)...) {
 		startForGroups(func(c groupClient, ctx context.Context, random *rand.Rand) { c.runGroupMembers(ctx, random, group) })
 	}
 	for seed := range w.client.SeedBrokers() {
