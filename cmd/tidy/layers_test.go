@@ -43,7 +43,7 @@ var allowedImports = map[string]string{
 
 	"coordinator/groups": `wire wire/batch wire/message wire/mutant wire/record storage/kv replication/share coordinator/groups/assignor
 		coordinator/groups/classic coordinator/groups/consumer coordinator/groups/offset coordinator/groups/sharegroup
-		coordinator/shard`,
+		coordinator/groups/streams coordinator/shard`,
 	"coordinator/groups/assignor": "wire",
 	"coordinator/groups/classic":  "wire wire/message wire/record",
 	"coordinator/groups/consumer": `wire wire/message wire/mutant wire/record coordinator/groups/assignor coordinator/groups/classic
@@ -51,6 +51,8 @@ var allowedImports = map[string]string{
 	"coordinator/groups/offset": "wire wire/record",
 	"coordinator/groups/sharegroup": `wire wire/message wire/record coordinator/groups/assignor coordinator/groups/classic
 		coordinator/groups/consumer`,
+	"coordinator/groups/streams": `wire wire/message wire/mutant wire/record coordinator/groups/classic coordinator/groups/consumer
+		coordinator/groups/offset`,
 	"coordinator/journal":          "wire wire/mutant storage storage/logcopy replication/replica coordinator/shard",
 	"coordinator/leadership":       "wire",
 	"coordinator/shard":            "wire wire/batch storage storage/kv storage/logcopy",
@@ -89,7 +91,7 @@ var allowedImports = map[string]string{
 		coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer coordinator/groups/sharegroup
 		coordinator/shard cluster/admin/metrics cluster/auth cluster/buildinfo cluster/host/space cluster/lifecycle
 		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares cluster/registry
-		cluster/admin/clients cluster/operate/clientreport`,
+		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record`,
 	"cluster/auth": "metadata",
 	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
