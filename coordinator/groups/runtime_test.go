@@ -82,6 +82,7 @@ func (r *testCoordinator) start(store *kv.Store) {
 	r.c = New(Options{Now: r.clock, Journal: r.log, Store: store, Partitions: func() int { return 1 }, Topic: r.topicID, Topics: func() Topics { return testTopics{} }, CatchUp: r.catchUp, Confirm: r.confirm, Config: Config{
 		MinSessionTimeout: time.Second, MaxSessionTimeout: time.Minute, MaxSize: 10, MaxMetadataBytes: 100,
 		OffsetsRetention: time.Hour, OffsetsRetentionCheck: time.Hour, Consumers: testConsumerConfig, Shares: ShareConfig{SessionTimeout: 45 * time.Second, MaxSize: 3},
+		Streams: StreamsConfig{SessionTimeout: 45 * time.Second, MaxSize: 3, Standbys: 1, Warmups: 2, WarmupTimeout: time.Minute},
 	}})
 }
 
