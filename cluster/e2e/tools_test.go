@@ -312,7 +312,7 @@ func versionRanges(t *testing.T, text string) map[int]versionRange {
 // Some will come later. Others will never be served on a port for clients.
 var notServed = map[int]string{
 	83: "between Kafka's brokers", 84: "between Kafka's brokers", 85: "between Kafka's brokers", 86: "between Kafka's brokers", 87: "between Kafka's brokers",
-	88: "streams groups", 89: "streams groups", 93: "streams groups", 94: "UnregisterController, for controllers that are not brokers",
+	94: "UnregisterController, for controllers that are not brokers",
 }
 
 // Kraftgo serves every API key of Kafka 4.4 that is not in notServed, in all versions that Kafka

@@ -85,6 +85,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 					t.Fatal(err)
 				}
 				checkReleased(t, n)
+				checkStreamsGroups(t, n, false)
 				if checkLevel(t, n, levelOfRelease[filepath.Base(filepath.Dir(archive))]) < 3 {
 					checkNoConsoleYet(t, n)
 					checkNoMirrorsYet(t, n)
@@ -143,6 +144,34 @@ func checkNoShareGroupsYet(t *testing.T, n *cluster.Node) {
 	}
 }
 
+// Streams groups and their settings begin at level 4, since no release would load their records.
+func checkStreamsGroups(t *testing.T, n *cluster.Node, isFinalized bool) {
+	t.Helper()
+	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, group := nodetest.Context(t), operate.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: "app"}
+	err = operate.NewClient(c).ChangeSettings(ctx, group, []operate.SettingChange{{Name: "streams.num.standby.replicas", Value: new("1")}})
+	if (err == nil) != isFinalized {
+		t.Errorf("a setting of streams groups gets the error %v; finalized: %t", err, isFinalized)
+	}
+	if _, err := kadm.NewClient(c).FetchOffsets(ctx, "app"); err != nil { // it waits for the coordinator
+		t.Fatal(err)
+	}
+	join := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+	join.Group, join.MemberID, join.RebalanceTimeoutMillis, join.Topology = "app", "m", 60_000, &kmsg.StreamsGroupHeartbeatRequestTopology{}
+	join.ActiveTasks, join.StandbyTasks, join.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	want := kerr.UnsupportedVersion.Code
+	if isFinalized {
+		want = 0
+	}
+	if joined, err := join.RequestWith(ctx, c.SeedBrokers()[0]); err != nil || joined.ErrorCode != want {
+		t.Errorf("a join gets %+v, %v; want the error code %d", joined, err, want)
+	}
+}
+
 // The console's connections begin at level 3.
 func checkNoConsoleYet(t *testing.T, n *cluster.Node) {
 	t.Helper()
@@ -185,6 +214,7 @@ func checkConsoleAfterFinalize(t *testing.T, dir string, settings map[string]str
 		}
 	}
 	checkConsole(t, n, http.StatusOK, "Create topic")
+	checkStreamsGroups(t, n, true)
 	nodetest.StopNode(t, n)
 }
 
