@@ -90,7 +90,10 @@ func (g *Group) Heartbeat(s *Step, c *Client, q *message.StreamsGroupHeartbeatRe
 	if a.EndpointInformationEpoch = g.endpointsEpoch(); q.EndpointInformationEpoch != a.EndpointInformationEpoch {
 		a.PartitionsByUserEndpoint = g.allEndpoints()
 	}
-	a.Status, a.MissingTopics = g.statuses(s, m, c.Version, delay), g.layout.missing
+	a.Status = g.statuses(s, m, c.Version, delay)
+	if m.description.TopologyEpoch == g.topology.Epoch { // a stale member must not lend its rights to the topology of another user
+		a.MissingTopics = g.layout.missing
+	}
 	a.IsWaiting = !g.isReconciled(m) || g.targetEpoch < g.stored.Epoch || a.MissingTopics != nil
 	a.Pause, a.MaxIntervalMs = max(g.delayedUntil-s.Now, 0), int32(s.SessionTimeout.Milliseconds()/3)
 	return a, nil
