@@ -19,6 +19,7 @@ type topology struct {
 	record.StreamsGroupTopologyValue
 	indexOf map[string]int   // of a subtopology, by its id
 	readers map[string][]int // the subtopologies that read a topic
+	read    [][]string       // see inputs
 }
 
 func newTopology(v record.StreamsGroupTopologyValue) *topology {
@@ -27,9 +28,19 @@ func newTopology(v record.StreamsGroupTopologyValue) *topology {
 	t := &topology{StreamsGroupTopologyValue: v, indexOf: map[string]int{}, readers: map[string][]int{}}
 	for i := range t.Subtopologies {
 		t.indexOf[t.Subtopologies[i].SubtopologyID] = i
-		for _, name := range t.inputs(i) {
-			t.readers[name] = append(t.readers[name], i)
+		var read []string
+		add := func(name string) { // a topology may name a topic many times
+			if readers := t.readers[name]; readers == nil || readers[len(readers)-1] != i {
+				t.readers[name], read = append(readers, i), append(read, name)
+			}
 		}
+		for _, name := range t.Subtopologies[i].SourceTopics {
+			add(name)
+		}
+		for _, topic := range t.Subtopologies[i].RepartitionSourceTopics {
+			add(topic.Name)
+		}
+		t.read = append(t.read, read)
 	}
 	return t
 }
@@ -66,14 +77,9 @@ func (t *topology) equal(other *topology) bool {
 	return bytes.Equal(t.AppendTo(nil, 0), other.AppendTo(nil, 0))
 }
 
-// inputs returns the topics that a subtopology reads: its sources, and then its repartition topics.
-func (t *topology) inputs(i int) []string {
-	names := slices.Clone(t.Subtopologies[i].SourceTopics)
-	for _, topic := range t.Subtopologies[i].RepartitionSourceTopics {
-		names = append(names, topic.Name)
-	}
-	return names
-}
+// inputs returns the topics that a subtopology reads, each once: its sources, and then its repartition topics.
+// The result must not be changed.
+func (t *topology) inputs(i int) []string { return t.read[i] }
 
 func (t *topology) isStateful(i int) bool { return len(t.Subtopologies[i].StateChangelogTopics) > 0 }
 
