@@ -142,20 +142,32 @@ func (l *layout) countRepartitionTopics(t *topology) string {
 		}
 	}
 	isUncounted := func(name string) bool { return l.partitions[name] == 0 }
-	var waiting []*subtopology
+	// There can be a round for each subtopology. So a round reads the inputs only if one has got a count, and
+	// skips the sinks that had one before.
+	var waiting []int
+	isStarved, sinks := make([]bool, len(t.Subtopologies)), make([][]string, len(t.Subtopologies))
 	for i := range t.Subtopologies {
-		waiting = append(waiting, &t.Subtopologies[i])
+		waiting, sinks[i] = append(waiting, i), t.Subtopologies[i].RepartitionSinkTopics
 	}
 	for len(waiting) > 0 {
 		before := len(waiting)
-		waiting = slices.DeleteFunc(waiting, func(s *subtopology) bool {
-			n := l.widest(s)
-			for _, name := range s.RepartitionSinkTopics {
-				if n > 0 && isUncounted(name) {
+		waiting = slices.DeleteFunc(waiting, func(i int) bool {
+			n := 0
+			if !isStarved[i] {
+				n, isStarved[i] = l.widest(&t.Subtopologies[i]), true
+			}
+			for ; len(sinks[i]) > 0; sinks[i] = sinks[i][1:] {
+				if name := sinks[i][0]; isUncounted(name) {
+					if n == 0 {
+						return false
+					}
 					l.partitions[name] = n
+					for _, reader := range t.readers[name] {
+						isStarved[reader] = false
+					}
 				}
 			}
-			return n > 0 || !slices.ContainsFunc(s.RepartitionSinkTopics, isUncounted)
+			return true
 		})
 		if len(waiting) == before {
 			return "Failed to compute number of partitions for all repartition topics. There may be loops in the topology that cannot be resolved."
