@@ -17,6 +17,7 @@ import (
 const (
 	MaxTopologyBytes = 512 << 10
 	MaxSubtopologies = 2000
+	maxIDBytes       = 64 // of a subtopology. The records of each member repeat the ids.
 	maxClientTags    = 100
 	maxTagBytes      = 16 << 10 // of all tags together
 )
@@ -146,8 +147,8 @@ func whyInvalidTopology(q *message.StreamsGroupHeartbeatRequest) string {
 }
 
 func whyInvalidSubtopology(s *subtopology) string {
-	if len(s.SubtopologyID) > math.MaxInt16 {
-		return "The id of a subtopology has more than 32767 bytes."
+	if len(s.SubtopologyID) > maxIDBytes {
+		return fmt.Sprintf("The id of a subtopology has more than %d bytes.", maxIDBytes)
 	}
 	for _, topic := range s.StateChangelogTopics {
 		if topic.Partitions != 0 {
