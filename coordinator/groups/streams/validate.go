@@ -99,6 +99,8 @@ func whyInvalid(q *message.StreamsGroupHeartbeatRequest) string {
 		return "A name has more than 32767 bytes."
 	case len(q.ClientTags) > maxClientTags || tagBytes(q) > maxTagBytes:
 		return fmt.Sprintf("A member may have %d client tags, with %d bytes together.", maxClientTags, maxTagBytes)
+	case max(countTaskIDs(q.ActiveTasks), countTaskIDs(q.StandbyTasks), countTaskIDs(q.WarmupTasks)) > MaxTasks:
+		return fmt.Sprintf("A member may report %d tasks of each kind.", MaxTasks)
 	case len(q.TaskOffsets) > MaxTasks || len(q.TaskEndOffsets) > MaxTasks:
 		return fmt.Sprintf("A member may report the offsets of %d tasks.", MaxTasks)
 	}
@@ -110,6 +112,13 @@ func whyInvalid(q *message.StreamsGroupHeartbeatRequest) string {
 		tags[tag.Key] = true
 	}
 	return cmp.Or(whyInvalidOffsets(q.TaskOffsets), whyInvalidOffsets(q.TaskEndOffsets))
+}
+
+func countTaskIDs(list []message.StreamsGroupHeartbeatRequestTaskIDs) (n int) {
+	for _, ids := range list {
+		n += max(len(ids.Partitions), 1)
+	}
+	return n
 }
 
 func whyInvalidOffsets(list []message.StreamsGroupHeartbeatRequestTaskOffset) string {
