@@ -140,6 +140,9 @@ func whyInvalidTopology(q *message.StreamsGroupHeartbeatRequest) string {
 		return fmt.Sprintf("The topology's epoch is %d, and must not be negative.", q.Topology.Epoch)
 	}
 	t := topologyOf(q.Topology)
+	if new(topology).Decode(t.AppendTo(nil, 0), 0) != nil { // the next coordinator could not load its record
+		return "The topology has too many elements for its size. Split the application."
+	}
 	l := layout{partitions: map[string]int{}}
 	for i, s := range t.Subtopologies {
 		if t.indexOf[s.SubtopologyID] != i {
