@@ -39,15 +39,17 @@ func (g *streamsGroup) checkFetch(member *string, epoch int32) wire.ErrorCode {
 	return g.CheckFetch(member, epoch)
 }
 
-// Offsets expire by the time of their commit, also after the group has become empty.
+// Offsets are kept for their retention after the group has become empty, as in a classic group: Kafka Streams
+// commits none for a partition without new records. During a write, that time may not be noted yet.
 func (g *streamsGroup) expiry() (offset.GroupInfo, bool) {
-	return offset.GroupInfo{HadMembers: true, Empty: g.isEmpty(), StateChanged: wire.NoTimestamp}, true
+	return offset.GroupInfo{HadMembers: true, Empty: g.isEmpty(), StateChanged: g.EmptySince()}, !g.isEmpty() || !g.isWriting
 }
 
 func (g *streamsGroup) tombstones() []shard.Record { return g.withReplaced(g.Tombstones()) }
 func (g *streamsGroup) barrier() []shard.Record    { return barrierOf(g.ID()) }
 
-func (g *streamsGroup) takeBatch(*groupShard) ([]shard.Record, func()) {
+func (g *streamsGroup) takeBatch(s *groupShard) ([]shard.Record, func()) {
+	g.NoteIfEmpty(s.now().Wall)
 	return g.withReplaced(g.TakeRecords()), func() {}
 }
 

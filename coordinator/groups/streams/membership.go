@@ -31,6 +31,7 @@ func (g *Group) join(s *Step, c *Client, q *message.StreamsGroupHeartbeatRequest
 		return nil, refusal
 	}
 	if len(g.members) == 0 {
+		g.targetAt = 0 // the assignment interval does not count from the empty target
 		if g.delayedUntil = s.Now; !s.DelaysOnlyState || g.topology.hasState() {
 			g.delayedUntil += s.InitialDelay
 		}
