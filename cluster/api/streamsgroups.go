@@ -103,7 +103,14 @@ func (b *Broker) holdStreamsMember(r *listen.Request, m *message.StreamsGroupHea
 		return false
 	}
 	const decodedFactor = 4 // a topology has many short strings
-	if from.TopologyMemory = b.holdMember(r, m.GroupID, decodedFactor*min(streams.TopologyBytes(m), streams.MaxTopologyBytes)); from.TopologyMemory == nil {
+	image := b.Controller.Image()
+	tasks := streams.TaskBytes(m, func(name string) int {
+		if t := image.Topic(name); t != nil {
+			return len(t.Partitions)
+		}
+		return 0
+	})
+	if from.TopologyMemory = b.holdMember(r, m.GroupID, tasks+decodedFactor*min(streams.TopologyBytes(m), streams.MaxTopologyBytes)); from.TopologyMemory == nil {
 		from.Memory.Release()
 	}
 	return from.TopologyMemory != nil
