@@ -80,6 +80,7 @@ type Broker struct {
 	isStopping   atomic.Bool   // StopWaiting was called
 	grace        lazyContext   // ends stopGrace after StopWaiting
 	liveSettings settings.Live // Settings and the metadata, parsed; see settingsIn
+	renewals     keyRenewals
 }
 
 // Cluster passes work to the controller, which may be this broker.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -65,6 +67,16 @@ func namesKeyFiles(m message.Request) bool {
 // concernsThisBroker reports whether the broker that receives an IncrementalAlterConfigs request must serve it.
 func concernsThisBroker(m message.Request) bool { return concernsOnlyLoggers(m) || namesKeyFiles(m) }
 
+// wrongPasswordPause is how long no password is compared after a wrong one. The answer tells a client whether
+// it has guessed a password, and one request can have thousands.
+const wrongPasswordPause = time.Second
+
+// keyRenewals is locked during a renewal.
+type keyRenewals struct {
+	sync.Mutex
+	wrongPasswordAt time.Time
+}
+
 // renewKeys reads the files of the listeners that some settings of a broker are for.
 func (b *Broker) renewKeys(r *listen.Request, broker string, settings []control.Setting, validateOnly bool) *control.Refusal {
 	if denial := b.denialOfConfigs(r, auth.AlterConfigs, metadata.Resource{Type: metadata.ResourceBroker, Name: broker}); denial != nil {
@@ -73,14 +85,23 @@ func (b *Broker) renewKeys(r *listen.Request, broker string, settings []control.
 	if own := strconv.Itoa(int(b.ID)); broker != own {
 		return &control.Refusal{Code: wire.ErrInvalidRequest, Message: "Unexpected broker id, expected " + own + ", but received " + broker}
 	}
+	b.renewals.Lock()
+	defer b.renewals.Unlock()
 	renewed := map[string]bool{}
 	for _, s := range settings {
 		listener, name, _ := splitKeyFileSetting(s.Name)
-		isKnown := false
+		isKnown, isPassword := false, strings.HasSuffix(name, ".password")
+		if isPassword && time.Since(b.renewals.wrongPasswordAt) < wrongPasswordPause {
+			return &control.Refusal{Code: wire.ErrInvalidRequest, Message: "A request has just had a wrong password for the keys of this broker. Try again in a second."}
+		}
 		for own, keys := range b.Keys {
 			if (listener == "" || strings.EqualFold(listener, own)) && keys.Has(name, *s.Value) {
 				isKnown, renewed[own] = true, true
 			}
+		}
+		if !isKnown && isPassword {
+			b.renewals.wrongPasswordAt = time.Now()
+			b.Audit.loggerFor(eventDenials).Info("wrong password for keys", append(authorDetails(r.Caller()), "broker", broker, "setting", name)...)
 		}
 		if !isKnown {
 			const text = "Cannot update these configs dynamically: Set(%s). It is not the value of a listener with TLS on this broker. " +
@@ -95,6 +116,8 @@ func (b *Broker) renewKeys(r *listen.Request, broker string, settings []control.
 	for _, listener := range slices.Sorted(maps.Keys(renewed)) {
 		if err := b.Keys[listener].Renew(); err != nil {
 			failures = append(failures, fmt.Sprintf("Listener %s keeps its former keys: %v", listener, err))
+		} else {
+			b.Audit.loggerFor(eventSettings).Info("keys read again", append(authorDetails(r.Caller()), "broker", broker, "listener", listener)...)
 		}
 	}
 	if failures != nil {
