@@ -21,7 +21,7 @@ var handlers = []*handler{
 	needs(longResponse(consumerGroupDescribeHandler), need{auth.Describe, auth.Group}, need{auth.Describe, auth.Topic}),
 	needs(shareGroupHeartbeatHandler, need{auth.Read, auth.Group}, need{auth.Describe, auth.Topic}),
 	needs(longResponse(shareGroupDescribeHandler), need{auth.Describe, auth.Group}, need{auth.Describe, auth.Topic}),
-	needs(streamsGroupHeartbeatHandler, need{auth.Read, auth.Group}, need{auth.Describe, auth.Topic}, need{auth.Create, auth.Cluster}, need{auth.Create, auth.Topic}),
+	needs(longResponse(streamsGroupHeartbeatHandler), need{auth.Read, auth.Group}, need{auth.Describe, auth.Topic}, need{auth.Create, auth.Cluster}, need{auth.Create, auth.Topic}),
 	needs(longResponse(streamsGroupDescribeHandler), need{auth.Describe, auth.Group}, need{auth.Describe, auth.Topic}),
 	needs(streamsTopologyDescriptionHandler, need{auth.Read, auth.Group}),
 	needs(shareFetchHandler, need{auth.Read, auth.Group}, need{auth.Read, auth.Topic}),

@@ -17,7 +17,8 @@ import (
 const (
 	MaxTopologyBytes = 512 << 10
 	MaxSubtopologies = 2000
-	maxIDBytes       = 64 // of a subtopology. The records of each member repeat the ids.
+	maxIDBytes       = 64  // of a subtopology. The records of each member repeat the ids.
+	maxHostBytes     = 255 // as in DNS. Each member gets the hosts of all.
 	maxClientTags    = 100
 	maxTagBytes      = 16 << 10 // of all tags together
 )
@@ -95,8 +96,10 @@ func whyInvalid(q *message.StreamsGroupHeartbeatRequest) string {
 		return "Topology can only be provided when (re-)joining."
 	case isJoin && slices.ContainsFunc(q.Topology.Subtopologies, hasRegex):
 		return "Regular expressions for source topics are not supported yet."
-	case slices.ContainsFunc([]string{q.MemberID, textOf(q.InstanceID), textOf(q.RackID), textOf(q.ProcessID)}, isLong), q.UserEndpoint != nil && isLong(q.UserEndpoint.Host):
+	case slices.ContainsFunc([]string{q.MemberID, textOf(q.InstanceID), textOf(q.RackID), textOf(q.ProcessID)}, isLong):
 		return "A name has more than 32767 bytes."
+	case q.UserEndpoint != nil && len(q.UserEndpoint.Host) > maxHostBytes:
+		return fmt.Sprintf("The host of the endpoint has more than %d bytes.", maxHostBytes)
 	case len(q.ClientTags) > maxClientTags || tagBytes(q) > maxTagBytes:
 		return fmt.Sprintf("A member may have %d client tags, with %d bytes together.", maxClientTags, maxTagBytes)
 	case max(countTaskIDs(q.ActiveTasks), countTaskIDs(q.StandbyTasks), countTaskIDs(q.WarmupTasks)) > MaxTasks:
