@@ -53,7 +53,7 @@ var differences = []difference{
 		},
 	},
 	{
-		"groups have two settings that Kafka does not have, for the delay before a retry",
+		"groups have three settings that Kafka does not have: two for the delay before a retry, and one that limits a warm-up",
 		[]string{"configs/describe-group/*"},
 	},
 	{
