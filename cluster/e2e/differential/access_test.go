@@ -148,7 +148,8 @@ func (c accessCase) runInStates(t *testing.T, client, admin *target) map[string]
 			var acls []aclCreation
 			if c.needs != nil {
 				for _, g := range c.needs(x) {
-					acls = append(acls, s.acls(g)...)
+					// Two grants may lead to the same ACL with a wildcard.
+					acls = append(acls, slices.DeleteFunc(s.acls(g), func(a aclCreation) bool { return slices.Contains(acls, a) })...)
 				}
 			}
 			x.admin.replaceACLs(acls)

@@ -376,7 +376,7 @@ var accessCases = append([]accessCase{
 	{message.KeyRemoveRaftVoter, "", onCluster(opAlter), func(x *accessEnv) {
 		x.do(newRemoveVoterRequest(x.env, 77, wire.UUID(unknownID), func(m *message.RemoveRaftVoterRequest) { m.ClusterID = ptr("elsewhere") }))
 	}},
-}, slices.Concat(transactionCases, shareAccessCases)...)
+}, slices.Concat(transactionCases, shareAccessCases, streamsAccessCases)...)
 
 // accessDifferences has the cases in which kraftgo responds otherwise than Kafka under ACLs, and
 // why it does. The pattern [ap]* matches the states "allowed" and "prefixed".
@@ -391,6 +391,10 @@ var accessDifferences = []difference{
 		[]string{"FindCoordinator-share/allowed"},
 	},
 	{assignmentAtOnce, []string{"ShareGroupHeartbeat/[ap]*"}},
+	{
+		"a heartbeat on an older connection than the member's last one may be late, so it is refused once with an error after which clients retry; Kafka accepts it",
+		[]string{"StreamsGroupHeartbeat-group-only/[ap]*"},
+	},
 	{"the refusal for a topic that the client may not describe has no topic id; Kafka's has it, and so reveals that the topic exists", []string{"AlterShareGroupOffsets/[ap]*"}},
 	{
 		"if a Metadata request creates a topic, the response already has this topic; Kafka responds with UNKNOWN_TOPIC_OR_PARTITION, and creates the topic afterwards",

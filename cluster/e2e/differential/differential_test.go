@@ -164,8 +164,8 @@ func (c *comparison) reportUnused(t *testing.T) {
 	}
 }
 
-// messageLine matches the lines of a transcript that have an error message.
-var messageLine = regexp.MustCompile(`(?m)^ *(BatchIndex)?ErrorMessage: .*\n`)
+// messageLine matches the lines of a transcript that have an error message or the detail of a status.
+var messageLine = regexp.MustCompile(`(?m)^ *((BatchIndex)?ErrorMessage|StatusDetail): .*\n`)
 
 // checkDifference checks a transcript that differs from Kafka's. If no pattern in
 // the lists matches the name of the case, the test fails. If a pattern matches,

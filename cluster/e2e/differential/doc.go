@@ -47,6 +47,12 @@
 //
 //	go test ./cluster/e2e/differential -run TestShareGroups -record-shares 127.0.0.1:29092
 //
+// TestStreamsGroups has such scripts for streams groups. Kafka's transcripts are in
+// testdata/streams*.kafka, and the differences in streamsdifferences_test.go. They were recorded
+// from a new broker with the settings in streamsSettings:
+//
+//	go test ./cluster/e2e/differential -run TestStreamsGroups -record-streams 127.0.0.1:29092
+//
 // TestTiering is about tiered storage. Kafka's transcripts are in testdata/tiering.kafka. They were recorded from a new
 // broker that has the test fixtures of kafka-storage among its jars, and these settings:
 //
@@ -62,8 +68,9 @@
 //	go test ./cluster/e2e/differential -run TestTiering -record-tiering 127.0.0.1:29092
 //
 // The cases of TestAccess send each request in the highest stable version that kraftgo serves. So do
-// the scripts of TestShareGroups that are not about fetches and acknowledgements. All other cases
-// run twice: once with these highest versions, and once with the lowest versions that Kafka serves.
+// the scripts of TestShareGroups that are not about fetches and acknowledgements, and those of
+// TestStreamsGroups that are not about members. All other cases run twice: once with these highest
+// versions, and once with the lowest versions that Kafka serves.
 //
 // # What if
 //

@@ -1,0 +1,77 @@
+package differential
+
+// streamsAdminCases has the requests that are not heartbeats, the settings, and the changes from
+// one type of group to another.
+var streamsAdminCases = caseGroup{"streamsadmin", []testcase{
+	streamsScript("describe-unknown", "admin describe full; admin describe group= full; admin describe v=0"),
+	streamsScript("describe-operations", alone+"admin describe operations full"),
+	streamsScript("describe-description", alone+"admin describe description full; admin describe description group=nobody full"),
+	streamsScript("describe-twice", alone+"admin describe twice"),
+	streamsScript("describe-classic", classic+"admin describe"),
+	streamsScript("describe-as-other-types", alone+"admin DescribeGroups; admin DescribeGroups v=5; admin ConsumerGroupDescribe; admin ShareGroupDescribe"),
+	streamsScript("push-description", alone+"a push; b push; a push id=; a push group=; a push group=nobody"),
+	streamsScript("list-filters", alone+"admin list type=streams; admin list type=Streams; admin list type=consumer; admin list state=stable; admin list state=Empty"),
+	streamsScript("list-not-ready", "a join topology=?x; admin list state=NotReady; admin list state=not_ready"),
+	streamsScript("delete-with-members", alone+"admin delete"),
+	streamsScript("delete-empty", withStore+storeAlone+"a commit; a leave; admin delete; admin describe; admin fetch; admin topics of=c; a join topology=u"),
+	streamsScript("delete-offset", alone+"a commit; a commit of=u; admin delete-offset topic=t; admin delete-offset topic=u; admin fetch"),
+	streamsScript("delete-offset-internal", withStore+"admin create topic=r; a join topology=t,>r|<r,+c; admin delete-offset topic=r; admin delete-offset topic=c"),
+	streamsScript("delete-offset-not-ready", "a join topology=t,?x; admin delete-offset topic=t"),
+	streamsScript("delete-offset-empty", alone+"a commit; a leave; admin delete-offset topic=t; admin fetch"),
+	streamsScript("classic-requests", alone+"a Heartbeat; a SyncGroup; c JoinGroup; a beat"),
+	streamsScript("leave-group-request", alone+"a LeaveGroup; a beat"),
+	streamsScript("leave-group-request-static", static+"admin LeaveGroup id= instance=i; a beat"),
+	streamsScript("other-heartbeats", alone+"c ConsumerGroupHeartbeat; a ConsumerGroupHeartbeat as=beat; a ConsumerGroupHeartbeat as=leave; c ShareGroupHeartbeat; a beat"),
+
+	streamsScript("commit", alone+"a commit; a fetch; admin fetch"),
+	streamsScript("commit-old-versions", alone+"a commit v=8; admin fetch; a commit v=9"),
+	streamsScript("commit-foreign", pair+"a commit of=lost; a commit of=u"),
+	streamsScript("commit-old-epoch-kept", pair+"a commit epoch=~-1 of=assigned"),
+	streamsScript("commit-old-epoch-lost", pair+"a commit epoch=~-1 of=lost; a commit epoch=~-1 of=prior; admin fetch"),
+	streamsScript("commit-old-epoch-gained", pair+"b leave; a beat; a commit epoch=~-1 of=gained; a commit epoch=~-1 of=prior"),
+	streamsScript("commit-old-epoch-other-topic", pair+"a commit epoch=~-1 of=u"),
+	streamsScript("commit-epoch-before-join", pair+"a commit epoch=~-2 of=assigned"),
+	streamsScript("commit-while-revoking", revoking+"a commit of=lost"),
+	streamsScript("commit-old-epoch-while-revoking", alone+"a beat rack=r; b join; a beat; a commit epoch=~-1 of=lost"),
+	streamsScript("commit-new-epoch", alone+"a commit epoch=~1"),
+	streamsScript("commit-unknown-member", alone+"b commit epoch=2"),
+	streamsScript("commit-no-member", alone+"admin commit id= epoch=-1; a leave; admin commit id= epoch=-1; admin fetch; admin list"),
+	streamsScript("commit-not-ready", "a join topology=t,?x; a commit"),
+	streamsScript("commit-static-wrong-instance", static+"a commit instance=j"),
+	streamsScript("commit-static-successor", static+"a beat epoch=-2; b join instance=i process=of-a; b commit epoch=1 of=assigned; a commit epoch=2"),
+	streamsScript("commit-txn", alone+"a commit txn; a fetch n=1"),
+	streamsScript("commit-txn-no-member", alone+"admin commit txn id= epoch=-1; a fetch n=1"),
+	streamsScript("commit-txn-unknown-member", alone+"b commit txn epoch=2"),
+	streamsScript("commit-txn-old-epoch", pair+"a commit txn epoch=~-1 of=lost; a commit txn epoch=~-1 of=lost v=5; a commit txn epoch=~-1 of=assigned"),
+	streamsScript("commit-txn-new-epoch", alone+"a commit txn epoch=~1; a commit txn epoch=~1 v=5"),
+	streamsScript("fetch-other-epoch", pair+"a fetch epoch=~-1; a fetch epoch=~1"),
+	streamsScript("fetch-unknown-member", alone+"b fetch epoch=2"),
+
+	streamsScript("from-offsets-only", "admin commit id= epoch=-1; a join; a fetch; admin list"),
+	streamsScript("from-empty-classic", classic+"c commit; c LeaveGroup; a join; a fetch; admin list"),
+	streamsScript("from-classic", classic+"a join; a beat epoch=1; a leave; c Heartbeat"),
+	streamsScript("from-empty-classic-refused-join", classic+"c commit; c LeaveGroup; a join topology=<r; admin list; admin fetch"),
+	streamsScript("from-consumer", "c ConsumerGroupHeartbeat; a join; admin describe"),
+	streamsScript("from-empty-consumer", "c ConsumerGroupHeartbeat; c ConsumerGroupHeartbeat as=leave; a join; admin list"),
+	streamsScript("from-share", "c ShareGroupHeartbeat; a join"),
+	streamsScript("empty-to-classic", alone+"a commit; a leave; c JoinGroup; c SyncGroup; admin list; admin fetch; admin describe"),
+	streamsScript("empty-to-consumer", alone+"a leave; c ConsumerGroupHeartbeat; admin list"),
+	streamsScript("empty-to-share", alone+"a leave; c ShareGroupHeartbeat"),
+	streamsScript("there-and-back", alone+"a commit; a leave; c JoinGroup; c SyncGroup; c LeaveGroup; b join topology=u; b fetch; admin describe"),
+
+	streamsScriptWithDelays("get-defaults", "admin get streams.session.timeout.ms=45000; admin get streams.heartbeat.interval.ms=5000; "+
+		"admin get streams.num.standby.replicas=0; admin get streams.assignment.interval.ms=1000; admin get streams.initial.rebalance.delay.ms=3000"),
+	streamsScript("set-interval", "admin set streams.heartbeat.interval.ms=6000; admin get streams.heartbeat.interval.ms=6000; a join; a ack; a beat show=interval"),
+	streamsScript("set-and-remove", "admin set streams.num.standby.replicas=2; admin get streams.num.standby.replicas=2; "+
+		"admin set streams.num.standby.replicas=null; admin get streams.num.standby.replicas=0"),
+	streamsScript("set-out-of-range", "admin set streams.session.timeout.ms=499; admin set streams.session.timeout.ms=60001; admin set streams.heartbeat.interval.ms=99; "+
+		"admin set streams.heartbeat.interval.ms=15001; admin set streams.assignment.interval.ms=15001; admin set streams.num.standby.replicas=3"),
+	streamsScript("set-session-below-interval", "admin set streams.session.timeout.ms=5000"),
+	streamsScript("set-bad", "admin set streams.num.standby.replicas=x; admin set streams.num.standby.replicas=-1; admin set streams.initial.rebalance.delay.ms=-1; admin set streams.nothing=1"),
+	streamsScript("set-assignor", "admin set streams.assignor.name=sticky; admin get streams.assignor.name=sticky; admin set streams.assignor.name=range"),
+	streamsScript("set-tags", "admin set streams.rack.aware.assignment.tags=zone,cell; admin get streams.rack.aware.assignment.tags=zone,cell; "+
+		"admin set streams.rack.aware.assignment.tags=zone,,cell; admin set streams.rack.aware.assignment.tags="),
+	streamsScript("set-warmup", "admin set streams.num.warmup.replicas=20; admin set streams.num.warmup.replicas=21; admin set streams.task.offset.interval.ms=14999; "+
+		"admin set streams.acceptable.recovery.lag=-1; admin use streams.task.offset.interval.ms=15000 streams.acceptable.recovery.lag=7; a join show=limits"),
+	streamsScript("set-stays-after-delete", alone+"a leave; admin delete; admin get streams.assignment.interval.ms=0"),
+}}
