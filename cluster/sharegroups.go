@@ -55,6 +55,11 @@ func (g *shareGroups) Resume(ctx context.Context, group string, partitions []wir
 	}
 }
 
+// logEnds is called only for clients, like Starts.
+func (g *shareGroups) logEnds(ctx context.Context, partitions []wire.TopicIDPartition) map[wire.TopicIDPartition]wire.Offset {
+	return g.Load().LogEnds(ctx, partitions)
+}
+
 // stats returns the sums for each topic of some groups.
 func (g *shareGroups) stats(ctx context.Context, all []groups.SharedBy, image *metadata.Image) (stats []metrics.ShareStats) {
 	for i, statuses := range g.Load().Statuses(ctx, all) {

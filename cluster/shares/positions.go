@@ -101,3 +101,22 @@ func (s *Service) Starts(ctx context.Context, group string, partitions []wire.To
 	}
 	return starts
 }
+
+// LogEnds implements the function of that name in [groups.Options], which streams groups need.
+func (s *Service) LogEnds(ctx context.Context, partitions []wire.TopicIDPartition) map[wire.TopicIDPartition]wire.Offset {
+	list := make([]lookup, len(partitions))
+	for i, id := range partitions {
+		list[i] = lookup{Partition: id, Offset: -1, At: latest}
+	}
+	ends := map[wire.TopicIDPartition]wire.Offset{}
+	for i, p := range s.look(ctx, list, callTimeout, false) {
+		switch {
+		case p.Code != wire.ErrNone:
+		case p.Start >= p.Stable: // a reader gets no record from which it could learn an offset
+			ends[partitions[i]] = 0
+		default:
+			ends[partitions[i]] = p.Stable
+		}
+	}
+	return ends
+}

@@ -65,6 +65,9 @@ type Options struct {
 	// GroupSettings returns the settings that are set on a group. nil: none has any.
 	GroupSettings func(group string) map[string]string
 	ShareLeaders  ShareLeaders // only share groups need it
+	// LogEnds returns the offset that a reader of all committed records reaches in each partition; 0 if
+	// there is no record. It leaves out those whose leader does not answer soon. It may be nil.
+	LogEnds func(context.Context, []wire.TopicIDPartition) map[wire.TopicIDPartition]wire.Offset
 	// MaxShareStates is at how many share groups and partitions of these no further group is created. They are in
 	// memory, and never expire. 0: no limit.
 	MaxShareStates int

@@ -1,6 +1,8 @@
 package groups
 
 import (
+	"time"
+
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
 	"github.com/kraftgo/kraftgo/coordinator/groups/offset"
@@ -18,6 +20,9 @@ type streamsGroup struct {
 	*streams.Group
 	batches
 	topics func() Topics
+
+	isLookingUp bool          // the ends of changelogs
+	nextLookup  time.Duration // none is begun before
 }
 
 func (s *groupShard) newStreamsGroup(g *streams.Group) *streamsGroup {

@@ -54,6 +54,9 @@ func (c *Coordinator) StreamsHeartbeat(caller Caller, m *message.StreamsGroupHea
 				old.stop(s, wire.ErrRebalanceInProgress)
 			}
 		}
+		if a.LacksEnds {
+			s.lookUpChangelogEnds(g)
+		}
 		s.afterChanges(g, func(code wire.ErrorCode) {
 			if code != wire.ErrNone {
 				refuse(code)

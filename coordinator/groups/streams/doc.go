@@ -17,7 +17,8 @@
 //	standby.go  places further copies on other processes and racks
 //
 // A move that is held back is stored in the target: the old owner has the task as active, and the
-// new one as a warm-up task. So a new coordinator continues it.
+// new one as a warm-up task. So a new coordinator continues it. If the new owner does not know where
+// its changelogs end, the caller asks their leaders ([Response.LacksEnds]).
 //
 // # Invariants
 //

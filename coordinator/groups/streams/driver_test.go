@@ -97,6 +97,8 @@ type instance struct {
 	tasks holdings
 	lag   wire.Offset // of all its copies; -1: it reports no progress
 	last  *Response
+	// knowsNoEnds makes it report unknownOffset as the end of all its copies.
+	knowsNoEnds bool
 }
 
 // app is a group with its members.
@@ -153,7 +155,11 @@ func (a *app) beat(id string) bool {
 		q.TaskOffsets, q.TaskEndOffsets = []sentTaskOffset{}, []sentTaskOffset{}
 		for _, h := range in.tasks {
 			if o := (sentTaskOffset{SubtopologyID: a.topology.Subtopologies[h.task.subtopology()].SubtopologyID, Partition: h.task.partition(), Offset: 1000}); !h.isActive() {
-				q.TaskEndOffsets = append(q.TaskEndOffsets, o)
+				end := o
+				if in.knowsNoEnds {
+					end.Offset = unknownOffset
+				}
+				q.TaskEndOffsets = append(q.TaskEndOffsets, end)
 				o.Offset -= in.lag
 				q.TaskOffsets = append(q.TaskOffsets, o)
 			}

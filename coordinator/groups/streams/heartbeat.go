@@ -30,6 +30,8 @@ type Response struct {
 	Pause time.Duration
 	// MaxIntervalMs is the longest heartbeat interval with which the member keeps its session.
 	MaxIntervalMs int32
+	// LacksEnds says that the member's warm-up needs [Group.NoteChangelogEnds].
+	LacksEnds bool
 	// MissingTopics are the internal topics that must be created. They must not be changed.
 	MissingTopics []record.StreamsGroupTopologyValueTopicInfo
 }
@@ -95,6 +97,7 @@ func (g *Group) Heartbeat(s *Step, c *Client, q *message.StreamsGroupHeartbeatRe
 		a.MissingTopics = g.layout.missing
 	}
 	a.IsWaiting = !g.isReconciled(m) || g.targetEpoch < g.stored.Epoch || a.MissingTopics != nil
+	a.LacksEnds = m.lacksEnds()
 	a.Pause, a.MaxIntervalMs = max(g.delayedUntil-s.Now, 0), int32(s.SessionTimeout.Milliseconds()/3)
 	return a, nil
 }

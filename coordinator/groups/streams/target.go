@@ -1,12 +1,14 @@
 package streams
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
+	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/record"
 )
 
@@ -86,4 +88,5 @@ func (m *member) timeWarmups(now time.Duration) {
 		}
 		m.warmingSince[h.task] = since
 	}
+	maps.DeleteFunc(m.leadersEnds, func(t task, _ wire.Offset) bool { _, isWarming := m.warmingSince[t]; return !isWarming })
 }

@@ -1,7 +1,6 @@
 package streams
 
 import (
-	"math"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/wire"
@@ -28,12 +27,14 @@ func (g *Group) noteProgress(m *member, q *message.StreamsGroupHeartbeatRequest)
 	take(&m.endOffsets, q.TaskEndOffsets)
 }
 
-// lag returns by how many records a member's state of a task is behind, and whether that is known. A client
-// reports the highest number for an offset that it does not know.
+// lag returns by how many records a member's state of a task is behind, and whether that is known.
 func (m *member) lag(t task) (int64, bool) {
 	offset, hasOffset := m.offsets[t]
 	end, hasEnd := m.endOffsets[t]
-	if !hasOffset || !hasEnd || offset == math.MaxInt64 || end == math.MaxInt64 {
+	if end == unknownOffset {
+		end, hasEnd = m.leadersEnds[t]
+	}
+	if !hasOffset || !hasEnd || offset == unknownOffset {
 		return 0, false
 	}
 	return int64(max(end, 0) - max(offset, 0)), true
@@ -122,7 +123,7 @@ func (p *plan) interimOwner(s *slot) *worker {
 
 // position returns the offset up to which a member has the state of a task, or 0.
 func (m *member) position(t task) wire.Offset {
-	if offset := m.offsets[t]; offset > 0 && offset != math.MaxInt64 {
+	if offset := m.offsets[t]; offset > 0 && offset != unknownOffset {
 		return offset
 	}
 	return 0

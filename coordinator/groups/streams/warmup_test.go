@@ -3,6 +3,8 @@ package streams
 import (
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 func TestAStatefulTaskMovesWhenItsCopyHasCaughtUp(t *testing.T) {
@@ -15,6 +17,32 @@ func TestAStatefulTaskMovesWhenItsCopyHasCaughtUp(t *testing.T) {
 	a.want("a 9/0/0, b 1/0/2")
 	b.lag = 100
 	a.want("a 5/0/0, b 5/0/0")
+}
+
+func TestTheLeadersReportTheEndsThatAMemberDoesNotKnow(t *testing.T) {
+	a := newApp(t, 1, 2)
+	a.sent.Subtopologies[0].StateChangelogTopics, a.topics.counts["other"] = []sentTopic{{Name: "log0"}, {Name: "other"}}, 2
+	a.start("a", 0)
+	a.settle()
+	b := a.start("b", 500) // its copy is at offset 500
+	if a.want("a 2/0/0, b 0/0/1"); b.last.LacksEnds || a.ChangelogsWithoutEnd(a.topics) != nil {
+		t.Fatal("the group asks for ends that its member has reported")
+	}
+	b.knowsNoEnds = true
+	a.want("a 2/0/0, b 0/0/1")
+	asked := a.ChangelogsWithoutEnd(a.topics)
+	if !b.last.LacksEnds || len(asked) != 2 {
+		t.Fatalf("LacksEnds is %t, and the group asks for %v; want both changelogs of the task", b.last.LacksEnds, asked)
+	}
+	type ends = map[wire.TopicIDPartition]wire.Offset
+	for _, tooEarly := range []ends{nil, {asked[0]: 0}, {asked[0]: 300, asked[1]: 301}} {
+		a.NoteChangelogEnds(a.topics, tooEarly)
+		a.want("a 2/0/0, b 0/0/1")
+	}
+	a.NoteChangelogEnds(a.topics, ends{asked[0]: 600, asked[1]: 0})
+	if a.want("a 1/0/0, b 1/0/0"); b.last.LacksEnds || len(a.members["b"].leadersEnds) > 0 {
+		t.Error("the group still has or wants ends after the warm-up")
+	}
 }
 
 func TestAStatefulTaskMovesCold(t *testing.T) {
