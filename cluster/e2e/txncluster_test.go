@@ -34,6 +34,12 @@ type txnCluster struct {
 // 10 seconds if that is not set.
 func txnTestDuration() time.Duration { return time.Duration(envInt("TXN_SECONDS", 10)) * time.Second }
 
+// txnSettings has the settings of each broker of a txnCluster.
+var txnSettings = []string{
+	"transaction.state.log.replication.factor=3", "transaction.state.log.min.isr=2", "transaction.abort.timed.out.transaction.cleanup.interval.ms=2000",
+	"min.insync.replicas=2", "default.replication.factor=3", "offsets.topic.replication.factor=3", "group.initial.rebalance.delay.ms=0",
+}
+
 // startTxnCluster starts a cluster. The parameter settings has broker settings, each as KEY=VALUE.
 // If TXN_SECONDS is set and the test runs as root, each node gets a network and a disk of its own,
 // so that it can also be cut off and lose power.
@@ -42,8 +48,7 @@ func startTxnCluster(t *testing.T, settings ...string) *txnCluster {
 	if testing.Short() {
 		t.Skip("skipped by -short")
 	}
-	settings = append(settings, "transaction.state.log.replication.factor=3", "transaction.state.log.min.isr=2", "transaction.abort.timed.out.transaction.cleanup.interval.ms=2000",
-		"min.insync.replicas=2", "default.replication.factor=3", "offsets.topic.replication.factor=3", "group.initial.rebalance.delay.ms=0")
+	settings = append(settings, txnSettings...)
 	c := &txnCluster{t: t, faults: map[string]func(int) func(){}}
 	switch {
 	case os.Getenv("TXN_KAFKA") == "1":
@@ -51,18 +56,7 @@ func startTxnCluster(t *testing.T, settings ...string) *txnCluster {
 	case os.Getenv("TXN_SECONDS") != "" && os.Getuid() == 0:
 		c.startTestbed(settings)
 	default:
-		var args []string
-		for _, s := range settings {
-			args = append(args, "--set", s)
-		}
-		f := startTestCluster(t, 3, args...)
-		c.addresses = clientAddrs(f.nodes)
-		c.faults["kill -9"] = func(i int) func() { f.nodes[i].kill(); return f.nodes[i].restart }
-		c.faults["SIGTERM"] = func(i int) func() { f.nodes[i].stop(); return f.nodes[i].restart }
-		c.faults["SIGSTOP"] = func(i int) func() {
-			f.nodes[i].suspend()
-			return func() { _ = f.nodes[i].cmd.Process.Signal(syscall.SIGCONT) }
-		}
+		c.useNodes(startTestCluster(t, 3, setFlags(settings)...).nodes)
 	}
 	c.servers = strings.Join(c.addresses, ",")
 	// Cleanups run in reverse order. So this one runs before those that end the brokers, and the
@@ -77,6 +71,25 @@ func startTxnCluster(t *testing.T, settings ...string) *txnCluster {
 		}
 	})
 	return c
+}
+
+// setFlags returns the flags that give a node some settings, each as KEY=VALUE.
+func setFlags(settings []string) (args []string) {
+	for _, s := range settings {
+		args = append(args, "--set", s)
+	}
+	return args
+}
+
+// useNodes makes running nodes the brokers of the cluster, with the faults that signals cause.
+func (c *txnCluster) useNodes(nodes []*process) {
+	c.addresses = clientAddrs(nodes)
+	c.faults["kill -9"] = func(i int) func() { nodes[i].kill(); return nodes[i].restart }
+	c.faults["SIGTERM"] = func(i int) func() { nodes[i].stop(); return nodes[i].restart }
+	c.faults["SIGSTOP"] = func(i int) func() {
+		nodes[i].suspend()
+		return func() { _ = nodes[i].cmd.Process.Signal(syscall.SIGCONT) }
+	}
 }
 
 // testbedFaults are the faults of TestChaos that the tests of transactions cause too. The others
