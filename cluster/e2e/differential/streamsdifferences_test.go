@@ -58,6 +58,10 @@ var streamsDifferences = []difference{
 		[]string{"streamsmembers/endpoints-after-idle-leaves/*"},
 	},
 	{
+		"a member with an older topology learns no names of the group's topics, since its rights on them were not checked; Kafka names them",
+		[]string{"streamsmembers/all-statuses/*"},
+	},
+	{
 		"only a member can shut the application down; Kafka refuses the leave of an unknown member, but follows its request for a shutdown",
 		[]string{"streamsmembers/shutdown-by-stranger/*"},
 	},

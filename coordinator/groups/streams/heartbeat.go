@@ -89,11 +89,14 @@ func (g *Group) Heartbeat(s *Step, c *Client, q *message.StreamsGroupHeartbeatRe
 		type ids = message.StreamsGroupHeartbeatResponseTaskIDs
 		a.ActiveTasks, a.StandbyTasks, a.WarmupTasks = idsOf[ids](g.topology, m.assigned, active), idsOf[ids](g.topology, m.assigned, standby), idsOf[ids](g.topology, m.assigned, warmup)
 	}
-	if a.EndpointInformationEpoch = g.endpointsEpoch(); q.EndpointInformationEpoch != a.EndpointInformationEpoch {
+	// The rights of a stale member were checked for its own topology. So it learns no names of the group's topics,
+	// and does not lend its rights to create them.
+	isStale := m.description.TopologyEpoch < g.topology.Epoch
+	if a.EndpointInformationEpoch = g.endpointsEpoch(); q.EndpointInformationEpoch != a.EndpointInformationEpoch && !isStale {
 		a.PartitionsByUserEndpoint = g.allEndpoints()
 	}
 	a.Status = g.statuses(s, m, c.Version, delay)
-	if m.description.TopologyEpoch == g.topology.Epoch { // a stale member must not lend its rights to the topology of another user
+	if !isStale {
 		a.MissingTopics = g.layout.missing
 	}
 	a.IsWaiting = !g.isReconciled(m) || g.targetEpoch < g.stored.Epoch || a.MissingTopics != nil
@@ -153,14 +156,17 @@ func (g *Group) checkTasks(s *Step, m *member, q *message.StreamsGroupHeartbeatR
 // computed yet, or is "".
 func (g *Group) statuses(s *Step, m *member, version int16, delay string) []Status {
 	out := []Status{}
-	if own := m.description.TopologyEpoch; own < g.topology.Epoch {
+	own := m.description.TopologyEpoch
+	if own < g.topology.Epoch {
 		out = append(out, *statusOf(StatusStaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", own, g.topology.Epoch))
 	}
 	if delay != "" && len(m.assigned) == 0 { // with this status, a client stops all its tasks
 		out = append(out, *statusOf(StatusAssignmentDelayed, "Assignment delayed due to the configured %s.", delay))
 	}
-	if g.layout.problem != nil {
-		out = append(out, *g.layout.problem)
+	if problem := g.layout.problem; problem != nil && own < g.topology.Epoch {
+		out = append(out, Status{StatusCode: problem.StatusCode, StatusDetail: "The topics of the group's topology are not ready."})
+	} else if problem != nil {
+		out = append(out, *problem)
 	}
 	if g.shutdownBy != "" {
 		out = append(out, *statusOf(StatusShutdown, "Streams group member %s encountered a fatal error and requested a shutdown for the entire application.", g.shutdownBy))

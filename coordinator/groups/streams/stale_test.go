@@ -1,6 +1,10 @@
 package streams
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
 
 // The internal topics are created with the rights of the member that gets them as missing. A member with an
 // older topology has not named them, and may be of a user with more rights than the one who has.
@@ -14,6 +18,9 @@ func TestAStaleMemberCreatesNoTopics(t *testing.T) {
 	for range 2 {
 		if a.beat("stale"); stale.last.MissingTopics != nil {
 			t.Errorf("the stale member is to create %v", stale.last.MissingTopics)
+		}
+		if statuses := fmt.Sprint(stale.last.Status); strings.Contains(statuses, "payments") || len(stale.last.Status) != 2 {
+			t.Errorf("the stale member has the statuses %s, want two without the name of the topic", statuses)
 		}
 	}
 }
