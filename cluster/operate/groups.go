@@ -386,7 +386,7 @@ func (c *Client) groupMembers(ctx context.Context, names []string) map[string][]
 		if others = slices.DeleteFunc(others, func(name string) bool { return !errors.Is(consumers[name].Err, kerr.GroupIDNotFound) }); len(others) > 0 {
 			groups, _, _ := c.askStreamsGroups(ctx, others...) // fails on brokers without such groups
 			for i, g := range groups {
-				out[g.Group] = streamsMembers(&groups[i])
+				out[g.Group] = c.streamsMembers(ctx, &groups[i])
 			}
 		}
 	}

@@ -80,7 +80,7 @@ func (c *Client) describeStreamsGroup(ctx context.Context, out *GroupDescription
 		return WrapError(doing, err)
 	}
 	g := &groups[0]
-	out.State, out.Coordinator, out.Members = g.State, coordinators[out.Group], streamsMembers(g)
+	out.State, out.Coordinator, out.Members = g.State, coordinators[out.Group], c.streamsMembers(ctx, g)
 	if g.AssignorName != nil {
 		out.Assignor = *g.AssignorName
 	}
@@ -118,7 +118,7 @@ func (c *Client) whyNotReady(ctx context.Context, t *kmsg.StreamsGroupDescribeRe
 }
 
 // streamsMembers returns the members of a group. A member's assignment has the partitions that its active tasks read.
-func streamsMembers(g *describedStreamsGroup) []GroupMember {
+func (c *Client) streamsMembers(ctx context.Context, g *describedStreamsGroup) []GroupMember {
 	inputs := map[string][]string{} // by subtopology
 	if g.Topology != nil {
 		for _, s := range g.Topology.Subtopologies {
@@ -128,11 +128,16 @@ func streamsMembers(g *describedStreamsGroup) []GroupMember {
 			}
 		}
 	}
+	merged := c.mergedTopics(ctx, inputs)
 	partitionsOf := func(list []kmsg.TaskIDs) kadm.TopicsSet {
 		partitions := kadm.TopicsSet{}
 		for _, tasks := range list {
 			for _, topic := range inputs[tasks.SubtopologyID] {
-				partitions.Add(topic, tasks.Partitions...)
+				for _, p := range tasks.Partitions {
+					if n := len(merged[topic].Partitions); n == 0 || int(p) < n {
+						partitions.Add(topic, p)
+					}
+				}
 			}
 		}
 		return partitions
@@ -156,6 +161,22 @@ func streamsMembers(g *describedStreamsGroup) []GroupMember {
 		members = append(members, out)
 	}
 	return members
+}
+
+// mergedTopics describes the topics that a subtopology reads together with others, as far as it can. Such a topic
+// may have fewer partitions than the subtopology has tasks.
+func (c *Client) mergedTopics(ctx context.Context, inputs map[string][]string) kadm.TopicDetails {
+	var names []string
+	for _, topics := range inputs {
+		if len(topics) > 1 {
+			names = append(names, topics...)
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	found, _ := c.admin.ListTopics(ctx, slices.Compact(slices.Sorted(slices.Values(names)))...)
+	return found
 }
 
 func bySubtopology(list []kmsg.TaskIDs) map[string][]int32 {

@@ -38,7 +38,7 @@ func TestCommandsForStreamsGroups(t *testing.T) {
 			} else {
 				q.RebalanceTimeoutMillis, q.ActiveTasks, q.StandbyTasks, q.WarmupTasks = 60_000, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 				q.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
-					{SubtopologyID: "0", SourceTopics: []string{"t"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "app-changelog"}}},
+					{SubtopologyID: "0", SourceTopics: []string{"t", "narrow"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "app-changelog"}}},
 				}}
 			}
 			for _, tasks := range q.WarmupTasks {
@@ -57,11 +57,12 @@ func TestCommandsForStreamsGroups(t *testing.T) {
 	if _, err := kadm.NewClient(c).FetchOffsets(t.Context(), "app"); err != nil { // it waits for the coordinator
 		t.Fatal(err)
 	}
+	want("", "topic", "create", "narrow", "--partitions", "1")
 	beat("old")
 	want(`(?s)NotReady\nproblem +These source topics do not exist: t\.`, "group", "describe", "app")
 	want("", "topic", "create", "t", "--partitions", "4")
 	beat("old", "old", "old", "new", "new")
-	want(`(?s)Reconciling.*\nnew .* 0_2,0_3 +100000 +warms-up\nold .* t:0,1,2,3 +0_0..0_3 .* holds-up\n`, "group", "describe", "app")
+	want(`(?s)Reconciling.*\nnew .* 0_2,0_3 +100000 +warms-up\nold .* narrow:0;t:0,1,2,3 +0_0..0_3 .* holds-up\n`, "group", "describe", "app")
 	want(`"warmup": ?{\s*"0": ?\[\s*2,`, "group", "describe", "app", "--format", "json")
 	want(`app +streams +Reconciling +2`, "group", "list")
 	must(t, "one\n", with("produce", "t")...)
