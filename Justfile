@@ -110,6 +110,16 @@ chaos-backup SECONDS="600" SERVER="seaweedfs":
     cluster/e2e/clients/install connect {{SERVER}}
     BACKUP_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,{{SERVER}} go test ./cluster/e2e -count 1 -run 'TestBackupChaos|TestBackupStoreOnS3Servers' -v -timeout 180m
 
+# Kafka Streams in a streams group, and Kafka's tools; instances and brokers fail for SECONDS, near and at a round trip of 250 ms (needs Java and Maven; as root also power and networks fail)
+streams SECONDS="600":
+    cluster/e2e/clients/install streams44 tools
+    TXN_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools go test ./cluster/e2e -count 1 -run 'TestStreamsGroup|TestClientToolsWithStreamsGroups' -v -timeout 180m
+
+# an application in a streams group moves from three brokers of Kafka to kraftgo; brokers are killed and the link is cut for SECONDS (needs Java and Maven)
+streams-mirror SECONDS="60":
+    cluster/e2e/clients/install streams44 tools
+    STREAMS_MIRROR_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools go test ./cluster/e2e -count 1 -run TestStreamsGroupAcrossCutOver -v -timeout 180m
+
 # GB are written to three nodes with disks of 1 GB and read back by three clients, while nodes are killed (needs root, Java, Maven and Python)
 tiering GB="5":
     cluster/e2e/clients/install tools librdkafka
