@@ -184,6 +184,11 @@ bench-groups *ARGS: build
 bench-shares *ARGS: build
     go run ./cmd/bench shares -kraftgo bin/kraftgo {{ARGS}}
 
+# the time from the join of a second instance of Kafka Streams to its first record, ours and Kafka's (needs Java and Maven)
+bench-streams JOINS="5":
+    cluster/e2e/clients/install streams44 tools
+    STREAMS_JOINS={{JOINS}} KRAFTGO_CLIENTS=streams44,tools go test ./cluster/e2e -count 1 -run TestStreamsGroupJoinBesideKafka -v -timeout 60m
+
 # a mirror from Kafka beside MirrorMaker 2, with 10,000 idle partitions, and its cut-over (needs Java and Maven)
 bench-mirror *ARGS: build
     cluster/e2e/clients/install connect
