@@ -3,6 +3,7 @@ package streams
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"math"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/wire"
@@ -12,19 +13,25 @@ import (
 // For interactive queries, each member gets a table with the partitions of all members that have an
 // endpoint. A member repeats the table's epoch in its heartbeats, and gets the table again if that differs.
 // The epoch is a hash of the table, so it is right after a change of the coordinator without being stored.
+//
+// The Java client counts the active partitions in the table to find the partition of a key. If one were missing, it
+// would look for keys in the wrong partitions. So a task without an owner is listed with its next owner.
 
 type (
 	endpointPartitions = message.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint
 	topicPartitions    = message.StreamsGroupHeartbeatResponseTopicPartition
 )
 
-// updateEndpoint must be called after the endpoint or the tasks of a member have changed.
+// updateEndpoint must be called after the endpoint, the tasks or the target of a member have changed.
 func (g *Group) updateEndpoint(m *member) {
 	var hash uint32
 	if e := m.description.UserEndpoint; e != nil {
 		b := binary.BigEndian.AppendUint16([]byte(e.Host), e.Port)
 		for _, h := range m.assigned {
 			b = append(binary.BigEndian.AppendUint64(b, uint64(h.task)), byte(min(h.role, standby)))
+		}
+		for _, h := range m.awaited() {
+			b = append(binary.BigEndian.AppendUint64(b, uint64(h.task)), math.MaxUint8)
 		}
 		// A checksum is linear. Without the product, two members that swap tasks could leave the sum as it was.
 		sum := uint64(crc32.ChecksumIEEE(b)) * 0x9e3779b97f4a7c15
@@ -51,13 +58,30 @@ func (g *Group) allEndpoints() []endpointPartitions {
 	g.endpoints = []endpointPartitions{}
 	for _, m := range g.sortedMembers() {
 		if e := m.description.UserEndpoint; e != nil {
+			served := append(slices.DeleteFunc(m.awaited(), g.hasEndpoint), m.assigned...)
+			served.sort()
 			g.endpoints = append(g.endpoints, endpointPartitions{
 				UserEndpoint:     message.StreamsGroupHeartbeatResponseEndpoint(*e),
-				ActivePartitions: g.partitionsOf(m.assigned, active), StandbyPartitions: g.partitionsOf(m.assigned, standby, warmup),
+				ActivePartitions: g.partitionsOf(served, active), StandbyPartitions: g.partitionsOf(m.assigned, standby, warmup),
 			})
 		}
 	}
 	return g.endpoints
+}
+
+// awaited returns the active tasks of a member's target that it has not got yet.
+func (m *member) awaited() (out holdings) {
+	for _, h := range m.target {
+		if h.isActive() && !m.assigned.has(h) {
+			out = append(out, h)
+		}
+	}
+	return out
+}
+
+// hasEndpoint reports whether an active task is assigned to a member with an endpoint.
+func (g *Group) hasEndpoint(h holding) bool {
+	return slices.ContainsFunc(g.holders[h.task], func(o holder) bool { return o.member.description.UserEndpoint != nil && o.member.assigned.has(h) })
 }
 
 // partitionsOf returns the partitions that the tasks in some roles read. An input may have fewer partitions

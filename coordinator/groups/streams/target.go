@@ -63,6 +63,7 @@ func (g *Group) updateTarget(s *Step) (delay string) {
 		if !w.hasTarget || !w.target.equal(w.next) {
 			w.target, w.hasTarget = w.next, true
 			g.changed.mark(targetRecord, w.id)
+			g.updateEndpoint(w.member)
 		}
 		w.timeWarmups(s.Now)
 	}
