@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -29,9 +30,7 @@ func (b *Broker) whyNoStreamsGroups() string {
 }
 
 var streamsGroupHeartbeatHandler = handleAsync(message.KeyStreamsGroupHeartbeat, func(b *Broker, r *listen.Request, m *message.StreamsGroupHeartbeatRequest) {
-	refuse := func(code wire.ErrorCode, text string) {
-		r.Reply(&streams.Refused(code, text).StreamsGroupHeartbeatResponse)
-	}
+	refuse := func(code wire.ErrorCode, text string) { b.replyToStreamsMember(r, streams.Refused(code, text)) }
 	if why := b.whyNoStreamsGroups(); why != "" {
 		refuse(wire.ErrUnsupportedVersion, why)
 		return
@@ -51,17 +50,28 @@ var streamsGroupHeartbeatHandler = handleAsync(message.KeyStreamsGroupHeartbeat,
 		refuse(wire.ErrCoordinatorLoadInProgress, "")
 		return
 	}
-	b.Groups.StreamsHeartbeat(from, m, func(response *streams.Response) {
-		if response.MissingTopics == nil {
-			r.Reply(&response.StreamsGroupHeartbeatResponse)
-			return
-		}
-		go func() { // the coordinator's goroutine must not wait for the controller
-			b.createInternalTopics(r, response)
-			r.Reply(&response.StreamsGroupHeartbeatResponse)
-		}()
-	})
+	b.Groups.StreamsHeartbeat(from, m, func(a *streams.Response) { b.replyToStreamsMember(r, a) })
 })
+
+// streamsRetryPause is how long the error COORDINATOR_LOAD_IN_PROGRESS is held back. The Java client repeats such a
+// heartbeat at once, and logs a line each time. A join can get this error until a session has ended.
+const streamsRetryPause = 250 * time.Millisecond
+
+// replyToStreamsMember sends the response to a heartbeat. It does not block, since the coordinator's goroutine calls it.
+func (b *Broker) replyToStreamsMember(r *listen.Request, a *streams.Response) {
+	reply := func() { r.Reply(&a.StreamsGroupHeartbeatResponse) }
+	switch {
+	case a.ErrorCode == wire.ErrCoordinatorLoadInProgress:
+		time.AfterFunc(streamsRetryPause, reply)
+	case a.MissingTopics != nil:
+		go func() {
+			b.createInternalTopics(r, a)
+			reply()
+		}()
+	default:
+		reply()
+	}
+}
 
 // checkTopologyTopics refuses a topology with a topic that no application can use, or that the client may not
 // describe. A topology that is too large is left to [streams.Validate].
@@ -83,8 +93,9 @@ func (b *Broker) checkTopologyTopics(r *listen.Request, m *message.StreamsGroupH
 		return wire.ErrStreamsInvalidTopology, fmt.Sprintf("Use of Kafka internal topics %.1000s in a Kafka Streams topology is prohibited.", strings.Join(internal, ","))
 	case invalid != nil:
 		return wire.ErrStreamsInvalidTopology, fmt.Sprintf("Topic names %.1000s are not valid topic names.", strings.Join(invalid, ","))
-	case slices.ContainsFunc(names, func(name string) bool { return !b.may(r, auth.Describe, auth.Topic, name) }):
-		return wire.ErrTopicAuthorizationFailed, ""
+	}
+	if i := slices.IndexFunc(names, func(name string) bool { return !b.may(r, auth.Describe, auth.Topic, name) }); i >= 0 {
+		return wire.ErrTopicAuthorizationFailed, fmt.Sprintf("A member needs Describe on all topics of its topology, and lacks it on %s.", names[i])
 	}
 	return wire.ErrNone, ""
 }

@@ -23,6 +23,7 @@ type streamsGroup struct {
 
 	isLookingUp bool          // the ends of changelogs
 	nextLookup  time.Duration // none is begun before
+	nextWaitLog time.Duration // no join that must wait is logged before
 }
 
 func (s *groupShard) newStreamsGroup(g *streams.Group) *streamsGroup {

@@ -45,6 +45,10 @@ func (c *Coordinator) StreamsHeartbeat(caller Caller, m *message.StreamsGroupHea
 		}
 		releaseUnused()
 		if refusal != nil {
+			if refusal.Code == wire.ErrCoordinatorLoadInProgress && m.MemberEpoch == 0 && step.Now >= g.nextWaitLog {
+				g.nextWaitLog = step.Now + step.SessionTimeout // the Java client does not log the reason
+				c.opts.Log.Info("a member must wait before it joins", "group", m.GroupID, "member", m.MemberID, "reason", refusal.Message)
+			}
 			s.confirmMember(refusal.Code, func() { refuseWith(refusal) }, refuse)
 			return
 		}
@@ -82,6 +86,8 @@ func (s *groupShard) groupForStreamsHeartbeat(m *message.StreamsGroupHeartbeatRe
 		return g, nil
 	case m.MemberEpoch == 0 && (old == nil || isClassic && old.isEmpty()):
 		return s.newStreamsGroup(streams.New(m.GroupID)), nil
+	case m.MemberEpoch == 0 && isClassic:
+		text += " It becomes one when its classic members have left. Stop them, and wait for their sessions to end, or remove them with 'kraftgo group kick'."
 	case old != nil:
 	case m.MemberEpoch < 0:
 		text = "Group %s not found."

@@ -90,5 +90,5 @@ var streamsWordingDifferences = []string{
 	"streamstopologies/changed/*", "streamstopologies/changed-higher-epoch/*", "streamstopologies/changed-setting/*", "streamstopologies/sources-in-other-order/*",
 	"streamstopologies/creation-bad-value/*", "streamstopologies/creation-too-many-replicas/*", "streamstopologies/creation-unknown-setting/*",
 	"streamstopologies/internal-of-kafka/*",
-	"streamsadmin/set-assignor/*", "streamsadmin/set-out-of-range/*", "streamsadmin/set-tags/*", "streamsadmin/set-warmup/*",
+	"streamsadmin/from-classic/*", "streamsadmin/set-assignor/*", "streamsadmin/set-out-of-range/*", "streamsadmin/set-tags/*", "streamsadmin/set-warmup/*",
 }
