@@ -435,6 +435,13 @@ func groupPartitions(committed kadm.OffsetResponses, members []GroupMember) []Gr
 		}
 	})
 	for _, m := range members {
+		for topic, partitions := range m.Target {
+			for _, p := range partitions {
+				if m.Tasks != nil { // a member that has died before it got its tasks leaves them without an owner
+					entry(topic, p)
+				}
+			}
+		}
 		for topic, partitions := range m.Assignment {
 			for _, p := range partitions {
 				entry(topic, p).Owner = m.Member

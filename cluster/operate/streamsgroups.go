@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -114,7 +115,11 @@ func (c *Client) whyNotReady(ctx context.Context, t *kmsg.StreamsGroupDescribeRe
 	if names := missing(internal); names != "" {
 		return "These internal topics could not be created: " + names + ". The application may lack the right to create them, or the partition counts of a join may differ. " + seeLog
 	}
-	return "The partition counts of the group's topics do not fit together. " + seeLog
+	var counts []string
+	for _, topic := range found.Sorted() {
+		counts = append(counts, fmt.Sprintf("%s has %d", topic.Topic, len(topic.Partitions)))
+	}
+	return fmt.Sprintf("The partition counts of the group's topics do not fit together: %.1000s. %s", strings.Join(counts, ", "), seeLog)
 }
 
 // streamsMembers returns the members of a group. A member's assignment has the partitions that its active tasks read.
