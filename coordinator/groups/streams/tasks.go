@@ -41,8 +41,34 @@ func (h holding) isActive() bool { return h.role == active }
 // holdings is sorted by task, and has each task once.
 type holdings []holding
 
+func (h holding) isBefore(other holding) bool {
+	return h.task < other.task || h.task == other.task && h.role < other.role
+}
+
+// sort merges the sorted runs of a list. Most lists have one run for each role, so this takes linear time.
 func (list holdings) sort() {
-	slices.SortFunc(list, func(a, b holding) int { return cmp.Or(cmp.Compare(a.task, b.task), cmp.Compare(a.role, b.role)) })
+	endOfRun := func(i int) int {
+		for i++; i < len(list) && !list[i].isBefore(list[i-1]); {
+			i++
+		}
+		return min(i, len(list))
+	}
+	var buffer holdings
+	for endOfRun(0) < len(list) {
+		for start := 0; start < len(list); {
+			middle := endOfRun(start)
+			end := endOfRun(middle)
+			buffer = append(buffer[:0], list[start:middle]...)
+			for left, right, i := buffer, list[middle:end], start; len(left) > 0; i++ {
+				if len(right) > 0 && right[0].isBefore(left[0]) {
+					list[i], right = right[0], right[1:]
+				} else {
+					list[i], left = left[0], left[1:]
+				}
+			}
+			start = end
+		}
+	}
 }
 
 func (list holdings) find(t task) (holding, bool) {
