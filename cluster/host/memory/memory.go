@@ -1,4 +1,4 @@
-// Package memory finds out how much memory this process may use. In a container, that may be less
+// Package memory finds out how much memory this process may use, and how much it uses. In a container, the limit may be less
 // than the memory of the machine.
 package memory
 

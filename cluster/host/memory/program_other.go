@@ -1,0 +1,6 @@
+//go:build !linux
+
+package memory
+
+// UnmapProgram does nothing on this system.
+func UnmapProgram() {}
