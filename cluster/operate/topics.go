@@ -193,14 +193,18 @@ func (c *Client) CreateTopics(ctx context.Context, topic NewTopic, names ...stri
 		return nil, WrapError("create topics", err)
 	}
 	out := map[string]error{}
+	var created []string
 	for _, name := range names {
 		answer, ok := answers[name]
 		if !ok {
 			out[name] = refuse("create topic %s: the broker did not answer about it", name)
 			continue
 		}
-		out[name] = WrapAnswer("create topic "+name, answer.Err, answer.ErrMessage)
+		if out[name] = WrapAnswer("create topic "+name, answer.Err, answer.ErrMessage); answer.Err == nil {
+			created = append(created, name)
+		}
 	}
+	c.awaitTopics(ctx, 1, created...)
 	return out, nil
 }
 
@@ -228,6 +232,9 @@ func (c *Client) AlterTopic(ctx context.Context, name string, changes []kadm.Alt
 	answers, err := c.admin.UpdatePartitions(ctx, partitions, name)
 	if err != nil {
 		return WrapError("add partitions to topic "+name, err)
+	}
+	if answers[name].Err == nil {
+		c.awaitTopics(ctx, partitions, name)
 	}
 	return WrapAnswer("add partitions to topic "+name, answers[name].Err, answers[name].ErrMessage)
 }
