@@ -118,7 +118,7 @@ func (c *controller) noteProblem(ctx context.Context, problem error) {
 	_ = c.Controller.Change(bounded, func(m *metadata.Image) []metadata.Record {
 		switch {
 		case c.address() == config.NoBucket && !hasOnlyCopy(m, readNote[committed](m, pointKey)):
-			records := removeNotes(m, pointKey, problemKey, damageKey, tieringKey, takeOverKey)
+			records := removeNotes(m, pointKey, writtenKey, problemKey, damageKey, tieringKey, takeOverKey)
 			for _, r := range slices.Concat(noteResources(m, savingPrefix), noteResources(m, deletedPrefix)) {
 				records = append(records, removeResource(m, r)...)
 			}
@@ -168,7 +168,7 @@ func (c *controller) claim(ctx context.Context, last committed) (*bucket.Point, 
 	if err := c.claimDescriptor(ctx, last); err != nil || c.claimed.ID != last.Bucket {
 		return nil, errors.Join(err, errors.New("the bucket lacks the last point"))
 	}
-	return parent, c.bucket.PutPoint(ctx, parent)
+	return parent, c.putPoint(ctx, parent)
 }
 
 // claimDescriptor reads the descriptor, or writes the first one into an empty bucket.

@@ -19,7 +19,8 @@
 // The controller then writes the table, commits the point to the metadata, and writes the point's object.
 // A deposed controller cannot commit. Before the next point, a controller lists the bucket, and writes
 // the committed point if that is missing. If it finds one that it does not know, another cluster writes
-// there, and this one stops writing and deleting.
+// there, and this one stops writing and deleting. A second commit notes that the object is written, and
+// only then the status shows the point.
 //
 // Between points, leaders upload pieces of the logs that have grown by 8 MiB, so that packs stay small.
 //

@@ -17,6 +17,7 @@ var notes = metadata.Resource{Type: metadata.ResourceBackup}
 
 const (
 	pointKey    = "point"     // a committed
+	writtenKey  = "written"   // a written
 	problemKey  = "problem"   // why the last try took no point
 	damageKey   = "damage"    // a backupstatus.Damage
 	restoreKey  = "restore"   // a restoreNote
@@ -33,6 +34,15 @@ type committed struct {
 	Point    *bucket.Point `json:"point"`
 	Interval time.Duration `json:"interval"`
 	Window   time.Duration `json:"window"`
+}
+
+// written is the newest point whose object is known to be in the bucket. A committed point cannot be
+// restored before that, so the status does not show it.
+type written struct {
+	Bucket    uint64           `json:"bucket,string"`
+	Name      bucket.PointName `json:"name"`
+	LastExact bucket.PointName `json:"lastExact"`
+	WhyLoose  []string         `json:"whyLoose,omitempty"`
 }
 
 // maxNotePart is below the limit of a record. A longer note goes on under the keys KEY.1, KEY.2 and so on.
@@ -131,10 +141,14 @@ func (s *Service) Status() backupstatus.Status {
 		}
 		return new(describePoint(n))
 	}
-	out.IsOn, out.Address, out.IntervalMs, out.WindowMs, out.WhyLoose = true, c.Address, c.Interval.Milliseconds(), c.Window.Milliseconds(), c.Point.WhyLoose
-	out.Newest, out.NewestExact, out.Oldest = describe(c.Point.Name), describe(c.Point.LastExact), describe(c.Point.Horizon)
-	for _, mark := range c.Point.Marks {
-		out.Marks = append(out.Marks, backupstatus.Mark{Name: mark.Mark, Point: describePoint(mark.Point)})
+	out.IsOn, out.Address, out.IntervalMs, out.WindowMs = true, c.Address, c.Interval.Milliseconds(), c.Window.Milliseconds()
+	if w := readNote[written](m, writtenKey); w.Bucket == c.Bucket {
+		out.Newest, out.NewestExact, out.Oldest, out.WhyLoose = describe(w.Name), describe(w.LastExact), describe(c.Point.Horizon), w.WhyLoose
+		for _, mark := range c.Point.Marks {
+			if mark.Point.Number <= w.Name.Number {
+				out.Marks = append(out.Marks, backupstatus.Mark{Name: mark.Mark, Point: describePoint(mark.Point)})
+			}
+		}
 	}
 	out.TieredPartitions, out.TieringProblem = c.Point.Tiered, readNote[string](m, tieringKey)
 	out.Damage = readNote[*backupstatus.Damage](m, damageKey)

@@ -266,9 +266,27 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 	if p.Name.IsExact != (parent.Name.IsExact || parent.Name.Number == 0) {
 		c.Log.Info("the points of the backup are "+p.Name.Kind()+" now", "point", p.Name.Number, "why", strings.Join(p.WhyLoose, "; "))
 	}
+	return p, c.putPoint(ctx, p)
+}
+
+// putPoint writes the object of the committed point, and then notes that it is there.
+func (c *controller) putPoint(ctx context.Context, p *bucket.Point) error {
 	bounded, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
-	return p, c.bucket.PutPoint(bounded, p)
+	if err := c.bucket.PutPoint(bounded, p); err != nil {
+		return err
+	}
+	bounded, cancel = context.WithTimeout(ctx, requestLimit)
+	defer cancel()
+	// If this fails, the status shows an older point until the next one is written.
+	_ = c.Controller.Change(bounded, func(m *metadata.Image) []metadata.Record {
+		last := readNote[committed](m, pointKey)
+		if last.Point == nil || last.Point.Name != p.Name {
+			return nil
+		}
+		return setNote(m, writtenKey, written{last.Bucket, p.Name, p.LastExact, p.WhyLoose})
+	})
+	return nil
 }
 
 // writeContent writes the table and the metadata of a point if they have changed, and returns the point.

@@ -1,0 +1,37 @@
+//go:build synctests
+
+package simnodes
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+)
+
+// An operator may destroy a cluster as soon as its status shows a point. So that point is in the bucket,
+// also if the bucket is slow or fails.
+func TestSimulatedClustersShowOnlyWrittenPoints(t *testing.T) {
+	runLargeBackup(t, 3, 1, 3, 300*time.Millisecond, func(b *simBackup, client *kgo.Client) {
+		var shown int64
+		for _, fault := range []string{"", "hangs", "fails", "completes late"} {
+			b.store.setFault(fault, 0.2)
+			for last := shown + 8; shown < last; b.pause(20 * time.Millisecond) {
+				s, err := operate.NewClient(client).BackupStatus(context.Background())
+				if err != nil || s.Newest == nil {
+					continue
+				}
+				shown = s.Newest.Number
+				if !slices.ContainsFunc(b.points(), func(n bucket.PointName) bool { return n.Number == shown }) {
+					t.Errorf("with the fault %q, the status shows point %d, which the bucket lacks", fault, shown)
+					return
+				}
+			}
+		}
+	})
+}
