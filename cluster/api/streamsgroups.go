@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/groups/streams"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -49,6 +50,9 @@ var streamsGroupHeartbeatHandler = handleAsync(message.KeyStreamsGroupHeartbeat,
 	if !b.holdStreamsMember(r, m, &from) {
 		refuse(wire.ErrCoordinatorLoadInProgress, "")
 		return
+	}
+	if b.GroupMemory != nil {
+		from.Reserve = func(bytes int) classic.Memory { return b.holdMember(r, m.GroupID, bytes) }
 	}
 	b.Groups.StreamsHeartbeat(from, m, func(a *streams.Response) { b.replyToStreamsMember(r, a) })
 })
@@ -114,14 +118,7 @@ func (b *Broker) holdStreamsMember(r *listen.Request, m *message.StreamsGroupHea
 		return false
 	}
 	const decodedFactor = 4 // a topology has many short strings
-	image := b.Controller.Image()
-	tasks := streams.TaskBytes(m, func(name string) int {
-		if t := image.Topic(name); t != nil {
-			return len(t.Partitions)
-		}
-		return 0
-	})
-	if from.TopologyMemory = b.holdMember(r, m.GroupID, tasks+decodedFactor*min(streams.TopologyBytes(m), streams.MaxTopologyBytes)); from.TopologyMemory == nil {
+	if from.TopologyMemory = b.holdMember(r, m.GroupID, decodedFactor*min(streams.TopologyBytes(m), streams.MaxTopologyBytes)); from.TopologyMemory == nil {
 		from.Memory.Release()
 	}
 	return from.TopologyMemory != nil

@@ -30,6 +30,9 @@ type Caller struct {
 	Memory classic.Memory
 	// TopologyMemory is the same for the topology in a heartbeat of a streams group.
 	TopologyMemory classic.Memory
+	// Reserve reserves memory for the tasks of a streams group, or returns nil if there is none. Any goroutine
+	// may call it, before the response. nil: there is no limit.
+	Reserve func(bytes int) classic.Memory
 }
 
 // Config has the broker's settings for groups.

@@ -15,7 +15,7 @@ import (
 func (c *Coordinator) StreamsHeartbeat(caller Caller, m *message.StreamsGroupHeartbeatRequest, reply func(*streams.Response)) {
 	client := streams.Client{
 		Client:  consumer.Client{ID: caller.ClientID, Host: caller.ClientHost, Connection: caller.Connection, Memory: caller.Memory},
-		Version: caller.Version, TopologyMemory: caller.TopologyMemory,
+		Version: caller.Version, TopologyMemory: caller.TopologyMemory, Reserve: caller.Reserve,
 	}
 	releaseUnused := func() {
 		release(&client.Memory)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/assignor"
+	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -110,6 +111,7 @@ type app struct {
 	sent      *sentTopology
 	instances map[string]*instance
 	store     store // nil: records are dropped
+	reserve   func(bytes int) classic.Memory
 }
 
 func newApp(t testing.TB, stateful int, counts ...int) *app {
@@ -127,7 +129,7 @@ func (a *app) send(q *heartbeat) (*Response, *consumer.Refusal) {
 	if refusal := Validate(q); refusal != nil {
 		return nil, refusal
 	}
-	response, refusal := a.Heartbeat(a.step, &Client{Version: 1}, q)
+	response, refusal := a.Heartbeat(a.step, &Client{Version: 1, Reserve: a.reserve}, q)
 	if a.store != nil {
 		a.store = a.store.with(a.Group)
 	} else {

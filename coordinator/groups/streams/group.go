@@ -144,6 +144,7 @@ type Group struct {
 	layoutVersion int64   // of the topics for which layout was computed
 
 	topologyMemory classic.Memory
+	taskMemory     taskMemory
 	delayedUntil   time.Duration // the end of the initial delay
 	shutdownBy     string        // the member that has asked all to shut down, or ""
 	nextWake       time.Duration // no member is removed before
@@ -244,6 +245,7 @@ func (g *Group) remove(m *member) {
 	g.raiseEpoch()
 	if len(g.members) == 0 { // there is nothing to assign
 		g.targetEpoch, g.targetAt, g.layout = g.stored.Epoch, 0, nil
+		g.taskMemory.release()
 		g.changed.mark(targetEpochRecord, "")
 	}
 	g.endShutdown()
@@ -313,9 +315,10 @@ func (g *Group) Wake(now time.Duration) (removed []consumer.Removal) {
 	return removed
 }
 
-// Stop releases the memory of the members and of the topology. The group is not used afterwards.
+// Stop releases the memory of the members, the topology and its tasks. The group is not used afterwards.
 func (g *Group) Stop() {
 	replaceMemory(&g.topologyMemory, nil)
+	g.taskMemory.release()
 	for _, m := range g.members {
 		replaceMemory(&m.memory, nil)
 	}

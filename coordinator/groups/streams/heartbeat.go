@@ -19,6 +19,8 @@ type Client struct {
 	Version int16 // of the request
 	// TopologyMemory is reserved for the topology. The group sets it to nil if it keeps it. It may be nil.
 	TopologyMemory classic.Memory
+	// Reserve reserves memory for more tasks, or returns nil if there is none. If Reserve is nil, there is no limit.
+	Reserve func(bytes int) classic.Memory
 }
 
 // Response is the response to a heartbeat, without the intervals and the acceptable lag.
@@ -26,7 +28,7 @@ type Response struct {
 	message.StreamsGroupHeartbeatResponse
 	// IsWaiting says that the member will probably get other tasks soon.
 	IsWaiting bool
-	// Pause is how long the member will get no tasks, because of the initial delay.
+	// Pause is how long the member will get no tasks, because of the initial delay or a lack of memory.
 	Pause time.Duration
 	// MaxIntervalMs is the longest heartbeat interval with which the member keeps its session.
 	MaxIntervalMs int32
@@ -72,7 +74,7 @@ func (g *Group) Heartbeat(s *Step, c *Client, q *message.StreamsGroupHeartbeatRe
 	if g.updateConditions(s) || isChanged || g.stored.Epoch == g.targetEpoch && m.hasFinishedWarmup(s) {
 		g.raiseEpoch()
 	}
-	delay := g.updateTarget(s)
+	delay := g.updateTarget(s, c)
 	// A member that has missed the response with its epoch first gets that again. After a further step,
 	// it would be two epochs behind if this response were lost too, and would have to join again.
 	before := m.assigned
@@ -101,7 +103,7 @@ func (g *Group) Heartbeat(s *Step, c *Client, q *message.StreamsGroupHeartbeatRe
 	}
 	a.IsWaiting = !g.isReconciled(m) || g.targetEpoch < g.stored.Epoch || a.MissingTopics != nil
 	a.LacksEnds = m.lacksEnds()
-	a.Pause, a.MaxIntervalMs = max(g.delayedUntil-s.Now, 0), int32(s.SessionTimeout.Milliseconds()/3)
+	a.Pause, a.MaxIntervalMs = max(g.delayedUntil, g.taskMemory.retryAt, s.Now)-s.Now, int32(s.SessionTimeout.Milliseconds()/3)
 	return a, nil
 }
 

@@ -208,6 +208,7 @@ func Load(s *Step, id string, records []consumer.Record) *Group {
 		isDamaged = isDamaged || !m.hasTarget && g.stored.Epoch == g.targetEpoch
 		m.isReportLost = len(m.assigned) > 0
 		m.timeWarmups(s.Now)
+		g.taskMemory.addLoaded(m.target)
 		g.add(m)
 		if g.renewSession(s, m); m.state == unrevoked {
 			g.startDeadline(s, m)

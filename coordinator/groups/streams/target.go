@@ -45,7 +45,7 @@ func (g *Group) updateConditions(s *Step) bool {
 
 // updateTarget computes the target for the group's epoch. If that must wait, it returns the name of the
 // delay, and else "".
-func (g *Group) updateTarget(s *Step) (delay string) {
+func (g *Group) updateTarget(s *Step, c *Client) (delay string) {
 	switch sinceLast := int64(s.Wall - g.targetAt); {
 	case g.stored.Epoch == g.targetEpoch:
 		return ""
@@ -53,6 +53,8 @@ func (g *Group) updateTarget(s *Step) (delay string) {
 		return "initial rebalance delay"
 	case sinceLast >= 0 && sinceLast < s.AssignmentInterval.Milliseconds():
 		return "assignment interval"
+	case !g.taskMemory.cover(s.Now, c, g.layout):
+		return "limit on the broker's memory for groups"
 	}
 	p := newPlan(s, g.topology, g.layout.tasks, g.sortedMembers())
 	p.assignOwners()
