@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -142,6 +143,25 @@ func TestGroupsCountAtEveryNode(t *testing.T) {
 	} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the audit log has no %s (%v):\n%s", want, err, text)
+		}
+	}
+}
+
+// Whoever logs in with such a token would have the rights of the group.
+func TestAGroupOwnsNoDelegationToken(t *testing.T) {
+	t.Parallel()
+	settings := tokenSettings(t)
+	settings[config.GroupsClaim] = "groups"
+	admin := nodetest.Client(t, kraftgotest.Start(t, settings), kgo.SASL(plain.Auth{User: "alice", Pass: "a"}.AsMechanism()))
+	for owner, want := range map[string]error{"User": nil, "Group": kerr.InvalidPrincipalType} {
+		request := kmsg.NewPtrCreateDelegationTokenRequest()
+		request.OwnerPrincipalType, request.OwnerPrincipalName = &owner, new("staff")
+		response, err := request.RequestWith(nodetest.Context(t), admin.SeedBrokers()[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := kerr.ErrorForCode(response.ErrorCode); !errors.Is(err, want) {
+			t.Errorf("a token for %s:staff: got %v, want %v", owner, err, want)
 		}
 	}
 }
