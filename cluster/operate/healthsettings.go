@@ -29,11 +29,15 @@ const (
 	TopicsUnreplicated ProblemKind = "topics-unreplicated"
 )
 
+// comparedProperties are those on which all brokers should agree. At a broker without the claim for
+// groups, a DENY for a group does not hold.
+var comparedProperties = append(slices.Clone(config.Protectives), config.Protective{Names: []string{config.GroupsClaim}})
+
 // protectiveSettings returns the protective settings of the brokers that answer, and that let this
 // client read them.
 func (c *Client) protectiveSettings(ctx context.Context, s *Survey) map[int32]map[string]string {
 	names := []string{config.ProtectionLost}
-	for _, p := range config.Protectives {
+	for _, p := range comparedProperties {
 		names = append(names, p.Names...)
 	}
 	var mu sync.Mutex // guards out
@@ -75,7 +79,7 @@ func (h *Health) assessSettings(s *Survey) {
 			Why:  "a config request has removed cluster.acls from the defaults of all brokers, which kraftgo 0.2 allowed",
 			Next: "grant the users their rights, and then restart each of these brokers once with --set cluster.acls=enforced"})
 	}
-	for _, p := range config.Protectives {
+	for _, p := range comparedProperties {
 		byValue := map[string][]int32{}
 		for _, id := range ids {
 			value := p.Value(s.ProtectiveSettings[id])

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -164,6 +165,19 @@ func TestAGroupOwnsNoDelegationToken(t *testing.T) {
 			t.Errorf("a token for %s:staff: got %v, want %v", owner, err, want)
 		}
 	}
+}
+
+func TestHealthNamesANodeWithoutGroups(t *testing.T) {
+	t.Parallel()
+	first := kraftgotest.Start(t, groupSettings(t, "groups"))
+	first.Join(groupSettings(t, ""))
+	operator := operate.NewClient(clientWithToken(t, first, tokenOf(t, "admin")))
+	wait.Until(t, "health warns of the second node", func() bool {
+		h, err := operator.Health(nodetest.Context(t))
+		return err == nil && slices.ContainsFunc(h.Notes, func(p operate.Problem) bool {
+			return p.Kind == operate.ProtectionDiffers && strings.HasSuffix(p.Text, config.GroupsClaim) && strings.Contains(p.Why, "no value on 2")
+		})
+	})
 }
 
 func TestWithoutTheSettingTokensHaveNoGroups(t *testing.T) {
