@@ -132,10 +132,35 @@ func (a *app) send(q *heartbeat) (*Response, *consumer.Refusal) {
 	response, refusal := a.Heartbeat(a.step, &Client{Version: 1, Reserve: a.reserve}, q)
 	if a.store != nil {
 		a.store = a.store.with(a.Group)
+		a.checkHolders()
 	} else {
 		a.TakeRecords()
 	}
 	return response, refusal
+}
+
+// checkHolders checks that the index of the holders has exactly the tasks of the members.
+func (a *app) checkHolders() {
+	type entry struct {
+		task
+		holder
+	}
+	surplus := map[entry]int{}
+	for t, holders := range a.holders {
+		for _, h := range holders {
+			surplus[entry{t, h}]++
+		}
+	}
+	for _, m := range a.members {
+		for _, h := range slices.Concat(m.assigned, m.revoking) {
+			surplus[entry{h.task, holder{m, h.isActive()}}]--
+		}
+	}
+	for e, n := range surplus {
+		if n != 0 {
+			a.t.Fatalf("the index has member %s %+d times too often for task %x", e.id, n, e.task)
+		}
+	}
 }
 
 func (a *app) stop(id string) {

@@ -214,22 +214,34 @@ func (g *Group) add(m *member) {
 
 // hold replaces the tasks of a member.
 func (g *Group) hold(m *member, assigned, revoking holdings) {
-	for _, list := range []holdings{m.assigned, m.revoking} {
-		for _, h := range list {
-			if others := slices.DeleteFunc(g.holders[h.task], func(o holder) bool { return o.member == m }); len(others) > 0 {
-				g.holders[h.task] = others
-			} else {
-				delete(g.holders, h.task)
-			}
-		}
-	}
+	g.updateHolders(m, m.assigned, assigned)
+	g.updateHolders(m, m.revoking, revoking)
 	m.assigned, m.revoking = assigned, revoking
-	for _, list := range []holdings{assigned, revoking} {
-		for _, h := range list {
-			g.holders[h.task] = append(g.holders[h.task], holder{m, h.isActive()})
+	g.updateEndpoint(m)
+}
+
+// updateHolders follows a change of one of a member's lists. It touches only the tasks that differ, since each
+// access to the map of a large group misses the processor's cache.
+func (g *Group) updateHolders(m *member, old, next holdings) {
+	for len(old) > 0 || len(next) > 0 {
+		switch {
+		case len(old) > 0 && len(next) > 0 && old[0].task == next[0].task && old[0].isActive() == next[0].isActive():
+			old, next = old[1:], next[1:]
+		case len(next) == 0 || len(old) > 0 && old[0].task <= next[0].task:
+			t := old[0].task
+			if holders := g.holders[t]; len(holders) == 1 {
+				delete(g.holders, t)
+			} else {
+				i := slices.Index(holders, holder{m, old[0].isActive()})
+				g.holders[t] = slices.Delete(holders, i, i+1)
+			}
+			old = old[1:]
+		default:
+			t := next[0].task
+			g.holders[t] = append(g.holders[t], holder{m, next[0].isActive()})
+			next = next[1:]
 		}
 	}
-	g.updateEndpoint(m)
 }
 
 // remove removes a member. Its tasks are free at once.

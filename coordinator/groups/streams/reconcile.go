@@ -66,6 +66,7 @@ func (g *Group) reconcile(s *Step, m *member, owned holdings, isJoin bool) {
 // has in its target stays assigned throughout, so that the client does not drop its state: an active task
 // becomes a standby at once, and a standby stays one until it can be active.
 func (m *member) split() (kept, leaving holdings) {
+	kept = make(holdings, 0, len(m.assigned))
 	for _, h := range m.assigned {
 		switch wanted, isInTarget := m.target.find(h.task); {
 		case !isInTarget:

@@ -127,7 +127,13 @@ func idsOf[T ~taskIDs](t *topology, list holdings, r role) []T {
 // holdingsOf is the reverse of idsOf, for the lists of all roles in their order. It leaves out tasks of
 // unknown subtopologies. A task that is listed twice has the first of its roles.
 func holdingsOf[T ~taskIDs](t *topology, lists ...[]T) holdings {
-	out := holdings{}
+	count := 0
+	for _, list := range lists {
+		for _, ids := range list {
+			count += len(taskIDs(ids).Partitions)
+		}
+	}
+	out := make(holdings, 0, count)
 	for r, list := range lists {
 		for _, ids := range list {
 			if i, isKnown := t.indexOf[taskIDs(ids).SubtopologyID]; isKnown {
