@@ -60,6 +60,7 @@ func startWorld(t *testing.T, brokers int, isSecure bool, settings map[string]st
 	all := map[string]string{
 		"offsets.topic.replication.factor": "2", "transaction.state.log.replication.factor": "2", "transaction.state.log.num.partitions": "2", "transaction.state.log.min.isr": "1",
 		"min.insync.replicas": "1", "transaction.partition.verification.enable": "false", "connection.failed.authentication.delay.ms": "1",
+		"auto.leader.rebalance.enable": "false", // or the controller may elect the leader that a test wants to elect
 	}
 	worker := startConnectWorker(t)
 	all["console.connect.url"] = worker.url
