@@ -115,8 +115,8 @@ streams SECONDS="600":
     cluster/e2e/clients/install streams44 tools
     TXN_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools go test ./cluster/e2e -count 1 -run 'TestStreamsGroup|TestClientToolsWithStreamsGroups' -v -timeout 180m
 
-# an application in a streams group moves from three brokers of Kafka to kraftgo; brokers are killed and the link is cut for SECONDS (needs Java and Maven)
-streams-mirror SECONDS="60":
+# an application in a streams group moves from three brokers of Kafka to kraftgo; instances, brokers and the link fail for SECONDS (needs Java and Maven)
+streams-mirror SECONDS="600":
     cluster/e2e/clients/install streams44 tools
     STREAMS_MIRROR_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools go test ./cluster/e2e -count 1 -run TestStreamsGroupAcrossCutOver -v -timeout 180m
 

@@ -67,7 +67,7 @@ func TestMirrorFromKafka(t *testing.T) {
 	m.waitUntilUsed(groups)
 
 	m.create()
-	m.disturb(time.Duration(envInt("MIRROR_FAULT_SECONDS", 0)) * time.Second)
+	m.disturb(time.Duration(envInt("MIRROR_FAULT_SECONDS", 0))*time.Second, func(int) {})
 	m.changeSource()
 	m.waitUntilCopied()
 	m.checkOpenTransactions("ledger-lz4", "ledger-zstd")
@@ -135,8 +135,9 @@ func (m *migration) must(err error) {
 	}
 }
 
-// startMigration starts both clusters, with certificates of the same authority.
-func startMigration(t *testing.T) *migration {
+// startMigration starts both clusters, with certificates of the same authority. The brokers of both
+// get the settings, each as KEY=VALUE.
+func startMigration(t *testing.T, settings ...string) *migration {
 	m, dir := &migration{t: t, begin: time.Now()}, t.TempDir()
 	authority, err := tlskeys.NewAuthority(24 * time.Hour)
 	m.must(err)
@@ -145,6 +146,7 @@ func startMigration(t *testing.T) *migration {
 	keys, token := writeFile(t, filepath.Join(dir, "broker.pem"), string(certificate.PEM())), ""
 	for i := range 3 {
 		p := &process{t: t, dir: filepath.Join(t.TempDir(), "n"), args: []string{"--set", "group.initial.rebalance.delay.ms=0", "--set", "ssl.keystore.type=PEM", "--set", "ssl.keystore.location=" + keys}}
+		p.args = append(p.args, setFlags(settings)...)
 		if m.nodes = append(m.nodes, p); i == 0 {
 			p.startNew("init", "--secure")
 			token = writeToken(t, p)
@@ -155,7 +157,7 @@ func startMigration(t *testing.T) *migration {
 	m.admin = adminConfig(t, m.nodes[0], writeFile(t, filepath.Join(dir, nodeAuthorityFile), string(authority.CertificatePEM())))
 	m.admin.address = strings.Join(clientAddrs(m.nodes), ",")
 	m.target = newMirrorClient(t, m.admin)
-	m.source = startKafkaSource(t, string(certificate.PEM()))
+	m.source = startKafkaSource(t, string(certificate.PEM()), settings...)
 	m.after = m.admin
 	m.after.user, m.after.password = "alice", "alice-password"
 	m.before = m.after
@@ -389,8 +391,9 @@ func (m *migration) checkGroup(g *mirrorGroup, before map[string]int) {
 	m.logf("%s (%s) has read %d records from Kafka, and %d from kraftgo", g.name(), g.protocol, len(before), len(got))
 }
 
-// disturb causes random faults for the given time, one or two at once, and undoes them.
-func (m *migration) disturb(duration time.Duration) {
+// disturb causes random faults for the given time, one or two at once, and undoes them. After each
+// such round, it calls afterRound with the round's number.
+func (m *migration) disturb(duration time.Duration, afterRound func(n int)) {
 	if duration == 0 {
 		return
 	}
@@ -422,7 +425,7 @@ func (m *migration) disturb(duration time.Duration) {
 	seed := uint64(envInt("CHAOS_SEED", int(time.Now().UnixNano()%1_000_000)))
 	m.logf("seed %d", seed)
 	random, counts := rand.New(rand.NewPCG(seed, 0)), make([]int, len(sets))
-	for end := time.Now().Add(duration); time.Now().Before(end) || slices.Contains(counts, 0); {
+	for n, end := 0, time.Now().Add(duration); time.Now().Before(end) || slices.Contains(counts, 0); n++ {
 		var undos []func()
 		for _, set := range random.Perm(len(sets))[:1+random.IntN(2)] {
 			names, i := slices.Sorted(maps.Keys(sets[set])), random.IntN(3)
@@ -435,6 +438,7 @@ func (m *migration) disturb(duration time.Duration) {
 		for _, undo := range undos {
 			undo()
 		}
+		afterRound(n)
 		pauseFor(m.t, time.Duration(random.IntN(5000))*time.Millisecond)
 	}
 	m.source.waitUntilInSync()

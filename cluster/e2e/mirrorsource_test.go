@@ -58,11 +58,15 @@ log.cleaner.backoff.ms=1000
 log.cleaner.dedupe.buffer.size=8000000
 `
 
-// startKafkaSource starts the cluster. The parameter keys has the brokers' key and certificate in PEM.
-func startKafkaSource(t *testing.T, keys string) *kafkaSource {
+// startKafkaSource starts the cluster. The parameter keys has the brokers' key and certificate in PEM,
+// and settings has further settings, each as KEY=VALUE.
+func startKafkaSource(t *testing.T, keys string, settings ...string) *kafkaSource {
 	k := &kafkaSource{t: t, isOld: os.Getenv("MIRROR_KAFKA") == "2.8", brokers: make([]*javaProcess, 3)}
 	dir := t.TempDir()
 	common := kafkaSourceSettings + config.FormatProperty("ssl.keystore.key", keys) + config.FormatProperty("ssl.keystore.certificate.chain", keys)
+	for _, s := range settings {
+		common += s + "\n"
+	}
 	controllers := []string{port.Reserve(t), port.Reserve(t), port.Reserve(t)}
 	if k.isOld {
 		k.classPath = filepath.Join(requireClient(t, "kafka28", "java"), "jars", "*")
@@ -158,6 +162,7 @@ type link struct {
 	address, to string
 	isCut       atomic.Bool // connections are closed when they have bytes to pass on
 	isSilent    atomic.Bool // connections stay open, and those that have lost bytes never pass on more
+	isOneWay    atomic.Bool // as isSilent, but requests still arrive
 }
 
 func startLink(t *testing.T, to string) *link {
@@ -192,7 +197,7 @@ func (l *link) serve(client net.Conn) {
 			defer ends[1].Close()
 			for b, isLost := make([]byte, 64<<10), false; ; {
 				n, err := ends[0].Read(b)
-				if isLost = isLost || l.isSilent.Load(); err == nil && !isLost && !l.isCut.Load() {
+				if isLost = isLost || l.isSilent.Load() || l.isOneWay.Load() && ends[0] == server; err == nil && !isLost && !l.isCut.Load() {
 					_, err = ends[1].Write(b[:n])
 				}
 				if err != nil || l.isCut.Load() {

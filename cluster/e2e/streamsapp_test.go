@@ -216,6 +216,9 @@ func (a *streamsApp) awaitExactCounts() {
 			}
 			return nil
 		})
+		if missing := sum(a.written) - sum(counted); before < 0 && missing > 0 {
+			a.t.Logf("the application is behind by %d words", missing)
+		}
 	}
 	if !maps.Equal(counted, a.written) {
 		a.t.Fatalf("the counts are %v, want %v", counted, a.written)

@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"fmt"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -25,17 +27,44 @@ func TestStreamsGroupUnderFaults(t *testing.T) {
 	a := newStreamsApp(t)
 	c := startTxnCluster(t, shortStreamsSessions...)
 	a.connectTo(c)
-	a.countUnderFaults(c)
+	a.countUnderFaults(c, 0)
 }
 
 // The same holds if the instances have a round trip of 250 ms to the brokers.
 func TestStreamsGroupFarAway(t *testing.T) {
 	a, proxy := newStreamsApp(t), &delayProxy{roundTrip: 250 * time.Millisecond}
+	c := a.startClusterBehind(func(address string) string { return proxy.start(t, address) })
+	a.countUnderFaults(c, 10*time.Second) // without pauses, they would count nearly all words after the last fault
+}
+
+// The same holds if a broker gets the requests of the instances, and they get none of its responses.
+// Such a fault outlasts their sessions and their transactions.
+func TestStreamsGroupWithLostResponses(t *testing.T) {
+	a := newStreamsApp(t)
+	var links []*link
+	c := a.startClusterBehind(func(address string) string {
+		links = append(links, startLink(t, address))
+		return links[len(links)-1].address
+	})
+	c.faults = map[string]func(int) func(){"lost responses": func(i int) func() {
+		links[i].isOneWay.Store(true)
+		return func() {
+			pauseFor(t, 10*time.Second)
+			links[i].isOneWay.Store(false)
+		}
+	}}
+	a.countUnderFaults(c, 30*time.Second) // until the instances have given up their requests
+}
+
+// startClusterBehind starts three nodes that the instances reach through proxies. The function proxy
+// starts one for an address, and returns its own.
+func (a *streamsApp) startClusterBehind(proxy func(address string) string) *txnCluster {
+	t := a.t
 	var nodes []*process
 	var proxied []string
 	for i := range 3 {
 		near, far := port.Reserve(t), port.Reserve(t)
-		proxied = append(proxied, proxy.start(t, far))
+		proxied = append(proxied, proxy(far))
 		args := append(setFlags(slices.Concat(txnSettings, shortStreamsSessions)), "--client", "PLAINTEXT://"+near+",FAR://"+far,
 			"--set", "advertised.listeners=PLAINTEXT://"+near+",FAR://"+proxied[i], "--set", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,FAR:PLAINTEXT")
 		if i == 0 {
@@ -50,16 +79,20 @@ func TestStreamsGroupFarAway(t *testing.T) {
 	c.servers = strings.Join(c.addresses, ",")
 	a.connectTo(c)
 	a.connect(a.client, strings.Join(proxied, ","))
-	a.countUnderFaults(c)
+	return c
 }
 
-func (a *streamsApp) countUnderFaults(c *txnCluster) {
+// countUnderFaults lets three instances count, with a pause after each fault of a broker.
+func (a *streamsApp) countUnderFaults(c *txnCluster, pause time.Duration) {
 	a.prepareCounting()
 	setGroupSettings(a.t, a.client, streamsGroup, "streams.num.standby.replicas=1")
 	instances := a.superviseThree()
 	stopInput := a.startInput()
 	a.awaitGroup(threeWithStandbys)
-	c.disturb(func(n int) { disturbProgram(instances, n) })
+	c.disturb(func(n int) {
+		pauseFor(a.t, pause)
+		disturbProgram(instances, n)
+	})
 	stopInput()
 	a.awaitExactCounts()
 	a.awaitGroup(threeWithStandbys)
@@ -72,14 +105,15 @@ func (a *streamsApp) countUnderFaults(c *txnCluster) {
 }
 
 // An application in a streams group moves from Apache Kafka to kraftgo by a mirror, with only a new
-// address, and its counts stay exact. For STREAMS_MIRROR_SECONDS while the mirror copies, brokers of
-// both clusters are killed and the link between them is cut.
+// address, and its counts stay exact. For STREAMS_MIRROR_SECONDS, half before the cut-over and half
+// after it, instances and brokers of both clusters are killed or suspended, and the mirror's link is cut.
 func TestStreamsGroupAcrossCutOver(t *testing.T) {
 	seconds := envInt("STREAMS_MIRROR_SECONDS", -1)
 	if seconds < 0 {
 		t.Skip("needs STREAMS_MIRROR_SECONDS; 'just streams-mirror' runs it")
 	}
-	a, m := newStreamsApp(t), startMigration(t)
+	a, m := newStreamsApp(t), startMigration(t, shortStreamsSessions...)
+	half := time.Duration(seconds) * time.Second / 2
 	m.addRights(m.source.admin)
 	// With this right, the mirror copies the group's number of standbys.
 	readSettings := kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:mirror").Groups(streamsGroup).Operations(kadm.OpDescribeConfigs)
@@ -93,7 +127,7 @@ func TestStreamsGroupAcrossCutOver(t *testing.T) {
 	instances, stopInput := a.superviseThree(), a.startInput()
 	a.awaitGroup(threeWithStandbys)
 	m.create()
-	m.disturb(time.Duration(seconds) * time.Second)
+	m.disturb(half, func(n int) { disturbProgram(instances, n) })
 	m.waitUntilCopied()
 	if s, err := m.cutOver(); err != nil || len(s.Refusals) == 0 {
 		t.Fatalf("cut over while the source is in use: %+v, %v; want refusals", s, err)
@@ -104,7 +138,9 @@ func TestStreamsGroupAcrossCutOver(t *testing.T) {
 		}
 		return nil
 	})
-	terminate(instances)
+	a.awaitGroup(threeWithStandbys)
+	instances[0].stop() // which leaves its member, and mostly an open transaction
+	terminate(instances[1:])
 	stopInput()
 	a.write(500) // that only kraftgo's cluster can deliver
 	eventually(t, "the cut-over succeeds", func() error {
@@ -118,15 +154,64 @@ func TestStreamsGroupAcrossCutOver(t *testing.T) {
 	for _, b := range m.source.brokers {
 		b.end(syscall.SIGKILL)
 	}
-	m.logf("cut over")
+	atSource := 0
+	for _, count := range countedWords(t, m.target) {
+		atSource += count
+	}
+	m.logf("cut over, with %d counted words", atSource)
 
 	a.connect(m.target, m.after.address)
 	instances, stopInput = a.superviseThree(), a.startInput()
 	a.awaitGroup(threeWithStandbys)
+	c := &txnCluster{t: t, login: kgoOptions(t, m.admin), faults: map[string]func(int) func(){}}
+	c.useNodes(m.nodes)
+	c.disturbFor(half, func(n int) { disturbProgram(instances, n) })
 	stopInput()
 	a.awaitExactCounts()
+	a.awaitGroup(threeWithStandbys)
 	terminate(instances)
 	a.awaitExactCounts()
+	c.checkNothingOpen(kadm.NewClient(m.target))
+}
+
+// On a secure cluster, the grants that the manual lists are all that an application needs. It can
+// also trim its repartition topic.
+func TestStreamsGroupWithTheRightsOfTheManual(t *testing.T) {
+	a, dir := newStreamsApp(t), t.TempDir()
+	node := &process{t: t, dir: filepath.Join(dir, "n"), args: setFlags([]string{"group.streams.initial.rebalance.delay.ms=0"})}
+	node.startNew("init", "--secure")
+	login := adminConfig(t, node, filepath.Join(dir, nodeAuthorityFile))
+	a.connect(newMirrorClient(t, login), node.clientAddr)
+	a.prepareCounting()
+	admin := kadm.NewClient(a.client)
+	login.user, login.password = "app", "app-password"
+	setPassword(t, admin, login.user, login.password, kadm.ScramSha512)
+	grants := regexp.MustCompile(`(?m)^kraftgo (acl grant .*)$`).FindAllStringSubmatch(readText(t, "../../cmd/kraftgo/manual/streams.md"), -1)
+	for _, source := range []string{"lines", "labels"} {
+		names := strings.NewReplacer("'", "", "wordcount", streamsGroup, "words", source)
+		for _, grant := range grants {
+			args := append(strings.Fields(names.Replace(grant[1])), "--command-config", filepath.Join(node.dir, "admin.properties"))
+			if _, stderr, err := runCommand(t, time.Minute, "", binary(t), args...); err != nil {
+				t.Fatalf("kraftgo %v: %v: %s", args, err, stderr)
+			}
+		}
+	}
+
+	a.properties += javaOptions(t, login) + "repartition.purge.interval.ms=500\n"
+	a.write(200)
+	instance := a.start("the instance", "count")
+	a.awaitExactCounts()
+	eventually(t, "the repartition topic is trimmed", func() error {
+		a.write(5) // the application trims only after a commit
+		pauseFor(t, 500*time.Millisecond)
+		const topic = streamsGroup + "-by-word-repartition"
+		starts, err := admin.ListStartOffsets(t.Context(), topic)
+		if err == nil && starts[topic][0].Offset <= 0 {
+			err = fmt.Errorf("it starts at %+v", starts[topic][0])
+		}
+		return err
+	})
+	instance.check()
 }
 
 // A stopped application changes from the classic protocol to a streams group and back. It keeps

@@ -23,8 +23,9 @@ import (
 // mistake is in the test.
 type txnCluster struct {
 	t         *testing.T
-	addresses []string // of the brokers, for clients
-	servers   string   // the addresses, separated by commas
+	addresses []string  // of the brokers, for clients
+	servers   string    // the addresses, separated by commas
+	login     []kgo.Opt // for the test's clients, if the cluster is secure
 	// faults has the faults that the cluster can have. Each function causes its fault on broker i,
 	// from 0, and returns the function that undoes it.
 	faults map[string]func(i int) (undo func())
@@ -183,7 +184,7 @@ log.dirs=%s/data%d
 // client returns a client that the caller closes.
 func (c *txnCluster) client(options ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.addresses...), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(250 * time.Millisecond)}, options...)...)
+	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(c.addresses...), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(250 * time.Millisecond)}, c.login, options)...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -196,9 +197,15 @@ func (c *txnCluster) client(options ...kgo.Opt) *kgo.Client {
 // one is next, and from then on each kind affects another broker than the time before.
 func (c *txnCluster) disturb(afterFault func(n int)) {
 	c.t.Helper()
+	c.disturbFor(txnTestDuration(), afterFault)
+}
+
+// disturbFor is disturb with another duration.
+func (c *txnCluster) disturbFor(total time.Duration, afterFault func(n int)) {
+	c.t.Helper()
 	names := slices.Sorted(maps.Keys(c.faults))
 	start, n := time.Now(), 0
-	for ; n < len(names) || time.Since(start) < txnTestDuration(); n++ {
+	for ; n < len(names) || time.Since(start) < total; n++ {
 		name, i := names[n%len(names)], (n+n/len(names))%len(c.addresses)
 		duration := time.Duration(1+n%5) * time.Second
 		c.t.Logf("%6.1f s: %s, broker %d, for %s", time.Since(start).Seconds(), name, i+1, duration)
