@@ -19,6 +19,7 @@ const (
 	releaseOfLevel1 = "c8718d7"
 	releaseOfLevel2 = "8dde799b"
 	releaseOfLevel3 = "e38bbaaf"
+	releaseOfLevel4 = "7bf3ce27"
 )
 
 // releasedBinary returns the path of a released kraftgo command. The first call on a machine

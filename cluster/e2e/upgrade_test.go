@@ -33,7 +33,7 @@ type upgradeRun struct {
 func TestUpgradeUnderLoad(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
-	for _, release := range []string{releaseOfLevel2, releaseOfLevel3} {
+	for _, release := range []string{releaseOfLevel2, releaseOfLevel3, releaseOfLevel4} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			testUpgradeUnderLoad(t, release)

@@ -252,7 +252,7 @@ func startMixedCluster(t *testing.T, older string, args ...string) *mixedCluster
 func TestMixedVersions(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
-	for _, release := range []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3} {
+	for _, release := range []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3, releaseOfLevel4} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			testMixedVersions(t, release)
@@ -263,7 +263,8 @@ func TestMixedVersions(t *testing.T) {
 func testMixedVersions(t *testing.T, release string) {
 	older, newer := releasedBinary(t, release), binary(t)
 	m := startMixedCluster(t, older)
-	m.isOfLevel1, m.isOfLevel3 = release == releaseOfLevel1, release == releaseOfLevel3
+	m.isOfLevel1 = release == releaseOfLevel1
+	m.isOfLevel3 = release != releaseOfLevel1 && release != releaseOfLevel2
 	start := time.Now()
 	// Each step gives one node another version. Afterwards, the nodes run these versions (old is
 	// the released version, new is the current one):

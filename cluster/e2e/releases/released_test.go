@@ -85,8 +85,11 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 					t.Fatal(err)
 				}
 				checkReleased(t, n)
-				checkStreamsGroups(t, n, false)
-				if checkLevel(t, n, levelOfRelease[filepath.Base(filepath.Dir(archive))]) < 3 {
+				level := checkLevel(t, n, levelOfRelease[filepath.Base(filepath.Dir(archive))])
+				if level < 4 {
+					checkStreamsGroups(t, n, false)
+				}
+				if level < 3 {
 					checkNoConsoleYet(t, n)
 					checkNoMirrorsYet(t, n)
 					checkNoShareGroupsYet(t, n)
@@ -98,7 +101,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 	}
 }
 
-var levelOfRelease = map[string]int16{"c8718d7": 1, "8dde799b": 2, "e38bbaaf": 3}
+var levelOfRelease = map[string]int16{"c8718d7": 1, "8dde799b": 2, "e38bbaaf": 3, "7bf3ce27": 4}
 
 // checkLevel checks that a start has not changed the finalized level, and returns that.
 func checkLevel(t *testing.T, n *cluster.Node, want int16) int16 {
@@ -144,7 +147,7 @@ func checkNoShareGroupsYet(t *testing.T, n *cluster.Node) {
 	}
 }
 
-// Streams groups and their settings begin at level 4, since no release would load their records.
+// Streams groups and their settings begin at level 4, since no earlier release would load their records.
 func checkStreamsGroups(t *testing.T, n *cluster.Node, isFinalized bool) {
 	t.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
