@@ -12,8 +12,8 @@ func TestReleasedMessagesKeepTheirFields(t *testing.T) {
 	golden.CheckJSON(t,
 		golden.Message{Name: "call", Value: &call{}}, golden.Message{Name: "reply", Value: &reply{}}, golden.Message{Name: "definition", Value: &definition{}},
 		golden.Message{Name: "client request", Value: &operate.MirrorRequest{}}, golden.Message{Name: "client response", Value: &operate.MirrorResponse{}})
-	const want = "[status audits confirm settle compare offsets groups]"
-	if got := fmt.Sprint([]callKind{callStatus, callAudits, callConfirm, callSettle, callCompare, callOffsets, callGroups}); got != want {
+	const want = "[status audits confirm settle compare offsets groups trim]"
+	if got := fmt.Sprint([]callKind{callStatus, callAudits, callConfirm, callSettle, callCompare, callOffsets, callGroups, callTrim}); got != want {
 		t.Errorf("the kinds of calls are %s, want %s", got, want)
 	}
 }

@@ -11,8 +11,10 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 var newRelease = flag.String("write-release", "", "write the JSON messages into testdata/`COMMIT`; run it in a checkout of that commit")
@@ -121,19 +123,23 @@ type Filler struct {
 	// sent before that level.
 	WithOptional bool
 	last         int64
+	enclosing    []reflect.Type // the structs that are being filled
 }
 
 // Fill fills v, which must be addressable.
 func (f *Filler) Fill(t *testing.T, v reflect.Value) {
 	f.last++
-	if hash, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok && v.Kind() == reflect.Struct {
-		if err := hash.UnmarshalText(fmt.Appendf(nil, "%032x", f.last)); err != nil {
-			t.Fatal(err)
-		}
+	if f.fillOpaque(t, v) {
 		return
 	}
 	switch v.Kind() {
 	case reflect.Struct:
+		// A type that contains itself, such as a schema with its references, would never end.
+		if slices.Contains(f.enclosing, v.Type()) {
+			return
+		}
+		f.enclosing = append(f.enclosing, v.Type())
+		defer func() { f.enclosing = f.enclosing[:len(f.enclosing)-1] }()
 		for i := range v.NumField() {
 			field := v.Type().Field(i)
 			if (field.IsExported() || field.Anonymous) && (f.WithOptional || !strings.Contains(field.Tag.Get("json"), "omitempty")) {
@@ -169,9 +175,32 @@ func (f *Filler) Fill(t *testing.T, v reflect.Value) {
 		v.SetUint(uint64(f.last))
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
 		v.SetInt(f.last)
+	case reflect.Interface: // JSON cannot restore its type, so no message sends one
 	default:
 		t.Fatalf("a message has a field of type %s, which Fill does not know: add the type to Fill", v.Type())
 	}
+}
+
+// fillOpaque fills v if its type has an encoding of its own, and reports whether it has one.
+func (f *Filler) fillOpaque(t *testing.T, v reflect.Value) bool {
+	var err error
+	switch value := v.Addr().Interface().(type) {
+	case *time.Time:
+		*value = time.Unix(f.last, 0).UTC()
+	case json.Unmarshaler: // raw JSON, or the groups of a user
+		err = value.UnmarshalJSON(fmt.Appendf(nil, `["text %d"]`, f.last))
+	case encoding.TextUnmarshaler:
+		if v.Kind() != reflect.Struct {
+			return false
+		}
+		err = value.UnmarshalText(fmt.Appendf(nil, "%032x", f.last)) // a hash
+	default:
+		return false
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return true
 }
 
 // fillField also fills an embedded struct of an unexported type, of which only the fields can be set.

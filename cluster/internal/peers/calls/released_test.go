@@ -38,6 +38,8 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 		id: wire.UUID{7}, clientAddress: "127.0.0.1:8", frame: []byte("frame"),
 		caller: auth.Caller{Listener: "CLIENT", Principal: auth.Principal{Type: "User", Name: "alice"}, Mechanism: "SCRAM-SHA-512", UsesDelegationToken: true},
 	}
+	withGroups := relayed
+	withGroups.caller.Groups = auth.NewGroups("billing", "staff")
 	offsets := []replica.PartitionOffset{{Partition: partition, Offset: 9}}
 	unread := []replica.Unread{{Records: 10, Since: 11}}
 	var commands feed.FetchResponse
@@ -49,6 +51,7 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 	fetch := message.FetchRequest{DescribeLogs: true, Topics: []message.FetchRequestTopic{{Partitions: []message.FetchRequestPartition{{CleanedTo: 12, RemovedBelow: 11}}}}}
 	released := golden.Read(t, "testdata/8dde799b/binary.golden")
 	maps.Copy(released, golden.Read(t, "testdata/e38bbaaf/binary.golden")) // those that level 3 has added
+	maps.Copy(released, golden.Read(t, "testdata/7bf3ce27/binary.golden")) // and level 4
 	for _, m := range []struct {
 		name    string
 		written []byte
@@ -60,6 +63,7 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 		{"described copy response", described.encode(), described, func(b []byte) (any, error) { return decodeCopyResponse(b, true) }},
 		{"fetch of a follower", fetch.AppendTo(nil, 18), nil, nil},
 		{"relay request", relayed.encode(), relayed, func(b []byte) (any, error) { return decodeRelay(b) }},
+		{"relay request with groups", withGroups.encode(), withGroups, func(b []byte) (any, error) { return decodeRelay(b) }},
 		{"unread request", encodeOffsets(offsets), offsets, func(b []byte) (any, error) { return decodeOffsets(b) }},
 		{"unread response", encodeUnread(unread), unread, func(b []byte) (any, error) { return appendUnread(nil, b, 1) }},
 		{"fetch metadata response", commands.AppendTo(nil), commands, func(b []byte) (any, error) { return feed.DecodeFetchResponse(b) }},
@@ -80,7 +84,7 @@ func TestReleasedMethodsKeepTheirNumbers(t *testing.T) {
 	for i, m := range []rpc.Method{
 		callRegister, callHeartbeat, callFetchMetadata, callFetchSnapshot, callRelay, callCreateTopics, callProducerIDs, callAlterPartition, callReplicas, callAwaitMetadata,
 		notifySynced, callNudge, callQuorum, callSecrets, callCopyRecords, callCheckRecords, callTakeOffline, callSend, callMeasure, callUnread,
-		callLoad, callMirror, callShares,
+		callLoad, callMirror, callShares, callReach, callBackup, callRegistry, callSchemaIDs,
 	} {
 		if int(m) != i+1 {
 			t.Errorf("released method %d has the number %d now", i+1, m)
