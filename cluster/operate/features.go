@@ -167,6 +167,9 @@ var beginsAtLevel = map[int16][]string{
 		"for mirrors: stored stops, the settings of groups, the trimming of repartition topics, and offsets for groups that have none",
 		"a balancer that leaves an emptied broker empty, and cancelled reassignments that end with their first number of replicas",
 	},
+	5: {
+		"records and messages that release 0.4 does not know",
+	},
 }
 
 // TurnsOn returns what begins with the finalize, in phrases for an operator.

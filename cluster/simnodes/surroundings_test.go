@@ -110,7 +110,7 @@ func (d *dataSimulation) lowerLevel() {
 				records = append(records, &metadata.ConfigRecord{Resource: c.Resource, Name: c.Name})
 			}
 		}
-		return append(records, &metadata.Feature{Name: control.StreamsVersion}, &metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)})
+		return append(records, &metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)})
 	})
 	if err != nil {
 		d.addFailure("lower the level: %v", err)
