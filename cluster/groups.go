@@ -48,7 +48,7 @@ func (n *Node) openCoordinators() (err error) {
 	n.coordinators.journal = journal.New(n.partitions.manager, n.partitions.directories.CoordinatorRepairs())
 	n.coordinators.confirmer = newConfirmer(n)
 	n.coordinators.groups = groups.New(groups.Options{
-		Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log,
+		Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log, AgreedTime: n.clock.Now,
 		Partitions: func() int {
 			if t := n.metadata.Image().Topic(control.OffsetsTopic); t != nil {
 				return len(t.Partitions)

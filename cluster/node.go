@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
+	"github.com/kraftgo/kraftgo/cluster/internal/clock"
 	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/internal/laststart"
@@ -38,6 +39,7 @@ type Node struct {
 	settings  brokerSettings
 	live      liveSettings
 	run       *runState
+	clock     *clock.Clock
 
 	seeds    seeds.Seeds
 	dir      *datadir.Dir
@@ -111,7 +113,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 
 // newNode returns a node that has opened nothing yet.
 func newNode(c Config, testHooks hooks.Hooks) *Node {
-	n := &Node{config: c, log: c.Log, testHooks: testHooks, run: newRunState(c.Log)}
+	n := &Node{config: c, log: c.Log, testHooks: testHooks, run: newRunState(c.Log), clock: clock.New(testHooks.ClockError)}
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
 	n.clients.limits = listen.NewLimiter(listen.Limits{})

@@ -73,6 +73,7 @@ func (n *Node) openStorage() error {
 			return n.partitions.beforeClean(id, &n.coordinators, topic)
 		},
 		OnSync: n.metrics.ObserveSync, Fail: n.run.fail, FailStart: n.run.failStart, OnHang: n.onDiskHang, OnFull: n.onDiskFull, Tune: n.testHooks.TuneDisk,
+		AgreedTime: n.clock.Now,
 	})
 	s, report, err := n.partitions.directories.Open(dir)
 	if errors.Is(err, storage.ErrCorrupt) {
@@ -195,6 +196,7 @@ func (n *Node) watchPartitions(p *placement.Placement) {
 		return err == nil && status.SelfLeads
 	})
 	n.metrics.AddElectionMetrics(p.Elections)
+	n.metrics.AddClockMetrics(timekeeper{n}.status)
 	n.admin.HandleDebug("/debug/replicas", func(*http.Request) (any, error) { return n.partitions.manager.Describe(), nil })
 }
 

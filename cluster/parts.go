@@ -61,6 +61,8 @@ func (p parts) HasMetadata() bool {
 	}
 }
 
+func (p parts) HasAgreedOnTime() bool { return p.n.clock.Read().WasAgreed }
+
 func (p parts) CatchUpMetadata(ctx context.Context) error { return p.n.catchUpMetadata(ctx) }
 
 func (p parts) WaitsForCoordinator(id wire.BrokerID) bool {

@@ -35,7 +35,7 @@ func (n *Node) register() error {
 	}
 	client := n.connections.client
 	agent := lifecycle.StartAgent(lifecycle.AgentOptions{
-		Cluster: n.dir.ClusterID(), Registration: r, Readmit: n.config.Readmit, Replace: n.config.Replace, ReplicaDamage: n.partitions.damage, Register: client.Register, Heartbeat: client.Heartbeat,
+		Cluster: n.dir.ClusterID(), Registration: r, Readmit: n.config.Readmit, Replace: n.config.Replace, ReplicaDamage: n.partitions.damage, Register: client.Register, Heartbeat: timekeeper{n}.heartbeat,
 		Applied: n.metadata.Published, State: n.stateHash, LogEnd: n.quorum.LastIndex, Log: n.log, OnGiveUp: n.onRefused, ReplaceIfCopied: n.config.ReplaceIfCopied,
 		HeartbeatInterval: n.settings.atStart.Membership.HeartbeatInterval, SessionTimeout: n.settings.atStart.Membership.SessionTimeout, UsesLeases: n.settings.atStart.Membership.UsesLeases,
 		Rejoin: n.config.Rejoin, PreferredID: preferred,

@@ -100,6 +100,10 @@ const LevelOfMirrorNotes int16 = 4
 // and which are the successors of others. Every broker then calls another one at the controller's request.
 const LevelOfBrokerNotes int16 = 4
 
+// LevelOfAgreedTime is the lowest level at which every broker reports its clock with its heartbeats, and
+// at which the controller sets brokers aside.
+const LevelOfAgreedTime int16 = 5
+
 // LevelOfAbandonedReplicas is the lowest level at which a replica can be both in Adding and in Removing. An
 // earlier controller would wait until such a replica is in sync.
 const LevelOfAbandonedReplicas int16 = 4

@@ -252,7 +252,8 @@ func (l *Log) writeLocked(batches []byte, end wire.Offset, held bool, epochs []w
 		l.epochs.assignBatch(h.LeaderEpoch(), next, h.BaseOffset(), epochs)
 		next = h.NextOffset()
 	}
-	l.mu.producers.applyStaged(&l.mu.staging, l.config.Now().UnixMilli())
+	s.appendedAtMs = l.config.stampMs()
+	l.mu.producers.applyStaged(&l.mu.staging, s.appendedAtMs)
 	for _, b := range l.mu.staging.begun {
 		l.transactions.begin(b)
 	}

@@ -166,8 +166,9 @@ func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 	if err != nil {
 		return err
 	}
+	now, isAgreed := l.config.agreedTime()
 	filter := clean.NewFilter(keys, clean.Options{
-		End: scanner.End(), Now: wire.Timestamp(l.config.Now().UnixMilli()), DeleteRetentionMs: p.settings.DeleteRetention.Milliseconds(),
+		End: scanner.End(), Now: wire.Timestamp(now.UnixMilli()), IsTimeInDoubt: !isAgreed, DeleteRetentionMs: p.settings.DeleteRetention.Milliseconds(),
 		KeepExpired: true, RemoveBelow: removeBelow, HighWatermark: noOffset, MaxPlainBytes: maxPlainBatchBytes,
 		LastBatch: func(id wire.ProducerID) (clean.ProducerBatch, bool) {
 			b, isActive := lastBatches[id]

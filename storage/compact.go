@@ -95,7 +95,7 @@ func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, e
 		limit = min(limit, l.syncer.unsynced[0].Base)
 	}
 	l.mu.Unlock()
-	now := l.config.Now()
+	now, isAgreed := l.config.agreedTime()
 	for _, s := range segments {
 		if s.End() > limit {
 			break
@@ -105,7 +105,7 @@ func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, e
 			if err != nil {
 				return cleaningPlan{}, c.reportedError(segments, p.truncations, err)
 			}
-			if p.settings.MinLag > 0 && now.Sub(time.UnixMilli(int64(newest))) < p.settings.MinLag {
+			if p.settings.MinLag > 0 && (!isAgreed || now.Sub(time.UnixMilli(int64(newest))) < p.settings.MinLag) {
 				break
 			}
 			if p.dirt.DirtyBytes == 0 {

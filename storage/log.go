@@ -288,7 +288,7 @@ func (l *Log) HasLateTransaction(after time.Duration) bool {
 	if l.transactions.unstableCount.Load() == 0 {
 		return false
 	}
-	now := l.config.Now()
+	now, _ := l.config.agreedTime()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range l.mu.producers.states {
@@ -309,7 +309,7 @@ type VerificationGuard uint64
 // in this partition: the append then needs no guard. The parameter supportsEpochBump means that the
 // client uses a new producer epoch for each transaction.
 func (l *Log) StartVerification(id wire.ProducerID, epoch wire.ProducerEpoch, sequence wire.Sequence, supportsEpochBump bool) (guard VerificationGuard, needed bool) {
-	now := l.config.Now().UnixMilli()
+	now := l.config.stampMs()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p := l.mu.producers.states[id]; p != nil && p.transactionStart != noOffset && p.epoch == epoch {

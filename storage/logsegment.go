@@ -28,6 +28,7 @@ type logSegment struct {
 	// begunAt is when the segment got its first batch. If the segment existed at Open, begunAt is
 	// the time of the first append since Open. Zero: there was no such append.
 	begunAt        time.Time
+	appendedAtMs   int64         // the agreed time of the last append since Open; 0: there was none
 	jitter         time.Duration // see Options.SegmentJitter; 0 for a segment that existed at Open
 	damageReported bool          // OnDamage was called
 }

@@ -163,6 +163,9 @@ type Config struct {
 	OnDamage func(error)
 	// Now returns the time of the wall clock. nil: time.Now.
 	Now func() time.Time
+	// AgreedTime returns the time by which records, tombstones and producers age. While isAgreed is
+	// false, nothing is deleted because of its age. Delays and schedules use Now. nil: Now, always agreed.
+	AgreedTime func() (now time.Time, isAgreed bool)
 }
 
 // Kept is what the log directory remembers of a log. It is stored outside the log's own files.

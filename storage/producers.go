@@ -168,6 +168,7 @@ type producerTable struct {
 	states    map[wire.ProducerID]*producerState
 	verifying map[wire.ProducerID]*verification
 	lastGuard VerificationGuard
+	guessed   *guessedStamp                       // nil: no stamp awaits a check
 	refused   map[wire.ProducerID][]wire.Sequence // see [Append.AwaitsEarlierBatches]
 	// cleanedTo is that of the log, while batches are copied or read again. A batch below it opens
 	// no transaction: it is committed or empty, and compaction may have removed its marker.

@@ -132,8 +132,10 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 	if err := l.checkOpenLocked(); err != nil {
 		return 0, err
 	}
-	now := l.config.Now()
-	l.mu.producers.expire(now.UnixMilli(), l.mu.options.ProducerIDExpiration.Milliseconds())
+	if now, isAgreed := l.config.agreedTime(); isAgreed {
+		l.mu.producers.correctGuess(now, l.config.Now())
+		l.mu.producers.expire(now.UnixMilli(), l.mu.options.ProducerIDExpiration.Milliseconds())
+	}
 	// A damaged log refuses appends, so it does not grow. Its records are kept, so that the offset
 	// of the damage stays valid for Accept.
 	if l.mu.options.KeepOld || l.tier.Load() != nil || l.suspect.damagedAt != noOffset {
@@ -142,7 +144,7 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 	segments := l.currentSegments()
 	size, n := l.Size(), 0
 	for ; n < len(segments) && segments[n].End() <= highWatermark; n++ {
-		due, err := l.mustDeleteLocked(&l.mu.options, segments[n], now, size)
+		due, err := l.mustDeleteLocked(&l.mu.options, segments[n], size)
 		if err != nil {
 			return 0, err
 		}
@@ -178,14 +180,15 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 
 // mustDeleteLocked reports whether s, the oldest segment, must be deleted because of its age or of
 // the log's size. The parameter size is the size of the log, including s.
-func (l *Log) mustDeleteLocked(o *Options, s *logSegment, now time.Time, size int64) (bool, error) {
+func (l *Log) mustDeleteLocked(o *Options, s *logSegment, size int64) (bool, error) {
 	if s.Size() == 0 {
 		return false, nil
 	}
 	if o.tooLarge(size - s.Size()) {
 		return true, nil
 	}
-	if o.RetentionAge < 0 {
+	now, isAgreed := l.config.agreedTime()
+	if o.RetentionAge < 0 || !isAgreed {
 		return false, nil
 	}
 	at, err := l.newestTime(s)
@@ -210,8 +213,12 @@ func (l *Log) newestTime(s *logSegment) (time.Time, error) {
 	if err != nil || newest >= 0 {
 		return time.UnixMilli(int64(newest)), err
 	}
+	// The time of a file is from this machine's clock, which may be wrong.
+	if l.config.AgreedTime != nil && s.appendedAtMs != 0 {
+		return time.UnixMilli(s.appendedAtMs), nil
+	}
 	info, err := l.config.FS.Stat(s.Path + segment.LogSuffix)
-	return info.Modified, err
+	return info.Modified.Add(l.config.clockLag()), err
 }
 
 // reportDamage calls Config.OnDamage for a damaged segment, once for each segment.
@@ -257,7 +264,7 @@ func (l *Log) ProducersDue() (at time.Time, ok bool) {
 	if !ok {
 		return at, false
 	}
-	return time.UnixMilli(oldest).Add(l.mu.options.ProducerIDExpiration), true
+	return l.config.dueAt(time.UnixMilli(oldest).Add(l.mu.options.ProducerIDExpiration)), true
 }
 
 // oldestDueLocked returns when the oldest segment may have to be deleted. ok is false if retention
@@ -280,7 +287,7 @@ func (l *Log) oldestDueLocked() (at time.Time, ok bool) {
 	if err != nil {
 		return l.config.Now(), true
 	}
-	return written.Add(o.RetentionAge + time.Millisecond), true
+	return l.config.dueAt(written.Add(o.RetentionAge + time.Millisecond)), true
 }
 
 // EmptyTrash removes the files of deleted segments whose delay has passed. next is when EmptyTrash

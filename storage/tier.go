@@ -203,9 +203,9 @@ func (v Tiers) Surplus(r LocalRetention, atLeastOne bool) (ends []wire.Offset, _
 	if err := l.checkOpenLocked(); err != nil {
 		return nil, err
 	}
-	segments, size, now := l.currentSegments(), l.Size(), l.config.Now()
+	segments, size := l.currentSegments(), l.Size()
 	for i, s := range segments {
-		isDue, err := l.mustDeleteLocked(&Options{RetentionAge: r.Age, RetentionBytes: r.Bytes}, s, now, size)
+		isDue, err := l.mustDeleteLocked(&Options{RetentionAge: r.Age, RetentionBytes: r.Bytes}, s, size)
 		if err != nil || !isDue && (!atLeastOne || i > 0 || len(segments) == 1) {
 			return ends, err
 		}

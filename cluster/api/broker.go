@@ -64,6 +64,9 @@ type Broker struct {
 	Now                func() time.Time
 	LogLevel           *slog.LevelVar // of this process; nil: it cannot be changed
 	Authorizer         *Authorizer    // decides what clients may do; nil: they may do everything
+	// AgreedTime returns the time by which records are stamped and checked; nil: Now.
+	AgreedTime  func() (now time.Time, isAgreed bool)
+	ClockStatus func() measure.ClockStatus // nil: it is not reported
 	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
 	HasLostProtection func() bool
 	Backup            Backup            // nil: requests about the backup are ignored, as Kafka does

@@ -180,6 +180,9 @@ func (b *Broker) describeSelf(names []string) (out []message.DescribeConfigsResp
 	if slices.Contains(names, measure.CertificatesSetting) {
 		add(measure.CertificatesSetting, b.describeCertificates())
 	}
+	if slices.Contains(names, measure.ClockStatusSetting) && b.ClockStatus != nil {
+		add(measure.ClockStatusSetting, b.describeClock())
+	}
 	if slices.Contains(names, measure.ClockSetting) { // last, so that the time is read just before the response is sent
 		add(measure.ClockSetting, strconv.FormatInt(b.Now().UnixMicro(), 10))
 	}

@@ -134,7 +134,7 @@ func (b *Broker) writeMarker(wait *replica.ProduceWait, i int, p wire.TopicParti
 		return
 	}
 	var builder batch.Builder
-	raw, err := batch.BuildMarker(&builder, m, wire.Timestamp(b.Now().UnixMilli()), wire.NoLeaderEpoch)
+	raw, err := batch.BuildMarker(&builder, m, b.stamp().at, wire.NoLeaderEpoch)
 	if err != nil {
 		wait.Refuse(i, wire.ErrUnknownServerError)
 		return

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -46,7 +47,7 @@ var produceHandler = handleAsync(message.KeyProduce, func(b *Broker, r *listen.R
 		r.BeginLongWork()
 	}
 	wait := replica.NewProduceWait(n, p.respond)
-	now := b.Now().UnixMilli()
+	now := b.stamp()
 	// A leader that may have been fenced must not acknowledge records that only it has. With
 	// acks=all no check is needed, because records are acknowledged only when all in-sync replicas
 	// have them.
@@ -149,7 +150,7 @@ const magicOffset = 16
 
 // append validates and appends the records of one partition. If it refuses them, it sets outcome i
 // of wait.
-func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, now int64, topic *message.ProduceRequestTopic, q *message.ProduceRequestPartition) {
+func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, now stamp, topic *message.ProduceRequestTopic, q *message.ProduceRequestPartition) {
 	if acks < replica.AcksAll || acks > replica.AcksLeader {
 		wait.Refuse(i, wire.ErrInvalidRequiredAcks)
 		return
@@ -205,12 +206,15 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 }
 
 // validationOptions returns how a partition with some settings checks a batch.
-func validationOptions(p *replica.Partition, s *replica.Settings, version int16, now int64, errorsLeft *int) batch.Options {
+func validationOptions(p *replica.Partition, s *replica.Settings, version int16, now stamp, errorsLeft *int) batch.Options {
 	o := batch.Options{
-		TopicPartition: p.Name, ProduceVersion: version, Now: wire.Timestamp(now),
+		TopicPartition: p.Name, ProduceVersion: version, Now: now.at,
 		TimestampBeforeMax: s.TimestampBeforeMs, TimestampAfterMax: s.TimestampAfterMs,
 		Compacted: s.Compact, MaxMessageBytes: s.MaxMessageBytes, MaxPlainBytes: maxPlainBytes(s.MaxMessageBytes),
 		ErrorsLeft: errorsLeft,
+	}
+	if !now.isAgreed { // the producer's clock may be the right one
+		o.TimestampBeforeMax, o.TimestampAfterMax = math.MaxInt64, math.MaxInt64
 	}
 	if s.LogAppendTime {
 		o.TimestampType = batch.LogAppendTime

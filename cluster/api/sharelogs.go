@@ -49,7 +49,7 @@ func (l ShareLogs) AppendBatch(ctx context.Context, p *replica.Partition, record
 		return share.Refusal{Code: wire.ErrInvalidRecord, Message: control.RefuseMirrored(s.Mirror).Message}
 	}
 	errorsLeft := 1
-	o := validationOptions(p, s, shareProduceVersion, l.Broker.Now().UnixMilli(), &errorsLeft)
+	o := validationOptions(p, s, shareProduceVersion, l.Broker.stamp(), &errorsLeft)
 	o.MaxMessageBytes += extraBytes
 	result, refusal := batch.Validate(records, &o)
 	if refusal != nil {

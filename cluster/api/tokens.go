@@ -55,7 +55,7 @@ var createDelegationTokenHandler = handle(message.KeyCreateDelegationToken, func
 	for _, p := range m.Renewers {
 		token.Renewers = append(token.Renewers, metadata.Principal{Type: p.PrincipalType, Name: p.PrincipalName})
 	}
-	created, refusal := control.CreateToken(token, b.Now().UnixMilli(), m.MaxLifetimeMs, b.tokenLifetimes())
+	created, refusal := control.CreateToken(token, b.tokenTime(), m.MaxLifetimeMs, b.tokenLifetimes())
 	switch {
 	case !mayManageTokens(caller):
 		return refusedToken(wire.ErrDelegationTokenRequestNotAllowed, owner, caller.Principal)
@@ -138,7 +138,7 @@ func (b *Broker) changeToken(r *listen.Request, hmac []byte, plan planTokenChang
 	var expiresAt int64
 	var refusal *control.Refusal
 	return b.changeMetadata(r, adminTimeoutMs, func(image *metadata.Image) (records []metadata.Record) {
-		records, expiresAt, refusal = plan(image, id, metadata.Principal(caller.Principal), b.Now().UnixMilli())
+		records, expiresAt, refusal = plan(image, id, metadata.Principal(caller.Principal), b.tokenTime())
 		return records
 	}, func(failure *control.Refusal) message.Response {
 		if failure == nil {

@@ -136,7 +136,7 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 	defer cancel()
 	before.IsOfCompacted = before.IsOfCompacted || s.log.Options().Compaction != nil
 	chain, err := b.Extend(bounded, before, number, bucket.Extension{
-		Fill: s.fill(&before, storage.Source{Log: s.log}), Transactions: s.transactions, Now: wire.Timestamp(time.Now().UnixMilli()),
+		Fill: s.fill(&before, storage.Source{Log: s.log}), Transactions: s.transactions, Now: s.stamp(),
 		ReadsBack: isTiered, OutlivesHead: s.log.Tiers().Remote() != nil && before.End.Offset <= s.log.LocalStart(),
 	})
 	if err == nil && isTiered {
@@ -163,4 +163,10 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 	log.steps = append(log.steps, extension{before.Head, chain, isFirst})
 	l.limitRemovalLocked(p)
 	return true
+}
+
+// stamp returns the cluster's time, from which a piece without timestamps ages.
+func (s source) stamp() wire.Timestamp {
+	now, _ := storage.AgreedTime(s.log)
+	return wire.Timestamp(now.UnixMilli())
 }

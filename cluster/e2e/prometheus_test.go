@@ -190,6 +190,8 @@ var alertFaults = map[string]alertFault{
 	"KraftgoCompactionFails":           {`(uncleanable_partitions_count) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoCertificateExpires":        {`$`, `kraftgo_certificate_expiry_timestamp_seconds{listener="SSL"} 864000` + "\n", "listener SSL", nil},
 	"KraftgoCertificateRefused":        {`$`, `kraftgo_certificate_replacement_refused{listener="SSL"} 1` + "\n", "listener SSL", nil},
+	"KraftgoClockFarOff":               {`(?m)^(kraftgo_clock_far_off) 0`, "$1 1", "127.0.0.1:", nil},
+	"KraftgoTimeNotAgreed":             {`(?m)^(kraftgo_clock_agreement_missing) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoMirrorStopped":             {`$`, `kraftgo_mirror_stopped_partitions{mirror="old"} 2` + "\n", "2 partitions of mirror old", nil},
 	"KraftgoBackupFailing":             {`(?m)^(kraftgo_backup_failing) 0`, "$1 1", "no recent exact point", nil},
 	"KraftgoTieringBehind":             {`(?m)^(kraftgo_tier_refusing_partitions) 0`, "$1 1", "keeps files of tiered topics", nil},

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"github.com/kraftgo/kraftgo/cluster/internal/clock"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -46,6 +47,8 @@ type HeartbeatRequest struct {
 	WantShutdown bool `json:"WantShutdown"`
 	// LeaseMs is set if the broker counts itself as alive only for that long after each heartbeat.
 	LeaseMs int64 `json:"LeaseMs,omitempty"`
+	// Clock is set from [metadata.LevelOfAgreedTime] on.
+	Clock *clock.Reading `json:"Clock,omitempty"`
 }
 
 // HeartbeatResponse has the state of the broker as the controller sees it.
@@ -64,6 +67,8 @@ type HeartbeatResponse struct {
 	WantsLease bool `json:"WantsLease,omitempty"`
 	// OwnLeaseMs is set only for the controller's own broker, and replaces its lease: see [controllerLease].
 	OwnLeaseMs int64 `json:"OwnLeaseMs,omitempty"`
+	// Time is the cluster's time. It is set once brokers report their clocks.
+	Time *clock.Verdict `json:"Time,omitempty"`
 }
 
 // StateHash is the hash of the metadata at an index.

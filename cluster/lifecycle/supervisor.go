@@ -44,6 +44,8 @@ type SupervisorOptions struct {
 	Settings control.Settings
 	Log      *slog.Logger
 	Now      func() time.Time
+	// AgreedTime returns the time by which delegation tokens are removed.
+	AgreedTime func() (now time.Time, isAgreed bool)
 }
 
 // Supervisor does the controller's own work: it keeps the brokers' sessions, fences brokers that
@@ -76,6 +78,7 @@ type Supervisor struct {
 	equalHashes, differentHashes atomic.Int64
 
 	balancerStatus atomic.Pointer[control.BalancerStatus]
+	clocks         atomic.Pointer[clockWatch] // each call of SetTerm replaces it
 }
 
 // NewSupervisor returns a Supervisor that does nothing until [Supervisor.SetTerm] is called.
@@ -94,6 +97,7 @@ func (l *Supervisor) SetTerm(term wire.Term) {
 		<-l.loopsEnded
 		l.stopLoops = nil
 	}
+	l.clocks.Store(newClockWatch(l.opts.SessionTimeout))
 	l.mu.Lock()
 	l.sessions = nil
 	if term != 0 {
@@ -143,6 +147,7 @@ func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 	running.Go(func() { l.removeExpiredTokens(ctx) })
 	running.Go(func() { l.callFenced(ctx) })
 	running.Go(func() { l.watchReach(ctx) })
+	running.Go(func() { l.noteClocks(ctx, l.clocks.Load()) })
 	if l.opts.Load != nil {
 		running.Go(func() { l.balance(ctx) })
 	}
@@ -445,6 +450,10 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 	if !inTime {
 		return HeartbeatResponse{Fenced: true, Applied: image.Index()}, nil // the broker retries soon
 	}
+	clocks := l.clocks.Load()
+	if !clocks.add(image, b, r.Clock) {
+		r.WantUnfence = false // the broker asks again soon
+	}
 	var err error
 	if !r.WantShutdown {
 		err = l.endSuccession(ctx, image, b)
@@ -462,6 +471,7 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 	}
 	image = l.opts.Quorum.Image()
 	response := HeartbeatResponse{Applied: image.Index(), Fenced: true, Soon: l.needsLogEnd(r.Broker, r.LogEnd, image), WantsLease: l.wantsLeases(image)}
+	response.Time = clocks.verdict()
 	if b = image.Broker(r.Broker); b != nil && b.Epoch == r.Epoch {
 		response.Fenced = b.Fenced
 		response.ShouldShutdown = b.Fenced && r.WantShutdown

@@ -17,6 +17,7 @@ func (l *Supervisor) removeExpiredTokens(ctx context.Context) {
 	tick := time.NewTicker(config.Milliseconds(l.opts.Settings.StaticInt("delegation.token.expiry.check.interval.ms")))
 	defer tick.Stop()
 	for {
+		l.awaitAgreedTime(ctx)
 		for more := true; more; {
 			more = l.removeSomeExpiredTokens(ctx)
 		}
@@ -28,9 +29,27 @@ func (l *Supervisor) removeExpiredTokens(ctx context.Context) {
 	}
 }
 
+// awaitAgreedTime returns when most nodes agree on the time, or ctx has ended.
+func (l *Supervisor) awaitAgreedTime(ctx context.Context) {
+	for {
+		if _, isAgreed := l.opts.AgreedTime(); isAgreed {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+	}
+}
+
 // removeSomeExpiredTokens makes one change, and reports whether there are more expired tokens.
 func (l *Supervisor) removeSomeExpiredTokens(ctx context.Context) (more bool) {
-	now := l.opts.Now().UnixMilli()
+	agreed, isAgreed := l.opts.AgreedTime()
+	if !isAgreed {
+		return false
+	}
+	now := agreed.UnixMilli()
 	// If no token has expired, Change is not called, since it would first wait for other changes of
 	// the metadata.
 	if records, _ := control.RemoveExpiredTokens(l.opts.Quorum.Image(), now); len(records) == 0 {

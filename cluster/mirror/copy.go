@@ -319,8 +319,9 @@ func (c *partitionCopy) skipDeleted(first wire.Offset, hasBatches bool) bool {
 
 // abortMarkers returns a marker for each open transaction of a log, with the offsets from end on.
 func abortMarkers(log *storage.Log, end wire.Offset) (markers []batch.Header, _ error) {
+	now, _ := storage.AgreedTime(log)
 	for i, t := range log.OpenTransactions() {
-		h, err := batch.BuildMarker(new(batch.Builder), batch.Marker{ProducerID: t.ID, ProducerEpoch: t.Epoch, CoordinatorEpoch: max(t.CoordinatorEpoch, 0)}, wire.Timestamp(time.Now().UnixMilli()), wire.NoLeaderEpoch)
+		h, err := batch.BuildMarker(new(batch.Builder), batch.Marker{ProducerID: t.ID, ProducerEpoch: t.Epoch, CoordinatorEpoch: max(t.CoordinatorEpoch, 0)}, wire.Timestamp(now.UnixMilli()), wire.NoLeaderEpoch)
 		if err != nil {
 			return nil, err
 		}

@@ -168,6 +168,7 @@ var beginsAtLevel = map[int16][]string{
 		"a balancer that leaves an emptied broker empty, and cancelled reassignments that end with their first number of replicas",
 	},
 	5: {
+		"deletion by a time that most nodes agree on, and fewer leaderships for a broker whose clock is far off",
 		"records and messages that release 0.4 does not know",
 	},
 }

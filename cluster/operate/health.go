@@ -78,6 +78,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	if s.isKraftgo() {
 		c.addShareProblems(ctx, &h, &s)
 		c.addBackupProblems(ctx, &h, s.Brokers)
+		c.addClockProblems(ctx, &h, s.Brokers)
 	}
 	return h, nil
 }

@@ -61,7 +61,7 @@ type letterBuilder struct {
 // buildLetters returns the letters of the first dead records. After an error, they are those before the record
 // which has caused it.
 func (q *queue) buildLetters(log *storage.Log, c *groupSettings, dead []share.Range, maxBytes int, o omission) (builtLetters, error) {
-	b := letterBuilder{queue: q, dead: dead, next: dead[0].First, maxBytes: maxBytes, omission: o, now: wire.Timestamp(time.Now().UnixMilli())}
+	b := letterBuilder{queue: q, dead: dead, next: dead[0].First, maxBytes: maxBytes, omission: o, now: wire.Timestamp(q.s.timeOfDay().UnixMilli())}
 	var err error
 	isWithheld := q.s.withholds(c, q.name.Topic)
 	for err == nil && b.wantsMore() {

@@ -44,7 +44,7 @@ func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Statu
 			out[i], progress, list = append(out[i], status), append(progress, p), append(list, lookup{Partition: status.Partition, Offset: max(status.Start, 0)})
 		}
 	}
-	positions, now := s.look(ctx, list, statusTimeout, false), wire.Timestamp(time.Now().UnixMilli())
+	positions, now := s.look(ctx, list, statusTimeout, false), wire.Timestamp(s.timeOfDay().UnixMilli())
 	for i, g := range all {
 		c, image := s.settingsOf(g.Group), s.opts.Image()
 		for k := range out[i] {

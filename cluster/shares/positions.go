@@ -86,12 +86,12 @@ const startTimeout = 500 * time.Millisecond
 // Starts implements [groups.ShareLeaders]. If a leader does not answer, the group begins at the present
 // time in its partition, so that it skips none of the records that come before its first fetch.
 func (s *Service) Starts(ctx context.Context, group string, partitions []wire.TopicIDPartition) []groups.ShareStart {
-	at, list := s.settingsOf(group).startAt(), make([]lookup, len(partitions))
+	at, list := s.settingsOf(group).startAt(s.timeOfDay()), make([]lookup, len(partitions))
 	for i, id := range partitions {
 		list[i] = lookup{Partition: id, Offset: -1, At: at}
 	}
 	if at == latest {
-		at = time.Now().UnixMilli()
+		at = s.timeOfDay().UnixMilli()
 	}
 	starts := make([]groups.ShareStart, len(list))
 	for i, p := range s.look(ctx, list, startTimeout, true) {

@@ -32,6 +32,7 @@ type queue struct {
 	epoch   atomic.Int32 // the leader epoch
 	opener  int64
 	created time.Time
+	origin  time.Time // the cluster's time at created
 
 	// turn has a token while a goroutine uses the fields up to the next gap. It may read the log meanwhile.
 	turn                       chan struct{}
@@ -77,7 +78,7 @@ func (s *Service) queueOf(id string, p *replica.Partition) *queue {
 		s.groups[id] = g
 	}
 	now := time.Now()
-	q := &queue{s: s, group: g, id: p.ID, name: p.Name, opener: rand.Int64() | 1, created: now, usedAt: now, turn: make(chan struct{}, 1), timerAt: share.Never}
+	q := &queue{s: s, group: g, id: p.ID, name: p.Name, opener: rand.Int64() | 1, created: now, origin: s.timeOfDay(), usedAt: now, turn: make(chan struct{}, 1), timerAt: share.Never}
 	q.replica.Store(p)
 	q.epoch.Store(int32(epoch))
 	g.queues[p.ID] = q
@@ -189,7 +190,7 @@ func (q *queue) awaitStored(ctx context.Context, ticket int64) wire.ErrorCode {
 
 // now returns the time of day on a clock that does not jump while the queue exists.
 func (q *queue) now() wire.Timestamp {
-	return wire.Timestamp(q.created.Add(time.Since(q.created)).UnixMilli())
+	return wire.Timestamp(q.origin.Add(time.Since(q.created)).UnixMilli())
 }
 
 // step calls f with the queue's turn, unless the queue is not open. It returns the ticket that covers

@@ -44,6 +44,8 @@ type Options struct {
 	MayCopy func(author control.LetterAuthor, topic string) bool
 	// MaxSessionPartitions limits the partitions of all sessions together.
 	MaxSessionPartitions int
+	// AgreedTime returns the time for stamps that other brokers may read.
+	AgreedTime func() (now time.Time, isAgreed bool)
 }
 
 // Service has the sessions and queues of one broker. Any goroutine may call its methods.
@@ -145,4 +147,10 @@ func pause(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// timeOfDay returns the cluster's time.
+func (s *Service) timeOfDay() time.Time {
+	now, _ := s.opts.AgreedTime()
+	return now
 }

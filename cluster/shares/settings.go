@@ -63,9 +63,9 @@ const (
 )
 
 // startAt returns the timestamp at which the group begins in a partition.
-func (c *groupSettings) startAt() int64 {
+func (c *groupSettings) startAt(now time.Time) int64 {
 	if back, ok := config.ResetDuration(c.offsetReset); ok {
-		return max(time.Now().UnixMilli()-back.Milliseconds(), 0)
+		return max(now.UnixMilli()-back.Milliseconds(), 0)
 	}
 	if c.offsetReset == "earliest" {
 		return earliest

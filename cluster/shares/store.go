@@ -172,7 +172,7 @@ func (q *queue) open(c *groupSettings, state *groups.ShareState) wire.ErrorCode 
 	if p.End < 0 {
 		at := state.StartAt
 		if at == latest {
-			at = c.startAt()
+			at = c.startAt(q.s.timeOfDay())
 		}
 		start := q.s.lookHere(lookup{Partition: q.id, Offset: -1, At: at})
 		if start.Code != wire.ErrNone {

@@ -147,6 +147,7 @@ const clockJump = 1000 * time.Hour
 type simNode struct {
 	clockJumps  atomic.Int64 // how far the clock of its backup is wrong, in units of clockJump
 	usedPercent atomic.Int64 // of its disks, as the tiering finds them
+	clockError  atomic.Int64 // of its wall clock, in nanoseconds
 
 	sim       *simulation
 	number    int    // the number of the node, from 1 on
@@ -211,7 +212,7 @@ func (x *simNode) start(kind startKind) {
 		Settings: map[string]string{},
 	}}
 	h := hooks.Hooks{
-		IsStepwise: true, Dial: x.dialer(),
+		IsStepwise: true, Dial: x.dialer(), ClockError: func() time.Duration { return time.Duration(x.clockError.Load()) },
 		TuneQuorum: func(o *quorum.Options) {
 			o.Store, o.Snapshots, o.SnapshotThreshold, o.TrailingLogs, o.SnapshotInterval = x.store, x.snapshots, 60, 40, 7*time.Second
 		},

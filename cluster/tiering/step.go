@@ -176,10 +176,11 @@ func (s *Service) retain(t *tiered) error {
 	if err != nil {
 		return err
 	}
-	now, total, r := wire.Timestamp(time.Now().UnixMilli()), place.Bytes+log.Size(), t.rules
+	now, isAgreed := storage.AgreedTime(log)
+	total, r := place.Bytes+log.Size(), t.rules
 	isExpired := func(p bucket.Piece) bool {
 		rest := total - min(p.BytesTo, place.Bytes) // the last piece may go on in the files
-		return r.wholeMs >= 0 && int64(now-p.AgesFrom) > r.wholeMs || r.wholeBytes >= 0 && rest >= max(r.wholeBytes, 1)
+		return isAgreed && r.wholeMs >= 0 && now.UnixMilli()-int64(p.AgesFrom) > r.wholeMs || r.wholeBytes >= 0 && rest >= max(r.wholeBytes, 1)
 	}
 	if t.firstOf == nil || t.firstOf.Start != tier.Start || t.first.To >= t.firstOf.End && t.firstOf != tier || isExpired(t.first) {
 		first, ok, err := s.opts.Reader.First(tier, isExpired)

@@ -21,7 +21,7 @@ var manualFiles embed.FS
 // manualPages are the names of the pages, in the order in which a reader needs them.
 var manualPages = []string{
 	"tutorial", "console", "transactions", "install", "containers", "kubernetes", "load-balancer", "production", "operations", "apply", "balancing", "groups", "streams", "queues",
-	"schemas", "repair", "monitoring", "backup", "tiering", "mirrors", "security", "securing", "certificates",
+	"schemas", "repair", "clocks", "monitoring", "backup", "tiering", "mirrors", "security", "securing", "certificates",
 	"configuration", "commands", "kafka-differences", "kafka-migration", "benchmarks", "architecture", "extending", "testing", "contributing",
 }
 

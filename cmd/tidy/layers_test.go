@@ -70,7 +70,7 @@ var allowedImports = map[string]string{
 		cluster/internal/peers/secrets cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
 		cluster/security/quota cluster/security/sasl cluster/security/sso cluster/settings cluster/shares cluster/backup storage/bucket
-		cluster/host/space cluster/tiering storage/tier storage/vfs coordinator/registry cluster/registry
+		cluster/host/space cluster/tiering cluster/internal/clock storage/tier storage/vfs coordinator/registry cluster/registry
 		cluster/admin/clients cluster/operate/connect`,
 	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/proxy cluster/auth
 		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema`,
@@ -125,6 +125,7 @@ var allowedImports = map[string]string{
 	"cluster/internal/disks": `wire storage storage/disk storage/logdirs storage/vfs replication/replica metadata
 		metadata/config metadata/control metadata/feed coordinator/journal cluster/datadir cluster/internal/peers/calls
 		cluster/internal/peers/rpc cluster/lifecycle cluster/placement cluster/settings`,
+	"cluster/internal/clock":  "wire wire/mutant",
 	"cluster/internal/golden": "",
 	"cluster/internal/hooks": `wire storage/disk storage/kv replication/replica metadata metadata/control metadata/feed
 		metadata/quorum coordinator/transactions cluster/admin/lag cluster/datadir cluster/internal/disks
@@ -146,7 +147,7 @@ var allowedImports = map[string]string{
 	"cluster/kraftgotest/port":       "",
 	"cluster/kraftgotest/wait":       "",
 	"cluster/kubernetes":             "metadata/config cluster/operate",
-	"cluster/lifecycle":              "wire wire/mutant metadata metadata/config metadata/control metadata/quorum cluster/settings",
+	"cluster/lifecycle":              "wire wire/mutant metadata metadata/config metadata/control metadata/quorum cluster/settings cluster/internal/clock",
 	"cluster/listen":                 "wire wire/message replication/burst cluster/auth cluster/host/socket",
 	"cluster/listen/login":           "wire wire/message cluster/listen cluster/security/sasl",
 	"cluster/measure":                "cluster/host/memory",

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/groups/offset"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/storage/kv"
@@ -30,7 +29,11 @@ func (s *groupShard) cleanupStep(ids []string) {
 	if !ok {
 		return
 	}
-	now, beingWritten, withPending, offsetsRead := s.now(), s.KeysBeingWritten(), s.table.groupsWithPending(), 0
+	now, isAgreed := s.AgreedTime()
+	if !isAgreed {
+		return
+	}
+	beingWritten, withPending, offsetsRead := s.KeysBeingWritten(), s.table.groupsWithPending(), 0
 	for i, id := range ids {
 		if offsetsRead >= maxOffsetsPerStep {
 			s.cleanupRunning = true
@@ -55,7 +58,7 @@ func (s *groupShard) cleanupStep(ids []string) {
 //
 // As in Kafka, cleanupGroup also keeps offsets that an open transaction may replace, and groups
 // that have pending offsets.
-func (s *groupShard) cleanupGroup(store *kv.Partition, id string, now classic.StepTime, beingWritten map[string]bool, hasPending bool) (offsetsRead int, err error) {
+func (s *groupShard) cleanupGroup(store *kv.Partition, id string, now wire.Timestamp, beingWritten map[string]bool, hasPending bool) (offsetsRead int, err error) {
 	g := s.groups[id]
 	if g == nil {
 		return 0, nil
@@ -80,7 +83,7 @@ func (s *groupShard) cleanupGroup(store *kv.Partition, id string, now classic.St
 		}
 		o := groupInfo
 		o.IsSubscribed = subscribed[topic]
-		if offset.Expired(v, o, now.Wall, s.c.config().OffsetsRetention) {
+		if offset.Expired(v, o, now, s.c.config().OffsetsRetention) {
 			return true
 		}
 		kept++

@@ -43,7 +43,7 @@ func New(o Options) *Coordinator {
 	c := &Coordinator{opts: o, resolving: make(chan struct{}, 1)}
 	c.closing, c.cancel = context.WithCancel(context.Background())
 	c.driver = shard.New(shard.Options{
-		Topic: "__consumer_offsets", StoreID: kv.ConsumerOffsets, StoreVersion: storeVersion, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Confirm: o.Confirm, Now: o.Now,
+		Topic: "__consumer_offsets", StoreID: kv.ConsumerOffsets, StoreVersion: storeVersion, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Confirm: o.Confirm, Now: o.Now, AgreedTime: o.AgreedTime,
 		NewMachine: func(s *shard.Shard) shard.Machine { return newGroupShard(c, s) },
 		NewTable:   func(p *kv.Partition) shard.Table { return newTable(o.Log, p) },
 	})

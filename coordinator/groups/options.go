@@ -81,4 +81,6 @@ type Options struct {
 	Confirm  shard.ConfirmFunc // nil: this broker is never replaced without knowing it
 	Config   Config
 	Now      func() time.Time // nil: time.Now
+	// AgreedTime is that of [shard.Options].
+	AgreedTime func() (now time.Time, isAgreed bool)
 }

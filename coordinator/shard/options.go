@@ -137,6 +137,8 @@ type Options struct {
 	MayServe func() bool      // false: another broker may be the coordinator now. nil: always true
 	Confirm  ConfirmFunc      // nil: every leadership is confirmed at once
 	Now      func() time.Time // nil: time.Now
+	// AgreedTime returns the time of day. Nothing expires while isAgreed is false. nil: Now, always agreed.
+	AgreedTime func() (now time.Time, isAgreed bool)
 }
 
 // ConfirmFunc calls done once, with true if no other broker has led a partition after the epoch, up to

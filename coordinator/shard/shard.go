@@ -74,8 +74,17 @@ func (s *Shard) Epoch() wire.LeaderEpoch { return s.epoch }
 
 // Now returns the time on the shard's clock, which never goes back, and the time of day.
 func (s *Shard) Now() (now time.Duration, wall wire.Timestamp) {
-	t := s.opts.Now()
-	return t.Sub(s.driver.start), wire.Timestamp(t.UnixMilli())
+	wall, _ = s.AgreedTime()
+	return s.opts.Now().Sub(s.driver.start), wall
+}
+
+// AgreedTime returns the time of day, and whether anything may expire by it.
+func (s *Shard) AgreedTime() (wall wire.Timestamp, isAgreed bool) {
+	if s.opts.AgreedTime == nil {
+		return wire.Timestamp(s.opts.Now().UnixMilli()), true
+	}
+	t, isAgreed := s.opts.AgreedTime()
+	return wire.Timestamp(t.UnixMilli()), isAgreed
 }
 
 // Store returns the partition's part of the store for reading. It has all committed records. If the

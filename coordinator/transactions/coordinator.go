@@ -25,6 +25,8 @@ type Options struct {
 	MayServe   func() bool       // false: another broker may be the coordinator now. nil: always true
 	Confirm    shard.ConfirmFunc // nil: this broker is never replaced without knowing it
 	Now        func() time.Time
+	// AgreedTime is that of [shard.Options].
+	AgreedTime func() (now time.Time, isAgreed bool)
 	// Config returns the present settings. It need not set MaxRecordBytes, which the coordinator
 	// computes from the maximum length of a batch.
 	Config func() txn.Config
@@ -80,7 +82,7 @@ func New(o Options) *Coordinator {
 	c.closing, c.cancel = context.WithCancel(context.Background())
 	c.markers = newMarkerWriter(c)
 	c.driver = shard.New(shard.Options{
-		Topic: "__transaction_state", StoreID: kv.TransactionState, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Confirm: o.Confirm, Now: o.Now,
+		Topic: "__transaction_state", StoreID: kv.TransactionState, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Confirm: o.Confirm, Now: o.Now, AgreedTime: o.AgreedTime,
 		NewMachine: func(s *shard.Shard) shard.Machine { return newMachine(c, s) },
 	})
 	c.ReplicaWatcher = c.driver

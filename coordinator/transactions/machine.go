@@ -38,6 +38,10 @@ type entry struct {
 	// abort may have to wait for a producer id from the controller.
 	isTimingOut bool
 	isCut       bool // the transaction was open at the point from which the cluster was restored
+	// timesOutAt is the deadline on the shard's clock. It is computed once for each deadline, so that a
+	// jump of the time of day neither aborts a transaction nor keeps it open.
+	deadline   wire.Timestamp
+	timesOutAt time.Duration
 }
 
 func newMachine(c *Coordinator, s *shard.Shard) *machine {
@@ -127,7 +131,13 @@ func (m *machine) noteDeadline(e *entry) {
 	}
 	m.ongoing[e.name] = e
 	now, wall := m.Now()
-	m.WakeAt(now + max(time.Duration(at-wall)*time.Millisecond, minDeadlineWait))
+	if at != e.deadline {
+		// An earlier coordinator may have stamped the start with a time that was ahead.
+		leftMs := min(max(int64(at-wall), 0), int64(e.transaction.TimeoutMs)+1)
+		e.deadline = at
+		e.timesOutAt = now + time.Duration(leftMs)*time.Millisecond
+	}
+	m.WakeAt(max(e.timesOutAt, now+minDeadlineWait))
 }
 
 // minDeadlineWait is the pause before an overdue transaction is looked at again. Its end may wait
@@ -136,7 +146,7 @@ const minDeadlineWait = 100 * time.Millisecond
 
 // Wake implements [shard.Machine].
 func (m *machine) Wake() {
-	now, wall := m.Now()
+	now, _ := m.Now()
 	unsent := m.unsent
 	m.unsent = nil
 	for _, e := range unsent {
@@ -145,7 +155,7 @@ func (m *machine) Wake() {
 		}
 	}
 	for _, e := range m.ongoing {
-		if at, _ := e.transaction.Deadline(); at <= wall && !e.isTimingOut {
+		if e.timesOutAt <= now && !e.isTimingOut {
 			m.timeOut(e)
 		}
 		if m.has(e) {
@@ -153,7 +163,9 @@ func (m *machine) Wake() {
 		}
 	}
 	if m.nextExpiry <= now {
-		m.removeExpired(wall)
+		if wall, isAgreed := m.AgreedTime(); isAgreed {
+			m.removeExpired(wall)
+		}
 		m.nextExpiry = now + m.c.expiryCheck()
 	}
 	m.WakeAt(m.nextExpiry)
@@ -163,12 +175,16 @@ func (m *machine) Wake() {
 func (m *machine) timeOut(e *entry) {
 	m.c.opts.Log.Info("a transaction has lasted too long, and is aborted", "transactional_id", e.name, "producer_id", e.transaction.ProducerID)
 	e.isTimingOut = true
+	deadline := e.deadline
 	ended := func() { e.isTimingOut = false }
 	m.handleRequest(&request{name: e.name, isTimeout: true, decide: func(c txn.Config, t *txn.Transaction, call txn.Call) (txn.Decision, func()) {
 		if t == nil {
 			return txn.Decision{}, ended
 		}
 		d := txn.TimeOut(c, t, call)
+		if at, _ := t.Deadline(); at == deadline && call.Now < at { // the time of day was set back
+			d = txn.AbortBegunAt(c, t, t.ProducerID, t.StartedAt, call)
+		}
 		if d.Next != nil {
 			m.c.counts.timedOut.Add(1)
 		}

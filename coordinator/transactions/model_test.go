@@ -28,6 +28,8 @@ import (
 // world is a coordinator with real logs of partitions, on a network that loses requests and
 // responses.
 type world struct {
+	agreedTime func() (time.Time, bool) // may be nil
+
 	isCutOff atomic.Bool // the coordinator's leadership cannot be confirmed
 
 	t          *testing.T
@@ -80,7 +82,7 @@ func (w *world) start(store *kv.Store) *Coordinator {
 		Confirm: func(_ wire.TopicIDPartition, _ wire.LeaderEpoch, _ time.Duration, done func(bool)) {
 			done(!w.isCutOff.Load())
 		},
-		Journal: w.journal, Store: store, Partitions: func() int { return 1 }, ExpiryCheck: time.Hour, MaxWait: 100 * time.Millisecond,
+		Journal: w.journal, Store: store, Partitions: func() int { return 1 }, ExpiryCheck: time.Hour, MaxWait: 100 * time.Millisecond, AgreedTime: w.agreedTime,
 		Config: func() txn.Config {
 			return txn.Config{MaxTimeout: time.Hour, Expiration: 24 * time.Hour, Version: w.version}
 		},

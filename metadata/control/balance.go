@@ -19,7 +19,7 @@ func BalanceLeaders(m *metadata.Image, percent int, limit int) (records []metada
 	e := newElectionRules(m)
 	preferredCount, canReturnCount := map[wire.BrokerID]int{}, map[wire.BrokerID]int{}
 	canReturn := func(p *metadata.PartitionInfo) bool {
-		return p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) && e.live(p.Replicas[0]) && e.reached(p.Replicas[0])
+		return p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) && e.live(p.Replicas[0]) && e.isFit(p.Replicas[0])
 	}
 	m.Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {

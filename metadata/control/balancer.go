@@ -98,6 +98,8 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 			b.obstacle, isUnsteady = fmt.Sprintf("broker %d is down", x.Broker), true
 		} else if IsUnreached(m, x) {
 			b.obstacle, isUnsteady = fmt.Sprintf("broker %d cannot be called", x.Broker), true
+		} else if handicapOf(m, x) != noHandicap { // its load is not what it will be
+			b.obstacle, isUnsteady = fmt.Sprintf("broker %d is set aside", x.Broker), true
 		}
 		return true
 	})

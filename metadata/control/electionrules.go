@@ -25,8 +25,8 @@ type electionRules struct {
 	// only.
 	replicated bool
 
-	unreached  []wire.BrokerID // the brokers that cannot be called; see [IsUnreached]
-	topicNames []string        // the topics that planChanges goes through; nil: all
+	handicaps  map[wire.BrokerID]handicap // of the brokers that have one
+	topicNames []string                   // the topics that planChanges goes through; nil: all
 }
 
 func newElectionRules(m *metadata.Image) *electionRules {
@@ -48,8 +48,11 @@ func newElectionRules(m *metadata.Image) *electionRules {
 			e.minInSync = minInSync
 		}
 		e.replicated = e.replicated || replicated
-		if IsUnreached(m, b) {
-			e.unreached = append(e.unreached, b.Broker)
+		if h := handicapOf(m, b); h != noHandicap {
+			if e.handicaps == nil {
+				e.handicaps = map[wire.BrokerID]handicap{}
+			}
+			e.handicaps[b.Broker] = h
 		}
 		return true
 	})
@@ -124,7 +127,7 @@ func unchanged(p *metadata.PartitionInfo) target {
 //     replica in the ELR. If there is none, it is the replica in want.uncleanLeader.
 //   - A broker that is shutting down stays in the ISR, and may lead, only while the ISR has no live
 //     member.
-//   - A broker that cannot be called leads only if no other one can.
+//   - A broker that cannot be called, or is set aside, leads only if no other one can.
 func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want target) *metadata.PartitionChange {
 	p := &t.Partitions[i]
 	minInSync := e.minInSyncOf(t.Name)
@@ -197,19 +200,19 @@ func (e *electionRules) electLeader(p *metadata.PartitionInfo, want target, minI
 	inSync := func(id wire.BrokerID) bool { return slices.Contains(c.ISR, id) }
 	mayLead := func(id wire.BrokerID) bool { return inSync(id) && e.unfenced(id) }
 	switch {
-	case want.electPreferred && inSync(c.Replicas[0]) && e.live(c.Replicas[0]) && e.reached(c.Replicas[0]):
+	case want.electPreferred && inSync(c.Replicas[0]) && e.live(c.Replicas[0]) && e.isFit(c.Replicas[0]):
 		c.Leader = c.Replicas[0]
 		return
-	case mayLead(p.Leader) && (e.reached(p.Leader) || !slices.ContainsFunc(filter(c.ISR, mayLead), e.reached)):
+	case mayLead(p.Leader) && (e.isFit(p.Leader) || e.handicaps[p.Leader] == e.handicaps[e.fittest(filter(c.ISR, mayLead))]):
 		c.Leader = p.Leader
 		return
 	}
-	if c.Leader = e.firstReached(filter(c.Replicas, mayLead)); c.Leader != wire.NoBroker {
+	if c.Leader = e.fittest(filter(c.Replicas, mayLead)); c.Leader != wire.NoBroker {
 		return
 	}
 	if len(c.ISR) == 0 {
 		eligible := func(id wire.BrokerID) bool { return slices.Contains(c.ELR, id) && e.live(id) }
-		if c.Leader = e.firstReached(filter(c.Replicas, eligible)); c.Leader != wire.NoBroker {
+		if c.Leader = e.fittest(filter(c.Replicas, eligible)); c.Leader != wire.NoBroker {
 			c.ISR = []wire.BrokerID{c.Leader}
 			if c.ELR = without(c.ELR, c.ISR); min(minInSync, len(c.Replicas)) == 1 {
 				// min.insync.replicas was lowered while there was no leader. The new leader moves

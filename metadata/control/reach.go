@@ -59,20 +59,5 @@ func NoteReach(m *metadata.Image, b *metadata.BrokerInfo, u Unreached) []metadat
 		return nil
 	}
 	text, _ := json.Marshal(u) // it has only numbers and text
-	note := &metadata.ConfigRecord{Resource: brokerNotes(b.Broker), Name: unreachedKey, Value: new(string(text))}
-	return append([]metadata.Record{note}, newElectionRules(m.With(note)).planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
-		return unchanged(p), p.Leader == b.Broker
-	})...)
+	return noteAndHandOver(m, b.Broker, unreachedKey, string(text))
 }
-
-// firstReached returns the first of the listed brokers that can be called, or else the first one.
-// The result is NoBroker if the list is empty.
-func (e *electionRules) firstReached(list []wire.BrokerID) wire.BrokerID {
-	if len(list) == 0 {
-		return wire.NoBroker
-	}
-	return list[max(0, slices.IndexFunc(list, e.reached))]
-}
-
-// reached reports whether no note says that a broker cannot be called.
-func (e *electionRules) reached(id wire.BrokerID) bool { return !slices.Contains(e.unreached, id) }

@@ -176,7 +176,7 @@ func newPartition(m *metadata.Image, topic wire.TopicID, p wire.Partition, repli
 		}
 	}
 	if len(r.ISR) > 0 {
-		r.Leader = r.ISR[max(0, slices.IndexFunc(r.ISR, func(id wire.BrokerID) bool { return !IsUnreached(m, m.Broker(id)) }))]
+		r.Leader = slices.MinFunc(r.ISR, func(a, b wire.BrokerID) int { return int(handicapOf(m, m.Broker(a)) - handicapOf(m, m.Broker(b))) })
 	}
 	return r
 }

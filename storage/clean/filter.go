@@ -15,6 +15,8 @@ type Options struct {
 	End wire.Offset
 	// Now is the time at which the cleaning began.
 	Now wire.Timestamp
+	// IsTimeInDoubt says that Now may be wrong. Then no delete horizon passes, and none is set.
+	IsTimeInDoubt bool
 	// DeleteRetentionMs is the topic's delete.retention.ms.
 	DeleteRetentionMs int64
 	// KeepExpired makes tombstones and markers stay, even if their delete horizon has passed. It does
@@ -279,12 +281,16 @@ func (f *Filter) rewrite(h batch.Header, plain []byte, horizon wire.Timestamp, i
 // mayRemove reports whether the tombstones or the marker of a batch with this delete horizon are
 // removed.
 func (f *Filter) mayRemove(h batch.Header, horizon wire.Timestamp) bool {
-	return horizon <= f.options.Now && (!f.options.KeepExpired || h.NextOffset() <= f.options.RemoveBelow)
+	return f.hasPassed(horizon) && (!f.options.KeepExpired || h.NextOffset() <= f.options.RemoveBelow)
+}
+
+func (f *Filter) hasPassed(horizon wire.Timestamp) bool {
+	return horizon <= f.options.Now && !f.options.IsTimeInDoubt
 }
 
 // noteKept is called for a batch with a delete horizon whose tombstones or marker stay.
 func (f *Filter) noteKept(h batch.Header, horizon wire.Timestamp) {
-	if f.noteHorizon(horizon); horizon <= f.options.Now && f.keptExpired == 0 {
+	if f.noteHorizon(horizon); f.hasPassed(horizon) && f.keptExpired == 0 {
 		f.keptExpired = h.NextOffset()
 	}
 }
@@ -294,9 +300,9 @@ func (f *Filter) noteKept(h batch.Header, horizon wire.Timestamp) {
 func (f *Filter) KeptExpired() wire.Offset { return f.keptExpired }
 
 // newHorizon returns the delete horizon for tombstones and markers that have none yet. It is
-// [wire.NoTimestamp] if they must stay for ever.
+// [wire.NoTimestamp] if they must stay for ever, or until a later cleaning.
 func (f *Filter) newHorizon() wire.Timestamp {
-	if f.options.DeleteRetentionMs > math.MaxInt64-int64(f.options.Now) {
+	if f.options.IsTimeInDoubt || f.options.DeleteRetentionMs > math.MaxInt64-int64(f.options.Now) {
 		return wire.NoTimestamp
 	}
 	horizon := f.options.Now + wire.Timestamp(f.options.DeleteRetentionMs)

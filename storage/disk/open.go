@@ -308,7 +308,7 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 		Kept: storage.Kept{
 			RecoveryPoint: r.recoveryPoint, LogStart: slot.Start, Noted: slot.Durable, Clean: clean && known && point <= slot.Limit, Started: e.hadFiles,
 		},
-		WAL: d.wal, Keeper: r.keeper, Schedule: d.options.Schedule, OnFault: d.markFailed, Now: d.options.Now,
+		WAL: d.wal, Keeper: r.keeper, Schedule: d.options.Schedule, OnFault: d.markFailed, Now: d.options.Now, AgreedTime: d.options.AgreedTime,
 		OnDirty: func() { d.markDirty(r) }, OnRetention: func() { d.markDirty(r) }, OnAppended: d.countAppended,
 	}
 	if config.Schedule == nil {

@@ -90,6 +90,9 @@ type Options struct {
 	// minutes, at least 100 ms.
 	ProducersInterval time.Duration
 
+	// AgreedTime is that of [storage.Config].
+	AgreedTime func() (now time.Time, isAgreed bool)
+
 	Now    func() time.Time // nil: time.Now
 	BootID func() string    // returns the running kernel's boot id; "": unknown. nil: read /proc
 	Random io.Reader        // for unique names; nil: crypto/rand

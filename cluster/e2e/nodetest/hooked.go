@@ -32,11 +32,13 @@ type Hooks struct {
 	TuneDisk func(*disk.Options)
 	Applied  func(*metadata.Image)
 	Settings map[string]string // only StartNodesWithHooks reads them
+
+	ClockError func() time.Duration
 }
 
 // StartWithHooks does what [cluster.Start] does.
 func StartWithHooks(ctx context.Context, c cluster.Config, h Hooks) (*HookedNode, error) {
-	n, err := cluster.Start(hooks.With(ctx, hooks.Hooks{Dial: h.Dial, TuneDisk: h.TuneDisk, Applied: h.Applied}), c)
+	n, err := cluster.Start(hooks.With(ctx, hooks.Hooks{Dial: h.Dial, TuneDisk: h.TuneDisk, Applied: h.Applied, ClockError: h.ClockError}), c)
 	if err != nil {
 		return nil, err
 	}

@@ -98,6 +98,8 @@ type Options struct {
 	OnHang          func(waited time.Duration) // the disk of the first directory hangs
 	OnFull          func(lasted time.Duration) // that disk has no room; it returns when the node has failed
 	Tune            func(*disk.Options)        // for tests; may be nil
+	// AgreedTime is that of [storage.Config].
+	AgreedTime func() (now time.Time, isAgreed bool)
 }
 
 // Directories connects the log directories with the rest of the node: it makes their options,
@@ -353,7 +355,7 @@ func (d *Directories) allInSync(id wire.TopicIDPartition) bool {
 // has.
 func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 	return disk.Options{
-		Dir: dir, FS: vfs.OS,
+		Dir: dir, FS: vfs.OS, AgreedTime: d.opts.AgreedTime,
 		LogOptions: func(r disk.Replica) storage.Options {
 			return placement.TopicSettings(*d.opts.Settings, d.opts.Metadata.Image(), r.Topic).Log
 		},

@@ -30,6 +30,8 @@ type Hooks struct {
 	OnLeadership func(wire.Term)           // called when this node becomes the controller
 	// OpenBucket takes the place of [bucket.Open].
 	OpenBucket func(address, keyFile string) (*bucket.Bucket, error)
+	// ClockError returns what is added to the clock that the node compares with those of others.
+	ClockError func() time.Duration
 	// BackupClock takes the place of [time.Now] for the times of points.
 	BackupClock func() time.Time
 	// DescribeDisk replaces the measurement of disks for tiered storage.

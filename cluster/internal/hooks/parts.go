@@ -50,6 +50,8 @@ type Parts interface {
 	Placement() *placement.Placement
 	Transactions() *transactions.Coordinator
 
+	// HasAgreedOnTime reports whether the node has got a time from a majority. It may be called during the start.
+	HasAgreedOnTime() bool
 	// CatchUpMetadata returns when the node has all metadata that was committed before.
 	CatchUpMetadata(context.Context) error
 	// WaitsForCoordinator reports whether a request waits until a coordinator of transactions knows its topic.

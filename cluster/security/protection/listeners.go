@@ -230,6 +230,7 @@ func listenerSetting(all map[string]string, listener, mechanism, setting string)
 // delegation tokens, the log, and a key that depends on the cluster's secret.
 func (s *Security) saslSources() sasl.Sources {
 	sources := sasl.Sources{
+		Now: s.opts.Now,
 		Credential: func(user string, mechanism metadata.ScramMechanism) *metadata.Credential {
 			for _, c := range s.opts.Image().CredentialsOf(user) {
 				if c.Mechanism == mechanism {

@@ -30,6 +30,7 @@ type Options struct {
 	Background *sync.WaitGroup // gets the goroutines that end with Context
 	Sockets    *sockets.Sockets
 	Image      func() *metadata.Image // is not called before the metadata is open
+	Now        func() time.Time       // by which the tokens of logins expire; nil: time.Now
 	// Serving returns the handlers and the listeners for clients; nil until all listeners are open.
 	Serving func() (*api.Broker, []*listen.Listener)
 }
