@@ -116,6 +116,7 @@ func newNode(c Config, testHooks hooks.Hooks) *Node {
 	n := &Node{config: c, log: c.Log, testHooks: testHooks, run: newRunState(c.Log), clock: clock.New(testHooks.ClockError)}
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
+	n.partitions.deletions = disks.NewDeletionLog(c.Log)
 	n.clients.limits = listen.NewLimiter(listen.Limits{})
 	n.connections.brokerID.Store(int32(wire.NoBroker))
 	return n

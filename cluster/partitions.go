@@ -28,6 +28,7 @@ import (
 // partitions has the replicas of this broker, and the disk with their logs.
 type partitions struct {
 	directories    *disks.Directories
+	deletions      *disks.DeletionLog
 	storage        *replica.Storage
 	manager        *replica.Manager
 	placement      atomic.Pointer[placement.Placement] // nil: the partitions are not open yet
@@ -66,6 +67,7 @@ func (n *Node) openStorage() error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make the log directory: %w", err)
 	}
+	n.run.background.Go(func() { n.partitions.deletions.Run(n.run.ctx) })
 	n.partitions.directories = disks.New(disks.Options{
 		IsNewNode: n.config.Found || n.config.Join, Settings: &n.settings.Settings, Storage: n.settings.atStart.Storage, Log: n.log, Context: n.run.ctx,
 		Dir: n.dir, Metadata: n.metadata, Client: n.connections.client, Agent: n.agent.Load, Placement: n.partitions.placement.Load, HasBegun: n.partitions.placementBegun.Load,
@@ -73,7 +75,7 @@ func (n *Node) openStorage() error {
 			return n.partitions.beforeClean(id, &n.coordinators, topic)
 		},
 		OnSync: n.metrics.ObserveSync, Fail: n.run.fail, FailStart: n.run.failStart, OnHang: n.onDiskHang, OnFull: n.onDiskFull, Tune: n.testHooks.TuneDisk,
-		AgreedTime: n.clock.Now,
+		AgreedTime: n.clock.Now, OnDeletion: n.partitions.deletions.Add,
 	})
 	s, report, err := n.partitions.directories.Open(dir)
 	if errors.Is(err, storage.ErrCorrupt) {
@@ -89,10 +91,18 @@ func (n *Node) openStorage() error {
 	}
 	for id, r := range report.Replicas {
 		if r.BytesCut > 0 || r.Suspect != "" {
-			n.log.Warn("log recovered", "topic", id.Topic, "partition", id.Partition, "cut_bytes", r.BytesCut, "suspect", r.Suspect)
+			n.log.Warn("log recovered", "topic", id.Topic, "partition", id.Partition, "cut_bytes", r.BytesCut, "end", logEnd(s, id), "suspect", r.Suspect)
 		}
 	}
 	return nil
+}
+
+// logEnd returns the end of a replica's log, or -1 if it is not open.
+func logEnd(s *replica.Storage, id wire.TopicIDPartition) wire.Offset {
+	if log := s.Log(id); log != nil {
+		return log.End()
+	}
+	return -1
 }
 
 // beforeClean is called before a log is compacted. It returns the offset up to which that may be done.

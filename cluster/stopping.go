@@ -83,6 +83,7 @@ func (n *Node) transferQuorum() {
 // close closes everything that is open, also after a start that failed. When ctx ends, it does not
 // wait for the requests of clients any more.
 func (n *Node) close(ctx context.Context) error {
+	defer n.partitions.deletions.Close()
 	var errs []error
 	add := func(err error) { errs = append(errs, err) }
 	for _, l := range n.clients.listeners {

@@ -176,7 +176,11 @@ func (w *cleaningWork) run(keys *clean.OffsetMap) error {
 		},
 	})
 	filter.AddAborted(aborted)
-	if err := w.filterSegments(scanner.End(), filter); err != nil {
+	err = w.filterSegments(scanner.End(), filter)
+	if w.done.RecordsKept < w.done.RecordsRead { // also if only the first segments were replaced
+		Deleter{l, DeletedByCompaction}.report(p.segments[0].Base, scanner.End())
+	}
+	if err != nil {
 		return err
 	}
 	l.compacted.keptExpired.Store(int64(filter.KeptExpired()))

@@ -259,7 +259,7 @@ func (l *Log) Intact() wire.Offset {
 func (l *Log) Accept() error {
 	// Truncate reads records below `to`, and may find damage among them too.
 	for to := l.Intact(); to < l.End(); to = l.Intact() {
-		if _, err := l.Truncate(to); err != nil && l.Intact() >= to {
+		if _, err := (Deleter{l, DeletedAsDamaged}).truncate(to); err != nil && l.Intact() >= to {
 			return err
 		}
 	}

@@ -161,6 +161,9 @@ type Config struct {
 	// OnDamage is called when retention finds a damaged segment, once for each segment. It must be
 	// quick, and must not call the log.
 	OnDamage func(error)
+	// OnDeletion is called after records were removed from the open log. It must be quick, and must
+	// not call the log.
+	OnDeletion func(Deletion)
 	// Now returns the time of the wall clock. nil: time.Now.
 	Now func() time.Time
 	// AgreedTime returns the time by which records, tombstones and producers age. While isAgreed is

@@ -283,7 +283,7 @@ func (w *repairer) deleteBelow(start wire.Offset, old *logSegment) error {
 	if w.log.Options().KeepOld {
 		return fmt.Errorf("%w: it has deleted the records below offset %d, and this log has no retention", ErrUnfit, start)
 	}
-	if _, err := w.log.SetLogStart(start); err != nil {
+	if _, err := (Deleter{w.log, DeletedAsDamaged}).SetLogStart(start); err != nil {
 		return err
 	}
 	if old.deleted.Load() {

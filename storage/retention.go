@@ -16,6 +16,12 @@ import (
 // offset even if Start is already that high. An offset above End is refused with
 // OFFSET_OUT_OF_RANGE. The caller makes sure that the offset is not above the high watermark.
 func (l *Log) SetLogStart(offset wire.Offset) (wire.ErrorCode, error) {
+	return Deleter{l, DeletedOnRequest}.SetLogStart(offset)
+}
+
+// SetLogStart is [Log.SetLogStart].
+func (d Deleter) SetLogStart(offset wire.Offset) (wire.ErrorCode, error) {
+	l := d.Log
 	// This waits for a running sync, which may still have to write a snapshot of the producers.
 	// That snapshot must be on the disk before segments are deleted.
 	l.syncing.Lock()
@@ -28,6 +34,7 @@ func (l *Log) SetLogStart(offset wire.Offset) (wire.ErrorCode, error) {
 	if offset > l.End() {
 		return wire.ErrOffsetOutOfRange, nil
 	}
+	defer d.reportStart(l.Start())
 	if err := l.Tiers().trimTierLocked(offset); err != nil {
 		return wire.ErrNone, fmt.Errorf("move start of %s to %d: %w", l.config.Dir, offset, err)
 	}
@@ -143,6 +150,8 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 	}
 	segments := l.currentSegments()
 	size, n := l.Size(), 0
+	oldStart := l.Start()
+	fitsFrom := oldStart // the segments below this offset go because of the size
 	for ; n < len(segments) && segments[n].End() <= highWatermark; n++ {
 		due, err := l.mustDeleteLocked(&l.mu.options, segments[n], size)
 		if err != nil {
@@ -152,6 +161,9 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 			break
 		}
 		size -= segments[n].Size()
+		if l.mu.options.tooLarge(size) {
+			fitsFrom = max(fitsFrom, segments[n].End())
+		}
 	}
 	if n == 0 {
 		return 0, nil
@@ -175,7 +187,10 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 		}
 		l.mu.writer.Close()
 	}
-	return n, l.dropOldestLocked(n, start)
+	err := l.dropOldestLocked(n, start)
+	Deleter{l, DeletedBySize}.report(oldStart, min(fitsFrom, l.Start()))
+	Deleter{l, DeletedByAge}.report(fitsFrom, min(segments[n-1].End(), l.Start()))
+	return n, err
 }
 
 // mustDeleteLocked reports whether s, the oldest segment, must be deleted because of its age or of

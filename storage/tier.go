@@ -272,9 +272,11 @@ func (v Tiers) MoveToTier(from wire.Offset, to logcopy.Position, place []byte) e
 		}
 	}
 	l.tier.Store(t)
+	local := l.LocalStart()
 	if err := l.dropOldestLocked(n, to.Offset); err != nil {
 		return err
 	}
+	Deleter{l, DeletedFromLocalFiles}.report(local, to.Offset)
 	for i := range l.mu.trash { // nothing is deleted, so no operator needs the delay
 		l.mu.trash[i].due = l.config.Now()
 	}

@@ -110,7 +110,7 @@ func (r Receiver) BeginWith(seed *Seed) error {
 		return err
 	}
 	// Until the tier is written, a crash leaves an empty log at the tier's start, which lacks nothing that it claims.
-	if err := l.truncateFullyLocked(seed.Start); err != nil {
+	if err := l.truncateFullyLocked(seed.Start, DeletedForNewCopy); err != nil {
 		return err
 	}
 	if err := l.Tiers().writeSeedLocked(seed); err != nil {

@@ -21,6 +21,11 @@ import (
 // If `to` is at or past End, nothing changes. If the new end is below Start, Start is lowered to
 // it. If `to` is below the first segment, the log becomes empty, and starts at `to`.
 func (l *Log) Truncate(to wire.Offset) (wire.Offset, error) {
+	return Deleter{l, DeletedAsDivergent}.truncate(to)
+}
+
+func (d Deleter) truncate(to wire.Offset) (wire.Offset, error) {
+	l := d.Log
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
 	l.mu.Lock()
@@ -34,8 +39,9 @@ func (l *Log) Truncate(to wire.Offset) (wire.Offset, error) {
 	segments := l.currentSegments()
 	i := findSegment(segments, to)
 	if i < 0 {
-		return to, l.truncateFullyLocked(to)
+		return to, l.truncateFullyLocked(to, d.Reason)
 	}
+	start, end := l.Start(), l.End()
 	cut, err := l.cutPlaceLocked(segments[i], to)
 	if err != nil {
 		return 0, fmt.Errorf("truncate %s to %d: %w", l.config.Dir, to, err)
@@ -55,6 +61,7 @@ func (l *Log) Truncate(to wire.Offset) (wire.Offset, error) {
 	if err := l.cutLocked(i, cut, cut.Offset, nil); err != nil {
 		return 0, l.fail(fmt.Errorf("truncate %s to %d: %w", l.config.Dir, to, err))
 	}
+	d.report(max(start, cut.Offset), end)
 	return cut.Offset, nil
 }
 
@@ -165,11 +172,12 @@ func (l *Log) TruncateFullyAndStartAt(offset wire.Offset) error {
 	if err := l.checkOpenLocked(); err != nil {
 		return err
 	}
-	return l.truncateFullyLocked(offset)
+	return l.truncateFullyLocked(offset, DeletedForNewCopy)
 }
 
 // truncateFullyLocked is TruncateFullyAndStartAt for a caller that holds the locks.
-func (l *Log) truncateFullyLocked(offset wire.Offset) error {
+func (l *Log) truncateFullyLocked(offset wire.Offset, reason DeletionReason) error {
+	start, end := l.Start(), l.End()
 	if err := l.wal.voidWALLocked(); err != nil {
 		return fmt.Errorf("truncate %s fully: %w", l.config.Dir, err)
 	}
@@ -181,6 +189,7 @@ func (l *Log) truncateFullyLocked(offset wire.Offset) error {
 	if err := l.removeAllRecordsLocked(offset, nil); err != nil {
 		return l.fail(fmt.Errorf("truncate %s fully: %w", l.config.Dir, err))
 	}
+	Deleter{l, reason}.report(start, end)
 	return nil
 }
 

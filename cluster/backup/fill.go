@@ -153,7 +153,7 @@ func Complete(log *storage.Log, row *bucket.Row) error {
 		return fmt.Errorf("the log in %s ends at offset %d, and must at %d", log.Dir(), log.End(), row.End.Offset)
 	}
 	if start := min(row.Chain.Start, log.End()); start > log.Start() {
-		_, err := log.SetLogStart(start)
+		_, err := storage.Deleter{Log: log, Reason: storage.DeletedAtSource}.SetLogStart(start)
 		return err
 	}
 	return nil

@@ -47,9 +47,9 @@ func (s *Service) step(ctx context.Context, t *tiered) error {
 		}
 		s.opts.Log.Info("deleting the tiered records, since tiering was switched off", "partition", t.Name, "from", tier.Start, "to", tier.End)
 		if t.leads() {
-			return t.RaiseStart(tier.End)
+			return t.RaiseStart(tier.End, storage.DeletedWithTiering)
 		}
-		_, err := log.SetLogStart(tier.End)
+		_, err := storage.Deleter{Log: log, Reason: storage.DeletedWithTiering}.SetLogStart(tier.End)
 		return err
 	}
 	return errors.Join(s.giveUpFiles(ctx, t), s.retain(t))
@@ -85,7 +85,7 @@ func (s *Service) giveUpFiles(ctx context.Context, t *tiered) error {
 	}
 	t.Tiering().Uploaded.Store(int64(c.End.Offset))
 	if c.Start > log.Start() { // an earlier leader has deleted these records, and a follower learns that from this one
-		return t.RaiseStart(c.Start)
+		return t.RaiseStart(c.Start, storage.DeletedAtLeader)
 	}
 	if tier := log.Tiers().Remote(); tier != nil {
 		if place, err := bucket.DecodePlace(tier.Place); err != nil || place.Chain != c.ID {
@@ -188,10 +188,10 @@ func (s *Service) retain(t *tiered) error {
 			return err
 		}
 		if !ok {
-			return t.RaiseStart(tier.End)
+			return t.RaiseStart(tier.End, storage.DeletedFromTier)
 		}
 		if t.first, t.firstOf = first, tier; first.From > tier.Start {
-			return t.RaiseStart(first.From)
+			return t.RaiseStart(first.From, storage.DeletedFromTier)
 		}
 	}
 	t.remoteBytes.Store(max(0, place.Bytes-t.first.BytesFrom))

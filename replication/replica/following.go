@@ -234,7 +234,7 @@ func (p *Partition) appendFromLeader(records []byte, action replication.Action, 
 	// Set the log start before the high watermark. The first batch can still contain deleted
 	// records, which are below the log start. Clients must not be able to read these.
 	if action.LogStart > p.log.Start() && action.LogStart <= end {
-		if code, err := p.log.SetLogStart(action.LogStart); err != nil || code != wire.ErrNone {
+		if code, err := (storage.Deleter{Log: p.log, Reason: storage.DeletedAtLeader}).SetLogStart(action.LogStart); err != nil || code != wire.ErrNone {
 			return fmt.Errorf("%s: log start %d of the leader: %s, %w", p.Name, action.LogStart, code, err)
 		}
 	}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/kraftgo/kraftgo/replication"
+	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -53,7 +54,7 @@ func (p *Partition) noteFollowerSynced(follower wire.BrokerID, epoch wire.Broker
 // later, when the low watermark has reached the offset (see [Partition.LowWatermark]).
 func (p *Partition) DeleteRecords(w *ProduceWait, i int, before wire.Offset) {
 	out := &w.outcomes[i]
-	leadership, code := p.deleteRecords(out, before)
+	leadership, code := p.deleteRecords(out, before, storage.DeletedOnRequest)
 	if code != wire.ErrNone {
 		w.Refuse(i, code)
 		return
@@ -79,7 +80,7 @@ func (p *Partition) wakeFollowers() {
 // replica does not stop leading meanwhile. The result leadership is the number of times that this
 // replica has begun to lead. If this number is higher later, the replica has stopped leading in
 // between.
-func (p *Partition) deleteRecords(out *Outcome, before wire.Offset) (leadership int, code wire.ErrorCode) {
+func (p *Partition) deleteRecords(out *Outcome, before wire.Offset, reason storage.DeletionReason) (leadership int, code wire.ErrorCode) {
 	p.roleLock.RLock()
 	defer p.roleLock.RUnlock()
 	p.mu.Lock()
@@ -89,7 +90,7 @@ func (p *Partition) deleteRecords(out *Outcome, before wire.Offset) (leadership 
 	if code != wire.ErrNone {
 		return leadership, code
 	}
-	if code, out.Err = p.log.SetLogStart(before); out.Err != nil && code == wire.ErrNone {
+	if code, out.Err = (storage.Deleter{Log: p.log, Reason: reason}).SetLogStart(before); out.Err != nil && code == wire.ErrNone {
 		code = wire.ErrKafkaStorageError
 	}
 	return leadership, code

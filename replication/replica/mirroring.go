@@ -66,7 +66,7 @@ func (p *Partition) appendMirrored(m Mirrored) error {
 		}
 	}
 	if m.Start > p.log.Start() {
-		if code, err := p.log.SetLogStart(m.Start); err != nil {
+		if code, err := (storage.Deleter{Log: p.log, Reason: storage.DeletedAtSource}).SetLogStart(m.Start); err != nil {
 			return err
 		} else if code != wire.ErrNone {
 			return fmt.Errorf("move the log start to %d: %w", m.Start, code)

@@ -26,9 +26,9 @@ type Tiering struct {
 func (p *Partition) Tiering() *Tiering { return &p.tiering }
 
 // RaiseStart deletes the records below an offset, if this broker leads the partition.
-func (p *Partition) RaiseStart(to wire.Offset) error {
+func (p *Partition) RaiseStart(to wire.Offset, reason storage.DeletionReason) error {
 	var out Outcome
-	if _, code := p.deleteRecords(&out, min(to, p.HighWatermark())); out.Err != nil || code != wire.ErrNone {
+	if _, code := p.deleteRecords(&out, min(to, p.HighWatermark()), reason); out.Err != nil || code != wire.ErrNone {
 		return out.Err
 	}
 	p.wakeFollowers()

@@ -317,6 +317,9 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 	if d.options.OnDurable != nil {
 		config.OnDurable = func(o wire.Offset) { d.options.OnDurable(key, o) }
 	}
+	if d.options.OnDeletion != nil {
+		config.OnDeletion = func(deletion storage.Deletion) { d.options.OnDeletion(e.Replica, deletion) }
+	}
 	config.OnDamage = func(error) { d.CheckWholeLog(key) }
 	log, recovery, err := storage.Open(config, d.options.LogOptions(e.Replica))
 	if err != nil {

@@ -59,6 +59,8 @@ type Options struct {
 	// AllInSync reports whether all replicas of a partition are known to be in sync. If it returns
 	// false, the cleaner sets [storage.Cleaning.KeepExpired]. nil: there are no other replicas.
 	AllInSync func(wire.TopicIDPartition) bool
+	// OnDeletion is [storage.Config.OnDeletion], and is also called for a deleted replica. It may be nil.
+	OnDeletion func(Replica, storage.Deletion)
 	// OnSetAside is called if a new replica needs the directory dir, and something else had this
 	// name. This file or directory was renamed to keptAs. OnSetAside may be nil.
 	OnSetAside func(dir, keptAs string, why error)

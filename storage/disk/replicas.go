@@ -347,6 +347,9 @@ func (d *Disk) remove(keys []wire.TopicIDPartition, makesRoom bool, prepare func
 			errs = append(errs, ErrUnknownReplica)
 			continue
 		}
+		if makesRoom && d.options.OnDeletion != nil && r.log.Start() < r.log.End() { // otherwise no record goes
+			d.options.OnDeletion(r.Replica, storage.Deletion{From: r.log.Start(), To: r.log.End(), Reason: storage.DeletedWithReplica})
+		}
 		bytes := r.log.Size()
 		r.log.Abandon()
 		r.keeper.stopWrites()

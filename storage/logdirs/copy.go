@@ -109,7 +109,7 @@ func (c *copier) write(isInRange bool) (hasContinued bool, _ error) {
 	if err := receiver.Apply(d, c.portion, offer.Source); err != nil || d.Kind != logcopy.Continue && d.Kind != logcopy.Begin {
 		return false, err
 	}
-	_, err := c.to.SetLogStart(min(offer.Start, c.to.End()))
+	_, err := storage.Deleter{Log: c.to, Reason: storage.DeletedAtSource}.SetLogStart(min(offer.Start, c.to.End()))
 	return true, err
 }
 

@@ -98,6 +98,7 @@ type Options struct {
 	OnHang          func(waited time.Duration) // the disk of the first directory hangs
 	OnFull          func(lasted time.Duration) // that disk has no room; it returns when the node has failed
 	Tune            func(*disk.Options)        // for tests; may be nil
+	OnDeletion      func(disk.Replica, storage.Deletion)
 	// AgreedTime is that of [storage.Config].
 	AgreedTime func() (now time.Time, isAgreed bool)
 }
@@ -355,7 +356,7 @@ func (d *Directories) allInSync(id wire.TopicIDPartition) bool {
 // has.
 func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 	return disk.Options{
-		Dir: dir, FS: vfs.OS, AgreedTime: d.opts.AgreedTime,
+		Dir: dir, FS: vfs.OS, AgreedTime: d.opts.AgreedTime, OnDeletion: d.opts.OnDeletion,
 		LogOptions: func(r disk.Replica) storage.Options {
 			return placement.TopicSettings(*d.opts.Settings, d.opts.Metadata.Image(), r.Topic).Log
 		},
