@@ -65,7 +65,7 @@ func newTestBroker(t testing.TB) *testBroker {
 	b.Broker = &Broker{
 		ID: testBrokerID, Log: log, Controller: lifecycle.NewController(q, nil), Settings: control.Settings{Broker: testBrokerID}, Partitions: m,
 		Sessions: replica.NewSessions(10, 1000, time.Now), Followers: NewFollowers(), Disk: s.Set, Metrics: metrics.New(Keys()), Faults: NewFaults(log, time.Now),
-		Quotas: NewQuotas(), Now: time.Now, Alive: always, MayServeReads: always,
+		Quotas: NewQuotas(), Now: time.Now, Alive: always, MayServeReads: always, CatchUp: func(context.Context) error { return nil },
 	}
 	b.change(&metadata.Cluster{ID: "c"})
 	b.serve()

@@ -56,6 +56,9 @@ var produceHandler = handleAsync(message.KeyProduce, func(b *Broker, r *listen.R
 	if b.Authorizer != nil {
 		topicCodes = p.checkTopics()
 	}
+	if m.Acks == 0 && !p.maybeFenced {
+		topicCodes = p.awaitNewPartitions(topicCodes)
+	}
 	p.joinTransaction(topicCodes)
 	i := 0
 	for t := range m.Topics {
