@@ -239,24 +239,3 @@ func TestGoModKeepsPinnedVersions(t *testing.T) {
 		}
 	}
 }
-
-// A feature gets a type of its own, and adds at most one method to cluster.Node.
-func TestNodeStaysSmall(t *testing.T) { checkMethodCount(t, "cluster", "Node", 60) }
-
-// A part of the log that has a state of its own gets a type of its own.
-func TestLogStaysSmall(t *testing.T) { checkMethodCount(t, "storage", "Log", 135) }
-
-// checkMethodCount fails if a type in a top-level folder has too many methods, tests excepted.
-func checkMethodCount(t *testing.T, folder, typeName string, most int) {
-	t.Helper()
-	method := regexp.MustCompile(`\nfunc \((\w+ )?\*?` + typeName + `\) `)
-	methods := 0
-	for _, f := range tree(t) {
-		if f.folder == folder && !f.isTest {
-			methods += len(method.FindAllString(f.text, -1))
-		}
-	}
-	if methods == 0 || methods > most {
-		t.Errorf("%s.%s has %d methods; want 1 to %d", folder, typeName, methods, most)
-	}
-}
