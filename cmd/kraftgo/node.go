@@ -303,7 +303,6 @@ func runConfigured(c *cli.Context, conf cluster.Config, mode startMode, choose s
 
 // serve waits until a signal comes or a node fails, and then stops all nodes.
 func serve(ctx context.Context, log *slog.Logger, nodes ...*cluster.Node) error {
-	defer time.AfterFunc(time.Second, memory.UnmapProgram).Stop() // by then the parts of a node have started
 	failed := make(chan error, len(nodes))
 	for _, n := range nodes {
 		go func() { failed <- <-n.Failed() }()
