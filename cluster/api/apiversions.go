@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"sort"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -28,7 +29,8 @@ var apiVersionsHandler = handle(message.KeyAPIVersions, func(b *Broker, r *liste
 	case m.ClusterID != nil && (*m.ClusterID != image.ClusterID() || m.NodeID != b.ID):
 		return &message.APIVersionsResponse{ErrorCode: wire.ErrRebootstrapRequired, FinalizedFeaturesEpoch: -1}
 	}
-	a := &message.APIVersionsResponse{APIKeys: b.advertised(), FinalizedFeaturesEpoch: int64(image.Index())}
+	wantsMetrics := b.Clients != nil && b.metricsRules(image).Asks() && clients.BearsMetrics(m.ClientSoftwareName, m.ClientSoftwareVersion)
+	a := &message.APIVersionsResponse{APIKeys: advertised(wantsMetrics), FinalizedFeaturesEpoch: int64(image.Index())}
 	for _, f := range control.SupportedFeatures() {
 		if v < 4 && f.Min == 0 {
 			f.Min = 1 // clients that send version 3 refuse a feature with the minimum 0
@@ -44,9 +46,8 @@ var apiVersionsHandler = handle(message.KeyAPIVersions, func(b *Broker, r *liste
 
 // advertised returns the API keys that are served, with their versions, in the order of their
 // numbers. Like Kafka, it leaves out those for the metrics of clients unless it wants these.
-func (b *Broker) advertised() []message.APIVersionsResponseAPIKey {
+func advertised(wantsMetrics bool) []message.APIVersionsResponseAPIKey {
 	var out []message.APIVersionsResponseAPIKey
-	wantsMetrics := b.Clients != nil && b.metricsRules(b.Controller.Image()).Asks()
 	for _, h := range handlerByKey {
 		if h != nil && (wantsMetrics || h.key != message.KeyGetTelemetrySubscriptions && h.key != message.KeyPushTelemetry) {
 			out = append(out, message.APIVersionsResponseAPIKey{APIKey: h.key, MinVersion: h.min, MaxVersion: h.max})
@@ -58,5 +59,5 @@ func (b *Broker) advertised() []message.APIVersionsResponseAPIKey {
 // refuseAPIVersions answers an ApiVersions request of an unknown version. The response is in
 // version 0 and lists the versions that are served, so that the client can choose one.
 func (b *Broker) refuseAPIVersions(r *listen.Request) {
-	r.ReplyVersion(&message.APIVersionsResponse{ErrorCode: wire.ErrUnsupportedVersion, APIKeys: b.advertised(), FinalizedFeaturesEpoch: -1}, 0)
+	r.ReplyVersion(&message.APIVersionsResponse{ErrorCode: wire.ErrUnsupportedVersion, APIKeys: advertised(false), FinalizedFeaturesEpoch: -1}, 0)
 }

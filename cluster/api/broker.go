@@ -199,7 +199,7 @@ func (b *Broker) Handle(r *listen.Request) {
 		r.AwaitMemory()
 	}
 	m := message.NewRequest(key)
-	if err := m.Decode(r.Body, v); err != nil {
+	if err := m.Decode(r.Body, v); err != nil && !decodeNullPush(m, r.Body, v) {
 		r.Abort(err.Error())
 		return
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"net"
+	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -127,3 +128,19 @@ var pushTelemetryHandler = handle(message.KeyPushTelemetry, func(b *Broker, r *l
 	}
 	return &message.PushTelemetryResponse{ErrorCode: c.Push(b.metricsRules(b.Controller.Image()), m)}
 })
+
+// decodeNullPush decodes a push whose metrics are null as an empty one, and reports whether body is
+// such a push. The protocol forbids null there, but librdkafka sends it if it has none of the
+// metrics. Closing its connection would make it write the records in flight twice.
+func decodeNullPush(m message.Request, body []byte, version int16) bool {
+	const (
+		lengthAt    = 16 + 4 + 1 + 1 // after the instance, the subscription, Terminating and the compression
+		null, empty = 0, 1           // as compact lengths
+	)
+	if m.APIKey() != message.KeyPushTelemetry || len(body) <= lengthAt || body[lengthAt] != null {
+		return false
+	}
+	mended := slices.Clone(body)
+	mended[lengthAt] = empty
+	return m.Decode(mended, version) == nil
+}

@@ -23,7 +23,7 @@ import (
 func TestClientsShowTheirErrorsAndMetrics(t *testing.T) {
 	python, java := filepath.Join(requireClient(t, "librdkafka"), "venv", "bin", "python"), requireClient(t, "java44")
 	t.Parallel()
-	p := startNodeForClient(t)
+	p := startNodeForClient(t, "--set", "client.metrics.enable=true")
 	client, err := kgo.NewClient(kgo.SeedBrokers(p.clientAddr))
 	if err != nil {
 		t.Fatal(err)

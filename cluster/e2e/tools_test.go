@@ -349,8 +349,7 @@ func TestClientToolsVersions(t *testing.T) {
 		}
 	}
 	for key, have := range served {
-		isForMetrics := key == 71 || key == 72 // Kafka serves these only if it has a plugin for the metrics of clients
-		if _, ok := kafka[key]; !ok && !isForMetrics {
+		if _, ok := kafka[key]; !ok {
 			t.Errorf("%s(%d): kraftgo serves versions %d to %d, Kafka none", have.name, key, have.lowest, have.highest)
 		}
 	}

@@ -30,7 +30,8 @@ func clientsCommand(args []string) (err error) {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	b, err := startKraftgo(*program, "", -1, "dev", "--set", fmt.Sprint("max.connections=", *count+100), "--set", fmt.Sprint("max.connections.per.ip=", *count+100))
+	b, err := startKraftgo(*program, "", -1, "dev", "--set", "client.metrics.enable=true",
+		"--set", fmt.Sprint("max.connections=", *count+100), "--set", fmt.Sprint("max.connections.per.ip=", *count+100))
 	if err != nil {
 		return err
 	}
@@ -95,13 +96,18 @@ func dialPusher(addr, id string) (*pusher, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &pusher{conn: conn, id: id}, roundTrip(conn, id, message.KeyAPIVersions, &message.APIVersionsRequest{}, &message.APIVersionsResponse{})
+	software := &message.APIVersionsRequest{ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: "4.4.0"}
+	return &pusher{conn: conn, id: id}, roundTrip(conn, id, message.KeyAPIVersions, software, &message.APIVersionsResponse{})
 }
 
-// roundTrip sends a request in version 0.
+// roundTrip sends a request in the lowest version that has what the benchmark needs.
 func roundTrip(conn net.Conn, clientID string, key wire.APIKey, request message.Request, response message.Response) error {
-	header := message.RequestHeader{Key: key, ClientID: &clientID}
-	frame := request.AppendTo(header.AppendTo(make([]byte, 4)), 0)
+	var version int16
+	if key == message.KeyAPIVersions {
+		version = 3 // names the library
+	}
+	header := message.RequestHeader{Key: key, Version: version, ClientID: &clientID}
+	frame := request.AppendTo(header.AppendTo(make([]byte, 4)), version)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
 	_, writeErr := conn.Write(frame)
 	_, err := io.ReadFull(conn, frame[:4])
@@ -110,9 +116,9 @@ func roundTrip(conn net.Conn, clientID string, key wire.APIKey, request message.
 	}
 	frame = make([]byte, binary.BigEndian.Uint32(frame))
 	if _, err = io.ReadFull(conn, frame); err == nil {
-		_, frame, err = message.SplitResponse(frame, key, 0)
+		_, frame, err = message.SplitResponse(frame, key, version)
 	}
-	return errors.Join(err, response.Decode(frame, 0))
+	return errors.Join(err, response.Decode(frame, version))
 }
 
 func (p *pusher) push() error {

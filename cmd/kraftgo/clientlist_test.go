@@ -4,13 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/wire/message"
 )
 
 func TestClientCommands(t *testing.T) {
@@ -33,16 +31,4 @@ func TestClientCommands(t *testing.T) {
 		t.Errorf("the list of a group has a client without one:\n%s", out)
 	}
 	ends(t, 2, "", "client describe nobody", "no client with the id nobody")
-
-	offers := func() bool {
-		versions, err := kadm.NewClient(nodetest.Client(t, node)).ApiVersions(t.Context())
-		own := versions[int32(node.Broker())]
-		_, ok := own.KeyMaxVersion(int16(message.KeyPushTelemetry))
-		return err == nil && ok
-	}
-	if !offers() {
-		t.Error("a new cluster does not ask for metrics")
-	}
-	must(t, "", "config", "set", "brokers", "client.metrics.enable=false")
-	wait.Until(t, "the requests are not offered any more", func() bool { return !offers() })
 }

@@ -283,7 +283,7 @@ var mainSettings = []Key{
 	{Name: "offsets.retention.check.interval.ms", Scope: Broker, Type: Long, Default: "600000", Min: 1, Max: maxLong, Doc: "How often expired offsets are looked for, in milliseconds."},
 
 	// The metrics of clients, and the settings of subscriptions to them.
-	{Name: "client.metrics.enable", Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "Whether clients are asked for the metrics that 'kraftgo client' shows, besides those of subscriptions. A cluster that was founded with release 0.4 or later has the default true. (kraftgo's own)"},
+	{Name: "client.metrics.enable", Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "Whether clients are asked for the metrics that 'kraftgo client' shows, besides those of subscriptions. Only libraries that are known to bear it are asked. (kraftgo's own)"},
 	{Name: "telemetry.max.bytes", Scope: Broker, Type: Int, Default: "1048576", Min: 1, Max: maxInt, Doc: "The most bytes of metrics that a client may push at once."},
 	{Name: "interval.ms", Scope: ClientMetrics, Type: Int, Default: "300000", Min: 100, Max: 3600_000, Doc: "How often clients push metrics, in milliseconds."},
 	{Name: "match", Scope: ClientMetrics, Type: List, Verify: verifyClientMatch, Doc: "Which clients push metrics, as FIELD=EXPRESSION,... with client_id, client_instance_id, client_software_name, client_software_version, client_source_address, client_source_port; empty: all clients."},

@@ -27,6 +27,10 @@ var (
 
 // Founded returns the value of a broker setting with which the cluster was founded.
 func Founded(m *metadata.Image, name string) (value string, ok bool) {
+	// Release 0.4 stored true. That harms some clients, so only an operator's value counts.
+	if name == "client.metrics.enable" {
+		return "", false
+	}
 	if value, ok = m.Config(wholeCluster)[name]; !ok && isProtection(allBrokers, name) {
 		value, ok = m.Config(allBrokers)[name]
 	}
@@ -43,7 +47,6 @@ func FoundedDefaults() []metadata.Record {
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: ReplicasSetting, Value: new("3")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: "cluster.balance.enable", Value: new("true")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: SecondReplicaSetting, Value: new("60000")},
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: "client.metrics.enable", Value: new("true")},
 		&metadata.ConfigRecord{Resource: registryNotes, Name: listenKey, Value: new("true")},
 	}
 }

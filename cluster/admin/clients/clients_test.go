@@ -76,9 +76,9 @@ func TestSubscriptionsChooseClientsAndAreCombined(t *testing.T) {
 		{"4.4.0", []string{"metrics=a.b,c interval.ms=900", "metrics=a.,d interval.ms=500"}, "[a. c d] 500"},
 		{"4.4.0", []string{"metrics=a", "metrics=*"}, "[*] 300000"},
 		{"4.4.0", []string{"metrics=a match=client_id=bill|billing,client_source_port=7", "metrics=b match=client_id=bill", "metrics=c match=client_id=.*,client_software_version=3.*"}, "[a] 300000"},
-		{"2.5.0-rdkafka-2.5.0", []string{"metrics=a"}, "[a org.apache.kafka.consumer.connection.creation.total org.apache.kafka.producer.connection.creation.total] 300000"},
+		{"2.5.0-rdkafka-2.5.0", []string{"metrics=a"}, "[] 300000"},
 	} {
-		connection := NewTracker(time.Now).Connect(t.Context(), clientreport.Key{ClientID: "billing", Version: c.version}, "7")
+		connection := NewTracker(time.Now).Connect(t.Context(), clientreport.Key{ClientID: "billing", Library: "apache-kafka-java", Version: c.version}, "7")
 		rules := rulesWith(false, c.subscriptions...)
 		a := subscribe(connection, rules, wire.UUID{})
 		if got := fmt.Sprint(a.RequestedMetrics, a.PushIntervalMs); got != c.want || a.ClientInstanceID.IsZero() || rules.Asks() != (c.subscriptions != nil) {
@@ -119,7 +119,7 @@ func TestRatesAndErrorsFollowTheTime(t *testing.T) {
 		tracker, rules, id := NewTracker(time.Now), rulesWith(true), wire.UUID{1}
 		go tracker.Run(t.Context())
 		ctx, disconnect := context.WithCancel(t.Context())
-		connection := tracker.Connect(ctx, clientreport.Key{ClientID: "a"}, "")
+		connection := tracker.Connect(ctx, clientreport.Key{ClientID: "a", Library: "librdkafka", Version: "2.11.0"}, "")
 		want := func(when, text string) {
 			t.Helper()
 			synctest.Wait()

@@ -26,7 +26,7 @@ const (
 // Rules say what a broker asks its clients for.
 type Rules struct {
 	Image       *metadata.Image // has the subscriptions
-	HasDefaults bool            // every client is asked for [clientreport.DefaultMetrics]
+	HasDefaults bool            // clients are asked for [clientreport.DefaultMetrics]
 	MaxBytes    int             // of a push
 }
 
@@ -108,17 +108,15 @@ type order struct {
 
 func (c *Connection) orderFor(r Rules, id wire.UUID) order {
 	o := order{interval: idleInterval, prefixes: []string{}}
-	if r.HasDefaults {
+	// A client can send the request without an offer, if it has one from an earlier release.
+	bears := BearsMetrics(c.key.Library, c.key.Version)
+	if bears && r.HasDefaults {
 		o.interval, o.prefixes = defaultInterval, append(o.prefixes, defaultPrefixes...)
 	}
 	for _, s := range c.tracker.subscriptionsIn(r.Image) {
-		if s.chooses(c, id) {
+		if bears && s.chooses(c, id) {
 			o.interval, o.prefixes = min(o.interval, s.interval), append(o.prefixes, s.metrics...)
 		}
-	}
-	// librdkafka 2.5.0 ends its process if it has none of the metrics. Its bindings have that number in their versions.
-	if len(o.prefixes) > 0 && strings.Contains(c.key.Version, "2.5.0") {
-		o.prefixes = append(o.prefixes, clientreport.Prefix+"producer.connection.creation.total", clientreport.Prefix+"consumer.connection.creation.total")
 	}
 	o.prefixes = shortestPrefixes(o.prefixes)
 	o.id = int32(crc32.ChecksumIEEE(fmt.Append(nil, o.prefixes, o.interval)) ^ binary.BigEndian.Uint32(id[:]))

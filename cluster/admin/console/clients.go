@@ -72,7 +72,11 @@ func listClients(list []clientreport.Client) *content {
 		t.add(cell{Text: clientName(c.ClientID), URL: withParams("/client", "id", c.ClientID)}, state, count(errors), count(retries), latency, text(libraryName(c.Key)), origin(c.Key),
 			size(int64(c.BytesInRate)), size(int64(c.BytesOutRate)), cell{Text: fmt.Sprintf("%d %%", c.ThrottledPercent()), number: c.ThrottledRate}, nameList(append(c.Topics(), c.Groups...)))
 	}
-	return &content{Table: t}
+	out := &content{Table: t}
+	if len(list) > 0 && !slices.ContainsFunc(list, func(c clientreport.Client) bool { return len(c.MetricNames()) > 0 }) {
+		out.Notes = []string{"Latencies are among the metrics that recent libraries push after 'kraftgo config set brokers client.metrics.enable=true'."}
+	}
+	return out
 }
 
 func listLibraries(list []clientreport.Client) *content {
@@ -128,7 +132,7 @@ func listClientUses(list []clientreport.Client) *content {
 }
 
 func listClientMetrics(list []clientreport.Client) *content {
-	t := newTable("The client has pushed none. Java from 3.7 and librdkafka from 2.5 on do so, if the cluster has client.metrics.enable=true.", "Metric", "From", "#Instances", "#Value")
+	t := newTable("The client has pushed none. Java from 3.9 and librdkafka from 2.10.1 on do so after 'kraftgo config set brokers client.metrics.enable=true'.", "Metric", "From", "#Instances", "#Value")
 	for _, c := range list {
 		for _, name := range c.MetricNames() {
 			value, _ := c.Metric(name)

@@ -427,9 +427,6 @@ func TestEveryServedKeyHasAnAccessCase(t *testing.T) {
 	e := newEnv(t, &target{address: kraftgotest.Start(t, nil).Client()}, "access", testcase{name: "keys"}, highest)
 	kafka := read(t, "access.kafka")
 	for _, k := range roundTrip[*message.APIVersionsResponse](e, &message.APIVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1", NodeID: wire.NoBroker}, 4).APIKeys {
-		if k.APIKey == message.KeyGetTelemetrySubscriptions || k.APIKey == message.KeyPushTelemetry {
-			continue // they need no right, and Kafka serves them only with a plugin
-		}
 		sameKey := func(c accessCase) bool { return c.key == k.APIKey }
 		i := slices.IndexFunc(accessCases, sameKey)
 		if i < 0 {
