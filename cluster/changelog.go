@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/cluster/security/quota"
@@ -135,7 +136,7 @@ func (l *changeLog) logSetting(r *metadata.ConfigRecord) {
 		return
 	}
 	value := *r.Value
-	k := config.Lookup(scope, r.Name)
+	k := config.Lookup(scope, strings.TrimPrefix(r.Name, metadata.KeptPrefix))
 	if k == nil || k.Sensitive() {
 		value = "[hidden]"
 	}

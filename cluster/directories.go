@@ -91,6 +91,7 @@ func (n *Node) openDirectory() (err error) {
 		return err
 	}
 	n.settings = newBrokerSettings(n.dir.Broker, c.Settings)
+	n.settings.Kept = n.last.Kept()
 	if c.Join || c.Found {
 		return nil
 	}

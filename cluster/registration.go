@@ -82,7 +82,11 @@ func (n *Node) register() error {
 		return err
 	}
 	logReplacement(&n.config, n.metadata.Image(), n.dir.Broker)
-	return n.security.CheckClusterIsSecure(n.dir.Broker)
+	if err := n.security.CheckClusterIsSecure(n.dir.Broker); err != nil {
+		return err
+	}
+	n.reportStartSettings(registered.Epoch)
+	return nil
 }
 
 // logReplacement logs which broker this node takes the place of, and what only that broker had.

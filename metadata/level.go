@@ -60,6 +60,13 @@ const LevelOfLogDescriptions int16 = 3
 // LevelOfFoundedSettings is the lowest level at which [ResourceCluster] can have settings.
 const LevelOfFoundedSettings int16 = 3
 
+// LevelOfKeptSettings is the lowest level at which the cluster keeps a retention and the like for
+// brokers that are started without it.
+const LevelOfKeptSettings int16 = 5
+
+// KeptPrefix begins the names of those settings in [ResourceCluster].
+const KeptPrefix = "kept."
+
 // LevelOfRunningSettings is the lowest level at which every broker applies a change of the settings
 // that release 0.2 reads only at its start.
 const LevelOfRunningSettings int16 = 3
@@ -170,6 +177,12 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if strings.HasPrefix(c.Name, "kraftgo.streams.") {
 		return LevelOfStreamsGroups
+	}
+	if c.Resource.Type == ResourceCluster && strings.HasPrefix(c.Name, KeptPrefix) {
+		return LevelOfKeptSettings
+	}
+	if c.Resource.Type == ResourceBrokerNotes && c.Name == "settings" {
+		return LevelOfKeptSettings
 	}
 	if c.Name == "client.metrics.enable" {
 		return LevelOfClientMetrics

@@ -3,6 +3,7 @@ package api
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
@@ -170,6 +171,11 @@ func (b *Broker) describeSelf(names []string) (out []message.DescribeConfigsResp
 	}
 	if slices.Contains(names, config.ProtectionLost) && b.HasLostProtection != nil {
 		add(config.ProtectionLost, strconv.FormatBool(b.HasLostProtection()))
+	}
+	if slices.Contains(names, config.OmittedKeptByCluster) || slices.Contains(names, config.OmittedKeptByNode) {
+		byCluster, byNode := b.Settings.Omitted(b.Controller.Image())
+		add(config.OmittedKeptByCluster, strings.Join(byCluster, ","))
+		add(config.OmittedKeptByNode, strings.Join(byNode, ","))
 	}
 	if slices.Contains(names, measure.ReportSetting) && b.Measure != nil {
 		add(measure.ReportSetting, b.Measure())

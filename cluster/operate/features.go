@@ -169,7 +169,7 @@ var beginsAtLevel = map[int16][]string{
 	},
 	5: {
 		"deletion by a time that most nodes agree on, and fewer leaderships for a broker whose clock is far off",
-		"records and messages that release 0.4 does not know",
+		"a long retention, and the like, that the cluster keeps for nodes that are started without it",
 	},
 }
 

@@ -127,6 +127,7 @@ func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir
 	h.assessQuorum(&s)
 	h.assessVersions(&s)
 	h.assessSettings(&s)
+	h.assessOmittedSettings(&s)
 	h.assessSingleReplicas(&s)
 	if s.ListsFenced { // otherwise a broker that is not listed is perhaps fenced, and not removed
 		h.Notes = append(h.Notes, removedBrokerNotes(s)...)
@@ -138,7 +139,7 @@ func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir
 	}
 	sortBySeverity(h.Problems)
 	for i := range h.Notes {
-		if h.Notes[i].Kind != ProtectionDiffers {
+		if h.Notes[i].Kind != ProtectionDiffers && h.Notes[i].Kind != SettingKeptByNode {
 			h.Notes[i].Severity = Note
 		}
 	}

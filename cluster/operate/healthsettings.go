@@ -36,7 +36,7 @@ var comparedProperties = append(slices.Clone(config.Protectives), config.Protect
 // protectiveSettings returns the protective settings of the brokers that answer, and that let this
 // client read them.
 func (c *Client) protectiveSettings(ctx context.Context, s *Survey) map[int32]map[string]string {
-	names := []string{config.ProtectionLost}
+	names := []string{config.ProtectionLost, config.OmittedKeptByCluster, config.OmittedKeptByNode}
 	for _, p := range comparedProperties {
 		names = append(names, p.Names...)
 	}

@@ -38,6 +38,7 @@ type Value struct {
 type Settings struct {
 	Broker wire.BrokerID
 	Static map[string]string // given at start; must not be written
+	Kept   []string          // the names in Static that this start has omitted, and the data directory keeps
 }
 
 // ownResource returns the resource on which settings of one broker are set.
@@ -55,7 +56,7 @@ func (s Settings) BrokerValues(m *metadata.Image, k *config.Key) []Value {
 	if v, ok := m.Config(allBrokers)[k.Name]; ok && !isProtection(allBrokers, k.Name) {
 		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceBrokerDefault})
 	}
-	if v, ok := s.Static[k.Name]; ok {
+	if v, ok := s.startValue(m, k.Name); ok {
 		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceStatic})
 	}
 	if v, ok := Founded(m, k.Name); ok {

@@ -3,6 +3,9 @@
 // A start that leaves a setting out must not delete records or open the node to more clients. So
 // the data directory has the protective settings of the last start, and a node keeps those that are
 // omitted and were safer than the default. A setting that is given always counts.
+//
+// A new directory has no last start. So the cluster also keeps the settings whose absence deletes
+// data: see [control.NoteStartSettings].
 package laststart
 
 import (
@@ -255,6 +258,9 @@ func (l *Settings) RememberStart(endpoints []sockets.Endpoint, m *metadata.Image
 	l.written = s
 	return l.dir.KeepStart(s)
 }
+
+// Kept returns the names of the settings that this start has omitted and keeps.
+func (l *Settings) Kept() []string { return l.kept }
 
 // Present returns what protects the node since this start.
 func (l *Settings) Present() datadir.LastStart { return l.written }

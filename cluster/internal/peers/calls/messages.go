@@ -40,6 +40,7 @@ const (
 	callBackup
 	callRegistry
 	callSchemaIDs
+	callStartSettings
 )
 
 // The codes of errors between brokers.

@@ -48,6 +48,7 @@ var jsonMessages = []struct {
 	{"check records question", &checkRequest{}},
 	{"take offline question", &lifecycle.TakeOfflineRequest{}},
 	{"take offline answer", new(wire.Index)},
+	{"start settings question", &lifecycle.StartSettingsRequest{}},
 	{"refusal", &control.Refusal{}},
 	{"controller hint", &Target{}},
 	{"reach question", &reachRequest{}},

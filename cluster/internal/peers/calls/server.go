@@ -71,6 +71,8 @@ type ServerOptions struct {
 	// Registry serves a call of [Client.Registry], and SchemaIDs one of [Client.ReserveSchemaIDs].
 	Registry  func(ctx context.Context, request []byte) ([]byte, error)
 	SchemaIDs func(ctx context.Context, above int32) (int32, error)
+	// StartSettings serves a call of [Client.NoteStartSettings].
+	StartSettings func(context.Context, lifecycle.StartSettingsRequest) (wire.Index, error)
 	// Backup serves a call of [Client.Backup].
 	Backup func(ctx context.Context, request []byte) ([]byte, error)
 	// Shares serves a call of [Client.Shares].
@@ -175,6 +177,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return serveJSON(ctx, body, s.opts.Controller.AlterPartition)
 	case callTakeOffline:
 		return serveJSON(ctx, body, s.opts.Controller.TakeOffline)
+	case callStartSettings:
+		return serveJSON(ctx, body, s.opts.StartSettings)
 	case callSchemaIDs:
 		return serveJSON(ctx, body, s.opts.SchemaIDs)
 	case callProducerIDs:

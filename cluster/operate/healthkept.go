@@ -1,0 +1,41 @@
+package operate
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+// The kinds of notes about protective settings that the starts of brokers have omitted.
+const (
+	// SettingKeptByCluster is a note: the cluster keeps the value, also for new nodes.
+	SettingKeptByCluster ProblemKind = "setting-kept-by-cluster"
+	// SettingKeptByNode is a note with the severity Warning: only data directories keep the value.
+	// It is no problem, since the rolling restart that mends it waits for a healthy cluster.
+	SettingKeptByNode ProblemKind = "setting-kept-by-node"
+)
+
+// assessOmittedSettings adds a note for each setting that is in force although starts omit it.
+func (h *Health) assessOmittedSettings(s *Survey) {
+	for _, p := range config.Protectives {
+		name := p.Names[0]
+		next := "start all nodes with the value that you want"
+		if config.Lookup(config.Broker, name).Dynamic != config.ReadOnly {
+			next += ", or run 'kraftgo config set brokers " + name + "=VALUE'"
+		}
+		note := func(list string, kind ProblemKind, severity Severity, why string) {
+			ids := slices.DeleteFunc(slices.Sorted(maps.Keys(s.ProtectiveSettings)), func(id int32) bool {
+				return !slices.Contains(strings.Split(s.ProtectiveSettings[id][list], ","), name)
+			})
+			if len(ids) > 0 {
+				h.Notes = append(h.Notes, Problem{Kind: kind, Severity: severity, Broker: NoBroker, Next: next,
+					Text: "these brokers were started without " + name + ", and keep an earlier value: " + FormatIDs(ids),
+					Why:  describeValues(p.Names, s.ProtectiveSettings[ids[0]]) + why})
+			}
+		}
+		note(config.OmittedKeptByNode, SettingKeptByNode, Warning, " is only in their data directories, so a node with a new one would have the default")
+		note(config.OmittedKeptByCluster, SettingKeptByCluster, Note, " is kept by the cluster, also for new nodes")
+	}
+}

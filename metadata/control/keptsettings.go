@@ -1,0 +1,170 @@
+package control
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// A leader deletes for all replicas, by its own settings. So a node that lacks a long retention, as
+// a new one can, must not fall back to the default. The brokers report what they were started with,
+// and the cluster keeps the safest value that at least half of them have. That value applies on
+// each broker whose start omits the setting. One odd broker of three neither ends the protection,
+// nor imposes its value on the others.
+
+// startSettingsKey is the note about a broker that has its [StartSettings].
+const startSettingsKey = "settings"
+
+// StartSettings has a broker's values of [config.KeptByCluster], each under the first name of its
+// property.
+type StartSettings struct {
+	Given map[string]string `json:"given,omitempty"` // on purpose, at this start
+	Kept  map[string]string `json:"kept,omitempty"`  // by the data directory, from an earlier start
+}
+
+// AtStart returns what this broker reports to the controller.
+func (s Settings) AtStart() StartSettings {
+	out := StartSettings{Given: map[string]string{}, Kept: map[string]string{}}
+	for name, p := range config.KeptByCluster {
+		switch {
+		case s.isGiven(p):
+			out.Given[name] = p.Value(s.Static)
+		case s.isKeptByNode(p):
+			out.Kept[name] = p.Value(s.Static)
+		}
+	}
+	return out
+}
+
+func (s Settings) isKeptByNode(p *config.Protective) bool {
+	return slices.ContainsFunc(p.Names, func(name string) bool { return slices.Contains(s.Kept, name) })
+}
+
+// isGiven reports whether this start decides a property on purpose. It does not if the node keeps
+// the retention in one unit, and was given a shorter one in another unit as before.
+func (s Settings) isGiven(p *config.Protective) bool {
+	return !s.isKeptByNode(p) && slices.ContainsFunc(p.Names, func(name string) bool {
+		_, ok := s.Static[name]
+		return ok
+	})
+}
+
+// clusterValue returns the value that the cluster keeps for a property, or else the default.
+func clusterValue(m *metadata.Image, p *config.Protective) string {
+	if value, ok := m.Config(wholeCluster)[metadata.KeptPrefix+p.Names[0]]; ok {
+		return value
+	}
+	return p.Value(nil)
+}
+
+// inherited returns the cluster's value of a setting, if that replaces the one of this start.
+func (s Settings) inherited(m *metadata.Image, name string) (value string, ok bool) {
+	p := config.KeptByCluster[name]
+	if p == nil || s.isGiven(p) {
+		return "", false
+	}
+	value, ok = m.Config(wholeCluster)[metadata.KeptPrefix+name]
+	return value, ok && p.CompareSafety(value, p.Value(s.Static)) > 0
+}
+
+// startValue returns the value of a setting that this start was given, keeps or inherits.
+func (s Settings) startValue(m *metadata.Image, name string) (value string, ok bool) {
+	if value, ok = s.inherited(m, name); ok {
+		return value, true
+	}
+	value, ok = s.Static[name]
+	return value, ok
+}
+
+// NoteStartSettings plans the note of a broker's settings, and the values that the cluster keeps
+// from then on. It plans nothing for a process that another one has replaced.
+func NoteStartSettings(m *metadata.Image, id wire.BrokerID, epoch wire.BrokerEpoch, reported StartSettings) []metadata.Record {
+	if b := m.Broker(id); b == nil || b.Epoch != epoch {
+		return nil
+	}
+	all := []StartSettings{reported}
+	m.Brokers(func(b *metadata.BrokerInfo) bool {
+		if b.Broker != id {
+			var s StartSettings
+			_ = json.Unmarshal([]byte(m.Config(brokerNotes(b.Broker))[startSettingsKey]), &s) // no note: it has none
+			all = append(all, s)
+		}
+		return true
+	})
+
+	var records []metadata.Record
+	text, _ := json.Marshal(reported) // it has only texts
+	switch {
+	case len(reported.Given)+len(reported.Kept) == 0:
+		records = removeNote(m, id, startSettingsKey)
+	case string(text) != m.Config(brokerNotes(id))[startSettingsKey]:
+		records = append(records, &metadata.ConfigRecord{Resource: brokerNotes(id), Name: startSettingsKey, Value: new(string(text))})
+	}
+	for _, name := range slices.Sorted(maps.Keys(config.KeptByCluster)) {
+		p := config.KeptByCluster[name]
+		present := clusterValue(m, p)
+		switch next := valueToKeep(p, present, all); next {
+		case present:
+		case p.Value(nil):
+			records = append(records, &metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.KeptPrefix + name})
+		default:
+			records = append(records, &metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.KeptPrefix + name, Value: &next})
+		}
+	}
+	return records
+}
+
+// valueToKeep returns the safest value that at least half of the brokers reach, or the default if
+// that is as safe. A broker that omits the setting has the present value, so the value outlives all
+// the nodes that were given it.
+func valueToKeep(p *config.Protective, present string, brokers []StartSettings) string {
+	var values []string
+	for _, s := range brokers {
+		given, isGiven := s.Given[p.Names[0]]
+		kept, isKept := s.Kept[p.Names[0]]
+		switch {
+		case isGiven:
+			values = append(values, given)
+		case isKept && p.CompareSafety(kept, present) > 0:
+			values = append(values, kept)
+		default:
+			values = append(values, present)
+		}
+	}
+	slices.SortFunc(values, p.CompareSafety)
+	if median := values[len(values)/2]; p.CompareSafety(median, p.Value(nil)) > 0 {
+		return median
+	}
+	return p.Value(nil)
+}
+
+// Omitted returns the names of the protective settings that this start omits, and that are in force
+// all the same. A new node would get those in byCluster, and would lack those in byNode.
+func (s Settings) Omitted(m *metadata.Image) (byCluster, byNode []string) {
+	isSetForAll := func(name string) bool {
+		_, ok := m.Config(allBrokers)[name]
+		return ok
+	}
+	for i := range config.Protectives {
+		p := &config.Protectives[i]
+		name := p.Names[0]
+		_, isInherited := s.inherited(m, name)
+		founded, isFounded := Founded(m, name)
+		switch {
+		case slices.ContainsFunc(p.Names, isSetForAll): // that overrides the start
+		case isInherited:
+			byCluster = append(byCluster, name)
+		case !s.isKeptByNode(p):
+		case isFounded && !p.IsSafer(s.Static, map[string]string{name: founded}): // the default is as safe
+		case p.CompareSafety(clusterValue(m, p), p.Value(s.Static)) >= 0:
+			byCluster = append(byCluster, name)
+		default:
+			byNode = append(byNode, name)
+		}
+	}
+	return byCluster, byNode
+}
