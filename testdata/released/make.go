@@ -25,8 +25,9 @@ func main() {
 	out := flag.String("out", "", "the folder for the archives")
 	secure := flag.Bool("secure", false, "write secure-clean.tar.gz and secure-killed.tar.gz; needs a kraftgo of level 2 or higher")
 	sites := flag.Bool("sites", false, "write sites-clean.tar.gz and sites-killed.tar.gz; needs a kraftgo of level 3 or higher")
+	bucket := flag.Bool("bucket", false, "write bucket-clean.tar.gz and bucket-killed.tar.gz; needs a kraftgo of level 4 or higher")
 	flag.Parse()
-	if err := makeAll(*binary, *out, *secure, *sites); err != nil {
+	if err := makeAll(*binary, *out, *secure, *sites, *bucket); err != nil {
 		fmt.Fprintln(os.Stderr, "make:", err)
 		os.Exit(1)
 	}
@@ -34,9 +35,10 @@ func main() {
 
 // makeAll writes two archives into the folder out: clean.tar.gz has the data directory of a node
 // that was stopped, and killed.tar.gz that of a node that was killed. If secure is true, the node
-// is the one that secure.go describes, and the names begin with "secure-". If sites is true,
-// the nodes are those that sites.go describes, and the names begin with "sites-".
-func makeAll(binary, out string, secure, sites bool) error {
+// is the one that secure.go describes, and the names begin with "secure-". If withSites is true,
+// the nodes are those that sites.go describes, and the names begin with "sites-". The same holds
+// for withBucket, bucket.go and "bucket-".
+func makeAll(binary, out string, secure, withSites, withBucket bool) error {
 	if binary == "" || out == "" {
 		return errors.New("-binary and -out are needed: the path of the released kraftgo, and the folder for the archives")
 	}
@@ -54,10 +56,14 @@ func makeAll(binary, out string, secure, sites bool) error {
 			name, flags, folders = "secure-"+name, secureFlags(dir), []string{"data", "second"}
 			fill = func(client string) error { return storeSecure(dir, client) }
 		}
-		if sites {
+		switch {
+		case withSites:
 			name, folders = "sites-"+name, []string{"source", "first", "second"}
-			err = storeSites(binary, dir, stopSignal)
-		} else {
+			err = storeSites(binary, dir, (*sites).storeBothClusters, stopSignal)
+		case withBucket:
+			name, folders = "bucket-"+name, []string{"data", "bucket", "key"}
+			err = storeSites(binary, dir, (*sites).storeWithBucket, stopSignal)
+		default:
 			err = run(binary, filepath.Join(dir, "data"), flags, fill, stopSignal)
 		}
 		if err != nil {

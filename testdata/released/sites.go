@@ -33,6 +33,7 @@ type sites struct {
 	nodes       []*node // source, first, second
 	source      *secureNode
 	client      *kgo.Client // of first and second
+	address     string      // for client, and for commands
 }
 
 // failure is the value of a panic that storeSites recovers from.
@@ -44,9 +45,9 @@ func must(errs ...error) {
 	}
 }
 
-// storeSites runs the three nodes in dir, fills them, and ends them with a signal. The clients stay
+// storeSites calls fill, which runs nodes in dir, and ends these with a signal. The clients stay
 // connected until then, so that their records stay in flight.
-func storeSites(binary, dir string, stopSignal syscall.Signal) (err error) {
+func storeSites(binary, dir string, fill func(*sites), stopSignal syscall.Signal) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	s := &sites{ctx: ctx, binary: binary, dir: dir}
@@ -62,10 +63,18 @@ func storeSites(binary, dir string, stopSignal syscall.Signal) (err error) {
 			err = errors.Join(f.error, err)
 		}
 	}()
-	must(os.WriteFile(filepath.Join(dir, "secret"), []byte("the secret of a released cluster with mirrors"), 0o600))
+	fill(s)
+	return nil
+}
+
+// storeBothClusters starts the three nodes, and fills them.
+func (s *sites) storeBothClusters() {
+	must(os.WriteFile(filepath.Join(s.dir, "secret"), []byte("the secret of a released cluster with mirrors"), 0o600))
 	s.nodes = append(s.nodes, s.start("init", "source", "127.0.0.1", "--secure", "--client", sourceAddress))
-	s.nodes = append(s.nodes, s.start("init", "first", siteHost, "--secret-file", filepath.Join(dir, "secret")))
-	s.source, err = newSecureNode(ctx, filepath.Join(dir, "source"), sourceAddress)
+	s.nodes = append(s.nodes, s.start("init", "first", siteHost, "--secret-file", filepath.Join(s.dir, "secret")))
+	s.address = s.nodes[1].client
+	var err error
+	s.source, err = newSecureNode(s.ctx, filepath.Join(s.dir, "source"), sourceAddress)
 	must(err)
 	s.connect()
 	s.storeBalancerNotes()
@@ -73,11 +82,10 @@ func storeSites(binary, dir string, stopSignal syscall.Signal) (err error) {
 	s.connect() // the second node was restarted, and heartbeats are not retried
 	s.storeConsumerGroup()
 	s.storeShareGroup()
-	return nil
 }
 
 func (s *sites) connect() {
-	c, err := kgo.NewClient(kgo.SeedBrokers(s.nodes[1].client), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(50*time.Millisecond))
+	c, err := kgo.NewClient(kgo.SeedBrokers(s.address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(50*time.Millisecond))
 	must(err)
 	s.client = c
 }
@@ -92,10 +100,13 @@ func (s *sites) start(command, name, host string, flags ...string) *node {
 }
 
 // command runs a command of the released program against the nodes first and second.
-func (s *sites) command(words ...string) {
-	if out, err := exec.CommandContext(s.ctx, s.binary, append(words, "-b", s.nodes[1].client)...).CombinedOutput(); err != nil {
-		must(fmt.Errorf("%s: %w: %s", words, err, out))
+func (s *sites) command(words ...string) { must(s.tryCommand(words...)) }
+
+func (s *sites) tryCommand(words ...string) error {
+	if out, err := exec.CommandContext(s.ctx, s.binary, append(words, "-b", s.address)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", words, err, out)
 	}
+	return nil
 }
 
 func (s *sites) await(what string, isDone func() bool) {

@@ -71,7 +71,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 	}
 	for _, archive := range archives {
 		if strings.Contains(filepath.Base(archive), "-") {
-			continue // see TestReleasedSecureDirectoriesOpen and TestReleasedSitesOpen
+			continue // see TestReleasedSecureDirectoriesOpen, TestReleasedSitesOpen and TestReleasedBucketsOpen
 		}
 		name := filepath.Base(filepath.Dir(archive)) + "/" + strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
 		t.Run(name, func(t *testing.T) {
