@@ -113,7 +113,7 @@ func (n *Node) registration() (metadata.RegisterBroker, error) {
 	r := metadata.RegisterBroker{
 		Broker: n.dir.Broker, Directory: n.dir.ID, Generation: n.dir.Generation, Nonce: n.dir.Nonce, Rack: n.dir.Rack,
 		Internal: n.sockets.InternalAddr, Gossip: n.sockets.GossipAddr, Features: control.SupportedFeatures(),
-		Cordoned: n.settings.StaticText(config.CordonedLogDirs), MinInSync: int32(n.settings.StaticInt("min.insync.replicas")), Replicated: n.settings.StaticText("log.durability") == "replicated",
+		Cordoned: n.settings.StaticText(config.CordonedLogDirs), MinInSync: int32(n.settings.StaticMinInSync()), Replicated: n.settings.StaticText("log.durability") == "replicated",
 	}
 	for _, d := range n.partitions.storage.Directories() {
 		r.LogDirs, r.LogPaths = append(r.LogDirs, d.ID), append(r.LogPaths, d.Path)

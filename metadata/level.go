@@ -115,6 +115,14 @@ const LevelOfAgreedTime int16 = 5
 // earlier controller would wait until such a replica is in sync.
 const LevelOfAbandonedReplicas int16 = 4
 
+// LevelOfSharedMinimum is the lowest level at which every broker leaves the replicas that are being
+// added out of the minimum of in-sync replicas, and knows [TwoInSyncKey].
+const LevelOfSharedMinimum int16 = 5
+
+// TwoInSyncKey is the key of [ResourceCluster] which says that a partition with three replicas or
+// more needs two in sync, unless min.insync.replicas is set.
+const TwoInSyncKey = "min.insync.two.of.three"
+
 // LevelOfShareGroups is the level from which there are share groups. Earlier programs would not load their
 // records, and do not know the calls between their leaders and coordinators.
 const LevelOfShareGroups int16 = 3
@@ -174,6 +182,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Resource.Type == ResourceRegistry || strings.HasPrefix(c.Name, "schema.validation.") || strings.HasPrefix(c.Name, "confluent.") {
 		return LevelOfSchemas
+	}
+	if c.Name == TwoInSyncKey {
+		return LevelOfSharedMinimum
 	}
 	if strings.HasPrefix(c.Name, "kraftgo.streams.") {
 		return LevelOfStreamsGroups

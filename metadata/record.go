@@ -76,7 +76,7 @@ type RegisterBroker struct {
 
 	// Elections depend on these settings of the broker's configuration file. Each partition leader
 	// uses the values in its own file, so the controller must know the values of every broker.
-	MinInSync  int32 `json:"MinInSync"`  // min.insync.replicas; 0 stands for 1
+	MinInSync  int32 `json:"MinInSync"`  // min.insync.replicas; 0: it is not set
 	Replicated bool  `json:"Replicated"` // log.durability=replicated
 }
 

@@ -172,6 +172,6 @@ func (c *toyController) alter(t toyMetadata, from int, epoch wire.BrokerEpoch, p
 }
 
 // assignment returns what the partition's leader gets of this metadata.
-func (t toyMetadata) assignment() Assignment {
-	return Assignment{Epoch: t.leaderEpoch, PartitionEpoch: t.partitionEpoch, Replicas: idsOf(1<<toyBrokers - 1), InSync: idsOf(t.isr)}
+func (t toyMetadata) assignment(minInSync int) Assignment {
+	return Assignment{Epoch: t.leaderEpoch, PartitionEpoch: t.partitionEpoch, Replicas: idsOf(1<<toyBrokers - 1), InSync: idsOf(t.isr), MinInSync: minInSync}
 }

@@ -196,7 +196,7 @@ func (w *world) learn(c *toyController, i int) {
 	b.metadataEpoch = t.partitionEpoch
 	switch {
 	case t.leader == int8(i) && b.leader != nil && b.leader.Epoch() == t.leaderEpoch:
-		b.leader.UpdateAssignment(0, t.assignment())
+		b.leader.UpdateAssignment(0, t.assignment(c.minInSync))
 		w.updateOwnMarks(i)
 	case t.leader == int8(i):
 		if t.leaderEpoch > b.log.latestEpoch() {
@@ -204,7 +204,7 @@ func (w *world) learn(c *toyController, i int) {
 		}
 		b.follower, b.response = nil, nil
 		b.leader = NewLeader(LeaderConfig{
-			ID: brokerID(i), Assigned: t.assignment(), OwnMarks: b.log.marks(), HighWatermark: b.watermark, Durability: c.durability, MinInSync: c.minInSync,
+			ID: brokerID(i), Assigned: t.assignment(c.minInSync), OwnMarks: b.log.marks(), HighWatermark: b.watermark, Durability: c.durability,
 			LagMax: toyLagMax, Eligible: w.eligible,
 		})
 		b.proposal, b.result = nil, nil

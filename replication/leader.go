@@ -65,6 +65,9 @@ type Assignment struct {
 	// under-replicated without them.
 	Adding []wire.BrokerID
 	InSync []wire.BrokerID
+	// MinInSync is how many members the ISR needs for the high watermark to move. It comes together
+	// with the ISR, since the ISR of one image with the minimum of another could allow what neither does.
+	MinInSync int
 	// Unconfirmed says that the metadata lists replicas that may have lost acknowledged records
 	// (LastKnownELR), and that no leader has confirmed yet that the ISR has every acknowledged
 	// record. Unsynced says that acknowledged records may be on no disk, though the durability is
@@ -96,7 +99,6 @@ type Leader struct {
 	assigned   Assignment
 	epochStart wire.Offset // offset of this epoch's first record
 	durability Durability
-	minInSync  int
 	lagMax     time.Duration
 	// eligible reports whether the metadata allows a broker, with this broker epoch, in an ISR: it
 	// is neither fenced nor shutting down.
@@ -143,7 +145,6 @@ type LeaderConfig struct {
 	OwnMarks      Marks       // at the start of the epoch: its first record gets offset OwnMarks.End
 	HighWatermark wire.Offset // as the replica knew it before it led
 	Durability    Durability
-	MinInSync     int           // min.insync.replicas
 	LagMax        time.Duration // replica.lag.time.max.ms
 	Eligible      func(wire.BrokerID, wire.BrokerEpoch) bool
 	Now           time.Duration
@@ -153,7 +154,7 @@ type LeaderConfig struct {
 // from c.Now on, to catch up.
 func NewLeader(c LeaderConfig) *Leader {
 	l := &Leader{
-		id: c.ID, assigned: c.Assigned, epochStart: c.OwnMarks.End, durability: c.Durability, minInSync: c.MinInSync, lagMax: c.LagMax,
+		id: c.ID, assigned: c.Assigned, epochStart: c.OwnMarks.End, durability: c.Durability, lagMax: c.LagMax,
 		eligible: c.Eligible, ownMarks: c.OwnMarks, followers: map[wire.BrokerID]*progress{}, highWatermark: min(c.HighWatermark, c.OwnMarks.End),
 	}
 	l.trackFollowers(c.Now)
@@ -209,19 +210,16 @@ func (l *Leader) ProposedISR() []wire.BrokerID { return l.proposed }
 // ReplicaCount returns the number of replicas.
 func (l *Leader) ReplicaCount() int { return len(l.assigned.Replicas) }
 
-// EnoughInSync reports whether the ISR has min.insync.replicas members. If the partition has fewer
-// replicas than that, all of them are enough (Kafka's Partition.effectiveMinIsr).
-func (l *Leader) EnoughInSync() bool {
-	return len(l.assigned.InSync) >= min(l.minInSync, len(l.assigned.Replicas))
-}
+// EnoughInSync reports whether the ISR has [Assignment.MinInSync] members.
+func (l *Leader) EnoughInSync() bool { return len(l.assigned.InSync) >= l.assigned.MinInSync }
 
 // AcksOneOffset returns the offset below which records are acknowledged to producers with acks=1.
 // It depends on the leader's own log alone.
 func (l *Leader) AcksOneOffset() wire.Offset { return l.ownMarks.counted(l.durability) }
 
 // Configure adopts the topic's settings. It reports whether the high watermark moved.
-func (l *Leader) Configure(now time.Duration, d Durability, minInSync int) bool {
-	l.durability, l.minInSync = d, minInSync
+func (l *Leader) Configure(now time.Duration, d Durability) bool {
+	l.durability = d
 	return l.advanceWatermark(now)
 }
 

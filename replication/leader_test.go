@@ -15,8 +15,14 @@ func allEligible(wire.BrokerID, wire.BrokerEpoch) bool { return true }
 // 7 and an empty log. In these tests, followers fetch with the broker epoch 9.
 func newTestLeader(replicas, inSync []wire.BrokerID) *Leader {
 	return NewLeader(LeaderConfig{
-		ID: 1, Assigned: Assignment{Epoch: 5, PartitionEpoch: 7, Replicas: replicas, InSync: inSync}, MinInSync: 1, LagMax: 30 * time.Second, Eligible: allEligible,
+		ID: 1, Assigned: Assignment{Epoch: 5, PartitionEpoch: 7, Replicas: replicas, InSync: inSync, MinInSync: 1}, LagMax: 30 * time.Second, Eligible: allEligible,
 	})
+}
+
+func needTwoInSync(l *Leader) {
+	a := l.Assigned()
+	a.MinInSync = 2
+	l.UpdateAssignment(0, a)
 }
 
 // At each step, the test computes the smallest counted mark of the in-sync replicas. The high
@@ -34,7 +40,7 @@ func TestWatermarkRisesWithTheSmallestMarkAndNeverFalls(t *testing.T) {
 			switch rapid.IntRange(0, 4).Draw(t, "what") {
 			case 0:
 				durability = Durability(rapid.IntRange(0, 1).Draw(t, "durability"))
-				l.Configure(0, durability, rapid.IntRange(1, 3).Draw(t, "min"))
+				l.Configure(0, durability)
 			default:
 				id := rapid.SampledFrom(brokers).Draw(t, "id")
 				m := marks[id]
@@ -65,7 +71,7 @@ func TestWatermarkRisesWithTheSmallestMarkAndNeverFalls(t *testing.T) {
 // KIP-966: with fewer in-sync replicas than min.insync.replicas, nothing more is acknowledged.
 func TestWatermarkStandsStillBelowMinInSync(t *testing.T) {
 	l := newTestLeader([]wire.BrokerID{1, 2, 3}, []wire.BrokerID{1})
-	l.Configure(0, Fsync, 2)
+	needTwoInSync(l)
 	l.SetOwnMarks(0, Marks{10, 10})
 	if l.HighWatermark() != 0 {
 		t.Fatalf("high watermark %d, want 0", l.HighWatermark())
@@ -119,7 +125,7 @@ func TestWatermarkWaitsForTheMaximalISR(t *testing.T) {
 // leader epoch, does not join the ISR.
 func TestAFollowerJoinsWithAllRecordsFromBeforeTheEpoch(t *testing.T) {
 	l := NewLeader(LeaderConfig{
-		ID: 1, Assigned: Assignment{Epoch: 5, Replicas: []wire.BrokerID{1, 2}, InSync: []wire.BrokerID{1}}, OwnMarks: Marks{10, 10}, MinInSync: 2,
+		ID: 1, Assigned: Assignment{Epoch: 5, Replicas: []wire.BrokerID{1, 2}, InSync: []wire.BrokerID{1}, MinInSync: 2}, OwnMarks: Marks{10, 10},
 		LagMax: time.Second, Eligible: allEligible, Durability: Replicated,
 	})
 	l.FollowerFetched(0, 2, 9, 9)
@@ -151,7 +157,7 @@ func TestAFollowerThatDoesNotSyncLeavesTheISR(t *testing.T) {
 // long as no more records are acknowledged. Nevertheless it must not join again before it syncs.
 func TestAFollowerThatLagsDoesNotJoin(t *testing.T) {
 	l := newTestLeader([]wire.BrokerID{1, 2}, []wire.BrokerID{1})
-	l.Configure(0, Fsync, 2)
+	needTwoInSync(l)
 	l.SetOwnMarks(0, Marks{10, 10})
 	l.FollowerFetched(0, 2, 9, 10)
 	if p := l.Propose(40 * time.Second); p != nil {
@@ -273,7 +279,7 @@ func TestLowWatermark(t *testing.T) {
 	expect("broker 3 is neither in the ISR nor live, and has deleted the records below 20", 50)
 	l.UpdateAssignment(0, Assignment{Epoch: l.Epoch(), PartitionEpoch: l.Assigned().PartitionEpoch + 1, Replicas: []wire.BrokerID{1, 2, 3}, InSync: []wire.BrokerID{1}})
 	expect("the ISR has one member, and min.insync.replicas is 1", 50)
-	l.Configure(0, Fsync, 2)
+	needTwoInSync(l)
 	expect("min.insync.replicas is 2, so any replica may become eligible to lead", 20)
 }
 
@@ -284,8 +290,8 @@ func TestLowWatermark(t *testing.T) {
 func TestALeaderProposesItsISRToConfirmIt(t *testing.T) {
 	brokers := []wire.BrokerID{1, 2}
 	lead := func(d Durability, a Assignment) *Leader {
-		a.Epoch, a.Replicas, a.InSync = 5, brokers, brokers
-		return NewLeader(LeaderConfig{ID: 1, Assigned: a, OwnMarks: Marks{10, 10}, MinInSync: 2, LagMax: time.Second, Eligible: allEligible, Durability: d})
+		a.Epoch, a.Replicas, a.InSync, a.MinInSync = 5, brokers, brokers, 2
+		return NewLeader(LeaderConfig{ID: 1, Assigned: a, OwnMarks: Marks{10, 10}, LagMax: time.Second, Eligible: allEligible, Durability: d})
 	}
 	l := lead(Fsync, Assignment{Unsynced: true})
 	l.FollowerFetched(0, 2, 9, 10)

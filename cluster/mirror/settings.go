@@ -76,6 +76,9 @@ func (s *source) settings(ctx context.Context, topics []string) (all map[string]
 			}
 			settings, timestampLimit := sourceSettings{}, strconv.FormatInt(math.MaxInt64, 10)
 			for _, c := range r.Configs {
+				if c.Name == minInSync && c.Source == kmsg.ConfigSourceDefaultConfig {
+					continue // it follows from the number of replicas there, which may differ here
+				}
 				if isOfOwn := c.Source == kmsg.ConfigSourceDynamicTopicConfig; c.Value != nil && (isOfOwn || c.Name == minInSync || slices.Contains(dataSettings, c.Name) || isTiering(c.Name, *c.Value)) {
 					settings[c.Name] = sourceSetting{value: *c.Value, isOfOwn: isOfOwn}
 				}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -100,7 +101,11 @@ func (h *Health) assessPartitions(s *Survey, moves map[TopicPartition]Reassignme
 // producers with acks=all need.
 func (s *Survey) isUnderMinISR(at TopicPartition) bool {
 	p, ok := s.Topics[at.Topic].Partitions[at.Partition]
-	return ok && p.Leader >= 0 && len(p.ISR) < min(s.MinInSync[at.Topic], len(p.Replicas))
+	counted := len(p.Replicas)
+	if level := s.Features.Feature(LevelFeature); level != nil && level.Finalized >= metadata.LevelOfSharedMinimum {
+		counted -= len(s.moves[at].Adding)
+	}
+	return ok && p.Leader >= 0 && len(p.ISR) < min(s.MinInSync[at.Topic], counted)
 }
 
 // answers reports whether a broker is registered, alive and reached.

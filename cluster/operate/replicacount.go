@@ -3,6 +3,9 @@ package operate
 import (
 	"context"
 	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
@@ -27,11 +30,26 @@ func (c *Client) PlanReplicas(ctx context.Context, topic string, count, least in
 	}
 	isLower := slices.ContainsFunc(plan.Moves, func(m Move) bool { return len(m.To) < len(m.From) })
 	if least == 0 {
-		least = c.minInSync(ctx, []string{topic})[topic]
+		least = c.chosenMinInSync(ctx, topic)
 	}
 	if isLower && count < least {
 		return Plan{}, refuse("with %s, topic %s would acknowledge records on fewer than its %s=%d; to lower both, add --config %s=%d",
 			plural.Count(count, "replica"), topic, minInSyncSetting, least, minInSyncSetting, count)
 	}
 	return plan, nil
+}
+
+// chosenMinInSync returns the min.insync.replicas that an operator has set for a topic or its
+// brokers; 0: none is known. The default does not count, since it falls with the number of replicas.
+func (c *Client) chosenMinInSync(ctx context.Context, topic string) int {
+	described, _ := c.admin.DescribeTopicConfigs(ctx, topic) // the client may lack the right
+	for _, resource := range described {
+		for _, setting := range resource.Configs {
+			if setting.Key == minInSyncSetting && setting.Source != kmsg.ConfigSourceDefaultConfig {
+				n, _ := strconv.Atoi(setting.MaybeValue())
+				return n
+			}
+		}
+	}
+	return 0
 }

@@ -174,7 +174,7 @@ func (p *Placement) addAssigned(list []replica.Assignment, image *metadata.Image
 		Replica: disk.Replica{TopicID: t.ID, Topic: t.Name, Partition: i}, Leader: info.Leader,
 		Assignment: replication.Assignment{
 			Epoch: info.LeaderEpoch, PartitionEpoch: info.Epoch, Replicas: info.Replicas, Adding: info.Adding, InSync: info.ISR,
-			Unconfirmed: len(info.LastKnownELR) > 0, Unsynced: info.Unsynced,
+			Unconfirmed: len(info.LastKnownELR) > 0, Unsynced: info.Unsynced, MinInSync: p.opts.Settings.MinInSync(image, t.Name, info),
 		},
 		MayLackRecords: len(info.Replicas) > 1 && slices.Contains(info.LastKnownELR, self),
 		Eligible:       slices.Contains(info.ELR, self),
@@ -219,6 +219,10 @@ func (p *Placement) Apply(image *metadata.Image, records []metadata.Record) {
 		c.topics = p.opts.Partitions.Topics()
 	}
 	p.configureTopics(image, c.topics)
+	if c.membersChanged {
+		c.topics = p.opts.Partitions.Topics()
+	}
+	p.assign(image, p.withNewMinimum(image, c.topics))
 }
 
 // changes collects what Apply has to do when it has passed all records of an image to the method
@@ -232,6 +236,7 @@ type changes struct {
 	topics          []string                // the topics with new settings
 	settingsChanged bool                    // a setting of brokers has changed
 	brokersChanged  bool                    // a broker has changed its state
+	membersChanged  bool                    // a broker has registered, or was removed
 }
 
 func (c *changes) add(r metadata.Record) {
@@ -250,7 +255,9 @@ func (c *changes) add(r metadata.Record) {
 			c.assigned = p.addAssigned(c.assigned, c.image, t, r.Partition)
 			c.removed = p.addRemoved(c.removed, t, r.Partition)
 		}
-	case *metadata.RegisterBroker, *metadata.BrokerState, *metadata.UnregisterBroker:
+	case *metadata.RegisterBroker, *metadata.UnregisterBroker:
+		c.brokersChanged, c.membersChanged = true, true
+	case *metadata.BrokerState:
 		c.brokersChanged = true
 	case *metadata.RemoveTopic:
 		p.deleteTopic(r.Topic)
@@ -292,25 +299,31 @@ func (p *Placement) applyWhole(image *metadata.Image) {
 			p.acceptElected(a.Key(), a.Leader)
 		}
 	}
-	p.raiseMinInSync(image)
+	p.configureTopics(image, m.Topics())
 	p.assign(image, list)
 	m.Reconsider()
 	p.configureBroker(image)
-	p.configureTopics(image, m.Topics())
 }
 
-// raiseMinInSync sets min.insync.replicas of each topic to the larger value of the last image and
-// the new one. This value stays while applyWhole gives the partitions their new ISRs, until it
-// applies the new settings. Otherwise a leader could use the ISR of one image with the minimum of
-// the other, and acknowledge records that are on fewer replicas than either image requires. For
-// example, the ISR may shrink from two replicas to one, while the minimum rises from 1 to 2. The
-// new ISR with the old minimum would allow records on a single replica.
-func (p *Placement) raiseMinInSync(image *metadata.Image) {
-	for _, name := range p.opts.Partitions.Topics() {
-		s := TopicSettings(p.opts.Settings, image, name)
-		s.Request.MinInSync = max(s.Request.MinInSync, TopicSettings(p.opts.Settings, p.last, name).Request.MinInSync)
-		p.configure(name, s)
+// withNewMinimum returns the partitions of these topics that this broker leads with another minimum
+// of in-sync replicas than the image gives. The minimum also depends on settings and brokers, so it
+// can change without a record about the partition.
+func (p *Placement) withNewMinimum(image *metadata.Image, topics []string) (list []replica.Assignment) {
+	for _, name := range topics {
+		t, before := image.Topic(name), p.last.Topic(name)
+		if t == nil || before == nil {
+			continue
+		}
+		for i := range min(len(t.Partitions), len(before.Partitions)) {
+			if t.Partitions[i].Leader != p.opts.Broker {
+				continue
+			}
+			if p.opts.Settings.MinInSync(image, name, &t.Partitions[i]) != p.opts.Settings.MinInSync(p.last, name, &before.Partitions[i]) {
+				list = p.addAssigned(list, image, t, wire.Partition(i))
+			}
+		}
 	}
+	return list
 }
 
 func (p *Placement) configure(topic string, s replica.TopicSettings) {

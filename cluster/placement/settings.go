@@ -66,7 +66,7 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 			SharedRemoval:        m.Level() >= metadata.LevelOfLogDescriptions,
 		},
 		Request: replica.Settings{
-			Durability: durability, MinInSync: int(number("min.insync.replicas")), MaxMessageBytes: int(number("max.message.bytes")),
+			Durability: durability, MaxMessageBytes: int(number("max.message.bytes")),
 			LogAppendTime:     s.TopicText(m, topic, "message.timestamp.type") == "LogAppendTime",
 			TimestampBeforeMs: number("message.timestamp.before.max.ms"), TimestampAfterMs: number("message.timestamp.after.max.ms"),
 			Codec: codec, Level: level, Compact: slices.Contains(policies, "compact"), Delete: deletes, IsTiered: isTiered, Mirror: control.MirrorOf(m, topic),

@@ -310,7 +310,8 @@ func (h *localReplica) checkInSync() {
 			w.fail("in-sync replica lacks records: on broker %d the log of %s ends at %d, below the leader's high watermark %d", id, p.name, log.End(), ackedEnd)
 		}
 	}
-	if s := h.partition.Settings(); !p.lossExcused && s.Durability == replication.Fsync && !unsynced && synced < min(s.MinInSync, len(counted)) {
+	status, _ := h.partition.LeaderStatus()
+	if s := h.partition.Settings(); !p.lossExcused && s.Durability == replication.Fsync && !unsynced && synced < status.MinInSync {
 		w.fail("too few synced: %s is acknowledged up to offset %d, but only %d replicas have synced their logs up to there", p.name, ackedEnd, synced)
 	}
 }

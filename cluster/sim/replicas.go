@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -53,15 +53,10 @@ func (p *process) replicaOf(partition *replica.Partition) *localReplica {
 func (p *process) settings(topic string) replica.TopicSettings {
 	s := replica.TopicSettings{
 		Log:     storage.Options{SegmentBytes: 2048, IndexInterval: 256, RetentionAge: storage.Unlimited},
-		Request: replica.Settings{MinInSync: 1, MaxMessageBytes: 1 << 20, Codec: replica.CodecProducer, Delete: true},
+		Request: replica.Settings{MaxMessageBytes: 1 << 20, Codec: replica.CodecProducer, Delete: true},
 	}
-	for name, v := range p.image.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic}) {
-		switch {
-		case name == "min.insync.replicas":
-			s.Request.MinInSync, _ = strconv.Atoi(v)
-		case name == "durability" && v == "replicated":
-			s.Request.Durability, s.Log.Replicated = replication.Replicated, true
-		}
+	if p.image.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic})["durability"] == "replicated" {
+		s.Request.Durability, s.Log.Replicated = replication.Replicated, true
 	}
 	return s
 }
@@ -176,40 +171,18 @@ func (p *process) reconsider() {
 }
 
 // configure applies the topic's settings to its replicas.
-func (p *process) configure(topic string) { p.configureAtLeast(topic, 0) }
-
-// raiseMinInSync is called when the process has adopted a whole new image of the metadata. It
-// applies the topic's new settings, but with the larger min.insync.replicas of the previous image
-// and the new one. Later, when adoptImage has assigned all partitions, adoptImage applies the new
-// settings unchanged.
-//
-// Without raiseMinInSync, a leader could use the ISR of one image with the min.insync.replicas of
-// the other. For example, in the previous image the ISR is 1, 2 and 3, and min.insync.replicas is
-// 1. In the new image the ISR is only 1, and min.insync.replicas is 2. With the new ISR and the old
-// min.insync.replicas, broker 1 would acknowledge records that no other broker has. Neither image
-// permits that.
-//
-// The function of the same name in cluster/placement does the same.
-func (p *process) raiseMinInSync(previous *metadata.Image) {
-	now := p.image
-	p.image = previous
-	previousMin := p.settings("t").Request.MinInSync
-	p.image = now
-	p.configureAtLeast("t", previousMin)
-}
-
-// configureAtLeast applies the topic's settings to its replicas. If the min.insync.replicas of the
-// topic is lower than minInSync, it uses minInSync instead.
-func (p *process) configureAtLeast(topic string, minInSync int) {
+func (p *process) configure(topic string) {
 	for _, h := range p.sortedReplicas() {
 		if t := p.image.Topic(topic); t != nil && t.ID == h.facts.id.Topic {
 			s := p.settings(topic)
-			s.Request.MinInSync = max(s.Request.MinInSync, minInSync)
 			if err := h.log.SetOptions(s.Log); err != nil {
 				p.broker.world.fail("settings: %v", err)
 			}
 			h.touch()
 			h.partition.Configure(s.Request)
+			if i := h.facts.id.Partition; t.Partitions[i].Leader == p.broker.id {
+				p.assign(t, i) // the minimum of in-sync replicas may have changed
+			}
 		}
 	}
 }
@@ -254,7 +227,10 @@ func (p *process) assign(t *metadata.Topic, i wire.Partition) {
 	h.nextLoop++
 	switch {
 	case info.Leader == self:
-		h.partition.Lead(replication.Assignment{Epoch: info.LeaderEpoch, PartitionEpoch: info.Epoch, Replicas: info.Replicas, InSync: info.ISR, Unconfirmed: len(info.LastKnownELR) > 0, Unsynced: info.Unsynced})
+		h.partition.Lead(replication.Assignment{
+			Epoch: info.LeaderEpoch, PartitionEpoch: info.Epoch, Replicas: info.Replicas, InSync: info.ISR, Unconfirmed: len(info.LastKnownELR) > 0, Unsynced: info.Unsynced,
+			MinInSync: control.Settings{Broker: self}.MinInSync(p.image, t.Name, info),
+		})
 	case info.Leader == wire.NoBroker:
 		h.partition.Resign()
 	default:
@@ -332,7 +308,7 @@ func (p *process) adoptImage(index int, c committed) {
 		}
 		return true
 	})
-	p.raiseMinInSync(previous)
+	p.configure("t")
 	c.image.Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {
 			p.assign(t, wire.Partition(i))
@@ -340,7 +316,6 @@ func (p *process) adoptImage(index int, c committed) {
 		return true
 	})
 	p.reconsider()
-	p.configure("t")
 	p.broker.world.check()
 	for len(p.pendingActions) > 0 && p.pendingActions[0].index <= p.applied {
 		act := p.pendingActions[0].act

@@ -92,7 +92,7 @@ func planReregistration(m *metadata.Image, old *metadata.BrokerInfo, r metadata.
 	id := r.Broker
 	e := newElectionRules(m.With(&r))
 	before := newElectionRules(m)
-	settingsChanged := e.minInSync < before.minInSync || before.replicated && !e.replicated
+	settingsChanged := !slices.Equal(e.brokerMinInSync, before.brokerMinInSync) || before.replicated && !e.replicated
 	// lostAll says that none of the replicas that the broker had before can still exist.
 	lostAll := old != nil && (old.Directory != r.Directory || len(old.LogDirs) > 0 && !slices.ContainsFunc(old.LogDirs, func(d wire.UUID) bool { return slices.Contains(r.LogDirs, d) }))
 	if !settingsChanged && (old == nil || old.Fenced && !lostAll && !damage.Lossy && len(damage.Suspects) == 0) {
@@ -136,7 +136,9 @@ func planRemoval(m *metadata.Image, b *metadata.BrokerInfo) []metadata.Record {
 	return slices.Concat([]metadata.Record{removal}, removeNote(m, id, unreachedKey), removeNote(m, id, sparedKey), removeNote(m, id, startSettingsKey), EndSuccession(m, id), e.planChanges(func(t *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
 		want := unchanged(p)
 		want.isr, want.mayLackRecords, want.becomesFsync = without(p.ISR, one), one, e.becameFsync(before, t.Name)
-		return want, want.becomesFsync || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
+		// The default minimum of in-sync replicas may fall, which ends the eligibility of others.
+		changesELR := len(p.ELR) > 0 && slices.Contains(p.Replicas, id)
+		return want, want.becomesFsync || slices.Contains(p.ISR, id) || changesELR
 	}))
 }
 

@@ -93,6 +93,9 @@ func (s Settings) TopicValues(m *metadata.Image, topic string, k *config.Key) []
 	if len(out) == 0 {
 		out = append(out, Value{Name: k.Name, Value: k.Default, Null: k.NullDefault, Source: SourceDefault})
 	}
+	if k.Name == MinInSyncSetting && out[0].Source == SourceDefault {
+		out[0].Value = strconv.Itoa(defaultMinInSyncOfTopic(m, topic))
+	}
 	return out
 }
 

@@ -15,11 +15,11 @@ import (
 type electionRules struct {
 	m *metadata.Image // includes the planned changes of brokers and settings, but not those of partitions
 
-	// minInSync is the lowest min.insync.replicas of all brokers. It applies to topics that do not
-	// set min.insync.replicas. A replica that leaves the ISR becomes an eligible leader replica
-	// only if the ISR is smaller than minInSync after that. In this case, no leader moves the high
+	// brokerMinInSync has the distinct values of min.insync.replicas that brokers have. They apply to
+	// topics that do not set it. A replica that leaves the ISR becomes an eligible leader replica
+	// only if the ISR is too small for all of them. In this case, no leader moves the high
 	// watermark, so the replica does not miss any committed records.
-	minInSync int
+	brokerMinInSync []int
 	// replicated says that log.durability is replicated on at least one broker. It applies to
 	// topics that do not set durability. Such a broker acknowledges records that are in page caches
 	// only.
@@ -30,22 +30,18 @@ type electionRules struct {
 }
 
 func newElectionRules(m *metadata.Image) *electionRules {
-	e := &electionRules{m: m, minInSync: -1}
+	e := &electionRules{m: m}
 	all := metadata.Resource{Type: metadata.ResourceBroker}
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		own := ownResource(b.Broker)
-		minInSync := max(int(b.MinInSync), 1)
 		replicated := b.Replicated
 		for _, r := range []metadata.Resource{all, own} {
-			if v, ok := m.Config(r)["min.insync.replicas"]; ok {
-				minInSync = int(mustInt(config.Lookup(config.Broker, "min.insync.replicas").Canonical(v)))
-			}
 			if v, ok := m.Config(r)["log.durability"]; ok {
 				replicated = config.Lookup(config.Broker, "log.durability").Canonical(v) == "replicated"
 			}
 		}
-		if e.minInSync < 0 || minInSync < e.minInSync {
-			e.minInSync = minInSync
+		if n := storedMinInSync(m, int(b.MinInSync), own, all); !slices.Contains(e.brokerMinInSync, n) {
+			e.brokerMinInSync = append(e.brokerMinInSync, n)
 		}
 		e.replicated = e.replicated || replicated
 		if h := handicapOf(m, b); h != noHandicap {
@@ -56,18 +52,7 @@ func newElectionRules(m *metadata.Image) *electionRules {
 		}
 		return true
 	})
-	e.minInSync = max(e.minInSync, 1)
 	return e
-}
-
-// minInSyncOf returns the min.insync.replicas of a topic. If the topic does not set it, each
-// partition leader uses the value of its own broker. Then minInSyncOf returns the lowest value of
-// all brokers.
-func (e *electionRules) minInSyncOf(topic string) int {
-	if v, ok := e.m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic})["min.insync.replicas"]; ok {
-		return int(mustInt(config.Lookup(config.Topic, "min.insync.replicas").Canonical(v)))
-	}
-	return e.minInSync
 }
 
 // acksBeforeSync reports whether a leader can acknowledge the topic's records before they are
@@ -130,16 +115,18 @@ func unchanged(p *metadata.PartitionInfo) target {
 //   - A broker that cannot be called, or is set aside, leads only if no other one can.
 func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want target) *metadata.PartitionChange {
 	p := &t.Partitions[i]
-	minInSync := e.minInSyncOf(t.Name)
 	if live := filter(want.isr, e.live); len(live) > 0 {
 		want.isr = live
 	}
-	want.completeReassignment(p, minInSync)
+	if len(want.adding)+len(want.removing) > 0 {
+		want.completeReassignment(p, e.minInSyncOf(t.Name, without(want.replicas, want.removing), nil))
+	}
+	minInSync := e.minInSyncOf(t.Name, want.replicas, want.adding)
 	c := &metadata.PartitionChange{
 		Topic: t.ID, Partition: i, ISR: want.isr, Leader: wire.NoBroker, Replicas: want.replicas, Adding: want.adding, Removing: want.removing,
 		LeastLeaderEpoch: want.leastLeaderEpoch,
 	}
-	isrLargeEnough := len(want.isr) >= min(minInSync, len(want.replicas))
+	isrLargeEnough := len(want.isr) >= minInSync
 	if !isrLargeEnough {
 		c.ELR = without(intersect(union(p.ELR, p.ISR), want.replicas), union(want.isr, want.mayLackRecords))
 	}
@@ -179,16 +166,13 @@ func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want tar
 //     removed, it could happen that fewer replicas than min.insync.replicas have these records. The
 //     reassignment continues for such a replica even if its broker is shutting down.
 func (w *target) completeReassignment(p *metadata.PartitionInfo, minInSync int) {
-	if len(w.adding)+len(w.removing) == 0 {
-		return
-	}
 	replicas, isr := without(w.replicas, w.removing), without(w.isr, w.removing)
 	switch {
 	case len(isr) == 0, len(without(intersect(w.adding, replicas), isr)) > 0:
 		return
 	case len(w.adding) < len(w.removing) && len(without(replicas, isr)) > 0:
 		return
-	case len(isr) < min(minInSync, len(replicas)) && len(without(intersect(union(w.isr, union(p.ISR, p.ELR)), w.removing), w.mayLackRecords)) > 0:
+	case len(isr) < minInSync && len(without(intersect(union(w.isr, union(p.ISR, p.ELR)), w.removing), w.mayLackRecords)) > 0:
 		return
 	}
 	w.replicas, w.isr, w.adding, w.removing = replicas, isr, nil, nil
@@ -214,7 +198,7 @@ func (e *electionRules) electLeader(p *metadata.PartitionInfo, want target, minI
 		eligible := func(id wire.BrokerID) bool { return slices.Contains(c.ELR, id) && e.live(id) }
 		if c.Leader = e.fittest(filter(c.Replicas, eligible)); c.Leader != wire.NoBroker {
 			c.ISR = []wire.BrokerID{c.Leader}
-			if c.ELR = without(c.ELR, c.ISR); min(minInSync, len(c.Replicas)) == 1 {
+			if c.ELR = without(c.ELR, c.ISR); minInSync == 1 {
 				// min.insync.replicas was lowered while there was no leader. The new leader moves
 				// the high watermark alone, so the other replicas may soon lack committed records.
 				c.ELR = nil

@@ -142,7 +142,18 @@ func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpda
 			return nil, refuse(wire.ErrInvalidUpdateVersion, "Invalid update version %d for feature %s: %v", level, f.name, &metadata.LevelTooLowError{Needs: f.needs, Finalized: m.Level()})
 		}
 	}
-	return records, nil
+	return append(records, adaptToLevel(m, after)...), nil
+}
+
+// adaptToLevel plans the changes of partitions that follow from a higher level.
+func adaptToLevel(before, after *metadata.Image) []metadata.Record {
+	if before.Level() >= metadata.LevelOfSharedMinimum || after.Level() < metadata.LevelOfSharedMinimum {
+		return nil
+	}
+	return newElectionRules(after).planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+		// A partition that is being moved may need fewer replicas in sync now, which ends its ELR.
+		return unchanged(p), p.Reassigning()
+	})
 }
 
 // refusalReason returns why an update is refused, or "" if it is not.

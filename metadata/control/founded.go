@@ -45,6 +45,7 @@ const ReplicasSetting = "default.replication.factor"
 func FoundedDefaults() []metadata.Record {
 	return []metadata.Record{
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: ReplicasSetting, Value: new("3")},
+		&metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.TwoInSyncKey, Value: new("true")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: "cluster.balance.enable", Value: new("true")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: SecondReplicaSetting, Value: new("60000")},
 		&metadata.ConfigRecord{Resource: registryNotes, Name: listenKey, Value: new("true")},

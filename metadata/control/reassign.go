@@ -35,7 +35,7 @@ func Reassign(m *metadata.Image, list []Reassignment, keepFactor bool, unclean f
 		if keepFactor && have != len(q.Replicas) {
 			return refuse(wire.ErrInvalidReplicationFactor, "The replication factor is changed from %d to %d", have, len(q.Replicas))
 		}
-		if minInSync := e.minInSyncOf(q.Topic); InternalTopic(q.Topic) && len(q.Replicas) < min(have, minInSync) {
+		if minInSync := slices.Min(e.minInSyncSettings(q.Topic)); InternalTopic(q.Topic) && len(q.Replicas) < min(have, minInSync) {
 			return refuse(wire.ErrInvalidReplicationFactor, "Topic %s must keep %d replicas: its min.insync.replicas is %d, and groups and transactions rely on it.", q.Topic, min(have, minInSync), minInSync)
 		}
 		return nil
@@ -191,7 +191,7 @@ func cancelTarget(m *metadata.Image, e *electionRules, p *metadata.PartitionInfo
 		want.uncleanLeader = want.replicas[0]
 		return want, nil
 	}
-	if len(filter(want.isr, e.live)) < min(e.minInSyncOf(q.Topic), len(want.replicas)) && len(intersect(had, p.Adding)) > 0 {
+	if len(filter(want.isr, e.live)) < e.minInSyncOf(q.Topic, want.replicas, nil) && len(intersect(had, p.Adding)) > 0 {
 		return reassignTarget(m, p, Reassignment{Replicas: want.replicas}), nil
 	}
 	return want, nil

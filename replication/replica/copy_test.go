@@ -35,7 +35,7 @@ func TestOnlySoundRecordsBelowTheHighWatermarkAreCopied(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The high watermark is 8, although the log ends at 10.
-	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), NewSingleBrokerEnv(1), log, Settings{MinInSync: 1}, 8)
+	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), NewSingleBrokerEnv(1), log, Settings{}, 8)
 	for _, c := range []struct {
 		from, upTo, next wire.Offset
 		want             []byte

@@ -18,7 +18,7 @@ import (
 // A report that acknowledges many requests returns although their responses take long, and it
 // acknowledges none beyond its offset.
 func TestAReportLeavesManyResponsesToOtherGoroutines(t *testing.T) {
-	p, _ := newTestPartition(t, Settings{Durability: replication.Fsync, MinInSync: 1})
+	p, _ := newTestPartition(t, Settings{Durability: replication.Fsync})
 	m := &Manager{partitions: map[wire.TopicIDPartition]*Partition{p.ID: p}}
 	p.Lead(ledByBroker1(1, 1, 1, 2))
 	const count = 200
@@ -71,7 +71,7 @@ func benchBatch(b *testing.B, size int) batch.Header {
 // BenchmarkSerialProduce measures a small request on a leader with one follower. "append" is the work
 // under the locks of its partition, and "report" that of the one goroutine for the follower's reports.
 func BenchmarkSerialProduce(b *testing.B) {
-	p := benchPartition(b, Settings{Durability: replication.Fsync, MinInSync: 1})
+	p := benchPartition(b, Settings{Durability: replication.Fsync})
 	m := &Manager{partitions: map[wire.TopicIDPartition]*Partition{p.ID: p}}
 	p.Lead(ledByBroker1(1, 1, 1, 2))
 	const requests = 64
@@ -103,7 +103,7 @@ func BenchmarkSerialProduce(b *testing.B) {
 // BenchmarkSerialFetcher measures the work of one fetcher for a response of 1 MiB: it reads the
 // batches from a socket, checks them, and appends them.
 func BenchmarkSerialFetcher(b *testing.B) {
-	p := benchPartition(b, Settings{MinInSync: 1})
+	p := benchPartition(b, Settings{})
 	p.Follow(2, 1, true, true)
 	one := benchBatch(b, 16<<10)
 	var response []byte

@@ -80,7 +80,7 @@ func TestFetchesWaitLongerWhileNothingChanges(t *testing.T) {
 		}
 		env := NewSingleBrokerEnv(1)
 		env.LagMax = c.lagMax
-		p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), env, d.Log(r.Key()), Settings{MinInSync: 1}, 0)
+		p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), env, d.Log(r.Key()), Settings{}, 0)
 		p.Follow(2, 1, true, false)
 		ctx, cancel := context.WithCancel(t.Context())
 		leader := &scriptedLeader{hasPartition: []bool{true, false, false, false, true, false, false}, topic: r.TopicID, onEnd: cancel}
@@ -157,7 +157,7 @@ func TestAddedReplicasAreCopiedInPieces(t *testing.T) {
 				if err := d.Log(r.Key()).SetOptions(storage.Options{Replicated: true}); err != nil {
 					t.Fatal(err)
 				}
-				s := Settings{MinInSync: 1}
+				s := Settings{}
 				if c.throttled {
 					s.ThrottledFollower = replication.ParseThrottled("*", 1)
 				}

@@ -59,7 +59,7 @@ func TestAFollowerThatIgnoresAResponseGetsAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	env.LagMax = time.Minute
-	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), env, log, Settings{MinInSync: 2}, 0)
+	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), env, log, Settings{}, 0)
 	p.Follow(2, 2, false, false)
 	ctx, cancel := context.WithCancel(t.Context())
 	leader := &idleLeader{scriptedLeader: scriptedLeader{topic: r.TopicID, onEnd: cancel}, session: newSession(SessionFetch{ByID: true}), duringFirst: func() {

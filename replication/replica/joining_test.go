@@ -16,7 +16,7 @@ import (
 func TestACopyIsSyncedBeforeItJoinsTheISR(t *testing.T) {
 	for inSync, want := range map[bool][]wire.Offset{false: {0, 0, 0, 3, 3}, true: {0, 0, 0, 0, 0}} {
 		synctest.Test(t, func(t *testing.T) {
-			p, _ := newTestPartition(t, Settings{MinInSync: 1, Durability: replication.Replicated})
+			p, _ := newTestPartition(t, Settings{Durability: replication.Replicated})
 			o := p.log.Options()
 			o.Replicated = true
 			if err := p.log.SetOptions(o); err != nil {

@@ -169,7 +169,7 @@ func (p *Partition) LeaderStatus() (s LeaderStatus, ok bool) {
 		return s, false
 	}
 	return LeaderStatus{
-		Replicas: l.ReplicaCount(), WantedInSync: l.ReplicaCount() - len(l.Assigned().Adding), InSync: len(l.Assigned().InSync), MinInSync: min(p.Settings().MinInSync, l.ReplicaCount()), Followers: l.Followers(),
+		Replicas: l.ReplicaCount(), WantedInSync: l.ReplicaCount() - len(l.Assigned().Adding), InSync: len(l.Assigned().InSync), MinInSync: l.Assigned().MinInSync, Followers: l.Followers(),
 	}, true
 }
 

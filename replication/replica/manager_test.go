@@ -80,7 +80,7 @@ func TestASuspectReplicaInSyncIsNotEmptied(t *testing.T) {
 	if err := d.AddLost(r); err != nil {
 		t.Fatal(err)
 	}
-	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), NewSingleBrokerEnv(1), d.Log(r.Key()), Settings{MinInSync: 1}, 0)
+	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), NewSingleBrokerEnv(1), d.Log(r.Key()), Settings{}, 0)
 	follow := func(epoch wire.LeaderEpoch, inSync, eligible bool, want replication.ActionKind) {
 		t.Helper()
 		p.Follow(2, epoch, inSync, eligible)
@@ -120,7 +120,7 @@ func TestALogInWhichDamageIsFoundIsFetchedAgain(t *testing.T) {
 		var reported error
 		env := NewSingleBrokerEnv(1)
 		env.OnDamaged = func(err error) { reported = err }
-		p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), env, d.Log(r.Key()), Settings{MinInSync: 1}, 0)
+		p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), env, d.Log(r.Key()), Settings{}, 0)
 		handleResponse := func(a replication.Response, records []byte) {
 			t.Helper()
 			q, _ := p.NextFetch(2)
@@ -179,7 +179,7 @@ func TestALogThatCouldNotBeEmptiedStaysSuspect(t *testing.T) {
 	if _, _, err := log.AppendAsFollower(oneRecord(t, 0, 1)); err != nil {
 		t.Fatal(err)
 	}
-	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), NewSingleBrokerEnv(1), log, Settings{MinInSync: 1}, 0)
+	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), NewSingleBrokerEnv(1), log, Settings{}, 0)
 	p.Follow(2, 1, false, false)
 	before, _ := p.NextFetch(2)
 	if err := d.Close(); err != nil { // a closed log cannot be truncated
@@ -202,7 +202,7 @@ func TestRecordsOfTwoResponsesToOneFetchAreAppendedOnce(t *testing.T) {
 	if err := d.Add(r); err != nil {
 		t.Fatal(err)
 	}
-	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), NewSingleBrokerEnv(1), d.Log(r.Key()), Settings{MinInSync: 1}, 0)
+	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), NewSingleBrokerEnv(1), d.Log(r.Key()), Settings{}, 0)
 	p.Follow(2, 1, true, false)
 	for i := range wire.Offset(500) {
 		q, ok := p.NextFetch(2)
@@ -243,7 +243,7 @@ func leadingPartition(t *testing.T) (*Partition, Alteration, *disk.Disk) {
 	env.Eligible = func(wire.BrokerID, wire.BrokerEpoch) bool { return true }
 	var proposals []replication.Proposal
 	env.ProposeISR = func(_ *Partition, p replication.Proposal) { proposals = append(proposals, p) }
-	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), env, d.Log(r.Key()), Settings{MinInSync: 1}, 0)
+	p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), env, d.Log(r.Key()), Settings{}, 0)
 	p.Lead(replication.Assignment{Epoch: 1, Replicas: []wire.BrokerID{2, 1}, Adding: []wire.BrokerID{2}, InSync: []wire.BrokerID{1}})
 	// Broker 2 fetches with broker epoch 7, in leader epoch 1, from offset 0.
 	if code := p.FollowerFetched(2, 7, 1, 0); code != wire.ErrNone || len(proposals) != 1 {

@@ -15,7 +15,6 @@ import (
 // Settings has those settings of a topic that a partition needs for its requests.
 type Settings struct {
 	Durability        replication.Durability
-	MinInSync         int
 	MaxMessageBytes   int
 	LogAppendTime     bool  // message.timestamp.type
 	TimestampBeforeMs int64 // message.timestamp.before.max.ms
@@ -205,7 +204,7 @@ func (p *Partition) Configure(s Settings) {
 	var woken wakeups
 	following := p.mu.follower != nil
 	if p.mu.leader != nil {
-		p.mu.leader.Configure(p.env.Now(), s.Durability, s.MinInSync)
+		p.mu.leader.Configure(p.env.Now(), s.Durability)
 		woken = p.updateMarksLocked()
 	}
 	p.mu.Unlock()
@@ -243,7 +242,7 @@ func (p *Partition) Lead(a replication.Assignment) {
 	p.mu.follower, p.mu.leaderID = nil, wire.NoBroker
 	p.mu.leader = replication.NewLeader(replication.LeaderConfig{
 		ID: p.env.Broker, Assigned: a, OwnMarks: own, HighWatermark: max(wire.Offset(p.watermark.Load()), p.log.LocalStart()),
-		Durability: s.Durability, MinInSync: s.MinInSync, LagMax: p.env.lagMax(), Eligible: p.env.Eligible, Now: p.env.Now(),
+		Durability: s.Durability, LagMax: p.env.lagMax(), Eligible: p.env.Eligible, Now: p.env.Now(),
 	})
 	p.mu.notifiedEnd = own.End
 	woken := p.updateMarksLocked()

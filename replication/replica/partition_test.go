@@ -81,8 +81,12 @@ func expectOutcome(t *testing.T, got chan wire.ErrorCode, want wire.ErrorCode) {
 // that the batch was written (Kafka's Partition.appendRecordsToLeader and
 // checkEnoughReplicasReachOffset).
 func TestProducingWhileTheISRIsTooSmall(t *testing.T) {
-	p, _ := newTestPartition(t, Settings{MinInSync: 2, Durability: replication.Replicated})
-	p.Lead(ledByBroker1(1, 0, 1))
+	p, _ := newTestPartition(t, Settings{Durability: replication.Replicated})
+	lead := func(a replication.Assignment) {
+		a.MinInSync = 2
+		p.Lead(a)
+	}
+	lead(ledByBroker1(1, 0, 1))
 	expectOutcome(t, produce(t, p, AcksAll), wire.ErrNotEnoughReplicas)
 	if p.Log().End() != 0 {
 		t.Fatal("the refused batch is in the log")
@@ -91,9 +95,9 @@ func TestProducingWhileTheISRIsTooSmall(t *testing.T) {
 	if p.HighWatermark() != 0 {
 		t.Fatalf("high watermark %d while the ISR is too small, want 0", p.HighWatermark())
 	}
-	p.Lead(ledByBroker1(1, 1, 1, 2))
+	lead(ledByBroker1(1, 1, 1, 2))
 	outcome := produce(t, p, AcksAll)
-	p.Lead(ledByBroker1(1, 2, 1))
+	lead(ledByBroker1(1, 2, 1))
 	expectOutcome(t, outcome, wire.ErrNotEnoughReplicasAfterAppend)
 	if p.Log().End() != 2 {
 		t.Fatalf("log end %d, want 2", p.Log().End())
@@ -104,7 +108,7 @@ func TestProducingWhileTheISRIsTooSmall(t *testing.T) {
 // have been truncated in between. This is so even if the producer's wait begins only in the later
 // leadership.
 func TestAWaitDoesNotOutliveTheLeadership(t *testing.T) {
-	p, _ := newTestPartition(t, Settings{MinInSync: 1, Durability: replication.Replicated})
+	p, _ := newTestPartition(t, Settings{Durability: replication.Replicated})
 	p.Lead(ledByBroker1(1, 0, 1, 2))
 	early := produce(t, p, AcksAll)
 	code := make(chan wire.ErrorCode, 1)
@@ -121,7 +125,7 @@ func TestAWaitDoesNotOutliveTheLeadership(t *testing.T) {
 // While the high watermark of a partition does not move, many producers may time out one after the
 // other. The partition then keeps at most one of their waits, and no reference to their requests.
 func TestTimedOutProducesAreForgotten(t *testing.T) {
-	p, _ := newTestPartition(t, Settings{MinInSync: 1, Durability: replication.Replicated})
+	p, _ := newTestPartition(t, Settings{Durability: replication.Replicated})
 	p.Lead(ledByBroker1(1, 0, 1, 2))
 	for range 100 {
 		code := make(chan wire.ErrorCode, 1)
@@ -143,7 +147,7 @@ func TestTimedOutProducesAreForgotten(t *testing.T) {
 // the coordinator there may change the state. So the partition refuses the records in every later
 // epoch.
 func TestBatchesOfAnEarlierEpochAreRefused(t *testing.T) {
-	p, _ := newTestPartition(t, Settings{MinInSync: 1, Durability: replication.Replicated})
+	p, _ := newTestPartition(t, Settings{Durability: replication.Replicated})
 	appendIn := func(epoch wire.LeaderEpoch) chan wire.ErrorCode {
 		code := make(chan wire.ErrorCode, 1)
 		w := NewProduceWait(1, func(o []Outcome) { code <- o[0].Code })
@@ -167,7 +171,7 @@ func TestBatchesOfAnEarlierEpochAreRefused(t *testing.T) {
 // schedules another report of its synced offset when its settings change, while it is outside the
 // ISR, and while the leader has not acknowledged all records that the follower has synced.
 func TestAFollowerServesReadsAndRepeatsReports(t *testing.T) {
-	p, reportCount := newTestPartition(t, Settings{MinInSync: 1})
+	p, reportCount := newTestPartition(t, Settings{})
 	handleResponse := func(epoch wire.LeaderEpoch, a replication.Response, records []byte) {
 		t.Helper()
 		q, ok := p.NextFetch(2)
@@ -211,7 +215,7 @@ func TestAFollowerServesReadsAndRepeatsReports(t *testing.T) {
 		t.Fatalf("log end %d, high watermark %d; want 2 and 2", p.Log().End(), p.HighWatermark())
 	}
 	before := *reportCount
-	p.Configure(Settings{MinInSync: 1, Durability: replication.Fsync})
+	p.Configure(Settings{Durability: replication.Fsync})
 	if *reportCount == before {
 		t.Error("Configure has scheduled no report, want one, since the durability may have changed")
 	}
@@ -243,7 +247,7 @@ func TestAFollowerServesReadsAndRepeatsReports(t *testing.T) {
 // leader epoch yet appends none of these records, since its log may differ from the new leader's at
 // lower offsets already.
 func TestAResponseWithRecordsOfANewerEpoch(t *testing.T) {
-	p, _ := newTestPartition(t, Settings{MinInSync: 1})
+	p, _ := newTestPartition(t, Settings{})
 	p.Follow(2, 1, true, false)
 	// Of the first response, the two records of epoch 1 are appended. Of the others, none is.
 	for _, records := range [][]byte{
@@ -266,7 +270,7 @@ func TestAResponseWithRecordsOfANewerEpoch(t *testing.T) {
 // A new leader syncs the records in its log that are not synced yet, although nothing is appended.
 // Its high watermark waits for this sync.
 func TestANewLeaderSyncsWhatItHas(t *testing.T) {
-	p, _ := newTestPartition(t, Settings{MinInSync: 1})
+	p, _ := newTestPartition(t, Settings{})
 	// With Replicated, the log does not sync by itself after an append.
 	if err := p.Log().SetOptions(storage.Options{Replicated: true}); err != nil {
 		t.Fatal(err)

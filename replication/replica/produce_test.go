@@ -37,7 +37,7 @@ func TestAProduceToTwoLogDirectories(t *testing.T) {
 		if err := d.Add(r); err != nil {
 			t.Fatal(err)
 		}
-		p := NewPartition(wire.TopicPartition{Topic: "t", Partition: r.Partition}, r.Key(), NewSingleBrokerEnv(1), d.Log(r.Key()), Settings{MinInSync: 1}, 0)
+		p := NewPartition(wire.TopicPartition{Topic: "t", Partition: r.Partition}, r.Key(), NewSingleBrokerEnv(1), d.Log(r.Key()), Settings{}, 0)
 		p.Lead(replication.Assignment{Epoch: 1, Replicas: []wire.BrokerID{1}, InSync: []wire.BrokerID{1}})
 		partitions[i].Store(p)
 	}

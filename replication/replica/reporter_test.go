@@ -61,7 +61,7 @@ func (l *recordingLeader) Dial(context.Context, wire.BrokerID) (Link, error) {
 // ReportNow and for reports by the reporter's goroutine.
 func TestALostReportIsRepeated(t *testing.T) {
 	for _, byReportNow := range []bool{true, false} {
-		p, _ := newTestPartition(t, Settings{MinInSync: 1})
+		p, _ := newTestPartition(t, Settings{})
 		p.Follow(2, 1, true, false)
 		q, _ := p.NextFetch(2)
 		b := oneRecord(t, 0, 1)
