@@ -48,7 +48,11 @@ func (b calledBroker) ReplicaStates(epoch wire.BrokerEpoch, list []wire.TopicIDP
 	if b.epoch() != epoch {
 		return nil, fmt.Errorf("this broker is not registered with epoch %d", epoch)
 	}
-	return placement.ReplicaStates(b.handlers.Disk, list), nil
+	states := placement.ReplicaStates(b.handlers.Disk, list)
+	if b.handlers.Controller.Image().Level() >= metadata.LevelOfLossEpochs {
+		placement.AddCommitted(states, b.handlers.Partitions, list)
+	}
+	return states, nil
 }
 
 // Load implements [calls.Broker].

@@ -258,7 +258,11 @@ func (p *PartitionRecord) appendTo(b []byte) []byte {
 	b = wire.AppendInt32(b, int32(p.Leader))
 	b = wire.AppendInt32(b, int32(p.LeaderEpoch))
 	b = wire.AppendInt32(b, int32(p.Epoch))
-	return appendUnsynced(appendBrokers(appendBrokers(appendBrokers(appendBrokers(b, p.Adding), p.Removing), p.ELR), p.LastKnownELR), p.Unsynced)
+	b = appendBrokers(appendBrokers(appendBrokers(appendBrokers(b, p.Adding), p.Removing), p.ELR), p.LastKnownELR)
+	if p.LossEpoch != 0 {
+		return wire.AppendInt32(wire.AppendBool(b, p.Unsynced), int32(p.LossEpoch))
+	}
+	return appendUnsynced(b, p.Unsynced)
 }
 
 func (p *PartitionRecord) decode(r *wire.Reader) {
@@ -268,6 +272,9 @@ func (p *PartitionRecord) decode(r *wire.Reader) {
 	p.LeaderEpoch, p.Epoch = wire.LeaderEpoch(r.Int32()), wire.PartitionEpoch(r.Int32())
 	p.Adding, p.Removing, p.ELR, p.LastKnownELR = readBrokers(r), readBrokers(r), readBrokers(r), readBrokers(r)
 	p.Unsynced = r.Remaining() > 0 && r.Bool()
+	if r.Remaining() > 0 {
+		p.LossEpoch = wire.LeaderEpoch(r.Int32())
+	}
 }
 
 // Type implements [Record].
@@ -280,10 +287,14 @@ func (p *PartitionChange) appendTo(b []byte) []byte {
 	b = wire.AppendInt32(b, int32(p.Leader))
 	b = appendBrokers(wire.AppendBool(b, p.BumpLeaderEpoch), p.Replicas)
 	b = appendBrokers(appendBrokers(appendBrokers(appendBrokers(b, p.Adding), p.Removing), p.ELR), p.LastKnownELR)
-	if p.LeastLeaderEpoch != 0 {
-		return wire.AppendInt32(wire.AppendBool(b, p.Unsynced), int32(p.LeastLeaderEpoch))
+	if p.LeastLeaderEpoch == 0 && !p.MayLoseRecords {
+		return appendUnsynced(b, p.Unsynced)
 	}
-	return appendUnsynced(b, p.Unsynced)
+	b = wire.AppendInt32(wire.AppendBool(b, p.Unsynced), int32(p.LeastLeaderEpoch))
+	if p.MayLoseRecords {
+		b = wire.AppendBool(b, true)
+	}
+	return b
 }
 
 func (p *PartitionChange) decode(r *wire.Reader) {
@@ -295,6 +306,7 @@ func (p *PartitionChange) decode(r *wire.Reader) {
 	if r.Remaining() > 0 {
 		p.LeastLeaderEpoch = wire.LeaderEpoch(r.Int32())
 	}
+	p.MayLoseRecords = r.Remaining() > 0 && r.Bool()
 }
 
 // Type implements [Record].

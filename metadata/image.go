@@ -96,6 +96,9 @@ type PartitionInfo struct {
 	// fsync. This is so after the durability was changed from "replicated", until the partition
 	// leader reports that all acknowledged records are synced.
 	Unsynced bool
+	// LossEpoch is the last leader epoch whose leader may rightly lack committed records, as after
+	// an unclean election. Every later leader must have all that was committed from then on.
+	LossEpoch wire.LeaderEpoch
 }
 
 // Reassigning reports whether a reassignment is under way.
@@ -337,7 +340,7 @@ func partitionRecord(t *Topic, i int) *PartitionRecord {
 	return &PartitionRecord{
 		Topic: t.ID, Partition: wire.Partition(i), Replicas: p.Replicas, ISR: p.ISR,
 		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Epoch: p.Epoch,
-		Adding: p.Adding, Removing: p.Removing, ELR: p.ELR, LastKnownELR: p.LastKnownELR, Unsynced: p.Unsynced,
+		Adding: p.Adding, Removing: p.Removing, ELR: p.ELR, LastKnownELR: p.LastKnownELR, Unsynced: p.Unsynced, LossEpoch: p.LossEpoch,
 	}
 }
 

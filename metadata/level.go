@@ -119,6 +119,10 @@ const LevelOfAbandonedReplicas int16 = 4
 // added out of the minimum of in-sync replicas, and knows [TwoInSyncKey].
 const LevelOfSharedMinimum int16 = 5
 
+// LevelOfLossEpochs is the lowest level at which partitions have a [PartitionInfo.LossEpoch], brokers
+// report what they know to be committed, and followers ask the controller before a doubtful cut.
+const LevelOfLossEpochs int16 = 5
+
 // TwoInSyncKey is the key of [ResourceCluster] which says that a partition with three replicas or
 // more needs two in sync, unless min.insync.replicas is set.
 const TwoInSyncKey = "min.insync.two.of.three"
@@ -216,7 +220,17 @@ func (c *ConfigRecord) level() int16 {
 	return 1
 }
 
+func (p *PartitionRecord) level() int16 {
+	if p.LossEpoch != 0 {
+		return LevelOfLossEpochs
+	}
+	return 1
+}
+
 func (p *PartitionChange) level() int16 {
+	if p.MayLoseRecords {
+		return LevelOfLossEpochs
+	}
 	if p.LeastLeaderEpoch != 0 {
 		return LevelOfMirrors
 	}

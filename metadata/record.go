@@ -137,6 +137,7 @@ type PartitionRecord struct {
 	Adding, Removing  []wire.BrokerID // see [PartitionInfo], also for the fields below
 	ELR, LastKnownELR []wire.BrokerID
 	Unsynced          bool
+	LossEpoch         wire.LeaderEpoch
 }
 
 // PartitionChange changes the state of a partition. Its fields replace those of [PartitionInfo],
@@ -150,6 +151,8 @@ type PartitionChange struct {
 	BumpLeaderEpoch bool
 	// LeastLeaderEpoch becomes the leader epoch if that is lower. It needs [LevelOfMirrors].
 	LeastLeaderEpoch wire.LeaderEpoch
+	// MayLoseRecords makes the resulting leader epoch the LossEpoch. It needs [LevelOfLossEpochs].
+	MayLoseRecords bool
 
 	Replicas          []wire.BrokerID // nil: the replicas stay as they are
 	Adding, Removing  []wire.BrokerID

@@ -135,11 +135,11 @@ func (t toyMetadata) afterCommit(records []metadata.Record) toyMetadata {
 }
 
 func (c *toyController) fence(t toyMetadata, i int) toyMetadata {
-	return t.afterCommit(control.Fence(c.image(t), brokerID(i), false))
+	return c.elect(t.afterCommit(control.Fence(c.image(t), brokerID(i), false)))
 }
 
 func (c *toyController) unfence(t toyMetadata, i int) toyMetadata {
-	return t.afterCommit(control.Unfence(c.image(t), brokerID(i)))
+	return c.elect(t.afterCommit(control.Unfence(c.image(t), brokerID(i))))
 }
 
 // register registers a broker again. The parameter lostPower says that its machine went down, so
@@ -149,7 +149,20 @@ func (c *toyController) register(t toyMetadata, i int, lostPower bool) toyMetada
 	if refusal != nil {
 		panic(refusal)
 	}
-	return t.afterCommit(records)
+	return c.elect(t.afterCommit(records))
+}
+
+// elect elects an eligible replica as if no broker reported its log. No disk returns from an older
+// copy here, so every eligible replica must be a safe choice.
+func (c *toyController) elect(t toyMetadata) toyMetadata {
+	if t.leader >= 0 {
+		return t
+	}
+	survey := control.SurveyResults{}
+	for i, epoch := range t.brokerEpochs {
+		survey[control.SurveyKey{Partition: wire.TopicIDPartition{Topic: toyTopic}, Broker: brokerID(i), Epoch: epoch}] = control.ReplicaState{Unresponsive: true}
+	}
+	return t.afterCommit(control.ElectEligible(c.image(t), c.image(t), survey))
 }
 
 func (c *toyController) balance(t toyMetadata) toyMetadata {

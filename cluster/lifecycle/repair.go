@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -14,7 +13,7 @@ import (
 const (
 	// repairInterval is the time between two runs of the loop in repairPartitions.
 	repairInterval = 100 * time.Millisecond
-	// surveyTimeout limits how long a survey takes. In a survey, the controller requests from
+	// surveyTimeout limits each call of a survey. In a survey, the controller requests from
 	// brokers the state of their replicas of partitions that have no leader.
 	surveyTimeout = 2 * time.Second
 	// surveyPause is the least time between two surveys, and the time until the next attempt after
@@ -180,36 +179,17 @@ func (l *Supervisor) surveyReplicas(ctx context.Context, m *metadata.Image, list
 			requests[id] = append(requests[id], q.Partition)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
-	defer cancel()
 	s, complete = control.SurveyResults{}, true
-	var mu sync.Mutex
-	var running sync.WaitGroup
-	for id, partitions := range requests {
-		b := m.Broker(id)
-		running.Go(func() {
-			for len(partitions) > 0 {
-				n := min(len(partitions), maxReplicasPerRequest)
-				states, err := l.opts.ReplicaStates(ctx, b, partitions[:n])
-				mu.Lock()
-				if err != nil || len(states) != n {
-					l.opts.Log.Info("a broker did not report its replicas", "broker", b.Broker, "error", err)
-					complete = false
-					mu.Unlock()
-					return
-				}
-				for i, a := range states {
-					// A broker reports a replica as unresponsive if the replica's disk is missing.
-					// The disk may come back, so another survey must follow.
-					complete = complete && !a.Unresponsive
-					s[control.SurveyKey{Partition: partitions[i], Broker: b.Broker, Epoch: b.Epoch}] = a
-				}
-				mu.Unlock()
-				partitions = partitions[n:]
-			}
-		})
+	for _, r := range l.askBrokers(ctx, m, requests) {
+		r.addTo(s)
+		if r.err != nil {
+			l.opts.Log.Info("a broker did not report its replicas", "broker", r.broker.Broker, "error", r.err)
+		}
+		// A broker reports a replica as unresponsive if the replica's disk is missing. The disk may
+		// come back, so another survey must follow.
+		lacksDisk := slices.ContainsFunc(r.states, func(s control.ReplicaState) bool { return s.Unresponsive })
+		complete = complete && r.err == nil && !lacksDisk
 	}
-	running.Wait()
 	return s, complete
 }
 

@@ -58,11 +58,12 @@ type Supervisor struct {
 	mu       sync.Mutex // protects sessions; not locked while a change of the metadata is committed
 	sessions *sessions  // nil: this node is not the controller
 
-	stopLoops   context.CancelFunc // nil: the loops do not run; only SetTerm uses this and the next field
-	loopsEnded  chan struct{}
-	wakeFencing chan struct{}  // a token: a session may have ended
-	wakeQuorum  chan struct{}  // a token: a change of the quorum may be due
-	probeQueue  chan wire.UUID // directory ids of brokers that may have died
+	stopLoops     context.CancelFunc // nil: the loops do not run; only SetTerm uses this and the next field
+	loopsEnded    chan struct{}
+	wakeFencing   chan struct{}  // a token: a session may have ended
+	wakeQuorum    chan struct{}  // a token: a change of the quorum may be due
+	wakeElections chan struct{}  // a token: a partition may wait for its leader
+	probeQueue    chan wire.UUID // directory ids of brokers that may have died
 
 	// The next three fields are for confirmLeadership. A controller that was suspended may have
 	// been replaced. It must not report to brokers, itself included, that they are not fenced,
@@ -84,6 +85,7 @@ type Supervisor struct {
 // NewSupervisor returns a Supervisor that does nothing until [Supervisor.SetTerm] is called.
 func NewSupervisor(o SupervisorOptions) *Supervisor {
 	l := &Supervisor{opts: o, wakeFencing: make(chan struct{}, 1), wakeQuorum: make(chan struct{}, 1), probeQueue: make(chan wire.UUID, 64), start: time.Now()}
+	l.wakeElections = make(chan struct{}, 1)
 	l.suspensions.limit = 500 * time.Millisecond
 	return l
 }
@@ -143,6 +145,7 @@ func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 	// and fencing must not wait for them.
 	running.Go(func() { l.maintainQuorum(ctx) })
 	running.Go(func() { l.repairPartitions(ctx) })
+	running.Go(func() { l.electEligible(ctx) })
 	running.Go(func() { l.rebuild(ctx) })
 	running.Go(func() { l.removeExpiredTokens(ctx) })
 	running.Go(func() { l.callFenced(ctx) })
@@ -205,9 +208,9 @@ func (l *Supervisor) maintainQuorum(ctx context.Context) {
 	}
 }
 
-// wakeLoops makes the loops in run and maintainQuorum do their next check now.
+// wakeLoops makes the loops in run, maintainQuorum and electEligible do their next check now.
 func (l *Supervisor) wakeLoops() {
-	for _, c := range []chan struct{}{l.wakeFencing, l.wakeQuorum} {
+	for _, c := range []chan struct{}{l.wakeFencing, l.wakeQuorum, l.wakeElections} {
 		select {
 		case c <- struct{}{}:
 		default:

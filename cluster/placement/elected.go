@@ -34,7 +34,9 @@ func (e *elections) count(last *metadata.Image, r *metadata.PartitionChange) {
 	}
 	e.all.Add(1)
 	hasJoined := slices.Contains(before.Adding, r.Leader) && !slices.Contains(r.Adding, r.Leader)
-	if !slices.Contains(before.ISR, r.Leader) && !slices.Contains(before.ELR, r.Leader) && !hasJoined {
+	// A log that continues an eligible one loses nothing. An unclean election empties both lists.
+	wasCompared := len(r.ELR)+len(r.LastKnownELR) > 0
+	if !slices.Contains(before.ISR, r.Leader) && !slices.Contains(before.ELR, r.Leader) && !hasJoined && !wasCompared {
 		e.unclean.Add(1)
 	}
 }
@@ -99,4 +101,14 @@ func ReplicaStates(d *logdirs.Set, list []wire.TopicIDPartition) []control.Repli
 		}
 	}
 	return out
+}
+
+// AddCommitted completes the result of [ReplicaStates] with what is known to be committed.
+func AddCommitted(states []control.ReplicaState, partitions *replica.Manager, list []wire.TopicIDPartition) {
+	for i, id := range list {
+		if p := partitions.Partition(id); p != nil {
+			states[i].Committed = min(p.HighWatermark(), states[i].End)
+			states[i].CleanedTo = p.Log().CleanedTo()
+		}
+	}
 }

@@ -332,5 +332,8 @@ func (p *process) replicaState(id logKey) control.ReplicaState {
 	if end := log.Intact(); end > log.Start() {
 		state.LastEpoch = log.EpochAt(end - 1)
 	}
+	if h := p.replicas[id]; h != nil {
+		state.Committed = min(h.partition.HighWatermark(), state.End)
+	}
 	return state
 }

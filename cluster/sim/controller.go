@@ -134,6 +134,7 @@ func (c *controller) tick() {
 		c.change("session", func(m *metadata.Image) []metadata.Record { return control.Fence(m, id, false) })
 	}
 	c.change("mend", control.SettlePartitions)
+	c.change("compare", c.electEligible)
 	if c.ticks++; c.ticks%60 == 0 { // every 3 s
 		c.change("balance", func(m *metadata.Image) []metadata.Record {
 			records, _ := control.BalanceLeaders(m, 0, 1000)
@@ -202,6 +203,25 @@ func (c *controller) alterISR(id wire.BrokerID, epoch wire.BrokerEpoch, proposal
 		return records
 	})
 	return answer, len(c.log), ok
+}
+
+// electEligible plans the elections of eligible replicas. A live broker reports at once if it has
+// applied all metadata, and is awaited otherwise.
+func (c *controller) electEligible(m *metadata.Image) []metadata.Record {
+	results := control.SurveyResults{}
+	for _, q := range control.FindEligible(m) {
+		for _, id := range q.Brokers {
+			b, p := m.Broker(id), c.world.broker(id).process
+			key := control.SurveyKey{Partition: q.Partition, Broker: id, Epoch: b.Epoch}
+			switch {
+			case !b.Live():
+				results[key] = control.ReplicaState{Unresponsive: true}
+			case p != nil && p.epoch == b.Epoch && p.applied == len(c.log):
+				results[key] = p.replicaState(q.Partition)
+			}
+		}
+	}
+	return control.ElectEligible(m, m, results)
 }
 
 // survey collects the states of the replicas of partitions that have no leader.

@@ -175,8 +175,8 @@ func CheckReplace(m *metadata.Image, r *metadata.RegisterBroker, wanted bool) *R
 }
 
 // Unfence plans that a fenced broker can lead and join ISRs again. Before the call, the caller must
-// wait until the broker has applied the metadata. If a partition has no leader and the broker is
-// eligible, the broker becomes its leader.
+// wait until the broker has applied the metadata. If a partition has no leader and the broker has
+// its only replica, the broker becomes its leader. Other partitions wait for [ElectEligible].
 func Unfence(m *metadata.Image, id wire.BrokerID) []metadata.Record {
 	b := m.Broker(id)
 	if b == nil || !b.Fenced {

@@ -202,6 +202,7 @@ func TestRegistrationTakesDamagedReplicasOut(t *testing.T) {
 			t.Fatalf("register broker 1: got id %d, %v; want id 1", id, refusal)
 		}
 		state.commit(records...)
+		state.electAmongEquals()
 		p := state.partition()
 		got := want{isr: p.ISR, elr: p.ELR, lastKnownELR: p.LastKnownELR, leader: p.Leader}
 		if !slices.Equal(got.isr, c.want.isr) || !slices.Equal(got.elr, c.want.elr) || !slices.Equal(got.lastKnownELR, c.want.lastKnownELR) || got.leader != c.want.leader {

@@ -90,13 +90,15 @@ type target struct {
 	electPreferred    bool            // the preferred replica is to lead, if it can
 	uncleanLeader     wire.BrokerID   // this replica may lead even if it lacks records, if no other can lead; NoBroker: there is none
 
+	comparedLeader   wire.BrokerID    // the choice of [ElectEligible]; NoBroker: there is none
+	mayHaveLost      bool             // earlier elections may have lost records, and have left no LossEpoch
 	leastLeaderEpoch wire.LeaderEpoch // see [electionRules.epochAboveLogs]
 }
 
 // unchanged returns the target that requests no change of p. planChange may still change the
 // partition then, for example elect a leader if one has become possible.
 func unchanged(p *metadata.PartitionInfo) target {
-	return target{isr: p.ISR, replicas: p.Replicas, adding: p.Adding, removing: p.Removing, uncleanLeader: wire.NoBroker}
+	return target{isr: p.ISR, replicas: p.Replicas, adding: p.Adding, removing: p.Removing, uncleanLeader: wire.NoBroker, comparedLeader: wire.NoBroker}
 }
 
 // planChange returns the change that brings a partition to its target, or nil if no change is
@@ -108,8 +110,8 @@ func unchanged(p *metadata.PartitionInfo) target {
 //     eligible leader replicas. If the ISR is large enough, the partition has no eligible leader
 //     replicas.
 //   - If the present leader cannot continue, another replica is elected: the first live member of
-//     the ISR, in the order of the partition's replicas. If the ISR is empty, it is the first live
-//     replica in the ELR. If there is none, it is the replica in want.uncleanLeader.
+//     the ISR, in the order of the partition's replicas. If the ISR is empty, it is
+//     want.comparedLeader. If no eligible replica is live, it is want.uncleanLeader.
 //   - A broker that is shutting down stays in the ISR, and may lead, only while the ISR has no live
 //     member.
 //   - A broker that cannot be called, or is set aside, leads only if no other one can.
@@ -124,7 +126,7 @@ func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want tar
 	minInSync := e.minInSyncOf(t.Name, want.replicas, want.adding)
 	c := &metadata.PartitionChange{
 		Topic: t.ID, Partition: i, ISR: want.isr, Leader: wire.NoBroker, Replicas: want.replicas, Adding: want.adding, Removing: want.removing,
-		LeastLeaderEpoch: want.leastLeaderEpoch,
+		LeastLeaderEpoch: want.leastLeaderEpoch, MayLoseRecords: want.mayHaveLost,
 	}
 	isrLargeEnough := len(want.isr) >= minInSync
 	if !isrLargeEnough {
@@ -145,7 +147,7 @@ func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want tar
 	// partition epoch.
 	if !c.BumpLeaderEpoch && slices.Equal(c.Replicas, p.Replicas) && sameMembers(c.ISR, p.ISR) && sameMembers(c.ELR, p.ELR) &&
 		sameMembers(c.LastKnownELR, p.LastKnownELR) && sameMembers(c.Adding, p.Adding) && sameMembers(c.Removing, p.Removing) &&
-		c.Unsynced == p.Unsynced && !want.becomesFsync {
+		c.Unsynced == p.Unsynced && !want.becomesFsync && !c.MayLoseRecords {
 		return nil
 	}
 	if slices.Equal(c.Replicas, p.Replicas) {
@@ -194,23 +196,41 @@ func (e *electionRules) electLeader(p *metadata.PartitionInfo, want target, minI
 	if c.Leader = e.fittest(filter(c.Replicas, mayLead)); c.Leader != wire.NoBroker {
 		return
 	}
-	if len(c.ISR) == 0 {
-		eligible := func(id wire.BrokerID) bool { return slices.Contains(c.ELR, id) && e.live(id) }
-		if c.Leader = e.fittest(filter(c.Replicas, eligible)); c.Leader != wire.NoBroker {
-			c.ISR = []wire.BrokerID{c.Leader}
-			if c.ELR = without(c.ELR, c.ISR); minInSync == 1 {
-				// min.insync.replicas was lowered while there was no leader. The new leader moves
-				// the high watermark alone, so the other replicas may soon lack committed records.
-				c.ELR = nil
-			}
-			return
+	if want.comparedLeader != wire.NoBroker {
+		leadAlone(c, want.comparedLeader, minInSync)
+		return
+	}
+	if live := filter(c.ELR, e.live); len(c.ISR) == 0 && len(live) > 0 {
+		if len(filter(c.Replicas, e.registered)) == 1 { // there is no log to compare it with
+			leadAlone(c, live[0], minInSync)
 		}
+		return
 	}
 	if want.uncleanLeader != wire.NoBroker && slices.Contains(c.Replicas, want.uncleanLeader) && e.live(want.uncleanLeader) {
 		// The partition loses the records that the new leader lacks. So no other replica stays
 		// eligible.
 		c.Leader, c.ISR, c.ELR, c.LastKnownELR = want.uncleanLeader, []wire.BrokerID{want.uncleanLeader}, nil, nil
+		c.MayLoseRecords = e.m.Level() >= metadata.LevelOfLossEpochs
 	}
+}
+
+// leadAlone makes a replica that has all committed records the leader of a partition with an empty ISR.
+func leadAlone(c *metadata.PartitionChange, leader wire.BrokerID, minInSync int) {
+	wasEligible := slices.Contains(c.ELR, leader)
+	c.Leader, c.ISR = leader, []wire.BrokerID{leader}
+	c.ELR = without(c.ELR, c.ISR)
+	c.LastKnownELR = without(c.LastKnownELR, c.ISR)
+	// No high watermark has waited for the syncs of a replica that was not eligible.
+	c.Unsynced = c.Unsynced || !wasEligible
+	if minInSync > 1 {
+		return
+	}
+	// The new leader moves the high watermark alone, so the other replicas may soon lack committed
+	// records. They remain a fallback until a leader that was not eligible has confirmed its log.
+	if !wasEligible {
+		c.LastKnownELR = union(c.LastKnownELR, c.ELR)
+	}
+	c.ELR = nil
 }
 
 // eachTopic calls f for each topic in topicNames, or for all topics if topicNames is nil, until f

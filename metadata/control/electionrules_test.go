@@ -47,6 +47,7 @@ func TestNoLeaderBeforeReplicasAreCompared(t *testing.T) {
 				}
 				state.commit(records...)
 				state.commit(Unfence(state.image(), id)...)
+				state.electAmongEquals()
 				if p := state.partition(); p.Leader != wire.NoBroker {
 					t.Errorf("after broker %d has come back, broker %d leads: %+v; want no leader before the states of the replicas were compared", id, p.Leader, p)
 				}

@@ -151,8 +151,10 @@ func adaptToLevel(before, after *metadata.Image) []metadata.Record {
 		return nil
 	}
 	return newElectionRules(after).planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+		want := unchanged(p)
+		want.mayHaveLost = p.LeaderEpoch > 0
 		// A partition that is being moved may need fewer replicas in sync now, which ends its ELR.
-		return unchanged(p), p.Reassigning()
+		return want, want.mayHaveLost || p.Reassigning()
 	})
 }
 

@@ -18,6 +18,10 @@ type ReplicaState struct {
 	// EpochStarts are the offsets at which leader epochs begin in the replica's log, ascending. The
 	// oldest may be missing.
 	EpochStarts []wire.EpochStart `json:"Reigns"`
+	// The replica knows that its records below Committed are committed, and it is compacted below
+	// CleanedTo. Brokers report both from [metadata.LevelOfLossEpochs] on.
+	Committed wire.Offset `json:"Committed,omitempty"`
+	CleanedTo wire.Offset `json:"CleanedTo,omitempty"`
 }
 
 // extends reports whether the replica with the state s has all records of the other replica, or had
@@ -134,7 +138,7 @@ func (e *electionRules) findCandidates(p *metadata.PartitionInfo, unclean func()
 			return candidates{live, known}
 		}
 	}
-	if len(live) > 0 && unclean() {
+	if len(live) > 0 && !e.awaitsComparison(p) && unclean() {
 		return candidates{live, nil}
 	}
 	return candidates{}
@@ -182,6 +186,13 @@ func (e *electionRules) completeEnough(id wire.TopicIDPartition, p *metadata.Par
 	best, state, _ := e.mostComplete(id, p.LastKnownELR, s)
 	if best == wire.NoBroker || state.Suspect {
 		return list
+	}
+	if len(p.ELR) > 0 {
+		// That replica may be in LastKnownELR because it has returned from an older disk.
+		c := e.newComparison(e.m.TopicByID(id.Topic), id.Partition, s)
+		if witnesses := intersect(list, c.witnessesAgainst(best)); len(witnesses) > 0 {
+			return witnesses
+		}
 	}
 	return filter(list, func(other wire.BrokerID) bool {
 		reported, ok := s[SurveyKey{id, other, e.m.Broker(other).Epoch}]
@@ -241,7 +252,7 @@ func ElectPreferred(m *metadata.Image, list []wire.TopicPartition) ([]metadata.R
 func ElectUnclean(m *metadata.Image, list []wire.TopicPartition, s SurveyResults) ([]metadata.Record, []ElectionResult) {
 	return visitRequested(m, list, func(e *electionRules, t *metadata.Topic, i wire.Partition) (*metadata.PartitionChange, *Refusal) {
 		p := &t.Partitions[i]
-		if p.Leader != wire.NoBroker {
+		if p.Leader != wire.NoBroker || e.awaitsComparison(p) {
 			return nil, refuse(wire.ErrElectionNotNeeded, "Leader election not needed for topic partition.")
 		}
 		live := filter(p.Replicas, e.live)

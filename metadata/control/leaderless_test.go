@@ -97,6 +97,7 @@ func TestADamagedLeaderIsReplacedOnlyIfItCouldNotAcknowledgeAlone(t *testing.T) 
 			}
 			state.commit(records...)
 			state.commit(Unfence(state.image(), b)...)
+			state.electAmongEquals()
 			survey[SurveyKey{id, b, state.image().Broker(b).Epoch}] = states[b]
 		}
 		state.commit(ElectLeaderless(state.image(), func(string) bool { return false }, survey)...)

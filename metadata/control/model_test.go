@@ -139,6 +139,7 @@ func (w *world) commitPlan(what string, records []metadata.Record) {
 	}
 	before := w.partition()
 	w.commit(records...)
+	w.commit(ElectEligible(w.image(), w.image(), w.survey(w.stateOf))...)
 	w.check(what, before)
 }
 
@@ -208,6 +209,21 @@ func (w *world) restart(id wire.BrokerID) {
 	w.commitPlan("restart of "+strconv.Itoa(int(id)), records)
 }
 
+// stateOf returns what a broker reports about its replica.
+func (w *world) stateOf(id wire.BrokerID) ReplicaState {
+	s := ReplicaState{LastEpoch: wire.NoLeaderEpoch, End: wire.Offset(len(w.logs[id])), Suspect: w.suspect[id]}
+	if n := len(w.logs[id]); n > 0 {
+		s.LastEpoch = w.logs[id][n-1].epoch
+	}
+	for i, e := range w.logs[id] {
+		if i == 0 || e.epoch != w.logs[id][i-1].epoch {
+			s.EpochStarts = append(s.EpochStarts, wire.EpochStart{Epoch: e.epoch, Start: wire.Offset(i)})
+		}
+	}
+	s.Unresponsive = !w.image().Broker(id).Live()
+	return s
+}
+
 // electFromSurvey collects replica states and elects a leader from them, as the controller does for
 // a partition without a leader. It checks that no surveyed replica has more committed records than
 // the new leader.
@@ -218,16 +234,7 @@ func (w *world) electFromSurvey(unclean bool) {
 	list := FindLeaderless(m, allowed)
 	for _, q := range list {
 		for _, id := range q.LiveReplicas {
-			s := ReplicaState{LastEpoch: wire.NoLeaderEpoch, End: wire.Offset(len(w.logs[id])), Suspect: w.suspect[id]}
-			if n := len(w.logs[id]); n > 0 {
-				s.LastEpoch = w.logs[id][n-1].epoch
-			}
-			for i, e := range w.logs[id] {
-				if i == 0 || e.epoch != w.logs[id][i-1].epoch {
-					s.EpochStarts = append(s.EpochStarts, wire.EpochStart{Epoch: e.epoch, Start: wire.Offset(i)})
-				}
-			}
-			survey[SurveyKey{Partition: q.Partition, Broker: id, Epoch: m.Broker(id).Epoch}] = s
+			survey[SurveyKey{Partition: q.Partition, Broker: id, Epoch: m.Broker(id).Epoch}] = w.stateOf(id)
 		}
 	}
 	p := w.partition()

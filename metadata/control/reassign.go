@@ -198,7 +198,7 @@ func cancelTarget(m *metadata.Image, e *electionRules, p *metadata.PartitionInfo
 }
 
 // SettlePartitions plans two steps for each partition where they are possible: to complete its
-// reassignment, and to elect a live eligible replica if there is no leader. Every plan that changes
+// reassignment, and to elect its only replica if there is no leader. Every plan that changes
 // a partition includes these steps for this partition. But they can also become possible while the
 // partition does not change, for example after a change of a broker or a setting. SettlePartitions
 // is for such partitions.

@@ -124,7 +124,7 @@ func PlaceRestored(m *metadata.Image, portable []metadata.Record) (out []metadat
 }
 
 // EndRestore plans the last step, when each replica has all its records on its disk: all become
-// eligible, so that the first broker that is unfenced leads.
+// eligible, so that they can lead when their brokers are unfenced.
 func EndRestore(m *metadata.Image) (out []metadata.Record) {
 	m.Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {

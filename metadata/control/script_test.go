@@ -372,6 +372,10 @@ func (s *script) commitAndPrint(records []metadata.Record) string {
 			brokers = true
 		}
 	}
+	for _, r := range s.electAmongEquals() {
+		c := r.(*metadata.PartitionChange)
+		changed[wire.TopicIDPartition{Topic: c.Topic, Partition: c.Partition}] = true
+	}
 	if brokers {
 		out += s.brokers()
 	}

@@ -54,6 +54,26 @@ func (s *testState) fence(id wire.BrokerID) {
 	s.commit(Fence(s.image(), id, shutdown)...)
 }
 
+// survey returns the reports that [FindEligible] asks for.
+func (s *testState) survey(stateOf func(wire.BrokerID) ReplicaState) SurveyResults {
+	results := SurveyResults{}
+	for _, q := range FindEligible(s.image()) {
+		for _, id := range q.Brokers {
+			results[SurveyKey{q.Partition, id, s.image().Broker(id).Epoch}] = stateOf(id)
+		}
+	}
+	return results
+}
+
+// electAmongEquals commits and returns the elections of eligible replicas if all logs are the same.
+func (s *testState) electAmongEquals() []metadata.Record {
+	records := ElectEligible(s.image(), s.image(), s.survey(func(wire.BrokerID) ReplicaState { return ReplicaState{} }))
+	if len(records) > 0 {
+		s.commit(records...)
+	}
+	return records
+}
+
 func (s *testState) image() *metadata.Image { return s.state.Image() }
 
 // partition returns the partition 0 of the topic "t".

@@ -22,6 +22,7 @@ func (s *testState) start(id byte, internal string, clientHosts ...string) {
 	}
 	s.commit(records...)
 	s.commit(Unfence(s.image(), r.Broker)...)
+	s.electAmongEquals()
 }
 
 // newStatefulSet returns brokers 1 to n with the addresses a, b and so on, and the topic "t". Each also
