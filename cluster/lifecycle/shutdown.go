@@ -26,11 +26,12 @@ func (l *Supervisor) retireBroker(ctx context.Context, id wire.BrokerID, epoch w
 		b := m.Broker(id)
 		return b != nil && b.Epoch == epoch
 	}
+	silent := l.silentHeirs(ctx, id)
 	err := l.opts.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
 		if !isSameEpoch(m) {
 			return nil
 		}
-		return control.BeginShutdown(m, id)
+		return afterKeepingEligible(m, id, silent, func(m *metadata.Image) []metadata.Record { return control.BeginShutdown(m, id) })
 	})
 	if err != nil {
 		return err

@@ -278,12 +278,13 @@ func (l *Supervisor) fenceExpired(ctx context.Context) {
 	}
 	l.mu.Unlock()
 	for _, id := range expired {
+		silent := l.silentHeirs(ctx, id)
 		isFenced := false
 		err := l.opts.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
 			if isFenced = l.beginFencing(id, m); !isFenced {
 				return nil
 			}
-			return control.Fence(m, id, false)
+			return afterKeepingEligible(m, id, silent, func(m *metadata.Image) []metadata.Record { return control.Fence(m, id, false) })
 		})
 		l.mu.Lock()
 		if l.sessions != nil {
@@ -336,6 +337,12 @@ func (l *Supervisor) Register(ctx context.Context, r RegisterRequest) (RegisterR
 	if r.PreferredID != nil && r.Registration.Directory != l.opts.Self && len(image.Unfenced()) == 0 && image.BrokerByDirectory(l.opts.Self) == nil {
 		return RegisterResponse{}, errors.New("the controller's own broker has not registered yet; try again")
 	}
+	restarted := wire.NoBroker
+	var silent []wire.BrokerID
+	if previous := image.BrokerByDirectory(r.Registration.Directory); previous != nil && !previous.Fenced {
+		restarted = previous.Broker
+		silent = l.silentHeirs(ctx, restarted)
+	}
 	var refusal *control.Refusal
 	var id wire.BrokerID
 	err := l.opts.Controller.Change(ctx, func(m *metadata.Image) (records []metadata.Record) {
@@ -354,7 +361,10 @@ func (l *Supervisor) Register(ctx context.Context, r RegisterRequest) (RegisterR
 		if refusal = control.CheckReplace(m, &r.Registration, mayReplace); refusal != nil {
 			return nil
 		}
-		records, id, refusal = control.Register(m, registration, control.Damage{Lossy: r.Lossy, Suspects: r.Suspects})
+		records = afterKeepingEligible(m, restarted, silent, func(m *metadata.Image) (records []metadata.Record) {
+			records, id, refusal = control.Register(m, registration, control.Damage{Lossy: r.Lossy, Suspects: r.Suspects})
+			return records
+		})
 		if refusal != nil {
 			return nil
 		}

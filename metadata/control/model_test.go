@@ -37,12 +37,11 @@ func (w *world) leader() wire.BrokerID { return w.partition().Leader }
 
 // minimum returns the min.insync.replicas that a broker uses when it leads.
 func (w *world) minimum(leader wire.BrokerID) int {
-	m := w.image()
-	if v, ok := m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: "t"})["min.insync.replicas"]; ok {
-		n, _ := strconv.Atoi(v)
-		return n
+	s := Settings{Broker: leader}
+	if n := w.image().Broker(leader).MinInSync; n > 0 {
+		s.Static = map[string]string{MinInSyncSetting: strconv.Itoa(int(n))}
 	}
-	return max(1, int(m.Broker(leader).MinInSync))
+	return s.MinInSync(w.image(), "t", new(w.partition()))
 }
 
 // acksBeforeSync reports whether the leader acknowledges records that are not on disk.
@@ -185,7 +184,7 @@ func (w *world) check(what string, before metadata.PartitionInfo) {
 // restart registers a broker again after a restart, in which its replica may have lost records.
 func (w *world) restart(id wire.BrokerID) {
 	old := w.image().Broker(id)
-	r := metadata.RegisterBroker{Broker: id, Directory: wire.UUID{byte(id)}, Generation: 1, MinInSync: int32(rapid.IntRange(0, 2).Draw(w.t, "min.insync.replicas in the file"))}
+	r := metadata.RegisterBroker{Broker: id, Directory: wire.UUID{byte(id)}, Generation: 1, Features: SupportedFeatures(), MinInSync: int32(rapid.IntRange(0, 2).Draw(w.t, "min.insync.replicas in the file"))}
 	if old != nil {
 		r.Generation = old.Generation + 1
 	}
@@ -275,6 +274,9 @@ func TestEligibleReplicasHaveAllCommittedRecords(t *testing.T) {
 		if rapid.Bool().Draw(t, "replicated") {
 			settings = append(settings, topicSetting("durability", "replicated"))
 		}
+		if rapid.Bool().Draw(t, "newly founded") {
+			settings = newlyFounded(settings...)
+		}
 		w := &world{testState: newStateWithTopic(t, 4, p, settings...), t: t, logs: map[wire.BrokerID][]entry{}, synced: map[wire.BrokerID]int{}, suspect: map[wire.BrokerID]bool{}}
 		for id := wire.BrokerID(1); id <= 4; id++ {
 			w.commit(&metadata.RegisterBroker{Broker: id, Directory: wire.UUID{byte(id)}, Generation: 1, MinInSync: minInFile}, &metadata.BrokerState{Broker: id})
@@ -290,6 +292,9 @@ func TestEligibleReplicasHaveAllCommittedRecords(t *testing.T) {
 					const shutdown = false
 					w.commitPlan("fencing", Fence(w.image(), id, shutdown))
 				}
+			},
+			"silent heirs": func(*rapid.T) {
+				w.commitPlan("silent heirs", KeepEligible(w.image(), drawBroker(), ids(drawBroker(), drawBroker())))
 			},
 			"unfence":                 func(*rapid.T) { w.commitPlan("unfencing", Unfence(w.image(), drawBroker())) },
 			"shutdown":                func(*rapid.T) { w.commitPlan("the beginning of a shutdown", BeginShutdown(w.image(), drawBroker())) },
