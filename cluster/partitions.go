@@ -162,6 +162,9 @@ func (n *Node) partitionOptions() replica.Options {
 		Alter: func(ctx context.Context, list []replica.Alteration) ([]replica.AlterationResult, error) {
 			return client.AlterISRs(ctx, n.dir.Broker, agent.Epoch(), list)
 		},
+		JudgeCuts: func(ctx context.Context, list []replica.Cut) ([]replica.Verdict, error) {
+			return client.JudgeCuts(ctx, n.dir.Broker, list)
+		},
 		Fetch: fetch, OnDelete: n.backups.keepTail,
 	}
 }
@@ -173,6 +176,7 @@ func (n *Node) partitionEnv() replica.Env {
 		OnBadRecords:  n.reportBadRecords,
 		OnDamaged:     n.run.requestStop,
 		Remote:        n.backups.newTierReader(n),
+		JudgesCuts:    func() bool { return n.metadata.Image().Level() >= metadata.LevelOfLossEpochs },
 		DescribesLogs: func() bool { return n.metadata.Image().Level() >= metadata.LevelOfLogDescriptions },
 		Broker:        n.dir.Broker, LagMax: n.settings.atStart.Replication.LagMax,
 		Now: func() time.Duration { return time.Since(start) },

@@ -140,6 +140,10 @@ func (f *Faults) PartitionFault(p *replica.Partition) string {
 		return fmt.Sprintf("no leader, and the replica here is damaged: %s. If no other replica comes back, 'kraftgo topic elect %s' makes this one the leader, and removes its records after the damage. To keep these records, stop the node before the election and run 'kraftgo storage repair'",
 			p.Log().Suspect(), escape.Argument(fmt.Sprintf("%s:%d", p.Name.Topic, p.Name.Partition), "--unclean"))
 	}
+	if p.KeepsCommitted() {
+		return "the leader lacks acknowledged records that this replica has, and has taken other records since; its node may have returned from an older copy of its disk. " +
+			"This replica keeps its records, and does not follow. Choose one of the two logs: see 'A node returns from an older copy' in 'kraftgo manual repair'"
+	}
 	if s, leads := p.LeaderStatus(); leads && s.InSync < s.MinInSync {
 		return fmt.Sprintf("writes with acks=all are refused: %d replicas are in sync, and min.insync.replicas is %d", s.InSync, s.MinInSync)
 	}

@@ -141,6 +141,13 @@ func (p *Partition) HandleResponse(request FollowerFetch, response replication.R
 	p.responseLock.Lock()
 	defer p.responseLock.Unlock()
 	validatedBefore, action := p.decide(request, response)
+	if action.Kind == replication.Truncate || action.Kind == replication.ClearLog {
+		if !p.mayCut(request, response) {
+			return replication.Retry, nil
+		}
+		// A sync right after the cut would store the old watermark, and vouch for other records.
+		p.watermark.Store(int64(min(p.HighWatermark(), action.Offset)))
+	}
 	receiver := storage.Receiver{Log: p.log}
 	switch action.Kind {
 	case replication.Append, replication.AppendFrom:

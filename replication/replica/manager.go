@@ -61,8 +61,10 @@ type Options struct {
 	// are nil if there are no other brokers.
 	Links Links
 	Alter func(context.Context, []Alteration) ([]AlterationResult, error)
-	Fetch FetchOptions
-	Log   *slog.Logger
+	// JudgeCuts asks the controller about cuts, and returns a verdict for each.
+	JudgeCuts func(context.Context, []Cut) ([]Verdict, error)
+	Fetch     FetchOptions
+	Log       *slog.Logger
 	// Observer may be nil.
 	Observer Observer
 	// OnDelete is called for each partition of a deleted topic that this broker has led, with its last leader epoch. The
@@ -109,6 +111,7 @@ func NewManager(o Options) *Manager {
 	m.alterer = newAlterer(o.Alter, o.Log)
 	m.env.ProposeISR, m.env.ReportSynced = m.alterer.propose, m.fetchers.reportSynced
 	m.running.Go(func() { m.alterer.run(ctx) })
+	m.running.Go(func() { m.askAboutCuts(ctx, o.JudgeCuts) })
 	m.running.Go(func() { m.reconsiderLoop(ctx) })
 	return m
 }
@@ -350,6 +353,7 @@ func (m *Manager) assign(a Assignment, settings func(topic string) TopicSettings
 			m.observer.Added(p)
 		}
 	}
+	p.isLeaderAlone.Store(len(a.InSync) == 1)
 	p.rebuilt.Store(a.Rebuilt)
 	p.added.Store(slices.Contains(a.Adding, m.env.Broker))
 	if a.Leader == m.env.Broker {

@@ -63,6 +63,8 @@ type Env struct {
 	// DescribesLogs reports whether brokers send each other how far their logs are compacted (see
 	// package logcopy). nil: they do not.
 	DescribesLogs func() bool
+	// JudgesCuts reports whether the controller answers [Options.JudgeCuts]. nil: it does not.
+	JudgesCuts func() bool
 	// Remote reads the tiers of the logs. It may be nil.
 	Remote storage.Remote
 
@@ -76,6 +78,7 @@ type Env struct {
 	moveShare                                    *atomic.Int32 // percent of the time: see MoveShare in [Rates]
 	changedLagMax                                *atomic.Int64 // replaces LagMax, unless it is 0
 	hold                                         *hold
+	cutsWaiting                                  chan struct{} // a token: a partition has a [Cut] to ask about
 }
 
 // prepare creates the values that the partitions of an Env share.
@@ -84,6 +87,7 @@ func (e *Env) prepare() {
 	e.sendThrottle, e.fetchThrottle, e.rebuildThrottle = newThrottle(e.Now), newThrottle(e.Now), newThrottle(e.Now)
 	e.moveShare, e.changedLagMax, e.hold = new(atomic.Int32), new(atomic.Int64), new(hold)
 	e.moveShare.Store(100)
+	e.cutsWaiting = make(chan struct{}, 1)
 }
 
 // lagMax returns the value of LagMax that is in force.
@@ -118,6 +122,8 @@ type Partition struct {
 	settings atomic.Pointer[Settings]
 	rebuilt  atomic.Bool // the cluster itself added this replica, to replace a lost one
 	added    atomic.Bool // a reassignment adds this replica
+	// isLeaderAlone says that the ISR has no other member than the leader.
+	isLeaderAlone atomic.Bool
 	// watermark is the high watermark. On a follower it is the one in the leader's last response.
 	watermark atomic.Int64
 	// removalLimit is one more than the offset of [Partition.LimitRemoval]; 0: there is no limit.
@@ -141,6 +147,7 @@ type Partition struct {
 		leaderID wire.BrokerID // the leader that this replica follows, or NoBroker
 		inSync   bool          // the metadata has this follower in the ISR
 		copy     copyProgress
+		cut      *cutState // nil: no cut was doubtful
 		// reliedOn says that this follower is in the ISR, or may be elected though it is not in the
 		// ISR (KIP-966). Then its log must not be emptied, since the cluster relies on its records.
 		reliedOn bool

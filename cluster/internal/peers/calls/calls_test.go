@@ -52,6 +52,10 @@ func (q *fakeQuorum) WaitUntilLeader(context.Context) error { return nil }
 // fakeController gives the id 7 to every broker that registers, and refuses heartbeats.
 type fakeController struct{}
 
+func (fakeController) JudgeCuts(_ context.Context, r lifecycle.CutsRequest) ([]control.Verdict, error) {
+	return make([]control.Verdict, len(r.Cuts)), nil
+}
+
 func (fakeController) Register(context.Context, lifecycle.RegisterRequest) (lifecycle.RegisterResponse, error) {
 	return lifecycle.RegisterResponse{Broker: 7}, nil
 }

@@ -248,7 +248,7 @@ func (c *Client) callCandidate(ctx context.Context, t Target, m rpc.Method, body
 	if err := ctx.Err(); err != nil { // the call would fail, and count against the broker
 		return nil, err
 	}
-	r, err := c.connectionTo(connectionKey{Target: t, longCalls: m == callRelay || m == callCreateTopics})
+	r, err := c.connectionTo(connectionKey{Target: t, longCalls: m == callRelay || m == callCreateTopics || m == callJudgeCuts})
 	if err != nil {
 		return nil, err
 	}

@@ -41,6 +41,7 @@ const (
 	callRegistry
 	callSchemaIDs
 	callStartSettings
+	callJudgeCuts
 )
 
 // The codes of errors between brokers.

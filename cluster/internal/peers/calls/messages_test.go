@@ -51,6 +51,8 @@ var jsonMessages = []struct {
 	{"start settings question", &lifecycle.StartSettingsRequest{}},
 	{"refusal", &control.Refusal{}},
 	{"controller hint", &Target{}},
+	{"cuts question", &lifecycle.CutsRequest{}},
+	{"cuts answer", &[]control.Verdict{}},
 	{"reach question", &reachRequest{}},
 	{"reach answer", new(string)},
 }

@@ -27,6 +27,7 @@ type ControllerHandler interface {
 	Heartbeat(context.Context, lifecycle.HeartbeatRequest) (lifecycle.HeartbeatResponse, error)
 	AlterPartition(context.Context, lifecycle.AlterPartitionRequest) (lifecycle.AlterPartitionResponse, error)
 	TakeOffline(context.Context, lifecycle.TakeOfflineRequest) (wire.Index, error)
+	JudgeCuts(context.Context, lifecycle.CutsRequest) ([]control.Verdict, error)
 }
 
 // Broker serves the calls that need this node's partitions, and those that need this node's
@@ -179,6 +180,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return serveJSON(ctx, body, s.opts.Controller.TakeOffline)
 	case callStartSettings:
 		return serveJSON(ctx, body, s.opts.StartSettings)
+	case callJudgeCuts:
+		return serveJSON(ctx, body, s.opts.Controller.JudgeCuts)
 	case callSchemaIDs:
 		return serveJSON(ctx, body, s.opts.SchemaIDs)
 	case callProducerIDs:
