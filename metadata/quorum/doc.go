@@ -24,6 +24,8 @@
 //   - the leader's process dies: its connections end, the other voters find that nothing listens at
 //     its address, and stand for election at once, in turn;
 //   - the leader is silent: an election begins after twice [Options.ElectionTimeout];
+//   - a voter starts from an older copy of its disk: until it has caught up, every node that starts
+//     supports only a candidate whose log is as good as those of all voters that it can reach;
 //   - a command has an unknown record: the feed.LocalCopy calls its Fatal function, and the node
 //     must stop;
 //   - on the leader, a write to the log fails or hangs: raft steps down, proposals fail, and

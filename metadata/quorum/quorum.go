@@ -220,6 +220,7 @@ func (q *Quorum) startRaft() error {
 	})
 	started := q.guarded.markRaftStarted()
 	q.indexAtOpen = q.LastIndex() // raft has added no entry yet: even a sole voter must win an election first
+	q.trans.firstVote.quorum.Store(q)
 	servers := q.raft.GetConfiguration()
 	if err := errors.Join(started, servers.Error()); err != nil {
 		q.shutdownRaft()

@@ -53,10 +53,11 @@ type transport struct {
 	*raft.NetworkTransport
 	streams    *streamLayer
 	followers  followers
+	firstVote  firstVote
 	incoming   chan raft.RPC // the requests that raft receives: from other members, and from the method campaign
 	closed     chan struct{} // closed by Close
 	closeOnce  sync.Once
-	forwarding sync.WaitGroup // waits for the goroutine that runs the method forward
+	forwarding sync.WaitGroup // waits for the goroutines of the methods forward and forwardVote
 }
 
 // poolSize is how many idle connections raft keeps to each member.
@@ -87,6 +88,10 @@ func (t *transport) forward() {
 	for {
 		select {
 		case r := <-t.NetworkTransport.Consumer():
+			if vote, ok := r.Command.(*raft.RequestVoteRequest); ok && t.firstVote.applies(vote) {
+				t.forwarding.Go(func() { t.forwardVote(r, vote) })
+				continue
+			}
 			select {
 			case t.incoming <- r:
 			case <-t.closed:

@@ -1,0 +1,54 @@
+package quorum
+
+import (
+	"errors"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata/feed"
+)
+
+// restart opens a closed voter again from a directory.
+func (v *voter) restart(t *testing.T, n *network, dir string, electionTimeout time.Duration) {
+	local := feed.NewLocalCopy(feed.Options{})
+	q, err := Open(Options{Dir: dir, ID: v.id, Address: v.addr, Metadata: local, Streams: n.addHost(v.addr), ElectionTimeout: electionTimeout})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v.Quorum = q
+	t.Cleanup(local.Close)
+	t.Cleanup(func() { _ = q.Close() })
+}
+
+// A command is committed while one voter is cut off. All stop, and the other follower returns from a
+// copy without the command. Either of the two that lack it stands for election first.
+func TestAVoterFromAnOlderCopyElectsNoShorterLog(t *testing.T) {
+	for first := 1; first <= 2; first++ {
+		synctest.Test(t, func(t *testing.T) {
+			n, all := startThreeVoters(t)
+			<-time.After(time.Second)
+			dirs := []string{all[0].opts.Dir, all[1].opts.Dir, t.TempDir()}
+			if err := os.CopyFS(dirs[2], os.DirFS(all[2].opts.Dir)); err != nil {
+				t.Fatal(err)
+			}
+			n.setIsolated(all[1].addr, true)
+			command := retentionCommand(1)
+			command.Term = all[0].Term()
+			index, err := all[0].Propose(t.Context(), command)
+			if err = errors.Join(err, all[2].Close(), all[1].Close(), all[0].Close()); err != nil {
+				t.Fatal(err)
+			}
+			n.setIsolated(all[1].addr, false)
+			timeouts := []time.Duration{900 * time.Millisecond, 600 * time.Millisecond, 600 * time.Millisecond}
+			timeouts[first] = 300 * time.Millisecond
+			for i, v := range all {
+				v.restart(t, n, dirs[i], timeouts[i])
+			}
+			if leader := waitForLeader(t, all); leader != all[0] {
+				t.Errorf("%s leads; want %s, which alone has the committed command %d", leader.addr, all[0].addr, index)
+			}
+		})
+	}
+}
