@@ -151,6 +151,18 @@ func (k *keeper) LowerTo(offset wire.Offset) error {
 	return k.writeDurably()
 }
 
+// limitWatermark lowers the stored watermark to the end of a log that has lost committed records, as
+// is possible with durability=replicated. Otherwise it would vouch for the next records there.
+func (k *keeper) limitWatermark(end wire.Offset) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.data.Watermark <= end {
+		return nil
+	}
+	k.data.Watermark = end
+	return k.writeDurably()
+}
+
 // Start implements [storage.Keeper]. It stores the start offset of the log, durably.
 func (k *keeper) Start(offset wire.Offset) error {
 	k.mu.Lock()

@@ -325,6 +325,9 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 	if err != nil {
 		return nil, recovery, err
 	}
+	if err := r.keeper.limitWatermark(log.End()); err != nil {
+		return nil, recovery, errors.Join(err, log.Close())
+	}
 	r.log = log
 	if log.Size() > 0 || recovery.Suspect != "" {
 		d.markDirty(r) // schedules its first checkpoint and retention
