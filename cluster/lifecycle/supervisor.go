@@ -368,7 +368,11 @@ func (l *Supervisor) Register(ctx context.Context, r RegisterRequest) (RegisterR
 		if refusal != nil {
 			return nil
 		}
-		return slices.Concat(cleanup, readmission, records)
+		records = slices.Concat(cleanup, readmission, records)
+		if control.RepeatsRegistration(m, records) {
+			return nil
+		}
+		return records
 	})
 	if refusal != nil {
 		return RegisterResponse{}, refusal

@@ -73,6 +73,18 @@ func Register(m *metadata.Image, r metadata.RegisterBroker, damage Damage) ([]me
 	return slices.Concat([]metadata.Record{&r}, noteSuccession(m, &r), planReregistration(m, byID, r, damage)), r.Broker, nil
 }
 
+// RepeatsRegistration reports whether a plan would only register a process again whose response was
+// lost. It needs no commit. Otherwise a broker could never start while commits take longer than it
+// waits for the response.
+func RepeatsRegistration(m *metadata.Image, plan []metadata.Record) bool {
+	r, ok := plan[0].(*metadata.RegisterBroker)
+	if !ok || len(plan) > 1 {
+		return false
+	}
+	b := m.BrokerByDirectory(r.Directory)
+	return b != nil && b.Generation == r.Generation && b.Nonce == r.Nonce && b.Fenced && !b.ShuttingDown
+}
+
 // checkProtection refuses a broker without an encrypted listener for clients, if the cluster was
 // founded as a secure one. The clients of the other brokers could not reach it.
 func checkProtection(m *metadata.Image, r *metadata.RegisterBroker) *Refusal {

@@ -214,3 +214,18 @@ func TestRegistrationTakesDamagedReplicasOut(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheSameProcessRepeatsARegistration(t *testing.T) {
+	state := newStateWithTopic(t, 3, partitionWithISR(1))
+	for i, step := range []struct {
+		generation uint64
+		damage     Damage
+		want       bool
+	}{{2, Damage{}, false}, {2, Damage{}, true}, {3, Damage{}, false}, {3, Damage{Suspects: []wire.TopicIDPartition{{Topic: testTopicID}}}, false}} {
+		plan, _, _ := Register(state.image(), metadata.RegisterBroker{Broker: 1, Directory: wire.UUID{1}, Generation: step.generation}, step.damage)
+		if got := RepeatsRegistration(state.image(), plan); got != step.want {
+			t.Errorf("registration %d counts as repeated: %t, want %t", i, got, step.want)
+		}
+		state.commit(plan...)
+	}
+}
