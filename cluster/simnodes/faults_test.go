@@ -146,8 +146,8 @@ func (d *dataSimulation) awaitAllReplicated() bool {
 	return false
 }
 
-// keepsTwoEligible reports whether two replicas stay eligible when all nodes are down. With the default
-// min.insync.replicas only the last one to be fenced does, and if it is damaged, an operator must elect.
+// keepsTwoEligible reports whether two replicas stay eligible when all nodes are down. With a minimum
+// of 1, perhaps only the last one to be fenced does, and if it is damaged, an operator must elect.
 func (d *dataSimulation) keepsTwoEligible() bool { return !d.hasDefaultMinInSync }
 
 // wipe replaces the log directories of a node by empty ones. Either only that node is down
@@ -282,7 +282,7 @@ func (d *dataSimulation) note(format string, args ...any) {
 }
 
 // exclusiveFaults are the faults during which there must be no other fault.
-var exclusiveFaults = []string{"blackout", "wipe", "rot", "unclean", "supervisor", "move and power"}
+var exclusiveFaults = []string{"blackout", "wipe", "rot", "unclean", "supervisor", "move and power", "power cut", "older copy"}
 
 // outages are the faults during which the other nodes go on without the faulty one.
 var outages = []string{"kill", "stop", "power", "isolate", "apart", "deaf", "mute", "refuse", "firewall", "stale name", "suspend"}

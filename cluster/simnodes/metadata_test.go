@@ -44,6 +44,8 @@ import (
 // A seed determines the faults, but not the order in which goroutines run. So two runs of a seed
 // are similar, but not the same.
 type simulation struct {
+	lastOfTerms sync.Map // by wire.Term: its newest *metadata.Image
+
 	openBucket  func(*simNode) *bucket.Bucket // nil: the nodes have no bucket
 	t           *testing.T
 	seed        uint64
@@ -107,6 +109,7 @@ func (s *simulation) checkImage(x *simNode, m *metadata.Image) {
 	known, ok := s.hashes[m.Index()]
 	if !ok {
 		s.hashes[m.Index()] = m.Hash()
+		s.lastOfTerms.Store(m.Term(), m)
 	}
 	s.mu.Unlock()
 	if ok && known != m.Hash() {

@@ -22,10 +22,11 @@ type surroundings struct {
 	// hasDefaults says that the brokers have the product's timeouts and leases. The settings that make
 	// logs roll and get cleaned within seconds differ.
 	hasDefaults bool
-	// hasDefaultMinInSync says that min.insync.replicas is the product's too, which is 1. A leader may
-	// then acknowledge records alone, and be the only eligible replica. If its log is damaged, an
+	// hasDefaultMinInSync says that min.insync.replicas is a default of the product too, which may be 1. A
+	// leader may then acknowledge records alone, and be the only eligible replica. If its log is damaged, an
 	// operator must elect, and records may be lost. So no bit flips in such a run.
 	hasDefaultMinInSync bool
+	needsOneInSync      bool // it is 1 for all partitions, as in clusters that earlier releases have founded
 
 	racks     int  // 0: the brokers have none
 	finalizes bool // the cluster begins at the level of the last release
@@ -44,6 +45,7 @@ func drawSurroundings(seed uint64) (s surroundings) {
 		s.nodeRoundTrip, s.clientRoundTrip = time.Duration(random.IntN(151))*time.Millisecond, time.Duration(random.IntN(601))*time.Millisecond
 	}
 	s.hasDefaultMinInSync = s.hasDefaults && random.IntN(3) > 0 && len(fromMenu(flipOperations)) == 0
+	s.needsOneInSync = s.hasDefaultMinInSync && random.IntN(2) == 0
 	return s
 }
 

@@ -28,6 +28,9 @@ func (d *dataSimulation) drawSettings() func() map[string]string {
 		if d.hasDefaultMinInSync {
 			delete(settings, "min.insync.replicas")
 		}
+		if d.needsOneInSync {
+			settings["min.insync.replicas"] = "1"
+		}
 		if d.hasDefaults {
 			delete(settings, "group.consumer.session.timeout.ms")
 			delete(settings, "group.share.session.timeout.ms")

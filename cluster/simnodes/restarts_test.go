@@ -1,0 +1,177 @@
+//go:build synctests
+
+package simnodes
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+func init() {
+	dataFaults["power cut"] = cutPowerOfAll
+	dataFaults["older copy"] = returnFromOlderCopy
+}
+
+// cutPowerOfAll ends all nodes at once. A minority stays off, and refuses no connection. Each synced
+// partition must get a leader if a node has returned whose replica was in sync or eligible.
+func cutPowerOfAll(d *dataSimulation, x *simNode) func() {
+	release, ok := d.workload.Load().HoldFlips()
+	if !ok {
+		return nil
+	}
+	defer release()
+	if slices.ContainsFunc(d.nodes, func(y *simNode) bool { return !y.ready() }) || d.quorumProblem() != "" {
+		return nil
+	}
+	// A lag can be longer than the timeout of a heartbeat, and the node would then not be back.
+	defer d.net.suspendMetadataLags()()
+	silent := []*simNode{x}
+	if status, _ := x.currentProcess().Quorum().Status(); len(status.Members) == 5 {
+		silent = append(silent, d.nodes[x.number%len(d.nodes)])
+	}
+	returning := slices.DeleteFunc(slices.Clone(d.nodes), func(y *simNode) bool { return slices.Contains(silent, y) })
+	var brokers []wire.BrokerID
+	var term wire.Term
+	for _, y := range returning {
+		brokers = append(brokers, y.currentProcess().Dir().Broker)
+		term = max(term, y.currentProcess().Quorum().Term())
+	}
+	startRest := d.endAll(!d.durability.mayBeUnsynced.Load(), func() {})
+	var reconnect []func()
+	for _, y := range silent {
+		reconnect = append(reconnect, d.cutHosts(y, append(d.others(y), simClient), true, true))
+	}
+	d.startInAnyOrder(returning, d.between(time.Second, 12*time.Second))
+	d.awaitNoProblem(time.Minute, "a majority that is back serves", func() string { return d.leaderlessProblem(term, brokers) })
+	return func() {
+		for _, f := range reconnect {
+			f()
+		}
+		startRest()
+	}
+}
+
+func (d *dataSimulation) startInAnyOrder(nodes []*simNode, maxPause time.Duration) {
+	for _, i := range d.random.Perm(len(nodes)) {
+		d.pause(d.between(0, maxPause))
+		nodes[i].start(asMember)
+	}
+}
+
+// leaderlessProblem describes a partition that one of the brokers must lead after a power cut in the
+// given term, and that none leads.
+func (d *dataSimulation) leaderlessProblem(term wire.Term, back []wire.BrokerID) (why string) {
+	now := d.newest()
+	if now == nil || now.Term() <= term {
+		return "no controller has changed the metadata"
+	}
+	// A change that was under way when the power failed is committed only by the next controller.
+	var then *metadata.Image
+	for ; then == nil; term-- {
+		last, _ := d.lastOfTerms.Load(term)
+		then, _ = last.(*metadata.Image)
+	}
+	isBack := func(id wire.BrokerID) bool { return slices.Contains(back, id) }
+	then.Topics(func(t *metadata.Topic) bool {
+		present := now.TopicByID(t.ID)
+		if present == nil || acksBeforeSync(then, t.Name) || acksBeforeSync(now, t.Name) {
+			return true
+		}
+		for i, before := range t.Partitions {
+			p := present.Partitions[i]
+			isOwed := !p.Unsynced && slices.ContainsFunc(slices.Concat(before.ISR, before.ELR), isBack)
+			if isOwed && (!isBack(p.Leader) || p.LeaderEpoch == before.LeaderEpoch) {
+				why = fmt.Sprintf("%s-%d is %+v, and was %+v; brokers %v are back", t.Name, i, p, before, back)
+			}
+		}
+		return why == ""
+	})
+	return why
+}
+
+func acksBeforeSync(m *metadata.Image, topic string) bool {
+	return m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic})["durability"] == "replicated"
+}
+
+// returnFromOlderCopy copies the disks of a running node, as a snapshot of its virtual machine does.
+// Some seconds later all nodes end, and this one starts from the copy. No record may be lost.
+func returnFromOlderCopy(d *dataSimulation, x *simNode) func() {
+	release, ok := d.workload.Load().HoldFlips()
+	if !ok {
+		return nil
+	}
+	if !d.awaitAllReplicated() {
+		release()
+		return nil
+	}
+	d.giveUpSoloTopics()
+	restore := d.copyDisks(x)
+	d.pause(d.between(300*time.Millisecond, 8*time.Second))
+	if !d.awaitAllReplicated() || d.hasSoleReplica(x) {
+		release()
+		return nil
+	}
+	// As after a wipe, no bit flips for the rest of the run: it could damage the last copy.
+	d.endAll(!d.durability.mayBeUnsynced.Load(), restore)
+	return func() {
+		if d.random.IntN(2) == 0 {
+			d.startInAnyOrder(d.nodes, 100*time.Millisecond) // all can be reached at the first election
+			return
+		}
+		d.startInAnyOrder(slices.DeleteFunc(slices.Clone(d.nodes), func(y *simNode) bool { return y == x }), time.Second)
+		d.startInAnyOrder([]*simNode{x}, 12*time.Second)
+	}
+}
+
+// hasSoleReplica reports whether x has the only replica of a partition.
+func (d *dataSimulation) hasSoleReplica(x *simNode) (found bool) {
+	sole := []wire.BrokerID{x.currentProcess().Dir().Broker}
+	d.newest().Topics(func(t *metadata.Topic) bool {
+		found = slices.ContainsFunc(t.Partitions, func(p metadata.PartitionInfo) bool { return slices.Equal(p.Replicas, sole) })
+		return !found
+	})
+	return found
+}
+
+// copyDisks copies the logs, the offset store and the raft log of a node. The function that it returns
+// puts the copies in place, while no process runs.
+func (d *dataSimulation) copyDisks(x *simNode) (restore func()) {
+	offsets := x.disk.offsets.CrashClone(pebblevfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: d.random})
+	files := x.disk.currentFiles().Copy()
+	store := x.store.clone()
+	x.snapshots.mu.Lock()
+	snapshots := &simSnapshots{newest: x.snapshots.newest}
+	x.snapshots.mu.Unlock()
+	return func() {
+		x.store, x.snapshots = store, snapshots
+		for _, cache := range []string{"feed.log", "feed.snapshot"} { // they would be newer than the copy
+			_ = os.Remove(filepath.Join(x.dir, "metadata", cache))
+		}
+		x.disk.mu.Lock()
+		defer x.disk.mu.Unlock()
+		x.disk.files, x.disk.offsets = files, offsets
+	}
+}
+
+// clone returns a copy of the log and the term. It has no vote, like a copy from before the election.
+func (s *simStore) clone() *simStore {
+	c := &simStore{InmemStore: raft.NewInmemStore()}
+	last, _ := s.LastIndex()
+	for i := uint64(1); i <= last; i++ {
+		if entry := new(raft.Log); s.GetLog(i, entry) == nil {
+			_ = c.StoreLog(entry)
+		}
+	}
+	term, _ := s.GetUint64([]byte("CurrentTerm"))
+	_ = c.SetUint64([]byte("CurrentTerm"), term)
+	return c
+}
