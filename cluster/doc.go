@@ -40,7 +40,8 @@
 //   - Retention by size: the topic's settings, and the size of the replica.
 //   - DeleteRecords: an authorized client, through the leader.
 //   - A follower raises its start, truncates or begins again (storage/logcopy): the leader that the
-//     metadata names, in that leader epoch.
+//     metadata names, in that leader epoch. A replica that has restarted leads only after a comparison
+//     with the others, and a cut of committed records also needs the controller (control.JudgeCuts).
 //   - A mirror raises its start: the leader of the source. A restore: the point in the bucket.
 //   - Compaction (storage/clean): a later committed record with the key, or a committed abort marker.
 //     Tombstones and markers also need the agreed time, and the word of all replicas that they have
@@ -48,7 +49,8 @@
 //   - The local files of a tiered topic: a committed point that has their records, with the agreed time,
 //     the size or a full disk. The whole tier: the metadata, which says that tiering is off.
 //   - A whole replica (placement): the metadata, at least as new as the broker's registration. After the
-//     recovery of a quorum, whose metadata is from one node, unknown replicas are only renamed.
+//     recovery of a quorum, whose metadata is from one node, unknown replicas are only renamed. So they
+//     are if the metadata lacks a placement that this node has in its raft log.
 //   - One of two copies on a broker (storage/logdirs): that broker, which keeps the other copy.
 //   - A torn or damaged end at a start (storage, Open): the checksums. Only this replica is cut, and it
 //     is suspect if it may lack acknowledged records. The line in the log is "log recovered".
@@ -81,13 +83,15 @@
 //     because a new node would delete the partitions;
 //   - no seed responds, or there is no controller: Start waits until its context ends, and logs
 //     every few seconds that it waits;
-//   - the directory is a copy of another node's directory, or an older state of it: the controller
+//   - the directory is a copy of another node's directory, or its state before an earlier start: the controller
 //     refuses the registration, and other nodes refuse its connections. So a copy can never vote in
 //     place of the original. There is one exception: if the node is the only voter in the metadata
 //     of this directory, it elects itself as the controller, and registers with itself. No other
 //     node takes part in this, so none refuses it. So before such a node serves clients, it calls
 //     the nodes that it knows. Later it also calls the nodes that it finds. It stops if the cluster
 //     has gone on without it (internal/calls, ForkDetector);
+//   - the directory is a copy from the node's last run: nothing shows that, so every node that starts
+//     is treated as one. Its vote and its logs are compared with those of the nodes that can be reached;
 //   - a majority of the voters is lost for good: an operator re-creates the quorum from the
 //     directory of a remaining node ([OpenRecovery]). This begins a new history of the metadata. In
 //     every handshake, nodes compare the histories of their metadata. A node of an older history is

@@ -134,7 +134,7 @@ func (n *Node) openPartitions() error {
 	}
 	p := placement.New(placement.Options{
 		Broker: n.dir.Broker, Settings: n.settings.Settings, Image: n.metadata.Image, Disk: n.partitions.storage.Set, Partitions: manager, ReportOffline: n.partitions.directories.ReportMissing,
-		KeepUnknown: n.dir.SetAside, AfterDiscard: n.dir.ConfirmHistory, OnTopicsDeleted: n.coordinators.groups.TopicsDeleted,
+		KeepUnknown: n.dir.SetAside || n.quorum.MayHaveForgottenReplicas(), AfterDiscard: n.dir.ConfirmHistory, OnTopicsDeleted: n.coordinators.groups.TopicsDeleted,
 		OnSettings: n.applySettings, MemoryBytes: memory.Limit(),
 		Fail: n.run.fail, Log: n.log,
 	})

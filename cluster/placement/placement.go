@@ -83,8 +83,8 @@ func (p *Placement) Begin() error {
 	// A replica that is not assigned to this broker was deleted or moved away while the broker was
 	// down. That is certain: this process has added no replicas yet. So every replica on the disks
 	// was assigned by metadata from before the broker's registration, and the broker has all of
-	// that metadata. The only exception is metadata that was recovered from a single node, which
-	// may not have known all replicas (see Options.KeepUnknown).
+	// that metadata. The only exception is metadata that was recovered from a single node, or
+	// from an older copy of one, which may not have known all replicas (see Options.KeepUnknown).
 	if err := p.discard(p.unassigned(image)); err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (p *Placement) discard(gone []wire.TopicIDPartition) error {
 		return p.opts.Disk.Delete(gone...)
 	}
 	for _, key := range gone {
-		p.opts.Log.Warn("a replica that the recovered metadata does not know is set aside", "topic id", key.Topic, "partition", key.Partition, "log directory", p.opts.Disk.DirOf(key))
+		p.opts.Log.Warn("a replica that the metadata does not know is set aside, since the metadata may have lost changes", "topic id", key.Topic, "partition", key.Partition, "log directory", p.opts.Disk.DirOf(key))
 		if err := p.opts.Disk.SetAside(key); err != nil {
 			return err
 		}

@@ -166,6 +166,17 @@ func (r *LocalCopy) HashAt(index wire.Index) (metadata.Hash, bool) {
 	return r.mu.recent.hashAt(index)
 }
 
+// Lacks reports whether it is certain that no command with this index and term was applied. That is
+// known only for the commands that are still kept, and for later ones.
+func (r *LocalCopy) Lacks(index wire.Index, term wire.Term) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	recent := &r.mu.recent
+	i := recent.positionAbove(index) - 1
+	has := i >= 0 && recent.entries[i].Index == index && recent.entries[i].Term == term
+	return index > recent.droppedUpTo && !has
+}
+
 // Reply returns the response that was stored with a request. The second result reports whether the
 // request took effect and is still remembered. See [metadata.State.Reply].
 func (r *LocalCopy) Reply(id metadata.RequestID) (reply []byte, known bool) {

@@ -89,6 +89,8 @@ type Quorum struct {
 	isClosing    atomic.Bool    // Close was called
 	watchEnded   chan struct{}  // closed when watchLeadership and watchLeader have ended
 
+	placementAtOpen raft.Log // see lastPlacement
+
 	followed atomic.Pointer[followedLeader] // the last one; nil: none
 
 	mu struct {
@@ -120,6 +122,7 @@ func Open(opts Options) (*Quorum, error) {
 	q := &Quorum{opts: opts, storeCloser: store, raftEnded: make(chan struct{}), stop: make(chan struct{}), watchEnded: make(chan struct{})}
 	q.guarded = newGuardedStore(inner, opts.WriteDeadline, opts.Logger, q.stopRaft)
 	q.mu.changed = make(chan struct{})
+	q.placementAtOpen = lastPlacement(inner, opts.Metadata.Image().Index())
 	if err := q.startRaft(); err != nil {
 		return nil, errors.Join(err, q.guarded.close(), store.Close())
 	}

@@ -1,9 +1,12 @@
 package replicas
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -47,13 +50,14 @@ func newOlderCopy(t *testing.T) *olderCopy {
 	nodetest.ProduceNumbered(t, c.client, "t", 20, 10)
 	nodetest.StopNodeAt(t, c.nodes, 1)
 	nodetest.StopNodeAt(t, c.nodes, 2)
-	if err := os.RemoveAll(c.configs[2].Data); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(snapshot, c.configs[2].Data); err != nil {
-		t.Fatal(err)
-	}
+	replaceDirectory(t, c.configs[2].Data, snapshot)
 	return c
+}
+
+func replaceDirectory(t *testing.T, dir, with string) {
+	if err := errors.Join(os.RemoveAll(dir), os.Rename(with, dir)); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func (c *olderCopy) start(broker int) {
@@ -132,4 +136,36 @@ func TestAnOperatorChoosesTheLogThatAnOlderCopyLacks(t *testing.T) {
 	c.start(3)
 	c.awaitInSync(2)
 	c.wantEnds(30, 30)
+}
+
+// A topic is created while broker 2 is down. Then broker 2 and an older copy of broker 3 form a
+// majority that has never heard of it.
+func TestATopicThatAnOlderCopyHasForgottenIsSetAside(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	c := &olderCopy{t: t, nodes: nodetest.StartNodes(t, 3)}
+	for _, n := range c.nodes {
+		c.configs = append(c.configs, cluster.Config{Data: n.Config.Data})
+		wait.Until(t, "three nodes vote", func() bool {
+			status, _ := n.Quorum().Status()
+			return len(status.Members) == 3 && status.Members[1].Votes && status.Members[2].Votes
+		})
+	}
+	nodetest.StopNodeAt(t, c.nodes, 1)
+	snapshot := nodetest.CopyDirectory(t, c.configs[2].Data)
+	nodetest.CreateAtController(t, nodetest.Context(t), c.nodes[0], control.NewTopic{
+		Name: "t", Partitions: -1, Replicas: -1, ID: olderCopyTopic, Assignment: []control.ManualPartition{{Brokers: []wire.BrokerID{1, 3}}},
+	})
+	nodetest.ProduceNumbered(t, nodetest.ManualClient(t, []string{c.nodes[0].Address().Client}), "t", 0, 10)
+	nodetest.StopNodeAt(t, c.nodes, 2)
+	nodetest.StopNodeAt(t, c.nodes, 0)
+	replaceDirectory(t, c.configs[2].Data, snapshot)
+	var starting sync.WaitGroup
+	starting.Go(func() { c.start(2) })
+	c.start(3)
+	starting.Wait()
+	c.start(1)
+	if kept, _ := filepath.Glob(filepath.Join(c.configs[0].Data, "logs", "t-0.*-aside", "*.log")); len(kept) == 0 {
+		t.Error("broker 1 has deleted the only copy of the topic, want it set aside")
+	}
 }
