@@ -53,6 +53,10 @@
 //   - a broker's heartbeats arrive, but the controller or another voter cannot call it: the controller
 //     notes that in the metadata, and the broker gets no vote, and no leadership that another can have.
 //     If most voters cannot call the controller, it hands over to one of them (reach.go);
+//   - a broker leaves an ISR whose other members do not answer, as after a power cut: all of them stay
+//     eligible (heirs.go);
+//   - a node returns from an older copy of its disk: the logs are compared before an eligible replica
+//     leads (eligible.go), and again when a follower is to cut committed records (cuts.go);
 //   - a node returns with an empty directory: it is a new broker, and the successor of the one that had
 //     its address. It gets that broker's replicas and vote at once (rebuild.go, [control.SuccessorOf]);
 //   - the controller cannot be reached: the broker goes on trying to register or to send

@@ -59,6 +59,8 @@
 //   - The leader throttles all partitions of a fetch ([Throttle]): the fetch waits at the leader
 //     until something may be sent, or until its time is up. A partition that the follower itself
 //     throttles is left out of the fetch.
+//   - The leader lacks records that a follower knows to be committed: the follower cuts its log only
+//     with the controller's consent ([Cut]), and repeats its fetch until then.
 //   - The controller does not respond: a proposed ISR is sent again until there is a response, or
 //     until newer metadata has settled the proposal.
 //
