@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 const month = 30 * 24 * time.Hour
@@ -137,5 +138,22 @@ func TestDeletionByAgeWaitsWhileTwoNodesDisagree(t *testing.T) {
 	c.awaitLeft(4, 3)
 	c.setAll(2 * month)
 	c.awaitHealth(operate.TimeNotAgreed, operate.NoBroker, false)
+	c.awaitLeft(0, 0)
+}
+
+// Nodes of the last release report no clocks.
+func TestRetentionNeedsNoAgreementBelowItsLevel(t *testing.T) {
+	t.Parallel()
+	c := startWithClocks(t, 0, 0)
+	c.write("created")
+	const level = metadata.LevelOfAgreedTime - 1
+	err := c.nodes[0].Controller().Change(nodetest.Context(t), func(*metadata.Image) []metadata.Record {
+		return []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)}}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.errors[0].Store(int64(month))
+	c.errors[1].Store(int64(2 * month))
 	c.awaitLeft(0, 0)
 }
