@@ -14,6 +14,12 @@ import (
 // that were committed with its help. Its vote could elect a voter that lacks them too, although a third
 // one has them. So until it has caught up with a leader, a node votes only for a candidate, itself
 // included, for which all voters that it can reach would vote.
+//
+// The check delays the pre-vote, with which every election but a transfer begins. A delay of the vote
+// itself would let the next voter stand in the same term, and split the vote again and again.
+
+// checkTerm is the term of the pre-votes with which a candidate is checked.
+const checkTerm = math.MaxInt64
 
 // abstentionTimeouts is for how many election timeouts a node withholds its vote. The voter with the
 // better log may be unable to win, for example because its disk hangs.
@@ -29,15 +35,14 @@ type firstVote struct {
 	abstainingSince time.Time
 }
 
-// applies reports whether a request for a vote must be checked. A transfer of the leadership comes
-// from a quorum that has just had a leader.
-func (v *firstVote) applies(r *raft.RequestVoteRequest) bool {
+// applies reports whether a request for a pre-vote must be checked.
+func (v *firstVote) applies(r *raft.RequestPreVoteRequest) bool {
 	q := v.quorum.Load()
-	return q == nil || !r.LeadershipTransfer && q.raft.CommitIndex() <= uint64(q.indexAtOpen)
+	return q == nil || r.Term != checkTerm && q.raft.CommitIndex() <= uint64(q.indexAtOpen)
 }
 
 // allows reports whether this node may support a candidate.
-func (v *firstVote) allows(r *raft.RequestVoteRequest) bool {
+func (v *firstVote) allows(r *raft.RequestPreVoteRequest) bool {
 	q := v.quorum.Load()
 	if q == nil {
 		return false
@@ -56,8 +61,8 @@ func (v *firstVote) allows(r *raft.RequestVoteRequest) bool {
 // hasObjection asks the other voters whether they would vote for a candidate. A pre-vote changes
 // nothing at its receiver, and every release knows it. With the highest term, it is refused only
 // for a better log or a present leader.
-func (q *Quorum) hasObjection(r *raft.RequestVoteRequest) bool {
-	question := raft.RequestPreVoteRequest{RPCHeader: r.RPCHeader, Term: math.MaxInt64, LastLogIndex: r.LastLogIndex, LastLogTerm: r.LastLogTerm}
+func (q *Quorum) hasObjection(r *raft.RequestPreVoteRequest) bool {
+	question := raft.RequestPreVoteRequest{RPCHeader: r.RPCHeader, Term: checkTerm, LastLogIndex: r.LastLogIndex, LastLogTerm: r.LastLogTerm}
 	members, _ := q.members() // none after an error
 	objections := make(chan bool, len(members))
 	asked := 0
@@ -68,12 +73,12 @@ func (q *Quorum) hasObjection(r *raft.RequestVoteRequest) bool {
 		asked++
 		go func() { // ends after callTimeout, or when the transport is closed
 			var answer raft.RequestPreVoteResponse
-			err := q.trans.RequestPreVote(raft.ServerID(m.ID.String()), memberAddress(m.ID, m.Address), &question, &answer)
+			err := q.trans.NetworkTransport.RequestPreVote(raft.ServerID(m.ID.String()), memberAddress(m.ID, m.Address), &question, &answer)
 			objections <- err == nil && !answer.Granted
 		}()
 	}
-	// The candidate and then its voter may each wait this long within one election.
-	timeout := time.After(q.opts.patience() / 3)
+	// The rest of the election must fit into its timeout too.
+	timeout := time.After(q.opts.patience() / 2)
 	for range asked {
 		select {
 		case objects := <-objections:
@@ -87,18 +92,19 @@ func (q *Quorum) hasObjection(r *raft.RequestVoteRequest) bool {
 	return false
 }
 
-// RequestVote implements raft.Transport. A candidate has voted for itself, so it is checked too.
-func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
-	if t.firstVote.applies(r) && !t.firstVote.allows(r) {
-		return errVoteWithheld
-	}
-	return t.NetworkTransport.RequestVote(id, target, r, response)
+// RequestPreVote implements raft.WithPreVote. A candidate votes for itself, so it is checked too.
+func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
+	isAllowed := make(chan bool, 1)
+	go func() { isAllowed <- !t.firstVote.applies(r) || t.firstVote.allows(r) }() // the target checks meanwhile
+	err := t.NetworkTransport.RequestPreVote(id, target, r, response)
+	response.Granted = <-isAllowed && response.Granted
+	return err
 }
 
-// forwardVote passes a request for a vote to raft, if this node may support the candidate.
-func (t *transport) forwardVote(call raft.RPC, r *raft.RequestVoteRequest) {
+// forwardVote passes a request for a pre-vote to raft, if this node may support the candidate.
+func (t *transport) forwardVote(call raft.RPC, r *raft.RequestPreVoteRequest) {
 	if !t.firstVote.allows(r) {
-		call.Respond(&raft.RequestVoteResponse{}, errVoteWithheld)
+		call.Respond(&raft.RequestPreVoteResponse{}, errVoteWithheld)
 		return
 	}
 	select {

@@ -52,3 +52,21 @@ func TestAVoterFromAnOlderCopyElectsNoShorterLog(t *testing.T) {
 		})
 	}
 }
+
+func TestASilentVoterDoesNotSplitTheFirstVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, all := startThreeVoters(t)
+		<-time.After(time.Second)
+		term := all[0].Term()
+		if err := errors.Join(all[2].Close(), all[1].Close(), all[0].Close()); err != nil {
+			t.Fatal(err)
+		}
+		n.addHost(all[0].addr) // it accepts no connection, and refuses none
+		for _, v := range all[1:] {
+			v.restart(t, n, v.opts.Dir, 750*time.Millisecond)
+		}
+		if got := waitForLeader(t, all[1:]).Term(); got != term+1 {
+			t.Errorf("the next leader has the term %d, want %d", got, term+1)
+		}
+	})
+}

@@ -88,7 +88,7 @@ func (t *transport) forward() {
 	for {
 		select {
 		case r := <-t.NetworkTransport.Consumer():
-			if vote, ok := r.Command.(*raft.RequestVoteRequest); ok && t.firstVote.applies(vote) {
+			if vote, ok := r.Command.(*raft.RequestPreVoteRequest); ok && t.firstVote.applies(vote) {
 				t.forwarding.Go(func() { t.forwardVote(r, vote) })
 				continue
 			}
