@@ -91,3 +91,10 @@ func TestUncleanElectionsAndTheUpgradeSetTheLossEpoch(t *testing.T) {
 		}
 	}
 }
+
+func TestTheUpgradeGivesUpNothingOfAPartitionInSync(t *testing.T) {
+	m := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), withLevel(4)...).image()
+	if records := adaptToLevel(m, m.With(withLevel(5)...)); len(records) > 0 {
+		t.Errorf("got %s, want no change", recordsText(records))
+	}
+}

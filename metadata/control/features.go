@@ -152,7 +152,9 @@ func adaptToLevel(before, after *metadata.Image) []metadata.Record {
 	}
 	return newElectionRules(after).planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
 		want := unchanged(p)
-		want.mayHaveLost = p.LeaderEpoch > 0
+		// Only a replica outside the ISR can still have records that an election has given up. A loss
+		// epoch for the other partitions would leave their present records without protection.
+		want.mayHaveLost = p.LeaderEpoch > 0 && len(p.ISR) < len(p.Replicas)
 		// A partition that is being moved may need fewer replicas in sync now, which ends its ELR.
 		return want, want.mayHaveLost || p.Reassigning()
 	})
