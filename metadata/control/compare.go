@@ -99,6 +99,8 @@ func (e *electionRules) newComparison(t *metadata.Topic, i wire.Partition, s Sur
 		switch {
 		case !ok:
 			c.awaited = append(c.awaited, id)
+		case state.Suspect && slices.Contains(c.eligible, id):
+			// A log that cannot be read now is reported as empty, which proves nothing.
 		case !state.Unresponsive:
 			c.states[id] = state
 			c.known = append(c.known, id)

@@ -61,6 +61,7 @@ func TestLogsAreComparedBeforeAnEligibleReplicaLeads(t *testing.T) {
 		"it is old, with an uncommitted end":     {elr: ids(1), reports: reports{1: logUpTo(15, 10), 2: old.then(3, 14, 13), 3: absent}, want: 2},
 		"it is old, and an eligible one is away": {elr: ids(1, 3), fenced: ids(3), reports: reports{1: old, 2: whole, 3: absent}, want: none},
 		"a former leader has an uncommitted end": {elr: ids(1), reports: reports{1: logUpTo(15, 10), 2: old.then(3, 20, 10), 3: absent}, want: 1},
+		"the only eligible log cannot be read":   {elr: ids(1), reports: reports{1: {Suspect: true}, 2: old, 3: absent}, want: 1},
 		"a longer log has deleted records":       {elr: ids(1), reports: reports{1: old.from(5), 2: unproven, 3: absent}, want: 1},
 		"an unclean election gave the rest up":   {elr: ids(1), lossEpoch: 3, reports: reports{1: old, 2: whole, 3: whole}, want: 1},
 		"both logs have acknowledged records":    {elr: ids(1), reports: reports{1: old.then(4, 20, 20), 2: whole, 3: absent}, want: 1},
