@@ -59,8 +59,25 @@ func ElectEligible(m, surveyed *metadata.Image, s SurveyResults) []metadata.Reco
 		}
 		want := unchanged(p)
 		want.comparedLeader, want.mayLackRecords = c.choose()
+		if len(c.known) < len(filter(p.Replicas, e.registered)) && m.Level() >= metadata.LevelOfLossEpochs {
+			want.leastLeaderEpoch = skipEpochs(p.LeaderEpoch)
+		}
 		return want, want.comparedLeader == wire.NoBroker || e.live(want.comparedLeader)
 	})
+}
+
+// skippedEpochs is more than the elections of a partition while one voter is down, as a rule.
+const skippedEpochs = 100
+
+// skipEpochs returns the least epoch of a leader that is elected while a replica is away. An older
+// copy and a voter that lagged may have forgotten elections in which that replica took part. With
+// the same epoch for other records, the two logs would seem to agree.
+func skipEpochs(present wire.LeaderEpoch) wire.LeaderEpoch {
+	const reserve = 1 << 20 // epochs that stay for usual elections before the next range begins
+	if far := present + reserve; far < present || far.IsMirrored() != present.IsMirrored() {
+		return 0
+	}
+	return present + skippedEpochs
 }
 
 // partitionOf returns a partition and its topic, or nil for both.

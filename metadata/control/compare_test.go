@@ -99,3 +99,17 @@ func TestTheUpgradeGivesUpNothingOfAPartitionInSync(t *testing.T) {
 		t.Errorf("got %s, want no change", recordsText(records))
 	}
 }
+
+func TestALeaderSkipsTheEpochsThatAnAbsentReplicaMayHave(t *testing.T) {
+	whole := logUpTo(90, 80)
+	for _, c := range []struct {
+		third        ReplicaState
+		before, want wire.LeaderEpoch
+	}{{whole, 5, 6}, {absent, 5, 105}, {absent, 1<<22 - 50, 1<<22 - 49}} {
+		state := newStateWithTopic(t, 3, &metadata.PartitionRecord{Replicas: ids(1, 2, 3), ELR: ids(1, 2), Leader: wire.NoBroker, LeaderEpoch: c.before}, newlyFounded()...)
+		state.commit(ElectEligible(state.image(), state.image(), reports{1: whole, 2: whole, 3: c.third}.results())...)
+		if got := state.partition().LeaderEpoch; got != c.want {
+			t.Errorf("after epoch %d, with a third replica %+v: got epoch %d, want %d", c.before, c.third, got, c.want)
+		}
+	}
+}
