@@ -81,6 +81,10 @@ func (n *Node) register() error {
 	if err := n.metadata.WaitPublished(n.run.ctx, wire.Index(registered.Epoch)); err != nil {
 		return err
 	}
+	// Metadata of another history may be past that index without the registration.
+	if b := n.metadata.Image().Broker(registered.Broker); b == nil || b.Nonce != r.Nonce {
+		return fmt.Errorf("the metadata of broker %d is not that of the controller: it lacks the registration at index %d. %s", registered.Broker, registered.Epoch, lifecycle.OlderCopyHint)
+	}
 	logReplacement(&n.config, n.metadata.Image(), n.dir.Broker)
 	if err := n.security.CheckClusterIsSecure(n.dir.Broker); err != nil {
 		return err
