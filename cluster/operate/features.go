@@ -170,6 +170,8 @@ var beginsAtLevel = map[int16][]string{
 	5: {
 		"deletion by a time that most nodes agree on, and fewer leaderships for a broker whose clock is far off",
 		"a long retention, and the like, that the cluster keeps for nodes that are started without it",
+		"followers that keep acknowledged records which a leader from an older copy of its disk lacks",
+		"moves that do not raise the number of replicas which must be in sync",
 	},
 }
 
