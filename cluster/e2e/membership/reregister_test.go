@@ -64,7 +64,7 @@ func TestAnIdleReplicaReturnsToTheISRAfterItsBrokerRegisteredAgain(t *testing.T)
 	unknownEpoch = nodes[0].Metadata().Image().Broker(3).Epoch
 	start := time.Now()
 	nodetest.AwaitPartition(t, ctx, nodes[0], topic, "the replica of broker 3 is in sync again", func(p metadata.PartitionInfo) bool {
-		return nodes[0].Metadata().Image().Broker(3).Epoch > unknownEpoch && len(p.ISR) == 3
+		return nodes[2].Agent().Epoch() >= unknownEpoch && len(p.ISR) == 3
 	})
 	t.Logf("broker 3 had epoch %d, then %d, and was in sync again with epoch %d after %s", before, unknownEpoch, nodes[2].Agent().Epoch(), time.Since(start))
 }

@@ -198,9 +198,9 @@ func TestTokensWithGroupsWaitForTheUpgrade(t *testing.T) {
 	var log nodetest.LogBuffer
 	n := kraftgotest.Start(t, groupSettings(t, "groups"), func(c *cluster.Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 	for _, level := range []int16{metadata.LevelOfUserGroups - 1, metadata.LevelOfUserGroups} {
-		err := hooks.PartsOf(n.Node()).Controller().Change(nodetest.Context(t), func(*metadata.Image) (records []metadata.Record) {
+		err := hooks.PartsOf(n.Node()).Controller().Change(nodetest.Context(t), func(m *metadata.Image) (records []metadata.Record) {
 			for _, r := range control.FoundedDefaults() {
-				if c := r.(*metadata.ConfigRecord); metadata.LevelOf(c) > level {
+				if c := r.(*metadata.ConfigRecord); metadata.LevelOf(c) > level && level < m.Level() {
 					records = append(records, &metadata.ConfigRecord{Resource: c.Resource, Name: c.Name})
 				}
 			}
