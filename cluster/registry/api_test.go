@@ -18,11 +18,11 @@ var (
 	timestamp = regexp.MustCompile(`"ts":\d{13}`)
 )
 
-// Each script of testdata runs in a new cluster, through its two nodes in turn. A line of a block is a method, a URL and
+// Each script of testdata/api runs in a new cluster, through its two nodes in turn. A line of a block is a method, a URL and
 // perhaps a body, in which `text` stands for that text as a JSON string. The command "all" asks for all fields.
 func TestAPI(t *testing.T) {
 	t.Parallel()
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/api", func(t *testing.T, path string) {
 		first := kraftgotest.Start(t, nil)
 		nodes, client := []*kraftgotest.Node{first, first.Join(nil)}, &http.Client{Transport: &http.Transport{}}
 		defer client.CloseIdleConnections()
