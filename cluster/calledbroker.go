@@ -49,7 +49,8 @@ func (b calledBroker) ReplicaStates(epoch wire.BrokerEpoch, list []wire.TopicIDP
 		return nil, fmt.Errorf("this broker is not registered with epoch %d", epoch)
 	}
 	states := placement.ReplicaStates(b.handlers.Disk, list)
-	if b.handlers.Controller.Image().Level() >= metadata.LevelOfLossEpochs {
+	// The nodes of the simulation of the metadata open no partitions.
+	if b.handlers.Partitions != nil && b.handlers.Controller.Image().Level() >= metadata.LevelOfLossEpochs {
 		placement.AddCommitted(states, b.handlers.Partitions, list)
 	}
 	return states, nil
