@@ -23,7 +23,7 @@ func (h *Health) assessOmittedSettings(s *Survey) {
 		name := p.Names[0]
 		next := "start all nodes with the value that you want"
 		if config.Lookup(config.Broker, name).Dynamic != config.ReadOnly {
-			next += ", or run 'kraftgo config set brokers " + name + "=VALUE'"
+			next += ", or set it for all brokers with 'kraftgo config set'"
 		}
 		note := func(list string, kind ProblemKind, severity Severity, why string) {
 			ids := slices.DeleteFunc(slices.Sorted(maps.Keys(s.ProtectiveSettings)), func(id int32) bool {
