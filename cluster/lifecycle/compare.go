@@ -30,15 +30,15 @@ func (l *Supervisor) HashComparisons() (equal, different int64) {
 	return l.equalHashes.Load(), l.differentHashes.Load()
 }
 
-// OlderCopyHint ends the errors of a node whose metadata differs from the controller's.
+// OlderCopyHint is a part of the errors of a node whose metadata differs from the controller's.
 const OlderCopyHint = "If another node has returned from an older copy of its disk, keep this directory: it may have the only copy of records. " +
 	"See 'A node returns from an older copy' in 'kraftgo manual repair'"
 
 // differenceError explains why a broker stops: its metadata differs from the controller's.
 func differenceError(id wire.BrokerID, brokerHash metadata.Hash, controllerHash StateHash) error {
 	return fmt.Errorf("the metadata of broker %d is not that of the controller: at index %d it has hash %s, the controller's %s. "+
-		"The broker stops, because its responses to clients may be wrong. Start it again; if this comes back, its copy of the metadata is damaged on disk: "+
-		"remove the node ('kraftgo node decommission %d --watch'), and join it anew with an empty directory. %s", id, controllerHash.Index, brokerHash, controllerHash.Hash, id, OlderCopyHint)
+		"The broker stops, because its responses to clients may be wrong. %s. Otherwise start it again; if this comes back, its copy of the metadata is damaged on disk: "+
+		"remove the node ('kraftgo node decommission %d --watch'), and join it anew with an empty directory", id, controllerHash.Index, brokerHash, controllerHash.Hash, OlderCopyHint, id)
 }
 
 // ReportDifference is called when this broker has found that its metadata has another hash than the
