@@ -123,7 +123,7 @@ func describeClient(t *table, x *clientreport.Client) {
 		t.addRow(code.Name, code.Kind(), code.Count, (time.Duration(code.AgeMs/1000)*time.Second).String()+" ago")
 	}
 	if t.startTable(); len(x.Instances) == 0 {
-		t.addLine("It has pushed no metrics. Recent libraries do so after 'kraftgo config set brokers client.metrics.enable=true'.")
+		t.addLine("It has pushed no metrics. Only the libraries in 'kraftgo manual monitoring' are asked, and only while client.metrics.enable is true or a subscription exists.")
 		return
 	}
 	t.addRow("METRIC", "VALUE FOR "+strings.ToUpper(plural.Count(len(x.Instances), "instance")))
