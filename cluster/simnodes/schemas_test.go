@@ -213,6 +213,8 @@ func (s *simSchemas) check(in *dataSimulation, at time.Time, isMirror bool) {
 		case in.hasFailed():
 			return
 		case isMirror && !a.purgeSentAt.IsZero():
+		case err == nil && mayBeBefore(a.purgeSentAt) && got.ID > a.ID && got.Text == a.Text:
+			// An attempt of the registration that the client had given up has arrived after the purge.
 		case err == nil && (got.ID != a.ID || got.Text != a.Text || isBefore(a.goneAt) || isBefore(a.deletedAt) && !got.IsDeleted):
 			in.addFailure("the registry has %+v; want %+v", got, a)
 		case !isBefore(a.ackedAt) || mayBeBefore(a.purgeSentAt):
