@@ -38,6 +38,8 @@
 //   - Retention by age (storage, Retain; tiering): the topic's settings, the agreed time, and the
 //     timestamps of the records. Each replica decides for itself, below the high watermark.
 //   - Retention by size: the topic's settings, and the size of the replica.
+//   - The settings of these and of what follows: the metadata, or a value that an operator has given
+//     this node on purpose. A node that lacks a setting has the one that the cluster keeps.
 //   - DeleteRecords: an authorized client, through the leader.
 //   - A follower raises its start, truncates or begins again (storage/logcopy): the leader that the
 //     metadata names, in that leader epoch. A replica that has restarted leads only after a comparison
