@@ -64,6 +64,9 @@ func (c *controller) change(reason string, plan func(*metadata.Image) []metadata
 	if len(records) == 0 {
 		return
 	}
+	if !c.world.comparesLogs {
+		records = append(records, c.electEligible(c.image().With(records...))...)
+	}
 	command := metadata.Command{Term: onlyTerm, Records: records}
 	command, err := metadata.DecodeCommand(command.AppendTo(nil))
 	if err != nil {
@@ -214,7 +217,7 @@ func (c *controller) electEligible(m *metadata.Image) []metadata.Record {
 			b, p := m.Broker(id), c.world.broker(id).process
 			key := control.SurveyKey{Partition: q.Partition, Broker: id, Epoch: b.Epoch}
 			switch {
-			case !b.Live():
+			case !b.Live(), !c.world.comparesLogs:
 				results[key] = control.ReplicaState{Unresponsive: true}
 			case p != nil && p.epoch == b.Epoch && p.applied == len(c.log):
 				results[key] = p.replicaState(q.Partition)

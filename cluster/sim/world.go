@@ -38,6 +38,10 @@ func Run(seed uint64, trace bool) Result {
 // world is one run. Its parts call each other directly within an event, and schedule events for
 // later.
 type world struct {
+	// comparesLogs is false if the controller elects eligible replicas at once, as when it cannot call
+	// them. That must be safe too, and makes logs diverge far more often.
+	comparesLogs bool
+
 	random    *rand.Rand
 	now       time.Duration
 	queue     queue
@@ -85,7 +89,7 @@ type options struct {
 }
 
 func newWorld(seed uint64, traced bool) *world {
-	w := &world{random: rand.New(rand.NewPCG(seed, 0x5eed)), traced: traced, hash: fnv.New64a(), duplicatesAllowed: map[uint64]bool{}}
+	w := &world{comparesLogs: seed%3 == 2, random: rand.New(rand.NewPCG(seed, 0x5eed)), traced: traced, hash: fnv.New64a(), duplicatesAllowed: map[uint64]bool{}}
 	w.result.Faults = map[string]int{}
 	o := &w.options
 	o.brokers = 3 + w.random.IntN(2)
