@@ -32,10 +32,11 @@ type olderCopy struct {
 
 var olderCopyTopic = wire.UUID{7}
 
-func newOlderCopy(t *testing.T) *olderCopy {
+// startOlderCopyCluster returns the cluster with its empty topic, before anything is copied.
+func startOlderCopyCluster(t *testing.T) *olderCopy {
 	wait.Long(t)
 	t.Parallel()
-	oneVoter := nodetest.Hooks{Settings: map[string]string{"cluster.voters": "1"}}
+	oneVoter := nodetest.Hooks{Settings: map[string]string{"cluster.voters": "1", "log.cleaner.backoff.ms": "50"}}
 	c := &olderCopy{t: t, nodes: nodetest.StartNodesWithHooks(t, []nodetest.Hooks{oneVoter, oneVoter, oneVoter})}
 	for _, n := range c.nodes {
 		c.configs = append(c.configs, cluster.Config{Data: n.Config.Data, Settings: n.Config.Settings})
@@ -44,6 +45,11 @@ func newOlderCopy(t *testing.T) *olderCopy {
 		Name: "t", Partitions: -1, Replicas: -1, ID: olderCopyTopic, Assignment: []control.ManualPartition{{Brokers: []wire.BrokerID{2, 3}}},
 	})
 	c.client = nodetest.ManualClient(t, []string{c.nodes[0].Address().Client}, kgo.DisableIdempotentWrite())
+	return c
+}
+
+func newOlderCopy(t *testing.T) *olderCopy {
+	c := startOlderCopyCluster(t)
 	nodetest.ProduceNumbered(t, c.client, "t", 0, 10)
 	snapshot := nodetest.CopyDirectory(t, c.configs[2].Data)
 	nodetest.ProduceNumbered(t, c.client, "t", 10, 10)
