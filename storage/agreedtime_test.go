@@ -56,6 +56,19 @@ func TestOnlyAnAgreedTimeDeletesByAge(t *testing.T) {
 	}
 }
 
+func TestAStampInTheFutureKeepsNoFileOfATieredLog(t *testing.T) {
+	clock := &testTime{time.Now(), true}
+	l := clock.open(t, testConfig(testFS(t), &testKeeper{}), Options{RetentionAge: time.Minute})
+	mustAppend(t, l, testBatch{timestamp: wire.Timestamp(clock.now.Add(month).UnixMilli())})
+	for want := range 2 {
+		if ends, err := l.Tiers().Surplus(LocalRetention{Age: time.Minute, Bytes: -1}, false); err != nil || len(ends) != want {
+			t.Errorf("after %d hours, %d segments are due for the tier (error %v); want %d", want, len(ends), err, want)
+		}
+		clock.now = clock.now.Add(time.Hour)
+	}
+	wantRetained(t, l, 0, 0)
+}
+
 func TestRetentionBySizeNeedsNoAgreedTime(t *testing.T) {
 	l := new(testTime).open(t, testConfig(testFS(t), &testKeeper{}), Options{SegmentBytes: 2048, RetentionBytes: 1000})
 	for range 3 {

@@ -153,7 +153,7 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 	oldStart := l.Start()
 	fitsFrom := oldStart // the segments below this offset go because of the size
 	for ; n < len(segments) && segments[n].End() <= highWatermark; n++ {
-		due, err := l.mustDeleteLocked(&l.mu.options, segments[n], size)
+		due, err := l.mustDeleteLocked(&l.mu.options, segments[n], size, l.newestTime)
 		if err != nil {
 			return 0, err
 		}
@@ -194,8 +194,9 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 }
 
 // mustDeleteLocked reports whether s, the oldest segment, must be deleted because of its age or of
-// the log's size. The parameter size is the size of the log, including s.
-func (l *Log) mustDeleteLocked(o *Options, s *logSegment, size int64) (bool, error) {
+// the log's size. The parameter size is the size of the log, including s. The age counts from the
+// result of timeOf.
+func (l *Log) mustDeleteLocked(o *Options, s *logSegment, size int64, timeOf func(*logSegment) (time.Time, error)) (bool, error) {
 	if s.Size() == 0 {
 		return false, nil
 	}
@@ -206,7 +207,7 @@ func (l *Log) mustDeleteLocked(o *Options, s *logSegment, size int64) (bool, err
 	if o.RetentionAge < 0 || !isAgreed {
 		return false, nil
 	}
-	at, err := l.newestTime(s)
+	at, err := timeOf(s)
 	if err != nil {
 		return false, fmt.Errorf("retain %s: %w", l.config.Dir, err)
 	}
@@ -228,6 +229,11 @@ func (l *Log) newestTime(s *logSegment) (time.Time, error) {
 	if err != nil || newest >= 0 {
 		return time.UnixMilli(int64(newest)), err
 	}
+	return l.appendTime(s)
+}
+
+// appendTime returns when the last batch was appended to a segment.
+func (l *Log) appendTime(s *logSegment) (time.Time, error) {
 	// The time of a file is from this machine's clock, which may be wrong.
 	if l.config.AgreedTime != nil && s.appendedAtMs != 0 {
 		return time.UnixMilli(s.appendedAtMs), nil

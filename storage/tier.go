@@ -205,7 +205,7 @@ func (v Tiers) Surplus(r LocalRetention, atLeastOne bool) (ends []wire.Offset, _
 	}
 	segments, size := l.currentSegments(), l.Size()
 	for i, s := range segments {
-		isDue, err := l.mustDeleteLocked(&Options{RetentionAge: r.Age, RetentionBytes: r.Bytes}, s, size)
+		isDue, err := l.mustDeleteLocked(&Options{RetentionAge: r.Age, RetentionBytes: r.Bytes}, s, size, v.localTime)
 		if err != nil || !isDue && (!atLeastOne || i > 0 || len(segments) == 1) {
 			return ends, err
 		}
@@ -216,6 +216,16 @@ func (v Tiers) Surplus(r LocalRetention, atLeastOne bool) (ends []wire.Offset, _
 		}
 	}
 	return ends, nil
+}
+
+// localTime returns the time from which local retention counts the age of a segment. One timestamp in
+// the future must not keep all later files on the disk, and no record is lost if a file goes early.
+func (v Tiers) localTime(s *logSegment) (time.Time, error) {
+	newest, err := v.log.newestTime(s)
+	if now, _ := v.log.config.agreedTime(); err != nil || !newest.After(now) {
+		return newest, err
+	}
+	return v.log.appendTime(s)
 }
 
 // ErrLogChanged means that a log is not as the caller of [Tiers.MoveToTier] has seen it.
