@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -250,6 +251,10 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 		}
 	}
 	rows, packs := a.upload(ctx)
+	// The upload may have waited minutes for a silent broker, and the bucket may have another writer by now.
+	if !c.Controller.IsActive() {
+		return nil, metadataError{quorum.ErrNotLeader}
+	}
 	p, err := a.writeContent(ctx, parent, rows, packs)
 	if err != nil {
 		return nil, err

@@ -185,7 +185,8 @@ func (b *simBackup) checkOtherWriter(newest *bucket.Point) {
 	before := objects()
 	b.pause(10 * time.Second)
 	if after := objects(); !slices.Equal(after, before) {
-		b.addFailure("the bucket has had %d objects after a point of another writer, and has %d now", len(before), len(after))
+		added := slices.DeleteFunc(slices.Clone(after), func(name string) bool { return slices.Contains(before, name) })
+		b.addFailure("the bucket has had %d objects after point %d of another writer, and has %d now; new are %q", len(before), other.Name.Number, len(after), added)
 	}
 }
 
