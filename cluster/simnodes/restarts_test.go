@@ -116,13 +116,19 @@ func returnFromOlderCopy(d *dataSimulation, x *simNode) func() {
 	d.giveUpSoloTopics()
 	restore := d.copyDisks(x)
 	d.pause(d.between(300*time.Millisecond, 8*time.Second))
-	if !d.awaitAllReplicated() || d.hasSoleReplica(x) {
+	if !d.awaitAllReplicated() || d.hasPartitionWith(x, 1) {
 		release()
 		return nil
 	}
+	// Beside the old copy, such a partition has one sound replica. If the next fault hid that from the
+	// election, the old copy would lead, as the manual says.
+	bearsNoMore := d.hasPartitionWith(x, 2)
 	// As after a wipe, no bit flips for the rest of the run: it could damage the last copy.
 	d.endAll(!d.durability.mayBeUnsynced.Load(), restore)
 	return func() {
+		if bearsNoMore {
+			defer d.wait(time.Minute, "the older copy catches up", func() bool { return d.hasCaughtUp(x) })
+		}
 		if d.random.IntN(2) == 0 {
 			d.startInAnyOrder(d.nodes, 100*time.Millisecond) // all can be reached at the first election
 			return
@@ -132,11 +138,24 @@ func returnFromOlderCopy(d *dataSimulation, x *simNode) func() {
 	}
 }
 
-// hasSoleReplica reports whether x has the only replica of a partition.
-func (d *dataSimulation) hasSoleReplica(x *simNode) (found bool) {
-	sole := []wire.BrokerID{x.currentProcess().Dir().Broker}
-	d.newest().Topics(func(t *metadata.Topic) bool {
-		found = slices.ContainsFunc(t.Partitions, func(p metadata.PartitionInfo) bool { return slices.Equal(p.Replicas, sole) })
+// hasPartitionWith reports whether x has a replica of a partition with the given number of replicas.
+func (d *dataSimulation) hasPartitionWith(x *simNode, replicas int) bool {
+	id := x.currentProcess().Dir().Broker
+	return hasPartition(d.newest(), func(p metadata.PartitionInfo) bool {
+		return len(p.Replicas) == replicas && slices.Contains(p.Replicas, id)
+	})
+}
+
+// hasCaughtUp reports whether x has started, and is eligible only where it is in sync.
+func (d *dataSimulation) hasCaughtUp(x *simNode) bool {
+	return x.ready() && !hasPartition(d.newest(), func(p metadata.PartitionInfo) bool {
+		return slices.Contains(p.ELR, x.currentProcess().Dir().Broker)
+	})
+}
+
+func hasPartition(m *metadata.Image, matches func(metadata.PartitionInfo) bool) (found bool) {
+	m.Topics(func(t *metadata.Topic) bool {
+		found = slices.ContainsFunc(t.Partitions, matches)
 		return !found
 	})
 	return found
