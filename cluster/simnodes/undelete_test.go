@@ -88,19 +88,27 @@ func (b *simBackup) undeleteTopics(ctx context.Context) {
 	}
 }
 
-// cycle reports whether the topic has come back.
-func (u *undeleter) cycle(ctx context.Context) bool {
-	var id wire.TopicID
-	if !u.repeat(ctx, func(context.Context) bool { // a node without the topic may still lead the deleted one
+// awaitTopic returns the id of the topic when all running nodes know it. A node without the topic may
+// still lead the deleted one, and leaves it out when it lists the offsets of a group.
+func (u *undeleter) awaitTopic(ctx context.Context) (id wire.TopicID, ok bool) {
+	ok = u.repeat(ctx, func(context.Context) bool {
 		t, _ := u.newestTopic(u.topic)
 		if t != nil {
 			id = t.ID
 		}
 		return t != nil && !slices.ContainsFunc(u.nodes, func(x *simNode) bool { m := x.image(); return x.ready() && m != nil && m.TopicByID(id) == nil })
-	}) {
+	})
+	return id, ok
+}
+
+// cycle reports whether the topic has come back.
+func (u *undeleter) cycle(ctx context.Context) bool {
+	id, ok := u.awaitTopic(ctx)
+	if !ok {
 		return false
 	}
 	u.write(ctx)
+	deletedAt := time.Now()
 	if !u.deleteTopic(ctx, u.admin, u.topic, id) {
 		return false
 	}
@@ -111,6 +119,11 @@ func (u *undeleter) cycle(ctx context.Context) bool {
 	r, ok := u.bringBack(ctx, cluster, u.topic, func(ctx context.Context) (backupstatus.TopicRestore, error) {
 		return cluster.UndeleteTopic(ctx, u.topic, backupstatus.TopicOptions{DeletedID: id.String()})
 	})
+	// A request that the last cycle gave up may still have waited at the controller, for the earlier topic.
+	if !ok || trueTime(r.BeganAt).Before(deletedAt) {
+		return false
+	}
+	_, ok = u.awaitTopic(ctx)
 	return ok && u.check(ctx, r)
 }
 
