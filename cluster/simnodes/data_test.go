@@ -613,7 +613,9 @@ func (d *dataSimulation) runClients() {
 	if d.seed%3 > 0 {
 		reading.Go(func() { d.runBystanders(ctx) })
 	}
-	if d.startSoloTopics() && d.startWorkload() {
+	// The workload may move the coordinator every few seconds. Each move renews all sessions, so a member
+	// whose request to leave was lost would keep its partitions for ever.
+	if d.wait(d.groupPatience(), "the group commits", d.clientsWork) && d.startSoloTopics() && d.startWorkload() {
 		defer d.workload.Load().Close()
 		d.runFaults(stop)
 	}
@@ -626,9 +628,6 @@ func (d *dataSimulation) runClients() {
 
 // runFaults runs the operators while faults are caused, and then checks the end.
 func (d *dataSimulation) runFaults(stopReading func()) {
-	if !d.wait(d.groupPatience(), "the group commits", d.clientsWork) {
-		return
-	}
 	endOperator, ok := d.startOperator()
 	if !ok {
 		return
