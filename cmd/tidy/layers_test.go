@@ -145,6 +145,7 @@ var allowedImports = map[string]string{
 	"cluster/kafkaimage":             "metadata/config cluster/security/sasl",
 	"cluster/kraftgotest":            "cluster cluster/kraftgotest/port",
 	"cluster/kraftgotest/port":       "",
+	"cluster/kraftgotest/tier":       "",
 	"cluster/kraftgotest/wait":       "",
 	"cluster/kubernetes":             "metadata/config cluster/operate",
 	"cluster/lifecycle":              "wire wire/mutant metadata metadata/config metadata/control metadata/quorum cluster/settings cluster/internal/clock",
