@@ -131,7 +131,18 @@ func (l *Log) AppendAsFollower(batches []byte) (Appended, wire.ErrorCode, error)
 
 // appendCopied is AppendAsFollower. epochs has the starts of the source's leader epochs, or is nil.
 func (l *Log) appendCopied(batches []byte, epochs []wire.EpochStart) (Appended, wire.ErrorCode, error) {
-	l.mu.Lock()
+	if hidesEpochStart(batches, l.End(), epochs) {
+		l.syncing.Lock()
+		l.mu.Lock()
+		err := l.storeEpochsAheadLocked(epochs)
+		l.syncing.Unlock()
+		if err != nil {
+			l.mu.Unlock()
+			return Appended{}, wire.ErrNone, err
+		}
+	} else {
+		l.mu.Lock()
+	}
 	r, code, err := l.appendFollowerLocked(batches, epochs)
 	mustSync := l.syncer.mustSyncLocked()
 	l.mu.Unlock()

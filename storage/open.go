@@ -85,6 +85,9 @@ type opener struct {
 	// These are the content of the tier's file. The log gets them last.
 	tier       *Tier
 	tierEpochs []wire.EpochStart
+	// storedEpochs has all rows of the file of the epochs. Past the recovery point they may be
+	// outdated, so they only say where in a gap the epoch of a batch starts.
+	storedEpochs []wire.EpochStart
 }
 
 func (p *opener) openLocked() error {
@@ -363,6 +366,7 @@ func (p *opener) loadEpochs(limit wire.Offset) (lost bool, err error) {
 	if b == nil || l.epochs.decode(b) != nil {
 		return true, nil
 	}
+	p.storedEpochs = l.epochs.appendFrom(nil, 0)
 	l.epochs.cutEnd(limit)
 	return false, nil
 }

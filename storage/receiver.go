@@ -77,11 +77,19 @@ func (r Receiver) store(d logcopy.Decision) error {
 	if d.Kind == logcopy.Continue { // a repair may have lowered it since the decision
 		d.Compaction.CleanedTo = min(d.Compaction.CleanedTo, l.CleanedTo())
 	}
+	if err := l.makeDirLocked(); err != nil {
+		return err
+	}
+	return l.compacted.store(d.Compaction, l.mu.options.SharedRemoval)
+}
+
+// makeDirLocked creates the directory of the log, for a file that comes before the first segment.
+func (l *Log) makeDirLocked() error {
 	if !l.mu.dirMade {
 		if err := l.config.FS.Mkdir(l.config.Dir); err != nil {
 			return err
 		}
 		l.mu.dirMade = true
 	}
-	return l.compacted.store(d.Compaction, l.mu.options.SharedRemoval)
+	return nil
 }

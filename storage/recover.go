@@ -236,7 +236,7 @@ func (v *recovery) scan(s *segment.Segment, w *segment.Writer, position, interva
 			if err = v.checkFollows(s, h); err == nil {
 				last = acceptedBatch{append(head[:0], h[:batch.HeaderSize]...), position, v.next, l.epochs.epochBefore(h.BaseOffset()), w.Mark()}
 				w.Adopt(h, position, interval)
-				l.epochs.assignBatch(h.LeaderEpoch(), v.next, h.BaseOffset(), nil)
+				l.epochs.assignBatch(h.LeaderEpoch(), v.next, h.BaseOffset(), v.storedEpochs)
 				v.next = max(v.next, h.NextOffset())
 				position += int64(len(h))
 				continue
