@@ -62,6 +62,7 @@ type sessionEntry struct {
 	offset      wire.Offset
 	version     int // of the copy
 	maxBytes    int
+	isAnswered  bool // a response has named the partition since it got this version
 }
 
 func newPuller(l *link, broker int32) *puller {
@@ -201,6 +202,7 @@ func (p *puller) nextFetch() (request *kmsg.FetchRequest, hasIDs, isHolding bool
 				entered = append(entered, e)
 			}
 			p.isBusy = p.isBusy || e.version != version
+			e.isAnswered = e.isAnswered && e.version == version
 			e.isInSession, e.offset, e.version, e.maxBytes = true, offset, version, maxBytes
 		}
 	}
@@ -277,7 +279,11 @@ func (p *puller) handleResponse(ctx context.Context, request *kmsg.FetchRequest,
 		for i := range t.Partitions {
 			a := &t.Partitions[i]
 			size += len(a.RecordBatches)
-			switch e := partitions[wire.Partition(a.Partition)]; {
+			e := partitions[wire.Partition(a.Partition)]
+			if e != nil {
+				e.isAnswered = true
+			}
+			switch {
 			case e == nil:
 			case a.ErrorCode == kerr.OffsetOutOfRange.Code:
 				outOfRange[e.copy.partition.Name] = e
@@ -291,8 +297,10 @@ func (p *puller) handleResponse(ctx context.Context, request *kmsg.FetchRequest,
 		p.handleOutOfRange(ctx, outOfRange)
 	}
 	// A source that throttles sends nothing, also for partitions that have changed.
+	lacksAnswer := false
 	for _, e := range p.entries {
 		hasFailed = p.with(e, func(c *partitionCopy) {
+			lacksAnswer = lacksAnswer || !e.isAnswered
 			if size < int(request.MaxBytes)/4 {
 				c.noteSilence()
 			}
@@ -301,7 +309,11 @@ func (p *puller) handleResponse(ctx context.Context, request *kmsg.FetchRequest,
 			}
 		}) || hasFailed
 	}
-	if p.isBusy = size > 0; hasFailed || len(outOfRange) > 0 {
+	// Only an answer verifies a partition, and this session may never name an idle one again.
+	if lacksAnswer {
+		p.closeSession()
+	}
+	if p.isBusy = size > 0 || lacksAnswer; hasFailed || len(outOfRange) > 0 {
 		signal(p.link.unrouted)
 	}
 	if size == 0 && len(outOfRange) == 0 && time.Since(sentAt) < holdPause && request.MaxWaitMillis > 0 {

@@ -190,3 +190,15 @@ func TestRecordsDeletedWhileTheCopyIsBehindStopThePartition(t *testing.T) {
 		})
 	}
 }
+
+// A fetch session names an idle partition only once. Here that answer is left out of the response.
+func TestEmptyPartitionIsAskedForAgainIfItGetsNoAnswer(t *testing.T) {
+	source, proxy, target := newProxiedSites(t)
+	source.create("t", 1)
+	var once sync.Once
+	editResponses(proxy, func(a *kmsg.FetchResponse) {
+		once.Do(func() { a.ThrottleMillis, a.Topics = 1, nil })
+	})
+	target.mirror(source, operate.MirrorOptions{})
+	target.cutOver()
+}
