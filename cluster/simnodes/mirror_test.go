@@ -117,7 +117,10 @@ func (m *simMirror) retry(what string, try func(context.Context) error) bool {
 	if m.wait(5*time.Minute, "this succeeds: "+what, func() bool {
 		ctx, cancel := contextFor(30 * time.Second)
 		defer cancel()
-		err = try(ctx)
+		before := fmt.Sprint(err)
+		if err = try(ctx); err != nil && err.Error() != before { // the last error alone may be that of a passing fault
+			m.note("%s: %v", what, err)
+		}
 		return err == nil
 	}) {
 		return true
