@@ -66,7 +66,7 @@ func (d *simDisk) eachTick(n *simProcess, interval time.Duration, work func([]*d
 		case <-n.Context().Done():
 			return
 		}
-		if d.hungChannel() == nil {
+		if !d.IsHung() {
 			work(n.Storage().Disks())
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/backup"
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage"
@@ -44,7 +45,8 @@ import (
 type simBackup struct {
 	*dataSimulation
 	random      *rand.Rand
-	store       simBucket
+	store       *simulated.Bucket
+	requests    chan *simNode // gets the node of each request to the store while somebody waits
 	keys        bucket.Keys
 	targetBytes int
 	isTiered    bool // see tiering_test.go
@@ -56,7 +58,7 @@ type simBackup struct {
 }
 
 // drawBackup gives the nodes of a run a bucket: in every second run without SIM_MENU, and in each if that has "backup".
-// If it also has one of bucketFaults, a bucket with small objects and a short window has that fault throughout.
+// If it also has one of simulated.BucketFaults, a bucket with small objects and a short window has that fault throughout.
 func (d *dataSimulation) drawBackup() *simBackup {
 	random := rand.New(rand.NewPCG(d.seed, 11))
 	if (random.IntN(2) == 0 || os.Getenv("SIM_MENU") != "") && len(fromMenu([]string{"backup", "tiering"})) == 0 {
@@ -64,13 +66,14 @@ func (d *dataSimulation) drawBackup() *simBackup {
 	}
 	b := &simBackup{dataSimulation: d, random: random, targetBytes: 1 << (11 + random.IntN(6)), deletedAt: map[string]int64{}, counts: map[string]int{}}
 	b.keys, _ = bucket.ParseKeys([]byte(strings.Repeat("k", 32)))
-	b.store.random, b.store.onDelete, b.store.requests = rand.New(rand.NewPCG(d.seed, 12)), b.noteDeletion, make(chan *simNode)
-	d.openBucket = func(x *simNode) *bucket.Bucket { return b.bucketIn(nodeBucket{&b.store, x}) }
+	b.store, b.requests = simulated.NewBucket(rand.New(rand.NewPCG(d.seed, 12))), make(chan *simNode)
+	b.store.OnDelete = b.noteDeletion
+	d.openBucket = func(x *simNode) *bucket.Bucket { return b.bucketIn(nodeBucket{b.store, x, b.requests}) }
 	d.settings = map[string]string{
 		config.BucketURL: "simulated", config.BucketKeyFile: "key",
 		config.BucketInterval: strconv.Itoa(1000 + random.IntN(2000)), config.BucketWindow: []string{"8000", "20000", "600000"}[random.IntN(3)],
 	}
-	if len(fromMenu(bucketFaults)) > 0 {
+	if len(fromMenu(simulated.BucketFaults)) > 0 {
 		b.targetBytes, d.settings[config.BucketInterval], d.settings[config.BucketWindow] = 4096, "1000", "6000"
 	}
 	b.drawTiering()
@@ -83,7 +86,7 @@ func (b *simBackup) bucketIn(s store.Store) *bucket.Bucket {
 
 // points returns the names of all points that were ever written.
 func (b *simBackup) points() []bucket.PointName {
-	names, _ := b.bucketIn(&b.store.ever).ListPoints(context.Background(), 0, 0) // memory does not fail
+	names, _ := b.bucketIn(&b.store.Ever).ListPoints(context.Background(), 0, 0) // memory does not fail
 	return names
 }
 
@@ -116,16 +119,16 @@ func (b *simBackup) start() (end func()) {
 		b.startTiering(ctx, kadm.NewClient(client), &running)
 	}
 	running.Go(func() {
-		defer b.store.setFault("", 0)
+		defer b.store.SetFault("", 0)
 		for fault := 0; ctx.Err() == nil; fault++ {
-			if b.store.setFault("", 0); fault%2 == 1 {
-				b.store.setFault(bucketFaults[b.random.IntN(len(bucketFaults))], []float64{0.1, 0.3, 1}[b.random.IntN(3)])
+			if b.store.SetFault("", 0); fault%2 == 1 {
+				b.store.SetFault(simulated.BucketFaults[b.random.IntN(len(simulated.BucketFaults))], []float64{0.1, 0.3, 1}[b.random.IntN(3)])
 			}
 			if jumps := b.random.Int64N(12) - 1; jumps <= 1 && b.seed%3 == 0 {
-				b.nodes[b.random.IntN(len(b.nodes))].clockJumps.Store(jumps)
+				b.nodes[b.random.IntN(len(b.nodes))].backupClock.SetOffset(time.Duration(jumps) * clockJump)
 			}
-			if menu := fromMenu(bucketFaults); len(menu) > 0 {
-				b.store.setFault(menu[0], 0.1)
+			if menu := fromMenu(simulated.BucketFaults); len(menu) > 0 {
+				b.store.SetFault(menu[0], 0.1)
 			}
 			select {
 			case <-ctx.Done():
@@ -138,7 +141,7 @@ func (b *simBackup) start() (end func()) {
 		client.Close()
 		running.Wait()
 		for _, x := range b.nodes {
-			x.clockJumps.Store(0)
+			x.backupClock.SetOffset(0)
 		}
 	}
 }
@@ -153,7 +156,7 @@ func (b *simBackup) awaitRequest(x *simNode) (hasCome bool) {
 	}
 	for left, timeout := 1+b.dataSimulation.random.IntN(8), time.After(3*time.Second); left > 0; {
 		select {
-		case from := <-b.store.requests:
+		case from := <-b.requests:
 			if from == x {
 				left--
 			}
@@ -170,11 +173,11 @@ func (b *simBackup) awaitRequest(x *simNode) (hasCome bool) {
 func (b *simBackup) checkOtherWriter(newest *bucket.Point) {
 	ctx, other := context.Background(), *newest
 	other.Name.Number, other.Name.ID = b.points()[len(b.points())-1].Number+1+b.random.Int64N(2), bucket.NewID()
-	if err := b.bucketIn(&b.store).PutPoint(ctx, &other); err != nil {
+	if err := b.bucketIn(b.store).PutPoint(ctx, &other); err != nil {
 		b.t.Fatal(err)
 	}
 	objects := func() (names []string) {
-		for name := range b.store.now.List(ctx, "", "") {
+		for name := range b.store.Now.List(ctx, "", "") {
 			if !strings.HasPrefix(name, "logs/") { // leaders go on for two minutes; no point names these pieces
 				names = append(names, name)
 			}
@@ -198,7 +201,7 @@ func (b *simBackup) checkEnd() {
 	if b.checkTiering(); b.hasFailed() {
 		return
 	}
-	ctx, ever, begin := context.Background(), b.bucketIn(&b.store.ever), time.Now()
+	ctx, ever, begin := context.Background(), b.bucketIn(&b.store.Ever), time.Now()
 	if !b.awaitNoProblem(3*time.Minute, "a point is exact after the faults", func() string {
 		names := b.points()
 		if len(names) == 0 {

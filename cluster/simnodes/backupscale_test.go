@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
@@ -25,9 +26,11 @@ func runLargeBackup(t *testing.T, brokers, partitions, replicas int, interval ti
 		r := &scaleRun{simulation: newQuietSimulation(t, root), hasReplicas: true}
 		b := &simBackup{dataSimulation: &dataSimulation{simulation: r.simulation}, targetBytes: 8 << 20}
 		b.keys, _ = bucket.ParseKeys([]byte(strings.Repeat("k", 32)))
-		b.store.random = rand.New(rand.NewPCG(1, 12))
-		r.isLarge, r.net.latency, r.net.loss = true, time.Millisecond, 1e-4
-		r.openBucket = func(*simNode) *bucket.Bucket { return b.bucketIn(&b.store) }
+		b.store = simulated.NewBucket(rand.New(rand.NewPCG(1, 12)))
+		r.isLarge = true
+		r.net.SetLatency(time.Millisecond)
+		r.net.SetLoss(1e-4)
+		r.openBucket = func(*simNode) *bucket.Bucket { return b.bucketIn(b.store) }
 		r.settings = map[string]string{config.BucketURL: "simulated", config.BucketKeyFile: "key", config.BucketInterval: fmt.Sprint(interval.Milliseconds())}
 		defer r.finish()
 		r.addNodes(brokers)
@@ -88,7 +91,7 @@ func TestScaleOfRequestsForAPoint(t *testing.T) {
 		for range 3 {
 			b.awaitPoints(1)
 			b.pause(time.Second) // its sample has ended
-			before := b.store.count.Load()
+			before := b.store.Count.Load()
 			records := make([]*kgo.Record, partitions)
 			for p := range records {
 				records[p] = &kgo.Record{Partition: int32(p), Value: make([]byte, 1000)}
@@ -98,7 +101,7 @@ func TestScaleOfRequestsForAPoint(t *testing.T) {
 			}
 			p := b.awaitPoints(1)[0]
 			b.pause(time.Second)
-			requests := b.store.count.Load() - before
+			requests := b.store.Count.Load() - before
 			if t.Logf("%d partitions on %d brokers: the %s point %d and its sample take %d requests", partitions, brokers, p.Kind(), p.Number, requests); requests > 5*brokers+5 || !p.IsExact {
 				t.Errorf("want an exact point with at most %d", 5*brokers+5)
 			}

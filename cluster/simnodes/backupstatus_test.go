@@ -20,7 +20,7 @@ func TestSimulatedClustersShowOnlyWrittenPoints(t *testing.T) {
 	runLargeBackup(t, 3, 1, 3, 300*time.Millisecond, func(b *simBackup, client *kgo.Client) {
 		var shown int64
 		for _, fault := range []string{"", "hangs", "fails", "completes late"} {
-			b.store.setFault(fault, 0.2)
+			b.store.SetFault(fault, 0.2)
 			for last := shown + 8; shown < last; b.pause(20 * time.Millisecond) {
 				s, err := operate.NewClient(client).BackupStatus(context.Background())
 				if err != nil || s.Newest == nil {

@@ -41,7 +41,7 @@ func (d *dataSimulation) startWrongClocks() (end func()) {
 			if n := x.currentProcess(); !d.finalizes || n != nil && n.HasAgreedOnTime() {
 				by := clockErrors[random.IntN(len(clockErrors))]
 				d.note("the clock of node %d is off by %s", x.number, by)
-				x.clockError.Store(int64(by))
+				x.clock.SetOffset(by)
 			}
 		}
 	})
@@ -49,7 +49,7 @@ func (d *dataSimulation) startWrongClocks() (end func()) {
 		cancel()
 		stepping.Wait()
 		for _, x := range minority {
-			x.clockError.Store(0)
+			x.clock.SetOffset(0)
 		}
 	}
 }

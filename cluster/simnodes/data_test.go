@@ -27,6 +27,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
 	"github.com/kraftgo/kraftgo/cluster/e2e/workload"
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -108,7 +109,7 @@ const (
 
 // clientOptions returns the options of a client that connects through the simulated network.
 func (d *dataSimulation) clientOptions(more ...kgo.Opt) []kgo.Opt {
-	dial := d.net.dialer(simClient)
+	dial := d.net.Dialer(simulated.ClientHost)
 	return append([]kgo.Opt{
 		kgo.SeedBrokers(d.seedBrokers()...), kgo.MetadataMinAge(acked.RetryPause), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.AlwaysRetryEOF(),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
@@ -646,13 +647,13 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 		finalizing.Go(func() { d.finalize(ctx) })
 	}
 	d.note("the surroundings are %+v", d.surroundings)
-	d.net.setDistances(d.nodeRoundTrip, d.clientRoundTrip)
+	d.net.SetDistances(d.nodeRoundTrip, d.clientRoundTrip)
 	endBackupFaults := d.backup.start()
 	endWrongClocks := d.startWrongClocks()
 	d.causeDataFaults()
 	endWrongClocks()
 	endBackupFaults()
-	d.net.setDistances(0, 0)
+	d.net.SetDistances(0, 0)
 	cancel()
 	finalizing.Wait()
 	if d.hasFailed() { // the cluster may never recover, and each check would wait for that
@@ -684,13 +685,14 @@ func simulateData(t *testing.T, root string, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	d := &dataSimulation{
 		simulation: &simulation{
-			t: t, seed: seed, random: random, net: newSimNet(rand.New(rand.NewPCG(seed, 2))), root: root, faultCounts: map[string]int{},
+			t: t, seed: seed, random: random, net: simulated.NewNet(rand.New(rand.NewPCG(seed, 2))), root: root, faultCounts: map[string]int{},
 			hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
 		},
 		surroundings: drawSurroundings(seed), replicatedAtFirst: seed%2 == 1, partitions: 2 + random.IntN(3),
 	}
 	d.durability.mayBeUnsynced.Store(d.replicatedAtFirst)
-	d.net.latency, d.net.loss = d.between(200*time.Microsecond, 10*time.Millisecond), random.Float64()*0.05
+	d.net.SetLatency(d.between(200*time.Microsecond, 10*time.Millisecond))
+	d.net.SetLoss(random.Float64() * 0.05)
 	maxSyncDelay := d.between(time.Millisecond, 50*time.Millisecond)
 	settings := d.drawSettings()
 	d.backup = d.drawBackup()

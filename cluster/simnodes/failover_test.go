@@ -7,14 +7,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // newQuietSimulation returns a simulation without nodes, whose network loses nothing.
 func newQuietSimulation(t *testing.T, root string) *simulation {
-	s := &simulation{t: t, net: newSimNet(rand.New(rand.NewPCG(1, 2))), root: root, hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{}}
-	s.net.latency = 300 * time.Microsecond
+	s := &simulation{t: t, net: simulated.NewNet(rand.New(rand.NewPCG(1, 2))), root: root, hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{}}
+	s.net.SetLatency(300 * time.Microsecond)
 	return s
 }
 

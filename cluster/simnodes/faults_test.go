@@ -4,16 +4,13 @@ package simnodes
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -48,7 +45,7 @@ var dataFaults = map[string]dataFault{
 	"unclean":  electUncleanly,
 	// The node is cut off from all other nodes and from the clients.
 	"isolate": func(d *dataSimulation, x *simNode) func() {
-		return d.cutHosts(x, append(d.others(x), simClient), true, true)
+		return d.cutHosts(x, append(d.others(x), simulated.ClientHost), true, true)
 	},
 	// The node is cut off from all other nodes, and clients can still reach it.
 	"apart": func(d *dataSimulation, x *simNode) func() {
@@ -56,30 +53,32 @@ var dataFaults = map[string]dataFault{
 	},
 	// What the node sends still arrives, but the node receives nothing.
 	"deaf": func(d *dataSimulation, x *simNode) func() {
-		return d.cutHosts(x, append(d.others(x), simClient), false, true)
+		return d.cutHosts(x, append(d.others(x), simulated.ClientHost), false, true)
 	},
 	// The node still receives, but what it sends arrives nowhere.
 	"mute": func(d *dataSimulation, x *simNode) func() {
-		return d.cutHosts(x, append(d.others(x), simClient), true, false)
+		return d.cutHosts(x, append(d.others(x), simulated.ClientHost), true, false)
 	},
 	// What the node sends does not arrive at one host.
 	"one way": func(d *dataSimulation, x *simNode) func() {
-		hosts := append(d.others(x), simClient)
+		hosts := append(d.others(x), simulated.ClientHost)
 		return d.cutHosts(x, []string{hosts[d.random.IntN(len(hosts))]}, true, false)
 	},
-	"clients cut": func(d *dataSimulation, x *simNode) func() { return d.cutHosts(x, []string{simClient}, true, true) },
+	"clients cut": func(d *dataSimulation, x *simNode) func() {
+		return d.cutHosts(x, []string{simulated.ClientHost}, true, true)
+	},
 	"reset": func(d *dataSimulation, x *simNode) func() {
-		hosts := append(d.others(x), simClient)
-		d.net.reset(x.host, hosts[d.random.IntN(len(hosts))])
+		hosts := append(d.others(x), simulated.ClientHost)
+		d.net.Reset(x.host, hosts[d.random.IntN(len(hosts))])
 		return func() {}
 	},
 	"slow network": func(d *dataSimulation, _ *simNode) func() {
-		return d.net.slower(d.between(20*time.Millisecond, 200*time.Millisecond))
+		return d.net.Slower(d.between(20*time.Millisecond, 200*time.Millisecond))
 	},
 	"metadata lag": func(d *dataSimulation, x *simNode) func() {
-		return d.net.delayMetadata(x.host, d.between(300*time.Millisecond, 1500*time.Millisecond))
+		return d.net.DelayMetadata(x.host, d.between(300*time.Millisecond, 1500*time.Millisecond))
 	},
-	"hung syncs": func(_ *dataSimulation, x *simNode) func() { return x.disk.hangSyncs() },
+	"hung syncs": func(_ *dataSimulation, x *simNode) func() { return x.disk.HangSyncs() },
 }
 
 // losePower cuts the power of a node. With durability=replicated, the node's disk may then lack
@@ -91,7 +90,7 @@ func losePower(d *dataSimulation, x *simNode) func() {
 		return nil
 	}
 	x.detach()
-	x.disk.losePower(d.random)
+	x.disk.LosePower(d.random)
 	x.kill()
 	return func() { x.start(asMember) }
 }
@@ -111,7 +110,7 @@ func (d *dataSimulation) endAll(cutPower bool, whileDown func()) func() {
 	}
 	for _, y := range d.nodes {
 		if cutPower {
-			y.disk.losePower(d.random)
+			y.disk.LosePower(d.random)
 		}
 		y.kill()
 	}
@@ -165,9 +164,7 @@ func wipe(d *dataSimulation, x *simNode) func() {
 	// No bit flips for the rest of the run. The metadata may list the emptied replicas as in sync for
 	// a long time, and a flip could then damage the last copy.
 	empty := func() {
-		x.disk.mu.Lock()
-		defer x.disk.mu.Unlock()
-		x.disk.files = vfs.NewMem()
+		x.disk.EmptyLogs()
 	}
 	if d.random.IntN(2) == 0 && d.keepsTwoEligible() {
 		return d.endAll(false, empty)
@@ -207,7 +204,7 @@ func flipBit(d *dataSimulation, x *simNode) func() {
 // belongs to a batch that is synced (below the offset durable) and past the recovery point. The
 // result ok is false if there is no such batch.
 func (d *dataSimulation) syncedByte(x *simNode, dir string, durable wire.Offset) (f vfs.File, at int64, ok bool) {
-	files := x.disk.files
+	files := x.disk.CurrentFiles()
 	names, err := files.List(dir)
 	names = slices.DeleteFunc(names, func(n string) bool { return !strings.HasSuffix(n, ".log") })
 	if err != nil || len(names) == 0 {
@@ -261,10 +258,10 @@ func (d *dataSimulation) cutHosts(x *simNode, hosts []string, outgoing, incoming
 	set := func(cut bool) {
 		for _, h := range hosts {
 			if outgoing {
-				d.net.setCut(x.host, h, cut)
+				d.net.SetCut(x.host, h, cut)
 			}
 			if incoming {
-				d.net.setCut(h, x.host, cut)
+				d.net.SetCut(h, x.host, cut)
 			}
 		}
 	}
@@ -399,97 +396,10 @@ func (d *dataSimulation) drawFaults() (names []string) {
 	return append(names, slices.Repeat([]string{"kill"}, len(names)/2)...)
 }
 
-// reset resets all connections between two hosts, as a firewall does that has lost its state.
-func (n *simNet) reset(one, other string) {
-	n.mu.Lock()
-	var gone []*simStream
-	for s := range n.streams {
-		if s.from == one && s.to == other || s.from == other && s.to == one {
-			gone = append(gone, s)
-			delete(n.streams, s)
-		}
-	}
-	n.mu.Unlock()
-	for _, s := range gone {
-		s.reset(errSimReset)
-	}
-}
-
-// slower raises the latency of the network by the given time, until undo is called.
-func (n *simNet) slower(by time.Duration) (undo func()) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.latency += by
-	return func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.latency -= by
-	}
-}
-
 // newDisk returns an empty disk for a broker with the given settings. The parameter maxSyncDelay is
 // the longest delay of a sync.
 func (d *dataSimulation) newDisk(maxSyncDelay time.Duration, settings map[string]string) *simDisk {
 	return &simDisk{
-		net: d.net, files: vfs.NewMem(), offsets: pebblevfs.NewCrashableMem(), maxSyncDelay: maxSyncDelay, ended: &atomic.Bool{},
-		settings: settings, onDamage: d.checkDamageReport,
+		Disk: simulated.NewDisk(d.net, maxSyncDelay), settings: settings, onDamage: d.checkDamageReport,
 	}
-}
-
-// empty replaces all that is on the disk. No process may use it.
-func (d *simDisk) empty() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.files, d.offsets = vfs.NewMem(), pebblevfs.NewCrashableMem()
-}
-
-// hangSyncs makes syncs wait until the function that it returns is called.
-func (d *simDisk) hangSyncs() (undo func()) {
-	hung := make(chan struct{})
-	d.mu.Lock()
-	d.hung = hung
-	d.mu.Unlock()
-	return func() {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		if d.hung == hung {
-			d.hung = nil
-			close(hung)
-		}
-	}
-}
-
-// losePower changes the disk as a loss of power does: a random part of the data that was not synced
-// is gone. The process must have ended or be detached.
-func (d *simDisk) losePower(random *rand.Rand) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.boots++
-	d.files = d.files.Crash(random)
-	d.offsets = d.offsets.CrashClone(pebblevfs.CrashCloneCfg{UnsyncedDataPercent: random.IntN(101), RNG: random})
-}
-
-// currentFiles returns the file system with the log directories. Some faults replace it.
-func (d *simDisk) currentFiles() *vfs.Mem {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.files
-}
-
-// delayMetadata makes metadata arrive late at a host, until undo is called. Records and the
-// requests of clients and coordinators arrive as before.
-func (n *simNet) delayMetadata(host string, by time.Duration) (undo func()) {
-	add := func(d time.Duration) {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.metadataLags[host] += d
-	}
-	add(by)
-	return func() { add(-by) }
-}
-
-// suspendMetadataLags ends the effect of delayMetadata, until undo is called.
-func (n *simNet) suspendMetadataLags() (undo func()) {
-	n.areLagsSuspended.Store(true)
-	return func() { n.areLagsSuspended.Store(false) }
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/bucket"
@@ -50,7 +51,7 @@ type simulation struct {
 	t           *testing.T
 	seed        uint64
 	random      *rand.Rand // used by the goroutine that causes faults
-	net         *simNet
+	net         *simulated.Net
 	root        string // the directory with the data directories of the nodes
 	nodes       []*simNode
 	faultCounts map[string]int    // by name: how many faults were caused
@@ -130,7 +131,7 @@ func (s *simulation) checkFencedBrokers(m *metadata.Image) {
 		}
 		b, agent := m.BrokerByDirectory(n.Dir().ID), n.Agent()
 		// A broker at whose address a connection is refused is fenced at once, also if it lives.
-		if b != nil && b.Fenced && !b.ShuttingDown && b.Epoch == agent.Epoch() && agent.Alive() && !s.net.wasRefused(x.host, 20*time.Second) {
+		if b != nil && b.Fenced && !b.ShuttingDown && b.Epoch == agent.Epoch() && agent.Alive() && !s.net.WasRefused(x.host, 20*time.Second) {
 			s.addFailure("node %d is fenced at index %d, and its session is still valid", x.number, m.Index())
 		}
 	}
@@ -281,9 +282,7 @@ func (s *simulation) relay(x *simNode, m message.Request, wait time.Duration) (b
 	client := "simulated"
 	h := message.RequestHeader{Key: m.APIKey(), Version: version, CorrelationID: 5, ClientID: &client}
 	var id wire.UUID
-	s.net.mu.Lock()
-	binary.BigEndian.PutUint64(id[:], s.net.random.Uint64()|1) // zero would stand for a request without an id
-	s.net.mu.Unlock()
+	binary.BigEndian.PutUint64(id[:], s.net.RandomNumber()|1) // zero would stand for a request without an id
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	defer cancel()
 	answer, err := n.Calls().Relay(ctx, id, auth.Caller{Principal: auth.Anonymous, Listener: "PLAINTEXT"}, "10.0.0.99:1", m.AppendTo(h.AppendTo(nil), version))
@@ -503,16 +502,16 @@ var simFaults = map[string]func(s *simulation, x *simNode) (undo func()){
 			return s.disconnect([]*simNode{x})
 		}
 		from, to := x.host, y.host
-		s.net.setCut(from, to, true)
-		return func() { s.net.setCut(from, to, false) }
+		s.net.SetCut(from, to, true)
+		return func() { s.net.SetCut(from, to, false) }
 	},
 	"hung disk": func(_ *simulation, x *simNode) func() {
-		x.store.hangWrites()
-		return x.store.endHang
+		x.store.HangWrites()
+		return x.store.EndHang
 	},
 	"failing disk": func(s *simulation, x *simNode) func() {
-		x.store.failures.Store(int64(1 + s.random.IntN(5)))
-		return func() { x.store.failures.Store(0) }
+		x.store.FailAppends(1 + s.random.IntN(5))
+		return func() { x.store.FailAppends(0) }
 	},
 }
 
@@ -527,11 +526,11 @@ func (s *simulation) disconnect(some []*simNode) (heal func()) {
 		}
 	}
 	for _, w := range links {
-		s.net.setCut(w[0], w[1], true)
+		s.net.SetCut(w[0], w[1], true)
 	}
 	return func() {
 		for _, w := range links {
-			s.net.setCut(w[0], w[1], false)
+			s.net.SetCut(w[0], w[1], false)
 		}
 	}
 }
@@ -664,10 +663,11 @@ func simulate(t *testing.T, root string, seed uint64) {
 	family := simFamilies[seed%uint64(len(simFamilies))]
 	random := rand.New(rand.NewPCG(seed, 1))
 	s := &simulation{
-		t: t, seed: seed, random: random, net: newSimNet(rand.New(rand.NewPCG(seed, 2))), root: root, faultCounts: map[string]int{},
+		t: t, seed: seed, random: random, net: simulated.NewNet(rand.New(rand.NewPCG(seed, 2))), root: root, faultCounts: map[string]int{},
 		hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
 	}
-	s.net.latency, s.net.loss = s.between(200*time.Microsecond, 20*time.Millisecond), random.Float64()*0.05
+	s.net.SetLatency(s.between(200*time.Microsecond, 20*time.Millisecond))
+	s.net.SetLoss(random.Float64() * 0.05)
 	for i := range family.nodes {
 		s.nodes = append(s.nodes, s.newNode(i+1))
 	}
@@ -694,9 +694,7 @@ func (s *simulation) runFamily(family simFamily) {
 	s.withWorkers(0, func() {
 		s.pause(s.between(0, 3*time.Second))
 		family.run(s)
-		s.net.mu.Lock()
-		s.net.loss = 0
-		s.net.mu.Unlock()
+		s.net.SetLoss(0)
 	})
 	// The workers may wait up to 20 seconds for a response that does not come. The time for the
 	// recovery begins after that.

@@ -25,7 +25,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/disk"
-	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -157,9 +156,7 @@ func (m *simMirror) causeFaults(ctx context.Context) {
 			}
 		} else if name == "wipe" && m.awaitAllReplicated() { // dataFaults["wipe"] needs a workload
 			x.kill()
-			x.disk.mu.Lock()
-			x.disk.files = vfs.NewMem()
-			x.disk.mu.Unlock()
+			x.disk.EmptyLogs()
 			undo = append(undo, func() {
 				x.start(asMember)
 				m.awaitNoProblem(time.Minute, "the emptied node joins", m.clusterProblem)

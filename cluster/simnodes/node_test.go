@@ -1,26 +1,22 @@
 package simnodes
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"net"
 	"os"
 	"path/filepath"
 	"runtime/pprof"
-	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
@@ -30,106 +26,6 @@ import (
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
-
-// simStore has the raft log and the vote of a simulated node in memory. Its writes can be made to
-// hang or fail.
-type simStore struct {
-	*raft.InmemStore
-	hung     atomic.Pointer[chan struct{}] // writes wait until this channel is closed; nil: they do not wait
-	failures atomic.Int64                  // how many of the next appends fail
-}
-
-// wait waits while writes hang.
-func (s *simStore) wait() {
-	if hang := s.hung.Load(); hang != nil {
-		<-*hang
-	}
-}
-
-func (s *simStore) SetUint64(key []byte, value uint64) error {
-	s.wait()
-	return s.InmemStore.SetUint64(key, value)
-}
-
-func (s *simStore) StoreLogs(l []*raft.Log) error {
-	s.wait()
-	if s.failures.Add(-1) >= 0 {
-		return errors.New("injected: the disk is full")
-	}
-	return s.InmemStore.StoreLogs(l)
-}
-
-// LastIndex returns the index of the last entry, as raft's store on a disk does. If the log has a
-// gap and all entries after the gap are deleted, the InmemStore returns a wrong index. A log gets a
-// gap when raft installs a snapshot from the leader, but keeps some older entries.
-func (s *simStore) LastIndex() (uint64, error) {
-	last, err := s.InmemStore.LastIndex()
-	for last > 0 && s.GetLog(last, new(raft.Log)) != nil {
-		last--
-	}
-	return last, err
-}
-
-// hangWrites makes all writes wait until endHang is called.
-func (s *simStore) hangWrites() {
-	c := make(chan struct{})
-	s.hung.Store(&c)
-}
-
-// endHang lets waiting writes continue. It does nothing if writes do not hang.
-func (s *simStore) endHang() {
-	if c := s.hung.Swap(nil); c != nil {
-		close(*c)
-	}
-}
-
-// simSnapshots keeps the newest snapshot that was written completely, as raft's store in files
-// does. Raft's own store in memory would already return a snapshot that is still being written.
-type simSnapshots struct {
-	mu     sync.Mutex   // no other lock is taken under it
-	newest *simSnapshot // nil: there is none
-}
-
-type simSnapshot struct {
-	bytes.Buffer
-	store *simSnapshots
-	meta  raft.SnapshotMeta
-}
-
-func (s *simSnapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, _ raft.Transport) (raft.SnapshotSink, error) {
-	return &simSnapshot{store: s, meta: raft.SnapshotMeta{Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term, Configuration: c, ConfigurationIndex: at}}, nil
-}
-
-func (s *simSnapshots) List() ([]*raft.SnapshotMeta, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.newest == nil {
-		return nil, nil
-	}
-	meta := s.newest.meta
-	return []*raft.SnapshotMeta{&meta}, nil
-}
-
-func (s *simSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.newest == nil || s.newest.meta.ID != id {
-		return nil, nil, fmt.Errorf("no snapshot %s", id)
-	}
-	meta := s.newest.meta
-	return &meta, io.NopCloser(bytes.NewReader(s.newest.Bytes())), nil
-}
-
-func (s *simSnapshot) ID() string    { return s.meta.ID }
-func (s *simSnapshot) Cancel() error { return nil }
-
-func (s *simSnapshot) Close() error {
-	s.store.mu.Lock()
-	defer s.store.mu.Unlock()
-	s.meta.Size = int64(s.Len())
-	s.store.newest = s
-	return nil
-}
 
 // simProcess is one run of a node, from its start to its end.
 type simProcess struct {
@@ -145,16 +41,16 @@ const clockJump = 1000 * time.Hour
 // the other runs on it, each of which is a [simProcess]. Without a simDisk the processes have only the
 // parts for the metadata, and no partitions.
 type simNode struct {
-	clockJumps  atomic.Int64 // how far the clock of its backup is wrong, in units of clockJump
-	usedPercent atomic.Int64 // of its disks, as the tiering finds them
-	clockError  atomic.Int64 // of its wall clock, in nanoseconds
+	backupClock simulated.Clock // is wrong by a multiple of clockJump
+	usedPercent atomic.Int64    // of its disks, as the tiering finds them
+	clock       simulated.Clock
 
 	sim       *simulation
 	number    int    // the number of the node, from 1 on
 	host      string // its IP address
 	dir       string // its data directory, which is on a real disk
-	store     *simStore
-	snapshots *simSnapshots
+	store     *simulated.RaftStore
+	snapshots *simulated.Snapshots
 	fs        *vfs.Mem                                  // the log directory of a node without partitions
 	disk      *simDisk                                  // nil: the node has no partitions
 	wrapConn  func(c net.Conn, address string) net.Conn // for each connection that the node opens; may be nil
@@ -165,7 +61,7 @@ type simNode struct {
 }
 
 func (x *simNode) dialer() func(context.Context, string) (net.Conn, error) {
-	dial := x.sim.net.dialer(x.host)
+	dial := x.sim.net.Dialer(x.host)
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		c, err := dial(ctx, address)
 		if err == nil && x.wrapConn != nil {
@@ -189,7 +85,7 @@ func (x *simNode) wipe() {
 	if err != nil {
 		x.sim.t.Fatal(err)
 	}
-	x.dir, x.store, x.snapshots, x.fs = filepath.Join(dir, "data"), &simStore{InmemStore: raft.NewInmemStore()}, &simSnapshots{}, vfs.NewMem()
+	x.dir, x.store, x.snapshots, x.fs = filepath.Join(dir, "data"), simulated.NewRaftStore(), &simulated.Snapshots{}, vfs.NewMem()
 	if err := x.fs.Mkdir("/logs"); err != nil {
 		x.sim.t.Fatal(err)
 	}
@@ -212,7 +108,7 @@ func (x *simNode) start(kind startKind) {
 		Settings: map[string]string{},
 	}}
 	h := hooks.Hooks{
-		IsStepwise: true, Dial: x.dialer(), ClockError: func() time.Duration { return time.Duration(x.clockError.Load()) },
+		IsStepwise: true, Dial: x.dialer(), ClockError: x.clock.Offset,
 		TuneQuorum: func(o *quorum.Options) {
 			o.Store, o.Snapshots, o.SnapshotThreshold, o.TrailingLogs, o.SnapshotInterval = x.store, x.snapshots, 60, 40, 7*time.Second
 		},
@@ -223,7 +119,7 @@ func (x *simNode) start(kind startKind) {
 	if s.openBucket != nil {
 		h.OpenBucket = func(string, string) (*bucket.Bucket, error) { return s.openBucket(x), nil }
 		h.DescribeDisk = x.describeDisk
-		h.BackupClock = func() time.Time { return time.Now().Add(time.Duration(x.clockJumps.Load()) * clockJump) }
+		h.BackupClock = x.backupClock.Now
 	}
 	if s.isLarge {
 		n.Config.Settings["broker.rack"], h.Applied = fmt.Sprint(x.number%scaleRacks), nil
@@ -265,13 +161,13 @@ func (x *simNode) start(kind startKind) {
 func (x *simNode) openSockets(n *simProcess) error {
 	at := func(port int) string { return fmt.Sprintf("%s:%d", x.host, port) }
 	bound := sockets.Sockets{
-		Internal: x.sim.net.listen(at(9093)), GossipTCP: x.sim.net.listen(at(9094)), GossipUDP: x.sim.net.socket(at(9094)),
+		Internal: x.sim.net.Listen(at(9093)), GossipTCP: x.sim.net.Listen(at(9094)), GossipUDP: x.sim.net.Socket(at(9094)),
 		InternalAddr: at(9093), GossipAddr: at(9094), Endpoints: []sockets.Endpoint{{Name: "PLAINTEXT", Advertise: at(9092)}},
 	}
 	if x.disk != nil {
-		bound.Clients = append(bound.Clients, x.sim.net.listen(at(9092)))
+		bound.Clients = append(bound.Clients, x.sim.net.Listen(at(9092)))
 	}
-	n.Steps().UseSockets(bound, x.sim.net.listen(at(9644)))
+	n.Steps().UseSockets(bound, x.sim.net.Listen(at(9644)))
 	return nil
 }
 
@@ -303,10 +199,10 @@ func (x *simNode) detach() {
 	}
 	x.checkFailure(n)
 	x.detached = true
-	x.sim.net.detach(x.host)
+	x.sim.net.Detach(x.host)
 	n.Steps().Cancel()
 	if x.disk != nil {
-		x.disk.detach()
+		x.disk.Detach()
 	}
 }
 
@@ -335,8 +231,8 @@ func (x *simNode) end(orderly bool) {
 		x.detach()
 	}
 	x.process.Store(nil)
-	x.store.endHang()
-	x.store.failures.Store(0)
+	x.store.EndHang()
+	x.store.FailAppends(0)
 	n.Steps().Cancel()
 	<-x.started
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -356,8 +252,8 @@ func (x *simNode) end(orderly bool) {
 	if !x.detached {
 		x.checkFailure(n)
 	}
-	x.sim.net.closeSockets(x.host)
-	x.sim.net.attach(x.host)
+	x.sim.net.CloseSockets(x.host)
+	x.sim.net.Attach(x.host)
 }
 
 // currentProcess returns the process that runs on this simNode, or nil if none runs.

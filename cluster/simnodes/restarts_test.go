@@ -9,9 +9,7 @@ import (
 	"slices"
 	"time"
 
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/hashicorp/raft"
-
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -33,7 +31,7 @@ func cutPowerOfAll(d *dataSimulation, x *simNode) func() {
 		return nil
 	}
 	// A lag can be longer than the timeout of a heartbeat, and the node would then not be back.
-	defer d.net.suspendMetadataLags()()
+	defer d.net.SuspendMetadataLags()()
 	silent := []*simNode{x}
 	if status, _ := x.currentProcess().Quorum().Status(); len(status.Members) == 5 {
 		silent = append(silent, d.nodes[x.number%len(d.nodes)])
@@ -48,7 +46,7 @@ func cutPowerOfAll(d *dataSimulation, x *simNode) func() {
 	startRest := d.endAll(!d.durability.mayBeUnsynced.Load(), func() {})
 	var reconnect []func()
 	for _, y := range silent {
-		reconnect = append(reconnect, d.cutHosts(y, append(d.others(y), simClient), true, true))
+		reconnect = append(reconnect, d.cutHosts(y, append(d.others(y), simulated.ClientHost), true, true))
 	}
 	d.startInAnyOrder(returning, d.between(time.Second, 12*time.Second))
 	d.awaitNoProblem(time.Minute, "a majority that is back serves", func() string { return d.leaderlessProblem(term, brokers) })
@@ -164,33 +162,13 @@ func hasPartition(m *metadata.Image, matches func(metadata.PartitionInfo) bool) 
 // copyDisks copies the logs, the offset store and the raft log of a node. The function that it returns
 // puts the copies in place, while no process runs.
 func (d *dataSimulation) copyDisks(x *simNode) (restore func()) {
-	offsets := x.disk.offsets.CrashClone(pebblevfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: d.random})
-	files := x.disk.currentFiles().Copy()
-	store := x.store.clone()
-	x.snapshots.mu.Lock()
-	snapshots := &simSnapshots{newest: x.snapshots.newest}
-	x.snapshots.mu.Unlock()
+	restoreDisk := x.disk.Snapshot(d.random)
+	store, snapshots := x.store.Clone(), x.snapshots.Clone()
 	return func() {
 		x.store, x.snapshots = store, snapshots
 		for _, cache := range []string{"feed.log", "feed.snapshot"} { // they would be newer than the copy
 			_ = os.Remove(filepath.Join(x.dir, "metadata", cache))
 		}
-		x.disk.mu.Lock()
-		defer x.disk.mu.Unlock()
-		x.disk.files, x.disk.offsets = files, offsets
+		restoreDisk()
 	}
-}
-
-// clone returns a copy of the log and the term. It has no vote, like a copy from before the election.
-func (s *simStore) clone() *simStore {
-	c := &simStore{InmemStore: raft.NewInmemStore()}
-	last, _ := s.LastIndex()
-	for i := uint64(1); i <= last; i++ {
-		if entry := new(raft.Log); s.GetLog(i, entry) == nil {
-			_ = c.StoreLog(entry)
-		}
-	}
-	term, _ := s.GetUint64([]byte("CurrentTerm"))
-	_ = c.SetUint64([]byte("CurrentTerm"), term)
-	return c
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/backup"
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/bucket"
@@ -35,11 +36,12 @@ func (b *simBackup) restore(p *bucket.Point, index int) {
 		t: b.t, seed: b.seed, random: rand.New(rand.NewPCG(b.seed, uint64(13+index))), net: b.net, root: b.root, faultCounts: map[string]int{},
 		hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
 	}}
-	source := &simBucket{random: rand.New(rand.NewPCG(b.seed, 15)), onDelete: func(name string) { r.addFailure("the restore deletes %s", name) }}
-	for name := range b.store.ever.List(context.Background(), "", "") {
-		content, _ := b.store.ever.Get(context.Background(), name, 1<<30, nil)
+	source := simulated.NewBucket(rand.New(rand.NewPCG(b.seed, 15)))
+	source.OnDelete = func(name string) { r.addFailure("the restore deletes %s", name) }
+	for name := range b.store.Ever.List(context.Background(), "", "") {
+		content, _ := b.store.Ever.Get(context.Background(), name, 1<<30, nil)
 		if !strings.HasPrefix(name, "points/") || name <= p.Name.String() { // later points may have moved the horizon past p
-			_ = source.now.Put(context.Background(), name, content)
+			_ = source.Now.Put(context.Background(), name, content)
 		}
 	}
 	r.openBucket = func(*simNode) *bucket.Bucket { return b.bucketIn(source) }
@@ -47,7 +49,7 @@ func (b *simBackup) restore(p *bucket.Point, index int) {
 	r.settings = map[string]string{config.RestoreURL: "simulated", config.BucketKeyFile: "key", config.RestoreNodes: strconv.Itoa(nodes)}
 	takesOver := b.isTiered && index == 0
 	if takesOver {
-		source.onDelete, r.settings[config.RestoreTakeOver], r.settings[config.BucketURL], r.settings[config.BucketInterval] = func(string) {}, "true", "simulated", "2000"
+		source.OnDelete, r.settings[config.RestoreTakeOver], r.settings[config.BucketURL], r.settings[config.BucketInterval] = func(string) {}, "true", "simulated", "2000"
 	}
 	for i := range nodes {
 		settings := maps.Clone(b.nodes[0].disk.settings)
@@ -68,11 +70,11 @@ func (b *simBackup) restore(p *bucket.Point, index int) {
 	}
 	if takesOver && !r.hasFailed() {
 		r.wait(time.Minute, "the restored cluster takes an exact point", func() bool {
-			names, _ := b.bucketIn(&source.ever).ListPoints(context.Background(), 0, 0) // memory does not fail
+			names, _ := b.bucketIn(&source.Ever).ListPoints(context.Background(), 0, 0) // memory does not fail
 			return len(names) > 0 && names[0].Number == p.Name.Number+1 && names[len(names)-1].IsExact
 		})
 	}
-	for name := range source.ever.List(context.Background(), "", "") {
+	for name := range source.Ever.List(context.Background(), "", "") {
 		if !takesOver {
 			r.addFailure("the restore writes %s", name)
 		}
@@ -111,7 +113,7 @@ func (d *dataSimulation) startRestore() bool {
 		d.pause(d.between(10*time.Millisecond, 1500*time.Millisecond))
 		x.kill()
 		if d.random.IntN(2) == 0 {
-			x.disk.losePower(d.random)
+			x.disk.LosePower(d.random)
 		}
 		x.start(asMember)
 	}

@@ -14,17 +14,14 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -123,7 +120,7 @@ func (r *scaleRun) addNodes(n int) {
 	for range n {
 		x := r.newNode(len(r.nodes) + 1)
 		if r.nodes = append(r.nodes, x); r.hasReplicas {
-			x.disk = &simDisk{net: r.net, files: vfs.NewMem(), offsets: pebblevfs.NewCrashableMem(), ended: &atomic.Bool{}}
+			x.disk = &simDisk{Disk: simulated.NewDisk(r.net, 0)}
 		}
 		r.start(x, []startKind{asFounder, asNewNode}[min(x.number-1, 1)])
 		r.wait(time.Minute, "a node joins", x.ready)
@@ -215,7 +212,7 @@ func (r *scaleRun) lose(nodes ...*simNode) {
 func (r *scaleRun) measure(name string, step func()) {
 	var profile bytes.Buffer
 	r.outside(func() error { return pprof.StartCPUProfile(&profile) })
-	sent := r.net.sentBy(r.nodes[0].host)
+	sent := r.net.SentBy(r.nodes[0].host)
 	begin, sentBefore := time.Now(), sent.Load()
 	r.leadersAfter = ""
 	step()

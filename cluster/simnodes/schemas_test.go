@@ -79,7 +79,7 @@ func (d *dataSimulation) startSchemas() *simSchemas {
 		w.WriteHeader(status)
 		_, _ = w.Write(body) // the mirror tries again
 	}), ErrorLog: log.New(io.Discard, "", 0)}
-	go func() { _ = server.Serve(d.net.listen(simRegistry)) }() // until it is closed
+	go func() { _ = server.Serve(d.net.Listen(simRegistry)) }() // until it is closed
 	s.stop = func() { cancel(); running.Wait() }
 	s.close = func() { s.stop(); _ = server.Close(); client.Close() }
 	return s

@@ -27,7 +27,7 @@ func supervise(d *dataSimulation, _ *simNode) func() {
 		return nil
 	}
 	defer release()
-	defer d.net.suspendMetadataLags()()
+	defer d.net.SuspendMetadataLags()()
 	d.pause(2 * time.Second) // delayed metadata has arrived
 	if !d.awaitAllReplicated() {
 		return nil
@@ -74,7 +74,7 @@ func supervise(d *dataSimulation, _ *simNode) func() {
 func (d *dataSimulation) replaceDisks(x *simNode, old int32) bool {
 	d.faultCounts["lost directory"]++
 	x.wipe()
-	x.disk.empty()
+	x.disk.Empty()
 	x.start(asNewNode)
 	if !d.wait(time.Minute, "the node with empty disks serves", x.ready) {
 		return false
@@ -108,7 +108,7 @@ func (d *dataSimulation) awaitProbes(isScript bool) bool {
 
 // probe returns "" if a node answers a probe with 200, or else the reason.
 func (d *dataSimulation) probe(x *simNode, path string) string {
-	dial := d.net.dialer("10.0.0.98")
+	dial := d.net.Dialer("10.0.0.98")
 	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		return dial(ctx, address)
 	}}}

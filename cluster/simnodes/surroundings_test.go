@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
@@ -55,10 +55,10 @@ func init() { maps.Copy(dataFaults, surroundingFaults) }
 var surroundingFaults = map[string]dataFault{
 	// A proxy in front of the node stops. The other nodes take the node for dead, and clients reach it.
 	"refuse": func(d *dataSimulation, x *simNode) func() {
-		undo := []func(){d.net.closeGate(&simGate{from: d.others(x), to: x.host, refuses: true})}
+		undo := []func(){d.net.CloseGate(&simulated.Gate{From: d.others(x), To: x.host, Refuses: true})}
 		if d.random.IntN(3) > 0 { // the node's own connections pass the proxy too
 			for _, host := range d.others(x) {
-				undo = append(undo, d.net.closeGate(&simGate{from: []string{x.host}, to: host}))
+				undo = append(undo, d.net.CloseGate(&simulated.Gate{From: []string{x.host}, To: host}))
 			}
 		}
 		return func() {
@@ -69,7 +69,7 @@ var surroundingFaults = map[string]dataFault{
 	},
 	// One node or all cannot call the node, which still calls them.
 	"firewall": func(d *dataSimulation, x *simNode) func() {
-		return d.net.closeGate(&simGate{from: d.someOthers(x), to: x.host})
+		return d.net.CloseGate(&simulated.Gate{From: d.someOthers(x), To: x.host})
 	},
 	"stale name": func(d *dataSimulation, x *simNode) func() {
 		x.end(d.random.IntN(2) == 0)
@@ -79,9 +79,9 @@ var surroundingFaults = map[string]dataFault{
 	// Nothing leaves or reaches the node, and its disks stand still. Unlike in a suspended process, its
 	// timers go on: the tests of cluster/sim and cluster/e2e stop these too.
 	"suspend": func(d *dataSimulation, x *simNode) func() {
-		reconnect, resume := d.cutHosts(x, append(d.others(x), simClient), true, true), x.disk.hangSyncs()
-		x.store.hangWrites()
-		return func() { x.store.endHang(); resume(); reconnect() }
+		reconnect, resume := d.cutHosts(x, append(d.others(x), simulated.ClientHost), true, true), x.disk.HangSyncs()
+		x.store.HangWrites()
+		return func() { x.store.EndHang(); resume(); reconnect() }
 	},
 	"supervisor":     supervise,
 	"move and power": moveAndLosePower,
@@ -98,7 +98,7 @@ func (d *dataSimulation) someOthers(x *simNode) []string {
 
 // staleName makes the internal address of a node stand for a machine that is gone.
 func (d *dataSimulation) staleName(x *simNode) (undo func()) {
-	return d.net.closeGate(&simGate{from: d.someOthers(x), to: x.host, port: 9093})
+	return d.net.CloseGate(&simulated.Gate{From: d.someOthers(x), To: x.host, Port: 9093})
 }
 
 // lowerLevel gives a cluster that was just founded the level and the defaults of the last release.
@@ -123,7 +123,7 @@ func (d *dataSimulation) lowerLevel() {
 func (d *dataSimulation) finalize(ctx context.Context) {
 	select {
 	case <-ctx.Done():
-	case <-time.After(d.net.randomTime(30 * time.Second)):
+	case <-time.After(d.net.RandomTime(30 * time.Second)):
 	}
 	c, err := kgo.NewClient(d.clientOptions()...)
 	if err != nil {
@@ -142,34 +142,4 @@ func (d *dataSimulation) finalize(ctx context.Context) {
 		}
 		return ""
 	})
-}
-
-// closeGate resets the connections through a gate, and keeps new ones from passing until undo is
-// called.
-func (n *simNet) closeGate(g *simGate) (undo func()) {
-	n.mu.Lock()
-	n.gates = append(n.gates, g)
-	var gone []*simStream
-	for s := range n.streams {
-		if g.applies(s.dialler, s.dialled) {
-			gone = append(gone, s)
-			delete(n.streams, s)
-		}
-	}
-	n.mu.Unlock()
-	for _, s := range gone {
-		s.reset(errSimReset)
-	}
-	return func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.gates = slices.DeleteFunc(n.gates, func(o *simGate) bool { return o == g })
-	}
-}
-
-// setDistances sets the round trips that are added between two nodes, and between a client and a node.
-func (n *simNet) setDistances(nodes, clients time.Duration) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.nodeRoundTrip, n.clientRoundTrip = nodes, clients
 }

@@ -114,7 +114,7 @@ func (d *dataSimulation) startWorkload() bool {
 			for _, x := range d.nodes {
 				// A start may rename files.
 				if n := x.currentProcess(); n != nil && n.IsServing() && int32(n.Dir().Broker) == broker {
-					use(x.disk.currentFiles(), logDirsIn(n.Config.Data))
+					use(x.disk.CurrentFiles(), logDirsIn(n.Config.Data))
 				}
 			}
 		},

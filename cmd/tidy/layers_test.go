@@ -140,6 +140,7 @@ var allowedImports = map[string]string{
 	"cluster/internal/peers/rpc":     "wire cluster/host/socket cluster/internal/peers/secrets",
 	"cluster/internal/peers/secrets": "",
 	"cluster/internal/peers/seeds":   "cluster/internal/peers/gossip cluster/internal/peers/secrets",
+	"cluster/internal/simulated":     "storage storage/bucket/store storage/kv storage/vfs cluster/internal/peers/rpc",
 	"cluster/internal/sockets":       "metadata/config cluster/internal/address",
 	"cluster/internal/wallclock":     "",
 	"cluster/kafkaimage":             "metadata/config cluster/security/sasl",
