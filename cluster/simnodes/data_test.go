@@ -436,36 +436,6 @@ func logBytes(log *storage.Log, from wire.Offset) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// checkReplicas fails the run if two replicas of a partition have different bytes. Replicas of a
-// compacted partition may differ, since each is cleaned at its own times.
-func (d *dataSimulation) checkReplicas() {
-	d.nodes[0].image().Topics(func(t *metadata.Topic) bool {
-		for i := range t.Partitions {
-			var first []byte
-			var of *simNode
-			from := d.logStart(t, i) // replicas delete old records at different times
-			for _, x := range d.nodes {
-				r := x.replica(t, i)
-				if r == nil || r.Log().Options().Compaction != nil {
-					continue
-				}
-				b, err := logBytes(r.Log(), from)
-				switch {
-				case d.logStart(t, i) != from: // retention has moved the start while the bucket was read
-					from, of = d.logStart(t, i), nil
-				case err != nil:
-					d.addFailure("node %d, %s-%d: %v", x.number, t.Name, i, err)
-				case of == nil:
-					of, first = x, b
-				case !bytes.HasPrefix(b, first) && !bytes.HasPrefix(first, b): // the lengths were equal, but a transaction may time out at any moment
-					d.addFailure("node %d has other bytes than node %d in %s-%d from offset %d on: %d and %d%s", x.number, of.number, t.Name, i, from, len(b), len(first), d.describeReplicas(t, i))
-				}
-			}
-		}
-		return true
-	})
-}
-
 // readProblem describes a partition that the reader or the group has not read to its end. It
 // returns "" if there is no such partition.
 func (d *dataSimulation) readProblem() (why string) {
