@@ -81,10 +81,10 @@ func TestRepairOfTheManifest(t *testing.T) {
 			if err := vfs.WriteFile(fsys, "/d/"+format.ManifestFile, []byte(text)); err != nil {
 				t.Fatal(err)
 			}
-			if found, _ := checkPath(t, fsys, "/d"); len(damageIn(found)) == 0 {
-				t.Skip("the damage has no effect")
+			// A flip that is not found, such as the case of a hexadecimal digit, must not change the meaning.
+			if found, _ := checkPath(t, fsys, "/d"); len(damageIn(found)) > 0 {
+				repairAll(t, fsys, false)
 			}
-			repairAll(t, fsys, false)
 			if got := mustParseManifest(t, fsys); got.UUID != want.UUID || !maps.Equal(got.Replicas, want.Replicas) {
 				t.Errorf("after the repair, the manifest has\n%+v\nwant\n%+v", got, want)
 			}

@@ -533,7 +533,7 @@ func TestRepairOfRandomDamage(t *testing.T) {
 			var lost []LostRange
 			for _, p := range repairAll(t, fsys, false) {
 				if p.Refusal != "" {
-					t.Skipf("%s", p.Refusal)
+					t.Fatalf("the repair is refused: %s", p.Refusal)
 				}
 				lost = append(lost, p.Lost...)
 			}
