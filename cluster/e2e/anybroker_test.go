@@ -10,11 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // Kafka's own tools can use any of three brokers, whether it is the controller or not.
 func TestClientToolsThroughAnyBroker(t *testing.T) {
+	tier.Second(t)
 	requireClient(t, "tools", "java", "bash")
 	f := startTestCluster(t, 3)
 	for i, p := range f.nodes {
@@ -41,7 +42,7 @@ func TestClientToolsThroughAnyBroker(t *testing.T) {
 // The Go admin client can use any broker, too. When it has changed something through one broker,
 // all brokers return the change.
 func TestAdminThroughAnyBroker(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	f := startTestCluster(t, 3)
 	for i, p := range f.nodes {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // startSingleKafka starts one broker of Apache Kafka with an authorizer. Anonymous clients of the
@@ -40,6 +41,7 @@ log.cleaner.dedupe.buffer.size=8000000
 
 // The files are applied to Apache Kafka, and its export to kraftgo. Both exports equal the files.
 func TestApplyToKafka(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	plain, login := startSingleKafka(t)
 	// run returns an error unless the command ends with code, and prints want.

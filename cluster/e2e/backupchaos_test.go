@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 )
 
@@ -66,6 +67,7 @@ type backupChaos struct {
 // from the middle is restored too. CHAOS_SEED sets the seed. With an odd seed, the newest point is
 // loose, and the last exact one is restored.
 func TestBackupChaos(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	duration := time.Duration(envInt("BACKUP_SECONDS", 5)) * time.Second
 	for _, name := range s3ServerNames {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -72,7 +72,7 @@ func balancerMoves(logs *tail) (moves int, bytes int64) {
 // the records, and BALANCE_SECONDS how long latency is measured before the join. After the moves, nothing
 // may move for BALANCE_QUIET_SECONDS.
 func TestANewNodeGetsItsShare(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	number := func(name string, otherwise int) int {
 		n, _ := strconv.Atoi(os.Getenv(name))
@@ -145,7 +145,7 @@ func fillDisk(t *testing.T, mount string, free float64) {
 
 // A disk that fills up sheds replicas at once: to other nodes, or to another disk of the same node.
 func TestAFillingDiskShedsReplicas(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	for _, isSecondDisk := range []bool{false, true} {
 		t.Run(fmt.Sprint("second disk ", isSecondDisk), func(t *testing.T) {
@@ -185,6 +185,7 @@ func TestAFillingDiskShedsReplicas(t *testing.T) {
 
 // Kafka's tool lists a move of the balancer, and replaces it only with --additional.
 func TestClientToolReplacesAMoveOfTheBalancer(t *testing.T) {
+	tier.Second(t)
 	requireClient(t, "tools", "java", "bash")
 	f := startTestCluster(t, 1, shortBalanceDelay...)
 	f.fillTopic("t", 8, 1, 3e6)
@@ -222,7 +223,7 @@ func TestClientToolReplacesAMoveOfTheBalancer(t *testing.T) {
 
 // 'reassign apply' puts present and new replicas into the log directories that a plan names.
 func TestAPlanChoosesLogDirectories(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	dirs := []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")}
 	f := &testCluster{t: t, nodes: []*process{startNode(t, "--set", "log.dirs="+dirs[0])}}

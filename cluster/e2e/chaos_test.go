@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // testbed is a cluster of three nodes. Each node has its own network namespace and its own disk, so
@@ -419,6 +420,7 @@ var faults = map[string]func(a *testbed, i int) (undo func()){
 // the names of the faults, separated by commas. With CHAOS_SECURE=1, the cluster is founded with
 // --secure, and all clients connect over SASL_SSL.
 func TestChaos(t *testing.T) {
+	tier.Second(t)
 	seconds := envInt("CHAOS_SECONDS", 0)
 	if seconds == 0 || os.Getuid() != 0 {
 		t.Skip("needs root, and CHAOS_SECONDS")

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
 )
@@ -26,6 +27,7 @@ var bearsMetrics = map[string]bool{
 // Real clients with their defaults write, read and close without an error or a lost connection,
 // whether or not the cluster asks for metrics. The log has the time of each close.
 func TestClientsWithTheirDefaults(t *testing.T) {
+	tier.Second(t)
 	seconds, err := strconv.Atoi(os.Getenv("DEFAULTS_SECONDS"))
 	if err != nil {
 		t.Skip("skipped: DEFAULTS_SECONDS=120 runs it; the first push of metrics can take 45 s")

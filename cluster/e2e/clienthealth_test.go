@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
@@ -21,6 +22,7 @@ import (
 
 // Real clients write records without keys to a compacted topic. The page has their errors, and they push the default metrics.
 func TestClientsShowTheirErrorsAndMetrics(t *testing.T) {
+	tier.Second(t)
 	python, java := filepath.Join(requireClient(t, "librdkafka"), "venv", "bin", "python"), requireClient(t, "java44")
 	t.Parallel()
 	p := startNodeForClient(t, "--set", "client.metrics.enable=true")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // connectWorker is a worker of a Connect cluster, with the address of its REST API.
@@ -114,6 +115,7 @@ func (w *connectWorker) waitForOffset(name, field string, above int64) (offset i
 // restarted at once. The connectors come back with the last configuration, go on where they were,
 // and lose no line.
 func TestConnectOnCompactedTopics(t *testing.T) {
+	tier.Second(t)
 	f := startCompactionCluster(t)
 	workers := f.startConnectWorkers(2)
 	first, second := workers[0], workers[1]

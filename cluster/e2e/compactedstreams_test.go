@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // accounts generates the input of the program Totals.java, which adds up the amounts of each
@@ -89,6 +90,7 @@ var restoredLine = regexp.MustCompile(`(?m)^restored (\d+) (\d+)$`)
 // brokers are restarted, one of them after kill -9. The store has the exact totals. When the
 // store's files are lost, Streams restores the same totals from the changelog alone.
 func TestStreamsOnCompactedTopics(t *testing.T) {
+	tier.Second(t)
 	f := startCompactionCluster(t)
 	path, dir := compileJava(t, "connect", "Totals.java"), t.TempDir()
 	// AlwaysRetryEOF: a node may shut down just after it has accepted a connection.

@@ -13,10 +13,12 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // The console shows why the task of a real connector has failed, and restarts, pauses and resumes it.
 func TestConsoleWithConnect(t *testing.T) {
+	tier.Second(t)
 	jars, dir, worker := filepath.Join(requireClient(t, "connect", "java"), "jars", "*"), t.TempDir(), port.Reserve(t)
 	p := startNodeForClient(t, "--set", "console.connect.url=http://"+worker)
 	properties := fmt.Sprintf("bootstrap.servers=%s\ngroup.id=connect\nlisteners=http://%s\n", p.clientAddr, worker)

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -201,7 +201,7 @@ func (r *groupRun) finish() {
 
 // Each client works with the protocol of KIP-848: alone, with another one, and with a classic member.
 func TestClientsWithTheConsumerProtocol(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	for name, command := range map[string]func(t *testing.T) []string{
 		"kgo": func(*testing.T) []string { return nil },
@@ -240,7 +240,7 @@ func TestClientsWithTheConsumerProtocol(t *testing.T) {
 // Each broker restarts on the way there, and is killed on the way back. MIGRATION_MEMBERS sets their
 // number; each has three partitions.
 func TestAGroupMigratesUnderLoad(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes, members := startThreeNodes(t), make([]func(), envInt("MIGRATION_MEMBERS", 12))
 	r := startGroupRun(t, nodes, 3*len(members))
@@ -267,6 +267,7 @@ func TestAGroupMigratesUnderLoad(t *testing.T) {
 }
 
 func TestClientToolsWithConsumerGroups(t *testing.T) {
+	tier.Second(t)
 	k, p := kafkaTools(t), startNodeForClient(t)
 	r := startGroupRun(t, []*process{p}, 2)
 	end := r.startMember("consumer")

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // ballastTopic is a topic with data, which takes time to move to other brokers.
@@ -110,7 +110,7 @@ func checkBallast(t *testing.T, admin *kadm.Client, records int) {
 //   - BEFORE_SECONDS: the number of seconds for which latencies are measured before the command;
 //   - THROTTLE: the number of bytes a second to which the copy is limited, for example 50MB.
 func TestDecommissionUnderLoad(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes, admin, records := startFourNodes(t, envInt("DECOMMISSION_MB", 48))
 	w, err := acked.Start(acked.Options{Seeds: clientAddrs(nodes), Topic: "t", Partitions: 12, Rate: envInt("RATE", 50), ValueSize: 100})
@@ -159,7 +159,7 @@ func TestDecommissionUnderLoad(t *testing.T) {
 // A broker is killed, and not restarted. After the time in cluster.replica.rebuild.ms, its replicas
 // are re-created on other brokers.
 func TestReplicasOfAKilledBrokerAreRecreated(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes, admin, records := startFourNodes(t, envInt("DECOMMISSION_MB", 48), "--set", "cluster.replica.rebuild.ms=3000")
 	w, err := acked.Start(acked.Options{Seeds: clientAddrs(nodes), Topic: "t", Partitions: 12, Rate: envInt("RATE", 50), ValueSize: 100})

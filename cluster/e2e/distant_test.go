@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -242,6 +243,7 @@ func (g *distantGroup) checkSessions(started int) {
 // single responses are held for 1.2 s. No partition goes unread, and no member loses its session. The
 // link "near" has no delay, and gives the times of rebalances in the manual.
 func TestDistantGroups(t *testing.T) {
+	tier.Second(t)
 	seconds := envInt("DISTANT_SECONDS", 0)
 	if seconds == 0 {
 		t.Skip("set DISTANT_SECONDS to run it")

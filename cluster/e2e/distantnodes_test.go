@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -20,6 +21,7 @@ import (
 //
 // It needs root, and runs for DISTANCE_SECONDS. DISTANCE_MS is the round trip between two nodes.
 func TestDistantNodes(t *testing.T) {
+	tier.Second(t)
 	seconds, roundTrip := envInt("DISTANCE_SECONDS", 0), time.Duration(envInt("DISTANCE_MS", 70))*time.Millisecond
 	if seconds == 0 || os.Getuid() != 0 {
 		t.Skip("needs root, and DISTANCE_SECONDS")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // disturbances are what a cluster must bear without an election or a fenced broker. Each takes some seconds.
@@ -34,6 +35,7 @@ var disturbances = map[string]func(a *testbed, i int){
 
 // The test needs root, and runs for DISTURBANCE_SECONDS.
 func TestDisturbancesCauseNoFailover(t *testing.T) {
+	tier.Second(t)
 	seconds := envInt("DISTURBANCE_SECONDS", 0)
 	if seconds == 0 || os.Getuid() != 0 {
 		t.Skip("needs root, and DISTURBANCE_SECONDS")

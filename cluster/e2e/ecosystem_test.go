@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // javaProcess is a Java program that runs until the test ends, or until end is called.
@@ -221,6 +222,7 @@ func settingOf(p *process, topic, name string) (string, error) {
 // All three programs start while one of the three nodes is down. They can create topics with three
 // replicas nevertheless. No record is lost, and none of the programs logs an error.
 func TestClientKafkaStreamsConnectAndMirrorMaker(t *testing.T) {
+	tier.Second(t)
 	path := compileJava(t, "connect", "Counts.java")
 	f, other, dir := startTestCluster(t, 3), startNode(t), t.TempDir()
 	var servers []string

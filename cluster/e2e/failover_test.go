@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // testCluster is a cluster of nodes that run as processes.
@@ -183,7 +183,7 @@ func medianAndWorst(of []time.Duration) (middle, worst time.Duration) {
 // The controller is killed. Another node becomes the controller, and fences the killed broker and
 // no other. Then the killed broker is restarted. FAILOVER_RUNS is the number of rounds.
 func TestTheControllerIsKilled(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	f := startTestCluster(t, 3)
 	var takeoverTimes, fencedAfter []time.Duration
@@ -214,7 +214,7 @@ func TestTheControllerIsKilled(t *testing.T) {
 // controller is suspended. The killed broker is fenced at once, and the suspended broker when its
 // session has ended. No other broker is fenced.
 func TestABrokerIsKilledOrSuspended(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	session := 3 * time.Second
 	f := startTestCluster(t, 3, "--set", "broker.session.timeout.ms=3000", "--set", "broker.heartbeat.interval.ms=500")
@@ -261,7 +261,7 @@ func TestABrokerIsKilledOrSuspended(t *testing.T) {
 // While the controller shuts down after SIGTERM, every admin request succeeds, with the usual
 // retries of clients.
 func TestAdminRequestsSucceedWhileTheControllerStops(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	f := startTestCluster(t, 3)
 	for range failoverRounds(t, 2) {

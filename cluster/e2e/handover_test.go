@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // setCordoned cordons or uncordons a broker. The parameter via is the node that gets the request.
@@ -44,7 +44,7 @@ func (p *process) signal(s syscall.Signal) {
 // election timeout, and no node can lead. After all three voters run again, the metadata can be
 // changed again. FAILOVER_RUNS is the number of rounds.
 func TestTheQuorumIsHandedOverWhileVotersAreSuspended(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	f := startTestCluster(t, 3)
 	var withOneSuspended, whenAllRun []time.Duration

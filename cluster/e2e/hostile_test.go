@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -71,7 +71,7 @@ func completeFrame(key wire.APIKey, version int16, body []byte) []byte {
 
 // Misbehaving clients send hostileFrames to a listener without authentication.
 func TestHostileBytes(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	l := newHostileLoad(t)
 	l.node = startNodeWithPrefix(t, l.commandPrefix, hostileSettings...)
@@ -85,7 +85,7 @@ func TestHostileBytes(t *testing.T) {
 
 // After SIGTERM, a node starts again without a recovery of its logs, and the client can go on.
 func TestAfterAGracefulStopANodeStartsClean(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	p := startNode(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -22,7 +22,7 @@ import (
 // Clients without a password misbehave at listeners with SASL, in the TLS handshake and in the
 // login.
 func TestHostileClientsBeforeLogin(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	l := newHostileLoad(t)
 	s := l.startSecured(t)
 	l.actions = map[string]func(*rand.Rand){}

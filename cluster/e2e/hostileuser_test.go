@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -28,7 +28,7 @@ const (
 
 // A user with few rights misbehaves after the login.
 func TestHostileClientsAfterLogin(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	l := newHostileLoad(t)
 	// With this setting, clients log in anew on the same connection.
 	s := l.startSecured(t, "--set", "connections.max.reauth.ms=30000")

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // compileJava compiles source files with the jars of an installed client, and returns the class
@@ -36,45 +36,53 @@ func runJavaChecks(t *testing.T, name, consume, topics, codecs, acks, records st
 }
 
 func TestClientJava44(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	runJavaChecks(t, "java44", "consume-2.4", "admin-3.1", "none,gzip,snappy,zstd,lz4", "0,1,all,idempotent", "100000")
 }
 
 func TestClientJava39(t *testing.T) {
+	tier.Second(t)
 	runJavaChecks(t, "java39", "consume-2.4", "admin-3.1", "none,gzip,snappy,zstd,lz4", "0,1,all,idempotent", "100000")
 }
 
 func TestClientJava28(t *testing.T) {
+	tier.Second(t)
 	runJavaChecks(t, "java28", "consume-2.4", "admin-0.11", "none,gzip,snappy,zstd,lz4", "0,1,all,idempotent", "100000")
 }
 
 func TestClientJava20(t *testing.T) {
+	tier.Second(t)
 	runJavaChecks(t, "java20", "consume-0.11", "admin-0.11", "none,gzip,snappy,lz4", "0,1,all,idempotent", "100000")
 }
 
 func TestClientJava11(t *testing.T) {
+	tier.Second(t)
 	runJavaChecks(t, "java11", "consume-0.11", "admin-0.11", "none,gzip,snappy,lz4", "0,1,all,idempotent", "100000")
 }
 
 func TestClientJava011(t *testing.T) {
+	tier.Second(t)
 	runJavaChecks(t, "java011", "consume-0.11", "admin-0.11", "none,gzip,snappy,lz4", "0,1,all,idempotent", "100000")
 }
 
 // This version sends and fetches message sets with magic 1.
 func TestClientJava0102(t *testing.T) {
+	tier.Second(t)
 	runJavaChecks(t, "java0102", "consume-0.10", "admin-none", "none,gzip,snappy,lz4", "0,1,all", "100000")
 }
 
 // This version sends and fetches message sets with magic 0. Its LZ4 frames have a wrong header
 // checksum, which covers the first 4 bytes of the frame, too. These are the magic number of LZ4.
 func TestClientJava09(t *testing.T) {
+	tier.Second(t)
 	runJavaChecks(t, "java09", "consume-0.9", "admin-none", "none,gzip,snappy,lz4", "0,1,all", "100000")
 }
 
 // These are the Scala clients of 0.8.2. They do not send ApiVersions, and use version 0 of Produce,
 // Fetch, ListOffsets and Metadata.
 func TestClientJava082(t *testing.T) {
+	tier.Second(t)
 	jars := filepath.Join(requireClient(t, "java082", "java", "javac"), "jars", "*")
 	out := t.TempDir()
 	if stdout, stderr, err := runCommand(t, time.Minute, "", "javac", "-nowarn", "-Xlint:none", "-d", out, "-cp", jars, clientSource(t, "java082", "Old.java")); err != nil {

@@ -13,14 +13,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // The daily jobs in testdata/jobs.txt print what that file shows. JOBS_SERVERS names the brokers of
 // another cluster to run them on, for example of Apache Kafka. That cluster must not yet have the
 // topics and groups of the jobs.
 func TestDailyJobs(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	text, err := os.ReadFile("testdata/jobs.txt")
 	if err != nil {
@@ -140,7 +140,6 @@ func (w *outputWatcher) lines() []string {
 // Each example in the help of the commands that are listed below is one of the jobs in jobs.txt, or
 // is left out for a reason.
 func TestDailyJobsHaveAllExamples(t *testing.T) {
-	wait.Long(t)
 	jobs, err := os.ReadFile("testdata/jobs.txt")
 	if err != nil {
 		t.Fatal(err)

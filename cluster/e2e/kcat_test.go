@@ -7,10 +7,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // This is kcat of the Debian package. It uses an older librdkafka than the Python client.
 func TestClientKcat(t *testing.T) {
+	tier.Second(t)
 	requireClient(t, "kcat", "kcat")
 	p := startNodeForClient(t)
 	kcat := func(input string, args ...string) string {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
@@ -61,6 +62,7 @@ func startKeyDistributionCenter(t *testing.T) (dir string) {
 
 // A user logs in by Kerberos: with a keytab, and with the ticket that 'kinit' got.
 func TestLoginByKerberos(t *testing.T) {
+	tier.Second(t)
 	dir := startKeyDistributionCenter(t)
 	jaas := "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
 	n := startNode(t, "--set", "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "--set", "sasl.enabled.mechanisms=GSSAPI", "--set", "sasl.kerberos.service.name=kafka",

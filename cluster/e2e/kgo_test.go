@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // kgoChecks runs the checks of franz-go against a node. Unlike the other clients, franz-go runs in
@@ -29,7 +29,7 @@ type kgoChecks struct {
 
 // This is twmb/franz-go.
 func TestClientKgo(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	skipUnlessSelected(t, "kgo")
 	p := startNodeForClient(t)

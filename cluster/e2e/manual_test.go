@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // The commands in the README and in some pages of the manual have the output that these pages show.
@@ -28,7 +28,7 @@ import (
 // Each page has its own shell. It runs in a network namespace, where the default ports are free,
 // and in a PID namespace, so that all processes of the page end with the shell.
 func TestManualRunsAsTyped(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	files := map[string]string{"README": "../../README.md"}
 	for _, name := range []string{"tutorial", "transactions", "queues", "schemas", "production", "backup", "tiering", "security", "securing", "certificates", "kafka-migration", "mirrors", "apply"} {

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	metadataquorum "github.com/kraftgo/kraftgo/metadata/quorum"
 )
 
@@ -26,7 +26,7 @@ import (
 // of partitions, 1000 by default. The test logs how long the creation takes, and how soon all
 // brokers know a new topic.
 func TestManyPartitions(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	partitions := 1000
 	if s := os.Getenv("PARTITIONS"); s != "" {

@@ -22,6 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // metadataCluster is a cluster of many nodes, each in its own network namespace. Workers change its
@@ -432,6 +434,7 @@ func chaosOptions(t *testing.T, variable string) (seconds int, seed uint64) {
 // and the cluster is healthy within 15 seconds of the last fault. The test needs root, and runs for
 // METADATA_CHAOS_SECONDS.
 func TestMetadataChaos(t *testing.T) {
+	tier.Second(t)
 	seconds, seed := chaosOptions(t, "METADATA_CHAOS_SECONDS")
 	c := newMetadataCluster(t, 7, seed)
 	names := slices.Sorted(maps.Keys(metadataFaults))
@@ -457,6 +460,7 @@ func TestMetadataChaos(t *testing.T) {
 // side. The cluster still recovers by itself. The test needs root. LONG_PARTITION_SECONDS is the
 // duration of the partition.
 func TestLongPartition(t *testing.T) {
+	tier.Second(t)
 	seconds, seed := chaosOptions(t, "LONG_PARTITION_SECONDS")
 	c := newMetadataCluster(t, 5, seed)
 	some := c.randomNodes(c.count() - 1)

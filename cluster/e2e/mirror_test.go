@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
@@ -44,6 +45,7 @@ const mirrorName = "old"
 // is cut, as CHAOS_SEED decides. With MIRROR_RIGHTS=least, the mirror's user has only the rights for
 // records and offsets, and the test sets the ACLs and quotas of both clusters.
 func TestMirrorFromKafka(t *testing.T) {
+	tier.Second(t)
 	megabytes := envInt("MIRROR_MB", 0)
 	if megabytes == 0 {
 		t.Skip("needs MIRROR_MB; 'just mirror' runs it")

@@ -10,11 +10,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // With each right missing at Apache Kafka, every command of a migration ends, and either does its work or names
 // what it could not see. The test needs MIRROR_MB, like TestMirrorFromKafka.
 func TestMirrorWithEachRightMissing(t *testing.T) {
+	tier.Second(t)
 	if os.Getenv("MIRROR_MB") == "" {
 		t.Skip("needs MIRROR_MB; 'just mirror' runs it")
 	}

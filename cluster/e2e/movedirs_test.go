@@ -6,10 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // Kafka's own tool moves a replica to another log directory of its broker, and back.
 func TestClientToolMovesBetweenLogDirectories(t *testing.T) {
+	tier.Second(t)
 	requireClient(t, "tools", "java", "bash")
 	// Kafka uses only the directories in log.dirs. A kraftgo node also uses the directory logs in
 	// its data directory, so it has two log directories here.

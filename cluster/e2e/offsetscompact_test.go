@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // After many commits, compaction makes the topic __consumer_offsets small. The topic still has the
@@ -20,7 +20,7 @@ import (
 // deletes the node's store of offsets, and the node builds a new store from the topic. The node
 // still returns the last commit of each group. OFFSET_COMMITS is the number of commits.
 func TestCommittedOffsetsAreCompacted(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	// Without compaction, a commit takes about 150 bytes. So 10,000 commits take 1.5 MB, and only
 	// compaction can bring them below maxBytes.

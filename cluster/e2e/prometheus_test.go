@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // commandTimeout is how long a command that does little may take.
@@ -30,7 +30,7 @@ const commandTimeout = time.Minute
 // When the metrics of a broker show this fault, the alert fires. No other alert fires then, except
 // those in alertFault.others. The most urgent alerts also fire when brokers are killed.
 func TestPrometheus(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	home := requireClient(t, "prometheus")
 	f := startTestCluster(t, 3)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
 )
@@ -157,7 +158,7 @@ func (c *protectedCluster) command(args ...string) (string, error) {
 }
 
 func TestConfigRequestsDoNotReachTheProtection(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	t.Run("founded now", func(t *testing.T) {
 		t.Parallel()
@@ -194,7 +195,7 @@ func TestConfigRequestsDoNotReachTheProtection(t *testing.T) {
 // A cluster of release 0.2 has lost its protection. Health says so, and its advice brings the
 // protection back, also for nodes that join later.
 func TestALostProtectionComesBack(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	c := startProtectedCluster(t, releasedBinary(t, releaseOfLevel2))
 	founder := c.nodes[0]

@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 func TestClientLibrdkafka(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	python := filepath.Join(requireClient(t, "librdkafka"), "venv", "bin", "python")
 	p := startNodeForClient(t)
@@ -18,6 +18,7 @@ func TestClientLibrdkafka(t *testing.T) {
 }
 
 func TestClientAiokafka(t *testing.T) {
+	tier.Second(t)
 	python := filepath.Join(requireClient(t, "aiokafka"), "venv", "bin", "python")
 	p := startNodeForClient(t)
 	// The last argument is the number of records in the largest check.

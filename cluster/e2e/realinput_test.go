@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // 'kraftgo produce' sends the lines of a file while the broker is killed three times and restarted.
@@ -22,7 +22,7 @@ import (
 // test compares by checksum. REAL_INPUT is the file. By default it is some megabytes of Go's source
 // code.
 func TestRealInputThroughKills(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	input := os.Getenv("REAL_INPUT")
 	if input == "" {

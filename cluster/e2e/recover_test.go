@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // runKraftgo runs a kraftgo command until it ends, and returns its output. It is not for commands
@@ -31,7 +31,7 @@ func runKraftgo(t *testing.T, words ...string) (string, error) {
 // the manual describes, the third node serves all acknowledged topics and records. Two new nodes
 // can join it.
 func TestTwoOfThreeMachinesAreLost(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	f := startTestCluster(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

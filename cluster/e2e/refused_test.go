@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
@@ -128,7 +129,7 @@ func (s *securedNode) refusals(t *testing.T) []refusal {
 // settings of a Java client or of librdkafka do not turn it on, this client only reports that it
 // cannot connect. In these cases, only the node's log has the reason.
 func TestSecuredClientsAreRefused(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	for name, errorOf := range map[string]func(refusal) string{
 		"kgo":        func(r refusal) string { return r.kgo },
@@ -184,6 +185,7 @@ func pingEach(t *testing.T, configs []clientConfig) (checks []checkLine) {
 
 // Kafka's own tools manage users, quotas and ACLs over a listener with TLS and SASL.
 func TestSecuredClientTools(t *testing.T) {
+	tier.Second(t)
 	k := kafkaTools(t)
 	s := startSecuredNode(t)
 	bob := s.configFor("SASL_SSL", mechanism512)

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -112,7 +112,7 @@ func controllerIndex(t *testing.T, admin *kadm.Client, nodes []*process) int {
 // longest pause of a partition. FAILOVER_RUNS is the number of rounds, PARTITIONS is the number of
 // partitions, and RATE is the number of records a second for each partition.
 func TestBrokersAreKilledOrStopUnderLoad(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	runs, partitions, rate := envInt("FAILOVER_RUNS", 1), envInt("PARTITIONS", 12), envInt("RATE", 50)
 	for _, c := range []struct {
@@ -165,7 +165,7 @@ func TestBrokersAreKilledOrStopUnderLoad(t *testing.T) {
 // resumed, it has an outdated state for a moment. Even then, no acknowledged record is lost or
 // changed.
 func TestABrokerIsSuspendedUnderLoad(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes := startThreeNodes(t)
 	admin := newAdminClient(t, nodes)
@@ -197,6 +197,7 @@ func TestABrokerIsSuspendedUnderLoad(t *testing.T) {
 // with REQUEST_TIMED_OUT after the timeout of the request, which is only 100 ms here. The response
 // arrives before the client gives up on the connection.
 func TestProduceTimesOut(t *testing.T) {
+	tier.Second(t)
 	nodes := startThreeNodes(t)
 	admin := newAdminClient(t, nodes)
 	created, err := admin.CreateTopic(t.Context(), 1, 3, nil, "t")

@@ -9,14 +9,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // When the disk of a node hangs, kraftgo stops the node, but the process does not end. When the
 // disk works again, the same process starts the node again by itself, and all acknowledged records
 // are there.
 func TestANodeStartsAgainWhenItsDiskAnswers(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to freeze a disk")

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
@@ -276,7 +277,7 @@ func (l *load) end() {
 // ROTATION_RUNS is how often this happens. The first time, and then every second time, the new
 // certificates come from another authority than the old ones.
 func TestKeysAndPasswordsAreReplacedUnderLoad(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	r, login := startRotationCluster(t)
 	login.name = "run-0"

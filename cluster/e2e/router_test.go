@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // router loses or delays packets between nodes. Linux has netem for this, but some kernels lack it.
@@ -143,6 +145,7 @@ func (r *router) impair(i int, lossPerThousand int64, delay time.Duration) (undo
 // The router loses and delays packets. This must be tested, since TestChaos would also pass if the
 // router's faults had no effect.
 func TestRouterLosesAndDelays(t *testing.T) {
+	tier.Second(t)
 	if envInt("CHAOS_SECONDS", 0) == 0 || os.Getuid() != 0 {
 		t.Skip("needs root, and CHAOS_SECONDS")
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 const (
@@ -322,6 +323,7 @@ func (p *cutProxy) pass(to, from net.Conn) {
 
 // The test that all stores of a backup pass also passes on real S3 servers.
 func TestBackupStoreOnS3Servers(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, name := range s3ServerNames {
 		t.Run(name, func(t *testing.T) {

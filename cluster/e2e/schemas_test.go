@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // Confluent's serializers register schemas in a real registry, and write records with these
@@ -17,6 +18,7 @@ import (
 // JOBS_SERVERS names the brokers of a cluster, the test uses that cluster, and starts no node: see
 // [TestDailyJobs].
 func TestClientSchemas(t *testing.T) {
+	tier.Second(t)
 	home := requireClient(t, "schemas", "java")
 	registry := "http://" + startSchemaRegistry(t, home) + "/apis/ccompat/v6"
 	servers := os.Getenv("JOBS_SERVERS")

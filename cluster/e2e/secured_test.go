@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
@@ -254,7 +254,7 @@ func (c securedClient) run(t *testing.T, connections []clientConfig) []checkLine
 // SASL that it has. It produces, consumes in a group and commits. The ACLs allow this only if the
 // node has identified the client as the right principal.
 func TestSecuredClients(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("skipped by -short")

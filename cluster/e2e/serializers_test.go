@@ -26,6 +26,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // A serializer writes an order in each format and in two versions, and prints "wrote TOPIC HEX" for each. Then it reads
@@ -36,6 +38,7 @@ type serializer func(t *testing.T, input string) (output string)
 // The serializers of five libraries log in over TLS, register the same schemas with references, and evolve them. Topics
 // with full validation accept their records, and each reads what all have written. KafkaJS frames Protobuf in its own way.
 func TestSerializers(t *testing.T) {
+	tier.Second(t)
 	s := startSecuredNode(t)
 	admin := newAdminClient(t, nil, kgoOptions(t, s.admin)...)
 	for _, prefix := range []string{"avro", "json", "protobuf", "kafkajs", "money."} {

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // The topic and the group of TestShareChaos are both called queueName.
@@ -147,6 +148,7 @@ func (r *queueRun) check() {
 // The test needs root, and runs for SHARE_CHAOS_SECONDS. CHAOS_SEED and CHAOS_FAULTS are as for
 // TestChaos.
 func TestShareChaos(t *testing.T) {
+	tier.Second(t)
 	seconds := envInt("SHARE_CHAOS_SECONDS", 0)
 	if seconds == 0 || os.Getuid() != 0 {
 		t.Skip("needs root, and SHARE_CHAOS_SECONDS")

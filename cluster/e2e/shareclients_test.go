@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
@@ -175,7 +176,7 @@ func prepareShareCheck(t *testing.T, c *txnCluster, client *kgo.Client, name, ch
 //
 // Afterwards no group has a lag. librdkafka can neither renew locks nor limit records.
 func TestShareConsumersOfClients(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	c := startTxnCluster(t)
 	client := c.client()

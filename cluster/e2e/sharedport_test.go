@@ -22,7 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // outsideHost is the address that the load balancer names for all its clients.
@@ -142,7 +142,7 @@ func copyWithKgo(t *testing.T, to clientConfig, committed func(string)) {
 // Clients that reach the cluster only through one port copy a topic in a group, with transactions. A
 // broker is killed meanwhile. Each record is in the copy once.
 func TestClientsCopyThroughOnePort(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T, []*process, clientConfig, func(string)){
 		"kgo": func(t *testing.T, _ []*process, to clientConfig, committed func(string)) {

@@ -10,11 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // Kafka's own tools consume in share groups, and list, describe, reset and delete them.
 func TestClientToolsWithShareGroups(t *testing.T) {
+	tier.Second(t)
 	k, c := kafkaTools(t), startTxnCluster(t)
 	client := c.client()
 	defer client.Close()

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
@@ -207,6 +208,7 @@ func (b *formBrowser) want(status int, text string) {
 }
 
 func TestSignOnAtAnIndependentProvider(t *testing.T) {
+	tier.Second(t)
 	w := startSignOnWorld(t)
 	w.checkWrongLogins()
 	w.checkConsoleSession()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -89,6 +90,7 @@ func (c *spreadCase) place(t *testing.T) [][]int {
 // the leaders and replicas at least as evenly as Kafka, and on at least as many racks.
 // SPREAD_CLUSTERS is the number of clusters.
 func TestReplicasAreSpreadAsEvenlyAsByKafka(t *testing.T) {
+	tier.Second(t)
 	requireClient(t, "tools", "java")
 	jars := filepath.Join(clientsHome(t), "peer", "server", "*")
 	program, err := filepath.Abs("clients/spread/Spread.java")

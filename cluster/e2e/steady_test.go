@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // javaClient is the program Steady.java. It has a producer and a consumer of Kafka's Java client,
@@ -153,7 +153,7 @@ func (s *javaClient) stopAndCheck() {
 // The controller is killed, and later the next controller shuts down, while a Java producer and a
 // Java consumer run. They lose no record. TestChaos has more faults, but needs root.
 func TestJavaLosesABroker(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes := startThreeNodes(t)
 	admin := newAdminClient(t, nodes)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // shortStreamsSessions lets another instance continue the work of a killed one after ten seconds.
@@ -24,6 +25,7 @@ var threeWithStandbys = streamsSummary{state: "Stable", members: 3, active: stre
 // Three instances in a streams group count each word exactly once, through a repartition and a
 // join, while instances and brokers are killed and suspended for TXN_SECONDS.
 func TestStreamsGroupUnderFaults(t *testing.T) {
+	tier.Second(t)
 	a := newStreamsApp(t)
 	c := startTxnCluster(t, shortStreamsSessions...)
 	a.connectTo(c)
@@ -32,6 +34,7 @@ func TestStreamsGroupUnderFaults(t *testing.T) {
 
 // The same holds if the instances have a round trip of 250 ms to the brokers.
 func TestStreamsGroupFarAway(t *testing.T) {
+	tier.Second(t)
 	a, proxy := newStreamsApp(t), &delayProxy{roundTrip: 250 * time.Millisecond}
 	c := a.startClusterBehind(func(address string) string { return proxy.start(t, address) })
 	a.countUnderFaults(c, 10*time.Second) // without pauses, they would count nearly all words after the last fault
@@ -40,6 +43,7 @@ func TestStreamsGroupFarAway(t *testing.T) {
 // The same holds if a broker gets the requests of the instances, and they get none of its responses.
 // Such a fault outlasts their sessions and their transactions.
 func TestStreamsGroupWithLostResponses(t *testing.T) {
+	tier.Second(t)
 	a := newStreamsApp(t)
 	var links []*link
 	c := a.startClusterBehind(func(address string) string {
@@ -108,6 +112,7 @@ func (a *streamsApp) countUnderFaults(c *txnCluster, pause time.Duration) {
 // address, and its counts stay exact. For STREAMS_MIRROR_SECONDS, half before the cut-over and half
 // after it, instances and brokers of both clusters are killed or suspended, and the mirror's link is cut.
 func TestStreamsGroupAcrossCutOver(t *testing.T) {
+	tier.Second(t)
 	seconds := envInt("STREAMS_MIRROR_SECONDS", -1)
 	if seconds < 0 {
 		t.Skip("needs STREAMS_MIRROR_SECONDS; 'just streams-mirror' runs it")
@@ -177,6 +182,7 @@ func TestStreamsGroupAcrossCutOver(t *testing.T) {
 // On a secure cluster, the grants that the manual lists are all that an application needs. It can
 // also trim its repartition topic.
 func TestStreamsGroupWithTheRightsOfTheManual(t *testing.T) {
+	tier.Second(t)
 	a, dir := newStreamsApp(t), t.TempDir()
 	node := &process{t: t, dir: filepath.Join(dir, "n"), args: setFlags([]string{"group.streams.initial.rebalance.delay.ms=0"})}
 	node.startNew("init", "--secure")
@@ -217,6 +223,7 @@ func TestStreamsGroupWithTheRightsOfTheManual(t *testing.T) {
 // A stopped application changes from the classic protocol to a streams group and back. It keeps
 // its offsets, or it would count words twice.
 func TestStreamsGroupFromClassicAndBack(t *testing.T) {
+	tier.Second(t)
 	a := newStreamsApp(t)
 	a.connectTo(startTxnCluster(t))
 	a.prepareCounting()
@@ -236,6 +243,7 @@ func TestStreamsGroupFromClassicAndBack(t *testing.T) {
 // A new instance reads the changelog of a stateful task while the old one still runs the task. When
 // the task moves, little is left to restore.
 func TestStreamsGroupMovesTasksWarm(t *testing.T) {
+	tier.Second(t)
 	const lines, mostRestored = 40_000, 2_000 // a cold task restores about 50,000 records
 	a := newStreamsApp(t)
 	a.connectTo(startTxnCluster(t))
@@ -257,6 +265,7 @@ func TestStreamsGroupMovesTasksWarm(t *testing.T) {
 // A warm-up ends although no record arrives. The client then reports no end for a changelog that is
 // empty, and the time limit of ten minutes is far beyond that of the test.
 func TestStreamsGroupMovesIdleTasks(t *testing.T) {
+	tier.Second(t)
 	for name, prepare := range map[string]func(*streamsApp){
 		"all changelogs are empty": func(a *streamsApp) { a.createTopics("lines", "labels", "counts") },
 		"one changelog is empty":   (*streamsApp).prepareCounting,
@@ -297,6 +306,7 @@ func awaitMovedTasks(second *javaProcess) (restored []int64) {
 // An application with an endpoint for queries starts before its source topic exists. It waits, and
 // reads the topic when that is created. The client gives up after two heartbeat intervals of 5 s.
 func TestStreamsGroupWaitsForItsSource(t *testing.T) {
+	tier.Second(t)
 	a := newStreamsApp(t)
 	a.connectTo(startTxnCluster(t))
 	a.properties += "application.server=localhost:7070\n" // only a name: the instance does not listen

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // A second instance of a stateless application processes its first record in at most a fifth of
 // the time that it needs with Apache Kafka. Both brokers have their default settings. The test
 // compares the medians of STREAMS_JOINS joins, each of a new JVM.
 func TestStreamsGroupJoinBesideKafka(t *testing.T) {
+	tier.Second(t)
 	joins := envInt("STREAMS_JOINS", 0)
 	if joins == 0 {
 		t.Skip("needs STREAMS_JOINS; 'just bench-streams' runs it")

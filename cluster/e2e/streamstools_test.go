@@ -9,10 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // Kafka's own tools list, describe, reset and delete streams groups.
 func TestClientToolsWithStreamsGroups(t *testing.T) {
+	tier.Second(t)
 	k, c := kafkaTools(t), startTxnCluster(t)
 	client := c.client()
 	defer client.Close()

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // damages has the ways to damage the log of partition p while its broker is down. The parameter
@@ -76,7 +76,7 @@ func segmentSize(logs string, p int) int64 {
 // suspect. The replica does not lead until it has fetched its records again from the leader, so no
 // acknowledged record is lost. SUSPECT_CASES is the number of rounds, and SUSPECT_SEED the seed.
 func TestSuspectLogsAreFetchedAnew(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	cases := envInt("SUSPECT_CASES", len(damages))
 	seed := uint64(envInt("SUSPECT_SEED", 1))

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
@@ -188,7 +188,7 @@ func newProbes(t *testing.T, p *process, topic [16]byte, group string) []*probe 
 // holds for the requests that waited in its sockets, and for those that arrive in the next 2
 // seconds.
 func TestASuspendedBrokerDoesNotAnswerFromItsOldState(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	for _, name := range []string{"a broker", "the controller"} {
 		t.Run(name, func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/host/space"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 const (
@@ -120,6 +121,7 @@ func localBytes(t *testing.T, admin *kadm.Client) map[int32]int64 {
 // TIERING_GB are written to three nodes with disks of 1 GB, and read back by three clients, while nodes are killed. A fourth
 // node then gets its share, and copies little more than that has on disk. Without the bucket, no disk gets full. The test needs root.
 func TestTieringOnSmallDisks(t *testing.T) {
+	tier.Second(t)
 	count := envInt("TIERING_GB", 0) * 1e9 / tieredValueBytes
 	if count == 0 || os.Getuid() != 0 {
 		t.Skip("it needs root, and TIERING_GB: see 'just tiering'")

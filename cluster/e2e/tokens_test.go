@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // Kafka's own tool creates, lists, renews and expires delegation tokens, and Kafka's Java client
 // logs in with one.
 func TestClientToolsDelegationTokens(t *testing.T) {
+	tier.Second(t)
 	requireClient(t, "tools", "java", "bash")
 	p := startNode(t, "--client", "SASL_PLAINTEXT://"+port.Reserve(t), "--set", "listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT",
 		"--set", "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512", "--set", "delegation.token.secret.key=cluster-wide-key",

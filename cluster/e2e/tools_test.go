@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
@@ -75,6 +76,7 @@ func (k *tools) run(input, class string, args, want []string) string {
 
 // Kafka's own tools work with kraftgo: for topics, settings, records, groups, users and features.
 func TestClientTools(t *testing.T) {
+	tier.Second(t)
 	p := startNodeForClient(t)
 	k := kafkaTools(t)
 	const topic, config, consume, group = "TopicCommand", "kafka.admin.ConfigCommand", "consumer.ConsoleConsumer", "consumer.group.ConsumerGroupCommand"
@@ -177,6 +179,7 @@ var versionLine = regexp.MustCompile(`(?m)^\s+(\w+)\((\d+)\): (\d+)(?: to (\d+))
 
 // Kafka's own tools move partitions of a kraftgo cluster, and start elections of partition leaders.
 func TestClientToolsMovePartitions(t *testing.T) {
+	tier.Second(t)
 	requireClient(t, "tools", "java", "bash")
 	f := startTestCluster(t, 3, "--set", "auto.leader.rebalance.enable=false")
 	server := f.nodes[1].clientAddr
@@ -249,6 +252,7 @@ func TestClientToolsMovePartitions(t *testing.T) {
 // Kafka's own tool moves partitions with a throttle, raises the throttle during the move, and
 // removes it at the end.
 func TestClientToolsMovePartitionsAtARate(t *testing.T) {
+	tier.Second(t)
 	requireClient(t, "tools", "java", "bash")
 	f := startTestCluster(t, 3)
 	server := f.nodes[1].clientAddr
@@ -320,6 +324,7 @@ var notServed = map[int]string{
 // that Kafka 4.4 does not serve. testdata/kafka-4.4-versions.txt is the output of
 // BrokerApiVersionsCommand for a broker of 4.4.0.
 func TestClientToolsVersions(t *testing.T) {
+	tier.Second(t)
 	p := startNodeForClient(t)
 	k := kafkaTools(t)
 	golden, err := os.ReadFile("testdata/kafka-4.4-versions.txt")
@@ -358,6 +363,7 @@ func TestClientToolsVersions(t *testing.T) {
 // Kafka's DumpLogSegments can read the segment files and indexes of kraftgo: records of all codecs,
 // and the offsets and groups in __consumer_offsets.
 func TestClientToolsDumpLog(t *testing.T) {
+	tier.Second(t)
 	p := startNodeForClient(t)
 	k := kafkaTools(t)
 	for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // failFileSystem makes a mounted ext4 file system fail all operations from now on. Writes that were
@@ -38,7 +38,7 @@ func failFileSystem(t *testing.T, mount string) {
 // partitions on the failed disk, and the process of the node goes on. When the failed disk is back,
 // the replicas on this disk are in sync again, and no acknowledged record is missing.
 func TestOneOfTwoDisksFails(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	image, failingMount, err := newDisk(t, "300M")
 	if err != nil {

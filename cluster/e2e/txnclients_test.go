@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // Clients commit and abort transactions, and a second producer with the same id fences the first.
@@ -22,7 +22,7 @@ import (
 // between them. In version 2.8, the client itself adds partitions to a transaction. In version 4.4,
 // the broker adds them.
 func TestTransactionsOfClients(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	c := startTxnCluster(t)
 	client := c.client()

@@ -14,12 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // Two workers of Connect read a file with a source connector that must deliver exactly once.
 // Workers are killed and restarted meanwhile, and so are brokers. The committed records of the
 // topic are the lines of the file, each once and in order.
 func TestTransactionsOfConnect(t *testing.T) {
+	tier.Second(t)
 	path := filepath.Join(requireClient(t, "connect", "java"), "jars", "*")
 	c := startTxnCluster(t)
 	client := c.client()

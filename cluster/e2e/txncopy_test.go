@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -26,7 +26,7 @@ const copyPartitions = 6
 // and copiers are killed, suspended and cut off. Consumers of committed records then get all
 // records once, and in their order. A minute after the copiers have ended, no transaction is open.
 func TestTransactionsCopyRecords(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	c := startTxnCluster(t)
 	client := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic("in"))

@@ -9,11 +9,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // Apache Flink copies a topic with its exactly-once sink, while Flink and brokers are killed and
 // suspended. The committed records of the copy are those of the first topic, each once.
 func TestTransactionsOfFlink(t *testing.T) {
+	tier.Second(t)
 	path := compileJava(t, "flink", "FlinkCopy.java")
 	c := startTxnCluster(t)
 	client := c.client(kgo.DefaultProduceTopic("in"))

@@ -12,12 +12,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // Two instances of Kafka Streams count words with exactly_once_v2, while instances and brokers are
 // killed and suspended. The committed counts of each word are 1, 2, 3 and so on up to the number of
 // its occurrences, without a gap and without a repetition.
 func TestTransactionsOfStreams(t *testing.T) {
+	tier.Second(t)
 	path := compileJava(t, "connect", "Words.java") // the jars of Connect include those of Kafka Streams
 	c := startTxnCluster(t)
 	client := c.client(kgo.DefaultProduceTopic("lines"))

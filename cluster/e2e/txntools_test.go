@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -111,7 +111,7 @@ func parseJSON[T any](t *testing.T, text string) (out T) {
 // 'kraftgo txn' lists, describes and aborts transactions in every state, and finds and aborts
 // hanging ones. Kafka's own tool reports the same, if it is installed.
 func TestTransactionCommands(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	c := startTxnCluster(t, "transaction.partition.verification.enable=false", "broker.session.timeout.ms=300000", "replica.lag.time.max.ms=2000")
 	client := c.client()

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
@@ -31,7 +31,7 @@ type upgradeRun struct {
 // after kill -9. Each node that went back, and in the end every node, has all that was committed,
 // and shows nothing that was aborted or deleted.
 func TestUpgradeUnderLoad(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	for _, release := range []string{releaseOfLevel2, releaseOfLevel3, releaseOfLevel4} {
 		t.Run(release, func(t *testing.T) {

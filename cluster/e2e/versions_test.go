@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -250,7 +251,7 @@ func startMixedCluster(t *testing.T, older string, args ...string) *mixedCluster
 // in every state in between. Whenever one node has another version than the two others, the test
 // calls exercise twice: once with this node as the controller, and once with another controller.
 func TestMixedVersions(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	for _, release := range []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3, releaseOfLevel4} {
 		t.Run(release, func(t *testing.T) {
