@@ -214,6 +214,7 @@ var allowedImports = map[string]string{
 		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/sso cluster/security/tlskeys storage/bucket cluster/operate/backupstatus
 		cluster/operate/clientreport cluster/operate/connect`,
 	"cmd/release": "metadata cluster/admin/dashboards cluster/buildinfo",
+	"cmd/testlog": "",
 	"cmd/tidy":    "",
 	"cmd/wiregen": "",
 }

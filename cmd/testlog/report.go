@@ -1,0 +1,98 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// testName names a test, or a package if Test is empty.
+type testName struct{ Package, Test string }
+
+// event is a line of the input: see 'go doc test2json'.
+type event struct {
+	testName
+	Action, Output string
+}
+
+type report struct {
+	out       io.Writer
+	allowed   allowedSkips
+	isVerbose bool
+
+	running         map[testName][]string // with the output so far
+	passed, skipped int
+	problems        []error
+}
+
+func newReport(out io.Writer, allowed allowedSkips, isVerbose bool) *report {
+	return &report{out: out, allowed: allowed, isVerbose: isVerbose, running: map[testName][]string{}}
+}
+
+// read handles all events, and returns what is wrong with the run.
+func (r *report) read(in io.Reader) error {
+	lines := bufio.NewScanner(in)
+	lines.Buffer(nil, 1<<24)
+	for lines.Scan() {
+		var e event
+		if json.Unmarshal(lines.Bytes(), &e) != nil {
+			fmt.Fprintln(r.out, lines.Text())
+			continue
+		}
+		r.handle(e)
+	}
+	for test, output := range r.running { // after a timeout or a panic, this output has the cause
+		r.print(output)
+		r.problems = append(r.problems, fmt.Errorf("not finished: %s %s", test.Package, test.Test))
+	}
+	if r.passed == 0 {
+		r.problems = append(r.problems, errors.New("no test has passed"))
+	}
+	fmt.Fprintf(r.out, "tests and subtests: %d passed, %d skipped\n", r.passed, r.skipped)
+	return errors.Join(append(r.problems, lines.Err())...)
+}
+
+func (r *report) handle(e event) {
+	switch e.Action {
+	case "build-output":
+		fmt.Fprint(r.out, e.Output)
+	case "start", "run":
+		r.running[e.testName] = nil
+	case "output":
+		if output, ok := r.running[e.testName]; !ok {
+			fmt.Fprint(r.out, e.Output)
+		} else if !strings.HasPrefix(e.Output, "=== ") {
+			r.running[e.testName] = append(output, e.Output)
+		}
+	case "pass", "skip", "fail":
+		r.finish(e, r.running[e.testName])
+		delete(r.running, e.testName)
+	}
+}
+
+func (r *report) finish(e event, output []string) {
+	switch {
+	case e.Action == "fail":
+		r.print(output)
+		r.problems = append(r.problems, fmt.Errorf("failed: %s %s", e.Package, e.Test))
+	case e.Test == "":
+		if e.Action == "pass" && len(output) > 0 {
+			r.print(output[len(output)-1:]) // the line with "ok" and the time
+		}
+	case e.Action == "skip":
+		r.skipped++
+		if skip := describeSkip(e.testName, output); !r.allowed.has(skip) {
+			r.problems = append(r.problems, fmt.Errorf("skipped, and in no list of .ci/skips: %s", skip))
+		}
+	default:
+		r.passed++
+		if r.isVerbose {
+			r.print(output)
+		}
+	}
+}
+
+func (r *report) print(lines []string) { fmt.Fprint(r.out, strings.Join(lines, "")) }
