@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,14 +92,16 @@ func (s *simulation) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// addFailure notes a reason why the run fails. The run continues, unless SIM_EXIT_AT_FAILURE is set.
-// Then the program ends at once, and leaves its files in SIM_DIR.
+// addFailure notes a reason why the run fails. The run continues, unless the reason matches the
+// regular expression in SIM_EXIT_AT.
 func (s *simulation) addFailure(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failures = append(s.failures, fmt.Sprintf("%s: ", time.Now().UTC().Format("04:05.000"))+fmt.Sprintf(format, args...))
-	if os.Getenv("SIM_EXIT_AT_FAILURE") != "" {
-		fmt.Printf("seed %d: broken: %s\n", s.seed, s.failures[0])
+	last := s.failures[len(s.failures)-1]
+	firstLine, _, _ := strings.Cut(last, "\n")
+	if rules := os.Getenv("SIM_EXIT_AT"); rules != "" && regexp.MustCompile(rules).MatchString(firstLine) {
+		fmt.Printf("seed %d: broken: %s\n", s.seed, last)
 		os.Exit(1)
 	}
 }

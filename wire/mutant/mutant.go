@@ -8,17 +8,17 @@
 // tag mutant, the environment variable MUTANT selects one: MUTANT=1 is M1.
 //
 // For each mistake, `just mutants` runs the tests that can find it quickly. The tests check rules,
-// for example that at most one broker leads a partition in a leader epoch. `just mutants` prints
-// the rule that each mistake has broken.
+// for example that at most one broker leads a partition in a leader epoch. .ci/mutants names the rules
+// that may catch each mistake, and repeats the run without it.
 //
 //   - The simulation of a cluster finds M1, M2, M6, M7 and M12 within 200 seeds. It finds M3, M4,
-//     M5, M8 and M22 within 400 seeds if all runs have the faults that .ci/mutants names for them.
+//     M5, M8 and M22 within 1,500 seeds if all runs have the faults that .ci/mutants names for them.
 //     It needed 20,000 seeds for M21.
 //   - The explorer finds M1, M4, M5, M6, M7 and M21 within the bounds that CI uses. M2 and M3 need
 //     more leaders or more delays than those bounds allow. M22 needs a leader whose log changes
 //     while it sends a response, and the explorer has none.
 //   - The simulation of real nodes finds M1 with one seed in five, and M7 with one in several
-//     hundred. It finds M31 to M35, M51 and M52 too; .ci/mutants says how often. The explorer of package
+//     hundred. It finds most mistakes from M31 on too. The explorer of package
 //     storage/logcopy finds M34.
 //
 // If records must be on disk before they are acknowledged (durability=fsync), two of the mistakes
