@@ -35,8 +35,8 @@ type API struct {
 }
 
 // NewAPI returns the API that the variables of a pod name. The folder account is as [AccountDir].
-func NewAPI(account string) (*API, error) {
-	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
+func NewAPI(account string, getenv func(name string) string) (*API, error) {
+	host, port := getenv("KUBERNETES_SERVICE_HOST"), getenv("KUBERNETES_SERVICE_PORT")
 	if host == "" || port == "" {
 		return nil, errors.New("KUBERNETES_SERVICE_HOST or KUBERNETES_SERVICE_PORT is not set: this command is for the pods of the Helm chart")
 	}

@@ -34,7 +34,7 @@ func newTestAPI(t *testing.T, objects map[string]string, status int, missing str
 			t.Fatal(err)
 		}
 	}
-	api, err := NewAPI(dir)
+	api, err := NewAPI(dir, os.Getenv)
 	if err != nil {
 		t.Fatal(err)
 	}

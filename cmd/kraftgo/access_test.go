@@ -24,46 +24,48 @@ import (
 // Users are added, listed and removed, and their passwords changed. --generate writes a new
 // password to a file, and nowhere else.
 func TestUserCommands(t *testing.T) {
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	const good = "correct horse"
-	if got := must(t, good+"\r\n", "user", "add", "alice"); got != "added user alice\n" {
+	if got := sh.must(t, good+"\r\n", "user", "add", "alice"); got != "added user alice\n" {
 		t.Errorf("got %q, want %q", got, "added user alice\n")
 	}
-	if _, stderr, code := command(good, "user", "add", "alice"); code != 2 || !strings.Contains(stderr, "'kraftgo user passwd alice'") {
+	if _, stderr, code := sh.command(good, "user", "add", "alice"); code != 2 || !strings.Contains(stderr, "'kraftgo user passwd alice'") {
 		t.Errorf("add a user that exists: exit %d, want 2 and a hint at 'user passwd'; got %s", code, stderr)
 	}
-	if _, stderr, code := command(good, "user", "passwd", "bob"); code != 2 || !strings.Contains(stderr, "user bob does not exist") {
+	if _, stderr, code := sh.command(good, "user", "passwd", "bob"); code != 2 || !strings.Contains(stderr, "user bob does not exist") {
 		t.Errorf("change the password of a user that does not exist: exit %d, want 2; got %s", code, stderr)
 	}
 	// The new password is for one mechanism only. The old password must then not stay valid for the
 	// other mechanism.
-	must(t, "another horse", "user", "passwd", "alice", "--mechanism", "scram-sha-512", "--iterations", "8192")
-	if got, want := must(t, "", "user", "list"), "USER   MECHANISM      ITERATIONS\nalice  SCRAM-SHA-512  8192\n"; got != want {
+	sh.must(t, "another horse", "user", "passwd", "alice", "--mechanism", "scram-sha-512", "--iterations", "8192")
+	if got, want := sh.must(t, "", "user", "list"), "USER   MECHANISM      ITERATIONS\nalice  SCRAM-SHA-512  8192\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	for _, flags := range [][]string{nil, {"--mechanism", "scram-sha-512"}} {
-		must(t, good, append([]string{"user", "passwd", "alice"}, flags...)...)
-		users := parse[[]operate.User](t, must(t, "", "user", "list", "--format", "json"))
+		sh.must(t, good, append([]string{"user", "passwd", "alice"}, flags...)...)
+		users := parse[[]operate.User](t, sh.must(t, "", "user", "list", "--format", "json"))
 		if len(users) != 1 || len(users[0].Credentials) != 1 || users[0].Credentials[0] != (operate.Credential{Mechanism: "SCRAM-SHA-512", Iterations: 8192}) {
 			t.Errorf("after a new password with flags %q: got %+v, want the same mechanism and iterations", flags, users)
 		}
 	}
 
 	// With --keep-other, the user has two passwords until the former one is removed.
-	fails(t, 1, "--mechanism must name the one mechanism", "user", "passwd", "alice", "--keep-other")
-	fails(t, 2, "has a password for SCRAM-SHA-512 alone", "user", "passwd", "alice", "--keep-other", "--mechanism", "scram-sha-512", "--generate", "--out", filepath.Join(t.TempDir(), "refused"))
-	must(t, "yet another horse", "user", "passwd", "alice", "--keep-other", "--mechanism", "scram-sha-256")
-	if got, want := must(t, "", "user", "list"), "USER   MECHANISM      ITERATIONS\nalice  SCRAM-SHA-256  4096\nalice  SCRAM-SHA-512  8192\n"; got != want {
+	sh.fails(t, 1, "--mechanism must name the one mechanism", "user", "passwd", "alice", "--keep-other")
+	sh.fails(t, 2, "has a password for SCRAM-SHA-512 alone", "user", "passwd", "alice", "--keep-other", "--mechanism", "scram-sha-512", "--generate", "--out", filepath.Join(t.TempDir(), "refused"))
+	sh.must(t, "yet another horse", "user", "passwd", "alice", "--keep-other", "--mechanism", "scram-sha-256")
+	if got, want := sh.must(t, "", "user", "list"), "USER   MECHANISM      ITERATIONS\nalice  SCRAM-SHA-256  4096\nalice  SCRAM-SHA-512  8192\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	if got, want := must(t, "", "user", "remove", "alice", "--mechanism", "scram-sha-512"), "removed the SCRAM-SHA-512 password of user alice\n"; got != want {
+	if got, want := sh.must(t, "", "user", "remove", "alice", "--mechanism", "scram-sha-512"), "removed the SCRAM-SHA-512 password of user alice\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	fails(t, 2, "no password for SCRAM-SHA-512", "user", "remove", "alice", "--mechanism", "scram-sha-512")
-	fails(t, 2, "'kraftgo user remove alice' removes the user", "user", "remove", "alice", "--mechanism", "scram-sha-256")
+	sh.fails(t, 2, "no password for SCRAM-SHA-512", "user", "remove", "alice", "--mechanism", "scram-sha-512")
+	sh.fails(t, 2, "'kraftgo user remove alice' removes the user", "user", "remove", "alice", "--mechanism", "scram-sha-256")
 
 	file := filepath.Join(t.TempDir(), "client.properties")
-	out := must(t, "", "user", "add", `b"\ob`, "--generate", "--out", file)
+	out := sh.must(t, "", "user", "add", `b"\ob`, "--generate", "--out", file)
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -79,15 +81,17 @@ func TestUserCommands(t *testing.T) {
 	if password := login.Options["password"]; err != nil || login.Options["username"] != `b"\ob` || len(password) < 20 || strings.Contains(out, password) {
 		t.Errorf("got the error %v and the login %q, printed %q; want the name, and a long password that is only in the file:\n%s", err, login.Options, out, text)
 	}
-	fails(t, 1, "the file exists", "user", "passwd", "alice", "--generate", "--out", file)
-	if got := must(t, "", "user", "remove", "alice"); got != "removed user alice\n" {
+	sh.fails(t, 1, "the file exists", "user", "passwd", "alice", "--generate", "--out", file)
+	if got := sh.must(t, "", "user", "remove", "alice"); got != "removed user alice\n" {
 		t.Errorf("got %q, want %q", got, "removed user alice\n")
 	}
-	fails(t, 2, "user alice does not exist", "user", "remove", "alice")
+	sh.fails(t, 2, "user alice does not exist", "user", "remove", "alice")
 }
 
 // A client can log in with the file that --generate has written, until the password is changed.
 func TestGeneratedPropertiesLogIn(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	plain, login := port.Reserve(t), port.Reserve(t)
 	kraftgotest.Start(t, nil, func(c *cluster.Config) {
 		c.Settings["listeners"] = "PLAINTEXT://" + plain + ",SASL_PLAINTEXT://" + login
@@ -95,20 +99,21 @@ func TestGeneratedPropertiesLogIn(t *testing.T) {
 		c.Settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-256,SCRAM-SHA-512"
 		c.Settings["connection.failed.authentication.delay.ms"] = "1"
 	})
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", plain)
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", plain)
 	dir := t.TempDir()
 	old, renewed := filepath.Join(dir, "old"), filepath.Join(dir, "new")
-	must(t, "", "user", "add", "alice", "--generate", "--out", old)
-	must(t, "", "topic", "list", "-b", login, "--command-config", old)
-	must(t, "", "user", "passwd", "alice", "--generate", "--out", renewed)
-	must(t, "", "topic", "list", "-b", login, "--command-config", renewed)
-	if _, stderr, code := command("", "topic", "list", "-b", login, "--command-config", old); code != 2 {
+	sh.must(t, "", "user", "add", "alice", "--generate", "--out", old)
+	sh.must(t, "", "topic", "list", "-b", login, "--command-config", old)
+	sh.must(t, "", "user", "passwd", "alice", "--generate", "--out", renewed)
+	sh.must(t, "", "topic", "list", "-b", login, "--command-config", renewed)
+	if _, stderr, code := sh.command("", "topic", "list", "-b", login, "--command-config", old); code != 2 {
 		t.Errorf("the old password: exit %d, want 2: %s", code, stderr)
 	}
 }
 
 // For each password, the table has a part of the error. If this is "", the password is accepted.
 func TestWeakPasswordsAreRefused(t *testing.T) {
+	t.Parallel()
 	for password, want := range map[string]string{
 		"": "is empty", "short": "5 characters", "aaaabbbbcccc": "3 different", "Alice-Smith": "name of the user", "alice-smith2026": "name of the user",
 		"Password123!": "first that are guessed", "123456789": "first that are guessed", "two\nlines of text": "line break",
@@ -130,11 +135,11 @@ type terminalCommand struct {
 	shown   string // what the terminal has shown so far
 }
 
-func startInTerminal(t *testing.T, args ...string) *terminalCommand {
+func startInTerminal(t *testing.T, sh *shell, args ...string) *terminalCommand {
 	t.Helper()
 	testEnd, commandEnd := terminal(t)
 	p := exec.Command(os.Args[0], args...)
-	p.Env = append(os.Environ(), asCommand+"=1")
+	p.Env = sh.processVariables()
 	p.Stdin, p.Stdout, p.Stderr = commandEnd, commandEnd, commandEnd
 	p.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := p.Start(); err != nil {
@@ -158,8 +163,10 @@ func (y *terminalCommand) expect(t *testing.T, text string) {
 
 // A terminal does not show a password that is typed.
 func TestTypedPasswordsAreHidden(t *testing.T) {
-	startBroker(t, nil)
-	y := startInTerminal(t, "user", "add", "alice")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	y := startInTerminal(t, sh, "user", "add", "alice")
 	for _, question := range []string{"New password of user alice: ", "The same again: "} {
 		y.expect(t, question)
 		if _, err := y.testEnd.WriteString("correct horse\n"); err != nil {
@@ -178,7 +185,9 @@ func TestTypedPasswordsAreHidden(t *testing.T) {
 // A signal that comes while a password is typed ends the command. The terminal then shows typed
 // text again.
 func TestTheTerminalIsRestoredAfterASignal(t *testing.T) {
-	y := startInTerminal(t, "user", "add", "alice", "-b", "127.0.0.1:1")
+	t.Parallel()
+	sh := newShell(t)
+	y := startInTerminal(t, sh, "user", "add", "alice", "-b", "127.0.0.1:1")
 	echoes := func() bool {
 		t.Helper()
 		state, err := unix.IoctlGetTermios(int(y.testEnd.Fd()), unix.TCGETS)
@@ -206,55 +215,60 @@ func TestTheTerminalIsRestoredAfterASignal(t *testing.T) {
 }
 
 func TestACLCommands(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	// With this setting, ACLs can be created and listed, but brokers do not enforce them.
-	startBroker(t, map[string]string{"cluster.acls": "stored"})
+	sh.startBroker(t, map[string]string{"cluster.acls": "stored"})
 	const produce = "User:alice may write topic orders\nUser:alice may describe topic orders\n"
-	if got := must(t, "", "acl", "grant", "alice", "produce", "topic", "orders"); got != produce {
+	if got := sh.must(t, "", "acl", "grant", "alice", "produce", "topic", "orders"); got != produce {
 		t.Errorf("got\n%swant\n%s", got, produce)
 	}
-	must(t, "", "acl", "grant", "alice", "write", "topic", "ord*", "--deny", "--host", "10.0.0.0/8")
+	sh.must(t, "", "acl", "grant", "alice", "write", "topic", "ord*", "--deny", "--host", "10.0.0.0/8")
 	want := `PRINCIPAL   PERMISSION  OPERATION  RESOURCE  PATTERN  NAME    HOST
 User:alice  deny        write      topic     prefix   ord*    10.0.0.0/8
 User:alice  allow       write      topic     literal  orders  *
 User:alice  allow       describe   topic     literal  orders  *
 `
-	if got := must(t, "", "acl", "list", "topic", "orders"); got != want {
+	if got := sh.must(t, "", "acl", "list", "topic", "orders"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	if got := must(t, "", "acl", "list", "--user", "bob", "--format", "json"); got != "[]\n" {
+	if got := sh.must(t, "", "acl", "list", "--user", "bob", "--format", "json"); got != "[]\n" {
 		t.Errorf("got the rules %q for bob, want none", got)
 	}
-	if rules := parse[[]operate.ACL](t, must(t, "", "acl", "list", "topic", "--format", "json")); len(rules) != 3 || !rules[0].Deny || !rules[0].Prefix {
+	if rules := parse[[]operate.ACL](t, sh.must(t, "", "acl", "list", "topic", "--format", "json")); len(rules) != 3 || !rules[0].Deny || !rules[0].Prefix {
 		t.Errorf("got %+v, want three rules, the first of which denies and is for a prefix", rules)
 	}
 
-	if got := must(t, "", "acl", "can", "alice", "write", "topic", "orders"); got != "yes: by the ACL 'User:alice may write topic orders'\n" {
+	if got := sh.must(t, "", "acl", "can", "alice", "write", "topic", "orders"); got != "yes: by the ACL 'User:alice may write topic orders'\n" {
 		t.Errorf("got %q, want %q", got, "yes: by the ACL 'User:alice may write topic orders'\n")
 	}
-	out, stderr, code := command("", "acl", "can", "alice", "write", "topic", "orders", "--host", "10.0.0.1")
+	out, stderr, code := sh.command("", "acl", "can", "alice", "write", "topic", "orders", "--host", "10.0.0.1")
 	if code != 1 || out != "no: by the ACL 'User:alice may not write topic ord* from 10.0.0.0/8'\n" || !strings.Contains(stderr, "do not enforce") {
 		t.Errorf("exit %d, want 1; got %q and %q, want the rule that denies, and a note that brokers do not enforce it", code, out, stderr)
 	}
 
-	fails(t, 2, "nothing was removed", "acl", "revoke", "alcie", "produce", "topic", "orders")
-	fails(t, 2, "nothing was removed", "acl", "revoke", "alice", "produce", "topic", "orders*")
-	if got := must(t, "", "acl", "revoke", "alice", "produce", "topic", "orders"); got != "removed: "+strings.Replace(produce, "\n", "\nremoved: ", 1) {
+	sh.fails(t, 2, "nothing was removed", "acl", "revoke", "alcie", "produce", "topic", "orders")
+	sh.fails(t, 2, "nothing was removed", "acl", "revoke", "alice", "produce", "topic", "orders*")
+	if got := sh.must(t, "", "acl", "revoke", "alice", "produce", "topic", "orders"); got != "removed: "+strings.Replace(produce, "\n", "\nremoved: ", 1) {
 		t.Errorf("got %q, want %q", got, "removed: "+strings.Replace(produce, "\n", "\nremoved: ", 1))
 	}
-	if rules := parse[[]operate.ACL](t, must(t, "", "acl", "list", "--format", "json")); len(rules) != 1 {
+	if rules := parse[[]operate.ACL](t, sh.must(t, "", "acl", "list", "--format", "json")); len(rules) != 1 {
 		t.Errorf("after revoke, the rules are %+v; want only the one that denies", rules)
 	}
 }
 
 func TestBrokersWithoutACLsSayHowToTurnThemOn(t *testing.T) {
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	for _, args := range []string{"acl list", "acl grant alice produce topic t", "acl revoke alice produce topic t", "acl can alice read topic t"} {
-		fails(t, 2, "cluster.acls turns them on", strings.Fields(args)...)
+		sh.fails(t, 2, "cluster.acls turns them on", strings.Fields(args)...)
 	}
 }
 
 // The words of 'acl grant' become ACLs, or an error that says what is wrong.
 func TestACLWords(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		in   syntax.ACLWords
 		want string // the ACLs, or the error
@@ -296,6 +310,7 @@ func TestACLWords(t *testing.T) {
 // The flags that a node prints for its next start have no passwords in them, and can be typed in a
 // shell.
 func TestPrintedSettingsHaveNoPasswords(t *testing.T) {
+	t.Parallel()
 	var got string
 	app := &cli.App{Flags: nodeFlags(), DisableSliceFlagSeparator: true, Action: func(c *cli.Context) error {
 		got = flagsToRepeat(c)
@@ -312,12 +327,14 @@ func TestPrintedSettingsHaveNoPasswords(t *testing.T) {
 }
 
 func TestQuotaCommands(t *testing.T) {
-	startBroker(t, nil)
-	if got := must(t, "", "quota", "set", "--user", "alice", "--produce", "10MB", "--fetch", "1048576", "--requests", "50%"); got != "user alice: produce 10MB, fetch 1048576, requests 50%\n" {
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	if got := sh.must(t, "", "quota", "set", "--user", "alice", "--produce", "10MB", "--fetch", "1048576", "--requests", "50%"); got != "user alice: produce 10MB, fetch 1048576, requests 50%\n" {
 		t.Errorf("got %q, want %q", got, "user alice: produce 10MB, fetch 1048576, requests 50%\n")
 	}
-	must(t, "", "quota", "set", "--default-user", "--fetch", "1.5 MB")
-	if _, stderr, code := command("", "quota", "set", "--address", "10.0.0.1", "--connections", "10"); code != 0 || stderr != "" {
+	sh.must(t, "", "quota", "set", "--default-user", "--fetch", "1.5 MB")
+	if _, stderr, code := sh.command("", "quota", "set", "--address", "10.0.0.1", "--connections", "10"); code != 0 || stderr != "" {
 		t.Errorf("limit the connections of an address: exit %d, %q; want 0 and no note", code, stderr)
 	}
 	want := `CLIENTS           PRODUCE  FETCH    REQUESTS  TOPIC-CHANGES  CONNECTIONS
@@ -325,7 +342,7 @@ user alice        10MB     1048576  50%       -              -
 any user          -        1.5MB    -         -              -
 address 10.0.0.1  -        -        -         -              10
 `
-	if got := must(t, "", "quota", "list"); got != want {
+	if got := sh.must(t, "", "quota", "list"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	want = `QUOTA     LIMIT    SET ON      SHARED BY ALL CLIENTS OF  COMES BEFORE
@@ -333,21 +350,23 @@ produce   10MB     user alice  user alice                -
 fetch     1048576  user alice  user alice                any user
 requests  50%      user alice  user alice                -
 `
-	if got := must(t, "", "quota", "resolve", "--user", "alice", "--client-id", "app"); got != want {
+	if got := sh.must(t, "", "quota", "resolve", "--user", "alice", "--client-id", "app"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	if got := must(t, "", "quota", "remove", "--user", "alice", "--fetch"); got != "removed: user alice, fetch 1048576\n" {
+	if got := sh.must(t, "", "quota", "remove", "--user", "alice", "--fetch"); got != "removed: user alice, fetch 1048576\n" {
 		t.Errorf("got %q, want %q", got, "removed: user alice, fetch 1048576\n")
 	}
-	must(t, "", "quota", "remove", "--user", "alice")
-	fails(t, 2, "nothing was removed", "quota", "remove", "--user", "alice")
-	if list := parse[[]operate.Quotas](t, must(t, "", "quota", "list", "--format", "json")); len(list) != 2 || list[0].Values["consumer_byte_rate"] != 1.5e6 {
+	sh.must(t, "", "quota", "remove", "--user", "alice")
+	sh.fails(t, 2, "nothing was removed", "quota", "remove", "--user", "alice")
+	if list := parse[[]operate.Quotas](t, sh.must(t, "", "quota", "list", "--format", "json")); len(list) != 2 || list[0].Values["consumer_byte_rate"] != 1.5e6 {
 		t.Errorf("got %+v, want two entries, the first with a fetch quota of 1.5 MB/s", list)
 	}
 }
 
 func TestWrongUseOfAccessCommands(t *testing.T) {
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", "127.0.0.1:1")
+	t.Parallel()
+	sh := newShell(t)
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", "127.0.0.1:1")
 	for args, text := range map[string]string{
 		"user add":                                    "which user?",
 		"user add User:alice":                         "did you mean 'kraftgo user add alice'?",
@@ -367,6 +386,6 @@ func TestWrongUseOfAccessCommands(t *testing.T) {
 		"quota set --user a --address b --fetch 1":    "neither",
 		"quota resolve alice":                         "left over",
 	} {
-		fails(t, 1, text, strings.Fields(args)...)
+		sh.fails(t, 1, text, strings.Fields(args)...)
 	}
 }

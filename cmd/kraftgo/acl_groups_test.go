@@ -14,9 +14,11 @@ import (
 )
 
 func TestACLCanNamesTheGroup(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	for _, claim := range []string{"groups", ""} {
-		startNodeWithACLs(t, map[string]string{config.GroupsClaim: claim, "super.users": "User:ANONYMOUS;Group:admins"})
-		q := &queue{T: t}
+		sh.startNodeWithACLs(t, map[string]string{config.GroupsClaim: claim, "super.users": "User:ANONYMOUS;Group:admins"})
+		q := &queue{T: t, shell: sh}
 		q.must("acl grant Group:staff read topic orders")
 		q.must("acl grant Group:guests all topic ord* --deny")
 		const can = "acl can alice read topic orders"
@@ -33,7 +35,9 @@ func TestACLCanNamesTheGroup(t *testing.T) {
 }
 
 func TestDeadLettersNeedTheRightsOfTheirAuthorsGroups(t *testing.T) {
-	_, login := startNodeWithACLs(t, map[string]string{
+	t.Parallel()
+	sh := newShell(t)
+	_, login := sh.startNodeWithACLs(t, map[string]string{
 		config.GroupsClaim: "groups", "sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.server.callback.handler.class": "OAuthBearerUnsecuredValidatorCallbackHandler",
 	})
 	claims := jwt.MapClaims{"sub": "u", "groups": []string{"staff", "guests"}, "exp": time.Now().Add(time.Hour).Unix()}
@@ -43,7 +47,7 @@ func TestDeadLettersNeedTheRightsOfTheirAuthorsGroups(t *testing.T) {
 	}
 	properties := writeFile(t, fmt.Sprintf("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.jaas.config=a.OAuthBearerLoginModule required;\n"+
 		"sasl.oauthbearer.token.endpoint.url=file://%s\n", writeFile(t, token)))
-	q := newQueue(t)
+	q := sh.newQueue(t)
 	q.must("acl grant Group:staff alter-configs group GROUP")
 	q.must("acl grant Group:staff read,write topic *")
 	q.must("topic create LETTERS --partitions 1 --config errors.deadletterqueue.group.enable=true")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/declare"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -42,7 +43,7 @@ func apply(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	want, err := declare.Load(declare.Input{Paths: paths, Stdin: c.App.Reader, PasswordDir: c.String("password-dir")})
+	want, err := declare.Load(declare.Input{Paths: paths, Stdin: c.App.Reader, PasswordDir: c.String("password-dir"), LookupEnv: environ.Of(c).Variables.Lookup})
 	if err != nil {
 		return err
 	}

@@ -32,27 +32,28 @@ const subjectsInTurns = `subjects:
 `
 
 func TestApplyAndExportSubjects(t *testing.T) {
-	startBroker(t, nil)
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	t.Chdir(t.TempDir())
-	if got := must(t, "", "export"); strings.Contains(got, "subjects") || strings.Contains(got, "schemaLevel") {
+	if got := sh.must(t, "", "export"); strings.Contains(got, "subjects") || strings.Contains(got, "schemaLevel") {
 		t.Errorf("the export of a cluster without subjects is\n%s\nwant nothing about the registry in it", got)
 	}
 	for name, text := range map[string]string{"all.yaml": subjectsFile, "bill.proto": billProto, "money.proto": moneyProto, "user.json": "\ufeff" + userJSON} {
 		writeIn(t, ".", name, text)
 	}
-	ends(t, 3, "", "apply . --dry-run", "registry schemaLevel: level BACKWARD -> FULL", "+ subject money: new version 1, PROTOBUF + subject bills-value")
-	ends(t, 0, "", "apply .", "made 6 changes")
-	ends(t, 0, "", "apply . --prune", "nothing to change")
+	sh.ends(t, 3, "", "apply . --dry-run", "registry schemaLevel: level BACKWARD -> FULL", "+ subject money: new version 1, PROTOBUF + subject bills-value")
+	sh.ends(t, 0, "", "apply .", "made 6 changes")
+	sh.ends(t, 0, "", "apply . --prune", "nothing to change")
 	writeIn(t, ".", "money.proto", strings.Replace(moneyProto, "}", "string currency = 2; }", 1))
-	ends(t, 0, "", "apply all.yaml", "~ subject money: new version 2", "~ subject bills-value: new version 2")
-	ends(t, 0, "", "schema show bills-value", "money.proto=money:2")
-	applies(t, subjectsInTurns, 0, nil, "+ subject a: new version 1, JSON + subject b: new version 1, JSON ~ subject a: new version 2, JSON ~ subject b")
-	t.Run("refusals", testSubjectRefusals)
-	t.Run("export", testExportedSubjects)
+	sh.ends(t, 0, "", "apply all.yaml", "~ subject money: new version 2", "~ subject bills-value: new version 2")
+	sh.ends(t, 0, "", "schema show bills-value", "money.proto=money:2")
+	applies(t, sh, subjectsInTurns, 0, nil, "+ subject a: new version 1, JSON + subject b: new version 1, JSON ~ subject a: new version 2, JSON ~ subject b")
+	t.Run("refusals", func(t *testing.T) { testSubjectRefusals(t, sh.clone()) })
+	t.Run("export", func(t *testing.T) { testExportedSubjects(t, sh.clone()) })
 }
 
-func testSubjectRefusals(t *testing.T) {
-	check := staysAsItIs(t)
+func testSubjectRefusals(t *testing.T, sh *shell) {
+	check := staysAsItIs(t, sh)
 	const first = "topics: [{name: fresh}]\nsubjects:\n- {name: fine, schema: '\"int\"'}\n"
 	for _, c := range []struct {
 		entry string
@@ -72,37 +73,37 @@ func testSubjectRefusals(t *testing.T) {
 		{"{name: c, level: sideways}", 1, "level: there is no level"},
 		{"{name: c}", 1, "subject c has nothing to apply"},
 	} {
-		applies(t, first+"- "+c.entry, c.code, withPrune, ":4: "+c.want)
+		applies(t, sh, first+"- "+c.entry, c.code, withPrune, ":4: "+c.want)
 	}
-	must(t, "", "schema", "mode", "readonly")
-	applies(t, first, 2, nil, ":3: subject fine cannot be changed in the mode READONLY")
-	must(t, "", "schema", "mode", "--unset")
-	applies(t, "subjects: []", 0, withPrune, "nothing to change")
-	applies(t, "subjects: [{name: users-value, delete: true}]", 0, nil, "only --prune deletes it")
+	sh.must(t, "", "schema", "mode", "readonly")
+	applies(t, sh, first, 2, nil, ":3: subject fine cannot be changed in the mode READONLY")
+	sh.must(t, "", "schema", "mode", "--unset")
+	applies(t, sh, "subjects: []", 0, withPrune, "nothing to change")
+	applies(t, sh, "subjects: [{name: users-value, delete: true}]", 0, nil, "only --prune deletes it")
 	check()
 }
 
-func testExportedSubjects(t *testing.T) {
+func testExportedSubjects(t *testing.T, sh *shell) {
 	// The history of this subject does not keep its present level, and its text needs escapes.
 	hostile := strings.Replace(orderBroken, `"name":"Order"`, "\"name\":\"Order\",\"doc\":\"\u202e \u0085\"", 1)
-	applies(t, fmt.Sprintf("subjects: [{name: orders-value, level: none, schema: %+q}]", hostile), 0, nil, "new version 2")
-	must(t, "", "schema", "level", "orders-value", "--unset")
-	exported := must(t, "", "export")
-	applies(t, exported, 0, withDryRun, "nothing to change")
-	applies(t, must(t, "", "export", "--format", "json"), 0, withDryRun, "nothing to change")
-	must(t, "", "schema", "delete", "bills-value", "1")
-	must(t, "", "schema", "delete", "money", "1")
-	withGaps := must(t, "", "export", "--only", "subjects")
+	applies(t, sh, fmt.Sprintf("subjects: [{name: orders-value, level: none, schema: %+q}]", hostile), 0, nil, "new version 2")
+	sh.must(t, "", "schema", "level", "orders-value", "--unset")
+	exported := sh.must(t, "", "export")
+	applies(t, sh, exported, 0, withDryRun, "nothing to change")
+	applies(t, sh, sh.must(t, "", "export", "--format", "json"), 0, withDryRun, "nothing to change")
+	sh.must(t, "", "schema", "delete", "bills-value", "1")
+	sh.must(t, "", "schema", "delete", "money", "1")
+	withGaps := sh.must(t, "", "export", "--only", "subjects")
 
-	applies(t, "subjects: [{name: money, delete: true}, {name: bills-value, delete: true}]", 0, withPrune, "- subject bills-value: softly - subject money: softly")
-	ends(t, 0, "", "schema list money --deleted", "money PROTOBUF - - - 1-2")
-	applies(t, withGaps, 0, nil, "+ subject money: new version 3, PROTOBUF, which the files call 2")
-	ends(t, 0, "", "schema show bills-value", "money.proto=money:3")
-	applies(t, withGaps, 0, withDryRun, "nothing to change")
+	applies(t, sh, "subjects: [{name: money, delete: true}, {name: bills-value, delete: true}]", 0, withPrune, "- subject bills-value: softly - subject money: softly")
+	sh.ends(t, 0, "", "schema list money --deleted", "money PROTOBUF - - - 1-2")
+	applies(t, sh, withGaps, 0, nil, "+ subject money: new version 3, PROTOBUF, which the files call 2")
+	sh.ends(t, 0, "", "schema show bills-value", "money.proto=money:3")
+	applies(t, sh, withGaps, 0, withDryRun, "nothing to change")
 
-	startBroker(t, nil)
-	applies(t, exported, 0, nil, "new version 2, AVRO, although the level FULL would refuse it")
-	if got := must(t, "", "export"); got != exported {
+	sh.startBroker(t, nil)
+	applies(t, sh, exported, 0, nil, "new version 2, AVRO, although the level FULL would refuse it")
+	if got := sh.must(t, "", "export"); got != exported {
 		t.Errorf("the export of the second cluster is\n%s\nwant\n%s", got, exported)
 	}
 }

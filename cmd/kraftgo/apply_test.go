@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,9 +11,9 @@ import (
 )
 
 // applies runs 'kraftgo apply' on a text. It must end with code, and print the texts on either stream.
-func applies(t *testing.T, file string, code int, flags []string, texts ...string) {
+func applies(t *testing.T, sh *shell, file string, code int, flags []string, texts ...string) {
 	t.Helper()
-	out, stderr, got := command(file, append([]string{"apply", "-"}, flags...)...)
+	out, stderr, got := sh.command(file, append([]string{"apply", "-"}, flags...)...)
 	if got != code {
 		t.Fatalf("apply %q: exit %d, want %d, for\n%s\nIt printed:\n%s%s", flags, got, code, file, out, stderr)
 	}
@@ -22,11 +21,11 @@ func applies(t *testing.T, file string, code int, flags []string, texts ...strin
 }
 
 // staysAsItIs returns a function that checks that the export has not changed since.
-func staysAsItIs(t *testing.T) (check func()) {
-	before := must(t, "", "export")
+func staysAsItIs(t *testing.T, sh *shell) (check func()) {
+	before := sh.must(t, "", "export")
 	return func() {
 		t.Helper()
-		if after := must(t, "", "export"); after != before {
+		if after := sh.must(t, "", "export"); after != before {
 			t.Errorf("the cluster has changed to\n%s\nwant\n%s", after, before)
 		}
 	}
@@ -38,25 +37,27 @@ var (
 )
 
 func TestApplyChangesOnlyWhatDiffers(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "orders", "--partitions", "1", "--config", "segment.ms=1h", "--config", "max.message.bytes=5000")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "orders", "--partitions", "1", "--config", "segment.ms=1h", "--config", "max.message.bytes=5000")
 	const file = `
 topics:
 - {name: orders, partitions: 2, settings: {retention.ms: 30d}, unset: [max.message.bytes]}
 - {name: fresh, settings: {preallocate: true}}
 quotas: [{user: a, fetch: 1MB}]
 `
-	check := staysAsItIs(t)
-	applies(t, file, 3, withDryRun, "+ topic fresh", "~ topic orders: partitions 1 -> 2", "preallocate is not honored",
+	check := staysAsItIs(t, sh)
+	applies(t, sh, file, 3, withDryRun, "+ topic fresh", "~ topic orders: partitions 1 -> 2", "preallocate is not honored",
 		"retention.ms 604800000 (default) -> 2592000000, max.message.bytes 5000 -> default", "4 changes would be made")
 	check()
-	if plan := parse[declare.Plan](t, must(t, file, "apply", "-", "--format", "json")); plan.Count(declare.Done) != 4 {
+	if plan := parse[declare.Plan](t, sh.must(t, file, "apply", "-", "--format", "json")); plan.Count(declare.Done) != 4 {
 		t.Errorf("the plan is %+v, want 4 changes that are done", plan)
 	}
-	applies(t, file, 0, []string{"--dry-run", "--prune"}, "nothing to change")
-	wantTexts(t, must(t, "", "export"), "name: orders partitions: 2 replicas: 1 settings: retention.ms: 2592000000 segment.ms: 3600000")
+	applies(t, sh, file, 0, []string{"--dry-run", "--prune"}, "nothing to change")
+	wantTexts(t, sh.must(t, "", "export"), "name: orders partitions: 2 replicas: 1 settings: retention.ms: 2592000000 segment.ms: 3600000")
 
-	check = staysAsItIs(t)
+	check = staysAsItIs(t, sh)
 	for wrong, want := range map[string]string{
 		"- name: b\n  settings:\n    segment.ms: 1h\n    retention.mss: 1": ":6: create topic b: INVALID_CONFIG",
 		"- name: orders\n  settings:\n    compression.type: zip":           ":5: change the settings of topic orders",
@@ -68,86 +69,96 @@ quotas: [{user: a, fetch: 1MB}]
 		"quotas:\n- {address: 10.0.0.1, connections: 1.5}":                 ":4: change the quotas of address 10.0.0.1",
 		"acls:\n- {user: a, allow: read, topic: a}":                        "the brokers have no ACLs",
 	} {
-		applies(t, "topics:\n- name: valid\n"+wrong, 2, []string{"--force", "--prune"}, "nothing was changed", want)
+		applies(t, sh, "topics:\n- name: valid\n"+wrong, 2, []string{"--force", "--prune"}, "nothing was changed", want)
 	}
-	applies(t, "topics:\n- name: valid\n- nmae: b", 1, nil, "standard input:3:")
+	applies(t, sh, "topics:\n- name: valid\n- nmae: b", 1, nil, "standard input:3:")
 	check()
 }
 
 func TestApplyDeletesRecordsOnlyWithItsFlags(t *testing.T) {
-	startBroker(t, map[string]string{"log.retention.hours": "24"})
-	applies(t, "topics: [{name: long, settings: {retention.ms: 2d}}, {name: short, settings: {retention.ms: 1h}}, {name: plain}]", 0, nil)
-	check := staysAsItIs(t)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, map[string]string{"log.retention.hours": "24"})
+	applies(t, sh, "topics: [{name: long, settings: {retention.ms: 2d}}, {name: short, settings: {retention.ms: 1h}}, {name: plain}]", 0, nil)
+	check := staysAsItIs(t, sh)
 	for _, topic := range []string{
 		"{name: long, settings: {retention.ms: 1d}}", "{name: long, unset: retention.ms}", "{name: plain, settings: {retention.ms: 23h}}",
 		"{name: plain, settings: {retention.bytes: 1GB}}", "{name: plain, settings: {cleanup.policy: compact}}",
 	} {
 		file := "topics: [{name: fresh}, " + topic + "]"
-		applies(t, file, 2, withPrune, "(deletes records)", "standard input:1:", "--force allows it")
-		applies(t, file, 3, withDryRun, "--force allows it")
+		applies(t, sh, file, 2, withPrune, "(deletes records)", "standard input:1:", "--force allows it")
+		applies(t, sh, file, 3, withDryRun, "--force allows it")
 	}
-	applies(t, "topics: [{name: long}]", 0, []string{"--prune", "--force"}, "nothing to change")
-	applies(t, "topics: [{name: long, delete: true}]", 0, []string{"--force"}, "topic long is kept: only --prune deletes it")
+	applies(t, sh, "topics: [{name: long}]", 0, []string{"--prune", "--force"}, "nothing to change")
+	applies(t, sh, "topics: [{name: long, delete: true}]", 0, []string{"--force"}, "topic long is kept: only --prune deletes it")
 	check()
-	applies(t, "topics: [{name: short, unset: retention.ms}]", 0, nil, "made 1 change")
-	applies(t, "topics: [{name: long, unset: retention.ms}]", 0, []string{"--force"}, "made 1 change")
-	applies(t, "topics: [{name: long, delete: true}]", 0, withPrune, "- topic long (deletes records)")
-	applies(t, "topics: [{name: long, delete: true}]", 0, withPrune, "nothing to change")
-	if got := must(t, "", "export"); strings.Contains(got, "long") || strings.Contains(got, "retention") || !strings.Contains(got, "plain") {
+	applies(t, sh, "topics: [{name: short, unset: retention.ms}]", 0, nil, "made 1 change")
+	applies(t, sh, "topics: [{name: long, unset: retention.ms}]", 0, []string{"--force"}, "made 1 change")
+	applies(t, sh, "topics: [{name: long, delete: true}]", 0, withPrune, "- topic long (deletes records)")
+	applies(t, sh, "topics: [{name: long, delete: true}]", 0, withPrune, "nothing to change")
+	if got := sh.must(t, "", "export"); strings.Contains(got, "long") || strings.Contains(got, "retention") || !strings.Contains(got, "plain") {
 		t.Errorf("the export is\n%s\nwant the other topics, without settings", got)
 	}
 }
 
 func TestTheDefaultOfEachBrokerCounts(t *testing.T) {
 	wait.Long(t)
-	first := startBroker(t, map[string]string{"cluster.voters": "1"})
+	t.Parallel()
+	sh := newShell(t)
+	first := sh.startBroker(t, map[string]string{"cluster.voters": "1"})
 	second := first.Join(nil)
-	waitForOutput(t, second.Client(), "node", "list")
-	applies(t, "topics: [{name: a, settings: {retention.ms: 2d}}]", 0, nil)
-	waitForOutput(t, "172800000", "config", "get", "topic", "a")
+	sh.waitForOutput(t, second.Client(), "node", "list")
+	applies(t, sh, "topics: [{name: a, settings: {retention.ms: 2d}}]", 0, nil)
+	sh.waitForOutput(t, "172800000", "config", "get", "topic", "a")
 	id := fmt.Sprint(second.Broker())
-	must(t, "", "config", "set", "broker", id, "log.retention.ms=1h")
-	waitForOutput(t, "3600000", "config", "get", "broker", id, "log.retention.ms")
-	applies(t, "topics: [{name: a, unset: retention.ms}]", 2, nil, "to the default, 3600000,")
+	sh.must(t, "", "config", "set", "broker", id, "log.retention.ms=1h")
+	sh.waitForOutput(t, "3600000", "config", "get", "broker", id, "log.retention.ms")
+	applies(t, sh, "topics: [{name: a, unset: retention.ms}]", 2, nil, "to the default, 3600000,")
 }
 
 func TestApplySetsAPasswordOnlyIfItDoesNotWork(t *testing.T) {
-	startSecureBroker(t)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startSecureBroker(t)
 	const file = "users: [{name: app, passwordVariable: TEST_PASSWORD}]"
-	t.Setenv("TEST_PASSWORD", "the first one")
-	applies(t, file, 0, nil, "+ user app: new password for SCRAM-SHA-256 and SCRAM-SHA-512")
-	applies(t, file, 0, nil, "nothing to change")
-	applies(t, strings.Replace(file, "}", ", iterations: 8192}", 1), 0, nil, "keeps 4096 iterations", "nothing to change")
+	sh.setenv("TEST_PASSWORD", "the first one")
+	applies(t, sh, file, 0, nil, "+ user app: new password for SCRAM-SHA-256 and SCRAM-SHA-512")
+	applies(t, sh, file, 0, nil, "nothing to change")
+	applies(t, sh, strings.Replace(file, "}", ", iterations: 8192}", 1), 0, nil, "keeps 4096 iterations", "nothing to change")
 
 	// This is how a run leaves a user if it ends between two mechanisms.
-	must(t, "the second one", "user", "passwd", "app", "--mechanism", "scram-sha-256", "--keep-other")
-	t.Setenv("TEST_PASSWORD", "the second one")
-	applies(t, file, 0, nil, "~ user app: new password for SCRAM-SHA-512")
-	applies(t, file, 0, withDryRun, "nothing to change")
+	sh.must(t, "the second one", "user", "passwd", "app", "--mechanism", "scram-sha-256", "--keep-other")
+	sh.setenv("TEST_PASSWORD", "the second one")
+	applies(t, sh, file, 0, nil, "~ user app: new password for SCRAM-SHA-512")
+	applies(t, sh, file, 0, withDryRun, "nothing to change")
 
 	const only512 = "users: [{name: app, mechanisms: scram-sha-512}]"
-	applies(t, only512, 0, nil, "keeps its password for SCRAM-SHA-256", "nothing to change")
-	applies(t, only512, 0, withPrune, "- user app: password for SCRAM-SHA-256", "kept user admin")
+	applies(t, sh, only512, 0, nil, "keeps its password for SCRAM-SHA-256", "nothing to change")
+	applies(t, sh, only512, 0, withPrune, "- user app: password for SCRAM-SHA-256", "kept user admin")
 
-	applies(t, strings.Replace(file, "app", "admin", 1), 2, []string{"--force"}, "another password would lock it out")
-	t.Setenv("TEST_PASSWORD", "short")
-	applies(t, file, 2, nil, "too weak")
+	applies(t, sh, strings.Replace(file, "app", "admin", 1), 2, []string{"--force"}, "another password would lock it out")
+	sh.setenv("TEST_PASSWORD", "short")
+	applies(t, sh, file, 2, nil, "too weak")
 }
 
 func TestAPasswordThatCannotBeCheckedStays(t *testing.T) {
-	login := startWithACLs(t)
+	t.Parallel()
+	sh := newShell(t)
+	login := sh.startWithACLs(t)
 	const file = "users: [{name: app, passwordVariable: TEST_PASSWORD}]"
-	t.Setenv("TEST_PASSWORD", "secret of app")
-	applies(t, file, 0, nil, "made 1 change")
-	t.Setenv("TEST_PASSWORD", "another secret")
-	applies(t, file, 0, nil, "cannot be checked", "nothing to change")
-	must(t, "", append([]string{"topic", "list"}, loginFlags(t, login, "app")...)...)
+	sh.setenv("TEST_PASSWORD", "secret of app")
+	applies(t, sh, file, 0, nil, "made 1 change")
+	sh.setenv("TEST_PASSWORD", "another secret")
+	applies(t, sh, file, 0, nil, "cannot be checked", "nothing to change")
+	sh.must(t, "", append([]string{"topic", "list"}, loginFlags(t, login, "app")...)...)
 }
 
 func TestPruneLocksNoAdministratorOut(t *testing.T) {
-	login := startWithACLs(t)
+	t.Parallel()
+	sh := newShell(t)
+	login := sh.startWithACLs(t)
 	users := []string{"ops", "other-admin", "remote", "kraftgo-mirror-a", "gone", "app"}
-	applies(t, `
+	applies(t, sh, `
 topics: [{name: old}]
 users: [{name: ops}, {name: other-admin}, {name: remote}, {name: kraftgo-mirror-a}, {name: gone}, {name: app}]
 acls:
@@ -166,44 +177,48 @@ quotas: [{user: app, produce: 1MB, fetch: 1MB}, {user: gone, fetch: 1MB}]
 	ops := loginFlags(t, login, "ops")
 	pruning := slices.Concat(ops, withPrune)
 
-	check := staysAsItIs(t)
-	applies(t, file, 0, ops, "nothing to change")
-	applies(t, "topics: []", 0, pruning, "nothing to change")
-	applies(t, "users: [{name: ops, delete: true}]", 2, pruning, "this command runs as User:ops")
-	applies(t, "users: [{name: other-admin, delete: true}]", 2, pruning, "may administer the cluster")
-	applies(t, "acls:\n- {user: '*', deny: all, cluster: true}", 2, append(ops, "--force"), "standard input:2: these ACLs could lock this command out")
-	applies(t, "acls: [{user: a, allow: read, topic: a, host: example.com}]", 2, ops, "brokers know no names of hosts")
-	applies(t, "acls: [{user: a, allow: read, topic: a}]", 2, loginFlags(t, login, "remote"), "nothing was changed", "kraftgo acl grant remote alter cluster")
+	check := staysAsItIs(t, sh)
+	applies(t, sh, file, 0, ops, "nothing to change")
+	applies(t, sh, "topics: []", 0, pruning, "nothing to change")
+	applies(t, sh, "users: [{name: ops, delete: true}]", 2, pruning, "this command runs as User:ops")
+	applies(t, sh, "users: [{name: other-admin, delete: true}]", 2, pruning, "may administer the cluster")
+	applies(t, sh, "acls:\n- {user: '*', deny: all, cluster: true}", 2, append(ops, "--force"), "standard input:2: these ACLs could lock this command out")
+	applies(t, sh, "acls: [{user: a, allow: read, topic: a, host: example.com}]", 2, ops, "brokers know no names of hosts")
+	applies(t, sh, "acls: [{user: a, allow: read, topic: a}]", 2, loginFlags(t, login, "remote"), "nothing was changed", "kraftgo acl grant remote alter cluster")
 	check()
 
 	// Brokers cannot validate a deletion, so this run fails half way.
 	const topics = "topics: [{name: fresh}, {name: old, delete: true}]"
-	applies(t, file+topics, 2, pruning, "made 1 of 7 changes", "standard input:4: delete topic old")
-	must(t, "", "acl", "grant", "ops", "delete", "topic", "old")
-	applies(t, file+topics, 0, pruning, "made 6 changes", "- topic old", "- user gone", "- acl User:gone may read topic a", "- acl User:app may write topic a",
+	applies(t, sh, file+topics, 2, pruning, "made 1 of 7 changes", "standard input:4: delete topic old")
+	sh.must(t, "", "acl", "grant", "ops", "delete", "topic", "old")
+	applies(t, sh, file+topics, 0, pruning, "made 6 changes", "- topic old", "- user gone", "- acl User:gone may read topic a", "- acl User:app may write topic a",
 		"- quota user app: produce=1MB", "- quota user gone", "kept user ops", "kept user other-admin", "kept user remote", "kept user kraftgo-mirror-a")
-	applies(t, file+topics, 0, pruning, "nothing to change", "kept 5 ACLs: this command runs as User:ops")
+	applies(t, sh, file+topics, 0, pruning, "nothing to change", "kept 5 ACLs: this command runs as User:ops")
 }
 
 func TestApplyLeavesAMirrorAlone(t *testing.T) {
 	wait.Long(t)
-	startWithACLs(t)
-	applies(t, "topics: [{name: orders}]\nacls: [{user: app, allow: read, topic: orders}]\nquotas: [{user: app, fetch: 1MB}]", 0, nil)
-	from := os.Getenv("KRAFTGO_BOOTSTRAP_SERVER")
-	startWithACLs(t)
-	must(t, "secret of app", "user", "add", "app")
-	must(t, "", "mirror", "create", "old", "--from", from, "--acls", "--quotas")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startWithACLs(t)
+	applies(t, sh, "topics: [{name: orders}]\nacls: [{user: app, allow: read, topic: orders}]\nquotas: [{user: app, fetch: 1MB}]", 0, nil)
+	from := sh.getenv("KRAFTGO_BOOTSTRAP_SERVER")
+	sh.startWithACLs(t)
+	sh.must(t, "secret of app", "user", "add", "app")
+	sh.must(t, "", "mirror", "create", "old", "--from", from, "--acls", "--quotas")
 	for _, text := range []string{"name: orders", "allow: [read]", "fetch: 1MB"} {
-		waitForOutput(t, text, "export")
+		sh.waitForOutput(t, text, "export")
 	}
-	applies(t, "topics: [{name: orders, delete: true}]\nusers: []\nacls: []\nquotas: []", 0, withPrune, "nothing to change",
+	applies(t, sh, "topics: [{name: orders, delete: true}]\nusers: []\nacls: []\nquotas: []", 0, withPrune, "nothing to change",
 		"until the mirror old is cut over", "kept 1 ACL: the mirror old", "kept user app: the mirror old", "kept 1 quota: the mirror old")
 }
 
 // A controller takes at most 10,000 records of metadata in one request.
 func TestApplySplitsLargeChanges(t *testing.T) {
 	wait.Long(t)
-	startWithACLs(t)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startWithACLs(t)
 	var file strings.Builder
 	file.WriteString("topics:\n")
 	for i := range 1001 {
@@ -213,17 +228,19 @@ func TestApplySplitsLargeChanges(t *testing.T) {
 	for i := range 5001 {
 		fmt.Fprintf(&file, "  - user: a\n    allow: [read, write]\n    topic: t%04d\n", i)
 	}
-	must(t, file.String(), "apply", "-")
-	if got := must(t, "", "export", "--only", "topics,acls"); got != file.String() {
+	sh.must(t, file.String(), "apply", "-")
+	if got := sh.must(t, "", "export", "--only", "topics,acls"); got != file.String() {
 		t.Errorf("the export has %d bytes, want the %d of the file", len(got), file.Len())
 	}
-	applies(t, "topics: [{name: a, partitions: 6000}, {name: b, partitions: 6000}]", 3, withDryRun)
+	applies(t, sh, "topics: [{name: a, partitions: 6000}, {name: b, partitions: 6000}]", 3, withDryRun)
 }
 
 func TestApplyWaitsForAQuotaOfTopicChanges(t *testing.T) {
 	wait.Long(t)
-	startBroker(t, nil)
-	applies(t, "quotas: [{defaultClientId: true, topicChanges: 5}]", 0, nil)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	applies(t, sh, "quotas: [{defaultClientId: true, topicChanges: 5}]", 0, nil)
 	// The quota allows 55 partitions at once, and the validation counts too.
-	applies(t, "topics: [{name: a, partitions: 30}, {name: b, partitions: 1}]", 0, nil, "made 2 changes")
+	applies(t, sh, "topics: [{name: a, partitions: 30}, {name: b, partitions: 1}]", 0, nil, "made 2 changes")
 }

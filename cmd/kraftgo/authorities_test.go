@@ -10,6 +10,7 @@ import (
 // The program knows public authorities on a system that has none. The test runs itself there, since
 // a process reads them only once.
 func TestPublicAuthoritiesWithoutASystemThatHasThem(t *testing.T) {
+	t.Parallel()
 	if os.Getenv("SSL_CERT_FILE") == os.DevNull {
 		if pool, err := x509.SystemCertPool(); err != nil || pool.Equal(x509.NewCertPool()) {
 			t.Fatalf("there is no authority (%v), want the built-in ones", err)

@@ -14,21 +14,23 @@ import (
 // Each measurement makes a topic of its own, reports what it has measured, and deletes the topic.
 func TestBench(t *testing.T) {
 	wait.Long(t)
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	for _, what := range []string{"produce", "consume", "latency"} {
 		var r loadtest.Result
-		if err := json.Unmarshal([]byte(must(t, "", "bench", what, "--records", "300", "--clients", "2", "--partitions", "3", "--format", "json")), &r); err != nil {
+		if err := json.Unmarshal([]byte(sh.must(t, "", "bench", what, "--records", "300", "--clients", "2", "--partitions", "3", "--format", "json")), &r); err != nil {
 			t.Fatal(err)
 		}
 		if r.Records != 300 || r.PerSecond <= 0 || (r.Latency.P50 > 0) != (what != "consume") {
 			t.Errorf("%s measured %+v, want 300 records, a rate above 0, and latencies (but none for consume)", what, r)
 		}
 	}
-	if got := must(t, "", "topic", "list"); strings.Contains(got, "bench") {
+	if got := sh.must(t, "", "topic", "list"); strings.Contains(got, "bench") {
 		t.Errorf("after the measurements, the topics are\n%s\nwant none", got)
 	}
-	must(t, "", "topic", "create", "t")
-	if got := must(t, "", "bench", "produce", "t", "--records", "10", "--rate", "1000", "--by-partition"); !strings.Contains(got, "p99") || !strings.Contains(got, "PARTITION") {
+	sh.must(t, "", "topic", "create", "t")
+	if got := sh.must(t, "", "bench", "produce", "t", "--records", "10", "--rate", "1000", "--by-partition"); !strings.Contains(got, "p99") || !strings.Contains(got, "PARTITION") {
 		t.Errorf("the result is\n%s\nwant percentiles and partitions", got)
 	}
 	for args, want := range map[string]string{
@@ -41,7 +43,7 @@ func TestBench(t *testing.T) {
 		"latency --linger -1s":     "--linger -1s",
 		"consume t u":              `"u" is left over`,
 	} {
-		if _, errs, code := command("", append([]string{"bench"}, strings.Fields(args)...)...); code == 0 || !strings.Contains(errs, want) {
+		if _, errs, code := sh.command("", append([]string{"bench"}, strings.Fields(args)...)...); code == 0 || !strings.Contains(errs, want) {
 			t.Errorf("%s: exit code %d, %q; want an error with %q", args, code, errs, want)
 		}
 	}
@@ -50,10 +52,12 @@ func TestBench(t *testing.T) {
 // A signal while the topic is still being filled ends the command without a result, and deletes the
 // topic.
 func TestBenchInterruptedBeforeItMeasures(t *testing.T) {
-	startBroker(t, nil)
-	measurement := start(t, "bench", "consume", "--duration", "1h")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	measurement := sh.start(t, "bench", "consume", "--duration", "1h")
 	limit := time.Now().Add(time.Minute)
-	for !strings.Contains(must(t, "", "topic", "list"), "kraftgo-bench") {
+	for !strings.Contains(sh.must(t, "", "topic", "list"), "kraftgo-bench") {
 		if time.Now().After(limit) {
 			t.Fatalf("no topic was made; standard error: %s", measurement.errs.String())
 		}
@@ -63,7 +67,7 @@ func TestBenchInterruptedBeforeItMeasures(t *testing.T) {
 	if got := measurement.errs.String(); !strings.Contains(got, "ended by a signal before anything was measured") {
 		t.Errorf("standard error is\n%s\nwant the message that nothing was measured", got)
 	}
-	if got := must(t, "", "topic", "list"); strings.Contains(got, "bench") {
+	if got := sh.must(t, "", "topic", "list"); strings.Contains(got, "bench") {
 		t.Errorf("after the signal, the topics are\n%s\nwant none", got)
 	}
 }

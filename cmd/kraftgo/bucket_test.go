@@ -32,27 +32,27 @@ func (b testBackup) node(command, data string, more ...string) []string {
 }
 
 // awaitStatus waits until the state of a cluster's backup is as wanted. The flags name the cluster.
-func awaitStatus(t *testing.T, what string, flags []string, isWanted func(backupstatus.Status) bool) (s backupstatus.Status) {
+func awaitStatus(t *testing.T, sh *shell, what string, flags []string, isWanted func(backupstatus.Status) bool) (s backupstatus.Status) {
 	t.Helper()
 	wait.Until(t, what, func() bool {
 		s = backupstatus.Status{}
-		out, _, _ := command("", append([]string{"bucket", "status", "--format", "json"}, flags...)...)
+		out, _, _ := sh.command("", append([]string{"bucket", "status", "--format", "json"}, flags...)...)
 		return json.Unmarshal([]byte(out), &s) == nil && isWanted(s)
 	})
 	return s
 }
 
 // awaitPoint returns the number of an exact point that is taken after the call.
-func awaitPoint(t *testing.T, flags ...string) string {
+func awaitPoint(t *testing.T, sh *shell, flags ...string) string {
 	t.Helper()
 	begin := time.Now()
-	return fmt.Sprint(awaitStatus(t, "there is a new point", flags, func(s backupstatus.Status) bool { return s.NewestExact != nil && s.NewestExact.Time.After(begin) }).NewestExact.Number)
+	return fmt.Sprint(awaitStatus(t, sh, "there is a new point", flags, func(s backupstatus.Status) bool { return s.NewestExact != nil && s.NewestExact.Time.After(begin) }).NewestExact.Number)
 }
 
 // startFails runs a node that has to end with an error that has a text.
-func startFails(t *testing.T, text string, args ...string) {
+func startFails(t *testing.T, sh *shell, text string, args ...string) {
 	t.Helper()
-	node := start(t, args...)
+	node := sh.start(t, args...)
 	node.waitForStderr(t, text)
 	node.waitForExit(t, 1)
 }
@@ -60,49 +60,51 @@ func startFails(t *testing.T, text string, args ...string) {
 // A secure cluster comes back from its bucket with records, offsets, users and ACLs, and never less protected.
 func TestASecureClusterIsRestored(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	b, data, alice := newTestBackup(t), t.TempDir(), filepath.Join(t.TempDir(), "alice")
-	readReady(t, start(t, b.node("init", data, "--secure", "--bucket", b.dir, "--set", "log.retention.hours=9000")...))
+	readReady(t, sh.start(t, b.node("init", data, "--secure", "--bucket", b.dir, "--set", "log.retention.hours=9000")...))
 	as := func(data string, args ...string) []string {
 		return append(args, "--command-config", filepath.Join(data, cluster.AdminProperties))
 	}
-	must(t, "", as(data, "topic", "create", "orders", "--partitions", "1")...)
-	must(t, "", as(data, "topic", "create", "scratch", "--partitions", "1", "--config", "backup.enable=false")...)
-	must(t, "", as(data, "user", "add", "alice", "--generate", "--out", alice)...)
-	must(t, "", as(data, "acl", "grant", "alice", "produce", "topic", "orders")...)
-	must(t, "1\n2\n3\n", as(data, "produce", "orders")...)
-	must(t, "1\n2\n", as(data, "produce", "scratch")...)
-	must(t, "", as(data, "consume", "orders", "--from", "start", "--count", "2", "--group", "billing")...)
-	must(t, "", as(data, "user", "passwd", "admin", "--mechanism", "scram-sha-256", "--keep-other", "--generate", "--out", alice+"-admin")...)
-	point := awaitPoint(t, as(data)...)
-	must(t, "4\n", as(data, "produce", "orders")...)
-	must(t, "", as(data, "topic", "delete", "orders")...)
-	awaitPoint(t, as(data)...)
-	must(t, "", "bucket", "verify", b.dir, "--bucket-key-file", b.key, "--point", point)
+	sh.must(t, "", as(data, "topic", "create", "orders", "--partitions", "1")...)
+	sh.must(t, "", as(data, "topic", "create", "scratch", "--partitions", "1", "--config", "backup.enable=false")...)
+	sh.must(t, "", as(data, "user", "add", "alice", "--generate", "--out", alice)...)
+	sh.must(t, "", as(data, "acl", "grant", "alice", "produce", "topic", "orders")...)
+	sh.must(t, "1\n2\n3\n", as(data, "produce", "orders")...)
+	sh.must(t, "1\n2\n", as(data, "produce", "scratch")...)
+	sh.must(t, "", as(data, "consume", "orders", "--from", "start", "--count", "2", "--group", "billing")...)
+	sh.must(t, "", as(data, "user", "passwd", "admin", "--mechanism", "scram-sha-256", "--keep-other", "--generate", "--out", alice+"-admin")...)
+	point := awaitPoint(t, sh, as(data)...)
+	sh.must(t, "4\n", as(data, "produce", "orders")...)
+	sh.must(t, "", as(data, "topic", "delete", "orders")...)
+	awaitPoint(t, sh, as(data)...)
+	sh.must(t, "", "bucket", "verify", b.dir, "--bucket-key-file", b.key, "--point", point)
 
 	restore := func(data string, more ...string) []string {
 		return b.node("init", data, append([]string{"--restore", b.dir, "--point", point}, more...)...)
 	}
 	data = t.TempDir()
-	startFails(t, "give --secure", restore(data)...)
-	startFails(t, "--set log.retention.hours=9000", restore(data, "--secure")...)
-	readReady(t, start(t, restore(data, "--secure", "--set", "log.retention.hours=9000", "--bucket", b.dir)...))
+	startFails(t, sh, "give --secure", restore(data)...)
+	startFails(t, sh, "--set log.retention.hours=9000", restore(data, "--secure")...)
+	readReady(t, sh.start(t, restore(data, "--secure", "--set", "log.retention.hours=9000", "--bucket", b.dir)...))
 	for want, args := range map[string][]string{
 		"1\n2\n3\n": {"consume", "orders", "--from", "start", "--until", "end"}, "3\n": {"consume", "orders", "--count", "1", "--group", "billing"},
 		"": {"consume", "scratch", "--from", "start", "--until", "end"},
 	} {
-		if got := must(t, "", as(data, args...)...); got != want {
+		if got := sh.must(t, "", as(data, args...)...); got != want {
 			t.Errorf("%v prints %q, want %q", args, got, want)
 		}
 	}
 	for _, args := range [][]string{{"user", "list"}, {"acl", "list"}} {
-		if got := must(t, "", as(data, args...)...); !strings.Contains(got, "alice") {
+		if got := sh.must(t, "", as(data, args...)...); !strings.Contains(got, "alice") {
 			t.Errorf("%v prints %q, want alice", args, got)
 		}
 	}
-	if got := must(t, "", as(data, "user", "list")...); strings.Count(strings.ToUpper(got), "SHA-256") != 1 {
+	if got := sh.must(t, "", as(data, "user", "list")...); strings.Count(strings.ToUpper(got), "SHA-256") != 1 {
 		t.Errorf("the users are\n%s\nwant that only alice has a password for SCRAM-SHA-256, and the old one of admin is gone", got)
 	}
-	awaitStatus(t, "the restored cluster leaves the original's bucket alone, and is paused", as(data), func(s backupstatus.Status) bool {
+	awaitStatus(t, sh, "the restored cluster leaves the original's bucket alone, and is paused", as(data), func(s backupstatus.Status) bool {
 		return s.IsPaused && s.Newest == nil && strings.Contains(s.Problem, "has the backup of cluster")
 	})
 }
@@ -110,14 +112,16 @@ func TestASecureClusterIsRestored(t *testing.T) {
 // A node from a copy of its directory finds the points of the original, and writes nothing.
 func TestACopyOfTheClusterStopsItsBackup(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	b, data, copied := newTestBackup(t), t.TempDir(), t.TempDir()
 	run := func(command, data string) (*runningCommand, []string) {
-		node := start(t, b.node(command, data, "--bucket", b.dir)...)
+		node := sh.start(t, b.node(command, data, "--bucket", b.dir)...)
 		return node, []string{"-b", readReady(t, node)["client"]}
 	}
 	for _, command := range []string{"init", "start"} {
 		node, flags := run(command, data)
-		awaitPoint(t, flags...)
+		awaitPoint(t, sh, flags...)
 		node.signal(t, syscall.SIGTERM)
 		node.waitForExit(t, 0)
 		if command == "init" {
@@ -128,61 +132,67 @@ func TestACopyOfTheClusterStopsItsBackup(t *testing.T) {
 	}
 	before, _ := filepath.Glob(b.dir + "/*/*")
 	_, flags := run("start", copied)
-	awaitStatus(t, "the copy stops", flags, func(s backupstatus.Status) bool {
+	awaitStatus(t, sh, "the copy stops", flags, func(s backupstatus.Status) bool {
 		return strings.Contains(s.Problem, "which this cluster does not know")
 	})
 	if after, _ := filepath.Glob(b.dir + "/*/*"); !slices.Equal(after, before) {
 		t.Errorf("the bucket has %v, want %v as before", after, before)
 	}
-	if out, _, _ := command("", append([]string{"cluster", "health"}, flags...)...); !strings.Contains(out, "backup") {
+	if out, _, _ := sh.command("", append([]string{"cluster", "health"}, flags...)...); !strings.Contains(out, "backup") {
 		t.Errorf("health prints %q, want a problem of the backup", out)
 	}
 }
 
 func TestABrokerWithAnotherDirectoryIsNamed(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	b := newTestBackup(t)
-	first := readReady(t, start(t, b.node("init", t.TempDir(), "--bucket", b.dir)...))
-	readReady(t, start(t, b.node("join", t.TempDir(), "--bucket", t.TempDir(), "--seed", first["gossip"])...))
-	must(t, "", "topic", "create", "orders", "--partitions", "2", "-b", first["client"])
-	awaitStatus(t, "a loose point names the broker", []string{"-b", first["client"]}, func(s backupstatus.Status) bool {
+	first := readReady(t, sh.start(t, b.node("init", t.TempDir(), "--bucket", b.dir)...))
+	readReady(t, sh.start(t, b.node("join", t.TempDir(), "--bucket", t.TempDir(), "--seed", first["gossip"])...))
+	sh.must(t, "", "topic", "create", "orders", "--partitions", "2", "-b", first["client"])
+	awaitStatus(t, sh, "a loose point names the broker", []string{"-b", first["client"]}, func(s backupstatus.Status) bool {
 		return len(s.WhyLoose) == 1 && strings.Contains(s.WhyLoose[0], "broker 2") && strings.Contains(s.WhyLoose[0], "is not the controller's")
 	})
-	fails(t, 2, "is loose", "bucket", "verify", b.dir, "--bucket-key-file", b.key)
+	sh.fails(t, 2, "is loose", "bucket", "verify", b.dir, "--bucket-key-file", b.key)
 }
 
 func TestADamagedBackupFailsLoudly(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	b := newTestBackup(t)
-	node := start(t, b.node("init", t.TempDir(), "--bucket", b.dir)...)
+	node := sh.start(t, b.node("init", t.TempDir(), "--bucket", b.dir)...)
 	client := readReady(t, node)["client"]
-	must(t, "", "topic", "create", "orders", "-b", client)
-	must(t, "1\n", "produce", "orders", "-b", client)
-	awaitPoint(t, "-b", client)
+	sh.must(t, "", "topic", "create", "orders", "-b", client)
+	sh.must(t, "1\n", "produce", "orders", "-b", client)
+	awaitPoint(t, sh, "-b", client)
 	node.signal(t, syscall.SIGKILL)
 	packs, _ := filepath.Glob(b.dir + "/packs/*")
 	if len(packs) != 1 || os.Truncate(packs[0], 50) != nil {
 		t.Fatalf("the bucket has the packs %v, want one to damage", packs)
 	}
-	fails(t, 2, "the object is damaged", "bucket", "verify", b.dir, "--bucket-key-file", b.key)
-	startFails(t, "the restore has failed", b.node("init", t.TempDir(), "--restore", b.dir)...)
+	sh.fails(t, 2, "the object is damaged", "bucket", "verify", b.dir, "--bucket-key-file", b.key)
+	startFails(t, sh, "the restore has failed", b.node("init", t.TempDir(), "--restore", b.dir)...)
 	b.key = writePrivate(t, t.TempDir(), "key", "another key of as many characters")
-	fails(t, 2, "the key is not one of the backup", "bucket", "verify", b.dir, "--bucket-key-file", b.key)
-	startFails(t, "the key is not one of the backup", b.node("init", t.TempDir(), "--restore", b.dir)...)
+	sh.fails(t, 2, "the key is not one of the backup", "bucket", "verify", b.dir, "--bucket-key-file", b.key)
+	startFails(t, sh, "the key is not one of the backup", b.node("init", t.TempDir(), "--restore", b.dir)...)
 }
 
 // Old objects go although a log was trimmed past its pieces, and a point was deleted by hand.
 func TestTheWindowMovesOn(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	b := newTestBackup(t)
-	client := readReady(t, start(t, b.node("init", t.TempDir(), "--bucket", b.dir, "--set", "cluster.bucket.window.ms=2000")...))["client"]
-	must(t, "", "topic", "create", "trimmed", "-b", client)
-	must(t, strings.Repeat(strings.Repeat("x", 1000)+"\n", 10_000), "produce", "trimmed", "--compression", "none", "-b", client)
-	awaitPoint(t, "-b", client)
-	must(t, "1\n2\n", "produce", "trimmed", "-b", client)
-	awaitPoint(t, "-b", client)
-	must(t, "", "topic", "trim", "trimmed", "--until", "offset:10001", "--yes", "-b", client)
-	awaitPoint(t, "-b", client)
+	client := readReady(t, sh.start(t, b.node("init", t.TempDir(), "--bucket", b.dir, "--set", "cluster.bucket.window.ms=2000")...))["client"]
+	sh.must(t, "", "topic", "create", "trimmed", "-b", client)
+	sh.must(t, strings.Repeat(strings.Repeat("x", 1000)+"\n", 10_000), "produce", "trimmed", "--compression", "none", "-b", client)
+	awaitPoint(t, sh, "-b", client)
+	sh.must(t, "1\n2\n", "produce", "trimmed", "-b", client)
+	awaitPoint(t, sh, "-b", client)
+	sh.must(t, "", "topic", "trim", "trimmed", "--until", "offset:10001", "--yes", "-b", client)
+	awaitPoint(t, sh, "-b", client)
 	old, _ := filepath.Glob(b.dir + "/points/*-exact")
 	if err := os.Remove(old[len(old)-2]); err != nil {
 		t.Fatal(err)
@@ -191,5 +201,5 @@ func TestTheWindowMovesOn(t *testing.T) {
 		_, err := os.Stat(old[len(old)-1])
 		return err != nil
 	})
-	must(t, "", "bucket", "verify", b.dir, "--bucket-key-file", b.key)
+	sh.must(t, "", "bucket", "verify", b.dir, "--bucket-key-file", b.key)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -87,7 +88,7 @@ func clusterBundle(c *cli.Context) error {
 // bundleOptions returns what the flags say. On admin listeners that require a login, the bundle
 // uses the login of the client.
 func bundleOptions(c *cli.Context) (operate.BundleOptions, error) {
-	o := operate.BundleOptions{ProgramVersion: build().String(), Logs: repeatedValues(c, "log")}
+	o := operate.BundleOptions{ProgramVersion: environ.Of(c).Build.String(), Logs: repeatedValues(c, "log")}
 	// The log files are read later. Here the command only checks that it can open them, so that a
 	// wrong name is an error before anything is collected.
 	for _, name := range o.Logs {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -58,13 +59,13 @@ func readBundle(t *testing.T, name string) map[string]string {
 // A bundle of a cluster with logins has what helps to find a fault, and none of the secrets that
 // are in settings, in users, in the client's properties, in records and in logs.
 func TestBundleHasNoSecrets(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	node := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secure = true })
 	login := filepath.Join(node.Dir(), "admin.properties")
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", node.Client())
-	t.Setenv("KRAFTGO_COMMAND_CONFIG", login)
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", node.Client())
+	sh.setenv("KRAFTGO_COMMAND_CONFIG", login)
 	properties, err := config.ReadProperties(openFile(t, login), login)
 	if err != nil {
 		t.Fatal(err)
@@ -76,12 +77,12 @@ func TestBundleHasNoSecrets(t *testing.T) {
 	}
 
 	const planted = "PLANTED-SECRET"
-	must(t, planted+"-user\n", "user", "add", "alice")
-	must(t, "", "topic", "create", "orders")
-	must(t, planted+"-record\n", "produce", "orders")
+	sh.must(t, planted+"-user\n", "user", "add", "alice")
+	sh.must(t, "", "topic", "create", "orders")
+	sh.must(t, planted+"-record\n", "produce", "orders")
 	log := writeFile(t, "first line\npassword="+planted+"\nthe login was "+password+"\n--token kraftgo1."+planted+"\nlast line\n")
 	out := filepath.Join(t.TempDir(), "bundle.tar.gz")
-	if printed := must(t, "", "cluster", "bundle", "--log", log, "--out", out); printed != out+"\n" {
+	if printed := sh.must(t, "", "cluster", "bundle", "--log", log, "--out", out); printed != out+"\n" {
 		t.Errorf("the command printed %q, want the name of the file", printed)
 	}
 	files := readBundle(t, out)
@@ -102,7 +103,7 @@ func TestBundleHasNoSecrets(t *testing.T) {
 			t.Errorf("%s lacks %q: %.300s", name, want, files[name])
 		}
 	}
-	fails(t, 1, "exists", "cluster", "bundle", "--out", out)
+	sh.fails(t, 1, "exists", "cluster", "bundle", "--out", out)
 }
 
 // openFile opens a file for reading, and closes it at the end of the test.
@@ -118,13 +119,15 @@ func openFile(t *testing.T, name string) *os.File {
 
 // If no broker answers, the bundle has the logs, and the reason why the rest is missing.
 func TestBundleWithoutABroker(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	log, out := writeFile(t, "the last words\n"), filepath.Join(t.TempDir(), "bundle.tar.gz")
-	must(t, "", "cluster", "bundle", "-b", "127.0.0.1:1", "--log", log, "--out", out)
+	sh.must(t, "", "cluster", "bundle", "-b", "127.0.0.1:1", "--log", log, "--out", out)
 	files := readBundle(t, out)
 	if !strings.Contains(files["README.txt"], "no broker answers at 127.0.0.1:1") || !strings.Contains(files["logs/"+filepath.Base(log)], "the last words") {
 		t.Errorf("got %v, want the log, and why the rest is missing", files)
 	}
-	fails(t, 1, "no such file", "cluster", "bundle", "--log", log+"x")
-	fails(t, 1, "another directory with --out", "cluster", "bundle", "--out", filepath.Join(t.TempDir(), "missing", "b.tar.gz"))
-	fails(t, 1, "left over", "cluster", "bundle", "x")
+	sh.fails(t, 1, "no such file", "cluster", "bundle", "--log", log+"x")
+	sh.fails(t, 1, "another directory with --out", "cluster", "bundle", "--out", filepath.Join(t.TempDir(), "missing", "b.tar.gz"))
+	sh.fails(t, 1, "left over", "cluster", "bundle", "x")
 }

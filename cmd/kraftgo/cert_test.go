@@ -27,14 +27,16 @@ func properties(t *testing.T, text string) map[string]string {
 // 'cert ca', 'cert node' and 'cert user' print settings with which a server and a client trust each
 // other. This holds for PEM files and for PKCS12 stores.
 func TestCertificatesMakeAConnection(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	dir := filepath.Join(t.TempDir(), `keys \of`+" M\u00fcller")
-	authority := properties(t, must(t, "", "cert", "ca", "--out", dir))
+	authority := properties(t, sh.must(t, "", "cert", "ca", "--out", dir))
 	if len(authority) != 2 || authority["ssl.truststore.location"] != filepath.Join(dir, "ca.pem") {
 		t.Errorf("'cert ca' printed %v, want two settings with the file ca.pem", authority)
 	}
 	for i, more := range [][]string{nil, {"--pkcs12"}} {
-		node := properties(t, must(t, "", append([]string{"cert", "node", []string{"localhost", "kafka"}[i], "--ca", dir, "--host", "127.0.0.1"}, more...)...))
-		user := properties(t, must(t, "", append([]string{"cert", "user", []string{"alice", "bob"}[i], "--ca", dir}, more...)...))
+		node := properties(t, sh.must(t, "", append([]string{"cert", "node", []string{"localhost", "kafka"}[i], "--ca", dir, "--host", "127.0.0.1"}, more...)...))
+		user := properties(t, sh.must(t, "", append([]string{"cert", "user", []string{"alice", "bob"}[i], "--ca", dir}, more...)...))
 		node["ssl.client.auth"] = "required"
 		server, err := tlskeys.NewListenerKeys(node, slog.New(slog.DiscardHandler))
 		if err != nil {
@@ -106,12 +108,14 @@ func connectedPrincipal(t *testing.T, server *tlskeys.ListenerKeys, client *tls.
 // No command overwrites a key. If one of several files exists, the others are not written either.
 // Wrong names and flags are refused.
 func TestKeysAreNeverOverwritten(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	dir := t.TempDir()
-	fails(t, 1, "make one with 'kraftgo cert ca --out "+dir, "cert", "user", "alice", "--ca", dir)
-	must(t, "", "cert", "ca", "--out", dir)
-	fails(t, 1, "ca.key is there already", "cert", "ca", "--out", dir)
+	sh.fails(t, 1, "make one with 'kraftgo cert ca --out "+dir, "cert", "user", "alice", "--ca", dir)
+	sh.must(t, "", "cert", "ca", "--out", dir)
+	sh.fails(t, 1, "ca.key is there already", "cert", "ca", "--out", dir)
 	// The authority is valid for 3650 days. No certificate is valid for longer than the authority.
-	out := must(t, "", "cert", "node", "n1", "n2", "--ca", dir, "--days", "9999")
+	out := sh.must(t, "", "cert", "node", "n1", "n2", "--ca", dir, "--days", "9999")
 	if strings.Count(out, "ssl.keystore.location=") != 2 || strings.Count(out, "valid until "+time.Now().UTC().AddDate(0, 0, 3650).Format(time.DateOnly)) != 2 {
 		t.Errorf("got this output, want the certificates of two nodes, both valid for 3650 days:\n%s", out)
 	}
@@ -119,7 +123,7 @@ func TestKeysAreNeverOverwritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fails(t, 1, "n2.pem is there already", "cert", "node", "n3", "n2", "--ca", dir)
+	sh.fails(t, 1, "n2.pem is there already", "cert", "node", "n3", "n2", "--ca", dir)
 	if after, err := os.ReadFile(filepath.Join(dir, "n2.pem")); err != nil || string(after) != string(before) {
 		t.Errorf("the key of n2 has changed, or could not be read (error %v); want the same key", err)
 	}
@@ -135,6 +139,6 @@ func TestKeysAreNeverOverwritten(t *testing.T) {
 		"--days 0: want 1 to 36500":  "user a --days 0",
 		"neither a DNS name nor an ": "node a --host x/y",
 	} {
-		fails(t, 1, want, append(append([]string{"cert"}, strings.Fields(args)...), "--ca", dir)...)
+		sh.fails(t, 1, want, append(append([]string{"cert"}, strings.Fields(args)...), "--ca", dir)...)
 	}
 }

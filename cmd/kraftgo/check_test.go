@@ -15,12 +15,14 @@ import (
 // log directories.
 func TestClusterCheck(t *testing.T) {
 	wait.Long(t)
-	one := startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
 	two := one.Join(nil)
 	one.Join(nil)
-	must(t, "", "topic", "create", "t", "--replicas", "2", "--config", "min.insync.replicas=3")
-	must(t, "", "cluster", "health", "--wait", "60s")
-	out, stderr, code := command("", "cluster", "check", "--format", "json")
+	sh.must(t, "", "topic", "create", "t", "--replicas", "2", "--config", "min.insync.replicas=3")
+	sh.must(t, "", "cluster", "health", "--wait", "60s")
+	out, stderr, code := sh.command("", "cluster", "check", "--format", "json")
 	report := parse[checkReport](t, out)
 	if code != 2 || len(report.Findings) == 0 || report.Findings[0].Kind != "min-isr-too-high" || !strings.Contains(report.Findings[0].Text, "topic t") {
 		t.Errorf("exit %d, %s%s; want 2, and the settings of topic t first", code, out, stderr)
@@ -42,7 +44,7 @@ func TestClusterCheck(t *testing.T) {
 	}
 
 	// A node does not measure again at once, so that clients cannot keep its disks busy.
-	out, _, _ = command("", "cluster", "check", "--format", "json")
+	out, _, _ = sh.command("", "cluster", "check", "--format", "json")
 	if again := parse[checkReport](t, out); !reflect.DeepEqual(again.Nodes[0].Directories, report.Nodes[0].Directories) {
 		t.Errorf("broker 1 has measured again: %+v, want %+v", again.Nodes[0].Directories, report.Nodes[0].Directories)
 	}
@@ -50,7 +52,9 @@ func TestClusterCheck(t *testing.T) {
 
 // When a node starts, it removes the file of a measurement that was cut short.
 func TestLeftoverOfACheckIsRemoved(t *testing.T) {
-	node := startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, nil)
 	node.Stop()
 	name := filepath.Join(node.Dir(), "logs", ".kraftgo-check.tmp")
 	if err := os.WriteFile(name, []byte("left"), 0o600); err != nil {
@@ -64,14 +68,16 @@ func TestLeftoverOfACheckIsRemoved(t *testing.T) {
 
 // With --data, 'cluster check' measures the disk of a directory, and asks no broker.
 func TestCheckOfAMachine(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	dir := t.TempDir()
-	out, stderr, _ := command("", "cluster", "check", "--data", dir, "--format", "json", "-b", "127.0.0.1:1")
+	out, stderr, _ := sh.command("", "cluster", "check", "--data", dir, "--format", "json", "-b", "127.0.0.1:1")
 	report := parse[checkReport](t, out)
 	if len(report.Nodes) != 1 || report.Nodes[0].Broker != nil || report.Nodes[0].Directories[0].Syncs == 0 {
 		t.Errorf("got %s%s, want the measurements of %s", out, stderr, dir)
 	}
-	fails(t, 1, "no such file or directory", "cluster", "check", "--data", filepath.Join(dir, "missing"))
-	fails(t, 1, "is empty", "cluster", "check", "--data", "")
-	fails(t, 1, "left over", "cluster", "check", dir)
-	fails(t, 2, "no broker answers", "cluster", "check", "-b", "127.0.0.1:1")
+	sh.fails(t, 1, "no such file or directory", "cluster", "check", "--data", filepath.Join(dir, "missing"))
+	sh.fails(t, 1, "is empty", "cluster", "check", "--data", "")
+	sh.fails(t, 1, "left over", "cluster", "check", dir)
+	sh.fails(t, 2, "no broker answers", "cluster", "check", "-b", "127.0.0.1:1")
 }

@@ -8,6 +8,7 @@ import (
 
 // --bootstrap-server takes several addresses, with or without ports.
 func TestServerList(t *testing.T) {
+	t.Parallel()
 	for list, want := range map[string]string{
 		"a:1": "a:1", "a": "a:9092", "a:1, b:2 ,": "a:1 b:2", "::1": "[::1]:9092", "[::1]:5": "[::1]:5", "[::1]": "[::1]:9092",
 		"SASL_SSL://a:1, plaintext://b,my-listener://[::1]:5": "a:1 b:9092 [::1]:5",
@@ -25,6 +26,7 @@ func TestServerList(t *testing.T) {
 
 // --bootstrap-server accepts the addresses that commands print.
 func TestPrintedAddressesAreAccepted(t *testing.T) {
+	t.Parallel()
 	for _, host := range []string{"::1", "127.0.0.1", "kafka-1.example.org"} {
 		address := hostPort(host, 9093)
 		got, err := serverList(address)

@@ -12,9 +12,11 @@ import (
 )
 
 func TestClientCommands(t *testing.T) {
-	node := startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, nil)
 	other := node.Join(nil)
-	must(t, "", "topic", "create", "table", "--partitions", "1", "--config", "cleanup.policy=compact")
+	sh.must(t, "", "topic", "create", "table", "--partitions", "1", "--config", "cleanup.policy=compact")
 	client := nodetest.Client(t, node, kgo.ClientID("old\x1b[2J"), kgo.SoftwareNameAndVersion("lib", "0.9"), kgo.DisableClientMetrics())
 	if client.ProduceSync(t.Context(), &kgo.Record{Topic: "table"}).FirstErr() == nil {
 		t.Fatal("a record without a key is accepted")
@@ -25,10 +27,10 @@ func TestClientCommands(t *testing.T) {
 		_, err := client.Broker(int(other.Broker())).Request(t.Context(), exists)
 		return err == nil
 	})
-	ends(t, 0, "", "client list --errors --topic table", `$'old\x1b\x5b2J' ANONYMOUS 127.0.0.1 lib 0.9`, "0 2 ", "table")
-	wantTexts(t, must(t, "", "client", "describe", "old\x1b[2J"), "INVALID_RECORD error 1", "TOPIC_ALREADY_EXISTS error 1", "writes table", "It has pushed no metrics.")
-	if out := must(t, "", "client", "list", "--group", "none"); strings.Contains(out, "lib") {
+	sh.ends(t, 0, "", "client list --errors --topic table", `$'old\x1b\x5b2J' ANONYMOUS 127.0.0.1 lib 0.9`, "0 2 ", "table")
+	wantTexts(t, sh.must(t, "", "client", "describe", "old\x1b[2J"), "INVALID_RECORD error 1", "TOPIC_ALREADY_EXISTS error 1", "writes table", "It has pushed no metrics.")
+	if out := sh.must(t, "", "client", "list", "--group", "none"); strings.Contains(out, "lib") {
 		t.Errorf("the list of a group has a client without one:\n%s", out)
 	}
-	ends(t, 2, "", "client describe nobody", "no client with the id nobody")
+	sh.ends(t, 2, "", "client describe nobody", "no client with the id nobody")
 }

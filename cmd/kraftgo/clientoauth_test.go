@@ -34,7 +34,9 @@ func startIssuer(t *testing.T, lifetime time.Duration) (properties map[string]st
 
 // If the token is refused, or cannot be had, the command says that, and not that no broker answers.
 func TestCommandsSayWhyALoginWithATokenFails(t *testing.T) {
-	startBroker(t, map[string]string{
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, map[string]string{
 		"listeners": "SASL_PLAINTEXT://" + port.Reserve(t), "sasl.enabled.mechanisms": "OAUTHBEARER", "connection.failed.authentication.delay.ms": "1",
 		"sasl.server.callback.handler.class": "OAuthBearerUnsecuredValidatorCallbackHandler",
 	})
@@ -49,7 +51,7 @@ func TestCommandsSayWhyALoginWithATokenFails(t *testing.T) {
 		}
 		return []string{"topic", "list", "--command-config", writeFile(t, text)}
 	}
-	must(t, "", list(time.Hour, true)...)
-	fails(t, 2, "the login is refused", list(-time.Hour, true)...)
-	fails(t, 2, "could not log in: get a token from", list(time.Hour, false)...)
+	sh.must(t, "", list(time.Hour, true)...)
+	sh.fails(t, 2, "the login is refused", list(-time.Hour, true)...)
+	sh.fails(t, 2, "could not log in: get a token from", list(time.Hour, false)...)
 }

@@ -13,9 +13,11 @@ import (
 // 'topic describe --details' and 'cluster health' name a partition that cannot be compacted, and
 // the reason. Clients can still use the partition, so the cluster counts as well.
 func TestAPartitionThatCannotBeCompactedIsNamed(t *testing.T) {
-	node := startBroker(t, map[string]string{"log.cleaner.backoff.ms": "10", "log.flush.offset.checkpoint.interval.ms": "10"})
-	must(t, "", "topic", "create", "state", "--partitions", "2", "--config", "cleanup.policy=compact", "--config", "segment.ms=1")
-	write := func() { must(t, "k:v\n", "produce", "state", "--key-separator", ":", "--partition", "1") }
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, map[string]string{"log.cleaner.backoff.ms": "10", "log.flush.offset.checkpoint.interval.ms": "10"})
+	sh.must(t, "", "topic", "create", "state", "--partitions", "2", "--config", "cleanup.policy=compact", "--config", "segment.ms=1")
+	write := func() { sh.must(t, "k:v\n", "produce", "state", "--key-separator", ":", "--partition", "1") }
 	write()
 	// A directory has the name of the file that the cleaner must create.
 	if err := os.MkdirAll(filepath.Join(node.Dir(), "logs", "state-1", "00000000000000000000.log.cleaned", "x"), 0o700); err != nil {
@@ -24,10 +26,10 @@ func TestAPartitionThatCannotBeCompactedIsNamed(t *testing.T) {
 	const want = "broker 1 cannot compact state-1, which grows there: "
 	wait.Until(t, "'topic describe' names the partition and the reason", func() bool {
 		write()
-		out := must(t, "", "topic", "describe", "state", "--details")
+		out := sh.must(t, "", "topic", "describe", "state", "--details")
 		return strings.Contains(out, want) && strings.Contains(out, "is a directory")
 	})
-	if out := must(t, "", "cluster", "health"); !strings.Contains(out, want) || !strings.Contains(out, "restart the broker") {
+	if out := sh.must(t, "", "cluster", "health"); !strings.Contains(out, want) || !strings.Contains(out, "restart the broker") {
 		t.Errorf("'cluster health' prints\n%swant %q, and the next step", out, want)
 	}
 }
@@ -35,19 +37,21 @@ func TestAPartitionThatCannotBeCompactedIsNamed(t *testing.T) {
 // A replica that is not compacted keeps the others from removing tombstones. Both commands name it.
 func TestAReplicaThatHoldsBackTombstonesIsNamed(t *testing.T) {
 	wait.Long(t)
-	one := startBroker(t, map[string]string{"log.cleaner.backoff.ms": "10"})
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, map[string]string{"log.cleaner.backoff.ms": "10"})
 	two := one.Join(map[string]string{"log.cleaner.threads": "0"})
-	must(t, "", "cluster", "health", "--wait", "1m")
-	must(t, "", "topic", "create", "state", "--partitions", "1", "--replicas", "2", "--config", "cleanup.policy=compact",
+	sh.must(t, "", "cluster", "health", "--wait", "1m")
+	sh.must(t, "", "topic", "create", "state", "--partitions", "1", "--replicas", "2", "--config", "cleanup.policy=compact",
 		"--config", "segment.ms=1", "--config", "delete.retention.ms=1", "--config", "min.cleanable.dirty.ratio=0.01")
-	waitForTopic(t, "state")
-	must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"state","partition":0,"replicas":[%d,%d]}]}`, one.Broker(), two.Broker()), "reassign", "apply", "-", "--watch")
-	must(t, "", "topic", "elect", "state")
+	sh.waitForTopic(t, "state")
+	sh.must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"state","partition":0,"replicas":[%d,%d]}]}`, one.Broker(), two.Broker()), "reassign", "apply", "-", "--watch")
+	sh.must(t, "", "topic", "elect", "state")
 	want := fmt.Sprintf("broker %d holds back the removal of tombstones and transaction markers in 1 partition: state-0", two.Broker())
 	wait.Until(t, "'topic describe' and 'cluster health' name the broker", func() bool {
-		must(t, "gone:-\n", "produce", "state", "--key-separator", ":", "--null-value", "-")
-		must(t, "k:v\n", "produce", "state", "--key-separator", ":")
-		health := must(t, "", "cluster", "health")
-		return strings.Contains(health, want) && strings.Contains(health, "log.cleaner.threads") && strings.Contains(must(t, "", "topic", "describe", "state", "--details"), want)
+		sh.must(t, "gone:-\n", "produce", "state", "--key-separator", ":", "--null-value", "-")
+		sh.must(t, "k:v\n", "produce", "state", "--key-separator", ":")
+		health := sh.must(t, "", "cluster", "health")
+		return strings.Contains(health, want) && strings.Contains(health, "log.cleaner.threads") && strings.Contains(sh.must(t, "", "topic", "describe", "state", "--details"), want)
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // completionScripts has a script for each shell. The script calls the hidden command __complete
@@ -168,7 +169,7 @@ func valuesOf(c *cli.Context, name string, given map[string]bool, path []string)
 	case "to-topic", "dead-letter-topic":
 		return fetchNames(c, "topic", given)
 	case "profile", "from-profile":
-		profiles, err := openProfiles()
+		profiles, err := openProfiles(environ.Of(c))
 		if err != nil {
 			return nil
 		}

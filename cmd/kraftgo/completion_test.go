@@ -8,6 +8,8 @@ import (
 // The completion script for each shell calls the command __complete with the words that the user
 // has typed. __complete prints the words that may take the place of the last one.
 func TestCompletion(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	for _, c := range []struct{ words, want string }{
 		{"to", "topic"},
 		{"topic d", "delete describe"},
@@ -18,13 +20,13 @@ func TestCompletion(t *testing.T) {
 		{"completion ", "bash fish zsh"},
 	} {
 		words := strings.Split(c.words, " ")
-		got := strings.Join(strings.Fields(must(t, "", append([]string{"__complete", "--"}, words...)...)), " ")
+		got := strings.Join(strings.Fields(sh.must(t, "", append([]string{"__complete", "--"}, words...)...)), " ")
 		if got != c.want {
 			t.Errorf("%q completes to %q, want %q", c.words, got, c.want)
 		}
 	}
 	for _, shell := range []string{"bash", "zsh", "fish"} {
-		if script := must(t, "", "completion", shell); !strings.Contains(script, "__complete --") {
+		if script := sh.must(t, "", "completion", shell); !strings.Contains(script, "__complete --") {
 			t.Errorf("the script for %s does not call the command __complete", shell)
 		}
 	}

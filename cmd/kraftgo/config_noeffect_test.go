@@ -6,8 +6,10 @@ import (
 )
 
 func TestSettingsOfEarlierKafkasAreAcceptedAndNamed(t *testing.T) {
-	startBroker(t, nil)
-	q := newQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	q := sh.newQueue(t)
 	for line, name := range map[string]string{
 		"topic create TOPIC-old --config message.format.version=2.8-IV1":      "message.format.version",
 		"topic alter TOPIC --config message.downconversion.enable=false":      "message.downconversion.enable",

@@ -10,7 +10,9 @@ import (
 // 'config reference' lists all settings. The settings that have an effect come first. The settings
 // without an effect follow, in one group for each reason.
 func TestTheReferenceHasEverySetting(t *testing.T) {
-	inForce, without, found := strings.Cut(must(t, "", "config", "reference"), "\nSettings of Kafka that have no effect here.")
+	t.Parallel()
+	sh := newShell(t)
+	inForce, without, found := strings.Cut(sh.must(t, "", "config", "reference"), "\nSettings of Kafka that have no effect here.")
 	if !found {
 		t.Fatal("'config reference' has no list of settings without effect, want one")
 	}
@@ -26,13 +28,15 @@ func TestTheReferenceHasEverySetting(t *testing.T) {
 }
 
 func TestTheReferenceIsSearchedByWords(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	for words, want := range map[string]string{"RETENTION": "log.retention.hours", "console export": "console.export.enable", "browsers": "console.hosts"} {
 		for _, format := range []string{"table", "json"} {
-			got := must(t, "", append([]string{"config", "reference", "--format", format}, strings.Fields(words)...)...)
+			got := sh.must(t, "", append([]string{"config", "reference", "--format", format}, strings.Fields(words)...)...)
 			if !strings.Contains(got, want) || strings.Contains(got, "gossip.listener") {
 				t.Errorf("%s as %s: got %s; want %s, and no unrelated setting", words, format, got, want)
 			}
 		}
 	}
-	fails(t, 1, "no setting has", "config", "reference", "nonsense")
+	sh.fails(t, 1, "no setting has", "config", "reference", "nonsense")
 }

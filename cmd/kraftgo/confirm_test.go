@@ -41,14 +41,16 @@ func terminal(t *testing.T) (testEnd, commandEnd *os.File) {
 // 'topic delete' asks for confirmation before it deletes an internal topic, if it was typed at a
 // terminal. In a script it does not ask, even if the script runs in a terminal.
 func TestDeletingAnInternalTopicNeedsConfirmationAtATerminal(t *testing.T) {
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	offsetsTopicExists := func() bool {
-		return strings.Contains(must(t, "", "topic", "list", "--internal"), "__consumer_offsets")
+		return strings.Contains(sh.must(t, "", "topic", "list", "--internal"), "__consumer_offsets")
 	}
 	createOffsetsTopic := func() {
 		t.Helper()
-		must(t, "", "topic", "create", "t", "--if-not-exists")
-		must(t, "", "consume", "t", "--group", "g", "--until", "end")
+		sh.must(t, "", "topic", "create", "t", "--if-not-exists")
+		sh.must(t, "", "consume", "t", "--group", "g", "--until", "end")
 		if !offsetsTopicExists() {
 			t.Fatal("want the internal topic __consumer_offsets after a group has consumed")
 		}
@@ -59,7 +61,7 @@ func TestDeletingAnInternalTopicNeedsConfirmationAtATerminal(t *testing.T) {
 		testEnd, commandEnd := terminal(t)
 		p := exec.Command(args[0], args[1:]...)
 		var out bytes.Buffer
-		p.Env = append(os.Environ(), asCommand+"=1", "COMMAND="+os.Args[0])
+		p.Env = append(sh.processVariables(), "COMMAND="+os.Args[0])
 		p.Stdin, p.Stdout, p.Stderr = commandEnd, &out, commandEnd
 		p.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		if _, err := testEnd.WriteString(answer); err != nil {

@@ -10,11 +10,13 @@ import (
 )
 
 func TestConsoleCommandServesItsLinkOnce(t *testing.T) {
-	node := startBroker(t, nil)
-	fails(t, 1, "--port 70000", "console", "--port", "70000")
-	fails(t, 1, "choose another --port", "console", "--port", strings.Split(node.Admin(), ":")[1])
-	fails(t, 1, "schema registry", "console", "--registry", "ftp://registry")
-	links := startConsole(t, "--read-only")
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, nil)
+	sh.fails(t, 1, "--port 70000", "console", "--port", "70000")
+	sh.fails(t, 1, "choose another --port", "console", "--port", strings.Split(node.Admin(), ":")[1])
+	sh.fails(t, 1, "schema registry", "console", "--registry", "ftp://registry")
+	links := startConsole(t, sh, "--read-only")
 	link := <-links
 	for _, want := range []string{"kraftgo topic create orders --partitions 6 -b " + node.Client(), "Each link works once"} {
 		jar, _ := cookiejar.New(nil) // returns no error
@@ -33,11 +35,12 @@ func TestConsoleCommandServesItsLinkOnce(t *testing.T) {
 }
 
 // startConsole runs the command until the end of the test, and returns the lines that it prints.
-func startConsole(t *testing.T, args ...string) <-chan string {
+func startConsole(t *testing.T, sh *shell, args ...string) <-chan string {
 	lines, out := io.Pipe()
-	ended, links := make(chan error, 1), make(chan string, 10)
+	var stderr lockedBuffer
+	ended, links := make(chan int, 1), make(chan string, 10)
 	go func() {
-		ended <- newApp(strings.NewReader(""), out, io.Discard).RunContext(t.Context(), append([]string{"kraftgo", "console"}, args...))
+		ended <- sh.runWith(t.Context(), strings.NewReader(""), out, &stderr, append([]string{"console"}, args...)...)
 		out.Close()
 	}()
 	go func() {
@@ -47,22 +50,23 @@ func startConsole(t *testing.T, args ...string) <-chan string {
 		}
 	}()
 	t.Cleanup(func() {
-		if err := <-ended; err != nil {
-			t.Errorf("the command fails: %v", err)
+		if code := <-ended; code != 0 {
+			t.Errorf("the command fails: exit %d, %s", code, &stderr)
 		}
 	})
 	return links
 }
 
 func TestConsoleCommandSwitchesBetweenProfiles(t *testing.T) {
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Parallel()
+	sh := newShell(t)
 	for _, name := range []string{"prod", "test"} {
-		node := startBroker(t, nil)
-		must(t, "", "topic", "create", "in-"+name)
-		must(t, "", "profile", "set", name, "-b", node.Client())
+		node := sh.startBroker(t, nil)
+		sh.must(t, "", "topic", "create", "in-"+name)
+		sh.must(t, "", "profile", "set", name, "-b", node.Client())
 	}
-	fails(t, 1, "does not go with profiles", "console", "prod", "--connect", "http://127.0.0.1:1")
-	fails(t, 1, "want one of red", "console", "prod:pink")
+	sh.fails(t, 1, "does not go with profiles", "console", "prod", "--connect", "http://127.0.0.1:1")
+	sh.fails(t, 1, "want one of red", "console", "prod:pink")
 	jar, _ := cookiejar.New(nil) // returns no error
 	base := ""
 	get := func(url, site string, texts ...string) {
@@ -79,7 +83,7 @@ func TestConsoleCommandSwitchesBetweenProfiles(t *testing.T) {
 			base = strings.TrimSuffix(response.Request.URL.String(), "/")
 		}
 	}
-	get(<-startConsole(t, "prod:red", "test"), "none", `"cluster red"`, "produce in-prod --profile prod", "Switch to test")
+	get(<-startConsole(t, sh, "prod:red", "test"), "none", `"cluster red"`, "produce in-prod --profile prod", "Switch to test")
 	get(base+"/switch?to=test", "cross-site", "There is no such cluster")
 	get(strings.Split(base, "/s/")[0]+"/switch?to=test", "same-origin", "This browser has no session")
 	get(base+"/switch?to=test", "same-origin", "produce in-test --profile test", "Switch to prod")

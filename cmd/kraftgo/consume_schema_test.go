@@ -40,24 +40,26 @@ func serveSchemas(w http.ResponseWriter, r *http.Request) {
 
 // produceBytes writes records whose keys and values may have any bytes, also bytes that are not
 // text. Each pair has a key and a value.
-func produceBytes(t *testing.T, topic string, records ...[2]string) {
+func produceBytes(t *testing.T, sh *shell, topic string, records ...[2]string) {
 	t.Helper()
 	var lines strings.Builder
 	coded := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 	for _, r := range records {
 		fmt.Fprintf(&lines, `{"keyBase64":%q,"valueBase64":%q,"headers":[{"key":"h","value":"1"}]}`+"\n", coded(r[0]), coded(r[1]))
 	}
-	must(t, lines.String(), "produce", topic, "--input", "json")
+	sh.must(t, lines.String(), "produce", topic, "--input", "json")
 }
 
 // The text of a decoded record is what the filters match, and what each format prints. A record
 // that cannot be decoded is printed as it is, with one note for each kind of reason.
 func TestConsumeWithSchemas(t *testing.T) {
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	registry := httptest.NewServer(http.HandlerFunc(serveSchemas))
 	defer registry.Close()
-	must(t, "", "topic", "create", "t")
-	produceBytes(t, "t",
+	sh.must(t, "", "topic", "create", "t")
+	produceBytes(t, sh, "t",
 		[2]string{"\x00\x00\x00\x00\x01\x04k1", "\x00\x00\x00\x00\x02\x0a\x02\x08paid"},
 		[2]string{"plain", "\x00\x00\x00\x00\x03\x00\x08\x06\x12\x04late"},
 		[2]string{"", "\x00\x00\x00\x00\x04{ \"id\": 7 }"},
@@ -66,7 +68,7 @@ func TestConsumeWithSchemas(t *testing.T) {
 		[2]string{"a", "\x00\x00\x00\x00\x02\x0a"})
 	all := []string{"consume", "t", "--until", "end", "--registry", registry.URL}
 
-	out, stderr, code := command("", append(all, "--format", `%k=%v\n`)...)
+	out, stderr, code := sh.command("", append(all, "--format", `%k=%v\n`)...)
 	want := "\"k1\"={\"id\":5,\"state\":\"paid\"}\nplain={\"id\":6,\"state\":\"late\"}\n={\"id\":7}\na=a text\na=another text\n" +
 		"a=\x00\x00\x00\x00\x09x\na=\x00\x00\x00\x00\x08x\na=\x00\x00\x00\x00\x02\x0a\n"
 	if code != 0 || out != want {
@@ -85,44 +87,48 @@ func TestConsumeWithSchemas(t *testing.T) {
 		t.Errorf("got %d notes, want one for each of 3 reasons:\n%s", n, stderr)
 	}
 
-	if got := must(t, "", append(all, "--value", `/"state":"(paid|late)"/`, "--key", `"k1"`)...); got != "{\"id\":5,\"state\":\"paid\"}\n" {
+	if got := sh.must(t, "", append(all, "--value", `/"state":"(paid|late)"/`, "--key", `"k1"`)...); got != "{\"id\":5,\"state\":\"paid\"}\n" {
 		t.Errorf("the filters chose %q, want the record with the key k1", got)
 	}
-	line := parse[records.JSONRecord](t, must(t, "", append(all, "--count", "1", "--format", "json")...))
+	line := parse[records.JSONRecord](t, sh.must(t, "", append(all, "--count", "1", "--format", "json")...))
 	if string(line.Value) != `"{\"id\":5,\"state\":\"paid\"}"` || string(line.Key) != `"\"k1\""` {
 		t.Errorf("got the key %s and the value %s, want the texts of both", line.Key, line.Value)
 	}
-	if got := must(t, "", "consume", "t", "--last", "1", "--value", "late", "--registry", registry.URL); got != "{\"id\":6,\"state\":\"late\"}\n" {
+	if got := sh.must(t, "", "consume", "t", "--last", "1", "--value", "late", "--registry", registry.URL); got != "{\"id\":6,\"state\":\"late\"}\n" {
 		t.Errorf("--last printed %q, want the last record with the text", got)
 	}
-	if _, stderr, _ := command("", append(all, "--key", `"k1"`, "--partitioner", "murmur2")...); !strings.Contains(stderr, "leave out --partitioner to find all records") {
+	if _, stderr, _ := sh.command("", append(all, "--key", `"k1"`, "--partitioner", "murmur2")...); !strings.Contains(stderr, "leave out --partitioner to find all records") {
 		t.Errorf("got %q, want a note that --partitioner may compute the wrong partition, since keys have a schema", stderr)
 	}
-	fails(t, 1, "--registry is empty", "consume", "t", "--registry", "")
-	fails(t, 1, "schema registry: the URL of a schema registry is http://HOST:PORT", "consume", "t", "--registry", "localhost:8081")
+	sh.fails(t, 1, "--registry is empty", "consume", "t", "--registry", "")
+	sh.fails(t, 1, "schema registry: the URL of a schema registry is http://HOST:PORT", "consume", "t", "--registry", "localhost:8081")
 }
 
 func TestConsumeUnionWhoseSchemaIsInAHeader(t *testing.T) {
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	registry := httptest.NewServer(http.HandlerFunc(serveSchemas))
 	defer registry.Close()
-	must(t, "", "topic", "create", "t")
-	must(t, `{"valueBase64":"Ag==","headers":[{"key":"__value_schema_id","valueBase64":"AQAAAAAAAAAAAAAAAAAAAAU="}]}`, "produce", "t", "--input", "json")
+	sh.must(t, "", "topic", "create", "t")
+	sh.must(t, `{"valueBase64":"Ag==","headers":[{"key":"__value_schema_id","valueBase64":"AQAAAAAAAAAAAAAAAAAAAAU="}]}`, "produce", "t", "--input", "json")
 	all := []string{"consume", "t", "--until", "end", "--registry", registry.URL}
-	if out, stderr, _ := command("", all...); out != "{}\n" || !strings.Contains(stderr, "--union-branches shows it") {
+	if out, stderr, _ := sh.command("", all...); out != "{}\n" || !strings.Contains(stderr, "--union-branches shows it") {
 		t.Errorf("got %q and %q, want the record alone, and a note that names the flag", out, stderr)
 	}
-	if out, stderr, _ := command("", append(all, "--union-branches")...); out != `{"Deleted":{}}`+"\n" || strings.Contains(stderr, "union") {
+	if out, stderr, _ := sh.command("", append(all, "--union-branches")...); out != `{"Deleted":{}}`+"\n" || strings.Contains(stderr, "union") {
 		t.Errorf("got %q and %q, want the record with its type, and no note", out, stderr)
 	}
-	fails(t, 1, "needs --registry", "consume", "t", "--union-branches")
+	sh.fails(t, 1, "needs --registry", "consume", "t", "--union-branches")
 }
 
 // The properties file of a client may name the registry, its login and its certificates.
 func TestRegistryInCommandConfig(t *testing.T) {
-	node := startBroker(t, nil)
-	must(t, "", "topic", "create", "t")
-	produceBytes(t, "t", [2]string{"k", "\x00\x00\x00\x00\x01\x04v1"})
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t")
+	produceBytes(t, sh, "t", [2]string{"k", "\x00\x00\x00\x00\x01\x04v1"})
 	var refused atomic.Int32
 	registry := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if user, password, _ := r.BasicAuth(); user != "joe" || password != "s3c:ret" {
@@ -159,7 +165,7 @@ func TestRegistryInCommandConfig(t *testing.T) {
 		if err := os.WriteFile(name, []byte("bootstrap.servers="+node.Client()+"\n"+properties), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out, stderr, code := command("", append([]string{"consume", "t", "--until", "end", "--command-config", name}, args...)...)
+		out, stderr, code := sh.command("", append([]string{"consume", "t", "--until", "end", "--command-config", name}, args...)...)
 		if code != 0 || strings.Contains(stderr, "s3c") {
 			t.Errorf("exit %d, want 0 and no password in\n%s", code, stderr)
 		}
@@ -190,9 +196,11 @@ func TestRegistryInCommandConfig(t *testing.T) {
 // A signal ends a run that waits for a slow registry. The next member of the group gets the record
 // that the run could not decode.
 func TestConsumeInterruptedAtASlowRegistry(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "t")
-	produceBytes(t, "t", [2]string{"k", "\x00\x00\x00\x00\x04{\"n\":1}"}, [2]string{"k", "\x00\x00\x00\x00\x01\x04v1"})
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t")
+	produceBytes(t, sh, "t", [2]string{"k", "\x00\x00\x00\x00\x04{\"n\":1}"}, [2]string{"k", "\x00\x00\x00\x00\x01\x04v1"})
 	asked := make(chan struct{}, 1)
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/schemas/ids/1" {
@@ -204,12 +212,12 @@ func TestConsumeInterruptedAtASlowRegistry(t *testing.T) {
 		serveSchemas(w, r)
 	}))
 	defer registry.Close()
-	consumer := start(t, "consume", "t", "--group", "g", "--registry", registry.URL)
+	consumer := sh.start(t, "consume", "t", "--group", "g", "--registry", registry.URL)
 	<-asked
 	consumer.signal(t, os.Interrupt)
 	consumer.expect(t, "{\"n\":1}\n")
 	consumer.waitForExit(t, 0)
-	if got := must(t, "", "consume", "t", "--group", "g", "--until", "end", "--format", `%o\n`); got != "1\n" {
+	if got := sh.must(t, "", "consume", "t", "--group", "g", "--until", "end", "--format", `%o\n`); got != "1\n" {
 		t.Errorf("the group goes on with offset %q, want 1", got)
 	}
 }

@@ -25,8 +25,10 @@ func numberedLines(from, to int) string {
 
 // The client library may begin one fetch too many as a poll returns, so the test allows for one.
 func TestShareConsumerTakesWhatItPrints(t *testing.T) {
-	q := startQueue(t)
-	must(t, numberedLines(0, 300), "produce", q.topic)
+	t.Parallel()
+	sh := newShell(t)
+	q := sh.startQueue(t)
+	sh.must(t, numberedLines(0, 300), "produce", q.topic)
 	if got := q.must("consume TOPIC --share GROUP --from start --count 3"); got != "0\n1\n2\n" {
 		t.Errorf("got %q, want the first three records", got)
 	}
@@ -59,10 +61,12 @@ func (w *failingWriter) Write(p []byte) (int, error) {
 }
 
 func TestShareConsumerAcceptsOnlyWhatWasWritten(t *testing.T) {
-	q := startQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	q := sh.startQueue(t)
 	q.fill("a b c d e")
 	out := &failingWriter{writes: 2}
-	if code := run(q.words("kraftgo consume TOPIC --share GROUP"), nil, out, &lockedBuffer{}); code != 1 || out.String() != "a\nb\n" {
+	if code := sh.runWith(t.Context(), nil, out, &lockedBuffer{}, q.words("consume TOPIC --share GROUP")...); code != 1 || out.String() != "a\nb\n" {
 		t.Errorf("exit %d after %q, want 1 after two records", code, out)
 	}
 
@@ -73,7 +77,7 @@ func TestShareConsumerAcceptsOnlyWhatWasWritten(t *testing.T) {
 	reader.Close()
 	defer writer.Close()
 	process := exec.CommandContext(t.Context(), os.Args[0], q.words("consume TOPIC --share GROUP")...)
-	process.Env, process.Stdout = append(os.Environ(), asCommand+"=1"), writer
+	process.Env, process.Stdout = sh.processVariables(), writer
 	if err := process.Run(); process.ProcessState.ExitCode() != 1 {
 		t.Errorf("with a closed pipe: %v, want exit 1", err)
 	}
@@ -88,9 +92,11 @@ func TestShareConsumerAcceptsOnlyWhatWasWritten(t *testing.T) {
 
 func TestShareConsumerEndsOnASignalWhileItsOutputIsBlocked(t *testing.T) {
 	wait.Long(t)
-	q := startQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	q := sh.startQueue(t)
 	q.fill("a " + strings.Repeat("x", 900_000) + " c") // more than a pipe holds
-	r := start(t, q.words("consume TOPIC --share GROUP")...)
+	r := sh.start(t, q.words("consume TOPIC --share GROUP")...)
 	r.expect(t, "a\n")
 	if _, err := r.out.Peek(1); err != nil {
 		t.Fatal(err)
@@ -106,45 +112,49 @@ func TestShareConsumerEndsOnASignalWhileItsOutputIsBlocked(t *testing.T) {
 
 func TestShareConsumersWorkTogetherOnThreeBrokers(t *testing.T) {
 	wait.Long(t)
-	startThreeBrokers(t, nil)
-	must(t, "", "topic", "create", "jobs", "--partitions", "3")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startThreeBrokers(t, nil)
+	sh.must(t, "", "topic", "create", "jobs", "--partitions", "3")
 	for p := range 3 {
-		must(t, numberedLines(100*p, 100*p+100), "produce", "jobs", "--partition", fmt.Sprint(p))
+		sh.must(t, numberedLines(100*p, 100*p+100), "produce", "jobs", "--partition", fmt.Sprint(p))
 	}
-	must(t, "", "group", "reset", "workers", "--share", "--topic", "jobs", "--to", "start", "--yes")
+	sh.must(t, "", "group", "reset", "workers", "--share", "--topic", "jobs", "--to", "start", "--yes")
 	outputs := make(chan string)
 	for range 2 {
 		go func() {
-			stdout, _, _ := command("", "consume", "jo.*", "--regex", "--share", "workers", "--count", "100")
+			stdout, _, _ := sh.command("", "consume", "jo.*", "--regex", "--share", "workers", "--count", "100")
 			outputs <- stdout
 		}()
 	}
-	got := <-outputs + <-outputs + must(t, "", "consume", "jobs", "--share", "workers", "--count", "100")
+	got := <-outputs + <-outputs + sh.must(t, "", "consume", "jobs", "--share", "workers", "--count", "100")
 	if sorted(got) != sorted(numberedLines(0, 300)) {
 		t.Errorf("got\n%swant each of 300 records once", got)
 	}
-	waitForOutput(t, "workers share Empty 0 0 0s 0 0 0", "group", "list", "--lag")
+	sh.waitForOutput(t, "workers share Empty 0 0 0s 0 0 0", "group", "list", "--lag")
 }
 
 func TestShareConsumerRefusesWhatCannotWork(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	for _, flags := range []string{
 		"--group g", "--group-protocol consumer", "--partition 0", "--partitioner murmur2", "--until end", "--last 1", "--key k", "--value v", "--header h=v", "--isolation read_committed",
 	} {
-		fails(t, 1, strings.Fields(flags)[0]+" does not go with --share: ", strings.Fields("consume t --share s "+flags)...)
+		sh.fails(t, 1, strings.Fields(flags)[0]+" does not go with --share: ", strings.Fields("consume t --share s "+flags)...)
 	}
-	fails(t, 1, "--share is empty", "consume", "t", "--share", "")
+	sh.fails(t, 1, "--share is empty", "consume", "t", "--share", "")
 
-	q := startQueue(t)
+	q := sh.startQueue(t)
 	q.must("group reset GROUP-old --topic TOPIC --to start --yes")
 	q.want("consume TOPIC --share GROUP-old", 2, "is a classic group, and cannot become a share group")
 	q.want("consume TOPIC-none --share GROUP", 2, "does not exist")
 
 	// A file for consumer groups does not make the run a member of one, and a new group skips old records.
-	must(t, "old\n", "produce", q.topic)
-	r := start(t, append(q.words("consume TOPIC --share GROUP --count 1 --command-config"), writeFile(t, "group.id=other"))...)
+	sh.must(t, "old\n", "produce", q.topic)
+	r := sh.start(t, append(q.words("consume TOPIC --share GROUP --count 1 --command-config"), writeFile(t, "group.id=other"))...)
 	r.waitForStderr(t, "group.id in ")
 	r.waitForStderr(t, "is new, and begins where")
-	producer, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("KRAFTGO_BOOTSTRAP_SERVER")))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(sh.getenv("KRAFTGO_BOOTSTRAP_SERVER")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,11 +168,13 @@ func TestShareConsumerRefusesWhatCannotWork(t *testing.T) {
 
 func TestShareConsumerGoesOnWithATopicThatIsMadeAgain(t *testing.T) {
 	wait.Long(t)
-	startQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startQueue(t)
 	for _, topics := range []string{"TOPIC", "TOPIC.* --regex"} {
-		q := newQueue(t)
+		q := sh.newQueue(t)
 		q.fill("first")
-		r := start(t, q.words("consume "+topics+" --share GROUP")...)
+		r := sh.start(t, q.words("consume "+topics+" --share GROUP")...)
 		r.expect(t, "first\n")
 		q.awaitLag(0)
 		q.must("topic delete TOPIC --yes")
@@ -170,7 +182,7 @@ func TestShareConsumerGoesOnWithATopicThatIsMadeAgain(t *testing.T) {
 			r.waitForStderr(t, "is deleted")
 		}
 		q.must("topic create TOPIC --partitions 1")
-		must(t, "second\n", "produce", q.topic)
+		sh.must(t, "second\n", "produce", q.topic)
 		r.expect(t, "second\n")
 		r.signal(t, syscall.SIGINT)
 		r.waitForExit(t, 0)

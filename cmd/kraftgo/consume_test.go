@@ -12,16 +12,18 @@ import (
 // 'kraftgo consume' finds records by key, value and header. It ends at the place that --until
 // names, and with --last it prints only the last records.
 func TestSearch(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "t", "--partitions", "3")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t", "--partitions", "3")
 	var input strings.Builder
 	for i := range 300 {
 		fmt.Fprintf(&input, `{"key":"k%d","value":"{\"number\": %d}","timestamp":%d,"headers":[{"key":"trace","value":"%d"}]}`+"\n", i%30, i, 1_000_000+i, i%7)
 	}
-	must(t, input.String(), "produce", "t", "--input", "json")
+	sh.must(t, input.String(), "produce", "t", "--input", "json")
 	find := func(want string, args ...string) {
 		t.Helper()
-		got := must(t, "", append([]string{"consume", "t", "--format", `%v `}, args...)...)
+		got := sh.must(t, "", append([]string{"consume", "t", "--format", `%v `}, args...)...)
 		got = strings.ReplaceAll(strings.ReplaceAll(got, `{"number": `, ""), "}", "")
 		if sorted(strings.ReplaceAll(got, " ", "\n")) != sorted(strings.ReplaceAll(want, " ", "\n")) {
 			t.Errorf("%v: got %q, want %q", args, got, want)
@@ -34,25 +36,26 @@ func TestSearch(t *testing.T) {
 	find("7 37 ", "--until", "1970-01-01T00:16:40.060Z", "--key", "k7")
 	find("277 247 ", "--last", "2", "--key", "k7")
 	find("127 157 ", "--last", "2", "--key", "k7", "--until", "1970-01-01T00:16:40.160Z")
-	if got := must(t, "", "consume", "t", "--last", "3", "--format", `%D %v\n`); !strings.Contains(got, time.UnixMilli(1_000_297).Format("2006-01-02T15:04:05.000Z07:00")+` {"number": 297}`) || strings.Count(got, "\n") != 3 {
+	if got := sh.must(t, "", "consume", "t", "--last", "3", "--format", `%D %v\n`); !strings.Contains(got, time.UnixMilli(1_000_297).Format("2006-01-02T15:04:05.000Z07:00")+` {"number": 297}`) || strings.Count(got, "\n") != 3 {
 		t.Errorf("the last records are\n%s\nwant those with the numbers 297 to 299", got)
 	}
 	find("298 299 ", "--until", "end", "--where", "number > 297")
 	find("37 ", "--until", "end", "--where", "number >= 8 and other absent", "--where", "number<67", "--key", "k7")
 	find("8 9 ", "--last", "2", "--where", "number < 10")
-	fails(t, 1, "--where: at the end: want a value", "consume", "t", "--where", "number >")
-	fails(t, 1, "--where is empty", "consume", "t", "--where", " ")
-	fails(t, 1, "--where does not go with --share", "consume", "t", "--where", "a = 1", "--share", "g")
+	sh.fails(t, 1, "--where: at the end: want a value", "consume", "t", "--where", "number >")
+	sh.fails(t, 1, "--where is empty", "consume", "t", "--where", " ")
+	sh.fails(t, 1, "--where does not go with --share", "consume", "t", "--where", "a = 1", "--share", "g")
 	find("", "--last", "5", "--key", "none")
-	fails(t, 1, "want a number from 1", "consume", "t", "--last", "0")
-	fails(t, 1, "--partitioner needs --key", "consume", "t", "--partitioner", "crc32")
-	fails(t, 1, "want murmur2", "consume", "t", "--partitioner", "md5", "--key", "a")
-	fails(t, 1, "missing closing", "consume", "t", "--value", "/(/")
-	fails(t, 1, "want start, end", "consume", "t", "--until", "soon")
+	sh.fails(t, 1, "want a number from 1", "consume", "t", "--last", "0")
+	sh.fails(t, 1, "--partitioner needs --key", "consume", "t", "--partitioner", "crc32")
+	sh.fails(t, 1, "want murmur2", "consume", "t", "--partitioner", "md5", "--key", "a")
+	sh.fails(t, 1, "missing closing", "consume", "t", "--value", "/(/")
+	sh.fails(t, 1, "want start, end", "consume", "t", "--until", "soon")
 }
 
 // If records of several partitions have the same timestamp, each run prints the same ones.
 func TestLastRecordsAreTheSameInEachRun(t *testing.T) {
+	t.Parallel()
 	found := map[string]map[int32][]*kgo.Record{"t": {}}
 	for p := range int32(10) {
 		found["t"][p] = []*kgo.Record{{Partition: p, Timestamp: time.UnixMilli(1)}}

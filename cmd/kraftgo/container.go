@@ -18,6 +18,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kafkaimage"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -46,13 +47,13 @@ func runContainer(c *cli.Context) error {
 	if err := checkNoArguments(c); err != nil {
 		return err
 	}
-	reexecute(false)
+	reexecute(environ.Of(c), false)
 	if name := c.String("wait-for"); name != "" {
 		if err := endOnSignal(func(c *cli.Context) error { return awaitFile(c, name) })(c); err != nil {
 			return err
 		}
 	}
-	node, err := translateContainer(c.String("wait-for"))
+	node, err := translateContainer(environ.Of(c).Variables, c.String("wait-for"))
 	switch {
 	case err != nil:
 		return err
@@ -104,9 +105,9 @@ func readIfThere(name string) (content []byte, exists bool, err error) {
 	return content, err == nil, err
 }
 
-// translateContainer returns the node that the environment of this process describes; nil: none.
-func translateContainer(settingsFile string) (*kafkaimage.Node, error) {
-	own, err := cluster.Environment(os.Environ(), nonSettingVariables...)
+// translateContainer returns the node that the variables and this machine describe; nil: none.
+func translateContainer(variables environ.Variables, settingsFile string) (*kafkaimage.Node, error) {
+	own, err := cluster.Environment(variables, environ.NonSettingVariables...)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +124,7 @@ func translateContainer(settingsFile string) (*kafkaimage.Node, error) {
 	}
 	directory, _ := os.Getwd() // without it, a relative path counts as one on no volume
 	node, err := kafkaimage.Translate(kafkaimage.Container{
-		Variables: os.Environ(), Own: own, Hostname: hostname, Directory: directory, Mounts: mounts, SettingsFile: settingsFile, ReadFile: readIfThere,
+		Variables: variables, Own: own, Hostname: hostname, Directory: directory, Mounts: mounts, SettingsFile: settingsFile, ReadFile: readIfThere,
 	})
 	if node != nil && mountsErr != nil {
 		return nil, fmt.Errorf("find the volume for the data: %w; mount /proc", mountsErr)

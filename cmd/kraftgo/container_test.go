@@ -12,10 +12,10 @@ import (
 )
 
 // setVariables sets the given variables, which are NAME=VALUE, until the test ends.
-func setVariables(t *testing.T, variables ...string) {
+func setVariables(sh *shell, variables ...string) {
 	for _, v := range variables {
 		name, value, _ := strings.Cut(v, "=")
-		t.Setenv(name, value)
+		sh.setenv(name, value)
 	}
 }
 
@@ -23,10 +23,12 @@ func setVariables(t *testing.T, variables ...string) {
 // Its directory is for that cluster alone.
 func TestContainerRunsTheNodeOfItsVariables(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	dir, address := t.TempDir(), port.Reserve(t)
-	setVariables(t, "KAFKA_CFG_NODE_ID=7", "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://"+address, "KAFKA_CFG_LOG_DIRS="+filepath.Join(dir, "data"), "KAFKA_KRAFT_CLUSTER_ID=abcdefghijklmnopqrstuv",
+	setVariables(sh, "KAFKA_CFG_NODE_ID=7", "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://"+address, "KAFKA_CFG_LOG_DIRS="+filepath.Join(dir, "data"), "KAFKA_KRAFT_CLUSTER_ID=abcdefghijklmnopqrstuv",
 		"KAFKA_CLIENT_USERS=shop", "KAFKA_CLIENT_PASSWORDS=for-the-shop", "KAFKA_HEAP_OPTS=-Xmx1g", "KRAFTGO_ADMIN_LISTENER=127.0.0.1:0")
-	node := start(t, "container", "--wait-for", filepath.Join(dir, "late"))
+	node := sh.start(t, "container", "--wait-for", filepath.Join(dir, "late"))
 	wait.Until(t, "the node waits for its file", func() bool { return strings.Contains(node.errs.String(), "waiting until") })
 	advertised := strings.Replace(address, "127.0.0.1", "localhost", 1)
 	writePrivate(t, dir, "late", "advertised.listeners=SASL_PLAINTEXT://"+advertised+"\n")
@@ -36,83 +38,89 @@ func TestContainerRunsTheNodeOfItsVariables(t *testing.T) {
 	}
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		login := writePrivate(t, dir, mechanism, "security.protocol=SASL_PLAINTEXT\nsasl.username=shop\nsasl.password=for-the-shop\nsasl.mechanism="+mechanism)
-		must(t, "", "topic", "list", "-b", address, "--command-config", login)
+		sh.must(t, "", "topic", "list", "-b", address, "--command-config", login)
 	}
 	node.signal(t, syscall.SIGTERM)
 	node.waitForExit(t, 0)
 	if log := node.errs.String(); strings.Count(log, "KAFKA_HEAP_OPTS") != 1 || strings.Contains(log, "for-the-shop") {
 		t.Errorf("the log is\n%s\nwant KAFKA_HEAP_OPTS once, and no password", log)
 	}
-	setVariables(t, "KAFKA_KRAFT_CLUSTER_ID=another")
-	nodeEnds(t, "is to be in cluster another", "container")
+	setVariables(sh, "KAFKA_KRAFT_CLUSTER_ID=another")
+	nodeEnds(t, sh, "is to be in cluster another", "container")
 }
 
 func TestContainerStopsIfItCannotUseItsDirectory(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	dir := t.TempDir()
 	file := writePrivate(t, dir, "meta.properties", "version=1\n")
-	setVariables(t, "KAFKA_NODE_ID=1", "KAFKA_LOG_DIRS="+dir)
-	nodeEnds(t, "has the data of Apache Kafka", "container")
-	setVariables(t, "KAFKA_LOG_DIRS="+filepath.Join(file, "data"))
-	nodeEnds(t, "cannot write the data to", "container")
+	setVariables(sh, "KAFKA_NODE_ID=1", "KAFKA_LOG_DIRS="+dir)
+	nodeEnds(t, sh, "has the data of Apache Kafka", "container")
+	setVariables(sh, "KAFKA_LOG_DIRS="+filepath.Join(file, "data"))
+	nodeEnds(t, sh, "cannot write the data to", "container")
 }
 
 // twoContainers is a cluster of a sole voter, which is node 1, and node 2, which is only a broker.
 type twoContainers struct{ controller, client string }
 
-func newTwoContainers(t *testing.T) twoContainers {
+func newTwoContainers(t *testing.T, sh *shell) twoContainers {
 	c := twoContainers{controller: port.Reserve(t), client: port.Reserve(t)}
-	setVariables(t, "CLUSTER_ID=abcdefghijklmnopqrstuv", "KAFKA_CONTROLLER_QUORUM_VOTERS=1@"+c.controller, "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER", "KRAFTGO_ADMIN_LISTENER=127.0.0.1:0")
+	setVariables(sh, "CLUSTER_ID=abcdefghijklmnopqrstuv", "KAFKA_CONTROLLER_QUORUM_VOTERS=1@"+c.controller, "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER", "KRAFTGO_ADMIN_LISTENER=127.0.0.1:0")
 	return c
 }
 
-func (c twoContainers) startVoter(t *testing.T, dir string) *runningCommand {
-	setVariables(t, "KAFKA_NODE_ID=1", "KAFKA_PROCESS_ROLES=broker,controller", "KAFKA_LISTENERS=PLAINTEXT://"+c.client+",CONTROLLER://"+c.controller, "KAFKA_LOG_DIRS="+dir)
-	node := start(t, "container")
+func (c twoContainers) startVoter(t *testing.T, sh *shell, dir string) *runningCommand {
+	setVariables(sh, "KAFKA_NODE_ID=1", "KAFKA_PROCESS_ROLES=broker,controller", "KAFKA_LISTENERS=PLAINTEXT://"+c.client+",CONTROLLER://"+c.controller, "KAFKA_LOG_DIRS="+dir)
+	node := sh.start(t, "container")
 	readReady(t, node)
 	return node
 }
 
-func (c twoContainers) describeBroker(t *testing.T, dir string) {
-	setVariables(t, "KAFKA_NODE_ID=2", "KAFKA_PROCESS_ROLES=broker", "KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0", "KAFKA_LOG_DIRS="+dir)
+func (c twoContainers) describeBroker(t *testing.T, sh *shell, dir string) {
+	setVariables(sh, "KAFKA_NODE_ID=2", "KAFKA_PROCESS_ROLES=broker", "KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0", "KAFKA_LOG_DIRS="+dir)
 }
 
 // A voter that has lost its directory founds another cluster with the same id. A node of the first
 // one must not take that cluster's metadata for the continuation of its own.
 func TestContainerRefusesAClusterThatWasFoundedAnewWithItsID(t *testing.T) {
 	wait.Long(t)
-	c, dir := newTwoContainers(t), t.TempDir()
-	voter := c.startVoter(t, t.TempDir())
-	c.describeBroker(t, dir)
-	broker := start(t, "container")
+	t.Parallel()
+	sh := newShell(t)
+	c, dir := newTwoContainers(t, sh), t.TempDir()
+	voter := c.startVoter(t, sh, t.TempDir())
+	c.describeBroker(t, sh, dir)
+	broker := sh.start(t, "container")
 	readReady(t, broker)
 	for _, node := range []*runningCommand{broker, voter} {
 		node.signal(t, syscall.SIGTERM)
 		node.waitForExit(t, 0)
 	}
-	c.startVoter(t, t.TempDir())
-	c.describeBroker(t, dir)
-	nodeEnds(t, "this node's data directory is of cluster", "container")
+	c.startVoter(t, sh, t.TempDir())
+	c.describeBroker(t, sh, dir)
+	nodeEnds(t, sh, "this node's data directory is of cluster", "container")
 }
 
 // A node on no volume takes the id of a broker that is down only if no record is lost by that.
 func TestContainerWithoutAVolumeGivesNoRecordsUp(t *testing.T) {
 	wait.Long(t)
-	c := newTwoContainers(t)
-	c.describeBroker(t, t.TempDir())
-	if node, err := translateContainer(""); err != nil || node.IsOnVolume {
+	t.Parallel()
+	sh := newShell(t)
+	c := newTwoContainers(t, sh)
+	c.describeBroker(t, sh, t.TempDir())
+	if node, err := translateContainer(sh.env().Variables, ""); err != nil || node.IsOnVolume {
 		t.Skipf("the temporary directory counts as a volume (error %v)", err)
 	}
-	c.startVoter(t, t.TempDir())
+	c.startVoter(t, sh, t.TempDir())
 	for _, replicas := range []string{"2", "1"} {
-		c.describeBroker(t, t.TempDir())
-		broker := start(t, "container")
+		c.describeBroker(t, sh, t.TempDir())
+		broker := sh.start(t, "container")
 		readReady(t, broker)
-		must(t, "", "topic", "create", "replicas-"+replicas, "--partitions", "2", "--replicas", replicas, "-b", c.client)
+		sh.must(t, "", "topic", "create", "replicas-"+replicas, "--partitions", "2", "--replicas", replicas, "-b", c.client)
 		broker.signal(t, syscall.SIGTERM)
 		broker.waitForExit(t, 0)
 	}
-	c.describeBroker(t, t.TempDir())
-	broker := start(t, "container")
+	c.describeBroker(t, sh, t.TempDir())
+	broker := sh.start(t, "container")
 	if line, _ := broker.out.ReadString('\n'); line != "" {
 		t.Fatalf("the node printed %q, want that it does not start", line)
 	}

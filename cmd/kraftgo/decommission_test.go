@@ -15,17 +15,18 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // waitUntil waits until the function wanted returns true for the quorum that 'cluster quorum'
 // shows. Some callers ignore the quorum, and wait for something else. The second parameter
 // describes the wanted state for the failure message.
-func waitUntil(t *testing.T, what string, wanted func(operate.Quorum) bool) {
+func (sh *shell) waitUntil(t *testing.T, what string, wanted func(operate.Quorum) bool) {
 	t.Helper()
 	var last string
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
-		out, stderr, code := command("", "cluster", "quorum", "--format", "json")
+		out, stderr, code := sh.command("", "cluster", "quorum", "--format", "json")
 		if last = out + stderr; code == 0 && wanted(parse[operate.Quorum](t, out)) {
 			return
 		}
@@ -95,25 +96,25 @@ func alterTopicMeanwhile(t *testing.T, nodes []*kraftgotest.Node, topic string) 
 // The controller can be decommissioned like any other broker. It hands over the leadership of the
 // quorum as soon as it is cordoned. Requests to the controller succeed meanwhile.
 func TestTheControllerIsDecommissioned(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	one := startBroker(t, nil)
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
 	others := []*kraftgotest.Node{one.Join(nil), one.Join(nil), one.Join(nil)}
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", others[0].Client())
-	must(t, "", "topic", "create", "t", "--partitions", "8", "--replicas", "3")
-	waitForTopic(t, "t")
-	waitUntil(t, "three voters, led by the first", func(q operate.Quorum) bool { return countVoters(q) == 3 && q.Leader == one.Broker() })
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", others[0].Client())
+	sh.must(t, "", "topic", "create", "t", "--partitions", "8", "--replicas", "3")
+	sh.waitForTopic(t, "t")
+	sh.waitUntil(t, "three voters, led by the first", func(q operate.Quorum) bool { return countVoters(q) == 3 && q.Leader == one.Broker() })
 	end := alterTopicMeanwhile(t, others, "t")
-	must(t, "", "node", "cordon", "1")
-	waitUntil(t, "another broker as leader", func(q operate.Quorum) bool { return q.Leader > one.Broker() })
-	_, stderr, code := command("", "node", "decommission", "1", "--watch")
+	sh.must(t, "", "node", "cordon", "1")
+	sh.waitUntil(t, "another broker as leader", func(q operate.Quorum) bool { return q.Leader > one.Broker() })
+	_, stderr, code := sh.command("", "node", "decommission", "1", "--watch")
 	if code != 0 || !strings.Contains(stderr, "is out of the cluster") {
 		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q", code, stderr, "is out of the cluster")
 	}
 	<-one.Failed()
 	one.Stop()
-	waitUntil(t, "the three other brokers as voters", func(q operate.Quorum) bool { return countVoters(q) == 3 && len(q.Replicas) == 3 })
+	sh.waitUntil(t, "the three other brokers as voters", func(q operate.Quorum) bool { return countVoters(q) == 3 && len(q.Replicas) == 3 })
 	end()
 }
 
@@ -121,32 +122,32 @@ func TestTheControllerIsDecommissioned(t *testing.T) {
 // topic then has two replicas. This is allowed since the cluster, and not a user, had chosen the
 // number three. The cluster adds a third replica again when another broker joins.
 func TestOneOfThreeIsDecommissioned(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	one := startBroker(t, nil)
-	must(t, "", "topic", "create", "t", "--replicas", "1")
-	must(t, "a record\n", "produce", "t")
-	must(t, "", "consume", "t", "--group", "g", "--from", "start", "--count", "1")
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t", "--replicas", "1")
+	sh.must(t, "a record\n", "produce", "t")
+	sh.must(t, "", "consume", "t", "--group", "g", "--from", "start", "--count", "1")
 	one.Join(nil)
 	third := one.Join(nil)
 	waitForReplicas := func(n int) {
 		t.Helper()
-		waitUntil(t, fmt.Sprintf("the topic of offsets on %d brokers", n), func(operate.Quorum) bool {
-			topic := parse[[]operate.TopicDescription](t, must(t, "", "topic", "describe", "__consumer_offsets", "--format", "json"))[0]
+		sh.waitUntil(t, fmt.Sprintf("the topic of offsets on %d brokers", n), func(operate.Quorum) bool {
+			topic := parse[[]operate.TopicDescription](t, sh.must(t, "", "topic", "describe", "__consumer_offsets", "--format", "json"))[0]
 			return !slices.ContainsFunc(topic.Partitions, func(p operate.PartitionDescription) bool { return len(p.Replicas) != n || len(p.InSync) != n })
 		})
 	}
 	waitForReplicas(3)
 	// While another topic keeps the broker in the cluster, the offsets keep their replicas.
-	must(t, "", "topic", "create", "everywhere")
-	waitForTopic(t, "everywhere")
-	if _, stderr, code := command("", "node", "decommission", "3", "--watch"); code != 2 || !strings.Contains(stderr, "Let another broker join") {
+	sh.must(t, "", "topic", "create", "everywhere")
+	sh.waitForTopic(t, "everywhere")
+	if _, stderr, code := sh.command("", "node", "decommission", "3", "--watch"); code != 2 || !strings.Contains(stderr, "Let another broker join") {
 		t.Fatalf("with a topic on all brokers: exit %d, %s; want 2 and a next step", code, stderr)
 	}
 	waitForReplicas(3)
-	must(t, "", "topic", "delete", "everywhere")
-	_, stderr, code := command("", "node", "decommission", "3", "--watch")
+	sh.must(t, "", "topic", "delete", "everywhere")
+	_, stderr, code := sh.command("", "node", "decommission", "3", "--watch")
 	if code != 0 || !strings.Contains(stderr, "is out of the cluster") {
 		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q", code, stderr, "is out of the cluster")
 	}
@@ -155,7 +156,7 @@ func TestOneOfThreeIsDecommissioned(t *testing.T) {
 	}
 	third.Stop()
 	waitForReplicas(2)
-	must(t, "", "cluster", "health")
+	sh.must(t, "", "cluster", "health")
 	one.Join(nil)
 	waitForReplicas(3)
 }
@@ -163,15 +164,15 @@ func TestOneOfThreeIsDecommissioned(t *testing.T) {
 // A controller hands over the leadership of the quorum even if it is unregistered without having
 // been drained first. The next controller completes the removal.
 func TestTheControllerIsUnregistered(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	one := startBroker(t, nil)
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
 	others := []*kraftgotest.Node{one.Join(nil), one.Join(nil), one.Join(nil)}
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", others[0].Client())
-	must(t, "", "topic", "create", "t", "--replicas", "3")
-	waitForTopic(t, "t")
-	waitUntil(t, "three voters, led by the first", func(q operate.Quorum) bool { return countVoters(q) == 3 && q.Leader == one.Broker() })
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", others[0].Client())
+	sh.must(t, "", "topic", "create", "t", "--replicas", "3")
+	sh.waitForTopic(t, "t")
+	sh.waitUntil(t, "three voters, led by the first", func(q operate.Quorum) bool { return countVoters(q) == 3 && q.Leader == one.Broker() })
 	end := alterTopicMeanwhile(t, others, "t")
 	q := kmsg.NewPtrUnregisterBrokerRequest()
 	q.BrokerID = one.Broker()
@@ -184,7 +185,7 @@ func TestTheControllerIsUnregistered(t *testing.T) {
 	if err != nil || a.(*kmsg.UnregisterBrokerResponse).ErrorCode != 0 {
 		t.Fatalf("unregister the controller: got %+v, %v; want success", a, err)
 	}
-	waitUntil(t, "another broker as leader, before the first one is stopped", func(q operate.Quorum) bool { return q.Leader > one.Broker() })
+	sh.waitUntil(t, "another broker as leader, before the first one is stopped", func(q operate.Quorum) bool { return q.Leader > one.Broker() })
 	<-one.Failed()
 	one.Stop()
 	end()
@@ -193,23 +194,25 @@ func TestTheControllerIsUnregistered(t *testing.T) {
 // A decommission that is refused changes nothing. If it left the broker cordoned, topics could not
 // be created any more.
 func TestARefusedDecommissionLeavesNoCordon(t *testing.T) {
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	refused := func(why string) {
 		t.Helper()
-		_, stderr, code := command("", "node", "decommission", "1", "--watch")
+		_, stderr, code := sh.command("", "node", "decommission", "1", "--watch")
 		// A reason from a broker ends with a full stop. The command must not add another one.
 		if code != 2 || !strings.Contains(stderr, why) || strings.Contains(stderr, "..") {
 			t.Errorf("exit %d, want 2; got\n%s\nwant a text with %q", code, stderr, why)
 		}
 	}
 	refused("votes in the metadata quorum") // this reason is found only after the broker was cordoned
-	must(t, "", "topic", "create", "t", "--replicas", "1")
+	sh.must(t, "", "topic", "create", "t", "--replicas", "1")
 	refused("cannot be emptied: there is no other broker")
-	must(t, "", "topic", "create", "u", "--replicas", "1")
+	sh.must(t, "", "topic", "create", "u", "--replicas", "1")
 
-	must(t, "", "node", "cordon", "1")
+	sh.must(t, "", "node", "cordon", "1")
 	refused("cannot be emptied: there is no other broker")
-	if n := listNodes(t)[0]; !n.Cordoned {
+	if n := listNodes(t, sh)[0]; !n.Cordoned {
 		t.Errorf("got %+v, want the broker still cordoned, as the operator has set it", n)
 	}
 }
@@ -217,31 +220,31 @@ func TestARefusedDecommissionLeavesNoCordon(t *testing.T) {
 // While a drain moves a replica to another broker, that other broker is lost for good. The cluster
 // then chooses a third broker, and the drain is completed.
 func TestADrainGoesOnWithoutALostBroker(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	one := startBroker(t, map[string]string{"cluster.replica.rebuild.ms": "1000", "broker.session.timeout.ms": "1500", "broker.heartbeat.interval.ms": "300"})
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, map[string]string{"cluster.replica.rebuild.ms": "1000", "broker.session.timeout.ms": "1500", "broker.heartbeat.interval.ms": "300"})
 	nodes := []*kraftgotest.Node{one, one.Join(nil), one.Join(nil), one.Join(nil)}
 	var all []string
 	for _, n := range nodes {
 		all = append(all, n.Client())
 	}
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", strings.Join(all, ","))
-	must(t, "", "topic", "create", "t", "--partitions", "1", "--replicas", "1")
-	waitForTopic(t, "t")
-	must(t, strings.Repeat("some text\n", 500_000), "produce", "t", "--compression", "none")
-	from := holders(t, "t")[0]
-	r := start(t, "node", "drain", fmt.Sprint(from), "--watch", "--throttle", "1") // at this rate the move would take two months
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", strings.Join(all, ","))
+	sh.must(t, "", "topic", "create", "t", "--partitions", "1", "--replicas", "1")
+	sh.waitForTopic(t, "t")
+	sh.must(t, strings.Repeat("some text\n", 500_000), "produce", "t", "--compression", "none")
+	from := holders(t, sh, "t")[0]
+	r := sh.start(t, "node", "drain", fmt.Sprint(from), "--watch", "--throttle", "1") // at this rate the move would take two months
 	r.waitForStderr(t, "0 of 1 partition moved, 1 under way")
-	to := parse[[]operate.MoveStatus](t, must(t, "", "reassign", "status", "--format", "json"))[0].Adding[0]
+	to := parse[[]operate.MoveStatus](t, sh.must(t, "", "reassign", "status", "--format", "json"))[0].Adding[0]
 	nodes[to-1].Stop()
-	waitUntil(t, "a third broker to get the replica", func(operate.Quorum) bool {
-		moves := parse[[]operate.MoveStatus](t, must(t, "", "reassign", "status", "--format", "json"))
+	sh.waitUntil(t, "a third broker to get the replica", func(operate.Quorum) bool {
+		moves := parse[[]operate.MoveStatus](t, sh.must(t, "", "reassign", "status", "--format", "json"))
 		return len(moves) == 1 && len(moves[0].Adding) == 1 && moves[0].Adding[0] != to && moves[0].Adding[0] != from
 	})
-	must(t, "", "reassign", "unthrottle")
+	sh.must(t, "", "reassign", "unthrottle")
 	r.waitForExit(t, 0)
-	if got := holders(t, "t"); len(got) != 1 || got[0] == from || got[0] == to {
+	if got := holders(t, sh, "t"); len(got) != 1 || got[0] == from || got[0] == to {
 		t.Errorf("the topic is held by %v, want neither the drained broker nor the lost one", got)
 	}
 	if stderr := r.errs.String(); !strings.Contains(stderr, "the cluster has replaced brokers that were lost meanwhile") {
@@ -251,30 +254,30 @@ func TestADrainGoesOnWithoutALostBroker(t *testing.T) {
 
 // 'node decommission --watch' moves all replicas off a broker, and then unregisters it.
 func TestDecommission(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	one := startBroker(t, nil)
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
 	for range 3 {
 		one.Join(nil)
 	}
-	must(t, "", "topic", "create", "t", "--partitions", "8", "--replicas", "3")
-	waitForTopic(t, "t")
-	must(t, strings.Repeat("some text\n", 5000), "produce", "t")
-	_, stderr, code := command("", "node", "decommission", "2", "--watch", "--at-a-time", "3")
+	sh.must(t, "", "topic", "create", "t", "--partitions", "8", "--replicas", "3")
+	sh.waitForTopic(t, "t")
+	sh.must(t, strings.Repeat("some text\n", 5000), "produce", "t")
+	_, stderr, code := sh.command("", "node", "decommission", "2", "--watch", "--at-a-time", "3")
 	if code != 0 || !strings.Contains(stderr, "is out of the cluster") {
 		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q", code, stderr, "is out of the cluster")
 	}
-	if got := holders(t, "t"); !slices.Equal(got, []int32{1, 3, 4}) {
+	if got := holders(t, sh, "t"); !slices.Equal(got, []int32{1, 3, 4}) {
 		t.Errorf("topic t is held by %v, want brokers 1, 3 and 4", got)
 	}
-	for _, n := range listNodes(t) {
+	for _, n := range listNodes(t, sh) {
 		if n.ID == 2 {
 			t.Errorf("got %+v, want broker 2 not listed after it was decommissioned", n)
 		}
 	}
-	if got := must(t, "", "consume", "t", "--from", "start", "--until", "end"); strings.Count(got, "\n") != 5000 {
+	if got := sh.must(t, "", "consume", "t", "--from", "start", "--until", "end"); strings.Count(got, "\n") != 5000 {
 		t.Errorf("topic t has %d records, want 5000", strings.Count(got, "\n"))
 	}
-	fails(t, 2, "broker 2 is not registered", "node", "decommission", "2")
+	sh.fails(t, 2, "broker 2 is not registered", "node", "decommission", "2")
 }

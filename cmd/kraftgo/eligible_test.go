@@ -13,23 +13,25 @@ import (
 // partition has one, 'topic describe' shows it in the column ELIGIBLE. While all replicas are in
 // sync, there is no such column.
 func TestDescribeNamesEligibleLeaders(t *testing.T) {
-	one := startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
 	two := one.Join(nil)
-	must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "2", "--config", "min.insync.replicas=2")
-	waitForTopic(t, "t")
-	if got := must(t, "", "topic", "describe", "t"); regexp.MustCompile("ELIGIBLE").MatchString(got) {
+	sh.must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "2", "--config", "min.insync.replicas=2")
+	sh.waitForTopic(t, "t")
+	if got := sh.must(t, "", "topic", "describe", "t"); regexp.MustCompile("ELIGIBLE").MatchString(got) {
 		t.Errorf("want no column for eligible leaders while all replicas are in sync, got\n%s", got)
 	}
 	gone := two.Broker()
 	two.Stop()
 	end := time.Now().Add(20 * time.Second)
-	for !slices.Equal(parse[[]operate.TopicDescription](t, must(t, "", "topic", "describe", "t", "--format", "json"))[0].Partitions[1].Eligible, []int32{gone}) {
+	for !slices.Equal(parse[[]operate.TopicDescription](t, sh.must(t, "", "topic", "describe", "t", "--format", "json"))[0].Partitions[1].Eligible, []int32{gone}) {
 		if time.Now().After(end) {
-			t.Fatalf("after 20 s, want broker %d as eligible leader of partition 1, got\n%s", gone, must(t, "", "topic", "describe", "t"))
+			t.Fatalf("after 20 s, want broker %d as eligible leader of partition 1, got\n%s", gone, sh.must(t, "", "topic", "describe", "t"))
 		}
 	}
 	want := regexp.MustCompile(`OFFLINE +ELIGIBLE +LAST KNOWN\n0 +1 +\d+ +[12],[12] +1 +2 +2 +-\n1 +1 +\d+ +[12],[12] +1 +2 +2 +-\n$`)
-	if got := must(t, "", "topic", "describe", "t"); !want.MatchString(got) {
+	if got := sh.must(t, "", "topic", "describe", "t"); !want.MatchString(got) {
 		t.Errorf("want broker 2 as eligible leader of both partitions, got\n%s", got)
 	}
 }

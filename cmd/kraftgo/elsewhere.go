@@ -37,9 +37,6 @@ func needsLinux(command string) error {
 // Where nodes run, checkMachine measures a disk. Here it only returns an error.
 func checkMachine(*cli.Context) error { return needsLinux("kraftgo cluster check --data") }
 
-// allowReexecution does nothing, since only nodes replace their process.
-func allowReexecution() {}
-
 // Where nodes run, checkNodeSettings checks their settings. Here it only returns an error.
 func checkNodeSettings([]pair) error { return needsLinux("kraftgo kubernetes prepare") }
 

@@ -13,12 +13,14 @@ import (
 // end as soon as the leaders have answered, since the client may still be waiting for a leader that
 // is gone.
 func TestARunIsNotOverWhileALeaderMayHaveChanged(t *testing.T) {
-	node := startBroker(t, nil)
-	must(t, "", "topic", "create", "t")
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t")
 	flags := flag.NewFlagSet("consume", flag.ContinueOnError)
 	flags.String("bootstrap-server", node.Client(), "")
 	flags.String("command-config", "", "")
-	c := cli.NewContext(newApp(nil, io.Discard, io.Discard), flags, nil)
+	c := cli.NewContext(&cli.App{Writer: io.Discard, ErrWriter: io.Discard}, flags, nil)
 	e := newEndOffsets()
 	e.at["t"] = map[int32]int64{0: 9}
 	for n := 1; ; n++ {

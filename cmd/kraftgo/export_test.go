@@ -31,37 +31,41 @@ func loginFlags(t *testing.T, address, user string) []string {
 }
 
 func TestAnAppliedExportGivesAnEqualExport(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	const sample = "../../cluster/operate/declare/testdata/cluster.yaml"
 	want, err := os.ReadFile(sample)
 	if err != nil {
 		t.Fatal(err)
 	}
 	passwords := passwordDir(t, "alice", "bob", "carol")
-	startWithACLs(t)
-	must(t, "", "apply", sample, "--password-dir", passwords)
-	must(t, "", "group", "reset", "billing", "--topic", "orders", "--to", "start", "--yes") // makes an internal topic
-	must(t, "", "config", "set", "topic", "orders", "leader.replication.throttled.replicas=0:1")
-	if got := must(t, "", "export"); got != string(want) {
+	sh.startWithACLs(t)
+	sh.must(t, "", "apply", sample, "--password-dir", passwords)
+	sh.must(t, "", "group", "reset", "billing", "--topic", "orders", "--to", "start", "--yes") // makes an internal topic
+	sh.must(t, "", "config", "set", "topic", "orders", "leader.replication.throttled.replicas=0:1")
+	if got := sh.must(t, "", "export"); got != string(want) {
 		t.Fatalf("the export is\n%s\nwant\n%s", got, want)
 	}
-	must(t, "", "apply", sample, "--dry-run", "--prune")
-	asJSON := must(t, "", "export", "--format", "json")
+	sh.must(t, "", "apply", sample, "--dry-run", "--prune")
+	asJSON := sh.must(t, "", "export", "--format", "json")
 
-	startWithACLs(t)
-	applies(t, asJSON, 2, nil, "user alice needs a password")
-	must(t, asJSON, "apply", "-", "--password-dir", passwords)
+	sh.startWithACLs(t)
+	applies(t, sh, asJSON, 2, nil, "user alice needs a password")
+	sh.must(t, asJSON, "apply", "-", "--password-dir", passwords)
 	out := filepath.Join(t.TempDir(), "cluster.yaml")
-	must(t, "", "export", "--out", out)
+	sh.must(t, "", "export", "--out", out)
 	if got, err := os.ReadFile(out); err != nil || string(got) != string(want) {
 		t.Errorf("the export of the second cluster is\n%s\n(%v), want\n%s", got, err, want)
 	}
-	fails(t, 1, "--only topic: want some of", "export", "--only", "topic")
-	fails(t, 1, "want yaml or json", "export", "--format", "table")
+	sh.fails(t, 1, "--only topic: want some of", "export", "--only", "topic")
+	sh.fails(t, 1, "want yaml or json", "export", "--format", "table")
 }
 
 func TestHiddenTopicsAreNotTakenForMissing(t *testing.T) {
-	login := startWithACLs(t)
-	must(t, `
+	t.Parallel()
+	sh := newShell(t)
+	login := sh.startWithACLs(t)
+	sh.must(t, `
 topics: [{name: team-a}, {name: secret}]
 users: [{name: team}, {name: auditor}]
 acls:
@@ -72,12 +76,12 @@ acls:
 `, "apply", "-", "--password-dir", passwordDir(t, "team", "auditor"))
 	team := loginFlags(t, login, "team")
 	for want, flags := range map[string][]string{"may be missing": team, "are missing: secret": loginFlags(t, login, "auditor")} {
-		out, stderr, code := command("", append([]string{"export", "--only", "topics"}, flags...)...)
+		out, stderr, code := sh.command("", append([]string{"export", "--only", "topics"}, flags...)...)
 		if code != 0 || !strings.Contains(stderr, want) || !strings.HasPrefix(out, "# Incomplete") || !strings.Contains(out, "name: team-a") {
 			t.Errorf("exit %d, %s%s; want topic team-a, and a warning with %q", code, stderr, out, want)
 		}
 	}
-	fails(t, 2, "kraftgo acl grant team describe,describe-configs cluster", append([]string{"export"}, team...)...)
-	applies(t, "topics:\n- name: team-b\n- name: secret", 2, team, "standard input:3: look up topic secret: TOPIC_AUTHORIZATION_FAILED", "kraftgo acl grant team")
-	applies(t, "topics: [{name: team-b}, {name: team-a, settings: {retention.ms: 30d}}]", 0, team, "made 2 changes")
+	sh.fails(t, 2, "kraftgo acl grant team describe,describe-configs cluster", append([]string{"export"}, team...)...)
+	applies(t, sh, "topics:\n- name: team-b\n- name: secret", 2, team, "standard input:3: look up topic secret: TOPIC_AUTHORIZATION_FAILED", "kraftgo acl grant team")
+	applies(t, sh, "topics: [{name: team-b}, {name: team-a, settings: {retention.ms: 30d}}]", 0, team, "made 2 changes")
 }

@@ -12,8 +12,10 @@ import (
 )
 
 func TestDeadLettersNeedTheRightsOfTheirAuthor(t *testing.T) {
-	login, properties := startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
-	q := newQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	login, properties := sh.startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
+	q := sh.newQueue(t)
 	q.must("user add u --generate --out " + properties)
 	q.must("acl grant u alter-configs group GROUP")
 	q.must("topic create LETTERS --partitions 1 --config errors.deadletterqueue.group.enable=true")
@@ -40,10 +42,10 @@ func TestDeadLettersNeedTheRightsOfTheirAuthor(t *testing.T) {
 		if l := list[letters-1]; l.IsCopied != isCopied || strings.Contains(l.Omitted, "withheld") == isCopied {
 			t.Errorf("%s: got the letter %+v, want one with content: %t", when, l, isCopied)
 		}
-		if health, _, _ := command("", "cluster", "health"); strings.Contains(health, "is withheld from the dead letters") == isCopied {
+		if health, _, _ := sh.command("", "cluster", "health"); strings.Contains(health, "is withheld from the dead letters") == isCopied {
 			t.Errorf("%s: health prints %q, want that it names withheld content: %t", when, health, !isCopied)
 		}
-		must(t, "secret\n", "produce", q.topic)
+		sh.must(t, "secret\n", "produce", q.topic)
 	}
 
 	q.want(set(topic+"LETTERS"), 2, "needs the right to write to it", "as follows: ", "kraftgo acl grant u write topic LETTERS")
@@ -67,8 +69,10 @@ func TestDeadLettersNeedTheRightsOfTheirAuthor(t *testing.T) {
 }
 
 func TestAdviceOnDeadLettersHasTheKnownNames(t *testing.T) {
-	login, properties := startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
-	q := newQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	login, properties := sh.startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
+	q := sh.newQueue(t)
 	q.must("user add u --generate --out " + properties)
 	q.must("acl grant u describe,describe-configs group GROUP")
 	q.must("acl grant u describe topic TOPIC")
@@ -83,8 +87,10 @@ func TestAdviceOnDeadLettersHasTheKnownNames(t *testing.T) {
 
 // Brokers leave out the offsets in a topic that the user may not describe, and return no error.
 func TestHiddenTopicsOfAGroupAreNotCalledMissing(t *testing.T) {
-	login, properties := startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
-	q := newQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	login, properties := sh.startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
+	q := sh.newQueue(t)
 	q.must("user add u --generate --out " + properties)
 	q.fill("a")
 	q.must("group reset GROUP --share --topic TOPIC --to start --yes")

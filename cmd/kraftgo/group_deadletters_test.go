@@ -12,8 +12,10 @@ import (
 const readAll = ` --from start --until end --format %k=%v:%h\n`
 
 func TestDeadLettersAreListedAndSentAgain(t *testing.T) {
-	q := startQueue(t)
-	must(t, "k1:a\nk2:b\nk3:c\n", q.words("produce TOPIC --key-separator : --header h=1")...)
+	t.Parallel()
+	sh := newShell(t)
+	q := sh.startQueue(t)
+	sh.must(t, "k1:a\nk2:b\nk3:c\n", q.words("produce TOPIC --key-separator : --header h=1")...)
 	// The two groups share a dead letter topic, and only one has copies of its records there.
 	other := *q
 	other.group += "-other"
@@ -24,7 +26,7 @@ func TestDeadLettersAreListedAndSentAgain(t *testing.T) {
 	q.reject(2)
 	q.awaitLetters(2)
 	other.reject(3)
-	must(t, "no letter\n", "produce", q.letters)
+	sh.must(t, "no letter\n", "produce", q.letters)
 	if l := other.awaitLetters(3)[2]; l.IsCopied || l.Origin != (operate.RecordPlace{Topic: q.topic, Offset: 2}) || l.Deliveries != 1 || !strings.Contains(string(l.Content), `"k3"`) {
 		t.Errorf("got %+v with %s, want the third record, read from its origin", l, l.Content)
 	}
@@ -52,7 +54,7 @@ func TestDeadLettersAreListedAndSentAgain(t *testing.T) {
 	q.must("group reset GROUP-classic --topic TOPIC --to start --yes")
 	q.must("topic trim TOPIC --until offset:1 --yes")
 	other.want("group dead-letters GROUP", 0, "not sendable: letter LETTERS:0@2 has no copy of TOPIC:0@0, and retention or a trim")
-	stdout, stderr, code := command("", other.words("group resend GROUP --to-topic TOPIC --yes --format json")...)
+	stdout, stderr, code := sh.command("", other.words("group resend GROUP --to-topic TOPIC --yes --format json")...)
 	if r := parse[resendReport](t, stdout); code != 2 || r.Sent != 2 || r.Unsendable != 1 || r.UnsendableLetters[0].Origin.Offset != 0 || r.DryRun {
 		t.Errorf("got exit %d and %+v, want 2, with two records sent and the first not", code, r)
 	}
@@ -69,15 +71,17 @@ func (q *queue) writeLetter(value, origin string, offset int, flags ...string) {
 	for _, h := range []string{"topic=" + q.named(origin), "partition=0", fmt.Sprint("offset=", offset), "group=" + q.group} {
 		flags = append(flags, "--header", "__dlq.errors."+h)
 	}
-	must(q.T, value+"\n", append([]string{"produce", q.letters, "--null-value", "null"}, flags...)...)
+	q.shell.must(q.T, value+"\n", append([]string{"produce", q.letters, "--null-value", "null"}, flags...)...)
 }
 
 func TestOddLettersAreNotSentBlindly(t *testing.T) {
-	q := startQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	q := sh.startQueue(t)
 	q.fill("a b")
-	must(t, fmt.Sprintf(`{"value":"of a new topic","timestamp":%d}`+"\n", time.Now().Add(10*time.Minute).UnixMilli()), "produce", q.topic, "--input", "json")
+	sh.must(t, fmt.Sprintf(`{"value":"of a new topic","timestamp":%d}`+"\n", time.Now().Add(10*time.Minute).UnixMilli()), "produce", q.topic, "--input", "json")
 	q.must("topic create LETTERS TOPIC-secret TOPIC-again --partitions 1")
-	must(t, "secret\n", "produce", q.topic+"-secret")
+	sh.must(t, "secret\n", "produce", q.topic+"-secret")
 	q.writeLetter("null", "TOPIC", 1)
 	q.writeLetter("null", "TOPIC", 0) // before the offset that was read last
 	q.writeLetter("null", "TOPIC", 1)
@@ -96,16 +100,18 @@ func TestOddLettersAreNotSentBlindly(t *testing.T) {
 }
 
 func TestManyDeadLettersAreSentOnce(t *testing.T) {
-	q := startQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	q := sh.startQueue(t)
 	const n = 1500 // more than are sent at a time
-	must(t, numberedLines(0, n), "produce", q.topic)
+	sh.must(t, numberedLines(0, n), "produce", q.topic)
 	var letters strings.Builder
 	for i := range n {
 		fmt.Fprintf(&letters, `{"value":null,"partition":%d,"headers":[{"key":"__dlq.errors.topic","value":%q},{"key":"__dlq.errors.partition","value":"0"},`+
 			`{"key":"__dlq.errors.offset","value":"%d"},{"key":"__dlq.errors.group","value":%q}]}`+"\n", i%3, q.topic, i, q.group)
 	}
 	q.must("topic create LETTERS --partitions 3")
-	must(t, letters.String(), "produce", q.letters, "--input", "json")
+	sh.must(t, letters.String(), "produce", q.letters, "--input", "json")
 	q.want("group resend GROUP --dead-letter-topic LETTERS --to-topic TOPIC --yes", 0, "sent 1500 records")
 	if got := q.must("consume TOPIC --from offset:1500 --until end"); sorted(got) != sorted(numberedLines(0, n)) {
 		t.Errorf("got %d records, want each of %d once", strings.Count(got, "\n"), n)
@@ -113,7 +119,9 @@ func TestManyDeadLettersAreSentOnce(t *testing.T) {
 }
 
 func TestCommandsSayWhyLettersAreMissing(t *testing.T) {
-	q := startQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	q := sh.startQueue(t)
 	if !q.isKraftgo {
 		t.Skip("Kafka drops such letters")
 	}

@@ -11,11 +11,13 @@ import (
 )
 
 func TestCommandsForConsumerGroups(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	node := kraftgotest.Start(t, nil)
 	with := func(args ...string) []string { return append(args, "-b", node.Client()) }
 	want := func(pattern, stdin string, args ...string) {
 		t.Helper()
-		if out := must(t, stdin, with(args...)...); !regexp.MustCompile(pattern).MatchString(out) {
+		if out := sh.must(t, stdin, with(args...)...); !regexp.MustCompile(pattern).MatchString(out) {
 			t.Errorf("%v: got\n%swant %s", args, out, pattern)
 		}
 	}
@@ -41,15 +43,15 @@ func TestCommandsForConsumerGroups(t *testing.T) {
 	}
 	want(`(?s)Reconciling.*next .* t:1 +consumer +waits\nslow .* t:0,1 +t:0 +consumer +holds-up\n`, "", "group", "describe", "g")
 	want("", "", "config", "set", "brokers", "group.coordinator.rebalance.protocols=classic")
-	fails(t, 2, "rebalance.protocols lacks consumer", with("consume", "t", "--group", "h", "--group-protocol", "consumer", "--count", "1")...)
+	sh.fails(t, 2, "rebalance.protocols lacks consumer", with("consume", "t", "--group", "h", "--group-protocol", "consumer", "--count", "1")...)
 	want(`g +consumer +Reconciling +2`, "", "group", "list")
-	fails(t, 2, "has members (2)", with("group", "reset", "g", "--topic", "t", "--to", "start", "--execute")...)
-	fails(t, 2, "has no member nobody", with("group", "kick", "g", "slow", "nobody")...)
-	fails(t, 1, "either members or --all", with("group", "kick", "g")...)
+	sh.fails(t, 2, "has members (2)", with("group", "reset", "g", "--topic", "t", "--to", "start", "--execute")...)
+	sh.fails(t, 2, "has no member nobody", with("group", "kick", "g", "slow", "nobody")...)
+	sh.fails(t, 1, "either members or --all", with("group", "kick", "g")...)
 	want("^would remove member slow\n$", "", "group", "kick", "g", "slow-pod", "--dry-run")
 	want("^removed member slow\n$", "", "group", "kick", "g", "slow-pod")
 	want("^removed member next\n$", "", "group", "kick", "g", "--all")
 	want("", "", "group", "reset", "g", "--topic", "t", "--to", "start", "--execute")
 	want("deleted", "", "group", "delete", "g")
-	fails(t, 1, "want classic or consumer", with("consume", "t", "--group", "g", "--group-protocol", "new")...)
+	sh.fails(t, 1, "want classic or consumer", with("consume", "t", "--group", "g", "--group-protocol", "new")...)
 }

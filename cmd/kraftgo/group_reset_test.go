@@ -6,18 +6,20 @@ import (
 )
 
 func TestResetOfAMisspeltGroupHasANote(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "t", "u")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t", "u")
 	for _, c := range []struct{ group, topic, want string }{
 		{"billing", "t", "note: group billing does not exist, and is created\n"},
 		{"billing", "u", ""},
 		{"biling", "t", "note: group biling does not exist, and is created; did you mean billing?\n"},
 	} {
-		if _, stderr, code := command("", "group", "reset", c.group, "--topic", c.topic, "--to", "end", "--execute"); code != 0 || stderr != c.want {
+		if _, stderr, code := sh.command("", "group", "reset", c.group, "--topic", c.topic, "--to", "end", "--execute"); code != 0 || stderr != c.want {
 			t.Errorf("%s in %s: exit %d, %q; want 0 and %q", c.group, c.topic, code, stderr, c.want)
 		}
 	}
-	if _, stderr, _ := command("", "group", "reset", "new", "--from-group", "billing"); !strings.Contains(stderr, "group new does not exist") {
+	if _, stderr, _ := sh.command("", "group", "reset", "new", "--from-group", "billing"); !strings.Contains(stderr, "group new does not exist") {
 		t.Errorf("got %q, want the note without --execute too", stderr)
 	}
 }

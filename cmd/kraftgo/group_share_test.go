@@ -12,12 +12,14 @@ import (
 )
 
 func TestShareGroupsAreListedDescribedResetAndDeleted(t *testing.T) {
-	q := startQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	q := sh.startQueue(t)
 	input := `{"value":"old","timestamp":1000000000000}` + "\n"
 	for _, value := range "bcdef" {
 		input += `{"value":"` + string(value) + `"}` + "\n"
 	}
-	must(t, input, "produce", q.topic, "--input", "json")
+	sh.must(t, input, "produce", q.topic, "--input", "json")
 	q.must("group reset GROUP --share --topic TOPIC --to start --yes")
 	q.must("group reset GROUP-old --topic TOPIC --to offset:4 --yes")
 	client, records := q.take(3)
@@ -52,7 +54,7 @@ func TestShareGroupsAreListedDescribedResetAndDeleted(t *testing.T) {
 	q.want("group delete GROUP", 2, "it has members")
 	client.Close()
 	if q.isKraftgo {
-		waitForOutput(t, q.named("TOPIC 0 0 6 4 4 0 1 "), q.words("group describe GROUP")...)
+		sh.waitForOutput(t, q.named("TOPIC 0 0 6 4 4 0 1 "), q.words("group describe GROUP")...)
 		q.want("group describe GROUP", 0, "waiting 4 delayed 0 in-flight 0 dead 1 dead-pending 0 lost 0")
 	}
 	q.want("group reset GROUP --all-topics --to end", 0, "START NEW TOPIC 0 0 6", "nothing was changed")
@@ -68,9 +70,11 @@ func TestShareGroupsAreListedDescribedResetAndDeleted(t *testing.T) {
 }
 
 func TestKickRemovesAMemberOfAShareGroup(t *testing.T) {
-	q := startQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	q := sh.startQueue(t)
 	q.fill("a")
-	r := start(t, q.words("consume TOPIC --share GROUP")...)
+	r := sh.start(t, q.words("consume TOPIC --share GROUP")...)
 	r.expect(t, "a\n")
 	if err := r.process.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -81,14 +85,16 @@ func TestKickRemovesAMemberOfAShareGroup(t *testing.T) {
 }
 
 func TestHealthNamesDeadLettersThatCannotBeWritten(t *testing.T) {
-	startBroker(t, nil)
-	q := newQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	q := sh.newQueue(t)
 	q.fill("a")
 	q.must("cluster health")
 	q.must("config set group GROUP errors.deadletterqueue.topic.name=LETTERS")
 	q.reject(1)
-	waitForOutput(t, "PROBLEM", "cluster", "health")
-	stdout, _, code := command("", "cluster", "health", "--format", "json")
+	sh.waitForOutput(t, "PROBLEM", "cluster", "health")
+	stdout, _, code := sh.command("", "cluster", "health", "--format", "json")
 	if p := parse[healthReport](t, stdout).Details[0]; code != 2 || p.Kind != operate.ShareGroupBlocked || !strings.Contains(p.Text, q.group) ||
 		!strings.Contains(p.Why, q.letters) || !slices.Equal(p.Partitions, []string{q.topic + ":0"}) {
 		t.Errorf("got exit %d and %+v, want 2 and a problem with the group, the partition and the missing topic", code, p)
@@ -96,11 +102,13 @@ func TestHealthNamesDeadLettersThatCannotBeWritten(t *testing.T) {
 	q.want("group describe GROUP", 0, "dead-pending 1", "PROBLEM: share group GROUP cannot finish records in TOPIC-0: ")
 	q.useDeadLetters("false")
 	q.awaitLetters(1)
-	wait.Until(t, "the cluster is well", func() bool { _, _, code := command("", "cluster", "health"); return code == 0 })
+	wait.Until(t, "the cluster is well", func() bool { _, _, code := sh.command("", "cluster", "health"); return code == 0 })
 }
 
 func TestRefusedLockNamesTheSettingThatAllowsIt(t *testing.T) {
-	q := startQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	q := sh.startQueue(t)
 	if !q.isKraftgo {
 		t.Skip("Kafka does not name it")
 	}

@@ -13,11 +13,12 @@ import (
 
 func TestCommandsForStreamsGroups(t *testing.T) {
 	t.Parallel()
+	sh := newShell(t)
 	node := kraftgotest.Start(t, nil)
 	with := func(args ...string) []string { return append(args, "-b", node.Client()) }
 	want := func(pattern string, args ...string) {
 		t.Helper()
-		if out := must(t, "", with(args...)...); !regexp.MustCompile(pattern).MatchString(out) {
+		if out := sh.must(t, "", with(args...)...); !regexp.MustCompile(pattern).MatchString(out) {
 			t.Errorf("%v: got\n%swant %s", args, out, pattern)
 		}
 	}
@@ -53,7 +54,7 @@ func TestCommandsForStreamsGroups(t *testing.T) {
 		}
 	}
 	want("", "config", "set", "group", "app", "streams.initial.rebalance.delay.ms=0")
-	fails(t, 2, "group.streams.max.standby.replicas", with("config", "set", "group", "app", "streams.num.standby.replicas=3")...)
+	sh.fails(t, 2, "group.streams.max.standby.replicas", with("config", "set", "group", "app", "streams.num.standby.replicas=3")...)
 	if _, err := kadm.NewClient(c).FetchOffsets(t.Context(), "app"); err != nil { // it waits for the coordinator
 		t.Fatal(err)
 	}
@@ -65,12 +66,12 @@ func TestCommandsForStreamsGroups(t *testing.T) {
 	want(`(?s)Reconciling.*\nnew .* 0_2,0_3 +100000 +warms-up\nold .* narrow:0;t:0,1,2,3 +0_0..0_3 .* holds-up\n`, "group", "describe", "app")
 	want(`"warmup": ?{\s*"0": ?\[\s*2,`, "group", "describe", "app", "--format", "json")
 	want(`app +streams +Reconciling +2`, "group", "list")
-	must(t, "one\n", with("produce", "t")...)
+	sh.must(t, "one\n", with("produce", "t")...)
 	want(`"uncommitted": ?1\b`, "group", "list", "--lag", "--format", "json")
 	want("", "topic", "alter", "t", "--partitions", "6")
 	beat("old")
 	want(`problem +The partition counts .*: app-changelog has 4, narrow has 1, t has 6\.`, "group", "describe", "app")
-	fails(t, 2, "has members (2)", with("group", "reset", "app", "--topic", "t", "--to", "start", "--execute")...)
+	sh.fails(t, 2, "has members (2)", with("group", "reset", "app", "--topic", "t", "--to", "start", "--execute")...)
 	want("^removed member new\nremoved member old\n$", "group", "kick", "app", "--all")
 	want("", "group", "reset", "app", "--topic", "t", "--to", "start", "--execute")
 	want(`app +streams +Empty +0`, "group", "list")

@@ -19,8 +19,10 @@ import (
 
 // 'group list --lag' shows how many records a group has not read, and how old the first of them is.
 func TestGroupLag(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "t", "--partitions", "4")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t", "--partitions", "4")
 	firstTimestamp := time.Now().Add(-time.Hour)
 	for p := range 4 {
 		var lines []string
@@ -28,16 +30,16 @@ func TestGroupLag(t *testing.T) {
 			lines = append(lines, fmt.Sprintf(`{"value":"%s","timestamp":%d}`, strings.Repeat("x", 5000), firstTimestamp.Add(time.Duration(i)*time.Minute).UnixMilli()))
 		}
 		for _, line := range lines {
-			must(t, line, "produce", "t", "--input", "json", "--partition", fmt.Sprint(p))
+			sh.must(t, line, "produce", "t", "--input", "json", "--partition", fmt.Sprint(p))
 		}
 	}
-	must(t, "", "group", "reset", "slow", "--topic", "t", "--to", "offset:3", "--execute")
-	must(t, "", "group", "reset", "done", "--topic", "t", "--to", "end", "--execute")
+	sh.must(t, "", "group", "reset", "slow", "--topic", "t", "--to", "offset:3", "--execute")
+	sh.must(t, "", "group", "reset", "done", "--topic", "t", "--to", "end", "--execute")
 	var groups []struct {
 		Group             string
 		Lag, BehindMillis int64
 	}
-	if err := json.Unmarshal([]byte(must(t, "", "group", "list", "--lag", "--format", "json")), &groups); err != nil {
+	if err := json.Unmarshal([]byte(sh.must(t, "", "group", "list", "--lag", "--format", "json")), &groups); err != nil {
 		t.Fatal(err)
 	}
 	if len(groups) != 2 || groups[0].Group != "slow" || groups[0].Lag != 28 || groups[1].Lag != 0 || groups[1].BehindMillis != 0 {
@@ -48,7 +50,7 @@ func TestGroupLag(t *testing.T) {
 		t.Errorf("group slow is %s behind, want about %s", got, want)
 	}
 	var described []operate.GroupDescription
-	if err := json.Unmarshal([]byte(must(t, "", "group", "describe", "slow", "--lag", "--format", "json")), &described); err != nil {
+	if err := json.Unmarshal([]byte(sh.must(t, "", "group", "describe", "slow", "--lag", "--format", "json")), &described); err != nil {
 		t.Fatal(err)
 	}
 	for _, o := range described[0].Offsets {
@@ -59,7 +61,7 @@ func TestGroupLag(t *testing.T) {
 		}
 	}
 	for _, what := range []string{"list", "describe slow"} {
-		if got := must(t, "", append([]string{"group"}, strings.Fields(what)...)...); strings.Contains(got, "BEHIND") {
+		if got := sh.must(t, "", append([]string{"group"}, strings.Fields(what)...)...); strings.Contains(got, "BEHIND") {
 			t.Errorf("without --lag, 'group %s' prints\n%s\nwant no column BEHIND", what, got)
 		}
 	}
@@ -67,6 +69,7 @@ func TestGroupLag(t *testing.T) {
 
 // The table of 'group describe --lag' has the age of the first unread record of each partition.
 func TestBehindOfPartitions(t *testing.T) {
+	t.Parallel()
 	behind := (90 * time.Minute).Milliseconds()
 	group := operate.GroupDescription{Group: "g", Offsets: []operate.GroupPartition{
 		{Topic: "t", Partition: 0, Committed: new(int64(3)), End: new(int64(9)), Lag: new(int64(6)), Owner: "m", BehindMillis: &behind},
@@ -91,10 +94,12 @@ func TestBehindOfPartitions(t *testing.T) {
 }
 
 func TestAMemberThatHangsBeforeItsFirstCommit(t *testing.T) {
-	node := startBroker(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
-	must(t, "", "topic", "create", "t", "--partitions", "1")
-	must(t, "a\nb\nc\nd\n", "produce", "t")
-	must(t, "", "topic", "trim", "t", "--until", "offset:1", "--execute")
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
+	sh.must(t, "", "topic", "create", "t", "--partitions", "1")
+	sh.must(t, "a\nb\nc\nd\n", "produce", "t")
+	sh.must(t, "", "topic", "trim", "t", "--until", "offset:1", "--execute")
 	member, err := kgo.NewClient(kgo.SeedBrokers(node.Client()), kgo.ConsumerGroup("slow"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 	if err != nil {
 		t.Fatal(err)
@@ -109,7 +114,7 @@ func TestAMemberThatHangsBeforeItsFirstCommit(t *testing.T) {
 		"group describe slow --lag":      `\nlag +-\n`,
 		"group describe --all --lag":     `\n1 +- +-\n`,
 	} {
-		if out, stderr, _ := command("", strings.Fields(line)...); !regexp.MustCompile(want).MatchString(out) || !strings.Contains(stderr, "does not count their 3 records") {
+		if out, stderr, _ := sh.command("", strings.Fields(line)...); !regexp.MustCompile(want).MatchString(out) || !strings.Contains(stderr, "does not count their 3 records") {
 			t.Errorf("%s printed\n%s%swant %q, and a note about 3 records", line, out, stderr, want)
 		}
 	}

@@ -95,11 +95,13 @@ func countRequests(t *testing.T, node *kraftgotest.Node, kind string) int {
 // 'group list' does not send a request for each group, since a list of 10,000 groups would then
 // take seconds. Each request describes many groups, and no request is about empty groups.
 func TestGroupsAreListedWithFewRequests(t *testing.T) {
-	node := startBroker(t, nil)
-	must(t, "", "topic", "create", "t")
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t")
 	makeGroups(t, node, 100, 60)
 	before := countRequests(t, node, "DescribeGroups")
-	rows := parse[[]operate.Group](t, must(t, "", "group", "list", "--format", "json"))
+	rows := parse[[]operate.Group](t, sh.must(t, "", "group", "list", "--format", "json"))
 	if n := countRequests(t, node, "DescribeGroups") - before; n > 2 {
 		t.Errorf("%d requests to describe 160 groups, want 2 at most", n)
 	}

@@ -16,19 +16,19 @@ import (
 // --wait ends with exit code 2 and the same report while the broker is away, and with 0 when it is
 // back. --watch prints a report for each change.
 func TestHealthWhenABrokerDies(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	one := startBroker(t, nil)
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
 	two := one.Join(nil)
 	one.Join(nil)
-	must(t, "", "topic", "create", "t", "--partitions", "3", "--replicas", "3", "--config", "min.insync.replicas=3")
-	must(t, "", "cluster", "health", "--wait", "60s")
-	watch := start(t, "cluster", "health", "--watch")
+	sh.must(t, "", "topic", "create", "t", "--partitions", "3", "--replicas", "3", "--config", "min.insync.replicas=3")
+	sh.must(t, "", "cluster", "health", "--wait", "60s")
+	watch := sh.start(t, "cluster", "health", "--watch")
 	watch.readUntil(t, "the cluster is well")
 	two.Stop()
 	watch.readUntil(t, "PROBLEM  writes with acks=all are refused")
-	out, stderr, code := command("", "cluster", "health", "--wait=3s", "--format", "json")
+	out, stderr, code := sh.command("", "cluster", "health", "--wait=3s", "--format", "json")
 	report := parse[healthReport](t, out)
 	if code != 2 || report.Healthy || !strings.Contains(stderr, "the cluster is not well") || !strings.Contains(stderr, "waiting, because ") {
 		t.Errorf("exit %d, %s%s; want 2, and the problems that are left", code, out, stderr)
@@ -47,7 +47,7 @@ func TestHealthWhenABrokerDies(t *testing.T) {
 		t.Errorf("%d details, %d problems and %d notes; want a detail for each", len(report.Details), len(report.Problems), len(report.Notes))
 	}
 	two.Start()
-	if out := must(t, "", "cluster", "health", "--wait"); !strings.Contains(out, "the cluster is well") {
+	if out := sh.must(t, "", "cluster", "health", "--wait"); !strings.Contains(out, "the cluster is well") {
 		t.Errorf("--wait has printed %s", out)
 	}
 }
@@ -56,20 +56,22 @@ func TestHealthWhenABrokerDies(t *testing.T) {
 // all topics. 'cluster health' finds such topics in the log directories of the brokers. It prints a
 // note that they are not checked, so that the user does not take them for healthy.
 func TestHealthNamesTopicsThatItMayNotSee(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	node := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secure = true })
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", node.Client())
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", node.Client())
 	admin, bob := filepath.Join(node.Dir(), "admin.properties"), filepath.Join(t.TempDir(), "bob.properties")
-	must(t, "", "topic", "create", "orders", "--command-config", admin)
-	must(t, "", "user", "add", "bob", "--generate", "--out", bob, "--command-config", admin)
-	out, _, code := command("", "cluster", "health", "--command-config", bob)
+	sh.must(t, "", "topic", "create", "orders", "--command-config", admin)
+	sh.must(t, "", "user", "add", "bob", "--generate", "--out", bob, "--command-config", admin)
+	out, _, code := sh.command("", "cluster", "health", "--command-config", bob)
 	if code != 2 || !strings.Contains(out, "'kraftgo acl grant bob describe cluster' allows it") {
 		t.Errorf("exit %d, %s; want 2, and the permission that is missing", code, out)
 	}
-	must(t, "", "acl", "grant", "bob", "describe", "cluster", "--command-config", admin)
-	if out := must(t, "", "cluster", "health", "--command-config", bob); !strings.Contains(out, "1 topic is not checked") || !strings.Contains(out, "orders") {
+	sh.must(t, "", "acl", "grant", "bob", "describe", "cluster", "--command-config", admin)
+	if out := sh.must(t, "", "cluster", "health", "--command-config", bob); !strings.Contains(out, "1 topic is not checked") || !strings.Contains(out, "orders") {
 		t.Errorf("want a note about topic orders, got %s", out)
 	}
-	if out := must(t, "", "cluster", "health", "--command-config", admin); strings.Contains(out, "not checked") {
+	if out := sh.must(t, "", "cluster", "health", "--command-config", admin); strings.Contains(out, "not checked") {
 		t.Errorf("the administrator may see all topics, but got a note that some are not checked: %s", out)
 	}
 }
@@ -90,12 +92,14 @@ func (r *runningCommand) readUntil(t *testing.T, text string) {
 
 func TestHealthRefusesWrongUse(t *testing.T) {
 	wait.Long(t)
-	fails(t, 1, "--wait x: want a time with its unit, as in 30s, or the flag alone", "cluster", "health", "--wait=x")
-	fails(t, 1, "x: want a time with its unit", "cluster", "health", "--wait", "x")
-	fails(t, 1, `"2s" is left over`, "cluster", "health", "--wait", "1s", "2s")
-	fails(t, 1, `"2s" is left over`, "cluster", "health", "2s")
-	fails(t, 1, "either --watch or --wait", "cluster", "health", "--wait", "--watch")
-	out, _, code := command("", "cluster", "health", "-b", "127.0.0.1:1", "--wait", "1s")
+	t.Parallel()
+	sh := newShell(t)
+	sh.fails(t, 1, "--wait x: want a time with its unit, as in 30s, or the flag alone", "cluster", "health", "--wait=x")
+	sh.fails(t, 1, "x: want a time with its unit", "cluster", "health", "--wait", "x")
+	sh.fails(t, 1, `"2s" is left over`, "cluster", "health", "--wait", "1s", "2s")
+	sh.fails(t, 1, `"2s" is left over`, "cluster", "health", "2s")
+	sh.fails(t, 1, "either --watch or --wait", "cluster", "health", "--wait", "--watch")
+	out, _, code := sh.command("", "cluster", "health", "-b", "127.0.0.1:1", "--wait", "1s")
 	if code != 2 || !strings.Contains(out, "PROBLEM  no broker answers at 127.0.0.1:1") {
 		t.Errorf("exit %d, %s; want 2, and that no broker answers", code, out)
 	}
@@ -104,6 +108,7 @@ func TestHealthRefusesWrongUse(t *testing.T) {
 // The texts of package operate, such as its errors, mention commands that the user can run. All
 // these commands and their flags exist.
 func TestOperateNamesCommandsThatExist(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("../../cluster/operate/*.go")
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // hostileName has escape sequences, a forged row, a byte that is not UTF-8, and a shell command.
@@ -60,10 +61,11 @@ func useHostileName(t *testing.T, address, name string) {
 }
 
 func TestNamesFromClientsStayText(t *testing.T) {
-	node := startBroker(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "cluster.acls": "stored"})
+	sh := newShell(t)
+	node := sh.startBroker(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "cluster.acls": "stored"})
 	t.Chdir(t.TempDir())
-	must(t, "", "topic", "create", "t", "--partitions", "1")
-	must(t, "a\nb\n", "produce", "t")
+	sh.must(t, "", "topic", "create", "t", "--partitions", "1")
+	sh.must(t, "a\nb\n", "produce", "t")
 	useHostileName(t, node.Client(), hostileName)
 	// This name is the escaped form of the other, and must not get the same metric labels.
 	useHostileName(t, node.Client(), escape.Name(hostileName))
@@ -95,7 +97,7 @@ func TestNamesFromClientsStayText(t *testing.T) {
 		for i, word := range words {
 			words[i] = strings.NewReplacer("*", hostileName, "?", plainHostileName).Replace(word)
 		}
-		stdout, stderr, _ := command("", words...)
+		stdout, stderr, _ := sh.command("", words...)
 		checkStaysText(t, line, stdout+stderr)
 		if !strings.Contains(stdout+stderr, "forged") {
 			t.Errorf("%s printed %q, want the name in it", line, stdout+stderr)
@@ -112,32 +114,34 @@ func TestNamesFromClientsStayText(t *testing.T) {
 				continue
 			}
 			for _, line := range [][]string{words, append(slices.Clone(words), hostileName)} {
-				stdout, stderr, _ := command("", line...)
+				stdout, stderr, _ := sh.command("", line...)
 				checkStaysText(t, strings.Join(words, " "), stdout+stderr)
 			}
 		}
 	}
-	visit(nil, newApp(nil, io.Discard, io.Discard).Commands)
-	checkStaysText(t, "completion", must(t, "", "__complete", "--", "group", "describe", ""))
+	visit(nil, newApp(environ.Env{}).Commands)
+	checkStaysText(t, "completion", sh.must(t, "", "__complete", "--", "group", "describe", ""))
 
 	node.Stop()
-	dump := must(t, "", "storage", "dump", node.Dir(), "--records")
+	dump := sh.must(t, "", "storage", "dump", node.Dir(), "--records")
 	if checkStaysText(t, "storage dump", dump); !strings.Contains(dump, "forged") {
 		t.Errorf("storage dump printed %q, want the name in it", dump)
 	}
 }
 
 func TestNamesOfShareGroupsAndTheirLettersStayText(t *testing.T) {
-	startBroker(t, nil)
-	q := newQueue(t)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	q := sh.newQueue(t)
 	q.group = plainHostileName
-	must(t, hostileName, "produce", q.topic, "--key", hostileName)
+	sh.must(t, hostileName, "produce", q.topic, "--key", hostileName)
 	q.want("group reset GROUP --share --topic TOPIC --to start --yes", 0)
 	q.must("group reset GROUP-other --topic TOPIC --to start --yes")
 	check := func(lines ...string) {
 		t.Helper()
 		for _, line := range lines {
-			stdout, stderr, _ := command("", q.words(line)...)
+			stdout, stderr, _ := sh.command("", q.words(line)...)
 			if checkStaysText(t, line, stdout+stderr); !strings.Contains(stdout+stderr, "forged") {
 				t.Errorf("%s printed %q, want the name in it", line, stdout+stderr)
 			}
@@ -146,7 +150,7 @@ func TestNamesOfShareGroupsAndTheirLettersStayText(t *testing.T) {
 	check("group dead-letters GROUP", "consume TOPIC --share GROUP-other")
 	q.must("config set group GROUP errors.deadletterqueue.topic.name=LETTERS")
 	q.reject(1)
-	waitForOutput(t, "PROBLEM", "cluster", "health")
+	sh.waitForOutput(t, "PROBLEM", "cluster", "health")
 	check("cluster health", "group describe GROUP", "group list --lag")
 	q.useDeadLetters("true")
 	q.awaitLetters(1)
@@ -158,9 +162,11 @@ func TestNamesOfShareGroupsAndTheirLettersStayText(t *testing.T) {
 var commandsWithoutNames = []string{"bench", "console", "profile", "cluster bundle", "cluster check", "cluster restart"}
 
 func TestExportedGroupsAreNoFormulas(t *testing.T) {
-	node := startBroker(t, nil)
-	must(t, "", "topic", "create", "t", "--partitions", "1")
-	must(t, "a\nb\nc\n", "produce", "t")
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t", "--partitions", "1")
+	sh.must(t, "a\nb\nc\n", "produce", "t")
 	client, err := kgo.NewClient(kgo.SeedBrokers(node.Client()))
 	if err != nil {
 		t.Fatal(err)
@@ -172,7 +178,7 @@ func TestExportedGroupsAreNoFormulas(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	file := must(t, "", append([]string{"group", "export"}, groups...)...)
+	file := sh.must(t, "", append([]string{"group", "export"}, groups...)...)
 	if regexp.MustCompile(`(?m)^"?=`).MatchString(file) {
 		t.Errorf("got\n%swant no line that begins a formula", file)
 	}
@@ -184,6 +190,7 @@ func TestExportedGroupsAreNoFormulas(t *testing.T) {
 }
 
 func TestATerminalGetsRecordsAndJSONEscaped(t *testing.T) {
+	t.Parallel()
 	name := []byte(strings.ReplaceAll(plainHostileName, "\n", ""))
 	record := &kgo.Record{Key: name, Value: name, Headers: []kgo.RecordHeader{{Key: string(name), Value: name}}}
 	for _, text := range []string{"raw", "json", `%k %v %h\n`} {
@@ -205,10 +212,12 @@ func TestATerminalGetsRecordsAndJSONEscaped(t *testing.T) {
 }
 
 func TestBashCompletionQuotesNames(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("needs bash")
 	}
-	script := must(t, "", "completion", "bash") + `
+	script := sh.must(t, "", "completion", "bash") + `
 kraftgo() { printf '%s\n' '*' "${*: -1};b"; }
 COMP_LINE='kraftgo group delete a\ ' COMP_POINT=24 _kraftgo
 eval "printf '[%s]' ${COMPREPLY[*]}"`

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kubernetes"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 func kubernetesCommand() *cli.Command {
@@ -85,7 +86,7 @@ func prepareUpgrade(c *cli.Context) error {
 	if err := checkNodeSettings(pairs); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	api, err := kubernetes.NewAPI(c.String("account-dir"))
+	api, err := kubernetes.NewAPI(c.String("account-dir"), environ.Of(c).Variables.Get)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 )
 
 func TestAPodFoundsNoClusterOverABackup(t *testing.T) {
+	t.Parallel()
 	used, keyFile := t.TempDir(), filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(keyFile, []byte(base64.StdEncoding.EncodeToString([]byte("0123456789abcdefghijklmnopqrstuv"))), 0o600); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/kubernetes"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -29,7 +30,7 @@ func noteZone(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	api, err := kubernetes.NewAPI(c.String("account-dir"))
+	api, err := kubernetes.NewAPI(c.String("account-dir"), environ.Of(c).Variables.Get)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 )
 
 func TestPropertiesOfLibrdkafka(t *testing.T) {
+	t.Parallel()
 	key, certificate := selfSigned(t)
 	certificateFile := writeFile(t, string(certificate))
 	paths := strings.NewReplacer("KEY", writeFile(t, string(key)), "CERTIFICATE", certificateFile, "DIR", filepath.Dir(certificateFile), "|", "\r\n")

@@ -97,9 +97,9 @@ func absolutePath(dir string) string {
 }
 
 // logReady logs which version runs, for which node, and its addresses.
-func logReady(log *slog.Logger, n *cluster.Node, dir string) {
+func logReady(log *slog.Logger, version string, n *cluster.Node, dir string) {
 	a := n.Address()
-	log.Info("ready", "version", build().Version, "cluster", a.Cluster, "broker", a.Broker, "directory", absolutePath(dir),
+	log.Info("ready", "version", version, "cluster", a.Cluster, "broker", a.Broker, "directory", absolutePath(dir),
 		"client", a.Client, "internal", a.Internal, "gossip", a.Gossip, "admin", a.Admin)
 }
 

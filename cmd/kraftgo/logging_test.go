@@ -14,19 +14,22 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // With log.format=json, each line on standard error is a JSON object. The log has the version, the
 // node and its addresses.
 func TestALogInJSONHasOnlyJSONLines(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	name := filepath.Join(t.TempDir(), "log")
 	errs, err := os.Create(name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer errs.Close()
-	p := nodeProcess(t, errs, t.TempDir(), "init", "--data", t.TempDir(), "--log-format", "json")
+	p := nodeProcess(t, sh, errs, t.TempDir(), "init", "--data", t.TempDir(), "--log-format", "json")
 	send(t, p, syscall.SIGTERM)
 	if err := p.Wait(); err != nil {
 		t.Fatal(err)
@@ -59,29 +62,31 @@ func TestALogInJSONHasOnlyJSONLines(t *testing.T) {
 // With log.format=json, the last line of the log has the reason why a node cannot run. No other
 // text on standard error has it.
 func TestAnErrorIsInTheLogInJSON(t *testing.T) {
-	_, stderr, code := command("", "start", "--data", t.TempDir(), "--log-format", "json")
+	t.Parallel()
+	sh := newShell(t)
+	_, stderr, code := sh.command("", "start", "--data", t.TempDir(), "--log-format", "json")
 	last := stderr[strings.LastIndex(strings.TrimSuffix(stderr, "\n"), "\n")+1:]
 	event := struct{ Level, Error string }{}
 	if err := json.Unmarshal([]byte(last), &event); err != nil || code != 1 || event.Level != "ERROR" || event.Error == "" {
 		t.Errorf("exit %d, want 1; the last line is no log line in JSON with level ERROR and an error (%v):\n%s", code, err, stderr)
 	}
-	fails(t, 1, "log.format", "start", "--data", t.TempDir(), "--log-format", "xml")
+	sh.fails(t, 1, "log.format", "start", "--data", t.TempDir(), "--log-format", "xml")
 }
 
 // The controller logs changes of topics and settings, brokers that join, shut down and come back,
 // and why the node is not the controller any more.
 func TestTheControllerLogsChanges(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	log := &lockedBuffer{}
 	logs := func(c *cluster.Config) { c.Log = slog.New(slog.NewTextHandler(log, nil)) }
-	one := startBroker(t, nil)
+	one := sh.startBroker(t, nil)
 	one.Stop()
 	if err := one.Resume(logs); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", one.Client())
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", one.Client())
 	two := one.Join(nil)
 	one.Join(nil)
 	waitForLog := func(text string) {
@@ -90,22 +95,22 @@ func TestTheControllerLogsChanges(t *testing.T) {
 			if time.Now().After(end) {
 				t.Fatalf("no %q in the log:\n%s", text, log.String())
 			}
-			must(t, "", "topic", "list") // in place of a pause
+			sh.must(t, "", "topic", "list") // in place of a pause
 		}
 	}
 	waitForLog(`msg="broker has joined" broker=3`)
-	must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "2", "--config", "retention.ms=5000")
+	sh.must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "2", "--config", "retention.ms=5000")
 	waitForLog(`msg="topic created" topic=t partitions=2 replicas=2`)
 	waitForLog(`msg="setting changed" topic=t setting=retention.ms value=5000`)
-	must(t, "", "topic", "alter", "t", "--partitions", "3", "--delete-config", "retention.ms")
+	sh.must(t, "", "topic", "alter", "t", "--partitions", "3", "--delete-config", "retention.ms")
 	waitForLog(`msg="setting removed" topic=t setting=retention.ms`)
 	waitForLog(`msg="partitions added" topic=t partitions=3`)
-	must(t, "", "topic", "delete", "t")
+	sh.must(t, "", "topic", "delete", "t")
 	waitForLog(`msg="topic deleted" topic=t`)
 	two.Restart()
 	waitForLog(`msg="broker shuts down" broker=2`)
 	waitForLog(`msg="broker is back" broker=2`)
-	waitUntil(t, "three voters", func(q operate.Quorum) bool { return countVoters(q) == 3 })
+	sh.waitUntil(t, "three voters", func(q operate.Quorum) bool { return countVoters(q) == 3 })
 	one.Stop()
 	if got := log.String(); !strings.Contains(got, `msg="this node is not the controller any more"`) || !strings.Contains(got, `reason="the node stops"`) {
 		t.Errorf("want a log line with the reason why the node is not the controller any more, got\n%s", got)
@@ -116,6 +121,7 @@ func TestTheControllerLogsChanges(t *testing.T) {
 // lines below the level of a warning do not appear there. After the start, nothing more appears
 // there.
 func TestWarningsOfAStartAppearOnTheTerminal(t *testing.T) {
+	t.Parallel()
 	var file, terminal bytes.Buffer
 	h := newStartHandler(slog.NewTextHandler(&file, nil), &terminal)
 	log := slog.New(h).With("node", 2)
@@ -133,9 +139,11 @@ func TestWarningsOfAStartAppearOnTheTerminal(t *testing.T) {
 
 // The reason why a node does not start reaches the terminal, also if its log goes elsewhere.
 func TestAFailedStartIsShownOnTheTerminal(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	testEnd, commandEnd := terminal(t)
 	p := exec.Command(os.Args[0], "start", "--data", t.TempDir())
-	p.Env, p.Stdout = append(os.Environ(), asCommand+"=1"), commandEnd
+	p.Env, p.Stdout = sh.processVariables(), commandEnd
 	if err := p.Run(); err == nil {
 		t.Fatal("an empty directory has started, want an error")
 	}

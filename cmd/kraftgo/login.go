@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sso"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 const defaultScopes = "openid,offline_access"
@@ -56,10 +56,10 @@ func readLoginProfile(c *cli.Context) (p loginProfile, err error) {
 	if _, err := readNames(c, "profile", 0, 1); err != nil {
 		return p, err
 	}
-	if p.store, err = openProfiles(); err != nil {
+	if p.store, err = openProfiles(environ.Of(c)); err != nil {
 		return p, err
 	}
-	if p.name = cmp.Or(c.Args().First(), os.Getenv("KRAFTGO_PROFILE")); p.name == "" {
+	if p.name = cmp.Or(c.Args().First(), environ.Of(c).Variables.Get("KRAFTGO_PROFILE")); p.name == "" {
 		if p.name, err = p.store.defaultName(); err != nil {
 			return p, err
 		}

@@ -11,19 +11,20 @@ import (
 )
 
 func TestLoginByTheDeviceFlow(t *testing.T) {
-	useConfigDir(t)
+	t.Parallel()
+	sh := newShell(t)
 	provider := ssotest.Start(t)
-	_, address := startNodeWithACLs(t, provider.BrokerSettings())
-	must(t, "", "topic", "create", "orders")
-	must(t, "", "acl", "grant", "Group:staff", "describe", "topic", "orders")
-	must(t, "", "profile", "set", "prod", "-b", address)
-	store, err := openProfiles()
+	_, address := sh.startNodeWithACLs(t, provider.BrokerSettings())
+	sh.must(t, "", "topic", "create", "orders")
+	sh.must(t, "", "acl", "grant", "Group:staff", "describe", "topic", "orders")
+	sh.must(t, "", "profile", "set", "prod", "-b", address)
+	store, err := openProfiles(sh.env())
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := func(line string, code int, texts ...string) string {
 		t.Helper()
-		output := (&queue{T: t}).want(line, code, texts...)
+		output := (&queue{T: t, shell: sh}).want(line, code, texts...)
 		for _, secret := range provider.Secrets() {
 			if strings.Contains(output, secret) {
 				t.Errorf("%s prints a token: %s", line, output)
@@ -61,27 +62,28 @@ func TestLoginByTheDeviceFlow(t *testing.T) {
 	want("topic list --profile prod", 2, "invalid_grant", "run 'kraftgo login prod'")
 
 	provider.Behave(ssotest.Behavior{AccessClaims: map[string]any{"aud": "other"}})
-	must(t, "", "profile", "use", "prod")
+	sh.must(t, "", "profile", "use", "prod")
 	want("login", 2, "the provider has logged you in, but the login is refused at "+address)
 	want("logout", 0, "profile prod is logged out")
 	if token, err := os.ReadFile(string(file)); err != nil || len(token) > 0 || provider.OpenGrants() > 0 {
 		t.Errorf("after the logout, the file has %d bytes (%v) and the provider %d grants; want none", len(token), err, provider.OpenGrants())
 	}
 	want("topic list --profile prod", 2, "run 'kraftgo login prod'")
-	must(t, "", "profile", "remove", "prod")
+	sh.must(t, "", "profile", "remove", "prod")
 	if left, _ := filepath.Glob(string(file) + "*"); len(left) > 0 || len(files) == 0 {
 		t.Errorf("of the files %q, the removed profile leaves %q; want none", files, left)
 	}
 }
 
 func TestWrongLoginsNameTheNextStep(t *testing.T) {
-	useConfigDir(t)
-	fails(t, 1, "kraftgo profile set NAME", "login")
-	fails(t, 1, "profile prod does not exist", "login", "prod")
-	must(t, "", "profile", "set", "prod", "-b", "127.0.0.1:1")
-	fails(t, 1, "--issuer URL and --client-id ID", "login", "prod")
-	fails(t, 1, "want https", "login", "prod", "--client-id", "c", "--issuer", "ftp://127.0.0.1")
-	fails(t, 1, "has no login", "logout", "prod")
-	must(t, "", "profile", "set", "prod", "--command-config", writeFile(t, "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.username=u\nsasl.password=p\n"))
-	fails(t, 1, "it has another login", "login", "prod")
+	t.Parallel()
+	sh := newShell(t)
+	sh.fails(t, 1, "kraftgo profile set NAME", "login")
+	sh.fails(t, 1, "profile prod does not exist", "login", "prod")
+	sh.must(t, "", "profile", "set", "prod", "-b", "127.0.0.1:1")
+	sh.fails(t, 1, "--issuer URL and --client-id ID", "login", "prod")
+	sh.fails(t, 1, "want https", "login", "prod", "--client-id", "c", "--issuer", "ftp://127.0.0.1")
+	sh.fails(t, 1, "has no login", "logout", "prod")
+	sh.must(t, "", "profile", "set", "prod", "--command-config", writeFile(t, "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.username=u\nsasl.password=p\n"))
+	sh.fails(t, 1, "it has another login", "login", "prod")
 }

@@ -17,9 +17,9 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -27,11 +27,11 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 func main() {
-	allowReexecution()
-	os.Exit(run(os.Args, os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(run(context.Background(), environ.OfProcess(build(version, commit)), os.Args))
 }
 
 // brokerError marks an error whose reason lies in the cluster, as [operate.Error] does. The exit
@@ -46,38 +46,31 @@ type loggedError struct{ error }
 
 func (e loggedError) Unwrap() error { return e.error }
 
-// nonSettingVariables are the environment variables of kraftgo that are not settings of a node.
-var nonSettingVariables = []string{"KRAFTGO_BOOTSTRAP_SERVER", "KRAFTGO_COMMAND_CONFIG", "KRAFTGO_PROFILE", tokenVariable}
-
-// tokenVariable is the environment variable from which 'kraftgo join' and 'kraftgo run' read a
-// token.
-const tokenVariable = "KRAFTGO_TOKEN"
-
-// run runs a command line, with the given streams in place of those of the process. The first of
-// args is the name of the program. run returns the exit code.
-func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	for _, name := range nonSettingVariables {
+// run runs a command line in an environment. The first of args is the name of the program. run
+// returns the exit code.
+func run(ctx context.Context, env environ.Env, args []string) int {
+	for _, name := range environ.NonSettingVariables {
 		// An empty variable counts as unset. The flag library would treat it as a value.
-		if os.Getenv(name) == "" {
-			_ = os.Unsetenv(name) // fails only if no variable can have this name
+		if env.Variables.Get(name) == "" {
+			env.Variables = env.Variables.Without(name)
 		}
 	}
-	app := newApp(stdin, stdout, stderr)
+	app := newApp(env)
 	words, err := moveFlagsFirst(app, args)
 	if err == nil {
 		app.Metadata = map[string]any{commandWords: words}
-		err = app.Run(words)
+		err = runApp(environ.NewContext(ctx, env), app, words)
 	}
 	if err == nil {
 		return 0
 	}
 	var logged loggedError
 	if !errors.As(err, &logged) {
-		fmt.Fprintln(stderr, "kraftgo:", errorText(err, args))
+		fmt.Fprintln(env.Stderr, "kraftgo:", errorText(err, args))
 	}
 	// The log of a node is often in a file, where its operator would not see why it has ended.
-	if len(words) > 1 && slices.Contains([]string{"init", "join", "start", "run", "container", "dev"}, words[1]) && isTerminal(stdout) && !isTerminal(stderr) {
-		fmt.Fprintln(stdout, "kraftgo:", errorText(err, args))
+	if len(words) > 1 && slices.Contains([]string{"init", "join", "start", "run", "container", "dev"}, words[1]) && isTerminal(env.Stdout) && !isTerminal(env.Stderr) {
+		fmt.Fprintln(env.Stdout, "kraftgo:", errorText(err, args))
 	}
 	var signal interruption
 	if errors.As(err, &signal) {
@@ -94,15 +87,15 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return 1
 }
 
-func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
+func newApp(env environ.Env) *cli.App {
 	app := &cli.App{
 		Name:                      "kraftgo",
 		Usage:                     "a broker cluster that speaks the Apache Kafka protocol and coordinates itself",
 		Description:               example("  kraftgo dev\n  kraftgo help topic create"),
-		Version:                   build().String(),
-		Reader:                    stdin,
-		Writer:                    stdout,
-		ErrWriter:                 stderr,
+		Version:                   env.Build.String(),
+		Reader:                    env.Stdin,
+		Writer:                    env.Stdout,
+		ErrWriter:                 env.Stderr,
 		DisableSliceFlagSeparator: true, // --set listeners=A://x,B://y is one value
 		EnableBashCompletion:      true,
 		HideHelpCommand:           true,
@@ -118,6 +111,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		},
 	}
 	applyFlagConventions(app.Commands)
+	bindVariables(app.Commands, env.Variables)
 	treatHelpAsArgument(app.Commands)
 	useProfiles(app.Commands)
 	explainMissingRights(app.Commands, "")
@@ -225,8 +219,7 @@ func takesValue(flags []cli.Flag, word string) bool {
 	for _, f := range flags {
 		for _, n := range f.Names() {
 			if n == name {
-				_, isBool := f.(*cli.BoolFlag)
-				return !isBool && !hasOptionalValue(f)
+				return f.(cli.DocGenerationFlag).TakesValue() && !hasOptionalValue(f)
 			}
 		}
 	}

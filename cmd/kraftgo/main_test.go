@@ -2,19 +2,16 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // asCommand is an environment variable. If it is set, the test binary runs as the command, in a
@@ -37,28 +34,7 @@ func TestMain(m *testing.M) {
 		<-ctx.Done()
 		select {}
 	}
-	// Variables that are meant for the tests, or for the developer's shell, must not become
-	// settings of the nodes in the tests.
-	for _, e := range os.Environ() {
-		if name, _, _ := strings.Cut(e, "="); strings.HasPrefix(name, "KRAFTGO_") {
-			_ = os.Unsetenv(name) // fails only if no variable can have this name
-		}
-	}
-	if err := os.Setenv(configDirVariable(), filepath.Join(os.TempDir(), "kraftgo-tests-have-no-profiles")); err != nil {
-		panic(err) // the tests would use the developer's default profile
-	}
 	os.Exit(m.Run())
-}
-
-// configDirVariable returns the environment variable from which [os.UserConfigDir] gets its result.
-func configDirVariable() string {
-	switch runtime.GOOS {
-	case "windows":
-		return "AppData"
-	case "darwin", "ios":
-		return "HOME"
-	}
-	return "XDG_CONFIG_HOME"
 }
 
 // lockedBuffer is a buffer for standard error. The goroutines of client libraries can write to it
@@ -82,17 +58,17 @@ func (b *lockedBuffer) String() string {
 
 // command runs one command line in this process, with stdin as its standard input. It returns what
 // the command printed, and its exit code.
-func command(stdin string, args ...string) (stdout, stderr string, code int) {
+func (sh *shell) command(stdin string, args ...string) (stdout, stderr string, code int) {
 	var out bytes.Buffer
 	var errs lockedBuffer
-	code = run(append([]string{"kraftgo"}, args...), strings.NewReader(stdin), &out, &errs)
+	code = sh.runWith(context.Background(), strings.NewReader(stdin), &out, &errs, args...)
 	return out.String(), errs.String(), code
 }
 
 // must runs a command that has to succeed, and returns its standard output.
-func must(t *testing.T, stdin string, args ...string) string {
+func (sh *shell) must(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
-	out, stderr, code := command(stdin, args...)
+	out, stderr, code := sh.command(stdin, args...)
 	if code != 0 {
 		t.Fatalf("kraftgo %q: exit %d, %s", args, code, stderr)
 	}
@@ -101,9 +77,9 @@ func must(t *testing.T, stdin string, args ...string) string {
 
 // fails runs a command that has to end with the given exit code, and with one line on standard
 // error that contains the parameter text.
-func fails(t *testing.T, code int, text string, args ...string) {
+func (sh *shell) fails(t *testing.T, code int, text string, args ...string) {
 	t.Helper()
-	out, stderr, got := command("", args...)
+	out, stderr, got := sh.command("", args...)
 	if got != code || !strings.Contains(stderr, text) || !strings.HasPrefix(stderr, "kraftgo: ") || strings.Count(stderr, "\n") != 1 {
 		t.Errorf("kraftgo %q: exit %d, want %d, with one line about %q; standard error:\n%s\nstandard output:\n%s", args, got, code, text, stderr, out)
 	}
@@ -111,7 +87,8 @@ func fails(t *testing.T, code int, text string, args ...string) {
 
 // Flags may stand after the arguments of a command, but not after "--".
 func TestFlagsAreMovedFirst(t *testing.T) {
-	app := newApp(strings.NewReader(""), io.Discard, io.Discard)
+	t.Parallel()
+	app := newApp(environ.Env{})
 	for _, c := range []struct{ in, want string }{
 		{"topic create orders --partitions 6", "topic create --partitions 6 -- orders"},
 		{"topic create --partitions=6 orders -b x:1", "topic create --partitions=6 -b x:1 -- orders"},
@@ -139,7 +116,9 @@ func TestFlagsAreMovedFirst(t *testing.T) {
 
 // Wrong use of a command is found before the command sends a request, and has exit code 1.
 func TestWrongUsageIsExitCode1(t *testing.T) {
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", "127.0.0.1:1")
+	t.Parallel()
+	sh := newShell(t)
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", "127.0.0.1:1")
 	for _, c := range []struct{ args, text string }{
 		{"nothing", `no command "nothing"`},
 		{"topic nothing", `no command "nothing"`},
@@ -181,20 +160,24 @@ func TestWrongUsageIsExitCode1(t *testing.T) {
 		{"topic list -b host:port:more", "want HOST:PORT"},
 		{"topic list --command-config /nothing/such", "--command-config"},
 	} {
-		fails(t, 1, c.text, strings.Fields(c.args)...)
+		sh.fails(t, 1, c.text, strings.Fields(c.args)...)
 	}
 }
 
 func TestUnreachableBrokerIsExitCode2(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	address := port.Reserve(t)
 	for _, args := range []string{"topic list", "topic create a", "produce a", "consume a", "group list", "cluster info"} {
-		fails(t, 2, "no broker answers at "+address, append(strings.Fields(args), "-b", address)...)
+		sh.fails(t, 2, "no broker answers at "+address, append(strings.Fields(args), "-b", address)...)
 	}
 }
 
 // The --help of each command has an example.
 func TestEveryCommandHelpsWithAnExample(t *testing.T) {
-	for _, c := range newApp(strings.NewReader(""), io.Discard, io.Discard).Commands {
+	t.Parallel()
+	sh := newShell(t)
+	for _, c := range newApp(environ.Env{}).Commands {
 		if c.Hidden {
 			continue
 		}
@@ -206,39 +189,10 @@ func TestEveryCommandHelpsWithAnExample(t *testing.T) {
 			}
 		}
 		for _, path := range lists {
-			help := must(t, "", append(path, "--help")...)
+			help := sh.must(t, "", append(path, "--help")...)
 			if !strings.Contains(help, "Example:") || !strings.Contains(help, "kraftgo "+strings.Join(path, " ")) {
 				t.Errorf("kraftgo %s --help shows no example:\n%s", strings.Join(path, " "), help)
 			}
 		}
 	}
-}
-
-// inOwnProcess is an environment variable. If it is set, this process runs one test for another.
-const inOwnProcess = "TEST_IN_OWN_PROCESS"
-
-// runsElsewhere starts a test that mostly waits in a process of its own, so that the other tests go
-// on meanwhile. Tests of commands set environment variables, and cannot share a process. If the
-// result is true, that process has ended, and the caller returns.
-func runsElsewhere(t *testing.T) bool {
-	t.Helper()
-	wait.Long(t)
-	if os.Getenv(inOwnProcess) != "" {
-		return false
-	}
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out bytes.Buffer
-	p := exec.CommandContext(t.Context(), self, "-test.run=^"+t.Name()+"$", "-test.timeout=5m", "-test.v")
-	p.Env, p.Stdout, p.Stderr = append(os.Environ(), inOwnProcess+"=1"), &out, &out
-	if err := p.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Parallel()
-	if err := p.Wait(); err != nil || !strings.Contains(out.String(), "--- PASS: "+t.Name()) {
-		t.Errorf("%v\n%s", err, &out)
-	}
-	return true
 }

@@ -8,6 +8,8 @@ import (
 
 // The first result for each term of the trade is the section about it.
 func TestSearchFindsTheRightSection(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	for phrase, want := range map[string]string{
 		"authentication":        "security#authentication-sasl",
 		"authorization":         "security#authorization-acls",
@@ -23,22 +25,24 @@ func TestSearchFindsTheRightSection(t *testing.T) {
 		"tiered storage":        "tiering",
 		"super users may do":    "security#authorization-acls",
 	} {
-		out := must(t, "", append([]string{"manual", "--search"}, strings.Fields(phrase)...)...)
+		out := sh.must(t, "", append([]string{"manual", "--search"}, strings.Fields(phrase)...)...)
 		if got := strings.Fields(out)[0]; got != want {
 			t.Errorf("--search %s finds %s first, want %s", phrase, got, want)
 		}
-		if text := must(t, "", "manual", want); !strings.Contains(searchForm(text), strings.ToLower(phrase)) {
+		if text := sh.must(t, "", "manual", want); !strings.Contains(searchForm(text), strings.ToLower(phrase)) {
 			t.Errorf("'kraftgo manual %s' does not have %q:\n%s", want, phrase, text)
 		}
 	}
-	fails(t, 1, "no section of the manual has", "manual", "--search", "xyzzy(")
-	fails(t, 1, "want a word", "manual", "--search", " ")
-	fails(t, 1, "has no section", "manual", "repair#\xff(")
+	sh.fails(t, 1, "no section of the manual has", "manual", "--search", "xyzzy(")
+	sh.fails(t, 1, "want a word", "manual", "--search", " ")
+	sh.fails(t, 1, "has no section", "manual", "repair#\xff(")
 }
 
 // A section is printed with its subsections, and ends before the next section.
 func TestManualPrintsOneSection(t *testing.T) {
-	got := must(t, "", "manual", "install.md#packages")
+	t.Parallel()
+	sh := newShell(t)
+	got := sh.must(t, "", "manual", "install.md#packages")
 	if !strings.HasPrefix(got, "## Packages\n") || !strings.Contains(got, "### Debian") || strings.Contains(got, "## Addresses") {
 		t.Errorf("got\n%s\nwant the section Packages with its subsection Debian", got)
 	}
@@ -46,19 +50,22 @@ func TestManualPrintsOneSection(t *testing.T) {
 
 // Links to the sections that the page operations had in releases lead to their present places.
 func TestReleasedLinksToOperationsWork(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	for _, anchor := range strings.Fields(`install debian addresses-of-a-node nodes-on-several-machines containers-and-services
 		the-process-begins-twice rolling-restarts upgrade-the-program add-a-node more-replicas-for-a-topic take-a-node-out several-disks
 		compacted-topics replace-a-node recover-a-lost-quorum full-hanging-and-damaged-disks damaged-records the-files-of-a-stopped-node
 		is-the-cluster-well is-it-set-up-well which-consumer-is-behind probes metrics logs names-from-clients report-a-fault
 		compare-replicas who-may-do-what users-acls-and-quotas`) {
-		must(t, "", "manual", "operations#"+anchor)
+		sh.must(t, "", "manual", "operations#"+anchor)
 	}
-	if got := must(t, "", "manual", "operations#who-may-do-what"); !strings.HasPrefix(got, "## Authorization") {
+	if got := sh.must(t, "", "manual", "operations#who-may-do-what"); !strings.HasPrefix(got, "## Authorization") {
 		t.Errorf("got\n%s\nwant the section Authorization", got)
 	}
 }
 
 func TestAnEscapedBarStaysInItsCell(t *testing.T) {
+	t.Parallel()
 	if got := splitRow(` a | 'b\|c' |`); !slices.Equal(got, []string{"a", "'b|c'"}) {
 		t.Errorf("got the cells %q, want two", got)
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"path"
 	"regexp"
@@ -13,6 +12,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // writeReference makes TestCommandReference write the page instead of comparing it.
@@ -20,6 +21,7 @@ var writeReference = flag.Bool("write-reference", false, "write the manual's pag
 
 // The manual's page of commands is up to date. It is generated from the commands.
 func TestCommandReference(t *testing.T) {
+	t.Parallel()
 	const name = "manual/commands.md"
 	want := commandReference()
 	if *writeReference {
@@ -58,7 +60,7 @@ Every command with its flags and an example, made from the program itself.
 Each of them is a setting too: its name is in parentheses. See [configuration](configuration.md).
 
 ` + "```\n" + flagTable(nodeFlags()) + "```\n")
-	describeCommands(&out, newApp(strings.NewReader(""), io.Discard, io.Discard).Commands, "kraftgo")
+	describeCommands(&out, newApp(environ.Env{}).Commands, "kraftgo")
 	return out.String()
 }
 
@@ -109,6 +111,8 @@ func flagTable(flags []cli.Flag) string {
 
 // 'kraftgo manual' lists all pages with their summaries, and prints a page by its name.
 func TestManualListsAndPrintsItsPages(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	entries, err := manualFiles.ReadDir("manual")
 	if err != nil {
 		t.Fatal(err)
@@ -120,9 +124,9 @@ func TestManualListsAndPrintsItsPages(t *testing.T) {
 	if names := slices.Sorted(slices.Values(manualPages)); !slices.Equal(names, files) {
 		t.Fatalf("the command knows the pages %v, and the folder has %v", names, files)
 	}
-	list := must(t, "", "manual")
+	list := sh.must(t, "", "manual")
 	for _, name := range manualPages {
-		text := must(t, "", "manual", name)
+		text := sh.must(t, "", "manual", name)
 		lines := strings.SplitN(text, "\n", 5)
 		if !strings.HasPrefix(lines[0], "# ") || lines[1] != "" || lines[2] == "" || lines[3] != "" || len(lines[2]) > 100 {
 			t.Errorf("page %s does not begin with a title, and a summary of one line:\n%s", name, strings.Join(lines[:4], "\n"))
@@ -131,11 +135,11 @@ func TestManualListsAndPrintsItsPages(t *testing.T) {
 			t.Errorf("'kraftgo manual' does not list %s with %q:\n%s", name, lines[2], list)
 		}
 	}
-	out, stderr, code := command("", "manual", "tutor")
+	out, stderr, code := sh.command("", "manual", "tutor")
 	if code != 1 || out != "" || !strings.Contains(stderr, `no page "tutor"`) || !strings.Contains(stderr, "  tutorial ") {
 		t.Errorf("a wrong name: exit %d, %q, %q; want 1 and the list of pages", code, out, stderr)
 	}
-	if got := must(t, "", "__complete", "--", "manual", "tu"); got != "tutorial\n" {
+	if got := sh.must(t, "", "__complete", "--", "manual", "tu"); got != "tutorial\n" {
 		t.Errorf("'manual tu' completes to %q", got)
 	}
 }
@@ -143,6 +147,7 @@ func TestManualListsAndPrintsItsPages(t *testing.T) {
 // Tables of the manual are printed with wrapped cells, and lines outside of code are short enough
 // for a terminal.
 func TestTablesFitIntoATerminal(t *testing.T) {
+	t.Parallel()
 	const page = "# T\n\n| what | why |\n|---|---|\n| a long cell with words | b |\n| `x` | y |\n\n```\n| code |\n```\n"
 	const want = "# T\n\n  what         why\n  -----------  ---\n\n  a long cell  b\n  with words\n\n  `x`          y\n\n```\n| code |\n```\n"
 	if got := wrapTables(page, 18); got != want {
@@ -166,6 +171,7 @@ var (
 
 // The manual uses only commands and flags that exist.
 func TestManualUsesCommandsThatExist(t *testing.T) {
+	t.Parallel()
 	readme, err := os.ReadFile("../../README.md")
 	if err != nil {
 		t.Fatal(err)
@@ -198,7 +204,7 @@ func TestManualUsesCommandsThatExist(t *testing.T) {
 // describeUnknownWord looks for a command or flag in a command line that does not exist. It returns
 // a text about the first one, such as "no flag --copies", or "" if all exist.
 func describeUnknownWord(words []string) string {
-	app := newApp(strings.NewReader(""), io.Discard, io.Discard)
+	app := newApp(environ.Env{})
 	list, flags := app.Commands, app.Flags
 	for i, word := range words {
 		c := findCommand(list, word)

@@ -3,9 +3,10 @@
 package main
 
 import (
-	"os"
 	"runtime/debug"
 	"sync"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // smallMemory is an amount of memory in bytes. If a process may use no more than this, its garbage
@@ -24,17 +25,17 @@ const smallMemory = 1 << 30
 //
 // The parameter usableMemory is the memory that the process may use, in bytes. The value 0 means
 // that this is not known. The size of the heap is then not limited.
-func limitHeap(usableMemory int64) {
+func limitHeap(variables environ.Variables, usableMemory int64) {
 	isSmall := usableMemory > 0 && usableMemory <= smallMemory
 	switch {
-	case os.Getenv("GOMEMLIMIT") != "" || usableMemory <= 0:
+	case variables.Get("GOMEMLIMIT") != "" || usableMemory <= 0:
 	case isSmall:
 		debug.SetMemoryLimit(usableMemory / 10 * 4)
 	default:
 		debug.SetMemoryLimit(usableMemory / 10 * 6)
 	}
 	switch {
-	case os.Getenv("GOGC") != "":
+	case variables.Get("GOGC") != "":
 	case isSmall:
 		debug.SetGCPercent(50)
 	default:

@@ -6,18 +6,19 @@ import (
 )
 
 // The garbage collector keeps the heap below the memory that the process may use, unless GOMEMLIMIT
-// says otherwise.
+// says otherwise. The test is not parallel, since the limit is that of the process.
 func TestTheHeapIsLimited(t *testing.T) {
+	sh := newShell(t)
 	before := debug.SetMemoryLimit(-1)
 	defer debug.SetMemoryLimit(before)
-	t.Setenv("GOGC", "100") // so that limitHeap does not change how often this process collects garbage
-	t.Setenv("GOMEMLIMIT", "1GiB")
-	if limitHeap(10 << 30); debug.SetMemoryLimit(-1) != before {
+	sh.setenv("GOGC", "100") // so that limitHeap does not change how often this process collects garbage
+	sh.setenv("GOMEMLIMIT", "1GiB")
+	if limitHeap(sh.env().Variables, 10<<30); debug.SetMemoryLimit(-1) != before {
 		t.Errorf("with GOMEMLIMIT the limit is %d, want %d as before", debug.SetMemoryLimit(-1), before)
 	}
-	t.Setenv("GOMEMLIMIT", "")
+	sh.setenv("GOMEMLIMIT", "")
 	for limit, want := range map[int64]int64{10 << 30: 6 << 30, 256 << 20: (256 << 20) / 10 * 4} {
-		if limitHeap(limit); debug.SetMemoryLimit(-1) != want {
+		if limitHeap(sh.env().Variables, limit); debug.SetMemoryLimit(-1) != want {
 			t.Errorf("of %d bytes the heap may have %d, want %d", limit, debug.SetMemoryLimit(-1), want)
 		}
 	}

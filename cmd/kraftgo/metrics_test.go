@@ -25,12 +25,14 @@ var (
 // Each metric that the dashboard and the alerts ask for is exported by a broker that clients have
 // used.
 func TestQueriesNameMetricsThatBrokersExport(t *testing.T) {
-	node := startBroker(t, withExpiringCertificate(t))
-	must(t, "", "topic", "create", "t")
-	must(t, "a\nb\n", "produce", "t")
-	must(t, "c\n", "produce", "t", "--transactional-id", "x")
-	must(t, "", "consume", "t", "--from", "start", "--until", "end", "--group", "g")
-	must(t, "", "consume", "t", "--from", "start", "--count", "1", "--share", "workers")
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, withExpiringCertificate(t, sh))
+	sh.must(t, "", "topic", "create", "t")
+	sh.must(t, "a\nb\n", "produce", "t")
+	sh.must(t, "c\n", "produce", "t", "--transactional-id", "x")
+	sh.must(t, "", "consume", "t", "--from", "start", "--until", "end", "--group", "g")
+	sh.must(t, "", "consume", "t", "--from", "start", "--count", "1", "--share", "workers")
 	member, err := kgo.NewClient(kgo.SeedBrokers(node.Client()), kgo.ConsumerGroup("live"), kgo.ConsumeTopics("t"))
 	if err != nil {
 		t.Fatal(err)
@@ -38,8 +40,8 @@ func TestQueriesNameMetricsThatBrokersExport(t *testing.T) {
 	defer member.Close()
 	member.PollRecords(t.Context(), 1)
 	source := kraftgotest.Start(t, nil)
-	must(t, "", "topic", "create", "mirrored", "-b", source.Client())
-	must(t, "", "mirror", "create", "m", "--from", source.Client())
+	sh.must(t, "", "topic", "create", "mirrored", "-b", source.Client())
+	sh.must(t, "", "mirror", "create", "m", "--from", source.Client())
 	response, err := http.Get("http://" + node.Admin() + "/metrics")
 	if err != nil {
 		t.Fatal(err)
@@ -70,6 +72,7 @@ func TestQueriesNameMetricsThatBrokersExport(t *testing.T) {
 // Alerts name only commands that exist. Each alert has all parts and a name of its own, and is in
 // the manual.
 func TestAlertsNameCommandsThatExist(t *testing.T) {
+	t.Parallel()
 	seen, commands := map[string]bool{}, 0
 	for _, a := range dashboards.Alerts() {
 		if seen[a.Name] || a.Wait == "" || a.Summary == "" || !strings.Contains(a.Query, "JOB") {
@@ -97,12 +100,14 @@ func TestAlertsNameCommandsThatExist(t *testing.T) {
 // 'metrics scrape' prints the admin addresses that the brokers report, or a template if no broker
 // answers.
 func TestScrapeConfig(t *testing.T) {
-	out, stderr, code := command("", "metrics", "scrape", "-b", port.Reserve(t))
+	t.Parallel()
+	sh := newShell(t)
+	out, stderr, code := sh.command("", "metrics", "scrape", "-b", port.Reserve(t))
 	if code != 2 || !strings.Contains(out, "- '127.0.0.1:9644'") || !strings.Contains(stderr, "This is a template") {
 		t.Errorf("without a cluster: exit %d, %s\n%s\nwant a template and code 2", code, stderr, out)
 	}
-	node := startBroker(t, nil)
-	out = must(t, "", "metrics", "scrape", "--job", "kraftgo-test")
+	node := sh.startBroker(t, nil)
+	out = sh.must(t, "", "metrics", "scrape", "--job", "kraftgo-test")
 	for _, want := range []string{"job_name: 'kraftgo-test'", "- '" + node.Admin() + "' # broker 1"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the configuration lacks %q:\n%s", want, out)
@@ -111,15 +116,16 @@ func TestScrapeConfig(t *testing.T) {
 	if strings.Contains(out, "https") {
 		t.Errorf("the admin listener has no TLS, but the configuration uses https:\n%s", out)
 	}
-	fails(t, 1, "--job is empty", "metrics", "scrape", "--job", "")
-	fails(t, 1, `"x" is left over`, "metrics", "scrape", "x")
-	fails(t, 1, "--jobs (", "metrics", "alerts", "--jobs", "(")
+	sh.fails(t, 1, "--job is empty", "metrics", "scrape", "--job", "")
+	sh.fails(t, 1, `"x" is left over`, "metrics", "scrape", "x")
+	sh.fails(t, 1, "--jobs (", "metrics", "alerts", "--jobs", "(")
 }
 
 // The address of a target has a host that Prometheus can reach, if the broker has such a host. If
 // admin.listener is only for the broker's own machine, localListener has its value, so that the
 // user learns that it must be changed.
 func TestScrapeTargets(t *testing.T) {
+	t.Parallel()
 	const remote = "10.0.0.7"
 	for _, c := range []struct{ host, listener, address, localListener string }{
 		{"127.0.0.1", "127.0.0.1:9644", "127.0.0.1:9644", ""},
@@ -154,6 +160,7 @@ func TestScrapeTargets(t *testing.T) {
 }
 
 func TestAlertsSuggestOnlyPlainNames(t *testing.T) {
+	t.Parallel()
 	functions := template.FuncMap{"match": regexp.MatchString} // as Prometheus defines it
 	for name, isPlain := range map[string]bool{"billing-1.eu": true, "a;touch x": false, "--yes": false, escape.Name(hostileName): false} {
 		for _, a := range dashboards.Alerts() {

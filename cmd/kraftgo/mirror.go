@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -111,7 +112,7 @@ func readMirrorSource(c *cli.Context, o *operate.MirrorOptions) (servers []strin
 		}
 	case c.IsSet("from-profile"):
 		origin = "--from-profile " + c.String("from-profile")
-		profiles, err := openProfiles()
+		profiles, err := openProfiles(environ.Of(c))
 		if err == nil {
 			written, err = profiles.read(c, c.String("from-profile"))
 		}

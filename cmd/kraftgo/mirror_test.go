@@ -18,12 +18,12 @@ import (
 )
 
 // startSource starts a cluster with three records in the topic orders, of which the group billing has read two.
-func startSource(t *testing.T) *kraftgotest.Node {
+func startSource(t *testing.T, sh *shell) *kraftgotest.Node {
 	t.Helper()
 	source := kraftgotest.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
-	must(t, "", "topic", "create", "orders", "--partitions", "1", "-b", source.Client())
-	must(t, "a\nb\nc\n", "produce", "orders", "-b", source.Client())
-	must(t, "", "group", "reset", "billing", "--topic", "orders", "--to", "offset:2", "--yes", "-b", source.Client())
+	sh.must(t, "", "topic", "create", "orders", "--partitions", "1", "-b", source.Client())
+	sh.must(t, "a\nb\nc\n", "produce", "orders", "-b", source.Client())
+	sh.must(t, "", "group", "reset", "billing", "--topic", "orders", "--to", "offset:2", "--yes", "-b", source.Client())
 	return source
 }
 
@@ -38,7 +38,7 @@ func wantTexts(t *testing.T, output string, texts ...string) {
 }
 
 // waitForOutput repeats a command until its standard output has a text, and returns its results.
-func waitForOutput(t *testing.T, text string, args ...string) (stdout, stderr string, code int) {
+func (sh *shell) waitForOutput(t *testing.T, text string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	defer func() {
 		if t.Failed() {
@@ -46,7 +46,7 @@ func waitForOutput(t *testing.T, text string, args ...string) (stdout, stderr st
 		}
 	}()
 	wait.Until(t, strings.Join(args, " ")+" prints "+text, func() bool {
-		stdout, stderr, code = command("", args...)
+		stdout, stderr, code = sh.command("", args...)
 		return strings.Contains(strings.Join(strings.Fields(stdout), " "), text)
 	})
 	return stdout, stderr, code
@@ -72,77 +72,83 @@ func openTransaction(t *testing.T, node *kraftgotest.Node, topic string) *kgo.Cl
 var readOrders = []string{"consume", "orders", "--from", "start", "--until", "end", "--isolation", "read_uncommitted"}
 
 func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
-	source, target := startSource(t), startBroker(t, nil)
-	must(t, "", "user", "add", "ann", "--generate", "--out", filepath.Join(t.TempDir(), "ann"), "-b", source.Client())
-	wantTexts(t, must(t, "", "mirror", "create", "old", "--from", source.Client(), "--dry-run"), "orders 1 1", "1 topic, 1 group", "missing user: ann")
-	if got := must(t, "", "mirror", "list", "--format", "json"); got != "[]\n" {
+	t.Parallel()
+	sh := newShell(t)
+	source, target := startSource(t, sh), sh.startBroker(t, nil)
+	sh.must(t, "", "user", "add", "ann", "--generate", "--out", filepath.Join(t.TempDir(), "ann"), "-b", source.Client())
+	wantTexts(t, sh.must(t, "", "mirror", "create", "old", "--from", source.Client(), "--dry-run"), "orders 1 1", "1 topic, 1 group", "missing user: ann")
+	if got := sh.must(t, "", "mirror", "list", "--format", "json"); got != "[]\n" {
 		t.Errorf("after a dry run the mirrors are %s, want []", got)
 	}
-	must(t, "", "mirror", "create", "old", "--from-config", writeFile(t, "bootstrap.servers="+source.Client()))
-	waitForOutput(t, "a b c", readOrders...)
-	waitForOutput(t, "orders following 1 0 0 B", "mirror", "status")
-	wantTexts(t, must(t, "", "mirror", "list"), "old following "+source.Client()+" 1")
-	wantTexts(t, must(t, "", "mirror", "verify", "old"), "orders", "equal")
-	wantTexts(t, must(t, "", "__complete", "--", "mirror", "pause", ""), "old")
-	if _, stderr, code := command("x\n", "produce", "orders"); code != 2 || !strings.Contains(stderr, "mirror old") {
+	sh.must(t, "", "mirror", "create", "old", "--from-config", writeFile(t, "bootstrap.servers="+source.Client()))
+	sh.waitForOutput(t, "a b c", readOrders...)
+	sh.waitForOutput(t, "orders following 1 0 0 B", "mirror", "status")
+	wantTexts(t, sh.must(t, "", "mirror", "list"), "old following "+source.Client()+" 1")
+	wantTexts(t, sh.must(t, "", "mirror", "verify", "old"), "orders", "equal")
+	wantTexts(t, sh.must(t, "", "__complete", "--", "mirror", "pause", ""), "old")
+	if _, stderr, code := sh.command("x\n", "produce", "orders"); code != 2 || !strings.Contains(stderr, "mirror old") {
 		t.Errorf("a write to a mirrored topic: exit %d, %s; want 2 and the mirror's name", code, stderr)
 	}
-	must(t, "", "topic", "create", "local")
-	must(t, "x\n", "produce", "local")
-	fails(t, 2, "read-only copy that mirror old keeps", "topic", "copy", "local", "orders")
-	fails(t, 2, "old", "mirror", "delete", "old")
-	fails(t, 2, "does not exist", "mirror", "cutover", "other")
+	sh.must(t, "", "topic", "create", "local")
+	sh.must(t, "x\n", "produce", "local")
+	sh.fails(t, 2, "read-only copy that mirror old keeps", "topic", "copy", "local", "orders")
+	sh.fails(t, 2, "old", "mirror", "delete", "old")
+	sh.fails(t, 2, "does not exist", "mirror", "cutover", "other")
 
 	producer := openTransaction(t, source, "orders")
-	if stdout, stderr, code := command("", "mirror", "cutover", "old", "--quiet", "100ms"); code != 2 || !strings.Contains(stdout, "refused: ") || !strings.Contains(stderr, "transaction") {
+	if stdout, stderr, code := sh.command("", "mirror", "cutover", "old", "--quiet", "100ms"); code != 2 || !strings.Contains(stdout, "refused: ") || !strings.Contains(stderr, "transaction") {
 		t.Errorf("a cut-over with an open transaction: exit %d, %s%s; want 2 and a refusal", code, stdout, stderr)
 	}
 	if err := producer.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
-	waitForOutput(t, "nothing is missing", "mirror", "cutover", "old", "--quiet", "100ms", "--dry-run")
-	if _, stderr, code := command("", "mirror", "cutover", "old", "--timeout", "-1s"); code != 1 || !strings.Contains(stderr, "--timeout -1s") {
+	sh.waitForOutput(t, "nothing is missing", "mirror", "cutover", "old", "--quiet", "100ms", "--dry-run")
+	if _, stderr, code := sh.command("", "mirror", "cutover", "old", "--timeout", "-1s"); code != 1 || !strings.Contains(stderr, "--timeout -1s") {
 		t.Errorf("a cut-over with a negative timeout ends with %d and %q, want a refusal", code, stderr)
 	}
-	wantTexts(t, must(t, "", "mirror", "status", "old"), "orders following")
-	wantTexts(t, must(t, "", "mirror", "cutover", "old", "--quiet", "100ms"),
+	wantTexts(t, sh.must(t, "", "mirror", "status", "old"), "orders following")
+	wantTexts(t, sh.must(t, "", "mirror", "cutover", "old", "--quiet", "100ms"),
 		"topic orders is writable", "group billing goes on", "bootstrap.servers="+target.Client(), "'kraftgo user add ann'")
-	must(t, "d\n", "produce", "orders")
-	wantTexts(t, must(t, "", "group", "export", "billing"), "orders,0,2")
+	sh.must(t, "d\n", "produce", "orders")
+	wantTexts(t, sh.must(t, "", "group", "export", "billing"), "orders,0,2")
 
-	must(t, "late\n", "produce", "orders", "-b", source.Client())
-	if _, stderr, code := waitForOutput(t, "the source has 1 record that", "mirror", "status", "old"); code != 2 {
+	sh.must(t, "late\n", "produce", "orders", "-b", source.Client())
+	if _, stderr, code := sh.waitForOutput(t, "the source has 1 record that", "mirror", "status", "old"); code != 2 {
 		t.Errorf("the status with a late record: exit %d, %s; want 2", code, stderr)
 	}
-	status, _, _ := command("", "mirror", "status", "old")
+	status, _, _ := sh.command("", "mirror", "status", "old")
 	wantTexts(t, status, "'kraftgo topic copy' and the arguments 'orders orders -b "+source.Client()+" --to-server THIS_CLUSTER --partition P --from offset:N', where P:N is 0:5")
-	fails(t, 2, "copies nothing any more", "mirror", "alter", "old", "--topics", "newer")
-	must(t, "", "mirror", "alter", "old", "--from", source.Client())
-	if _, stderr, code := command("", "mirror", "delete", "old"); code != 0 || !strings.Contains(stderr, "from the offsets 0:5 on") {
+	sh.fails(t, 2, "copies nothing any more", "mirror", "alter", "old", "--topics", "newer")
+	sh.must(t, "", "mirror", "alter", "old", "--from", source.Client())
+	if _, stderr, code := sh.command("", "mirror", "delete", "old"); code != 0 || !strings.Contains(stderr, "from the offsets 0:5 on") {
 		t.Errorf("the deletion with a late record: exit %d, %s; want 0, and where the record is", code, stderr)
 	}
-	wantTexts(t, must(t, "", readOrders...), "a b c open d")
-	must(t, "", "topic", "copy", "orders", "orders", "-b", source.Client(), "--to-server", target.Client(), "--partition", "0", "--from", "offset:5")
-	wantTexts(t, must(t, "", readOrders...), "a b c open d late")
+	wantTexts(t, sh.must(t, "", readOrders...), "a b c open d")
+	sh.must(t, "", "topic", "copy", "orders", "orders", "-b", source.Client(), "--to-server", target.Client(), "--partition", "0", "--from", "offset:5")
+	wantTexts(t, sh.must(t, "", readOrders...), "a b c open d late")
 }
 
 func TestACutOverPromisesNoExactPlaceToAShareGroupThatMayRepeatRecords(t *testing.T) {
-	source := startSource(t)
-	startBroker(t, nil)
-	must(t, "", "group", "reset", "workers", "--share", "--topic", "orders", "--to", "offset:1", "--yes", "-b", source.Client())
-	must(t, "", "mirror", "create", "old", "--from", source.Client())
-	wantTexts(t, must(t, "", "mirror", "cutover", "old", "--quiet", "100ms", "--wait"),
+	t.Parallel()
+	sh := newShell(t)
+	source := startSource(t, sh)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "group", "reset", "workers", "--share", "--topic", "orders", "--to", "offset:1", "--yes", "-b", source.Client())
+	sh.must(t, "", "mirror", "create", "old", "--from", source.Client())
+	wantTexts(t, sh.must(t, "", "mirror", "cutover", "old", "--quiet", "100ms", "--wait"),
 		"group billing goes on where it has stopped", "group workers goes on here; read", "not carried: group workers: it gets the offsets 1 to 2")
 }
 
 func TestAListOfTopicsWithCommasGetsAWarning(t *testing.T) {
-	source := startSource(t)
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	source := startSource(t, sh)
+	sh.startBroker(t, nil)
 	for flags, want := range map[string]string{
 		"--exclude orders,logs": "orders|logs", "--topics orders,pay.*": "orders|pay.*",
 		"--exclude orders|logs": "", "--topics o{1,2}rders": "", "--topics [a,o]rders": "", "--groups a,b": "",
 	} {
-		_, stderr, code := command("", append(strings.Fields("mirror create old --dry-run "+flags), "--from", source.Client())...)
+		_, stderr, code := sh.command("", append(strings.Fields("mirror create old --dry-run "+flags), "--from", source.Client())...)
 		if code != 0 || strings.Contains(stderr, "matches no topic") != (want != "") || !strings.Contains(stderr, want) {
 			t.Errorf("%s: got exit %d and %q, want 0 and a warning only with the expression %q", flags, code, stderr, want)
 		}
@@ -150,9 +156,11 @@ func TestAListOfTopicsWithCommasGetsAWarning(t *testing.T) {
 }
 
 func TestAlterChangesOnlyWhatItsFlagsName(t *testing.T) {
-	source := startSource(t)
-	startBroker(t, nil)
-	must(t, "", "mirror", "create", "old", "--from", source.Client(), "--topics", "ord.*", "--groups", "b.*", "--quotas", "--follow-deletes", "--rate", "5MB")
+	t.Parallel()
+	sh := newShell(t)
+	source := startSource(t, sh)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "mirror", "create", "old", "--from", source.Client(), "--topics", "ord.*", "--groups", "b.*", "--quotas", "--follow-deletes", "--rate", "5MB")
 	want := operate.MirrorOptions{Servers: []string{source.Client()}, Topics: "ord.*", Groups: "b.*", Quotas: true, FollowDeletes: true, BytesPerSecond: 5e6}
 	for _, c := range []struct {
 		flags  string
@@ -162,62 +170,68 @@ func TestAlterChangesOnlyWhatItsFlagsName(t *testing.T) {
 		{"--quotas=false --topics orders|more", func() { want.Quotas, want.Topics = false, "orders|more" }},
 		{"--rate 0 --groups=", func() { want.BytesPerSecond, want.Groups = 0, "" }},
 	} {
-		must(t, "", append([]string{"mirror", "alter", "old"}, strings.Fields(c.flags)...)...)
+		sh.must(t, "", append([]string{"mirror", "alter", "old"}, strings.Fields(c.flags)...)...)
 		c.change()
-		if got := parse[[]operate.Mirror](t, must(t, "", "mirror", "list", "--format", "json"))[0].MirrorOptions; !reflect.DeepEqual(got, want) {
+		if got := parse[[]operate.Mirror](t, sh.must(t, "", "mirror", "list", "--format", "json"))[0].MirrorOptions; !reflect.DeepEqual(got, want) {
 			t.Errorf("after %s: got %+v, want %+v", c.flags, got, want)
 		}
 	}
-	must(t, "", "mirror", "pause", "old")
-	wantTexts(t, must(t, "", "mirror", "list"), "old paused")
-	must(t, "", "mirror", "resume", "old")
-	wantTexts(t, must(t, "", "mirror", "list"), "old following")
+	sh.must(t, "", "mirror", "pause", "old")
+	wantTexts(t, sh.must(t, "", "mirror", "list"), "old paused")
+	sh.must(t, "", "mirror", "resume", "old")
+	wantTexts(t, sh.must(t, "", "mirror", "list"), "old following")
 }
 
 func TestAFailoverShowsItsLossesAndNeedsYes(t *testing.T) {
 	wait.Long(t)
-	source := startSource(t)
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	source := startSource(t, sh)
+	sh.startBroker(t, nil)
 	openTransaction(t, source, "orders")
-	must(t, "", "mirror", "create", "old", "--from", source.Client())
-	waitForOutput(t, "a b c open", readOrders...)
+	sh.must(t, "", "mirror", "create", "old", "--from", source.Client())
+	sh.waitForOutput(t, "a b c open", readOrders...)
 	source.Stop()
-	if _, stderr, code := waitForOutput(t, "If the source is gone, 'kraftgo mirror failover old'", "mirror", "status", "old"); code != 2 {
+	if _, stderr, code := sh.waitForOutput(t, "If the source is gone, 'kraftgo mirror failover old'", "mirror", "status", "old"); code != 2 {
 		t.Errorf("the status without a source: exit %d, %s; want 2", code, stderr)
 	}
-	wantTexts(t, must(t, "", "mirror", "failover", "old", "--dry-run"), "orders 0 4", "from offset 3 would be aborted")
-	stdout, stderr, code := command("old\n", "mirror", "failover", "old")
+	wantTexts(t, sh.must(t, "", "mirror", "failover", "old", "--dry-run"), "orders 0 4", "from offset 3 would be aborted")
+	stdout, stderr, code := sh.command("old\n", "mirror", "failover", "old")
 	if wantTexts(t, stdout+stderr, "would be aborted", "--yes"); code != 1 {
 		t.Errorf("a failover in a script without --yes: exit %d, want 1", code)
 	}
-	if m := parse[[]operate.Mirror](t, must(t, "", "mirror", "list", "--format", "json"))[0]; m.TopicStates[0].State.IsWritable() {
+	if m := parse[[]operate.Mirror](t, sh.must(t, "", "mirror", "list", "--format", "json"))[0]; m.TopicStates[0].State.IsWritable() {
 		t.Fatalf("got %+v without --yes, want the topic still mirrored", m)
 	}
-	r := parse[switchResult](t, must(t, "", "mirror", "failover", "old", "--yes", "--format", "json"))
+	r := parse[switchResult](t, sh.must(t, "", "mirror", "failover", "old", "--yes", "--format", "json"))
 	if len(r.Topics) != 1 || !slices.Equal(r.Topics[0].Ends, []int64{4}) || len(r.Topics[0].Aborted) != 1 || r.DryRun || r.BootstrapServers == "" {
 		t.Errorf("got %+v, want orders complete below 4, with one aborted transaction", r)
 	}
-	must(t, "d\n", "produce", "orders")
-	waitForOutput(t, "a b c d", "consume", "orders", "--from", "start", "--until", "end", "--isolation", "read_committed")
+	sh.must(t, "d\n", "produce", "orders")
+	sh.waitForOutput(t, "a b c d", "consume", "orders", "--from", "start", "--until", "end", "--isolation", "read_committed")
 }
 
 func TestAFailoverIsNotReversed(t *testing.T) {
-	source := startSource(t)
-	target := startBroker(t, nil)
-	must(t, "", "mirror", "create", "old", "--from", source.Client())
-	waitForOutput(t, "a b c", readOrders...)
-	must(t, "", "mirror", "failover", "old", "--yes")
-	fails(t, 2, "has taken it over in a failover", "mirror", "create", "back", "--reverse", "--from", target.Client(), "-b", source.Client())
+	t.Parallel()
+	sh := newShell(t)
+	source := startSource(t, sh)
+	target := sh.startBroker(t, nil)
+	sh.must(t, "", "mirror", "create", "old", "--from", source.Client())
+	sh.waitForOutput(t, "a b c", readOrders...)
+	sh.must(t, "", "mirror", "failover", "old", "--yes")
+	sh.fails(t, 2, "has taken it over in a failover", "mirror", "create", "back", "--reverse", "--from", target.Client(), "-b", source.Client())
 }
 
 // The brokers log in to the source without the files that the command has read.
 func TestAMirrorOfASecureCluster(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	secure := func(c *cluster.Config) { c.Secure = true }
 	source, target := kraftgotest.Start(t, nil, secure), kraftgotest.Start(t, nil, secure)
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", target.Client())
-	t.Setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(target.Dir(), cluster.AdminProperties))
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", target.Client())
+	sh.setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(target.Dir(), cluster.AdminProperties))
 	atSource := func(stdin, line string) {
-		must(t, stdin, append(strings.Fields(line), "-b", source.Client(), "--command-config", filepath.Join(source.Dir(), cluster.AdminProperties))...)
+		sh.must(t, stdin, append(strings.Fields(line), "-b", source.Client(), "--command-config", filepath.Join(source.Dir(), cluster.AdminProperties))...)
 	}
 	login := filepath.Join(t.TempDir(), "mirror.properties")
 	atSource("", "topic create orders --partitions 1")
@@ -225,41 +239,42 @@ func TestAMirrorOfASecureCluster(t *testing.T) {
 	atSource("", "user add mirror --generate --out "+login)
 	atSource("", "acl grant mirror describe topic *")
 	create := []string{"mirror", "create", "old", "--from", source.Client(), "--from-config", login}
-	if stdout, stderr, code := command("", append(create, "--dry-run")...); code != 2 || !strings.Contains(stdout, "missing right at the source") {
+	if stdout, stderr, code := sh.command("", append(create, "--dry-run")...); code != 2 || !strings.Contains(stdout, "missing right at the source") {
 		t.Errorf("a dry run without the right to read: exit %d, %s%s; want 2 and the right", code, stdout, stderr)
 	}
 	atSource("", "acl grant mirror read,describe-configs topic *")
 	atSource("", "acl grant mirror describe group *")
 	atSource("", "acl grant mirror describe cluster")
-	must(t, "", append(create, "--dry-run")...)
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	must(t, "", "profile", "set", "source", "-b", source.Client(), "--command-config", login)
-	must(t, "", "mirror", "create", "old", "--from-profile", "source")
+	sh.must(t, "", append(create, "--dry-run")...)
+	sh.must(t, "", "profile", "set", "source", "-b", source.Client(), "--command-config", login)
+	sh.must(t, "", "mirror", "create", "old", "--from-profile", "source")
 	if err := os.Remove(login); err != nil {
 		t.Fatal(err)
 	}
-	waitForOutput(t, "a", readOrders...)
-	fails(t, 2, "login", "mirror", "alter", "old", "--from", target.Client())
+	sh.waitForOutput(t, "a", readOrders...)
+	sh.fails(t, 2, "login", "mirror", "alter", "old", "--from", target.Client())
 }
 
 func TestWatchingAMirrorPrintsItsChanges(t *testing.T) {
 	wait.Long(t)
-	source := startSource(t)
-	startBroker(t, nil)
-	must(t, "", "mirror", "create", "old", "--from", source.Client())
+	t.Parallel()
+	sh := newShell(t)
+	source := startSource(t, sh)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "mirror", "create", "old", "--from", source.Client())
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var stdout, stderr lockedBuffer
-	done := make(chan error, 1)
+	done := make(chan int, 1)
 	go func() {
-		done <- newApp(nil, &stdout, &stderr).RunContext(ctx, strings.Fields("kraftgo mirror status --watch --format json old"))
+		done <- sh.runWith(ctx, nil, &stdout, &stderr, strings.Fields("mirror status --watch --format json old")...)
 	}()
 	wait.Until(t, "the first report is printed", func() bool { return strings.Contains(stdout.String(), `"state":"following"`) })
-	must(t, "", "mirror", "pause", "old")
+	sh.must(t, "", "mirror", "pause", "old")
 	wait.Until(t, "the pause is printed", func() bool { return strings.Contains(stdout.String(), `"state":"paused"`) })
 	stop()
-	if err := <-done; err != nil {
-		t.Error(err)
+	if code := <-done; code != 0 {
+		t.Errorf("exit %d, want 0: %s", code, &stderr)
 	}
 	for line := range strings.Lines(stdout.String()) {
 		parse[operate.Mirror](t, line)
@@ -267,20 +282,24 @@ func TestWatchingAMirrorPrintsItsChanges(t *testing.T) {
 }
 
 func TestNamesFromASourceStayText(t *testing.T) {
-	source := startSource(t)
-	startBroker(t, nil)
-	must(t, "", "group", "reset", plainHostileName, "--topic", "orders", "--to", "start", "--yes", "-b", source.Client())
-	must(t, "", "mirror", "create", "old", "--from", source.Client(), "--groups", "(?s).*|\x1b\nforged")
-	waitForOutput(t, "a b c", readOrders...)
+	t.Parallel()
+	sh := newShell(t)
+	source := startSource(t, sh)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "group", "reset", plainHostileName, "--topic", "orders", "--to", "start", "--yes", "-b", source.Client())
+	sh.must(t, "", "mirror", "create", "old", "--from", source.Client(), "--groups", "(?s).*|\x1b\nforged")
+	sh.waitForOutput(t, "a b c", readOrders...)
 	for _, line := range []string{"mirror alter old --rate 1MB", "mirror status", "mirror cutover old --quiet 100ms"} {
-		stdout, stderr, _ := command("", strings.Fields(line)...)
+		stdout, stderr, _ := sh.command("", strings.Fields(line)...)
 		checkStaysText(t, line, stdout+stderr)
 		wantTexts(t, stdout+stderr, "forged")
 	}
 }
 
 func TestWrongMirrorFlagsSendNoRequest(t *testing.T) {
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", "127.0.0.1:1")
+	t.Parallel()
+	sh := newShell(t)
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", "127.0.0.1:1")
 	for line, want := range map[string]string{
 		"create":                                    "which mirror?",
 		"create m":                                  "Give --from HOST:PORT",
@@ -295,50 +314,58 @@ func TestWrongMirrorFlagsSendNoRequest(t *testing.T) {
 		"failover m --yes --dry-run": "only one",
 		"pause m other":              "left over",
 	} {
-		fails(t, 1, want, strings.Fields("mirror "+line)...)
+		sh.fails(t, 1, want, strings.Fields("mirror "+line)...)
 	}
 }
 
 func TestLateRecordsAreCopiedFromTheOffsetsInTheStatus(t *testing.T) {
-	source, target := kraftgotest.Start(t, nil), startBroker(t, nil)
-	must(t, "", "topic", "create", "orders", "--partitions", "2", "-b", source.Client())
-	must(t, "a\nb\n", "produce", "orders", "--partition", "0", "-b", source.Client())
-	must(t, "c\n", "produce", "orders", "--partition", "1", "-b", source.Client())
-	must(t, "", "mirror", "create", "old", "--from", source.Client())
-	must(t, "", "mirror", "cutover", "old", "--quiet", "100ms")
-	must(t, "late\n", "produce", "orders", "--partition", "1", "-b", source.Client())
-	waitForOutput(t, "P:N is 0:2, 1:1", "mirror", "status", "old")
-	must(t, "", "topic", "copy", "orders", "orders", "--partition", "1", "--from", "offset:1", "-b", source.Client(), "--to-server", target.Client())
-	if got := slices.Sorted(strings.FieldsSeq(must(t, "", readOrders...))); !slices.Equal(got, []string{"a", "b", "c", "late"}) {
+	t.Parallel()
+	sh := newShell(t)
+	source, target := kraftgotest.Start(t, nil), sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "orders", "--partitions", "2", "-b", source.Client())
+	sh.must(t, "a\nb\n", "produce", "orders", "--partition", "0", "-b", source.Client())
+	sh.must(t, "c\n", "produce", "orders", "--partition", "1", "-b", source.Client())
+	sh.must(t, "", "mirror", "create", "old", "--from", source.Client())
+	sh.must(t, "", "mirror", "cutover", "old", "--quiet", "100ms")
+	sh.must(t, "late\n", "produce", "orders", "--partition", "1", "-b", source.Client())
+	sh.waitForOutput(t, "P:N is 0:2, 1:1", "mirror", "status", "old")
+	sh.must(t, "", "topic", "copy", "orders", "orders", "--partition", "1", "--from", "offset:1", "-b", source.Client(), "--to-server", target.Client())
+	if got := slices.Sorted(strings.FieldsSeq(sh.must(t, "", readOrders...))); !slices.Equal(got, []string{"a", "b", "c", "late"}) {
 		t.Errorf("the topic has %q, want each record once", got)
 	}
 }
 
 func TestAMirrorWithoutTopicsIsNotCutOver(t *testing.T) {
-	source := startSource(t)
-	startBroker(t, nil)
-	wantTexts(t, must(t, "", "mirror", "create", "old", "--from", source.Client(), "--topics", "orders,state"), "--topics is a regular expression")
-	fails(t, 2, "has no topics", "mirror", "cutover", "old", "--quiet", "100ms")
-	must(t, "", "mirror", "alter", "old", "--topics", "orders|state")
-	wantTexts(t, must(t, "", "mirror", "cutover", "old", "--quiet", "100ms"), "topic orders is writable")
+	t.Parallel()
+	sh := newShell(t)
+	source := startSource(t, sh)
+	sh.startBroker(t, nil)
+	wantTexts(t, sh.must(t, "", "mirror", "create", "old", "--from", source.Client(), "--topics", "orders,state"), "--topics is a regular expression")
+	sh.fails(t, 2, "has no topics", "mirror", "cutover", "old", "--quiet", "100ms")
+	sh.must(t, "", "mirror", "alter", "old", "--topics", "orders|state")
+	wantTexts(t, sh.must(t, "", "mirror", "cutover", "old", "--quiet", "100ms"), "topic orders is writable")
 }
 
 func TestADryRunFindsAGroupThatHasReadFurtherHere(t *testing.T) {
 	wait.Long(t)
-	source := startSource(t)
-	startBroker(t, nil)
-	must(t, "", "mirror", "create", "old", "--from", source.Client())
-	waitForOutput(t, "orders,0,2", "group", "export", "billing")
-	must(t, "", "consume", "orders", "--group", "billing", "--count", "1")
-	fails(t, 2, "has read further here", "mirror", "cutover", "old", "--quiet", "100ms", "--dry-run")
+	t.Parallel()
+	sh := newShell(t)
+	source := startSource(t, sh)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "mirror", "create", "old", "--from", source.Client())
+	sh.waitForOutput(t, "orders,0,2", "group", "export", "billing")
+	sh.must(t, "", "consume", "orders", "--group", "billing", "--count", "1")
+	sh.fails(t, 2, "has read further here", "mirror", "cutover", "old", "--quiet", "100ms", "--dry-run")
 }
 
 func TestTheStatusHasAReasonOfManyPartitionsOnce(t *testing.T) {
 	wait.Long(t)
-	source := startSource(t)
-	must(t, "", "topic", "create", "more", "--partitions", "3", "-b", source.Client())
-	startBroker(t, nil)
-	must(t, "", "mirror", "create", "old", "--from", source.Client())
+	t.Parallel()
+	sh := newShell(t)
+	source := startSource(t, sh)
+	sh.must(t, "", "topic", "create", "more", "--partitions", "3", "-b", source.Client())
+	sh.startBroker(t, nil)
+	sh.must(t, "", "mirror", "create", "old", "--from", source.Client())
 	source.Stop()
-	waitForOutput(t, "orders:0 is not copied now: for a reason above", "mirror", "status", "old")
+	sh.waitForOutput(t, "orders:0 is not copied now: for a reason above", "mirror", "status", "old")
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -67,7 +68,7 @@ func settingsOf(c *cli.Context) (map[string]string, error) {
 			return nil, fmt.Errorf("--config: %w", err)
 		}
 	}
-	environment, err := cluster.Environment(os.Environ(), nonSettingVariables...)
+	environment, err := cluster.Environment(environ.Of(c).Variables, environ.NonSettingVariables...)
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +186,7 @@ func configOf(c *cli.Context, settings map[string]string) (cluster.Config, error
 	if _, err := cluster.CheckSettings(settings); err != nil {
 		return cluster.Config{}, err
 	}
-	conf := cluster.Config{Build: build(), Settings: settings, Data: settings["data.dir"], Seeds: config.SplitList(settings["cluster.seeds"]), LogLevel: logLevel(settings), Flags: settingSources(c)}
+	conf := cluster.Config{Build: environ.Of(c).Build, Settings: settings, Data: settings["data.dir"], Seeds: config.SplitList(settings["cluster.seeds"]), LogLevel: logLevel(settings), Flags: settingSources(c)}
 	conf.Log = slog.New(logHandler(c.App.ErrWriter, settings, conf.LogLevel))
 	if err := readGivenSecrets(c, &conf); err != nil {
 		return cluster.Config{}, err
@@ -222,7 +223,7 @@ func configOf(c *cli.Context, settings map[string]string) (cluster.Config, error
 
 // runNode runs a node until a signal or a failure ends it.
 func runNode(c *cli.Context, mode startMode) error {
-	reexecute(mode == joining || mode == choosing)
+	reexecute(environ.Of(c), mode == joining || mode == choosing)
 	conf, err := nodeConfig(c)
 	if err != nil {
 		return err
@@ -257,7 +258,7 @@ func runConfigured(c *cli.Context, conf cluster.Config, mode startMode, choose s
 	}
 	conf.Found, conf.Join, conf.Readmit = mode == founding, mode == joining, c.Bool("readmit")
 	conf.Replace, conf.Secure = c.Bool("replace"), c.Bool("secure")
-	limitHeap(memory.Limit())
+	limitHeap(environ.Of(c).Variables, memory.Limit())
 	defer handlePipeAndQuitSignals(c.App.ErrWriter)()
 	conf.Log.Info("starting", "version", conf.Build.Version, "commit", conf.Build.Commit, "directory", absolutePath(conf.Data))
 	ctx, endSignalHandling := handleStopSignals(conf.Log)
@@ -284,7 +285,7 @@ func runConfigured(c *cli.Context, conf cluster.Config, mode startMode, choose s
 		if err := noteServed(conf); err != nil {
 			return errors.Join(err, stopNodes([]*cluster.Node{n}))
 		}
-		logReady(conf.Log, n, conf.Data)
+		logReady(conf.Log, conf.Build.Version, n, conf.Data)
 		printReady(c, n, conf, mode)
 		err = serve(ctx, conf.Log, n)
 	case ctx.Err() != nil:
@@ -345,7 +346,7 @@ func stopNodes(nodes []*cluster.Node) error {
 
 // runDev runs a cluster in this process.
 func runDev(c *cli.Context) error {
-	reexecute(false)
+	reexecute(environ.Of(c), false)
 	base, err := nodeConfig(c)
 	if err != nil {
 		return err
@@ -363,7 +364,7 @@ func runDev(c *cli.Context) error {
 	if err != nil {
 		return fmt.Errorf("make a temporary directory: %w", err)
 	}
-	limitHeap(memory.Limit())
+	limitHeap(environ.Of(c).Variables, memory.Limit())
 	defer handlePipeAndQuitSignals(c.App.ErrWriter)()
 	base.Log.Info("starting", "version", base.Build.Version, "commit", base.Build.Commit, "directory", dir)
 	ctx, endSignalHandling := handleStopSignals(base.Log)
@@ -371,7 +372,7 @@ func runDev(c *cli.Context) error {
 	nodes, err := startDev(ctx, base, dir, count)
 	if err == nil {
 		for i, n := range nodes {
-			logReady(base.Log.With("node", i+1), n, filepath.Join(dir, fmt.Sprintf("n%d", i+1)))
+			logReady(base.Log.With("node", i+1), base.Build.Version, n, filepath.Join(dir, fmt.Sprintf("n%d", i+1)))
 		}
 		printDevReady(c, nodes, dir, textOutput(c, base.Settings))
 		err = serve(ctx, base.Log, nodes...)
@@ -484,8 +485,8 @@ func printDevReady(c *cli.Context, nodes []*cluster.Node, dir string, w io.Write
 // node, for [cluster.Config.Flags].
 func settingSources(c *cli.Context) string {
 	var variables []string
-	for _, e := range os.Environ() {
-		if settings, _ := cluster.Environment([]string{e}, nonSettingVariables...); len(settings) > 0 {
+	for _, e := range environ.Of(c).Variables {
+		if settings, _ := cluster.Environment([]string{e}, environ.NonSettingVariables...); len(settings) > 0 {
 			name, _, _ := strings.Cut(e, "=")
 			variables = append(variables, name)
 		}

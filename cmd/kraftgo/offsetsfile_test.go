@@ -8,6 +8,7 @@ import (
 
 // Files with offsets are read as Kafka's tool, spreadsheets and people write them.
 func TestOffsetsFiles(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]string{
 		"t,0,5\nt,1,6\n":                                           "map[t:map[0:5 1:6]]",
 		"\"t\",0,5\n\"u\",1,6\n":                                   "map[t:map[0:5] u:map[1:6]]", // as Kafka's tool writes it
@@ -42,21 +43,25 @@ func TestOffsetsFiles(t *testing.T) {
 
 // A group's offsets are saved, moved, copied to another group and restored.
 func TestGroupResetTakesOffsetsFromFilesAndGroups(t *testing.T) {
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	for _, topic := range []string{"t", "u"} {
-		must(t, "", "topic", "create", topic, "--partitions", "2")
+		sh.must(t, "", "topic", "create", topic, "--partitions", "2")
 		for p := range 2 {
-			must(t, strings.Repeat("x\n", 10), "produce", topic, "--partition", fmt.Sprint(p))
+			sh.must(t, strings.Repeat("x\n", 10), "produce", topic, "--partition", fmt.Sprint(p))
 		}
 	}
-	must(t, "", "group", "reset", "g", "--topic", "t", "--to", "offset:4", "--execute")
-	must(t, "", "group", "reset", "g", "--topic", "u", "--partition", "1", "--to", "end", "--execute")
-	offsets := func(group string) string { return strings.ReplaceAll(must(t, "", "group", "export", group), "\n", " ") }
+	sh.must(t, "", "group", "reset", "g", "--topic", "t", "--to", "offset:4", "--execute")
+	sh.must(t, "", "group", "reset", "g", "--topic", "u", "--partition", "1", "--to", "end", "--execute")
+	offsets := func(group string) string {
+		return strings.ReplaceAll(sh.must(t, "", "group", "export", group), "\n", " ")
+	}
 	const before = "t,0,4 t,1,4 u,1,10 "
 	if got := offsets("g"); got != before {
 		t.Fatalf("the offsets are %s, want %s", got, before)
 	}
-	saved := must(t, "", "group", "export", "g")
+	saved := sh.must(t, "", "group", "export", "g")
 	for _, step := range []struct {
 		args string
 		want string
@@ -69,7 +74,7 @@ func TestGroupResetTakesOffsetsFromFilesAndGroups(t *testing.T) {
 		{"i --from-group g --topic t --partition 1", "t,1,4 "},
 	} {
 		args := append([]string{"group", "reset"}, strings.Fields(step.args)...)
-		must(t, saved, append(args, "--execute")...)
+		sh.must(t, saved, append(args, "--execute")...)
 		if got := offsets(args[2]); got != step.want {
 			t.Errorf("after %s, the offsets are %s, want %s", step.args, got, step.want)
 		}
@@ -86,12 +91,12 @@ func TestGroupResetTakesOffsetsFromFilesAndGroups(t *testing.T) {
 		"g --from-file /nonexistent.csv":  "/nonexistent.csv",
 		"g --all-topics --topic t --to 0": "give only one of them",
 	} {
-		_, errs, code := command("", append([]string{"group", "reset"}, strings.Fields(args)...)...)
+		_, errs, code := sh.command("", append([]string{"group", "reset"}, strings.Fields(args)...)...)
 		if code == 0 || !strings.Contains(errs, want) {
 			t.Errorf("%s: exit code %d, %q; want an error with %q", args, code, errs, want)
 		}
 	}
-	if got := must(t, "", "group", "describe", "--all", "--lag"); !strings.Contains(got, "GROUPS") || strings.Count(got, "coordinator") != 3 {
+	if got := sh.must(t, "", "group", "describe", "--all", "--lag"); !strings.Contains(got, "GROUPS") || strings.Count(got, "coordinator") != 3 {
 		t.Errorf("got\n%s\nwant three groups, and the lag of all of them together", got)
 	}
 }

@@ -16,6 +16,7 @@ import (
 // OnBrokerConnect reports that an attempt to connect has failed. It does not report an attempt that
 // ended because the client was closed.
 func TestAClosedClientReportsNoOutage(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		err     error
 		reports bool
@@ -35,6 +36,7 @@ func TestAClosedClientReportsNoOutage(t *testing.T) {
 // connect. OnBrokerConnect reports that a broker refuses a connection. It does not report an
 // attempt whose context was canceled, as when a consumer is closed.
 func TestACanceledConnectionReportsNoOutage(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

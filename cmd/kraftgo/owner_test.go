@@ -12,6 +12,7 @@ import (
 // If a data directory belongs to another user than root, chownRootFiles makes this user and its
 // group the owners of the files that root has created there.
 func TestFilesOfRootGetTheOwnerOfTheDirectory(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
 	}

@@ -11,6 +11,7 @@ import (
 // A plan that another program has saved is read correctly, or refused with the reason. A field that
 // is missing or misspelt must not count as 0 or empty.
 func TestNoPlanIsMisread(t *testing.T) {
+	t.Parallel()
 	const whole = `{"version":1,"partitions":[{"topic":"t","partition":1,"replicas":[2,1],"log_dirs":["any","any"]}]}`
 	for _, text := range []string{whole, "\ufeff" + whole, asUTF16(whole), strings.ReplaceAll(whole, `"version":1,`, ""), strings.ReplaceAll(whole, ",", ",\r\n")} {
 		if plan, err := parsePlan([]byte(text)); fmt.Sprint(plan) != "&{[{t 1 [2 1]}] [] false}" {

@@ -25,9 +25,9 @@ type testPod struct {
 	client                  string
 }
 
-func (p *testPod) start(t *testing.T) {
+func (p *testPod) start(t *testing.T, sh *shell) {
 	t.Helper()
-	p.runningCommand = start(t, "run", "--data", p.dir, "--expect", "3", "--seed", p.seeds, "--gossip", p.gossip, "--client", p.client, "--internal", "127.0.0.1:0", "--admin", "127.0.0.1:0",
+	p.runningCommand = sh.start(t, "run", "--data", p.dir, "--expect", "3", "--seed", p.seeds, "--gossip", p.gossip, "--client", p.client, "--internal", "127.0.0.1:0", "--admin", "127.0.0.1:0",
 		"--set", fmt.Sprintf("cluster.pod.name=events-%d", p.number), "--set", "cluster.pod.uid="+p.uid)
 }
 
@@ -48,6 +48,8 @@ func (p *testPod) expectBroker(t *testing.T, want string) {
 // and comes back in a new one.
 func TestPodsOfAStatefulSet(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	var pods []*testPod
 	var seeds []string
 	for i := range 4 {
@@ -57,34 +59,36 @@ func TestPodsOfAStatefulSet(t *testing.T) {
 	writePrivate(t, pods[3].dir, zoneFile, "zone-d\n")
 	for _, p := range pods {
 		p.seeds = strings.Join(seeds[:3], ",")
-		p.start(t)
+		p.start(t, sh)
 	}
 	for i, p := range pods {
 		p.expectBroker(t, fmt.Sprint(i))
 	}
 	last, bootstrap := pods[3], pods[0].client
-	if out := must(t, "", "node", "describe", "3", "-b", bootstrap); !strings.Contains(out, "events-3") || !strings.Contains(out, "zone-d") {
+	if out := sh.must(t, "", "node", "describe", "3", "-b", bootstrap); !strings.Contains(out, "events-3") || !strings.Contains(out, "zone-d") {
 		t.Errorf("got\n%s\nwant the pod and its zone", out)
 	}
 
-	must(t, "", "node", "decommission", "3", "--watch", "-b", bootstrap)
+	sh.must(t, "", "node", "decommission", "3", "--watch", "-b", bootstrap)
 	last.waitForStderr(t, "stays idle")
 	last.stop(t)
-	last.start(t) // the container starts again in the same pod
+	last.start(t, sh) // the container starts again in the same pod
 	last.waitForStderr(t, "stays idle")
 	last.stop(t)
 	last.uid = "second"
-	last.start(t)
+	last.start(t, sh)
 	last.expectBroker(t, "3")
-	must(t, "", "topic", "create", "wide", "--replicas", "4", "-b", last.client)
+	sh.must(t, "", "topic", "create", "wide", "--replicas", "4", "-b", last.client)
 
 	last.stop(t)
 	last.dir, last.uid = t.TempDir(), "third"
-	last.start(t)
+	last.start(t, sh)
 	last.expectBroker(t, "1003")
 }
 
 func TestThePortOfAPod(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	const list = "INSIDE://events-2:9092,OUTSIDE://[::1]:30090"
 	if got, err := shiftListener(list, "outside", 2); got != "INSIDE://events-2:9092,OUTSIDE://[::1]:30092" || err != nil {
 		t.Errorf("got %s and the error %v, want port 30092 outside", got, err)
@@ -92,17 +96,17 @@ func TestThePortOfAPod(t *testing.T) {
 	if _, err := shiftListener(list, "PUBLIC", 2); err == nil {
 		t.Error("got no error for a listener that is not there, want one")
 	}
-	fails(t, 1, "ends with a number", "run", "--data", t.TempDir(), "--expect", "1", "--set", "cluster.pod.name=events")
+	sh.fails(t, 1, "ends with a number", "run", "--data", t.TempDir(), "--expect", "1", "--set", "cluster.pod.name=events")
 }
 
 // newKubernetes sets up an API server that answers every request with text, and returns the folder of --account-dir.
-func newKubernetes(t *testing.T, text string) string {
+func newKubernetes(t *testing.T, sh *shell, text string) string {
 	t.Helper()
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) }))
 	t.Cleanup(server.Close)
 	host, number, _ := net.SplitHostPort(server.Listener.Addr().String())
-	t.Setenv("KUBERNETES_SERVICE_HOST", host)
-	t.Setenv("KUBERNETES_SERVICE_PORT", number)
+	sh.setenv("KUBERNETES_SERVICE_HOST", host)
+	sh.setenv("KUBERNETES_SERVICE_PORT", number)
 	dir := t.TempDir()
 	writePrivate(t, dir, "token", "token")
 	writePrivate(t, dir, "namespace", "shop")
@@ -112,14 +116,18 @@ func newKubernetes(t *testing.T, text string) string {
 
 // The hook checks settings, and needs no broker if no pod goes.
 func TestPrepareWithoutBrokers(t *testing.T) {
-	prepare := []string{"kubernetes", "prepare", "--name", "events", "--pods", "3", "-b", port.Reserve(t), "--account-dir", newKubernetes(t, `{"spec": {"replicas": 3}}`)}
-	must(t, "", append(prepare, "--set", "log.retention.ms=3d", "--set", "num.partitions=${env:N}")...)
-	fails(t, 1, "num.partitions", append(prepare, "--set", "num.partitions=many")...)
+	t.Parallel()
+	sh := newShell(t)
+	prepare := []string{"kubernetes", "prepare", "--name", "events", "--pods", "3", "-b", port.Reserve(t), "--account-dir", newKubernetes(t, sh, `{"spec": {"replicas": 3}}`)}
+	sh.must(t, "", append(prepare, "--set", "log.retention.ms=3d", "--set", "num.partitions=${env:N}")...)
+	sh.fails(t, 1, "num.partitions", append(prepare, "--set", "num.partitions=many")...)
 }
 
 func TestTheZoneIsNoted(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	dir := t.TempDir()
-	must(t, "", "kubernetes", "zone", "m1", dir, "--account-dir", newKubernetes(t, `{"metadata": {"labels": {"topology.kubernetes.io/zone": "a"}}}`))
+	sh.must(t, "", "kubernetes", "zone", "m1", dir, "--account-dir", newKubernetes(t, sh, `{"metadata": {"labels": {"topology.kubernetes.io/zone": "a"}}}`))
 	if got, err := os.ReadFile(dir + "/" + zoneFile); string(got) != "a\n" {
 		t.Errorf("the file has %q (error %v), want the zone a", got, err)
 	}
@@ -127,6 +135,8 @@ func TestTheZoneIsNoted(t *testing.T) {
 
 // A pod waits for the cluster only while its own node serves.
 func TestPrestop(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	for isServing, code := range map[bool]int{true: 2, false: 0} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if !isServing || r.URL.Query().Get("scope") != "node" {
@@ -136,9 +146,9 @@ func TestPrestop(t *testing.T) {
 		defer node.Close()
 		arguments := []string{"kubernetes", "prestop", "--wait", "1ms", "--admin", node.Listener.Addr().String()}
 		if code == 0 {
-			must(t, "", arguments...)
+			sh.must(t, "", arguments...)
 		} else {
-			fails(t, code, "1 lacks replicas", arguments...)
+			sh.fails(t, code, "1 lacks replicas", arguments...)
 		}
 	}
 }

@@ -18,6 +18,8 @@ import (
 // 'node probe' has the exit code 0 for yes and 2 for no, whether the admin listener speaks HTTP or
 // HTTPS.
 func TestProbe(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	secure := httptest.NewTLSServer(nil) // only for its certificate
 	secure.Close()
 	for name, protection := range map[string]admin.Protection{
@@ -30,20 +32,22 @@ func TestProbe(t *testing.T) {
 		s := admin.Serve(l, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), protection)
 		defer s.Close(t.Context())
 		t.Log(name)
-		must(t, "", "node", "probe", "--alive", "--admin", s.Addr())
-		fails(t, 2, "the node is starting or stopping", "node", "probe", "--admin", s.Addr())
+		sh.must(t, "", "node", "probe", "--alive", "--admin", s.Addr())
+		sh.fails(t, 2, "the node is starting or stopping", "node", "probe", "--admin", s.Addr())
 		// The first function says whether all of the cluster is ready, and the second one whether
 		// this node is.
 		s.SetReady(func() error { return errors.New("broker 2 is missing") }, func() error { return nil }, func() error { return errors.New("not copied yet") })
-		must(t, "", "node", "probe", "--admin", s.Addr())
-		fails(t, 2, "not copied yet", "node", "probe", "--synced", "--admin", s.Addr())
-		fails(t, 2, "broker 2 is missing", "node", "probe", "--restart", "--admin", s.Addr())
+		sh.must(t, "", "node", "probe", "--admin", s.Addr())
+		sh.fails(t, 2, "not copied yet", "node", "probe", "--synced", "--admin", s.Addr())
+		sh.fails(t, 2, "broker 2 is missing", "node", "probe", "--restart", "--admin", s.Addr())
 	}
 }
 
 // With --wait, the command ends as soon as the answer is yes.
 func TestProbeWaits(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -57,21 +61,23 @@ func TestProbeWaits(t *testing.T) {
 		}
 		return nil
 	}, nil, nil)
-	t.Setenv("KRAFTGO_ADMIN_LISTENER", s.Addr())
-	must(t, "", "node", "probe", "--restart", "--wait", "1h")
+	sh.setenv("KRAFTGO_ADMIN_LISTENER", s.Addr())
+	sh.must(t, "", "node", "probe", "--restart", "--wait", "1h")
 	if asked != 2 {
 		t.Errorf("the node was asked %d times, want 2", asked)
 	}
 }
 
 func TestWrongUseOfProbe(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	free := port.Reserve(t)
-	fails(t, 2, "no node answers at "+free, "node", "probe", "--admin", free)
-	fails(t, 1, "give either --alive or --restart", "node", "probe", "--alive", "--restart")
-	fails(t, 1, "give only one of", "node", "probe", "--synced", "--restart")
-	fails(t, 1, "want HOST:PORT", "node", "probe", "--admin", "9644")
-	fails(t, 1, `"" is no port`, "node", "probe", "--admin", "127.0.0.1:")
-	fails(t, 1, `"99999" is no port`, "node", "probe", "--admin", "127.0.0.1:99999")
-	fails(t, 1, "is left over", "node", "probe", "3")
-	fails(t, 1, "want a time above 0", "node", "probe", "--wait", "-1s")
+	sh.fails(t, 2, "no node answers at "+free, "node", "probe", "--admin", free)
+	sh.fails(t, 1, "give either --alive or --restart", "node", "probe", "--alive", "--restart")
+	sh.fails(t, 1, "give only one of", "node", "probe", "--synced", "--restart")
+	sh.fails(t, 1, "want HOST:PORT", "node", "probe", "--admin", "9644")
+	sh.fails(t, 1, `"" is no port`, "node", "probe", "--admin", "127.0.0.1:")
+	sh.fails(t, 1, `"99999" is no port`, "node", "probe", "--admin", "127.0.0.1:99999")
+	sh.fails(t, 1, "is left over", "node", "probe", "3")
+	sh.fails(t, 1, "want a time above 0", "node", "probe", "--wait", "-1s")
 }

@@ -10,20 +10,22 @@ import (
 )
 
 func TestProduceWithSchemas(t *testing.T) {
-	node := startBroker(t, nil)
-	must(t, "", "topic", "create", "orders", "bills", "users", "plain", "--partitions", "1")
-	must(t, orderV1, "schema", "register", "orders-value", "-")
-	must(t, orderV2, "schema", "register", "orders-value", "-")
-	must(t, `"string"`, "schema", "register", "orders-key", "-")
-	must(t, moneyProto, "schema", "register", "money", "-")
-	must(t, billProto, "schema", "register", "bills-value", "-", "--reference", "money.proto=money")
-	must(t, userJSON, "schema", "register", "users-value", "-")
-	t.Run("round trip", testEncodedRoundTrip)
-	t.Run("bad input", func(t *testing.T) { testEncodeRefuses(t, node) })
-	t.Run("validation", testReasonOfAValidatingTopic)
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "orders", "bills", "users", "plain", "--partitions", "1")
+	sh.must(t, orderV1, "schema", "register", "orders-value", "-")
+	sh.must(t, orderV2, "schema", "register", "orders-value", "-")
+	sh.must(t, `"string"`, "schema", "register", "orders-key", "-")
+	sh.must(t, moneyProto, "schema", "register", "money", "-")
+	sh.must(t, billProto, "schema", "register", "bills-value", "-", "--reference", "money.proto=money")
+	sh.must(t, userJSON, "schema", "register", "users-value", "-")
+	t.Run("round trip", func(t *testing.T) { testEncodedRoundTrip(t, sh.clone()) })
+	t.Run("bad input", func(t *testing.T) { testEncodeRefuses(t, sh, node) })
+	t.Run("validation", func(t *testing.T) { testReasonOfAValidatingTopic(t, sh.clone()) })
 }
 
-func testEncodedRoundTrip(t *testing.T) {
+func testEncodedRoundTrip(t *testing.T, sh *shell) {
 	for _, c := range []struct{ topic, flags, input, sent, decoded string }{
 		{"orders", "--encode --encode-key --key k1", "\ufeff{\"id\": 7}\r\n\r\n", "\x00\x00\x00\x00\x03\x04k1=\x00\x00\x00\x00\x02\x0e\x00", `"k1"={"id":7,"note":""}`},
 		{"orders", "--schema-version 1 --input csv --json-column id", "id\n7\n", "=\x00\x00\x00\x00\x01\x0e", `={"id":7}`},
@@ -33,30 +35,30 @@ func testEncodedRoundTrip(t *testing.T) {
 		{"users", "--encode --input json", `{"value":{"name": "a"},"headers":[{"key":"__value_schema_id","valueBase64":"AAAAAAE="}]}`, "=\x00\x00\x00\x00\x06{\"name\":\"a\"}", `={"name":"a"}`},
 	} {
 		last := func(flags ...string) string {
-			return must(t, "", append([]string{"consume", c.topic, "--last", "1"}, flags...)...)
+			return sh.must(t, "", append([]string{"consume", c.topic, "--last", "1"}, flags...)...)
 		}
-		ends(t, 0, c.input, "produce "+c.topic+" "+c.flags, "1 record read")
+		sh.ends(t, 0, c.input, "produce "+c.topic+" "+c.flags, "1 record read")
 		if sent, decoded := last("--format", "%k=%v"), last("--format", "%k=%v", "--decode"); sent != c.sent || decoded != c.decoded {
 			t.Errorf("%s %s: sent %q, which is decoded as %s; want %q and %s", c.topic, c.flags, sent, decoded, c.sent, c.decoded)
 		}
 		flags, _, _ := strings.Cut(c.flags, " --input")
-		ends(t, 0, last("--decode", "--format", "json"), "produce "+c.topic+" --input json "+flags)
+		sh.ends(t, 0, last("--decode", "--format", "json"), "produce "+c.topic+" --input json "+flags)
 		if again := last("--format", "%k=%v"); again != c.sent {
 			t.Errorf("%s %s: the decoded record is sent as %q, want %q", c.topic, c.flags, again, c.sent)
 		}
 	}
 }
 
-func testEncodeRefuses(t *testing.T, node *kraftgotest.Node) {
-	ends(t, 1, "{\"id\":1}\n\n{\"id\":\"x\"}\n", "produce orders --encode", "line 3: the value does not fit version 2 of subject orders-value", "Order.id", "1 acknowledged")
-	ends(t, 1, `{"name":1}`, "produce users --registry "+node.Registry(), "line 1: the value does not fit", "name")
-	ends(t, 1, "{\"id\":1}\n{\"id\":1,}", "produce orders --encode", "line 2: the value does not fit version 2 of subject orders-value: column 9")
-	ends(t, 1, "{\n\"id\": 1\n}\n", "produce orders --encode", "Each record is one line")
-	ends(t, 1, "id\n7\n", "produce orders --encode --input csv", "--json-column")
-	ends(t, 0, "", "consume orders --until end --where id=7", "only with --decode")
-	ends(t, 2, "", "produce plain --encode", "has no subject plain-value")
-	ends(t, 2, "", "produce bills --message Order", "no message Order")
-	ends(t, 2, "", "produce orders --message Order", "only Protobuf has messages")
+func testEncodeRefuses(t *testing.T, sh *shell, node *kraftgotest.Node) {
+	sh.ends(t, 1, "{\"id\":1}\n\n{\"id\":\"x\"}\n", "produce orders --encode", "line 3: the value does not fit version 2 of subject orders-value", "Order.id", "1 acknowledged")
+	sh.ends(t, 1, `{"name":1}`, "produce users --registry "+node.Registry(), "line 1: the value does not fit", "name")
+	sh.ends(t, 1, "{\"id\":1}\n{\"id\":1,}", "produce orders --encode", "line 2: the value does not fit version 2 of subject orders-value: column 9")
+	sh.ends(t, 1, "{\n\"id\": 1\n}\n", "produce orders --encode", "Each record is one line")
+	sh.ends(t, 1, "id\n7\n", "produce orders --encode --input csv", "--json-column")
+	sh.ends(t, 0, "", "consume orders --until end --where id=7", "only with --decode")
+	sh.ends(t, 2, "", "produce plain --encode", "has no subject plain-value")
+	sh.ends(t, 2, "", "produce bills --message Order", "no message Order")
+	sh.ends(t, 2, "", "produce orders --message Order", "only Protobuf has messages")
 
 	registry, err := subjects.New(subjects.Options{URLs: []string{node.Registry()}})
 	if err == nil {
@@ -66,32 +68,34 @@ func testEncodeRefuses(t *testing.T, node *kraftgotest.Node) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ends(t, 2, `{"id":1}`, "produce orders --subject secret", "sent in clear")
-	ends(t, 0, `{"id":1}`, "produce orders --subject secret --force")
+	sh.ends(t, 2, `{"id":1}`, "produce orders --subject secret", "sent in clear")
+	sh.ends(t, 0, `{"id":1}`, "produce orders --subject secret --force")
 }
 
-func testReasonOfAValidatingTopic(t *testing.T) {
-	must(t, "", "topic", "alter", "users", "--config", "schema.validation.value=full")
+func testReasonOfAValidatingTopic(t *testing.T, sh *shell) {
+	sh.must(t, "", "topic", "alter", "users", "--config", "schema.validation.value=full")
 	valid := "\x00\x00\x00\x00\x06{\"name\":\"a\"}\n"
 	input := valid + valid + "\x00\x00\x00\x00\x06{\"name\":1}\n" + valid
-	ends(t, 2, input, "produce users", "INVALID_RECORD: Topic users validates its records", "does not fit schema 6", "That is line 3 of the input")
-	ends(t, 2, `{"name":"a"}`, "produce users", "--encode")
-	must(t, input, "produce", "plain")
-	ends(t, 2, "", "topic copy plain users", "does not fit schema 6", "That is offset 2 in partition 0 of the source")
+	sh.ends(t, 2, input, "produce users", "INVALID_RECORD: Topic users validates its records", "does not fit schema 6", "That is line 3 of the input")
+	sh.ends(t, 2, `{"name":"a"}`, "produce users", "--encode")
+	sh.must(t, input, "produce", "plain")
+	sh.ends(t, 2, "", "topic copy plain users", "does not fit schema 6", "That is offset 2 in partition 0 of the source")
 }
 
 func TestSchemasHaveTheLoginAndRightsOfTheirTopic(t *testing.T) {
-	address := startWithACLs(t)
-	must(t, `
+	t.Parallel()
+	sh := newShell(t)
+	address := sh.startWithACLs(t)
+	sh.must(t, `
 topics: [{name: orders, partitions: 1, settings: {schema.validation.value: id}}]
 users: [{name: shop, mechanisms: [SCRAM-SHA-512]}]
 acls: [{user: shop, allow: [read, write], topic: orders}]
 subjects: [{name: orders-value, schema: '`+orderV1+`'}, {name: hidden-value, schema: '"int"'}]
 `, "apply", "-", "--password-dir", passwordDir(t, "shop"))
 	login := " " + strings.Join(loginFlags(t, address, "shop"), " ")
-	ends(t, 0, `{"id":1}`, "produce orders --encode"+login)
-	ends(t, 0, "", "consume orders --until end --decode"+login, `{"id":1}`)
-	ends(t, 2, "text", "produce orders"+login, "does not begin with the id of a schema", "That is line 1 of the input")
-	ends(t, 2, "", "schema show hidden-value"+login, `needs the right READ on the topic "hidden"`)
-	ends(t, 2, `subjects: [{name: hidden-value, schema: '"int"'}]`, "apply -"+login, "standard input:1: look up the schema in subject hidden-value")
+	sh.ends(t, 0, `{"id":1}`, "produce orders --encode"+login)
+	sh.ends(t, 0, "", "consume orders --until end --decode"+login, `{"id":1}`)
+	sh.ends(t, 2, "text", "produce orders"+login, "does not begin with the id of a schema", "That is line 1 of the input")
+	sh.ends(t, 2, "", "schema show hidden-value"+login, `needs the right READ on the topic "hidden"`)
+	sh.ends(t, 2, `subjects: [{name: hidden-value, schema: '"int"'}]`, "apply -"+login, "standard input:1: look up the schema in subject hidden-value")
 }

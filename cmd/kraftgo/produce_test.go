@@ -9,11 +9,13 @@ import (
 // the same moment. The test runs the command several times, since the order of these two events is
 // random.
 func TestProduceReportsARefusedRecord(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "t", "--config", "cleanup.policy=compact")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t", "--config", "cleanup.policy=compact")
 	input := strings.Repeat("a record without a key\n", 100)
 	for range 20 {
-		_, stderr, code := command(input, "produce", "t", "--rate", "50")
+		_, stderr, code := sh.command(input, "produce", "t", "--rate", "50")
 		if code != 2 || !strings.Contains(stderr, "each record needs a key") {
 			t.Fatalf("exit %d, %q; want 2, and that each record needs a key", code, stderr)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -66,7 +67,7 @@ func profileSet(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	s, err := openProfiles()
+	s, err := openProfiles(environ.Of(c))
 	if err != nil {
 		return err
 	}
@@ -146,7 +147,7 @@ func profileList(c *cli.Context) error {
 	if err := checkFormatAndNoArguments(c); err != nil {
 		return err
 	}
-	s, err := openProfiles()
+	s, err := openProfiles(environ.Of(c))
 	if err != nil {
 		return err
 	}
@@ -186,7 +187,7 @@ func profileShow(c *cli.Context) error {
 	if err := checkFormat(c); err != nil {
 		return err
 	}
-	s, err := openProfiles()
+	s, err := openProfiles(environ.Of(c))
 	if err != nil {
 		return err
 	}
@@ -212,7 +213,7 @@ func profileShow(c *cli.Context) error {
 }
 
 func profileUse(c *cli.Context) error {
-	s, err := openProfiles()
+	s, err := openProfiles(environ.Of(c))
 	if err != nil {
 		return err
 	}
@@ -246,7 +247,7 @@ func profileRemove(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	s, err := openProfiles()
+	s, err := openProfiles(environ.Of(c))
 	if err != nil {
 		return err
 	}

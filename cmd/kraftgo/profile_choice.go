@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // Keys of [cli.App.Metadata].
@@ -113,13 +114,13 @@ func chooseProfile(c *cli.Context, isGiven func(flag string) bool) error {
 // is true if the name comes from 'kraftgo profile use', and not from --profile.
 func findProfile(c *cli.Context) (profiles profileStore, name string, isDefault bool, err error) {
 	if name = c.String("profile"); name != "" {
-		profiles, err = openProfiles()
+		profiles, err = openProfiles(environ.Of(c))
 		return profiles, name, false, err
 	}
 	if c.IsSet("profile") || c.IsSet("bootstrap-server") || c.IsSet("command-config") {
 		return profiles, "", false, nil
 	}
-	if profiles, err = openProfiles(); err != nil {
+	if profiles, err = openProfiles(environ.Of(c)); err != nil {
 		return profiles, "", false, nil // without a home directory there is no default profile
 	}
 	name, err = profiles.defaultName()

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/security/sso"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // profileStore is the directory that has the user's profiles. Each is a file of Kafka's client
@@ -28,8 +29,8 @@ var profileName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 var errNoProfile = errors.New("does not exist")
 
 // openProfiles returns the user's profiles. The directory need not exist.
-func openProfiles() (profileStore, error) {
-	dir, err := os.UserConfigDir()
+func openProfiles(env environ.Env) (profileStore, error) {
+	dir, err := env.ConfigDir()
 	if err != nil {
 		return profileStore{}, fmt.Errorf("the directory for profiles is not known: %w", err)
 	}

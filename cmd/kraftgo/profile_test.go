@@ -11,21 +11,11 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
-// useConfigDir gives the test a configuration directory of its own, and returns kraftgo's directory
-// in it.
-func useConfigDir(t *testing.T) string {
-	t.Helper()
-	t.Setenv(configDirVariable(), t.TempDir())
-	dir, err := os.UserConfigDir()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return filepath.Join(dir, "kraftgo")
-}
-
 func TestProfiles(t *testing.T) {
-	dir := useConfigDir(t)
-	if got := must(t, "", "profile", "list", "--format", "json"); got != "[]\n" {
+	t.Parallel()
+	sh := newShell(t)
+	dir := filepath.Join(sh.configDir(), "kraftgo")
+	if got := sh.must(t, "", "profile", "list", "--format", "json"); got != "[]\n" {
 		t.Errorf("got %q, want no profiles", got)
 	}
 	name := filepath.Join(t.TempDir(), "client.properties")
@@ -35,9 +25,9 @@ func TestProfiles(t *testing.T) {
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	fails(t, 1, "Give --bootstrap-server", "profile", "set", "prod", "--command-config", name)
+	sh.fails(t, 1, "Give --bootstrap-server", "profile", "set", "prod", "--command-config", name)
 	file := filepath.Join(dir, "profiles", "prod.properties")
-	if got := must(t, "", "profile", "set", "prod", "--command-config", name, "-b", "a,b:9093"); got != "profile prod is in "+file+"\n" {
+	if got := sh.must(t, "", "profile", "set", "prod", "--command-config", name, "-b", "a,b:9093"); got != "profile prod is in "+file+"\n" {
 		t.Errorf("got %q, want the file of the profile", got)
 	}
 	if info, err := os.Stat(file); err != nil || runtime.GOOS != "windows" && info.Mode() != 0o600 {
@@ -58,50 +48,51 @@ func TestProfiles(t *testing.T) {
 	}
 
 	for _, format := range []string{"table", "json"} {
-		got := must(t, "", "profile", "show", "prod", "--format", format)
+		got := sh.must(t, "", "profile", "show", "prod", "--format", format)
 		if strings.Contains(got, "s3cret") || !strings.Contains(got, "a:9092,b:9093") || !strings.Contains(got, "SCRAM-SHA-512") || !strings.Contains(got, file) {
 			t.Errorf("want the file and its properties without the password, got\n%s", got)
 		}
 	}
 
 	// Properties that a later 'profile set' does not name stay as they are.
-	must(t, "", "profile", "set", "prod", "-b", "c:1")
-	if got := must(t, "", "profile", "show", "prod"); !strings.Contains(got, "bootstrap.servers=c:1\n") || !strings.Contains(got, "SCRAM-SHA-512") {
+	sh.must(t, "", "profile", "set", "prod", "-b", "c:1")
+	if got := sh.must(t, "", "profile", "show", "prod"); !strings.Contains(got, "bootstrap.servers=c:1\n") || !strings.Contains(got, "SCRAM-SHA-512") {
 		t.Errorf("want the new server and the properties from before, got\n%s", got)
 	}
-	must(t, "", "profile", "set", "dev", "-b", "127.0.0.1:9092")
-	must(t, "", "profile", "use", "prod")
-	if got := must(t, "", "profile", "list"); got != "PROFILE  BOOTSTRAP-SERVERS  DEFAULT\ndev      127.0.0.1:9092     -\nprod     c:1                default\n" {
+	sh.must(t, "", "profile", "set", "dev", "-b", "127.0.0.1:9092")
+	sh.must(t, "", "profile", "use", "prod")
+	if got := sh.must(t, "", "profile", "list"); got != "PROFILE  BOOTSTRAP-SERVERS  DEFAULT\ndev      127.0.0.1:9092     -\nprod     c:1                default\n" {
 		t.Errorf("got the table\n%s\nwant dev and prod, and prod as the default", got)
 	}
 	for _, words := range []string{"topic list --profile ", "profile show ", "profile use "} {
-		if got := must(t, "", append([]string{"__complete", "--"}, strings.Split(words, " ")...)...); got != "dev\nprod\n" {
+		if got := sh.must(t, "", append([]string{"__complete", "--"}, strings.Split(words, " ")...)...); got != "dev\nprod\n" {
 			t.Errorf("%q completes to %q, want the names of both profiles", words, got)
 		}
 	}
-	if got := must(t, "", "profile", "remove", "prod"); got != "removed profile prod, which was the default\n" {
+	if got := sh.must(t, "", "profile", "remove", "prod"); got != "removed profile prod, which was the default\n" {
 		t.Errorf("got %q, want that the default was removed", got)
 	}
-	fails(t, 1, "profile prod does not exist", "profile", "remove", "prod")
-	fails(t, 1, "profile prod does not exist", "profile", "show", "prod")
-	fails(t, 1, "profile prod does not exist", "profile", "use", "prod")
-	fails(t, 1, "profile prod does not exist", "topic", "list", "--profile", "prod")
+	sh.fails(t, 1, "profile prod does not exist", "profile", "remove", "prod")
+	sh.fails(t, 1, "profile prod does not exist", "profile", "show", "prod")
+	sh.fails(t, 1, "profile prod does not exist", "profile", "use", "prod")
+	sh.fails(t, 1, "profile prod does not exist", "topic", "list", "--profile", "prod")
 }
 
 func TestWrongProfiles(t *testing.T) {
-	useConfigDir(t)
+	t.Parallel()
+	sh := newShell(t)
 	name := filepath.Join(t.TempDir(), "client.properties")
 	if err := os.WriteFile(name, []byte("bootstrap.servers=a:1\nsecurity.protocol=SASL_SSL\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	fails(t, 1, "sasl.mechanism is missing", "profile", "set", "p", "--command-config", name)
-	fails(t, 1, "is no port", "profile", "set", "p", "-b", "a:b")
-	fails(t, 1, "no name for a profile", "profile", "set", "../p", "-b", "a:1")
-	fails(t, 1, "no name for a profile", "topic", "list", "--profile", "a/b")
-	fails(t, 1, "which profile?", "profile", "use")
-	fails(t, 1, "give only one", "profile", "use", "--none", "p")
-	fails(t, 1, "does not exist", "profile", "remove", "../p")
-	if got := must(t, "", "profile", "list", "--format", "json"); got != "[]\n" {
+	sh.fails(t, 1, "sasl.mechanism is missing", "profile", "set", "p", "--command-config", name)
+	sh.fails(t, 1, "is no port", "profile", "set", "p", "-b", "a:b")
+	sh.fails(t, 1, "no name for a profile", "profile", "set", "../p", "-b", "a:1")
+	sh.fails(t, 1, "no name for a profile", "topic", "list", "--profile", "a/b")
+	sh.fails(t, 1, "which profile?", "profile", "use")
+	sh.fails(t, 1, "give only one", "profile", "use", "--none", "p")
+	sh.fails(t, 1, "does not exist", "profile", "remove", "../p")
+	if got := sh.must(t, "", "profile", "list", "--format", "json"); got != "[]\n" {
 		t.Errorf("got %q, want no profile from the wrong commands", got)
 	}
 }
@@ -111,12 +102,14 @@ func TestWrongProfiles(t *testing.T) {
 // 127.0.0.1:9092. The test has two clusters, with the profiles "one" and "two". Each cluster has a
 // single topic, with the same name as the profile.
 func TestPrecedenceOfProfiles(t *testing.T) {
-	dir := useConfigDir(t)
+	t.Parallel()
+	sh := newShell(t)
+	dir := filepath.Join(sh.configDir(), "kraftgo")
 	one, two := kraftgotest.Start(t, nil), kraftgotest.Start(t, nil)
-	must(t, "", "topic", "create", "one", "-b", one.Client())
-	must(t, "", "topic", "create", "two", "-b", two.Client())
-	must(t, "", "profile", "set", "one", "-b", one.Client())
-	must(t, "", "profile", "set", "two", "-b", two.Client())
+	sh.must(t, "", "topic", "create", "one", "-b", one.Client())
+	sh.must(t, "", "topic", "create", "two", "-b", two.Client())
+	sh.must(t, "", "profile", "set", "one", "-b", one.Client())
+	sh.must(t, "", "profile", "set", "two", "-b", two.Client())
 	withServers, withoutServers := filepath.Join(t.TempDir(), "with"), filepath.Join(t.TempDir(), "without")
 	for name, text := range map[string]string{withServers: "client.id=x\nbootstrap.servers=" + one.Client(), withoutServers: "client.id=x"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
@@ -143,21 +136,22 @@ func TestPrecedenceOfProfiles(t *testing.T) {
 		{"KRAFTGO_COMMAND_CONFIG=" + withoutServers + " KRAFTGO_PROFILE=two", "", "one", "two"},
 	} {
 		t.Run(strings.Join([]string{c.environment, c.flags, c.defaultName}, ";"), func(t *testing.T) {
+			sh := sh.clone()
 			for _, pair := range strings.Fields(c.environment) {
 				name, value, _ := strings.Cut(pair, "=")
-				t.Setenv(name, value)
+				sh.setenv(name, value)
 			}
 			if c.defaultName == "" {
-				must(t, "", "profile", "use", "--none")
+				sh.must(t, "", "profile", "use", "--none")
 			} else {
-				must(t, "", "profile", "use", c.defaultName)
+				sh.must(t, "", "profile", "use", c.defaultName)
 			}
 			flags := strings.Fields(c.flags)
-			if got := must(t, "", append([]string{"topic", "describe", c.want, "--format", "json"}, flags...)...); !strings.Contains(got, c.want) {
+			if got := sh.must(t, "", append([]string{"topic", "describe", c.want, "--format", "json"}, flags...)...); !strings.Contains(got, c.want) {
 				t.Errorf("got %s, want topic %s", got, c.want)
 			}
 			words := append(append([]string{"__complete", "--", "topic"}, "describe"), append(flags, "")...)
-			if got := must(t, "", words...); got != c.want+"\n" {
+			if got := sh.must(t, "", words...); got != c.want+"\n" {
 				t.Errorf("the last word completes to %q, want the topic of the same cluster, %s", got, c.want)
 			}
 		})
@@ -165,20 +159,20 @@ func TestPrecedenceOfProfiles(t *testing.T) {
 
 	// A command that uses the default profile names it before a change and in errors, since the
 	// user has not named the cluster.
-	must(t, "", "profile", "use", "two")
-	if _, stderr, code := command("", "topic", "delete", "two"); code != 0 || !strings.Contains(stderr, "on the cluster of the default profile two ("+two.Client()+")") {
+	sh.must(t, "", "profile", "use", "two")
+	if _, stderr, code := sh.command("", "topic", "delete", "two"); code != 0 || !strings.Contains(stderr, "on the cluster of the default profile two ("+two.Client()+")") {
 		t.Errorf("exit %d, want 0 and a note that names the default profile, got\n%s", code, stderr)
 	}
-	if _, stderr, _ := command("", "topic", "create", "x", "-b", one.Client()); stderr != "" {
+	if _, stderr, _ := sh.command("", "topic", "create", "x", "-b", one.Client()); stderr != "" {
 		t.Errorf("a command that names its cluster printed %q, want nothing", stderr)
 	}
 	address := two.Client()
 	two.Stop()
-	fails(t, 2, "no broker answers at "+address+" (default profile two)", "topic", "list")
-	fails(t, 2, "no broker answers at "+address+" (profile two)", "topic", "list", "--profile", "two")
+	sh.fails(t, 2, "no broker answers at "+address+" (default profile two)", "topic", "list")
+	sh.fails(t, 2, "no broker answers at "+address+" (profile two)", "topic", "list", "--profile", "two")
 	if err := os.Remove(filepath.Join(dir, "profiles", "two.properties")); err != nil {
 		t.Fatal(err)
 	}
-	fails(t, 1, "the default profile two does not exist", "topic", "list")
-	must(t, "", "topic", "list", "-b", one.Client())
+	sh.fails(t, 1, "the default profile two does not exist", "topic", "list")
+	sh.must(t, "", "topic", "list", "-b", one.Client())
 }

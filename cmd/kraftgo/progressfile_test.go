@@ -11,6 +11,7 @@ import (
 // ackCounter counts the acknowledged records up to the first one that is not acknowledged. It does
 // not matter in which order the records are acknowledged.
 func TestAckCounterCountsThePrefix(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 40).Draw(t, "n")
 		order := rapid.Permutation(numbersTo(n)).Draw(t, "order")
@@ -45,6 +46,7 @@ func numbersTo(n int) []int64 {
 // The progress file has the highest number that was requested. The next run reads it. A file with
 // any other text is refused.
 func TestProgressFile(t *testing.T) {
+	t.Parallel()
 	name := filepath.Join(t.TempDir(), "progress")
 	p, noted, err := openProgressFile(name)
 	if err != nil || noted != 0 {

@@ -21,6 +21,7 @@ import (
 // Kafka's client properties become options of the client library. Wrong ones are refused, with an
 // error that has no password in it.
 func TestClientProperties(t *testing.T) {
+	t.Parallel()
 	key, certificate := selfSigned(t)
 	store := filepath.Join(t.TempDir(), "store.pem")
 	if err := os.WriteFile(store, append(append([]byte{}, key...), certificate...), 0o600); err != nil {
@@ -113,6 +114,8 @@ func selfSigned(t *testing.T) (key, certificate []byte) {
 // The --command-config file may be a pipe. A command needs the properties more than once, and a
 // pipe can be read only once, so the command must keep them.
 func TestPropertiesMayComeFromAPipe(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	from, to, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -126,13 +129,15 @@ func TestPropertiesMayComeFromAPipe(t *testing.T) {
 	if err := to.Close(); err != nil {
 		t.Fatal(err)
 	}
-	fails(t, 1, "security.protocol", "consume", "t", "-b", "127.0.0.1:1", "--command-config", fmt.Sprintf("/dev/fd/%d", from.Fd()))
+	sh.fails(t, 1, "security.protocol", "consume", "t", "-b", "127.0.0.1:1", "--command-config", fmt.Sprintf("/dev/fd/%d", from.Fd()))
 }
 
 // A settings file that is not UTF-8 is read as Latin-1, as Java does it, and a note says so.
 func TestAFileThatIsNotUTF8IsReported(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	name := writeFile(t, "client.id=caf\xe9\nsecurity.protocol=NONE\n")
-	_, stderr, code := command("", "topic", "list", "-b", "127.0.0.1:1", "--command-config", name)
+	_, stderr, code := sh.command("", "topic", "list", "-b", "127.0.0.1:1", "--command-config", name)
 	if code != 1 || !strings.Contains(stderr, name+" is not UTF-8, and is read as Latin-1") {
 		t.Errorf("exit %d, want 1; got\n%s\nwant a text with %q", code, stderr, name+" is not UTF-8, and is read as Latin-1")
 	}
@@ -140,7 +145,9 @@ func TestAFileThatIsNotUTF8IsReported(t *testing.T) {
 
 // Quotes around a value, as in YAML or a shell, would become a part of a password without a word.
 func TestQuotesAroundAValueAreReported(t *testing.T) {
-	_, stderr, _ := command("", "topic", "list", "--command-config", writeFile(t, "ssl.key.password=\"hunter2\"\nsecurity.protocol=NONE\n"))
+	t.Parallel()
+	sh := newShell(t)
+	_, stderr, _ := sh.command("", "topic", "list", "--command-config", writeFile(t, "ssl.key.password=\"hunter2\"\nsecurity.protocol=NONE\n"))
 	if !strings.Contains(stderr, "the quotes around the value of ssl.key.password") || strings.Contains(stderr, "hunter2") {
 		t.Errorf("got %q, want a note about the quotes, without the value", stderr)
 	}

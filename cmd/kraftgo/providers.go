@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -111,7 +112,7 @@ func newProvider(c *cli.Context, name string, settings map[string]string) (provi
 		if err != nil {
 			return nil, fmt.Errorf("%sparam.allowlist.pattern: %w", prefix, err)
 		}
-		return func(path, key string) (string, error) { return provideVariable(allowed, path, key) }, nil
+		return func(path, key string) (string, error) { return provideVariable(c, allowed, path, key) }, nil
 	case "FileConfigProvider":
 		return func(path, key string) (string, error) { return provideProperty(c, allowedPaths, path, key) }, nil
 	case "DirectoryConfigProvider":
@@ -120,8 +121,8 @@ func newProvider(c *cli.Context, name string, settings map[string]string) (provi
 	return nil, fmt.Errorf("%sclass=%s: want Kafka's EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider; kraftgo runs no other Java class", prefix, class)
 }
 
-func provideVariable(allowed *regexp.Regexp, path, name string) (string, error) {
-	value, isSet := os.LookupEnv(name)
+func provideVariable(c *cli.Context, allowed *regexp.Regexp, path, name string) (string, error) {
+	value, isSet := environ.Of(c).Variables.Lookup(name)
 	switch {
 	case path != "":
 		return "", errors.New("want only the name of a variable after the provider")

@@ -10,12 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 func TestReferencesAreResolved(t *testing.T) {
-	t.Setenv("SHOP_PASSWORD", "hunter2")
-	t.Setenv("NESTED", "${env:SHOP_PASSWORD}")
+	t.Parallel()
+	sh := newShell(t)
+	sh.setenv("SHOP_PASSWORD", "hunter2")
+	sh.setenv("NESTED", "${env:SHOP_PASSWORD}")
 	file := writeFile(t, "key=from a file\n")
 	paths := strings.NewReplacer("FILE", file, "DIR", filepath.Dir(file), "BASE", filepath.Base(file))
 	for _, c := range []struct{ providers, value, want, message string }{
@@ -36,7 +39,7 @@ func TestReferencesAreResolved(t *testing.T) {
 	} {
 		settings, _ := config.ParseProperties([]byte(paths.Replace("config.providers=" + c.providers + "\nv=" + c.value)))
 		var message strings.Builder
-		got, err := resolveProviders(cli.NewContext(&cli.App{ErrWriter: &message}, nil, nil), settings)
+		got, err := resolveProviders(cli.NewContext(&cli.App{ErrWriter: &message}, nil, &cli.Context{Context: environ.NewContext(t.Context(), sh.env())}), settings)
 		if err != nil {
 			message.WriteString(err.Error())
 		}
@@ -48,12 +51,13 @@ func TestReferencesAreResolved(t *testing.T) {
 
 // A profile keeps the reference, and commands resolve it each time.
 func TestAProfileHasNoResolvedSecret(t *testing.T) {
-	useConfigDir(t)
-	t.Setenv("SHOP_SERVERS", startBroker(t, nil).Client())
-	t.Setenv("SHOP_PASSWORD", "hunter2")
-	must(t, "", "profile", "set", "shop", "--command-config", writeFile(t, "config.providers=env\nbootstrap.servers=${env:SHOP_SERVERS}\nssl.key.password=${env:SHOP_PASSWORD}\n"))
-	must(t, "", "topic", "list", "--profile", "shop")
-	profiles, _ := openProfiles()
+	t.Parallel()
+	sh := newShell(t)
+	sh.setenv("SHOP_SERVERS", sh.startBroker(t, nil).Client())
+	sh.setenv("SHOP_PASSWORD", "hunter2")
+	sh.must(t, "", "profile", "set", "shop", "--command-config", writeFile(t, "config.providers=env\nbootstrap.servers=${env:SHOP_SERVERS}\nssl.key.password=${env:SHOP_PASSWORD}\n"))
+	sh.must(t, "", "topic", "list", "--profile", "shop")
+	profiles, _ := openProfiles(sh.env())
 	if text, err := os.ReadFile(profiles.file("shop")); err != nil || !strings.Contains(string(text), "${env:SHOP_PASSWORD}") {
 		t.Errorf("the profile has %q (%v), want the reference", text, err)
 	}
@@ -61,8 +65,9 @@ func TestAProfileHasNoResolvedSecret(t *testing.T) {
 
 // No request makes a broker resolve a reference, or declares a provider.
 func TestRequestsCannotUseProviders(t *testing.T) {
-	t.Setenv("RETENTION", "1000")
-	client, err := kgo.NewClient(kgo.SeedBrokers(startBroker(t, nil).Client()))
+	t.Setenv("RETENTION", "1000") // in the process, where a broker would look for it
+	sh := newShell(t)
+	client, err := kgo.NewClient(kgo.SeedBrokers(sh.startBroker(t, nil).Client()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,17 +82,20 @@ func TestRequestsCannotUseProviders(t *testing.T) {
 
 // A node resolves references in its file, flags and environment, before it checks the values.
 func TestANodeResolvesReferences(t *testing.T) {
-	t.Setenv("KRAFTGO_CONFIG_PROVIDERS", "e")
-	t.Setenv("KRAFTGO_CONFIG_PROVIDERS_E_CLASS", "EnvVarConfigProvider")
-	t.Setenv("KRAFTGO_LOG_RETENTION_HOURS", "${e:NUMBER}")
-	t.Setenv("NUMBER", "7")
+	t.Parallel()
+	sh := newShell(t)
+	sh.setenv("KRAFTGO_CONFIG_PROVIDERS", "e")
+	sh.setenv("KRAFTGO_CONFIG_PROVIDERS_E_CLASS", "EnvVarConfigProvider")
+	sh.setenv("KRAFTGO_LOG_RETENTION_HOURS", "${e:NUMBER}")
+	sh.setenv("NUMBER", "7")
+	ctx := environ.NewContext(t.Context(), sh.env())
 	var got map[string]string
 	app := &cli.App{Flags: nodeFlags(), Action: func(c *cli.Context) error {
 		conf, err := nodeConfig(c)
 		got = conf.Settings
 		return err
 	}}
-	if err := app.Run([]string{"kraftgo", "--config", writeFile(t, "num.partitions=${e:NUMBER}"), "--set", "ssl.key.password=${e:NUMBER}"}); err != nil {
+	if err := app.RunContext(ctx, []string{"kraftgo", "--config", writeFile(t, "num.partitions=${e:NUMBER}"), "--set", "ssl.key.password=${e:NUMBER}"}); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"log.retention.hours", "num.partitions", "ssl.key.password"} {
@@ -95,7 +103,7 @@ func TestANodeResolvesReferences(t *testing.T) {
 			t.Errorf("%s=%s, want 7", name, got[name])
 		}
 	}
-	if err := app.Run([]string{"kraftgo", "--set", "sasl.oauthbearer.jwks.endpoint.url=https://a:${e:NUMBER}@issuer.test"}); err == nil || !strings.Contains(err.Error(), "gives this URL a password") {
+	if err := app.RunContext(ctx, []string{"kraftgo", "--set", "sasl.oauthbearer.jwks.endpoint.url=https://a:${e:NUMBER}@issuer.test"}); err == nil || !strings.Contains(err.Error(), "gives this URL a password") {
 		t.Errorf("a password in a setting that brokers report: got the error %v, want a refusal", err)
 	}
 }

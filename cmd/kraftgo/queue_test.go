@@ -17,30 +17,31 @@ import (
 // queue is a topic with one partition, and the names of a share group and of a dead letter topic.
 type queue struct {
 	*testing.T
+	shell                 *shell
 	topic, group, letters string
 	isKraftgo             bool
 }
 
 // startQueue starts a node with a queue. If SHARE_BOOTSTRAP is the address of another cluster, such as
 // Apache Kafka's, it makes the queue there.
-func startQueue(t *testing.T) *queue {
+func (sh *shell) startQueue(t *testing.T) *queue {
 	t.Helper()
 	address := os.Getenv("SHARE_BOOTSTRAP")
-	if t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", address); address == "" {
-		startBroker(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
+	if sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", address); address == "" {
+		sh.startBroker(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
 	}
-	q := newQueue(t)
+	q := sh.newQueue(t)
 	q.isKraftgo = address == ""
 	return q
 }
 
 // newQueue makes a queue in the cluster to which commands connect.
-func newQueue(t *testing.T) *queue {
+func (sh *shell) newQueue(t *testing.T) *queue {
 	t.Helper()
 	id := strings.ToLower(rand.Text()[:6])
-	q := &queue{T: t, topic: "jobs-" + id, group: "workers-" + id, letters: "dlq." + id, isKraftgo: true}
-	must(t, "", "topic", "create", q.topic, "--partitions", "1")
-	waitForTopic(t, q.topic)
+	q := &queue{T: t, shell: sh, topic: "jobs-" + id, group: "workers-" + id, letters: "dlq." + id, isKraftgo: true}
+	sh.must(t, "", "topic", "create", q.topic, "--partitions", "1")
+	sh.waitForTopic(t, q.topic)
 	return q
 }
 
@@ -59,13 +60,13 @@ func (q *queue) named(text string) string {
 
 func (q *queue) must(line string) string {
 	q.Helper()
-	return must(q.T, "", q.words(line)...)
+	return q.shell.must(q.T, "", q.words(line)...)
 }
 
 // want runs a command, and checks its exit code and some texts of its two outputs.
 func (q *queue) want(line string, code int, texts ...string) (output string) {
 	q.Helper()
-	stdout, stderr, got := command("", q.words(line)...)
+	stdout, stderr, got := q.shell.command("", q.words(line)...)
 	if got != code {
 		q.Errorf("%s: exit %d, want %d: %s", line, got, code, stderr)
 	}
@@ -78,7 +79,7 @@ func (q *queue) want(line string, code int, texts ...string) (output string) {
 // fill writes a record for each word, and lets the group begin at the first record of the topic.
 func (q *queue) fill(words string) {
 	q.Helper()
-	must(q.T, strings.ReplaceAll(words, " ", "\n")+"\n", "produce", q.topic)
+	q.shell.must(q.T, strings.ReplaceAll(words, " ", "\n")+"\n", "produce", q.topic)
 	q.must("group reset GROUP --share --topic TOPIC --to start --yes")
 }
 
@@ -95,7 +96,7 @@ func (q *queue) awaitLag(lag int64) {
 // take joins the group, and returns n records without acknowledging them.
 func (q *queue) take(n int) (*kgo.Client, []*kgo.Record) {
 	q.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("KRAFTGO_BOOTSTRAP_SERVER")), kgo.ShareGroup(q.group), kgo.ConsumeTopics(q.topic), kgo.ClientID(q.group),
+	client, err := kgo.NewClient(kgo.SeedBrokers(q.shell.getenv("KRAFTGO_BOOTSTRAP_SERVER")), kgo.ShareGroup(q.group), kgo.ConsumeTopics(q.topic), kgo.ClientID(q.group),
 		kgo.ShareMaxRecords(int32(n)), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(20*time.Millisecond), kgo.MetadataMinAge(20*time.Millisecond))
 	if err != nil {
 		q.Fatal(err)

@@ -14,11 +14,11 @@ import (
 )
 
 // waitForMoves waits until no partition is being moved any more.
-func waitForMoves(t *testing.T) {
+func waitForMoves(t *testing.T, sh *shell) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); must(t, "", "reassign", "status") != "nothing is being moved\n"; {
+	for end := time.Now().Add(30 * time.Second); sh.must(t, "", "reassign", "status") != "nothing is being moved\n"; {
 		if time.Now().After(end) {
-			t.Fatalf("want no more moves after 30 s, got\n%s", must(t, "", "reassign", "status"))
+			t.Fatalf("want no more moves after 30 s, got\n%s", sh.must(t, "", "reassign", "status"))
 		}
 	}
 }
@@ -26,10 +26,10 @@ func waitForMoves(t *testing.T) {
 // waitForTopic waits until all brokers know a topic. After a topic was created, some brokers may
 // not know it for a moment, and each command may be answered by another broker. So waitForTopic
 // repeats a command until it has succeeded ten times in a row.
-func waitForTopic(t *testing.T, topic string) {
+func (sh *shell) waitForTopic(t *testing.T, topic string) {
 	t.Helper()
 	for end, times := time.Now().Add(20*time.Second), 0; times < 10; {
-		if _, _, code := command("", "topic", "describe", topic); code == 0 {
+		if _, _, code := sh.command("", "topic", "describe", topic); code == 0 {
 			times++
 		} else if times = 0; time.Now().After(end) {
 			t.Fatalf("after 20 s some brokers still do not know topic %s", topic)
@@ -38,10 +38,10 @@ func waitForTopic(t *testing.T, topic string) {
 }
 
 // holders returns the ids of the brokers that have replicas of a topic, sorted.
-func holders(t *testing.T, topic string) []int32 {
+func holders(t *testing.T, sh *shell, topic string) []int32 {
 	t.Helper()
 	var out []int32
-	for _, p := range parse[[]operate.TopicDescription](t, must(t, "", "topic", "describe", topic, "--format", "json"))[0].Partitions {
+	for _, p := range parse[[]operate.TopicDescription](t, sh.must(t, "", "topic", "describe", topic, "--format", "json"))[0].Partitions {
 		out = append(out, p.Replicas...)
 	}
 	slices.Sort(out)
@@ -49,88 +49,88 @@ func holders(t *testing.T, topic string) []int32 {
 }
 
 // listNodes returns the brokers that 'node list' shows.
-func listNodes(t *testing.T) []operate.Broker {
+func listNodes(t *testing.T, sh *shell) []operate.Broker {
 	t.Helper()
-	return parse[[]operate.Broker](t, must(t, "", "node", "list", "--format", "json"))
+	return parse[[]operate.Broker](t, sh.must(t, "", "node", "list", "--format", "json"))
 }
 
 // A plan can be shown, written to a file, applied and watched to its end. Its moves can be begun
 // without waiting, and cancelled. A new broker gets its share of the replicas, and a drained one
 // keeps none.
 func TestReassignCommands(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	one := startBroker(t, map[string]string{"broker.rack": "a"})
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, map[string]string{"broker.rack": "a"})
 	one.Join(map[string]string{"broker.rack": "b"})
-	must(t, "", "topic", "create", "t", "--partitions", "6", "--replicas", "2")
-	waitForTopic(t, "t")
-	must(t, strings.Repeat("some text\n", 5000), "produce", "t")
+	sh.must(t, "", "topic", "create", "t", "--partitions", "6", "--replicas", "2")
+	sh.waitForTopic(t, "t")
+	sh.must(t, strings.Repeat("some text\n", 5000), "produce", "t")
 	one.Join(map[string]string{"broker.rack": "b"})
 
-	fails(t, 1, "what for?", "reassign", "plan")
-	fails(t, 1, "--rate", "reassign", "plan", "--spread", "--rate", "fast")
-	fails(t, 2, "broker 9 is not registered", "reassign", "plan", "--drain", "9")
-	fails(t, 2, "topic none does not exist", "reassign", "plan", "--spread", "--topic", "none")
-	must(t, "", "config", "set", "topic", "t", "balance=never")
+	sh.fails(t, 1, "what for?", "reassign", "plan")
+	sh.fails(t, 1, "--rate", "reassign", "plan", "--spread", "--rate", "fast")
+	sh.fails(t, 2, "broker 9 is not registered", "reassign", "plan", "--drain", "9")
+	sh.fails(t, 2, "topic none does not exist", "reassign", "plan", "--spread", "--topic", "none")
+	sh.must(t, "", "config", "set", "topic", "t", "balance=never")
 	wait.Until(t, "a plan points out the topic that has opted out", func() bool {
-		_, stderr, _ := command("", "reassign", "plan", "--spread")
+		_, stderr, _ := sh.command("", "reassign", "plan", "--spread")
 		return strings.Contains(stderr, "or have balance=never: t;")
 	})
 	file := filepath.Join(t.TempDir(), "plan.json")
-	shown, stderr, code := command("", "reassign", "plan", "--spread", "--out", file)
+	shown, stderr, code := sh.command("", "reassign", "plan", "--spread", "--out", file)
 	if code != 0 || !strings.Contains(shown, "spread: ") || !strings.Contains(stderr, "are copied, about 1s at 50 MB/s") {
 		t.Fatalf("exit %d, want 0, a plan to spread replicas and an estimate of 1s at 50 MB/s; got\n%s%s", code, shown, stderr)
 	}
-	if slices.Contains(holders(t, "t"), 3) {
+	if slices.Contains(holders(t, sh, "t"), 3) {
 		t.Fatal("a plan has moved replicas to broker 3, want nothing changed")
 	}
-	_, stderr, code = command("", "reassign", "apply", file, "--watch", "--at-a-time", "2")
+	_, stderr, code = sh.command("", "reassign", "apply", file, "--watch", "--at-a-time", "2")
 	if code != 0 || !strings.Contains(stderr, " partitions moved") {
 		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q", code, stderr, " partitions moved")
 	}
 	// Each partition has one replica in rack a, where broker 1 is alone.
-	if n := listNodes(t); n[0].ReplicaCount != 6 || n[1].ReplicaCount != 3 || n[2].ReplicaCount != 3 {
+	if n := listNodes(t, sh); n[0].ReplicaCount != 6 || n[1].ReplicaCount != 3 || n[2].ReplicaCount != 3 {
 		t.Errorf("got %+v, want 6, 3 and 3 replicas on the brokers", n)
 	}
-	if next := parse[planReport](t, must(t, "", "reassign", "plan", "--spread", "--racks", "--format", "json")); len(next.Moves) != 0 {
+	if next := parse[planReport](t, sh.must(t, "", "reassign", "plan", "--spread", "--racks", "--format", "json")); len(next.Moves) != 0 {
 		t.Errorf("a plan after all moves has %+v, want nothing to move", next)
 	}
 
-	_, stderr, code = command("", "node", "drain", "3", "--watch")
-	if code != 0 || !strings.Contains(stderr, "broker 3 holds nothing\n") || slices.Contains(holders(t, "t"), 3) {
+	_, stderr, code = sh.command("", "node", "drain", "3", "--watch")
+	if code != 0 || !strings.Contains(stderr, "broker 3 holds nothing\n") || slices.Contains(holders(t, sh, "t"), 3) {
 		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q", code, stderr, "broker 3 holds nothing\n")
 	}
-	if n := listNodes(t)[2]; n.ReplicaCount != 0 || !n.Cordoned {
+	if n := listNodes(t, sh)[2]; n.ReplicaCount != 0 || !n.Cordoned {
 		t.Errorf("got %+v, want broker 3 cordoned and without replicas", n)
 	}
 	// With broker 3 cordoned, only brokers 1 and 2 remain, and each partition has two replicas.
-	fails(t, 2, "cannot be emptied", "node", "drain", "2")
-	must(t, "", "node", "uncordon", "2") // succeeds, though the refused drain has not cordoned broker 2
-	must(t, "", "node", "uncordon", "3")
+	sh.fails(t, 2, "cannot be emptied", "node", "drain", "2")
+	sh.must(t, "", "node", "uncordon", "2") // succeeds, though the refused drain has not cordoned broker 2
+	sh.must(t, "", "node", "uncordon", "3")
 
-	must(t, "{\"version\":1,\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"replicas\":[3,1]}]}", "reassign", "apply", "-")
-	waitForMoves(t)
-	if got := holders(t, "t"); !slices.Equal(got, []int32{1, 2, 3}) {
+	sh.must(t, "{\"version\":1,\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"replicas\":[3,1]}]}", "reassign", "apply", "-")
+	waitForMoves(t, sh)
+	if got := holders(t, sh, "t"); !slices.Equal(got, []int32{1, 2, 3}) {
 		t.Errorf("topic t is held by %v, want brokers 1, 2 and 3", got)
 	}
-	if got := must(t, "", "reassign", "cancel", "--all"); got != "cancelled 0\n" {
+	if got := sh.must(t, "", "reassign", "cancel", "--all"); got != "cancelled 0\n" {
 		t.Errorf("got %q, want 'cancelled 0'", got)
 	}
-	if got := must(t, "", "reassign", "cancel", "t:5"); got != "cancelled 0\n" { // the partition exists, and is not being moved
+	if got := sh.must(t, "", "reassign", "cancel", "t:5"); got != "cancelled 0\n" { // the partition exists, and is not being moved
 		t.Errorf("got %q, want 'cancelled 0'", got)
 	}
-	fails(t, 2, "partition t:6 does not exist: topic t has 6", "reassign", "cancel", "t:5", "t:6")
-	fails(t, 2, "topic none does not exist", "reassign", "cancel", "none:0")
-	if got := must(t, "", "reassign", "status", "--format", "json"); got != "[]\n" {
+	sh.fails(t, 2, "partition t:6 does not exist: topic t has 6", "reassign", "cancel", "t:5", "t:6")
+	sh.fails(t, 2, "topic none does not exist", "reassign", "cancel", "none:0")
+	if got := sh.must(t, "", "reassign", "status", "--format", "json"); got != "[]\n" {
 		t.Errorf("got %q, want '[]'", got)
 	}
-	fails(t, 2, "no such broker is registered", "reassign", "apply", writeFile(t, `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[9]}]}`))
-	fails(t, 2, "t:0", "reassign", "apply", "--watch", writeFile(t, `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[9]}]}`))
-	fails(t, 1, "twice", "reassign", "apply", writeFile(t, `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1]},{"topic":"t","partition":0,"replicas":[2]}]}`))
-	fails(t, 1, "version 2", "reassign", "apply", writeFile(t, `{"version":2}`))
-	fails(t, 1, "Either topics, or --all", "reassign", "cancel")
-	fails(t, 1, "want TOPIC or TOPIC:PARTITION", "reassign", "cancel", "t:x")
+	sh.fails(t, 2, "no such broker is registered", "reassign", "apply", writeFile(t, `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[9]}]}`))
+	sh.fails(t, 2, "t:0", "reassign", "apply", "--watch", writeFile(t, `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[9]}]}`))
+	sh.fails(t, 1, "twice", "reassign", "apply", writeFile(t, `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1]},{"topic":"t","partition":0,"replicas":[2]}]}`))
+	sh.fails(t, 1, "version 2", "reassign", "apply", writeFile(t, `{"version":2}`))
+	sh.fails(t, 1, "Either topics, or --all", "reassign", "cancel")
+	sh.fails(t, 1, "want TOPIC or TOPIC:PARTITION", "reassign", "cancel", "t:x")
 }
 
 // writeFile writes text to a new file, and returns its name.
@@ -146,9 +146,11 @@ func writeFile(t *testing.T, text string) string {
 // A wrong rate or number of partitions is refused before the command sends a request, since the
 // first request of a drain would already cordon the broker.
 func TestWrongMoveFlagsChangeNothing(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	for _, command := range []string{"drain", "decommission"} {
-		fails(t, 1, "--throttle: \"fast\" is no number of bytes", "node", command, "1", "--throttle", "fast", "-b", "127.0.0.1:1")
-		fails(t, 1, "--at-a-time 0: want a number from 1", "node", command, "1", "--at-a-time", "0", "-b", "127.0.0.1:1")
+		sh.fails(t, 1, "--throttle: \"fast\" is no number of bytes", "node", command, "1", "--throttle", "fast", "-b", "127.0.0.1:1")
+		sh.fails(t, 1, "--at-a-time 0: want a number from 1", "node", command, "1", "--at-a-time", "0", "-b", "127.0.0.1:1")
 	}
 }
 
@@ -157,16 +159,16 @@ func TestWrongMoveFlagsChangeNothing(t *testing.T) {
 // limit at the end. Without --watch the limit stays until 'reassign unthrottle'. No limit is set if
 // nothing is copied.
 func TestReassignAtARate(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	one := startBroker(t, nil)
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
 	one.Join(nil)
 	one.Join(nil)
-	must(t, "", "topic", "create", "t", "--partitions", "1", "--replicas", "1")
-	waitForTopic(t, "t")
-	must(t, strings.Repeat("some text\n", 500_000), "produce", "t", "--compression", "none")
-	first := holders(t, "t")[0]
+	sh.must(t, "", "topic", "create", "t", "--partitions", "1", "--replicas", "1")
+	sh.waitForTopic(t, "t")
+	sh.must(t, strings.Repeat("some text\n", 500_000), "produce", "t", "--compression", "none")
+	first := holders(t, sh, "t")[0]
 	// The brokers are 1, 2 and 3. These are the two that do not have the topic yet.
 	second, third := first%3+1, (first+1)%3+1
 	// planTo writes a plan that moves the topic to one broker, and returns the name of its file.
@@ -175,77 +177,79 @@ func TestReassignAtARate(t *testing.T) {
 	}
 	// describeTopic returns the description of the topic as JSON, which includes its settings.
 	describeTopic := func() string {
-		return must(t, "", "topic", "describe", "t", "--format", "json")
+		return sh.must(t, "", "topic", "describe", "t", "--format", "json")
 	}
-	fails(t, 1, "--throttle", "reassign", "apply", planTo(second), "--throttle", "slowly")
+	sh.fails(t, 1, "--throttle", "reassign", "apply", planTo(second), "--throttle", "slowly")
 
-	_, stderr, code := command("", "reassign", "apply", planTo(second), "--throttle", "1")
+	_, stderr, code := sh.command("", "reassign", "apply", planTo(second), "--throttle", "1")
 	if code != 0 || !strings.Contains(stderr, "at most 1 B/s are copied") || !strings.Contains(stderr, "'kraftgo reassign unthrottle'") {
 		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q and %q", code, stderr, "at most 1 B/s are copied", "'kraftgo reassign unthrottle'")
 	}
 	if now := describeTopic(); !strings.Contains(now, fmt.Sprintf(`"0:%d"`, first)) || !strings.Contains(now, fmt.Sprintf(`"0:%d"`, second)) {
 		t.Errorf("want both replicas throttled in the settings of the topic, got\n%s", now)
 	}
-	if lines := parse[[]operate.MoveStatus](t, must(t, "", "reassign", "status", "--format", "json")); len(lines) != 1 || lines[0].Copied > lines[0].TotalBytes/2 {
+	if lines := parse[[]operate.MoveStatus](t, sh.must(t, "", "reassign", "status", "--format", "json")); len(lines) != 1 || lines[0].Copied > lines[0].TotalBytes/2 {
 		t.Errorf("got %+v, want one move that has copied at most half of its bytes", lines)
 	}
-	if _, stderr, code := command("", "reassign", "cancel", "t"); code != 0 || !strings.Contains(stderr, "a throttle stays until 'kraftgo reassign unthrottle'") {
+	if _, stderr, code := sh.command("", "reassign", "cancel", "t"); code != 0 || !strings.Contains(stderr, "a throttle stays until 'kraftgo reassign unthrottle'") {
 		t.Errorf("a cancellation: got exit %d and %q, want 0 and a note that the throttle stays", code, stderr)
 	}
-	must(t, "", "reassign", "apply", planTo(second), "--throttle", "1")
-	if got := must(t, "", "reassign", "unthrottle"); got != "took the throttle from 2 brokers and 1 topic\n" {
+	sh.must(t, "", "reassign", "apply", planTo(second), "--throttle", "1")
+	if got := sh.must(t, "", "reassign", "unthrottle"); got != "took the throttle from 2 brokers and 1 topic\n" {
 		t.Errorf("got %q, want 'took the throttle from 2 brokers and 1 topic'", got)
 	}
-	waitForMoves(t)
+	waitForMoves(t, sh)
 
-	_, stderr, code = command("", "reassign", "apply", planTo(third), "--watch", "--throttle", "100MB")
+	_, stderr, code = sh.command("", "reassign", "apply", planTo(third), "--watch", "--throttle", "100MB")
 	if code != 0 || !strings.Contains(stderr, "1 of 1 partition moved") || strings.Contains(stderr, "stays") {
 		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q", code, stderr, "1 of 1 partition moved")
 	}
 	if now := describeTopic(); strings.Contains(now, "throttled") {
 		t.Errorf("want no throttle left in the topic's settings, got %s", now)
 	}
-	if got := holders(t, "t"); !slices.Equal(got, []int32{third}) {
+	if got := holders(t, sh, "t"); !slices.Equal(got, []int32{third}) {
 		t.Errorf("topic t is held by %v, want broker %d alone", got, third)
 	}
-	if got := must(t, "", "reassign", "unthrottle"); got != "nothing is throttled\n" {
+	if got := sh.must(t, "", "reassign", "unthrottle"); got != "nothing is throttled\n" {
 		t.Errorf("got %q, want 'nothing is throttled'", got)
 	}
 
 	// A plan that only takes a replica away copies nothing, so no limit is set.
-	must(t, "", "topic", "create", "two", "--partitions", "1", "--replicas", "2")
-	waitForTopic(t, "two")
-	plan := writeFile(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"two","partition":0,"replicas":[%d]}]}`, holders(t, "two")[0]))
-	if _, stderr, code := command("", "reassign", "apply", plan, "--throttle", "1"); code != 0 || strings.Contains(stderr, "at most") || strings.Contains(stderr, "stays") {
+	sh.must(t, "", "topic", "create", "two", "--partitions", "1", "--replicas", "2")
+	sh.waitForTopic(t, "two")
+	plan := writeFile(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"two","partition":0,"replicas":[%d]}]}`, holders(t, sh, "two")[0]))
+	if _, stderr, code := sh.command("", "reassign", "apply", plan, "--throttle", "1"); code != 0 || strings.Contains(stderr, "at most") || strings.Contains(stderr, "stays") {
 		t.Errorf("exit %d, want 0; got\n%s\nwant no word of a limit", code, stderr)
 	}
-	if got := must(t, "", "reassign", "unthrottle"); got != "nothing is throttled\n" {
+	if got := sh.must(t, "", "reassign", "unthrottle"); got != "nothing is throttled\n" {
 		t.Errorf("after a plan that copies nothing: got %q, want 'nothing is throttled'", got)
 	}
 }
 
 // A move that waits for a broker that is down is shown, and can be cancelled.
 func TestReassignCancel(t *testing.T) {
-	one := startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
 	two := one.Join(nil)
-	must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "1")
-	waitForTopic(t, "t")
+	sh.must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "1")
+	sh.waitForTopic(t, "t")
 	two.Stop()
-	p := parse[[]operate.TopicDescription](t, must(t, "", "topic", "describe", "t", "--format", "json"))[0].Partitions
+	p := parse[[]operate.TopicDescription](t, sh.must(t, "", "topic", "describe", "t", "--format", "json"))[0].Partitions
 	i := slices.IndexFunc(p, func(d operate.PartitionDescription) bool { return d.Replicas[0] == 1 })
 	if i < 0 {
 		t.Fatalf("got %+v, want a partition on broker 1", p)
 	}
 	partition := p[i].Partition
-	must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"t","partition":%d,"replicas":[2]}]}`, partition), "reassign", "apply", "-")
-	lines := parse[[]operate.MoveStatus](t, must(t, "", "reassign", "status", "--format", "json"))
+	sh.must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"t","partition":%d,"replicas":[2]}]}`, partition), "reassign", "apply", "-")
+	lines := parse[[]operate.MoveStatus](t, sh.must(t, "", "reassign", "status", "--format", "json"))
 	if len(lines) != 1 || !slices.Equal(lines[0].Adding, []int32{2}) || !slices.Equal(lines[0].Removing, []int32{1}) {
 		t.Fatalf("got %+v, want one move from broker 1 to broker 2", lines)
 	}
-	if got := must(t, "", "reassign", "cancel", fmt.Sprintf("t:%d", partition)); got != "cancelled 1\n" {
+	if got := sh.must(t, "", "reassign", "cancel", fmt.Sprintf("t:%d", partition)); got != "cancelled 1\n" {
 		t.Fatalf("got %q, want 'cancelled 1'", got)
 	}
-	if got := must(t, "", "reassign", "status"); got != "nothing is being moved\n" {
+	if got := sh.must(t, "", "reassign", "status"); got != "nothing is being moved\n" {
 		t.Fatalf("got %q, want 'nothing is being moved'", got)
 	}
 }

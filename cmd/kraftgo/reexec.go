@@ -7,7 +7,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // monitorSetting is a setting in GODEBUG. With it, the monitor thread of the Go runtime (sysmon)
@@ -31,13 +32,6 @@ import (
 // 2.2 s without.
 const monitorSetting = "schedtrace=2147483647"
 
-// execute replaces this process by another program, and returns only if that fails. In tests it is
-// nil, and the process is not replaced.
-var execute func(path string, args, environment []string) error
-
-// allowReexecution lets commands replace this process.
-func allowReexecution() { execute = syscall.Exec }
-
 // reexecute replaces the process of a node by a new one of the same program. The new process has
 // monitorSetting, and does not have a token, which contains the cluster's secret, in its arguments
 // or environment. A new process is needed since the runtime reads GODEBUG only when a process
@@ -47,13 +41,13 @@ func allowReexecution() { execute = syscall.Exec }
 // The parameter joins says that the node may have to join a cluster. The new process then gets the
 // token through a pipe. If there is nothing to change, or the process cannot be replaced, reexecute
 // returns and the process goes on.
-func reexecute(joins bool) {
+func reexecute(env environ.Env, joins bool) {
 	path, err := os.Executable()
-	if execute == nil || err != nil {
+	if env.Execute == nil || err != nil {
 		return
 	}
-	arguments, environment, token := removeToken(os.Args, os.Environ())
-	changed := token != "" || len(environment) < len(os.Environ())
+	arguments, environment, token := removeToken(os.Args, env.Variables)
+	changed := token != "" || len(environment) < len(env.Variables)
 	if token != "" && joins {
 		pipe, name, err := writeToPipe(token)
 		if pipe != nil {
@@ -69,7 +63,7 @@ func reexecute(joins bool) {
 		environment, changed = extended, changed || added
 	}
 	if changed {
-		_ = execute(path, arguments, environment) // returns only if the process could not be replaced
+		_ = env.Execute(path, arguments, environment) // returns only if the process could not be replaced
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 // withMonitorSetting adds monitorSetting to the other settings in GODEBUG. It keeps a schedtrace
 // setting that the user has made, and changes nothing when it is called again.
 func TestWithMonitorSetting(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		before, after []string
 		changed       bool

@@ -5,28 +5,29 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // 'node drain' replaces the replicas of a broker that was removed. A plan of 'reassign plan
 // --spread' replaces them too, and does not move healthy replicas of the same partitions.
 func TestReplicasOfARemovedBrokerAreReplaced(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	one := startBroker(t, nil)
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
 	one.Join(nil)
 	three := one.Join(nil)
 	one.Join(nil)
-	must(t, "", "topic", "create", "t", "--partitions", "8", "--replicas", "3")
-	waitForTopic(t, "t")
-	must(t, strings.Repeat("some text\n", 5000), "produce", "t")
+	sh.must(t, "", "topic", "create", "t", "--partitions", "8", "--replicas", "3")
+	sh.waitForTopic(t, "t")
+	sh.must(t, strings.Repeat("some text\n", 5000), "produce", "t")
 	three.Stop()
-	must(t, "", "node", "remove", "3", "--force")
+	sh.must(t, "", "node", "remove", "3", "--force")
 	one.Join(nil)
 	var plan planReport
-	waitUntil(t, "a plan that uses broker 5", func(operate.Quorum) bool {
-		plan = parse[planReport](t, must(t, "", "reassign", "plan", "--spread", "--format", "json"))
+	sh.waitUntil(t, "a plan that uses broker 5", func(operate.Quorum) bool {
+		plan = parse[planReport](t, sh.must(t, "", "reassign", "plan", "--spread", "--format", "json"))
 		return slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return slices.Contains(m.To, 5) })
 	})
 	for _, m := range plan.Moves {
@@ -38,18 +39,18 @@ func TestReplicasOfARemovedBrokerAreReplaced(t *testing.T) {
 		}
 	}
 	// The 8 partitions had 24 replicas on 4 brokers, so broker 3 held 6 of them.
-	if drain := parse[planReport](t, must(t, "", "reassign", "plan", "--drain", "3", "--format", "json")); len(drain.Moves) != 6 {
+	if drain := parse[planReport](t, sh.must(t, "", "reassign", "plan", "--drain", "3", "--format", "json")); len(drain.Moves) != 6 {
 		t.Errorf("--drain 3 moves %d partitions, want the 6 that broker 3 held", len(drain.Moves))
 	}
-	if stdout, _, _ := command("", "cluster", "health"); !strings.Contains(stdout, "broker 3 was removed, and 6 replicas are assigned to it: 'kraftgo node drain 3'") {
+	if stdout, _, _ := sh.command("", "cluster", "health"); !strings.Contains(stdout, "broker 3 was removed, and 6 replicas are assigned to it: 'kraftgo node drain 3'") {
 		t.Errorf("'cluster health' does not name the command that replaces the replicas:\n%s", stdout)
 	}
-	if _, stderr, code := command("", "node", "drain", "3", "--watch"); code != 0 || !strings.Contains(stderr, "broker 3 holds nothing") {
+	if _, stderr, code := sh.command("", "node", "drain", "3", "--watch"); code != 0 || !strings.Contains(stderr, "broker 3 holds nothing") {
 		t.Fatalf("exit %d, want 0; got\n%s\nwant a text with %q", code, stderr, "broker 3 holds nothing")
 	}
-	if got := holders(t, "t"); slices.Contains(got, 3) {
+	if got := holders(t, sh, "t"); slices.Contains(got, 3) {
 		t.Errorf("held by %v, want no replica on broker 3", got)
 	}
-	fails(t, 2, "broker 3 is not registered", "node", "drain", "3")
-	must(t, "", "cluster", "health")
+	sh.fails(t, 2, "broker 3 is not registered", "node", "drain", "3")
+	sh.must(t, "", "cluster", "health")
 }

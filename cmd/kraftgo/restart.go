@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // waitToRestart reports whether a node that has ended with an error is to start again. If its disk
@@ -21,7 +22,7 @@ import (
 // readSpace. If the node is not to start again, err says why it ended.
 func waitToRestart(ctx context.Context, log *slog.Logger, readSpace func() (diskSpace, error), failure error) (restart bool, err error) {
 	canRestart, diskWasFull := cluster.CanStartAgain(failure)
-	if !canRestart || execute == nil {
+	if !canRestart {
 		return false, failure
 	}
 	if diskWasFull {
@@ -46,6 +47,10 @@ func waitToRestart(ctx context.Context, log *slog.Logger, readSpace func() (disk
 // parameter endSignalHandling is the function that handleStopSignals returned. It ends the handling
 // of signals, and reports whether a signal has come.
 func restartNode(ctx context.Context, endSignalHandling func() (came bool), c *cli.Context, conf cluster.Config, failure error) error {
+	env := environ.Of(c)
+	if env.Execute == nil {
+		return failure
+	}
 	restart, err := waitToRestart(ctx, conf.Log, func() (diskSpace, error) { return readDiskSpace(conf.Data) }, failure)
 	if !restart {
 		return err
@@ -59,8 +64,8 @@ func restartNode(ctx context.Context, endSignalHandling func() (came bool), c *c
 		return errors.Join(failure, err)
 	}
 	conf.Log.Info("starting again", "ended", failure)
-	_, environment, _ := removeToken(nil, os.Environ())
-	return errors.Join(failure, execute(path, restartCommand(c), environment))
+	_, environment, _ := removeToken(nil, env.Variables)
+	return errors.Join(failure, env.Execute(path, restartCommand(c), environment))
 }
 
 // restartCommand returns the command line that starts a node again: 'kraftgo start' with those

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 )
 
@@ -21,13 +21,14 @@ import (
 // those that were for one start. It does not matter whether the node was first started by init,
 // join or start.
 func TestANodeStartsAgainWithItsFlags(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ line, restartFlags []string }{
 		{[]string{"init", "--data", "d", "--client", "127.0.0.1:1", "--secret-file", "s"}, []string{"--client=127.0.0.1:1", "--data=d"}},
 		{[]string{"join", "--token", "x", "--replace", "--broker-id", "3", "--rack", "-a", "--data=d"}, []string{"--rack=-a", "--broker-id=3", "--data=d"}},
 		{[]string{"start", "--readmit", "--set", "a=b=c", "--data", "", "--set", "d=e,f"}, []string{"--set=a=b=c", "--set=d=e,f", "--data="}},
 	} {
 		var got []string
-		app := newApp(nil, io.Discard, io.Discard)
+		app := newApp(environ.Env{})
 		for _, command := range app.Commands {
 			command.Action = func(c *cli.Context) error { got = restartCommand(c); return nil }
 		}
@@ -43,12 +44,11 @@ func TestANodeStartsAgainWithItsFlags(t *testing.T) {
 // A node starts again if its disk hung or was full. It does not start again if the disk reported an
 // I/O error (EIO), or if the node ended with an error that is not about the disk.
 func TestANodeStartsAgainAfterItsDiskHungOrWasFull(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, startsAgainAfterItsDiskHungOrWasFull)
 }
 
 func startsAgainAfterItsDiskHungOrWasFull(t *testing.T) {
-	execute = func(string, []string, []string) error { return nil }
-	defer func() { execute = nil }()
 	hangs := fmt.Errorf("the metadata log is lost, and %w", quorum.ErrRestartNeeded)
 	otherError := errors.New("gone")
 	for _, c := range []struct {
@@ -79,14 +79,13 @@ func startsAgainAfterItsDiskHungOrWasFull(t *testing.T) {
 }
 
 // A node that got a signal to stop does not start again, even if the signal came after the node had
-// ended.
+// ended. The test is not parallel, since its signal reaches all commands of this process.
 func TestAStoppedNodeDoesNotStartAgain(t *testing.T) {
 	executed := errors.New("executed")
-	execute = func(string, []string, []string) error { return executed }
-	defer func() { execute = nil }()
+	env := environ.Env{Execute: func(string, []string, []string) error { return executed }}
 	node := cluster.Config{Log: slog.New(slog.DiscardHandler), Data: t.TempDir()}
 	for _, signalled := range []bool{false, true} {
-		app := newApp(nil, io.Discard, io.Discard)
+		app := newApp(environ.Env{})
 		app.Action = func(c *cli.Context) error {
 			ctx, endSignalHandling := handleStopSignals(slog.New(slog.DiscardHandler))
 			if signalled {
@@ -97,7 +96,7 @@ func TestAStoppedNodeDoesNotStartAgain(t *testing.T) {
 			}
 			return restartNode(t.Context(), endSignalHandling, c, node, quorum.ErrRestartNeeded)
 		}
-		if err := app.Run([]string{"kraftgo"}); signalled != (err == nil) || errors.Is(err, executed) == signalled {
+		if err := app.RunContext(environ.NewContext(t.Context(), env), []string{"kraftgo"}); signalled != (err == nil) || errors.Is(err, executed) == signalled {
 			t.Errorf("signal to stop sent %t: got %v; want a new process only without the signal", signalled, err)
 		}
 	}

@@ -21,13 +21,13 @@ import (
 
 // startWithACLs starts a node that enforces ACLs. Commands reach it as a super user, unless they
 // are given the address that it returns, where users log in.
-func startWithACLs(t *testing.T) (login string) {
+func (sh *shell) startWithACLs(t *testing.T) (login string) {
 	t.Helper()
-	_, login = startNodeWithACLs(t)
+	_, login = sh.startNodeWithACLs(t)
 	return login
 }
 
-func startNodeWithACLs(t *testing.T, more ...map[string]string) (node *kraftgotest.Node, login string) {
+func (sh *shell) startNodeWithACLs(t *testing.T, more ...map[string]string) (node *kraftgotest.Node, login string) {
 	t.Helper()
 	plain, login := port.Reserve(t), port.Reserve(t)
 	node = kraftgotest.Start(t, map[string]string{"cluster.voters": "1", "cluster.acls": "enforced", "super.users": "User:ANONYMOUS"}, func(c *cluster.Config) {
@@ -38,30 +38,32 @@ func startNodeWithACLs(t *testing.T, more ...map[string]string) (node *kraftgote
 			maps.Copy(c.Settings, settings)
 		}
 	})
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", plain)
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", plain)
 	return node, login
 }
 
 // An empty list says that ACLs may be the reason, but not to a super user.
 func TestEmptyListsNameTheRightThatMayBeMissing(t *testing.T) {
-	login, properties := startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
-	must(t, "", "user", "add", "u", "--generate", "--out", properties)
+	t.Parallel()
+	sh := newShell(t)
+	login, properties := sh.startWithACLs(t), filepath.Join(t.TempDir(), "client.properties")
+	sh.must(t, "", "user", "add", "u", "--generate", "--out", properties)
 	asUser := func(line string) (stdout, stderr string, code int) {
-		return command("", append(strings.Fields(line), "-b", login, "--command-config", properties)...)
+		return sh.command("", append(strings.Fields(line), "-b", login, "--command-config", properties)...)
 	}
 	lists := map[string]string{
 		"topic list": "describe topic TOPIC", "group list": "describe group GROUP", "txn list": "describe transactional-id ID", "txn hanging": "read topic TOPIC",
 	}
 	for line, grant := range lists {
-		if _, stderr, code := command("", strings.Fields(line)...); code != 0 || strings.Contains(stderr, "acl grant") {
+		if _, stderr, code := sh.command("", strings.Fields(line)...); code != 0 || strings.Contains(stderr, "acl grant") {
 			t.Errorf("%s as a super user: got exit %d and %q, want 0 and no hint", line, code, stderr)
 		}
 		if _, stderr, code := asUser(line); code != 0 || !strings.Contains(stderr, "kraftgo acl grant u "+grant) {
 			t.Errorf("%s without rights: got exit %d and %q, want 0 and the grant %s", line, code, stderr, grant)
 		}
 	}
-	must(t, "", "topic", "create", "orders")
-	must(t, "", "acl", "grant", "u", "describe", "topic", "orders")
+	sh.must(t, "", "topic", "create", "orders")
+	sh.must(t, "", "acl", "grant", "u", "describe", "topic", "orders")
 	if stdout, stderr, _ := asUser("topic list"); !strings.Contains(stdout, "orders") || strings.Contains(stderr, "acl grant") {
 		t.Errorf("topic list after the grant: got %q and %q, want the topic and no hint", stdout, stderr)
 	}
@@ -70,9 +72,11 @@ func TestEmptyListsNameTheRightThatMayBeMissing(t *testing.T) {
 // A command that is refused for lack of a right names ACLs. With exactly these, it succeeds.
 func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	b := newTestBackup(t)
-	node, login := startNodeWithACLs(t, map[string]string{"cluster.bucket.url": b.dir, "cluster.bucket.key.file": b.key})
-	fails(t, 2, "with --command-config FILE", "topic", "list", "-b", login)
+	node, login := sh.startNodeWithACLs(t, map[string]string{"cluster.bucket.url": b.dir, "cluster.bucket.key.file": b.key})
+	sh.fails(t, 2, "with --command-config FILE", "topic", "list", "-b", login)
 	lines := []string{
 		"produce TOPIC", "produce TOPIC --transactional-id ID",
 		"consume TOPIC --from start --until end", "consume TOPIC --from start --count 1 --group TARGET",
@@ -108,24 +112,24 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 			// The user, a topic, a group and a transactional id have this name, and exist.
 			name := fmt.Sprint("n", i)
 			properties := filepath.Join(t.TempDir(), "client.properties")
-			must(t, "", "user", "add", name, "--generate", "--out", properties)
-			must(t, "", "topic", "create", name, "--partitions", "1")
-			must(t, "a\n", "produce", name, "--transactional-id", name)
-			must(t, "", "group", "reset", name, "--topic", name, "--to", "end", "--execute")
+			sh.must(t, "", "user", "add", name, "--generate", "--out", properties)
+			sh.must(t, "", "topic", "create", name, "--partitions", "1")
+			sh.must(t, "a\n", "produce", name, "--transactional-id", name)
+			sh.must(t, "", "group", "reset", name, "--topic", name, "--to", "end", "--execute")
 			names := []string{"USER", name, "TOPIC", name, "SOURCE", name, "GROUP", name, "ID", name, "TARGET", name + "-new", "'", "", `"`, "", "MIRROR", name, "FROM", source}
 			if strings.Contains(line, "MARK") {
-				must(t, "", "bucket", "mark", name)
+				sh.must(t, "", "bucket", "mark", name)
 				names = append(names, "MARK", name)
 			}
 			if line == "topic undelete TOPIC" {
-				must(t, "", "topic", "delete", name)
+				sh.must(t, "", "topic", "delete", name)
 			}
 			if strings.Contains(line, "MIRROR") {
-				must(t, "", "topic", "create", name+"-copy", "-b", source)
-				must(t, "", "mirror", "create", name, "--from", source, "--topics", name+"-copy")
+				sh.must(t, "", "topic", "create", name+"-copy", "-b", source)
+				sh.must(t, "", "mirror", "create", name, "--from", source, "--topics", name+"-copy")
 			}
 			if strings.HasPrefix(line, "group dead-letters") || strings.HasPrefix(line, "group resend") {
-				q := &queue{T: t, topic: name, group: name + "-share", letters: "dlq." + name}
+				q := &queue{T: t, shell: sh, topic: name, group: name + "-share", letters: "dlq." + name}
 				q.must("topic create TOPIC-new")
 				q.must("group reset GROUP --share --topic TOPIC --to start --yes")
 				q.useDeadLetters("false")
@@ -147,7 +151,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 				}
 				names = append(names, "YAML", file, "NAME", name)
 			case strings.Contains(line, "OTHER"):
-				names = append(names, "OTHER", joinAndStop(t, node))
+				names = append(names, "OTHER", joinAndStop(t, sh, node))
 			case strings.HasPrefix(line, "txn abort"):
 				producer, err := kgo.NewClient(kgo.SeedBrokers(node.Client()), kgo.TransactionalID(name))
 				if err != nil {
@@ -159,7 +163,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 				}
 			}
 			if strings.HasPrefix(line, "mirror delete") {
-				must(t, "", "mirror", "failover", name, "--yes")
+				sh.must(t, "", "mirror", "failover", name, "--yes")
 			}
 			// In these lines, the argument that the grant calls TOPIC or GROUP does not exist yet.
 			if strings.HasPrefix(line, "topic create") {
@@ -170,7 +174,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 			words := func(text string) []string { return strings.Fields(strings.NewReplacer(names...).Replace(text)) }
 			args := append(words(line), "-b", login, "--command-config", properties)
 
-			_, stderr, code := command("b\n", args...)
+			_, stderr, code := sh.command("b\n", args...)
 			_, advice, ok := strings.Cut(stderr, "A super user allows this command as follows")
 			_, grants, _ := strings.Cut(advice, ": ")
 			for _, word := range []string{"USER", "TOPIC", "GROUP", "ID", "SOURCE", "TARGET"} {
@@ -188,9 +192,9 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 				t.Fatalf("without rights: exit %d, want 2 and the grants that are needed; got %s", code, stderr)
 			}
 			for grant := range strings.SplitSeq(grants, ";") {
-				must(t, "", words(grant)[1:]...)
+				sh.must(t, "", words(grant)[1:]...)
 			}
-			if _, stderr, code := command("b\n", args...); code != 0 {
+			if _, stderr, code := sh.command("b\n", args...); code != 0 {
 				t.Errorf("after %sthe exit code is %d, want 0: %s", grants, code, stderr)
 			}
 		})
@@ -198,25 +202,27 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 }
 
 // joinAndStop returns the id of a new broker that is down.
-func joinAndStop(t *testing.T, node *kraftgotest.Node) string {
+func joinAndStop(t *testing.T, sh *shell, node *kraftgotest.Node) string {
 	t.Helper()
 	other := node.Join(map[string]string{"cluster.voters": "1", "cluster.acls": "enforced", "super.users": "User:ANONYMOUS", "listeners": "PLAINTEXT://" + port.Reserve(t) + ",SASL_PLAINTEXT://" + port.Reserve(t),
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512"})
 	id := fmt.Sprint(other.Node().Address().Broker)
 	other.Stop()
-	wait.Until(t, "the broker is fenced", func() bool { return strings.Contains(must(t, "", "node", "describe", id), "fenced") })
+	wait.Until(t, "the broker is fenced", func() bool { return strings.Contains(sh.must(t, "", "node", "describe", id), "fenced") })
 	return id
 }
 
 // To a user who may not describe its topics, a broker looks empty.
 func TestABrokerWithHiddenTopicsIsNotTakenOut(t *testing.T) {
-	node, login := startNodeWithACLs(t)
+	t.Parallel()
+	sh := newShell(t)
+	node, login := sh.startNodeWithACLs(t)
 	properties := filepath.Join(t.TempDir(), "client.properties")
-	must(t, "", "topic", "create", "hidden")
-	must(t, "", "user", "add", "u", "--generate", "--out", properties)
-	must(t, "", "acl", "grant", "u", "alter,alter-configs", "cluster")
-	down := joinAndStop(t, node)
+	sh.must(t, "", "topic", "create", "hidden")
+	sh.must(t, "", "user", "add", "u", "--generate", "--out", properties)
+	sh.must(t, "", "acl", "grant", "u", "alter,alter-configs", "cluster")
+	down := joinAndStop(t, sh, node)
 	for _, line := range []string{"drain 1", "decommission 1 --watch", "decommission " + down + " --watch", "remove " + down} {
-		fails(t, 2, `'kraftgo acl grant u describe topic "*"'`, append(strings.Fields("node "+line), "-b", login, "--command-config", properties)...)
+		sh.fails(t, 2, `'kraftgo acl grant u describe topic "*"'`, append(strings.Fields("node "+line), "-b", login, "--command-config", properties)...)
 	}
 }

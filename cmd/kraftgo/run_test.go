@@ -13,13 +13,13 @@ import (
 
 // startService runs 'kraftgo run' until the node is ready, and returns its ready line. The caller
 // stops the node.
-func startService(t *testing.T, args ...string) (*runningCommand, string) {
+func startService(t *testing.T, sh *shell, args ...string) (*runningCommand, string) {
 	t.Helper()
 	args = append([]string{"run"}, args...)
 	for _, l := range []string{"--client", "--internal", "--gossip", "--admin"} {
 		args = append(args, l, "127.0.0.1:0")
 	}
-	r := start(t, args...)
+	r := sh.start(t, args...)
 	line, err := r.out.ReadString('\n')
 	if err != nil || !strings.HasPrefix(line, "ready ") {
 		t.Fatalf("'kraftgo %s' printed %q (error %v), want its ready line; standard error: %s", strings.Join(args, " "), line, err, r.errs.String())
@@ -31,17 +31,19 @@ func startService(t *testing.T, args ...string) (*runningCommand, string) {
 // secure cluster. With a token file, the first start joins, and later starts do not need the file.
 func TestRunFoundsASecureClusterAndJoinsIt(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	first, second := filepath.Join(t.TempDir(), "n1"), filepath.Join(t.TempDir(), "n2")
-	founder, ready := startService(t, "--data", first, "--expect", "1", "--secure")
+	founder, ready := startService(t, sh, "--data", first, "--expect", "1", "--secure")
 	login := filepath.Join(first, cluster.AdminProperties)
-	must(t, "", "topic", "create", "orders", "--command-config", login)
+	sh.must(t, "", "topic", "create", "orders", "--command-config", login)
 
-	tokenFile := writeFile(t, must(t, "", "cluster", "token", "--data", first))
+	tokenFile := writeFile(t, sh.must(t, "", "cluster", "token", "--data", first))
 	if err := os.Chmod(tokenFile, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		member, _ := startService(t, "--data", second, "--token-file", tokenFile)
+		member, _ := startService(t, sh, "--data", second, "--token-file", tokenFile)
 		member.signal(t, syscall.SIGTERM)
 		member.waitForExit(t, 0)
 		if err := os.RemoveAll(tokenFile); err != nil {
@@ -51,7 +53,7 @@ func TestRunFoundsASecureClusterAndJoinsIt(t *testing.T) {
 
 	founder.signal(t, syscall.SIGTERM)
 	founder.waitForExit(t, 0)
-	founder, again := startService(t, "--data", first, "--expect", "1", "--secure")
+	founder, again := startService(t, sh, "--data", first, "--expect", "1", "--secure")
 	if id := strings.Fields(ready)[1]; !strings.Contains(again, id+" ") {
 		t.Errorf("the second start printed %q, want the cluster of the first one, %s", again, id)
 	}

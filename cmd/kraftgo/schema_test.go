@@ -36,9 +36,9 @@ func writeIn(t *testing.T, dir, name, text string) string {
 }
 
 // ends runs a command that must end with code, and print the texts on either stream.
-func ends(t *testing.T, code int, stdin, line string, texts ...string) {
+func (sh *shell) ends(t *testing.T, code int, stdin, line string, texts ...string) {
 	t.Helper()
-	out, stderr, got := command(stdin, strings.Fields(line)...)
+	out, stderr, got := sh.command(stdin, strings.Fields(line)...)
 	if got != code {
 		t.Errorf("kraftgo %s: exit %d, want %d; it printed:\n%s%s", line, got, code, out, stderr)
 	}
@@ -71,119 +71,121 @@ func foreignRegistry(t *testing.T, node *kraftgotest.Node) string {
 }
 
 func TestSchemaCommands(t *testing.T) {
-	node := startBroker(t, nil)
+	sh := newShell(t)
+	node := sh.startBroker(t, nil)
 	t.Chdir(t.TempDir())
-	t.Run("register", testSchemaRegister)
-	t.Run("show and diff", testSchemaShowAndDiff)
-	t.Run("check, level and mode", testSchemaSettings)
-	t.Run("delete", testSchemaDelete)
-	t.Run("another registry", func(t *testing.T) { testSchemaImport(t, foreignRegistry(t, node)) })
+	t.Run("register", func(t *testing.T) { testSchemaRegister(t, sh.clone()) })
+	t.Run("show and diff", func(t *testing.T) { testSchemaShowAndDiff(t, sh.clone()) })
+	t.Run("check, level and mode", func(t *testing.T) { testSchemaSettings(t, sh.clone()) })
+	t.Run("delete", func(t *testing.T) { testSchemaDelete(t, sh.clone()) })
+	t.Run("another registry", func(t *testing.T) { testSchemaImport(t, sh, foreignRegistry(t, node)) })
 }
 
-func testSchemaRegister(t *testing.T) {
-	ends(t, 0, orderV1, "schema register orders-value -", "registered version 1 of subject orders-value, with the id 1")
-	ends(t, 0, orderV2, "schema register orders-value - --format json", `"version": 2, "id": 2, "new": true`)
-	ends(t, 0, orderV1, "schema register orders-value -", "has this schema already, as version 1")
-	ends(t, 2, orderBroken, "schema register orders-value -", "at Order.id", "at Order.shop")
-	ends(t, 0, userJSON, "schema register users-value -")
-	ends(t, 2, billProto, "schema register bills-value - --reference money.proto=lib/money", "--reference money.proto: Subject 'lib/money' not found")
-	ends(t, 2, billProto, "schema register bills-value -", "(--reference NAME=SUBJECT)")
-	ends(t, 2, moneyProto, "schema register lib/money - --type avro", "looks like --type protobuf")
-	ends(t, 1, "", "schema register "+writeIn(t, ".", "money.proto", moneyProto)+" lib/money", "The subject comes first")
-	ends(t, 0, moneyProto, "schema register lib/money -")
-	ends(t, 0, billProto, "schema register bills-value - --reference money.proto=lib/money")
+func testSchemaRegister(t *testing.T, sh *shell) {
+	sh.ends(t, 0, orderV1, "schema register orders-value -", "registered version 1 of subject orders-value, with the id 1")
+	sh.ends(t, 0, orderV2, "schema register orders-value - --format json", `"version": 2, "id": 2, "new": true`)
+	sh.ends(t, 0, orderV1, "schema register orders-value -", "has this schema already, as version 1")
+	sh.ends(t, 2, orderBroken, "schema register orders-value -", "at Order.id", "at Order.shop")
+	sh.ends(t, 0, userJSON, "schema register users-value -")
+	sh.ends(t, 2, billProto, "schema register bills-value - --reference money.proto=lib/money", "--reference money.proto: Subject 'lib/money' not found")
+	sh.ends(t, 2, billProto, "schema register bills-value -", "(--reference NAME=SUBJECT)")
+	sh.ends(t, 2, moneyProto, "schema register lib/money - --type avro", "looks like --type protobuf")
+	sh.ends(t, 1, "", "schema register "+writeIn(t, ".", "money.proto", moneyProto)+" lib/money", "The subject comes first")
+	sh.ends(t, 0, moneyProto, "schema register lib/money -")
+	sh.ends(t, 0, billProto, "schema register bills-value - --reference money.proto=lib/money")
 	asOnWindows, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(billProto, "\n", "\r\n"))
-	ends(t, 0, asOnWindows, "schema register bills-value - --reference money.proto=lib/money:1", "already")
-	ends(t, 0, `{"type":"int","b":1,"a":2}`, "schema register n - --normalize")
-	ends(t, 0, `{"type":"int","a":2,"b":1}`, "schema register n -", "already")
-	ends(t, 1, `{"type":"string"}`, "schema register s -", "give --type")
-	ends(t, 1, orderV1, "schema register s - --reference a=b:0", "want a number from 1")
-	ends(t, 0, "", "schema list", "bills-value PROTOBUF 1 5 -", "orders-value AVRO 1-2 2 -", "users-value JSON 1 3 -")
-	if got := must(t, "", "__complete", "--", "schema", "show", "o"); got != "orders-value\n" {
+	sh.ends(t, 0, asOnWindows, "schema register bills-value - --reference money.proto=lib/money:1", "already")
+	sh.ends(t, 0, `{"type":"int","b":1,"a":2}`, "schema register n - --normalize")
+	sh.ends(t, 0, `{"type":"int","a":2,"b":1}`, "schema register n -", "already")
+	sh.ends(t, 1, `{"type":"string"}`, "schema register s -", "give --type")
+	sh.ends(t, 1, orderV1, "schema register s - --reference a=b:0", "want a number from 1")
+	sh.ends(t, 0, "", "schema list", "bills-value PROTOBUF 1 5 -", "orders-value AVRO 1-2 2 -", "users-value JSON 1 3 -")
+	if got := sh.must(t, "", "__complete", "--", "schema", "show", "o"); got != "orders-value\n" {
 		t.Errorf("completion offers %q, want orders-value", got)
 	}
 }
 
-func testSchemaShowAndDiff(t *testing.T) {
-	ends(t, 0, "", "schema show bills-value", "version 1 id 5", "reference money.proto=lib/money:1", "message Refund {")
-	ends(t, 0, "", "schema show --id 2", "used by orders-value:2", `"name": "note"`)
-	ends(t, 2, "", "schema show orders-value 9", "Version 9 not found", "kraftgo schema list")
-	ends(t, 0, "", "schema show orders-value 1 --text --out v1.avsc")
-	ends(t, 0, "", "schema diff orders-value 1 --file v1.avsc --exit-code", "are the same")
-	ends(t, 3, "", "schema diff orders-value --file v1.avsc --exit-code", "+++ v1.avsc", `- "name": "note",`)
-	ends(t, 0, "", "schema diff orders-value", "--- orders-value version 1 +++ orders-value version 2", `+ "name": "note",`)
-	ends(t, 0, billProto, "schema diff bills-value --file -", "are the same")
-	ends(t, 2, "", "schema diff bills-value", "no version before 1")
+func testSchemaShowAndDiff(t *testing.T, sh *shell) {
+	sh.ends(t, 0, "", "schema show bills-value", "version 1 id 5", "reference money.proto=lib/money:1", "message Refund {")
+	sh.ends(t, 0, "", "schema show --id 2", "used by orders-value:2", `"name": "note"`)
+	sh.ends(t, 2, "", "schema show orders-value 9", "Version 9 not found", "kraftgo schema list")
+	sh.ends(t, 0, "", "schema show orders-value 1 --text --out v1.avsc")
+	sh.ends(t, 0, "", "schema diff orders-value 1 --file v1.avsc --exit-code", "are the same")
+	sh.ends(t, 3, "", "schema diff orders-value --file v1.avsc --exit-code", "+++ v1.avsc", `- "name": "note",`)
+	sh.ends(t, 0, "", "schema diff orders-value", "--- orders-value version 1 +++ orders-value version 2", `+ "name": "note",`)
+	sh.ends(t, 0, billProto, "schema diff bills-value --file -", "are the same")
+	sh.ends(t, 2, "", "schema diff bills-value", "no version before 1")
 }
 
-func testSchemaSettings(t *testing.T) {
-	ends(t, 2, orderBroken, "schema check - --subject orders-value", "at Order.id", "at Order.shop", "is not compatible with subject orders-value")
-	ends(t, 2, `{"type":"record"}`, "schema check - --subject orders-value", "not a valid schema")
-	ends(t, 0, orderBroken, "schema check - --subject order-value", "has no version yet", "did you mean orders-value?")
-	ends(t, 0, strings.Replace(orderV2, `""`, "null", 1), "schema check - --subject orders-value", "warning: standard input: line 1", "the default does not fit")
-	ends(t, 0, billProto, "schema check - --reference money.proto=lib/money", "is a valid schema")
-	ends(t, 0, "", "schema level orders-value none", "subject orders-value has the level NONE")
-	ends(t, 0, orderBroken, "schema check - --subject orders-value", "is compatible")
-	ends(t, 0, "", "schema level full-transitive", "the registry has the level FULL_TRANSITIVE")
-	ends(t, 0, "", "schema level orders-value --unset", "FULL_TRANSITIVE, which is that of the registry")
-	ends(t, 0, "", "schema level --unset", "BACKWARD")
-	ends(t, 2, "", "schema level backwrd", "there is no subject backwrd, and there is no level")
-	ends(t, 0, "", "schema level --subject full forward", "subject full has the level FORWARD")
+func testSchemaSettings(t *testing.T, sh *shell) {
+	sh.ends(t, 2, orderBroken, "schema check - --subject orders-value", "at Order.id", "at Order.shop", "is not compatible with subject orders-value")
+	sh.ends(t, 2, `{"type":"record"}`, "schema check - --subject orders-value", "not a valid schema")
+	sh.ends(t, 0, orderBroken, "schema check - --subject order-value", "has no version yet", "did you mean orders-value?")
+	sh.ends(t, 0, strings.Replace(orderV2, `""`, "null", 1), "schema check - --subject orders-value", "warning: standard input: line 1", "the default does not fit")
+	sh.ends(t, 0, billProto, "schema check - --reference money.proto=lib/money", "is a valid schema")
+	sh.ends(t, 0, "", "schema level orders-value none", "subject orders-value has the level NONE")
+	sh.ends(t, 0, orderBroken, "schema check - --subject orders-value", "is compatible")
+	sh.ends(t, 0, "", "schema level full-transitive", "the registry has the level FULL_TRANSITIVE")
+	sh.ends(t, 0, "", "schema level orders-value --unset", "FULL_TRANSITIVE, which is that of the registry")
+	sh.ends(t, 0, "", "schema level --unset", "BACKWARD")
+	sh.ends(t, 2, "", "schema level backwrd", "there is no subject backwrd, and there is no level")
+	sh.ends(t, 0, "", "schema level --subject full forward", "subject full has the level FORWARD")
 
-	ends(t, 0, "", "schema mode readonly", "the registry has the mode READONLY")
-	ends(t, 2, orderV1, "schema register other -", "read-only mode")
-	ends(t, 0, "", "schema mode n read-write", "subject n has the mode READWRITE")
-	ends(t, 0, "", "schema mode readonly_override")
-	ends(t, 0, "", "schema mode n", "subject n has the mode READONLY_OVERRIDE")
-	ends(t, 2, "", "schema mode import", "--force")
-	ends(t, 0, "", "schema mode --unset", "READWRITE")
+	sh.ends(t, 0, "", "schema mode readonly", "the registry has the mode READONLY")
+	sh.ends(t, 2, orderV1, "schema register other -", "read-only mode")
+	sh.ends(t, 0, "", "schema mode n read-write", "subject n has the mode READWRITE")
+	sh.ends(t, 0, "", "schema mode readonly_override")
+	sh.ends(t, 0, "", "schema mode n", "subject n has the mode READONLY_OVERRIDE")
+	sh.ends(t, 2, "", "schema mode import", "--force")
+	sh.ends(t, 0, "", "schema mode --unset", "READWRITE")
 }
 
-func testSchemaDelete(t *testing.T) {
-	ends(t, 2, "", "schema delete lib/money --permanent", "references exist", "version 1 of subject 'bills-value' refers to it")
-	ends(t, 0, "", "schema delete orders-value latest", "deleted version 2 of subject orders-value softly")
-	ends(t, 2, "", "schema delete orders-value 2", "--permanent deletes it for good")
-	ends(t, 0, "", "schema list orders --deleted", "orders-value AVRO 1 1 - 2")
-	ends(t, 0, "", "schema show --id 2")
-	ends(t, 0, "", "schema delete n --permanent", "deleted subject n permanently")
-	ends(t, 2, "", "schema show --id 6", "not found")
-	ends(t, 2, "", "schema delete n", "not found")
-	ends(t, 0, "", "schema delete n --if-exists")
+func testSchemaDelete(t *testing.T, sh *shell) {
+	sh.ends(t, 2, "", "schema delete lib/money --permanent", "references exist", "version 1 of subject 'bills-value' refers to it")
+	sh.ends(t, 0, "", "schema delete orders-value latest", "deleted version 2 of subject orders-value softly")
+	sh.ends(t, 2, "", "schema delete orders-value 2", "--permanent deletes it for good")
+	sh.ends(t, 0, "", "schema list orders --deleted", "orders-value AVRO 1 1 - 2")
+	sh.ends(t, 0, "", "schema show --id 2")
+	sh.ends(t, 0, "", "schema delete n --permanent", "deleted subject n permanently")
+	sh.ends(t, 2, "", "schema show --id 6", "not found")
+	sh.ends(t, 2, "", "schema delete n", "not found")
+	sh.ends(t, 0, "", "schema delete n --if-exists")
 }
 
-func testSchemaImport(t *testing.T, source string) {
-	want := must(t, "", "schema", "list", "--deleted")
-	startBroker(t, nil)
+func testSchemaImport(t *testing.T, sh *shell, source string) {
+	want := sh.must(t, "", "schema", "list", "--deleted")
+	sh.startBroker(t, nil)
 	writeIn(t, ".", "old.properties", "schema.registry.url="+source+"\nbasic.auth.user.info=joe:secret\n")
-	ends(t, 2, "", "schema list --registry "+source, "basic.auth.user.info")
-	ends(t, 0, "", "schema list --command-config old.properties", "users-value JSON 1 3")
-	ends(t, 0, "", "schema import --from-config old.properties --dry-run", "would import 5 versions")
-	ends(t, 0, "", "schema import --from "+source+" --from-config old.properties", "imported 5 versions")
-	if got := must(t, "", "schema", "list", "--deleted"); got != want {
+	sh.ends(t, 2, "", "schema list --registry "+source, "basic.auth.user.info")
+	sh.ends(t, 0, "", "schema list --command-config old.properties", "users-value JSON 1 3")
+	sh.ends(t, 0, "", "schema import --from-config old.properties --dry-run", "would import 5 versions")
+	sh.ends(t, 0, "", "schema import --from "+source+" --from-config old.properties", "imported 5 versions")
+	if got := sh.must(t, "", "schema", "list", "--deleted"); got != want {
 		t.Errorf("after the import, the list is\n%s\nwant\n%s", got, want)
 	}
-	ends(t, 0, `"long"`, "schema register both - --command-config old.properties", "registered version 1")
-	ends(t, 0, orderV1, "schema register both -")
-	ends(t, 2, "", "schema import --from-config old.properties", `conflict: version 1 of subject "both"`)
+	sh.ends(t, 0, `"long"`, "schema register both - --command-config old.properties", "registered version 1")
+	sh.ends(t, 0, orderV1, "schema register both -")
+	sh.ends(t, 2, "", "schema import --from-config old.properties", `conflict: version 1 of subject "both"`)
 }
 
 func TestSchemaCheckComparesFilesWithoutARegistry(t *testing.T) {
+	sh := newShell(t)
 	t.Chdir(t.TempDir())
 	withoutDefault := strings.Replace(orderV2, `,"default":""`, "", 1)
 	for name, text := range map[string]string{"1.avsc": orderV1, "2.json": "\ufeff" + orderV2, "3.avsc": withoutDefault, "money.proto": moneyProto, "bill.proto": billProto} {
 		writeIn(t, ".", name, text)
 	}
-	ends(t, 0, "", "schema check 2.json", "2.json is a valid schema of the type AVRO")
-	ends(t, 0, "", "schema check 3.avsc --against 1.avsc --against 2.json", "is compatible with 2.json at the level BACKWARD")
-	ends(t, 2, "", "schema check 3.avsc --against 1.avsc --against 2.json --level backward_transitive", "cannot read what 1.avsc (the writer) wrote, at Order.note")
-	ends(t, 2, userJSON, "schema check 1.avsc --against - --format json", `"valid": true, "compatible": false`, "of the type JSON")
-	ends(t, 2, "", "schema check bill.proto", "money.proto", "not a valid schema")
-	ends(t, 0, "", "schema check bill.proto --reference-file money.proto=money.proto --against bill.proto")
-	ends(t, 2, "{\n\"type\": \"record\" \"fields\": []}", "schema check -", "line 2")
-	ends(t, 1, "{\n\"doc\": \"caf\xe9\"}", "schema check -", "line 2 is not UTF-8")
-	ends(t, 1, "", "schema check 1.avsc --against -", "--against: standard input: it is empty")
-	ends(t, 0, strings.Replace(orderV2, `""`, "0", 1), "schema check -", "the default does not fit")
-	ends(t, 2, strings.Replace(orderV1, `"int"`, `"integer"`, 1), "schema check - --type avro", `write "int"`)
-	ends(t, 2, "// a user\n"+userJSON, "schema check - --type json", "JSON has no comments")
-	ends(t, 1, "", "schema check 1.avsc --level full", "--level needs --against")
+	sh.ends(t, 0, "", "schema check 2.json", "2.json is a valid schema of the type AVRO")
+	sh.ends(t, 0, "", "schema check 3.avsc --against 1.avsc --against 2.json", "is compatible with 2.json at the level BACKWARD")
+	sh.ends(t, 2, "", "schema check 3.avsc --against 1.avsc --against 2.json --level backward_transitive", "cannot read what 1.avsc (the writer) wrote, at Order.note")
+	sh.ends(t, 2, userJSON, "schema check 1.avsc --against - --format json", `"valid": true, "compatible": false`, "of the type JSON")
+	sh.ends(t, 2, "", "schema check bill.proto", "money.proto", "not a valid schema")
+	sh.ends(t, 0, "", "schema check bill.proto --reference-file money.proto=money.proto --against bill.proto")
+	sh.ends(t, 2, "{\n\"type\": \"record\" \"fields\": []}", "schema check -", "line 2")
+	sh.ends(t, 1, "{\n\"doc\": \"caf\xe9\"}", "schema check -", "line 2 is not UTF-8")
+	sh.ends(t, 1, "", "schema check 1.avsc --against -", "--against: standard input: it is empty")
+	sh.ends(t, 0, strings.Replace(orderV2, `""`, "0", 1), "schema check -", "the default does not fit")
+	sh.ends(t, 2, strings.Replace(orderV1, `"int"`, `"integer"`, 1), "schema check - --type avro", `write "int"`)
+	sh.ends(t, 2, "// a user\n"+userJSON, "schema check - --type json", "JSON has no comments")
+	sh.ends(t, 1, "", "schema check 1.avsc --level full", "--level needs --against")
 }

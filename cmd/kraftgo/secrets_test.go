@@ -95,6 +95,8 @@ func secureRun(dir, gossip string, more ...string) []string {
 // works at each, also at one that comes later with an empty directory, and the log has no secret.
 func TestNodesFoundASecureClusterFromSecrets(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	root, certificate, key := newIntermediate(t)
 	files, login := t.TempDir(), writeGivenLogin(t, root)
 	gossip := []string{port.Reserve(t), port.Reserve(t), port.Reserve(t)}
@@ -104,7 +106,7 @@ func TestNodesFoundASecureClusterFromSecrets(t *testing.T) {
 	var dirs []string
 	for _, address := range gossip {
 		dirs = append(dirs, t.TempDir())
-		nodes = append(nodes, start(t, secureRun(dirs[len(dirs)-1], address, flags...)...))
+		nodes = append(nodes, sh.start(t, secureRun(dirs[len(dirs)-1], address, flags...)...))
 	}
 	id := ""
 	check := func(i int) {
@@ -114,8 +116,8 @@ func TestNodesFoundASecureClusterFromSecrets(t *testing.T) {
 			t.Errorf("node %d is in cluster %s, want %s", i, ready["cluster"], id)
 		}
 		id = ready["cluster"]
-		must(t, "", "acl", "list", "-b", ready["client"], "--command-config", login)
-		must(t, "", "topic", "list", "--command-config", filepath.Join(dirs[i], cluster.AdminProperties))
+		sh.must(t, "", "acl", "list", "-b", ready["client"], "--command-config", login)
+		sh.must(t, "", "topic", "list", "--command-config", filepath.Join(dirs[i], cluster.AdminProperties))
 		if log := nodes[i].errs.String(); strings.Contains(log, givenSecret) || strings.Contains(log, "given\"") || strings.Contains(log, `given\"`) {
 			t.Errorf("the log has a secret, want none:\n%s", log)
 		}
@@ -129,7 +131,7 @@ func TestNodesFoundASecureClusterFromSecrets(t *testing.T) {
 		check(i)
 	}
 	dirs = append(dirs, t.TempDir())
-	nodes = append(nodes, start(t, secureRun(dirs[3], port.Reserve(t), flags...)...))
+	nodes = append(nodes, sh.start(t, secureRun(dirs[3], port.Reserve(t), flags...)...))
 	check(3)
 }
 
@@ -164,36 +166,40 @@ func writeKeyDirectory(t *testing.T, dir string) string {
 // and a node that joins stays secure if it is started without its flags.
 func TestSecureClusterWithAKeyDirectory(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	keys, first, second, gossip := t.TempDir(), t.TempDir(), t.TempDir(), port.Reserve(t)
 	login := writeGivenLogin(t, writeKeyDirectory(t, keys))
 	keyFlag := "--set=ssl.keystore.location=" + keys
-	founder := start(t, secureRun(first, "127.0.0.1:0", "--expect", "1", keyFlag)...)
+	founder := sh.start(t, secureRun(first, "127.0.0.1:0", "--expect", "1", keyFlag)...)
 	readReady(t, founder)
 	founder.signal(t, syscall.SIGKILL)
 	founder.waitForExit(t, -1)
 	writePrivate(t, first, "meta.json", strings.Replace(string(mustRead(t, filepath.Join(first, "meta.json"))), `"founded": true`, `"founded": false`, 1))
-	nodeEnds(t, "founding was interrupted", "run", "--data", first, "--expect", "1", "--internal", "127.0.0.1:0")
+	nodeEnds(t, sh, "founding was interrupted", "run", "--data", first, "--expect", "1", "--internal", "127.0.0.1:0")
 
-	readReady(t, start(t, secureRun(first, gossip, "--expect", "1", keyFlag)...))
-	member := start(t, secureRun(second, "127.0.0.1:0", "--seed", gossip, keyFlag)...)
+	readReady(t, sh.start(t, secureRun(first, gossip, "--expect", "1", keyFlag)...))
+	member := sh.start(t, secureRun(second, "127.0.0.1:0", "--seed", gossip, keyFlag)...)
 	readReady(t, member)
-	must(t, "", "acl", "list", "--command-config", filepath.Join(second, cluster.AdminProperties))
+	sh.must(t, "", "acl", "list", "--command-config", filepath.Join(second, cluster.AdminProperties))
 	member.signal(t, syscall.SIGTERM)
 	member.waitForExit(t, 0)
-	ready := readReady(t, start(t, "start", "--data", second, keyFlag, "--client", "127.0.0.1:0", "--internal", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--admin", "127.0.0.1:0"))
-	must(t, "", "acl", "list", "-b", ready["client"], "--command-config", login)
+	ready := readReady(t, sh.start(t, "start", "--data", second, keyFlag, "--client", "127.0.0.1:0", "--internal", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--admin", "127.0.0.1:0"))
+	sh.must(t, "", "acl", "list", "-b", ready["client"], "--command-config", login)
 }
 
 // A node that is to be secure neither joins an open cluster, nor starts in a directory of one.
 func TestSecureNodeRefusesAnOpenCluster(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	keys, dir, joiner := t.TempDir(), t.TempDir(), t.TempDir()
 	writeKeyDirectory(t, keys)
-	open, ready := startService(t, "--data", dir, "--expect", "1", "--set", "cluster.secret="+givenSecret)
+	open, ready := startService(t, sh, "--data", dir, "--expect", "1", "--set", "cluster.secret="+givenSecret)
 	_, seed, _ := strings.Cut(strings.Fields(ready)[5], "=")
 	flags := []string{"--expect", "3", "--seed", seed, "--set", "ssl.keystore.location=" + keys}
 	for range 2 { // at its first start, and when it is started again
-		r := start(t, secureRun(joiner, "127.0.0.1:0", flags...)...)
+		r := sh.start(t, secureRun(joiner, "127.0.0.1:0", flags...)...)
 		r.waitForExit(t, 1)
 		if log := r.errs.String(); !strings.Contains(log, "was not founded with --secure") {
 			t.Errorf("the node ended with\n%s\nwant that the cluster is not a secure one", log)
@@ -201,11 +207,13 @@ func TestSecureNodeRefusesAnOpenCluster(t *testing.T) {
 	}
 	open.signal(t, syscall.SIGTERM)
 	open.waitForExit(t, 0)
-	nodeEnds(t, "did not begin as a secure one", secureRun(dir, "127.0.0.1:0", flags...)...)
+	nodeEnds(t, sh, "did not begin as a secure one", secureRun(dir, "127.0.0.1:0", flags...)...)
 }
 
 // Secrets that are missing or wrong are named before the node waits for others.
 func TestWrongSecretsAreRefused(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	files := t.TempDir()
 	writeKeyDirectory(t, files)
 	const together = "--secure --expect 3 --seed 127.0.0.1:1 "
@@ -222,14 +230,14 @@ func TestWrongSecretsAreRefused(t *testing.T) {
 		together + "--set cluster.authority.key.file=DIR/tls.key --set cluster.authority.certificate.file=DIR/ca.crt":  "does not belong to",
 		"--expect 1 --set cluster.admin.password=good-enough-4711":                                                     "give --secure",
 	} {
-		nodeEnds(t, want, append([]string{"run", "--data", t.TempDir()}, strings.Fields(strings.ReplaceAll(flags, "DIR", files))...)...)
+		nodeEnds(t, sh, want, append([]string{"run", "--data", t.TempDir()}, strings.Fields(strings.ReplaceAll(flags, "DIR", files))...)...)
 	}
 }
 
 // nodeEnds runs a node that must end with exit code 1, and with a log that contains want.
-func nodeEnds(t *testing.T, want string, args ...string) {
+func nodeEnds(t *testing.T, sh *shell, want string, args ...string) {
 	t.Helper()
-	if _, stderr, code := command("", args...); code != 1 || !strings.Contains(stderr, want) {
+	if _, stderr, code := sh.command("", args...); code != 1 || !strings.Contains(stderr, want) {
 		t.Errorf("kraftgo %q: exit %d, %s; want 1, and an error about %q", args, code, stderr, want)
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // nodeProcess starts a command that runs a node in a process of its own, and waits until the node
 // is ready. The process writes its standard error to errs, and its temporary files to dir.
-func nodeProcess(t *testing.T, errs *os.File, dir string, args ...string) *exec.Cmd {
+func nodeProcess(t *testing.T, sh *shell, errs *os.File, dir string, args ...string) *exec.Cmd {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
@@ -27,7 +27,7 @@ func nodeProcess(t *testing.T, errs *os.File, dir string, args ...string) *exec.
 		args = append(args, listener, "127.0.0.1:0")
 	}
 	p := exec.Command(self, args...)
-	p.Env = append(os.Environ(), asCommand+"=1", "TMPDIR="+dir)
+	p.Env = append(sh.processVariables(), "TMPDIR="+dir)
 	p.Stderr = errs
 	out, err := p.StdoutPipe()
 	if err != nil {
@@ -60,11 +60,13 @@ func send(t *testing.T, p *exec.Cmd, s os.Signal) {
 
 // A node goes on when the reader of its log ends, as when a log collector restarts.
 func TestANodeOutlivesTheReaderOfItsLog(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	read, write, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := nodeProcess(t, write, t.TempDir(), "dev")
+	p := nodeProcess(t, sh, write, t.TempDir(), "dev")
 	write.Close()
 	read.Close()
 	send(t, p, syscall.SIGTERM) // the node then logs that it stops, and gets SIGPIPE
@@ -75,6 +77,8 @@ func TestANodeOutlivesTheReaderOfItsLog(t *testing.T) {
 
 // A closed terminal stops a node as Ctrl-C does. SIGQUIT only prints the stacks of its goroutines.
 func TestHangupStopsANodeAndQuitDoesNot(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	// Under nohup the node would inherit that SIGHUP is ignored. It does not if this process has a
 	// handler for the signal.
 	if signal.Ignored(syscall.SIGHUP) {
@@ -87,7 +91,7 @@ func TestHangupStopsANodeAndQuitDoesNot(t *testing.T) {
 	}
 	defer read.Close()
 	dir := t.TempDir()
-	p := nodeProcess(t, write, dir, "dev")
+	p := nodeProcess(t, sh, write, dir, "dev")
 	write.Close()
 	send(t, p, syscall.SIGQUIT)
 	lines := bufio.NewScanner(read)
@@ -112,6 +116,8 @@ func TestHangupStopsANodeAndQuitDoesNot(t *testing.T) {
 // second SIGHUP.
 func TestNohupIgnoresHangup(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -125,7 +131,7 @@ func TestNohupIgnoresHangup(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	p := exec.CommandContext(ctx, "sh", "-c", `trap "" HUP; exec "$0"`, self)
-	p.Env = append(os.Environ(), asBlockedNode+"=1")
+	p.Env = append(sh.env().Variables, asBlockedNode+"=1")
 	out, err := p.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -11,17 +11,19 @@ import (
 // which brokers are down.
 func TestProduceSaysWhyNothingIsAcknowledged(t *testing.T) {
 	wait.Long(t)
-	one := startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	one := sh.startBroker(t, nil)
 	two := one.Join(nil)
-	must(t, "", "topic", "create", "t", "--replicas", "2", "--config", "min.insync.replicas=2")
-	waitForTopic(t, "t")
-	must(t, "before\n", "produce", "t")
+	sh.must(t, "", "topic", "create", "t", "--replicas", "2", "--config", "min.insync.replicas=2")
+	sh.waitForTopic(t, "t")
+	sh.must(t, "before\n", "produce", "t")
 	two.Stop()
-	_, stderr, code := command("after\n", "produce", "t", "--timeout", "1s")
+	_, stderr, code := sh.command("after\n", "produce", "t", "--timeout", "1s")
 	const want = "1 record is not acknowledged: t-0: 1 in sync, and min.insync.replicas is 2; replicas on broker "
 	if code != 2 || !strings.Contains(stderr, want) || !strings.Contains(stderr, "2 (down)") {
 		t.Errorf("exit %d: %s\nwant %q, and that broker 2 is down", code, stderr, want)
 	}
 	// With acks=1, one replica is enough.
-	must(t, "after\n", "produce", "t", "--acks", "1")
+	sh.must(t, "after\n", "produce", "t", "--acks", "1")
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -88,7 +89,7 @@ func directoryToCheck(c *cli.Context) (string, error) {
 	if err != nil || len(names) == 1 {
 		return c.Args().First(), err
 	}
-	settings, err := cluster.Environment(os.Environ(), nonSettingVariables...)
+	settings, err := cluster.Environment(environ.Of(c).Variables, environ.NonSettingVariables...)
 	if err != nil {
 		return "", err
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/clean"
 	"github.com/kraftgo/kraftgo/storage/disk"
@@ -23,10 +24,10 @@ type storedBatch struct {
 }
 
 // dumpLog returns the batches in a partition's directory, and the records by offset.
-func dumpLog(t *testing.T, dir string) (batches []storedBatch, records map[int]string) {
+func dumpLog(t *testing.T, sh *shell, dir string) (batches []storedBatch, records map[int]string) {
 	t.Helper()
 	records = map[int]string{}
-	for _, line := range parseLines(t, must(t, "", "storage", "dump", dir, "--records", "--format", "json")) {
+	for _, line := range parseLines(t, sh.must(t, "", "storage", "dump", dir, "--records", "--format", "json")) {
 		switch line["type"] {
 		case "batch":
 			batches = append(batches, storedBatch{line["file"].(string), int(line["position"].(float64)), int(line["baseOffset"].(float64))})
@@ -38,10 +39,10 @@ func dumpLog(t *testing.T, dir string) (batches []storedBatch, records map[int]s
 }
 
 // consumeLog returns the records that a consumer gets, by offset.
-func consumeLog(t *testing.T, topic string) map[int]string {
+func consumeLog(t *testing.T, sh *shell, topic string) map[int]string {
 	t.Helper()
 	records := map[int]string{}
-	for _, line := range parseLines(t, must(t, "", "consume", topic, "--from", "start", "--until", "end", "--format", "json")) {
+	for _, line := range parseLines(t, sh.must(t, "", "consume", topic, "--from", "start", "--until", "end", "--format", "json")) {
 		records[int(line["offset"].(float64))] = fmt.Sprintf("%v=%v", line["key"], line["value"])
 	}
 	return records
@@ -76,34 +77,36 @@ func compactLog(t *testing.T, dir, topic string) {
 // After damage in several logs of a stopped node, 'storage repair' says what is lost, and changes
 // nothing without --yes. After the repair the node starts, and clients read all other records.
 func TestStorageRepair(t *testing.T) {
-	node := startBroker(t, map[string]string{"offsets.topic.num.partitions": "1"})
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, map[string]string{"offsets.topic.num.partitions": "1"})
 	for _, topic := range []string{"orders", "table"} {
 		policy := map[string]string{"orders": "delete", "table": "compact"}[topic]
-		must(t, "", "topic", "create", topic, "--partitions", "1", "--replicas", "1", "--config", "segment.bytes=1048576", "--config", "cleanup.policy="+policy)
-		waitForTopic(t, topic)
+		sh.must(t, "", "topic", "create", topic, "--partitions", "1", "--replicas", "1", "--config", "segment.bytes=1048576", "--config", "cleanup.policy="+policy)
+		sh.waitForTopic(t, topic)
 	}
 	for i := range 12 {
 		var lines strings.Builder
 		for j := range 300 {
 			fmt.Fprintf(&lines, "k%d:%d %s\n", j+i*100, i*300+j, strings.Repeat("x", 1000))
 		}
-		must(t, lines.String(), "produce", "orders", "--key-separator", ":")
-		must(t, lines.String(), "produce", "table", "--key-separator", ":")
-		must(t, "", "consume", "orders", "--group", "billing", "--count", "100", "--format", "%o\n")
+		sh.must(t, lines.String(), "produce", "orders", "--key-separator", ":")
+		sh.must(t, lines.String(), "produce", "table", "--key-separator", ":")
+		sh.must(t, "", "consume", "orders", "--group", "billing", "--count", "100", "--format", "%o\n")
 	}
-	committed := must(t, "", "group", "describe", "billing")
-	fails(t, 1, "in use by a running node, which changes the files all the time: stop the node first", "storage", "repair", node.Dir())
+	committed := sh.must(t, "", "group", "describe", "billing")
+	sh.fails(t, 1, "in use by a running node, which changes the files all the time: stop the node first", "storage", "repair", node.Dir())
 	node.Stop()
 	logs := node.Dir() + "/logs"
 	compactLog(t, logs, "table")
-	if out, errs, code := command("", "storage", "repair", node.Dir(), "--yes"); code != 0 || out != "" || !strings.Contains(errs, "nothing to repair") {
+	if out, errs, code := sh.command("", "storage", "repair", node.Dir(), "--yes"); code != 0 || out != "" || !strings.Contains(errs, "nothing to repair") {
 		t.Fatalf("before the damage: exit %d, %s%s; want nothing to repair", code, out, errs)
 	}
 
 	// In each log, a batch of the first, of a middle and of the last segment is damaged.
 	want := map[string]map[int]string{}
 	for _, name := range []string{"orders-0", "table-0", "__consumer_offsets-0"} {
-		batches, records := dumpLog(t, logs+"/"+name)
+		batches, records := dumpLog(t, sh, logs+"/"+name)
 		want[name] = records
 		files := slices.Compact(slices.Collect(func(yield func(string) bool) {
 			for _, b := range batches {
@@ -124,7 +127,7 @@ func TestStorageRepair(t *testing.T) {
 		}
 	}
 	before := fingerprint(t, logs)
-	out, errs, code := command("", "storage", "repair", node.Dir())
+	out, errs, code := sh.command("", "storage", "repair", node.Dir())
 	if code != 1 || !strings.Contains(errs, "nothing was changed. Say --yes") || !strings.Contains(errs, "If another broker has one of these partitions") ||
 		!regexp.MustCompile(`(?m)^    \d+ offsets, 0 to \d+, are lost, written before 20\S+Z$`).MatchString(out) ||
 		!regexp.MustCompile(`(?m)^  with --cut: end the log at offset 0\. \d+ offsets, 0 to \d+, are lost, with \d+ valid records from 20\S+Z to 20\S+Z$`).MatchString(out) {
@@ -133,7 +136,7 @@ func TestStorageRepair(t *testing.T) {
 	if !maps.Equal(fingerprint(t, logs), before) {
 		t.Fatal("without --yes the command has changed files")
 	}
-	out, errs, code = command("", "storage", "repair", node.Dir(), "--yes", "--format", "json")
+	out, errs, code = sh.command("", "storage", "repair", node.Dir(), "--yes", "--format", "json")
 	if code != 0 || !strings.Contains(errs, "kraftgo start --data "+node.Dir()+"\n  kraftgo topic elect __consumer_offsets:0 orders:0 table:0 --unclean") {
 		t.Fatalf("exit %d; want the next steps, got\n%s%s", code, out, errs)
 	}
@@ -151,26 +154,26 @@ func TestStorageRepair(t *testing.T) {
 			})
 		}
 	}
-	if out := must(t, "", "storage", "check", node.Dir()); strings.Contains(out, "DAMAGE") {
+	if out := sh.must(t, "", "storage", "check", node.Dir()); strings.Contains(out, "DAMAGE") {
 		t.Errorf("after the repair, the check found\n%s\nwant no damage", out)
 	}
 
 	if err := node.Resume(); err != nil {
 		t.Fatal(err)
 	}
-	must(t, "", "topic", "elect", "__consumer_offsets:0", "orders:0", "table:0", "--unclean")
+	sh.must(t, "", "topic", "elect", "__consumer_offsets:0", "orders:0", "table:0", "--unclean")
 	for _, topic := range []string{"orders", "table"} {
-		got, want := consumeLog(t, topic), want[topic+"-0"]
+		got, want := consumeLog(t, sh, topic), want[topic+"-0"]
 		if len(want) < 1000 || !maps.Equal(got, want) {
 			t.Errorf("consumers of %s get %d records; want the %d valid ones", topic, len(got), len(want))
 		}
 	}
-	if got := must(t, "", "group", "describe", "billing"); got != committed {
+	if got := sh.must(t, "", "group", "describe", "billing"); got != committed {
 		t.Errorf("the group has\n%s\nwant\n%s", got, committed)
 	}
-	must(t, "one more\n", "produce", "orders")
+	sh.must(t, "one more\n", "produce", "orders")
 	node.Stop()
-	if out := must(t, "", "storage", "check", node.Dir()); out != "" {
+	if out := sh.must(t, "", "storage", "check", node.Dir()); out != "" {
 		t.Errorf("after the node has run, the check found\n%s\nwant nothing", out)
 	}
 }
@@ -180,20 +183,20 @@ func TestStorageRepair(t *testing.T) {
 // so, an unclean election makes the complete replica on broker 1 the leader. The repaired replica
 // then fetches its records anew.
 func TestRepairedReplicaIsFetchedAnew(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	a := startBroker(t, nil)
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	a := sh.startBroker(t, nil)
 	b := a.Join(nil)
-	must(t, "", "topic", "create", "orders", "--partitions", "1", "--replicas", "2")
-	waitForTopic(t, "orders")
-	must(t, strings.Repeat("an order\n", 5000), "produce", "orders", "--acks", "all")
-	waitUntilWell(t)
+	sh.must(t, "", "topic", "create", "orders", "--partitions", "1", "--replicas", "2")
+	sh.waitForTopic(t, "orders")
+	sh.must(t, strings.Repeat("an order\n", 5000), "produce", "orders", "--acks", "all")
+	waitUntilWell(t, sh)
 	a.Stop() // the replica on b leads now, and is the only one in sync
 	b.Stop()
 	segment := b.Dir() + "/logs/orders-0/00000000000000000000.log"
 	changeByte(t, segment, 300)
-	out := must(t, "", "storage", "repair", b.Dir(), "orders-0", "--yes")
+	out := sh.must(t, "", "storage", "repair", b.Dir(), "orders-0", "--yes")
 	if !strings.Contains(out, "repaired orders-0") {
 		t.Fatalf("got\n%s\nwant that orders-0 was repaired", out)
 	}
@@ -205,26 +208,26 @@ func TestRepairedReplicaIsFetchedAnew(t *testing.T) {
 	if err := <-resumed; err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", a.Client())
-	must(t, "", "topic", "elect", "orders:0", "--unclean")
-	waitUntilWell(t)
-	if got := consumeLog(t, "orders"); len(got) != 5000 {
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", a.Client())
+	sh.must(t, "", "topic", "elect", "orders:0", "--unclean")
+	waitUntilWell(t, sh)
+	if got := consumeLog(t, sh, "orders"); len(got) != 5000 {
 		t.Errorf("consumers get %d records; want 5000", len(got))
 	}
 	b.Stop()
-	if _, records := dumpLog(t, filepath.Dir(segment)); len(records) != 5000 {
+	if _, records := dumpLog(t, sh, filepath.Dir(segment)); len(records) != 5000 {
 		t.Errorf("the repaired replica has %d records; want 5000", len(records))
 	}
-	if out := must(t, "", "storage", "check", b.Dir()); out != "" {
+	if out := sh.must(t, "", "storage", "check", b.Dir()); out != "" {
 		t.Errorf("the check found\n%s\nwant nothing", out)
 	}
 }
 
 // waitUntilWell waits until the cluster has no problem.
-func waitUntilWell(t *testing.T) {
+func waitUntilWell(t *testing.T, sh *shell) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); ; {
-		out, _, _ := command("", "cluster", "health")
+		out, _, _ := sh.command("", "cluster", "health")
 		if strings.Contains(out, "the cluster is well") {
 			return
 		}
@@ -253,24 +256,26 @@ func fingerprint(t *testing.T, dir string) map[string]string {
 // 'storage repair' also repairs the directories of Apache Kafka, and says that its broker can be
 // started then.
 func TestStorageRepairOfKafkasDirectory(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	dir := filepath.Join(t.TempDir(), "kafka")
 	if err := os.CopyFS(dir, os.DirFS("../../storage/inspect/testdata/kafka-4.4/clean")); err != nil {
 		t.Fatal(err)
 	}
-	batches, want := dumpLog(t, dir+"/mixed-0")
+	batches, want := dumpLog(t, sh, dir+"/mixed-0")
 	changeByte(t, batches[2].file, batches[2].position+70)
 	maps.DeleteFunc(want, func(o int, _ string) bool { return batches[2].base <= o && o < batches[3].base })
-	if _, errs, code := command("", "storage", "repair", dir); code != 1 || !strings.Contains(errs, "remove the partition's directory on this machine, and start the broker") {
+	if _, errs, code := sh.command("", "storage", "repair", dir); code != 1 || !strings.Contains(errs, "remove the partition's directory on this machine, and start the broker") {
 		t.Fatalf("exit %d, %s; want what to do if another broker has the partition", code, errs)
 	}
-	out, errs, code := command("", "storage", "repair", dir, "mixed:0", "--yes")
+	out, errs, code := sh.command("", "storage", "repair", dir, "mixed:0", "--yes")
 	if code != 0 || !strings.Contains(out, "repaired mixed-0") || !strings.Contains(errs, "start the broker of Apache Kafka") || strings.Contains(errs, "kraftgo start") {
 		t.Fatalf("exit %d; want that mixed-0 was repaired, and the next step, got\n%s%s", code, out, errs)
 	}
-	if _, got := dumpLog(t, dir+"/mixed-0"); !maps.Equal(got, want) {
+	if _, got := dumpLog(t, sh, dir+"/mixed-0"); !maps.Equal(got, want) {
 		t.Errorf("the log has %v; want %v", got, want)
 	}
-	if out := must(t, "", "storage", "check", dir); out != "" {
+	if out := sh.must(t, "", "storage", "check", dir); out != "" {
 		t.Errorf("after the repair, the check found\n%s\nwant nothing", out)
 	}
 }

@@ -47,6 +47,8 @@ func parseLines(t *testing.T, text string) (out []map[string]any) {
 
 // A batch of 'storage dump' is a row of a table, or a JSON object. Its records follow it.
 func TestStorageDump(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	file := kafkaLogs + "/mixed-0/00000000000000000000.log"
 	want := file + ` (segment)
 POSITION  OFFSETS  RECORDS  EPOCH  LAST TIME                 PRODUCER  SEQUENCE  CODEC  BYTES  CHECKSUM  NOTES
@@ -56,18 +58,18 @@ POSITION  OFFSETS  RECORDS  EPOCH  LAST TIME                 PRODUCER  SEQUENCE 
     2  2026-12-01T16:59:53.185Z  "k2" = null
     3  2026-12-01T16:59:53.195Z  "k3" = 0x0001fffe
 `
-	if got := must(t, "", "storage", "dump", file, "--records", "--count", "1"); got != want {
+	if got := sh.must(t, "", "storage", "dump", file, "--records", "--count", "1"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	lines := parseLines(t, must(t, "", "storage", "dump", file, "--records", "--from", "20", "--output", "json"))
+	lines := parseLines(t, sh.must(t, "", "storage", "dump", file, "--records", "--from", "20", "--output", "json"))
 	if len(lines) != 9 || lines[1]["type"] != "batch" || lines[1]["baseOffset"] != 20.0 || lines[1]["file"] != file || lines[2]["value"] != "no producer id" {
 		t.Errorf("got %d lines, %v; want the file, and four batches from offset 20 on with a record each", len(lines), lines)
 	}
-	got := must(t, "", "storage", "dump", kafkaLogs+"/__consumer_offsets-0", "--records", "--from", "2", "--count", "1", "--format", "json")
+	got := sh.must(t, "", "storage", "dump", kafkaLogs+"/__consumer_offsets-0", "--records", "--from", "2", "--count", "1", "--format", "json")
 	if !strings.Contains(got, `"decoded":{"name":"OffsetCommit","key":{"group":"billing","topic":"mixed","partition":0},"version":4,"value":{"offset":3,`) {
 		t.Errorf("got %s; want the committed offset 3 of the group billing", got)
 	}
-	tables := must(t, "", "storage", "dump", kafkaLogs)
+	tables := sh.must(t, "", "storage", "dump", kafkaLogs)
 	for _, row := range []string{"mixed-0/00000000000000000024.txnindex (transaction index)\nPRODUCER  FIRST  MARKER  LAST STABLE\n5         26     29      27\n",
 		"recovery-point-offset-checkpoint (checkpoint)\nTOPIC  PARTITION  OFFSET\n", "mixed-0/leader-epoch-checkpoint (leader epochs)\nEPOCH  START\n0      0\n2      52\n"} {
 		if !strings.Contains(tables, row) {
@@ -79,20 +81,24 @@ POSITION  OFFSETS  RECORDS  EPOCH  LAST TIME                 PRODUCER  SEQUENCE 
 // If the command line is wrong, or a path has no log, the command prints an error of one line. The
 // error names the next step.
 func TestStorageRefusals(t *testing.T) {
-	fails(t, 1, "which path? Usage", "storage", "dump")
-	fails(t, 1, "--from -1: want an offset from 0", "storage", "dump", kafkaLogs, "--from", "-1")
-	fails(t, 1, "--count 0: want a number from 1", "storage", "dump", kafkaLogs, "--count", "0")
-	fails(t, 1, "want table or json", "storage", "dump", kafkaLogs, "--format", "xml")
-	fails(t, 1, "there is no /nowhere; want", "storage", "dump", "/nowhere")
-	fails(t, 1, "is no file of a log", "storage", "dump", "storage_test.go")
-	fails(t, 1, "is empty; want", "storage", "check", t.TempDir())
-	fails(t, 1, "which directory? Usage", "storage", "check")
-	fails(t, 1, "left over", "storage", "check", kafkaLogs, kafkaLogs)
-	fails(t, 1, "give its directory", "storage", "check", kafkaLogs+"/mixed-0/00000000000000000000.log")
+	t.Parallel()
+	sh := newShell(t)
+	sh.fails(t, 1, "which path? Usage", "storage", "dump")
+	sh.fails(t, 1, "--from -1: want an offset from 0", "storage", "dump", kafkaLogs, "--from", "-1")
+	sh.fails(t, 1, "--count 0: want a number from 1", "storage", "dump", kafkaLogs, "--count", "0")
+	sh.fails(t, 1, "want table or json", "storage", "dump", kafkaLogs, "--format", "xml")
+	sh.fails(t, 1, "there is no /nowhere; want", "storage", "dump", "/nowhere")
+	sh.fails(t, 1, "is no file of a log", "storage", "dump", "storage_test.go")
+	sh.fails(t, 1, "is empty; want", "storage", "check", t.TempDir())
+	sh.fails(t, 1, "which directory? Usage", "storage", "check")
+	sh.fails(t, 1, "left over", "storage", "check", kafkaLogs, kafkaLogs)
+	sh.fails(t, 1, "give its directory", "storage", "check", kafkaLogs+"/mixed-0/00000000000000000000.log")
 }
 
 // Files that cannot be read do not end a dump. Its exit code is 1 then.
 func TestStorageDumpGoesOn(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	dir := filepath.Join(t.TempDir(), "table-0")
 	if err := os.CopyFS(dir, os.DirFS(kafkaLogs+"/table-0")); err != nil {
 		t.Fatal(err)
@@ -104,7 +110,7 @@ func TestStorageDumpGoesOn(t *testing.T) {
 	if err := os.Mkdir(segment, 0o700); err != nil { // not even root can read it
 		t.Fatal(err)
 	}
-	out, errs, code := command("", "storage", "dump", dir)
+	out, errs, code := sh.command("", "storage", "dump", dir)
 	if code != 1 || !strings.Contains(out, "NOT SHOWN: ") || !strings.Contains(out, "00000000000000000136.log (segment)\nPOSITION") || !strings.Contains(errs, "1 file could not be read") {
 		t.Errorf("exit %d, %s%s; want 1, the segment named, and the other files shown", code, out, errs)
 	}
@@ -114,22 +120,24 @@ func TestStorageDumpGoesOn(t *testing.T) {
 // stopped, and its advice restores the records from the other node.
 func TestAdviceOfStorageCheckRestoresTheRecords(t *testing.T) {
 	wait.Long(t)
-	a := startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	a := sh.startBroker(t, nil)
 	b := a.Join(nil)
-	must(t, "", "topic", "create", "orders", "--partitions", "1", "--replicas", "2")
-	waitForTopic(t, "orders")
-	must(t, strings.Repeat("an order\n", 5000), "produce", "orders", "--acks", "all", "--compression", "none")
-	fails(t, 1, "in use by a running node, which changes the files all the time: stop the node first", "storage", "check", b.Dir())
-	fails(t, 1, "in use by a running node", "storage", "dump", b.Dir()+"/logs/orders-0")
+	sh.must(t, "", "topic", "create", "orders", "--partitions", "1", "--replicas", "2")
+	sh.waitForTopic(t, "orders")
+	sh.must(t, strings.Repeat("an order\n", 5000), "produce", "orders", "--acks", "all", "--compression", "none")
+	sh.fails(t, 1, "in use by a running node, which changes the files all the time: stop the node first", "storage", "check", b.Dir())
+	sh.fails(t, 1, "in use by a running node", "storage", "dump", b.Dir()+"/logs/orders-0")
 	b.Stop()
-	if out, errs, code := command("", "storage", "check", b.Dir()); code != 0 || out != "" || !strings.Contains(errs, "no damage") {
+	if out, errs, code := sh.command("", "storage", "check", b.Dir()); code != 0 || out != "" || !strings.Contains(errs, "no damage") {
 		t.Fatalf("before the damage: exit %d, %s%s; want no damage", code, out, errs)
 	}
 	segment := b.Dir() + "/logs/orders-0/00000000000000000000.log"
 	changeByte(t, segment, 300)
 
-	t.Setenv("KRAFTGO_DATA_DIR", b.Dir())
-	out, errs, code := command("", "storage", "check")
+	sh.setenv("KRAFTGO_DATA_DIR", b.Dir())
+	out, errs, code := sh.command("", "storage", "check")
 	if code != 1 || !regexp.MustCompile(`(?m)^DAMAGE  \S+/logs/orders-0/00000000000000000000.log, bytes 0 to \d+: the checksum is wrong.*\n        lost here: the records at offsets 0 to \d+\n$`).MatchString(out) {
 		t.Fatalf("exit %d; want the damaged batch and its offsets, got\n%s%s", code, out, errs)
 	}
@@ -137,7 +145,7 @@ func TestAdviceOfStorageCheckRestoresTheRecords(t *testing.T) {
 	if !strings.Contains(errs, "remove these directories and start the node") || !strings.Contains(errs, "\n    "+partition+"\n") || !strings.Contains(errs, "kraftgo: 1 partition is damaged; ") {
 		t.Fatalf("want the advice to remove %s, got\n%s", partition, errs)
 	}
-	lines := parseLines(t, firstResult(command("", "storage", "check", "--format", "json")))
+	lines := parseLines(t, firstResult(sh.command("", "storage", "check", "--format", "json")))
 	if len(lines) != 2 || lines[0]["kind"] != "damaged-batch" || lines[0]["partition"] != "orders-0" || lines[1]["type"] != "summary" || lines[1]["damaged"] != 1.0 {
 		t.Errorf("got %v; want a finding and the summary", lines)
 	}
@@ -148,9 +156,9 @@ func TestAdviceOfStorageCheckRestoresTheRecords(t *testing.T) {
 	if err := b.Resume(); err != nil {
 		t.Fatal(err)
 	}
-	waitUntilWell(t)
+	waitUntilWell(t, sh)
 	b.Stop()
-	lines = parseLines(t, must(t, "", "storage", "dump", segment, "--format", "json"))
+	lines = parseLines(t, sh.must(t, "", "storage", "dump", segment, "--format", "json"))
 	records := 0.0
 	for _, line := range lines[1:] {
 		records += line["count"].(float64)
@@ -158,7 +166,7 @@ func TestAdviceOfStorageCheckRestoresTheRecords(t *testing.T) {
 	if records != 5000 {
 		t.Errorf("the node has fetched %g records, want 5000", records)
 	}
-	must(t, "", "storage", "check", b.Dir())
+	sh.must(t, "", "storage", "check", b.Dir())
 }
 
 func firstResult(out, _ string, _ int) string { return out }
@@ -166,11 +174,13 @@ func firstResult(out, _ string, _ int) string { return out }
 // If index files are removed, as 'storage check' advises, the node makes them again with the same
 // content.
 func TestAdviceOfStorageCheckRestoresIndexes(t *testing.T) {
-	node := startBroker(t, nil)
-	must(t, "", "topic", "create", "orders", "--partitions", "1", "--replicas", "1")
-	waitForTopic(t, "orders")
+	t.Parallel()
+	sh := newShell(t)
+	node := sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "orders", "--partitions", "1", "--replicas", "1")
+	sh.waitForTopic(t, "orders")
 	for range 5 {
-		must(t, strings.Repeat("x", 5000)+"\n", "produce", "orders", "--compression", "none")
+		sh.must(t, strings.Repeat("x", 5000)+"\n", "produce", "orders", "--compression", "none")
 	}
 	node.Stop()
 	index := node.Dir() + "/logs/orders-0/00000000000000000000.index"
@@ -179,7 +189,7 @@ func TestAdviceOfStorageCheckRestoresIndexes(t *testing.T) {
 		t.Fatal(err)
 	}
 	changeByte(t, index, 7)
-	_, errs, code := command("", "storage", "check", node.Dir())
+	_, errs, code := sh.command("", "storage", "check", node.Dir())
 	if path := strings.TrimSuffix(index, ".index"); code != 1 || !strings.Contains(errs, "Remove these files") || !strings.Contains(errs, path+".index, .timeindex and .txnindex") {
 		t.Fatalf("exit %d; want the advice to remove the indexes of %s, got\n%s", code, path, errs)
 	}
@@ -193,9 +203,9 @@ func TestAdviceOfStorageCheckRestoresIndexes(t *testing.T) {
 	}
 	// When a node stops, it writes the index files only of logs that have changed. So the log gets
 	// one more record.
-	must(t, "a third one\n", "produce", "orders")
+	sh.must(t, "a third one\n", "produce", "orders")
 	node.Stop()
-	must(t, "", "storage", "check", node.Dir())
+	sh.must(t, "", "storage", "check", node.Dir())
 	if after, err := os.ReadFile(index); err != nil || !strings.HasPrefix(string(after), string(before)) {
 		t.Errorf("the index is %x, %v; want that it begins with %x as before", after, err, before)
 	}
@@ -203,6 +213,7 @@ func TestAdviceOfStorageCheckRestoresIndexes(t *testing.T) {
 
 // Everything that cannot be read, and each kind of damage, is in the summary at the end.
 func TestStorageCheckSumsUp(t *testing.T) {
+	t.Parallel()
 	finding := func(kind inspect.Kind, partition, file string) inspect.Finding {
 		return inspect.Finding{Kind: kind, Partition: partition, File: "/l/" + file, Detail: "reason"}
 	}
@@ -229,6 +240,7 @@ func TestStorageCheckSumsUp(t *testing.T) {
 
 // A long check prints its progress every few seconds.
 func TestStorageCheckShowsProgress(t *testing.T) {
+	t.Parallel()
 	var errs lockedBuffer
 	now := time.Unix(0, 0)
 	p := &checkPrinter{c: cli.NewContext(&cli.App{ErrWriter: &errs}, nil, nil), now: func() time.Time { return now }, lastShown: now}

@@ -6,7 +6,6 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // suggestion is a command line in a message of the source code.
@@ -49,7 +50,7 @@ func constantText(e ast.Expr) (text string, operands []ast.Expr) {
 
 // suggestionsIn returns the command lines in a format string.
 func suggestionsIn(place, format string, args []ast.Expr) (out []suggestion) {
-	commands := newApp(nil, io.Discard, io.Discard).Commands
+	commands := newApp(environ.Env{}).Commands
 	for _, m := range suggestedLine.FindAllStringSubmatchIndex(format, -1) {
 		from, to := max(m[2], m[4]), max(m[3], m[5])
 		s := suggestion{place: place, line: format[from:to]}
@@ -145,6 +146,7 @@ func allSuggestions(t *testing.T) (out []suggestion) {
 var escapedExpression = regexp.MustCompile(`^(escape\.Word|escape\.Arguments?|alertArgument)\(|^[\w.]*([fF]lag|[wW]ord|grant)\w*(\(.*\))?$`)
 
 func TestSuggestedCommandsEscapeTheirNames(t *testing.T) {
+	t.Parallel()
 	for _, s := range allSuggestions(t) {
 		for _, e := range s.strings {
 			if text := types.ExprString(e); !escapedExpression.MatchString(text) {
@@ -157,7 +159,8 @@ func TestSuggestedCommandsEscapeTheirNames(t *testing.T) {
 // Every suggested command exists with its flags. One with arguments for a cluster is also run. The
 // cluster may refuse it, since its names are made up, but the command line must be right.
 func TestSuggestedCommandsWorkAsPrinted(t *testing.T) {
-	startBroker(t, nil)
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	suggestions := allSuggestions(t)
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("plan.json", []byte(samplePlan), 0o600); err != nil {
@@ -171,7 +174,7 @@ func TestSuggestedCommandsWorkAsPrinted(t *testing.T) {
 			continue
 		}
 		done[key] = true
-		command, rest := &cli.Command{Subcommands: newApp(nil, io.Discard, io.Discard).Commands}, words
+		command, rest := &cli.Command{Subcommands: newApp(environ.Env{}).Commands}, words
 		for len(rest) > 0 && findCommand(command.Subcommands, rest[0]) != nil {
 			command, rest = findCommand(command.Subcommands, rest[0]), rest[1:]
 		}
@@ -184,7 +187,7 @@ func TestSuggestedCommandsWorkAsPrinted(t *testing.T) {
 			continue // it is only mentioned, needs a node's directory, changes a profile, or does not end
 		}
 		runs++
-		if _, stderr, code := commandWithSampleInput(words); code != 0 && code != 2 {
+		if _, stderr, code := commandWithSampleInput(sh, words); code != 0 && code != 2 {
 			t.Errorf("%s: kraftgo %q: exit %d, %s", s.place, words, code, stderr)
 		}
 	}
@@ -196,11 +199,11 @@ func TestSuggestedCommandsWorkAsPrinted(t *testing.T) {
 const samplePlan = `{"version":1,"partitions":[{"topic":"7","partition":0,"replicas":[1]}]}`
 
 // commandWithSampleInput runs a command with a standard input that it can use.
-func commandWithSampleInput(words []string) (stdout, stderr string, code int) {
+func commandWithSampleInput(sh *shell, words []string) (stdout, stderr string, code int) {
 	if words[0] == "reassign" {
-		return command(samplePlan, words...)
+		return sh.command(samplePlan, words...)
 	}
-	return command("a long password\n", words...)
+	return sh.command("a long password\n", words...)
 }
 
 // alertTemplate matches a value that Prometheus puts into the text of an alert.

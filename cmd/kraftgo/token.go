@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -21,7 +22,7 @@ func tokenCommand() *cli.Command {
 	return &cli.Command{
 		Name: "token", Usage: "print what a new node needs to join, in one word", UsageText: "kraftgo cluster token --data DIR [--seed HOST:PORT]",
 		Description: example("  kraftgo join --data ./n4 --token-file <(kraftgo cluster token --data ./n1)") +
-			"\n\nThe directory is that of any node of the cluster, running or not. The token has the cluster's secret in it: keep it in a file that\nothers cannot read, or in the variable " + tokenVariable + " of the new node.",
+			"\n\nThe directory is that of any node of the cluster, running or not. The token has the cluster's secret in it: keep it in a file that\nothers cannot read, or in the variable " + environ.TokenVariable + " of the new node.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory of a node"},
 			&cli.StringSliceFlag{Name: "seed", Usage: "a gossip address to put into the token, `HOST:PORT`; by default those of this node and of others that it knows"},
@@ -32,13 +33,13 @@ func tokenCommand() *cli.Command {
 
 func tokenFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "token-file", Usage: "a `FILE` with what 'kraftgo cluster token' printed, in place of --seed and --secret-file; or give it as " + tokenVariable},
+		&cli.StringFlag{Name: "token-file", Usage: "a `FILE` with what 'kraftgo cluster token' printed, in place of --seed and --secret-file; or give it as " + environ.TokenVariable},
 		&cli.StringFlag{Name: "token", Usage: "the token itself, a `WORD`; other users see it in the list of processes until the node has begun"},
 	}
 }
 
-// readToken returns the token with which a node joins a cluster, from a flag or tokenVariable. It
-// returns nil if none was given.
+// readToken returns the token with which a node joins a cluster, from a flag or
+// [environ.TokenVariable]. It returns nil if none was given.
 func readToken(c *cli.Context) (*cluster.Token, error) {
 	text, name := c.String("token"), c.String("token-file")
 	var t cluster.Token
@@ -50,8 +51,8 @@ func readToken(c *cli.Context) (*cluster.Token, error) {
 		t, err = cluster.ReadTokenFile(name)
 	case text != "":
 		t, err = cluster.ParseToken(text)
-	case (c.Command.Name == "join" || c.Command.Name == "run") && os.Getenv(tokenVariable) != "":
-		t, err = cluster.ParseToken(os.Getenv(tokenVariable))
+	case (c.Command.Name == "join" || c.Command.Name == "run") && environ.Of(c).Variables.Get(environ.TokenVariable) != "":
+		t, err = cluster.ParseToken(environ.Of(c).Variables.Get(environ.TokenVariable))
 	default:
 		return nil, nil
 	}
@@ -71,7 +72,7 @@ func warnIfReadableByAll(log *slog.Logger, name string) {
 // line as it is, and returns no token.
 func removeToken(arguments, environment []string) (_, _ []string, token string) {
 	environment = slices.DeleteFunc(slices.Clone(environment), func(v string) bool {
-		value, ok := strings.CutPrefix(v, tokenVariable+"=")
+		value, ok := strings.CutPrefix(v, environ.TokenVariable+"=")
 		if ok {
 			token = value
 		}

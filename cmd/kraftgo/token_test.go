@@ -14,10 +14,13 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // removeToken removes a token from the command line and the environment, however it was given.
 func TestRemoveToken(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		arguments, environment string
 		restArguments, token   string
@@ -38,9 +41,11 @@ func TestRemoveToken(t *testing.T) {
 }
 
 func TestASecretThatAllMayReadIsAcceptedOnlyOnAReadOnlyMount(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	const secret = "all nodes know this secret"
 	a := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secret = []byte(secret) })
-	dir, token := t.TempDir(), must(t, "", "cluster", "token", "--data", a.Dir())
+	dir, token := t.TempDir(), sh.must(t, "", "cluster", "token", "--data", a.Dir())
 	for name, text := range map[string]string{"secret": secret, "token": token, "writable": secret} {
 		if err := errors.Join(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600), os.Chmod(filepath.Join(dir, name), 0o644)); err != nil {
 			t.Fatal(err)
@@ -51,7 +56,7 @@ func TestASecretThatAllMayReadIsAcceptedOnlyOnAReadOnlyMount(t *testing.T) {
 	}
 	// With both files, the command reads them and then ends.
 	join := []string{"join", "--data", t.TempDir(), "--token-file", filepath.Join(dir, "token"), "--secret-file"}
-	fails(t, 1, "chmod o-rwx", append(join, filepath.Join(dir, "secret"))...)
+	sh.fails(t, 1, "chmod o-rwx", append(join, filepath.Join(dir, "secret"))...)
 
 	runtime.LockOSThread() // for good: the thread and its mounts end with the test
 	if err := syscall.Unshare(syscall.CLONE_NEWNS); err != nil {
@@ -67,38 +72,38 @@ func TestASecretThatAllMayReadIsAcceptedOnlyOnAReadOnlyMount(t *testing.T) {
 	if err := syscall.Mount("", dir, "", syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY, ""); err != nil {
 		t.Fatal(err)
 	}
-	if _, stderr, _ := command("", append(join, filepath.Join(dir, "secret"))...); strings.Count(stderr, "read-only mount") != 2 || !strings.Contains(stderr, "leave out --secret-file") {
+	if _, stderr, _ := sh.command("", append(join, filepath.Join(dir, "secret"))...); strings.Count(stderr, "read-only mount") != 2 || !strings.Contains(stderr, "leave out --secret-file") {
 		t.Errorf("got %s; want both files accepted with a warning", stderr)
 	}
-	fails(t, 1, "every user", append(join, filepath.Join(dir, "writable"))...)
+	sh.fails(t, 1, "every user", append(join, filepath.Join(dir, "writable"))...)
 }
 
 // When a node is ready, its process has no token in its arguments or environment, where other
 // programs could read it. This holds for each way to give the token.
 func TestAProcessDoesNotShowItsToken(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
 	a := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secret = []byte("all nodes know this secret") })
-	token := strings.TrimSpace(must(t, "", "cluster", "token", "--data", a.Dir()))
+	token := strings.TrimSpace(sh.must(t, "", "cluster", "token", "--data", a.Dir()))
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte(token+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	fails(t, 1, "chmod o-rwx "+file, "join", "--data", t.TempDir(), "--token-file", file)
-	fails(t, 1, "give one", "join", "--data", t.TempDir(), "--token-file", file, "--token", token)
+	sh.fails(t, 1, "chmod o-rwx "+file, "join", "--data", t.TempDir(), "--token-file", file)
+	sh.fails(t, 1, "give one", "join", "--data", t.TempDir(), "--token-file", file, "--token", token)
 	if err := os.Chmod(file, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, given := range [][]string{{"--token", token}, {"--token-file", file}, nil} {
 		if given == nil {
-			t.Setenv(tokenVariable, token)
+			sh.setenv(environ.TokenVariable, token)
 		}
 		args := []string{"join", "--data", filepath.Join(t.TempDir(), "n")}
 		for _, l := range []string{"--client", "--internal", "--gossip", "--admin"} {
 			args = append(args, l, "127.0.0.1:0")
 		}
-		r := start(t, append(args, given...)...)
+		r := sh.start(t, append(args, given...)...)
 		if line, err := r.out.ReadString('\n'); err != nil || !strings.HasPrefix(line, "ready ") {
 			t.Fatalf("the node printed %q (error %v), want its ready line; standard error: %s", line, err, r.errs.String())
 		}
@@ -118,6 +123,7 @@ func TestAProcessDoesNotShowItsToken(t *testing.T) {
 
 // A token stays valid if an editor or Windows has added a byte-order mark or a line ending to it.
 func TestATokenFileMayHaveAByteOrderMarkAndBlanks(t *testing.T) {
+	t.Parallel()
 	want := cluster.Token{Cluster: "c", Seeds: []string{"127.0.0.1:1"}}
 	name := writeFile(t, "\ufeff"+want.String()+"\r\n")
 	if got, err := cluster.ReadTokenFile(name); err != nil || got.String() != want.String() {

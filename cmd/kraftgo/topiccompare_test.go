@@ -23,15 +23,15 @@ import (
 )
 
 // startThreeBrokers returns the nodes by broker id. Commands connect to broker 1.
-func startThreeBrokers(t *testing.T, settings map[string]string) map[int32]*kraftgotest.Node {
+func (sh *shell) startThreeBrokers(t *testing.T, settings map[string]string) map[int32]*kraftgotest.Node {
 	t.Helper()
-	one := startBroker(t, settings)
+	one := sh.startBroker(t, settings)
 	nodes := map[int32]*kraftgotest.Node{one.Broker(): one}
 	for range 2 {
 		node := one.Join(nil)
 		nodes[node.Broker()] = node
 	}
-	must(t, "", "cluster", "health", "--wait", "1m")
+	sh.must(t, "", "cluster", "health", "--wait", "1m")
 	return nodes
 }
 
@@ -55,62 +55,62 @@ func replaceInLog(t *testing.T, node *kraftgotest.Node, partition, old, replacem
 }
 
 func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	nodes := startThreeBrokers(t, nil)
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	nodes := sh.startThreeBrokers(t, nil)
 	for topic, policy := range map[string]string{"state": "compact", "events": "delete"} {
-		must(t, "", "topic", "create", topic, "--partitions", "1", "--replicas", "3", "--config", "cleanup.policy="+policy, "--config", "min.insync.replicas=2")
-		waitForTopic(t, topic)
-		must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":[3,1,2]}]}`, topic), "reassign", "apply", "-", "--watch")
-		must(t, "tea\x1b[2J:right\ncake:right\ncake:newer\n", "produce", topic, "--key-separator", ":", "--compression", "none")
+		sh.must(t, "", "topic", "create", topic, "--partitions", "1", "--replicas", "3", "--config", "cleanup.policy="+policy, "--config", "min.insync.replicas=2")
+		sh.waitForTopic(t, topic)
+		sh.must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":[3,1,2]}]}`, topic), "reassign", "apply", "-", "--watch")
+		sh.must(t, "tea\x1b[2J:right\ncake:right\ncake:newer\n", "produce", topic, "--key-separator", ":", "--compression", "none")
 	}
-	must(t, "", "topic", "compare", "state", "events")
+	sh.must(t, "", "topic", "compare", "state", "events")
 
 	nodes[3].Stop()
-	if out, stderr, code := command("", "topic", "compare"); code != 1 || !strings.Contains(out, "state:0: the replica on broker 3 was not compared") {
+	if out, stderr, code := sh.command("", "topic", "compare"); code != 1 || !strings.Contains(out, "state:0: the replica on broker 3 was not compared") {
 		t.Errorf("with broker 3 down: got exit %d, %q and %q; want 1 and that broker", code, out, stderr)
 	}
-	fails(t, 2, "broker 3 is down", "topic", "compare", "state:0", "--copy-again", "3")
-	fails(t, 2, "min.insync.replicas=1", "topic", "compare", "state:0", "--copy-again", "2")
-	must(t, "", "config", "set", "topic", "events", "min.insync.replicas=1")
-	fails(t, 2, "on broker 3 is down or not in sync", "topic", "compare", "events:0", "--copy-again", "2")
-	fails(t, 1, "needs one partition", "topic", "compare", "state", "--copy-again", "2")
+	sh.fails(t, 2, "broker 3 is down", "topic", "compare", "state:0", "--copy-again", "3")
+	sh.fails(t, 2, "min.insync.replicas=1", "topic", "compare", "state:0", "--copy-again", "2")
+	sh.must(t, "", "config", "set", "topic", "events", "min.insync.replicas=1")
+	sh.fails(t, 2, "on broker 3 is down or not in sync", "topic", "compare", "events:0", "--copy-again", "2")
+	sh.fails(t, 1, "needs one partition", "topic", "compare", "state", "--copy-again", "2")
 	replaceInLog(t, nodes[3], "state-0", "right", "wrong")
 	replaceInLog(t, nodes[3], "events-0", "right", "wrong")
 	nodes[3].Start()
-	must(t, "", "cluster", "health", "--wait", "1m")
+	sh.must(t, "", "cluster", "health", "--wait", "1m")
 	wait.Until(t, "all replicas are read again", func() bool {
-		out, _, _ := command("", "topic", "compare", "state", "events")
+		out, _, _ := sh.command("", "topic", "compare", "state", "events")
 		return strings.Count(out, " between the offsets ") == 2
 	})
-	out, stderr, code := command("", "topic", "compare")
+	out, stderr, code := sh.command("", "topic", "compare")
 	for _, want := range []string{"state:0: 1 key differs", "agree: 1,2 | 3", `key "tea\x1b[2J": offset 0 on broker 1,2; another record at offset 0 on broker 3`} {
 		if code != 1 || !strings.Contains(out, want) || strings.Contains(out, "events") || !strings.Contains(stderr, "state:0 --copy-again") {
 			t.Errorf("got exit %d, %q and %q; want 1, %q and the next step", code, out, stderr, want)
 		}
 	}
-	out, _, _ = command("", "topic", "compare", "events", "--format", "json")
+	out, _, _ = sh.command("", "topic", "compare", "events", "--format", "json")
 	if got := parse[[]operate.ReplicaComparison](t, out)[0]; got.ByKey || got.Differences != 2 || !reflect.DeepEqual(got.Groups, [][]int32{{1, 2}, {3}}) {
 		t.Errorf("got %+v, want 2 records that differ on broker 3", got)
 	}
 
 	// The replica that differs leads, and is replaced.
-	must(t, "", "topic", "elect", "state")
-	must(t, "", "topic", "compare", "state:0", "--copy-again", "3")
+	sh.must(t, "", "topic", "elect", "state")
+	sh.must(t, "", "topic", "compare", "state:0", "--copy-again", "3")
 	wait.Until(t, "the replicas agree, in their old order and with their old leader", func() bool {
-		p := parse[[]operate.TopicDescription](t, must(t, "", "topic", "describe", "state", "--format", "json"))[0].Partitions[0]
-		_, _, code := command("", "topic", "compare", "state")
+		p := parse[[]operate.TopicDescription](t, sh.must(t, "", "topic", "describe", "state", "--format", "json"))[0].Partitions[0]
+		_, _, code := sh.command("", "topic", "compare", "state")
 		return code == 0 && p.Leader == 3 && reflect.DeepEqual(p.Replicas, []int32{3, 1, 2})
 	})
-	if got := must(t, "", "consume", "state", "--from", "start", "--until", "end"); got != "right\nright\nnewer\n" {
+	if got := sh.must(t, "", "consume", "state", "--from", "start", "--until", "end"); got != "right\nright\nnewer\n" {
 		t.Errorf("the new copy has %q, want the records of the other replicas", got)
 	}
 
 	// The operator may side with the minority.
-	must(t, "", "topic", "compare", "events:0", "--copy-again", "1", "--from", "3")
+	sh.must(t, "", "topic", "compare", "events:0", "--copy-again", "1", "--from", "3")
 	wait.Until(t, "broker 1 has the records of broker 3", func() bool {
-		out, _, _ := command("", "topic", "compare", "events")
+		out, _, _ := sh.command("", "topic", "compare", "events")
 		return strings.Contains(out, "agree: 1,3 | 2")
 	})
 
@@ -132,22 +132,22 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 	if !ok || !strings.Contains(err.Error(), "assigned again") {
 		t.Fatalf("got error %v, want that the replicas are assigned again, and a command", err)
 	}
-	must(t, plan, strings.Fields(line)...)
+	sh.must(t, plan, strings.Fields(line)...)
 	wait.Until(t, "three replicas agree", func() bool {
-		out, _, _ := command("", "topic", "compare", "events", "--format", "json")
+		out, _, _ := sh.command("", "topic", "compare", "events", "--format", "json")
 		return reflect.DeepEqual(parse[[]operate.ReplicaComparison](t, out)[0].Groups, [][]int32{{1, 2, 3}})
 	})
 }
 
 // Transactions write and delete keys, while cleaners remove records, tombstones and markers.
 func TestSoundReplicasAgreeUnderLoad(t *testing.T) {
-	if runsElsewhere(t) {
-		return
-	}
-	nodes := startThreeBrokers(t, map[string]string{"log.cleaner.backoff.ms": "20", "log.flush.offset.checkpoint.interval.ms": "50", "transaction.state.log.num.partitions": "2"})
-	must(t, "", "topic", "create", "state", "--partitions", "1", "--replicas", "3", "--config", "cleanup.policy=compact",
+	wait.Long(t)
+	t.Parallel()
+	sh := newShell(t)
+	nodes := sh.startThreeBrokers(t, map[string]string{"log.cleaner.backoff.ms": "20", "log.flush.offset.checkpoint.interval.ms": "50", "transaction.state.log.num.partitions": "2"})
+	sh.must(t, "", "topic", "create", "state", "--partitions", "1", "--replicas", "3", "--config", "cleanup.policy=compact",
 		"--config", "segment.ms=50", "--config", "delete.retention.ms=1", "--config", "min.cleanable.dirty.ratio=0.01")
-	waitForTopic(t, "state")
+	sh.waitForTopic(t, "state")
 	client, err := kgo.NewClient(kgo.SeedBrokers(nodes[1].Client()), kgo.TransactionalID("writer"), kgo.DefaultProduceTopic("state"))
 	if err != nil {
 		t.Fatal(err)
@@ -182,13 +182,13 @@ func TestSoundReplicasAgreeUnderLoad(t *testing.T) {
 		}
 	})
 	wait.Until(t, "records are written", func() bool { return written.Load() > 0 })
-	must(t, "", "cluster", "health", "--wait", "1m")
+	sh.must(t, "", "cluster", "health", "--wait", "1m")
 	rounds := 0
 	wait.Until(t, "the replicas were compared many times, and most records are cleaned away", func() bool {
-		if out, stderr, code := command("", "topic", "compare"); code != 0 {
+		if out, stderr, code := sh.command("", "topic", "compare"); code != 0 {
 			t.Fatalf("got exit %d, want 0:\n%s%s", code, out, stderr)
 		}
 		rounds++
-		return rounds >= 20 && written.Load() > 5000 && int64(strings.Count(must(t, "", "consume", "state", "--from", "start", "--until", "end"), "\n")) < written.Load()/2
+		return rounds >= 20 && written.Load() > 5000 && int64(strings.Count(sh.must(t, "", "consume", "state", "--from", "start", "--until", "end"), "\n")) < written.Load()/2
 	})
 }

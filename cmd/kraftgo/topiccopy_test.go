@@ -13,32 +13,34 @@ import (
 // 'topic copy' copies keys, values, headers, times and partitions to a topic like the first one,
 // here in another cluster.
 func TestTopicCopy(t *testing.T) {
-	own := startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	own := sh.startBroker(t, nil)
 	other := kraftgotest.Start(t, nil)
-	must(t, "", "topic", "create", "t", "--partitions", "3", "--config", "retention.ms=-1")
+	sh.must(t, "", "topic", "create", "t", "--partitions", "3", "--config", "retention.ms=-1")
 	var lines []string
 	for i := range 100 {
 		lines = append(lines, fmt.Sprintf(`{"key":"k%d","value":"v%d","headers":[{"key":"h","value":"%d"}],"timestamp":%d,"partition":%d}`, i%7, i, i%2, 1_600_000_000_000+i, i%3))
 	}
-	must(t, strings.Join(lines, "\n"), "produce", "t", "--input", "json")
+	sh.must(t, strings.Join(lines, "\n"), "produce", "t", "--input", "json")
 	read := func(args ...string) string {
 		var all []string
 		for p := range 3 {
-			all = append(all, must(t, "", append([]string{"consume", "--until", "end", "--partition", fmt.Sprint(p), "--format", `%p %k %v %h %T\n`}, args...)...))
+			all = append(all, sh.must(t, "", append([]string{"consume", "--until", "end", "--partition", fmt.Sprint(p), "--format", `%p %k %v %h %T\n`}, args...)...))
 		}
 		return strings.Join(all, "")
 	}
 	want := read("t")
-	must(t, "", "topic", "copy", "t", "u", "--to-server", other.Client())
+	sh.must(t, "", "topic", "copy", "t", "u", "--to-server", other.Client())
 	if got := read("u", "-b", other.Client()); got != want {
 		t.Errorf("the copy has\n%s\nwant\n%s", got, want)
 	}
-	if got := must(t, "", "topic", "describe", "u", "-b", other.Client()); !strings.Contains(got, "retention.ms=-1") {
+	if got := sh.must(t, "", "topic", "describe", "u", "-b", other.Client()); !strings.Contains(got, "retention.ms=-1") {
 		t.Errorf("the new topic is\n%s\nwant the settings of the first one", got)
 	}
 	// A member of a group goes on where the last run ended.
 	for i := range 2 {
-		must(t, "", "topic", "copy", "t", "odd", "--header", "h=1", "--group", "g")
+		sh.must(t, "", "topic", "copy", "t", "odd", "--header", "h=1", "--group", "g")
 		if got := strings.Count(read("odd"), "\n"); got != 50 {
 			t.Errorf("after run %d, the filtered copy has %d records, want 50", i+1, got)
 		}
@@ -46,20 +48,20 @@ func TestTopicCopy(t *testing.T) {
 	// If the target has another number of partitions, records are spread by their keys, as Java's
 	// clients do it. With --key and --partitioner, 'consume' reads only the partition to which
 	// these clients send the key.
-	must(t, "", "topic", "create", "five", "--partitions", "5")
-	must(t, "", "topic", "copy", "t", "five")
+	sh.must(t, "", "topic", "create", "five", "--partitions", "5")
+	sh.must(t, "", "topic", "copy", "t", "five")
 	foundInKeyPartition := 0
 	for i := range 7 {
-		foundInKeyPartition += strings.Count(must(t, "", "consume", "five", "--until", "end", "--key", fmt.Sprintf("k%d", i), "--partitioner", "murmur2"), "\n")
+		foundInKeyPartition += strings.Count(sh.must(t, "", "consume", "five", "--until", "end", "--key", fmt.Sprintf("k%d", i), "--partitioner", "murmur2"), "\n")
 	}
 	if foundInKeyPartition != 100 {
 		t.Errorf("%d records are in the partitions of their keys, want 100", foundInKeyPartition)
 	}
 	// The command finds out that an address is in the cluster of the source, however it is written.
-	fails(t, 1, "copied to itself", "topic", "copy", "t", "t", "--to-server", strings.Replace(own.Client(), "127.0.0.1", "localhost", 1))
-	must(t, "", "topic", "create", "t", "-b", other.Client())
-	must(t, "", "topic", "copy", "t", "t", "--to-server", other.Client())
-	must(t, "", "topic", "create", "small", "--config", "max.message.bytes=1")
+	sh.fails(t, 1, "copied to itself", "topic", "copy", "t", "t", "--to-server", strings.Replace(own.Client(), "127.0.0.1", "localhost", 1))
+	sh.must(t, "", "topic", "create", "t", "-b", other.Client())
+	sh.must(t, "", "topic", "copy", "t", "t", "--to-server", other.Client())
+	sh.must(t, "", "topic", "create", "small", "--config", "max.message.bytes=1")
 	for args, want := range map[string]string{
 		"t t":                       "copied to itself",
 		"t":                         "which topic?",
@@ -71,7 +73,7 @@ func TestTopicCopy(t *testing.T) {
 		"t u --follow --until end":                   "give only one",
 		"t u --to-server 127.0.0.1:1":                "no broker answers at 127.0.0.1:1",
 	} {
-		_, errs, code := command("", append([]string{"topic", "copy"}, strings.Fields(args)...)...)
+		_, errs, code := sh.command("", append([]string{"topic", "copy"}, strings.Fields(args)...)...)
 		if code == 0 || !strings.Contains(errs, want) {
 			t.Errorf("%s: exit code %d, %q; want an error with %q", args, code, errs, want)
 		}
@@ -81,14 +83,16 @@ func TestTopicCopy(t *testing.T) {
 // The new topic has as many replicas as the source, or the command says why it has fewer.
 func TestTopicCopyKeepsTheReplicas(t *testing.T) {
 	wait.Long(t)
-	startBroker(t, map[string]string{"default.replication.factor": "1"}).Join(nil)
-	must(t, "", "topic", "create", "t", "--replicas", "2")
-	must(t, "", "topic", "copy", "t", "u")
-	if got := parse[[]operate.TopicDescription](t, must(t, "", "topic", "describe", "u", "--format", "json")); len(got[0].Partitions[0].Replicas) != 2 {
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, map[string]string{"default.replication.factor": "1"}).Join(nil)
+	sh.must(t, "", "topic", "create", "t", "--replicas", "2")
+	sh.must(t, "", "topic", "copy", "t", "u")
+	if got := parse[[]operate.TopicDescription](t, sh.must(t, "", "topic", "describe", "u", "--format", "json")); len(got[0].Partitions[0].Replicas) != 2 {
 		t.Errorf("the copy is %+v, want two replicas", got)
 	}
 	for want, settings := range map[string]map[string]string{"1 replica instead of 2": {"default.replication.factor": "1"}, "1 replica, which grows to 3": nil} {
-		if _, stderr, code := command("", "topic", "copy", "t", "u", "--to-server", kraftgotest.Start(t, settings).Client()); code != 0 || !strings.Contains(stderr, want) {
+		if _, stderr, code := sh.command("", "topic", "copy", "t", "u", "--to-server", kraftgotest.Start(t, settings).Client()); code != 0 || !strings.Contains(stderr, want) {
 			t.Errorf("a copy to a single broker: exit %d, %s; want %q", code, stderr, want)
 		}
 	}

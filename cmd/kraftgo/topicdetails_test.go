@@ -11,16 +11,18 @@ import (
 // large they are, and when the first and the last were written. The description also shows
 // settings, and where they come from.
 func TestTopicDetails(t *testing.T) {
-	startBroker(t, map[string]string{"log.retention.hours": "100"})
-	must(t, "", "topic", "create", "t", "--partitions", "2", "--config", "max.message.bytes=50000")
-	must(t, "", "topic", "create", "empty")
-	must(t, `{"value":"a","timestamp":"2026-01-02T03:04:05Z"}`+"\n"+`{"value":"b","timestamp":"2026-01-03T03:04:05Z"}`, "produce", "t", "--input", "json", "--partition", "1")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, map[string]string{"log.retention.hours": "100"})
+	sh.must(t, "", "topic", "create", "t", "--partitions", "2", "--config", "max.message.bytes=50000")
+	sh.must(t, "", "topic", "create", "empty")
+	sh.must(t, `{"value":"a","timestamp":"2026-01-02T03:04:05Z"}`+"\n"+`{"value":"b","timestamp":"2026-01-03T03:04:05Z"}`, "produce", "t", "--input", "json", "--partition", "1")
 	var topics []struct {
 		Topic          string
 		Records, Bytes int64
 		First, Last    *time.Time
 	}
-	if err := json.Unmarshal([]byte(must(t, "", "topic", "list", "--details", "--format", "json")), &topics); err != nil {
+	if err := json.Unmarshal([]byte(sh.must(t, "", "topic", "list", "--details", "--format", "json")), &topics); err != nil {
 		t.Fatal(err)
 	}
 	first, last := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), time.Date(2026, 1, 3, 3, 4, 5, 0, time.UTC)
@@ -30,13 +32,13 @@ func TestTopicDetails(t *testing.T) {
 	if got := topics[1]; got.Records != 2 || got.Bytes == 0 || got.First == nil || !got.First.Equal(first) || got.Last == nil || !got.Last.Equal(last) {
 		t.Errorf("t is %+v, want 2 records from %s to %s", got, first, last)
 	}
-	got := must(t, "", "topic", "describe", "t", "--details")
+	got := sh.must(t, "", "topic", "describe", "t", "--details")
 	for _, want := range []string{"max.message.bytes 50000 topic", "retention.ms 360000000 file", "\n0 0 0 0 0 - -\n", "\n1 0 2 2 ", "PARTITION BROKER DIRECTORY\n", "\n1 1 /"} {
 		if !strings.Contains(strings.Join(strings.FieldsFunc(got, func(r rune) bool { return r == ' ' }), " "), want) {
 			t.Errorf("the description is\n%s\nwant %q in it", got, want)
 		}
 	}
-	if plain := must(t, "", "topic", "describe", "t"); strings.Contains(plain, "SETTING") {
+	if plain := sh.must(t, "", "topic", "describe", "t"); strings.Contains(plain, "SETTING") {
 		t.Errorf("without --details, the description is\n%s\nwant no table of settings in it", plain)
 	}
 }

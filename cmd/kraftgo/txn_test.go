@@ -12,18 +12,20 @@ import (
 
 // committedRecords returns the records of topic t that consumers with
 // isolation.level=read_committed get.
-func committedRecords(t *testing.T) string {
+func committedRecords(t *testing.T, sh *shell) string {
 	t.Helper()
-	return sorted(must(t, "", "consume", "t", "--until", "end", "--isolation", "read_committed"))
+	return sorted(sh.must(t, "", "consume", "t", "--until", "end", "--isolation", "read_committed"))
 }
 
 // With --transactional-id, 'produce' commits all records of its input or none: none if a line is
 // wrong, a record is refused or the command is interrupted.
 func TestProduceInATransaction(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "t", "--partitions", "3")
-	_, stderr, code := command("a\nb\nc\n", "produce", "t", "--transactional-id", "loader")
-	if got := committedRecords(t); code != 0 || !strings.Contains(stderr, "3 records read, 3 committed") || got != "a\nb\nc\n" {
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t", "--partitions", "3")
+	_, stderr, code := sh.command("a\nb\nc\n", "produce", "t", "--transactional-id", "loader")
+	if got := committedRecords(t, sh); code != 0 || !strings.Contains(stderr, "3 records read, 3 committed") || got != "a\nb\nc\n" {
 		t.Errorf("exit %d, %q, committed records %q; want 0, that 3 were committed, and these 3", code, stderr, got)
 	}
 	for _, c := range []struct {
@@ -34,20 +36,20 @@ func TestProduceInATransaction(t *testing.T) {
 		{`{"value":"wrong"}` + "\n{", "line 2", 1, []string{"--input", "json"}},
 		{"wrong\n" + strings.Repeat("x", 2<<20), "MESSAGE_TOO_LARGE", 2, []string{"--max-line-bytes", "3000000"}},
 	} {
-		_, stderr, code := command(c.input, append([]string{"produce", "t", "--transactional-id", "loader"}, c.flags...)...)
+		_, stderr, code := sh.command(c.input, append([]string{"produce", "t", "--transactional-id", "loader"}, c.flags...)...)
 		if code != c.code || !strings.Contains(stderr, c.text) || !strings.Contains(stderr, "none committed") {
 			t.Errorf("a wrong record: exit %d, %q; want %d, with %q, and that none was committed", code, stderr, c.code, c.text)
 		}
 	}
-	producer := start(t, "produce", "t", "--transactional-id", "loader")
+	producer := sh.start(t, "produce", "t", "--transactional-id", "loader")
 	producer.send(t, "wrong\n")
-	waitForOpenTransaction(t, "loader")
+	waitForOpenTransaction(t, sh, "loader")
 	producer.signal(t, os.Interrupt)
 	producer.waitForExit(t, interruptedExitCode)
 	if stderr := producer.errs.String(); !strings.Contains(stderr, "none committed") || !strings.Contains(stderr, "the transaction was aborted") {
 		t.Errorf("an interrupted run wrote %q, want that the transaction was aborted", stderr)
 	}
-	if got := committedRecords(t); got != "a\nb\nc\n" {
+	if got := committedRecords(t, sh); got != "a\nb\nc\n" {
 		t.Errorf("committed records are %q, want only those of the first run", got)
 	}
 	for _, c := range []struct{ args, text string }{
@@ -56,16 +58,16 @@ func TestProduceInATransaction(t *testing.T) {
 		{"--transactional-id x --transaction-timeout 0s", "--transaction-timeout 0s"},
 		{"--transaction-timeout 1m", "--transactional-id"},
 	} {
-		fails(t, 1, c.text, append([]string{"produce", "t"}, strings.Fields(c.args)...)...)
+		sh.fails(t, 1, c.text, append([]string{"produce", "t"}, strings.Fields(c.args)...)...)
 	}
-	fails(t, 2, "longer than the brokers allow", "produce", "t", "--transactional-id", "x", "--transaction-timeout", "24h")
+	sh.fails(t, 2, "longer than the brokers allow", "produce", "t", "--transactional-id", "x", "--transaction-timeout", "24h")
 }
 
 // waitForOpenTransaction waits until 'txn list' shows an open transaction of an id.
-func waitForOpenTransaction(t *testing.T, id string) {
+func waitForOpenTransaction(t *testing.T, sh *shell, id string) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
-		list := parse[[]operate.Transaction](t, must(t, "", "txn", "list", "--state", "ongoing", "--match", id, "--format", "json"))
+		list := parse[[]operate.Transaction](t, sh.must(t, "", "txn", "list", "--state", "ongoing", "--match", id, "--format", "json"))
 		if len(list) == 1 && list[0].OpenMillis != nil {
 			return
 		}
@@ -76,18 +78,20 @@ func waitForOpenTransaction(t *testing.T, id string) {
 // 'txn abort' fences the producer whose transaction it aborts, and changes nothing if no
 // transaction is open.
 func TestAbortFencesTheProducer(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "t")
-	producer := start(t, "produce", "t", "--transactional-id", "loader")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "t")
+	producer := sh.start(t, "produce", "t", "--transactional-id", "loader")
 	producer.send(t, "one\n")
-	waitForOpenTransaction(t, "loader")
-	if got := must(t, "", "txn", "describe", "loader"); !strings.Contains(got, "Ongoing") || !strings.Contains(got, "\nt      0\n") {
+	waitForOpenTransaction(t, sh, "loader")
+	if got := sh.must(t, "", "txn", "describe", "loader"); !strings.Contains(got, "Ongoing") || !strings.Contains(got, "\nt      0\n") {
 		t.Errorf("txn describe printed\n%s\nwant an ongoing transaction in partition 0 of t", got)
 	}
-	if got := must(t, "", "__complete", "--", "txn", "abort", "lo"); got != "loader\n" {
+	if got := sh.must(t, "", "__complete", "--", "txn", "abort", "lo"); got != "loader\n" {
 		t.Errorf("the last word completes to %q, want the id that exists", got)
 	}
-	if got := must(t, "", "txn", "abort", "loader"); got != "aborted the transaction of loader\n" {
+	if got := sh.must(t, "", "txn", "abort", "loader"); got != "aborted the transaction of loader\n" {
 		t.Errorf("txn abort printed %q", got)
 	}
 	producer.send(t, "two\n")
@@ -95,10 +99,10 @@ func TestAbortFencesTheProducer(t *testing.T) {
 	if stderr := producer.errs.String(); !strings.Contains(stderr, "the cluster has aborted the transaction of loader") {
 		t.Errorf("the fenced producer wrote %q, want that its transaction was aborted", stderr)
 	}
-	producer = start(t, "produce", "t", "--transactional-id", "loader")
+	producer = sh.start(t, "produce", "t", "--transactional-id", "loader")
 	producer.send(t, "one\n")
-	waitForOpenTransaction(t, "loader")
-	must(t, "", "txn", "abort", "loader")
+	waitForOpenTransaction(t, sh, "loader")
+	sh.must(t, "", "txn", "abort", "loader")
 	// 'txn abort' has fenced this producer, as the start of another producer with the same id would
 	// do. So the error names such a start as the reason.
 	producer.in.Close() //nolint:errcheck // the command then commits, and fails
@@ -106,16 +110,16 @@ func TestAbortFencesTheProducer(t *testing.T) {
 	if stderr := producer.errs.String(); !strings.Contains(stderr, "another producer with this id has started") {
 		t.Errorf("the producer that was fenced before its commit wrote %q, want the reason", stderr)
 	}
-	if got := committedRecords(t); got != "" {
+	if got := committedRecords(t, sh); got != "" {
 		t.Errorf("committed records are %q, want none", got)
 	}
-	fails(t, 2, "none is open", "txn", "abort", "loader")
-	fails(t, 2, "transactional id other does not exist", "txn", "abort", "other")
-	fails(t, 2, "transactional id other does not exist", "txn", "describe", "other")
-	fails(t, 2, "no open transaction begins at offset 0 of t:0", "txn", "abort", "--topic", "t", "--partition", "0", "--start-offset", "0")
-	fails(t, 2, "partition t:7 does not exist", "txn", "abort", "--topic", "t", "--partition", "7", "--start-offset", "0")
-	fails(t, 2, "broker 9 is not registered", "txn", "hanging", "--broker", "9")
-	fails(t, 1, "want TOPIC or TOPIC:PARTITION", "txn", "hanging", "")
+	sh.fails(t, 2, "none is open", "txn", "abort", "loader")
+	sh.fails(t, 2, "transactional id other does not exist", "txn", "abort", "other")
+	sh.fails(t, 2, "transactional id other does not exist", "txn", "describe", "other")
+	sh.fails(t, 2, "no open transaction begins at offset 0 of t:0", "txn", "abort", "--topic", "t", "--partition", "0", "--start-offset", "0")
+	sh.fails(t, 2, "partition t:7 does not exist", "txn", "abort", "--topic", "t", "--partition", "7", "--start-offset", "0")
+	sh.fails(t, 2, "broker 9 is not registered", "txn", "hanging", "--broker", "9")
+	sh.fails(t, 1, "want TOPIC or TOPIC:PARTITION", "txn", "hanging", "")
 	for _, c := range []struct{ args, text string }{
 		{"list x", "left over"},
 		{"list --state open", "--state open"},
@@ -131,19 +135,21 @@ func TestAbortFencesTheProducer(t *testing.T) {
 		{"hanging :0", "want TOPIC or TOPIC:PARTITION"},
 		{"hanging --broker -1", "--broker -1"},
 	} {
-		fails(t, 1, c.text, append([]string{"txn"}, strings.Fields(c.args)...)...)
+		sh.fails(t, 1, c.text, append([]string{"txn"}, strings.Fields(c.args)...)...)
 	}
 }
 
 // 'produce' gives up after --timeout also if its transaction cannot begin.
 func TestATransactionThatCannotBeginTimesOut(t *testing.T) {
 	wait.Long(t)
-	controller := startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	controller := sh.startBroker(t, nil)
 	other := controller.Join(nil)
-	must(t, "", "topic", "create", "t", "--replicas", "2")
-	t.Setenv("KRAFTGO_BOOTSTRAP_SERVER", other.Client())
-	wait.Until(t, "the other broker has the topic", func() bool { return strings.Contains(must(t, "", "topic", "list"), "\nt ") })
+	sh.must(t, "", "topic", "create", "t", "--replicas", "2")
+	sh.setenv("KRAFTGO_BOOTSTRAP_SERVER", other.Client())
+	wait.Until(t, "the other broker has the topic", func() bool { return strings.Contains(sh.must(t, "", "topic", "list"), "\nt ") })
 	controller.Stop() // the topic for the state of transactions cannot be created now
-	fails(t, 2, "no coordinator was ready within 300ms", "produce", "t", "--transactional-id", "loader", "--timeout", "300ms")
+	sh.fails(t, 2, "no coordinator was ready within 300ms", "produce", "t", "--transactional-id", "loader", "--timeout", "300ms")
 	controller.Start() // otherwise the other broker would wait for it when it stops
 }

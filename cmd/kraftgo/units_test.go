@@ -8,6 +8,7 @@ import (
 )
 
 func TestSettingsTakeUnits(t *testing.T) {
+	t.Parallel()
 	const refused = "refused"
 	for given, want := range map[string]string{
 		"retention.ms=7d": "604800000", "retention.ms=1h30m": "5400000", "retention.ms= 1.5 s ": "1500", "retention.ms=-1": "-1", "retention.ms=100": "100",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -22,7 +23,7 @@ func helpCommand() *cli.Command {
 // that come before the arguments. For 'kraftgo topic help create' the path is topic, and the
 // argument is create. For 'kraftgo help topic create' the path is nil, and there are two arguments.
 func help(c *cli.Context, path []string) error {
-	app := newApp(c.App.Reader, c.App.Writer, c.App.ErrWriter)
+	app := newApp(environ.Of(c))
 	list := app.Commands
 	for _, name := range path {
 		list = findCommand(list, name).Subcommands
@@ -34,7 +35,7 @@ func help(c *cli.Context, path []string) error {
 		}
 		path, list = append(path, found.Name), found.Subcommands
 	}
-	return app.Run(append(append([]string{"kraftgo"}, path...), "--help"))
+	return runApp(c.Context, app, append(append([]string{"kraftgo"}, path...), "--help"))
 }
 
 // unknownCommand returns the error for a word that is no command in list. It names the commands
@@ -149,13 +150,13 @@ func valueKind(f cli.Flag) string {
 		return "a time with its unit, as in 30s, or the flag alone"
 	}
 	switch f.(type) {
-	case *cli.IntFlag, *cli.Int64Flag, *cli.IntSliceFlag, *cli.Int64SliceFlag:
+	case *cli.IntFlag, boundIntFlag, *cli.Int64Flag, *cli.IntSliceFlag, *cli.Int64SliceFlag:
 		return "a whole number"
 	case *cli.Float64Flag:
 		return "a number"
 	case *cli.DurationFlag:
 		return "a time with its unit, as in 30s"
-	case *cli.BoolFlag:
+	case *cli.BoolFlag, sharedFlag:
 		return "true, false, or the flag alone"
 	}
 	return "another value"

@@ -7,21 +7,25 @@ import (
 
 // 'kraftgo help' prints the same as --help, and 'kraftgo version' the same as --version.
 func TestHelpAndVersionAreCommandsToo(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	for _, c := range [][2]string{
 		{"help", "--help"}, {"help topic", "topic --help"}, {"help topic create", "topic create --help"}, {"topic help create", "topic create --help"}, {"topic help", "topic --help"}, {"topic create x --help", "topic create --help"}, {"topic create x -h", "topic create --help"},
 		{"version", "--version"},
 	} {
-		want := must(t, "", strings.Fields(c[1])...)
-		if got := must(t, "", strings.Fields(c[0])...); got != want || got == "" {
+		want := sh.must(t, "", strings.Fields(c[1])...)
+		if got := sh.must(t, "", strings.Fields(c[0])...); got != want || got == "" {
 			t.Errorf("kraftgo %s:\n%s\nwant what kraftgo %s prints:\n%s", c[0], got, c[1], want)
 		}
 	}
-	fails(t, 1, `no command "creat"; did you mean 'kraftgo topic create'?`, "help", "topic", "creat")
+	sh.fails(t, 1, `no command "creat"; did you mean 'kraftgo topic create'?`, "help", "topic", "creat")
 }
 
 // The error for a misspelt command or flag, or for a flag of Kafka's own tools, names the one that
 // was probably meant. It does not have the text of the flag library.
 func TestNearMissesNameWhatWasMeant(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
 	for args, want := range map[string]string{
 		"topics":                                   "did you mean 'kraftgo topic'?",
 		"topic descirbe a":                         "did you mean 'kraftgo topic describe'?",
@@ -39,8 +43,8 @@ func TestNearMissesNameWhatWasMeant(t *testing.T) {
 		"topic list -b localhost:":                 "want HOST:PORT",
 		"topic list --nothing-like-a-flag-of-ours": "'kraftgo topic list --help' lists those that there are",
 	} {
-		fails(t, 1, want, strings.Fields(args)...)
-		if _, stderr, _ := command("", strings.Fields(args)...); strings.Contains(stderr, "strconv") || strings.Contains(stderr, "parse error") {
+		sh.fails(t, 1, want, strings.Fields(args)...)
+		if _, stderr, _ := sh.command("", strings.Fields(args)...); strings.Contains(stderr, "strconv") || strings.Contains(stderr, "parse error") {
 			t.Errorf("kraftgo %s: want an error in words of kraftgo, got the library's: %s", args, stderr)
 		}
 	}
@@ -48,26 +52,30 @@ func TestNearMissesNameWhatWasMeant(t *testing.T) {
 
 // A topic may be called help. The commands of topics take its name, and do not print their help.
 func TestATopicMayBeCalledHelp(t *testing.T) {
-	startBroker(t, nil)
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
 	for _, name := range []string{"help", "h"} {
-		must(t, "", "topic", "create", name)
-		if got := must(t, "", "topic", "describe", name); !strings.Contains(got, "PARTITION") {
+		sh.must(t, "", "topic", "create", name)
+		if got := sh.must(t, "", "topic", "describe", name); !strings.Contains(got, "PARTITION") {
 			t.Errorf("'topic describe %s' printed\n%s\nwant the partitions of the topic", name, got)
 		}
-		must(t, "", "topic", "delete", name)
+		sh.must(t, "", "topic", "delete", name)
 	}
-	if got := must(t, "", "topic", "list"); strings.Contains(got, "h") {
+	if got := sh.must(t, "", "topic", "list"); strings.Contains(got, "h") {
 		t.Errorf("after the topics were deleted, the list is\n%s", got)
 	}
-	if got := must(t, "", "topic", "help"); !strings.Contains(got, "describe") {
+	if got := sh.must(t, "", "topic", "help"); !strings.Contains(got, "describe") {
 		t.Errorf("'topic help' printed\n%s\nwant the commands of topics", got)
 	}
 }
 
 // A misspelt topic is answered with the one that was probably meant.
 func TestNearestTopic(t *testing.T) {
-	startBroker(t, nil)
-	must(t, "", "topic", "create", "payments")
-	fails(t, 2, "topic payment does not exist; did you mean payments?", "topic", "describe", "payment")
-	fails(t, 2, "topic orders does not exist; 'kraftgo topic create orders' makes it", "topic", "describe", "orders")
+	t.Parallel()
+	sh := newShell(t)
+	sh.startBroker(t, nil)
+	sh.must(t, "", "topic", "create", "payments")
+	sh.fails(t, 2, "topic payment does not exist; did you mean payments?", "topic", "describe", "payment")
+	sh.fails(t, 2, "topic orders does not exist; 'kraftgo topic create orders' makes it", "topic", "describe", "orders")
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
@@ -13,7 +14,7 @@ import (
 var version, commit string
 
 // build returns the version and commit of this program.
-func build() buildinfo.Build {
+func build(version, commit string) buildinfo.Build {
 	b := buildinfo.Current()
 	if version != "" {
 		b.Version = version
@@ -45,7 +46,7 @@ func versionCommand() *cli.Command {
 			if c.String("format") != "json" {
 				cli.ShowVersion(c)
 			}
-			b := build()
+			b := environ.Of(c).Build
 			return printResult(c, versionReport{b.Version, b.Commit, buildinfo.Release, metadata.MaxLevel}, "release %s, which supports %s up to level %d", buildinfo.Release, operate.LevelFeature, metadata.MaxLevel)
 		},
 	}

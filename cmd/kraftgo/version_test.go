@@ -9,25 +9,32 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // The version is shown by --version, 'node list' and the metrics.
 func TestVersionIsShownEverywhere(t *testing.T) {
-	defer func(before string) { version = before }(version)
-	version = "v1.2.3-test"
-	if got := must(t, "", "--version"); got != "kraftgo version "+build().String()+"\n" || !strings.Contains(got, version) {
+	t.Parallel()
+	sh := newShell(t)
+	const version = "v1.2.3-test"
+	var out strings.Builder
+	env := environ.Env{Stdout: &out, Stderr: &out, Build: build(version, "")}
+	if code := run(t.Context(), env, []string{"kraftgo", "--version"}); code != 0 {
+		t.Fatalf("--version: exit %d, want 0: %s", code, &out)
+	}
+	if got := out.String(); got != "kraftgo version "+env.Build.String()+"\n" || !strings.Contains(got, version) {
 		t.Errorf("--version prints %q, want version %s", got, version)
 	}
-	// No command starts this node, so it does not use the variable version. Its version is what the
+	// No command starts this node, so it does not use that version. Its version is what the
 	// Go linker has recorded in the test binary: dev.
-	node := startBroker(t, nil)
-	want := strings.Replace(build().String(), version, "dev", 1)
-	nodes := parse[[]operate.Broker](t, must(t, "", "node", "list", "--format", "json"))
+	node := sh.startBroker(t, nil)
+	want := strings.Replace(env.Build.String(), version, "dev", 1)
+	nodes := parse[[]operate.Broker](t, sh.must(t, "", "node", "list", "--format", "json"))
 	if len(nodes) != 1 || nodes[0].Version != want {
 		t.Errorf("node list has %+v, want version %s", nodes, want)
 	}
-	rows := strings.Split(must(t, "", "node", "list"), "\n")
+	rows := strings.Split(sh.must(t, "", "node", "list"), "\n")
 	if fields := strings.Fields(rows[0]); fields[0] != "BROKER" || fields[7] != "OFFLINE" || fields[8] != "VERSION" {
 		t.Errorf("'node list' has the columns %q, want VERSION after OFFLINE: scripts rely on the order of the others", fields)
 	}
@@ -43,15 +50,17 @@ func TestVersionIsShownEverywhere(t *testing.T) {
 }
 
 func TestTheReleaseAndItsLevelAreShown(t *testing.T) {
-	stdout, stderr, code := command("", "version")
-	if stdout != "kraftgo version "+build().String()+"\n" || !strings.Contains(stderr, "release "+buildinfo.Release) || code != 0 {
+	t.Parallel()
+	sh := newShell(t)
+	stdout, stderr, code := sh.command("", "version")
+	if stdout != "kraftgo version "+sh.env().Build.String()+"\n" || !strings.Contains(stderr, "release "+buildinfo.Release) || code != 0 {
 		t.Errorf("got %q and %q, exit %d; want the line that scripts read, and the release beside it", stdout, stderr, code)
 	}
-	if r := parse[versionReport](t, must(t, "", "version", "--format", "json")); r.Release != buildinfo.Release || r.MaxLevel != metadata.MaxLevel {
+	if r := parse[versionReport](t, sh.must(t, "", "version", "--format", "json")); r.Release != buildinfo.Release || r.MaxLevel != metadata.MaxLevel {
 		t.Errorf("got %+v, want this release and its level", r)
 	}
-	startBroker(t, nil)
-	if b := parse[[]operate.Broker](t, must(t, "", "node", "list", "--format", "json"))[0]; b.Release != buildinfo.Release || b.MaxLevel != metadata.MaxLevel {
+	sh.startBroker(t, nil)
+	if b := parse[[]operate.Broker](t, sh.must(t, "", "node", "list", "--format", "json"))[0]; b.Release != buildinfo.Release || b.MaxLevel != metadata.MaxLevel {
 		t.Errorf("got %+v, want this release and its level", b)
 	}
 	if row := fmt.Sprintf("| %d | %s |", metadata.MaxLevel, buildinfo.Release); !strings.Contains(manualPage("operations"), row) {

@@ -212,7 +212,9 @@ var allowedImports = map[string]string{
 		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
 		cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/schema cluster/operate/records/fields
 		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/sso cluster/security/tlskeys storage/bucket cluster/operate/backupstatus
-		cluster/operate/clientreport cluster/operate/connect`,
+		cluster/operate/clientreport cluster/operate/connect cmd/kraftgo/internal/environ`,
+	"cmd/kraftgo/internal/environ": "cluster/buildinfo",
+
 	"cmd/release": "metadata cluster/admin/dashboards cluster/buildinfo",
 	"cmd/testlog": "",
 	"cmd/tidy":    "",

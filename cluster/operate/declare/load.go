@@ -18,6 +18,9 @@ type Input struct {
 	Paths       []string  // files, directories, or "-" for Stdin
 	Stdin       io.Reader // used only for "-"
 	PasswordDir string    // has a file with the name of each user that names no other source; "": none
+
+	// LookupEnv finds the variables that have passwords; nil: [os.LookupEnv].
+	LookupEnv func(name string) (string, bool)
 }
 
 const (
@@ -28,6 +31,9 @@ const (
 
 // Load reads files and the passwords that they refer to. It returns [Problems] if they have mistakes.
 func Load(in Input) (*State, error) {
+	if in.LookupEnv == nil {
+		in.LookupEnv = os.LookupEnv
+	}
 	var files []inputFile
 	for _, path := range in.Paths {
 		more, err := readPath(path, in.Stdin)
@@ -53,7 +59,7 @@ func Load(in Input) (*State, error) {
 	}
 	for i := range p.state.users {
 		u := &p.state.users[i]
-		if err := u.readPassword(in.PasswordDir); err != nil {
+		if err := u.readPassword(in.PasswordDir, in.LookupEnv); err != nil {
 			p.fail(u.passwordAt, "the password of user %s: %v", u.name, err)
 		}
 	}
@@ -167,14 +173,14 @@ func readText(r io.Reader, limit int64) ([]byte, error) {
 
 // readPassword sets the user's password from the source that the user names, or else from a file
 // in dir. Only that last file may be missing.
-func (u *user) readPassword(dir string) error {
+func (u *user) readPassword(dir string, lookupEnv func(string) (string, bool)) error {
 	var text []byte
 	var err error
 	switch {
 	case u.isDeleted:
 		return nil
 	case u.passwordVariable != "":
-		value, isSet := os.LookupEnv(u.passwordVariable)
+		value, isSet := lookupEnv(u.passwordVariable)
 		if !isSet {
 			return fmt.Errorf("the variable %s is not set", u.passwordVariable)
 		}
