@@ -310,7 +310,7 @@ type measurement struct {
 // latencyClientEnv is added to the environment of a client that measures latencies. It keeps the
 // client from disturbing what it measures. GOMAXPROCS is 1, since a few records a millisecond need
 // only one thread. GODEBUG keeps the monitor of the Go runtime from using CPU time that the brokers
-// need (see cmd/kraftgo/reexec.go). GOGC makes garbage collections rare. By default there would be
+// need (see reexec.go in servecmd). GOGC makes garbage collections rare. By default there would be
 // four a second, and each would delay one or two records. With a thousand records a second, that
 // would be enough to change the 99th percentile.
 var latencyClientEnv = []string{"GOMAXPROCS=1", "GODEBUG=schedtrace=2147483647", "GOGC=1600"}

@@ -79,7 +79,7 @@ func (r *release) debianFiles(s system) ([]entry, error) {
 		"kraftgo.zsh":  "usr/share/zsh/vendor-completions/_kraftgo",
 		"kraftgo.fish": "usr/share/fish/vendor_completions.d/kraftgo.fish",
 	} {
-		script, err := os.ReadFile(filepath.Join(r.source, "cmd/kraftgo/completion", from))
+		script, err := os.ReadFile(filepath.Join(r.source, "cmd/kraftgo/internal/root/completion", from))
 		if err != nil {
 			return nil, err
 		}

@@ -207,13 +207,72 @@ var allowedImports = map[string]string{
 	"cluster/schemas/internal/schematest": "cluster/schemas/schema",
 
 	"cmd/bench": "wire wire/batch storage/bucket/store storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema wire/message cluster/operate/clientreport",
-	"cmd/kraftgo": `wire storage/inspect storage/inspect/decode storage/logdirs storage/vfs metadata metadata/config metadata/plural cluster
-		cluster/admin/console cluster/admin/dashboards cluster/auth cluster/buildinfo cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/measure
-		cluster/operate cluster/operate/declare cluster/operate/loadtest cluster/operate/records cluster/operate/syntax cluster/schemas
-		cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/schema cluster/operate/records/fields
-		cluster/security/clientlogin cluster/security/escape cluster/security/sasl cluster/security/sso cluster/security/tlskeys storage/bucket cluster/operate/backupstatus
-		cluster/operate/clientreport cluster/operate/connect cmd/kraftgo/internal/environ`,
+
+	"cmd/kraftgo":                  "cmd/kraftgo/internal/environ cmd/kraftgo/internal/root",
+	"cmd/kraftgo/manual":           "",
+	"cmd/kraftgo/internal/cmdline": "cluster/operate/syntax",
+	"cmd/kraftgo/internal/commandtest": `cluster cluster/buildinfo cluster/kraftgotest cluster/kraftgotest/port cluster/kraftgotest/wait
+		cluster/operate cluster/security/escape metadata/plural cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ
+		cmd/kraftgo/internal/props`,
+	"cmd/kraftgo/internal/connection": `cluster/operate cluster/security/clientlogin cluster/security/escape cluster/security/sasl
+		cluster/security/sso cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit cmd/kraftgo/internal/props`,
 	"cmd/kraftgo/internal/environ": "cluster/buildinfo",
+	"cmd/kraftgo/internal/exit":    "cluster/operate",
+	"cmd/kraftgo/internal/moving":  "cluster/operate cluster/operate/syntax metadata/plural cmd/kraftgo/internal/connection",
+	"cmd/kraftgo/internal/output":  "cluster/operate cluster/security/escape cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/terminal",
+	"cmd/kraftgo/internal/props":   "cluster/security/clientlogin cluster/security/sasl metadata/config cmd/kraftgo/internal/environ",
+	"cmd/kraftgo/internal/registries": `cluster/operate/subjects cluster/schemas cluster/security/clientlogin cluster/security/escape
+		cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit cmd/kraftgo/internal/output`,
+	"cmd/kraftgo/internal/rights": `cluster/operate/syntax cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection
+		cmd/kraftgo/internal/exit`,
+	"cmd/kraftgo/internal/terminal": "cluster/operate/syntax cluster/security/escape cmd/kraftgo/internal/exit",
+	"cmd/kraftgo/internal/accesscmd": `cluster/auth cluster/operate cluster/operate/syntax cluster/security/clientlogin cluster/security/escape
+		cluster/security/sasl cluster/security/sso cluster/security/tlskeys metadata/config cmd/kraftgo/internal/cmdline
+		cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit cmd/kraftgo/internal/output
+		cmd/kraftgo/internal/props cmd/kraftgo/internal/terminal`,
+	"cmd/kraftgo/internal/bucketcmd": `cluster/operate cluster/operate/backupstatus cluster/operate/syntax cluster/security/escape
+		metadata/plural storage/bucket cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit
+		cmd/kraftgo/internal/output`,
+	"cmd/kraftgo/internal/clustercmd": `cluster/admin/console cluster/admin/dashboards cluster/measure cluster/operate
+		cluster/operate/clientreport cluster/operate/connect cluster/operate/records cluster/operate/syntax cluster/security/escape
+		cluster/security/sasl cluster/security/tlskeys metadata/config metadata/plural storage/logdirs storage/vfs cmd/kraftgo/internal/cmdline
+		cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit cmd/kraftgo/internal/moving
+		cmd/kraftgo/internal/output cmd/kraftgo/internal/props cmd/kraftgo/internal/registries cmd/kraftgo/internal/rights
+		cmd/kraftgo/internal/servecmd`,
+	"cmd/kraftgo/internal/configcmd": `cluster/operate cluster/operate/declare cluster/operate/syntax cluster/security/escape metadata/config
+		metadata/plural cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit
+		cmd/kraftgo/internal/output cmd/kraftgo/internal/rights`,
+	"cmd/kraftgo/internal/groupcmd": `cluster/operate cluster/operate/records cluster/operate/syntax cluster/security/escape metadata/plural
+		cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit cmd/kraftgo/internal/output
+		cmd/kraftgo/internal/rights`,
+	"cmd/kraftgo/internal/mirrorcmd": `cluster/operate cluster/operate/syntax cluster/security/clientlogin cluster/security/escape
+		metadata/plural cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit
+		cmd/kraftgo/internal/output cmd/kraftgo/internal/props cmd/kraftgo/internal/terminal`,
+	"cmd/kraftgo/internal/recordcmd": `cluster/operate cluster/operate/loadtest cluster/operate/records cluster/operate/records/fields
+		cluster/operate/subjects cluster/operate/syntax cluster/schemas cluster/security/escape metadata/plural cmd/kraftgo/internal/cmdline
+		cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit cmd/kraftgo/internal/output cmd/kraftgo/internal/props
+		cmd/kraftgo/internal/registries cmd/kraftgo/internal/rights cmd/kraftgo/internal/terminal`,
+	"cmd/kraftgo/internal/schemacmd": `cluster/operate cluster/operate/records cluster/operate/subjects cluster/schemas/compatibility
+		cluster/schemas/schema cluster/security/escape metadata/config metadata/plural cmd/kraftgo/internal/cmdline
+		cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit cmd/kraftgo/internal/output cmd/kraftgo/internal/props
+		cmd/kraftgo/internal/registries cmd/kraftgo/internal/terminal`,
+	"cmd/kraftgo/internal/servecmd": `cluster cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/operate cluster/operate/syntax
+		cluster/security/escape cluster/security/tlskeys metadata/config metadata/plural storage/bucket storage/vfs cmd/kraftgo/internal/bucketcmd
+		cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit
+		cmd/kraftgo/internal/moving cmd/kraftgo/internal/output cmd/kraftgo/internal/props cmd/kraftgo/internal/terminal`,
+	"cmd/kraftgo/internal/storagecmd": `cluster cluster/operate cluster/operate/records cluster/security/escape metadata/plural storage/inspect
+		storage/inspect/decode storage/logdirs storage/vfs wire cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/environ
+		cmd/kraftgo/internal/output`,
+	"cmd/kraftgo/internal/topiccmd": `cluster/operate cluster/operate/syntax cluster/security/escape metadata/plural
+		cmd/kraftgo/internal/bucketcmd cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/configcmd cmd/kraftgo/internal/connection
+		cmd/kraftgo/internal/exit cmd/kraftgo/internal/moving cmd/kraftgo/internal/output cmd/kraftgo/internal/recordcmd
+		cmd/kraftgo/internal/rights cmd/kraftgo/internal/terminal`,
+	"cmd/kraftgo/internal/root": `cluster/buildinfo cluster/operate cluster/security/escape metadata metadata/config
+		cmd/kraftgo/internal/accesscmd cmd/kraftgo/internal/bucketcmd cmd/kraftgo/internal/clustercmd cmd/kraftgo/internal/cmdline
+		cmd/kraftgo/internal/configcmd cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit
+		cmd/kraftgo/internal/groupcmd cmd/kraftgo/internal/mirrorcmd cmd/kraftgo/internal/output cmd/kraftgo/internal/recordcmd
+		cmd/kraftgo/internal/registries cmd/kraftgo/internal/rights cmd/kraftgo/internal/schemacmd cmd/kraftgo/internal/servecmd
+		cmd/kraftgo/internal/storagecmd cmd/kraftgo/internal/terminal cmd/kraftgo/internal/topiccmd cmd/kraftgo/manual`,
 
 	"cmd/release": "metadata cluster/admin/dashboards cluster/buildinfo",
 	"cmd/testlog": "",

@@ -19,17 +19,17 @@ var fixedPlural = regexp.MustCompile(`%d ((more|other|further|valid|open|dead|li
 // allowedPlurals has, by file, a part of each format that may keep its fixed plural.
 var allowedPlurals = map[string][]string{
 	// The count is never 1.
-	"cluster/admin/console/topicchanges.go": {"will have %d partitions", "has %d partitions now"},
-	"cluster/mirror/definition.go":          {"at most %d letters"},
-	"cluster/mirror/requests.go":            {"at most %d mirrors"},
-	"cluster/mirror/topics.go":              {"more than %d partitions"},
-	"cluster/operate/checknodes.go":         {"%d files and connections"},
-	"cluster/operate/checktopics.go":        {"%d topics (%s)"},
-	"cluster/operate/health.go":             {"%d of %d brokers"},
-	"cmd/kraftgo/storage_repair.go":         {"%d offsets, %d to %d"},
-	"cmd/kraftgo/topic_compare.go":          {"%d of %d partitions compared"},
-	"metadata/control/moveplace.go":         {"%d replicas share"},
-	"metadata/control/reassign.go":          {"must keep %d replicas"},
+	"cluster/admin/console/topicchanges.go":     {"will have %d partitions", "has %d partitions now"},
+	"cluster/mirror/definition.go":              {"at most %d letters"},
+	"cluster/mirror/requests.go":                {"at most %d mirrors"},
+	"cluster/mirror/topics.go":                  {"more than %d partitions"},
+	"cluster/operate/checknodes.go":             {"%d files and connections"},
+	"cluster/operate/checktopics.go":            {"%d topics (%s)"},
+	"cluster/operate/health.go":                 {"%d of %d brokers"},
+	"cmd/kraftgo/internal/storagecmd/repair.go": {"%d offsets, %d to %d"},
+	"cmd/kraftgo/internal/topiccmd/compare.go":  {"%d of %d partitions compared"},
+	"metadata/control/moveplace.go":             {"%d replicas share"},
+	"metadata/control/reassign.go":              {"must keep %d replicas"},
 
 	// The text is a value in a structured log line.
 	"metadata/control/voters.go": {"%d voters, %d are wanted"},

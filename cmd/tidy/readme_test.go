@@ -86,16 +86,16 @@ func TestReadmeListsTheManual(t *testing.T) {
 		}
 		listed[m[2]+".md"] = m[3]
 	}
-	entries, err := os.ReadDir(filepath.Join(root, manual))
+	names, err := fs.Glob(os.DirFS(filepath.Join(root, manual)), "*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range entries {
-		lines := strings.SplitN(read(t, path.Join(manual, e.Name())), "\n", 4)
-		if summary := listed[e.Name()]; summary != lines[2] {
-			t.Errorf("README.md has the summary %q for the manual's page %s, want the summary on the page itself: %q", summary, e.Name(), lines[2])
+	for _, file := range names {
+		lines := strings.SplitN(read(t, path.Join(manual, file)), "\n", 4)
+		if summary := listed[file]; summary != lines[2] {
+			t.Errorf("README.md has the summary %q for the manual's page %s, want the summary on the page itself: %q", summary, file, lines[2])
 		}
-		delete(listed, e.Name())
+		delete(listed, file)
 	}
 	if len(listed) > 0 {
 		t.Errorf("README.md lists pages that do not exist: %v", listed)
@@ -116,12 +116,12 @@ func read(t *testing.T, name string) string {
 // Links in the README and in the manual lead to files and headings that exist.
 func TestLinksResolve(t *testing.T) {
 	pages := []string{"README.md"}
-	entries, err := os.ReadDir(filepath.Join(root, manual))
+	names, err := fs.Glob(os.DirFS(filepath.Join(root, manual)), "*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range entries {
-		pages = append(pages, path.Join(manual, e.Name()))
+	for _, file := range names {
+		pages = append(pages, path.Join(manual, file))
 	}
 	found := 0
 	for _, page := range pages {

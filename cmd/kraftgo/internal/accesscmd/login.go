@@ -1,0 +1,196 @@
+package accesscmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cluster/security/sso"
+	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
+)
+
+const defaultScopes = "openid,offline_access"
+
+// LoginCommand returns 'kraftgo login'.
+func LoginCommand() *cli.Command {
+	return &cli.Command{
+		Name: "login", Usage: "log in at an OpenID provider, for the commands that use a profile", UsageText: "kraftgo login [PROFILE] [flags]",
+		Description: cmdline.Example("  kraftgo profile set prod -b kafka-1:9092\n  kraftgo login prod --issuer https://login.example.com --client-id kraftgo\n  kraftgo topic list --profile prod") +
+			"\n\nThe command prints a page and a code, which you confirm in a browser on any machine. Commands renew the login by themselves.\n" +
+			"The flags are kept for the next login. Without PROFILE, it is that of KRAFTGO_PROFILE, or the default profile.",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "issuer", Usage: "the `URL` of the provider, as in the claim iss of its tokens"},
+			&cli.StringFlag{Name: "client-id", Usage: "the `ID` of a public client that may use the device flow"},
+			&cli.StringFlag{Name: "scopes", Usage: "ask for these `SCOPES`, with commas", DefaultText: defaultScopes},
+			cmdline.RepeatedFlag("parameter", "a further parameter of the login, `NAME=VALUE`, such as audience=kafka"),
+			&cli.BoolFlag{Name: "no-tls", Usage: "send the token to the brokers in clear (SASL_PLAINTEXT)"},
+		},
+		Action: exit.EndOnSignal(logIn),
+	}
+}
+
+// LogoutCommand returns 'kraftgo logout'.
+func LogoutCommand() *cli.Command {
+	return &cli.Command{
+		Name: "logout", Usage: "end what 'kraftgo login' has begun", UsageText: "kraftgo logout [PROFILE]",
+		Description: cmdline.Example("  kraftgo logout prod") + "\n\nThe command removes the tokens from this machine, and revokes the refresh token at the provider.",
+		Action:      logOut,
+	}
+}
+
+// loginProfile is the profile of 'kraftgo login' or 'kraftgo logout'.
+type loginProfile struct {
+	store       connection.ProfileStore
+	name        string
+	properties  map[string]string
+	authorities []byte // that the profile trusts, in PEM
+}
+
+func readLoginProfile(c *cli.Context) (p loginProfile, err error) {
+	if _, err := cmdline.ReadNames(c, "profile", 0, 1); err != nil {
+		return p, err
+	}
+	if p.store, err = connection.OpenProfiles(environ.Of(c)); err != nil {
+		return p, err
+	}
+	if p.name = cmp.Or(c.Args().First(), environ.Of(c).Variables.Get("KRAFTGO_PROFILE")); p.name == "" {
+		if p.name, err = p.store.DefaultName(); err != nil {
+			return p, err
+		}
+	}
+	if p.name == "" {
+		return p, fmt.Errorf("which profile? 'kraftgo profile set NAME -b HOST:PORT' makes one. Usage: %s", c.Command.UsageText)
+	}
+	if p.properties, err = p.store.Read(c, p.name); err != nil {
+		return p, err
+	}
+	resolved, err := props.Read(c, p.store.File(p.name))
+	if err == nil {
+		p.authorities, err = tlskeys.TrustedPEM(resolved)
+	}
+	return p, err
+}
+
+// loginClient returns the client that the flags describe. What they leave out is as in the last login at the same provider.
+func loginClient(c *cli.Context, file sso.File) (sso.Options, error) {
+	last, err := file.Read()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return sso.Options{}, err
+	}
+	o := last.Client
+	if issuer := c.String("issuer"); issuer != "" && issuer != o.Issuer {
+		o = sso.Options{Issuer: issuer}
+	}
+	if o.ClientID = cmp.Or(c.String("client-id"), o.ClientID); o.Issuer == "" || o.ClientID == "" {
+		return o, errors.New("where do you log in? The first login needs --issuer URL and --client-id ID, which the operator of the cluster knows")
+	}
+	if c.IsSet("scopes") || o.Scopes == nil {
+		o.Scopes = strings.Fields(strings.ReplaceAll(cmp.Or(c.String("scopes"), defaultScopes), ",", " "))
+	}
+	if given := cmdline.RepeatedValues(c, "parameter"); len(given) > 0 {
+		o.Parameters = given
+	}
+	return o, nil
+}
+
+func logIn(c *cli.Context) error {
+	p, err := readLoginProfile(c)
+	if err != nil {
+		return err
+	}
+	file := p.store.LoginFile(p.name)
+	properties, err := clientlogin.WithTokenFile(p.properties, file)
+	if err != nil {
+		return fmt.Errorf("profile %s: %w; make a profile for this one with 'kraftgo profile set NAME -b HOST:PORT'", p.name, err)
+	}
+	// A profile without a login may say PLAINTEXT only because nothing secret was sent so far.
+	if c.Bool("no-tls") {
+		properties["security.protocol"] = "SASL_PLAINTEXT"
+	} else if c.IsSet("no-tls") || !strings.EqualFold(properties["security.protocol"], "SASL_PLAINTEXT") {
+		properties["security.protocol"] = "SASL_SSL"
+	}
+	if err := checkProfile(c, p.name, properties); err != nil {
+		return err
+	}
+	login := sso.Login{Profile: p.name}
+	if login.Client, err = loginClient(c, file); err != nil {
+		return err
+	}
+	login.Client.Authorities = p.authorities
+	provider, err := sso.New(login.Client)
+	if err != nil {
+		return err
+	}
+	login.Tokens, err = provider.LogInDevice(c.Context, func(page, code string) {
+		fmt.Fprintf(c.App.ErrWriter, "Open %s in a browser, and confirm the code %s\n", escape.Line(page), escape.Line(code))
+	})
+	if err != nil {
+		return exit.Refuse("could not log in: %w", err)
+	}
+	if err := file.Write(c.Context, login); err != nil {
+		return err
+	}
+	if err := p.store.Write(p.name, properties); err != nil {
+		return err
+	}
+	if err := checkLoginAtCluster(c, p); err != nil && strings.Contains(err.Error(), "x509:") {
+		return exit.Refuse("the provider has logged you in, but %w. Set the profile from a file with security.protocol=SSL and the cluster's truststore, and log in again", err)
+	} else if err != nil {
+		return exit.Refuse("the provider has logged you in, but %w. A broker's log says why it refuses a token", err)
+	}
+	if login.Tokens.Refresh == "" {
+		fmt.Fprintf(c.App.ErrWriter, "note: the provider has given no refresh token, so the login ends at %s. Many need the scope offline_access for one\n", login.Tokens.Expires.UTC().Format(time.RFC3339))
+	}
+	_, err = fmt.Fprintf(c.App.Writer, "profile %s is logged in as %s\n", p.name, escape.Line(cmp.Or(login.Tokens.Claim("preferred_username"), login.Tokens.Claim("sub"))))
+	if name, sub := login.Tokens.Claim("preferred_username"), login.Tokens.Claim("sub"); name != "" && name != sub {
+		output.PrintNote(c, "note: ACLs know you as %s, unless the brokers have sasl.oauthbearer.sub.claim.name", escape.Name(sub))
+	}
+	return err
+}
+
+// checkLoginAtCluster connects as a command with the profile would.
+func checkLoginAtCluster(c *cli.Context, p loginProfile) error {
+	delete(c.App.Metadata, p.store.File(p.name)) // readPreparedFile has kept the profile as it was
+	settings, err := connection.NewSettings(c, "", false, p.store.File(p.name))
+	if err != nil {
+		return err
+	}
+	s, err := connection.OpenWith(c.Context, settings, connection.ReachTimeout)
+	if err == nil {
+		s.Close()
+	}
+	return err
+}
+
+func logOut(c *cli.Context) error {
+	p, err := readLoginProfile(c)
+	if err != nil {
+		return err
+	}
+	file := p.store.LoginFile(p.name)
+	if _, err := file.Read(); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("profile %s has no login of 'kraftgo login'; 'kraftgo profile show %s' shows what it has", p.name, escape.Argument(p.name))
+	}
+	notRevoked, err := file.LogOut(c.Context, p.authorities)
+	if err != nil {
+		return err
+	}
+	if notRevoked != nil {
+		return exit.Refuse("the tokens are removed from this machine, but could not be revoked: %w. End the session in your account at the provider", notRevoked)
+	}
+	_, err = fmt.Fprintf(c.App.Writer, "profile %s is logged out\n", p.name)
+	return err
+}

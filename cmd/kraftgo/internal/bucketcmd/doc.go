@@ -1,0 +1,3 @@
+// Package bucketcmd has the commands that use the backup of a cluster: bucket, 'topic undelete' and
+// 'topic restore'.
+package bucketcmd

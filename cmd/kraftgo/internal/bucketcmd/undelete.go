@@ -1,0 +1,237 @@
+package bucketcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+// restoreTopicFlags returns the flags that 'topic undelete' and 'topic restore' share, after others.
+func restoreTopicFlags(own ...cli.Flag) []cli.Flag {
+	return connection.Flags(append(own,
+		&cli.StringFlag{Name: "as", Usage: "give the topic this `NAME`"},
+		cmdline.RepeatedFlag("config", "a setting in place of the one that the topic had, `KEY=VALUE`"),
+		&cli.BoolFlag{Name: "no-wait", Usage: "end when the cluster has begun; 'kraftgo bucket status' shows how far it is"},
+		&cli.BoolFlag{Name: "cancel", Usage: "end the restore that is to make the topic with this name"},
+		output.FormatFlag())...)
+}
+
+// UndeleteCommand returns 'kraftgo topic undelete'.
+func UndeleteCommand() *cli.Command {
+	return &cli.Command{
+		Name: "undelete", Usage: "bring a deleted topic back from the backup, with its settings and the offsets of groups", UsageText: "kraftgo topic undelete [NAME] [flags]",
+		Description: cmdline.Example("  kraftgo topic undelete orders") + "\n\nWithout a name, the command lists the topics that can be brought back.",
+		Flags:       restoreTopicFlags(&cli.StringFlag{Name: "id", Usage: "of several deleted topics with the name, take the one with this `ID`"}),
+		Action: exit.EndOnSignal(func(c *cli.Context) error {
+			if c.NArg() == 0 && !slices.ContainsFunc([]string{"as", "id", "config", "cancel"}, c.IsSet) {
+				return listDeleted(c)
+			}
+			return bringTopicBack(c, (*operate.Client).UndeleteTopic)
+		}),
+	}
+}
+
+// RestoreTopicCommand returns 'kraftgo topic restore'.
+func RestoreTopicCommand() *cli.Command {
+	return &cli.Command{
+		Name: "restore", Usage: "make a topic as a point of the backup has it", UsageText: "kraftgo topic restore NAME [flags]",
+		Description: cmdline.Example("  kraftgo topic restore orders --at -2h --as orders-then") +
+			"\n\nA copy under another name keeps its records for ever. Under its own name, which must be free, the topic also gets the offsets that groups had.",
+		Flags:  restoreTopicFlags(PointFlags()...),
+		Action: exit.EndOnSignal(func(c *cli.Context) error { return bringTopicBack(c, (*operate.Client).RestoreTopic) }),
+	}
+}
+
+func listDeleted(c *cli.Context) error {
+	if err := output.CheckFormat(c); err != nil {
+		return err
+	}
+	return connection.WithSession(c, func(s *connection.Session) error {
+		deleted, _, err := s.Cluster.BackupTopics(s.Ctx, "")
+		if err != nil {
+			return err
+		}
+		if len(deleted) == 0 {
+			if status, err := s.Cluster.BackupStatus(s.Ctx); err == nil && !status.IsOn {
+				return exit.Refuse("this cluster has no backup, so no topic can be brought back")
+			}
+		}
+		return output.PrintData(c, deleted, func(t *output.Table) {
+			t.AddRow("TOPIC", "ID", "DELETED", "KEPT UNTIL", "PARTITIONS", "OFFSETS", "STATE")
+			for _, d := range deleted {
+				offsets := any(d.Offsets)
+				if d.State == backupstatus.Saving {
+					offsets = "-"
+				}
+				t.AddRow(d.Topic, d.ID, d.DeletedAt.Format(time.RFC3339), d.KeptUntil.Format(time.RFC3339), d.Partitions, offsets, string(d.State))
+			}
+		})
+	})
+}
+
+func bringTopicBack(c *cli.Context, begin func(*operate.Client, context.Context, string, backupstatus.TopicOptions) (backupstatus.TopicRestore, error)) error {
+	names, err := cmdline.ReadNames(c, "topic", 1, 1)
+	pairs, pairsErr := cmdline.ReadSettingPairs(c, "config")
+	at, atErr := ReadPointTime(c)
+	if err = errors.Join(err, pairsErr, atErr, output.CheckFormat(c)); err != nil {
+		return err
+	}
+	o := backupstatus.TopicOptions{As: c.String("as"), Settings: map[string]string{}, DeletedID: c.String("id"), At: at, Point: c.String("point")}
+	for _, p := range pairs {
+		o.Settings[p.Key] = p.Value
+	}
+	return connection.WithChange(c, func(s *connection.Session) error {
+		if c.Bool("cancel") {
+			name := cmp.Or(o.As, names[0])
+			if err := s.Cluster.CancelTopicRestore(s.Ctx, name); err != nil {
+				return err
+			}
+			return output.PrintResult(c, map[string]string{"cancelled": name}, "cancelled the restore of topic %s", name)
+		}
+		r, err := begin(s.Cluster, s.Ctx, names[0], o)
+		if err == nil && !c.Bool("no-wait") {
+			r, err = followRestore(c, s, r)
+		}
+		if err != nil {
+			return err
+		}
+		return printRestore(c, &r)
+	})
+}
+
+// followRestore waits until a restore has ended, and reports its progress. It bears with a cluster that is away for a minute.
+func followRestore(c *cli.Context, s *connection.Session, r backupstatus.TopicRestore) (backupstatus.TopicRestore, error) {
+	begin := time.Now()
+	for reportAt, answeredAt := begin.Add(3*time.Second), begin; r.State == backupstatus.Running; {
+		select {
+		case <-c.Context.Done():
+			return r, exit.Refuse("the cluster goes on with topic %s: 'kraftgo bucket status' shows how far it is, and --cancel ends that", r.Topic)
+		case <-time.After(200 * time.Millisecond):
+		}
+		ctx, cancel := context.WithTimeout(c.Context, operate.RequestTimeout)
+		now, err := s.Cluster.TopicRestore(ctx, r.ID)
+		if cancel(); err == nil {
+			r, answeredAt = now, time.Now()
+		} else if time.Since(answeredAt) > time.Minute {
+			return r, fmt.Errorf("%w. The restore goes on when the cluster works", err)
+		}
+		if time.Now().After(reportAt) && r.State == backupstatus.Running {
+			left := ""
+			if r.DoneBytes > 0 && r.Problem == "" {
+				left = fmt.Sprintf(", %s left", time.Duration(float64(time.Since(begin))*float64(r.TotalBytes-r.DoneBytes)/float64(r.DoneBytes)).Round(time.Second))
+			}
+			output.PrintNote(c, "%s%s", describeRestore(&r), left)
+			reportAt = time.Now().Add(10 * time.Second)
+		}
+	}
+	return r, nil
+}
+
+// describeRestore returns the state of a restore in a line.
+func describeRestore(r *backupstatus.TopicRestore) string {
+	switch {
+	case r.State == backupstatus.Done:
+		return fmt.Sprintf("restored from point %d", r.Point.Number)
+	case r.State == backupstatus.Failed:
+		return "not restored: " + r.Problem
+	case r.Problem != "":
+		return "the restore waits: " + r.Problem
+	}
+	return fmt.Sprintf("being restored: %s of %s", operate.FormatBytes(r.DoneBytes), operate.FormatBytes(r.TotalBytes))
+}
+
+func printRestore(c *cli.Context, r *backupstatus.TopicRestore) error {
+	if r.State == backupstatus.Failed {
+		return exit.Refuse("topic %s was %s", r.Topic, describeRestore(r))
+	}
+	what := fmt.Sprintf("%s and %s", plural.Count(r.Partitions, "partition"), plural.Count(int(r.Offsets), "offset"))
+	if r.Groups > 0 {
+		what += ", and the positions of " + plural.Count(r.Groups, "group")
+	}
+	verb := "restored"
+	if r.State == backupstatus.Running {
+		verb = "began to restore"
+	}
+	err := output.PrintResult(c, r, "%s topic %s from point %d of %s: %s", verb, r.Topic, r.Point.Number, r.Point.Time.Format(time.RFC3339), what)
+	if r.IsIncomplete {
+		output.PrintNote(c, "the topic may lack its last records: a leader could not upload them after the deletion")
+	}
+	if r.HasOldPositions {
+		output.PrintNote(c, "groups may read some records again: the backup may lack their last commits")
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Changed)) {
+		output.PrintNote(c, "the copy has %s=%s, so that its old records stay", name, r.Changed[name])
+	}
+	for _, t := range r.Aborted {
+		output.PrintNote(c, "aborted the open transaction of producer %d in partition %d, from offset %d on", t.ProducerID, t.Partition, t.FirstOffset)
+	}
+	if more := r.AbortedCount - len(r.Aborted); more > 0 {
+		output.PrintNote(c, "aborted %d more", more)
+	}
+	if r.AbortedCount > 0 {
+		output.PrintNote(c, "in other topics, these transactions may be committed")
+	}
+	if c.Command.Name == "restore" && !r.Point.IsExact {
+		output.PrintNote(c, "that point is loose, so some partitions may be older than others")
+	}
+	if len(r.SkippedGroups) > 0 {
+		output.PrintNote(c, "these groups have another type by now, and got no positions: %s", strings.Join(r.SkippedGroups, ", "))
+	}
+	return err
+}
+
+// Undeletable returns the deleted topics that the backup has, by id; nil: the cluster does not say.
+func Undeletable(s *connection.Session) map[string]backupstatus.DeletedTopic {
+	ctx, cancel := context.WithTimeout(s.Ctx, 3*time.Second)
+	defer cancel()
+	list, _, err := s.Cluster.BackupTopics(ctx, "")
+	if err != nil {
+		return nil
+	}
+	byID := map[string]backupstatus.DeletedTopic{}
+	for _, d := range list {
+		byID[d.ID] = d
+	}
+	return byID
+}
+
+// NoteUndeletion says whether topics that were just deleted can be brought back. before is the result of undeletable before that.
+func NoteUndeletion(c *cli.Context, s *connection.Session, topics []string, before map[string]backupstatus.DeletedTopic) {
+	if before == nil || len(topics) == 0 {
+		return
+	}
+	now, keptUntil := Undeletable(s), map[string]time.Time{}
+	for id, d := range now {
+		if _, isOld := before[id]; !isOld {
+			keptUntil[d.Topic] = d.KeptUntil
+		}
+	}
+	for _, topic := range topics {
+		if until, ok := keptUntil[topic]; ok {
+			output.PrintNote(c, "'kraftgo topic undelete %s' brings it back, until %s", escape.Argument(topic), until.Format(time.RFC3339))
+		} else if now != nil {
+			output.PrintNote(c, "no backup has topic %s, so it cannot be brought back", topic)
+		}
+	}
+	if len(keptUntil) > 0 {
+		if status, err := s.Cluster.BackupStatus(s.Ctx); err == nil && status.Trouble() != "" {
+			output.PrintNote(c, "the newest records may be lost, since %s", status.Trouble())
+		}
+	}
+}

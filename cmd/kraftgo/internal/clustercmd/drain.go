@@ -1,0 +1,48 @@
+package clustercmd
+
+import (
+	"context"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/moving"
+)
+
+func drainCommand() *cli.Command {
+	return &cli.Command{
+		Name: "drain", Usage: "move everything off a broker", UsageText: "kraftgo node drain BROKER [flags]",
+		Description: cmdline.Example("  kraftgo node drain 3 --watch") +
+			"\n\nThe broker is cordoned first, and stays so until 'kraftgo node uncordon 3'. The replicas of a partition stay spread over the racks\nwhere possible. If the broker is down or was removed, its replicas are copied from others that are in sync.",
+		Flags:  connection.Flags(moving.Flags()...),
+		Action: exit.EndOnSignal(func(c *cli.Context) error { return drainOrDecommission(c, (*operate.Client).Drain) }),
+	}
+}
+
+func decommissionCommand() *cli.Command {
+	return &cli.Command{
+		Name: "decommission", Usage: "move everything off a broker, and take it out of the cluster", UsageText: "kraftgo node decommission BROKER --watch [flags]",
+		Description: cmdline.Example("  kraftgo node decommission 3 --watch") +
+			"\n\nIf the broker runs kraftgo, it stops when it is out of the cluster. Without --watch the command only begins the moves; run it\nagain when they are complete, to take the broker out.",
+		Flags:  connection.Flags(moving.Flags()...),
+		Action: exit.EndOnSignal(func(c *cli.Context) error { return drainOrDecommission(c, (*operate.Client).Decommission) }),
+	}
+}
+
+func drainOrDecommission(c *cli.Context, operation func(*operate.Client, context.Context, int32, operate.MoveOptions, func(operate.Event)) error) error {
+	id, err := brokerArgument(c)
+	if err != nil {
+		return err
+	}
+	options, err := moving.Options(c)
+	if err != nil {
+		return err
+	}
+	connection.NoteDefaultProfile(c)
+	return connection.WithSession(c, func(s *connection.Session) error {
+		return operation(s.Cluster, c.Context, id, options, moving.Reporter(c, s, options))
+	})
+}

@@ -1,0 +1,3 @@
+// Package connection connects a command to the cluster that its flags, variables or profile name.
+// It also stores the profiles.
+package connection

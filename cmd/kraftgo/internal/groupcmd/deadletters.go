@@ -1,0 +1,270 @@
+package groupcmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+const deadLettersHelp = `Example:
+
+  kraftgo group dead-letters workers
+  kraftgo group dead-letters workers --from -1h --format json
+
+A share group writes a dead letter for each record that was rejected or delivered too often, if its setting
+errors.deadletterqueue.topic.name names a topic. Letters of other groups in that topic are left out.
+
+LETTER and ORIGIN are TOPIC:PARTITION@OFFSET. If a letter has no copy of its record, that is read from the origin. The table
+has the beginnings of keys and values, and JSON has the whole records.
+
+--partition, --from and --until choose a part of the dead letter topic. PLACE is as in 'kraftgo consume'.`
+
+const resendHelp = `Example:
+
+  kraftgo group resend workers --to-topic jobs
+  kraftgo group resend workers --to-topic jobs --from -1h --yes
+  kraftgo group resend workers --to-topic jobs --partition 0 --from offset:7 --until offset:8 --yes
+
+Records keep their key, value and own headers, and get a new time. In the topic from which they came they keep their
+partition. Every group that reads the topic gets them, and a warning names the others.
+
+If a letter has no copy of its record, that is read from the origin. If the origin does not have it any more, the letter is
+named, the others are sent, and the exit code is 2.
+
+The letters stay where they are, and nothing marks them as sent: a second run sends the same records again. To send each
+once, give one run --until TIME, and the next --from with the same time.`
+
+// letterFlags returns a command's own flags, and those that choose dead letters.
+func letterFlags(own ...cli.Flag) []cli.Flag {
+	return connection.Flags(append(own,
+		&cli.StringFlag{Name: "from", Usage: "begin at `PLACE`: start, offset:N or a time", DefaultText: "start"},
+		&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "end"},
+		&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N` of the dead letter topic; may be repeated"},
+		&cli.StringFlag{Name: "dead-letter-topic", Usage: "read the letters in `TOPIC`", DefaultText: "the group's setting"},
+		output.FormatFlag())...)
+}
+
+func deadLettersCommand() *cli.Command {
+	return &cli.Command{
+		Name: "dead-letters", Usage: "list the records that a share group has given up", UsageText: "kraftgo group dead-letters GROUP [flags]", Description: deadLettersHelp,
+		Flags:  letterFlags(&cli.IntFlag{Name: "count", Usage: "end after `N` letters", DefaultText: "no limit"}),
+		Action: groupDeadLetters,
+	}
+}
+
+func resendCommand() *cli.Command {
+	return &cli.Command{
+		Name: "resend", Usage: "send the records of dead letters again; without --yes only count them", UsageText: "kraftgo group resend GROUP --to-topic TOPIC [--yes] [flags]", Description: resendHelp,
+		Flags:  letterFlags(&cli.StringFlag{Name: "to-topic", Usage: "write the records to `TOPIC`, which must exist"}, &cli.BoolFlag{Name: "yes", Usage: "do it"}),
+		Action: exit.EndOnSignal(groupResend),
+	}
+}
+
+// readLetterQuery returns the group, and what letterFlags say.
+func readLetterQuery(c *cli.Context) (group string, q operate.DeadLetterQuery, err error) {
+	groups, err := cmdline.ReadNames(c, "group", 1, 1)
+	if err = cmp.Or(err, output.CheckFormat(c)); err != nil {
+		return "", q, err
+	}
+	if q.Topic = c.String("dead-letter-topic"); c.IsSet("dead-letter-topic") && q.Topic == "" {
+		return "", q, errors.New("--dead-letter-topic is empty")
+	}
+	for _, n := range c.IntSlice("partition") {
+		if n < 0 || n > math.MaxInt32 {
+			return "", q, fmt.Errorf("--partition %d: want a number from 0", n)
+		}
+		q.Partitions = append(q.Partitions, int32(n))
+	}
+	readPlace := func(flag string) (*operate.Position, error) {
+		if !c.IsSet(flag) {
+			return nil, nil
+		}
+		p, err := syntax.ParsePosition(c.String(flag), time.Now())
+		if err != nil {
+			return nil, fmt.Errorf("--%s %w", flag, err)
+		}
+		cmdline.NoteLocalTime(c, flag, c.String(flag))
+		return &p, nil
+	}
+	if q.From, err = readPlace("from"); err == nil {
+		q.Until, err = readPlace("until")
+	}
+	return groups[0], q, err
+}
+
+// listedLetter is a dead letter with its record, as 'kraftgo consume --format json' prints that.
+type listedLetter struct {
+	operate.DeadLetter
+	Content json.RawMessage `json:"record,omitempty"`
+
+	key, value string // for the table
+}
+
+// maxCellBytes is how much of a key or value the table of dead letters shows.
+const maxCellBytes = 40
+
+// quoteBeginning is quote for at most maxCellBytes.
+func quoteBeginning(b []byte) string {
+	if len(b) <= maxCellBytes {
+		return output.Quote(b)
+	}
+	end := maxCellBytes
+	for end > maxCellBytes-3 && b[end]&0xc0 == 0x80 { // inside a character
+		end--
+	}
+	return output.Quote(b[:end]) + "..."
+}
+
+// findDeadLetters looks up the letters of a group, and keeps their topic for the advice after a denial.
+func findDeadLetters(c *cli.Context, s *connection.Session, group string, query operate.DeadLetterQuery) (operate.DeadLetters, error) {
+	letters, err := s.Cluster.FindDeadLetters(s.Ctx, group, query)
+	c.App.Metadata[rights.DeadLetterTopic] = letters.Topic
+	return letters, err
+}
+
+func groupDeadLetters(c *cli.Context) error {
+	group, query, err := readLetterQuery(c)
+	if err != nil {
+		return err
+	}
+	limit := c.Int("count")
+	if c.IsSet("count") && limit < 1 {
+		return fmt.Errorf("--count %d: want a number from 1", limit)
+	}
+	asJSON, err := records.ParseFormat("json")
+	if err != nil {
+		return err
+	}
+	return connection.WithSession(c, func(s *connection.Session) error {
+		letters, err := findDeadLetters(c, s, group, query)
+		if err != nil {
+			return err
+		}
+		s.StopNotice()
+		list := []listedLetter{}
+		err = s.Cluster.EachDeadRecord(c.Context, letters, nil, func(l operate.DeadLetter) bool {
+			row := listedLetter{DeadLetter: l}
+			if l.Record != nil && c.String("format") == "json" {
+				row.Content = asJSON(nil, l.Record)
+			} else if l.Record != nil {
+				row.key, row.value = quoteBeginning(l.Record.Key), quoteBeginning(l.Record.Value)
+			}
+			row.Record = nil // the list may be long
+			list = append(list, row)
+			return len(list) != limit
+		})
+		if err != nil {
+			return err
+		}
+		err = output.PrintData(c, list, func(t *output.Table) {
+			t.AddRow("LETTER", "TIME", "ORIGIN", "DELIVERIES", "KEY", "VALUE", "REASON")
+			for _, l := range list {
+				t.AddRow(l.RecordPlace, time.UnixMilli(l.Timestamp).Format(time.RFC3339), l.Origin, l.Deliveries, l.key, l.value, l.Reason)
+			}
+		})
+		for _, l := range list {
+			if l.Omitted != "" {
+				output.PrintNote(c, "letter %s was written without its content: %s", l.RecordPlace, l.Omitted)
+			}
+			noteUnsendable(c, l.DeadLetter)
+		}
+		if letters.Pending != "" {
+			output.PrintNote(c, "%s", letters.Pending)
+		}
+		return err
+	})
+}
+
+func noteUnsendable(c *cli.Context, l operate.DeadLetter) {
+	if l.Unsendable != "" {
+		output.PrintNote(c, "not sendable: letter %s has no copy of %s, and %s", l.RecordPlace, l.Origin, l.Unsendable)
+	}
+}
+
+// resendReport is the result of 'kraftgo group resend'.
+type resendReport struct {
+	operate.ResendResult
+	Topic             string               `json:"topic"`
+	DryRun            bool                 `json:"dryRun"`
+	Warnings          []string             `json:"warnings"`
+	UnsendableLetters []operate.DeadLetter `json:"unsendableLetters"`
+}
+
+func groupResend(c *cli.Context) error {
+	group, query, err := readLetterQuery(c)
+	if err != nil {
+		return err
+	}
+	report := resendReport{Topic: c.String("to-topic"), DryRun: !c.Bool("yes"), Warnings: []string{}, UnsendableLetters: []operate.DeadLetter{}}
+	if report.Topic == "" {
+		return errors.New("to which topic? Give --to-topic TOPIC. Every group that reads it gets the records")
+	}
+	connection.NoteDefaultProfile(c)
+	return connection.WithSession(c, func(s *connection.Session) error {
+		letters, err := findDeadLetters(c, s, group, query)
+		if err == nil {
+			_, err = s.Cluster.Topic(s.Ctx, report.Topic)
+		}
+		if err != nil {
+			return err
+		}
+		report.Warnings = append(report.Warnings, s.Cluster.ResendWarnings(s.Ctx, group, report.Topic)...)
+		if letters.Pending != "" {
+			report.Warnings = append(report.Warnings, letters.Pending)
+		}
+		s.StopNotice()
+		for _, warning := range report.Warnings {
+			output.PrintNote(c, "warning: %s", warning)
+		}
+		report.ResendResult, err = s.Cluster.ResendDeadLetters(c.Context, letters, operate.Resend{Target: report.Topic, IsDryRun: report.DryRun, OnLetter: func(l operate.DeadLetter) {
+			if noteUnsendable(c, l); l.Unsendable != "" {
+				report.UnsendableLetters = append(report.UnsendableLetters, l)
+			}
+		}})
+		if err != nil {
+			if !report.DryRun && report.Sent > 0 {
+				output.PrintNote(c, "at least %s reached %s, and a second run sends them again", plural.Count(report.Sent, "record"), report.Topic)
+			}
+			return err
+		}
+		return printResend(c, report, letters.Topic)
+	})
+}
+
+// printResend prints the result, and returns an error if letters were not sendable.
+func printResend(c *cli.Context, r resendReport, letterTopic string) error {
+	err := output.PrintData(c, r, func(t *output.Table) {
+		verb := "sent"
+		if r.DryRun {
+			verb = "would send"
+		}
+		t.AddLine("%s %s to %s", verb, plural.Count(r.Sent, "record"), r.Topic)
+	})
+	if r.Duplicates > 0 {
+		output.PrintNote(c, "left out %s about the same records", plural.Count(r.Duplicates, "further letter"))
+	}
+	if r.DryRun {
+		output.PrintNote(c, "nothing was sent; --yes sends the records, also those that an earlier run has sent")
+	} else if r.Sent > 0 {
+		output.PrintNote(c, "the letters stay in %s, so the same command would send these records again", letterTopic)
+	}
+	if err == nil && r.Unsendable > 0 {
+		return exit.Refuse("%s cannot be sent", plural.Count(r.Unsendable, "letter"))
+	}
+	return err
+}

@@ -1,0 +1,316 @@
+package groupcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+// Command returns 'kraftgo group'.
+func Command() *cli.Command {
+	return &cli.Command{
+		Name:  "group",
+		Usage: "list, describe, reset and delete groups of consumers",
+		Subcommands: []*cli.Command{
+			{
+				Name: "list", Aliases: []string{"ls"}, Usage: "list groups", UsageText: "kraftgo group list [flags]",
+				Description: cmdline.Example("  kraftgo group list\n  kraftgo group list --lag"),
+				Flags:       connection.Flags(&cli.BoolFlag{Name: "lag", Usage: "also how many records each group has not read, and how old the first of them is"}, output.FormatFlag()),
+				Action:      groupList,
+			},
+			{
+				Name: "describe", Usage: "show members, assignment, offsets and lag", UsageText: "kraftgo group describe GROUP... [flags]",
+				Description: cmdline.Example("  kraftgo group describe billing\n  kraftgo group describe billing --format json\n  kraftgo group describe --all --lag"),
+				Flags: connection.Flags(
+					&cli.BoolFlag{Name: "all", Usage: "describe all groups; with --lag also the total lag of all groups"},
+					&cli.BoolFlag{Name: "lag", Usage: "also the total lag of the group, and the age of the oldest unread record in the group and in each partition"},
+					output.FormatFlag()),
+				Action: groupDescribe,
+			},
+			{
+				Name: "reset", Usage: "set new offsets for a group; without --execute only show them", UsageText: "kraftgo group reset GROUP --topic TOPIC --to PLACE [--execute] [flags]",
+				Description: cmdline.Example("  kraftgo group reset billing --topic orders --to start\n  kraftgo group reset billing --topic orders --to -2h --execute\n"+
+					"  kraftgo group reset billing --all-topics --shift -100 --execute\n  kraftgo group reset billing-test --from-group billing --execute\n"+
+					"  kraftgo group reset billing --from-file offsets.csv --execute\n  kraftgo group reset workers --share --topic jobs --to start --execute") +
+					"\n\nThe group must have no members. Offsets outside a partition's log are moved to its nearer end.\n\n" +
+					"A share group gets new start offsets, and all records from there on are delivered anew, also those that were accepted or dead.\n" +
+					"Dead letters that are not written yet are given up.\n\n" +
+					"A file has a line 'topic,partition,offset' for each partition, as 'kraftgo group export' and Kafka's kafka-consumer-groups write it.",
+				Flags: connection.Flags(
+					&cli.StringFlag{Name: "to", Usage: "the new `PLACE`: start, end, offset:N or a time"},
+					&cli.Int64Flag{Name: "shift", Usage: "move the offsets forward by `N` records, or back if N is negative"},
+					&cli.StringFlag{Name: "from-group", Usage: "take the offsets of `GROUP`"},
+					&cli.StringFlag{Name: "from-file", Usage: "take the offsets in `FILE`; - is the standard input"},
+					cmdline.RepeatedFlag("topic", "move the offsets in `TOPIC`"),
+					&cli.BoolFlag{Name: "all-topics", Usage: "move the offsets in all topics in which the group has some"},
+					&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
+					&cli.BoolFlag{Name: "share", Usage: "if the group does not exist, create a share group"},
+					&cli.BoolFlag{Name: "execute", Aliases: []string{"yes"}, Usage: "do it"},
+					output.FormatFlag()),
+				Action: groupReset,
+			},
+			{
+				Name: "export", Usage: "print a group's offsets as lines that 'group reset --from-file' reads", UsageText: "kraftgo group export GROUP... [flags]",
+				Description: cmdline.Example("  kraftgo group export billing > offsets.csv"),
+				Flags:       connection.Flags(),
+				Action:      groupExport,
+			},
+			{
+				Name: "delete", Usage: "delete groups and their offsets", UsageText: "kraftgo group delete GROUP... [flags]",
+				Description: cmdline.Example("  kraftgo group delete billing"),
+				Flags:       connection.Flags(),
+				Action:      groupDelete,
+			},
+			groupKickCommand(), deadLettersCommand(), resendCommand(),
+		},
+	}
+}
+
+func groupList(c *cli.Context) error {
+	if c.Args().Present() {
+		return fmt.Errorf("%q is left over: 'kraftgo group list' takes no names; 'kraftgo group describe' shows the groups that you name", c.Args().First())
+	}
+	if err := output.CheckFormat(c); err != nil {
+		return err
+	}
+	return connection.WithSession(c, func(s *connection.Session) error {
+		groups, err := s.Cluster.Groups(s.Ctx)
+		if err != nil {
+			return err
+		}
+		if len(groups) == 0 {
+			rights.WarnOfHiddenItems(c, s, "describe group GROUP")
+		}
+		if c.Bool("lag") {
+			return printLags(c, s, groups)
+		}
+		return output.PrintData(c, groups, func(t *output.Table) {
+			t.AddRow("GROUP", "TYPE", "STATE", "MEMBERS")
+			for _, g := range groups {
+				t.AddRow(g.Group, g.Type, g.State, g.Members)
+			}
+		})
+	})
+}
+
+// groupWithLag is a group with its lag. GroupLag is nil if the lag is not known.
+type groupWithLag struct {
+	operate.Group
+	*operate.GroupLag
+}
+
+// printLags prints groups with their lags, those that are furthest behind first.
+func printLags(c *cli.Context, s *connection.Session, groups []operate.Group) error {
+	var names, shares []string
+	for _, g := range groups {
+		if g.Type == operate.ShareGroup {
+			shares = append(shares, g.Group)
+		} else {
+			names = append(names, g.Group)
+		}
+	}
+	lags, err := s.Cluster.GroupLags(s.Ctx, names...)
+	if err != nil {
+		return err
+	}
+	shareLags, err := s.Cluster.ShareGroupLags(s.Ctx, shares...)
+	if err != nil {
+		return err
+	}
+	maps.Copy(lags, shareLags)
+	out := []groupWithLag{}
+	for _, g := range groups {
+		l := groupWithLag{Group: g}
+		if lag, ok := lags[g.Group]; ok {
+			l.GroupLag = &lag
+			noteUncommitted(c, g.Group, lag)
+		}
+		out = append(out, l)
+	}
+	slices.SortStableFunc(out, func(a, b groupWithLag) int {
+		return cmp.Compare(lags[b.Group.Group].BehindMillis, lags[a.Group.Group].BehindMillis)
+	})
+	return output.PrintData(c, out, func(t *output.Table) {
+		heads := []any{"GROUP", "TYPE", "STATE", "MEMBERS", "LAG", "BEHIND"}
+		if len(shares) > 0 {
+			heads = append(heads, shareHeads...)
+		}
+		t.AddRow(heads...)
+		for _, l := range out {
+			var records, behind string
+			if l.GroupLag != nil {
+				records, behind = lagCells(*l.GroupLag)
+			}
+			row := append([]any{l.Group.Group, l.Type, l.State, l.Members, records, behind}, shareCells(lags[l.Group.Group].Share)...)
+			t.AddRow(row[:len(heads)]...)
+		}
+	})
+}
+
+// lagCells returns the cells LAG and BEHIND. They are empty if a lag of 0 would hide partitions for
+// which nothing is committed.
+func lagCells(lag operate.GroupLag) (records, behind string) {
+	if lag.Records == 0 && lag.Uncommitted > 0 {
+		return "", ""
+	}
+	return output.NumberText(&lag.Records), formatBehind(&lag.BehindMillis)
+}
+
+// noteUncommitted says how many records the lag of a group leaves out.
+func noteUncommitted(c *cli.Context, group string, lag operate.GroupLag) {
+	if lag.Uncommitted > 0 {
+		fmt.Fprintf(c.App.ErrWriter, "note: group %s has never committed in partitions that its members have. The lag does not count their %s\n",
+			escape.Name(group), plural.Count(lag.Uncommitted, "record"))
+	}
+}
+
+// formatBehind returns the age of the first unread record, or "" if that is not known.
+func formatBehind(millis *int64) string {
+	if millis == nil {
+		return ""
+	}
+	return (time.Duration(*millis) * time.Millisecond).Round(100 * time.Millisecond).String()
+}
+
+func groupDescribe(c *cli.Context) error {
+	all, withLag := c.Bool("all"), c.Bool("lag")
+	if all && c.Args().Present() {
+		return fmt.Errorf("--all describes all groups: leave %q out", c.Args().First())
+	}
+	var names []string
+	if !all {
+		var err error
+		if names, err = cmdline.ReadNames(c, "group", 1, 0); err != nil {
+			return err
+		}
+	}
+	if err := output.CheckFormat(c); err != nil {
+		return err
+	}
+	return connection.WithSession(c, func(s *connection.Session) error {
+		describe := s.Cluster.DescribeGroups
+		if all {
+			describe = func(ctx context.Context, _ ...string) ([]operate.GroupDescription, error) {
+				return s.Cluster.DescribeAllGroups(ctx)
+			}
+		}
+		out, err := describe(s.Ctx, names...)
+		for i := 0; i < len(out) && err == nil; i++ {
+			if withLag || out[i].Type == operate.ShareGroup {
+				err = s.Cluster.AddBehindMillis(s.Ctx, out[i:i+1])
+			}
+		}
+		if err != nil {
+			return err
+		}
+		for _, g := range out {
+			noteUncommitted(c, g.Group, g.Lag())
+		}
+		if slices.ContainsFunc(out, func(g operate.GroupDescription) bool { return len(g.Offsets) == 0 }) {
+			rights.WarnOfHiddenItems(c, s, "describe topic TOPIC")
+		}
+		return output.PrintData(c, out, func(t *output.Table) {
+			printGroups(t, out, withLag)
+			if all && withLag {
+				printTotalLag(t, out)
+			}
+		})
+	})
+}
+
+// printTotalLag prints how many records all groups together have not read, and how far the slowest
+// one is behind.
+func printTotalLag(t *output.Table, groups []operate.GroupDescription) {
+	var total operate.GroupLag
+	for _, g := range groups {
+		lag := g.Lag()
+		total.Records += lag.Records
+		total.Uncommitted += lag.Uncommitted
+		total.BehindMillis = max(total.BehindMillis, lag.BehindMillis)
+	}
+	t.StartTable()
+	t.AddRow("GROUPS", "LAG", "BEHIND")
+	records, behind := lagCells(total)
+	t.AddRow(len(groups), records, behind)
+}
+
+// printGroups prints groups. If withLag is true, it also prints how far each group is behind, in
+// total and in each partition.
+func printGroups(t *output.Table, groups []operate.GroupDescription, withLag bool) {
+	for i, g := range groups {
+		if i > 0 {
+			t.StartTable()
+		}
+		t.AddRow("group", g.Group)
+		t.AddRow("type", g.Type)
+		t.AddRow("state", g.State)
+		if g.Problem != "" {
+			t.AddRow("problem", g.Problem)
+		}
+		t.AddRow("assignor", g.Assignor)
+		t.AddRow("coordinator", g.Coordinator)
+		if g.Type == operate.ShareGroup {
+			printShareTotals(t, g)
+		} else if withLag && len(g.Offsets) > 0 {
+			records, behind := lagCells(g.Lag())
+			t.AddRow("lag", records)
+			t.AddRow("behind", behind)
+		}
+		t.StartTable()
+		printMembers(t, g)
+		t.StartTable()
+		if g.Type == operate.ShareGroup {
+			printSharePartitions(t, g)
+			continue
+		}
+		heads := []any{"TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "OWNER"}
+		if withLag {
+			heads = append(heads, "BEHIND")
+		}
+		t.AddRow(heads...)
+		for _, o := range g.Offsets {
+			row := []any{o.Topic, o.Partition, output.NumberText(o.Committed), output.NumberText(o.End), output.NumberText(o.Lag), o.Owner}
+			if withLag {
+				row = append(row, formatBehind(o.BehindMillis))
+			}
+			t.AddRow(row...)
+		}
+	}
+}
+
+func groupDelete(c *cli.Context) error {
+	groups, err := cmdline.ReadNames(c, "group", 1, 0)
+	if err != nil {
+		return err
+	}
+	connection.NoteDefaultProfile(c)
+	return connection.WithSession(c, func(s *connection.Session) error {
+		refusals, err := s.Cluster.DeleteGroups(s.Ctx, groups...)
+		if err != nil {
+			return err
+		}
+		var errs []error
+		for _, name := range groups {
+			if err := refusals[name]; err != nil {
+				errs = append(errs, err)
+				continue
+			}
+			fmt.Fprintf(c.App.Writer, "deleted group %s\n", escape.Name(name))
+		}
+		return errors.Join(errs...)
+	})
+}

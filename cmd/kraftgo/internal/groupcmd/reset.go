@@ -1,0 +1,164 @@
+package groupcmd
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+// resetSources are the flags that say where the new offsets come from.
+var resetSources = []string{"to", "shift", "from-group", "from-file"}
+
+func groupReset(c *cli.Context) error {
+	groups, err := cmdline.ReadNames(c, "group", 1, 1)
+	if err != nil {
+		return err
+	}
+	if err := output.CheckFormat(c); err != nil {
+		return err
+	}
+	reset, err := readReset(c, groups[0])
+	if err != nil {
+		return err
+	}
+	connection.NoteDefaultProfile(c)
+	return connection.WithSession(c, func(s *connection.Session) error {
+		apply, oldHead := s.Cluster.ResetOffsets, "COMMITTED"
+		if c.Bool("share") {
+			if _, err := s.Cluster.CheckShareGroup(s.Ctx, groups[0]); err != nil {
+				return err
+			}
+		}
+		isShare := c.Bool("share") || s.Cluster.IsShareGroup(s.Ctx, groups[0])
+		if isShare {
+			apply, oldHead = s.Cluster.ResetShareOffsets, "START"
+		}
+		changes, err := s.Cluster.PlanOffsetReset(s.Ctx, groups[0], reset)
+		if err != nil {
+			return err
+		}
+		if noteNewGroup(c, s, groups[0], changes); isShare {
+			noteShareReset(c, s, groups[0], changes)
+		}
+		for _, m := range changes {
+			if m.Outside != nil {
+				fmt.Fprintf(c.App.ErrWriter, "note: partition %d of %s has no offset %d, and gets the nearest one, %d\n", m.Partition, m.Topic, *m.Outside, m.New)
+			}
+		}
+		if c.Bool("execute") {
+			if err := apply(s.Ctx, groups[0], changes); err != nil {
+				return err
+			}
+		}
+		err = output.PrintData(c, changes, func(t *output.Table) {
+			t.AddRow("TOPIC", "PARTITION", oldHead, "NEW")
+			for _, m := range changes {
+				t.AddRow(m.Topic, m.Partition, output.NumberText(m.Committed), m.New)
+			}
+		})
+		if err == nil && !c.Bool("execute") {
+			fmt.Fprintln(c.App.ErrWriter, "nothing was changed; --execute sets the new offsets")
+		}
+		return err
+	})
+}
+
+// noteNewGroup says that a reset creates its group. That is how a new consumer gets its start, but
+// the name may also be misspelt.
+func noteNewGroup(c *cli.Context, s *connection.Session, group string, changes []operate.OffsetChange) {
+	if slices.ContainsFunc(changes, func(m operate.OffsetChange) bool { return m.Committed != nil }) {
+		return
+	}
+	exists, nearest, err := s.Cluster.GroupExists(s.Ctx, group)
+	if exists || err != nil { // the reset does not need the list of groups
+		return
+	}
+	note := fmt.Sprintf("note: group %s does not exist, and --execute creates it", escape.Name(group))
+	if c.Bool("execute") {
+		note = fmt.Sprintf("note: group %s does not exist, and is created", escape.Name(group))
+	}
+	if nearest != "" {
+		note += fmt.Sprintf("; did you mean %s?", escape.Name(nearest))
+	}
+	fmt.Fprintln(c.App.ErrWriter, note)
+}
+
+// noteShareReset says what the reset of a share group gives up, and whether it would be refused.
+func noteShareReset(c *cli.Context, s *connection.Session, group string, changes []operate.OffsetChange) {
+	isReset := map[operate.TopicPartition]bool{}
+	for _, m := range changes {
+		isReset[operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}] = true
+	}
+	if n, _ := s.Cluster.PendingLetters(s.Ctx, group, func(p operate.TopicPartition) bool { return isReset[p] }); n > 0 {
+		output.PrintNote(c, "warning: a reset gives up %s that could not be written", plural.Count(int(n), "dead letter"))
+	}
+	if described, _ := s.Cluster.DescribeMembers(s.Ctx, operate.Group{Group: group, Type: operate.ShareGroup}); len(described.Members) > 0 && !c.Bool("execute") {
+		output.PrintNote(c, "warning: the group has %s, and can be reset only without any", plural.Count(len(described.Members), "member"))
+	}
+}
+
+// readReset returns what the flags say about the reset of a group.
+func readReset(c *cli.Context, group string) (r operate.OffsetReset, err error) {
+	var given []string
+	for _, name := range resetSources {
+		if c.IsSet(name) {
+			given = append(given, "--"+name)
+		}
+	}
+	switch len(given) {
+	case 0:
+		return r, errors.New("where to? Give --to PLACE, --shift N, --from-group GROUP or --from-file FILE")
+	case 1:
+	default:
+		return r, fmt.Errorf("%s: give only one of them", strings.Join(given, " and "))
+	}
+	r.Topics = cmdline.RepeatedValues(c, "topic")
+	if c.Bool("all-topics") && len(r.Topics) > 0 {
+		return r, errors.New("--all-topics and --topic: give only one of them")
+	}
+	for _, n := range c.IntSlice("partition") {
+		// A number that does not fit into 32 bits is replaced by the smallest or the largest number
+		// that fits. No topic has a partition with this number, so the reset is refused.
+		r.Partitions = append(r.Partitions, int32(min(max(n, math.MinInt32), math.MaxInt32)))
+	}
+	// With --from-file or --from-group, the file or the other group has offsets for certain topics.
+	// The reset concerns these topics. So the user has to name topics only if --partition is set.
+	if needsTopics := c.IsSet("to") || c.IsSet("shift") || len(r.Partitions) > 0; needsTopics && len(r.Topics) == 0 && !c.Bool("all-topics") {
+		return r, errors.New("which topic? Give --topic TOPIC, or --all-topics")
+	}
+	switch {
+	case c.IsSet("to"):
+		to, err := syntax.ParsePosition(c.String("to"), time.Now())
+		if err != nil {
+			return r, fmt.Errorf("--to %w", err)
+		}
+		cmdline.NoteLocalTime(c, "to", c.String("to"))
+		r.To = &to
+	case c.IsSet("shift"):
+		if r.Shift = c.Int64("shift"); r.Shift == 0 {
+			return r, errors.New("--shift 0 moves nothing: give the number of records, with a minus to go back")
+		}
+	case c.IsSet("from-group"):
+		if r.FromGroup = c.String("from-group"); r.FromGroup == "" {
+			return r, errors.New("--from-group is empty: give the name of a group")
+		}
+	default:
+		if r.Offsets, err = readOffsetsFile(c, c.String("from-file"), group); err != nil {
+			return r, err
+		}
+	}
+	return r, nil
+}

@@ -1,0 +1,49 @@
+package groupcmd
+
+import (
+	"slices"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+)
+
+// shareCells returns the cells WAITING, IN-FLIGHT and DEAD. They are empty if r is nil.
+func shareCells(r *operate.ShareRecords) []any {
+	if r == nil {
+		return []any{"", "", ""}
+	}
+	return []any{r.Waiting, r.InFlight, r.Dead}
+}
+
+var shareHeads = []any{"WAITING", "IN-FLIGHT", "DEAD"}
+
+// printShareTotals adds the sums over all partitions to the head of a share group's description.
+func printShareTotals(t *output.Table, g operate.GroupDescription) {
+	lag := g.Lag()
+	if !slices.ContainsFunc(g.Offsets, func(p operate.GroupPartition) bool { return p.Lag != nil }) {
+		return
+	}
+	t.AddRow("lag", lag.Records)
+	t.AddRow("behind", formatBehind(&lag.BehindMillis))
+	if r := lag.Share; r != nil {
+		t.AddRow("waiting", r.Waiting)
+		t.AddRow("delayed", r.Delayed)
+		t.AddRow("in-flight", r.InFlight)
+		t.AddRow("dead", r.Dead)
+		t.AddRow("dead-pending", r.DeadPending)
+		t.AddRow("lost", r.Lost)
+	}
+}
+
+// printSharePartitions prints the partitions of a share group, and their problems.
+func printSharePartitions(t *output.Table, g operate.GroupDescription) {
+	t.AddRow(slices.Concat([]any{"TOPIC", "PARTITION", "START", "END", "LAG"}, shareHeads, []any{"BEHIND"})...)
+	for _, p := range g.Offsets {
+		row := []any{p.Topic, p.Partition, output.NumberText(p.Committed), output.NumberText(p.End), output.NumberText(p.Lag)}
+		t.AddRow(slices.Concat(row, shareCells(p.Share), []any{formatBehind(p.BehindMillis)})...)
+	}
+	for _, p := range g.Problems() {
+		t.StartTable()
+		t.AddLine("PROBLEM: %s: %s", p.Text, p.Why)
+	}
+}

@@ -1,0 +1,2 @@
+// Package mirrorcmd has 'kraftgo mirror', for topics that follow another cluster.
+package mirrorcmd

@@ -1,0 +1,99 @@
+package recordcmd
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+// readFilter returns the filter that the flags describe.
+func readFilter(c *cli.Context) (f records.Filter, err error) {
+	if c.IsSet("key") {
+		if f.Key, err = records.ParsePattern("key", c.String("key"), false); err != nil {
+			return f, err
+		}
+	}
+	if c.IsSet("value") {
+		if f.Value, err = records.ParsePattern("value", c.String("value"), true); err != nil {
+			return f, err
+		}
+	}
+	if f.Where, err = readWhere(c); err != nil {
+		return f, err
+	}
+	pairs, err := cmdline.ReadPairs(c, "header")
+	for _, h := range pairs {
+		value, patternErr := records.ParsePattern("header", h.Value, false)
+		err = errors.Join(err, patternErr)
+		f.Headers = append(f.Headers, records.HeaderPattern{Name: h.Key, Value: value})
+	}
+	return f, err
+}
+
+// readWhere returns the conditions of all flags --where.
+func readWhere(c *cli.Context) (all fields.Filter, _ error) {
+	if !c.IsSet("where") { // 'topic copy' does not have the flag
+		return nil, nil
+	}
+	for _, text := range cmdline.RepeatedValues(c, "where") {
+		f, err := fields.Parse(text)
+		if err != nil {
+			return nil, fmt.Errorf("--where: %w", err)
+		}
+		if len(f) == 0 {
+			return nil, errors.New("--where is empty: want a condition such as 'status = FAILED'")
+		}
+		all = append(all, f...)
+	}
+	if len(all) > fields.MaxConditions {
+		return nil, fmt.Errorf("--where: all together may have %d conditions; leave some out", fields.MaxConditions)
+	}
+	return all, nil
+}
+
+// readKeyToFind checks --partitioner, and returns the key whose partition is to be read. It returns
+// nil if the flag is not set.
+func readKeyToFind(c *cli.Context, f records.Filter, topics int) ([]byte, error) {
+	name := c.String("partitioner")
+	key, isExact := f.Key.Exact()
+	switch {
+	case name == "":
+		return nil, nil
+	case records.Partitioners[strings.ToLower(name)] == nil:
+		return nil, fmt.Errorf("--partitioner %s: want %s", name, records.PartitionerNames)
+	case !isExact:
+		return nil, errors.New("--partitioner needs --key with the whole key")
+	case topics != 1 || c.Bool("regex") || c.IsSet("partition") || c.IsSet("group"):
+		return nil, errors.New("--partitioner needs exactly one topic, and cannot be used together with --regex, --partition or --group")
+	}
+	return key, nil
+}
+
+// searchProgress prints every few seconds how far a search is.
+type searchProgress struct {
+	searched int
+	noted    time.Time // when the last line was printed, or the search began
+}
+
+const searchNoteInterval = 5 * time.Second
+
+// note is called after each part of the search. The parameter records is how many records this part
+// had, and found is how many were found in all parts so far.
+func (p *searchProgress) note(c *cli.Context, records, found int) {
+	p.searched += records
+	switch now := time.Now(); {
+	case p.noted.IsZero():
+		p.noted = now
+	case now.Sub(p.noted) >= searchNoteInterval:
+		p.noted = now
+		fmt.Fprintf(c.App.ErrWriter, "kraftgo: %s searched, %d found\n", plural.Count(p.searched, "record"), found)
+	}
+}

@@ -1,0 +1,67 @@
+package recordcmd
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+	"github.com/kraftgo/kraftgo/cluster/schemas"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
+)
+
+// readDecodeFlags sets r.schemas if the user has named a registry, and r.usesOwnRegistry for
+// --decode without one. A registry in the file of --command-config is used only with --decode. The
+// file may have been written for another program, and scripts that print records with such a file
+// need the records as they are.
+func (r *consumeRun) readDecodeFlags(c *cli.Context) error {
+	if !c.IsSet("registry") && !c.Bool("decode") {
+		if c.Bool("union-branches") {
+			return errors.New("--union-branches needs --registry or --decode")
+		}
+		return nil
+	}
+	properties, err := props.Read(c, c.String("command-config"))
+	if err != nil {
+		return err
+	}
+	urls, err := registries.URLs(c, properties)
+	if r.usesOwnRegistry = urls == ""; r.usesOwnRegistry {
+		return err
+	}
+	options, err := registries.DecoderOptions(urls, properties)
+	if err == nil {
+		r.schemas, err = newRecordDecoder(c, options)
+	}
+	if err != nil {
+		return fmt.Errorf("schema registry: %w", err)
+	}
+	return nil
+}
+
+// connectOwnRegistry sets r.schemas if the run uses the cluster's own registry. The session must
+// stay open for the whole run.
+func (r *consumeRun) connectOwnRegistry(c *cli.Context, s *connection.Session) (err error) {
+	if !r.usesOwnRegistry {
+		return nil
+	}
+	transport := subjects.Through(s.Client)
+	// After other errors, the decoder tries again and reports them.
+	if _, _, err := transport(s.Ctx, http.MethodGet, "/", nil); errors.Is(err, subjects.ErrNoRegistry) {
+		return errors.New("--decode: where is the schema registry? This cluster has none of its own. Give --registry URL, or schema.registry.url in the file of --command-config")
+	}
+	r.schemas, err = newRecordDecoder(c, schemas.Options{Transport: transport})
+	return err
+}
+
+func newRecordDecoder(c *cli.Context, options schemas.Options) (*records.Decoder, error) {
+	options.UnionBranches = c.Bool("union-branches")
+	note := func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", escape.Line(text)) }
+	return records.NewDecoder(options, c.String("partitioner") != "", note)
+}

@@ -1,0 +1,234 @@
+package recordcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+const (
+	// shareFetchRecords is how many records a member takes at a time. Other members cannot get them
+	// meanwhile, and each delivery counts toward a record's limit.
+	shareFetchRecords = 100
+	// shareFetchWait is short because a member fetches from one broker at a time: while it waits at
+	// one without records, those of the others are not delivered.
+	shareFetchWait = 50 * time.Millisecond
+	// lastWriteTimeout is how long a write may go on after a signal.
+	lastWriteTimeout = time.Second
+)
+
+// flagsRefusedWithShare has the flags that do not go with --share, with the reasons.
+var flagsRefusedWithShare = []struct {
+	flags  []string
+	reason string
+}{
+	{[]string{"group", "group-protocol"}, "a group is either a share group or a consumer group"},
+	{[]string{"partition", "partitioner"}, "the broker chooses the partitions of a member"},
+	{[]string{"until", "last"}, "a share group delivers records in no fixed order; --count ends the run"},
+	{[]string{"key", "value", "header", "where"}, "records that do not match would be used up without being printed"},
+	{[]string{"isolation"}, "the group decides, as in 'kraftgo config set group GROUP share.isolation.level=read_committed'"},
+}
+
+// checkShareFlags refuses the flags that make no sense in a share group.
+func checkShareFlags(c *cli.Context) error {
+	if !c.IsSet("share") {
+		return nil
+	}
+	if strings.TrimSpace(c.String("share")) == "" {
+		return errors.New("--share is empty: want the name of a group")
+	}
+	for _, r := range flagsRefusedWithShare {
+		if i := slices.IndexFunc(r.flags, c.IsSet); i >= 0 {
+			return fmt.Errorf("--%s does not go with --share: %s", r.flags[i], r.reason)
+		}
+	}
+	return nil
+}
+
+// shareRun is one run of 'kraftgo consume --share'.
+type shareRun struct {
+	*consumeRun
+	c          *cli.Context
+	shareGroup string
+	topicIDs   map[string]kadm.TopicID // of the topics that members know; zero: the topic is deleted
+	failedAcks atomic.Int64            // acknowledgements of a partition that were refused or lost
+}
+
+// do prints records, and accepts each after it was written.
+func (r *shareRun) do() error {
+	ctx, stop := signal.NotifyContext(r.c.Context, exit.EndSignals()...)
+	defer stop()
+	context.AfterFunc(ctx, stop) // another signal ends the process at once
+	// A closed pipe would otherwise kill the process before it has accepted what it has printed.
+	brokenPipes := make(chan os.Signal, 1)
+	signal.Notify(brokenPipes, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipes)
+	s, err := connection.Open(r.c)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	if err := r.connectOwnRegistry(r.c, s); err != nil {
+		return err
+	}
+	if err := r.prepareGroup(s); err != nil {
+		return err
+	}
+	if r.sink, err = r.openSink(ctx, s); err != nil {
+		return err
+	}
+	// A client's number of records for each fetch is fixed. So when fewer than that are left until
+	// --count, a second member takes them one by one.
+	first := shareFetchRecords
+	if r.limit > 0 {
+		first = min(first, r.limit)
+	}
+	for _, most := range []int{first, 1} {
+		if err == nil && ctx.Err() == nil && r.wants(most) {
+			err = r.runMember(ctx, s, most)
+		}
+	}
+	if err == nil {
+		fmt.Fprintln(r.c.App.ErrWriter, plural.Count(r.printed, "record"))
+	}
+	return err
+}
+
+// wants reports whether the run has room for n more records.
+func (r *shareRun) wants(n int) bool { return r.limit == 0 || r.printed+n <= r.limit }
+
+// prepareGroup checks the topics and the group, and carries out --from.
+func (r *shareRun) prepareGroup(s *connection.Session) error {
+	details, err := r.lookUpTopics(s)
+	if err != nil {
+		return err
+	}
+	r.topicIDs = map[string]kadm.TopicID{}
+	for _, d := range details {
+		r.topicIDs[d.Topic] = d.ID
+	}
+	exists, err := s.Cluster.CheckShareGroup(s.Ctx, r.shareGroup)
+	if err != nil {
+		return err
+	}
+	if !r.c.IsSet("from") && !exists && r.beginsAtTheEnd(s) {
+		fmt.Fprintf(r.c.App.ErrWriter, "kraftgo: group %s is new, and begins where its share.auto.offset.reset says: by default after the records that exist now. 'kraftgo group reset' moves it\n", escape.Name(r.shareGroup))
+	}
+	if !r.c.IsSet("from") || len(details) == 0 {
+		return nil
+	}
+	var topics []string
+	for _, d := range details {
+		topics = append(topics, d.Topic)
+	}
+	if err := s.Cluster.StartShareGroup(s.Ctx, r.shareGroup, r.from, topics...); err != nil {
+		return fmt.Errorf("--from: %w", err)
+	}
+	return nil
+}
+
+// beginsAtTheEnd reports whether the group may skip the records that exist, if it is new.
+func (r *shareRun) beginsAtTheEnd(s *connection.Session) bool {
+	settings, err := s.Cluster.Settings(s.Ctx, operate.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: r.shareGroup}, "share.auto.offset.reset")
+	return err != nil || len(settings) == 0 || settings[0].Value == nil || *settings[0].Value == "latest"
+}
+
+// runMember joins the group, and prints records while the run has room for a whole fetch. When it
+// leaves, the client releases the records that were not accepted.
+func (r *shareRun) runMember(ctx context.Context, s *connection.Session, recordsPerFetch int) error {
+	options := append(slices.Clip(s.Options),
+		kgo.ShareGroup(r.shareGroup), kgo.ConsumeTopics(r.topics...), kgo.ShareAckCallback(r.noteAcks), kgo.WithHooks(&outageReporter{c: r.c}),
+		kgo.ShareMaxRecords(int32(recordsPerFetch)), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(shareFetchWait))
+	if r.regex {
+		options = append(options, kgo.ConsumeRegex())
+	}
+	client, err := kgo.NewClient(options...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	defer r.followTopics(ctx, s, client)()
+	// A poll accepts what the poll before has returned, unless it is released. So none follows an error.
+	for err == nil && ctx.Err() == nil && r.wants(recordsPerFetch) {
+		fetches := client.PollRecords(ctx, recordsPerFetch)
+		if err = r.checkErrors(ctx, r.c, fetches); err == nil || errors.Is(err, kerr.UnknownTopicID) { // followTopics reports that
+			err = r.printRecords(ctx, fetches)
+		}
+	}
+	ackCtx, cancel := context.WithTimeout(context.Background(), connection.ReachTimeout)
+	defer cancel()
+	if before := r.failedAcks.Load(); (client.FlushAcks(ackCtx) != nil || r.failedAcks.Load() > before) && err == nil {
+		return exit.Refuse("group %s has not confirmed the last records that were printed, and may deliver them again", r.shareGroup)
+	}
+	return err
+}
+
+// printRecords accepts or releases each record, unless it returns an error or ctx ends.
+func (r *shareRun) printRecords(ctx context.Context, fetches kgo.Fetches) error {
+	for record := range fetches.RecordsAll() {
+		if ctx.Err() != nil || !r.schemas.Decode(ctx, record) {
+			return nil
+		}
+		// The output was blocked for so long that another member may have the record now.
+		if time.Now().After(record.AcquisitionDeadline()) {
+			record.Ack(kgo.AckRelease)
+			continue
+		}
+		if isWritten, err := r.write(ctx, record); !isWritten {
+			return err
+		}
+		record.Ack(kgo.AckAccept)
+		r.printed++
+	}
+	return nil
+}
+
+// write writes one record to the output. If ctx ends while the output is blocked, it gives up without
+// an error, and the sink must not be used again.
+func (r *shareRun) write(ctx context.Context, record *kgo.Record) (isWritten bool, err error) {
+	done := make(chan error, 1)
+	go func() {
+		r.sink.add(record)
+		done <- r.sink.flush()
+	}()
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		select {
+		case err = <-done:
+		case <-time.After(lastWriteTimeout):
+			return false, nil
+		}
+	}
+	return err == nil, err
+}
+
+// noteAcks is the client's callback for the results of acknowledgements.
+func (r *shareRun) noteAcks(_ *kgo.Client, results kgo.ShareAckResults) {
+	for _, result := range results {
+		if result.Err != nil {
+			r.failedAcks.Add(1)
+			output.PrintNote(r.c, "kraftgo: printed records of %s-%d may be delivered again: %v", result.Topic, result.Partition, result.Err)
+		}
+	}
+}

@@ -1,0 +1,323 @@
+package recordcmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+const copyHelp = `Example:
+
+  kraftgo topic copy orders orders-copy
+  kraftgo topic copy orders orders --to-server backup:9092 --from -1d
+  kraftgo topic copy orders failed --value '/"status": *"failed"/'
+  kraftgo topic copy orders orders --to-server backup:9092 --follow --group orders-to-backup
+
+Records keep their key, value, headers and time. If both topics have the same number of partitions, records also keep
+their partition. Otherwise the key chooses it, as in Java's clients. If TARGET does not exist, it is made with the
+partitions and the settings of SOURCE.
+
+The copy ends at the end of SOURCE as it is now; with --follow it goes on. With --group, the next run with the same
+group goes on where this one ended. After a failure, the next run may copy some records again.
+
+PLACE, TEXT and /EXPRESSION/ are as in 'kraftgo consume'.`
+
+// CopyCommand returns 'kraftgo topic copy'.
+func CopyCommand() *cli.Command {
+	return &cli.Command{
+		Name: "copy", Usage: "copy records to another topic, also in another cluster", UsageText: "kraftgo topic copy SOURCE TARGET [flags]", Description: copyHelp,
+		Flags: connection.Flags(
+			&cli.StringFlag{Name: "to-server", Usage: "the cluster of TARGET, `HOST:PORT`; several with commas", DefaultText: "that of SOURCE"},
+			&cli.StringFlag{Name: "to-command-config", Usage: "read Kafka's client properties for the cluster of TARGET from `FILE`"},
+			&cli.StringFlag{Name: "from", Usage: "begin at `PLACE`: start, end, offset:N or a time", DefaultText: "start"},
+			&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "end"},
+			&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
+			&cli.BoolFlag{Name: "follow", Usage: "go on with new records until Ctrl-C"},
+			&cli.StringFlag{Name: "group", Usage: "read as a member of `GROUP`, and commit to it"},
+			&cli.IntFlag{Name: "count", Usage: "end after `N` records", DefaultText: "no limit"},
+			&cli.StringFlag{Name: "key", Usage: "only records with this key: `TEXT` or /EXPRESSION/"},
+			&cli.StringFlag{Name: "value", Usage: "only records whose value contains `TEXT`, or matches /EXPRESSION/"},
+			cmdline.RepeatedFlag("header", "only records with the header `NAME=TEXT` or NAME=/EXPRESSION/"),
+			&cli.StringFlag{Name: "isolation", Value: "read_committed", Usage: "`LEVEL`: read_uncommitted also copies what transactions aborted"}),
+		Action: topicCopy,
+	}
+}
+
+func topicCopy(c *cli.Context) error {
+	names, err := cmdline.ReadNames(c, "topic", 2, 2)
+	if err != nil {
+		return err
+	}
+	if c.Bool("follow") {
+		if c.IsSet("until") {
+			return errors.New("--follow and --until: give only one of them")
+		}
+	} else if !c.IsSet("until") {
+		if err := c.Set("until", "end"); err != nil {
+			return err
+		}
+	}
+	if !c.IsSet("from") {
+		if err := c.Set("from", "start"); err != nil {
+			return err
+		}
+	}
+	run, err := newConsumeRun(c, names[:1], time.Now())
+	if err != nil {
+		return err
+	}
+	target, err := connection.ClientSettings(c)
+	if err == nil && c.IsSet("to-server") {
+		target, err = targetSettings(c)
+	} else if c.IsSet("to-command-config") {
+		err = errors.New("--to-command-config needs --to-server")
+	}
+	if err != nil {
+		return err
+	}
+	if names[0] == names[1] && !c.IsSet("to-server") {
+		return fmt.Errorf("%s would be copied to itself: name another topic, or another cluster with --to-server", names[0])
+	}
+	run.openSink = func(ctx context.Context, from *connection.Session) (recordSink, error) {
+		sink, err := newCopySink(ctx, c, from, target, names[0], names[1])
+		if err != nil {
+			return nil, err
+		}
+		sink.mustAwait = run.group != ""
+		return sink, nil
+	}
+	run.wantsAll = run.group == "" // a second run would copy the same records again
+	return run.do(c)
+}
+
+// targetSettings returns the settings for the cluster that --to-server names. Its errors name
+// --to-server and --to-command-config, and not the flags for the cluster of SOURCE.
+func targetSettings(c *cli.Context) (connection.Settings, error) {
+	out, err := connection.NewSettings(c, c.String("to-server"), true, c.String("to-command-config"))
+	if err != nil {
+		for usual, own := range map[string]string{"--bootstrap-server": "--to-server", "--command-config": "--to-command-config"} {
+			if rest, ok := strings.CutPrefix(err.Error(), usual); ok {
+				return out, errors.New(own + rest)
+			}
+		}
+	}
+	return out, err
+}
+
+// copySink produces records to another topic.
+type copySink struct {
+	client         *kgo.Client
+	topic          string
+	keepsPartition bool
+	// mustAwait says that flush waits until all records are acknowledged, because their offsets are
+	// committed next.
+	mustAwait bool
+	refusals  refusalWatcher
+
+	ctx    context.Context // ends when nothing was acknowledged for copyTimeout
+	cancel func()
+	mu     struct {
+		sync.Mutex
+		failure    error // of the first record that failed
+		underWay   int   // records that were sent and are not acknowledged
+		stallTimer *time.Timer
+	}
+}
+
+// newCopySink connects to the cluster of the target, and creates the topic there if it does not
+// exist. The session from is for the cluster of the source.
+func newCopySink(ctx context.Context, c *cli.Context, from *connection.Session, target connection.Settings, source, topic string) (*copySink, error) {
+	described, err := from.Cluster.DescribeTopics(from.Ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	to, err := connection.OpenWith(ctx, target, connection.ReachTimeout)
+	if err != nil {
+		return nil, err
+	}
+	defer to.Close()
+	detail, err := to.Cluster.Topic(to.Ctx, topic)
+	// The address of --to-server may be in the cluster of SOURCE. If a topic were copied to itself
+	// with --follow, it would grow for ever.
+	if err == nil && detail.ID != (kadm.TopicID{}) && base64.RawURLEncoding.EncodeToString(detail.ID[:]) == described[0].ID {
+		return nil, fmt.Errorf("%s would be copied to itself: --to-server is in the cluster of SOURCE; name another topic, or another cluster", topic)
+	}
+	count := len(detail.Partitions)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		count = len(described[0].Partitions)
+		like, lookupErr := from.Cluster.Topic(from.Ctx, source)
+		if lookupErr != nil {
+			return nil, lookupErr
+		}
+		var replicas string
+		if replicas, err = createLike(to, &described[0], from.Cluster.ReplicaCounts(from.Ctx, like)[source], topic); err == nil {
+			fmt.Fprintf(c.App.ErrWriter, "kraftgo: created topic %s with the partitions and settings of %s, and %s\n", topic, source, replicas)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	out := &copySink{topic: topic, keepsPartition: count == len(described[0].Partitions)}
+	options := []kgo.Opt{
+		kgo.RecordPartitioner(newPresetPartitioner()), kgo.UnknownTopicRetries(unknownTopicRetries),
+		kgo.ProducerBatchCompression(kgo.Lz4Compression(), kgo.NoCompression()), kgo.WithHooks(&outageReporter{c: c}),
+		out.refusals.option(to.Client),
+	}
+	if limit := batchLimit(to, topic); limit > 0 {
+		options = append(options, kgo.ProducerBatchMaxBytes(limit))
+	}
+	out.ctx, out.cancel = context.WithCancel(context.Background())
+	out.mu.stallTimer = time.AfterFunc(copyTimeout, func() {
+		out.fail(exit.Refuse("copy to %s: nothing was acknowledged for %s", topic, copyTimeout))
+		out.cancel()
+	})
+	out.mu.stallTimer.Stop()
+	out.client, err = kgo.NewClient(append(target.Options, options...)...)
+	return out, err
+}
+
+func (s *copySink) close() {
+	s.mu.stallTimer.Stop()
+	s.client.Close()
+	s.cancel()
+}
+
+const (
+	// copyTimeout is how long the copy waits while nothing is acknowledged. The client library has
+	// a time limit too, but it counts from the timestamp of a record. The copies have the
+	// timestamps of the original records, so old records would be over that limit at once.
+	copyTimeout = time.Minute
+	// unknownTopicRetries is how often the client asks again for a topic that was just created.
+	unknownTopicRetries = 20
+)
+
+// createLike creates a topic with the partitions, the number of replicas and the settings of another
+// one, which like and wanted describe. If the cluster has too few brokers, the topic gets as many replicas as
+// it can. createLike returns words about the replicas, for the user.
+func createLike(to *connection.Session, like *operate.TopicDescription, wanted int, topic string) (replicas string, err error) {
+	configs := map[string]*string{}
+	for _, name := range slices.Sorted(maps.Keys(like.Configs)) {
+		configs[name] = new(like.Configs[name])
+	}
+	if brokers, ok := growingReplicas(to); ok && wanted >= brokers && wanted <= 3 {
+		refusals, err := to.Cluster.CreateTopics(to.Ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: -1, Configs: configs}, topic)
+		return fmt.Sprintf("%s, which %s to 3 as brokers join", plural.Count(brokers, "replica"), plural.Pick(brokers, "grows", "grow")), cmp.Or(err, refusals[topic])
+	}
+	for count := wanted; ; count-- {
+		refusals, err := to.Cluster.CreateTopics(to.Ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: int16(count), Configs: configs}, topic)
+		switch err = cmp.Or(err, refusals[topic]); {
+		case errors.Is(err, kerr.InvalidReplicationFactor) && count > 1:
+		case count < wanted:
+			return fmt.Sprintf("%s instead of %d, since its cluster has too few brokers", plural.Count(count, "replica"), wanted), err
+		default:
+			return plural.Count(count, "replica"), err
+		}
+	}
+}
+
+// growingReplicas returns how many replicas a topic gets that names no number, if that is fewer than
+// it gets later: the cluster has the default of three, and fewer brokers.
+func growingReplicas(s *connection.Session) (count int, ok bool) {
+	survey, err := s.Cluster.Survey(s.Ctx)
+	usable := slices.DeleteFunc(survey.Brokers, func(b *operate.Broker) bool { return b.Cordoned })
+	alive := slices.IndexFunc(usable, func(b *operate.Broker) bool { return b.State == operate.StateAlive })
+	if err != nil || len(usable) >= 3 || alive < 0 {
+		return 0, false
+	}
+	broker := operate.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: fmt.Sprint(usable[alive].ID)}
+	settings, err := s.Cluster.Settings(s.Ctx, broker, "default.replication.factor")
+	return len(usable), err == nil && settings[0].Source == "default" && output.ValueText(settings[0]) == "3"
+}
+
+// add implements [recordSink].
+func (s *copySink) add(r *kgo.Record) {
+	record := &kgo.Record{Topic: s.topic, Partition: records.AnyPartition, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}
+	if s.keepsPartition {
+		record.Partition = r.Partition
+	}
+	partition, offset := r.Partition, r.Offset
+	s.countUnderWay(1)
+	// This call may wait until the client has room for the record. It does not end when the user
+	// interrupts the run: a record that was read is also copied.
+	s.client.Produce(s.ctx, record, func(_ *kgo.Record, err error) {
+		s.countUnderWay(-1)
+		if err != nil {
+			s.refusals.noteFailure(record, err, "offset %d in partition %d of the source", offset, partition)
+			s.fail(exit.Refuse("copy to %s: %w", s.topic, err))
+		}
+	})
+}
+
+// countUnderWay counts a record that is sent (1), or that was acknowledged or has failed (-1). The
+// timer for copyTimeout runs while records are under way, and starts again with each -1.
+func (s *copySink) countUnderWay(change int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := s.mu.underWay
+	switch s.mu.underWay += change; {
+	case s.mu.underWay == 0:
+		s.mu.stallTimer.Stop()
+	case before == 0 || change < 0:
+		s.mu.stallTimer.Reset(copyTimeout)
+	}
+}
+
+// fail notes why a record could not be copied. Only the first reason counts.
+func (s *copySink) fail(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.failure == nil {
+		s.mu.failure = err
+	}
+}
+
+// flush implements [recordSink].
+func (s *copySink) flush() error {
+	if s.mustAwait {
+		return s.finish()
+	}
+	return s.explainFailure()
+}
+
+// explainFailure returns why the first record has failed, or nil if none has.
+func (s *copySink) explainFailure() error {
+	s.mu.Lock()
+	failure := s.mu.failure
+	s.mu.Unlock()
+	cluster := operate.NewClient(s.client)
+	if reason := s.refusals.explain(failure); reason != nil {
+		if mirror, _ := cluster.MirrorOf(s.ctx, s.topic); mirror == "" {
+			// The client may still be failing the records before the invalid one.
+			_ = s.client.Flush(s.ctx) // the refusal matters more than its error
+			return s.refusals.withCulprit(exit.Refuse("copy to %s: %w", s.topic, reason))
+		}
+	}
+	return cluster.ExplainRefusedWrite(s.ctx, s.topic, failure)
+}
+
+// finish implements [recordSink]. It waits until all records are acknowledged or have failed.
+func (s *copySink) finish() error {
+	err := s.client.Flush(s.ctx)
+	return cmp.Or(s.explainFailure(), err)
+}

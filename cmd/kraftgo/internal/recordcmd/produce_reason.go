@@ -1,0 +1,167 @@
+package recordcmd
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+)
+
+// refusalWatcher finds out why a broker has answered a producer of one topic with INVALID_RECORD.
+// The client library passes on only the code, and has no hook for responses. So the watcher reads
+// along on the client's connections. It keeps the first refusal.
+type refusalWatcher struct {
+	mu        sync.Mutex
+	message   string // "": there is no refusal yet
+	partition int32
+	index     int    // of the first invalid record in its batch; -1: the broker names none
+	failed    int    // records of the partition that have failed so far
+	culprit   string // the invalid record, in words for the user
+}
+
+// option returns the option for a producer that otherwise connects as the given client does.
+func (w *refusalWatcher) option(like *kgo.Client) kgo.Opt {
+	dial := like.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+	return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &watchedConn{Conn: conn, watcher: w, versions: map[uint32]int16{}}, nil
+	})
+}
+
+func (w *refusalWatcher) noteResponse(response *kmsg.ProduceResponse) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			if w.message != "" || p.ErrorCode != kerr.InvalidRecord.Code || p.ErrorMessage == nil {
+				continue
+			}
+			w.message, w.partition, w.index = *p.ErrorMessage, p.Partition, -1
+			if len(p.ErrorRecords) == 0 {
+				continue
+			}
+			first := p.ErrorRecords[0]
+			if w.index = int(first.RelativeOffset); first.ErrorMessage != nil && !strings.Contains(w.message, *first.ErrorMessage) {
+				w.message += " " + *first.ErrorMessage
+			}
+		}
+	}
+}
+
+// noteFailure is called for each record that has failed. The client fails the records of a
+// partition in order, from the first one of the refused batch on. The format and its arguments
+// describe the record.
+func (w *refusalWatcher) noteFailure(r *kgo.Record, err error, format string, args ...any) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.message == "" || r.Partition != w.partition || !errors.Is(err, kerr.InvalidRecord) {
+		return
+	}
+	if w.failed == w.index {
+		w.culprit = fmt.Sprintf(format, args...)
+	}
+	w.failed++
+}
+
+// explain returns the broker's reason for a failure, or nil. It also returns nil for the refusals
+// of mirrors and compacted topics, for which the commands have advice of their own.
+func (w *refusalWatcher) explain(failure error) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !errors.Is(failure, kerr.InvalidRecord) || w.message == "" || strings.Contains(w.message, "Compacted topic cannot accept") {
+		return nil
+	}
+	return exit.Reworded(failure, kerr.InvalidRecord.Message+": "+escape.Line(strings.TrimSuffix(w.message, ".")))
+}
+
+// withCulprit adds to an error which record the broker's reason is about, if that is known by now.
+func (w *refusalWatcher) withCulprit(err error) error {
+	if !errors.Is(err, kerr.InvalidRecord) || w.explain(err) == nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.culprit == "" {
+		return err
+	}
+	return fmt.Errorf("%w. That is %s", err, w.culprit)
+}
+
+// maxWatchedBytes limits a response that is read along. A larger one ends the watching of its connection.
+const maxWatchedBytes = 16 << 20
+
+// watchedConn passes the responses to Produce requests to a watcher.
+type watchedConn struct {
+	net.Conn
+	watcher *refusalWatcher
+
+	mu       sync.Mutex
+	versions map[uint32]int16 // of the Produce requests under way, by correlation id
+
+	// Only Read uses these.
+	unread []byte // the beginning of a response
+	isLost bool   // a size was not that of a response
+}
+
+// Write implements [net.Conn]. The client writes each request with one call. A request begins with
+// its size, key, version and correlation id.
+func (c *watchedConn) Write(p []byte) (int, error) {
+	if len(p) >= 12 && int(binary.BigEndian.Uint32(p)) == len(p)-4 && int16(binary.BigEndian.Uint16(p[4:])) == kmsg.Produce.Int16() {
+		c.mu.Lock()
+		c.versions[binary.BigEndian.Uint32(p[8:])] = int16(binary.BigEndian.Uint16(p[6:]))
+		c.mu.Unlock()
+	}
+	return c.Conn.Write(p)
+}
+
+// Read implements [net.Conn].
+func (c *watchedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if !c.isLost {
+		c.unread = append(c.unread, p[:n]...)
+	}
+	for len(c.unread) >= 4 {
+		size := int(binary.BigEndian.Uint32(c.unread))
+		if size < 0 || size > maxWatchedBytes {
+			c.unread, c.isLost = nil, true
+		}
+		if c.isLost || len(c.unread) < 4+size {
+			break
+		}
+		c.inspect(c.unread[4 : 4+size])
+		c.unread = c.unread[4+size:]
+	}
+	return n, err
+}
+
+// inspect reads a response without its size.
+func (c *watchedConn) inspect(frame []byte) {
+	if len(frame) < 5 {
+		return
+	}
+	id, body := binary.BigEndian.Uint32(frame), frame[4:]
+	c.mu.Lock()
+	version, isProduce := c.versions[id]
+	delete(c.versions, id)
+	c.mu.Unlock()
+	response := &kmsg.ProduceResponse{Version: version}
+	if response.IsFlexible() {
+		body = body[1:] // the number of tagged fields in the header, of which none is defined
+	}
+	if isProduce && response.ReadFrom(body) == nil {
+		c.watcher.noteResponse(response)
+	}
+}

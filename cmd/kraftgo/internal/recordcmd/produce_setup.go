@@ -1,0 +1,244 @@
+package recordcmd
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+// maxLineBytes is the highest value of --max-line-bytes. No Kafka request may be larger.
+const maxLineBytes = 100 << 20
+
+// newInput opens the input of 'kraftgo produce', and returns a reader with the options that the
+// flags say. The caller calls closeInput when it has read the input.
+func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
+	limit := c.Int("max-line-bytes")
+	if limit < 1 || limit > maxLineBytes {
+		return nil, nil, fmt.Errorf("--max-line-bytes %d: want 1 to %d", limit, maxLineBytes)
+	}
+	syntax := c.String("input")
+	if err := checkInputFlags(c, syntax); err != nil {
+		return nil, nil, err
+	}
+	if c.IsSet("key-separator") && c.String("key-separator") == "" {
+		return nil, nil, fmt.Errorf("--key-separator is empty")
+	}
+	headers, err := cmdline.ReadPairs(c, "header")
+	if err != nil {
+		return nil, nil, err
+	}
+	if n := c.Int("partition"); c.IsSet("partition") && (n < 0 || n > 1<<31-1) {
+		return nil, nil, fmt.Errorf("--partition %d: want a number from 0", n)
+	}
+	in, closeInput := c.App.Reader, func() {}
+	if name := c.String("file"); name != "" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, nil, fmt.Errorf("--file: %w", err)
+		}
+		in, closeInput = f, func() { f.Close() } //nolint:errcheck // it was only read
+	}
+	text, isEncoded := in, encodedValue.isWanted(c)
+	if syntax == "json" || syntax == "raw" && isEncoded {
+		text = records.NewTextReader(in)
+	}
+	r = &input{records.NewReader(text, limit), isFile(in)}
+	r.Note = func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", text) }
+	r.CRLF = c.Bool("crlf") || isEncoded
+	r.JSON, r.Separator = syntax == "json", []byte(c.String("key-separator"))
+	if c.IsSet("null-value") {
+		r.Null = []byte(c.String("null-value"))
+	}
+	if c.IsSet("key") {
+		r.Key = []byte(c.String("key"))
+	}
+	for _, h := range headers {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: []byte(h.Value)})
+	}
+	if c.IsSet("partition") {
+		r.Partition = int32(c.Int("partition"))
+	}
+	if syntax == "csv" {
+		if err := r.setCSV(c); err != nil {
+			closeInput()
+			return nil, nil, err
+		}
+	}
+	return r, closeInput, nil
+}
+
+// input is the input of 'kraftgo produce'.
+type input struct {
+	*records.Reader
+	isFile bool // the input is a regular file, and not a pipe or a terminal
+}
+
+// setCSV makes the reader read CSV, as the flags say.
+func (r *input) setCSV(c *cli.Context) (err error) {
+	o := records.CSVOptions{KeyColumn: c.String("key-column"), JSONColumns: cmdline.RepeatedValues(c, "json-column")}
+	if c.IsSet("separator") {
+		if o.Separator, err = records.ParseSeparator(c.String("separator")); err != nil {
+			return err
+		}
+	}
+	return r.UseCSV(o)
+}
+
+// inputsOfFlags has the flags that are allowed only with some values of --input, each with a list
+// of these values.
+var inputsOfFlags = map[string]string{"key-separator": "raw", "null-value": "raw csv", "crlf": "raw", "separator": "csv", "key-column": "csv", "json-column": "csv"}
+
+// checkInputFlags returns an error if --input has another value than those in its help, or if a
+// flag does not go with it.
+func checkInputFlags(c *cli.Context, input string) error {
+	if input != "raw" && input != "json" && input != "csv" {
+		return fmt.Errorf("--input %s: want raw, json or csv", input)
+	}
+	for _, name := range slices.Sorted(maps.Keys(inputsOfFlags)) {
+		if inputs := strings.Fields(inputsOfFlags[name]); c.IsSet(name) && !slices.Contains(inputs, input) {
+			return fmt.Errorf("--%s is for --input %s, and --input is %s", name, strings.Join(inputs, " and "), input)
+		}
+	}
+	return nil
+}
+
+// codecs are the values of --compression.
+var codecs = map[string]kgo.CompressionCodec{
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+}
+
+// produceOptions returns the client's options for producing, from the flags.
+func produceOptions(c *cli.Context, reader *input) ([]kgo.Opt, error) {
+	var out []kgo.Opt
+	switch acks := c.String("acks"); acks {
+	case "all", "-1":
+		out = append(out, kgo.RequiredAcks(kgo.AllISRAcks()))
+	case "1":
+		out = append(out, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	case "0":
+		out = append(out, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
+	default:
+		return nil, fmt.Errorf("--acks %s: want all, 1 or 0", acks)
+	}
+	codec, ok := codecs[c.String("compression")]
+	if !ok {
+		return nil, fmt.Errorf("--compression %s: want none, gzip, snappy, lz4 or zstd", c.String("compression"))
+	}
+	out = append(out, kgo.ProducerBatchCompression(codec))
+	if rate := c.Float64("rate"); c.IsSet("rate") && !(rate > 0) {
+		return nil, fmt.Errorf("--rate %v: want more than 0", rate)
+	}
+	if timeout := c.Duration("timeout"); timeout <= 0 {
+		return nil, fmt.Errorf("--timeout %s: want more than 0", timeout)
+	}
+	if reader.JSON || reader.Partition != records.AnyPartition {
+		out = append(out, kgo.RecordPartitioner(newPresetPartitioner()))
+	}
+	return out, nil
+}
+
+// batchLimit returns the maximum size of a batch in a topic, or 0 if the broker does not report it.
+// The client needs this limit, since its own default is lower than Kafka's. With its default, the
+// client would refuse records that the broker accepts.
+func batchLimit(s *connection.Session, topic string) int32 {
+	n, err := strconv.ParseInt(s.Cluster.TopicSetting(s.Ctx, topic, "max.message.bytes"), 10, 64)
+	if err != nil {
+		return 0
+	}
+	return int32(min(max(n, 1<<10), maxLineBytes-1<<20))
+}
+
+// presetPartitioner is a partitioner for records that may have a partition already, from their
+// input line or from --partition. For records with records.AnyPartition, the client's default partitioner
+// chooses.
+type presetPartitioner struct{ inner kgo.Partitioner }
+
+func newPresetPartitioner() kgo.Partitioner { return presetPartitioner{kgo.StickyKeyPartitioner(nil)} }
+
+// ForTopic implements kgo.Partitioner.
+func (p presetPartitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	return presetTopicPartitioner{p.inner.ForTopic(topic)}
+}
+
+// presetTopicPartitioner is presetPartitioner for one topic.
+type presetTopicPartitioner struct{ kgo.TopicPartitioner }
+
+// RequiresConsistency implements kgo.TopicPartitioner.
+func (p presetTopicPartitioner) RequiresConsistency(r *kgo.Record) bool {
+	return r.Partition != records.AnyPartition || p.TopicPartitioner.RequiresConsistency(r)
+}
+
+// Partition implements kgo.TopicPartitioner.
+func (p presetTopicPartitioner) Partition(r *kgo.Record, n int) int {
+	if r.Partition != records.AnyPartition {
+		return int(r.Partition) // the record fails if the partition does not exist
+	}
+	return p.TopicPartitioner.Partition(r, n)
+}
+
+// OnNewBatch implements kgo.TopicPartitionerOnNewBatch, so that the default partitioner can choose
+// another partition for the next batch.
+func (p presetTopicPartitioner) OnNewBatch() {
+	if inner, ok := p.TopicPartitioner.(kgo.TopicPartitionerOnNewBatch); ok {
+		inner.OnNewBatch()
+	}
+}
+
+// progressLine shows at a terminal how far a run is. It prints one line, and overwrites that line
+// each time. It prints nothing if standard error is no terminal, or if the user types the records
+// at the terminal.
+type progressLine struct {
+	w     io.Writer
+	on    bool // false: it prints nothing
+	width int  // of the longest line so far
+}
+
+func newProgressLine(c *cli.Context) *progressLine {
+	return &progressLine{w: c.App.ErrWriter, on: terminal.Is(c.App.ErrWriter) && (c.IsSet("file") || !terminal.Is(c.App.Reader))}
+}
+
+func (m *progressLine) print(p *produceRun) {
+	if !m.on {
+		return
+	}
+	_, total := p.acked.counts()
+	line := fmt.Sprintf("%s read, %d acknowledged, %.0f s", plural.Count(p.sent.Load(), "record"), total, time.Since(p.started).Seconds())
+	fmt.Fprintf(m.w, "\r%-*s", m.width, line)
+	m.width = max(m.width, len(line))
+}
+
+// clear removes the line, so that other text can be printed in its place.
+func (m *progressLine) clear() {
+	if m.width > 0 {
+		fmt.Fprintf(m.w, "\r%*s\r", m.width, "")
+	}
+}
+
+func isFile(stream any) bool {
+	_, opened := stream.(*os.File)
+	return opened && modeOf(stream).IsRegular()
+}
+
+// modeOf returns the mode of a stream; 0 if it is not a file of the operating system.
+func modeOf(stream any) os.FileMode {
+	if f, ok := stream.(*os.File); ok {
+		if info, err := f.Stat(); err == nil {
+			return info.Mode()
+		}
+	}
+	return 0
+}

@@ -1,0 +1,30 @@
+package recordcmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+)
+
+// If no record is acknowledged, 'kraftgo produce' prints which partitions take no records, why, and
+// which brokers are down.
+func TestProduceSaysWhyNothingIsAcknowledged(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	one := sh.StartBroker(t, nil)
+	two := one.Join(nil)
+	sh.Must(t, "", "topic", "create", "t", "--replicas", "2", "--config", "min.insync.replicas=2")
+	sh.WaitForTopic(t, "t")
+	sh.Must(t, "before\n", "produce", "t")
+	two.Stop()
+	_, stderr, code := sh.Run("after\n", "produce", "t", "--timeout", "1s")
+	const want = "1 record is not acknowledged: t-0: 1 in sync, and min.insync.replicas is 2; replicas on broker "
+	if code != 2 || !strings.Contains(stderr, want) || !strings.Contains(stderr, "2 (down)") {
+		t.Errorf("exit %d: %s\nwant %q, and that broker 2 is down", code, stderr, want)
+	}
+	// With acks=1, one replica is enough.
+	sh.Must(t, "after\n", "produce", "t", "--acks", "1")
+}

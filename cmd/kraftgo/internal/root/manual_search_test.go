@@ -1,0 +1,74 @@
+package root
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+)
+
+// The first result for each term of the trade is the section about it.
+func TestSearchFindsTheRightSection(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	for phrase, want := range map[string]string{
+		"authentication":        "security#authentication-sasl",
+		"authorization":         "security#authorization-acls",
+		"mTLS":                  "certificates#mutual-tls-mtls",
+		"certificate authority": "certificates#replace-the-certificate-authority",
+		"corruption":            "repair#corruption-of-records",
+		"throughput":            "benchmarks#throughput-and-latency-of-one-broker",
+		"latency":               "commands#kraftgo-bench-latency",
+		"rebalance":             "operations#add-a-node-and-rebalance-partitions",
+		"FAILOVER":              "repair#failover",
+		"JBOD":                  "operations#several-disks-jbod",
+		"backup":                "backup",
+		"tiered storage":        "tiering",
+		"super users may do":    "security#authorization-acls",
+	} {
+		out := sh.Must(t, "", append([]string{"manual", "--search"}, strings.Fields(phrase)...)...)
+		if got := strings.Fields(out)[0]; got != want {
+			t.Errorf("--search %s finds %s first, want %s", phrase, got, want)
+		}
+		if text := sh.Must(t, "", "manual", want); !strings.Contains(searchForm(text), strings.ToLower(phrase)) {
+			t.Errorf("'kraftgo manual %s' does not have %q:\n%s", want, phrase, text)
+		}
+	}
+	sh.Fails(t, 1, "no section of the manual has", "manual", "--search", "xyzzy(")
+	sh.Fails(t, 1, "want a word", "manual", "--search", " ")
+	sh.Fails(t, 1, "has no section", "manual", "repair#\xff(")
+}
+
+// A section is printed with its subsections, and ends before the next section.
+func TestManualPrintsOneSection(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	got := sh.Must(t, "", "manual", "install.md#packages")
+	if !strings.HasPrefix(got, "## Packages\n") || !strings.Contains(got, "### Debian") || strings.Contains(got, "## Addresses") {
+		t.Errorf("got\n%s\nwant the section Packages with its subsection Debian", got)
+	}
+}
+
+// Links to the sections that the page operations had in releases lead to their present places.
+func TestReleasedLinksToOperationsWork(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	for _, anchor := range strings.Fields(`install debian addresses-of-a-node nodes-on-several-machines containers-and-services
+		the-process-begins-twice rolling-restarts upgrade-the-program add-a-node more-replicas-for-a-topic take-a-node-out several-disks
+		compacted-topics replace-a-node recover-a-lost-quorum full-hanging-and-damaged-disks damaged-records the-files-of-a-stopped-node
+		is-the-cluster-well is-it-set-up-well which-consumer-is-behind probes metrics logs names-from-clients report-a-fault
+		compare-replicas who-may-do-what users-acls-and-quotas`) {
+		sh.Must(t, "", "manual", "operations#"+anchor)
+	}
+	if got := sh.Must(t, "", "manual", "operations#who-may-do-what"); !strings.HasPrefix(got, "## Authorization") {
+		t.Errorf("got\n%s\nwant the section Authorization", got)
+	}
+}
+
+func TestAnEscapedBarStaysInItsCell(t *testing.T) {
+	t.Parallel()
+	if got := splitRow(` a | 'b\|c' |`); !slices.Equal(got, []string{"a", "'b|c'"}) {
+		t.Errorf("got the cells %q, want two", got)
+	}
+}

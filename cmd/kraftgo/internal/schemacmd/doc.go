@@ -1,0 +1,3 @@
+// Package schemacmd has 'kraftgo schema', which reads and changes the subjects of a schema
+// registry.
+package schemacmd

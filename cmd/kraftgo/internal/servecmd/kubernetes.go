@@ -1,0 +1,115 @@
+package servecmd
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/kubernetes"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/moving"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+)
+
+// KubernetesCommand returns 'kraftgo name'.
+func KubernetesCommand() *cli.Command {
+	setFlags := func(own ...cli.Flag) []cli.Flag {
+		return connection.Flags(append(own,
+			&cli.StringFlag{Name: "name", Usage: "the `NAME` of the StatefulSet"},
+			&cli.IntFlag{Name: "pods", Usage: "the `NUMBER` of pods that it is to have"},
+			&cli.StringFlag{Name: "login-dir", Usage: "log in as admin with the files password and ca.crt in `DIR`"})...)
+	}
+	waitFlag := func(usage string) cli.Flag {
+		return &cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: usage}
+	}
+	accountFlag := &cli.StringFlag{Name: "account-dir", Value: kubernetes.AccountDir, Usage: "the `DIR`ectory with the pod's service account"}
+	return &cli.Command{
+		Name: "kubernetes", Usage: "the steps that the pods and hooks of the Helm chart run",
+		Subcommands: []*cli.Command{
+			{
+				Name: "zone", Usage: "note the zone of the pod's machine, which the node takes as its rack", UsageText: "kraftgo kubernetes zone MACHINE DIR [flags]",
+				Description: cmdline.Example("  kraftgo kubernetes zone worker-3 /data") + "\n\nDIR is the node's data directory. The command needs the right to get that machine (a Node) from Kubernetes.",
+				Flags:       []cli.Flag{&cli.StringFlag{Name: "label", Value: "topology.kubernetes.io/zone", Usage: "the machine's `LABEL` that has the zone"}, accountFlag},
+				Action:      exit.EndOnSignal(noteZone),
+			},
+			{
+				Name: "prestop", Usage: "wait until the cluster can spare the node of this pod", UsageText: "kraftgo kubernetes prestop [flags]",
+				Description: cmdline.Example("  kraftgo kubernetes prestop --wait 10m") + "\n\nThe command waits as 'kraftgo node probe --restart' does, but not for a node that does not serve.",
+				Flags:       []cli.Flag{waitFlag("wait for at most this `TIME`"), adminFlag()},
+				Action:      exit.EndOnSignal(prestop),
+			},
+			{
+				Name: "prepare", Usage: "before an install or upgrade: check settings, and decommission the brokers of pods that go", UsageText: "kraftgo kubernetes prepare --name NAME --pods NUMBER [flags]",
+				Description: cmdline.Example("  kraftgo kubernetes prepare --name events --pods 3 -b events:9092 --login-dir /login") + "\n\nIf no pod goes, the command does not need the brokers, so that an upgrade can repair a cluster that is down.",
+				Flags: setFlags(cmdline.RepeatedFlag("set", "a setting that the nodes are to get, as `KEY=VALUE`"), accountFlag,
+					&cli.IntFlag{Name: "former-pods", EnvVars: []string{"FORMER_PODS"}, Usage: "the `NUMBER` of pods that the cluster had last, also if they do not exist now"},
+					&cli.StringFlag{Name: "throttle", Usage: "copy at most so many `BYTES` a second from each broker, and as many to each"}),
+				Action: exit.EndOnSignal(prepareUpgrade),
+			},
+			{
+				Name: "wait", Usage: "wait until each pod has a broker that is alive", UsageText: "kraftgo kubernetes wait --name NAME --pods NUMBER [flags]",
+				Description: cmdline.Example("  kraftgo kubernetes wait --name events --pods 3 -b events:9092 --login-dir /login --out admin.properties"),
+				Flags:       setFlags(waitFlag("wait for at most this `TIME`"), &cli.StringFlag{Name: "out", Usage: "write the login into `FILE`, for --command-config"}),
+				Action:      exit.EndOnSignal(waitForPods),
+			},
+			{
+				Name: "test", Usage: "write and read a record on each broker, in a topic that is deleted afterwards", UsageText: "kraftgo kubernetes test --name NAME --pods NUMBER [flags]",
+				Description: cmdline.Example("  kraftgo kubernetes test --name events --pods 3 -b events:9092 --login-dir /login"),
+				Flags:       setFlags(waitFlag("wait for the brokers for at most this `TIME`")),
+				Action:      exit.EndOnSignal(testRoundTrip),
+			},
+		},
+	}
+}
+
+func readSet(c *cli.Context) (kubernetes.Set, error) {
+	s := kubernetes.Set{Name: c.String("name"), Pods: c.Int("pods")}
+	if s.Name == "" || s.Pods < 1 {
+		return s, errors.New("give --name with the name of the StatefulSet, and --pods with a number from 1")
+	}
+	return s, cmdline.CheckNoArguments(c)
+}
+
+func prepareUpgrade(c *cli.Context) error {
+	set, err := readSet(c)
+	if err != nil {
+		return err
+	}
+	rate, err := moving.ThrottleRate(c.String("throttle"))
+	if err != nil {
+		return err
+	}
+	pairs, err := cmdline.ReadPairs(c, "set")
+	if err != nil {
+		return err
+	}
+	if err := checkNodeSettings(pairs); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	api, err := kubernetes.NewAPI(c.String("account-dir"), environ.Of(c).Variables.Get)
+	if err != nil {
+		return err
+	}
+	if isLarger, err := api.IsLarger(c.Context, set); err != nil {
+		return exit.Refuse("nothing was changed: %w", err)
+	} else if !isLarger && c.Int("former-pods") <= set.Pods {
+		output.PrintNote(c, "no pod goes")
+		return nil
+	}
+	s, err := connectAsChart(c, connection.ReachTimeout)
+	if err != nil {
+		return exit.Refuse("nothing was changed, since the brokers that go cannot be drained: %w. Let the cluster run with all its nodes first. If its volumes were deleted, delete the ConfigMap %s-state too", err, set.Name)
+	}
+	defer s.Close()
+	options := operate.MoveOptions{Wait: true, BytesPerSecond: rate}
+	if err := set.Shrink(c.Context, s.Cluster, options, func(e operate.Event) { moving.PrintEvent(c.App.ErrWriter, e, options) }); err != nil {
+		return exit.Refuse("%w", err)
+	}
+	return nil
+}

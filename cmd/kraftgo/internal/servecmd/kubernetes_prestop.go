@@ -1,0 +1,48 @@
+package servecmd
+
+import (
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+)
+
+const (
+	// notServingLimit is how long a node must fail to serve before its stop no longer waits. It is
+	// longer than an election.
+	notServingLimit = 10 * time.Second
+	// stopPause is the time between the permission to stop and the stop. Services cease to choose the
+	// pod meanwhile, and pods that are deleted together all get their permission before one stops.
+	stopPause = 3 * time.Second
+)
+
+func prestop(c *cli.Context) error {
+	if err := cmdline.CheckNoArguments(c); err != nil {
+		return err
+	}
+	p, err := proberOf(c)
+	if err != nil {
+		return err
+	}
+	pause := func(d time.Duration) {
+		select {
+		case <-c.Context.Done():
+		case <-time.After(d):
+		}
+	}
+	for end := time.Now().Add(c.Duration("wait")); c.Context.Err() == nil; pause(probeInterval) {
+		shortage := p.ask(c.Context, "/readyz")
+		switch {
+		case shortage == nil:
+			pause(stopPause)
+			return nil
+		case p.waitForYes(c.Context, "/readyz?scope=node", min(notServingLimit, time.Until(end))) != nil:
+			return nil
+		case time.Now().After(end):
+			return exit.Refuse("the node stops although the cluster cannot spare it: %w", shortage)
+		}
+	}
+	return c.Context.Err()
+}

@@ -1,0 +1,53 @@
+//go:build linux
+
+package servecmd
+
+import (
+	"runtime/debug"
+	"sync"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
+)
+
+// smallMemory is an amount of memory in bytes. If a process may use no more than this, its garbage
+// is collected twice as often as by default. That takes a few percent of the CPU, but a node that
+// may use only a few hundred megabytes needs the memory more.
+const smallMemory = 1 << 30
+
+// limitHeap makes the garbage collector work harder as the heap gets near 60 % of the memory that
+// the process may use, or near 40 % if that memory is at most smallMemory. The rest of the memory
+// is for the page cache, which a cgroup counts too, and for the program itself, which takes 40 MiB.
+// The rest is also a reserve, since a burst of requests may take the heap beyond these 60 % or 40 %
+// for a moment. If GOMEMLIMIT is set, its value holds instead.
+//
+// Unless GOGC is set, limitHeap also changes how often garbage is collected: see smallMemory and
+// ballast.
+//
+// The parameter usableMemory is the memory that the process may use, in bytes. The value 0 means
+// that this is not known. The size of the heap is then not limited.
+func limitHeap(variables environ.Variables, usableMemory int64) {
+	isSmall := usableMemory > 0 && usableMemory <= smallMemory
+	switch {
+	case variables.Get("GOMEMLIMIT") != "" || usableMemory <= 0:
+	case isSmall:
+		debug.SetMemoryLimit(usableMemory / 10 * 4)
+	default:
+		debug.SetMemoryLimit(usableMemory / 10 * 6)
+	}
+	switch {
+	case variables.Get("GOGC") != "":
+	case isSmall:
+		debug.SetGCPercent(50)
+	default:
+		ballast()
+	}
+}
+
+// ballast returns a buffer that is never written or read, and so takes no physical memory. The
+// garbage collector counts the buffer as part of the heap, and runs only when the heap has doubled.
+// Without the ballast, the heap of a node with few requests is only a few megabytes, and would
+// double every half second. Collecting garbage so often would delay one request in a hundred. The
+// ballast is allocated by the first call, and never freed.
+var ballast = sync.OnceValue(func() []byte { return make([]byte, ballastBytes) })
+
+const ballastBytes = 16 << 20

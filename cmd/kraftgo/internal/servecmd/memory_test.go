@@ -1,0 +1,27 @@
+package servecmd
+
+import (
+	"runtime/debug"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+)
+
+// The garbage collector keeps the heap below the memory that the process may use, unless GOMEMLIMIT
+// says otherwise. The test is not parallel, since the limit is that of the process.
+func TestTheHeapIsLimited(t *testing.T) {
+	sh := commandtest.NewShell(t)
+	before := debug.SetMemoryLimit(-1)
+	defer debug.SetMemoryLimit(before)
+	sh.Setenv("GOGC", "100") // so that limitHeap does not change how often this process collects garbage
+	sh.Setenv("GOMEMLIMIT", "1GiB")
+	if limitHeap(sh.Env().Variables, 10<<30); debug.SetMemoryLimit(-1) != before {
+		t.Errorf("with GOMEMLIMIT the limit is %d, want %d as before", debug.SetMemoryLimit(-1), before)
+	}
+	sh.Setenv("GOMEMLIMIT", "")
+	for limit, want := range map[int64]int64{10 << 30: 6 << 30, 256 << 20: (256 << 20) / 10 * 4} {
+		if limitHeap(sh.Env().Variables, limit); debug.SetMemoryLimit(-1) != want {
+			t.Errorf("of %d bytes the heap may have %d, want %d", limit, debug.SetMemoryLimit(-1), want)
+		}
+	}
+}

@@ -1,0 +1,155 @@
+//go:build linux
+
+package servecmd
+
+import (
+	"encoding/pem"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+)
+
+// testPod is a node that runs as the pod of a StatefulSet does.
+type testPod struct {
+	*commandtest.RunningCommand
+	number                  int
+	dir, gossip, seeds, uid string
+	client                  string
+}
+
+func (p *testPod) start(t *testing.T, sh *commandtest.Shell) {
+	t.Helper()
+	p.RunningCommand = sh.Start(t, "run", "--data", p.dir, "--expect", "3", "--seed", p.seeds, "--gossip", p.gossip, "--client", p.client, "--internal", "127.0.0.1:0", "--admin", "127.0.0.1:0",
+		"--set", fmt.Sprintf("cluster.pod.name=events-%d", p.number), "--set", "cluster.pod.uid="+p.uid)
+}
+
+func (p *testPod) stop(t *testing.T) {
+	t.Helper()
+	p.Signal(t, syscall.SIGTERM)
+	p.WaitForExit(t, 0)
+}
+
+func (p *testPod) expectBroker(t *testing.T, want string) {
+	t.Helper()
+	if got := commandtest.ReadReady(t, p.RunningCommand)["broker"]; got != want {
+		t.Fatalf("pod %d is broker %s, want %s", p.number, got, want)
+	}
+}
+
+// Brokers have the numbers of their pods. One that is decommissioned stays out while its pod lasts,
+// and comes back in a new one.
+func TestPodsOfAStatefulSet(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	var pods []*testPod
+	var seeds []string
+	for i := range 4 {
+		pods = append(pods, &testPod{number: i, dir: t.TempDir(), gossip: port.Reserve(t), client: port.Reserve(t), uid: "first"})
+		seeds = append(seeds, pods[i].gossip)
+	}
+	commandtest.WritePrivate(t, pods[3].dir, zoneFile, "zone-d\n")
+	for _, p := range pods {
+		p.seeds = strings.Join(seeds[:3], ",")
+		p.start(t, sh)
+	}
+	for i, p := range pods {
+		p.expectBroker(t, fmt.Sprint(i))
+	}
+	last, bootstrap := pods[3], pods[0].client
+	if out := sh.Must(t, "", "node", "describe", "3", "-b", bootstrap); !strings.Contains(out, "events-3") || !strings.Contains(out, "zone-d") {
+		t.Errorf("got\n%s\nwant the pod and its zone", out)
+	}
+
+	sh.Must(t, "", "node", "decommission", "3", "--watch", "-b", bootstrap)
+	last.WaitForStderr(t, "stays idle")
+	last.stop(t)
+	last.start(t, sh) // the container starts again in the same pod
+	last.WaitForStderr(t, "stays idle")
+	last.stop(t)
+	last.uid = "second"
+	last.start(t, sh)
+	last.expectBroker(t, "3")
+	sh.Must(t, "", "topic", "create", "wide", "--replicas", "4", "-b", last.client)
+
+	last.stop(t)
+	last.dir, last.uid = t.TempDir(), "third"
+	last.start(t, sh)
+	last.expectBroker(t, "1003")
+}
+
+func TestThePortOfAPod(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	const list = "INSIDE://events-2:9092,OUTSIDE://[::1]:30090"
+	if got, err := shiftListener(list, "outside", 2); got != "INSIDE://events-2:9092,OUTSIDE://[::1]:30092" || err != nil {
+		t.Errorf("got %s and the error %v, want port 30092 outside", got, err)
+	}
+	if _, err := shiftListener(list, "PUBLIC", 2); err == nil {
+		t.Error("got no error for a listener that is not there, want one")
+	}
+	sh.Fails(t, 1, "ends with a number", "run", "--data", t.TempDir(), "--expect", "1", "--set", "cluster.pod.name=events")
+}
+
+// newKubernetes sets up an API server that answers every request with text, and returns the folder of --account-dir.
+func newKubernetes(t *testing.T, sh *commandtest.Shell, text string) string {
+	t.Helper()
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) }))
+	t.Cleanup(server.Close)
+	host, number, _ := net.SplitHostPort(server.Listener.Addr().String())
+	sh.Setenv("KUBERNETES_SERVICE_HOST", host)
+	sh.Setenv("KUBERNETES_SERVICE_PORT", number)
+	dir := t.TempDir()
+	commandtest.WritePrivate(t, dir, "token", "token")
+	commandtest.WritePrivate(t, dir, "namespace", "shop")
+	commandtest.WritePrivate(t, dir, "ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	return dir
+}
+
+// The hook checks settings, and needs no broker if no pod goes.
+func TestPrepareWithoutBrokers(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	prepare := []string{"kubernetes", "prepare", "--name", "events", "--pods", "3", "-b", port.Reserve(t), "--account-dir", newKubernetes(t, sh, `{"spec": {"replicas": 3}}`)}
+	sh.Must(t, "", append(prepare, "--set", "log.retention.ms=3d", "--set", "num.partitions=${env:N}")...)
+	sh.Fails(t, 1, "num.partitions", append(prepare, "--set", "num.partitions=many")...)
+}
+
+func TestTheZoneIsNoted(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	dir := t.TempDir()
+	sh.Must(t, "", "kubernetes", "zone", "m1", dir, "--account-dir", newKubernetes(t, sh, `{"metadata": {"labels": {"topology.kubernetes.io/zone": "a"}}}`))
+	if got, err := os.ReadFile(dir + "/" + zoneFile); string(got) != "a\n" {
+		t.Errorf("the file has %q (error %v), want the zone a", got, err)
+	}
+}
+
+// A pod waits for the cluster only while its own node serves.
+func TestPrestop(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	for isServing, code := range map[bool]int{true: 2, false: 0} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !isServing || r.URL.Query().Get("scope") != "node" {
+				http.Error(w, "1 lacks replicas", http.StatusServiceUnavailable)
+			}
+		}))
+		defer node.Close()
+		arguments := []string{"kubernetes", "prestop", "--wait", "1ms", "--admin", node.Listener.Addr().String()}
+		if code == 0 {
+			sh.Must(t, "", arguments...)
+		} else {
+			sh.Fails(t, code, "1 lacks replicas", arguments...)
+		}
+	}
+}

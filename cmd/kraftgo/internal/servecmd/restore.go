@@ -1,0 +1,54 @@
+//go:build linux
+
+package servecmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/bucketcmd"
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+// restoreFlags returns the flags with which a node that founds a cluster restores it.
+func restoreFlags() []cli.Flag {
+	return append(bucketcmd.PointFlags(),
+		&cli.StringFlag{Name: "restore", Usage: "found the cluster as a point of the backup at `ADDRESS` has it; the backup is only read (cluster.restore.url)"},
+		&cli.BoolFlag{Name: "take-over", Usage: "go on with that backup, which stops the original's, and leave tiered records in the bucket (cluster.restore.take.over)"},
+		&cli.StringFlag{Name: "nodes", Usage: "spread the restored replicas over `N` nodes, and wait until these have joined; by default 1, or --expect (cluster.restore.nodes)"})
+}
+
+// addRestoreSettings checks the addresses of buckets, and completes the settings of a restore.
+func addRestoreSettings(c *cli.Context, settings map[string]string) error {
+	for _, name := range []string{config.BucketURL, config.RestoreURL} {
+		if strings.Contains(settings[name], "://") && strings.Contains(settings[name], "@") {
+			return fmt.Errorf("%s has a login, which clients could read: give it in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", name)
+		}
+	}
+	if settings[config.RestoreURL] == "" {
+		if c.IsSet("take-over") {
+			return errors.New("--take-over is for a restore: give --restore with the address of the backup")
+		}
+		if c.IsSet("at") || c.IsSet("point") || c.IsSet("nodes") {
+			return errors.New("--at, --point and --nodes are for a restore: give --restore with the address of the backup")
+		}
+		return nil
+	}
+	if settings[config.RestoreNodes] == "" && c.Int("expect") > 0 {
+		settings[config.RestoreNodes] = strconv.Itoa(c.Int("expect"))
+	}
+	if c.Bool("take-over") {
+		settings[config.RestoreTakeOver], settings[config.BucketURL] = "true", cmp.Or(settings[config.BucketURL], settings[config.RestoreURL])
+	}
+	at, err := bucketcmd.ReadPointTime(c)
+	if !at.IsZero() {
+		settings[config.RestoreTime] = at.Format(time.RFC3339Nano)
+	}
+	return err
+}

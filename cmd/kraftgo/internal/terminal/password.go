@@ -1,0 +1,107 @@
+package terminal
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+)
+
+const maxPasswordFileBytes = 1 << 16
+
+// ReadPassword returns a new password for the parameter user, who is a user of the cluster. It
+// reads the password from the file that --password-file names, or from standard input if there is
+// no such flag or its value is "-". If standard input is a terminal, ReadPassword prints a question
+// there, and waits until a password is typed. A weak password is an error.
+func ReadPassword(c *cli.Context, user string) (string, error) {
+	password, err := "", error(nil)
+	name := c.String("password-file")
+	switch in, isFile := c.App.Reader.(*os.File); {
+	case name != "" && name != "-":
+		var f *os.File
+		if f, err = os.Open(name); err != nil {
+			return "", fmt.Errorf("--password-file: %w", err)
+		}
+		defer f.Close()
+		password, err = ReadPasswordLine(f)
+	case isFile && Is(in):
+		password, err = askPassword(in, c.App.ErrWriter, user)
+	default:
+		password, err = ReadPasswordLine(c.App.Reader)
+	}
+	if err != nil {
+		return "", err
+	}
+	return password, syntax.CheckPassword(user, password)
+}
+
+// ReadPasswordLine reads a password that may end with a line break and begin with a byte-order
+// mark, as editors write them.
+func ReadPasswordLine(r io.Reader) (string, error) {
+	text, err := io.ReadAll(io.LimitReader(r, maxPasswordFileBytes))
+	if err != nil {
+		return "", fmt.Errorf("read the password: %w", err)
+	}
+	line := strings.TrimSuffix(strings.TrimPrefix(string(text), "\ufeff"), "\n")
+	return strings.TrimSuffix(line, "\r"), nil
+}
+
+// askPassword prints a question at a terminal, and returns the password that is typed there. The
+// password must be typed twice, and the terminal does not show it. The parameter user is the user
+// of the cluster for whom the password is. If a signal comes meanwhile, askPassword returns an
+// error of type interruption.
+func askPassword(terminal *os.File, prompt io.Writer, user string) (string, error) {
+	// A signal must not end the process before showTyping was called. Otherwise the terminal would
+	// still hide what is typed after the process has ended.
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, exit.EndSignals()...)
+	defer signal.Stop(signals)
+	showTyping, err := hideTyping(terminal)
+	if err != nil {
+		return "", fmt.Errorf("read the password: %w", err)
+	}
+	defer showTyping()
+
+	type answer struct {
+		line string
+		err  error
+	}
+	answers, in := make(chan answer, 1), bufio.NewReader(terminal)
+	ask := func(question string) (string, error) {
+		fmt.Fprint(prompt, question)
+		defer fmt.Fprintln(prompt)
+		go func() { // after a signal it ends with the process
+			line, err := in.ReadString('\n')
+			answers <- answer{strings.TrimRight(line, "\r\n"), err}
+		}()
+		select {
+		case a := <-answers:
+			if a.err != nil {
+				return "", errors.New("no password was typed, and nothing was changed")
+			}
+			return a.line, nil
+		case s := <-signals:
+			return "", exit.Interrupted(fmt.Errorf("ended by a signal (%s), and nothing was changed", s))
+		}
+	}
+	first, err := ask("New password of user " + user + ": ")
+	if err == nil {
+		err = syntax.CheckPassword(user, first)
+	}
+	if err != nil {
+		return "", err
+	}
+	second, err := ask("The same again: ")
+	if err == nil && first != second {
+		err = errors.New("the two passwords differ, and nothing was changed")
+	}
+	return first, err
+}

@@ -1,0 +1,145 @@
+package topiccmd
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+)
+
+func detailsFlag(usage string) cli.Flag { return &cli.BoolFlag{Name: "details", Usage: usage} }
+
+// sizedTopic is an entry of 'topic list --details'.
+type sizedTopic struct {
+	operate.TopicSummary
+	operate.TopicSize
+}
+
+// printTopicSizes prints topics with their sizes.
+func printTopicSizes(c *cli.Context, s *connection.Session, topics []operate.TopicSummary) error {
+	names := make([]string, len(topics))
+	for i, t := range topics {
+		names[i] = t.Topic
+	}
+	sizes := map[string]operate.TopicSize{}
+	if len(names) > 0 { // no names would mean all topics
+		partitions, err := s.Cluster.PartitionSizes(s.Ctx, names...)
+		if err != nil {
+			return err
+		}
+		sizes = operate.SumTopicSizes(partitions)
+	}
+	out := []sizedTopic{}
+	for _, t := range topics {
+		out = append(out, sizedTopic{t, sizes[t.Topic]})
+	}
+	return output.PrintData(c, out, func(t *output.Table) {
+		t.AddRow("TOPIC", "PARTITIONS", "REPLICAS", "RECORDS", "BYTES", "FIRST", "LAST")
+		for _, topic := range out {
+			t.AddRow(topic.Topic, topic.Partitions, topic.Replicas, topic.Records, topic.Bytes, timeText(topic.First), timeText(topic.Last))
+		}
+	})
+}
+
+// timeText returns a time in the local zone; "" if it is not known.
+func timeText(t *time.Time) string {
+	if t == nil {
+		return ""
+	}
+	return t.Local().Format(time.RFC3339)
+}
+
+// detailedTopic is an entry of 'topic describe --details'.
+type detailedTopic struct {
+	operate.TopicDescription
+	Settings    []operate.Setting       `json:"settings"` // those that differ from their defaults
+	Sizes       []operate.PartitionSize `json:"sizes"`
+	Problems    []string                `json:"problems"`
+	Directories []replicaDirectory      `json:"directories"`
+}
+
+// replicaDirectory is the log directory of a replica.
+type replicaDirectory struct {
+	Partition int32  `json:"partition"`
+	Broker    int32  `json:"broker"`
+	Path      string `json:"path"`
+}
+
+// addDetails looks up the details of described topics.
+func addDetails(s *connection.Session, topics []operate.TopicDescription) ([]detailedTopic, error) {
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Topic)
+	}
+	sizes, err := s.Cluster.PartitionSizes(s.Ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	partitions := kadm.TopicsSet{}
+	for at := range sizes {
+		partitions.Add(at.Topic, at.Partition)
+	}
+	dirs := s.Cluster.ReplicaDirs(s.Ctx, partitions)
+	out := []detailedTopic{}
+	for _, t := range topics {
+		d := detailedTopic{TopicDescription: t, Settings: []operate.Setting{}, Problems: []string{}, Directories: []replicaDirectory{}}
+		settings, err := s.Cluster.Settings(s.Ctx, operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: t.Topic})
+		if err != nil {
+			return nil, err
+		}
+		for _, setting := range settings {
+			if setting.Source != "default" {
+				d.Settings = append(d.Settings, setting)
+			}
+		}
+		for _, p := range t.Partitions {
+			d.Sizes = append(d.Sizes, sizes[operate.TopicPartition{Topic: t.Topic, Partition: p.Partition}])
+		}
+		for _, r := range dirs {
+			if r.Topic == t.Topic {
+				d.Directories = append(d.Directories, replicaDirectory{r.Partition, r.Broker, r.Path})
+			}
+		}
+		problems, err := s.Cluster.TopicProblems(s.Ctx, t.Topic)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range problems {
+			d.Problems = append(d.Problems, p.Text)
+		}
+		out = append(out, d)
+	}
+	return out, nil
+}
+
+// printDetails prints the details of a topic, below its description.
+func printDetails(t *output.Table, d *detailedTopic) {
+	t.StartTable()
+	t.AddRow("PARTITION", "START", "END", "RECORDS", "BYTES", "FIRST", "LAST")
+	for _, p := range d.Sizes {
+		t.AddRow(p.Partition, output.NumberText(p.Start), output.NumberText(p.End), output.NumberText(p.Records), output.NumberText(p.Bytes), timeText(p.First), timeText(p.Last))
+	}
+	t.StartTable()
+	t.AddRow("SETTING", "VALUE", "FROM")
+	for _, s := range d.Settings {
+		t.AddRow(s.Name, output.ValueText(s), s.Source)
+	}
+	if len(d.Directories) > 0 {
+		t.StartTable()
+		t.AddRow("PARTITION", "BROKER", "DIRECTORY")
+		for _, r := range d.Directories {
+			t.AddRow(r.Partition, r.Broker, r.Path)
+		}
+	}
+	if len(d.Problems) > 0 {
+		t.StartTable()
+		for _, p := range d.Problems {
+			t.AddRow("problem", p)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package topiccmd
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+)
+
+func trimCommand() *cli.Command {
+	return &cli.Command{
+		Name: "trim", Usage: "delete the first records of a topic; without --execute show which", UsageText: "kraftgo topic trim NAME --until PLACE [--execute] [flags]",
+		Description: cmdline.Example("  kraftgo topic trim orders --until -7d\n  kraftgo topic trim orders --partition 3 --until offset:1200 --execute\n  kraftgo topic trim orders --until end --execute") +
+			"\n\nPLACE is end (the topic is empty then), offset:N or a time. The record at that place stays.",
+		Flags: connection.Flags(
+			&cli.StringFlag{Name: "until", Usage: "the `PLACE` of the first record that stays"},
+			&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
+			&cli.BoolFlag{Name: "execute", Aliases: []string{"yes"}, Usage: "do it"},
+			output.FormatFlag()),
+		Action: topicTrim,
+	}
+}
+
+func topicTrim(c *cli.Context) error {
+	topics, err := cmdline.ReadNames(c, "topic", 1, 1)
+	if err != nil {
+		return err
+	}
+	if err := output.CheckFormat(c); err != nil {
+		return err
+	}
+	if !c.IsSet("until") {
+		return errors.New("how far? Give --until PLACE")
+	}
+	until, err := syntax.ParsePosition(c.String("until"), time.Now())
+	if err != nil {
+		return fmt.Errorf("--until %w", err)
+	}
+	cmdline.NoteLocalTime(c, "until", c.String("until"))
+	var partitions []int32
+	for _, n := range c.IntSlice("partition") {
+		// A number that does not fit into 32 bits becomes the nearest one that does. No topic has
+		// such a partition, so PlanTrim refuses the number, and no wrong partition is trimmed.
+		partitions = append(partitions, int32(min(max(n, math.MinInt32), math.MaxInt32)))
+	}
+	connection.NoteDefaultProfile(c)
+	return connection.WithSession(c, func(s *connection.Session) error {
+		steps, err := s.Cluster.PlanTrim(s.Ctx, topics[0], until, partitions)
+		if err != nil {
+			return err
+		}
+		if c.Bool("execute") {
+			if err := s.Cluster.Trim(s.Ctx, steps); err != nil {
+				return err
+			}
+		}
+		err = output.PrintData(c, steps, func(t *output.Table) {
+			t.AddRow("TOPIC", "PARTITION", "START", "NEW START")
+			for _, step := range steps {
+				t.AddRow(step.Topic, step.Partition, step.Start, step.New)
+			}
+		})
+		if err == nil && !c.Bool("execute") {
+			fmt.Fprintln(c.App.ErrWriter, "nothing was deleted; --execute deletes the records")
+		}
+		return err
+	})
+}
