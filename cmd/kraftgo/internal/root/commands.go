@@ -16,7 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/topiccmd"
 )
 
-// commands returns all commands, in the order in which help lists them.
+// commands returns all commands, in the order in which the manual describes them.
 func commands() []*cli.Command {
 	return []*cli.Command{
 		servecmd.DevCommand(), servecmd.InitCommand(), servecmd.JoinCommand(), servecmd.StartCommand(),

@@ -57,6 +57,9 @@ Every command with its flags and an example, made from the program itself.
 | 3 | 'apply --dry-run' found a difference |
 | 130 | a signal ended the command before it was done |
 
+## Commands by purpose
+
+` + groupTable() + `
 ## Flags of every command that talks to a cluster
 
 ` + "```\n" + flagTable(connection.Flags()) + "```\n" + `
@@ -67,6 +70,15 @@ Each of them is a setting too: its name is in parentheses. See [configuration](c
 ` + "```\n" + flagTable(servecmd.NodeFlags()) + "```\n")
 	describeCommands(&out, newApp(environ.Env{}).Commands, "kraftgo")
 	return out.String()
+}
+
+// groupTable lists the commands in the groups that --help has.
+func groupTable() string {
+	table := "| purpose | commands |\n|---|---|\n"
+	for _, group := range commandGroups {
+		table += fmt.Sprintf("| %s | `%s` |\n", group.title, strings.Join(group.names, "`, `"))
+	}
+	return table
 }
 
 // describeCommands writes a section for each command in list. If a command has subcommands, each of

@@ -56,6 +56,7 @@ func newApp(env environ.Env) *cli.App {
 		ErrWriter:                 env.Stderr,
 		DisableSliceFlagSeparator: true, // --set listeners=A://x,B://y is one value
 		EnableBashCompletion:      true,
+		CustomAppHelpTemplate:     groupedHelpTemplate(),
 		HideHelpCommand:           true,
 		Flags:                     []cli.Flag{cli.HelpFlag}, // the library leaves --help out if there is a command called help
 		// Only the function run prints errors and chooses the exit code.
