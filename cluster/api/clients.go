@@ -1,13 +1,13 @@
 package api
 
 import (
-	"encoding/json"
 	"net"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
@@ -88,24 +88,23 @@ func countRelayed(r *listen.Request, frame []byte) {
 	}
 }
 
-// reportClients answers a [clientreport.Query] in a DescribeCluster request.
+// reportClients answers a call of [admincall.Clients] in a DescribeCluster request.
 func (b *Broker) reportClients(r *listen.Request, query string, a *message.DescribeClusterResponse) {
-	var q clientreport.Query
 	if !b.mayCluster(r, auth.Describe) {
 		a.ErrorCode = wire.ErrClusterAuthorizationFailed
 		return
 	}
-	if err := json.Unmarshal([]byte(query), &q); err != nil {
+	q, err := admincall.Clients.Request.Decode(query)
+	if err != nil {
 		a.ErrorCode, a.ErrorMessage = wire.ErrInvalidRequest, textOrNil("The query for clients is not valid: "+err.Error())
 		return
 	}
 	r.AwaitMemory()
 	r.BeginLongWork()
-	text, _ := json.Marshal(b.Clients.Report(q, clients.Visible{ // it has only finite numbers
+	a.Clients = admincall.Clients.Response.Encode(b.Clients.Report(q, clients.Visible{
 		Topic: func(name string) bool { return b.mayQuietly(r, auth.Describe, auth.Topic, name) },
 		Group: func(name string) bool { return b.mayQuietly(r, auth.Describe, auth.Group, name) },
 	}))
-	a.Clients = string(text)
 }
 
 func (b *Broker) metricsRules(m *metadata.Image) clients.Rules {

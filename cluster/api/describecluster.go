@@ -1,11 +1,11 @@
 package api
 
 import (
-	"encoding/json"
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -40,11 +40,9 @@ var describeClusterHandler = handle(message.KeyDescribeCluster, func(b *Broker, 
 		mayDescribe := func(group, topic string) bool {
 			return b.mayQuietly(r, auth.Describe, auth.Group, group) && b.mayQuietly(r, auth.Describe, auth.Topic, topic)
 		}
-		text, _ := json.Marshal(b.Metrics.History(mayDescribe)) // it has only finite numbers
-		a.History = string(text)
+		a.History = admincall.History.Response.Encode(b.Metrics.History(mayDescribe))
 		if l, ok := b.Metrics.LargestLag(mayDescribe); ok {
-			text, _ = json.Marshal(map[string]any{"group": l.Group, "records": l.Records})
-			a.LargestLag = string(text)
+			a.LargestLag = admincall.LargestLag.Encode(admincall.GroupLag{Group: l.Group, Records: l.Records})
 		}
 	}
 	if m.WithNotes && b.mayClusterQuietly(r, auth.Describe) {
@@ -62,17 +60,15 @@ var describeClusterHandler = handle(message.KeyDescribeCluster, func(b *Broker, 
 
 // brokerNotes returns the controller's notes about brokers as JSON, or "" if there are none.
 func brokerNotes(m *metadata.Image) string {
-	type note struct {
-		Broker   wire.BrokerID `json:"broker"`
-		Internal string        `json:"internal"`
-		control.Unreached
-		Successor *wire.BrokerID `json:"successor,omitempty"`
-	}
-	var notes []note
+	var notes []admincall.BrokerNote
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
-		n := note{Broker: b.Broker, Internal: b.Internal, Unreached: control.UnreachedNote(m, b)}
+		unreached := control.UnreachedNote(m, b)
+		n := admincall.BrokerNote{Broker: int32(b.Broker), Internal: b.Internal, Reason: unreached.Reason}
+		for _, id := range unreached.Callers {
+			n.Callers = append(n.Callers, int32(id))
+		}
 		if s := control.SuccessorOf(m, b); s != nil {
-			n.Successor = &s.Broker
+			n.Successor = new(int32(s.Broker))
 		}
 		if len(n.Callers) > 0 || n.Successor != nil {
 			notes = append(notes, n)
@@ -82,6 +78,5 @@ func brokerNotes(m *metadata.Image) string {
 	if len(notes) == 0 {
 		return ""
 	}
-	text, _ := json.Marshal(notes) // they have only numbers and text
-	return string(text)
+	return admincall.BrokerNotes.Response.Encode(notes)
 }

@@ -1,11 +1,11 @@
 package api
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -108,8 +108,7 @@ var listReassignmentsHandler = handle(message.KeyListPartitionReassignments, fun
 				}
 				return true
 			})
-			text, _ := json.Marshal(status) // it has only texts and numbers
-			response.Balancer = string(text)
+			response.Balancer = admincall.Balancer.Response.Encode(status)
 		}
 	}
 	if m.Topics == nil {

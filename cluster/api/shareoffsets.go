@@ -1,12 +1,12 @@
 package api
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/cluster/shares"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/groups/assignor"
@@ -105,8 +105,7 @@ func (b *Broker) describeShareTopics(r *listen.Request, asked []message.Describe
 					p.Lag = statuses[i].Lag()
 				}
 				if withDetails {
-					details, _ := json.Marshal(&statuses[i]) // numbers and a string
-					p.Details = string(details)
+					p.Details = admincall.ShareDetails.Response.Encode(statuses[i].SharePartition)
 				}
 			}
 			topic.Partitions = append(topic.Partitions, p)

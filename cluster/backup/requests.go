@@ -2,11 +2,11 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
@@ -33,8 +33,11 @@ func (s *Service) ServeClient(ctx context.Context, request string, by Caller) (s
 	var q backupstatus.Request
 	var a backupstatus.Response
 	var err error
+	if len(request) <= maxRequestBytes {
+		q, err = admincall.Backup.Request.Decode(request)
+	}
 	switch m := s.Controller.Image(); {
-	case len(request) > maxRequestBytes || json.Unmarshal([]byte(request), &q) != nil:
+	case len(request) > maxRequestBytes || err != nil:
 		err = fmt.Errorf("a request about the backup must be JSON of at most %d bytes", maxRequestBytes)
 	case q.Action != backupstatus.ActionList && !by.MayAlter:
 		err = errors.New("this request may only ask for a list")
@@ -58,8 +61,7 @@ func (s *Service) ServeClient(ctx context.Context, request string, by Caller) (s
 	if err != nil {
 		a = backupstatus.Response{Refusal: err.Error()}
 	}
-	text, err := json.Marshal(a)
-	return string(text), err
+	return admincall.Backup.Response.Encode(a), nil
 }
 
 func (s *Service) change(ctx context.Context, q *backupstatus.Request, by Caller) (a backupstatus.Response, err error) {

@@ -3,7 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/plural"
@@ -45,16 +45,21 @@ type metadataError struct{ error }
 
 func (e metadataError) Unwrap() error { return e.error }
 
+var clientCall = admincall.Mirror[operate.MirrorRequest, operate.MirrorResponse]()
+
 // Serve serves an [operate.MirrorRequest] on the controller. Request and response are JSON. An error is one of the
 // quorum; the response has all other refusals.
 func (s *Service) Serve(ctx context.Context, request string, by Caller) (string, error) {
 	var q operate.MirrorRequest
 	var response operate.MirrorResponse
 	var err error
+	if len(request) <= maxRequestBytes {
+		q, err = clientCall.Request.Decode(request)
+	}
 	switch {
 	case len(request) > maxRequestBytes:
 		err = fmt.Errorf("a request about a mirror has at most %d bytes", maxRequestBytes)
-	case json.Unmarshal([]byte(request), &q) != nil:
+	case err != nil:
 		err = errors.New("the request about a mirror is not valid JSON")
 	case q.Action != operate.MirrorActionStatus && !by.MayAlter:
 		err = errors.New("this request may only ask for the status of mirrors")
@@ -68,7 +73,7 @@ func (s *Service) Serve(ctx context.Context, request string, by Caller) (string,
 	if err != nil {
 		response = operate.MirrorResponse{Refusal: err.Error()}
 	}
-	return toJSON(response), nil
+	return clientCall.Response.Encode(response), nil
 }
 
 func (s *Service) serve(ctx context.Context, q *operate.MirrorRequest, by Caller) (a operate.MirrorResponse, err error) {

@@ -5,18 +5,16 @@ import (
 	"crypto/rand"
 	"errors"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/wire"
 )
-
-// backupTag is the number of a tagged field with a [backupstatus.Request] or its response. It travels like mirrorTag.
-const backupTag = 10_002
 
 // ErrNoBackups is the reason of an [Error] if the cluster does not know backups.
 var ErrNoBackups = errors.New("this cluster has no backup: that needs kraftgo 0.4 or newer")
 
 func (c *Client) requestBackup(ctx context.Context, doing string, q backupstatus.Request) (out backupstatus.Response, err error) {
-	isKnown, err := c.requestTagged(ctx, doing, backupTag, q.Action == backupstatus.ActionList, q, &out)
+	out, isKnown, err := callController(ctx, c, doing, admincall.Backup, q.Action == backupstatus.ActionList, q)
 	switch {
 	case err != nil:
 	case !isKnown:

@@ -2,21 +2,15 @@ package operate
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/plural"
-	"github.com/kraftgo/kraftgo/wire"
 )
-
-// balancerTag is the number of a tagged field of kraftgo. In a ListPartitionReassignments request it asks
-// for the balancer's status, and in the response it has that. In an
-// AlterPartitionReassignments request it says that a planner has chosen the replicas.
-const balancerTag = 10_000
 
 // Balancer says what the balancer of a kraftgo cluster does.
 type Balancer struct {
@@ -68,13 +62,13 @@ func (c *Client) Balancer(ctx context.Context) (*Balancer, error) {
 }
 
 // readBalancer returns the status in a response, or nil.
-func readBalancer(response *kmsg.ListPartitionReassignmentsResponse) (status *Balancer) {
-	response.UnknownTags.Each(func(tag uint32, value []byte) {
-		if r := wire.NewReader(value); tag == balancerTag && json.Unmarshal([]byte(r.String(true)), &status) != nil {
-			status = nil
-		}
-	})
-	if status != nil && status.Uneven == nil { // the controller runs an earlier version
+func readBalancer(response *kmsg.ListPartitionReassignmentsResponse) *Balancer {
+	s, err := admincall.Balancer.Response.Get(&response.UnknownTags)
+	if err != nil {
+		return nil
+	}
+	status := &Balancer{State: string(s.State), Reason: s.Reason, Moves: s.Moves, Bytes: s.Bytes, LeftAlone: s.LeftAlone, Problems: s.Problems, Uneven: s.Uneven}
+	if status.Uneven == nil { // the controller runs an earlier version
 		status.Uneven = []string{}
 	}
 	return status

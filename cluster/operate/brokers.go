@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
 // BrokerState says whether the controller counts a broker as running.
@@ -94,8 +96,8 @@ type Survey struct {
 
 	moves map[TopicPartition]Reassignment // nil: there are none, or they are not known
 
-	withoutListener map[int32]bool       // see brokersWithoutListener; only AssessHealth sets it
-	notes           map[int32]brokerNote // by broker
+	withoutListener map[int32]bool                 // see brokersWithoutListener; only AssessHealth sets it
+	notes           map[int32]admincall.BrokerNote // by broker
 }
 
 // Broker returns the broker with an id, or nil if Brokers does not have it.
@@ -144,7 +146,7 @@ func (c *Client) listBrokers(ctx context.Context) (Survey, error) {
 	const doing = "describe the brokers"
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = true
-	request.UnknownTags.Set(brokerNotesTag, []byte{1})
+	admincall.BrokerNotes.Request.Set(&request.UnknownTags)
 	response, err := requestAnyBroker(ctx, func(ctx context.Context) (*kmsg.DescribeClusterResponse, error) {
 		return request.RequestWith(ctx, c.kafka)
 	})

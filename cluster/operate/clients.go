@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"sync"
@@ -10,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
-	"github.com/kraftgo/kraftgo/wire"
 )
 
 // ClientList has the clients of all brokers.
@@ -54,9 +53,8 @@ func (c *Client) clientsOf(ctx context.Context, broker int32, q clientreport.Que
 	const doing = "list the clients"
 	ctx, cancel := context.WithTimeout(ctx, 2*responseTimeout)
 	defer cancel()
-	text, _ := json.Marshal(q) // it has only a text
 	request := kmsg.NewPtrDescribeClusterRequest()
-	request.UnknownTags.Set(clientreport.Tag, wire.AppendString(nil, string(text), true))
+	admincall.Clients.Request.Set(&request.UnknownTags, q)
 	response, err := requestTo[*kmsg.DescribeClusterResponse](ctx, c, broker, request)
 	if err = WrapError(doing, err); err == nil {
 		err = wrapCode(doing, response.ErrorCode, response.ErrorMessage)
@@ -64,11 +62,9 @@ func (c *Client) clientsOf(ctx context.Context, broker int32, q clientreport.Que
 	if err != nil {
 		return out, err
 	}
-	err = errListsNoClients
-	response.UnknownTags.Each(func(tag uint32, value []byte) {
-		if r := wire.NewReader(value); tag == clientreport.Tag {
-			err = WrapError(doing, json.Unmarshal([]byte(r.String(true)), &out))
-		}
-	})
-	return out, err
+	out, err = admincall.Clients.Response.Get(&response.UnknownTags)
+	if errors.Is(err, admincall.ErrAbsent) {
+		return out, errListsNoClients
+	}
+	return out, WrapError(doing, err)
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
 func textsOf(list []Problem) []string {
@@ -59,10 +61,10 @@ func TestHealthNamesEachFault(t *testing.T) {
 			s.Quorum.Replicas[1].LastFetch = time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)
 		}, want: "warning broker-fenced of 2: broker 2 (host:9002) is fenced; ...since 2026-01-02 03:04:05; start it on host...'kraftgo node drain 2'..."},
 		{name: "a broker with a successor", change: func(s *Survey) {
-			s.Brokers[1].State, s.notes = StateFenced, map[int32]brokerNote{2: {Successor: new(int32(4))}}
+			s.Brokers[1].State, s.notes = StateFenced, map[int32]admincall.BrokerNote{2: {Successor: new(int32(4))}}
 		}, want: "warning broker-fenced of 2: ...; wait: broker 4 has its address..."},
 		{name: "a broker with a successor, and the only replica of a partition", change: func(s *Survey) {
-			s.Brokers[1].State, s.Brokers[1].LeaderlessReplicas, s.notes = StateFenced, 1, map[int32]brokerNote{2: {Successor: new(int32(4))}}
+			s.Brokers[1].State, s.Brokers[1].LeaderlessReplicas, s.notes = StateFenced, 1, map[int32]admincall.BrokerNote{2: {Successor: new(int32(4))}}
 		}, want: "...broker-fenced of 2: ...; 1 of its partitions has no leader...with other addresses than broker 4 has...--broker-id 2 --replace..."},
 		{name: "a fenced voter", change: func(s *Survey) { s.Brokers[1].State = StateFenced },
 			want: "warning voters-down of -1: the metadata quorum lacks 1 of its 3 voters: if one more fails, nothing can be changed; ...do not answer: 2; start them..."},

@@ -1,43 +1,24 @@
 package operate
 
 import (
-	"encoding/json"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
 // BrokerUncallable is a broker whose heartbeats arrive, while other brokers cannot call its internal
 // address.
 const BrokerUncallable ProblemKind = "broker-uncallable"
 
-// brokerNotesTag is kraftgo's tagged field of DescribeCluster, with which a request asks for the
-// controller's notes about brokers, and the response has them as JSON.
-const brokerNotesTag = 10001
-
-// brokerNote is what the controller has noted about a broker.
-type brokerNote struct {
-	Broker    int32   `json:"broker"`
-	Internal  string  `json:"internal"` // the address at which other brokers call it
-	Callers   []int32 `json:"callers"`  // the brokers that cannot
-	Reason    string  `json:"reason"`
-	Successor *int32  `json:"successor"` // the new broker at its address
-}
-
 // readBrokerNotes returns the notes in a response, by broker. Apache Kafka sends none.
-func readBrokerNotes(response *kmsg.DescribeClusterResponse) map[int32]brokerNote {
-	var notes []brokerNote
-	response.UnknownTags.Each(func(tag uint32, value []byte) {
-		if r := wire.NewReader(value); tag == brokerNotesTag && json.Unmarshal([]byte(r.String(true)), &notes) != nil {
-			notes = nil
-		}
-	})
-	if len(notes) == 0 {
+func readBrokerNotes(response *kmsg.DescribeClusterResponse) map[int32]admincall.BrokerNote {
+	notes, err := admincall.BrokerNotes.Response.Get(&response.UnknownTags)
+	if err != nil || len(notes) == 0 {
 		return nil
 	}
-	byBroker := map[int32]brokerNote{}
+	byBroker := map[int32]admincall.BrokerNote{}
 	for _, n := range notes {
 		byBroker[n.Broker] = n
 	}

@@ -12,24 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/wire"
-)
-
-// These are the numbers of tagged fields that brokers of kraftgo add to a partition in the response
-// to DescribeLogDirs. Apache Kafka's brokers do not send them.
-const (
-	faultTag           = 10_000 // why clients cannot write the partition, or cannot read it
-	compactionFaultTag = 10_001 // why the broker cannot compact the partition
-	removalDelayTag    = 10_002 // why the leader keeps expired tombstones and markers
-)
-
-// These are such fields of a directory, and the field of the request that asks for them.
-const (
-	withDisksTag  = 10_000
-	fileSystemTag = 10_000
-	capacityTag   = 10_001
-	freeingTag    = 10_002
 )
 
 // LogDir is a log directory, as its broker describes it.
@@ -102,19 +86,14 @@ func newLogDirs(broker int32, response *kmsg.DescribeLogDirsResponse) []LogDir {
 			dir.Topics = append(dir.Topics, t.Topic)
 			for _, p := range t.Partitions {
 				dir.bytes += p.Size
-				p.UnknownTags.Each(func(tag uint32, value []byte) {
-					r := wire.NewReader(value)
-					fault := PartitionFault{TopicPartition{t.Topic, p.Partition}, r.String(true)}
-					switch {
-					case r.Err() != nil:
-					case tag == faultTag:
-						dir.Faults = append(dir.Faults, fault)
-					case tag == compactionFaultTag:
-						dir.CompactionFaults = append(dir.CompactionFaults, fault)
-					case tag == removalDelayTag:
-						dir.RemovalDelays = append(dir.RemovalDelays, fault)
+				add := func(list *[]PartitionFault, field admincall.Text[string]) {
+					if text, err := field.Get(&p.UnknownTags); err == nil {
+						*list = append(*list, PartitionFault{TopicPartition{t.Topic, p.Partition}, text})
 					}
-				})
+				}
+				add(&dir.Faults, admincall.Fault)
+				add(&dir.CompactionFaults, admincall.CompactionFault)
+				add(&dir.RemovalDelays, admincall.RemovalDelay)
 			}
 		}
 		out = append(out, dir)
@@ -124,16 +103,12 @@ func newLogDirs(broker int32, response *kmsg.DescribeLogDirsResponse) []LogDir {
 
 func diskOf(dir *kmsg.DescribeLogDirsResponseDir) control.DiskInPlan {
 	disk := control.DiskInPlan{Total: dir.TotalBytes, Free: dir.UsableBytes}
-	dir.UnknownTags.Each(func(tag uint32, value []byte) {
-		switch r := wire.NewReader(value); tag {
-		case fileSystemTag:
-			disk.ID = r.String(true)
-		case capacityTag:
-			disk.Total = r.Int64()
-		case freeingTag:
-			disk.Freeing = r.Int64()
-		}
-	})
+	// Apache Kafka sends none of these.
+	disk.ID, _ = admincall.FileSystem.Get(&dir.UnknownTags)
+	disk.Freeing, _ = admincall.FreeingBytes.Get(&dir.UnknownTags)
+	if capacity, ok := admincall.Capacity.Get(&dir.UnknownTags); ok {
+		disk.Total = capacity
+	}
 	return disk
 }
 

@@ -6,18 +6,17 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
-// mirrorTag is the number of a tagged field of kraftgo, which has a [MirrorRequest] or its response. Kafka's
-// protocol has no request for mirrors. The field is in ListPartitionReassignments for the status, and in
-// AlterPartitionReassignments for all else: the controller serves both, and they need the right permissions.
-const mirrorTag = 10_001
+var mirrorCall = admincall.Mirror[MirrorRequest, MirrorResponse]()
 
 // ErrNoMirrors is the reason of an [Error] if the cluster does not know mirrors.
 var ErrNoMirrors = errors.New("this cluster has no mirrors: they need kraftgo 0.3 or newer on the cluster that gets the records")
 
 func (c *Client) requestMirror(ctx context.Context, q MirrorRequest) (out MirrorResponse, err error) {
-	isKnown, err := c.requestTagged(ctx, "mirror "+string(q.Action), mirrorTag, q.Action == MirrorActionStatus, q, &out)
+	out, isKnown, err := callController(ctx, c, "mirror "+string(q.Action), mirrorCall, q.Action == MirrorActionStatus, q)
 	switch {
 	case err != nil:
 	case !isKnown:

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -156,7 +157,7 @@ func (c *Client) alterAssignments(ctx context.Context, wanted kadm.AlterPartitio
 	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	request.TimeoutMillis = int32(RequestTimeout.Milliseconds())
 	if isPlanned {
-		request.UnknownTags.Set(balancerTag, []byte{1})
+		admincall.IsPlanned.Set(&request.UnknownTags)
 	}
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: name}

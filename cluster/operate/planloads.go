@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
@@ -68,7 +69,7 @@ func (c *Client) disksOf(ctx context.Context, brokers []*Broker) map[int32]contr
 	requestEachBroker(ctx, brokers, (*Broker).isAlive, func(ctx context.Context, b *Broker) {
 		request := kmsg.NewPtrDescribeLogDirsRequest()
 		request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no partitions
-		request.UnknownTags.Set(withDisksTag, []byte{1})
+		admincall.WithDisks.Set(&request.UnknownTags)
 		response, err := requestTo[*kmsg.DescribeLogDirsResponse](ctx, c, b.ID, request)
 		if err != nil {
 			return

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
 // TopicPartition names a partition.
@@ -225,7 +227,7 @@ func listReassignments(ctx context.Context, broker kmsg.Requestor) (map[TopicPar
 // listMoves returns all reassignments, and the status of the balancer if the cluster has one.
 func listMoves(ctx context.Context, broker kmsg.Requestor) (map[TopicPartition]Reassignment, *Balancer, error) {
 	request := kmsg.NewPtrListPartitionReassignmentsRequest()
-	request.UnknownTags.Set(balancerTag, []byte{1})
+	admincall.Balancer.Request.Set(&request.UnknownTags)
 	request.TimeoutMillis = int32(RequestTimeout.Milliseconds())
 	response, err := request.RequestWith(ctx, broker)
 	if err == nil {

@@ -3,8 +3,6 @@ package operate
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -13,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
 // ShareRecords counts the records of a share group by their state. Only kraftgo reports them.
@@ -36,29 +36,16 @@ func (r *ShareRecords) add(other ShareRecords) {
 	r.Lost += other.Lost
 }
 
-// shareDetailsTag is a tagged field of DescribeShareGroupOffsets that Apache Kafka ignores. In the
-// request it asks for details. In each partition of the response it has them as JSON.
-const shareDetailsTag = 10000
-
 // readShareDetails sets Share, Problem, WithheldBy and BehindMillis from the tagged fields of a partition.
 func (p *GroupPartition) readShareDetails(tags *kmsg.Tags, now time.Time) {
-	tags.Each(func(tag uint32, field []byte) {
-		var d struct {
-			Waiting, Delayed, Dead, Lost, Oldest int64
-			InFlight                             int64 `json:"in_flight"`
-			DeadPending                          int64 `json:"dead_pending"`
-			Problem                              string
-			WithheldBy                           string `json:"withheld_by"`
-		}
-		_, prefix := binary.Uvarint(field) // the length of a compact string
-		if tag != shareDetailsTag || prefix <= 0 || json.Unmarshal(field[prefix:], &d) != nil {
-			return
-		}
-		p.Share = &ShareRecords{Waiting: d.Waiting, InFlight: d.InFlight, Delayed: d.Delayed, Dead: d.Dead, DeadPending: d.DeadPending, Lost: d.Lost}
-		if p.Problem, p.WithheldBy = d.Problem, d.WithheldBy; d.Oldest >= 0 {
-			p.BehindMillis = new(max(now.UnixMilli()-d.Oldest, 0))
-		}
-	})
+	d, err := admincall.ShareDetails.Response.Get(tags)
+	if err != nil {
+		return
+	}
+	p.Share = &ShareRecords{Waiting: d.Waiting, InFlight: d.InFlight, Delayed: d.Delayed, Dead: d.Dead, DeadPending: d.DeadPending, Lost: d.Lost}
+	if p.Problem, p.WithheldBy = d.Problem, d.WithheldBy; d.Oldest >= 0 {
+		p.BehindMillis = new(max(now.UnixMilli()-int64(d.Oldest), 0))
+	}
 }
 
 // shareOffsets has the partitions of a share group, sorted, or the reason why they are not known.
@@ -71,7 +58,7 @@ type shareOffsets struct {
 // the broker, since the client library drops tagged fields when it looks for coordinators itself.
 func (c *Client) requestShareOffsets(ctx context.Context, coordinator int32, groups []string) map[string]shareOffsets {
 	request := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-	request.UnknownTags.Set(shareDetailsTag, []byte{1})
+	admincall.ShareDetails.Request.Set(&request.UnknownTags)
 	for _, name := range groups {
 		request.Groups = append(request.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
 func TestShareDetailsAreSummedAndTheirProblemsNamed(t *testing.T) {
@@ -18,7 +20,7 @@ func TestShareDetailsAreSummedAndTheirProblemsNamed(t *testing.T) {
 		`{"waiting":100,`,
 	} {
 		var tags kmsg.Tags
-		tags.Set(shareDetailsTag, append(binary.AppendUvarint(nil, uint64(len(text)+1)), text...))
+		tags.Set(admincall.ShareDetails.Response.Tag, append(binary.AppendUvarint(nil, uint64(len(text)+1)), text...))
 		tags.Set(1, nil)
 		p := GroupPartition{Topic: "t", Partition: int32(i)}
 		p.readShareDetails(&tags, time.UnixMilli(1000))

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	store "github.com/kraftgo/kraftgo/coordinator/registry"
@@ -176,13 +176,12 @@ func (s *Service) Transport() subjects.Transport {
 
 // ServeClient serves a request that has come over the Kafka protocol: see DescribeCluster in package message.
 func (s *Service) ServeClient(ctx context.Context, request string, by auth.Caller) string {
-	head, body, _ := strings.Cut(request, "\n")
-	method, url, _ := strings.Cut(head, " ")
+	q, _ := admincall.Registry.Request.Decode(request) // every text is a request
 	response := errorResponse(bodyTooLarge())
-	if len(body) <= MaxBodyBytes {
-		response = s.Do(ctx, Request{Method: method, URL: url, Body: []byte(body), Caller: by, WantsAllFields: true})
+	if len(q.Body) <= MaxBodyBytes {
+		response = s.Do(ctx, Request{Method: q.Method, URL: q.URL, Body: []byte(q.Body), Caller: by, WantsAllFields: true})
 	}
-	return fmt.Sprintf("%d %s", response.Status, response.Body)
+	return admincall.Registry.Response.Encode(admincall.RegistryResponse{Status: response.Status, Body: response.Body})
 }
 
 func bodyTooLarge() error {

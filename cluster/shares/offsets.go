@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
 	"github.com/kraftgo/kraftgo/replication/share"
@@ -18,12 +19,7 @@ type Status struct {
 	// IsComplete is false if the leader has not answered. The records that were never delivered are not
 	// counted then.
 	IsComplete bool `json:"-"`
-	share.Counts
-	Oldest  wire.Timestamp `json:"oldest"` // of the first unfinished record
-	Problem string         `json:"problem"`
-	// WithheldBy is the principal that last changed the settings for dead letters, if the letters lack their
-	// content because it may not read the topic.
-	WithheldBy string `json:"withheld_by,omitempty"`
+	admincall.SharePartition
 }
 
 // statusTimeout is how long a description waits for the leaders.
@@ -37,7 +33,8 @@ func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Statu
 	for i, g := range all {
 		for k := range g.States {
 			p, err := progressOf(&g.States[k])
-			status := Status{Partition: g.States[k].Partition, Start: p.Start(), Oldest: wire.NoTimestamp, Problem: g.States[k].Problem}
+			status := Status{Partition: g.States[k].Partition, Start: p.Start()}
+			status.SharePartition = admincall.SharePartition{Oldest: wire.NoTimestamp, Problem: g.States[k].Problem}
 			if err != nil {
 				status.Problem = fmt.Sprintf("the stored state does not decode (%v); reset the group in this partition", err)
 			}

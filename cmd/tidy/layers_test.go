@@ -73,12 +73,12 @@ var allowedImports = map[string]string{
 		cluster/host/space cluster/tiering cluster/internal/clock storage/tier storage/vfs coordinator/registry cluster/registry
 		cluster/admin/clients cluster/operate/connect`,
 	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/proxy cluster/auth
-		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema`,
+		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema cluster/operate/admincall`,
 	"cluster/admin": "cluster/admin/proxy",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
 		cluster/operate/backupstatus cluster/operate/subjects cluster/schemas cluster/security/escape cluster/operate/records/fields cluster/schemas/schema
 		cluster/operate/records/formats storage/inspect/decode cluster/security/sso
-		cluster/operate/clientreport cluster/operate/connect`,
+		cluster/operate/clientreport cluster/operate/connect cluster/operate/admincall`,
 	"cluster/admin/clients":    "wire wire/message metadata metadata/config cluster/operate/clientreport",
 	"cluster/admin/proxy":      "",
 	"cluster/admin/dashboards": "",
@@ -91,12 +91,12 @@ var allowedImports = map[string]string{
 		coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer coordinator/groups/sharegroup
 		coordinator/shard cluster/admin/metrics cluster/auth cluster/buildinfo cluster/host/space cluster/lifecycle
 		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares cluster/registry
-		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record`,
+		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record cluster/operate/admincall`,
 	"cluster/auth": "metadata",
 	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
 		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn
-		storage/format storage/pace`,
+		storage/format storage/pace cluster/operate/admincall`,
 	"cluster/tiering": `wire wire/mutant storage storage/bucket storage/logcopy storage/tier replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/operate/backupstatus`,
 	"storage/tier":                 "wire wire/batch wire/mutant storage storage/bucket storage/logcopy storage/pace storage/segment storage/vfs",
@@ -117,7 +117,7 @@ var allowedImports = map[string]string{
 	"cluster/e2e/replicas":     "",
 	"cluster/e2e/requests":     "",
 	"cluster/e2e/security":     "",
-	"cluster/e2e/workload":     "wire/batch storage/vfs",
+	"cluster/e2e/workload":     "wire/batch storage/vfs cluster/operate/admincall",
 	"cluster/host/memory":      "",
 	"cluster/host/socket":      "",
 	"cluster/host/space":       "",
@@ -156,10 +156,10 @@ var allowedImports = map[string]string{
 	"cluster/mirror": `wire wire/mutant wire/batch storage storage/pace replication/replica metadata metadata/config metadata/control
 		metadata/plural metadata/quorum coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth
 		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin
-		cluster/security/escape cluster/operate/subjects`,
+		cluster/security/escape cluster/operate/subjects cluster/operate/admincall`,
 	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota cluster/operate/backupstatus
-		cluster/operate/clientreport`,
+		cluster/operate/clientreport cluster/operate/admincall`,
 	"cluster/operate/declare": `metadata metadata/config metadata/control metadata/plural cluster/auth cluster/operate cluster/operate/records
 		cluster/operate/subjects cluster/operate/syntax cluster/schemas/compatibility cluster/schemas/schema cluster/security/clientlogin
 		cluster/security/escape`,
@@ -175,7 +175,7 @@ var allowedImports = map[string]string{
 	"cluster/schemas/protobuf":      "cluster/schemas/schema",
 	"cluster/operate/clientreport":  "",
 	"cluster/operate/connect":       "cluster/operate",
-	"cluster/operate/subjects":      "wire cluster/schemas/schema",
+	"cluster/operate/subjects":      "cluster/schemas/schema cluster/operate/admincall",
 	"cluster/schemas/compatibility": "cluster/schemas/avro cluster/schemas/jsonschema cluster/schemas/protobuf cluster/schemas/schema",
 	"cluster/schemas/schema":        "",
 	"cluster/security/clientlogin":  "storage/bucket/awskeys cluster/security/sasl cluster/security/sso cluster/security/tlskeys cluster/operate/subjects",
@@ -192,10 +192,12 @@ var allowedImports = map[string]string{
 	"cluster/security/sso":         "cluster/security/escape",
 	"cluster/security/sso/ssotest": "",
 
+	"cluster/operate/admincall": "cluster/operate/backupstatus cluster/operate/clientreport metadata/control replication/share wire",
+
 	"cluster/settings": "metadata metadata/config metadata/control",
 	"cluster/shares": `wire wire/batch wire/compress wire/mutant storage storage/segment replication/replica replication/share metadata
 		metadata/config metadata/control coordinator/groups coordinator/groups/assignor coordinator/groups/consumer
-		coordinator/shard cluster/settings`,
+		coordinator/shard cluster/settings cluster/operate/admincall`,
 	"cluster/sim": `wire wire/batch wire/mutant storage storage/disk storage/vfs replication storage/logcopy
 		replication/replica metadata metadata/control`,
 	"cluster/simnodes": "",

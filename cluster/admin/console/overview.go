@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
@@ -17,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata/plural"
-	"github.com/kraftgo/kraftgo/wire"
 )
 
 func overviewPage(v *visit) {
@@ -108,13 +107,6 @@ func (v *visit) health(ctx context.Context) (*content, error) {
 	return c, err
 }
 
-// historyTag is the number of a tagged field of kraftgo. In a DescribeCluster request it asks for the broker's
-// figures of the last hour, and in the response it has them.
-const historyTag = 10_000
-
-// largestLagTag is the field of that response with the largest lag of the last row.
-const largestLagTag = 10_004
-
 // groupLag names the group with the largest lag.
 type groupLag struct {
 	Group   string
@@ -132,20 +124,16 @@ func (l groupLag) link() link {
 func (s *session) histories(ctx context.Context, brokers kadm.BrokerDetails) (out [][][6]float64, largest groupLag, notes []string) {
 	responses, notes := askEach[*kmsg.DescribeClusterResponse](ctx, s, "figures", toAll(brokers, func() kmsg.Request {
 		r := kmsg.NewPtrDescribeClusterRequest()
-		r.UnknownTags.Set(historyTag, []byte{1})
+		admincall.History.Request.Set(&r.UnknownTags)
 		return r
 	}))
 	for _, r := range responses {
-		r.UnknownTags.Each(func(tag uint32, value []byte) {
-			var rows [][6]float64
-			if text := wire.NewReader(value); tag == historyTag && json.Unmarshal([]byte(text.String(true)), &rows) == nil {
-				out = append(out, rows)
-			}
-			var lag groupLag
-			if text := wire.NewReader(value); tag == largestLagTag && json.Unmarshal([]byte(text.String(true)), &lag) == nil && lag.Records > largest.Records {
-				largest = lag
-			}
-		})
+		if rows, err := admincall.History.Response.Get(&r.UnknownTags); err == nil {
+			out = append(out, rows)
+		}
+		if lag, err := admincall.LargestLag.Get(&r.UnknownTags); err == nil && float64(lag.Records) > largest.Records {
+			largest = groupLag{lag.Group, float64(lag.Records)}
+		}
 	}
 	return out, largest, notes
 }

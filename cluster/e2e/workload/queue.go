@@ -2,8 +2,6 @@ package workload
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -15,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
 const (
@@ -280,9 +280,8 @@ func (w *Workload) readTopic(ctx context.Context, topic string, partitions int32
 func (w *Workload) awaitEmptyQueue(ctx context.Context) (map[partitionName]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	const detailsTag = 10000
 	request := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: ShareGroup}}}
-	request.UnknownTags.Set(detailsTag, []byte{1})
+	admincall.ShareDetails.Request.Set(&request.UnknownTags)
 	coordinator := w.admin.FindGroupCoordinators(ctx, ShareGroup)[ShareGroup]
 	if coordinator.Err != nil {
 		return nil, coordinator.Err
@@ -294,11 +293,9 @@ func (w *Workload) awaitEmptyQueue(ctx context.Context) (map[partitionName]int64
 	lost := map[partitionName]int64{}
 	for _, t := range response.Groups[0].Topics {
 		for _, p := range t.Partitions {
-			var details []byte
-			var counts struct{ Lost int64 }
-			p.UnknownTags.Each(func(_ uint32, field []byte) { _, n := binary.Uvarint(field); details = field[n:] })
-			if err := json.Unmarshal(details, &counts); err != nil || p.Lag != 0 {
-				return nil, fmt.Errorf("the group is at offset %d of %s-%d, with lag %d: %s", p.StartOffset, t.Topic, p.Partition, p.Lag, details)
+			counts, err := admincall.ShareDetails.Response.Get(&p.UnknownTags)
+			if err != nil || p.Lag != 0 {
+				return nil, fmt.Errorf("the group is at offset %d of %s-%d, with lag %d: %+v", p.StartOffset, t.Topic, p.Partition, p.Lag, counts)
 			}
 			lost[partitionName{t.Topic, p.Partition}] = counts.Lost
 		}

@@ -9,9 +9,6 @@ import (
 	"strings"
 )
 
-// Tag is the tagged field of DescribeCluster that has a [Query] in the request, and a [Report] in the response, as JSON.
-const Tag = 10003
-
 // Query asks a broker for its clients.
 type Query struct {
 	// ClientID chooses the clients with this id, and asks for all their metrics. With nil, the report has all clients,

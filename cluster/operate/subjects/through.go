@@ -4,23 +4,17 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
 // OwnURL is the URL for a [Transport], which ignores scheme and host.
 const OwnURL = "http://kraftgo"
-
-// registryTag is the number of kraftgo's tagged field in DescribeCluster that carries a request to the registry.
-const registryTag = 10_002
 
 // ErrNoRegistry says that a cluster has ignored a request to its registry.
 var ErrNoRegistry = errors.New("this cluster has no schema registry of its own, which needs kraftgo 0.4 or newer: give the URL of a registry")
@@ -56,28 +50,18 @@ func (t Transport) Client() *Client {
 func Through(kafka kmsg.Requestor) Transport {
 	return func(ctx context.Context, method, url string, body []byte) (int, []byte, error) {
 		request := kmsg.NewPtrDescribeClusterRequest()
-		request.UnknownTags.Set(registryTag, wire.AppendString(nil, method+" "+url+"\n"+string(body), true))
+		admincall.Registry.Request.Set(&request.UnknownTags, admincall.RegistryRequest{Method: method, URL: url, Body: string(body)})
 		response, err := request.RequestWith(ctx, kafka)
 		if err != nil && lacksRequest(ctx, kafka, request.Key()) {
 			return 0, nil, ErrNoRegistry
 		} else if err != nil {
 			return 0, nil, err
 		}
-		var text string
-		response.UnknownTags.Each(func(tag uint32, value []byte) {
-			if r := wire.NewReader(value); tag == registryTag {
-				text = r.String(true)
-			}
-		})
-		if text == "" {
+		answer, err := admincall.Registry.Response.Get(&response.UnknownTags)
+		if errors.Is(err, admincall.ErrAbsent) {
 			return 0, nil, ErrNoRegistry
 		}
-		head, rest, _ := strings.Cut(text, " ")
-		status, err := strconv.Atoi(head)
-		if err != nil {
-			return 0, nil, fmt.Errorf("the response of the schema registry has no status: %w", err)
-		}
-		return status, []byte(rest), nil
+		return answer.Status, answer.Body, err
 	}
 }
 

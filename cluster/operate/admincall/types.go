@@ -1,0 +1,62 @@
+package admincall
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// GroupLag names the group with the largest lag.
+type GroupLag struct {
+	Group   string `json:"group"`
+	Records int64  `json:"records"`
+}
+
+// BrokerNote is what the controller has noted about a broker.
+type BrokerNote struct {
+	Broker    int32   `json:"broker"`
+	Internal  string  `json:"internal"` // the address at which other brokers call it
+	Callers   []int32 `json:"callers"`  // the brokers that cannot
+	Reason    string  `json:"reason"`
+	Successor *int32  `json:"successor,omitempty"` // the new broker at its address
+}
+
+// SharePartition is the state of a share group in a partition.
+type SharePartition struct {
+	share.Counts
+	Oldest  wire.Timestamp `json:"oldest"` // of the first unfinished record
+	Problem string         `json:"problem"`
+	// WithheldBy is the principal for whose lack of rights dead letters have no content.
+	WithheldBy string `json:"withheld_by,omitempty"`
+}
+
+// RegistryRequest is a request of the schema registry's REST API. The URL has a path and a query.
+type RegistryRequest struct{ Method, URL, Body string }
+
+func (q RegistryRequest) encode() string { return q.Method + " " + q.URL + "\n" + q.Body }
+
+func decodeRegistryRequest(text string) (RegistryRequest, error) {
+	head, body, _ := strings.Cut(text, "\n")
+	method, url, _ := strings.Cut(head, " ")
+	return RegistryRequest{method, url, body}, nil
+}
+
+// RegistryResponse is the response to a [RegistryRequest].
+type RegistryResponse struct {
+	Status int // of HTTP
+	Body   []byte
+}
+
+func (a RegistryResponse) encode() string { return fmt.Sprintf("%d %s", a.Status, a.Body) }
+
+func decodeRegistryResponse(text string) (RegistryResponse, error) {
+	head, body, _ := strings.Cut(text, " ")
+	status, err := strconv.Atoi(head)
+	if err != nil {
+		return RegistryResponse{}, fmt.Errorf("the response of the schema registry has no status: %w", err)
+	}
+	return RegistryResponse{status, []byte(body)}, nil
+}
