@@ -60,14 +60,18 @@ func (n *Node) openCoordinators() (err error) {
 			if t := m.Topic(name); t != nil {
 				return t.ID
 			}
-			return control.ReservedID(m, name)
+			id, _ := control.ReservedID(m, name) // if it is unreadable, IsSaving keeps the offsets
+			return id
 		},
 		IsReserved: func(id wire.TopicID) bool {
 			m := n.metadata.Image() // it may be newer than that of Topics
 			return m.TopicByID(id) != nil || slices.Contains(control.ReservedIDs(m), id)
 		},
-		IsSaving: func(id wire.TopicID) bool { return backup.IsSaving(n.metadata.Image(), id) },
-		Topics:   n.coordinators.groupTopics.get,
+		IsSaving: func(id wire.TopicID) bool {
+			m := n.metadata.Image()
+			return backup.IsSaving(m, id) || m.TopicByID(id) == nil && control.LacksReservedIDs(m)
+		},
+		Topics: n.coordinators.groupTopics.get,
 		GroupSettings: func(group string) map[string]string {
 			return n.metadata.Image().Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})
 		},

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -183,6 +184,9 @@ func (b *Broker) describeSelf(names []string) (out []message.DescribeConfigsResp
 	if slices.Contains(names, config.BackupStatus) && b.Backup != nil {
 		add(config.BackupStatus, b.Backup.StatusText())
 	}
+	if slices.Contains(names, notebook.ReportSetting) {
+		add(notebook.ReportSetting, b.describeNotes())
+	}
 	if slices.Contains(names, measure.CertificatesSetting) {
 		add(measure.CertificatesSetting, b.describeCertificates())
 	}
@@ -334,6 +338,9 @@ var incrementalAlterConfigsHandler = handle(message.KeyIncrementalAlterConfigs, 
 			ops = append(ops, control.Alteration{Name: c.Name, Op: control.Op(c.ConfigOperation), Value: c.Value})
 		}
 		list[i] = resourceAlteration{resource: resource, denial: b.denialOfConfigs(r, auth.AlterConfigs, resource), plan: func(image *metadata.Image) ([]metadata.Record, *control.Refusal) {
+			if control.IsNoteRepair(resource, ops) {
+				return b.repairNote(r, image, ops[0])
+			}
 			return control.IncrementalAlterConfigs(image, resource, ops, b.Settings.CurrentValueFunc(image))
 		}}
 	}

@@ -116,14 +116,17 @@ func (c *controller) noteProblem(ctx context.Context, problem error) {
 	defer cancel()
 	// If this fails, another controller takes over.
 	_ = c.Controller.Change(bounded, func(m *metadata.Image) []metadata.Record {
+		noted, err := readState(m)
 		switch {
-		case c.address() == config.NoBucket && !hasOnlyCopy(m, readNote[committed](m, pointKey)):
+		case err != nil:
+			return nil // each broker finds this problem in its own metadata
+		case c.address() == config.NoBucket && !hasOnlyCopy(m, noted.last) && notesOfPoints.Check(m) == nil:
 			records := removeNotes(m, pointKey, writtenKey, problemKey, damageKey, tieringKey, takeOverKey)
 			for _, r := range slices.Concat(noteResources(m, savingPrefix), noteResources(m, deletedPrefix)) {
 				records = append(records, removeResource(m, r)...)
 			}
 			return records
-		case c.address() == "" && m.Config(notes)[pointKey] == "", readNote[string](m, problemKey) == problem.Error():
+		case c.address() == "" && m.Config(notes)[pointKey] == "", noted.problem == problem.Error():
 			return nil
 		}
 		c.Log.Error("could not take a point of the backup", "error", problem)

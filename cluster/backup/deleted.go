@@ -85,11 +85,14 @@ func EndsSaving(r metadata.Record) bool {
 	return ok && c.Resource.Type == metadata.ResourceBackup && c.Value == nil && strings.HasPrefix(c.Resource.Name, savingPrefix)
 }
 
-func readDeletions(m *metadata.Image, prefix string) (out []*deletion) {
-	for _, r := range noteResources(m, prefix) {
-		out = append(out, new(readNoteOf[deletion](m, r, noteKey)))
+// readDeletions returns all deleted topics. Those that are being saved come last.
+func readDeletions(m *metadata.Image) ([]*deletion, error) {
+	deleted, err := deletedNotes.All(m)
+	if err != nil {
+		return nil, err
 	}
-	return out
+	saving, err := savingNotes.All(m)
+	return append(deleted, saving...), err
 }
 
 // portableSettings returns those settings of a topic that do not name brokers or partitions.
@@ -105,7 +108,11 @@ func portableSettings(settings map[string]string) map[string]string {
 
 // NoteDeletions returns the records by which topics can be undeleted. They are committed with the deletion.
 func (s *Service) NoteDeletions(m *metadata.Image, ids []wire.TopicID) (out []metadata.Record) {
-	last := readNote[committed](m, pointKey).Point
+	noted, err := pointNote.Read(m, "")
+	last := noted.Point
+	if err != nil {
+		last = &bucket.Point{} // there is a backup, so the topic is saved, but without a point before it
+	}
 	if last == nil || len(ids) == 0 {
 		return nil
 	}
@@ -130,7 +137,6 @@ func (s *Service) NoteDeletions(m *metadata.Image, ids []wire.TopicID) (out []me
 
 // askForTails adds the partitions of deleted topics to the rows that their last leaders get, and returns the ids of these topics.
 func (a *attempt) askForTails(m *metadata.Image, add func(leader wire.BrokerID, row bucket.Row)) (ids []wire.TopicID) {
-	a.saving = readDeletions(m, savingPrefix)
 	for _, d := range a.saving {
 		ids = append(ids, d.ID)
 		for i, leader := range d.Leaders {
@@ -146,7 +152,7 @@ func (a *attempt) askForTails(m *metadata.Image, add func(leader wire.BrokerID, 
 
 // deletedRows returns the rows of the deleted topics that no point has completely. It chooses those for which this point
 // is the last: all their records are in, or cannot come any more.
-func (a *attempt) deletedRows(uploaded map[wire.TopicIDPartition]bucket.Row) (rows []bucket.Row) {
+func (a *attempt) deletedRows(uploaded map[wire.TopicIDPartition]bucket.Row) (rows []bucket.Row, _ error) {
 	isBehind, isGone := map[wire.TopicIDPartition]bool{}, map[wire.TopicIDPartition]bool{}
 	for _, p := range a.brokers {
 		for _, id := range p.answer.Behind {
@@ -160,8 +166,14 @@ func (a *attempt) deletedRows(uploaded map[wire.TopicIDPartition]bucket.Row) (ro
 	for _, d := range a.saving {
 		wasAsked[d.ID] = true
 	}
-	saving := readDeletions(a.image, savingPrefix)
-	withName := countRecentNames(a.image, saving)
+	saving, err := savingNotes.All(a.image)
+	if err != nil {
+		return nil, err
+	}
+	withName, err := countRecentNames(a.image, saving)
+	if err != nil {
+		return nil, err
+	}
 	for _, d := range saving {
 		d.IsComplete, d.IsNameReused = true, withName[d.Topic] > 1 || a.image.Topic(d.Topic) != nil
 		mayWait := a.at.Sub(d.At).Abs() < savingLimit
@@ -182,21 +194,25 @@ func (a *attempt) deletedRows(uploaded map[wire.TopicIDPartition]bucket.Row) (ro
 			a.saved = append(a.saved, d)
 		}
 	}
-	return rows
+	return rows, nil
 }
 
 // countRecentNames counts the names of the topics that are being saved, and of those that were saved since the first of them was deleted.
-func countRecentNames(m *metadata.Image, saving []*deletion) map[string]int {
+func countRecentNames(m *metadata.Image, saving []*deletion) (map[string]int, error) {
 	counts, first := map[string]int{}, int64(math.MaxInt64)
 	for _, d := range saving {
 		counts[d.Topic], first = counts[d.Topic]+1, min(first, d.Before.Number)
 	}
 	for _, r := range noteResources(m, deletedPrefix) {
 		if saving != nil && r.Name >= deletedName(first+1) {
-			counts[readNoteOf[deletion](m, r, noteKey).Topic]++
+			d, err := deletedNotes.Read(m, r.Name)
+			if err != nil {
+				return nil, err
+			}
+			counts[d.Topic]++
 		}
 	}
-	return counts
+	return counts, nil
 }
 
 // settleDeletions returns the changes of the notes that are committed with a point.
@@ -205,7 +221,9 @@ func settleDeletions(m *metadata.Image, p *bucket.Point, saved []*deletion) (out
 	for i, r := range kept {
 		// The first point is that of another bucket.
 		if r.Name < deletedName(p.Horizon.Number) || p.Name.Number == 1 || len(kept)-i+len(saved) > maxDeleted {
-			out = append(out, removeResource(m, r)...)
+			if _, err := deletedNotes.Read(m, r.Name); err == nil {
+				out = append(out, removeResource(m, r)...)
+			}
 		}
 	}
 	for _, d := range saved {

@@ -1,31 +1,62 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
 // notes is the resource in the metadata with the notes of this package. Each is JSON.
 var notes = metadata.Resource{Type: metadata.ResourceBackup}
 
-const (
-	pointKey    = "point"     // a committed
-	writtenKey  = "written"   // a written
-	problemKey  = "problem"   // why the last try took no point
-	damageKey   = "damage"    // a backupstatus.Damage
-	restoreKey  = "restore"   // a restoreNote
-	restoredKey = "restored"  // when the restore of this cluster ended, in Unix milliseconds
-	takeOverKey = "take-over" // a committed with the restored point, until this cluster has its own
-	tieringKey  = "tiering"   // why the tiering needs an operator
-	noteKey     = "note"      // in the other resources
+var (
+	pointKey    = notebook.Point.Key          // a committed
+	writtenKey  = notebook.Written.Key        // a written
+	problemKey  = notebook.BackupProblem.Key  // why the last try took no point
+	damageKey   = notebook.Damage.Key         // a backupstatus.Damage
+	restoreKey  = notebook.Restore.Key        // a restoreNote
+	restoredKey = notebook.RestoredAt.Key     // when the restore of this cluster ended, in Unix milliseconds
+	takeOverKey = notebook.TakeOver.Key       // a committed with the restored point, until this cluster has its own
+	tieringKey  = notebook.TieringProblem.Key // why the tiering needs an operator
+	noteKey     = notebook.Deleted.Key        // in the other resources
 )
+
+var (
+	pointNote          = notebook.JSON[committed](notebook.Point)
+	takeOverNote       = notebook.JSON[committed](notebook.TakeOver)
+	writtenNote        = notebook.JSON[written](notebook.Written)
+	damageNote         = notebook.JSON[*backupstatus.Damage](notebook.Damage)
+	clusterRestoreNote = notebook.JSON[restoreNote](notebook.Restore)
+	savingNotes        = notebook.JSON[deletion](notebook.Saving)
+	deletedNotes       = notebook.JSON[deletion](notebook.Deleted)
+	topicRestoreNotes  = notebook.JSON[topicRestore](notebook.TopicRestore)
+
+	// notesOfPoints has all that a new point reads, replaces or removes.
+	notesOfPoints = notebook.Set{
+		pointNote, takeOverNote, writtenNote, damageNote, notebook.BackupProblem, notebook.TieringProblem, savingNotes, deletedNotes, topicRestoreNotes,
+	}
+)
+
+// Notes has the notes that this package decodes.
+var Notes = notebook.Set{notesOfPoints, clusterRestoreNote, notebook.RestoredAt}
+
+// These methods are for [notebook.JSON].
+
+func (c *committed) IsWhole() bool    { return c.Point != nil }
+func (n *restoreNote) IsWhole() bool  { return n.Address != "" }
+func (r *topicRestore) IsWhole() bool { return r.State != "" && !r.ID.IsZero() }
+
+func (d *deletion) IsWhole() bool {
+	hasLeaders := len(d.Leaders) == d.Partitions && len(d.Epochs) == d.Partitions
+	return !d.ID.IsZero() && (d.Point.Number != 0 || hasLeaders)
+}
 
 // committed is the newest point of the cluster, and where it belongs.
 type committed struct {
@@ -48,12 +79,7 @@ type written struct {
 // maxNotePart is below the limit of a record. A longer note goes on under the keys KEY.1, KEY.2 and so on.
 const maxNotePart = 100 << 10
 
-func partKey(key string, i int) string {
-	if i == 0 {
-		return key
-	}
-	return key + "." + strconv.Itoa(i)
-}
+func partKey(key string, i int) string { return notebook.PartKey(key, i) }
 
 // noteResource returns a resource that has a single note, under noteKey.
 func noteResource(name string) metadata.Resource {
@@ -70,14 +96,23 @@ func noteResources(m *metadata.Image, prefix string) (out []metadata.Resource) {
 	return out
 }
 
-// readNoteOf returns a note, or the zero value if there is none.
-func readNoteOf[T any](m *metadata.Image, r metadata.Resource, key string) (note T) {
-	var text []byte
-	for i, values := 0, m.Config(r); values[partKey(key, i)] != ""; i++ {
-		text = append(text, values[partKey(key, i)]...)
-	}
-	_ = json.Unmarshal(text, &note) // writeNote has written it
-	return note
+// state has the notes about the backup as a whole. An absent one has its zero value.
+type state struct {
+	last, takeOver   committed
+	written          written
+	damage           *backupstatus.Damage
+	problem, tiering string
+}
+
+func readState(m *metadata.Image) (s state, _ error) {
+	var errs [6]error
+	s.last, errs[0] = pointNote.Read(m, "")
+	s.takeOver, errs[1] = takeOverNote.Read(m, "")
+	s.written, errs[2] = writtenNote.Read(m, "")
+	s.damage, errs[3] = damageNote.Read(m, "")
+	s.problem, errs[4] = notebook.BackupProblem.Read(m, "")
+	s.tiering, errs[5] = notebook.TieringProblem.Read(m, "")
+	return s, cmp.Or(errs[:]...)
 }
 
 // writeNote returns the records that replace a note, or remove it if the new one is nil. m is nil for a new cluster.
@@ -93,8 +128,6 @@ func writeNote(m *metadata.Image, r metadata.Resource, key string, note any) (ou
 	}
 	return out
 }
-
-func readNote[T any](m *metadata.Image, key string) T { return readNoteOf[T](m, notes, key) }
 
 func setNote(m *metadata.Image, key string, note any) []metadata.Record {
 	return writeNote(m, notes, key, note)
@@ -113,7 +146,12 @@ func removeResource(m *metadata.Image, r metadata.Resource) []metadata.Record {
 
 // RestoredAt returns when the restore of a cluster ended, or the zero time if it was not restored.
 func RestoredAt(m *metadata.Image) time.Time {
-	if at := readNote[int64](m, restoredKey); at != 0 {
+	at, err := notebook.RestoredAt.Read(m, "")
+	if err != nil {
+		// The latest possible time makes sure that no transaction commits which the restore has cut.
+		return time.Now()
+	}
+	if at != 0 {
 		return time.UnixMilli(at)
 	}
 	return time.Time{}
@@ -122,8 +160,13 @@ func RestoredAt(m *metadata.Image) time.Time {
 // Status returns the state of the backup, as this broker's metadata has it.
 func (s *Service) Status() backupstatus.Status {
 	m := s.Controller.Image()
-	out := backupstatus.Status{Now: s.Now().UTC(), Problem: readNote[string](m, problemKey), IsPaused: s.Settings.IsPausedByRestore(m)}
-	c := readNote[committed](m, pointKey)
+	noted, err := readState(m)
+	out := backupstatus.Status{Now: s.Now().UTC(), Problem: noted.problem, IsPaused: s.Settings.IsPausedByRestore(m)}
+	if err != nil {
+		out.IsOn, out.Problem = true, err.Error()
+		return out
+	}
+	c := noted.last
 	if c.Point == nil {
 		switch _, err := s.openBucket(); {
 		case err == errNoBucket:
@@ -142,7 +185,7 @@ func (s *Service) Status() backupstatus.Status {
 		return new(describePoint(n))
 	}
 	out.IsOn, out.Address, out.IntervalMs, out.WindowMs = true, c.Address, c.Interval.Milliseconds(), c.Window.Milliseconds()
-	if w := readNote[written](m, writtenKey); w.Bucket == c.Bucket {
+	if w := noted.written; w.Bucket == c.Bucket {
 		out.Newest, out.NewestExact, out.Oldest, out.WhyLoose = describe(w.Name), describe(w.LastExact), describe(c.Point.Horizon), w.WhyLoose
 		for _, mark := range c.Point.Marks {
 			if mark.Point.Number <= w.Name.Number {
@@ -150,7 +193,7 @@ func (s *Service) Status() backupstatus.Status {
 			}
 		}
 	}
-	out.TieredPartitions, out.TieringProblem = c.Point.Tiered, readNote[string](m, tieringKey)
-	out.Damage = readNote[*backupstatus.Damage](m, damageKey)
+	out.TieredPartitions, out.TieringProblem = c.Point.Tiered, noted.tiering
+	out.Damage = noted.damage
 	return out
 }

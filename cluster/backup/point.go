@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -125,7 +126,11 @@ func changedLeaders(before, later *metadata.Image) (changed []wire.TopicIDPartit
 // findInstant makes the steps of a point up to the release.
 func (c *controller) findInstant(ctx context.Context, parent bucket.PointName) (*attempt, error) {
 	first := c.Controller.Image()
-	a := &attempt{controller: c, id: bucket.NewID(), image: first}
+	saving, unreadable := savingNotes.All(first)
+	if unreadable != nil {
+		return nil, unreadable
+	}
+	a := &attempt{controller: c, id: bucket.NewID(), image: first, saving: saving}
 	byID := map[wire.BrokerID]*participant{}
 	var leaderless []wire.TopicIDPartition
 	add := func(leader wire.BrokerID, row bucket.Row) {
@@ -179,7 +184,7 @@ func (c *controller) findInstant(ctx context.Context, parent bucket.PointName) (
 }
 
 // upload makes the last step, and returns the rows of all partitions and the new packs.
-func (a *attempt) upload(ctx context.Context) (rows []bucket.Row, packs []bucket.Ref) {
+func (a *attempt) upload(ctx context.Context) (rows []bucket.Row, packs []bucket.Ref, _ error) {
 	a.step(ctx, pinLimit, request{Step: stepUpload})
 	uploaded := map[wire.TopicIDPartition]bucket.Row{}
 	for _, p := range a.brokers {
@@ -209,7 +214,8 @@ func (a *attempt) upload(ctx context.Context) (rows []bucket.Row, packs []bucket
 		rows = append(rows, row)
 	})
 	a.partitions = len(rows)
-	return append(rows, a.deletedRows(uploaded)...), packs
+	deleted, err := a.deletedRows(uploaded)
+	return append(rows, deleted...), packs, err
 }
 
 // refusalError is the reason for which an order is not carried out. The backup has no problem.
@@ -221,8 +227,15 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 		return nil, err
 	}
 	before := c.Controller.Image()
+	noted, err := readState(before)
+	if err = cmp.Or(err, notesOfPoints.Check(before)); err != nil {
+		if c.stopSweep != nil {
+			c.stopSweep()
+		}
+		return nil, err
+	}
 	var parent *bucket.Point
-	last, restored := readNote[committed](before, pointKey), readNote[committed](before, takeOverKey).Point
+	last, restored := noted.last, noted.takeOver.Point
 	if hasOnlyCopy(before, last) {
 		if err := checkKeys(c.bucket, last.Point); err != nil {
 			return nil, onlyCopyError(last.Address, err)
@@ -250,7 +263,10 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 			break
 		}
 	}
-	rows, packs := a.upload(ctx)
+	rows, packs, err := a.upload(ctx)
+	if err != nil {
+		return nil, err
+	}
 	// The upload may have waited minutes for a silent broker, and the bucket may have another writer by now.
 	if !c.Controller.IsActive() {
 		return nil, metadataError{quorum.ErrNotLeader}
@@ -285,8 +301,9 @@ func (c *controller) putPoint(ctx context.Context, p *bucket.Point) error {
 	defer cancel()
 	// If this fails, the status shows an older point until the next one is written.
 	_ = c.Controller.Change(bounded, func(m *metadata.Image) []metadata.Record {
-		last := readNote[committed](m, pointKey)
-		if last.Point == nil || last.Point.Name != p.Name {
+		noted, err := readState(m)
+		last := noted.last
+		if err != nil || last.Point == nil || last.Point.Name != p.Name {
 			return nil
 		}
 		return setNote(m, writtenKey, written{last.Bucket, p.Name, p.LastExact, p.WhyLoose})
@@ -340,10 +357,15 @@ func (a *attempt) commit(ctx context.Context, parentNote string, parent, p *buck
 			refusal = errors.New("the controller has changed while the point was taken")
 			return nil
 		}
-		if p.Name.Number > 1 && isHeld(m, p.Horizon) {
+		noted, stateErr := readState(m)
+		restores, restoresErr := readRestores(m)
+		if refusal = cmp.Or(stateErr, restoresErr); refusal != nil {
+			return nil
+		}
+		if p.Name.Number > 1 && isHeld(restores, p.Horizon) {
 			p.Horizon = parent.Horizon
 		}
-		return slices.Concat(removeNotes(m, problemKey, takeOverKey), a.settleTiering(m), a.settleBorrowing(m, p), settleDeletions(m, p, a.saved), c.settleDamage(m, p),
+		return slices.Concat(removeNotes(m, problemKey, takeOverKey), a.settleTiering(m, noted.tiering), a.settleBorrowing(m, restores, p), settleDeletions(m, p, a.saved), c.settleDamage(m, noted.damage, p),
 			setNote(m, pointKey, committed{c.bucket.Address, c.claimed.ID, p, c.interval, c.window}))
 	})
 	return errors.Join(err, refusal)

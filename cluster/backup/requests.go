@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,13 +45,13 @@ func (s *Service) ServeClient(ctx context.Context, request string, by Caller) (s
 	case !s.Controller.IsActive():
 		err = metadataError{quorum.ErrNotLeader}
 	case q.Action == backupstatus.ActionList:
-		a = s.list(m, &q, by)
+		a, err = s.list(m, &q, by)
 	case q.Action == backupstatus.ActionCancel:
 		err = s.cancelRestore(ctx, q.Name, by)
 	case q.Action == backupstatus.ActionAdopt:
 		by.Audit("adoption of the bucket requested")
 		_, err = s.orderPoint(ctx, &order{adopts: true})
-	case readNote[committed](m, pointKey).Point == nil:
+	case m.Config(notes)[pointKey] == "":
 		err = errors.New("this cluster has no point of a backup: 'kraftgo bucket status' shows why")
 	default:
 		a, err = s.change(ctx, &q, by)
@@ -88,7 +89,7 @@ func (s *Service) change(ctx context.Context, q *backupstatus.Request, by Caller
 	return a, fmt.Errorf("this broker does not know the action %.80q of a backup: upgrade it", q.Action)
 }
 
-func (s *Service) list(m *metadata.Image, q *backupstatus.Request, by Caller) (a backupstatus.Response) {
+func (s *Service) list(m *metadata.Image, q *backupstatus.Request, by Caller) (a backupstatus.Response, _ error) {
 	mayKnow := func(topic string) bool { return by.MayAlter || by.MayDescribe(topic) }
 	isWanted := func(topic string) bool { return (q.Name == "" || q.Name == topic) && mayKnow(topic) }
 	addRestore := func(r *topicRestore) {
@@ -104,20 +105,26 @@ func (s *Service) list(m *metadata.Image, q *backupstatus.Request, by Caller) (a
 		a.Restores = append(a.Restores, shown)
 	}
 	if q.ID != "" {
-		addRestore(readRestore(m, q.ID))
-		return a
+		r, err := readRestore(m, q.ID)
+		addRestore(r)
+		return a, err
 	}
-	window := readNote[committed](m, pointKey).Window
-	for _, d := range slices.Concat(readDeletions(m, deletedPrefix), readDeletions(m, savingPrefix)) {
+	last, pointErr := pointNote.Read(m, "")
+	deletions, deletionsErr := readDeletions(m)
+	restores, restoresErr := readRestores(m)
+	if err := cmp.Or(pointErr, deletionsErr, restoresErr); err != nil {
+		return a, err
+	}
+	for _, d := range deletions {
 		if isWanted(d.Topic) {
-			a.Deleted = append(a.Deleted, d.describe(window))
+			a.Deleted = append(a.Deleted, d.describe(last.Window))
 		}
 	}
-	for _, r := range readRestores(m) {
+	for _, r := range restores {
 		addRestore(r)
 	}
 	slices.SortStableFunc(a.Deleted, func(a, b backupstatus.DeletedTopic) int { return b.DeletedAt.Compare(a.DeletedAt) })
-	return a
+	return a, nil
 }
 
 // changeMetadata makes a change. If plan returns an error, nothing is changed.

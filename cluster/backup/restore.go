@@ -47,7 +47,11 @@ func (r *Restore) Serve(_ context.Context, body []byte) ([]byte, error) {
 
 // Run fills the replicas of this broker, and returns when all brokers have filled theirs.
 func (r *Restore) Run(ctx context.Context) error {
-	note := readNote[restoreNote](r.Controller.Image(), restoreKey)
+	note, err := clusterRestoreNote.Read(r.Controller.Image(), "")
+	if err != nil {
+		// The node has nothing to serve yet. If it did, clients would write to logs that lack their records.
+		return fmt.Errorf("the restore cannot go on: %w. Start the kraftgo that has begun it, or empty the directories of all nodes, and restore again", err)
+	}
 	if note.Address == "" {
 		return nil
 	}
@@ -79,7 +83,10 @@ func (r *Restore) Run(ctx context.Context) error {
 	defer cancel()
 	r.reportedAt = time.Now().Add(-2 * reportInterval)
 	controlling.Go(func() { r.control(ctx, p, content) })
-	isPlaced := func(m *metadata.Image) bool { return !IsRestoring(m) || readNote[restoreNote](m, restoreKey).IsPlaced }
+	isPlaced := func(m *metadata.Image) bool {
+		note, err := clusterRestoreNote.Read(m, "")
+		return err == nil && (!IsRestoring(m) || note.IsPlaced)
+	}
 	if err := r.await(ctx, isPlaced, fmt.Sprintf("the restore waits until the cluster has %d nodes; let the others join with --bucket-key-file", note.Nodes)); err != nil {
 		return err
 	}
@@ -163,10 +170,11 @@ func (r *Restore) control(ctx context.Context, p *bucket.Point, content *Content
 		bounded, cancel := context.WithTimeout(ctx, time.Minute)
 		filled := r.askHolders(bounded)
 		err := r.Controller.Change(bounded, func(m *metadata.Image) []metadata.Record {
-			note, brokers := readNote[restoreNote](m, restoreKey), 0
+			note, err := clusterRestoreNote.Read(m, "")
+			brokers := 0
 			m.Brokers(func(*metadata.BrokerInfo) bool { brokers++; return true })
 			switch {
-			case note.Address == "":
+			case err != nil, note.Address == "":
 			case !note.IsPlaced && brokers >= note.Nodes:
 				note.IsPlaced = true
 				return append(control.PlaceRestored(m, content.Records), setNote(m, restoreKey, note)...)

@@ -64,11 +64,11 @@ func (c *controller) noteLosses(l *bucket.Losses) {
 }
 
 // settleDamage returns the change of the note about losses that is committed with a point.
-func (c *controller) settleDamage(m *metadata.Image, p *bucket.Point) []metadata.Record {
+func (c *controller) settleDamage(m *metadata.Image, d *backupstatus.Damage, p *bucket.Point) []metadata.Record {
 	if c.losses != nil {
 		return setNote(m, damageKey, backupstatus.Damage{Text: c.losses.First.Error(), FoundAt: p.Name.At(), UpTo: p.Parent.Number})
 	}
-	if d := readNote[*backupstatus.Damage](m, damageKey); d != nil && (d.UpTo < p.Horizon.Number || p.Name.Number == 1) {
+	if d != nil && (d.UpTo < p.Horizon.Number || p.Name.Number == 1) {
 		return removeNotes(m, damageKey)
 	}
 	return nil

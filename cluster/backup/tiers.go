@@ -16,7 +16,9 @@ import (
 // hasOnlyCopy reports whether the bucket may have records that no disk has, and nobody has given these up.
 func hasOnlyCopy(m *metadata.Image, last committed) bool {
 	borrows := func(r *topicRestore) bool { return r.Borrows }
-	return last.Point != nil && (last.Point.Tiered > 0 || slices.ContainsFunc(readRestores(m), borrows)) && control.HasTieredTopic(m)
+	restores, err := readRestores(m)
+	mayBorrow := err != nil || slices.ContainsFunc(restores, borrows)
+	return last.Point != nil && (last.Point.Tiered > 0 || mayBorrow) && control.HasTieredTopic(m)
 }
 
 // onlyCopyError says why a node must go on with the bucket at an address.
@@ -40,9 +42,14 @@ func checkKeys(b *bucket.Bucket, p *bucket.Point) error {
 // answer is no reason.
 func CheckStart(ctx context.Context, n Node) error {
 	m := n.Controller.Image()
-	last := readNote[committed](m, pointKey)
-	if a := readNote[committed](m, takeOverKey); a.Point != nil {
-		last = a
+	noted, err := readState(m)
+	if err != nil {
+		// The node serves, or the note could not be repaired. What is readable is still checked.
+		n.Log.Error("the backup is paused; see 'kraftgo cluster health'", "error", err)
+	}
+	last := noted.last
+	if noted.takeOver.Point != nil {
+		last = noted.takeOver
 	}
 	if !hasOnlyCopy(m, last) {
 		return nil
@@ -102,7 +109,10 @@ func (s *Service) SoundPoint(m *metadata.Image) *bucket.Point {
 	s.known.Lock()
 	defer s.known.Unlock()
 	if s.known.image != m {
-		s.known.image, s.known.point = m, readNote[committed](m, pointKey).Point
+		s.known.image, s.known.point = m, nil
+		if noted, err := readState(m); err == nil {
+			s.known.point = noted.last.Point
+		}
 	}
 	return s.known.point
 }
@@ -154,9 +164,9 @@ func (a *attempt) tieringProblem() string {
 }
 
 // settleTiering returns the change of the note about tiering that is committed with a point.
-func (a *attempt) settleTiering(m *metadata.Image) []metadata.Record {
+func (a *attempt) settleTiering(m *metadata.Image, noted string) []metadata.Record {
 	switch problem := a.tieringProblem(); problem {
-	case readNote[string](m, tieringKey):
+	case noted:
 		return nil
 	case "":
 		return removeNotes(m, tieringKey)

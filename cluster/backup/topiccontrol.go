@@ -138,7 +138,10 @@ func (c *topicControl) changeRunning(ctx context.Context, plan func(*metadata.Im
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	return c.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
-		if control.ReservedID(m, c.note.Name) != c.note.ID {
+		if _, err := readRestore(m, c.note.ID.String()); err != nil {
+			return nil
+		}
+		if id, err := control.ReservedID(m, c.note.Name); err != nil || id != c.note.ID {
 			return nil
 		}
 		return plan(m)

@@ -64,7 +64,8 @@ func (s *Service) BeforePlacement(m *metadata.Image) (hasEnded bool) {
 	s.jobs.mu.Lock()
 	defer s.jobs.mu.Unlock()
 	for id, j := range s.jobs.byID {
-		if m.Index() <= j.since || control.ReservedID(m, j.note.Name) == id {
+		reserved, err := control.ReservedID(m, j.note.Name)
+		if m.Index() <= j.since || err != nil || reserved == id {
 			continue
 		}
 		j.cancel()
@@ -95,7 +96,10 @@ func (s *Service) AfterPlacement(m *metadata.Image) {
 	stillReserved := control.ReservedIDs(s.Controller.Image())
 	for _, id := range ids {
 		if s.jobs.ctx != nil && s.jobs.byID[id] == nil && slices.Contains(stillReserved, id) {
-			s.jobs.byID[id] = s.startJob(readRestore(m, id.String()), m.Index())
+			// Without a readable note the restore waits, and keeps its name.
+			if note, err := readRestore(m, id.String()); err == nil && note != nil {
+				s.jobs.byID[id] = s.startJob(note, m.Index())
+			}
 		}
 	}
 }

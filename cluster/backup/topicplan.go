@@ -53,20 +53,19 @@ type topicRestore struct {
 }
 
 // readRestore returns the restore of the topic with an id, or nil.
-func readRestore(m *metadata.Image, id string) *topicRestore {
-	if r := readNoteOf[topicRestore](m, noteResource(restorePrefix+id), noteKey); r.State != "" {
-		return &r
+func readRestore(m *metadata.Image, id string) (*topicRestore, error) {
+	r, err := topicRestoreNotes.Read(m, restorePrefix+id)
+	if err != nil || r.State == "" {
+		return nil, err
 	}
-	return nil
+	return &r, nil
 }
 
 // readRestores returns all restores of topics, the newest first.
-func readRestores(m *metadata.Image) (out []*topicRestore) {
-	for _, r := range noteResources(m, restorePrefix) {
-		out = append(out, new(readNoteOf[topicRestore](m, r, noteKey)))
-	}
+func readRestores(m *metadata.Image) ([]*topicRestore, error) {
+	out, err := topicRestoreNotes.All(m)
 	slices.SortStableFunc(out, func(a, b *topicRestore) int { return b.BeganAt.Compare(a.BeganAt) })
-	return out
+	return out, err
 }
 
 func (r *topicRestore) resource() metadata.Resource {
@@ -79,13 +78,13 @@ func (r *topicRestore) oldestPoint() int64 { return cmp.Or(r.Before.Number, r.Po
 func (r *topicRestore) needsPoint() bool { return r.State == backupstatus.Running || r.Borrows }
 
 // isHeld reports whether a restore needs a point below a horizon.
-func isHeld(m *metadata.Image, horizon bucket.PointName) bool {
-	return slices.ContainsFunc(readRestores(m), func(r *topicRestore) bool { return r.needsPoint() && r.oldestPoint() < horizon.Number })
+func isHeld(restores []*topicRestore, horizon bucket.PointName) bool {
+	return slices.ContainsFunc(restores, func(r *topicRestore) bool { return r.needsPoint() && r.oldestPoint() < horizon.Number })
 }
 
 // settleBorrowing returns the change of the restores whose pieces a new point names, or nobody needs any more.
-func (a *attempt) settleBorrowing(m *metadata.Image, p *bucket.Point) (records []metadata.Record) {
-	for _, r := range readRestores(m) {
+func (a *attempt) settleBorrowing(m *metadata.Image, restores []*topicRestore, p *bucket.Point) (records []metadata.Record) {
+	for _, r := range restores {
 		if r.Borrows && (p.Name.IsExact && a.image.TopicByID(r.ID) != nil || m.TopicByID(r.ID) == nil && !IsSaving(m, r.ID)) {
 			r.Borrows = false
 			records = append(records, writeNote(m, r.resource(), noteKey, r)...)
@@ -102,7 +101,11 @@ func (r topicRestore) end(m *metadata.Image, failure string) []metadata.Record {
 		r.State = backupstatus.Failed
 	}
 	records := writeNote(m, r.resource(), noteKey, r)
-	ended := slices.DeleteFunc(readRestores(m), (*topicRestore).needsPoint)
+	restores, err := readRestores(m)
+	if err != nil {
+		return records // which notes are the oldest is not known
+	}
+	ended := slices.DeleteFunc(restores, (*topicRestore).needsPoint)
 	for _, old := range ended[min(len(ended), keptRestores-1):] {
 		records = append(records, removeResource(m, old.resource())...)
 	}
@@ -116,7 +119,17 @@ func (r *topicRestore) fail(m *metadata.Image, why string) []metadata.Record {
 
 func (s *Service) cancelRestore(ctx context.Context, name string, by Caller) error {
 	err := s.changeMetadata(ctx, func(m *metadata.Image) ([]metadata.Record, error) {
-		r := readRestore(m, control.ReservedID(m, name).String())
+		id, err := control.ReservedID(m, name)
+		if err != nil {
+			return nil, err
+		}
+		r, err := readRestore(m, id.String())
+		if err != nil {
+			return nil, err
+		}
+		if r == nil && control.IsReserved(m, name) { // an operator has removed its unreadable note
+			return []metadata.Record{control.Reserve(name, wire.TopicID{})}, nil
+		}
 		if r == nil {
 			return nil, fmt.Errorf("no topic %.250q is being restored", name)
 		}
@@ -135,8 +148,8 @@ func (s *Service) beginRestore(ctx context.Context, q *backupstatus.Request, by 
 		return nil, errors.New("the request lacks a valid id for the new topic")
 	}
 	m := s.Controller.Image()
-	if r := readRestore(m, id.String()); r != nil {
-		return r, nil
+	if r, err := readRestore(m, id.String()); r != nil || err != nil {
+		return r, err
 	}
 	r := &topicRestore{RestoredTopic: control.RestoredTopic{Name: cmp.Or(q.As, q.Name), ID: id}, From: q.Name, BeganAt: s.Now().UTC(), State: backupstatus.Running}
 	if err := checkNewName(m, r); err != nil {
@@ -171,7 +184,7 @@ func checkNewName(m *metadata.Image, r *topicRestore) error {
 	switch {
 	case control.InternalTopic(r.From) || control.InternalTopic(r.Name):
 		return errors.New("the topics that brokers keep for themselves are restored only with the whole cluster")
-	case !control.ReservedID(m, r.Name).IsZero():
+	case control.IsReserved(m, r.Name):
 		return fmt.Errorf("topic %s is being restored already: 'kraftgo bucket status' shows how far that is", r.Name)
 	case m.Topic(r.Name) != nil && r.Name != r.From:
 		return fmt.Errorf("topic %s exists: give another name with --as", r.Name)
@@ -183,10 +196,14 @@ func checkNewName(m *metadata.Image, r *topicRestore) error {
 
 // begin places the replicas, and returns the records that begin a restore.
 func (r *topicRestore) begin(s control.Settings, m *metadata.Image) ([]metadata.Record, error) {
-	if readRestore(m, r.ID.String()) != nil {
-		return nil, nil // a copy of the request was faster
+	if begun, err := readRestore(m, r.ID.String()); begun != nil || err != nil {
+		return nil, err // a copy of the request was faster
 	}
-	last := readNote[committed](m, pointKey).Point
+	noted, err := pointNote.Read(m, "")
+	if err != nil {
+		return nil, err
+	}
+	last := noted.Point
 	switch err := checkNewName(m, r); {
 	case err != nil:
 		return nil, err
@@ -229,7 +246,11 @@ func (s *Service) findDeleted(ctx context.Context, b *bucket.Bucket, q *backupst
 }
 
 func chooseDeleted(m *metadata.Image, q *backupstatus.Request) (*deletion, error) {
-	found := slices.DeleteFunc(slices.Concat(readDeletions(m, deletedPrefix), readDeletions(m, savingPrefix)), func(d *deletion) bool {
+	all, err := readDeletions(m)
+	if err != nil {
+		return nil, err
+	}
+	found := slices.DeleteFunc(all, func(d *deletion) bool {
 		return d.Topic != q.Name || q.DeletedID != "" && d.ID.String() != q.DeletedID
 	})
 	switch len(found) {

@@ -18,11 +18,12 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 )
 
 // A mirror notes each ACL and quota that it has created. It removes or changes only those.
 
-const copiedKey = "copied"
+var copiedKey = notebook.Copied.Key
 
 func accessNote(mirror, kind string, entry any) metadata.Resource {
 	return metadata.Resource{Type: metadata.ResourceMirroredAccess, Name: mirror + "/" + kind + "/" + toJSON(entry)}

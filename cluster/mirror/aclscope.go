@@ -8,18 +8,21 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 )
 
 // The note of a copied ACL that allowed something stays for removalMemory after the mirror has removed the ACL. It
 // then has the time of that in removedKey.
-const (
-	removedKey    = "removed"
-	removalMemory = 7 * 24 * time.Hour
-)
+const removalMemory = 7 * 24 * time.Hour
+
+var removedKey = notebook.Removed.Key
 
 func removalTime(m *metadata.Image, note metadata.Resource) (_ time.Time, wasRemoved bool) {
-	at, err := time.Parse(time.RFC3339, m.Config(note)[removedKey])
-	return at, err == nil
+	at, err := removedNote.Read(m, note.Name)
+	if err != nil {
+		return time.Now(), true // it may be recent, so the note stays
+	}
+	return at, !at.IsZero()
 }
 
 // concern says what an ACL has to do with some topics.

@@ -146,7 +146,7 @@ func (s *Service) ServeBroker(ctx context.Context, request []byte) ([]byte, erro
 // describe returns the reply to a call, and whether the call has nothing to wait for. f may be nil.
 func (s *Service) describe(q *call, f *follower) (a reply, isDone bool) {
 	m := s.image()
-	d := readDefinition(m, q.Mirror)
+	d := s.workingDefinition(m, q.Mirror)
 	if isDone = true; f != nil {
 		f.mu.Lock()
 		a.Problem = f.problem
@@ -154,7 +154,7 @@ func (s *Service) describe(q *call, f *follower) (a reply, isDone bool) {
 	}
 	for _, name := range q.Topics {
 		t, isOwn := topicOf(m, q.Mirror, name)
-		if isOwn = isOwn && f != nil && d != nil; t.Topic == nil || !isOwn && q.Kind != callStatus {
+		if isOwn = isOwn && f != nil && d != nil && d.unreadable == nil; t.Topic == nil || !isOwn && q.Kind != callStatus {
 			continue
 		}
 		ends := readList[wire.Offset](t, endsKey)

@@ -13,21 +13,22 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // The keys of a mirror's resource, and of the notes about its topics, besides those of package control.
-const (
-	loginKey    = "login"
-	sourceIDKey = "source.id"
-	switchKey   = "switch"
-	endsKey     = "ends"
-	abortedKey  = "aborted"
-	auditKey    = "audit"
+var (
+	loginKey    = notebook.MirrorLogin.Key
+	sourceIDKey = notebook.SourceID.Key
+	switchKey   = notebook.Switch.Key
+	endsKey     = notebook.Ends.Key
+	abortedKey  = notebook.Aborted.Key
+	auditKey    = notebook.Audit.Key
 	// These need [metadata.LevelOfMirrorNotes].
-	stoppedKey      = "stopped"
-	sourceEpochsKey = "source.epochs"
-	unawaitedKey    = "unawaited"
+	stoppedKey      = notebook.Stopped.Key
+	sourceEpochsKey = notebook.SourceEpochs.Key
+	unawaitedKey    = notebook.UnawaitedPartitions.Key
 )
 
 // The values of switchKey.
@@ -50,6 +51,8 @@ type definition struct {
 
 	name        string
 	text, login string // as stored
+	// unreadable is the error of a note. The mirror then counts as paused, and must not be stored.
+	unreadable error
 }
 
 func mirrorResource(name string) metadata.Resource {
@@ -59,11 +62,16 @@ func mirrorResource(name string) metadata.Resource {
 // readDefinition returns a mirror, or nil if it does not exist.
 func readDefinition(m *metadata.Image, name string) *definition {
 	values := m.Config(mirrorResource(name))
-	d := &definition{name: name, text: values[control.MirrorDefinitionKey], login: values[loginKey]}
-	if json.Unmarshal([]byte(d.text), d) != nil {
+	text, exists := values[control.MirrorDefinitionKey]
+	if !exists {
 		return nil
 	}
-	return d
+	d, err := definitionNote.Read(m, name)
+	if err != nil {
+		d.IsPaused, d.unreadable = true, err
+	}
+	d.name, d.text, d.login = name, text, values[loginKey]
+	return &d
 }
 
 // isCurrent reports whether an image has the mirror as d is.
@@ -193,19 +201,11 @@ func (t topic) sourceID() wire.TopicID {
 // entriesPerValue bounds a part of a long list, since a record of the metadata has at most 128 KiB.
 const entriesPerValue = 1000
 
-// partKey returns the key of a part of a list.
-func partKey(key string, part int) string {
-	if part == 0 {
-		return key
-	}
-	return fmt.Sprint(key, ".", part)
-}
-
-// readList returns a list in the note of a topic.
+// readList returns a list in the note of a topic. [Service.checkNotes] has found it readable.
 func readList[T any](t topic, key string) (list []T) {
 	for i := 0; ; i++ {
 		var part []T
-		if text := t.note[partKey(key, i)]; text == "" || json.Unmarshal([]byte(text), &part) != nil {
+		if text := t.note[notebook.PartKey(key, i)]; text == "" || json.Unmarshal([]byte(text), &part) != nil {
 			return list
 		}
 		list = append(list, part...)
@@ -216,7 +216,7 @@ func readList[T any](t topic, key string) (list []T) {
 func addList[T any](values map[string]string, key string, list []T) map[string]string {
 	for i := 0; len(list) > 0; i++ {
 		n := min(len(list), entriesPerValue)
-		values[partKey(key, i)], list = toJSON(list[:n]), list[n:]
+		values[notebook.PartKey(key, i)], list = toJSON(list[:n]), list[n:]
 	}
 	return values
 }

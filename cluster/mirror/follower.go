@@ -38,7 +38,11 @@ func (f *follower) reconcile(m *metadata.Image, d *definition) (isComplete bool)
 	defer f.mu.Unlock()
 	before := f.copies
 	f.copies, isComplete = make(map[wire.TopicIDPartition]*partitionCopy, len(before)), true
-	for _, t := range topicsOf(m, f.name) {
+	var topics []topic
+	if d != nil && d.unreadable == nil {
+		topics = topicsOf(m, f.name)
+	}
+	for _, t := range topics {
 		sourceID, audits := t.sourceID(), readList[wire.Partition](t, auditKey)
 		epochs := readList[wire.LeaderEpoch](t, sourceEpochsKey)
 		for i := range t.Partitions {

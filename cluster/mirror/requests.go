@@ -84,6 +84,9 @@ func (s *Service) serve(ctx context.Context, q *operate.MirrorRequest, by Caller
 		return a, metadataError{quorum.ErrNotLeader}
 	}
 	s.reconcile()
+	if err := s.checkNotes(s.image(), q.Name); err != nil && q.Action != operate.MirrorActionStatus {
+		return a, err
+	}
 	switch q.Action {
 	case operate.MirrorActionStatus:
 		a.Mirrors, err = s.statuses(ctx, q.Name, by)
@@ -161,6 +164,9 @@ func (s *Service) changeDefinition(ctx context.Context, name string, by Caller, 
 		d := readDefinition(m, name)
 		if d == nil {
 			return nil, s.refuseMissing(name)
+		}
+		if err := s.checkNotes(m, name); err != nil {
+			return nil, err
 		}
 		records, err := edit(m, d)
 		return append(records, d.records(m)...), err

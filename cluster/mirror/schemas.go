@@ -32,7 +32,8 @@ func (d *definition) copiesSchemas() bool { return d != nil && d.Registry != "" 
 // OfRegistry returns the name of a mirror that copies a schema registry into this cluster's, or "".
 func OfRegistry(m *metadata.Image) string {
 	for _, name := range m.ConfigResources(metadata.ResourceMirror) {
-		if readDefinition(m, name).copiesSchemas() {
+		// An unreadable mirror may copy one, and ids that are given here would collide with its ids.
+		if d := readDefinition(m, name); d.copiesSchemas() || d != nil && d.unreadable != nil {
 			return name
 		}
 	}
@@ -60,7 +61,11 @@ func (d *definition) checkRegistry(m *metadata.Image) error {
 		return errors.New("the URL of the registry is stored in clear, so it must have no login: give that with --from-config, as basic.auth.user.info")
 	}
 	for _, name := range m.ConfigResources(metadata.ResourceMirror) {
-		if other := readDefinition(m, name); name != d.name && other.copiesSchemas() && other.Registry != d.Registry {
+		other := readDefinition(m, name)
+		if other != nil && other.unreadable != nil {
+			return other.unreadable
+		}
+		if name != d.name && other.copiesSchemas() && other.Registry != d.Registry {
 			return fmt.Errorf("mirror %s copies the registry at %s, and the ids of two registries would collide: give the same URL, or none", name, other.Registry)
 		}
 	}
@@ -142,7 +147,7 @@ func (d *definition) registryKey() string { return d.Request + d.Registry + " " 
 func (w *steward) followSchemas() {
 	c := &w.schemas
 	for pause := time.Duration(0); sleep(w.ctx, pause, c.woken); {
-		d := readDefinition(w.service.image(), w.name)
+		d := w.service.workingDefinition(w.service.image(), w.name)
 		if pause = time.Second; !d.copiesSchemas() || d.IsPaused {
 			continue
 		}

@@ -51,6 +51,7 @@ type Service struct {
 	// isIncomplete makes the next reconcile do its work even if the image is the same.
 	isIncomplete atomic.Bool
 	scans        chan *scanClient // has one for each scan that may run
+	checked      atomic.Pointer[checkedImage]
 
 	reconciling sync.Mutex
 	reconciled  wire.Index // of the last image; guarded by reconciling
@@ -126,7 +127,7 @@ func (s *Service) reconcile() (hasMirrors bool) {
 	s.mu.Unlock()
 	if s.isIncomplete.Swap(false) || m.Index() != s.reconciled {
 		for _, f := range followers {
-			if !f.reconcile(m, readDefinition(m, f.name)) {
+			if !f.reconcile(m, s.workingDefinition(m, f.name)) {
 				s.retryLater()
 			}
 		}

@@ -80,13 +80,19 @@ func (w *steward) sourceEnds(ctx context.Context, d *definition, topics []topic)
 // status returns the status of the mirror, without what the caller may not describe.
 func (w *steward) status(ctx context.Context, by Caller) (operate.Mirror, bool) {
 	m := w.service.image()
-	d := readDefinition(m, w.name)
+	d := w.service.workingDefinition(m, w.name)
 	if d == nil {
 		return operate.Mirror{}, false
 	}
 	out := operate.Mirror{Name: w.name, MirrorOptions: d.MirrorOptions, State: cmp.Or(d.Ended, operate.MirrorFollowing), SourceCluster: d.SourceCluster, TopicStates: []operate.MirrorTopic{}, Problems: []string{}}
 	if d.IsPaused && d.Ended == "" {
 		out.State = operate.MirrorPaused
+	}
+	if d.unreadable != nil {
+		// The error may name a topic that the caller may not describe.
+		out.Problems = append(out.Problems, "one of its notes in the metadata cannot be read; see 'kraftgo cluster health'")
+		out.NotCarried, out.MissingUsers = []operate.MirrorOmitted{}, []string{}
+		return out, true
 	}
 	topics := topicsOf(m, w.name)
 	ends := w.sourceEnds(ctx, d, topics)
@@ -203,11 +209,14 @@ func (s *Service) Stats() (all []metrics.MirrorStats) {
 	s.mu.Unlock()
 	m := s.image()
 	for _, f := range followers {
-		d := readDefinition(m, f.name)
+		d := s.workingDefinition(m, f.name)
 		if d == nil {
 			continue
 		}
 		stats := metrics.MirrorStats{Mirror: f.name, IsPaused: d.IsPaused, CopiedBytes: f.copiedBytes.Load(), Topics: map[string]metrics.MirrorLag{}}
+		if d.unreadable != nil {
+			stats.Failing++
+		}
 		for _, c := range f.allCopies() {
 			p := partitionStatus{End: c.partition.Log().End()}
 			c.describe(&p)

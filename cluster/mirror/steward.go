@@ -155,7 +155,7 @@ func (w *steward) runDueTasks() time.Duration {
 		case <-w.ctx.Done():
 			return 0
 		}
-		if d := readDefinition(s.image(), w.name); d != nil && !d.IsPaused && d.Ended == "" {
+		if d := s.workingDefinition(s.image(), w.name); d != nil && !d.IsPaused && d.Ended == "" {
 			if !time.Now().Before(w.dueAt[t]) {
 				ctx, cancel := context.WithTimeout(w.ctx, taskTimeout)
 				w.setInterrupt(cancel)
@@ -180,6 +180,10 @@ func (w *steward) setInterrupt(cancel context.CancelFunc) {
 func (w *steward) runTask(ctx context.Context, t task, d *definition) error {
 	var f finding
 	s, err := w.sourceFor(d)
+	if err == nil && (t == accessTask || t == groupsTask) {
+		m := w.service.image()
+		err = firstOfMirror(m, w.name, notesOfAccess.Unreadable(m))
+	}
 	if err == nil {
 		f, err = [taskCount]func(context.Context, *definition, *source) (finding, error){
 			w.followTopics, w.noteAudits, w.followOffsets, w.followSettings, w.followAccess, w.findMissingUsers, w.followGroups,
@@ -215,7 +219,7 @@ func (w *steward) change(ctx context.Context, d *definition, plan func(*metadata
 	}
 	isCurrent := true
 	err := w.service.opts.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
-		if isCurrent = d.isCurrent(m); !isCurrent {
+		if isCurrent = d.isCurrent(m) && w.service.checkNotes(m, w.name) == nil; !isCurrent {
 			return nil
 		}
 		return plan(m)

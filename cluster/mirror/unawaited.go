@@ -1,12 +1,12 @@
 package mirror
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -22,7 +22,10 @@ const (
 
 // unawaitedTopics returns the sorted names of the topics that the offsets here may be ahead of.
 func (w *steward) unawaitedTopics(m *metadata.Image) (names []string) {
-	_ = json.Unmarshal([]byte(m.Config(mirrorResource(w.name))[unawaitedKey]), &names) // none without the key
+	names, err := notebook.UnawaitedTopics.Read(m, w.name)
+	if err != nil {
+		return []string{allTopics}
+	}
 	return slices.Compact(slices.Sorted(slices.Values(append(names, w.unawaitedWholly...))))
 }
 

@@ -77,6 +77,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	}
 	if s.isKraftgo() {
 		c.addShareProblems(ctx, &h, &s)
+		c.addNoteProblems(ctx, &h, s.Brokers)
 		c.addBackupProblems(ctx, &h, s.Brokers)
 		c.addClockProblems(ctx, &h, s.Brokers)
 	}

@@ -66,7 +66,10 @@ func (p *Placement) DirectoryReturned() {
 		return
 	}
 	restoring := control.ReservedIDs(p.last) // their logs are filled before they are assigned
-	gone := slices.DeleteFunc(p.unassigned(p.last), func(key wire.TopicIDPartition) bool { return slices.Contains(restoring, key.Topic) })
+	lacksIDs := control.LacksReservedIDs(p.last)
+	gone := slices.DeleteFunc(p.unassigned(p.last), func(key wire.TopicIDPartition) bool {
+		return slices.Contains(restoring, key.Topic) || lacksIDs && p.last.TopicByID(key.Topic) == nil
+	})
 	if err := p.discard(gone); err != nil {
 		p.opts.Log.Error("could not remove replicas that are not assigned to this broker any more", "error", err)
 	}

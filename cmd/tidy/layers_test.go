@@ -36,10 +36,12 @@ var allowedImports = map[string]string{
 
 	"metadata":         "wire",
 	"metadata/config":  "",
-	"metadata/control": "wire wire/mutant metadata metadata/config metadata/plural",
+	"metadata/control": "wire wire/mutant metadata metadata/config metadata/plural metadata/notebook",
 	"metadata/feed":    "wire metadata",
 	"metadata/plural":  "",
 	"metadata/quorum":  "wire storage/vfs metadata metadata/feed",
+
+	"metadata/notebook": "metadata metadata/config wire",
 
 	"coordinator/groups": `wire wire/batch wire/message wire/mutant wire/record storage/kv replication/share coordinator/groups/assignor
 		coordinator/groups/classic coordinator/groups/consumer coordinator/groups/offset coordinator/groups/sharegroup
@@ -71,7 +73,7 @@ var allowedImports = map[string]string{
 		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
 		cluster/security/quota cluster/security/sasl cluster/security/sso cluster/settings cluster/shares cluster/backup storage/bucket
 		cluster/host/space cluster/tiering cluster/internal/clock storage/tier storage/vfs coordinator/registry cluster/registry
-		cluster/admin/clients cluster/operate/connect`,
+		cluster/admin/clients cluster/operate/connect metadata/notebook`,
 	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/proxy cluster/auth
 		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema cluster/operate/admincall`,
 	"cluster/admin": "cluster/admin/proxy",
@@ -91,12 +93,12 @@ var allowedImports = map[string]string{
 		coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer coordinator/groups/sharegroup
 		coordinator/shard cluster/admin/metrics cluster/auth cluster/buildinfo cluster/host/space cluster/lifecycle
 		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares cluster/registry
-		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record cluster/operate/admincall`,
+		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record cluster/operate/admincall metadata/notebook`,
 	"cluster/auth": "metadata",
 	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
 		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn
-		storage/format storage/pace cluster/operate/admincall`,
+		storage/format storage/pace cluster/operate/admincall metadata/notebook`,
 	"cluster/tiering": `wire wire/mutant storage storage/bucket storage/logcopy storage/tier replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/operate/backupstatus`,
 	"storage/tier":                 "wire wire/batch wire/mutant storage storage/bucket storage/logcopy storage/pace storage/segment storage/vfs",
@@ -156,10 +158,10 @@ var allowedImports = map[string]string{
 	"cluster/mirror": `wire wire/mutant wire/batch storage storage/pace replication/replica metadata metadata/config metadata/control
 		metadata/plural metadata/quorum coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth
 		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin
-		cluster/security/escape cluster/operate/subjects cluster/operate/admincall`,
+		cluster/security/escape cluster/operate/subjects cluster/operate/admincall metadata/notebook`,
 	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota cluster/operate/backupstatus
-		cluster/operate/clientreport cluster/operate/admincall`,
+		cluster/operate/clientreport cluster/operate/admincall metadata/notebook`,
 	"cluster/operate/declare": `metadata metadata/config metadata/control metadata/plural cluster/auth cluster/operate cluster/operate/records
 		cluster/operate/subjects cluster/operate/syntax cluster/schemas/compatibility cluster/schemas/schema cluster/security/clientlogin
 		cluster/security/escape`,
@@ -191,6 +193,8 @@ var allowedImports = map[string]string{
 
 	"cluster/security/sso":         "cluster/security/escape",
 	"cluster/security/sso/ssotest": "",
+
+	"cluster/e2e/notes": "",
 
 	"cluster/operate/admincall": "cluster/operate/backupstatus cluster/operate/clientreport metadata/control replication/share wire",
 

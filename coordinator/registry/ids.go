@@ -27,14 +27,16 @@ func (b *idBlock) take(ctx context.Context, highest int32) (int32, error) {
 		return highest + 1, nil
 	}
 	_, skipped := b.source.Reserved()
-	if b.used = max(b.used, highest, skipped); b.used >= b.last {
-		first, last, err := b.source.Reserve(ctx, b.used)
+	// b.used rises only after a success, since skipped falls again when an unreadable note is repaired.
+	used := max(b.used, highest, skipped)
+	if used >= b.last {
+		first, last, err := b.source.Reserve(ctx, used)
 		if err != nil {
 			return 0, fmt.Errorf("reserve ids of schemas: %w", err)
 		}
-		b.used, b.last = first-1, last
+		used, b.last = first-1, last
 	}
-	b.used++
+	b.used = used + 1
 	return b.used, nil
 }
 

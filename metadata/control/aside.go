@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -12,7 +13,7 @@ import (
 type AsideReason string
 
 // ClockFarOff says that the broker's clock differs from the time that most nodes agree on.
-const ClockFarOff AsideReason = "aside.clock"
+var ClockFarOff = AsideReason(notebook.AsideForClock.Key)
 
 // asideReasons has all values of [AsideReason].
 var asideReasons = []AsideReason{ClockFarOff}

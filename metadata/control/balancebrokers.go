@@ -5,16 +5,19 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // The balancer does not undo what clients have done to a whole broker. Operators empty a broker before they
 // remove it, and take its preferred leaderships before they stop it, with tools that know no cordon. The note
 // sparedKey about the broker says which it was. Nothing but the balancer reads it.
+var sparedKey = notebook.Spared.Key
+
+// The values of that note.
 const (
-	sparedKey = "spared"
-	emptied   = "emptied"
-	demoted   = "demoted" // it has replicas, and is the preferred leader of none
+	emptied = "emptied"
+	demoted = "demoted" // it has replicas, and is the preferred leader of none
 )
 
 // sparing returns the note about a broker, or "".
@@ -80,6 +83,7 @@ func noteSparedBrokers(m *metadata.Image, list []Reassignment, refusals []*Refus
 		note := old
 		switch {
 		case e == nil || Cordoned(m, b): // a cordon says it all, and ends by itself
+		case isUnreadable(m, b.Broker, sparedKey):
 		case e.losesReplica && !e.holds:
 			note = emptied
 		case e.getsReplica && old == emptied, e.getsLead:
@@ -107,7 +111,7 @@ func noteUncordon(m *metadata.Image, r metadata.Resource, changes []metadata.Rec
 	}
 	only := []wire.BrokerID{b.Broker}
 	eachNoted(m, func(r metadata.Resource, t *metadata.Topic, p wire.Partition) {
-		if n := readMoveNote(m, r); slices.Contains(n.Seen, b.Broker) || slices.Contains(n.Led, b.Broker) {
+		if n, err := moveNotes.Read(m, r.Name); err == nil && (slices.Contains(n.Seen, b.Broker) || slices.Contains(n.Led, b.Broker)) {
 			n.Seen, n.Led = without(n.Seen, only), without(n.Led, only)
 			records = append(records, n.record(r))
 		}

@@ -79,7 +79,7 @@ func (l *loads) forPlan(m *metadata.Image) (brokers []BrokerInPlan, partitions [
 	notes := map[wire.TopicIDPartition]moveNote{}
 	eachNoted(m, func(r metadata.Resource, t *metadata.Topic, p wire.Partition) {
 		if t != nil && p >= 0 {
-			notes[wire.TopicIDPartition{Topic: t.ID, Partition: p}] = readMoveNote(m, r)
+			notes[wire.TopicIDPartition{Topic: t.ID, Partition: p}], _ = moveNotes.Read(m, r.Name) // no move begins while one is unreadable
 		}
 	})
 	arriving, leaving := map[wire.BrokerID]int64{}, map[wire.BrokerID]int64{} // bytes

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -17,9 +18,9 @@ import (
 //
 //   - TOPIC-ID has manualKey if replicas of the topic were assigned by hand;
 //   - TOPIC-ID:PARTITION has moveKey, with a moveNote as JSON, if the balancer has moved the partition.
-const (
-	manualKey = "manual"
-	moveKey   = "move"
+var (
+	manualKey = notebook.Manual.Key
+	moveKey   = notebook.Move.Key
 )
 
 // BalanceSetting is the topic setting that says whether the balancer may move the topic.
@@ -44,12 +45,10 @@ func partitionNotes(id wire.TopicID, p wire.Partition) metadata.Resource {
 	return metadata.Resource{Type: metadata.ResourceBalance, Name: fmt.Sprintf("%s:%d", id, p)}
 }
 
-// readMoveNote returns the zero note if there is none.
-func readMoveNote(m *metadata.Image, r metadata.Resource) (n moveNote) {
-	if text, ok := m.Config(r)[moveKey]; ok && json.Unmarshal([]byte(text), &n) != nil {
-		return moveNote{}
-	}
-	return n
+// isLastMove reports whether the balancer is known to have last moved a partition to these replicas.
+func isLastMove(m *metadata.Image, id wire.TopicID, p wire.Partition, replicas []wire.BrokerID) bool {
+	n, err := moveNotes.Read(m, partitionNotes(id, p).Name)
+	return err == nil && slices.Equal(n.To, replicas)
 }
 
 func (n moveNote) record(r metadata.Resource) metadata.Record {
@@ -74,7 +73,7 @@ func eachNoted(m *metadata.Image, f func(r metadata.Resource, t *metadata.Topic,
 // IsBalancing reports whether a partition is being reassigned by the balancer.
 func IsBalancing(m *metadata.Image, t *metadata.Topic, i wire.Partition) bool {
 	p := &t.Partitions[i]
-	return p.Reassigning() && slices.Equal(readMoveNote(m, partitionNotes(t.ID, i)).To, without(p.Replicas, p.Removing))
+	return p.Reassigning() && isLastMove(m, t.ID, i, without(p.Replicas, p.Removing))
 }
 
 // IsLeftAlone reports whether the balancer must not move a topic.
@@ -107,7 +106,7 @@ func NoteReassignments(m *metadata.Image, list []Reassignment, refusals []*Refus
 		}
 		t := m.Topic(q.Topic)
 		r := partitionNotes(t.ID, q.Partition)
-		if n := readMoveNote(m, r); n.To != nil {
+		if n, err := moveNotes.Read(m, r.Name); err == nil && n.To != nil {
 			if IsBalancing(m, t, q.Partition) {
 				n.Seen = union(n.Seen, t.Partitions[q.Partition].Adding)
 			}
@@ -138,11 +137,13 @@ func choosesBrokers(m *metadata.Image, p *metadata.PartitionInfo, replicas []wir
 // ForgetBalanceNotes plans the removal of the notes about deleted topics, and about old moves.
 func ForgetBalanceNotes(m *metadata.Image, now time.Time) (records []metadata.Record) {
 	eachNoted(m, func(r metadata.Resource, t *metadata.Topic, p wire.Partition) {
+		n, err := moveNotes.Read(m, r.Name)
 		switch {
+		case err != nil: // its age is not known
 		case p < 0 && t == nil:
 			records = append(records, &metadata.ConfigRecord{Resource: r, Name: manualKey})
 		case p < 0:
-		case t == nil || !IsBalancing(m, t, p) && now.Sub(time.Unix(readMoveNote(m, r).At, 0)) > moveMemory:
+		case t == nil || !IsBalancing(m, t, p) && now.Sub(time.Unix(n.At, 0)) > moveMemory:
 			records = append(records, &metadata.ConfigRecord{Resource: r, Name: moveKey})
 		}
 	})

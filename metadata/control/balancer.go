@@ -118,6 +118,9 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 		}
 		return true
 	})
+	if err := notesOfBalancer.Check(m); err != nil {
+		b.obstacle, isUnsteady = err.Error(), true
+	}
 	if isUnsteady || !slices.Equal(before, b.running) {
 		b.progressAt, b.isStalled = now, false
 	}
@@ -238,7 +241,7 @@ func (b *Balancer) Advance(now time.Time, m *metadata.Image, s BalancerSettings)
 		slots.take(without(move.To, move.Replicas), move.Bytes)
 		b.countArrival(without(move.To, move.Replicas), move.Bytes)
 		r := partitionNotes(t.ID, move.Partition)
-		n := readMoveNote(m, r)
+		n, _ := moveNotes.Read(m, r.Name) // an unreadable one is an obstacle
 		n.At, n.To, n.Seen = now.Unix(), move.To, union(n.Seen, without(move.Replicas, move.To))
 		if move.To[0] != move.Replicas[0] {
 			n.Led = union(n.Led, move.Replicas[:1])
@@ -259,7 +262,7 @@ func (b *Balancer) takeCompleted(now time.Time, m *metadata.Image) (list []wire.
 		if t != nil && IsBalancing(m, t, id.Partition) {
 			return false
 		}
-		if t != nil && slices.Equal(t.Partitions[id.Partition].Replicas, readMoveNote(m, partitionNotes(t.ID, id.Partition)).To) {
+		if t != nil && isLastMove(m, t.ID, id.Partition, t.Partitions[id.Partition].Replicas) {
 			list = append(list, wire.TopicPartition{Topic: t.Name, Partition: id.Partition})
 		} else if t != nil {
 			b.queue, b.steadySince = nil, now

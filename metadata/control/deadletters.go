@@ -5,6 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 )
 
 // Brokers write dead letters without a client, so the settings of a group could move records to where their
@@ -19,10 +20,10 @@ type LetterAuthor struct {
 	Groups    string // the groups of users that the client was in, as a list in JSON; "": none
 }
 
-const (
-	authorPrincipalNote = "letters.principal"
-	authorHostNote      = "letters.host"
-	authorGroupsNote    = "letters.groups"
+var (
+	authorPrincipalNote = notebook.AuthorPrincipal.Key
+	authorHostNote      = notebook.AuthorHost.Key
+	authorGroupsNote    = notebook.AuthorGroups.Key
 )
 
 func notesOfGroup(group string) metadata.Resource {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -17,7 +18,7 @@ import (
 // nor imposes its value on the others.
 
 // startSettingsKey is the note about a broker that has its [StartSettings].
-const startSettingsKey = "settings"
+var startSettingsKey = notebook.StartSettings.Key
 
 // StartSettings has a broker's values of [config.KeptByCluster], each under the first name of its
 // property.
@@ -53,9 +54,37 @@ func (s Settings) isGiven(p *config.Protective) bool {
 	})
 }
 
+// keptValue returns the value that the cluster keeps for a setting. In place of one that cannot be
+// read, it returns a value with which nothing is deleted.
+func keptValue(m *metadata.Image, name string) (value string, ok bool) {
+	if _, ok := m.Config(wholeCluster)[metadata.KeptPrefix+name]; !ok {
+		return "", false
+	}
+	value, err := notebook.KeptSetting.ReadAt(m, notebook.Place{Key: metadata.KeptPrefix + name})
+	if err != nil {
+		return safestValues[name], true
+	}
+	return value, true
+}
+
+// safestValues has the value that deletes least, for each setting of [config.KeptByCluster].
+var safestValues = map[string]string{
+	"log.retention.ms":                  "-1",
+	"log.cleanup.policy":                "",
+	"log.cleaner.delete.retention.ms":   centuryMs,
+	"log.cleaner.min.compaction.lag.ms": centuryMs,
+	"offsets.retention.minutes":         centuryMinutes,
+	"producer.id.expiration.ms":         highestInt,
+	"transactional.id.expiration.ms":    highestInt,
+	"delete.topic.enable":               "false",
+}
+
+// A century still fits into a time.Duration.
+const centuryMs, centuryMinutes, highestInt = "3153600000000", "52560000", "2147483647"
+
 // clusterValue returns the value that the cluster keeps for a property, or else the default.
 func clusterValue(m *metadata.Image, p *config.Protective) string {
-	if value, ok := m.Config(wholeCluster)[metadata.KeptPrefix+p.Names[0]]; ok {
+	if value, ok := keptValue(m, p.Names[0]); ok {
 		return value
 	}
 	return p.Value(nil)
@@ -67,7 +96,7 @@ func (s Settings) inherited(m *metadata.Image, name string) (value string, ok bo
 	if p == nil || s.isGiven(p) {
 		return "", false
 	}
-	value, ok = m.Config(wholeCluster)[metadata.KeptPrefix+name]
+	value, ok = keptValue(m, name)
 	return value, ok && p.CompareSafety(value, p.Value(s.Static)) > 0
 }
 
@@ -86,11 +115,15 @@ func NoteStartSettings(m *metadata.Image, id wire.BrokerID, epoch wire.BrokerEpo
 	if b := m.Broker(id); b == nil || b.Epoch != epoch {
 		return nil
 	}
+	if isUnreadable(m, id, startSettingsKey) {
+		return nil
+	}
 	all := []StartSettings{reported}
+	areAllKnown := notebook.KeptSetting.Unreadable(m) == nil
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		if b.Broker != id {
-			var s StartSettings
-			_ = json.Unmarshal([]byte(m.Config(brokerNotes(b.Broker))[startSettingsKey]), &s) // no note: it has none
+			s, err := startSettingsNotes.Read(m, brokerNotes(b.Broker).Name)
+			areAllKnown = areAllKnown && err == nil
 			all = append(all, s)
 		}
 		return true
@@ -103,6 +136,9 @@ func NoteStartSettings(m *metadata.Image, id wire.BrokerID, epoch wire.BrokerEpo
 		records = removeNote(m, id, startSettingsKey)
 	case string(text) != m.Config(brokerNotes(id))[startSettingsKey]:
 		records = append(records, &metadata.ConfigRecord{Resource: brokerNotes(id), Name: startSettingsKey, Value: new(string(text))})
+	}
+	if !areAllKnown {
+		return records // a vote without some values could shorten the retention
 	}
 	for _, name := range slices.Sorted(maps.Keys(config.KeptByCluster)) {
 		p := config.KeptByCluster[name]

@@ -2,19 +2,20 @@ package control
 
 import (
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // The keys of the note about a mirrored topic that say whether clients may write to it. Package
 // cluster/mirror writes the notes, and metadata/FORMAT.md has all keys.
-const (
-	MirrorKey         = "mirror" // the mirror's name
-	MirrorTopicIDKey  = "id"     // the note does not hold for another topic with the same name
-	MirrorWritableKey = "writable"
+var (
+	MirrorKey         = notebook.MirroredBy.Key // the mirror's name
+	MirrorTopicIDKey  = notebook.MirroredID.Key // the note does not hold for another topic with the same name
+	MirrorWritableKey = notebook.Writable.Key
 )
 
 // MirrorDefinitionKey is the key of a mirror's definition, which has no secret.
-const MirrorDefinitionKey = "definition"
+var MirrorDefinitionKey = notebook.MirrorDefinition.Key
 
 // MirrorNote returns the note about a topic that a mirror has created, or nil. The caller must not write to it.
 func MirrorNote(m *metadata.Image, topic string) map[string]string {
@@ -22,8 +23,15 @@ func MirrorNote(m *metadata.Image, topic string) map[string]string {
 	if note == nil {
 		return nil
 	}
-	if t := m.Topic(topic); t == nil || t.ID.String() != note[MirrorTopicIDKey] {
+	t := m.Topic(topic)
+	if t == nil {
 		return nil
+	}
+	if t.ID.String() != note[MirrorTopicIDKey] {
+		// An unreadable id may be that of this topic, which must not become writable.
+		if _, err := notebook.MirroredID.Read(m, topic); err == nil {
+			return nil
+		}
 	}
 	return note
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -13,15 +14,15 @@ import (
 // [metadata.ResourceBrokerNotes], whose name is the broker's id.
 
 // unreachedKey is the note with an [Unreached] as JSON.
-const unreachedKey = "unreached"
+var unreachedKey = notebook.Unreached.Key
 
 func brokerNotes(id wire.BrokerID) metadata.Resource {
 	return metadata.Resource{Type: metadata.ResourceBrokerNotes, Name: strconv.Itoa(int(id))}
 }
 
-// removeNote plans the removal of a note about a broker, if there is one.
+// removeNote plans the removal of a note about a broker, if there is one that can be read.
 func removeNote(m *metadata.Image, id wire.BrokerID, key string) []metadata.Record {
-	if _, ok := m.Config(brokerNotes(id))[key]; !ok {
+	if _, ok := m.Config(brokerNotes(id))[key]; !ok || isUnreadable(m, id, key) {
 		return nil
 	}
 	return []metadata.Record{&metadata.ConfigRecord{Resource: brokerNotes(id), Name: key}}
@@ -43,7 +44,8 @@ func IsUnreached(m *metadata.Image, b *metadata.BrokerInfo) bool {
 // UnreachedNote returns the note for which [IsUnreached] is true, or else the zero value.
 func UnreachedNote(m *metadata.Image, b *metadata.BrokerInfo) (u Unreached) {
 	if IsUnreached(m, b) {
-		_ = json.Unmarshal([]byte(m.Config(brokerNotes(b.Broker))[unreachedKey]), &u) // NoteReach has written it
+		// An unreadable note names no callers. It still counts for IsUnreached, and NoteReach keeps it.
+		u, _ = unreachedNotes.Read(m, brokerNotes(b.Broker).Name)
 	}
 	return u
 }
@@ -52,6 +54,9 @@ func UnreachedNote(m *metadata.Image, b *metadata.BrokerInfo) (u Unreached) {
 // called also gives up each leadership that another member of the ISR can have: its followers may not
 // be able to fetch from it.
 func NoteReach(m *metadata.Image, b *metadata.BrokerInfo, u Unreached) []metadata.Record {
+	if isUnreadable(m, b.Broker, unreachedKey) {
+		return nil
+	}
 	if len(u.Callers) == 0 {
 		return removeNote(m, b.Broker, unreachedKey)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -59,22 +60,24 @@ func WantsRegistry(m *metadata.Image) bool { return m.Config(registryNotes)[list
 // The notes about the schema registry.
 var registryNotes = metadata.Resource{Type: metadata.ResourceRegistry}
 
-const (
-	listenKey   = "listen"
-	reservedKey = "reserved"
-	skippedKey  = "skipped"
+var (
+	listenKey   = notebook.RegistryListens.Key
+	reservedKey = notebook.ReservedSchemaID.Key
+	skippedKey  = notebook.SkippedSchemaID.Key
 )
 
 // SchemaIDBlockSize is how many ids a leader of the registry reserves at once. The rest of a block is lost with its leadership.
 const SchemaIDBlockSize = 20
 
 // ReservedSchemaIDs returns the highest id of a schema that is reserved, and the highest one that must not be given any more.
+// While a note cannot be read, no id counts as reserved, and none may be given.
 func ReservedSchemaIDs(m *metadata.Image) (highest, skipped int32) {
-	read := func(key string) int32 {
-		n, _ := strconv.ParseInt(m.Config(registryNotes)[key], 10, 32) // a missing note is 0
-		return int32(n)
+	highest, highestErr := notebook.ReservedSchemaID.Read(m, "")
+	skipped, skippedErr := notebook.SkippedSchemaID.Read(m, "")
+	if highestErr != nil || skippedErr != nil {
+		return 0, math.MaxInt32
 	}
-	return read(reservedKey), read(skippedKey)
+	return highest, skipped
 }
 
 func noteSchemaID(key string, id int64) metadata.Record {
@@ -83,6 +86,9 @@ func noteSchemaID(key string, id int64) metadata.Record {
 
 // ReserveSchemaIDs plans a block of ids above an id, and above all that are reserved. It returns the first one.
 func ReserveSchemaIDs(m *metadata.Image, above int32) ([]metadata.Record, int32, *Refusal) {
+	if err := notesOfSchemaIDs.Check(m); err != nil {
+		return nil, 0, refuse(wire.ErrPolicyViolation, "No schema gets an id, since %v. See 'kraftgo cluster health'.", err)
+	}
 	highest, _ := ReservedSchemaIDs(m)
 	if above = max(above, highest); above > math.MaxInt32-SchemaIDBlockSize {
 		return nil, 0, refuse(wire.ErrPolicyViolation, "No id is left for a schema: they end at %d.", math.MaxInt32-SchemaIDBlockSize)
@@ -96,8 +102,11 @@ const lostSchemaIDs = 1_000_000
 // SkipSchemaIDs plans that new ids begin far above the present ones, since the registry of which this is a copy may have
 // given more. One further id is skipped for each second of the copy's age, so that two restores of one point differ too.
 func SkipSchemaIDs(m *metadata.Image, age time.Duration) []metadata.Record {
-	highest, _ := ReservedSchemaIDs(m)
-	skipped := int64(highest) + lostSchemaIDs + max(0, int64(age/time.Second))
+	if notesOfSchemaIDs.Check(m) != nil {
+		return nil // no id is given until RepairNote, which skips too
+	}
+	highest, before := ReservedSchemaIDs(m)
+	skipped := int64(max(highest, before)) + lostSchemaIDs + max(0, int64(age/time.Second))
 	return []metadata.Record{noteSchemaID(reservedKey, skipped), noteSchemaID(skippedKey, skipped)}
 }
 

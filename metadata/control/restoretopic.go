@@ -6,24 +6,34 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // reservedNames has the id of each topic that is being restored from the backup, by its name. No other topic gets such a name.
-var reservedNames = metadata.Resource{Type: metadata.ResourceBackup, Name: "reserved"}
+var reservedNames = metadata.Resource{Type: metadata.ResourceBackup, Name: notebook.ReservedName.Resource}
 
 // ReservedID returns the id that the topic with a name gets when its restore ends; zero: none is being restored.
-func ReservedID(m *metadata.Image, name string) (id wire.TopicID) {
-	if text := m.Config(reservedNames)[name]; text != "" {
-		id, _ = wire.ParseUUID(text) // Reserve has written it
-	}
-	return id
+func ReservedID(m *metadata.Image, name string) (wire.TopicID, error) {
+	return notebook.ReservedName.ReadAt(m, notebook.Place{Resource: reservedNames.Name, Key: name})
 }
+
+// IsReserved reports whether a name is that of a topic which is being restored.
+func IsReserved(m *metadata.Image, name string) bool {
+	_, ok := m.Config(reservedNames)[name]
+	return ok
+}
+
+// LacksReservedIDs reports whether [ReservedIDs] leaves out an id that cannot be read. Any unknown
+// topic may then be one that is being restored.
+func LacksReservedIDs(m *metadata.Image) bool { return notebook.ReservedName.Unreadable(m) != nil }
 
 // ReservedIDs returns the ids of the topics that are being restored.
 func ReservedIDs(m *metadata.Image) (ids []wire.TopicID) {
 	for name := range m.Config(reservedNames) {
-		ids = append(ids, ReservedID(m, name))
+		if id, err := ReservedID(m, name); err == nil {
+			ids = append(ids, id)
+		}
 	}
 	slices.SortFunc(ids, func(a, b wire.TopicID) int { return slices.Compare(a[:], b[:]) })
 	return ids

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
@@ -18,7 +19,7 @@ import (
 // leader.
 
 // successorKey is the note about a predecessor that has the id of its successor.
-const successorKey = "successor"
+var successorKey = notebook.Successor.Key
 
 // SuccessorOf returns the successor of a broker, or nil if it has none. The broker may not be fenced
 // yet. A cordoned broker passes nothing on, and takes nothing over.
@@ -35,12 +36,15 @@ func SuccessorOf(m *metadata.Image, b *metadata.BrokerInfo) (s *metadata.BrokerI
 }
 
 func notedSuccessor(m *metadata.Image, b *metadata.BrokerInfo) *metadata.BrokerInfo {
-	text, ok := m.Config(brokerNotes(b.Broker))[successorKey]
-	if !ok {
+	resource := brokerNotes(b.Broker)
+	if _, ok := m.Config(resource)[successorKey]; !ok {
 		return nil
 	}
-	id, _ := strconv.ParseInt(text, 10, 32) // successorNote has written it
-	return m.Broker(wire.BrokerID(id))
+	id, err := notebook.Successor.Read(m, resource.Name)
+	if err != nil {
+		return nil // no broker takes over, and b is not removed
+	}
+	return m.Broker(id)
 }
 
 // presumedSuccessor is for levels without notes, at which the metadata does not say which broker was
@@ -103,6 +107,9 @@ func noteSuccession(m *metadata.Image, r *metadata.RegisterBroker) []metadata.Re
 	}
 	records := EndSuccession(m, r.Broker)
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
+		if isUnreadable(m, b.Broker, successorKey) {
+			return true
+		}
 		// The predecessors of a predecessor pass on to the new broker too.
 		if b.Broker != r.Broker && (slices.Contains(byClient, b) || slices.Contains(byClient, notedSuccessor(m, b))) {
 			records = append(records, successorNote(b.Broker, r.Broker))

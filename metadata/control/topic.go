@@ -128,7 +128,7 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 	if m.Topic(t.Name) != nil {
 		return nil, refuse(wire.ErrTopicAlreadyExists, "Topic '%s' already exists.", t.Name)
 	}
-	if !ReservedID(m, t.Name).IsZero() {
+	if IsReserved(m, t.Name) {
 		return nil, refuse(wire.ErrTopicAlreadyExists, "Topic '%s' is being restored from the backup.", t.Name)
 	}
 	if other := taken.find(m, t.Name); other != "" {
