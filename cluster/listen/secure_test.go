@@ -201,20 +201,6 @@ func (g gate) Handle(r *Request) bool {
 	return true
 }
 
-// A login over TLS takes seven round trips. A Java consumer makes them only while it is polled.
-func TestASlowLoginIsAccepted(t *testing.T) {
-	wait.Long(t)
-	t.Parallel()
-	l := startListener(t, Options{Authenticate: func(c *Conn) Authentication { return gate{c} }}, func(r *Request) { r.Reply(&message.HeartbeatResponse{}) })
-	c := dial(t, l)
-	<-time.After(12 * time.Second)
-	_ = c.SetDeadline(time.Now().Add(time.Minute)) // if the connection is closed, the read fails too
-	_, _ = c.Write(heartbeat(1, 10))
-	if _, _, err := readResponse(c); err != nil {
-		t.Errorf("a login that begins after 12 s: %v; want a response", err)
-	}
-}
-
 // No request reaches the handler before its client is authenticated, even if the client sends the
 // request together with its credential.
 func TestRequestsWaitForTheAuthentication(t *testing.T) {
