@@ -13,7 +13,7 @@ import (
 // Main runs more tests at the same time than there are processors, since most of the time a
 // test waits for its nodes, and the nodes wait for each other. The flag -parallel overrides that.
 func Main(m *testing.M) {
-	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
+	if err := flag.Set("test.parallel", strconv.Itoa(4*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}
 	os.Exit(m.Run())
