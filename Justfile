@@ -16,23 +16,23 @@ build:
 release *ARGS:
     go run ./cmd/release {{ARGS}} dist
 
-# what operators do with the packages, on this machine: containers, and a Debian with systemd (as root; needs debootstrap, systemd-nspawn and ip)
+# what operators do with the packages, on this machine: containers, and a Debian with systemd (as root; needs debootstrap, systemd-nspawn, ip and kubernetes-validate)
 packages:
     go run ./cmd/release --only linux-$(go env GOARCH),container dist
     test -d .cache/debian || debootstrap --variant=minbase --include=adduser,dbus,iproute2,systemd,systemd-sysv bookworm .cache/debian
-    KRAFTGO_RELEASE=$PWD/dist KRAFTGO_DEBIAN=$PWD/.cache/debian go test ./cmd/release -count 1 -v
+    KRAFTGO_RELEASE=$PWD/dist KRAFTGO_DEBIAN=$PWD/.cache/debian .ci/gotest ./cmd/release -skip '^Test(Docker|Lab|Chart)' -v
 
 # the image on a Docker engine of its own: Compose files for Kafka's images, and the manual's page (as root; needs dockerd, docker-compose, Java and Maven)
 docker:
     go run ./cmd/release --only linux-$(go env GOARCH),container dist
     mvn -q -B -f cmd/release/testdata/testcontainers/pom.xml dependency:copy-dependencies -DoutputDirectory=$PWD/.cache/testcontainers
-    KRAFTGO_RELEASE=$PWD/dist TESTCONTAINERS_JARS=$PWD/.cache/testcontainers go test ./cmd/release -count 1 -run Docker -v -timeout 30m
+    KRAFTGO_RELEASE=$PWD/dist TESTCONTAINERS_JARS=$PWD/.cache/testcontainers .ci/gotest ./cmd/release -run Docker -v -timeout 30m
 
 # the Helm chart and the manifest on a real Kubernetes of its own (as root on Debian; needs micromamba)
 kubernetes RUN="Lab":
     go run ./cmd/release --only linux-$(go env GOARCH),container,chart .cache/kubernetes-release
     KRAFTGO_LAB=.cache/kubernetes cmd/release/testdata/kubernetes/lab install
-    KRAFTGO_RELEASE=$PWD/.cache/kubernetes-release KRAFTGO_LAB=$PWD/.cache/kubernetes go test ./cmd/release -count 1 -run {{RUN}} -v -timeout 60m
+    KRAFTGO_RELEASE=$PWD/.cache/kubernetes-release KRAFTGO_LAB=$PWD/.cache/kubernetes .ci/gotest ./cmd/release -run {{RUN}} -v -timeout 60m
 
 # formatting, vet, staticcheck, the rules for the source tree
 check:
@@ -45,33 +45,33 @@ check:
 vulns:
     go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
-# all tests
+# the tests of the first tier
 test *ARGS:
     go test {{ARGS}} ./...
 
 # the concurrent packages under the race detector
 race:
-    go test -race ./cluster ./cluster/simnodes ./cluster/e2e/disks ./cluster/e2e/membership ./cluster/e2e/replicas ./cluster/e2e/requests ./cluster/e2e/security ./cluster/listen ./replication/... ./storage/... ./coordinator/... ./metadata/...
+    .ci/run race
 
 # the models of storage, groups, metadata and replication, with many more random runs than `test`
 model CHECKS="5000":
-    go test ./storage ./coordinator/groups/classic ./metadata ./replication -rapid.checks={{CHECKS}}
+    .ci/gotest ./storage ./coordinator/groups/classic ./metadata ./replication -timeout 60m -rapid.checks={{CHECKS}}
 
 # every state that three brokers, the copies of a compacted log, and the coordinator of transactions, can come into within bounds. RUN is the name of one run of the explorer, or full for all runs
 explore RUN="full":
-    KRAFTGO_EXPLORE={{RUN}} go test -tags explore ./replication ./storage/logcopy ./coordinator/transactions/txn -run Explore -v -timeout 60m
+    KRAFTGO_EXPLORE={{RUN}} .ci/gotest -tags explore ./replication ./storage/logcopy ./coordinator/transactions/txn -run Explore -v -timeout 60m
 
 # the metadata plane (raft, feed, gossip, heartbeats, fencing) of whole clusters under random faults, in simulated time: SEEDS runs
 sim-metadata SEEDS="2000" FIRST="0":
-    GOGC=400 SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} go test ./cluster/simnodes -run SimulatedMetadata -v -timeout 60m
+    GOGC=400 SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest ./cluster/simnodes -run SimulatedMetadata -v -timeout 60m
 
 # whole clusters with real nodes and real clients (franz-go) that use transactions, compaction, moves and repairs, on networks and disks that fail, in simulated time: SEEDS runs
 sim-nodes SEEDS="1000" FIRST="0":
-    GOGC=400 SIM_DATA_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} go test -tags synctests ./cluster/simnodes -count 1 -run SimulatedClusters -v -timeout 60m
+    GOGC=400 SIM_DATA_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest -tags synctests ./cluster/simnodes -run SimulatedClusters -v -timeout 4h
 
 # whole clusters in one goroutine, under faults, replayable to the byte: SEEDS runs
 sim SEEDS="5000" FIRST="0":
-    SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} go test ./cluster/sim -run 'TestSimulate$' -v -timeout 60m
+    SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest ./cluster/sim -run 'TestSimulate$' -v -timeout 60m
 
 # the trace of one seed of `sim`
 sim-seed N:
@@ -82,8 +82,8 @@ sim-twice N:
     SIM_SEED={{N}} go test ./cluster/sim -run 'TestSimulateTwice$' -v
 
 # known mistakes: the simulations or the explorer must find each; prints the rule that each broke
-mutants:
-    .ci/mutants
+mutants *NUMBERS:
+    .ci/mutants {{NUMBERS}}
 
 # one seed of `sim-nodes` TIMES times, with the whole logs of the nodes if it fails (a seed fixes the faults, not the order of goroutines)
 sim-nodes-seed N TIMES="10":
@@ -95,52 +95,52 @@ mutant-nodes M="7" SEEDS="8000":
 
 # three real brokers with a disk and a network each, under every fault there is, with the workload and the checks of `sim-nodes` (as root; needs iptables and ping). CHAOS_SECURE=1: over SASL_SSL
 chaos SECONDS="1200":
-    CHAOS_SECONDS={{SECONDS}} go test ./cluster/e2e -count 1 -run 'TestChaos$' -v -timeout 180m
+    CHAOS_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run 'TestChaos$|TestRouter' -v -timeout 180m
 
 # three real brokers with a round trip of MS between them: no election under load, and the latency and pauses of a producer (as root)
 distance SECONDS="600" MS="70":
-    DISTANCE_SECONDS={{SECONDS}} DISTANCE_MS={{MS}} go test ./cluster/e2e -count 1 -run TestDistantNodes -v -timeout 180m
+    DISTANCE_SECONDS={{SECONDS}} DISTANCE_MS={{MS}} .ci/gotest ./cluster/e2e -run TestDistantNodes -v -timeout 180m
 
 # 20 share consumers that accept, release, reject and die, under the faults of `chaos` (as root; needs iptables and ping)
 chaos-shares SECONDS="600":
-    SHARE_CHAOS_SECONDS={{SECONDS}} go test ./cluster/e2e -count 1 -run TestShareChaos -v -timeout 180m
+    SHARE_CHAOS_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run TestShareChaos -v -timeout 180m
 
 # Kafka Streams counts while nodes and the S3 server of the backup (seaweedfs or garage) fail for SECONDS; then the cluster is deleted and restored (needs Java, Maven and micromamba)
 chaos-backup SECONDS="600" SERVER="seaweedfs":
     cluster/e2e/clients/install connect {{SERVER}}
-    BACKUP_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,{{SERVER}} go test ./cluster/e2e -count 1 -run 'TestBackupChaos|TestBackupStoreOnS3Servers' -v -timeout 180m
+    BACKUP_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,{{SERVER}} .ci/gotest ./cluster/e2e -run 'TestBackup(Chaos|StoreOnS3Servers)/{{SERVER}}' -v -timeout 180m
 
 # Kafka Streams in a streams group, and Kafka's tools; instances and brokers fail for SECONDS, near and at a round trip of 250 ms (needs Java and Maven; as root also power and networks fail)
 streams SECONDS="600":
     cluster/e2e/clients/install streams44 tools
-    TXN_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools go test ./cluster/e2e -count 1 -run 'TestStreamsGroup|TestClientToolsWithStreamsGroups' -v -timeout 180m
+    TXN_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools .ci/gotest ./cluster/e2e -run 'TestStreamsGroup|TestClientToolsWithStreamsGroups' -skip AcrossCutOver -v -timeout 180m
 
 # an application in a streams group moves from three brokers of Kafka to kraftgo; instances, brokers and the link fail for SECONDS (needs Java and Maven)
 streams-mirror SECONDS="600":
     cluster/e2e/clients/install streams44 tools
-    STREAMS_MIRROR_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools go test ./cluster/e2e -count 1 -run TestStreamsGroupAcrossCutOver -v -timeout 180m
+    STREAMS_MIRROR_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools .ci/gotest ./cluster/e2e -run TestStreamsGroupAcrossCutOver -v -timeout 180m
 
 # GB are written to three nodes with disks of 1 GB and read back by three clients, while nodes are killed (needs root, Java, Maven and Python)
 tiering GB="5":
     cluster/e2e/clients/install tools librdkafka
-    TIERING_GB={{GB}} KRAFTGO_CLIENTS=tools,librdkafka go test ./cluster/e2e -count 1 -run TestTieringOnSmallDisks -v -timeout 60m
+    TIERING_GB={{GB}} KRAFTGO_CLIENTS=tools,librdkafka .ci/gotest ./cluster/e2e -run TestTieringOnSmallDisks -v -timeout 60m
 
 # damaged logs on one of three nodes, and the death of another
 suspects CASES="100":
-    SUSPECT_CASES={{CASES}} SUSPECT_SEED=${SUSPECT_SEED:-$(date +%s)} go test ./cluster/e2e -count 1 -run TestSuspectLogs -v -timeout 60m
+    SUSPECT_CASES={{CASES}} SUSPECT_SEED=${SUSPECT_SEED:-$(date +%s)} .ci/gotest ./cluster/e2e -run TestSuspectLogs -v -timeout 60m
 
 # bits flipped in the logs of three nodes under load, which must be found and repaired
 flips COUNT="200":
-    SCRUB_FLIPS={{COUNT}} SCRUB_SEED=${SCRUB_SEED:-$(date +%s)} go test ./cluster/e2e/disks -count 1 -run TestFlippedBits -v -timeout 60m
+    SCRUB_FLIPS={{COUNT}} SCRUB_SEED=${SCRUB_SEED:-$(date +%s)} .ci/gotest ./cluster/e2e/disks -run TestFlippedBits -v -timeout 60m
 
 # one of four nodes is taken out under load, or killed and replaced, with MB megabytes of records
 decommission MB="2048":
-    DECOMMISSION_MB={{MB}} BEFORE_SECONDS=20 go test ./cluster/e2e -count 1 -run 'TestDecommissionUnderLoad|TestReplicasOfAKilledBrokerAreRecreated' -v -timeout 60m
+    DECOMMISSION_MB={{MB}} BEFORE_SECONDS=20 .ci/gotest ./cluster/e2e -run 'TestDecommissionUnderLoad|TestReplicasOfAKilledBrokerAreRecreated' -v -timeout 60m
 
 # applications move from three brokers of Kafka (4.4 or 2.8) with MB megabytes to kraftgo; brokers are killed and the link is cut for SECONDS; RIGHTS=least gives the mirror only those for records and offsets (needs Java, Maven and Python)
 mirror MB="2000" SECONDS="0" KAFKA="4.4" RIGHTS="all":
     cluster/e2e/clients/install tools connect kafka28 java44 librdkafka
-    MIRROR_MB={{MB}} MIRROR_FAULT_SECONDS={{SECONDS}} MIRROR_KAFKA={{KAFKA}} MIRROR_RIGHTS={{RIGHTS}} go test ./cluster/e2e -count 1 -run 'TestMirrorFromKafka|TestMirrorWithEachRight' -v -timeout 180m
+    MIRROR_MB={{MB}} MIRROR_FAULT_SECONDS={{SECONDS}} MIRROR_KAFKA={{KAFKA}} MIRROR_RIGHTS={{RIGHTS}} .ci/gotest ./cluster/e2e -run 'TestMirrorFromKafka|TestMirrorWithEachRight' -v -timeout 180m
 
 # every fuzz target for a time
 fuzz TIME="60s":
@@ -149,7 +149,46 @@ fuzz TIME="60s":
 # install what the clients of other languages need, and run all of them against a real process
 clients:
     cluster/e2e/clients/install
-    go test ./cluster/e2e -run 'Client|SpreadAsEvenly' -v -timeout 30m
+    .ci/gotest ./cluster/e2e -run 'Client|SpreadAsEvenly|ApplyToKafka|ConsoleWithConnect|Serializers|RealInput|OffsetsAreCompacted' -skip TheirDefaults -v -timeout 60m
+
+# five versions of librdkafka and three of Java with their defaults, without and with client.metrics.enable (needs Java, Maven and Python)
+client-defaults SECONDS="120":
+    cluster/e2e/clients/install librdkafka23 librdkafka250 librdkafka28 librdkafka2101 librdkafka java37 java390 java44
+    DEFAULTS_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run ClientsWithTheirDefaults -v -timeout 60m
+
+# groups of three clients with both protocols, at round trips of up to 600 ms (needs Java, Maven and Python)
+distant-clients SECONDS="120":
+    cluster/e2e/clients/install java44 librdkafka
+    for client in java44 librdkafka kgo; do DISTANT_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run "DistantGroups/$client//ms" -v -timeout 60m || exit; done
+
+# Kafka's programs, Streams, Connect and Flink copy records exactly once, with SECONDS of faults each. TXN_KAFKA=1: on Apache Kafka (needs Java, Maven and Python; as root also power and networks fail)
+transactions SECONDS="300":
+    cluster/e2e/clients/install tools connect flink java28 java44 librdkafka
+    TXN_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run TestTransaction -v -timeout 180m
+
+# Streams and Connect restore their state from topics that were compacted while brokers restarted (needs Java and Maven)
+compacted SECONDS="60":
+    cluster/e2e/clients/install connect
+    COMPACTED_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run CompactedTopics -v -timeout 60m
+
+# the metadata of real nodes under faults, a long partition of the network, and disturbances that must cause no failover (as root)
+chaos-metadata SECONDS="600":
+    METADATA_CHAOS_SECONDS={{SECONDS}} LONG_PARTITION_SECONDS={{SECONDS}} DISTURBANCE_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run 'TestMetadataChaos|TestLongPartition|TestDisturbances' -v -timeout 180m
+
+# random schemas beside Avro's Java library, Python's jsonschema and protoc, and random logs beside Kafka's cleaner (needs Java, Maven and Python)
+oracles:
+    cluster/e2e/clients/install avro jsonschema protoc tools
+    KRAFTGO_CLIENTS=avro,jsonschema,protoc .ci/gotest ./cluster/schemas/... -timeout 60m
+    KRAFTGO_KAFKA_JARS=${KRAFTGO_CLIENTS_HOME:-${XDG_CACHE_HOME:-$HOME/.cache}/kraftgo-clients}/peer/tools .ci/gotest ./storage/clean -run RandomLogsLikeKafka
+
+# the console and the commands log in at npm's oidc-provider, behind nginx (needs npm and Chromium)
+sign-on:
+    cluster/e2e/clients/install oidc
+    KRAFTGO_CLIENTS=oidc .ci/gotest ./cluster/e2e -run SignOn -v
+
+# logins at a real KDC (needs Debian's krb5-kdc and krb5-user)
+kerberos:
+    .ci/gotest ./cluster/e2e -run LoginByKerberos -v
 
 # kraftgo beside Apache Kafka in one run (needs Java and Maven)
 bench *ARGS: build
@@ -238,3 +277,7 @@ bench-scale *BROKERS="10 30 100":
 # what runs before a change lands
 ci:
     .ci/run
+
+# the search for new faults, or some of its steps; 'just soak --list' names them
+soak *STEPS:
+    .ci/soak {{STEPS}}

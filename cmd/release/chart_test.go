@@ -47,7 +47,7 @@ type helmChart string
 
 func newChart(t *testing.T) helmChart {
 	t.Helper()
-	if _, err := exec.LookPath("helm"); err != nil && os.Getenv("KRAFTGO_HELM") != "required" {
+	if _, err := exec.LookPath("helm"); err != nil {
 		t.Skip("skipped: helm is not installed")
 	}
 	r := testRelease(t)

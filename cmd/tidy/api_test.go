@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/exp/apidiff"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // promisedPackages are the packages whose exported names stay. The manual has the same list, in
@@ -32,7 +32,7 @@ var releases = []string{"c8718d7", "8dde799b", "e38bbaaf", "7bf3ce27"}
 // A program that uses the promised packages of a release compiles with this tree. The types of
 // other packages count too, if the program can reach them through a promised one.
 func TestReleasedAPIStays(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	current, _ := loadAPI(t, root)
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {

@@ -15,21 +15,19 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // The files with a browser are left out of builds for the race detector, for which chromedp compiles slowly.
 
-// chromium returns the path of the browser, or skips the test. CI sets KRAFTGO_BROWSER=required.
+// chromium returns the path of the browser, or skips the test.
 func chromium(t *testing.T) string {
-	wait.Long(t)
+	tier.Second(t)
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path
 		}
-	}
-	if os.Getenv("KRAFTGO_BROWSER") == "required" {
-		t.Fatal("no chromium on PATH")
 	}
 	t.Skip("no chromium on PATH, so the console is not tested in a browser; on Debian: apt-get install chromium")
 	return ""

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
@@ -262,10 +263,14 @@ func (b *browser) stopSearch() {
 
 // The commands that the console shows have the effect of its buttons, and need no more rights.
 func TestShownCommandsDoTheSame(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", dir, "../../../cmd/kraftgo").CombinedOutput(); err != nil {
+	if built := os.Getenv("E2E_BINARY"); built != "" {
+		if err := os.Symlink(built, filepath.Join(dir, "kraftgo")); err != nil {
+			t.Fatal(err)
+		}
+	} else if out, err := exec.Command("go", "build", "-o", dir, "../../../cmd/kraftgo").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	w := startWorld(t, 3, true, withBackup(t, nil))
@@ -302,7 +307,7 @@ func TestShownCommandsDoTheSame(t *testing.T) {
 // No change works for a user without the right, from another origin, or in a read-only console. Each works
 // with the rights that the console names for it.
 func TestChangesNeedTheRightAndTheOrigin(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	w := startWorld(t, 3, true, withBackup(t, nil))
 	w.fill()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -343,7 +344,7 @@ var relayedKeys = []wire.APIKey{
 // If a broker relays a client's request to the controller, the controller checks the ACLs of this
 // client.
 func TestAccessThroughAnotherBroker(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	if *record != "" || *recordAccess != "" || *accept {
 		t.Skip("responses are recorded only from a cluster of one broker")
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -60,7 +61,7 @@ var twoBrokerEdits = []struct{ pattern, replacement string }{
 // in differences_test.go. It relays some requests to the controller. The controller is cordoned, so
 // all topics are on the broker that gets the requests.
 func TestDifferentialThroughAnotherBroker(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	if *record != "" || *accept {
 		t.Skip("responses are recorded only from a cluster of one broker")
 	}
