@@ -77,6 +77,11 @@ func (s *shareRun) sendFetch(c *shareConsumer, o stepOptions) *message.ShareFetc
 		MaxWaitMs: o.number("wait", 5000), MinBytes: o.number("min", 1), MaxBytes: o.number("bytes", 1<<20), MaxRecords: o.number("max", 500), BatchSize: o.number("batch", 500),
 		ShareAcquireMode: int8(o.number("mode", 0)), IsRenewAck: o.has("renew"),
 	}
+	// A session belongs to a group id and a member id. Cases that run at once share the empty group
+	// id, so with equal member ids one would replace the session of another, and end its fetch.
+	if q.GroupID != nil && *q.GroupID == "" {
+		q.MemberID = new(c.id + s.nonce)
+	}
 	for _, t := range s.partitions(o.list("of", "t0")) {
 		item := message.ShareFetchRequestTopic{TopicID: t.id}
 		for _, p := range t.partitions {
