@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
@@ -44,7 +45,7 @@ type backupChaos struct {
 	classPath string
 	keyFile   string
 	server    *s3Server
-	proxy     *cutProxy // between the original nodes and the server
+	proxy     *tcpproxy.Proxy // between the original nodes and the server
 	nodes     []*process
 	cluster   *txnCluster
 	streams   *supervised
@@ -114,10 +115,10 @@ func startBackupChaos(t *testing.T, serverName string, duration time.Duration) *
 	b.random, b.endsLoose = rand.New(rand.NewPCG(seed, 1)), seed%2 == 1
 	b.classPath = compileJava(t, "connect", "Words.java")
 	b.keyFile = writeFile(t, filepath.Join(t.TempDir(), "key"), "dGhlIGtleSBvZiBhIHRlc3QncyBiYWNrdXAsIDMyIEI=\n")
-	b.proxy = startCutProxy(t, b.server.endpoint)
+	b.proxy = tcpproxy.Start(t, b.server.endpoint, tcpproxy.Options{})
 	// In a long run, the oldest points leave the window and are deleted. The middle stays.
 	window := duration/2 + 2*time.Minute
-	args := append(slices.Concat(backupNodeSettings, tieringArgs), "--bucket", s3Address(b.proxy.address, "cluster"), "--bucket-key-file", b.keyFile,
+	args := append(slices.Concat(backupNodeSettings, tieringArgs), "--bucket", s3Address(b.proxy.Address, "cluster"), "--bucket-key-file", b.keyFile,
 		"--set", "cluster.bucket.interval.ms=500", "--set", fmt.Sprint("cluster.bucket.window.ms=", window.Milliseconds()))
 	b.nodes, b.cluster = startNodesTogether(t, 3, s3Writer, args)
 	if r, err := newAdminClient(t, b.nodes).CreateTopics(t.Context(), 4, 3, nil, "lines", "counts"); err != nil || r.Error() != nil {
@@ -205,8 +206,8 @@ var (
 	}
 	backupOtherFaults = map[string]func(b *backupChaos) (undo func()){
 		"kill -9 of the S3 server": func(b *backupChaos) func() { b.server.kill(); return b.server.start },
-		"link to S3 drops":         func(b *backupChaos) func() { return b.proxy.drop() },
-		"link to S3 hangs":         func(b *backupChaos) func() { return b.proxy.hang() },
+		"link to S3 drops":         func(b *backupChaos) func() { return b.proxy.Drop() },
+		"link to S3 hangs":         func(b *backupChaos) func() { return b.proxy.Hang() },
 		"kill -9 of Streams":       func(b *backupChaos) func() { b.streams.signal(syscall.SIGKILL); return func() {} },
 	}
 )
@@ -337,7 +338,7 @@ func (b *backupChaos) loseCluster() {
 	b.output.stop()
 	// After this, no upload is under way, and the server has only what it has written to its files.
 	b.server.kill()
-	b.proxy.drop()
+	b.proxy.Drop()
 	b.server.start()
 	b.server.waitUntilReadable()
 }

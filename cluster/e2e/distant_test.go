@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -48,9 +49,8 @@ type distantGroup struct {
 
 func distantValue(partition int, n int64) string { return fmt.Sprint(partition, "/", n) }
 
-func startDistantGroup(t *testing.T, proxy *delayProxy, tick time.Duration) *distantGroup {
-	near, far := port.Reserve(t), port.Reserve(t)
-	proxied := proxy.start(t, far)
+func startDistantGroup(t *testing.T, proxy *tcpproxy.Proxy, tick time.Duration) *distantGroup {
+	near, far, proxied := port.Reserve(t), proxy.Target, proxy.Address
 	g := &distantGroup{t: t, tick: tick, ids: map[string]bool{}, read: map[string]bool{}}
 	g.node = startNode(t, "--secure", "--client", "SASL_SSL://"+near+",FAR://"+far, "--set", "advertised.listeners=SASL_SSL://"+near+",FAR://"+proxied,
 		"--set", "listener.security.protocol.map=SASL_SSL:SASL_SSL,FAR:SASL_SSL", "--set", "offsets.topic.num.partitions=1", "--set", "admin.security.protocol=PLAINTEXT")
@@ -249,21 +249,22 @@ func TestDistantGroups(t *testing.T) {
 		t.Skip("set DISTANT_SECONDS to run it")
 	}
 	runCase := func(t *testing.T, member distantMember, protocol, link string) {
-		proxy, tick := &delayProxy{}, 10*time.Millisecond
+		delays, tick := tcpproxy.Options{}, 10*time.Millisecond
 		if ms, err := strconv.Atoi(strings.TrimSuffix(link, "ms")); err == nil {
-			proxy.roundTrip, proxy.hold, tick = time.Duration(ms)*time.Millisecond, 1200*time.Millisecond, 250*time.Millisecond
+			delays.RoundTrip, delays.Hold, tick = time.Duration(ms)*time.Millisecond, 1200*time.Millisecond, 250*time.Millisecond
 		}
+		proxy := tcpproxy.Start(t, port.Reserve(t), delays)
 		g := startDistantGroup(t, proxy, tick)
 		started, joins, leaves := g.churn(time.Duration(seconds)*time.Second, func(process func(string)) func() { return member(t, g.far, protocol, process) })
 		g.checkSessions(started)
-		if proxy.hold > 0 && proxy.held.Load() == 0 {
+		if delays.Hold > 0 && proxy.Held.Load() == 0 {
 			t.Error("no response was held, so the run means nothing")
 		}
 		times := func(all []time.Duration) string {
 			slices.Sort(all)
 			return fmt.Sprintf("median %.2f s, at most %.2f s", all[len(all)/2].Seconds(), all[len(all)-1].Seconds())
 		}
-		t.Logf("%s: %d joins (%s), %d leaves (%s); %d connections, %d responses held", t.Name(), len(joins), times(joins), len(leaves), times(leaves), proxy.connections.Load(), proxy.held.Load())
+		t.Logf("%s: %d joins (%s), %d leaves (%s); %d connections, %d responses held", t.Name(), len(joins), times(joins), len(leaves), times(leaves), proxy.Connections.Load(), proxy.Held.Load())
 	}
 	// The cases mostly wait, so all run at once, whatever -parallel says.
 	runAll := func(t *testing.T, names []string, run func(t *testing.T, name string)) {

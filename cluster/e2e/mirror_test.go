@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
@@ -399,15 +400,10 @@ func (m *migration) disturb(duration time.Duration, afterRound func(n int)) {
 	if duration == 0 {
 		return
 	}
-	setLinks := func(links []*link, isCut, isSilent bool) (undo func()) {
-		set := func(isCut, isSilent bool) {
-			for _, l := range links {
-				l.isCut.Store(isCut)
-				l.isSilent.Store(isSilent)
-			}
-		}
-		set(isCut, isSilent)
-		return func() { set(false, false) }
+	links := m.source.links
+	onAllLinks := func(cause func(*tcpproxy.Proxy) func()) (undo func()) {
+		first, second, third := cause(links[0]), cause(links[1]), cause(links[2])
+		return func() { first(); second(); third() }
 	}
 	// Faults that occur at once are of different sets.
 	sets := []map[string]func(i int) (undo func()){{
@@ -419,10 +415,10 @@ func (m *migration) disturb(duration time.Duration, afterRound func(n int)) {
 	}, {
 		"kill -9 of kraftgo's node #": func(i int) func() { m.nodes[i].kill(); return m.nodes[i].restart },
 	}, {
-		"all links cut":           func(int) func() { return setLinks(m.source.links, true, false) },
-		"all links silent":        func(int) func() { return setLinks(m.source.links, false, true) },
-		"link to broker # cut":    func(i int) func() { return setLinks(m.source.links[i:i+1], true, false) },
-		"link to broker # silent": func(i int) func() { return setLinks(m.source.links[i:i+1], false, true) },
+		"all links cut":           func(int) func() { return onAllLinks((*tcpproxy.Proxy).Cut) },
+		"all links silent":        func(int) func() { return onAllLinks((*tcpproxy.Proxy).Silence) },
+		"link to broker # cut":    func(i int) func() { return links[i].Cut() },
+		"link to broker # silent": func(i int) func() { return links[i].Silence() },
 	}}
 	seed := uint64(envInt("CHAOS_SEED", int(time.Now().UnixNano()%1_000_000)))
 	m.logf("seed %d", seed)

@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -32,7 +31,7 @@ type kafkaSource struct {
 	classPath string
 	files     []string // the properties of each broker
 	brokers   []*javaProcess
-	links     []*link
+	links     []*tcpproxy.Proxy
 	// servers and mirrorServers are the addresses for applications and for the mirror.
 	servers, mirrorServers []string
 	client                 *kgo.Client
@@ -84,14 +83,14 @@ func startKafkaSource(t *testing.T, keys string, settings ...string) *kafkaSourc
 	var internal []string
 	for i := range k.brokers {
 		internal, k.servers = append(internal, port.Reserve(t)), append(k.servers, port.Reserve(t))
-		l := startLink(t, port.Reserve(t))
-		k.links, k.mirrorServers = append(k.links, l), append(k.mirrorServers, l.address)
+		l := tcpproxy.Start(t, port.Reserve(t), tcpproxy.Options{})
+		k.links, k.mirrorServers = append(k.links, l), append(k.mirrorServers, l.Address)
 		first, last := fmt.Sprintf("INTERNAL://%s,CLIENTS://%s,MIRROR://", internal[i], k.servers[i]), ",CONTROLLER://"+controllers[i]
 		if k.isOld {
 			last = ""
 		}
 		k.files = append(k.files, writeFile(t, fmt.Sprintf("%s/%d.properties", dir, i+1), common+
-			fmt.Sprintf("broker.id=%d\nlog.dirs=%s/data%[1]d\nlisteners=%[3]s\nadvertised.listeners=%s\n", i+1, dir, first+l.to+last, first+l.address)))
+			fmt.Sprintf("broker.id=%d\nlog.dirs=%s/data%[1]d\nlisteners=%[3]s\nadvertised.listeners=%s\n", i+1, dir, first+l.Target+last, first+l.Address)))
 		if !k.isOld {
 			if out, err := javaProgram(k.classPath, "kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", k.files[i]).CombinedOutput(); err != nil {
 				t.Fatalf("format: %v\n%s", err, out)
@@ -155,56 +154,4 @@ func newMirrorClient(t *testing.T, to clientConfig) *kgo.Client {
 	}
 	t.Cleanup(c.Close)
 	return c
-}
-
-// link is a TCP proxy that a test can cut.
-type link struct {
-	address, to string
-	isCut       atomic.Bool // connections are closed when they have bytes to pass on
-	isSilent    atomic.Bool // connections stay open, and those that have lost bytes never pass on more
-	isOneWay    atomic.Bool // as isSilent, but requests still arrive
-}
-
-func startLink(t *testing.T, to string) *link {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	l := &link{address: listener.Addr().String(), to: to}
-	go func() {
-		for {
-			c, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go l.serve(c)
-		}
-	}()
-	return l
-}
-
-// serve passes on the bytes of a connection until one of its ends closes it.
-func (l *link) serve(client net.Conn) {
-	defer client.Close()
-	server, err := net.Dial("tcp", l.to)
-	if err != nil {
-		return
-	}
-	var directions sync.WaitGroup
-	for _, ends := range [][2]net.Conn{{client, server}, {server, client}} {
-		directions.Go(func() {
-			defer ends[1].Close()
-			for b, isLost := make([]byte, 64<<10), false; ; {
-				n, err := ends[0].Read(b)
-				if isLost = isLost || l.isSilent.Load() || l.isOneWay.Load() && ends[0] == server; err == nil && !isLost && !l.isCut.Load() {
-					_, err = ends[1].Write(b[:n])
-				}
-				if err != nil || l.isCut.Load() {
-					return
-				}
-			}
-		})
-	}
-	directions.Wait()
 }

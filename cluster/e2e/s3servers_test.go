@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -236,89 +235,6 @@ func (s *s3Server) waitUntilReadable() {
 		_, err = io.Copy(io.Discard, o)
 		return err
 	})
-}
-
-// cutProxy passes TCP connections on to one address, unless it is cut.
-type cutProxy struct {
-	address string
-	gate    sync.RWMutex // locked for writing while the proxy hangs
-
-	mu struct {
-		sync.Mutex
-		link context.Context // connections are closed when it ends
-		cut  context.CancelFunc
-	}
-}
-
-// startCutProxy serves until the test ends.
-func startCutProxy(t *testing.T, target string) *cutProxy {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &cutProxy{address: listener.Addr().String()}
-	p.connect()
-	go func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go p.serve(client, target)
-		}
-	}()
-	t.Cleanup(func() { listener.Close(); p.drop() })
-	return p
-}
-
-func (p *cutProxy) connect() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.mu.link, p.mu.cut = context.WithCancel(context.Background())
-}
-
-// drop closes all connections, and each new one until undo is called.
-func (p *cutProxy) drop() (undo func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.mu.cut()
-	return p.connect
-}
-
-// hang holds all bytes back until undo is called. A request may therefore reach the server after
-// its client has given up.
-func (p *cutProxy) hang() (undo func()) {
-	p.gate.Lock()
-	return p.gate.Unlock
-}
-
-func (p *cutProxy) serve(client net.Conn, target string) {
-	defer client.Close()
-	p.mu.Lock()
-	link := p.mu.link
-	p.mu.Unlock()
-	server, err := new(net.Dialer).DialContext(link, "tcp", target)
-	if err != nil {
-		return
-	}
-	defer server.Close()
-	defer context.AfterFunc(link, func() { client.Close(); server.Close() })()
-	go p.pass(server, client)
-	p.pass(client, server)
-}
-
-// pass copies bytes until a connection fails, and then closes to.
-func (p *cutProxy) pass(to, from net.Conn) {
-	defer to.Close()
-	for buffer := make([]byte, 64<<10); ; {
-		n, err := from.Read(buffer)
-		p.gate.RLock()
-		content := buffer[:n]
-		p.gate.RUnlock()
-		if _, writeErr := to.Write(content); err != nil || writeErr != nil {
-			return
-		}
-	}
 }
 
 // The test that all stores of a backup pass also passes on real S3 servers.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
@@ -35,8 +36,8 @@ func TestStreamsGroupUnderFaults(t *testing.T) {
 // The same holds if the instances have a round trip of 250 ms to the brokers.
 func TestStreamsGroupFarAway(t *testing.T) {
 	tier.Second(t)
-	a, proxy := newStreamsApp(t), &delayProxy{roundTrip: 250 * time.Millisecond}
-	c := a.startClusterBehind(func(address string) string { return proxy.start(t, address) })
+	a := newStreamsApp(t)
+	c, _ := a.startClusterBehind(tcpproxy.Options{RoundTrip: 250 * time.Millisecond})
 	a.countUnderFaults(c, 10*time.Second) // without pauses, they would count nearly all words after the last fault
 }
 
@@ -45,30 +46,27 @@ func TestStreamsGroupFarAway(t *testing.T) {
 func TestStreamsGroupWithLostResponses(t *testing.T) {
 	tier.Second(t)
 	a := newStreamsApp(t)
-	var links []*link
-	c := a.startClusterBehind(func(address string) string {
-		links = append(links, startLink(t, address))
-		return links[len(links)-1].address
-	})
+	c, links := a.startClusterBehind(tcpproxy.Options{})
 	c.faults = map[string]func(int) func(){"lost responses": func(i int) func() {
-		links[i].isOneWay.Store(true)
+		undo := links[i].LoseResponses()
 		return func() {
 			pauseFor(t, 10*time.Second)
-			links[i].isOneWay.Store(false)
+			undo()
 		}
 	}}
 	a.countUnderFaults(c, 30*time.Second) // until the instances have given up their requests
 }
 
-// startClusterBehind starts three nodes that the instances reach through proxies. The function proxy
-// starts one for an address, and returns its own.
-func (a *streamsApp) startClusterBehind(proxy func(address string) string) *txnCluster {
+// startClusterBehind starts three nodes that the instances reach through proxies.
+func (a *streamsApp) startClusterBehind(o tcpproxy.Options) (*txnCluster, []*tcpproxy.Proxy) {
 	t := a.t
+	var links []*tcpproxy.Proxy
 	var nodes []*process
 	var proxied []string
 	for i := range 3 {
 		near, far := port.Reserve(t), port.Reserve(t)
-		proxied = append(proxied, proxy(far))
+		links = append(links, tcpproxy.Start(t, far, o))
+		proxied = append(proxied, links[i].Address)
 		args := append(setFlags(slices.Concat(txnSettings, shortStreamsSessions)), "--client", "PLAINTEXT://"+near+",FAR://"+far,
 			"--set", "advertised.listeners=PLAINTEXT://"+near+",FAR://"+proxied[i], "--set", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,FAR:PLAINTEXT")
 		if i == 0 {
@@ -83,7 +81,7 @@ func (a *streamsApp) startClusterBehind(proxy func(address string) string) *txnC
 	c.servers = strings.Join(c.addresses, ",")
 	a.connectTo(c)
 	a.connect(a.client, strings.Join(proxied, ","))
-	return c
+	return c, links
 }
 
 // countUnderFaults lets three instances count, with a pause after each fault of a broker.

@@ -2,77 +2,27 @@ package mirror_test
 
 import (
 	"encoding/binary"
-	"io"
-	"net"
 	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 // sourceProxy stands before a node, and makes it answer as other brokers do.
 type sourceProxy struct {
-	net.Listener
-	to   string
 	edit atomic.Pointer[func(kmsg.Request, kmsg.Response) (isAnswered bool)] // nil: responses stay as they are
 }
 
 // newSourceBehindProxy returns a site with one node, which advertises the address of the proxy.
 func newSourceBehindProxy(t *testing.T) (*site, *sourceProxy) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	p := &sourceProxy{Listener: listener}
-	s := newSite(t, 1, map[string]string{"advertised.listeners": "PLAINTEXT://" + p.Addr().String()}, func(c *cluster.Config) { p.to = c.Settings["listeners"] })
-	go func() {
-		for c, err := p.Accept(); err == nil; c, err = p.Accept() {
-			go p.serve(c)
-		}
-	}()
-	return s, p
-}
-
-func readFrame(c net.Conn) ([]byte, error) {
-	var size uint32
-	if err := binary.Read(c, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	frame := make([]byte, size)
-	_, err := io.ReadFull(c, frame)
-	return frame, err
-}
-
-func writeFrame(c net.Conn, frame []byte) error {
-	_, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
-	return err
-}
-
-func (p *sourceProxy) serve(client net.Conn) {
-	defer client.Close()
-	server, err := net.Dial("tcp", p.to)
-	if err != nil {
-		return
-	}
-	defer server.Close()
-	for {
-		request, err := readFrame(client)
-		if err != nil || writeFrame(server, request) != nil {
-			return
-		}
-		response, err := readFrame(server)
-		if err != nil {
-			return
-		}
-		if response = p.changed(request, response); response != nil && writeFrame(client, response) != nil {
-			return
-		}
-	}
+	p := &sourceProxy{}
+	link := tcpproxy.Start(t, port.Reserve(t), tcpproxy.Options{Edit: p.changed})
+	return newSite(t, 1, map[string]string{"listeners": link.Target, "advertised.listeners": "PLAINTEXT://" + link.Address}), p
 }
 
 // changed returns the frame that the client gets in place of a response, or nil if it gets none.

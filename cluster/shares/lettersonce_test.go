@@ -2,8 +2,6 @@ package shares_test
 
 import (
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -13,41 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 )
-
-// lossyWriter fails while loses returns true.
-type lossyWriter struct {
-	io.Writer
-	loses func() bool
-}
-
-func (w lossyWriter) Write(p []byte) (int, error) {
-	if w.loses() {
-		return 0, io.ErrClosedPipe
-	}
-	return w.Writer.Write(p)
-}
-
-// startLossyProxy passes connections on. While loses returns true, it closes them in place of a response.
-func (s *site) startLossyProxy(to string, loses func() bool) (address string) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	s.check(err)
-	s.Cleanup(func() { l.Close() })
-	go func() {
-		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
-			go func() {
-				defer client.Close()
-				if server, err := net.Dial("tcp", to); err == nil {
-					defer server.Close()
-					go func() { io.Copy(server, client); server.Close() }()
-					io.Copy(lossyWriter{client, loses}, server)
-				}
-			}()
-		}
-	}()
-	return l.Addr().String()
-}
 
 // The dead letter topic appends a batch, but its response is lost. Meanwhile an earlier and a later record die.
 func TestLettersAreWrittenOnce(t *testing.T) {
@@ -58,16 +24,16 @@ func TestLettersAreWrittenOnce(t *testing.T) {
 			m := s.join("m")
 			var letterLog atomic.Pointer[string] // responses are lost when this file has letters
 			internal := port.Reserve(t)
-			proxy := s.startLossyProxy(internal, func() bool {
+			proxy := tcpproxy.Start(t, internal, tcpproxy.Options{CutsResponse: func() bool {
 				name := letterLog.Load()
 				if name == nil {
 					return false
 				}
 				info, err := os.Stat(*name)
 				return err == nil && info.Size() > 0
-			})
+			}})
 			second := s.node.Join(nil, func(c *cluster.Config) {
-				c.Settings["internal.listener"], c.Settings["internal.advertised.listener"] = internal, proxy
+				c.Settings["internal.listener"], c.Settings["internal.advertised.listener"] = internal, proxy.Address
 			})
 			s.createOn("dlq.t", second.Broker())
 			s.set(kmsg.ConfigResourceTypeTopic, "dlq.t", "errors.deadletterqueue.group.enable=true")

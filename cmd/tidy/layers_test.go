@@ -119,6 +119,7 @@ var allowedImports = map[string]string{
 	"cluster/e2e/replicas":     "",
 	"cluster/e2e/requests":     "",
 	"cluster/e2e/security":     "",
+	"cluster/e2e/tcpproxy":     "",
 	"cluster/e2e/workload":     "wire/batch storage/vfs cluster/operate/admincall",
 	"cluster/host/memory":      "",
 	"cluster/host/socket":      "",
