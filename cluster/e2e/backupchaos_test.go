@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
@@ -109,9 +110,8 @@ func TestBackupChaos(t *testing.T) {
 // startBackupChaos returns when the backup has a point with committed counts.
 func startBackupChaos(t *testing.T, serverName string, duration time.Duration) *backupChaos {
 	requireClient(t, "connect", "java", "javac") // its jars include those of Kafka Streams
-	b := &backupChaos{t: t, server: startS3Server(t, serverName), points: map[int64]backupstatus.Point{}, faultCounts: map[string]int{}}
-	seed := uint64(envInt("CHAOS_SEED", int(time.Now().UnixNano()%1_000_000)))
-	t.Logf("seed %d", seed)
+	b := &backupChaos{t: t, server: startS3Server(t, serverName), points: map[int64]backupstatus.Point{}}
+	seed := chaos.Seed(t)
 	b.random, b.endsLoose = rand.New(rand.NewPCG(seed, 1)), seed%2 == 1
 	b.classPath = compileJava(t, "connect", "Words.java")
 	b.keyFile = writeFile(t, filepath.Join(t.TempDir(), "key"), "dGhlIGtleSBvZiBhIHRlc3QncyBiYWNrdXAsIDMyIEI=\n")
@@ -181,75 +181,64 @@ func (b *backupChaos) startStreams(t *testing.T, c *txnCluster) *supervised {
 	})
 }
 
-// backupNodeFaults and backupOtherFaults have the faults by name. Each function causes its fault,
-// and returns the function that undoes it.
-var (
-	backupNodeFaults = map[string]func(b *backupChaos, p *process) (undo func()){
-		"kill -9 of a node": func(_ *backupChaos, p *process) func() { p.kill(); return p.restart },
-		"SIGTERM of a node": func(_ *backupChaos, p *process) func() { p.stop(); return p.restart },
-		"SIGSTOP of a node": func(_ *backupChaos, p *process) func() {
-			p.suspend()
-			return func() { _ = p.cmd.Process.Signal(syscall.SIGCONT) } // the process exists
+// faults returns the faults of the nodes, and the other ones.
+func (b *backupChaos) faults() (ofNodes, others chaos.Faults) {
+	ofNodes = chaos.Faults{
+		"kill -9 of a node": func(i int) func() { b.nodes[i].kill(); return b.nodes[i].restart },
+		"SIGTERM of a node": func(i int) func() { b.nodes[i].stop(); return b.nodes[i].restart },
+		"SIGSTOP of a node": func(i int) func() {
+			b.nodes[i].suspend()
+			return func() { _ = b.nodes[i].cmd.Process.Signal(syscall.SIGCONT) } // the process exists
 		},
-		"kill -9 of all nodes": func(b *backupChaos, _ *process) func() {
+		"kill -9 of all nodes": func(int) func() {
 			for _, p := range b.nodes {
 				p.kill()
 			}
-			return func() {
-				var all sync.WaitGroup
-				for _, p := range b.nodes {
-					all.Go(p.restart)
-				}
-				all.Wait()
-			}
+			return func() { restartTogether(b.nodes...) }
 		},
 	}
-	backupOtherFaults = map[string]func(b *backupChaos) (undo func()){
-		"kill -9 of the S3 server": func(b *backupChaos) func() { b.server.kill(); return b.server.start },
-		"link to S3 drops":         func(b *backupChaos) func() { return b.proxy.Drop() },
-		"link to S3 hangs":         func(b *backupChaos) func() { return b.proxy.Hang() },
-		"kill -9 of Streams":       func(b *backupChaos) func() { b.streams.signal(syscall.SIGKILL); return func() {} },
+	return ofNodes, chaos.Faults{
+		"kill -9 of the S3 server": func(int) func() { b.server.kill(); return b.server.start },
+		"link to S3 drops":         func(int) func() { return b.proxy.Drop() },
+		"link to S3 hangs":         func(int) func() { return b.proxy.Hang() },
+		"kill -9 of Streams":       func(int) func() { b.streams.signal(syscall.SIGKILL); return func() {} },
 	}
-)
+}
 
 // disturb causes faults in rounds. The first rounds have each kind once, a fault of nodes together
 // with another fault. A later round has one of the two, or both.
 func (b *backupChaos) disturb(duration time.Duration) {
-	t, begin := b.t, time.Now()
-	ofNodes, others := slices.Sorted(maps.Keys(backupNodeFaults)), slices.Sorted(maps.Keys(backupOtherFaults))
+	all, otherFaults := b.faults()
+	ofNodes, others := all.Names(), otherFaults.Names()
+	maps.Copy(all, otherFaults)
 	b.random.Shuffle(len(ofNodes), func(i, j int) { ofNodes[i], ofNodes[j] = ofNodes[j], ofNodes[i] })
 	// In a long run, some faults outlast the sessions of brokers and the timeout of requests to S3.
 	longest := min(max(duration/5, time.Second), 12*time.Second)
 	firstRounds := max(len(ofNodes), len(others))
-	for round := 0; round < firstRounds || time.Since(begin) < duration; round++ {
+	schedule := func(round int) (steps []chaos.Step) {
 		names := []string{others[round%len(others)], ofNodes[round%len(ofNodes)]}
 		if round >= firstRounds {
 			other, ofNode := others[b.random.IntN(len(others))], ofNodes[b.random.IntN(len(ofNodes))]
 			names = [][]string{{other}, {ofNode}, {other, ofNode}}[b.random.IntN(3)]
 		}
-		node := b.nodes[b.random.IntN(len(b.nodes))]
-		length := 300*time.Millisecond + time.Duration(b.random.Int64N(int64(longest))).Round(time.Millisecond)
-		t.Logf("%6.1f s: %s, broker %d, for %s", time.Since(begin).Seconds(), strings.Join(names, " and "), node.brokerID, length)
-		var undos []func()
+		node := b.random.IntN(len(b.nodes))
 		for _, name := range names {
-			if cause, ok := backupNodeFaults[name]; ok {
-				undos = append(undos, cause(b, node))
-			} else {
-				undos = append(undos, backupOtherFaults[name](b))
-			}
-			b.faultCounts[name]++
+			steps = append(steps, chaos.Step{Fault: name, Node: node})
 		}
-		pauseFor(t, length)
-		for _, undo := range undos {
-			undo()
-		}
-		// Without these waits, the faults might keep Streams and the backup from doing anything.
-		if round >= firstRounds && round%3 == 0 {
-			b.waitForCounts()
-			b.waitForPoint(true)
-		}
+		steps[len(steps)-1].Pause = 300*time.Millisecond + time.Duration(b.random.Int64N(int64(longest))).Round(time.Millisecond)
+		return steps
 	}
-	t.Logf("%6.1f s: the faults have ended", time.Since(begin).Seconds())
+	b.faultCounts = chaos.Run(b.t, chaos.Plan{
+		Faults: all, Schedule: schedule, Duration: duration,
+		NeedsRound: func(round int) bool { return round < firstRounds },
+		AfterRound: func(round int) {
+			// Without these waits, the faults might keep Streams and the backup from doing anything.
+			if round >= firstRounds && round%3 == 0 {
+				b.waitForCounts()
+				b.waitForPoint(true)
+			}
+		},
+	})
 }
 
 // waitForCounts waits until Streams has committed further counts.

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -20,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
@@ -157,7 +156,7 @@ func (a *testbed) addNode(settings []string, command string, args ...string) {
 
 // restartTogether restarts nodes at the same time. A node that is started alone might never become
 // ready, because there may be no quorum without the others.
-func (a *testbed) restartTogether(nodes ...*process) {
+func restartTogether(nodes ...*process) {
 	var all sync.WaitGroup
 	for _, n := range nodes {
 		all.Go(func() { n.restart() })
@@ -350,7 +349,7 @@ var faults = map[string]func(a *testbed, i int) (undo func()){
 		for _, n := range a.nodes {
 			n.kill()
 		}
-		return func() { a.restartTogether(a.nodes...) }
+		return func() { restartTogether(a.nodes...) }
 	},
 	"power loss": func(a *testbed, i int) func() {
 		a.cutPower(i)
@@ -360,7 +359,7 @@ var faults = map[string]func(a *testbed, i int) (undo func()){
 		for i := range a.nodes {
 			a.cutPower(i)
 		}
-		return func() { a.restartTogether(a.nodes...) }
+		return func() { restartTogether(a.nodes...) }
 	},
 	"cable": func(a *testbed, i int) func() { // as if the network cable of node i was unplugged
 		link := fmt.Sprintf("%sv%d", a.name, i+1)
@@ -408,6 +407,17 @@ var faults = map[string]func(a *testbed, i int) (undo func()){
 	},
 }
 
+// disturb causes random faults one after the other, and returns their counts. CHAOS_FAULTS can
+// select some of them.
+func (a *testbed) disturb(all chaos.Faults, seconds int, afterFault func(n int)) map[string]int {
+	names := all.Names()
+	if s := os.Getenv("CHAOS_FAULTS"); s != "" {
+		names = strings.Split(s, ",")
+	}
+	schedule := chaos.AtRandom(a.random, names, len(a.nodes), 500*time.Millisecond)
+	return chaos.Run(a.t, chaos.Plan{Faults: all, Schedule: schedule, Duration: time.Duration(seconds) * time.Second, AfterRound: afterFault})
+}
+
 // Random faults occur one after the other, with pauses, while records are written. No acknowledged
 // record is lost, duplicated, moved or out of order. Within half a minute of the last fault, all
 // replicas are in sync and all partitions accept records again, and the replicas are equal at the
@@ -421,20 +431,11 @@ var faults = map[string]func(a *testbed, i int) (undo func()){
 // --secure, and all clients connect over SASL_SSL.
 func TestChaos(t *testing.T) {
 	tier.Second(t)
-	seconds := envInt("CHAOS_SECONDS", 0)
-	if seconds == 0 || os.Getuid() != 0 {
-		t.Skip("needs root, and CHAOS_SECONDS")
-	}
-	seed := uint64(envInt("CHAOS_SEED", int(time.Now().UnixNano()%1_000_000)))
-	t.Logf("seed %d", seed)
+	seconds, seed := chaosOptions(t, "CHAOS_SECONDS")
 	a, secret := newEmptyTestbed(t, seed)
-	var chaos chaosWorkload
-	a.prepareNode = chaos.prepareNode
+	var load chaosWorkload
+	a.prepareNode = load.prepareNode
 	a.startCluster(secret, os.Getenv("CHAOS_SECURE") == "1")
-	names := slices.Sorted(maps.Keys(faults))
-	if s := os.Getenv("CHAOS_FAULTS"); s != "" {
-		names = strings.Split(s, ",")
-	}
 	admin := newAdminClient(t, nil, kgoOptions(t, a.admin)...)
 	for _, topic := range []string{"t", "java"} {
 		// By the settings of the brokers, a log would get a new segment every second.
@@ -450,27 +451,19 @@ func TestChaos(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	everything := chaos.start(a, seed)
+	everything := load.start(a, seed)
 	pauseFor(t, 2*time.Second)
 	ackedBefore := w.Acked()
-	start := time.Now()
-	for time.Since(start) < time.Duration(seconds)*time.Second {
-		name := names[a.random.IntN(len(names))]
-		i := a.random.IntN(3)
-		duration := time.Duration(500+a.random.IntN(12_000)) * time.Millisecond
-		ackedBeforeFault := w.Acked()
-		t.Logf("%6.1f s: %s, node %d, for %s", time.Since(start).Seconds(), name, i+1, duration)
-		undo := chaos.cause(a, name, i)
-		pauseFor(t, duration)
-		undo()
-		a.faultCounts[name]++
+	ackedBeforeFault := ackedBefore
+	a.faultCounts = a.disturb(load.faults(a), seconds, func(int) {
 		if a.random.IntN(4) == 0 {
 			waitForWrites(t, w)
 			a.waitForJavaWrites(java, admin)
 			pauseFor(t, time.Duration(a.random.IntN(3000))*time.Millisecond)
 		}
-		t.Logf("%6.1f s: %d acknowledged since the fault began", time.Since(start).Seconds(), w.Acked()-ackedBeforeFault)
-	}
+		t.Logf("         %d acknowledged since the fault began", w.Acked()-ackedBeforeFault)
+		ackedBeforeFault = w.Acked()
+	})
 	ackedUntilLastFault := w.Acked()
 	lastFaultEnd := time.Now()
 	for _, topic := range []string{"t", tableTopic, deletionsTopic} {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/e2e/workload"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -92,6 +93,15 @@ func (c *chaosWorkload) start(a *testbed, seed uint64) *workload.Workload {
 	t.Cleanup(w.Close)
 	c.running.Store(w)
 	return w
+}
+
+// faults returns the faults of a testbed, each of which goes through cause.
+func (c *chaosWorkload) faults(a *testbed) chaos.Faults {
+	all := chaos.Faults{}
+	for name := range faults {
+		all[name] = func(i int) func() { return c.cause(a, name, i) }
+	}
+	return all
 }
 
 // cause causes a fault on node i. The workload does not touch the disks of the nodes with the fault

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
@@ -52,11 +53,12 @@ func TestKilledWhileProducing(t *testing.T) {
 			a.produce(ctx, t, p.clientAddr, fmt.Sprintf("p%d", i), stop, opts...)
 		}()
 	}
+	random := rand.New(rand.NewPCG(chaos.Seed(t), 0))
 	for range 6 {
 		a.waitForMore(ctx, t, 200)
 		// Kill the node at a random moment, which may be during a sync, an append or the creation
 		// of a segment.
-		timer := time.NewTimer(time.Duration(rand.IntN(30_000)) * time.Microsecond)
+		timer := time.NewTimer(time.Duration(random.IntN(30_000)) * time.Microsecond)
 		<-timer.C
 		p.kill()
 		p.restart()

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -23,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
@@ -208,7 +208,7 @@ func (c *metadataCluster) endNodes(some []int, end func(*process)) func() {
 		for _, i := range some {
 			nodes = append(nodes, c.process(i))
 		}
-		c.restartTogether(nodes...)
+		restartTogether(nodes...)
 	}
 }
 
@@ -423,9 +423,7 @@ func chaosOptions(t *testing.T, variable string) (seconds int, seed uint64) {
 	if seconds = envInt(variable, 0); seconds == 0 || os.Getuid() != 0 {
 		t.Skip("needs root, and " + variable)
 	}
-	seed = uint64(envInt("CHAOS_SEED", int(time.Now().UnixNano()%1_000_000)))
-	t.Logf("seed %d", seed)
-	return seconds, seed
+	return seconds, chaos.Seed(t)
 }
 
 // Random faults affect seven nodes while topics are created, altered and deleted. Processes end or
@@ -437,20 +435,17 @@ func TestMetadataChaos(t *testing.T) {
 	tier.Second(t)
 	seconds, seed := chaosOptions(t, "METADATA_CHAOS_SECONDS")
 	c := newMetadataCluster(t, 7, seed)
-	names := slices.Sorted(maps.Keys(metadataFaults))
+	all := chaos.Bind(c, metadataFaults)
 	faults := 0
 	var lastFaultEnd time.Time
 	c.withWorkers(func() {
-		for start := time.Now(); time.Since(start) < time.Duration(seconds)*time.Second; faults++ {
-			name, i := names[c.random.IntN(len(names))], c.random.IntN(c.count())
-			duration := time.Duration(300+c.random.IntN(12_000)) * time.Millisecond
-			t.Logf("%6.1f s: %s, node %d, for %s", time.Since(start).Seconds(), name, i+1, duration)
-			undo := metadataFaults[name](c, i)
-			pauseFor(t, duration)
-			undo()
-			c.faultCounts[name]++
-			pauseFor(t, time.Duration(c.random.IntN(2500))*time.Millisecond)
-		}
+		c.faultCounts = chaos.Run(t, chaos.Plan{
+			Faults: all, Schedule: chaos.AtRandom(c.random, all.Names(), c.count(), 300*time.Millisecond), Duration: time.Duration(seconds) * time.Second,
+			AfterRound: func(int) {
+				faults++
+				pauseFor(t, time.Duration(c.random.IntN(2500))*time.Millisecond)
+			},
+		})
 		lastFaultEnd = time.Now()
 	})
 	c.checkAfterFaults(lastFaultEnd, faults)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -406,39 +407,41 @@ func (m *migration) disturb(duration time.Duration, afterRound func(n int)) {
 		return func() { first(); second(); third() }
 	}
 	// Faults that occur at once are of different sets.
-	sets := []map[string]func(i int) (undo func()){{
-		"kill -9 of Kafka's broker #": func(i int) func() {
+	sets := []chaos.Faults{{
+		"kill -9 of Kafka's broker": func(i int) func() {
 			m.source.waitUntilInSync()
 			m.source.brokers[i].end(syscall.SIGKILL)
 			return func() { m.source.start(i) }
 		},
 	}, {
-		"kill -9 of kraftgo's node #": func(i int) func() { m.nodes[i].kill(); return m.nodes[i].restart },
+		"kill -9 of kraftgo's node": func(i int) func() { m.nodes[i].kill(); return m.nodes[i].restart },
 	}, {
-		"all links cut":           func(int) func() { return onAllLinks((*tcpproxy.Proxy).Cut) },
-		"all links silent":        func(int) func() { return onAllLinks((*tcpproxy.Proxy).Silence) },
-		"link to broker # cut":    func(i int) func() { return links[i].Cut() },
-		"link to broker # silent": func(i int) func() { return links[i].Silence() },
+		"all links cut":             func(int) func() { return onAllLinks((*tcpproxy.Proxy).Cut) },
+		"all links silent":          func(int) func() { return onAllLinks((*tcpproxy.Proxy).Silence) },
+		"link to the broker cut":    func(i int) func() { return links[i].Cut() },
+		"link to the broker silent": func(i int) func() { return links[i].Silence() },
 	}}
-	seed := uint64(envInt("CHAOS_SEED", int(time.Now().UnixNano()%1_000_000)))
-	m.logf("seed %d", seed)
-	random, counts := rand.New(rand.NewPCG(seed, 0)), make([]int, len(sets))
-	for n, end := 0, time.Now().Add(duration); time.Now().Before(end) || slices.Contains(counts, 0); n++ {
-		var undos []func()
-		for _, set := range random.Perm(len(sets))[:1+random.IntN(2)] {
-			names, i := slices.Sorted(maps.Keys(sets[set])), random.IntN(3)
-			name := names[random.IntN(len(names))]
-			undos = append(undos, sets[set][name](i))
-			counts[set]++
-			m.logf("%s", strings.Replace(name, "#", fmt.Sprint(i+1), 1))
-			pauseFor(m.t, time.Duration(500+random.IntN(6000))*time.Millisecond)
-		}
-		for _, undo := range undos {
-			undo()
-		}
-		afterRound(n)
-		pauseFor(m.t, time.Duration(random.IntN(5000))*time.Millisecond)
+	all := chaos.Faults{}
+	for _, set := range sets {
+		maps.Copy(all, set)
 	}
+	random, counts := rand.New(rand.NewPCG(chaos.Seed(m.t), 0)), make([]int, len(sets))
+	chaos.Run(m.t, chaos.Plan{
+		Faults: all, Duration: duration,
+		NeedsRound: func(int) bool { return slices.Contains(counts, 0) },
+		Schedule: func(int) (steps []chaos.Step) {
+			for _, set := range random.Perm(len(sets))[:1+random.IntN(2)] {
+				names, i := sets[set].Names(), random.IntN(3)
+				steps = append(steps, chaos.Step{Fault: names[random.IntN(len(names))], Node: i, Pause: time.Duration(500+random.IntN(6000)) * time.Millisecond})
+				counts[set]++
+			}
+			return steps
+		},
+		AfterRound: func(n int) {
+			afterRound(n)
+			pauseFor(m.t, time.Duration(random.IntN(5000))*time.Millisecond)
+		},
+	})
 	m.source.waitUntilInSync()
 	m.logf("%d brokers of Kafka and %d nodes of kraftgo were killed, and links failed %d times", counts[0], counts[1], counts[2])
 }

@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
@@ -149,12 +148,7 @@ func (r *queueRun) check() {
 // TestChaos.
 func TestShareChaos(t *testing.T) {
 	tier.Second(t)
-	seconds := envInt("SHARE_CHAOS_SECONDS", 0)
-	if seconds == 0 || os.Getuid() != 0 {
-		t.Skip("needs root, and SHARE_CHAOS_SECONDS")
-	}
-	seed := uint64(envInt("CHAOS_SEED", int(time.Now().UnixNano()%1_000_000)))
-	t.Logf("seed %d", seed)
+	seconds, seed := chaosOptions(t, "SHARE_CHAOS_SECONDS")
 	a := newTestbed(t, seed, false, "group.share.min.record.lock.duration.ms=1000", "group.share.min.heartbeat.interval.ms=1000", "group.share.min.session.timeout.ms=10000")
 	ledger := &shareLedger{deliveryLimit: 5, retryDelay: 300 * time.Millisecond, records: map[recordPlace]*shareHistory{}, events: map[string]int{}}
 	r := &queueRun{t: t, options: kgoOptions(t, a.clients), ledger: ledger}
@@ -184,30 +178,19 @@ func TestShareChaos(t *testing.T) {
 	}
 	pauseFor(t, 3*time.Second)
 
-	names := slices.Sorted(maps.Keys(faults))
-	if s := os.Getenv("CHAOS_FAULTS"); s != "" {
-		names = strings.Split(s, ",")
-	}
-	for start := time.Now(); time.Since(start) < time.Duration(seconds)*time.Second; {
-		name, i := names[a.random.IntN(len(names))], a.random.IntN(3)
-		duration := time.Duration(500+a.random.IntN(12_000)) * time.Millisecond
-		ledger.mu.Lock()
-		t.Logf("%s: %d written, %d accepted; %s, node %d, for %s", time.Now().UTC().Format("15:04:05.000"), w.Acked(), ledger.events["accept"], name, i+1, duration)
-		ledger.mu.Unlock()
-		undo := faults[name](a, i)
-		pauseFor(t, duration)
-		undo()
-		a.faultCounts[name]++
+	a.disturb(chaos.Bind(a, faults), seconds, func(int) {
 		if a.random.IntN(2) == 0 {
 			waitForWrites(t, w)
 			pauseFor(t, time.Duration(a.random.IntN(3000))*time.Millisecond)
 		}
-	}
+		ledger.mu.Lock()
+		defer ledger.mu.Unlock()
+		t.Logf("%s: %d written, %d accepted", time.Now().UTC().Format("15:04:05.000"), w.Acked(), ledger.events["accept"])
+	})
 	r.isCalm.Store(true)
 	waitUntilInSync(t, admin, queueName)
 	waitForWrites(t, w)
 	checkRecords(t, w)
-	t.Logf("faults %v", a.faultCounts)
 	for deadline := time.Now().Add(2 * time.Minute); ; pauseFor(t, 100*time.Millisecond) {
 		lag, err := shareLag(t.Context(), admin, queueName, queueName, queuePartitions)
 		if err == nil && lag == 0 {

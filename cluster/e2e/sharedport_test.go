@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
@@ -29,11 +30,12 @@ import (
 const outsideHost = "192.0.2.7"
 
 // balance gives each connection to a random server that accepts it, behind a header of the PROXY protocol.
-func balance(l net.Listener, servers []string) {
+func balance(l net.Listener, servers []string, random *rand.Rand) {
 	for client, err := l.Accept(); err == nil; client, err = l.Accept() {
+		order := random.Perm(len(servers))
 		go func() {
 			defer client.Close()
-			for _, i := range rand.Perm(len(servers)) {
+			for _, i := range order {
 				if server, err := net.Dial("tcp", servers[i]); err == nil {
 					go func() {
 						defer server.Close()
@@ -71,7 +73,7 @@ func startBehindOnePort(t *testing.T) (nodes []*process, admin *kgo.Client, alic
 		p.startNew("join", "--token-file", token)
 		nodes = append(nodes, p)
 	}
-	go balance(balancer, servers)
+	go balance(balancer, servers, rand.New(rand.NewPCG(chaos.Seed(t), 0)))
 	config := adminConfig(t, nodes[0], filepath.Join(t.TempDir(), "ca.pem"))
 	config.address = strings.Join(clientAddrs(nodes), ",")
 	if admin, err = kgo.NewClient(append(kgoOptions(t, config), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond),

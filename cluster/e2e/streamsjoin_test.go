@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
@@ -43,10 +44,11 @@ func measureStreamsJoins(t *testing.T, address string, joins int) time.Duration 
 	a.startInput()
 	awaitFirstRecord(a.start("the first instance", "read"))
 	var sinceJoin, sinceStart []time.Duration
+	random := rand.New(rand.NewPCG(chaos.Seed(t), 0))
 	for i := range joins {
 		a.awaitGroup(streamsSummary{state: "Stable", members: 1, active: mirrorPartitions})
 		// The group comes to rest, and the join falls anywhere between two of its heartbeats.
-		pauseFor(t, 10*time.Second+rand.N(5*time.Second))
+		pauseFor(t, 10*time.Second+time.Duration(random.IntN(5000))*time.Millisecond)
 		second := a.start(fmt.Sprint("the second instance of join ", i+1), "read")
 		var joinedAt time.Time
 		eventually(t, "the second instance has joined", func() error {

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
@@ -23,12 +23,10 @@ import (
 // mistake is in the test.
 type txnCluster struct {
 	t         *testing.T
-	addresses []string  // of the brokers, for clients
-	servers   string    // the addresses, separated by commas
-	login     []kgo.Opt // for the test's clients, if the cluster is secure
-	// faults has the faults that the cluster can have. Each function causes its fault on broker i,
-	// from 0, and returns the function that undoes it.
-	faults map[string]func(i int) (undo func())
+	addresses []string     // of the brokers, for clients
+	servers   string       // the addresses, separated by commas
+	login     []kgo.Opt    // for the test's clients, if the cluster is secure
+	faults    chaos.Faults // those that the cluster can have
 }
 
 // txnTestDuration returns how long the tests of transactions disturb the cluster: TXN_SECONDS, or
@@ -99,9 +97,7 @@ var testbedFaults = []string{"kill -9", "SIGTERM", "SIGSTOP", "power loss", "cab
 
 // startTestbed starts the same kind of cluster as TestChaos.
 func (c *txnCluster) startTestbed(settings []string) {
-	seed := uint64(envInt("CHAOS_SEED", int(time.Now().UnixNano()%1_000_000)))
-	c.t.Logf("seed %d", seed)
-	bed := newTestbed(c.t, seed, false, settings...)
+	bed := newTestbed(c.t, chaos.Seed(c.t), false, settings...)
 	c.addresses = clientAddrs(bed.nodes)
 	for _, name := range testbedFaults {
 		c.faults[name] = func(i int) func() { return faults[name](bed, i) }
@@ -203,16 +199,12 @@ func (c *txnCluster) disturb(afterFault func(n int)) {
 // disturbFor is disturb with another duration.
 func (c *txnCluster) disturbFor(total time.Duration, afterFault func(n int)) {
 	c.t.Helper()
-	names := slices.Sorted(maps.Keys(c.faults))
-	start, n := time.Now(), 0
-	for ; n < len(names) || time.Since(start) < total; n++ {
-		name, i := names[n%len(names)], (n+n/len(names))%len(c.addresses)
-		duration := time.Duration(1+n%5) * time.Second
-		c.t.Logf("%6.1f s: %s, broker %d, for %s", time.Since(start).Seconds(), name, i+1, duration)
-		undo := c.faults[name](i)
-		pauseFor(c.t, duration)
-		undo()
-		afterFault(n)
-	}
-	c.t.Logf("%6.1f s: %d faults", time.Since(start).Seconds(), n)
+	names := c.faults.Names()
+	chaos.Run(c.t, chaos.Plan{
+		Faults: c.faults, Duration: total, AfterRound: afterFault,
+		NeedsRound: func(n int) bool { return n < len(names) },
+		Schedule: func(n int) []chaos.Step {
+			return []chaos.Step{{Fault: names[n%len(names)], Node: (n + n/len(names)) % len(c.addresses), Pause: time.Duration(1+n%5) * time.Second}}
+		},
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -15,6 +16,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 )
 
 // supervised is a program that a test kills and suspends. Whenever it ends, it is started again, as
@@ -153,6 +156,8 @@ func runCopier(id string, args []string) error {
 	if err != nil {
 		return err
 	}
+	seed := uint64(envInt("CHAOS_SEED", chaos.DefaultSeed))
+	random := rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(id)))))
 	ctx := context.Background()
 	for {
 		fetches := session.PollRecords(ctx, 100)
@@ -170,7 +175,7 @@ func runCopier(id string, args []string) error {
 			session.Produce(ctx, &kgo.Record{Partition: r.Partition, Key: r.Key, Value: r.Value}, result.Promise())
 		})
 		produceErr := result.Err()
-		commit := produceErr == nil && rand.IntN(10) > 0
+		commit := produceErr == nil && random.IntN(10) > 0
 		if committed, err := session.End(ctx, kgo.TransactionEndTry(commit)); err != nil {
 			return fmt.Errorf("end: %w", err)
 		} else if !committed && commit {

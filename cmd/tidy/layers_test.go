@@ -110,6 +110,7 @@ var allowedImports = map[string]string{
 	"cluster/datadir":              "wire storage/vfs metadata metadata/quorum cluster/security/escape",
 	"cluster/e2e":                  "cluster/kraftgotest/port",
 	"cluster/e2e/acked":            "",
+	"cluster/e2e/chaos":            "",
 	"cluster/e2e/differential":     "",
 	"cluster/e2e/disks":            "",
 	"cluster/e2e/membership":       "",
