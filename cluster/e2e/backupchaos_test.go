@@ -124,6 +124,9 @@ func startBackupChaos(t *testing.T, serverName string, duration time.Duration) *
 	if r, err := newAdminClient(t, b.nodes).CreateTopics(t.Context(), 4, 3, nil, "lines", "counts"); err != nil || r.Error() != nil {
 		t.Fatal(err, r.Error())
 	}
+	client := b.cluster.client()
+	defer client.Close()
+	awaitTopics(t, client, "lines", "counts")
 	b.streams = b.startStreams(t, b.cluster)
 	b.input, b.output = startWordWriter(b.cluster, 0), startCountWatcher(b.cluster)
 	b.waitForCounts()
@@ -162,6 +165,7 @@ func startNodesTogether(t *testing.T, n int, login s3Login, args []string, initA
 		t.FailNow()
 	}
 	(&testCluster{t: t, nodes: nodes}).waitUntilHealthy()
+	awaitBrokerCount(t, plainConfig(nodes), n)
 	addresses := clientAddrs(nodes)
 	return nodes, &txnCluster{t: t, addresses: addresses, servers: strings.Join(addresses, ",")}
 }

@@ -38,6 +38,7 @@ func (f *testCluster) fillTopic(name string, partitions int32, replicas int16, b
 		f.t.Fatal(err)
 	}
 	defer c.Close()
+	awaitTopics(f.t, c, name)
 	written, value := kgo.AbortingFirstErrPromise(c), make([]byte, max(1, min(bytes, 50_000)))
 	for range bytes / len(value) {
 		for p := range partitions {

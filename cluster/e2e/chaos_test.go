@@ -90,6 +90,7 @@ func (a *testbed) startCluster(secret string, isSecure bool, further ...string) 
 		a.addNode(settings, "join", "--seed", a.address(1)+":9094")
 		a.admin, a.clients = plainConfig(a.nodes), plainConfig(a.nodes)
 	}
+	awaitBrokerCount(t, a.admin, len(a.nodes))
 	a.router = newRouter(a)
 }
 

@@ -36,6 +36,7 @@ func startTestCluster(t *testing.T, n int, args ...string) *testCluster {
 		f.nodes = append(f.nodes, joinNode(t, f.nodes[0], args...))
 	}
 	f.waitUntilHealthy()
+	awaitBrokerCount(t, plainConfig(f.nodes), n)
 	t.Logf("%d nodes were started one after the other, and the cluster was healthy after %s", n, time.Since(start).Round(time.Millisecond))
 	return f
 }

@@ -160,6 +160,7 @@ func startMigration(t *testing.T, settings ...string) *migration {
 	}
 	m.admin = adminConfig(t, m.nodes[0], writeFile(t, filepath.Join(dir, nodeAuthorityFile), string(authority.CertificatePEM())))
 	m.admin.address = strings.Join(clientAddrs(m.nodes), ",")
+	awaitBrokerCount(t, m.admin, len(m.nodes))
 	m.target = newMirrorClient(t, m.admin)
 	m.source = startKafkaSource(t, string(certificate.PEM()), settings...)
 	m.after = m.admin

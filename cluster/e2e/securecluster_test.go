@@ -39,9 +39,11 @@ func addAlice(t *testing.T, nodes []*process, authority string) (admin, alice cl
 	t.Helper()
 	admin = adminConfig(t, nodes[0], authority)
 	admin.address = strings.Join(clientAddrs(nodes), ",")
-	c := newAdminClient(t, nil, kgoOptions(t, admin)...)
+	client := newMirrorClient(t, admin)
+	c := kadm.NewClient(client)
 	setPassword(t, c, "alice", alicePassword, kadm.ScramSha512)
 	allow(t, c, "User:alice", kadm.ACLPatternLiteral, "*", kadm.OpAll)
+	awaitACLs(t, client, "User:alice")
 	alice = admin
 	alice.name, alice.user, alice.password = "alice", "alice", alicePassword
 	return admin, alice

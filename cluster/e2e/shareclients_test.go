@@ -34,19 +34,12 @@ func setGroupSettings(t *testing.T, client *kgo.Client, group string, settings .
 	if err != nil || altered.Resources[0].ErrorCode != 0 {
 		t.Fatalf("set %v for group %s: %v, %+v", settings, group, err, altered)
 	}
-	brokers, err := kadm.NewClient(client).ListBrokers(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
 	describe := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: resource.ResourceType, ResourceName: group}}}
-	for _, b := range brokers {
-		wait.Until(t, fmt.Sprintf("broker %d has the settings of group %s", b.NodeID, group), func() bool {
-			described, err := describe.RequestWith(t.Context(), client.Broker(int(b.NodeID)))
-			return err == nil && slices.ContainsFunc(described.Resources[0].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-				return c.Value != nil && c.Name+"="+*c.Value == settings[0]
-			})
+	awaitAllBrokers(t, client, "the settings of group "+group, describe, func(described *kmsg.DescribeConfigsResponse) bool {
+		return slices.ContainsFunc(described.Resources[0].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+			return c.Value != nil && c.Name+"="+*c.Value == settings[0]
 		})
-	}
+	})
 }
 
 // createDeadLetterTopic creates the topic "dlq." + group, and returns the settings with which the

@@ -86,6 +86,7 @@ func startBehindOnePort(t *testing.T) (nodes []*process, admin *kgo.Client, alic
 	if _, err := kadm.NewClient(admin).CreateACLs(t.Context(), acls); err != nil {
 		t.Fatal(err)
 	}
+	awaitACLs(t, admin, "User:alice")
 	config.user, config.password, config.address = "alice", alicePassword, "bootstrap."+domain
 	return nodes, admin, config
 }

@@ -68,6 +68,7 @@ func (a *streamsApp) createTopics(names ...string) {
 	if r, err := kadm.NewClient(a.client).CreateTopics(a.t.Context(), mirrorPartitions, -1, nil, names...); err != nil || r.Error() != nil {
 		a.t.Fatal(err, r.Error())
 	}
+	awaitTopics(a.t, a.client, names...)
 }
 
 // prepareCounting creates the topics of the topology "count", and gives each word its label. The
