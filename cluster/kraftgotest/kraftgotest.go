@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
+	"github.com/kraftgo/kraftgo/cluster/internal/testnodes"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 )
 
@@ -21,7 +23,7 @@ import (
 // The functions in change may change any part of the configuration.
 func Start(t testing.TB, settings map[string]string, change ...func(*cluster.Config)) *Node {
 	t.Helper()
-	n := &Node{t: t, dir: t.TempDir(), settings: map[string]string{
+	n := &Node{t: t, peers: &testnodes.Cluster{}, dir: t.TempDir(), settings: map[string]string{
 		"group.initial.rebalance.delay.ms": "0",
 		"offsets.topic.num.partitions":     "4",
 		"cluster.balance.disk.percent":     "100", // a test must not depend on how full the machine's disk is
@@ -40,10 +42,10 @@ func Start(t testing.TB, settings map[string]string, change ...func(*cluster.Con
 
 // Join adds a new node to the cluster of n. The new node runs until the test ends. It has the
 // settings of n, except for those in the parameter settings. The functions in change may change the
-// configuration of its first start.
+// configuration of its first start. Join returns when the other nodes know the new one.
 func (n *Node) Join(settings map[string]string, change ...func(*cluster.Config)) *Node {
 	n.t.Helper()
-	m := &Node{t: n.t, dir: n.t.TempDir(), settings: maps.Clone(n.settings)}
+	m := &Node{t: n.t, peers: n.peers, dir: n.t.TempDir(), settings: maps.Clone(n.settings)}
 	m.reserve()
 	maps.Copy(m.settings, settings)
 	seed := n.node.Address().Gossip
@@ -54,7 +56,16 @@ func (n *Node) Join(settings map[string]string, change ...func(*cluster.Config))
 		}
 	})
 	n.t.Cleanup(m.Stop)
+	m.AwaitMetadata()
 	return m
+}
+
+// AwaitMetadata waits until each node of the cluster has applied the changes that were acknowledged
+// so far, such as new topics, settings, users and ACLs. It does not wait for nodes that are stopped,
+// fenced or removed. The node n itself may be stopped.
+func (n *Node) AwaitMetadata() {
+	n.t.Helper()
+	n.peers.AwaitMetadata(n.t)
 }
 
 // reserve chooses new ports for the node. They stay reserved until the test ends, even while the
@@ -71,6 +82,7 @@ var listeners = []string{"listeners", "admin.listener", "internal.listener", "go
 // Node is a node of a test, which can be stopped and started again.
 type Node struct {
 	t               testing.TB
+	peers           *testnodes.Cluster // the nodes of its cluster, including itself
 	dir             string
 	settings        map[string]string
 	node            *cluster.Node
@@ -183,6 +195,7 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 	node, err := cluster.Start(n.t.Context(), c)
 	if err == nil {
 		n.node = node
+		n.peers.Add(hooks.PartsOf(node))
 	}
 	return err
 }

@@ -122,7 +122,7 @@ func (s *site) create(topic string, partitions int32, settings ...string) {
 	}
 	_, err := s.admin.CreateTopic(s.ctx, partitions, -1, values, topic)
 	s.check(err)
-	s.awaitTopic(topic)
+	s.nodes[0].AwaitMetadata()
 }
 
 // awaitTopic waits until each broker has a new topic in its metadata.
@@ -143,11 +143,13 @@ func (s *site) delete(topic string) {
 	s.Helper()
 	_, err := s.admin.DeleteTopic(s.ctx, topic)
 	s.check(err)
+	s.nodes[0].AwaitMetadata()
 }
 
 func (s *site) set(topic, key, value string) {
 	s.Helper()
 	s.check(s.ChangeSettings(s.ctx, operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: topic}, []operate.SettingChange{{Name: key, Value: &value}}))
+	s.nodes[0].AwaitMetadata()
 }
 
 // writer describes the producer of a batch.
@@ -279,6 +281,7 @@ func (s *site) mirror(source *site, o operate.MirrorOptions) operate.MirrorPlan 
 	o.Servers = source.servers()
 	plan, err := s.CreateMirror(s.ctx, mirrorName, o, nil, false)
 	s.check(err)
+	s.nodes[0].AwaitMetadata()
 	return plan
 }
 

@@ -35,6 +35,7 @@ func TestADrainMovesWhatItCan(t *testing.T) {
 	if r, err := admin.CreateTopic(t.Context(), partitions, replicas, nil, "narrow"); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
+	first.AwaitMetadata()
 	// replicasOf returns how many replicas of a topic the third broker has.
 	replicasOf := func(topic string) (n int) {
 		states, err := cluster.PartitionStates(t.Context())

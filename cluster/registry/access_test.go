@@ -92,12 +92,14 @@ func (s *securedNode) setPassword(user, password string) {
 	changed, err := s.admin.AlterUserSCRAMs(s.t.Context(), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password}})
 	check(s.t, err)
 	check(s.t, changed.Error())
+	s.AwaitMetadata()
 }
 
 func (s *securedNode) grant(user string, op kadm.ACLOperation, topic string) {
 	made, err := s.admin.CreateACLs(s.t.Context(), kadm.NewACLs().Allow("User:"+user).AllowHosts().Operations(op).Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral))
 	check(s.t, err)
 	check(s.t, made[0].Err)
+	s.AwaitMetadata()
 }
 
 func (s *securedNode) client(o subjects.Options) *subjects.Client {

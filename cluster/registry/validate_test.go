@@ -221,7 +221,7 @@ func TestValidationWithoutALeader(t *testing.T) {
 			return ""
 		})
 	}
-	nodetest.SetForAll(t, kadm.NewClient(client), "cluster.balance.enable=false")
+	nodetest.SetForAll(t, nodes[0], "cluster.balance.enable=false")
 	move(control.SchemasTopic, others[0].Broker(), others[1].Broker())
 	for topic, kind := range map[string]string{"refuses": "full", "counts": "count-id"} {
 		nodetest.CreateTopic(t, nodes[0], topic, 1, settings("schema.validation.value="+kind))

@@ -310,4 +310,5 @@ func (s *site) createOn(name string, replicas ...int32) {
 	response, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 30_000}).RequestWith(s.ctx, s.client)
 	s.check(err)
 	s.check(kerr.ErrorForCode(response.Topics[0].ErrorCode))
+	s.node.AwaitMetadata()
 }

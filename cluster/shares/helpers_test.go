@@ -89,6 +89,7 @@ func (s *site) set(kind kmsg.ConfigResourceType, name string, settings ...string
 	response, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}).RequestWith(s.ctx, s.client)
 	s.check(err)
 	s.check(kerr.ErrorForCode(response.Resources[0].ErrorCode))
+	s.node.AwaitMetadata()
 }
 
 func (s *site) setGroup(settings ...string) {

@@ -115,7 +115,7 @@ var allowedImports = map[string]string{
 	"cluster/e2e/disks":            "",
 	"cluster/e2e/membership":       "",
 	"cluster/e2e/nodetest": `wire wire/batch wire/message storage/disk metadata metadata/control cluster cluster/auth
-		cluster/internal/hooks cluster/kraftgotest cluster/kraftgotest/wait`,
+		cluster/internal/hooks cluster/internal/testnodes cluster/kraftgotest cluster/kraftgotest/wait`,
 	"cluster/e2e/releases":     "",
 	"cluster/e2e/replicas":     "",
 	"cluster/e2e/requests":     "",
@@ -148,7 +148,8 @@ var allowedImports = map[string]string{
 	"cluster/internal/sockets":       "metadata/config cluster/internal/address",
 	"cluster/internal/wallclock":     "",
 	"cluster/kafkaimage":             "metadata/config cluster/security/sasl",
-	"cluster/kraftgotest":            "cluster cluster/kraftgotest/port",
+	"cluster/internal/testnodes":     "metadata cluster/internal/hooks cluster/kraftgotest/wait",
+	"cluster/kraftgotest":            "cluster cluster/internal/hooks cluster/internal/testnodes cluster/kraftgotest/port",
 	"cluster/kraftgotest/port":       "",
 	"cluster/kraftgotest/tier":       "",
 	"cluster/kraftgotest/wait":       "",

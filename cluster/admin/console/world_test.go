@@ -115,6 +115,13 @@ func (w *world) check(err error) {
 	}
 }
 
+// awaitMetadata waits until all brokers have the changes so far, if the test has started them.
+func (w *world) awaitMetadata() {
+	if len(w.nodes) > 0 {
+		w.nodes[0].AwaitMetadata()
+	}
+}
+
 // eventually repeats a request that may reach a broker before its metadata.
 func (w *world) eventually(what string, try func() error) {
 	w.Helper()
@@ -143,6 +150,7 @@ func (w *world) createTopic(name string, partitions int32, replicas int16, setti
 	}
 	_, err := w.admin.CreateTopic(w.ctx, partitions, replicas, configs, name)
 	w.check(err)
+	w.awaitMetadata()
 	w.eventually("the leaders of "+name+" answer", func() error { _, err := w.cluster.EndOffsets(w.ctx, false, name); return err })
 }
 
@@ -204,6 +212,7 @@ func (w *world) grant(user, words string) {
 	list, err := syntax.ACLWords{Words: append([]string{user}, strings.Fields(words)...), Host: host}.ACLs()
 	w.check(err)
 	w.check(w.cluster.AddACLs(w.ctx, list...))
+	w.awaitMetadata()
 }
 
 // user is a client of a console without a script.

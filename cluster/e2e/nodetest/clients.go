@@ -55,6 +55,7 @@ func CreateTopic(t *testing.T, n *kraftgotest.Node, name string, partitions int3
 	if _, err := kadm.NewClient(Client(t, n)).CreateTopic(Context(t), partitions, 1, configs, name); err != nil {
 		t.Fatal(err)
 	}
+	n.AwaitMetadata()
 }
 
 // CreateReplicated creates a topic with three replicas of each partition.
@@ -63,6 +64,7 @@ func CreateReplicated(t *testing.T, n *kraftgotest.Node, topic string, count int
 	if _, err := kadm.NewClient(Client(t, n)).CreateTopic(Context(t), count, 3, configs, topic); err != nil {
 		t.Fatal(err)
 	}
+	n.AwaitMetadata()
 }
 
 // Partition is the state of a partition in a response to Metadata.
@@ -211,8 +213,15 @@ func CountLeaders(list []Partition) int {
 	return len(seen)
 }
 
-// SetForAll sets defaults of all brokers, given as NAME=VALUE.
-func SetForAll(t *testing.T, admin *kadm.Client, pairs ...string) {
+// SetForAll sets defaults of all brokers, given as NAME=VALUE, and waits until they have them.
+func SetForAll(t *testing.T, n *kraftgotest.Node, pairs ...string) {
+	t.Helper()
+	SetDefaults(t, kadm.NewClient(Client(t, n)), pairs...)
+	n.AwaitMetadata()
+}
+
+// SetDefaults is like SetForAll, but waits only for the response.
+func SetDefaults(t *testing.T, admin *kadm.Client, pairs ...string) {
 	t.Helper()
 	var changes []kadm.AlterConfig
 	for _, pair := range pairs {

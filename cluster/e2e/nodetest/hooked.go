@@ -10,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
+	"github.com/kraftgo/kraftgo/cluster/internal/testnodes"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -24,6 +25,7 @@ type HookedNode struct {
 	*cluster.Node
 	hooks.Parts
 	Config cluster.Config
+	peers  *testnodes.Cluster // the nodes for which the set-up waits; only StartNodesWithHooks adds some
 }
 
 // Hooks has what a test replaces in one node. See [hooks.Hooks].
@@ -42,7 +44,7 @@ func StartWithHooks(ctx context.Context, c cluster.Config, h Hooks) (*HookedNode
 	if err != nil {
 		return nil, err
 	}
-	return &HookedNode{n, hooks.PartsOf(n), c}, nil
+	return &HookedNode{n, hooks.PartsOf(n), c, &testnodes.Cluster{}}, nil
 }
 
 // Relay relays a client's request to the controller, as a broker does, and returns the response.
@@ -69,6 +71,7 @@ func StartNodes(t *testing.T, n int) []*HookedNode {
 func StartNodesWithHooks(t *testing.T, all []Hooks) []*HookedNode {
 	t.Helper()
 	nodes := make([]*HookedNode, len(all))
+	peers := &testnodes.Cluster{}
 	for i := range nodes {
 		c := cluster.Config{Data: t.TempDir(), Settings: maps.Clone(all[i].Settings)}
 		if c.Settings == nil {
@@ -88,7 +91,13 @@ func StartNodesWithHooks(t *testing.T, all []Hooks) []*HookedNode {
 		}
 		t.Cleanup(func() { StopNodeAt(t, nodes, i) })
 		nodes[i] = node
+		node.peers = peers
+		// With these hooks a test lets the node lag on purpose, and waits for it where it needs to.
+		if all[i].Dial == nil && all[i].Applied == nil {
+			peers.Add(node.Parts)
+		}
 	}
+	peers.AwaitMetadata(t)
 	return nodes
 }
 
@@ -118,6 +127,7 @@ func CreateAtController(t *testing.T, ctx context.Context, n *HookedNode, topic 
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.peers.AwaitMetadata(t)
 }
 
 // AwaitPartition waits until done returns true for partition 0 of a topic in the metadata of n. The

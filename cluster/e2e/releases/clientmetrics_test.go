@@ -39,7 +39,7 @@ func TestClientsAreAskedForMetricsOnlyAtAnOperatorsWish(t *testing.T) {
 		if isOffered("2.11.0") {
 			t.Errorf("the %s cluster asks for metrics, want that only with the setting", name)
 		}
-		nodetest.SetForAll(t, kadm.NewClient(c), "client.metrics.enable=true")
+		nodetest.SetDefaults(t, kadm.NewClient(c), "client.metrics.enable=true")
 		wait.Until(t, "the "+name+" cluster asks for metrics", func() bool { return isOffered("2.11.0") })
 		if isOffered("2.5.0") {
 			t.Errorf("the %s cluster asks librdkafka 2.5.0, which would abort", name)

@@ -77,6 +77,6 @@ func TestANewNodeDeletesByTheRetentionOfTheCluster(t *testing.T) {
 	if hasLostRecords("ledger") {
 		t.Fatal("the new node has deleted a record of 30 days ago, want it kept for a year")
 	}
-	nodetest.SetForAll(t, admin, "log.retention.hours=24")
+	nodetest.SetDefaults(t, admin, "log.retention.hours=24")
 	wait.Until(t, "a retention that is set on purpose takes effect", func() bool { return hasLostRecords("ledger") })
 }

@@ -33,9 +33,9 @@ func TestADefaultTopicGrowsToThreeReplicas(t *testing.T) {
 	first.Join(nil)
 	first.Join(nil)
 	create("late", -1, nil)
-	nodetest.SetForAll(t, admin, "default.replication.factor=4")
+	nodetest.SetForAll(t, first, "default.replication.factor=4")
 	create("too-many", -1, kerr.InvalidReplicationFactor)
-	nodetest.SetForAll(t, admin, "default.replication.factor=1")
+	nodetest.SetForAll(t, first, "default.replication.factor=1")
 	create("set", -1, nil)
 	wait.Until(t, "health notes the topics with one replica, and the others have three", func() bool {
 		topics, err := admin.ListTopics(ctx)

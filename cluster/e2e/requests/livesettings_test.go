@@ -50,7 +50,7 @@ func TestSettingsTakeEffectWhileBrokersRun(t *testing.T) {
 	client := nodetest.ManualClient(t, []string{node.Client()})
 	admin := kadm.NewClient(client)
 
-	nodetest.SetForAll(t, admin, "num.partitions=2", "log.level=debug", "offset.metadata.max.bytes=3", "group.max.session.timeout.ms=7000")
+	nodetest.SetForAll(t, node, "num.partitions=2", "log.level=debug", "offset.metadata.max.bytes=3", "group.max.session.timeout.ms=7000")
 	if r, err := admin.CreateTopic(ctx, -1, -1, map[string]*string{"segment.ms": new("1")}, "t"); err != nil || r.NumPartitions != 2 {
 		t.Fatalf("a default topic has %d partitions (%v), want 2", r.NumPartitions, err)
 	}
@@ -71,7 +71,7 @@ func TestSettingsTakeEffectWhileBrokersRun(t *testing.T) {
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "t", Timestamp: time.Now().Add(-48 * time.Hour)}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.SetForAll(t, admin, "log.retention.hours=24", "log.retention.check.interval.ms=100")
+	nodetest.SetForAll(t, node, "log.retention.hours=24", "log.retention.check.interval.ms=100")
 	wait.Until(t, "the old record is deleted", func() bool {
 		starts, err := admin.ListStartOffsets(ctx, "t")
 		return err == nil && starts["t"][0].Offset == 1
@@ -82,7 +82,7 @@ func TestSettingsTakeEffectWhileBrokersRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer idle.Close()
-	nodetest.SetForAll(t, admin, "connections.max.idle.ms=1000")
+	nodetest.SetForAll(t, node, "connections.max.idle.ms=1000")
 	if err := idle.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestBrokersThatDiffer(t *testing.T) {
 	first.Join(nil)
 	first.Join(map[string]string{"log.retention.ms": "3600000"})
 	client := nodetest.ManualClient(t, []string{first.Client()})
-	admin, operator := kadm.NewClient(client), operate.NewClient(client)
+	operator := operate.NewClient(client)
 	warning := func() (found operate.Problem, isHealthy bool) {
 		h, err := operator.Health(ctx)
 		if i := slices.IndexFunc(h.Notes, func(p operate.Problem) bool { return p.Kind == operate.ProtectionDiffers }); i >= 0 {
@@ -113,7 +113,7 @@ func TestBrokersThatDiffer(t *testing.T) {
 		p, _ := warning()
 		return p.Severity == operate.Warning && strings.Contains(p.Why, `log.retention.ms="3600000" on 3`)
 	})
-	nodetest.SetForAll(t, admin, "log.retention.hours=24", "cluster.voters=3", "replica.lag.time.max.ms=5000", "replica.fetch.max.bytes=100")
+	nodetest.SetForAll(t, first, "log.retention.hours=24", "cluster.voters=3", "replica.lag.time.max.ms=5000", "replica.fetch.max.bytes=100")
 	wait.Until(t, "the warning is gone, and three brokers vote", func() bool {
 		p, isHealthy := warning()
 		return p.Kind == "" && isHealthy

@@ -64,13 +64,7 @@ func grantToGroups(t *testing.T, nodes ...*kraftgotest.Node) {
 	if err := operate.NewClient(clientWithToken(t, nodes[0], tokenOf(t, "admin"))).AddACLs(nodetest.Context(t), acls...); err != nil {
 		t.Fatal(err)
 	}
-	for _, n := range nodes {
-		wait.Until(t, "the node has the ACLs", func() bool {
-			count := 0
-			hooks.PartsOf(n.Node()).Metadata().Image().ACLsOfType(int8(auth.Topic), func(*metadata.ACL) bool { count++; return true })
-			return count == len(acls)
-		})
-	}
+	nodes[0].AwaitMetadata()
 }
 
 // createTopicAt sends the request to the client's own node, and not to the controller.
