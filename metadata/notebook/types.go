@@ -57,5 +57,6 @@ func parseKept(at Place, text string) (string, error) {
 	if config.KeptByCluster[name] == nil {
 		return text, nil
 	}
-	return text, config.Lookup(config.Broker, name).Check(text)
+	// The value comes from the start of a node, which accepts more forms than a client may set.
+	return text, config.Lookup(config.Broker, name).CheckFileValue(text)
 }

@@ -228,3 +228,16 @@ func TestBrokerStartsAndLeadsWithUnreadableNotesAboutIt(t *testing.T) {
 		s.want(note{metadata.ResourceBrokerNotes, "1", key}, garbage)
 	}
 }
+
+// A start accepts more forms of a value than a client's change does, and the cluster keeps them.
+func TestKeptSettingIsReadableInEachFormThatAStartAccepts(t *testing.T) {
+	t.Parallel()
+	for _, policy := range []string{"compact,", "compact,compact"} {
+		s := newSite(t, map[string]string{"log.cleanup.policy": policy, "log.retention.hours": "-1"})
+		kept := note{metadata.ResourceCluster, "", "kept.log.cleanup.policy"}
+		s.awaitText(policy, func() (any, error) { return s.read(kept), nil })
+		if problems, err := s.reported(); len(problems) > 0 || err != nil {
+			t.Errorf("with %q the health has %+v and %v, want no problem", policy, problems, err)
+		}
+	}
+}
