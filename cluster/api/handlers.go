@@ -58,7 +58,7 @@ var handlers = []*handler{
 	needs(longResponse(describeDelegationTokenHandler), need{auth.Describe, auth.DelegationToken}, need{auth.DescribeTokens, auth.UserResource}),
 	needs(deleteGroupsHandler, need{auth.Delete, auth.Group}),
 	needsCluster(auth.Alter, servedByController(electLeadersHandler)),
-	needs(servedByControllerUnless(concernsThisBroker, incrementalAlterConfigsHandler), need{auth.AlterConfigs, auth.Topic}, need{auth.AlterConfigs, auth.Cluster}, need{auth.AlterConfigs, auth.Group}, need{auth.Write, auth.Topic}),
+	needs(servedByControllerUnless(concernsThisBroker, incrementalAlterConfigsHandler), need{auth.AlterConfigs, auth.Topic}, need{auth.AlterConfigs, auth.Cluster}, need{auth.AlterConfigs, auth.Group}, need{auth.Write, auth.Topic}, need{auth.Alter, auth.Cluster}),
 	needsCluster(auth.Alter, needs(servedByController(alterReassignmentsHandler), need{auth.Describe, auth.Topic}, need{auth.Describe, auth.Group}, need{auth.DescribeConfigs, auth.Cluster})),
 	needsCluster(auth.Describe, needs(servedByController(longResponse(listReassignmentsHandler)), need{auth.Describe, auth.Topic}, need{auth.Describe, auth.Group}, need{auth.DescribeConfigs, auth.Cluster}, need{auth.Alter, auth.Cluster})),
 	needs(offsetDeleteHandler, need{auth.Delete, auth.Group}, need{auth.Read, auth.Topic}),
