@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
@@ -164,6 +165,7 @@ func (y *terminalCommand) expect(t *testing.T, text string) {
 
 // A terminal does not show a password that is typed.
 func TestTypedPasswordsAreHidden(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
@@ -186,6 +188,7 @@ func TestTypedPasswordsAreHidden(t *testing.T) {
 // A signal that comes while a password is typed ends the command. The terminal then shows typed
 // text again.
 func TestTheTerminalIsRestoredAfterASignal(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	y := startInTerminal(t, sh, "user", "add", "alice", "-b", "127.0.0.1:1")

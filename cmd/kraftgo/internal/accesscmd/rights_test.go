@@ -14,6 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
@@ -48,7 +49,7 @@ func TestEmptyListsNameTheRightThatMayBeMissing(t *testing.T) {
 
 // A command that is refused for lack of a right names ACLs. With exactly these, it succeeds.
 func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)

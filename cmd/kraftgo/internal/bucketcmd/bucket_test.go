@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -47,7 +48,7 @@ func startFails(t *testing.T, sh *commandtest.Shell, text string, args ...string
 
 // A secure cluster comes back from its bucket with records, offsets, users and ACLs, and never less protected.
 func TestASecureClusterIsRestored(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b, data, alice := commandtest.NewBackup(t), t.TempDir(), filepath.Join(t.TempDir(), "alice")
@@ -99,7 +100,7 @@ func TestASecureClusterIsRestored(t *testing.T) {
 
 // A node from a copy of its directory finds the points of the original, and writes nothing.
 func TestACopyOfTheClusterStopsItsBackup(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b, data, copied := commandtest.NewBackup(t), t.TempDir(), t.TempDir()
@@ -132,7 +133,7 @@ func TestACopyOfTheClusterStopsItsBackup(t *testing.T) {
 }
 
 func TestABrokerWithAnotherDirectoryIsNamed(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
@@ -146,7 +147,7 @@ func TestABrokerWithAnotherDirectoryIsNamed(t *testing.T) {
 }
 
 func TestADamagedBackupFailsLoudly(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
@@ -169,7 +170,7 @@ func TestADamagedBackupFailsLoudly(t *testing.T) {
 
 // Old objects go although a log was trimmed past its pieces, and a point was deleted by hand.
 func TestTheWindowMovesOn(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)

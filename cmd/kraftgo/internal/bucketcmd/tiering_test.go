@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
@@ -26,7 +28,7 @@ type tieredNode struct {
 	ready map[string]string
 }
 
-func startTieredNode(t *testing.T, b commandtest.Backup, sh *commandtest.Shell, command, data string, more ...string) tieredNode {
+func startTieredNode(t *testing.T, sh *commandtest.Shell, b commandtest.Backup, command, data string, more ...string) tieredNode {
 	t.Helper()
 	n := tieredNode{RunningCommand: sh.Start(t, b.Node(command, data, append([]string{"--bucket", b.Dir}, more...)...)...), data: data}
 	n.ready = commandtest.ReadReady(t, n.RunningCommand)
@@ -46,7 +48,7 @@ func (n tieredNode) segments() []string {
 }
 
 func startTiered(t *testing.T, sh *commandtest.Shell, b commandtest.Backup) tieredNode {
-	n := startTieredNode(t, b, sh, "init", t.TempDir(), "--set", "cluster.tiering.new.topics=true")
+	n := startTieredNode(t, sh, b, "init", t.TempDir(), "--set", "cluster.tiering.new.topics=true")
 	sh.Must(t, "", "topic", "create", "events", "--partitions", "1", "--replicas", "1", "--config", "local.retention.ms=1")
 	return n
 }
@@ -68,7 +70,7 @@ func awaitLocalStart(t *testing.T, sh *commandtest.Shell, end int64) {
 }
 
 func TestNothingTakesTheOnlyCopyAway(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
@@ -89,7 +91,7 @@ func TestNothingTakesTheOnlyCopyAway(t *testing.T) {
 	if err := os.CopyFS(moved.Dir, os.DirFS(b.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	n = startTieredNode(t, moved, sh, "start", n.data)
+	n = startTieredNode(t, sh, moved, "start", n.data)
 	produceToBucket(t, sh, "3\n", 3)
 	wantAll(t, sh, "events", "1\n2\n3\n")
 	wantRecords(t, sh, "1\n", "events", "--count", "1", "--from", "-1h")
@@ -111,28 +113,29 @@ func TestNothingTakesTheOnlyCopyAway(t *testing.T) {
 }
 
 func TestANewReplicaCopiesNoTieredRecord(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
 	first := startTiered(t, sh, b)
 	produceToBucket(t, sh, "1\n2\n", 2)
 	sh.Must(t, "", "topic", "alter", "events", "--config", "local.retention.ms=-2")
-	second := startTieredNode(t, b, sh, "join", t.TempDir(), "--seed", first.ready["gossip"])
+	second := startTieredNode(t, sh, b, "join", t.TempDir(), "--seed", first.ready["gossip"])
 	sh.Must(t, "", "node", "drain", "1", "--watch")
+	sh.WaitForAgreement(t)
 	sh.Must(t, "3\n", "produce", "events")
 	if got := second.segments(); len(got) != 1 || filepath.Base(got[0]) != fmt.Sprintf("%020d.log", 2) {
 		t.Errorf("the new replica has the segments %v, want one from offset 2", got)
 	}
 	wantAll(t, sh, "events", "1\n2\n3\n")
 	second.stop(t)
-	startTieredNode(t, b, sh, "start", second.data)
+	startTieredNode(t, sh, b, "start", second.data)
 	wantAll(t, sh, "events", "1\n2\n3\n")
 }
 
 // The commands take silence for the end of a compacted log. A bucket that hangs is silent too.
 func TestCommandsDoNotTakeASilentBucketForTheEnd(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
@@ -156,14 +159,15 @@ func TestCommandsDoNotTakeASilentBucketForTheEnd(t *testing.T) {
 
 // As the leader, such a replica would make all others delete their tiers.
 func TestAFollowerThatHasLostItsTierGetsItAgain(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
-	first := startTieredNode(t, b, sh, "init", t.TempDir())
-	second := startTieredNode(t, b, sh, "join", t.TempDir(), "--seed", first.ready["gossip"])
-	startTieredNode(t, b, sh, "join", t.TempDir(), "--seed", first.ready["gossip"])
+	first := startTieredNode(t, sh, b, "init", t.TempDir())
+	second := startTieredNode(t, sh, b, "join", t.TempDir(), "--seed", first.ready["gossip"])
+	startTieredNode(t, sh, b, "join", t.TempDir(), "--seed", first.ready["gossip"])
 	sh.Must(t, "", "topic", "create", "events", "--partitions", "1", "--replicas", "3", "--config", "local.retention.ms=1", "--config", "remote.storage.enable=true")
+	sh.WaitForTopic(t, "events")
 	produceToBucket(t, sh, "1\n2\n", 2)
 	wait.Until(t, "the second node gives up its files", func() bool { return len(second.segments()) == 0 })
 	sh.Must(t, "", "cluster", "health", "--wait", "1m")
@@ -174,13 +178,13 @@ func TestAFollowerThatHasLostItsTierGetsItAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	startTieredNode(t, b, sh, "start", second.data)
+	startTieredNode(t, sh, b, "start", second.data)
 	wait.Until(t, "the tier is back", func() bool { _, err := os.Stat(files[0]); return err == nil })
 }
 
 // A piece that is lost while its records are on disk is uploaded again, and the older ones stay.
 func TestALostPieceKeepsItsFiles(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
@@ -202,7 +206,7 @@ func TestALostPieceKeepsItsFiles(t *testing.T) {
 	sh.Must(t, "", "topic", "alter", "events", "--config", "local.retention.ms=1")
 	produceToBucket(t, sh, "2\n", 22)
 	n.stop(t)
-	startTieredNode(t, b, sh, "start", n.data)
+	startTieredNode(t, sh, b, "start", n.data)
 	if got := sh.Must(t, "", "consume", "events", "--from", "start", "--until", "end"); got != "1\n"+large+"2\n" {
 		t.Errorf("the topic has %d lines, want all 22", strings.Count(got, "\n"))
 	}
@@ -210,7 +214,7 @@ func TestALostPieceKeepsItsFiles(t *testing.T) {
 }
 
 func TestATakeOverLoadsOnlyTheTailAndStopsTheOriginal(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
@@ -222,7 +226,7 @@ func TestATakeOverLoadsOnlyTheTailAndStopsTheOriginal(t *testing.T) {
 	sh.Must(t, "", "topic", "trim", "events", "--until", "end", "--execute")
 	awaitPoint(t, sh)
 
-	restored := startTieredNode(t, b, sh, "init", t.TempDir(), "--restore", b.Dir, "--take-over", "--point", point)
+	restored := startTieredNode(t, sh, b, "init", t.TempDir(), "--restore", b.Dir, "--take-over", "--point", point)
 	if got := restored.segments(); len(got) != 1 || filepath.Base(got[0]) != fmt.Sprintf("%020d.log", 2) {
 		t.Errorf("the restored replica has the segments %v, want one from offset 2", got)
 	}
@@ -243,7 +247,7 @@ func TestATakeOverLoadsOnlyTheTailAndStopsTheOriginal(t *testing.T) {
 
 // A cluster from an old copy of its disk has other records than the newest points. Its tier outlives them and their sweep.
 func TestAnAdoptedBucketKeepsTheTier(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b, copied := commandtest.NewBackup(t), t.TempDir()
@@ -254,38 +258,40 @@ func TestAnAdoptedBucketKeepsTheTier(t *testing.T) {
 	if err := os.CopyFS(copied, os.DirFS(n.data)); err != nil {
 		t.Fatal(err)
 	}
-	n = startTieredNode(t, b, sh, "start", n.data)
+	n = startTieredNode(t, sh, b, "start", n.data)
 	sh.Must(t, "", "topic", "delete", "events")
 	awaitPoint(t, sh)
 	awaitPoint(t, sh)
 	n.stop(t)
 
 	short := []string{"--set", "cluster.bucket.window.ms=2000"}
-	n = startTieredNode(t, b, sh, "start", copied, short...)
+	n = startTieredNode(t, sh, b, "start", copied, short...)
 	awaitStatus(t, sh, "the copy stops", nil, func(s backupstatus.Status) bool { return strings.Contains(s.Problem, "bucket adopt") })
 	sh.Must(t, "", "bucket", "adopt")
 	produceToBucket(t, sh, "2\n", 2)
 	last := fmt.Sprintf("%s/points/%012s-*", b.Dir, awaitPoint(t, sh))
 	wait.Until(t, "a sweep has passed the adoption", func() bool { names, _ := filepath.Glob(last); return len(names) == 0 })
 	n.stop(t)
-	startTieredNode(t, b, sh, "start", copied, short...)
+	startTieredNode(t, sh, b, "start", copied, short...)
 	wantAll(t, sh, "events", "1\n2\n")
 }
 
 // The bucket has records that an unclean election drops. The older ones stay, and the new history follows them.
 func TestAnUncleanElectionKeepsTheOlderTier(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
+	kraftgotest.MovesMembers(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
-	first := startTieredNode(t, b, sh, "init", t.TempDir())
+	first := startTieredNode(t, sh, b, "init", t.TempDir())
 	nodes := map[string]tieredNode{first.ready["broker"]: first}
 	for range 2 {
-		n := startTieredNode(t, b, sh, "join", t.TempDir(), "--seed", first.ready["gossip"])
+		n := startTieredNode(t, sh, b, "join", t.TempDir(), "--seed", first.ready["gossip"])
 		nodes[n.ready["broker"]] = n
 	}
 	sh.Must(t, "", "topic", "create", "events", "--partitions", "1", "--replicas", "2", "--config", "remote.storage.enable=true", "--config", "local.retention.ms=1",
 		"--config", "min.insync.replicas=1", "--config", "unclean.leader.election.enable=true")
+	sh.WaitForTopic(t, "events")
 	produceToBucket(t, sh, "1\n", 1)
 	var topics []operate.TopicDescription
 	if err := json.Unmarshal([]byte(sh.Must(t, "", "topic", "describe", "events", "--format", "json")), &topics); err != nil {
@@ -299,27 +305,28 @@ func TestAnUncleanElectionKeepsTheOlderTier(t *testing.T) {
 	sh.Setenv("KRAFTGO_BOOTSTRAP_SERVER", ahead.ready["client"])
 	produceToBucket(t, sh, "lost\nlost\n", 3)
 	ahead.Signal(t, syscall.SIGKILL)
-	behind = startTieredNode(t, b, sh, "start", behind.data)
+	behind = startTieredNode(t, sh, b, "start", behind.data)
 	produceToBucket(t, sh, "2\n", 2)
 	wantAll(t, sh, "events", "1\n2\n")
 
-	startTieredNode(t, b, sh, "start", ahead.data)
+	startTieredNode(t, sh, b, "start", ahead.data)
 	sh.Must(t, "", "cluster", "health", "--wait", "1m")
 	behind.stop(t)
 	produceToBucket(t, sh, "3\n", 3)
 	wantAll(t, sh, "events", "1\n2\n3\n")
 	sh.Must(t, "", "topic", "restore", "events", "--as", "copy", "--point", awaitPoint(t, sh))
+	sh.WaitForTopic(t, "copy")
 	wantAll(t, sh, "copy", "1\n2\n3\n")
 }
 
 func TestAMirrorHasItsOwnTiering(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	source := startTiered(t, sh, commandtest.NewBackup(t))
 	produceToBucket(t, sh, "1\n2\n", 2)
 	sh.Must(t, "", "topic", "alter", "events", "--config", "remote.log.delete.on.disable=true")
-	startTieredNode(t, commandtest.NewBackup(t), sh, "init", t.TempDir(), "--set", "cluster.tiering.new.topics=true", "--set", "log.local.retention.ms=1")
+	startTieredNode(t, sh, commandtest.NewBackup(t), "init", t.TempDir(), "--set", "cluster.tiering.new.topics=true", "--set", "log.local.retention.ms=1")
 	sh.Must(t, "", "mirror", "create", "old", "--from", source.ready["client"])
 	awaitLocalStart(t, sh, 2)
 	sh.Must(t, "", "topic", "alter", "events", "--config", "local.retention.ms=-2", "--config", "max.message.bytes=77777", "-b", source.ready["client"])
@@ -341,11 +348,11 @@ func TestAMirrorHasItsOwnTiering(t *testing.T) {
 
 // The new topic has the pieces of the old one, also after a sweep has passed all points of that.
 func TestUndeleteLeavesTieredRecordsInTheBucket(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b, short := commandtest.NewBackup(t), []string{"--set", "cluster.tiering.new.topics=true", "--set", "cluster.bucket.window.ms=4000"}
-	n := startTieredNode(t, b, sh, "init", t.TempDir(), short...)
+	n := startTieredNode(t, sh, b, "init", t.TempDir(), short...)
 	sh.Must(t, "", "topic", "create", "events", "--partitions", "1", "--config", "local.retention.ms=1")
 	produceToBucket(t, sh, "1\n2\n", 2)
 	produceToBucket(t, sh, "3\n", 3)
@@ -359,6 +366,6 @@ func TestUndeleteLeavesTieredRecordsInTheBucket(t *testing.T) {
 	last := fmt.Sprintf("%s/points/%012s-*", b.Dir, awaitPoint(t, sh))
 	wait.Until(t, "a sweep has passed the deletion", func() bool { names, _ := filepath.Glob(last); return len(names) == 0 })
 	n.stop(t)
-	startTieredNode(t, b, sh, "start", n.data, short...)
+	startTieredNode(t, sh, b, "start", n.data, short...)
 	wantAll(t, sh, "events", "1\n2\n3\n")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -33,6 +34,7 @@ func startBackedUp(t *testing.T, sh *commandtest.Shell, b commandtest.Backup, no
 	}
 	awaitStatus(t, sh, "there is a point", []string{"-b", first["client"]}, func(s backupstatus.Status) bool { return s.Newest != nil })
 	sh.Setenv("KRAFTGO_BOOTSTRAP_SERVER", first["client"])
+	sh.WaitForAgreement(t)
 	return first["client"]
 }
 
@@ -50,11 +52,12 @@ func wantAll(t *testing.T, sh *commandtest.Shell, topic, want string) {
 
 // No point has the last records, offsets and settings before the deletion.
 func TestUndeleteBringsBackAllThatWasAcknowledged(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	startBackedUp(t, sh, commandtest.NewBackup(t), 3)
 	sh.Must(t, "", "topic", "create", "orders", "--partitions", "1", "--replicas", "3")
+	sh.WaitForTopic(t, "orders")
 	sh.Must(t, "1\n2\n", "produce", "orders")
 	wantRecords(t, sh, "1\n", "orders", "--from", "start", "--count", "1", "--group", "billing")
 	sh.Must(t, "", "bucket", "mark", "early")
@@ -67,9 +70,11 @@ func TestUndeleteBringsBackAllThatWasAcknowledged(t *testing.T) {
 	if _, notes, _ := sh.Run("", "topic", "delete", "orders"); !strings.Contains(notes, "'kraftgo topic undelete orders' brings it back") {
 		t.Errorf("topic delete notes %q, want how to bring the topic back", notes)
 	}
+	sh.WaitForAgreement(t)
 	if _, got, _ := sh.Run("", "topic", "undelete", "orders"); !strings.Contains(got, "4 offsets, and the positions of 2 groups") {
 		t.Errorf("topic undelete prints %q, want 4 offsets and 2 groups", got)
 	}
+	sh.WaitForTopic(t, "orders")
 	sh.Must(t, "5\n", "produce", "orders")
 	wantAll(t, sh, "orders", "1\n2\n3\n4\n5\n")
 	wantRecords(t, sh, "4\n", "orders", "--count", "1", "--group", "billing")
@@ -81,6 +86,7 @@ func TestUndeleteBringsBackAllThatWasAcknowledged(t *testing.T) {
 
 	sh.Fails(t, 2, "give another name with --as", "topic", "restore", "orders", "--point", "early")
 	sh.Must(t, "", "topic", "restore", "orders", "--point", "early", "--as", "then")
+	sh.WaitForTopic(t, "then")
 	wantAll(t, sh, "then", "1\n2\n")
 	if got := sh.Must(t, "", "topic", "describe", "then"); !strings.Contains(got, "retention.ms=-1") {
 		t.Errorf("the copy is\n%s\nwant that it keeps its records", got)
@@ -98,7 +104,7 @@ func TestUndeleteBringsBackAllThatWasAcknowledged(t *testing.T) {
 }
 
 func TestUndeleteAbortsOpenTransactionsAndForgetsProducers(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	address := startBackedUp(t, sh, commandtest.NewBackup(t), 1)
@@ -135,7 +141,7 @@ func TestUndeleteAbortsOpenTransactionsAndForgetsProducers(t *testing.T) {
 }
 
 func TestARestoreThatWaitsKeepsItsNameUntilItIsCancelled(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
@@ -172,7 +178,7 @@ func TestARestoreThatWaitsKeepsItsNameUntilItIsCancelled(t *testing.T) {
 
 // The restore waits for the offsets of groups, while its log is filled and not assigned yet.
 func TestALogDirectoryThatReturnsLeavesARestoreAlone(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b, data, second := commandtest.NewBackup(t), t.TempDir(), filepath.Join(t.TempDir(), "second")
@@ -215,7 +221,7 @@ func TestALogDirectoryThatReturnsLeavesARestoreAlone(t *testing.T) {
 }
 
 func TestTheBucketNeedsAlterOnTheCluster(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b, data, alice := commandtest.NewBackup(t), t.TempDir(), filepath.Join(t.TempDir(), "alice")
@@ -240,7 +246,7 @@ func TestTheBucketNeedsAlterOnTheCluster(t *testing.T) {
 }
 
 func TestAMarkKeepsItsPoint(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
@@ -259,7 +265,7 @@ func TestAMarkKeepsItsPoint(t *testing.T) {
 }
 
 func TestLostObjectsAreFoundAndUploadedAgain(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	for _, folder := range []string{"packs", "logs", "tables", "metadata", "points"} {

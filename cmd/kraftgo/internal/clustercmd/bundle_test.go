@@ -14,7 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -60,7 +60,7 @@ func readBundle(t *testing.T, name string) map[string]string {
 // A bundle of a cluster with logins has what helps to find a fault, and none of the secrets that
 // are in settings, in users, in the client's properties, in records and in logs.
 func TestBundleHasNoSecrets(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	node := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secure = true })

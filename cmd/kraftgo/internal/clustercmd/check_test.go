@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -15,13 +15,14 @@ import (
 // other nodes, and finds settings that do not fit together. It leaves no files of its own in the
 // log directories.
 func TestClusterCheck(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, nil)
 	two := one.Join(nil)
 	one.Join(nil)
 	sh.Must(t, "", "topic", "create", "t", "--replicas", "2", "--config", "min.insync.replicas=3")
+	sh.WaitForTopic(t, "t")
 	sh.Must(t, "", "cluster", "health", "--wait", "60s")
 	out, stderr, code := sh.Run("", "cluster", "check", "--format", "json")
 	report := commandtest.Parse[checkReport](t, out)

@@ -18,6 +18,7 @@ func TestClientCommands(t *testing.T) {
 	node := sh.StartBroker(t, nil)
 	other := node.Join(nil)
 	sh.Must(t, "", "topic", "create", "table", "--partitions", "1", "--config", "cleanup.policy=compact")
+	sh.WaitForTopic(t, "table")
 	client := nodetest.Client(t, node, kgo.ClientID("old\x1b[2J"), kgo.SoftwareNameAndVersion("lib", "0.9"), kgo.DisableClientMetrics())
 	if client.ProduceSync(t.Context(), &kgo.Record{Topic: "table"}).FirstErr() == nil {
 		t.Fatal("a record without a key is accepted")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -37,7 +38,7 @@ func TestAPartitionThatCannotBeCompactedIsNamed(t *testing.T) {
 
 // A replica that is not compacted keeps the others from removing tombstones. Both commands name it.
 func TestAReplicaThatHoldsBackTombstonesIsNamed(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, map[string]string{"log.cleaner.backoff.ms": "10"})

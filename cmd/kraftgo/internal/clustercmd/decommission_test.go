@@ -15,7 +15,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -73,7 +73,7 @@ func alterTopicMeanwhile(t *testing.T, nodes []*kraftgotest.Node, topic string) 
 // The controller can be decommissioned like any other broker. It hands over the leadership of the
 // quorum as soon as it is cordoned. Requests to the controller succeed meanwhile.
 func TestTheControllerIsDecommissioned(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, nil)
@@ -99,7 +99,7 @@ func TestTheControllerIsDecommissioned(t *testing.T) {
 // topic then has two replicas. This is allowed since the cluster, and not a user, had chosen the
 // number three. The cluster adds a third replica again when another broker joins.
 func TestOneOfThreeIsDecommissioned(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, nil)
@@ -141,7 +141,7 @@ func TestOneOfThreeIsDecommissioned(t *testing.T) {
 // A controller hands over the leadership of the quorum even if it is unregistered without having
 // been drained first. The next controller completes the removal.
 func TestTheControllerIsUnregistered(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, nil)
@@ -197,7 +197,7 @@ func TestARefusedDecommissionLeavesNoCordon(t *testing.T) {
 // While a drain moves a replica to another broker, that other broker is lost for good. The cluster
 // then chooses a third broker, and the drain is completed.
 func TestADrainGoesOnWithoutALostBroker(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, map[string]string{"cluster.replica.rebuild.ms": "1000", "broker.session.timeout.ms": "1500", "broker.heartbeat.interval.ms": "300"})
@@ -231,7 +231,7 @@ func TestADrainGoesOnWithoutALostBroker(t *testing.T) {
 
 // 'node decommission --watch' moves all replicas off a broker, and then unregisters it.
 func TestDecommission(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, nil)

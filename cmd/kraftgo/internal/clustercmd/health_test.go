@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -17,13 +18,14 @@ import (
 // --wait ends with exit code 2 and the same report while the broker is away, and with 0 when it is
 // back. --watch prints a report for each change.
 func TestHealthWhenABrokerDies(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, nil)
 	two := one.Join(nil)
 	one.Join(nil)
 	sh.Must(t, "", "topic", "create", "t", "--partitions", "3", "--replicas", "3", "--config", "min.insync.replicas=3")
+	sh.WaitForTopic(t, "t")
 	sh.Must(t, "", "cluster", "health", "--wait", "60s")
 	watch := sh.Start(t, "cluster", "health", "--watch")
 	watch.ReadUntil(t, "the cluster is well")
@@ -78,7 +80,7 @@ func TestHealthNamesTopicsThatItMayNotSee(t *testing.T) {
 }
 
 func TestHealthRefusesWrongUse(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.Fails(t, 1, "--wait x: want a time with its unit, as in 30s, or the flag alone", "cluster", "health", "--wait=x")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -21,11 +22,13 @@ func waitForMoves(t *testing.T, sh *commandtest.Shell) {
 			t.Fatalf("want no more moves after 30 s, got\n%s", sh.Must(t, "", "reassign", "status"))
 		}
 	}
+	sh.WaitForAgreement(t)
 }
 
 // holders returns the ids of the brokers that have replicas of a topic, sorted.
 func holders(t *testing.T, sh *commandtest.Shell, topic string) []int32 {
 	t.Helper()
+	sh.WaitForAgreement(t)
 	var out []int32
 	for _, p := range commandtest.Parse[[]operate.TopicDescription](t, sh.Must(t, "", "topic", "describe", topic, "--format", "json"))[0].Partitions {
 		out = append(out, p.Replicas...)
@@ -37,6 +40,7 @@ func holders(t *testing.T, sh *commandtest.Shell, topic string) []int32 {
 // listNodes returns the brokers that 'node list' shows.
 func listNodes(t *testing.T, sh *commandtest.Shell) []operate.Broker {
 	t.Helper()
+	sh.WaitForAgreement(t)
 	return commandtest.Parse[[]operate.Broker](t, sh.Must(t, "", "node", "list", "--format", "json"))
 }
 
@@ -44,7 +48,7 @@ func listNodes(t *testing.T, sh *commandtest.Shell) []operate.Broker {
 // without waiting, and cancelled. A new broker gets its share of the replicas, and a drained one
 // keeps none.
 func TestReassignCommands(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, map[string]string{"broker.rack": "a"})
@@ -53,6 +57,7 @@ func TestReassignCommands(t *testing.T) {
 	sh.WaitForTopic(t, "t")
 	sh.Must(t, strings.Repeat("some text\n", 5000), "produce", "t")
 	one.Join(map[string]string{"broker.rack": "b"})
+	sh.WaitForAgreement(t)
 
 	sh.Fails(t, 1, "what for?", "reassign", "plan")
 	sh.Fails(t, 1, "--rate", "reassign", "plan", "--spread", "--rate", "fast")
@@ -135,7 +140,7 @@ func TestWrongMoveFlagsChangeNothing(t *testing.T) {
 // limit at the end. Without --watch the limit stays until 'reassign unthrottle'. No limit is set if
 // nothing is copied.
 func TestReassignAtARate(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, nil)
@@ -211,6 +216,7 @@ func TestReassignCancel(t *testing.T) {
 	sh.Must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "1")
 	sh.WaitForTopic(t, "t")
 	two.Stop()
+	sh.WaitForAgreement(t)
 	p := commandtest.Parse[[]operate.TopicDescription](t, sh.Must(t, "", "topic", "describe", "t", "--format", "json"))[0].Partitions
 	i := slices.IndexFunc(p, func(d operate.PartitionDescription) bool { return d.Replicas[0] == 1 })
 	if i < 0 {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -13,7 +13,7 @@ import (
 // 'node drain' replaces the replicas of a broker that was removed. A plan of 'reassign plan
 // --spread' replaces them too, and does not move healthy replicas of the same partitions.
 func TestReplicasOfARemovedBrokerAreReplaced(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, nil)
@@ -24,6 +24,7 @@ func TestReplicasOfARemovedBrokerAreReplaced(t *testing.T) {
 	sh.WaitForTopic(t, "t")
 	sh.Must(t, strings.Repeat("some text\n", 5000), "produce", "t")
 	three.Stop()
+	sh.WaitForAgreement(t)
 	sh.Must(t, "", "node", "remove", "3", "--force")
 	one.Join(nil)
 	var plan planReport

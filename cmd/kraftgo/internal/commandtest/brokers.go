@@ -4,11 +4,11 @@ import (
 	"maps"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -30,6 +30,7 @@ func (sh *Shell) StartThreeBrokers(t *testing.T, settings map[string]string) map
 		nodes[node.Broker()] = node
 	}
 	sh.Must(t, "", "cluster", "health", "--wait", "1m")
+	sh.WaitForAgreement(t)
 	return nodes
 }
 
@@ -64,33 +65,22 @@ func (sh *Shell) StartSecureBroker(t *testing.T) {
 	sh.Setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(data, "admin.properties"))
 }
 
-// WaitForTopic waits until all brokers know a topic. After a topic was created, some brokers may
-// not know it for a moment, and each command may be answered by another broker. So WaitForTopic
-// repeats a command until it has succeeded ten times in a row.
-func (sh *Shell) WaitForTopic(t *testing.T, topic string) {
-	t.Helper()
-	for end, times := time.Now().Add(20*time.Second), 0; times < 10; {
-		if _, _, code := sh.Run("", "topic", "describe", topic); code == 0 {
-			times++
-		} else if times = 0; time.Now().After(end) {
-			t.Fatalf("after 20 s some brokers still do not know topic %s", topic)
-		}
-	}
-}
-
 // WaitForQuorum waits until the function wanted returns true for the quorum that 'cluster quorum'
 // shows. Some callers ignore the quorum, and wait for something else. The second parameter
 // describes the wanted state for the failure message.
 func (sh *Shell) WaitForQuorum(t *testing.T, what string, wanted func(operate.Quorum) bool) {
 	t.Helper()
 	var last string
-	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
-		out, stderr, code := sh.Run("", "cluster", "quorum", "--format", "json")
-		if last = out + stderr; code == 0 && wanted(Parse[operate.Quorum](t, out)) {
-			return
+	defer func() {
+		if t.Failed() {
+			t.Logf("the quorum is %s", last)
 		}
-	}
-	t.Fatalf("after 30 s: want %s; the quorum is %s", what, last)
+	}()
+	wait.Until(t, "the cluster has "+what, func() bool {
+		out, stderr, code := sh.Run("", "cluster", "quorum", "--format", "json")
+		last = out + stderr
+		return code == 0 && wanted(Parse[operate.Quorum](t, out))
+	})
 }
 
 // CountVoters returns how many replicas of the quorum are not observers.

@@ -7,7 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // asCommand is an environment variable. If it is set, the test binary runs as the command, in a
@@ -106,11 +107,12 @@ func (r *RunningCommand) ReadUntil(t *testing.T, text string) {
 // WaitForStderr waits until a command has printed the parameter text on its standard error.
 func (r *RunningCommand) WaitForStderr(t *testing.T, text string) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !strings.Contains(r.Errs.String(), text); {
-		if time.Now().After(end) {
-			t.Fatalf("after 30 s standard error has no %q: %s", text, r.Errs.String())
+	defer func() {
+		if t.Failed() {
+			t.Logf("standard error: %s", &r.Errs)
 		}
-	}
+	}()
+	wait.Until(t, "standard error has "+text, func() bool { return strings.Contains(r.Errs.String(), text) })
 }
 
 // ReadReady returns the fields of a node's ready line, by name.

@@ -36,7 +36,7 @@ const subjectsInTurns = `subjects:
 func TestApplyAndExportSubjects(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
-	t.Chdir(t.TempDir())
+	t.Chdir(t.TempDir()) // for relative file names; this rules out t.Parallel
 	if got := sh.Must(t, "", "export"); strings.Contains(got, "subjects") || strings.Contains(got, "schemaLevel") {
 		t.Errorf("the export of a cluster without subjects is\n%s\nwant nothing about the registry in it", got)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate/declare"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -103,7 +103,7 @@ func TestApplyDeletesRecordsOnlyWithItsFlags(t *testing.T) {
 }
 
 func TestTheDefaultOfEachBrokerCounts(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	first := sh.StartBroker(t, map[string]string{"cluster.voters": "1"})
@@ -198,7 +198,7 @@ quotas: [{user: app, produce: 1MB, fetch: 1MB}, {user: gone, fetch: 1MB}]
 }
 
 func TestApplyLeavesAMirrorAlone(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartWithACLs(t)
@@ -216,7 +216,7 @@ func TestApplyLeavesAMirrorAlone(t *testing.T) {
 
 // A controller takes at most 10,000 records of metadata in one request.
 func TestApplySplitsLargeChanges(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartWithACLs(t)
@@ -237,7 +237,7 @@ func TestApplySplitsLargeChanges(t *testing.T) {
 }
 
 func TestApplyWaitsForAQuotaOfTopicChanges(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)

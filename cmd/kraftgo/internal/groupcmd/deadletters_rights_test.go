@@ -7,12 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
 func TestDeadLettersNeedTheRightsOfTheirAuthor(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	login, properties := sh.StartWithACLs(t), filepath.Join(t.TempDir(), "client.properties")

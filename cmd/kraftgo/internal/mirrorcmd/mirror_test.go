@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -159,7 +160,7 @@ func TestAlterChangesOnlyWhatItsFlagsName(t *testing.T) {
 }
 
 func TestAFailoverShowsItsLossesAndNeedsYes(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	source := startSource(t, sh)
@@ -232,7 +233,7 @@ func TestAMirrorOfASecureCluster(t *testing.T) {
 }
 
 func TestWatchingAMirrorPrintsItsChanges(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	source := startSource(t, sh)
@@ -323,7 +324,7 @@ func TestAMirrorWithoutTopicsIsNotCutOver(t *testing.T) {
 }
 
 func TestADryRunFindsAGroupThatHasReadFurtherHere(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	source := startSource(t, sh)
@@ -335,7 +336,7 @@ func TestADryRunFindsAGroupThatHasReadFurtherHere(t *testing.T) {
 }
 
 func TestTheStatusHasAReasonOfManyPartitionsOnce(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	source := startSource(t, sh)

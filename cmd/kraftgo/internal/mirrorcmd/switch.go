@@ -267,7 +267,7 @@ func mirrorFailover(c *cli.Context) error {
 	})
 }
 
-// askUntilSignal is ask for a command in exit.EndOnSignal, where Ctrl-C does not end the process.
+// askUntilSignal is Ask for a command in exit.EndOnSignal, where Ctrl-C does not end the process.
 func askUntilSignal(c *cli.Context, s *connection.Session, question, word string) bool {
 	answer := make(chan bool, 1)
 	go func() { answer <- s.Ask(c, bufio.NewReader(c.App.Reader), question, word) }()

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate/loadtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -15,7 +15,7 @@ import (
 
 // Each measurement makes a topic of its own, reports what it has measured, and deletes the topic.
 func TestBench(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
@@ -54,6 +54,7 @@ func TestBench(t *testing.T) {
 // A signal while the topic is still being filled ends the command without a result, and deletes the
 // topic.
 func TestBenchInterruptedBeforeItMeasures(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -197,6 +198,7 @@ func TestRegistryInCommandConfig(t *testing.T) {
 // A signal ends a run that waits for a slow registry. The next member of the group gets the record
 // that the run could not decode.
 func TestConsumeInterruptedAtASlowRegistry(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)

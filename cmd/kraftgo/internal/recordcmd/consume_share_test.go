@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -54,6 +55,7 @@ func (w *failingWriter) Write(p []byte) (int, error) {
 }
 
 func TestShareConsumerAcceptsOnlyWhatWasWritten(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	q := sh.StartQueue(t)
@@ -84,7 +86,7 @@ func TestShareConsumerAcceptsOnlyWhatWasWritten(t *testing.T) {
 }
 
 func TestShareConsumerEndsOnASignalWhileItsOutputIsBlocked(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	q := sh.StartQueue(t)
@@ -104,11 +106,12 @@ func TestShareConsumerEndsOnASignalWhileItsOutputIsBlocked(t *testing.T) {
 }
 
 func TestShareConsumersWorkTogetherOnThreeBrokers(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartThreeBrokers(t, nil)
 	sh.Must(t, "", "topic", "create", "jobs", "--partitions", "3")
+	sh.WaitForTopic(t, "jobs")
 	for p := range 3 {
 		sh.Must(t, commandtest.NumberedLines(100*p, 100*p+100), "produce", "jobs", "--partition", fmt.Sprint(p))
 	}
@@ -128,6 +131,7 @@ func TestShareConsumersWorkTogetherOnThreeBrokers(t *testing.T) {
 }
 
 func TestShareConsumerRefusesWhatCannotWork(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	for _, flags := range []string{
@@ -160,7 +164,7 @@ func TestShareConsumerRefusesWhatCannotWork(t *testing.T) {
 }
 
 func TestShareConsumerGoesOnWithATopicThatIsMadeAgain(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartQueue(t)

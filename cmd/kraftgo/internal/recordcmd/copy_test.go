@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -83,12 +83,14 @@ func TestTopicCopy(t *testing.T) {
 
 // The new topic has as many replicas as the source, or the command says why it has fewer.
 func TestTopicCopyKeepsTheReplicas(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, map[string]string{"default.replication.factor": "1"}).Join(nil)
 	sh.Must(t, "", "topic", "create", "t", "--replicas", "2")
+	sh.WaitForTopic(t, "t")
 	sh.Must(t, "", "topic", "copy", "t", "u")
+	sh.WaitForTopic(t, "u")
 	if got := commandtest.Parse[[]operate.TopicDescription](t, sh.Must(t, "", "topic", "describe", "u", "--format", "json")); len(got[0].Partitions[0].Replicas) != 2 {
 		t.Errorf("the copy is %+v, want two replicas", got)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -84,6 +85,7 @@ func testReasonOfAValidatingTopic(t *testing.T, sh *commandtest.Shell) {
 }
 
 func TestSchemasHaveTheLoginAndRightsOfTheirTopic(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	address := sh.StartWithACLs(t)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -151,6 +151,7 @@ func TestOversizedLines(t *testing.T) {
 // After a signal, produce sends the records that it has read, waits until they are acknowledged,
 // and ends with exit code 0.
 func TestProduceInterrupted(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
@@ -171,6 +172,7 @@ func TestProduceInterrupted(t *testing.T) {
 // If a signal ends produce before it has read its file to the end, the exit code is
 // exit.CodeInterrupted. Scripts can then see that records are missing.
 func TestProduceOfAFileInterrupted(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
@@ -215,7 +217,7 @@ func TestWhatIsNotPrintedIsNotCommitted(t *testing.T) {
 // If no broker acknowledges records, produce ends soon after the first signal. It prints how many
 // records are not acknowledged, and why.
 func TestProduceInterruptedWithoutALeader(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, nil)
@@ -284,14 +286,14 @@ func TestProduceKeepsToItsRate(t *testing.T) {
 // When the broker of a producer stops, the command ends with exit code 2, and the progress file has
 // the number of acknowledged records.
 func TestBrokerLostWhileProducing(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	node := sh.StartBroker(t, nil)
 	sh.Must(t, "", "topic", "create", "t")
 	progress := filepath.Join(t.TempDir(), "progress")
 	consumer := sh.Start(t, "consume", "t", "--from", "start", "--count", "1")
-	producer := sh.Start(t, "produce", "t", "--progress-file", progress, "--timeout", "1s")
+	producer := sh.Start(t, "produce", "t", "--progress-file", progress, "--timeout", "5s") // also for the first record, on a busy machine
 	producer.Send(t, "one\n")
 	consumer.Expect(t, "one\n")
 	consumer.WaitForExit(t, 0)

@@ -326,7 +326,7 @@ func confirmAbort(c *cli.Context, s *connection.Session, question, word string) 
 	if !s.Ask(c, bufio.NewReader(c.App.Reader), question, word) {
 		return errors.New("nothing was aborted")
 	}
-	// The requests of a session have to end within connection.RequestTimeout. renew starts this time
+	// The requests of a session have to end within connection.RequestTimeout. Renew starts this time
 	// again, since the user may have taken longer than that to answer.
 	s.Renew(context.WithoutCancel(c.Context))
 	return nil

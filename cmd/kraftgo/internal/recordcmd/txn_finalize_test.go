@@ -8,10 +8,12 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
 func TestATransactionBeforeTheFinalizeNamesIt(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	dir := t.TempDir()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -22,6 +23,7 @@ func committedRecords(t *testing.T, sh *commandtest.Shell) string {
 // With --transactional-id, 'produce' commits all records of its input or none: none if a line is
 // wrong, a record is refused or the command is interrupted.
 func TestProduceInATransaction(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
@@ -80,6 +82,7 @@ func waitForOpenTransaction(t *testing.T, sh *commandtest.Shell, id string) {
 // 'txn abort' fences the producer whose transaction it aborts, and changes nothing if no
 // transaction is open.
 func TestAbortFencesTheProducer(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
@@ -143,7 +146,7 @@ func TestAbortFencesTheProducer(t *testing.T) {
 
 // 'produce' gives up after --timeout also if its transaction cannot begin.
 func TestATransactionThatCannotBeginTimesOut(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	controller := sh.StartBroker(t, nil)

@@ -5,11 +5,14 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // The program knows public authorities on a system that has none. The test runs itself there, since
 // a process reads them only once.
 func TestPublicAuthoritiesWithoutASystemThatHasThem(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	if os.Getenv("SSL_CERT_FILE") == os.DevNull {
 		if pool, err := x509.SystemCertPool(); err != nil || pool.Equal(x509.NewCertPool()) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -46,7 +47,7 @@ func useHostileName(t *testing.T, address, name string) {
 func TestNamesFromClientsStayText(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	node := sh.StartBroker(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "cluster.acls": "stored"})
-	t.Chdir(t.TempDir())
+	t.Chdir(t.TempDir()) // for relative file names; this rules out t.Parallel
 	sh.Must(t, "", "topic", "create", "t", "--partitions", "1")
 	sh.Must(t, "a\nb\n", "produce", "t")
 	useHostileName(t, node.Client(), commandtest.HostileName)
@@ -117,6 +118,7 @@ func TestNamesFromClientsStayText(t *testing.T) {
 var commandsWithoutNames = []string{"bench", "console", "profile", "cluster bundle", "cluster check", "cluster restart"}
 
 func TestBashCompletionQuotesNames(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	if _, err := exec.LookPath("bash"); err != nil {

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"text/tabwriter"
 
@@ -218,10 +219,13 @@ func TestManualUsesCommandsThatExist(t *testing.T) {
 	}
 }
 
+// readOnlyApp has the commands for tests that look up thousands of words. It must not be run.
+var readOnlyApp = sync.OnceValue(func() *cli.App { return newApp(environ.Env{}) })
+
 // describeUnknownWord looks for a command or flag in a command line that does not exist. It returns
 // a text about the first one, such as "no flag --copies", or "" if all exist.
 func describeUnknownWord(words []string) string {
-	app := newApp(environ.Env{})
+	app := readOnlyApp()
 	list, flags := app.Commands, app.Flags
 	for i, word := range words {
 		c := cmdline.FindCommand(list, word)

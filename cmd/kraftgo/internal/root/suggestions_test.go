@@ -20,7 +20,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/dashboards"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
-	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
 // suggestion is a command line in a message of the source code.
@@ -53,7 +52,7 @@ func constantText(e ast.Expr) (text string, operands []ast.Expr) {
 
 // suggestionsIn returns the command lines in a format string.
 func suggestionsIn(place, format string, args []ast.Expr) (out []suggestion) {
-	commands := newApp(environ.Env{}).Commands
+	commands := readOnlyApp().Commands
 	for _, m := range suggestedLine.FindAllStringSubmatchIndex(format, -1) {
 		from, to := max(m[2], m[4]), max(m[3], m[5])
 		s := suggestion{place: place, line: format[from:to]}
@@ -165,7 +164,7 @@ func TestSuggestedCommandsWorkAsPrinted(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
 	suggestions := allSuggestions(t)
-	t.Chdir(t.TempDir())
+	t.Chdir(t.TempDir()) // for relative file names; this rules out t.Parallel
 	if err := os.WriteFile("plan.json", []byte(samplePlan), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +176,7 @@ func TestSuggestedCommandsWorkAsPrinted(t *testing.T) {
 			continue
 		}
 		done[key] = true
-		command, rest := &cli.Command{Subcommands: newApp(environ.Env{}).Commands}, words
+		command, rest := &cli.Command{Subcommands: readOnlyApp().Commands}, words
 		for len(rest) > 0 && cmdline.FindCommand(command.Subcommands, rest[0]) != nil {
 			command, rest = cmdline.FindCommand(command.Subcommands, rest[0]), rest[1:]
 		}

@@ -43,7 +43,7 @@ func foreignRegistry(t *testing.T, node *kraftgotest.Node) string {
 func TestSchemaCommands(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	node := sh.StartBroker(t, nil)
-	t.Chdir(t.TempDir())
+	t.Chdir(t.TempDir()) // for relative file names; this rules out t.Parallel
 	t.Run("register", func(t *testing.T) { testSchemaRegister(t, sh.Clone()) })
 	t.Run("show and diff", func(t *testing.T) { testSchemaShowAndDiff(t, sh.Clone()) })
 	t.Run("check, level and mode", func(t *testing.T) { testSchemaSettings(t, sh.Clone()) })
@@ -140,7 +140,7 @@ func testSchemaImport(t *testing.T, sh *commandtest.Shell, source string) {
 
 func TestSchemaCheckComparesFilesWithoutARegistry(t *testing.T) {
 	sh := commandtest.NewShell(t)
-	t.Chdir(t.TempDir())
+	t.Chdir(t.TempDir()) // for relative file names; this rules out t.Parallel
 	withoutDefault := strings.Replace(commandtest.OrderV2, `,"default":""`, "", 1)
 	for name, text := range map[string]string{"1.avsc": commandtest.OrderV1, "2.json": "\ufeff" + commandtest.OrderV2, "3.avsc": withoutDefault, "money.proto": commandtest.MoneyProto, "bill.proto": commandtest.BillProto} {
 		commandtest.WriteIn(t, ".", name, text)

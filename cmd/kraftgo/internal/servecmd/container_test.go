@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -23,7 +24,7 @@ func setVariables(sh *commandtest.Shell, variables ...string) {
 // A node has the ids and the users of its variables, and the address in the file that it waits for.
 // Its directory is for that cluster alone.
 func TestContainerRunsTheNodeOfItsVariables(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	dir, address := t.TempDir(), port.Reserve(t)
@@ -84,7 +85,7 @@ func (c twoContainers) describeBroker(t *testing.T, sh *commandtest.Shell, dir s
 // A voter that has lost its directory founds another cluster with the same id. A node of the first
 // one must not take that cluster's metadata for the continuation of its own.
 func TestContainerRefusesAClusterThatWasFoundedAnewWithItsID(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	c, dir := newTwoContainers(t, sh), t.TempDir()
@@ -103,7 +104,7 @@ func TestContainerRefusesAClusterThatWasFoundedAnewWithItsID(t *testing.T) {
 
 // A node on no volume takes the id of a broker that is down only if no record is lost by that.
 func TestContainerWithoutAVolumeGivesNoRecordsUp(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	c := newTwoContainers(t, sh)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -22,6 +22,7 @@ import (
 // With log.format=json, each line on standard error is a JSON object. The log has the version, the
 // node and its addresses.
 func TestALogInJSONHasOnlyJSONLines(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	name := filepath.Join(t.TempDir(), "log")
@@ -77,7 +78,7 @@ func TestAnErrorIsInTheLogInJSON(t *testing.T) {
 // The controller logs changes of topics and settings, brokers that join, shut down and come back,
 // and why the node is not the controller any more.
 func TestTheControllerLogsChanges(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	log := &commandtest.LockedBuffer{}
@@ -101,6 +102,7 @@ func TestTheControllerLogsChanges(t *testing.T) {
 	}
 	waitForLog(`msg="broker has joined" broker=3`)
 	sh.Must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "2", "--config", "retention.ms=5000")
+	sh.WaitForTopic(t, "t")
 	waitForLog(`msg="topic created" topic=t partitions=2 replicas=2`)
 	waitForLog(`msg="setting changed" topic=t setting=retention.ms value=5000`)
 	sh.Must(t, "", "topic", "alter", "t", "--partitions", "3", "--delete-config", "retention.ms")
@@ -140,6 +142,7 @@ func TestWarningsOfAStartAppearOnTheTerminal(t *testing.T) {
 
 // The reason why a node does not start reaches the terminal, also if its log goes elsewhere.
 func TestAFailedStartIsShownOnTheTerminal(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	testEnd, commandEnd := commandtest.OpenTerminal(t)

@@ -7,11 +7,14 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // If a data directory belongs to another user than root, chownRootFiles makes this user and its
 // group the owners of the files that root has created there.
 func TestFilesOfRootGetTheOwnerOfTheDirectory(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -48,7 +48,7 @@ func (p *testPod) expectBroker(t *testing.T, want string) {
 // Brokers have the numbers of their pods. One that is decommissioned stays out while its pod lasts,
 // and comes back in a new one.
 func TestPodsOfAStatefulSet(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	var pods []*testPod

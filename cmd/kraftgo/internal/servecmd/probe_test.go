@@ -12,7 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -46,7 +46,7 @@ func TestProbe(t *testing.T) {
 
 // With --wait, the command ends as soon as the answer is yes.
 func TestProbeWaits(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")

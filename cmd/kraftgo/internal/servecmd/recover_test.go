@@ -5,15 +5,16 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
 // 'cluster recover' prints what it would do and what may be lost. Without --yes it changes nothing.
 // With --yes it recovers the cluster, and also prints the next steps.
 func TestClusterRecover(t *testing.T) {
-	wait.Long(t)
-	t.Parallel()
+	tier.Second(t)
+	// Not parallel: a process that another test starts inherits the locks of the data directories
+	// for a moment, and this test takes them in quick succession.
 	sh := commandtest.NewShell(t)
 	a := kraftgotest.Start(t, nil)
 	b := a.Join(nil)
@@ -66,7 +67,7 @@ func TestClusterRecover(t *testing.T) {
 // If the quorum is lost, 'cluster health' reports that, and what to do. 'node list' prints that its
 // output may be out of date. 'topic create' names the broker that is away.
 func TestALostQuorumIsReported(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	a := sh.StartBroker(t, map[string]string{"controlled.shutdown.timeout.ms": "100"}) // broker 2 stops without a controller

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -31,7 +31,7 @@ func startService(t *testing.T, sh *commandtest.Shell, args ...string) (*command
 // A service has the same command line at every start. With --secure, the first start founds a
 // secure cluster. With a token file, the first start joins, and later starts do not need the file.
 func TestRunFoundsASecureClusterAndJoinsIt(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	first, second := filepath.Join(t.TempDir(), "n1"), filepath.Join(t.TempDir(), "n2")

@@ -17,7 +17,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -70,7 +70,7 @@ func secureRun(dir, gossip string, more ...string) []string {
 // Three nodes with the same secrets found one secure cluster. The login that was made before them
 // works at each, also at one that comes later with an empty directory, and the log has no secret.
 func TestNodesFoundASecureClusterFromSecrets(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	root, certificate, key := newIntermediate(t)
@@ -141,7 +141,7 @@ func writeKeyDirectory(t *testing.T, dir string) string {
 // With certificates of the user's own, a founder that was cut short founds a secure cluster again,
 // and a node that joins stays secure if it is started without its flags.
 func TestSecureClusterWithAKeyDirectory(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	keys, first, second, gossip := t.TempDir(), t.TempDir(), t.TempDir(), port.Reserve(t)
@@ -166,7 +166,7 @@ func TestSecureClusterWithAKeyDirectory(t *testing.T) {
 
 // A node that is to be secure neither joins an open cluster, nor starts in a directory of one.
 func TestSecureNodeRefusesAnOpenCluster(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	keys, dir, joiner := t.TempDir(), t.TempDir(), t.TempDir()

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -63,6 +63,7 @@ func send(t *testing.T, p *exec.Cmd, s os.Signal) {
 
 // A node goes on when the reader of its log ends, as when a log collector restarts.
 func TestANodeOutlivesTheReaderOfItsLog(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	read, write, err := os.Pipe()
@@ -80,6 +81,7 @@ func TestANodeOutlivesTheReaderOfItsLog(t *testing.T) {
 
 // A closed terminal stops a node as Ctrl-C does. SIGQUIT only prints the stacks of its goroutines.
 func TestHangupStopsANodeAndQuitDoesNot(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	// Under nohup the node would inherit that SIGHUP is ignored. It does not if this process has a
@@ -118,7 +120,7 @@ func TestHangupStopsANodeAndQuitDoesNot(t *testing.T) {
 // SIGTERM begins its shutdown, and not the SIGHUP before. SIGINT ends the process, and not the
 // second SIGHUP.
 func TestNohupIgnoresHangup(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	self, err := os.Executable()

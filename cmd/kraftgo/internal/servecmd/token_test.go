@@ -14,7 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
@@ -42,6 +42,7 @@ func TestRemoveToken(t *testing.T) {
 }
 
 func TestASecretThatAllMayReadIsAcceptedOnlyOnAReadOnlyMount(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	const secret = "all nodes know this secret"
@@ -82,7 +83,7 @@ func TestASecretThatAllMayReadIsAcceptedOnlyOnAReadOnlyMount(t *testing.T) {
 // When a node is ready, its process has no token in its arguments or environment, where other
 // programs could read it. This holds for each way to give the token.
 func TestAProcessDoesNotShowItsToken(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	a := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secret = []byte("all nodes know this secret") })

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/clean"
@@ -184,7 +184,7 @@ func TestStorageRepair(t *testing.T) {
 // so, an unclean election makes the complete replica on broker 1 the leader. The repaired replica
 // then fetches its records anew.
 func TestRepairedReplicaIsFetchedAnew(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	a := sh.StartBroker(t, nil)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 )
@@ -120,7 +120,7 @@ func TestStorageDumpGoesOn(t *testing.T) {
 // 'storage check' refuses the files of a running node. It finds what was damaged after the node has
 // stopped, and its advice restores the records from the other node.
 func TestAdviceOfStorageCheckRestoresTheRecords(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	a := sh.StartBroker(t, nil)

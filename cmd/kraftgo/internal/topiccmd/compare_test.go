@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -43,7 +44,7 @@ func replaceInLog(t *testing.T, node *kraftgotest.Node, partition, old, replacem
 }
 
 func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	nodes := sh.StartThreeBrokers(t, nil)
@@ -129,7 +130,7 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 
 // Transactions write and delete keys, while cleaners remove records, tombstones and markers.
 func TestSoundReplicasAgreeUnderLoad(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	nodes := sh.StartThreeBrokers(t, map[string]string{"log.cleaner.backoff.ms": "20", "log.flush.offset.checkpoint.interval.ms": "50", "transaction.state.log.num.partitions": "2"})

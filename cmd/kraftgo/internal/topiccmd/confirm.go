@@ -43,7 +43,7 @@ func confirmInternal(c *cli.Context, s *connection.Session, topics []string) err
 			return fmt.Errorf("topic %s is kept, and nothing was deleted", name)
 		}
 	}
-	// The requests of a session have to end within connection.RequestTimeout. renew starts this time
+	// The requests of a session have to end within connection.RequestTimeout. Renew starts this time
 	// again, since the user may have taken longer than that to answer.
 	s.Renew(context.WithoutCancel(c.Context))
 	return nil

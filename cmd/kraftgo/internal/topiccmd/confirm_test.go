@@ -10,12 +10,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
 // 'topic delete' asks for confirmation before it deletes an internal topic, if it was typed at a
 // terminal. In a script it does not ask, even if the script runs in a terminal.
 func TestDeletingAnInternalTopicNeedsConfirmationAtATerminal(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)

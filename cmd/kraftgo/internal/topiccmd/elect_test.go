@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
 // 'topic elect' makes preferred replicas leaders again, if they are in sync.
 func TestTopicElect(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	one := sh.StartBroker(t, map[string]string{"auto.leader.rebalance.enable": "false"})
@@ -24,7 +24,7 @@ func TestTopicElect(t *testing.T) {
 	}
 	two.Stop()
 	sh.Fails(t, 2, "preferred leader was not available", "topic", "elect", "t")
-	two.Move() // starts broker 2 again, on other ports
+	two.Start()
 	for end := time.Now().Add(30 * time.Second); ; {
 		p := commandtest.Parse[[]operate.TopicDescription](t, sh.Must(t, "", "topic", "describe", "t", "--format", "json"))[0].Partitions
 		if !slices.ContainsFunc(p, func(d operate.PartitionDescription) bool { return len(d.InSync) != 2 }) {
