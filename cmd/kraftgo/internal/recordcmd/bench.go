@@ -166,7 +166,14 @@ func readLoad(c *cli.Context) (loadtest.Load, error) {
 	if !ok {
 		return l, fmt.Errorf("--compression %s: want none, gzip, snappy, lz4 or zstd", c.String("compression"))
 	}
-	l.Options = append(l.Options, kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(c.Duration("linger")), kgo.UnknownTopicRetries(unknownTopicRetries))
+	// The clients are made concurrently, and each would write to a shared list of codecs. So they get
+	// a finished compressor. It is nil for none, and the empty list then rules out the default.
+	compressor, err := kgo.DefaultCompressor(codec)
+	if err != nil {
+		return l, err
+	}
+	l.Options = append(l.Options, kgo.WithCompressor(compressor), kgo.ProducerBatchCompression())
+	l.Options = append(l.Options, kgo.ProducerLinger(c.Duration("linger")), kgo.UnknownTopicRetries(unknownTopicRetries))
 	return l, nil
 }
 
