@@ -20,6 +20,10 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
+// forFullPieces are the flags of a node that uploads pieces of the full size. A leader discards a
+// piece whose upload has outlasted two points, which at the usual 200 ms happens on a busy machine.
+var forFullPieces = []string{"--set", "cluster.bucket.interval.ms=2000"}
+
 // awaitStatus waits until the state of a cluster's backup is as wanted. The flags name the cluster.
 func awaitStatus(t *testing.T, sh *commandtest.Shell, what string, flags []string, isWanted func(backupstatus.Status) bool) (s backupstatus.Status) {
 	t.Helper()

@@ -47,8 +47,8 @@ func (n tieredNode) segments() []string {
 	return names
 }
 
-func startTiered(t *testing.T, sh *commandtest.Shell, b commandtest.Backup) tieredNode {
-	n := startTieredNode(t, sh, b, "init", t.TempDir(), "--set", "cluster.tiering.new.topics=true")
+func startTiered(t *testing.T, sh *commandtest.Shell, b commandtest.Backup, more ...string) tieredNode {
+	n := startTieredNode(t, sh, b, "init", t.TempDir(), append(more, "--set", "cluster.tiering.new.topics=true")...)
 	sh.Must(t, "", "topic", "create", "events", "--partitions", "1", "--replicas", "1", "--config", "local.retention.ms=1")
 	return n
 }
@@ -188,7 +188,7 @@ func TestALostPieceKeepsItsFiles(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	b := commandtest.NewBackup(t)
-	n := startTiered(t, sh, b)
+	n := startTiered(t, sh, b, forFullPieces...)
 	produceToBucket(t, sh, "1\n", 1)
 	sh.Must(t, "", "topic", "alter", "events", "--config", "local.retention.ms=-2")
 	older, _ := filepath.Glob(b.Dir + "/logs/*")

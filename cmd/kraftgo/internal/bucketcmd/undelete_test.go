@@ -272,7 +272,11 @@ func TestLostObjectsAreFoundAndUploadedAgain(t *testing.T) {
 		t.Run(folder, func(t *testing.T) {
 			t.Parallel()
 			b := commandtest.NewBackup(t)
-			flags := []string{"-b", commandtest.ReadReady(t, sh.Start(t, b.Node("init", t.TempDir(), "--bucket", b.Dir)...))["client"]}
+			args := b.Node("init", t.TempDir(), "--bucket", b.Dir)
+			if folder == "logs" {
+				args = append(args, forFullPieces...)
+			}
+			flags := []string{"-b", commandtest.ReadReady(t, sh.Start(t, args...))["client"]}
 			sh.Must(t, "", append([]string{"topic", "create", "large", "small", "--partitions", "1"}, flags...)...)
 			sh.Must(t, "1\n", append([]string{"produce", "small"}, flags...)...)
 			sh.Must(t, strings.Repeat(strings.Repeat("x", 1000)+"\n", 9000), append([]string{"produce", "large", "--compression", "none"}, flags...)...)
@@ -282,6 +286,13 @@ func TestLostObjectsAreFoundAndUploadedAgain(t *testing.T) {
 			lost, _ := filepath.Glob(filepath.Join(b.Dir, folder, "*"))
 			for _, name := range lost {
 				_ = os.Remove(name) // a temporary file is gone by itself
+			}
+			// Each point is followed by one random sample, so the search takes points, and no fixed time.
+			for range 100 {
+				if awaitStatus(t, sh, "there is a status", flags, func(backupstatus.Status) bool { return true }).Damage != nil {
+					break
+				}
+				awaitPoint(t, sh, flags...)
 			}
 			awaitStatus(t, sh, "the loss is reported and mended", flags, func(s backupstatus.Status) bool {
 				return s.Damage != nil && s.NewestExact.Number > s.Damage.UpTo && strings.Contains(s.Trouble(), "has lost objects")

@@ -49,9 +49,13 @@ func TestAReplicaThatHoldsBackTombstonesIsNamed(t *testing.T) {
 	sh.WaitForTopic(t, "state")
 	sh.Must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"state","partition":0,"replicas":[%d,%d]}]}`, one.Broker(), two.Broker()), "reassign", "apply", "-", "--watch")
 	sh.Must(t, "", "topic", "elect", "state")
+	sh.WaitForAgreement(t)
 	want := fmt.Sprintf("broker %d holds back the removal of tombstones and transaction markers in 1 partition: state-0", two.Broker())
+	tombstones := 0
 	wait.Until(t, "'topic describe' and 'cluster health' name the broker", func() bool {
-		sh.Must(t, "gone:-\n", "produce", "state", "--key-separator", ":", "--null-value", "-")
+		// Each tombstone has a key of its own. It would otherwise replace the one that is held back.
+		tombstones++
+		sh.Must(t, fmt.Sprintf("gone%d:-\n", tombstones), "produce", "state", "--key-separator", ":", "--null-value", "-")
 		sh.Must(t, "k:v\n", "produce", "state", "--key-separator", ":")
 		health := sh.Must(t, "", "cluster", "health")
 		return strings.Contains(health, want) && strings.Contains(health, "log.cleaner.threads") && strings.Contains(sh.Must(t, "", "topic", "describe", "state", "--details"), want)

@@ -49,6 +49,9 @@ func (sh *Shell) Start(t *testing.T, args ...string) *RunningCommand {
 			r.Process.Process.Kill() //nolint:errcheck // the test has failed already
 			r.Process.Wait()         //nolint:errcheck // likewise
 		}
+		if t.Failed() {
+			t.Logf("standard error of kraftgo %q:\n%s", args, &r.Errs)
+		}
 	})
 	r.Out = bufio.NewReader(out)
 	return r
@@ -107,11 +110,6 @@ func (r *RunningCommand) ReadUntil(t *testing.T, text string) {
 // WaitForStderr waits until a command has printed the parameter text on its standard error.
 func (r *RunningCommand) WaitForStderr(t *testing.T, text string) {
 	t.Helper()
-	defer func() {
-		if t.Failed() {
-			t.Logf("standard error: %s", &r.Errs)
-		}
-	}()
 	wait.Until(t, "standard error has "+text, func() bool { return strings.Contains(r.Errs.String(), text) })
 }
 

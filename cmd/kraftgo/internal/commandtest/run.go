@@ -3,6 +3,7 @@ package commandtest
 import (
 	"bytes"
 	"context"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,8 +16,12 @@ func (sh *Shell) Run(stdin string, args ...string) (stdout, stderr string, code 
 	var out bytes.Buffer
 	var errs LockedBuffer
 	code = sh.RunWith(context.Background(), strings.NewReader(stdin), &out, &errs, args...)
-	return out.String(), errs.String(), code
+	return out.String(), slowAnswerNotice.ReplaceAllString(errs.String(), ""), code
 }
+
+// slowAnswerNotice matches a line that any command may print on a busy machine. Run leaves it out,
+// since a test that counts lines would otherwise assert a limit of time.
+var slowAnswerNotice = regexp.MustCompile(`(?m)^kraftgo: no answer yet; still waiting\..*\n`)
 
 // Must runs a command that has to succeed, and returns its standard output.
 func (sh *Shell) Must(t *testing.T, stdin string, args ...string) string {

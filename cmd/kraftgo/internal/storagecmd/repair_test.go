@@ -80,7 +80,8 @@ func compactLog(t *testing.T, dir, topic string) {
 func TestStorageRepair(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
-	node := sh.StartBroker(t, map[string]string{"offsets.topic.num.partitions": "1"})
+	// On a busy machine, the cleaner of the node would compact the log before compactLog does.
+	node := sh.StartBroker(t, map[string]string{"offsets.topic.num.partitions": "1", "log.cleaner.threads": "0"})
 	for _, topic := range []string{"orders", "table"} {
 		policy := map[string]string{"orders": "delete", "table": "compact"}[topic]
 		sh.Must(t, "", "topic", "create", topic, "--partitions", "1", "--replicas", "1", "--config", "segment.bytes=1048576", "--config", "cleanup.policy="+policy)

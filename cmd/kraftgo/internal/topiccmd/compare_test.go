@@ -172,12 +172,19 @@ func TestSoundReplicasAgreeUnderLoad(t *testing.T) {
 	})
 	wait.Until(t, "records are written", func() bool { return written.Load() > 0 })
 	sh.Must(t, "", "cluster", "health", "--wait", "1m")
-	rounds := 0
-	wait.Until(t, "the replicas were compared many times, and most records are cleaned away", func() bool {
+	compare := func() {
 		if out, stderr, code := sh.Run("", "topic", "compare"); code != 0 {
 			t.Fatalf("got exit %d, want 0:\n%s%s", code, out, stderr)
 		}
-		rounds++
-		return rounds >= 20 && written.Load() > 5000 && int64(strings.Count(sh.Must(t, "", "consume", "state", "--from", "start", "--until", "end"), "\n")) < written.Load()/2
+	}
+	// Each round has a deadline of its own, since a busy machine may need long for all of them.
+	for rounds := 0; rounds < 20 || written.Load() <= 5000; rounds++ {
+		before := written.Load()
+		compare()
+		wait.Until(t, "more records are written", func() bool { return written.Load() > before })
+	}
+	wait.Until(t, "most records are cleaned away", func() bool {
+		compare()
+		return int64(strings.Count(sh.Must(t, "", "consume", "state", "--from", "start", "--until", "end"), "\n")) < written.Load()/2
 	})
 }
