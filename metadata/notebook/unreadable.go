@@ -50,9 +50,11 @@ type Report struct {
 
 // Report returns the description of the note.
 func (e *Error) Report() Report {
-	step := fmt.Sprintf("give the note up with 'kraftgo config set brokers %s=%s'", e.Setting(), Removal)
+	// These have only letters, digits and dots, so a shell needs no quotes for them.
+	settingWord, removalWord := e.Setting(), Removal
+	step := fmt.Sprintf("give the note up with 'kraftgo config set brokers %s=%s'", settingWord, removalWord)
 	if e.Kind.Wanted != "" {
-		step = fmt.Sprintf("run 'kraftgo config set brokers %s=VALUE' with %s", e.Setting(), e.Kind.Wanted)
+		step = fmt.Sprintf("run 'kraftgo config set brokers %s=VALUE' with %s", settingWord, e.Kind.Wanted)
 	}
 	if e.Kind.Then != "" {
 		step += ". " + e.Kind.Then
