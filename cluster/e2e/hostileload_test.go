@@ -72,19 +72,15 @@ func (l *hostileLoad) run(t *testing.T, maxGrowthKiB int) {
 		l.good()
 	}
 	before := residentKiB(t, l.node.cmd.Process.Pid)
-	stop := make(chan struct{})
+	running, stop := context.WithCancel(t.Context())
+	defer stop() // after a failure, the clients would take the processors from all later tests
 	var done atomic.Int64
 	var clients sync.WaitGroup
 	names := slices.Sorted(maps.Keys(l.actions))
 	for i := range 1000 {
 		clients.Go(func() {
 			r := rand.New(rand.NewPCG(uint64(i), 1))
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-				}
+			for running.Err() == nil {
 				l.actions[names[r.IntN(len(names))]](r)
 				done.Add(1)
 			}
@@ -100,7 +96,7 @@ func (l *hostileLoad) run(t *testing.T, maxGrowthKiB int) {
 		worst = max(worst, time.Since(start))
 		peak = max(peak, residentKiB(t, l.node.cmd.Process.Pid))
 	}
-	close(stop)
+	stop()
 	clients.Wait()
 	select {
 	case <-l.node.exited:
