@@ -242,7 +242,20 @@ func (s *Service) findDeleted(ctx context.Context, b *bucket.Bucket, q *backupst
 	r.FromID, r.Settings, r.Replicas, r.Outcome.Partitions = d.ID, portableSettings(d.Settings), d.Replicas, d.Partitions
 	r.IsStale = d.IsStale
 	r.HasGroups, r.IsDeleted, r.IsNameReused, r.Before, r.IsIncomplete = true, true, d.IsNameReused, d.Before, !d.IsComplete
-	return b.Point(ctx, d.Point)
+	return s.readCommittedPoint(ctx, b, d.Point)
+}
+
+// readCommittedPoint reads a point that the metadata names. Its object is written after the commit,
+// and at the latest before the next point.
+func (s *Service) readCommittedPoint(ctx context.Context, b *bucket.Bucket, name bucket.PointName) (*bucket.Point, error) {
+	p, err := b.Point(ctx, name)
+	if !errors.Is(err, bucket.ErrMissing) {
+		return p, err
+	}
+	if _, err := s.orderPoint(ctx, &order{}); err != nil {
+		return nil, fmt.Errorf("the bucket does not have point %d: %w", name.Number, err)
+	}
+	return b.Point(ctx, name)
 }
 
 func chooseDeleted(m *metadata.Image, q *backupstatus.Request) (*deletion, error) {

@@ -4,13 +4,16 @@ package simnodes
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/backup"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
@@ -31,6 +34,25 @@ func TestSimulatedClustersShowOnlyWrittenPoints(t *testing.T) {
 					t.Errorf("with the fault %q, the status shows point %d, which the bucket lacks", fault, shown)
 					return
 				}
+			}
+		}
+	})
+}
+
+// The metadata names the point of a deletion before the bucket has that point.
+func TestATopicIsUndeletedAsSoonAsItIsSaved(t *testing.T) {
+	runLargeBackup(t, 1, 1, 1, time.Second, func(b *simBackup, client *kgo.Client) {
+		b.awaitPoints(1)
+		for i := range 20 { // a read of the point overtakes its write in about half of the rounds
+			name := fmt.Sprint("deleted-", i)
+			b.createTopicVia(b.nodes[0], name, 1, 1)
+			id := b.newest().Topic(name).ID
+			b.deleteTopic(context.Background(), client, name, id)
+			for backup.IsSaving(b.newest(), id) {
+				b.pause(time.Millisecond)
+			}
+			if _, err := operate.NewClient(client).UndeleteTopic(context.Background(), name, backupstatus.TopicOptions{}); err != nil {
+				t.Errorf("undelete %s: %v", name, err)
 			}
 		}
 	})
