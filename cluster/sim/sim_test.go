@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // envNumber returns the value of an environment variable, or defaultValue if the variable is not
@@ -64,7 +64,7 @@ func TestSimulate(t *testing.T) {
 //     It counted as valid nevertheless, because the topic had durability=fsync by the time that its
 //     broker was back.
 func TestSimulateOptInFaults(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	if len(onlyFaults) > 0 {
 		t.Skip("SIM_MENU names the faults")
 	}
