@@ -69,6 +69,17 @@ func TestAStampInTheFutureKeepsNoFileOfATieredLog(t *testing.T) {
 	wantRetained(t, l, 0, 0)
 }
 
+func TestAGuessOfTheTimeKeepsNoFileOfATieredLog(t *testing.T) {
+	clock := &testTime{time.Now().Add(month), false}
+	l := clock.open(t, testConfig(testFS(t), &testKeeper{}), Options{RetentionAge: time.Minute})
+	mustAppend(t, l, testBatch{timestamp: wire.Timestamp(clock.now.UnixMilli())})
+	*clock = testTime{time.Now().Add(time.Hour), true}
+	if ends, err := l.Tiers().Surplus(LocalRetention{Age: time.Minute, Bytes: -1}, false); err != nil || len(ends) != 1 {
+		t.Errorf("%d segments are due for the tier (error %v); want 1", len(ends), err)
+	}
+	wantRetained(t, l, 0, 0)
+}
+
 func TestRetentionBySizeNeedsNoAgreedTime(t *testing.T) {
 	l := new(testTime).open(t, testConfig(testFS(t), &testKeeper{}), Options{SegmentBytes: 2048, RetentionBytes: 1000})
 	for range 3 {

@@ -222,10 +222,14 @@ func (v Tiers) Surplus(r LocalRetention, atLeastOne bool) (ends []wire.Offset, _
 // the future must not keep all later files on the disk, and no record is lost if a file goes early.
 func (v Tiers) localTime(s *logSegment) (time.Time, error) {
 	newest, err := v.log.newestTime(s)
-	if now, _ := v.log.config.agreedTime(); err != nil || !newest.After(now) {
+	now, _ := v.log.config.agreedTime()
+	if err != nil || !newest.After(now) {
 		return newest, err
 	}
-	return v.log.appendTime(s)
+	// The time of the append is ahead too if the node had guessed the time. A small error then keeps
+	// the file a little longer, and a large one lets it go at once.
+	appended, err := v.log.appendTime(s)
+	return now.Add(-now.Sub(appended).Abs()), err
 }
 
 // ErrLogChanged means that a log is not as the caller of [Tiers.MoveToTier] has seen it.
