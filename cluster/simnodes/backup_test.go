@@ -146,6 +146,9 @@ func (b *simBackup) start() (end func()) {
 	}
 }
 
+// clockJump is far more than a run lasts, so that the true time can be told from a wrong one.
+const clockJump = 1000 * time.Hour
+
 // trueTime returns the time at which a clock that may have jumped has shown t.
 func trueTime(t time.Time) time.Time { return t.Add(-time.Until(t).Round(clockJump)) }
 

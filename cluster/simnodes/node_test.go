@@ -34,9 +34,6 @@ type simProcess struct {
 	Config cluster.Config
 }
 
-// clockJump is far more than a run lasts, so that the true time can be told from a wrong one.
-const clockJump = 1000 * time.Hour
-
 // simNode is a node of a simulation, with its disks and its place in the network. One process after
 // the other runs on it, each of which is a [simProcess]. Without a simDisk the processes have only the
 // parts for the metadata, and no partitions.
