@@ -201,7 +201,7 @@ func (n *Node) watchPartitions(p *placement.Placement) {
 	n.metrics.AddPartitionMetrics(n.partitions.manager, n.metadata.Image)
 	n.metrics.AddCleanerMetrics(n.partitions.storage.Set, n.partitions.manager)
 	n.metrics.AddTransactionMetrics(n.coordinators.transactions.Stats, n.partitions.manager, n.lateTransactionAge)
-	n.metrics.AddLagMetrics(n.newLagMonitor().Lags)
+	n.metrics.AddLagMetrics(n.newLagMonitor().LagsWithAge)
 	n.metrics.AddGroupMetrics(n.coordinators.groups.Summaries)
 	n.metrics.AddScrubberMetrics(n.partitions.storage.Set)
 	n.metrics.AddDiskMetrics(n.partitions.storage.Set, func() int { count, _ := n.partitions.storageFaults(n.clients.serving.Load()); return count })

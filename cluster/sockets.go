@@ -50,6 +50,7 @@ func (n *Node) bindSockets() (err error) {
 		return errors.Join(err, socket.Close())
 	}
 	n.metrics = metrics.New(api.Keys())
+	n.run.background.Go(func() { n.metrics.AgeQuantiles(n.run.ctx) })
 	n.metrics.AddBuildMetric(n.config.Build.Version, n.config.Build.Commit)
 	adminLogin, err := n.security.AdminProtection(b.Addresses["admin"])
 	if err != nil {

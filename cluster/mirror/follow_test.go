@@ -334,3 +334,15 @@ func TestMirroredReplicaMovesToAnotherBroker(t *testing.T) {
 	_, err := target.tryWrite("t", writer{}, "x=1")
 	target.wantError(err, "mirror old")
 }
+
+func TestLagInRecordsIsLeftOutWhileTheSourceIsNotRead(t *testing.T) {
+	source, target := newSites(t)
+	source.create("t", 1)
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitText(`lag_records{mirror="old",topic="t"} 0`, target.metrics)
+	target.pause()
+	wait.Until(t, "the metrics have the lag in seconds only", func() bool {
+		text := target.metrics()
+		return strings.Contains(text, "mirror_lag_seconds") && !strings.Contains(text, "mirror_lag_records")
+	})
+}

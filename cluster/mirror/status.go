@@ -221,7 +221,10 @@ func (s *Service) Stats() (all []metrics.MirrorStats) {
 			p := partitionStatus{End: c.partition.Log().End()}
 			c.describe(&p)
 			t := stats.Topics[c.partition.Name.Topic]
-			stats.Topics[c.partition.Name.Topic] = metrics.MirrorLag{Records: t.Records + int64(max(p.SourceEnd-p.End, 0)), Behind: max(t.Behind, time.Duration(p.MillisBehind)*time.Millisecond)}
+			t.Records += int64(max(p.SourceEnd-p.End, 0))
+			t.Behind = max(t.Behind, time.Duration(p.MillisBehind)*time.Millisecond)
+			t.IsOutdated = t.IsOutdated || !p.IsVerified
+			stats.Topics[c.partition.Name.Topic] = t
 			if p.IsStopped {
 				stats.Stopped++
 			} else if p.Problem != "" {

@@ -46,6 +46,12 @@ const (
 	// After a measurement, a Monitor rests for restFactor times as long as the measurement took. So
 	// it is busy for at most 1/restFactor of the time.
 	restFactor = 100
+	// workPerOffset is the processor time for one offset, from BenchmarkGroupLag. A measurement that
+	// takes longer has waited, for a paused broker or a disk. Waiting earns no rest.
+	workPerOffset = 5 * time.Microsecond
+	// slowResultGrace is how long the result of a slow measurement is used after the next one is due.
+	// Where all measurements are slow, no scrape would get a result otherwise.
+	slowResultGrace = time.Minute
 	// minInterval is the shortest time between two measurements. Several Prometheus servers may ask
 	// for the lags at about the same time.
 	minInterval = time.Second
@@ -61,6 +67,8 @@ type Monitor struct {
 	mu   struct {
 		sync.Mutex
 		lags    []Lag
+		begun   time.Time     // when the measurement of lags began
+		expiry  time.Time     // from when lags are too old to be returned
 		nextDue time.Time     // when the next measurement may begin
 		running chan struct{} // closed when the running measurement has ended; nil: none runs
 	}
@@ -75,10 +83,17 @@ func New(o Options) *Monitor {
 }
 
 // Lags returns the lags of the last measurement. If that was long enough ago, it measures again,
-// and waits a moment for the result.
+// and waits a moment for the result. It returns nothing rather than lags that are out of date.
 func (m *Monitor) Lags() []Lag {
+	lags, _ := m.LagsWithAge()
+	return lags
+}
+
+// LagsWithAge is like Lags, and also returns how long ago their measurement began.
+func (m *Monitor) LagsWithAge() ([]Lag, time.Duration) {
+	calledAt := m.opts.Now()
 	m.mu.Lock()
-	if m.mu.running == nil && !m.opts.Now().Before(m.mu.nextDue) {
+	if m.mu.running == nil && !calledAt.Before(m.mu.nextDue) {
 		m.mu.running = make(chan struct{})
 		go m.run() // ends after maxMeasurement at the latest
 	}
@@ -92,7 +107,10 @@ func (m *Monitor) Lags() []Lag {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.mu.lags
+	if !calledAt.Before(m.mu.expiry) {
+		return nil, 0
+	}
+	return m.mu.lags, m.opts.Now().Sub(m.mu.begun)
 }
 
 // run measures once.
@@ -100,23 +118,43 @@ func (m *Monitor) run() {
 	ctx, cancel := context.WithTimeout(m.opts.Stopping, maxMeasurement)
 	defer cancel()
 	begun := m.opts.Now()
-	lags, err := m.Measure(ctx)
+	lags, offsets, err := m.measure(ctx)
 	ended := m.opts.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err != nil {
 		lags = nil // old lags would look as if the groups stood still
 	}
-	m.mu.lags, m.mu.nextDue = lags, ended.Add(max(restFactor*ended.Sub(begun), minInterval))
+	due, expiry := schedule(ended.Sub(begun), offsets)
+	m.mu.lags, m.mu.begun = lags, begun
+	m.mu.nextDue, m.mu.expiry = begun.Add(due), begun.Add(expiry)
 	close(m.mu.running)
 	m.mu.running = nil
 }
 
+// schedule returns how long after the beginning of a measurement the next one is due, and how long
+// after it the result expires.
+func schedule(took time.Duration, offsets int) (due, expiry time.Duration) {
+	busy := min(took, time.Duration(offsets)*workPerOffset)
+	// A measurement that has outlasted its limit was suspended, and its result is old already.
+	due = min(took, maxMeasurement) + max(restFactor*busy, minInterval)
+	if took > maxWait/2 {
+		return due, due + slowResultGrace
+	}
+	return due, due
+}
+
 // Measure returns the present lags. Unlike Lags, it measures each time.
 func (m *Monitor) Measure(ctx context.Context) ([]Lag, error) {
+	lags, _, err := m.measure(ctx)
+	return lags, err
+}
+
+// measure is Measure, and also returns how many offsets it has looked at.
+func (m *Monitor) measure(ctx context.Context) (_ []Lag, offsets int, _ error) {
 	image := m.opts.Image()
 	if image.Level() < metadata.LevelOfLag {
-		return nil, nil
+		return nil, 0, nil
 	}
 	var assignments []groups.Assignment
 	if m.opts.Assignments != nil {
@@ -124,7 +162,7 @@ func (m *Monitor) Measure(ctx context.Context) ([]Lag, error) {
 	}
 	committed, err := m.opts.Committed(ctx)
 	if err != nil {
-		return nil, err
+		return nil, len(committed), err
 	}
 	uncommitted := uncommittedPartitions(image, assignments, committed)
 	unread := m.askLeaders(ctx, image, append(slices.Clip(committed), uncommitted...))
@@ -143,7 +181,7 @@ func (m *Monitor) Measure(ctx context.Context) ([]Lag, error) {
 			l.Behind = max(l.Behind, time.Duration(now-int64(since))*time.Millisecond)
 		}
 	}
-	return addUncommitted(out, uncommitted, unread[len(committed):]), nil
+	return addUncommitted(out, uncommitted, unread[len(committed):]), len(unread), nil
 }
 
 // askLeaders returns what there is to read after each committed offset. Records is -1 if that is

@@ -102,11 +102,12 @@ func TestNoLagsBeforeTheUpgrade(t *testing.T) {
 func TestMeasurementsAreRare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := testOptions(metadata.LevelOfLag)
-		measurementTime, measured := 5*time.Second, 0
+		measurementTime, measured := 3*time.Second, 0
 		o.Committed = func(context.Context) ([]groups.CommittedOffset, error) {
 			<-time.After(measurementTime)
 			measured++
-			return []groups.CommittedOffset{{Group: "g", Topic: "a", Offset: wire.Offset(time.Now().Unix() - 5)}}, nil
+			one := []groups.CommittedOffset{{Group: "g", Topic: "a", Offset: wire.Offset(time.Now().Unix() - 5)}}
+			return slices.Repeat(one, 1+int(measurementTime/workPerOffset)), nil
 		}
 		m := New(o)
 		begun := time.Now()
@@ -145,6 +146,42 @@ func TestPartitionsWithoutAnOffset(t *testing.T) {
 		want := []Lag{{Group: "g", Topic: "a", Records: 10, Behind: 10 * time.Second, Uncommitted: now}, {Group: "h", Topic: "a", Uncommitted: 2 * now, HasNoOffsets: true}}
 		if got, err := New(o).Measure(t.Context()); err != nil || !slices.Equal(got, want) {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
+		}
+	})
+}
+
+func TestPausedLeaderFreezesNoLag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		o := testOptions(metadata.LevelOfLag, groups.CommittedOffset{Group: "g", Topic: "a", Partition: 1, Offset: wire.Offset(begun.Unix())})
+		pauses := make(chan time.Duration, 1)
+		o.Remote = func(_ context.Context, _ *metadata.BrokerInfo, offsets []replica.PartitionOffset) ([]replica.Unread, error) {
+			<-time.After(<-pauses)
+			return o.Local(offsets), nil
+		}
+		m := New(o)
+		for _, step := range []struct {
+			name           string
+			at, pause, age time.Duration
+			records        int64 // 0: no lag is returned
+		}{
+			{name: "before", at: 10 * time.Second, records: 10},
+			{name: "during a pause", at: 20 * time.Second, pause: 5 * time.Second},
+			{name: "after it", at: 27 * time.Second, records: 27},
+			{name: "first slow answer", at: 30 * time.Second, pause: 3 * time.Second},
+			{name: "second slow answer", at: 45 * time.Second, pause: 3 * time.Second, records: 33, age: 17 * time.Second},
+			{name: "slow answer much later", at: 200 * time.Second, pause: 3 * time.Second},
+			{name: "fast again", at: 205 * time.Second, records: 205},
+		} {
+			<-time.After(step.at - time.Since(begun))
+			pauses <- step.pause
+			var want []Lag
+			if step.records > 0 {
+				want = []Lag{{Group: "g", Topic: "a", Records: step.records, Behind: time.Duration(step.records) * time.Second}}
+			}
+			if got, age := m.LagsWithAge(); !slices.Equal(got, want) || age != step.age {
+				t.Fatalf("%s: got %v of age %s, want %v of age %s", step.name, got, age, want, step.age)
+			}
 		}
 	})
 }

@@ -47,7 +47,8 @@ func (m *Metrics) RecordHistory(ctx context.Context) {
 		m.history.add(time.Now(), m.clientTraffic(), m.observer.byKey[message.KeyProduce].measured.Load(), lags)
 		// Not at the start, when groups are still loading: scrapes would get that result too.
 		if i%samplesPerLag == samplesPerLag-1 {
-			lags = largestLags(m.lags())
+			all, _ := m.lags()
+			lags = largestLags(all)
 		}
 		select {
 		case <-time.After(time.Until(time.Now().Truncate(sampleInterval).Add(sampleInterval))):

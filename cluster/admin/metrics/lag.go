@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
@@ -9,16 +11,17 @@ import (
 
 // AddLagMetrics adds metrics of how far groups are behind. The function lags returns the lags of
 // the groups that this broker coordinates. So each group is in the metrics of one broker.
-func (m *Metrics) AddLagMetrics(lags func() []lag.Lag) {
+func (m *Metrics) AddLagMetrics(lags func() ([]lag.Lag, time.Duration)) {
 	m.lags = lags
 	m.Registry.MustRegister(m.lags)
 }
 
 // lagCollector collects the lags at each scrape. A series ends when its group has no offsets and no
 // assigned partitions in the topic any more.
-type lagCollector func() []lag.Lag
+type lagCollector func() (_ []lag.Lag, age time.Duration)
 
 var (
+	lagAge             = prometheus.NewDesc("kraftgo_group_measurement_age_seconds", "How long ago this broker has measured the lags of groups that it reports.", nil, nil)
 	lagRecords         = prometheus.NewDesc("kafka_consumergroup_lag_sum", "Records that a group has not read yet, by topic.", []string{"consumergroup", "topic"}, nil)
 	lagSeconds         = prometheus.NewDesc("kraftgo_group_lag_seconds", "Age of the oldest record that a group has not read yet, by topic; 0 if it has read all.", []string{"consumergroup", "topic"}, nil)
 	uncommittedRecords = prometheus.NewDesc("kraftgo_group_uncommitted_records", "Records in partitions that are assigned to a group's members, and for which the group has never committed an offset, by topic.", []string{"consumergroup", "topic"}, nil)
@@ -26,6 +29,7 @@ var (
 
 // Describe implements [prometheus.Collector].
 func (lagCollector) Describe(ch chan<- *prometheus.Desc) {
+	ch <- lagAge
 	ch <- lagRecords
 	ch <- lagSeconds
 	ch <- uncommittedRecords
@@ -33,7 +37,11 @@ func (lagCollector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements [prometheus.Collector].
 func (c lagCollector) Collect(ch chan<- prometheus.Metric) {
-	for _, l := range c() {
+	lags, age := c()
+	if len(lags) > 0 {
+		ch <- prometheus.MustNewConstMetric(lagAge, prometheus.GaugeValue, age.Seconds())
+	}
+	for _, l := range lags {
 		group, topic := escape.Name(l.Group), escape.Name(l.Topic)
 		ch <- prometheus.MustNewConstMetric(uncommittedRecords, prometheus.GaugeValue, float64(l.Uncommitted), group, topic)
 		if l.HasNoOffsets {

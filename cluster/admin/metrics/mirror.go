@@ -20,6 +20,8 @@ type MirrorStats struct {
 type MirrorLag struct {
 	Records int64
 	Behind  time.Duration
+	// IsOutdated says that the source's end of a partition is not known at present. Records is left out then.
+	IsOutdated bool
 }
 
 // AddMirrorMetrics adds the metrics of mirrors. Each broker reports the partitions that it leads.
@@ -60,7 +62,9 @@ func (c mirrorCollector) Collect(ch chan<- prometheus.Metric) {
 		gauge(mirrorStopped, float64(s.Stopped))
 		gauge(mirrorFailures, float64(s.Failing))
 		for topic, lag := range s.Topics {
-			gauge(mirrorLagRecords, float64(lag.Records), topic)
+			if !lag.IsOutdated {
+				gauge(mirrorLagRecords, float64(lag.Records), topic)
+			}
 			gauge(mirrorLagSeconds, lag.Behind.Seconds(), topic)
 		}
 	}
