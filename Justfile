@@ -203,6 +203,10 @@ bench-crowds *ARGS: build
 bench-failover *ARGS: build
     go run ./cmd/bench failover -kraftgo bin/kraftgo {{ARGS}}
 
+# one node of three has a slow or hung disk, little CPU, a lossy link or a blocked log, ours and Kafka's; with -harmless: what must set no node aside (as root; needs ip, Java and Maven)
+bench-sick *ARGS: build
+    go run ./cmd/bench sick -kraftgo bin/kraftgo {{ARGS}}
+
 # CPU and memory of idle clusters of three with 1,000 partitions (needs Java and Maven)
 bench-idle *ARGS: build
     go run ./cmd/bench idle -kraftgo bin/kraftgo {{ARGS}}

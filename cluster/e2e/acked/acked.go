@@ -196,6 +196,20 @@ func (w *Writer) Latencies(from, to time.Time) (p50, p99 time.Duration, n int) {
 	return all[len(all)/2], all[len(all)*99/100], len(all)
 }
 
+// LatenciesOfSent returns the latencies of a partition's acknowledged records that were sent in the
+// time [from, to). Unlike Latencies, it counts a stall for the time in which the records waited.
+func (w *Writer) LatenciesOfSent(partition int, from, to time.Time) (latencies []time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	h := &w.partitions[partition]
+	for i, latency := range h.latencies {
+		if sentAt := h.ackedAt[i].Add(-latency); !sentAt.Before(from) && sentAt.Before(to) {
+			latencies = append(latencies, latency)
+		}
+	}
+	return latencies
+}
+
 // CountSilent returns the number of partitions without an acknowledgement since the given time.
 func (w *Writer) CountSilent(since time.Time) int { return len(w.SilentPartitions(since)) }
 
