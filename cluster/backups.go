@@ -28,7 +28,7 @@ type backups struct {
 }
 
 func backupNode(n *Node) backup.Node {
-	b := backup.Node{Log: n.log, Settings: n.settings.Settings, Open: bucket.Open, Now: n.clock.AgreedOrOwn, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions}
+	b := backup.Node{Log: n.log, Duties: n.duties, Settings: n.settings.Settings, Open: bucket.Open, Now: n.clock.AgreedOrOwn, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions}
 	if n.testHooks.BackupClock != nil {
 		b.Now = n.testHooks.BackupClock
 	}

@@ -111,7 +111,7 @@ func (n *Node) newHandlers() *api.Broker {
 		CatchUp:       newSharedCatchUp(n.catchUpMetadata).wait,
 		Settings:      control.Settings{Broker: n.settings.Broker, Static: n.staticInForce(), Kept: n.settings.Kept},
 		Partitions:    n.partitions.manager, Disk: n.partitions.storage.Set, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions,
-		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now, AgreedTime: n.clock.Now, ClockStatus: timekeeper{n}.status,
+		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now, AgreedTime: n.clock.Now, ClockStatus: timekeeper{n}.status, Duties: n.duties,
 		Sessions: n.clients.sessions, GroupMemory: listen.NewBudget(groupMemory(memory.Limit())), MaxFetchPartitions: maxSessionPartitions(memory.Limit()) / 4,
 		Followers: api.NewFollowers(), LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.security.Certificates, Keys: n.security.Keys,
 	}

@@ -136,7 +136,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	supervisor := lifecycle.NewSupervisor(lifecycle.SupervisorOptions{
 		Controller: controller, Quorum: n.quorum, Self: n.dir.ID, SessionTimeout: n.settings.atStart.Membership.SessionTimeout, UsesLeases: n.settings.atStart.Membership.UsesLeases,
 		Probe: client.Probe, Reach: client.Reach, ReplicaStates: client.ReplicaStates, AwaitMetadata: client.AwaitMetadata, Load: client.Load,
-		Absences: absences, Settings: n.settings.Settings, Log: n.log, Now: time.Now, AgreedTime: n.clock.Now,
+		Absences: absences, Settings: n.settings.Settings, Log: n.log, Now: time.Now, AgreedTime: n.clock.Now, Duties: n.duties,
 	})
 	n.controlPlane.controller, n.controlPlane.supervisor = controller, supervisor
 	n.connections.client = client

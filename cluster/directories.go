@@ -83,7 +83,7 @@ func (n *Node) openDirectory() (err error) {
 	}
 	n.security = protection.New(protection.Options{
 		Data: c.Data, Found: c.Found, Join: c.Join, Secure: c.Secure, Authority: c.Authority, Secret: c.Secret, Settings: c.Settings,
-		RequireSecure: c.RequireSecure, AdminPassword: c.AdminPassword, Now: n.clock.Later,
+		RequireSecure: c.RequireSecure, AdminPassword: c.AdminPassword, Now: n.clock.Later, Duties: n.duties,
 		Log: n.log, Context: n.run.ctx, Background: &n.run.background, Sockets: &n.sockets, Serving: n.clients.opened,
 		Image: func() *metadata.Image { return n.metadata.Image() },
 	})

@@ -48,7 +48,7 @@ func (n *Node) openCoordinators() (err error) {
 	n.coordinators.journal = journal.New(n.partitions.manager, n.partitions.directories.CoordinatorRepairs())
 	n.coordinators.confirmer = newConfirmer(n)
 	n.coordinators.groups = groups.New(groups.Options{
-		Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log, AgreedTime: n.clock.Now,
+		Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log, AgreedTime: n.clock.Now, Duties: n.duties,
 		Partitions: func() int {
 			if t := n.metadata.Image().Topic(control.OffsetsTopic); t != nil {
 				return len(t.Partitions)
@@ -96,7 +96,7 @@ func (n *Node) newLagMonitor() *lag.Monitor {
 	// Both methods with the name Unread return how many records are still to be read.
 	return lag.New(lag.Options{
 		Broker: n.dir.Broker, Image: n.metadata.Image, Committed: n.coordinators.groups.Committed, Assignments: n.coordinators.groups.Assignments,
-		Local: n.partitions.manager.Unread, Remote: n.connections.client.Unread, Stopping: n.run.ctx,
+		Local: n.partitions.manager.Unread, Remote: n.connections.client.Unread, Stopping: n.run.ctx, Duties: n.duties,
 	})
 }
 

@@ -16,7 +16,7 @@ func (n *Node) openMirrors(handlers *api.Broker) {
 		Broker: n.dir.Broker, Log: n.log, Settings: handlers.Settings, Secrets: n.connections.secrets, Partitions: n.partitions.manager,
 		Groups: n.coordinators.groups, Controller: n.controlPlane.controller, ProducerIDs: n.coordinators.producerIDs,
 		Await: n.metadata.WaitPublished, Call: n.connections.client.Mirror, CreateTopics: handlers.AutoCreateTopics, MemoryBytes: memory.Limit(),
-		Registry: handlers.Registry.Transport(),
+		Registry: handlers.Registry.Transport(), Duties: n.duties,
 	}
 	if dial := n.testHooks.Dial; dial != nil {
 		o.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }

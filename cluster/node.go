@@ -28,6 +28,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -40,6 +41,7 @@ type Node struct {
 	live      liveSettings
 	run       *runState
 	clock     *clock.Clock
+	duties    *duty.Board
 
 	seeds    seeds.Seeds
 	dir      *datadir.Dir
@@ -114,6 +116,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 // newNode returns a node that has opened nothing yet.
 func newNode(c Config, testHooks hooks.Hooks) *Node {
 	n := &Node{config: c, log: c.Log, testHooks: testHooks, run: newRunState(c.Log), clock: clock.New(testHooks.ClockError)}
+	n.duties = duty.NewBoard()
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
 	n.partitions.deletions = disks.NewDeletionLog(c.Log)

@@ -75,7 +75,7 @@ func (n *Node) openStorage() error {
 			return n.partitions.beforeClean(id, &n.coordinators, topic)
 		},
 		OnSync: n.metrics.ObserveSync, Fail: n.run.fail, FailStart: n.run.failStart, OnHang: n.onDiskHang, OnFull: n.onDiskFull, Tune: n.testHooks.TuneDisk,
-		AgreedTime: n.clock.Now, OnDeletion: n.partitions.deletions.Add,
+		AgreedTime: n.clock.Now, OnDeletion: n.partitions.deletions.Add, Duties: n.duties,
 	})
 	s, report, err := n.partitions.directories.Open(dir)
 	if errors.Is(err, storage.ErrCorrupt) {
@@ -136,8 +136,9 @@ func (n *Node) openPartitions() error {
 		Broker: n.dir.Broker, Settings: n.settings.Settings, Image: n.metadata.Image, Disk: n.partitions.storage.Set, Partitions: manager, ReportOffline: n.partitions.directories.ReportMissing,
 		KeepUnknown: n.dir.SetAside || n.quorum.MayHaveForgottenReplicas(), AfterDiscard: n.dir.ConfirmHistory, OnTopicsDeleted: n.coordinators.groups.TopicsDeleted,
 		OnSettings: n.applySettings, MemoryBytes: memory.Limit(),
-		Fail: n.run.fail, Log: n.log,
+		Fail: n.run.fail, Log: n.log, Duties: n.duties,
 	})
+	n.run.background.Go(func() { n.duties.Run(n.run.ctx) })
 	n.watchPartitions(p)
 	n.removeLeftoverMeasurements()
 	// The placement is stored before Begin is called, so that it gets every image that is newer
@@ -210,6 +211,7 @@ func (n *Node) watchPartitions(p *placement.Placement) {
 		return err == nil && status.SelfLeads
 	})
 	n.metrics.AddElectionMetrics(p.Elections)
+	n.metrics.AddDutyMetrics(n.duties)
 	n.metrics.AddClockMetrics(timekeeper{n}.status)
 	n.admin.HandleDebug("/debug/replicas", func(*http.Request) (any, error) { return n.partitions.manager.Describe(), nil })
 }

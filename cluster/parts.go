@@ -23,6 +23,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -60,6 +61,8 @@ func (p parts) HasMetadata() bool {
 		return false
 	}
 }
+
+func (p parts) Duties() *duty.Board { return p.n.duties }
 
 func (p parts) HasAgreedOnTime() bool { return p.n.clock.Read().WasAgreed }
 

@@ -27,7 +27,7 @@ func (g *shareGroups) open(n *Node, handlers *api.Broker) {
 		Broker: n.dir.Broker, Log: n.log, Image: n.metadata.Image, Groups: n.coordinators.groups, Logs: api.ShareLogs{Broker: handlers},
 		Settings: func(m *metadata.Image) *settings.ShareGroups { return &live.In(handlers.Settings, m).Groups.Shares },
 		Call:     n.connections.client.Shares, CreateTopics: handlers.Cluster.CreateTopics, MaxSessionPartitions: maxSessionPartitions(memory.Limit()),
-		NewProducerID: handlers.ProducerIDs.Next, MayCopy: handlers.MayCopy, AgreedTime: n.clock.Now,
+		NewProducerID: handlers.ProducerIDs.Next, MayCopy: handlers.MayCopy, AgreedTime: n.clock.Now, Duties: n.duties,
 	})
 	g.Store(handlers.Shares)
 	n.metrics.AddShareMetrics(func() []metrics.ShareStats {

@@ -24,6 +24,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -68,6 +69,7 @@ type Broker struct {
 	// AgreedTime returns the time by which records are stamped and checked; nil: Now.
 	AgreedTime  func() (now time.Time, isAgreed bool)
 	ClockStatus func() measure.ClockStatus // nil: it is not reported
+	Duties      *duty.Board                // nil: they are not reported
 	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
 	HasLostProtection func() bool
 	Backup            Backup            // nil: requests about the backup are ignored, as Kafka does

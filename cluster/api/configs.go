@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -46,7 +47,7 @@ var describeConfigsHandler = handle(message.KeyDescribeConfigs, func(b *Broker, 
 		var configs []message.DescribeConfigsResponseConfig
 		refusal := b.denialOfConfigs(r, auth.DescribeConfigs, metadata.Resource{Type: metadata.ResourceType(q.ResourceType), Name: q.ResourceName})
 		if refusal == nil {
-			configs, refusal = b.describeResource(image, q, m.IncludeSynonyms, m.IncludeDocumentation)
+			configs, refusal = b.describeResource(r, image, q, m.IncludeSynonyms, m.IncludeDocumentation)
 		}
 		if refusal != nil {
 			a.ErrorCode, a.ErrorMessage = refusal.Code, textOrNil(refusal.Message)
@@ -99,7 +100,7 @@ func mergeResources(list []message.DescribeConfigsRequestResource) []message.Des
 }
 
 // describeResource returns the requested settings of a resource, or why they cannot be described.
-func (b *Broker) describeResource(image *metadata.Image, q message.DescribeConfigsRequestResource, synonyms, docs bool) ([]message.DescribeConfigsResponseConfig, *control.Refusal) {
+func (b *Broker) describeResource(r *listen.Request, image *metadata.Image, q message.DescribeConfigsRequestResource, synonyms, docs bool) ([]message.DescribeConfigsResponseConfig, *control.Refusal) {
 	refuse := func(code wire.ErrorCode, why string) ([]message.DescribeConfigsResponseConfig, *control.Refusal) {
 		return nil, &control.Refusal{Code: code, Message: why}
 	}
@@ -125,7 +126,7 @@ func (b *Broker) describeResource(image *metadata.Image, q message.DescribeConfi
 	case metadata.ResourceBroker:
 		out, refusal := b.describeBroker(image, q.ResourceName, wanted, synonyms, docs)
 		if refusal == nil && q.ResourceName != "" {
-			out = append(out, b.describeSelf(q.ConfigurationKeys)...)
+			out = append(out, b.describeSelf(r, q.ConfigurationKeys)...)
 		}
 		return out, refusal
 	case resourceLogger:
@@ -158,7 +159,7 @@ func isDescribed(k *config.Key, own map[string]string) bool {
 // describeSelf returns values of this broker for which Kafka's protocol has no request, such as its
 // version. Clients request these values by name, as they request settings, but operators cannot set
 // them.
-func (b *Broker) describeSelf(names []string) (out []message.DescribeConfigsResponseConfig) {
+func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.DescribeConfigsResponseConfig) {
 	add := func(name, value string) {
 		out = append(out, message.DescribeConfigsResponseConfig{
 			Name: name, Value: &value, ReadOnly: true, IsDefault: true, ConfigSource: int8(control.SourceDefault), ConfigType: int8(config.String),
@@ -192,6 +193,9 @@ func (b *Broker) describeSelf(names []string) (out []message.DescribeConfigsResp
 	}
 	if slices.Contains(names, measure.ClockStatusSetting) && b.ClockStatus != nil {
 		add(measure.ClockStatusSetting, b.describeClock())
+	}
+	if slices.Contains(names, duty.StatusSetting) && b.Duties != nil {
+		add(duty.StatusSetting, b.describeDuties(r))
 	}
 	if slices.Contains(names, measure.ClockSetting) { // last, so that the time is read just before the response is sent
 		add(measure.ClockSetting, strconv.FormatInt(b.Now().UnixMicro(), 10))

@@ -47,7 +47,7 @@ var handlers = []*handler{
 	needsCluster(auth.Describe, longResponse(describeACLsHandler)),
 	needsCluster(auth.Alter, servedByController(createACLsHandler)),
 	needsCluster(auth.Alter, servedByController(deleteACLsHandler)),
-	needs(longResponse(describeConfigsHandler), need{auth.DescribeConfigs, auth.Topic}, need{auth.DescribeConfigs, auth.Cluster}, need{auth.DescribeConfigs, auth.Group}),
+	needs(longResponse(describeConfigsHandler), need{auth.DescribeConfigs, auth.Topic}, need{auth.DescribeConfigs, auth.Cluster}, need{auth.DescribeConfigs, auth.Group}, need{auth.Describe, auth.Cluster}),
 	needs(servedByControllerUnless(namesKeyFiles, alterConfigsHandler), need{auth.AlterConfigs, auth.Topic}, need{auth.AlterConfigs, auth.Cluster}, need{auth.AlterConfigs, auth.Group}, need{auth.Write, auth.Topic}),
 	needsCluster(auth.Alter, alterReplicaLogDirsHandler),
 	needsCluster(auth.Describe, longResponse(describeLogDirsHandler)),

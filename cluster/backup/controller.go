@@ -23,6 +23,10 @@ const (
 	// older point that has just begun has that much time.
 	sweepDelay    = time.Hour
 	sweepInterval = 24 * time.Hour
+	// slowPoint is how long a point may take if several of its steps reach their timeouts.
+	slowPoint = 5 * pinLimit
+	// retryInterval is the longest time between two points while they fail.
+	retryInterval = time.Minute
 	// listedPoints is how many names of old points the controller lists at once.
 	listedPoints = 1000
 )
@@ -30,7 +34,8 @@ const (
 // controller is the part of the backup that works during one term of this node as the controller.
 type controller struct {
 	*Service
-	term wire.Term
+	term   wire.Term
+	duties duties
 
 	bucket    *bucket.Bucket
 	claimed   bucket.Descriptor // zero: it was not read in this term
@@ -44,11 +49,15 @@ type controller struct {
 	sweepAt      time.Time
 	sweeping     sync.Mutex // is held during a sweep
 	stopSweep    func()     // ends the last sweep; nil: none has begun
+	lastSweep    sweep
+	swept        outcome // guarded by sweeping
 
-	sampling  sync.Mutex // is held during a sample
-	mustAudit bool
-	found     atomic.Pointer[bucket.Check] // that has found losses
-	losses    *bucket.Losses               // that the next point does without; nil: none
+	sampling     sync.Mutex // is held during a sample
+	mustAudit    bool
+	audited      outcome                      // guarded by sampling
+	failedSample *sample                      // guarded by sampling; nil: none
+	found        atomic.Pointer[bucket.Check] // that has found losses
+	losses       *bucket.Losses               // that the next point does without; nil: none
 }
 
 // takePoints takes a point in each interval while this node is the controller, until ctx ends.
@@ -73,19 +82,23 @@ func (s *Service) takePoints(ctx context.Context) {
 		status, err := s.Controller.Quorum()
 		if err != nil || !s.Controller.IsActive() || m.Level() < metadata.LevelOfBackups {
 			o.finish(nil, metadataError{quorum.ErrNotLeader})
+			c.endDuties()
 			c = nil
 			timer.Reset(idleInterval)
 			continue
 		}
 		if c == nil || c.term != status.Term {
-			c = &controller{Service: s, term: status.Term}
+			c.endDuties()
+			c = &controller{Service: s, term: status.Term, duties: s.startDuties(ctx)}
 		}
 		begin := time.Now()
 		if o == nil && begin.Before(dueAt) && c.rows != nil && noteResources(m, savingPrefix) == nil {
 			timer.Reset(min(time.Until(dueAt), savingInterval))
 			continue
 		}
+		c.duties.points.Expect(slowPoint)
 		p, err := c.takePoint(ctx, o)
+		c.duties.points.Rest()
 		o.finish(p, err)
 		switch {
 		case errors.As(err, new(refusalError)):
@@ -94,12 +107,19 @@ func (s *Service) takePoints(ctx context.Context) {
 			c.noteProblem(ctx, err)
 		default:
 			horizon, isDue := c.dueSweep(p)
+			c.lastSweep.addRoots(p.Roots)
 			if isDue && horizon.Number > 1 {
-				c.startSweep(ctx, background.Go, horizon)
+				c.startSweep(ctx, background.Go, horizon, c.sweepRoots)
+			} else {
+				c.retrySweep(ctx, background.Go)
 			}
 			c.startSample(ctx, background.Go, p, isDue)
 		}
 		dueAt = begin.Add(s.interval)
+		if err != nil {
+			dueAt = begin.Add(min(s.interval, retryInterval))
+		}
+		c.duties.points.Report("", err)
 		timer.Reset(min(s.interval, savingInterval) - time.Since(begin))
 	}
 }
@@ -296,17 +316,26 @@ func (c *controller) dueSweep(p *bucket.Point) (horizon bucket.PointName, isDue 
 }
 
 // startSweep deletes old objects in the background, unless the last sweep still runs.
-func (c *controller) startSweep(ctx context.Context, spawn func(func()), horizon bucket.PointName) {
+func (c *controller) startSweep(ctx context.Context, spawn func(func()), horizon bucket.PointName, roots []bucket.PointName) {
 	if !c.sweeping.TryLock() {
 		return
 	}
-	b, roots := c.bucket, slices.DeleteFunc(slices.Clone(c.sweepRoots), func(n bucket.PointName) bool { return n.Number <= horizon.Number })
-	bounded, cancel := context.WithTimeout(ctx, min(sweepInterval, max(c.window, time.Minute)))
+	c.lastSweep = sweep{horizon: horizon}
+	c.lastSweep.addRoots(roots)
+	b, roots := c.bucket, slices.Clone(c.lastSweep.roots)
+	limit := min(sweepInterval, max(c.window, time.Minute))
+	bounded, cancel := context.WithTimeout(ctx, limit)
 	c.stopSweep = cancel
 	spawn(func() {
 		defer c.sweeping.Unlock()
 		defer cancel()
-		if deleted, err := b.Sweep(bounded, horizon, roots...); err != nil && ctx.Err() == nil {
+		c.duties.sweeps.Expect(limit)
+		defer c.duties.sweeps.Rest()
+		deleted, err := b.Sweep(bounded, horizon, roots...)
+		if !errors.Is(bounded.Err(), context.Canceled) {
+			c.noteSweep(err)
+		}
+		if err != nil && ctx.Err() == nil {
 			c.Log.Warn("could not delete the old objects of the backup", "deleted", deleted, "error", err)
 		} else if deleted > 0 {
 			c.Log.Info("deleted the old objects of the backup", "deleted", deleted, "oldest_point", horizon.Number)

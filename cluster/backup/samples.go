@@ -27,16 +27,19 @@ func (c *controller) startSample(ctx context.Context, run func(func()), p *bucke
 	if c.mustAudit = c.mustAudit || isAudit; c.found.Load() != nil || !c.sampling.TryLock() {
 		return
 	}
-	b, rows, isAudit := c.bucket, slices.Collect(maps.Values(c.rows)), c.mustAudit
+	b, rows, isAudit := c.bucket, slices.Collect(maps.Values(c.rows)), c.mustAudit || c.audited.isRetryDue()
 	c.mustAudit = false
 	run(func() {
 		defer c.sampling.Unlock()
 		ctx, cancel := context.WithTimeout(ctx, auditLimit)
 		defer cancel()
+		c.duties.samples.Expect(auditLimit)
+		defer c.duties.samples.Rest()
 		check := &bucket.Check{Bucket: b, Point: p, Rows: rows, Readings: lossReadings, Limit: pinLimit}
-		err := check.Sample(ctx, rand.Uint64(), rand.IntN(wholeSamples) == 0)
+		err := c.readSamples(ctx, check)
 		if err == nil && (isAudit || check.Losses.First != nil) {
 			err = check.Audit(ctx)
+			c.noteAudit(ctx, err)
 		}
 		if check.Losses.First != nil {
 			c.found.Store(check)
@@ -44,6 +47,39 @@ func (c *controller) startSample(ctx context.Context, run func(func()), p *bucke
 			c.Log.Warn("could not read a sample of the backup", "error", err)
 		}
 	})
+}
+
+// sample is the choice of an object to read back.
+type sample struct {
+	seed    uint64
+	isWhole bool
+}
+
+// readSamples reads a new sample, and returns its error. It also repeats one that has failed, since
+// the success of another kind of object says nothing about that.
+func (c *controller) readSamples(ctx context.Context, check *bucket.Check) error {
+	s := &sample{rand.Uint64(), rand.IntN(wholeSamples) == 0}
+	err := check.Sample(ctx, s.seed, s.isWhole)
+	result := err
+	if c.failedSample != nil {
+		s = c.failedSample
+		result = check.Sample(ctx, s.seed, s.isWhole)
+	}
+	c.failedSample = nil
+	if result != nil {
+		c.failedSample = s
+	}
+	c.duties.samples.Report("", result)
+	return err
+}
+
+// noteAudit takes the result of an audit, which the next sample must not hide.
+func (c *controller) noteAudit(ctx context.Context, err error) {
+	if ctx.Err() != nil { // a sound backup may be too large for auditLimit
+		err = nil
+	}
+	c.audited.note(err)
+	c.duties.samples.Report("the search for lost objects", err)
 }
 
 // takeLosses makes the next point do without the objects that a sample has found lost.

@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -49,6 +50,8 @@ type Node struct {
 	Await        func(context.Context, wire.Index) error
 	Groups       *groups.Coordinator
 	Transactions *transactions.Coordinator
+
+	Duties *duty.Board // may be nil
 }
 
 // Service is the backup on one broker.

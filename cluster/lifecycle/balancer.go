@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -19,12 +20,14 @@ const (
 // balance drives a [control.Balancer] until ctx ends.
 func (l *Supervisor) balance(ctx context.Context) {
 	defer l.balancerStatus.Store(nil)
+	worker := l.opts.Duties.Start(ctx, duty.Balancing, "")
 	var b control.Balancer
 	forgotAt := l.opts.Now()
 	tick := time.NewTicker(balanceInterval)
 	defer tick.Stop()
 	for {
-		l.stepBalancer(ctx, &b)
+		worker.Expect(balanceInterval)
+		worker.Report("", l.stepBalancer(ctx, &b))
 		if now := l.opts.Now(); now.Sub(forgotAt) >= forgetInterval {
 			forgotAt = now
 			// After an error, the next search finds the same notes.
@@ -42,7 +45,7 @@ func (l *Supervisor) balancerSettings(m *metadata.Image) control.BalancerSetting
 	return l.settings.In(l.opts.Settings, m).Controller.Balancer
 }
 
-func (l *Supervisor) stepBalancer(ctx context.Context, b *control.Balancer) {
+func (l *Supervisor) stepBalancer(ctx context.Context, b *control.Balancer) error {
 	m := l.opts.Quorum.Image()
 	s, reason := l.balancerSettings(m), ""
 	if b.Observe(l.opts.Now(), m, s) {
@@ -63,7 +66,7 @@ func (l *Supervisor) stepBalancer(ctx context.Context, b *control.Balancer) {
 			if ctx.Err() == nil {
 				l.opts.Log.Warn("the balancer could not begin moves", "error", err)
 			}
-			return
+			return err
 		}
 		for _, move := range begun {
 			l.opts.Log.Info("the balancer moves a partition", "topic", move.Topic, "partition", move.Partition, "from", move.Replicas, "to", move.To, "bytes", move.BytesToCopy, "reason", strings.Join(move.Why, "; "))
@@ -76,6 +79,7 @@ func (l *Supervisor) stepBalancer(ctx context.Context, b *control.Balancer) {
 	if last := l.balancerStatus.Swap(&status); last != nil {
 		l.logBalancer(*last, status)
 	}
+	return nil
 }
 
 // logBalancer logs why the balancer stops moving, why it waits with a plan, and what it cannot reach.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -32,13 +33,19 @@ type rebuildState struct {
 // still lack, until ctx ends.
 func (l *Supervisor) rebuild(ctx context.Context) {
 	var h rebuildState
+	worker := l.opts.Duties.Start(ctx, duty.Rebuilding, "")
 	tick := time.NewTicker(replaceInterval)
 	defer tick.Stop()
 	for {
-		if err := l.replaceReplicas(ctx, &h, l.opts.Now()); err != nil && ctx.Err() == nil {
+		worker.Expect(replaceInterval)
+		err := l.replaceReplicas(ctx, &h, l.opts.Now())
+		worker.Report("", err)
+		if err != nil && ctx.Err() == nil {
 			l.opts.Log.Warn("could not add or re-create replicas", "error", err)
 		}
-		if err := l.removePredecessor(ctx); err != nil && ctx.Err() == nil {
+		err = l.removePredecessor(ctx)
+		worker.Report("the removal of a replaced broker", err)
+		if err != nil && ctx.Err() == nil {
 			l.opts.Log.Warn("could not remove a broker whose successor has taken over", "error", err)
 		}
 		select {

@@ -7,6 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // removeExpiredTokens removes delegation tokens that have expired: when the controller's term
@@ -16,15 +17,24 @@ import (
 func (l *Supervisor) removeExpiredTokens(ctx context.Context) {
 	tick := time.NewTicker(config.Milliseconds(l.opts.Settings.StaticInt("delegation.token.expiry.check.interval.ms")))
 	defer tick.Stop()
+	worker := l.opts.Duties.Start(ctx, duty.TokenExpiry, "")
 	for {
 		l.awaitAgreedTime(ctx)
+		worker.Expect(0)
+		var err error
 		for more := true; more; {
-			more = l.removeSomeExpiredTokens(ctx)
+			more, err = l.removeSomeExpiredTokens(ctx)
+			worker.Report("", err)
+		}
+		worker.Rest()
+		next := tick.C
+		if err != nil {
+			next = time.After(duty.RetryPause)
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-next:
 		}
 	}
 }
@@ -44,16 +54,16 @@ func (l *Supervisor) awaitAgreedTime(ctx context.Context) {
 }
 
 // removeSomeExpiredTokens makes one change, and reports whether there are more expired tokens.
-func (l *Supervisor) removeSomeExpiredTokens(ctx context.Context) (more bool) {
+func (l *Supervisor) removeSomeExpiredTokens(ctx context.Context) (more bool, _ error) {
 	agreed, isAgreed := l.opts.AgreedTime()
 	if !isAgreed {
-		return false
+		return false, nil
 	}
 	now := agreed.UnixMilli()
 	// If no token has expired, Change is not called, since it would first wait for other changes of
 	// the metadata.
 	if records, _ := control.RemoveExpiredTokens(l.opts.Quorum.Image(), now); len(records) == 0 {
-		return false
+		return false, nil
 	}
 	removed := 0
 	err := l.opts.Controller.Change(ctx, func(m *metadata.Image) (records []metadata.Record) {
@@ -65,8 +75,8 @@ func (l *Supervisor) removeSomeExpiredTokens(ctx context.Context) (more bool) {
 		if ctx.Err() == nil {
 			l.opts.Log.Warn("could not remove expired delegation tokens", "error", err)
 		}
-		return false
+		return false, err
 	}
 	l.opts.Log.Info("expired delegation tokens removed", "tokens", removed)
-	return more
+	return more, nil
 }

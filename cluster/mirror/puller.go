@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -81,7 +82,9 @@ func (p *puller) wake(added ...*partitionCopy) {
 }
 
 func (p *puller) run(ctx context.Context) {
+	worker := p.link.follower.service.opts.Duties.Start(ctx, duty.Mirrors, "mirror "+p.link.follower.name)
 	for ctx.Err() == nil {
+		worker.Expect(sourceTimeout)
 		select {
 		case <-p.woken:
 		default:
@@ -94,6 +97,7 @@ func (p *puller) run(ctx context.Context) {
 			if isHolding {
 				pause = holdPause
 			}
+			worker.Rest()
 			sleep(ctx, pause, p.woken)
 			continue
 		}
@@ -118,7 +122,9 @@ func (p *puller) run(ctx context.Context) {
 			if time.Since(sentAt) < sourceTimeout/8 {
 				p.maxBytes = min(p.maxBytes*2, maxFetchBytes)
 			}
-			p.link.follower.pace(ctx, p.handleResponse(ctx, request, response, sentAt))
+			size := p.handleResponse(ctx, request, response, sentAt)
+			worker.Rest() // a low rate may make the pause very long
+			p.link.follower.pace(ctx, size)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -40,6 +41,8 @@ type Options struct {
 	Registry     subjects.Transport // to this cluster's schema registry, with all rights
 	MemoryBytes  int64              // that the node may use; 0: not known
 	Dial         clientlogin.Dial   // opens connections to a source; nil: over TCP
+
+	Duties *duty.Board // may be nil
 }
 
 // Service runs all mirrors on one broker. Any goroutine may call its methods.
@@ -81,6 +84,7 @@ func (s *Service) retryLater() { s.isIncomplete.Store(true) }
 
 // Run returns when the context of the service has ended, and nothing is copied any more.
 func (s *Service) Run() {
+	s.running.Go(s.reportDuty)
 	for s.ctx.Err() == nil {
 		pause := time.Duration(math.MaxInt64)
 		if s.reconcile() {

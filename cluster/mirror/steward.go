@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -61,6 +62,7 @@ type steward struct {
 	ctx     context.Context
 	woken   chan struct{}
 	schemas schemaCopy
+	worker  *duty.Worker
 	// turn holds a token while a task or a request that changes the mirror runs. It guards the fields up to mu.
 	turn    chan struct{}
 	offsets offsetMemory
@@ -86,6 +88,7 @@ type steward struct {
 func startSteward(s *Service, name string) *steward {
 	w := &steward{service: s, name: name, woken: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	w.ctx, w.cancel = context.WithCancel(s.ctx)
+	w.worker = s.opts.Duties.Start(w.ctx, duty.Mirrors, "mirror "+name)
 	w.schemas.woken = make(chan struct{}, 1)
 	s.running.Go(w.followSchemas)
 	s.running.Go(func() {
@@ -159,7 +162,9 @@ func (w *steward) runDueTasks() time.Duration {
 			if !time.Now().Before(w.dueAt[t]) {
 				ctx, cancel := context.WithTimeout(w.ctx, taskTimeout)
 				w.setInterrupt(cancel)
+				w.worker.Expect(taskTimeout)
 				_ = w.runTask(ctx, t, d) // the status has the error
+				w.worker.Rest()
 				w.setInterrupt(nil)
 				cancel()
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -57,7 +58,9 @@ func directoriesOf(set *logdirs.Set, m *metadata.Image, self wire.BrokerID) (dir
 func (p *Placement) EvenOutDirectories(ctx context.Context) {
 	var b control.DirectoryBalancer
 	var live settings.Live
+	worker := p.opts.Duties.Start(ctx, duty.Balancing, "between log directories")
 	for wait := time.Second; ; {
+		worker.Expect(wait)
 		select {
 		case <-ctx.Done():
 			return
@@ -69,14 +72,15 @@ func (p *Placement) EvenOutDirectories(ctx context.Context) {
 		case len(p.opts.Disk.Moves()) > 0:
 		case !s.IsEnabled || m.Level() < metadata.LevelOfBalancer:
 			b = control.DirectoryBalancer{}
-		case !p.moveBetweenDirectories(&b, m, s):
+			worker.Forget("")
+		case !p.moveBetweenDirectories(&b, m, s, worker):
 			wait = s.SurveyInterval()
 		}
 	}
 }
 
 // moveBetweenDirectories reports whether it has begun a move.
-func (p *Placement) moveBetweenDirectories(b *control.DirectoryBalancer, m *metadata.Image, s control.BalancerSettings) bool {
+func (p *Placement) moveBetweenDirectories(b *control.DirectoryBalancer, m *metadata.Image, s control.BalancerSettings, worker *duty.Worker) bool {
 	set := p.opts.Disk
 	states := set.Directories()
 	var replicas []control.PartitionInPlan
@@ -94,6 +98,7 @@ func (p *Placement) moveBetweenDirectories(b *control.DirectoryBalancer, m *meta
 	}
 	move, ok := b.Next(time.Now(), directoriesOf(set, m, p.opts.Broker), replicas, s)
 	if !ok {
+		worker.Report("", nil)
 		return false
 	}
 	key := wire.TopicIDPartition{Topic: m.Topic(move.Topic).ID, Partition: move.Partition}
@@ -104,6 +109,7 @@ func (p *Placement) moveBetweenDirectories(b *control.DirectoryBalancer, m *meta
 	}
 	p.opts.Log.Info("the balancer moves a replica to another log directory", "topic", move.Topic, "partition", move.Partition, "from", from, "to", to, "bytes", move.Bytes, "reason", reason)
 	err := set.Move(key, to)
+	worker.Report("", err)
 	if err != nil {
 		p.opts.Log.Warn("could not move a replica to another log directory", "topic", move.Topic, "partition", move.Partition, "error", err)
 	}

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -43,6 +45,8 @@ type Options struct {
 	// Fail stops the node.
 	Fail func(error)
 	Log  *slog.Logger
+
+	Duties *duty.Board // may be nil
 }
 
 // Placement keeps the partitions of this broker in line with the metadata.
@@ -56,10 +60,14 @@ type Placement struct {
 	last        *metadata.Image // the last image that has taken effect; nil: Begin was not called yet
 	retryQueued bool            // the timer of retryLater is running
 	ended       bool            // End was called
+
+	opening *duty.Worker // gets the results of openRemaining
 }
 
 // New returns a Placement that ignores images until Begin.
-func New(o Options) *Placement { return &Placement{opts: o} }
+func New(o Options) *Placement {
+	return &Placement{opening: o.Duties.Start(context.Background(), duty.Opening, ""), opts: o}
+}
 
 // Elections returns how many partition leaders were elected in the whole cluster since Begin, and
 // how many of these elections were unclean.
@@ -388,6 +396,7 @@ func (p *Placement) retryLater() {
 // locked.
 func (p *Placement) openRemaining() {
 	if p.opts.Disk.Err() != nil {
+		p.opening.Forget("")
 		return
 	}
 	var missing []replica.Assignment
@@ -399,7 +408,9 @@ func (p *Placement) openRemaining() {
 		}
 		return true
 	})
-	if err := p.opts.Partitions.Assign(missing, p.topicSettings(p.last)); err != nil {
+	err := p.opts.Partitions.Assign(missing, p.topicSettings(p.last))
+	p.opening.Report("", err)
+	if err != nil {
 		p.opts.Log.Warn("could not open partitions; trying again", "error", err)
 		p.retryLater()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -23,6 +24,10 @@ const (
 	maxLetterPause = 2 * time.Second
 )
 
+// errLettersFail names no group and no cause. The queue's problem has these, for clients that may
+// describe the group.
+var errLettersFail = errors.New("a share group cannot finish its dead records")
+
 // letterWriter writes the dead letters of a queue. A queue has at most one at a time.
 type letterWriter struct {
 	*queue
@@ -32,13 +37,16 @@ type letterWriter struct {
 	from     wire.Offset
 	omission omission
 	failures int
+	worker   *duty.Worker
 	took     time.Duration // to build letters, since the last pause or success
 }
 
 // writeLetters writes dead letters until no record of the queue is dead, or the queue is dropped.
 func (q *queue) writeLetters() {
-	w := letterWriter{queue: q, maxBytes: maxLetterBytes}
+	w := letterWriter{queue: q, maxBytes: maxLetterBytes, worker: q.s.opts.Duties.Start(q.s.ctx, duty.DeadLetters, "")}
+	defer w.worker.End()
 	for goesOn := true; goesOn; {
+		w.worker.Expect(0)
 		var dead []share.Range
 		var last share.LetterBatch
 		c := q.s.settingsOf(q.group.id)
@@ -65,6 +73,7 @@ func (w *letterWriter) handle(c *groupSettings, err error) bool {
 	case err == nil:
 		if w.from == 0 {
 			w.failures, w.took = 0, 0
+			w.worker.Report("", nil)
 		}
 		return true
 	case errors.Is(err, errDropped):
@@ -83,6 +92,7 @@ func (w *letterWriter) handle(c *groupSettings, err error) bool {
 // call to the coordinator shows that a reset has given the letters up.
 func (w *letterWriter) noteFailure(c *groupSettings, err error) bool {
 	w.failures++
+	w.worker.Report("", errLettersFail)
 	return w.stepAndStore(c, func() {
 		if problem := "dead letters cannot be written: " + err.Error(); w.failures > quietFailures && problem != w.letterProblem {
 			w.letterProblem = problem
@@ -109,6 +119,7 @@ func (q *queue) stepAndStore(c *groupSettings, f func()) bool {
 func (w *letterWriter) backOff() bool {
 	d := max(min(25*time.Millisecond<<min(w.failures, 10), maxLetterPause), min(time.Duration(w.failures), 20)*w.took)
 	w.took = 0
+	w.worker.Expect(d)
 	return pause(w.s.ctx, d)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -46,6 +47,8 @@ type Options struct {
 	MaxSessionPartitions int
 	// AgreedTime returns the time for stamps that other brokers may read.
 	AgreedTime func() (now time.Time, isAgreed bool)
+
+	Duties *duty.Board // may be nil
 }
 
 // Service has the sessions and queues of one broker. Any goroutine may call its methods.

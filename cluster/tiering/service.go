@@ -19,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/tier"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -56,6 +57,8 @@ type Options struct {
 	// Room describes the disk of a directory, and Freeing returns how much of a log directory's is about to be free.
 	Room    func(dir string) (space.FileSystem, error)
 	Freeing func(dir string) int64
+
+	Duties *duty.Board // may be nil
 }
 
 // Service is the tiering of one broker.
@@ -66,6 +69,7 @@ type Service struct {
 
 	// These are for the goroutine of the passes, and do not change while its workers run.
 	image     *metadata.Image
+	worker    *duty.Worker
 	hasTopics bool // image has a tiered topic
 	searches  int  // for replicas, with that image
 	states    map[*replica.Partition]*tiered
@@ -85,7 +89,9 @@ func New(o Options) *Service {
 func (s *Service) Run(ctx context.Context) {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
+	s.worker = s.opts.Duties.Start(ctx, duty.Tiering, "")
 	for wait, isWatching := time.Duration(0), false; sleep(ctx, wait); {
+		s.worker.Expect(stepLimit)
 		if s.findReplicas(); len(s.states) == 0 {
 			wait, s.rows, s.table = idleInterval, nil, bucket.Ref{}
 			continue
@@ -118,7 +124,7 @@ func (s *Service) findReplicas() {
 		}
 		t := s.states[p]
 		if t == nil {
-			t, s.table = &tiered{Partition: p}, bucket.Ref{} // the rows lack its own
+			t, s.table = &tiered{Partition: p, part: p.Name.String()}, bucket.Ref{} // the rows lack its own
 		}
 		if isNew || t.rules == nil {
 			if rules[p.Name.Topic] == nil {
@@ -132,6 +138,11 @@ func (s *Service) findReplicas() {
 	slices.SortFunc(list, func(a, b *tiered) int { return cmp.Compare(b.bytes, a.bytes) }) // the largest make room first
 	if isNew {
 		s.opts.Reader.SetRate(float64(s.opts.Settings.Int(m, config.RemoteFetchRate)))
+	}
+	for p, t := range s.states {
+		if states[p] == nil {
+			s.worker.Forget(t.part)
+		}
 	}
 	s.image, s.states = m, states
 	s.replicas.Store(&list)
@@ -165,7 +176,9 @@ func (s *Service) pass(ctx context.Context) {
 			switch err := s.step(bounded, t); {
 			case err == nil || errors.Is(err, storage.ErrLogChanged) || errors.Is(err, storage.ErrClosed) || ctx.Err() != nil:
 				t.failure.Store(nil)
+				s.worker.Report(t.part, nil)
 			default:
+				s.worker.Report(t.part, err)
 				if t.retryAt = time.Now().Add(failurePause); t.failure.Swap(&err) == nil {
 					s.opts.Log.Warn("could not move records to the bucket, or apply the retention there; trying again", "partition", t.Name, "error", err)
 				}

@@ -30,6 +30,7 @@ type tiered struct {
 	checkedTo, lostTo wire.Offset
 
 	// These are for reports.
+	part        string // its name on the board of duties
 	failure     atomic.Pointer[error]
 	remoteBytes atomic.Int64 // of a leader's tier
 	lateBytes   atomic.Int64 // of the files that are due to go

@@ -14,7 +14,8 @@ var allowedImports = map[string]string{
 	"storage": `wire wire/batch wire/mutant storage/clean storage/format storage/segment storage/vfs storage/wal
 		storage/logcopy`,
 	"storage/clean":          "wire wire/batch",
-	"storage/disk":           "wire storage storage/clean storage/format storage/pace storage/segment storage/vfs storage/wal",
+	"storage/disk":           "wire storage storage/clean storage/format storage/pace storage/segment storage/vfs storage/wal storage/duty",
+	"storage/duty":           "",
 	"storage/format":         "wire",
 	"storage/inspect/decode": "wire wire/batch wire/record",
 	"storage/inspect":        "storage/inspect/decode wire wire/batch wire/compress storage storage/format storage/segment storage/vfs storage/wal",
@@ -45,7 +46,7 @@ var allowedImports = map[string]string{
 
 	"coordinator/groups": `wire wire/batch wire/message wire/mutant wire/record storage/kv replication/share coordinator/groups/assignor
 		coordinator/groups/classic coordinator/groups/consumer coordinator/groups/offset coordinator/groups/sharegroup
-		coordinator/groups/streams coordinator/shard`,
+		coordinator/groups/streams coordinator/shard storage/duty`,
 	"coordinator/groups/assignor": "wire",
 	"coordinator/groups/classic":  "wire wire/message wire/record",
 	"coordinator/groups/consumer": `wire wire/message wire/mutant wire/record coordinator/groups/assignor coordinator/groups/classic
@@ -73,7 +74,7 @@ var allowedImports = map[string]string{
 		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
 		cluster/security/quota cluster/security/sasl cluster/security/sso cluster/settings cluster/shares cluster/backup storage/bucket
 		cluster/host/space cluster/tiering cluster/internal/clock storage/tier storage/vfs coordinator/registry cluster/registry
-		cluster/admin/clients cluster/operate/connect metadata/notebook`,
+		cluster/admin/clients cluster/operate/connect metadata/notebook storage/duty`,
 	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/proxy cluster/auth
 		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema cluster/operate/admincall`,
 	"cluster/admin": "cluster/admin/proxy",
@@ -84,23 +85,23 @@ var allowedImports = map[string]string{
 	"cluster/admin/clients":    "wire wire/message metadata metadata/config cluster/operate/clientreport",
 	"cluster/admin/proxy":      "",
 	"cluster/admin/dashboards": "",
-	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups",
+	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups storage/duty",
 	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata metadata/control
 		coordinator/groups coordinator/transactions cluster/admin/lag cluster/host/space cluster/listen
-		cluster/measure cluster/security/escape cluster/operate/backupstatus`,
+		cluster/measure cluster/security/escape cluster/operate/backupstatus storage/duty`,
 	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logcopy storage/logdirs replication
 		replication/replica replication/share metadata metadata/config metadata/control metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer coordinator/groups/sharegroup
 		coordinator/shard cluster/admin/metrics cluster/auth cluster/buildinfo cluster/host/space cluster/lifecycle
 		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares cluster/registry
-		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record cluster/operate/admincall metadata/notebook`,
+		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/auth": "metadata",
 	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
 		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn
-		storage/format storage/pace cluster/operate/admincall metadata/notebook`,
+		storage/format storage/pace cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/tiering": `wire wire/mutant storage storage/bucket storage/logcopy storage/tier replication/replica metadata metadata/config
-		metadata/control cluster/host/space cluster/operate/backupstatus`,
+		metadata/control cluster/host/space cluster/operate/backupstatus storage/duty`,
 	"storage/tier":                 "wire wire/batch wire/mutant storage storage/bucket storage/logcopy storage/pace storage/segment storage/vfs",
 	"cluster/operate/backupstatus": "",
 	"storage/bucket":               "wire wire/batch wire/mutant storage/bucket/store storage/format storage/logcopy",
@@ -128,13 +129,13 @@ var allowedImports = map[string]string{
 	"cluster/internal/address": "",
 	"cluster/internal/disks": `wire storage storage/disk storage/logdirs storage/vfs replication/replica metadata
 		metadata/config metadata/control metadata/feed coordinator/journal cluster/datadir cluster/internal/peers/calls
-		cluster/internal/peers/rpc cluster/lifecycle cluster/placement cluster/settings`,
+		cluster/internal/peers/rpc cluster/lifecycle cluster/placement cluster/settings storage/duty`,
 	"cluster/internal/clock":  "wire wire/mutant",
 	"cluster/internal/golden": "",
 	"cluster/internal/hooks": `wire storage/disk storage/kv replication/replica metadata metadata/control metadata/feed
 		metadata/quorum coordinator/transactions cluster/admin/lag cluster/datadir cluster/internal/disks
 		cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/secrets cluster/internal/sockets
-		cluster/lifecycle cluster/placement storage/bucket cluster/host/space`,
+		cluster/lifecycle cluster/placement storage/bucket cluster/host/space storage/duty`,
 	"cluster/internal/laststart": `metadata metadata/config metadata/control cluster/datadir cluster/internal/sockets
 		cluster/security/protection cluster/security/sasl`,
 	"cluster/internal/peers/calls": `wire wire/message storage storage/logcopy replication/replica metadata metadata/control metadata/feed
@@ -154,14 +155,14 @@ var allowedImports = map[string]string{
 	"cluster/kraftgotest/tier":       "",
 	"cluster/kraftgotest/wait":       "",
 	"cluster/kubernetes":             "metadata/config cluster/operate",
-	"cluster/lifecycle":              "wire wire/mutant metadata metadata/config metadata/control metadata/quorum cluster/settings cluster/internal/clock",
+	"cluster/lifecycle":              "wire wire/mutant metadata metadata/config metadata/control metadata/quorum cluster/settings cluster/internal/clock storage/duty",
 	"cluster/listen":                 "wire wire/message replication/burst cluster/auth cluster/host/socket",
 	"cluster/listen/login":           "wire wire/message cluster/listen cluster/security/sasl",
 	"cluster/measure":                "cluster/host/memory",
 	"cluster/mirror": `wire wire/mutant wire/batch storage storage/pace replication/replica metadata metadata/config metadata/control
 		metadata/plural metadata/quorum coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth
 		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin
-		cluster/security/escape cluster/operate/subjects cluster/operate/admincall metadata/notebook`,
+		cluster/security/escape cluster/operate/subjects cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota cluster/operate/backupstatus
 		cluster/operate/clientreport cluster/operate/admincall metadata/notebook`,
@@ -175,7 +176,7 @@ var allowedImports = map[string]string{
 	"cluster/operate/records/fields":  "",
 	"cluster/operate/syntax":          "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
-		metadata/control cluster/host/space cluster/settings`,
+		metadata/control cluster/host/space cluster/settings storage/duty`,
 	"cluster/schemas":               "cluster/schemas/protobuf",
 	"cluster/schemas/protobuf":      "cluster/schemas/schema",
 	"cluster/operate/clientreport":  "",
@@ -189,10 +190,10 @@ var allowedImports = map[string]string{
 		cluster/api cluster/auth cluster/datadir cluster/internal/peers/calls cluster/internal/peers/gossip
 		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/listen/login cluster/measure cluster/mirror cluster/security/escape cluster/security/sasl
-		cluster/security/tlskeys cluster/registry`,
+		cluster/security/tlskeys cluster/registry storage/duty`,
 	"cluster/security/quota":   "metadata",
-	"cluster/security/sasl":    "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys",
-	"cluster/security/tlskeys": "metadata/config",
+	"cluster/security/sasl":    "metadata metadata/config metadata/control cluster/auth cluster/security/tlskeys storage/duty",
+	"cluster/security/tlskeys": "metadata/config storage/duty",
 
 	"cluster/security/sso":         "cluster/security/escape",
 	"cluster/security/sso/ssotest": "",
@@ -204,7 +205,7 @@ var allowedImports = map[string]string{
 	"cluster/settings": "metadata metadata/config metadata/control",
 	"cluster/shares": `wire wire/batch wire/compress wire/mutant storage storage/segment replication/replica replication/share metadata
 		metadata/config metadata/control coordinator/groups coordinator/groups/assignor coordinator/groups/consumer
-		coordinator/shard cluster/settings cluster/operate/admincall`,
+		coordinator/shard cluster/settings cluster/operate/admincall storage/duty`,
 	"cluster/sim": `wire wire/batch wire/mutant storage storage/disk storage/vfs replication storage/logcopy
 		replication/replica metadata metadata/control`,
 	"cluster/simnodes": "",

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"bytes"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -15,22 +16,44 @@ import (
 
 // startCleanup starts to delete expired offsets, and groups that have neither members nor offsets.
 func (s *groupShard) startCleanup() {
-	if !s.cleanupRunning && s.findAllGroups() {
-		s.cleanupRunning = true
-		s.cleanupStep(slices.Collect(maps.Keys(s.groups)))
+	if s.cleanupRunning {
+		return
 	}
+	if !s.findAllGroups() {
+		s.failCleanup()
+		return
+	}
+	s.cleanupRunning = true
+	s.cleanupStep(slices.Collect(maps.Keys(s.groups)))
+}
+
+// errCleanup leaves out the cause, which may name a group. The log has it.
+var errCleanup = errors.New("could not read the offset store")
+
+// cleanupRetryInterval is the longest pause after a clean-up that has failed.
+const cleanupRetryInterval = 20 * time.Second
+
+// failCleanup reports a clean-up that has failed, and brings the next one forward.
+func (s *groupShard) failCleanup() {
+	s.expiry.Report("", errCleanup)
+	s.nextCleanup = min(s.nextCleanup, s.now().Now+cleanupRetryInterval)
+	s.WakeAt(s.nextCleanup)
 }
 
 // cleanupStep cleans up some of the groups. For the remaining groups, it puts a task into the
 // inbox, behind the requests that wait there.
 func (s *groupShard) cleanupStep(ids []string) {
 	s.cleanupRunning = false
+	s.expiry.Expect(0)
+	defer s.expiry.Rest()
 	store, ok := s.Store()
 	if !ok {
+		s.failCleanup()
 		return
 	}
 	now, isAgreed := s.AgreedTime()
 	if !isAgreed {
+		s.expiry.Forget("") // nothing is due without a time
 		return
 	}
 	beingWritten, withPending, offsetsRead := s.KeysBeingWritten(), s.table.groupsWithPending(), 0
@@ -43,10 +66,12 @@ func (s *groupShard) cleanupStep(ids []string) {
 		n, err := s.cleanupGroup(store, id, now, beingWritten, withPending[id])
 		if err != nil {
 			s.c.opts.Log.Error("could not read the offset store", "partition", s.Partition(), "error", err)
+			s.failCleanup()
 			return
 		}
 		offsetsRead += n + 1
 	}
+	s.expiry.Report("", nil)
 }
 
 // cleanupGroup deletes the expired offsets of a group. If the group then has neither members nor

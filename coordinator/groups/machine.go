@@ -5,6 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 	"github.com/kraftgo/kraftgo/wire/record"
@@ -30,6 +31,7 @@ type groupShard struct {
 	syncs map[classic.Token]func(*message.SyncGroupResponse)
 
 	nextCleanup         time.Duration // when to delete expired offsets next
+	expiry              *duty.Worker  // gets the results of that; nil: the shard is not loaded
 	nextGroupDue        time.Duration // no group has due work before that time
 	nextTopicCleanup    time.Duration // when to look for offsets of deleted topics
 	topicCleanupRunning bool          // the clean-up of offsets of deleted topics is running
@@ -80,8 +82,8 @@ func (s *groupShard) Wake() {
 		s.startTopicCleanup()
 	}
 	if s.nextCleanup <= now.Now {
-		s.startCleanup()
 		s.nextCleanup = now.Now + s.c.config().OffsetsRetentionCheck
+		s.startCleanup()
 	}
 	s.WakeAt(min(s.nextCleanup, s.nextTopicCleanup, s.nextGroupDue))
 }
@@ -89,6 +91,7 @@ func (s *groupShard) Wake() {
 // Stop implements [shard.Machine]. It refuses the JoinGroup and SyncGroup requests that wait for
 // other members.
 func (s *groupShard) Stop() {
+	s.expiry.End()
 	for _, g := range s.groups {
 		g.stop(s, wire.ErrNotCoordinator)
 	}

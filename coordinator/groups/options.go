@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -83,4 +84,6 @@ type Options struct {
 	Now      func() time.Time // nil: time.Now
 	// AgreedTime is that of [shard.Options].
 	AgreedTime func() (now time.Time, isAgreed bool)
+
+	Duties *duty.Board // may be nil
 }

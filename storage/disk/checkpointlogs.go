@@ -73,7 +73,9 @@ func (m *maintainer) checkpointSlowly() error {
 				results = append(results, *c)
 			}
 			took := time.Since(begun)
+			m.d.duties.checkpoints.Rest()
 			m.maintainDue() // retention does not wait for the checkpoint
+			m.d.duties.checkpoints.Expect(0)
 			if !m.wait(min(max(pause-took, took), maxCheckpointPause)) {
 				return nil
 			}
@@ -180,6 +182,7 @@ func (m *maintainer) noteCheckpoints(all []checkpointResult) error {
 			err = fmt.Errorf("checkpoint: %w", c.fullErr)
 		}
 		m.maintainLog(c.r)
+		d.duties.checkpoints.Progress()
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/clean"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/pace"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -42,20 +43,20 @@ type cleaner struct {
 	// No other lock is taken while mu is locked.
 	mu struct {
 		sync.Mutex
-		options  CleanerOptions
-		running  int           // goroutines
-		changed  chan struct{} // closed when options have changed
-		busy     map[wire.TopicIDPartition]bool
-		faults   map[wire.TopicIDPartition]error     // of logs that cannot be cleaned; see markUncleanable
-		failedAt map[wire.TopicIDPartition]time.Time // when each of faults was last seen
-		total    storage.Cleaned                     // of all cleanings since the directory was opened
+		options CleanerOptions
+		running int           // goroutines
+		changed chan struct{} // closed when options have changed
+		busy    map[wire.TopicIDPartition]bool
+		faults  map[wire.TopicIDPartition]error         // of logs that cannot be cleaned; see markUncleanable
+		retries map[wire.TopicIDPartition]cleaningRetry // for each of faults
+		total   storage.Cleaned                         // of all cleanings since the directory was opened
 	}
 }
 
 func newCleaner(d *Disk) *cleaner {
 	c := &cleaner{d: d, stopped: make(chan struct{})}
 	c.mu.changed, c.mu.busy, c.mu.faults = make(chan struct{}), map[wire.TopicIDPartition]bool{}, map[wire.TopicIDPartition]error{}
-	c.mu.failedAt = map[wire.TopicIDPartition]time.Time{}
+	c.mu.retries = map[wire.TopicIDPartition]cleaningRetry{}
 	return c
 }
 
@@ -100,16 +101,23 @@ func isClosed(c <-chan struct{}) bool {
 
 // run cleans logs, until the directory is closed or there are too many threads.
 func (c *cleaner) run() {
+	thread := c.d.startWorker(duty.Compaction)
+	defer thread.End()
 	for {
 		c.mu.Lock()
 		o, changed := c.mu.options, c.mu.changed
 		if c.mu.running > o.Threads {
 			c.mu.running--
 			c.mu.Unlock()
+			if o.Threads == 0 { // compaction is off
+				c.d.duties.compaction.KeepOnly(nil)
+			}
 			return
 		}
 		c.mu.Unlock()
-		c.cleanDue(min(max(o.MapBytes/int64(o.Threads), minMapBytes), maxMapBytes))
+		thread.Expect(0)
+		c.cleanDue(min(max(o.MapBytes/int64(o.Threads), minMapBytes), maxMapBytes), thread)
+		thread.Rest()
 		select {
 		case <-time.After(o.Backoff):
 		case <-changed:
@@ -128,10 +136,10 @@ func (c *cleaner) hasTooManyThreads() bool {
 
 // cleanDue cleans logs until none is due. It uses mapBytes bytes of memory for the keys. All logs
 // are measured once for each round of cleanings, and not once for each cleaning.
-func (c *cleaner) cleanDue(mapBytes int64) {
+func (c *cleaner) cleanDue(mapBytes int64, thread *duty.Worker) {
 	var keys *clean.OffsetMap
 	done := map[wire.TopicIDPartition]bool{}
-	for due := c.dueLogs(done); len(due) > 0; due = c.dueLogs(done) {
+	for due := c.dueLogs(done, thread); len(due) > 0; due = c.dueLogs(done, thread) {
 		for _, r := range due {
 			if isClosed(c.stopped) || c.hasTooManyThreads() {
 				return
@@ -142,11 +150,13 @@ func (c *cleaner) cleanDue(mapBytes int64) {
 			if keys == nil {
 				keys = newOffsetMap(mapBytes)
 			}
-			result, err := c.clean(r.replica, keys)
+			thread.Expect(0)
+			result, err := c.clean(r.replica, keys, thread)
 			if err != nil {
 				c.markUncleanable(r.replica, err)
 			} else {
 				c.clearFault(r.Key())
+				c.d.duties.compaction.Report(r.DirName(), nil)
 			}
 			// If the map has no room for all keys of the log, the log needs several cleanings. But if
 			// nothing could be cleaned, only the next call of cleanDue tries the log again.
@@ -160,10 +170,10 @@ func (c *cleaner) cleanDue(mapBytes int64) {
 
 // CleanNow cleans all logs that are due. Only directories with [Options.Schedule] need this call,
 // since they have no goroutines that clean.
-func (d *Disk) CleanNow() { d.cleaner.cleanDue(minMapBytes) }
+func (d *Disk) CleanNow() { d.cleaner.cleanDue(minMapBytes, nil) }
 
 // clean cleans a log.
-func (c *cleaner) clean(r *replica, keys *clean.OffsetMap) (storage.Cleaned, error) {
+func (c *cleaner) clean(r *replica, keys *clean.OffsetMap, thread *duty.Worker) (storage.Cleaned, error) {
 	limit := c.limit(r)
 	if before := c.d.options.BeforeClean; before != nil {
 		allowed, err := before(r.Key())
@@ -175,7 +185,7 @@ func (c *cleaner) clean(r *replica, keys *clean.OffsetMap) (storage.Cleaned, err
 	// AllInSync must be called after the limit was read. If it returns true then, every replica has
 	// the records below the limit, also one that stops during the cleaning.
 	keepExpired := c.d.options.AllInSync != nil && !c.d.options.AllInSync(r.Key())
-	result, err := r.log.Clean(storage.Cleaning{Limit: limit, Keys: keys, KeepExpired: keepExpired, Pace: c.pacer()})
+	result, err := r.log.Clean(storage.Cleaning{Limit: limit, Keys: keys, KeepExpired: keepExpired, Pace: c.pacer(thread)})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.total.Add(result)
@@ -184,16 +194,26 @@ func (c *cleaner) clean(r *replica, keys *clean.OffsetMap) (storage.Cleaned, err
 
 // markUncleanable notes that a log could not be cleaned, unless it is being closed. If the disk is
 // full, the cleaner tries again in each round, since retention may make room. Otherwise the log is
-// checked for damage, and is not cleaned until that was repaired, or faultRetryPause has passed.
+// checked for damage, and is not cleaned until that was repaired, or a growing pause has passed.
 func (c *cleaner) markUncleanable(r *replica, err error) {
 	if errors.Is(err, errCleanerStopped) || errors.Is(err, storage.ErrClosed) {
 		return
 	}
 	now := c.d.options.Now()
 	c.mu.Lock()
-	isKnown := storage.IsFull(err) && storage.IsFull(c.mu.faults[r.Key()])
-	c.mu.faults[r.Key()], c.mu.failedAt[r.Key()] = err, now
+	retry := c.mu.retries[r.Key()]
+	wasFull := storage.IsFull(c.mu.faults[r.Key()])
+	isKnown := wasFull
+	if !storage.IsFull(err) {
+		isKnown = !wasFull && now.Sub(retry.reportedAt) < faultReportPause
+	}
+	if !isKnown {
+		retry.reportedAt = now
+	}
+	retry.Fail(now)
+	c.mu.faults[r.Key()], c.mu.retries[r.Key()] = err, retry
 	c.mu.Unlock()
+	c.d.duties.compaction.Report(r.DirName(), err)
 	if isKnown {
 		return
 	}
@@ -206,22 +226,12 @@ func (c *cleaner) markUncleanable(r *replica, err error) {
 }
 
 // clearFault allows the cleaner to clean a log again. It is called after a cleaning has succeeded,
-// and after damage in the log was repaired or is gone.
+// when none is due any more, and after damage in the log was repaired or is gone.
 func (c *cleaner) clearFault(key wire.TopicIDPartition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.mu.faults, key)
-	delete(c.mu.failedAt, key)
-}
-
-// clearFullFault forgets that a log could not be cleaned on a full disk.
-func (c *cleaner) clearFullFault(key wire.TopicIDPartition) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if storage.IsFull(c.mu.faults[key]) {
-		delete(c.mu.faults, key)
-		delete(c.mu.failedAt, key)
-	}
+	delete(c.mu.retries, key)
 }
 
 func newOffsetMap(bytes int64) *clean.OffsetMap {

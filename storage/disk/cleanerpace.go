@@ -2,14 +2,18 @@ package disk
 
 import (
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // pacer returns a function that is called after each portion of a cleaning. The function waits for
 // as long as the rate limit requires, or as [clientPauses] says if that is longer.
-func (c *cleaner) pacer() func(read, written int) error {
+func (c *cleaner) pacer(thread *duty.Worker) func(read, written int) error {
 	pauses := clientPauses{appendedBytes: c.d.maintainer.appendedBytes.Load(), resumedAt: time.Now()}
 	return func(read, written int) error {
+		thread.Rest() // a low rate may make the pause very long
 		c.rate.Wait(read+written, pauses.endPortion(time.Now(), written > 0, c.d.maintainer.appendedBytes.Load()), c.stopped)
+		thread.Expect(0)
 		if isClosed(c.stopped) {
 			return errCleanerStopped
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -18,25 +19,28 @@ type dueLog struct {
 // dueLogs returns the logs that have to be cleaned and are not in `skip`, the dirtiest first. Those
 // whose dirty segments are past the stored recovery point get a checkpoint now, all together.
 // Otherwise they would wait for the next regular one.
-func (c *cleaner) dueLogs(skip map[wire.TopicIDPartition]bool) (due []dueLog) {
+func (c *cleaner) dueLogs(skip map[wire.TopicIDPartition]bool, thread *duty.Worker) (due []dueLog) {
 	var unchecked []*replica
 	for _, r := range c.d.replicasByName() {
 		settings := r.log.Options().Compaction
 		if settings == nil || skip[r.Key()] || !c.mayClean(r.Key()) {
 			continue
 		}
+		thread.Expect(0)
 		dirt, needsCheckpoint, err := c.measure(r)
 		switch {
 		case err != nil:
 			c.markUncleanable(r, err)
 		case !dirt.IsDue(settings):
-			c.clearFullFault(r.Key())
+			c.clearFault(r.Key())
 		default:
 			if due = append(due, dueLog{r, dirt.Ratio()}); needsCheckpoint {
 				unchecked = append(unchecked, r)
 			}
 		}
 	}
+	c.dropOutdatedFailures()
+	thread.Expect(time.Duration(len(unchecked)) * slowCheckpoint)
 	// On a full disk, the logs are cleaned up to their previous recovery points.
 	if err := c.d.maintainer.checkpointLogs(unchecked, 1); err != nil && !storage.IsFull(err) {
 		c.d.markFailed(err)
@@ -61,9 +65,19 @@ func (c *cleaner) measure(r *replica) (dirt storage.Dirt, needsCheckpoint bool, 
 	return dirt, now.DirtyBytes < dirt.DirtyBytes, err
 }
 
-// faultRetryPause is how long a log is not cleaned after a cleaning of it has failed, unless the
+const (
+	// slowCheckpoint is how long the checkpoint of one log may take on a slow disk.
+	slowCheckpoint = 10 * time.Second
+	// faultReportPause is how often a log that cannot be cleaned is reported and checked for damage.
+	faultReportPause = 10 * time.Minute
+)
+
+// cleaningRetry says how long a log is not cleaned after a cleaning of it has failed, unless the
 // disk was full or damage is repaired. Meanwhile no replica of the partition removes tombstones.
-const faultRetryPause = 10 * time.Minute
+type cleaningRetry struct {
+	duty.Backoff
+	reportedAt time.Time
+}
 
 // mayClean reports whether a log is not being cleaned, and markUncleanable has not excluded it.
 func (c *cleaner) mayClean(key wire.TopicIDPartition) bool {
@@ -71,7 +85,7 @@ func (c *cleaner) mayClean(key wire.TopicIDPartition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	fault := c.mu.faults[key]
-	return !c.mu.busy[key] && (fault == nil || storage.IsFull(fault) || now.Sub(c.mu.failedAt[key]) >= faultRetryPause)
+	return !c.mu.busy[key] && (fault == nil || storage.IsFull(fault) || c.mu.retries[key].IsDue(now))
 }
 
 // take marks a log as busy, and the caller removes this mark after the cleaning. It returns false

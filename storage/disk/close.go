@@ -17,6 +17,7 @@ func (d *Disk) Close() error {
 	}
 	d.mu.closed = true
 	d.mu.Unlock()
+	d.duties.end()
 	d.scrubber.stop()
 	// The repair of a log waits until a cleaning of the same log has ended, and a cleaning waits
 	// until a repair has ended. So Close interrupts both the mender and the cleaner before it waits

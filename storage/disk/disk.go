@@ -65,6 +65,7 @@ type Disk struct {
 	freer      *spaceFreer
 	scrubber   *scrubber
 	mender     *mender
+	duties     duties
 
 	// manifestMu is locked while the manifest is changed. It is locked before mu.
 	manifestMu     sync.Mutex
@@ -117,6 +118,7 @@ func (d *Disk) markFailed(err error) {
 	if !d.failed.CompareAndSwap(nil, &err) {
 		return
 	}
+	d.duties.end()
 	if d.options.OnOffline != nil {
 		d.options.OnOffline(err)
 	}

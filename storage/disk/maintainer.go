@@ -148,6 +148,18 @@ func (m *maintainer) bringCheckpointForward() {
 	m.wakeUp()
 }
 
+// checkpointRetryPause is the longest time from a failed checkpoint to the next one.
+const checkpointRetryPause = 20 * time.Second
+
+// retryCheckpointSoon is called after a failed checkpoint, which has scheduled the next one.
+func (m *maintainer) retryCheckpointSoon() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if latest := m.d.options.Now().Add(checkpointRetryPause); m.mu.checkpointAt.After(latest) {
+		m.mu.checkpointAt = latest
+	}
+}
+
 // markDirtyIfOpen marks a replica dirty, unless its log is still being opened. It is called by
 // keeper.Start, which [storage.Open] may call before the replica has an open log.
 func (d *Disk) markDirtyIfOpen(key wire.TopicIDPartition) {
@@ -231,7 +243,13 @@ func (m *maintainer) runDue() (next time.Time) {
 	if isCheckpointDue {
 		// A full disk does not take the directory offline here. A log that cannot continue without
 		// room has called OnFault itself.
-		if err := m.checkpointSlowly(); err != nil && !storage.IsFull(err) {
+		d.duties.checkpoints.Expect(0)
+		err := m.checkpointSlowly()
+		d.duties.checkpoints.Report("", err)
+		d.duties.checkpoints.Rest()
+		if storage.IsFull(err) {
+			m.retryCheckpointSoon()
+		} else if err != nil {
 			d.markFailed(err)
 		}
 	}
@@ -266,7 +284,10 @@ func (m *maintainer) maintainDue() {
 		}
 	}
 	m.mu.Unlock()
+	d.duties.retention.Expect(0)
+	defer d.duties.retention.Rest()
 	for _, dir := range dirsToRemove {
+		d.duties.retention.Progress()
 		if err := d.freer.removeDir(d.options.FS, dir); err != nil {
 			d.markFailed(fmt.Errorf("remove %s: %w", dir, err))
 		}
@@ -288,6 +309,9 @@ func (m *maintainer) maintainLog(r *replica) {
 	var next time.Time
 	if err == nil {
 		next, err = r.log.EmptyTrash()
+	}
+	if !errors.Is(err, storage.ErrClosed) {
+		d.duties.retention.Report("", err)
 	}
 	if err != nil {
 		// ErrClosed means that the log was deleted meanwhile, or that it has reported its fault

@@ -37,6 +37,7 @@ func Open(o Options) (*Disk, Report, error) {
 		return nil, Report{}, fmt.Errorf("log directory %s: %w", o.Dir, err)
 	}
 	d.lock, d.syncers.all = lock, vfs.NewAllSyncer(o.FS, o.Dir)
+	d.startDuties()
 	report, err := d.open()
 	if err != nil {
 		if vfs.IsSyncError(err) {
@@ -53,6 +54,7 @@ func Open(o Options) (*Disk, Report, error) {
 
 // closeAfterFailedOpen closes what a failed Open had opened.
 func (d *Disk) closeAfterFailedOpen() {
+	d.duties.end()
 	for _, r := range d.mu.replicas {
 		r.log.Abandon()
 	}

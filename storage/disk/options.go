@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -49,8 +50,9 @@ type Options struct {
 	// use.
 	OnDamage func(wire.TopicIDPartition, Damage)
 	// OnUncleanable is called when a compacted log could not be cleaned, if it is not nil. That log
-	// is tried again when damage in it was repaired, and otherwise every ten minutes. On a full
-	// disk, it is tried in each round, and OnUncleanable is called only for the first failure in a row.
+	// is tried again when damage in it was repaired, and otherwise after a growing pause. On a
+	// full disk, it is tried in each round, and OnUncleanable is called only for the first failure in
+	// a row. For other failures it is called at most every ten minutes.
 	OnUncleanable func(wire.TopicIDPartition, error)
 	// BeforeClean is called before a compacted log is cleaned, and returns an offset. The cleaner
 	// leaves all records at or above this offset as they are, because a reader still needs them.
@@ -104,6 +106,8 @@ type Options struct {
 	// [Disk.RunMaintenance] does the background work. With one opener and one syncer, nothing in
 	// this package starts a goroutine then. Nil means that the directory has its own goroutines.
 	Schedule func(*storage.Log)
+
+	Duties *duty.Board // gets the results of the background work; may be nil
 }
 
 func (o Options) withDefaults() Options {

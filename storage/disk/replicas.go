@@ -347,6 +347,7 @@ func (d *Disk) remove(keys []wire.TopicIDPartition, makesRoom bool, prepare func
 			errs = append(errs, ErrUnknownReplica)
 			continue
 		}
+		d.duties.compaction.Forget(r.DirName())
 		if makesRoom && d.options.OnDeletion != nil && r.log.Start() < r.log.End() { // otherwise no record goes
 			d.options.OnDeletion(r.Replica, storage.Deletion{From: r.log.Start(), To: r.log.End(), Reason: storage.DeletedWithReplica})
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -32,6 +33,7 @@ type scrubber struct {
 	totalBytes   int64     // bytes of all logs when the present segment was begun
 	checkedBytes int64     // how many of them are before the present position
 	portionEnd   time.Time // when the last portion was read
+	unchecked    map[*replica]*uncheckedRange
 
 	// No other lock is taken while mu is locked.
 	mu struct {
@@ -57,7 +59,7 @@ const scrubFile = "kraftgo.scrub"
 const scrubSaveInterval = time.Minute
 
 func newScrubber(d *Disk) *scrubber {
-	s := &scrubber{d: d, stopped: make(chan struct{})}
+	s := &scrubber{d: d, stopped: make(chan struct{}), unchecked: map[*replica]*uncheckedRange{}}
 	s.mu.changed = make(chan struct{})
 	return s
 }
@@ -102,11 +104,18 @@ func (s *scrubber) run() {
 	for !isClosed(s.stopped) {
 		o, changed := s.settings()
 		if o.Interval <= 0 {
+			clear(s.unchecked)
+			s.d.duties.scrubbing.KeepOnly(nil)
+			s.d.duties.scrubbing.Rest()
 			select {
 			case <-changed:
 			case <-s.stopped:
 			}
-		} else if s.waitForTurn() {
+			continue
+		}
+		s.d.duties.scrubbing.Expect(0)
+		s.retryUnchecked()
+		if s.waitForTurn() {
 			s.checkNext()
 		}
 	}
@@ -131,6 +140,9 @@ func (s *scrubber) waitForTurn() bool {
 	if wait <= 0 {
 		return true
 	}
+	if len(s.unchecked) > 0 {
+		wait = min(wait, duty.RetryPause)
+	}
 	// Records that are appended meanwhile make the next segment due earlier.
 	s.pause(min(wait, max(o.Interval/100, time.Millisecond)), changed)
 	return false
@@ -147,6 +159,7 @@ func (s *scrubber) untilDue(o ScrubberOptions) time.Duration {
 }
 
 func (s *scrubber) pause(d time.Duration, changed <-chan struct{}) {
+	s.d.duties.scrubbing.Expect(d)
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -167,8 +180,7 @@ func (s *scrubber) checkNext() {
 		if c < 0 {
 			s.at.topic, s.at.partition, s.at.offset = r.Topic, r.Partition, 0
 		}
-		// An error other than errScrubberStopped is ignored, because it does not mean that the
-		// segment is damaged. Readers of the log that get the same error handle it.
+		// An error does not mean that the segment is damaged. The pass goes on behind it.
 		v, more, err := r.log.VerifySegment(s.at.offset, s.pace)
 		if errors.Is(err, errScrubberStopped) {
 			return
@@ -178,6 +190,7 @@ func (s *scrubber) checkNext() {
 			continue
 		}
 		s.d.mender.noteVerified(r, v)
+		s.noteResult(r, v, err)
 		s.at.offset = v.End
 		if now := s.d.options.Now(); now.Sub(s.savedAt) >= scrubSaveInterval {
 			s.save()
@@ -192,7 +205,7 @@ func (s *scrubber) checkNext() {
 func (d *Disk) ScrubNow() {
 	for _, r := range d.replicasByName() {
 		for at := wire.Offset(0); ; {
-			v, more, _ := r.log.VerifySegment(at, nil) // an error is ignored, as in checkNext
+			v, more, _ := r.log.VerifySegment(at, nil) // an error does not mean damage
 			if !more {
 				break
 			}
@@ -215,10 +228,16 @@ const maxPortionPause = time.Second
 // maxPortionPause.
 func (s *scrubber) pace(bytes int) error {
 	s.checkedBytes += int64(bytes)
-	o, changed := s.settings()
-	s.pause(min(max(s.untilDue(o), 4*time.Since(s.portionEnd)), maxPortionPause), changed)
+	o, _ := s.settings()
+	return s.endPortion(s.untilDue(o))
+}
+
+// endPortion makes the pause that pace describes.
+func (s *scrubber) endPortion(untilDue time.Duration) error {
+	_, changed := s.settings()
+	s.pause(min(max(untilDue, 4*time.Since(s.portionEnd)), maxPortionPause), changed)
 	s.portionEnd = time.Now()
-	if o, _ = s.settings(); isClosed(s.stopped) || o.Interval <= 0 {
+	if o, _ := s.settings(); isClosed(s.stopped) || o.Interval <= 0 {
 		return errScrubberStopped
 	}
 	return nil

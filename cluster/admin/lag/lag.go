@@ -2,13 +2,16 @@ package lag
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -40,6 +43,8 @@ type Options struct {
 	// Stopping is a context that ends when the node begins to stop. A measurement ends then too.
 	Stopping context.Context
 	Now      func() time.Time // nil: time.Now
+
+	Duties *duty.Board // may be nil
 }
 
 const (
@@ -63,14 +68,18 @@ const (
 
 // Monitor measures the lags of the groups that this broker coordinates. Any goroutine may use it.
 type Monitor struct {
-	opts Options
-	mu   struct {
+	opts      Options
+	worker    *duty.Worker
+	hasFailed atomic.Bool // a part of the present measurement
+
+	mu struct {
 		sync.Mutex
 		lags    []Lag
 		begun   time.Time     // when the measurement of lags began
 		expiry  time.Time     // from when lags are too old to be returned
 		nextDue time.Time     // when the next measurement may begin
 		running chan struct{} // closed when the running measurement has ended; nil: none runs
+		retry   *time.Timer   // nil: no measurement has failed
 	}
 }
 
@@ -79,7 +88,7 @@ func New(o Options) *Monitor {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return &Monitor{opts: o}
+	return &Monitor{opts: o, worker: o.Duties.Start(o.Stopping, duty.Lag, "")}
 }
 
 // Lags returns the lags of the last measurement. If that was long enough ago, it measures again,
@@ -118,7 +127,10 @@ func (m *Monitor) run() {
 	ctx, cancel := context.WithTimeout(m.opts.Stopping, maxMeasurement)
 	defer cancel()
 	begun := m.opts.Now()
+	m.worker.Expect(maxMeasurement)
 	lags, offsets, err := m.measure(ctx)
+	m.report("", err != nil, errOffsets)
+	m.worker.Rest()
 	ended := m.opts.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -128,6 +140,7 @@ func (m *Monitor) run() {
 	due, expiry := schedule(ended.Sub(begun), offsets)
 	m.mu.lags, m.mu.begun = lags, begun
 	m.mu.nextDue, m.mu.expiry = begun.Add(due), begun.Add(expiry)
+	m.retryAfterFailureLocked(m.mu.nextDue.Sub(ended))
 	close(m.mu.running)
 	m.mu.running = nil
 }
@@ -212,18 +225,24 @@ func (m *Monitor) askLeaders(ctx context.Context, image *metadata.Image, committ
 		q.indexes = append(q.indexes, i)
 	}
 	var asking sync.WaitGroup
+	parts := map[string]bool{}
 	for leader, q := range questions {
 		b := image.Broker(leader)
 		if b == nil || b.Fenced {
 			continue
 		}
+		part := fmt.Sprint("broker ", leader)
+		parts[part] = true
 		asking.Go(func() {
-			for j, u := range m.ask(ctx, b, q.offsets) {
+			answer := m.ask(ctx, b, q.offsets)
+			m.report(part, answer == nil, errLeader)
+			for j, u := range answer {
 				out[q.indexes[j]] = u
 			}
 		})
 	}
 	asking.Wait()
+	m.worker.KeepOnly(parts)
 	return out
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -101,6 +102,8 @@ type Options struct {
 	OnDeletion      func(disk.Replica, storage.Deletion)
 	// AgreedTime is that of [storage.Config].
 	AgreedTime func() (now time.Time, isAgreed bool)
+
+	Duties *duty.Board // may be nil
 }
 
 // Directories connects the log directories with the rest of the node: it makes their options,
@@ -356,13 +359,13 @@ func (d *Directories) allInSync(id wire.TopicIDPartition) bool {
 // has.
 func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 	return disk.Options{
-		Dir: dir, FS: vfs.OS, AgreedTime: d.opts.AgreedTime, OnDeletion: d.opts.OnDeletion,
+		Dir: dir, FS: vfs.OS, AgreedTime: d.opts.AgreedTime, OnDeletion: d.opts.OnDeletion, Duties: d.opts.Duties,
 		LogOptions: func(r disk.Replica) storage.Options {
 			return placement.TopicSettings(*d.opts.Settings, d.opts.Metadata.Image(), r.Topic).Log
 		},
 		CopyRecords: d.copyRecords, OnDamage: d.logDamage, AllInSync: d.allInSync,
 		OnUncleanable: func(id wire.TopicIDPartition, err error) {
-			d.opts.Log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has room, after damage in the log was repaired, and every ten minutes", "topic", d.topicName(id.Topic), "partition", id.Partition, "error", err)
+			d.opts.Log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has room, after damage in the log was repaired, and at least every ten minutes", "topic", d.topicName(id.Topic), "partition", id.Partition, "error", err)
 		},
 		BeforeClean: func(id wire.TopicIDPartition) (wire.Offset, error) {
 			return d.opts.BeforeClean(d.topicName(id.Topic), id)

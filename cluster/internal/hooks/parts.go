@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -49,6 +50,7 @@ type Parts interface {
 	Partitions() *replica.Manager
 	Placement() *placement.Placement
 	Transactions() *transactions.Coordinator
+	Duties() *duty.Board
 
 	// HasAgreedOnTime reports whether the node has got a time from a majority. It may be called during the start.
 	HasAgreedOnTime() bool

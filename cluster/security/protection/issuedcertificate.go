@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -25,7 +26,7 @@ const (
 	// correction of the clock.
 	certificateCheckInterval = 2 * time.Second
 	// certificateRetry is the pause after a certificate could not be renewed.
-	certificateRetry = time.Hour
+	certificateRetry = 30 * time.Second
 )
 
 // clockLag returns by how much the clock is behind for certain. A machine without a battery begins
@@ -99,7 +100,9 @@ func (s *Security) RenewCertificate() {
 	if !s.usesIssuedCertificate() {
 		return
 	}
+	worker := s.opts.Duties.Start(s.opts.Context, duty.Certificate, "")
 	for pause := certificateCheckInterval; ; {
+		worker.Expect(pause)
 		select {
 		case <-time.After(pause):
 		case <-s.opts.Context.Done():
@@ -107,10 +110,13 @@ func (s *Security) RenewCertificate() {
 		}
 		pause = certificateCheckInterval
 		if !isRenewalDue(s.issuedAt, time.Now()) {
+			worker.Forget("") // the clock may have been corrected
 			continue
 		}
-		if err := s.IssueCertificate(); err != nil {
-			s.opts.Log.Error("could not renew the certificate that clients see; trying again in an hour", "expires", s.issuedAt.Add(certificateLifetime), "error", err)
+		err := s.IssueCertificate()
+		worker.Report("", err)
+		if err != nil {
+			s.opts.Log.Error("could not renew the certificate that clients see; trying again", "expires", s.issuedAt.Add(certificateLifetime), "error", err)
 			pause = certificateRetry
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // This file has the protection of the listeners for clients: encryption and authentication.
@@ -113,11 +114,17 @@ func (s *Security) readProtection(e sockets.Endpoint, all map[string]string) (p 
 	return p, nil
 }
 
+// reloadKeys starts the goroutine that uses the changed key files of a listener.
+func (s *Security) reloadKeys(listener string, keys *tlskeys.ListenerKeys) {
+	worker := s.opts.Duties.Start(s.opts.Context, duty.TLSKeys, "listener "+listener)
+	s.opts.Background.Go(func() { keys.Watch(s.opts.Context, worker) })
+}
+
 // watchKeys starts the goroutine that watches the key files of a listener, and adds its certificate
 // to those that the node reports. The names of listeners for clients are in capital letters, so
 // none is that of the admin listener.
 func (s *Security) watchKeys(listener string, keys *tlskeys.ListenerKeys) {
-	s.opts.Background.Go(func() { keys.Watch(s.opts.Context) })
+	s.reloadKeys(listener, keys)
 	if s.Keys == nil {
 		s.Keys = map[string]*tlskeys.ListenerKeys{}
 	}
@@ -230,7 +237,7 @@ func listenerSetting(all map[string]string, listener, mechanism, setting string)
 // delegation tokens, the log, and a key that depends on the cluster's secret.
 func (s *Security) saslSources() sasl.Sources {
 	sources := sasl.Sources{
-		Now: s.opts.Now,
+		Now: s.opts.Now, Duties: s.opts.Duties,
 		Credential: func(user string, mechanism metadata.ScramMechanism) *metadata.Credential {
 			for _, c := range s.opts.Image().CredentialsOf(user) {
 				if c.Mechanism == mechanism {

@@ -73,7 +73,7 @@ func (s *Security) RegistryProtection() (p registry.Protection, _ error) {
 	if err != nil {
 		return p, fmt.Errorf("%s: %w", config.RegistryProtocol, err)
 	}
-	s.opts.Background.Go(func() { keys.Watch(s.opts.Context) })
+	s.reloadKeys("registry", keys)
 	p.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		if login.certificates == nil {
 			return keys.Config(), nil

@@ -2,7 +2,9 @@ package protection
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -18,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/feed"
+	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // The secret of a cluster can be replaced by a new one while the cluster runs. To do this, the
@@ -50,6 +53,8 @@ type SecretReplacer struct {
 	Listener *rpc.Listener
 	// RequiresEncryption reports whether all nodes of the cluster can encrypt.
 	RequiresEncryption func() bool
+
+	Duties *duty.Board // may be nil
 }
 
 // ReplaceSecrets notices when the operator gives the cluster a new secret, and takes this node's
@@ -59,10 +64,14 @@ func (r *SecretReplacer) ReplaceSecrets() {
 	defer tick.Stop()
 	var lastFault string // what readNewSecret has last returned; "": no error
 	var waitLogged time.Time
+	worker := r.Duties.Start(r.Context, duty.Secret, "")
 	for {
+		worker.Expect(secretInterval)
 		if r.RequiresEncryption() {
 			text := ""
-			if err := r.readNewSecret(); err != nil {
+			err := r.readNewSecret()
+			r.reportReading(worker, err)
+			if err != nil {
 				text = err.Error()
 			}
 			if text != "" && text != lastFault {
@@ -82,6 +91,18 @@ func (r *SecretReplacer) ReplaceSecrets() {
 			return
 		}
 	}
+}
+
+// reportReading reports the result of readNewSecret. An operator may remove the file after the
+// start on purpose, and there is nothing to reload then.
+func (r *SecretReplacer) reportReading(worker *duty.Worker, err error) {
+	if err != nil {
+		if _, statErr := os.Stat(cmp.Or(r.File, filepath.Join(r.Data, datadir.SecretName))); errors.Is(statErr, os.ErrNotExist) {
+			worker.Forget("")
+			return
+		}
+	}
+	worker.Report("", err)
 }
 
 // readNewSecret reads the file with the secret. If it has a new secret, the node accepts this one

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // Options has what the protection needs of its node.
@@ -33,6 +34,8 @@ type Options struct {
 	Now        func() time.Time       // by which the tokens of logins expire; nil: time.Now
 	// Serving returns the handlers and the listeners for clients; nil until all listeners are open.
 	Serving func() (*api.Broker, []*listen.Listener)
+
+	Duties *duty.Board // may be nil
 }
 
 // Security has the keys, certificates and logins with which a node protects its listeners.

@@ -59,7 +59,7 @@ func newBearer(settings Settings, sources Sources) (*bearer, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys, err := openKeySet(settings, options, sources.Warn)
+	keys, err := openKeySet(settings, options, sources.Warn, sources.Duties)
 	if err != nil {
 		return nil, err
 	}

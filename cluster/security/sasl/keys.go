@@ -24,6 +24,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 const (
@@ -50,6 +51,7 @@ type keySet struct {
 	address string // for errors, without the password
 	fetch   func(context.Context) ([]byte, error)
 	warn    func(error)
+	worker  *duty.Worker
 
 	refreshInterval time.Duration // from a successful fetch to the next fetch
 	retryBackoff    time.Duration // from the first failed fetch to the next fetch
@@ -65,7 +67,7 @@ type keySet struct {
 // again. If the address is that of a file, and this file cannot be used, openKeySet returns an
 // error. An issuer that cannot be reached is no error, since the broker must be able to start
 // without it. The goroutine then tries again.
-func openKeySet(settings Settings, options map[string]string, warn func(error)) (*keySet, error) {
+func openKeySet(settings Settings, options map[string]string, warn func(error), duties *duty.Board) (*keySet, error) {
 	const prefix = "sasl.oauthbearer.jwks.endpoint."
 	k := &keySet{warn: warn, missing: make(chan struct{}, 1), done: make(chan struct{})}
 	for _, s := range []struct {
@@ -112,6 +114,7 @@ func openKeySet(settings Settings, options map[string]string, warn func(error)) 
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	k.stop = stop
+	k.worker = duties.Start(ctx, duty.IssuerKeys, "")
 	if err := k.load(ctx); err != nil && address.Scheme == "file" {
 		stop()
 		return nil, fmt.Errorf("%surl: %w", prefix, err)
@@ -165,7 +168,10 @@ func (k *keySet) run(ctx context.Context) {
 
 // load fetches the keys once. If that fails, the keys of the last fetch stay in use. A set without
 // a usable key is an error too, but it replaces the former keys: the issuer has withdrawn them.
-func (k *keySet) load(ctx context.Context) error {
+func (k *keySet) load(ctx context.Context) (err error) {
+	k.worker.Expect(fetchTimeout)
+	defer k.worker.Rest()
+	defer func() { k.worker.Report("", err) }()
 	text, err := k.fetch(ctx)
 	if err != nil {
 		return fmt.Errorf("could not fetch the keys of the token issuer from %s: %w", k.address, err)

@@ -28,6 +28,8 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // jwk returns a public key as an issuer publishes it.
@@ -169,15 +171,20 @@ func TestKeysComeFromOneAddress(t *testing.T) {
 		{"/large", trust, "larger than"},
 	} {
 		var warnings []string
+		board := duty.NewBoard()
+		board.SetLimits(duty.Limits{})
 		keys, err := openKeySet(func(name string) string {
 			return map[string]string{
 				"sasl.oauthbearer.jwks.endpoint.url":                  strings.Replace(issuer.URL, "//", "//user:secret@", 1) + c.path,
 				"sasl.oauthbearer.jwks.endpoint.retry.backoff.ms":     "3600000",
 				"sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": "3600000",
 			}[name]
-		}, c.options, func(err error) { warnings = append(warnings, err.Error()) })
+		}, c.options, func(err error) { warnings = append(warnings, err.Error()) }, board)
 		if err != nil {
 			t.Fatalf("%s: %v", c.path, err)
+		}
+		if got := board.Statuses()[0].Failing; (got.Count == 0) != (c.want == "") || strings.Contains(got.Example, "secret") {
+			t.Errorf("%s: the duty has the failure %+v, want %q", c.path, got, c.want)
 		}
 		found := len(keys.findKeys("ES256", "issuer"))
 		keys.close()

@@ -48,6 +48,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // The names of the mechanisms, as clients send them.
@@ -129,6 +130,8 @@ type Sources struct {
 	// Warn is called with errors that do not end the mechanism. For example, the keys of a token
 	// issuer or a changed keytab could not be read. Nil: these errors are ignored.
 	Warn func(error)
+	// Duties gets the results of the fetches of an issuer's keys. It may be nil.
+	Duties *duty.Board
 }
 
 // Token is a delegation token. Clients authenticate with its id as the user and its HMAC as the

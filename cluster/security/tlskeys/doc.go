@@ -4,7 +4,7 @@
 //
 //	settings := tlskeys.ForListener(all, "CLIENTS", "SSL")
 //	keys, err := tlskeys.NewListenerKeys(settings, log) // the first read: any fault is an error
-//	go keys.Watch(ctx)                                  // reads changed files
+//	go keys.Watch(ctx, worker)                          // reads changed files
 //	keys.Config()                                       // for the next connection
 //	keys.Principal(certificate)                         // by ssl.principal.mapping.rules
 //

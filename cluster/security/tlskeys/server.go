@@ -6,6 +6,7 @@ import (
 	"crypto/subtle"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // checkInterval is how often a [ListenerKeys] looks for changed files.
@@ -66,17 +68,23 @@ func (s *ListenerKeys) Principal(c *x509.Certificate) (string, error) {
 }
 
 // Watch checks the files every few seconds, and uses them when they have changed. It returns when
-// ctx ends.
-func (s *ListenerKeys) Watch(ctx context.Context) {
+// ctx ends. worker gets the results, and may be nil.
+func (s *ListenerKeys) Watch(ctx context.Context, worker *duty.Worker) {
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	for {
+		worker.Expect(checkInterval)
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 			s.useChangedFiles()
 		}
+		var err error
+		if refusal := s.refusal.Load(); refusal != nil {
+			err = errors.New(*refusal)
+		}
+		worker.Report("", err)
 	}
 }
 

@@ -185,7 +185,7 @@ func TestWatchChecksEveryFewSeconds(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() {
-			r.Watch(ctx)
+			r.Watch(ctx, nil)
 			close(ended)
 		}()
 		writeFile(t, r.file, issueNode(t, r.authority, "node-2").PEM())

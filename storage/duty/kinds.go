@@ -1,0 +1,42 @@
+package duty
+
+// Kind is a duty.
+type Kind struct {
+	Name string `json:"name"` // a label of metrics, which stays
+	Work string `json:"work"` // for messages
+	Next string `json:"next"` // what an operator does if it keeps failing
+}
+
+const (
+	checkDisk   = "check the room, the permissions and the errors of that disk"
+	checkBucket = "check that the broker may read, write, list and delete in the bucket; 'kraftgo bucket status' shows more"
+	checkLog    = "look for errors in the broker's log"
+)
+
+// The duties. The monitoring page of the manual lists them.
+var (
+	Retention   = Kind{"retention", "retention", checkDisk}
+	Checkpoints = Kind{"checkpoints", "the writing of checkpoints", checkDisk}
+	Compaction  = Kind{"compaction", "compaction", checkDisk}
+	Scrubbing   = Kind{"scrubbing", "the search for damaged records", checkDisk}
+	Opening     = Kind{"opening", "the opening of replicas", checkDisk}
+
+	Balancing    = Kind{"balancing", "balancing", checkLog}
+	Rebuilding   = Kind{"rebuilding", "the re-creation of lost replicas", checkLog}
+	TokenExpiry  = Kind{"token-expiry", "the removal of expired delegation tokens", checkLog}
+	OffsetExpiry = Kind{"offset-expiry", "the removal of expired offsets", checkLog}
+	Lag          = Kind{"lag", "the measuring of consumer lag", checkLog}
+
+	Points  = Kind{"points", "the taking of backup points", checkBucket}
+	Samples = Kind{"samples", "the reading of backup samples", checkBucket}
+	Sweeps  = Kind{"sweeps", "the deletion of old backup objects", checkBucket}
+	Tiering = Kind{"tiering", "tiering", checkBucket}
+
+	Mirrors     = Kind{"mirrors", "mirroring", "'kraftgo mirror status' shows the mirrors"}
+	DeadLetters = Kind{"dead-letters", "the writing of dead letters", "the broker's log names the group and the cause"}
+
+	TLSKeys     = Kind{"tls-keys", "the reloading of TLS keys", "correct the files before you restart the broker"}
+	IssuerKeys  = Kind{"issuer-keys", "the reloading of the token issuer's keys", "check sasl.oauthbearer.jwks.endpoint.url, and that the broker reaches it"}
+	Secret      = Kind{"secret", "the reloading of the cluster's secret", "correct the file before you restart the broker"}
+	Certificate = Kind{"certificate", "the renewal of the node's certificate", checkLog}
+)
