@@ -129,7 +129,7 @@ func (c *Client) alterBrokerConfig(ctx context.Context, configBroker, id int32, 
 // directories are cordoned. Brokers of Apache Kafka before 4.3 do not report this, and count as not
 // cordoned.
 func (c *Client) markCordoned(ctx context.Context, brokers []*Broker) {
-	requestEachBroker(ctx, brokers, (*Broker).isAlive, func(ctx context.Context, b *Broker) {
+	requestEachBroker(ctx, brokers, func(b *Broker) bool { return b.isAlive() && !b.Unreachable }, func(ctx context.Context, b *Broker) {
 		request := kmsg.NewPtrDescribeLogDirsRequest()
 		request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // the directories alone
 		response, err := requestTo[*kmsg.DescribeLogDirsResponse](ctx, c, b.ID, request)

@@ -54,33 +54,42 @@ const (
 )
 
 // Health requests the state of the brokers and of the metadata quorum, and returns the faults and
-// notes that follow from this state.
+// notes that follow from this state. What it could not find out is in notes of the kind [NotChecked].
 func (c *Client) Health(ctx context.Context) (Health, error) {
 	s, err := c.Survey(ctx)
 	if err != nil {
 		return Health{}, err
 	}
-	moves, balancer, err := listMoves(ctx, c.kafka)
-	if err != nil {
-		moves = nil // replicas that are being added then count as not in sync
+	g := newGaps()
+	reports := c.requestReports(ctx, &s, g)
+	dirs := c.requestLogDirs(ctx, &s, g)
+	var moves map[TopicPartition]Reassignment // without them, replicas that are being added count as not in sync
+	var balancer *Balancer
+	var movesErr error
+	g.askController(ctx, &s, subjectMoves, func(ctx context.Context) error {
+		moves, balancer, movesErr = listMoves(ctx, c.kafka)
+		return movesErr
+	})
+	lacking := underReplicatedTopics(s.Topics)
+	s.MinInSync = c.minInSync(ctx, lacking)
+	if len(s.MinInSync) < len(lacking) {
+		g.add(subjectMinInSync, NoBroker, errNoSetting)
 	}
-	s.MinInSync = c.minInSync(ctx, underReplicatedTopics(s.Topics))
-	dirs := c.logDirsOf(ctx, s.Brokers)
-	s.HiddenTopics, _ = c.hiddenTopics(ctx, s.Topics, dirs) // none after an error
+	s.HiddenTopics, err = c.hiddenTopics(ctx, s.Topics, dirs)
+	g.add(subjectHidden, NoBroker, err)
 	s.UnprotectedTopics = c.unprotectedTopics(ctx, &s)
-	s.ProtectiveSettings = c.protectiveSettings(ctx, &s)
 	h := AssessHealth(s, moves, dirs)
 	h.Notes = append(h.Notes, balancer.notes()...)
-	c.addCertificateProblems(ctx, &h, s.Brokers)
 	if balancer != nil { // a controller of kraftgo has just answered
-		c.addMirrorProblems(ctx, &h)
+		g.askController(ctx, &s, subjectMirrors, func(ctx context.Context) error { return c.addMirrorProblems(ctx, &h) })
 	}
 	if s.isKraftgo() {
-		c.addShareProblems(ctx, &h, &s)
-		c.addNoteProblems(ctx, &h, s.Brokers)
-		c.addBackupProblems(ctx, &h, s.Brokers)
-		c.addClockProblems(ctx, &h, s.Brokers)
+		g.add(subjectMirrors, NoBroker, movesErr) // the same request carries both
+		c.addShareProblems(ctx, &h, &s, g)
+		h.assessReports(reports, g)
 	}
+	sortBySeverity(h.Problems)
+	h.Notes = append(h.Notes, g.notes()...)
 	return h, nil
 }
 

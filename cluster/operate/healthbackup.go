@@ -3,6 +3,8 @@ package operate
 import (
 	"context"
 	"encoding/json"
+	"maps"
+	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -45,18 +47,19 @@ func (c *Client) backupStatus(ctx context.Context, brokers []*Broker) (status ba
 	return status, refuse("no broker reports a backup: that needs kraftgo 0.4, and the right describe-configs on the cluster")
 }
 
-// addBackupProblems adds what the state of the backup shows, if the cluster reports one.
-func (c *Client) addBackupProblems(ctx context.Context, h *Health, brokers []*Broker) {
-	status, _ := c.backupStatus(ctx, brokers)
+// assessBackup adds what the state of the backup shows. Each broker reports that of the cluster.
+func (h *Health) assessBackup(byBroker map[int32]backupstatus.Status) {
+	if len(byBroker) == 0 {
+		return
+	}
+	status := byBroker[slices.Min(slices.Collect(maps.Keys(byBroker)))]
 	if trouble := status.Trouble(); trouble != "" {
 		h.Problems = append(h.Problems, Problem{Kind: BackupFailing, Severity: Warning, Broker: NoBroker, Text: escape.Line(trouble), Next: "'kraftgo bucket status' shows more"})
-		sortBySeverity(h.Problems)
 	} else if status.Damage != nil {
 		h.Notes = append(h.Notes, Problem{Kind: BackupDamaged, Severity: Note, Broker: NoBroker, Text: escape.Line(status.Damage.String()), Next: "find out what deletes or changes objects there"})
 	}
 	if status.TieringProblem != "" {
 		h.Problems = append(h.Problems, Problem{Kind: TieringBehind, Severity: Warning, Broker: NoBroker, Text: escape.Line(status.TieringProblem), Next: "'kraftgo manual tiering' says what can hold the files back"})
-		sortBySeverity(h.Problems)
 	}
 	if marks := status.Marks; len(marks) > 0 && status.Now.Sub(marks[0].Time).Milliseconds() > status.WindowMs {
 		name := escape.Line(marks[0].Name)

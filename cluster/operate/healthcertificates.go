@@ -1,10 +1,9 @@
 package operate
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
-	"sync"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
@@ -20,28 +19,13 @@ const (
 // certificateNotice is how long before its expiry a certificate gets a note.
 const certificateNotice = 30 * 24 * time.Hour
 
-// addCertificateProblems requests the certificates of the brokers, and adds what is wrong with them
-// to h. Brokers that do not report them to this client are left out.
-func (c *Client) addCertificateProblems(ctx context.Context, h *Health, brokers []*Broker) {
-	var mu sync.Mutex // guards byBroker
-	byBroker := map[int32][]measure.Certificate{}
-	reachable := func(b *Broker) bool { return b.isAlive() && !b.Unreachable }
-	requestEachBroker(ctx, brokers, reachable, func(ctx context.Context, b *Broker) {
-		var list []measure.Certificate
-		values, err := c.describeBroker(ctx, b.ID, []string{measure.CertificatesSetting})
-		if err != nil || json.Unmarshal([]byte(values[measure.CertificatesSetting]), &list) != nil {
-			return
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		byBroker[b.ID] = list
-	})
-	for _, b := range brokers {
-		for _, certificate := range byBroker[b.ID] {
-			h.assessCertificate(b.ID, certificate, time.Now())
+// assessCertificates adds what is wrong with the certificates of the brokers.
+func (h *Health) assessCertificates(byBroker map[int32][]measure.Certificate) {
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		for _, certificate := range byBroker[id] {
+			h.assessCertificate(id, certificate, time.Now())
 		}
 	}
-	sortBySeverity(h.Problems)
 }
 
 func (h *Health) assessCertificate(broker int32, c measure.Certificate, now time.Time) {

@@ -1,12 +1,9 @@
 package operate
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
@@ -17,26 +14,6 @@ const (
 	ClockFarOff   ProblemKind = "clock-far-off"   // a broker's clock differs from the time that most nodes agree on
 	TimeNotAgreed ProblemKind = "time-not-agreed" // deletion by age waits
 )
-
-// addClockProblems requests the state of the brokers' clocks, and adds what is wrong with them to h.
-// Brokers that do not report it to this client are left out.
-func (c *Client) addClockProblems(ctx context.Context, h *Health, brokers []*Broker) {
-	var mu sync.Mutex // guards byBroker
-	byBroker := map[int32]measure.ClockStatus{}
-	reachable := func(b *Broker) bool { return b.isAlive() && !b.Unreachable }
-	requestEachBroker(ctx, brokers, reachable, func(ctx context.Context, b *Broker) {
-		var status measure.ClockStatus
-		values, err := c.describeBroker(ctx, b.ID, []string{measure.ClockStatusSetting})
-		if err != nil || json.Unmarshal([]byte(values[measure.ClockStatusSetting]), &status) != nil {
-			return
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		byBroker[b.ID] = status
-	})
-	h.assessClocks(byBroker)
-	sortBySeverity(h.Problems)
-}
 
 func (h *Health) assessClocks(byBroker map[int32]measure.ClockStatus) {
 	var waiting []int32

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -17,10 +18,11 @@ const (
 )
 
 // addMirrorProblems adds what the status of the mirrors shows, if the cluster reports one.
-func (c *Client) addMirrorProblems(ctx context.Context, h *Health) {
-	ctx, cancel := context.WithTimeout(ctx, slowResponseTimeout)
-	defer cancel()
-	mirrors, _ := c.Mirrors(ctx)
+func (c *Client) addMirrorProblems(ctx context.Context, h *Health) error {
+	mirrors, err := c.Mirrors(ctx)
+	if errors.Is(err, ErrNoMirrors) {
+		return nil
+	}
 	for _, m := range mirrors {
 		add := func(list *[]Problem, kind ProblemKind, severity Severity, topics []string, text string) {
 			nameWord := escape.Word(m.Name)
@@ -56,5 +58,5 @@ func (c *Client) addMirrorProblems(ctx context.Context, h *Health) {
 			add(&h.Notes, MirrorIsPaused, Note, nil, "is paused")
 		}
 	}
-	sortBySeverity(h.Problems)
+	return err
 }

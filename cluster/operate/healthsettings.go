@@ -1,12 +1,10 @@
 package operate
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,23 +31,13 @@ const (
 // groups, a DENY for a group does not hold.
 var comparedProperties = append(slices.Clone(config.Protectives), config.Protective{Names: []string{config.GroupsClaim}})
 
-// protectiveSettings returns the protective settings of the brokers that answer, and that let this
-// client read them.
-func (c *Client) protectiveSettings(ctx context.Context, s *Survey) map[int32]map[string]string {
+// protectiveNames returns the names of the settings in [Survey.ProtectiveSettings].
+func protectiveNames() []string {
 	names := []string{config.ProtectionLost, config.OmittedKeptByCluster, config.OmittedKeptByNode}
 	for _, p := range comparedProperties {
 		names = append(names, p.Names...)
 	}
-	var mu sync.Mutex // guards out
-	out := map[int32]map[string]string{}
-	requestEachBroker(ctx, s.Brokers, func(b *Broker) bool { return s.answers(b.ID) }, func(ctx context.Context, b *Broker) {
-		if r, err := c.describeBrokerFully(ctx, b.ID, names); err == nil && len(r.Configs) > 0 {
-			mu.Lock()
-			defer mu.Unlock()
-			out[b.ID] = valuesInForce(r)
-		}
-	})
-	return out
+	return names
 }
 
 // valuesInForce returns the values of a broker's settings. Of the retention in several units, it

@@ -1,13 +1,16 @@
 package operate
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -23,16 +26,17 @@ const ShareContentWithheld ProblemKind = "share-content-withheld"
 
 // addShareProblems adds the problems that coordinators report for their share groups. Without share
 // groups, it sends one request to each broker.
-func (c *Client) addShareProblems(ctx context.Context, h *Health, s *Survey) {
+func (c *Client) addShareProblems(ctx context.Context, h *Health, s *Survey, unchecked *gaps) {
 	var mu sync.Mutex // guards problems
 	var problems []Problem
-	requestEachBroker(ctx, s.Brokers, func(b *Broker) bool { return s.answers(b.ID) }, func(ctx context.Context, b *Broker) {
+	unchecked.askEach(ctx, s, subjectShares, func(ctx context.Context, b *Broker) error {
 		request := kmsg.NewPtrListGroupsRequest()
 		request.TypesFilter = []string{string(ShareGroup)}
 		response, err := requestTo[*kmsg.ListGroupsResponse](ctx, c, b.ID, request)
 		if err != nil {
-			return
+			return err
 		}
+		err = kerr.ErrorForCode(response.ErrorCode) // the groups that are listed are checked all the same
 		var names []string
 		for _, g := range response.Groups {
 			if strings.EqualFold(g.GroupType, string(ShareGroup)) {
@@ -41,15 +45,18 @@ func (c *Client) addShareProblems(ctx context.Context, h *Health, s *Survey) {
 		}
 		for batch := range slices.Chunk(names, maxGroupsPerRequest) {
 			for name, o := range c.requestShareOffsets(ctx, b.ID, batch) {
+				if !errors.Is(o.err, kerr.GroupIDNotFound) { // it was deleted meanwhile
+					err = cmp.Or(err, o.err)
+				}
 				mu.Lock()
 				problems = append(problems, GroupDescription{Group: name, Offsets: o.partitions}.Problems()...)
 				mu.Unlock()
 			}
 		}
+		return err
 	})
 	sortByText(problems)
 	h.Problems = append(h.Problems, problems...)
-	sortBySeverity(h.Problems)
 }
 
 // Problems returns the problems of a share group: one for each reason that its partitions have.

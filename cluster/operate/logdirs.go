@@ -56,17 +56,22 @@ func (c *Client) LogDirs(ctx context.Context) ([]LogDir, error) {
 // logDirsOf is LogDirs for some brokers. It sends no request to those that are fenced or
 // Unreachable.
 func (c *Client) logDirsOf(ctx context.Context, brokers []*Broker) []LogDir {
+	return c.requestLogDirs(ctx, &Survey{Brokers: brokers}, newGaps())
+}
+
+// requestLogDirs is logDirsOf, and notes in g the brokers that it leaves out.
+func (c *Client) requestLogDirs(ctx context.Context, s *Survey, g *gaps) []LogDir {
 	var mu sync.Mutex // guards byBroker
 	byBroker := map[int32][]LogDir{}
-	reachable := func(b *Broker) bool { return b.isAlive() && !b.Unreachable }
-	requestEachBroker(ctx, brokers, reachable, func(ctx context.Context, b *Broker) {
+	g.askEach(ctx, s, subjectLogDirs, func(ctx context.Context, b *Broker) error {
 		response, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, c.kafka.Broker(int(b.ID)))
 		if err != nil {
-			return
+			return err
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		byBroker[b.ID] = newLogDirs(b.ID, response)
+		return kerr.ErrorForCode(response.ErrorCode)
 	})
 	var out []LogDir
 	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
@@ -146,9 +151,8 @@ func (d LogDir) problems() []Problem {
 	return out
 }
 
-// compactionNotes returns a note for each partition that the broker cannot compact. These are no
-// problems of the cluster's health, so that scripts which wait for a healthy cluster can restart
-// the broker.
+// compactionNotes returns a note for each partition that the broker cannot compact. They become
+// problems when the failure has lasted; see assessDuties.
 func (d LogDir) compactionNotes() []Problem {
 	var out []Problem
 	for _, f := range d.CompactionFaults {

@@ -114,6 +114,7 @@ var allowedImports = map[string]string{
 	"cluster/e2e/chaos":            "",
 	"cluster/e2e/differential":     "",
 	"cluster/e2e/disks":            "",
+	"cluster/e2e/duties":           "",
 	"cluster/e2e/membership":       "",
 	"cluster/e2e/nodetest": `wire wire/batch wire/message storage/disk metadata metadata/control cluster cluster/auth
 		cluster/internal/hooks cluster/internal/testnodes cluster/kraftgotest cluster/kraftgotest/wait`,
@@ -165,7 +166,7 @@ var allowedImports = map[string]string{
 		cluster/security/escape cluster/operate/subjects cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota cluster/operate/backupstatus
-		cluster/operate/clientreport cluster/operate/admincall metadata/notebook`,
+		cluster/operate/clientreport cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/operate/declare": `metadata metadata/config metadata/control metadata/plural cluster/auth cluster/operate cluster/operate/records
 		cluster/operate/subjects cluster/operate/syntax cluster/schemas/compatibility cluster/schemas/schema cluster/security/clientlogin
 		cluster/security/escape`,

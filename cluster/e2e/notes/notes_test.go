@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -141,7 +142,11 @@ func TestMirrorPausesAndItsTopicStaysReadOnly(t *testing.T) {
 
 			s.repair(n, former)
 			if n.key == "definition" {
+				s.parts().Duties().SetLimits(duty.Limits{Overdue: time.Hour})
+				health := func() (any, error) { return s.Health(s.ctx) }
+				s.awaitText("mirror m: its definition was removed", health)
 				s.check(create())
+				s.awaitText("{Problems:[] Notes:[{", health)
 			}
 			s.awaitEnd("t", 5)
 		})

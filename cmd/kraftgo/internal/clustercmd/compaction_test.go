@@ -13,7 +13,7 @@ import (
 )
 
 // 'topic describe --details' and 'cluster health' name a partition that cannot be compacted, and
-// the reason. Clients can still use the partition, so the cluster counts as well.
+// the reason. Clients can still use the partition, so the cluster counts as well at first.
 func TestAPartitionThatCannotBeCompactedIsNamed(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)

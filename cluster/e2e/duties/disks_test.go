@@ -1,0 +1,115 @@
+package duties
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
+	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/vfs"
+)
+
+func withFaults(fault vfs.FaultFunc) hooks.Hooks {
+	return hooks.Hooks{TuneDisk: func(o *disk.Options) { o.FS = vfs.Inject(o.FS, fault) }}
+}
+
+func TestAPartitionThatIsNotCompactedIsToldOnceUntilThatEnds(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	for name, end := range map[string]func(*site, *atomic.Bool){
+		"the cause is gone":  func(_ *site, isSound *atomic.Bool) { isSound.Store(true) },
+		"the cleaner is off": func(s *site, _ *atomic.Bool) { nodetest.SetDefaults(s.T, s.admin, "log.cleaner.threads=0") },
+		"the topic is deleted": func(s *site, _ *atomic.Bool) {
+			_, err := s.admin.DeleteTopic(s.Context(), "bad")
+			s.check(err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var isSound atomic.Bool
+			s := newSite(t, withFaults(func(op vfs.Op, name string) error {
+				if !isSound.Load() && op == vfs.OpCreate && strings.Contains(name, "/bad-0/") && strings.HasSuffix(name, ".cleaned") {
+					return syscall.EACCES
+				}
+				return nil
+			}), map[string]string{"log.cleaner.backoff.ms": "50"})
+			makeDirty := func(topic string) {
+				s.fill(topic, "cleanup.policy", "compact", "segment.ms", "1")
+				s.produce(topic, time.Now().Add(time.Second)) // begins a new segment
+			}
+			makeDirty("bad")
+			s.awaitFailing(duty.Compaction)
+			makeDirty("good")
+			s.awaitSuccess(duty.Compaction)
+			s.awaitProblem(operate.PartitionsUncleanable, "bad-0", "permission denied")
+			end(s, &isSound)
+			s.awaitWell()
+		})
+	}
+}
+
+func TestAFailedScrubIsRepeatedBeforeTheNextPass(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	var fails atomic.Bool
+	s := newSite(t, withFaults(func(op vfs.Op, name string) error {
+		if fails.Load() && op == vfs.OpOpen && strings.Contains(name, "/z-0/") && strings.HasSuffix(name, ".log") {
+			return errors.New("no \x1b[31m<file>")
+		}
+		return nil
+	}), map[string]string{"cluster.disk.scrub.ms": "200"})
+	s.fill("a")
+	s.fill("z")
+	fails.Store(true)
+	s.awaitProblem(operate.DutyFailing, duty.Scrubbing.Work, "z-0", `\x1b[31m<file>`)
+	s.awaitFailing(duty.Scrubbing)
+	s.awaitPage("/readyz", "")
+	s.awaitPage("/healthz", "")
+	nodetest.SetDefaults(t, s.admin, "cluster.disk.scrub.ms=604800000")
+	fails.Store(false)
+	s.awaitWell()
+}
+
+func TestCheckpointsWithoutRoomAreAProblem(t *testing.T) {
+	t.Parallel()
+	var isFull atomic.Bool
+	s := newSite(t, withFaults(func(op vfs.Op, name string) error {
+		if isFull.Load() && op == vfs.OpCreate && strings.Contains(name, "recovery-point") {
+			return syscall.ENOSPC
+		}
+		return nil
+	}), map[string]string{"log.flush.offset.checkpoint.interval.ms": "50"})
+	isFull.Store(true)
+	defer isFull.Store(false)
+	s.fill("t")
+	s.awaitProblem(operate.DutyFailing, duty.Checkpoints.Work, "no space left")
+	isFull.Store(false)
+	s.awaitWell()
+}
+
+func TestRetentionThatHangsIsOverdue(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	hang, release := context.WithCancel(t.Context())
+	defer release()
+	s := newSite(t, withFaults(func(op vfs.Op, name string) error {
+		if op == vfs.OpRemove && strings.HasSuffix(name, ".log.deleted") {
+			<-hang.Done()
+		}
+		return nil
+	}), map[string]string{"log.retention.check.interval.ms": "100"})
+	s.board.SetLimits(duty.Limits{Overdue: time.Second})
+	s.fill("t", "retention.ms", "1", "file.delete.delay.ms", "100")
+	s.awaitProblem(operate.DutyOverdue, "retention is overdue on broker 1", "/logs")
+	release()
+	s.awaitWell()
+}

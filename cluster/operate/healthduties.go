@@ -1,0 +1,74 @@
+package operate
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/duty"
+)
+
+// The kinds of problems with the background duties of brokers.
+const (
+	DutyFailing ProblemKind = "duty-failing"
+	DutyOverdue ProblemKind = "duty-overdue" // it has work, and makes no progress
+)
+
+// closerReports has, by duty, the kinds that tell its failure in more detail.
+var closerReports = map[string][]ProblemKind{
+	duty.Compaction.Name:  {PartitionsUncleanable},
+	duty.Opening.Name:     {LogDirFailed, PartitionsFaulty},
+	duty.Points.Name:      {BackupFailing},
+	duty.Samples.Name:     {BackupFailing},
+	duty.Sweeps.Name:      {BackupFailing},
+	duty.Tiering.Name:     {BackupFailing, TieringBehind},
+	duty.Mirrors.Name:     {MirrorFailing, MirrorHalted},
+	duty.DeadLetters.Name: {ShareGroupBlocked},
+	duty.TLSKeys.Name:     {CertificateRefused},
+}
+
+// assessDuties adds the duties that keep failing or are overdue. h must have all other problems.
+// The texts have no times, since 'cluster health --watch' prints each report that differs.
+func (h *Health) assessDuties(byBroker map[int32][]duty.Status) {
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		for _, s := range byBroker[id] {
+			if s.Failing.Count > 0 && !h.useCloserReport(id, closerReports[s.Name]) {
+				h.add(Problem{Kind: DutyFailing, Severity: Warning, Broker: id, Why: describeTrouble(s.Failing), Next: escape.Line(s.Next),
+					Text: fmt.Sprintf("%s keeps failing on broker %d", escape.Line(s.Work), id)})
+			}
+			if s.Overdue.Count > 0 {
+				why := "it has work, and has made no progress for minutes"
+				if place := describeTrouble(s.Overdue); place != "" {
+					why += ": " + place
+				}
+				h.add(Problem{Kind: DutyOverdue, Severity: Warning, Broker: id, Why: why,
+					Text: fmt.Sprintf("%s is overdue on broker %d", escape.Line(s.Work), id),
+					Next: "check the disks and servers that it needs. If these work, restart the broker"})
+			}
+		}
+	}
+}
+
+// useCloserReport reports whether h has one of some kinds, about a broker or the whole cluster. A
+// note of such a kind becomes a problem, since its cause has lasted.
+func (h *Health) useCloserReport(broker int32, kinds []ProblemKind) bool {
+	isCloser := func(p Problem) bool {
+		return slices.Contains(kinds, p.Kind) && (p.Broker == broker || p.Broker == NoBroker)
+	}
+	for _, p := range h.Notes {
+		if isCloser(p) {
+			p.Severity = Warning
+			h.add(p)
+		}
+	}
+	h.Notes = slices.DeleteFunc(h.Notes, isCloser)
+	return slices.ContainsFunc(h.Problems, isCloser)
+}
+
+func describeTrouble(t duty.Trouble) string {
+	if t.Count > 1 && t.Example != "" {
+		return fmt.Sprintf("%s (and %d more)", escape.Line(t.Example), t.Count-1)
+	}
+	return escape.Line(t.Example)
+}

@@ -1,0 +1,131 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+// NotChecked is a note about something that [Client.Health] could not find out.
+const NotChecked ProblemKind = "not-checked"
+
+// subject is something that the health checks, and the right that it needs for that.
+type subject struct{ name, right string }
+
+var (
+	subjectMoves     = subject{"moves of partitions", "describe cluster"}
+	subjectMirrors   = subject{"mirrors", "describe cluster"}
+	subjectLogDirs   = subject{"log directories", "describe cluster"}
+	subjectShares    = subject{"share groups", `describe group "*"`}
+	subjectHidden    = subject{"whether topics are hidden", `describe topic "*"`}
+	subjectMinInSync = subject{"min.insync.replicas of topics that lack replicas", `describe-configs topic "*"`}
+)
+
+// reportSubject returns a subject that brokers report among their settings.
+func reportSubject(name string) subject { return subject{name, "describe-configs cluster"} }
+
+var (
+	errOlderBroker = errors.New("an older version of kraftgo does not report that")
+	errNoSetting   = errors.New("no broker has returned the setting, which needs the right describe-configs on the topics")
+)
+
+// gap is a subject that was not checked, with the reason.
+type gap struct{ subject, why, next string }
+
+// gaps collects what one check of the health could not find out. Any goroutine may add to it.
+type gaps struct {
+	mu      sync.Mutex
+	brokers map[gap][]int32
+	silent  map[int32]bool // the brokers that have let a request time out
+}
+
+func newGaps() *gaps { return &gaps{brokers: map[gap][]int32{}, silent: map[int32]bool{}} }
+
+// add notes the error of a request to a broker, or to NoBroker. It ignores nil.
+func (g *gaps) add(s subject, broker int32, err error) {
+	if err == nil {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	key := gap{s.name, escape.Line(err.Error()), "check again; if this stays, look for errors in the logs of the brokers"}
+	switch {
+	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed):
+		key.why = "the user of this client lacks a right"
+		key.next = fmt.Sprintf("'kraftgo acl grant USER %s' allows it", s.right)
+	case errors.Is(err, errNoSetting):
+		key.next = fmt.Sprintf("'kraftgo acl grant USER %s' allows it", s.right)
+	case errors.Is(err, errOlderBroker):
+		key.next = "upgrade; 'kraftgo node list' shows the versions"
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		key.why = "there was no answer in time"
+		g.silent[broker] = true
+	case errors.As(err, new(*net.OpError)): // its text has a port that differs each time
+		key.why = "the connection has failed"
+	}
+	g.brokers[key] = append(g.brokers[key], broker)
+}
+
+// askEach calls ask concurrently for the brokers that answer, and notes its errors. A broker that
+// has let a request time out is not asked again, so that it delays the health only once. The other
+// brokers that do not answer have a problem that says so.
+func (g *gaps) askEach(ctx context.Context, s *Survey, about subject, ask func(context.Context, *Broker) error) {
+	silent := maps.Clone(g.silent)
+	requestEachBroker(ctx, s.Brokers, func(b *Broker) bool { return s.answers(b.ID) }, func(ctx context.Context, b *Broker) {
+		err := context.DeadlineExceeded
+		if !silent[b.ID] {
+			err = ask(ctx, b)
+		}
+		g.add(about, b.ID, err)
+	})
+}
+
+// askController calls ask, and notes its error. The controller may be a broker that is known to
+// hang, or wait for one. It gets little time then.
+func (g *gaps) askController(ctx context.Context, s *Survey, about subject, ask func(context.Context) error) {
+	timeout := slowResponseTimeout
+	if len(g.silent) > 0 || errors.Is(s.QuorumErr, ErrNoController) || slices.ContainsFunc(s.Brokers, func(b *Broker) bool { return b.Unreachable }) {
+		timeout = responseTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	g.add(about, NoBroker, ask(ctx))
+}
+
+// notes returns one note for all subjects that have the same reason and the same brokers.
+func (g *gaps) notes() (out []Problem) {
+	type cause struct {
+		why, next, where string
+		broker           int32
+	}
+	subjects := map[cause][]string{}
+	for key, ids := range g.brokers {
+		slices.Sort(ids)
+		c := cause{why: key.why, next: key.next, broker: NoBroker}
+		if ids[0] != NoBroker {
+			c.where = fmt.Sprintf(" on %s %s", plural.Noun(len(ids), "broker"), FormatIDs(ids))
+		}
+		if len(ids) == 1 {
+			c.broker = ids[0]
+		}
+		subjects[c] = append(subjects[c], key.subject)
+	}
+	for c, names := range subjects {
+		slices.Sort(names)
+		out = append(out, Problem{Kind: NotChecked, Severity: Note, Broker: c.broker, Why: c.why, Next: c.next,
+			Text: "not checked" + c.where + ": " + strings.Join(names, ", ")})
+	}
+	sortByText(out)
+	return out
+}
