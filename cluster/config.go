@@ -56,7 +56,9 @@ type Config struct {
 	// secret. A later start that fails for lack of a setting has this text in its error.
 	Flags string
 	Build buildinfo.Build // the build that is shown to operators; zero: [buildinfo.Current]
-	Log   *slog.Logger    // nil: discard
+	// Log gets the node's lines through a bounded queue, so its handler may block. Start and Stop wait
+	// a second at most for the lines in the queue. nil: discard.
+	Log *slog.Logger
 	// LogLevel is the level of Log's handler, which operators can change; nil: they cannot change
 	// it.
 	LogLevel *slog.LevelVar

@@ -22,6 +22,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/logqueue"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/cluster/security/protection"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -36,6 +37,8 @@ import (
 type Node struct {
 	config    Config
 	log       *slog.Logger
+	logQueue  *logqueue.Queue // has the lines of log; nil in simulations
+	endLog    func()          // waits a moment for the last lines
 	testHooks hooks.Hooks
 	settings  brokerSettings
 	live      liveSettings
@@ -90,6 +93,9 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	log, logQueue, endLog := logqueue.Protect(ctx, c.Log)
+	c.Log = log
+	defer logQueue.Flush() // what the caller prints next follows the lines of the start
 	for _, note := range notes {
 		c.Log.Info("settings without effect", "settings", note)
 	}
@@ -100,6 +106,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 		}
 	}
 	n := newNode(c, testHooks)
+	n.logQueue, n.endLog = logQueue, endLog
 	defer context.AfterFunc(ctx, n.run.cancel)()
 	n.run.starting.Store(true)
 	for _, step := range []func() error{n.openDirectory, n.bindSockets, n.openMetadata, n.joinGossip, n.openStorage, n.register, n.openPartitions, n.serve, n.openConsole} {
@@ -115,7 +122,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 
 // newNode returns a node that has opened nothing yet.
 func newNode(c Config, testHooks hooks.Hooks) *Node {
-	n := &Node{config: c, log: c.Log, testHooks: testHooks, run: newRunState(c.Log), clock: clock.New(testHooks.ClockError)}
+	n := &Node{config: c, log: c.Log, endLog: func() {}, testHooks: testHooks, run: newRunState(c.Log), clock: clock.New(testHooks.ClockError)}
 	n.duties = duty.NewBoard()
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings

@@ -34,6 +34,7 @@ func CanStartAgain(ended error) (canRestart, diskWasFull bool) {
 // Stop hands over the leaderships of the node, completes the requests that clients have sent, syncs
 // everything, and closes the node. When ctx ends, it does not wait for requests any more.
 func (n *Node) Stop(ctx context.Context) error {
+	defer n.endLog()
 	if n.admin != nil {
 		n.admin.SetUnready()
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/logqueue"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -44,7 +45,9 @@ func (c *Config) Settle(ctx context.Context, b Beginning) error {
 	if err := c.checkSharedSecrets(b); err != nil {
 		return err
 	}
-	o := gossip.AssemblyOptions{Seeds: c.Seeds, Nodes: b.Nodes, Secret: c.Secret, Log: cmp.Or(c.Log, slog.New(slog.DiscardHandler))}
+	log, _, endLog := logqueue.Protect(ctx, cmp.Or(c.Log, slog.New(slog.DiscardHandler)))
+	defer endLog()
+	o := gossip.AssemblyOptions{Seeds: c.Seeds, Nodes: b.Nodes, Secret: c.Secret, Log: log}
 	switch {
 	case b.Founder && b.Nodes > 0:
 		return errors.New("either this node founds the cluster alone, or several nodes found it together: choose one")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/logqueue"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -23,6 +24,7 @@ import (
 type AuditLog struct {
 	log    *slog.Logger
 	events []string
+	queue  *logqueue.Writer // before the file; nil: there is no file
 }
 
 // These are the kinds of events that can be logged, by their names in audit.log.events.
@@ -56,10 +58,12 @@ func NewAuditLog(s control.Settings, log *slog.Logger) (*AuditLog, error) {
 	if err := file.append(nil); err != nil {
 		return nil, fmt.Errorf("audit.log.file: %w", err)
 	}
+	a.queue = logqueue.NewWriter(file)
+	writer := auditWriter{file, a.queue}
 	if s.StaticText("log.format") == "json" {
-		a.log = slog.New(slog.NewJSONHandler(file, nil))
+		a.log = slog.New(slog.NewJSONHandler(writer, nil))
 	} else {
-		a.log = slog.New(slog.NewTextHandler(file, nil))
+		a.log = slog.New(slog.NewTextHandler(writer, nil))
 	}
 	return a, nil
 }
@@ -72,6 +76,25 @@ func (a *AuditLog) loggerFor(event string) *slog.Logger {
 	return a.log
 }
 
+// auditWriter waits for each line, so that the file has it before the client has its response. But it
+// waits only once for a file that hangs, and uses the node's log until that write has ended.
+type auditWriter struct {
+	file  *auditFile
+	queue *logqueue.Writer
+}
+
+// Write implements [io.Writer]. The handler makes one call at a time.
+func (w auditWriter) Write(line []byte) (int, error) {
+	if w.queue.Flush() {
+		_, _ = w.queue.Write(line) // never fails
+		if w.queue.Flush() {
+			return len(line), nil
+		}
+	}
+	w.file.logInstead(line, os.ErrDeadlineExceeded)
+	return len(line), nil
+}
+
 // auditFile is a file to which lines are appended. It is opened for each line, so that other
 // programs can rename it at any time. This costs little, since the lines are rare.
 type auditFile struct {
@@ -82,9 +105,14 @@ type auditFile struct {
 // Write implements [io.Writer].
 func (f *auditFile) Write(line []byte) (int, error) {
 	if err := f.append(line); err != nil {
-		f.log.Error("could not write to the audit log; the line is here instead", "file", f.name, "error", err, "line", strings.TrimSpace(string(line)))
+		f.logInstead(line, err)
+		return 0, err
 	}
 	return len(line), nil
+}
+
+func (f *auditFile) logInstead(line []byte, err error) {
+	f.log.Error("could not write to the audit log; the line is here instead", "file", f.name, "error", err, "line", strings.TrimSpace(string(line)))
 }
 
 func (f *auditFile) append(line []byte) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/logqueue"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/registry"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
@@ -61,8 +62,9 @@ type Broker struct {
 	Metrics            *metrics.Metrics
 	Clients            *clients.Tracker // nil: no client is listed, or asked for metrics
 	Faults             *Faults
-	Quotas             *Quotas   // measures what clients use; the limits are in the metadata
-	Audit              *AuditLog // nil: nothing is logged
+	Quotas             *Quotas         // measures what clients use; the limits are in the metadata
+	Audit              *AuditLog       // nil: nothing is logged
+	LogQueue           *logqueue.Queue // of Log; nil: it has none
 	Now                func() time.Time
 	LogLevel           *slog.LevelVar // of this process; nil: it cannot be changed
 	Authorizer         *Authorizer    // decides what clients may do; nil: they may do everything

@@ -188,6 +188,9 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 	if slices.Contains(names, notebook.ReportSetting) {
 		add(notebook.ReportSetting, b.describeNotes())
 	}
+	if slices.Contains(names, measure.LogOutputSetting) {
+		add(measure.LogOutputSetting, b.describeLogOutput())
+	}
 	if slices.Contains(names, measure.CertificatesSetting) {
 		add(measure.CertificatesSetting, b.describeCertificates())
 	}

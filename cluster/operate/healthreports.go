@@ -15,7 +15,7 @@ import (
 )
 
 // reportNames are the values in JSON that brokers of kraftgo report among their settings.
-var reportNames = []string{measure.CertificatesSetting, measure.ClockStatusSetting, notebook.ReportSetting, config.BackupStatus, duty.StatusSetting}
+var reportNames = []string{measure.CertificatesSetting, measure.ClockStatusSetting, notebook.ReportSetting, config.BackupStatus, duty.StatusSetting, measure.LogOutputSetting}
 
 // brokerReports has the values of reportNames, by broker.
 type brokerReports map[int32]map[string]string
@@ -26,7 +26,7 @@ func (c *Client) requestReports(ctx context.Context, s *Survey, g *gaps) brokerR
 	about := reportSubject("settings")
 	if s.isKraftgo() {
 		names = append(names, reportNames...)
-		about = reportSubject("background duties, backup, certificates, clock, notes, settings")
+		about = reportSubject("background duties, backup, certificates, clock, log output, notes, settings")
 	}
 	var mu sync.Mutex // guards both maps
 	reports := brokerReports{}
@@ -72,5 +72,6 @@ func (h *Health) assessReports(reports brokerReports, g *gaps) {
 	h.assessNotes(decodeReports[[]notebook.Report](reports, notebook.ReportSetting, "notes", g))
 	h.assessBackup(decodeReports[backupstatus.Status](reports, config.BackupStatus, "backup", g))
 	h.assessClocks(decodeReports[measure.ClockStatus](reports, measure.ClockStatusSetting, "clock", g))
+	h.assessLogOutputs(decodeReports[measure.LogOutput](reports, measure.LogOutputSetting, "log output", g))
 	h.assessDuties(decodeReports[[]duty.Status](reports, duty.StatusSetting, "background duties", g))
 }

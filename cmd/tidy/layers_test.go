@@ -64,7 +64,7 @@ var allowedImports = map[string]string{
 	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
 	"coordinator/transactions/txn": "wire wire/message wire/record",
 
-	"cluster": `wire wire/message wire/mutant storage storage/disk storage/kv replication replication/replica metadata
+	"cluster": `cluster/logqueue wire wire/message wire/mutant storage storage/disk storage/kv replication replication/replica metadata
 		metadata/config metadata/control metadata/feed metadata/plural metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/journal coordinator/leadership coordinator/shard coordinator/transactions
 		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics cluster/api
@@ -89,7 +89,7 @@ var allowedImports = map[string]string{
 	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata metadata/control
 		coordinator/groups coordinator/transactions cluster/admin/lag cluster/host/space cluster/listen
 		cluster/measure cluster/security/escape cluster/operate/backupstatus storage/duty`,
-	"cluster/api": `wire wire/batch wire/message storage storage/disk storage/logcopy storage/logdirs replication
+	"cluster/api": `cluster/logqueue wire wire/batch wire/message storage storage/disk storage/logcopy storage/logdirs replication
 		replication/replica replication/share metadata metadata/config metadata/control metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer coordinator/groups/sharegroup
 		coordinator/shard cluster/admin/metrics cluster/auth cluster/buildinfo cluster/host/space cluster/lifecycle
@@ -159,6 +159,7 @@ var allowedImports = map[string]string{
 	"cluster/lifecycle":              "wire wire/mutant metadata metadata/config metadata/control metadata/quorum cluster/settings cluster/internal/clock storage/duty",
 	"cluster/listen":                 "wire wire/message replication/burst cluster/auth cluster/host/socket",
 	"cluster/listen/login":           "wire wire/message cluster/listen cluster/security/sasl",
+	"cluster/logqueue":               "",
 	"cluster/measure":                "cluster/host/memory",
 	"cluster/mirror": `wire wire/mutant wire/batch storage storage/pace replication/replica metadata metadata/config metadata/control
 		metadata/plural metadata/quorum coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth
@@ -267,7 +268,7 @@ var allowedImports = map[string]string{
 		cluster/schemas/schema cluster/security/escape metadata/config metadata/plural cmd/kraftgo/internal/cmdline
 		cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit cmd/kraftgo/internal/output cmd/kraftgo/internal/props
 		cmd/kraftgo/internal/registries cmd/kraftgo/internal/terminal`,
-	"cmd/kraftgo/internal/servecmd": `cluster cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/operate cluster/operate/syntax
+	"cmd/kraftgo/internal/servecmd": `cluster/logqueue cluster cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/operate cluster/operate/syntax
 		cluster/security/escape cluster/security/tlskeys metadata/config metadata/plural storage/bucket storage/vfs cmd/kraftgo/internal/bucketcmd
 		cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit
 		cmd/kraftgo/internal/moving cmd/kraftgo/internal/output cmd/kraftgo/internal/props cmd/kraftgo/internal/terminal`,
@@ -278,7 +279,7 @@ var allowedImports = map[string]string{
 		cmd/kraftgo/internal/bucketcmd cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/configcmd cmd/kraftgo/internal/connection
 		cmd/kraftgo/internal/exit cmd/kraftgo/internal/moving cmd/kraftgo/internal/output cmd/kraftgo/internal/recordcmd
 		cmd/kraftgo/internal/rights cmd/kraftgo/internal/terminal`,
-	"cmd/kraftgo/internal/root": `cluster/buildinfo cluster/operate cluster/security/escape metadata metadata/config
+	"cmd/kraftgo/internal/root": `cluster/logqueue cluster/buildinfo cluster/operate cluster/security/escape metadata metadata/config
 		cmd/kraftgo/internal/accesscmd cmd/kraftgo/internal/bucketcmd cmd/kraftgo/internal/clustercmd cmd/kraftgo/internal/cmdline
 		cmd/kraftgo/internal/configcmd cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit
 		cmd/kraftgo/internal/groupcmd cmd/kraftgo/internal/mirrorcmd cmd/kraftgo/internal/output cmd/kraftgo/internal/recordcmd

@@ -209,9 +209,7 @@ func TestTokensWithGroupsWaitForTheUpgrade(t *testing.T) {
 			t.Errorf("level %d: got the error %v, want one only below level %d", level, err, metadata.LevelOfUserGroups)
 		}
 	}
-	if !strings.Contains(log.String(), "kraftgo cluster upgrade finalize") {
-		t.Errorf("the log does not name the next step:\n%s", log.String())
-	}
+	wait.Until(t, "the log names the next step", func() bool { return strings.Contains(log.String(), "kraftgo cluster upgrade finalize") })
 }
 
 func TestGroupsCannotBeForOneListener(t *testing.T) {

@@ -26,6 +26,11 @@ func Run(ctx context.Context, env environ.Env, args []string) int {
 			env.Variables = env.Variables.Without(name)
 		}
 	}
+	if runsNode(args) {
+		queued, end := withQueuedStreams(env)
+		defer end()
+		env = queued
+	}
 	app := newApp(env)
 	words, err := moveFlagsFirst(app, args)
 	if err == nil {
@@ -39,7 +44,7 @@ func Run(ctx context.Context, env environ.Env, args []string) int {
 		fmt.Fprintln(env.Stderr, "kraftgo:", output.ErrorText(err, args))
 	}
 	// The log of a node is often in a file, where its operator would not see why it has ended.
-	if len(words) > 1 && slices.Contains([]string{"init", "join", "start", "run", "container", "dev"}, words[1]) && terminal.Is(env.Stdout) && !terminal.Is(env.Stderr) {
+	if runsNode(words) && terminal.Is(env.Stdout) && !terminal.Is(env.Stderr) {
 		fmt.Fprintln(env.Stdout, "kraftgo:", output.ErrorText(err, args))
 	}
 	return exit.Code(err)

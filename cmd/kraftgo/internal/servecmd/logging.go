@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/logqueue"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
 )
@@ -28,6 +29,17 @@ func logHandler(w io.Writer, settings map[string]string, level slog.Leveler) slo
 		return slog.NewJSONHandler(w, o)
 	}
 	return slog.NewTextHandler(w, o)
+}
+
+// withLogQueue returns the context for the start of nodes that log to standard error. They then report
+// the state of its queue, and make none of their own. Gaps are logged in the format of the settings.
+func withLogQueue(ctx context.Context, c *cli.Context, settings map[string]string) context.Context {
+	stderr, ok := c.App.ErrWriter.(*logqueue.Writer)
+	if !ok {
+		return ctx
+	}
+	stderr.ReportGapsTo(logHandler(stderr.Unwrap(), settings, nil))
+	return logqueue.NewContext(ctx, stderr.Queue)
 }
 
 // startHandler is the handler of a node's log. Until the node has started, it also writes warnings

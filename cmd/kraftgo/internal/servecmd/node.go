@@ -269,6 +269,7 @@ func runConfigured(c *cli.Context, conf cluster.Config, mode startMode, choose s
 	conf.Log.Info("starting", "version", conf.Build.Version, "commit", conf.Build.Commit, "directory", absolutePath(conf.Data))
 	ctx, endSignalHandling := handleStopSignals(conf.Log)
 	defer endSignalHandling()
+	ctx = withLogQueue(ctx, c, conf.Settings)
 	if mode == choosing {
 		if mode, err = choose(ctx, c, &conf); err != nil {
 			if ctx.Err() != nil {
@@ -375,7 +376,7 @@ func runDev(c *cli.Context) error {
 	base.Log.Info("starting", "version", base.Build.Version, "commit", base.Build.Commit, "directory", dir)
 	ctx, endSignalHandling := handleStopSignals(base.Log)
 	defer endSignalHandling()
-	nodes, err := startDev(ctx, base, dir, count)
+	nodes, err := startDev(withLogQueue(ctx, c, base.Settings), base, dir, count)
 	if err == nil {
 		for i, n := range nodes {
 			logReady(base.Log.With("node", i+1), base.Build.Version, n, filepath.Join(dir, fmt.Sprintf("n%d", i+1)))

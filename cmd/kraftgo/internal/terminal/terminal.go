@@ -1,6 +1,7 @@
 package terminal
 
 import (
+	"io"
 	"os"
 
 	"github.com/urfave/cli/v2"
@@ -9,6 +10,9 @@ import (
 // Is reports whether a stream is a terminal. It is not enough that the stream is a
 // character device, since /dev/null is one too.
 func Is(stream any) bool {
+	if queued, ok := stream.(interface{ Unwrap() io.Writer }); ok {
+		stream = queued.Unwrap()
+	}
 	f, ok := stream.(*os.File)
 	return ok && isTerminalFile(f)
 }

@@ -1,0 +1,49 @@
+package operate
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
+)
+
+// The kinds of problems and notes about the lines that nodes log.
+const (
+	LogOutputBlocked ProblemKind = "log-output-blocked" // lines wait for the node's log, or for its audit log
+	LogOutputFailing ProblemKind = "log-output-failing" // a note: the last line could not be written
+)
+
+// maxLogDelay is how long a line may wait. A collector that restarts takes less.
+const maxLogDelay = 5 * time.Second
+
+// assessLogOutputs adds what is wrong with the logs that brokers write about their work.
+func (h *Health) assessLogOutputs(byBroker map[int32]measure.LogOutput) {
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		h.assessLogOutput(id, byBroker[id])
+	}
+}
+
+func (h *Health) assessLogOutput(id int32, s measure.LogOutput) {
+	for _, log := range []struct {
+		measure.LogFlow
+		name, why, next string
+	}{
+		{s.Node, "log", "its standard error takes no lines, or too few. The node works on, and drops the oldest lines when its buffer is full",
+			"look at the program that reads the node's standard error, or at the disk of its log file"},
+		{s.Audit, "audit log", "a write to its file does not end. The lines go to the node's log meanwhile",
+			"look at the file of audit.log.file, and at its disk"},
+	} {
+		switch {
+		case log.DelayMs >= maxLogDelay.Milliseconds():
+			h.add(Problem{Kind: LogOutputBlocked, Severity: Warning, Broker: id,
+				Text: fmt.Sprintf("the %s of broker %d is blocked", log.name, id), Why: log.why, Next: log.next})
+		case log.Failure != "":
+			// Only a note: scripts close the pipe after the ready line, and then wait for the health. Also,
+			// a quiet node would not find out that a full disk has room again.
+			h.add(Problem{Kind: LogOutputFailing, Severity: Note, Broker: id,
+				Text: fmt.Sprintf("broker %d could not write the last line of its %s: %s", id, log.name, log.Failure), Next: log.next})
+		}
+	}
+}
