@@ -122,7 +122,7 @@ func (s osAllSyncer) SyncAll() error {
 func (s osAllSyncer) Close() error { return s.dir.Close() }
 
 // allSyncer wraps the AllSyncer of the underlying file system. While SyncAll of the result runs, it
-// counts as a change that is in progress on w.
+// counts as a sync that is in progress on w.
 func (w *Watched) allSyncer(dir string) AllSyncer {
 	if s := NewAllSyncer(w.FS, dir); s != nil {
 		return watchedAllSyncer{s, w}
@@ -135,7 +135,10 @@ type watchedAllSyncer struct {
 	watched *Watched
 }
 
-func (s watchedAllSyncer) SyncAll() error { return s.watched.changes.track(s.AllSyncer.SyncAll) }
+func (s watchedAllSyncer) SyncAll() error {
+	defer s.watched.endSync(s.watched.beginSync())
+	return s.AllSyncer.SyncAll()
+}
 
 // allSyncer wraps the AllSyncer of the underlying file system. SyncAll of the result first calls
 // the [FaultFunc] with OpSync.

@@ -1,6 +1,8 @@
 package vfs
 
 import (
+	"errors"
+	"iter"
 	"sync/atomic"
 	"time"
 )
@@ -8,13 +10,17 @@ import (
 // Watched is a file system that can detect that its disk hangs. A disk hangs if one of these is
 // true for a while:
 //
+//   - Syncs are in progress, and no sync ends. Writes that end meanwhile do not matter, since they
+//     only reach the page cache. While calls of [Watched.Probe] succeed, this takes four times as long.
 //   - Writes, syncs or other changes are in progress, and none of them ends. Reads that end
 //     meanwhile do not matter, since the page cache may serve reads for a long time after the disk
 //     has begun to hang.
 //   - Only reads are in progress, and none of them ends.
 type Watched struct {
 	FS
-	changes, reads operations
+	changes, reads         operations
+	syncs, probes          operations   // the syncs are changes too
+	syncTime, writtenBytes atomic.Int64 // see Activity
 	// OnSync, if it is not nil, is called after each successful sync of a file, with the time that
 	// it took.
 	OnSync func(time.Duration)
@@ -30,10 +36,25 @@ func Watch(fsys FS) *Watched { return &Watched{FS: fsys} }
 // WatchForHang checks the disk every period, until stop is closed. When the disk has hung for the
 // time `patience`, WatchForHang calls onHang with the measured time, and returns.
 func (w *Watched) WatchForHang(stop <-chan struct{}, period, patience time.Duration, onHang func(time.Duration)) {
+	for waited := range w.Hangs(stop, period) {
+		if waited >= patience {
+			onHang(waited)
+			return
+		}
+	}
+}
+
+// Hangs yields every period for how long the disk has hung, or 0, until stop is closed.
+func (w *Watched) Hangs(stop <-chan struct{}, period time.Duration) iter.Seq[time.Duration] {
+	return func(yield func(time.Duration) bool) { w.watchHangs(stop, period, yield) }
+}
+
+func (w *Watched) watchHangs(stop <-chan struct{}, period time.Duration, yield func(time.Duration) bool) {
 	tick := time.NewTicker(period)
 	defer tick.Stop()
 	start := time.Now()
-	changes, all := hangTimer{period: period}, hangTimer{period: period}
+	fresh := hangTimer{period: period}
+	syncs, probed, changes, all := fresh, fresh, fresh, fresh
 	for {
 		select {
 		case <-stop:
@@ -44,13 +65,71 @@ func (w *Watched) WatchForHang(stop <-chan struct{}, period, patience time.Durat
 		// of begun ones.
 		changesEnded, readsEnded := w.changes.ended.Load(), w.reads.ended.Load()
 		changesBegun, readsBegun := w.changes.begun.Load(), w.reads.begun.Load()
+		a := w.Activity()
 		now := time.Since(start)
-		waited := max(changes.observe(now, changesBegun, changesEnded), all.observe(now, changesBegun+readsBegun, changesEnded+readsEnded))
-		if waited >= patience {
-			onHang(waited)
+		waited := max(
+			syncs.observe(now, a.SyncsBegun, a.SyncsEnded)/largeSyncFactor,
+			probed.observe(now, a.SyncsBegun+a.ProbesBegun, a.SyncsEnded+a.ProbesEnded),
+			changes.observe(now, changesBegun, changesEnded),
+			all.observe(now, changesBegun+readsBegun, changesEnded+readsEnded))
+		if !yield(waited) {
 			return
 		}
 	}
+}
+
+// largeSyncFactor is how much longer a sync may take while probes succeed. It may only be large. But
+// a disk can also hang in a part that the probes do not touch.
+const largeSyncFactor = 4
+
+// Activity has the totals of a [Watched] since its creation. Probes that have failed do not count.
+type Activity struct {
+	SyncsBegun, SyncsEnded   int64
+	ProbesBegun, ProbesEnded int64
+	SyncTime                 time.Duration // of the syncs and probes that have ended
+	WrittenBytes             int64
+}
+
+// Activity returns the totals. It does not touch the disk.
+func (w *Watched) Activity() (a Activity) {
+	a.SyncsEnded, a.ProbesEnded = w.syncs.ended.Load(), w.probes.ended.Load() // first, so that they are never larger
+	a.SyncsBegun, a.ProbesBegun = w.syncs.begun.Load(), w.probes.begun.Load()
+	a.SyncTime, a.WrittenBytes = time.Duration(w.syncTime.Load()), w.writtenBytes.Load()
+	return a
+}
+
+// Probe writes, syncs and removes a small file. That measures a disk which is idle, or busy with one
+// large sync.
+func (w *Watched) Probe(name string) error {
+	w.probes.begun.Add(1)
+	start := time.Now()
+	f, err := w.FS.Create(name)
+	if err == nil {
+		err = errors.Join(WriteSync(f, []byte{0}, 0), f.Close(), w.FS.Remove(name))
+	}
+	if err != nil {
+		w.probes.begun.Add(-1)
+		return err
+	}
+	w.syncTime.Add(int64(time.Since(start)))
+	w.probes.ended.Add(1)
+	return nil
+}
+
+// beginSync counts a sync as begun, and returns the argument for endSync.
+func (w *Watched) beginSync() time.Time {
+	w.changes.begun.Add(1)
+	w.syncs.begun.Add(1)
+	return time.Now()
+}
+
+// endSync counts a sync as ended, and returns the time that it took.
+func (w *Watched) endSync(start time.Time) time.Duration {
+	w.changes.ended.Add(1)
+	took := time.Since(start)
+	w.syncTime.Add(int64(took))
+	w.syncs.ended.Add(1)
+	return took
 }
 
 // hangTimer measures for how long no operation has ended.
@@ -146,7 +225,8 @@ func (w *Watched) Mkdir(name string) error {
 
 // SyncDir implements [FS].
 func (w *Watched) SyncDir(dir string) error {
-	return w.changes.track(func() error { return w.FS.SyncDir(dir) })
+	defer w.endSync(w.beginSync())
+	return w.FS.SyncDir(dir)
 }
 
 type watchedFile struct {
@@ -164,28 +244,27 @@ func (f *watchedFile) ReadAt(b []byte, offset int64) (int, error) {
 func (f *watchedFile) WriteAt(b []byte, offset int64) (int, error) {
 	f.watched.changes.begun.Add(1)
 	n, err := f.File.WriteAt(b, offset)
+	f.watched.writtenBytes.Add(int64(n))
 	f.watched.changes.ended.Add(1)
 	return n, err
 }
 
 func (f *watchedFile) Sync() error {
-	start := time.Now()
-	return f.watched.reportSync(start, f.watched.changes.track(f.File.Sync))
+	start := f.watched.beginSync()
+	return f.watched.reportSync(start, f.File.Sync())
 }
 
 func (f *watchedFile) writeSync(b []byte, at int64) error {
-	start := time.Now()
-	f.watched.changes.begun.Add(1)
-	err := WriteSync(f.File, b, at)
-	f.watched.changes.ended.Add(1)
-	return f.watched.reportSync(start, err)
+	f.watched.writtenBytes.Add(int64(len(b)))
+	start := f.watched.beginSync()
+	return f.watched.reportSync(start, WriteSync(f.File, b, at))
 }
 
-// reportSync calls OnSync if a sync that began at start has succeeded. It returns err, the result
-// of that sync.
+// reportSync ends a sync that began at start, and calls OnSync if it has succeeded. It returns err,
+// the result of that sync.
 func (w *Watched) reportSync(start time.Time, err error) error {
-	if err == nil && w.OnSync != nil {
-		w.OnSync(time.Since(start))
+	if took := w.endSync(start); err == nil && w.OnSync != nil {
+		w.OnSync(took)
 	}
 	return err
 }

@@ -30,8 +30,7 @@ func (f *stuckFile) Sync() error {
 	return f.File.Sync()
 }
 
-// A disk hangs if a sync does not end, unless other operations end meanwhile. An idle disk does
-// not hang.
+// A disk hangs if a sync does not end, unless other syncs end meanwhile. An idle disk does not hang.
 func TestWatchForHang(t *testing.T) {
 	for _, busy := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -50,14 +49,17 @@ func TestWatchForHang(t *testing.T) {
 			go f.Sync()
 			for range 20 {
 				<-time.After(time.Second)
+				if _, err := f.WriteAt([]byte("x"), 0); err != nil { // it only reaches the page cache
+					t.Fatal(err)
+				}
 				if busy {
-					if _, err := f.WriteAt([]byte("x"), 0); err != nil {
+					if err := w.SyncDir("/"); err != nil {
 						t.Fatal(err)
 					}
 				}
 			}
 			if got := len(reported) > 0; got == busy {
-				t.Errorf("other operations end: %v, hang reported: %v; want a report only if no other operation ends", busy, got)
+				t.Errorf("other syncs end: %v, hang reported: %v; want a report only if no other sync ends", busy, got)
 			}
 			close(stuck.release)
 			close(stop)
@@ -177,5 +179,32 @@ func TestASuspendedProcessIsNoHungDisk(t *testing.T) {
 	}
 	if got := p.waited; got != 8*time.Second {
 		t.Errorf("observe returned %v five seconds later, want 8s: a disk may also hang after a suspension", got)
+	}
+}
+
+func TestProbesExcuseAHungSyncOnlyForAWhile(t *testing.T) {
+	for probeErr, want := range map[error]int{nil: 25, syscall.ENOSPC: 7} {
+		synctest.Test(t, func(t *testing.T) {
+			stop := make(chan struct{})
+			defer close(stop)
+			w := Watch(Inject(NewMem(), func(_ Op, name string) error {
+				if name == "/" {
+					<-stop
+				}
+				return probeErr
+			}))
+			go w.SyncDir("/")
+			seconds := 0
+			for waited := range w.Hangs(stop, time.Second) {
+				if seconds++; waited >= 6*time.Second || seconds > want {
+					break
+				}
+				_ = w.Mkdir("/other") // changes go on
+				_ = w.Probe("/probe")
+			}
+			if seconds != want {
+				t.Errorf("probes with the error %v: the disk hangs after %d s, want %d", probeErr, seconds, want)
+			}
+		})
 	}
 }
