@@ -43,6 +43,8 @@
 //     before it lets the leader know, since its joining may end a move and delete a durable copy.
 //   - A follower's broker was restarted: the replica cannot join the ISR until it has fetched with
 //     its new broker epoch (KIP-903).
+//   - The controller has set a follower's broker aside as a slow one: the leader proposes an ISR
+//     without it, as long as two others are in sync, and at least the minimum (slow.go).
 //   - A follower's disk hangs: records arrive there and are not synced, so the follower lags and
 //     leaves the ISR.
 //   - A follower has records that the new leader does not have: the follower truncates its log. It

@@ -65,6 +65,8 @@ type Assignment struct {
 	// under-replicated without them.
 	Adding []wire.BrokerID
 	InSync []wire.BrokerID
+	// Slow lists the replicas that stay out of the ISR while it can spare them.
+	Slow []wire.BrokerID
 	// MinInSync is how many members the ISR needs for the high watermark to move. It comes together
 	// with the ISR, since the ISR of one image with the minimum of another could allow what neither does.
 	MinInSync int
@@ -311,10 +313,15 @@ func (l *Leader) SetFollowerStart(id wire.BrokerID, epoch wire.BrokerEpoch, star
 // LowWatermark returns the offset below which records are deleted on all replicas that may lead
 // next: those in the ISR, and those that fetch and may join it. While the ISR is smaller than
 // min.insync.replicas, any replica may become eligible to lead (KIP-966), so all replicas count.
-// The parameter ownStart is the start of the leader's log.
+// A slow follower outside the ISR does not count. The parameter ownStart is the start of the leader's log.
 func (l *Leader) LowWatermark(ownStart wire.Offset) wire.Offset {
 	low := ownStart
 	for id, f := range l.followers {
+		if l.isLeftOut(id) {
+			// The follower must not join before it has deleted what is acknowledged without it.
+			l.ownStart = max(l.ownStart, ownStart)
+			continue
+		}
 		if !l.EnoughInSync() || slices.Contains(l.assigned.InSync, id) || f.fetched && l.eligible(id, f.brokerEpoch) {
 			low = min(low, f.start)
 		}
@@ -387,7 +394,7 @@ func (l *Leader) Propose(now time.Duration) *Proposal {
 		switch {
 		case id == l.id:
 			isr = append(isr, id)
-		case member && l.lags(now, f), !member && !l.mayJoin(now, id, f):
+		case member && l.lags(now, f), !member && !l.mayJoin(now, id, f), l.spares(now, id):
 			mustPropose = mustPropose || member
 		default:
 			isr = append(isr, id)
@@ -434,7 +441,15 @@ const maxJoinWait = 500 * time.Millisecond
 // isAboutToJoin reports whether a follower outside the ISR is likely to join it shortly. A follower
 // that was only just added is not, since it has to copy the whole log first.
 func (l *Leader) isAboutToJoin(now time.Duration, id wire.BrokerID, f *progress) bool {
-	return f.fetched && f.hasCaughtUp && now-f.lastCaughtUp <= min(maxJoinWait, l.lagMax) && f.marks.counted(l.durability) >= l.epochStart && l.eligible(id, f.brokerEpoch)
+	wait := min(maxJoinWait, l.lagMax)
+	if slices.Contains(l.assigned.Slow, id) {
+		if l.spares(now, id) {
+			return false
+		}
+		// The follower is needed, and would never reach a watermark that waits so briefly.
+		wait = l.lagMax
+	}
+	return f.fetched && f.hasCaughtUp && now-f.lastCaughtUp <= wait && f.marks.counted(l.durability) >= l.epochStart && l.eligible(id, f.brokerEpoch)
 }
 
 // advanceWatermark raises the high watermark to the smallest counted mark in the maximal ISR, and
