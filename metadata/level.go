@@ -111,6 +111,10 @@ const LevelOfBrokerNotes int16 = 4
 // at which the controller sets brokers aside.
 const LevelOfAgreedTime int16 = 5
 
+// LevelOfVitals is the lowest level at which every broker reports how fast it is and why it stops, and
+// leaves slow brokers out of ISRs.
+const LevelOfVitals int16 = 5
+
 // LevelOfAbandonedReplicas is the lowest level at which a replica can be both in Adding and in Removing. An
 // earlier controller would wait until such a replica is in sync.
 const LevelOfAbandonedReplicas int16 = 4
@@ -186,6 +190,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Resource.Type == ResourceRegistry || strings.HasPrefix(c.Name, "schema.validation.") || strings.HasPrefix(c.Name, "confluent.") {
 		return LevelOfSchemas
+	}
+	if c.Name == "cluster.slow.aside.enable" {
+		return LevelOfVitals
 	}
 	if c.Name == TwoInSyncKey {
 		return LevelOfSharedMinimum

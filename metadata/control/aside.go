@@ -15,9 +15,6 @@ type AsideReason string
 // ClockFarOff says that the broker's clock differs from the time that most nodes agree on.
 var ClockFarOff = AsideReason(notebook.AsideForClock.Key)
 
-// asideReasons has all values of [AsideReason].
-var asideReasons = []AsideReason{ClockFarOff}
-
 // IsAside reports whether a broker is set aside for a reason.
 func IsAside(m *metadata.Image, id wire.BrokerID, reason AsideReason) bool {
 	_, ok := m.Config(brokerNotes(id))[string(reason)]
@@ -49,8 +46,9 @@ func noteAndHandOver(m *metadata.Image, id wire.BrokerID, key, value string) []m
 type handicap int
 
 const (
-	noHandicap handicap = iota
-	asideHandicap
+	noHandicap    handicap = iota
+	clockHandicap          // clients do not feel it, since the broker goes by the time of the others
+	slowHandicap
 	unreachedHandicap // the worst, since followers may not be able to fetch from the broker
 )
 
@@ -58,8 +56,10 @@ func handicapOf(m *metadata.Image, b *metadata.BrokerInfo) handicap {
 	switch {
 	case IsUnreached(m, b):
 		return unreachedHandicap
-	case slices.ContainsFunc(asideReasons, func(r AsideReason) bool { return IsAside(m, b.Broker, r) }):
-		return asideHandicap
+	case IsAside(m, b.Broker, FarSlower):
+		return slowHandicap
+	case IsAside(m, b.Broker, ClockFarOff):
+		return clockHandicap
 	}
 	return noHandicap
 }

@@ -12,9 +12,10 @@ import (
 var (
 	unreachedNotes     = notebook.JSON[Unreached](notebook.Unreached)
 	startSettingsNotes = notebook.JSON[StartSettings](notebook.StartSettings)
+	slowNotes          = notebook.JSON[SlowNote](notebook.AsideForSlowness)
 	moveNotes          = notebook.JSON[moveNote](notebook.Move)
 
-	notesOfBrokers   = notebook.Set{unreachedNotes, startSettingsNotes, notebook.Successor, notebook.Spared}
+	notesOfBrokers   = notebook.Set{unreachedNotes, slowNotes, startSettingsNotes, notebook.Successor, notebook.Spared}
 	notesOfBalancer  = notebook.Set{moveNotes, notebook.Spared}
 	notesOfSchemaIDs = notebook.Set{notebook.ReservedSchemaID, notebook.SkippedSchemaID}
 )

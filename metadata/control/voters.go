@@ -37,6 +37,7 @@ type QuorumView struct {
 	Nodes        []QuorumNode // every registered broker
 	Cordoned     map[wire.BrokerID]bool
 	Unreached    map[wire.BrokerID]bool          // brokers that cannot be called, and so get no vote
+	Slow         map[wire.BrokerID]bool          // brokers that are set aside for being slow
 	Successors   map[wire.BrokerID]wire.BrokerID // see [Takeovers]
 	Unresponsive map[wire.UUID]bool              // directories of members that cannot take over the leadership now, since they do not respond
 }
@@ -206,22 +207,25 @@ func (q *quorumState) handOverIfCordoned() *QuorumStep {
 	if !q.Cordoned[n.Broker] {
 		return nil
 	}
-	if s := q.successor(); s != nil && !q.Cordoned[q.brokerOf(*s)] {
+	if s := q.successor(); s != nil && !q.Cordoned[q.brokerOf(*s)] && !q.Slow[q.brokerOf(*s)] {
 		return &QuorumStep{HandOver, s.Directory, s.Address, fmt.Sprintf("broker %d, which leads the quorum, is cordoned", n.Broker)}
 	}
 	return nil
 }
 
 // successor returns the voter that should lead next, or nil if there is none. It must be live and
-// not in Unresponsive. Voters on brokers that are not cordoned are preferred, and then the voter
-// with the longest log, by its last report. Before the handover, this voter gets the rest of the
-// log.
+// not in Unresponsive. Voters on brokers that are not slow and not cordoned are preferred, and then
+// the voter with the longest log, by its last report. Before the handover, this voter gets the rest
+// of the log.
 func (q *quorumState) successor() *QuorumMember {
 	fit := slices.DeleteFunc(slices.Clone(q.voters), func(s QuorumMember) bool { return s.Directory == q.Self || q.Unresponsive[s.Directory] || !q.alive(s) })
 	if len(fit) == 0 {
 		return nil
 	}
 	best := slices.MinFunc(fit, func(a, b QuorumMember) int {
+		if c := compareBool(q.Slow[q.brokerOf(a)], q.Slow[q.brokerOf(b)]); c != 0 {
+			return c
+		}
 		if c := compareBool(q.Cordoned[q.brokerOf(a)], q.Cordoned[q.brokerOf(b)]); c != 0 {
 			return c
 		}
@@ -239,6 +243,21 @@ func PlanHandOver(v QuorumView) *QuorumStep {
 	q := newQuorumState(v)
 	if s := q.successor(); s != nil {
 		return &QuorumStep{HandOver, s.Directory, s.Address, "an operator is about to stop or remove the leader"}
+	}
+	return nil
+}
+
+// PlanResignation returns the step with which a leader that is slow or stuck hands over to one of the
+// sound brokers. It returns nil unless these have a majority of the votes: an election that needs
+// the vote of a sick node may not end.
+func PlanResignation(v QuorumView, sound []wire.BrokerID, why string) *QuorumStep {
+	q := newQuorumState(v)
+	count := len(q.voters)
+	q.voters = slices.DeleteFunc(q.voters, func(s QuorumMember) bool {
+		return s.Directory == q.Self || q.Unreached[q.brokerOf(s)] || !slices.Contains(sound, q.brokerOf(s))
+	})
+	if s := q.successor(); s != nil && len(q.voters) > count/2 {
+		return &QuorumStep{HandOver, s.Directory, s.Address, why}
 	}
 	return nil
 }

@@ -50,6 +50,12 @@ var (
 	AsideForClock = &Kind{Type: broker, Resource: "*", Key: "aside.clock"}
 	Spared        = oneOf(&Kind{Type: broker, Resource: "*", Key: "spared", Effect: balancerWaits}, "emptied", "demoted")
 	Successor     = number[wire.BrokerID](&Kind{Type: broker, Resource: "*", Key: "successor", Effect: "no successor takes the broker's place"})
+	// AsideForSlowness is a control.SlowNote.
+	AsideForSlowness = &Kind{Type: broker, Resource: "*", Key: "aside.slow", Effect: "the broker stays set aside as a slow one"}
+	// Returns counts how often in a row the broker has returned from that. Other text counts as 0.
+	Returns = &Kind{Type: broker, Resource: "*", Key: "slow.returns"}
+	// Failure is why the broker has stopped, as text.
+	Failure = &Kind{Type: broker, Resource: "*", Key: "failure"}
 	// Unreached is a control.Unreached.
 	Unreached = &Kind{Type: broker, Resource: "*", Key: "unreached", Effect: "the broker counts as one that cannot be called"}
 	// StartSettings is a control.StartSettings.

@@ -1,0 +1,161 @@
+package control
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+func steady(ms int64) Delay { return Delay{Seconds: 6, Last: ms, Lasting: ms, Repeated: ms} }
+
+// vitalsWith returns the vitals of sound brokers after a change, which gets them by their ids.
+func vitalsWith(count int, change func(v []Vitals)) AllVitals {
+	list := make([]Vitals, count+1)
+	for id := range list {
+		list[id] = Vitals{Process: steady(1), Disk: steady(2), Link: steady(0), Neighbor: wire.BrokerID(id%count + 1)}
+	}
+	change(list)
+	all := AllVitals{}
+	for id := 1; id <= count; id++ {
+		all[wire.BrokerID(id)] = list[id]
+	}
+	return all
+}
+
+func describeSlow(r TriageResult) (text string) {
+	for _, s := range r.Slow {
+		text += fmt.Sprintf("%d %s %s;", s.Broker, s.Cause, s.Exemption)
+	}
+	return text
+}
+
+func TestWhichBrokersAreSlow(t *testing.T) {
+	slow := steady(200)
+	for name, c := range map[string]struct {
+		count  int
+		change func(v []Vitals)
+		want   string
+	}{
+		"a slow disk":                 {3, func(v []Vitals) { v[2].Disk = slow }, "2 disk ;"},
+		"a delay that is not felt":    {3, func(v []Vitals) { v[2].Disk = steady(40) }, ""},
+		"a delay that has not lasted": {3, func(v []Vitals) { v[2].Disk = Delay{Seconds: 6, Last: 900, Repeated: 900} }, ""},
+		"two slow disks of three":     {3, func(v []Vitals) { v[1].Disk, v[2].Disk = slow, slow }, ""},
+		"the slowest of slow disks":   {3, func(v []Vitals) { v[1].Disk, v[2].Disk, v[3].Disk = slow, slow, steady(400) }, ""},
+		"far slower than slow disks":  {3, func(v []Vitals) { v[1].Disk, v[2].Disk, v[3].Disk = slow, slow, steady(2000) }, "3 disk ;"},
+		"an idle disk proves nothing": {3, func(v []Vitals) { v[1].Disk, v[2].Disk = Delay{}, slow }, ""},
+		"it catches up":               {3, func(v []Vitals) { v[2].Disk, v[2].WrittenBytes = slow, 100<<20 }, "2 disk busy;"},
+		"another writes as much":      {3, func(v []Vitals) { v[2].Disk, v[2].WrittenBytes, v[1].WrittenBytes = slow, 100<<20, 90<<20 }, "2 disk ;"},
+		"a process that stands still": {3, func(v []Vitals) { v[2].Process, v[2].Disk, v[1].Link, v[2].Link = slow, slow, slow, slow }, "2 process ;"},
+		"the busiest process":         {3, func(v []Vitals) { v[2].Process, v[2].CPUMs, v[1].CPUMs = slow, 2000, 900 }, "2 process busy;"},
+		"both links of a broker":      {3, func(v []Vitals) { v[3].Link, v[1].Link = slow, slow }, "1 link ;"},
+		"one link":                    {3, func(v []Vitals) { v[1].Link = slow }, ""},
+		"all links":                   {3, func(v []Vitals) { v[1].Link, v[2].Link, v[3].Link = slow, slow, slow }, ""},
+		"two causes":                  {3, func(v []Vitals) { v[1].Disk, v[2].Process = slow, slow }, "1 disk needed;2 process needed;"},
+		"a sole broker":               {1, func(v []Vitals) { v[1].Disk = slow }, ""},
+		"one of two":                  {2, func(v []Vitals) { v[1].Disk = slow }, "1 disk needed;"},
+		"two of five":                 {5, func(v []Vitals) { v[1].Disk, v[2].Disk = slow, slow }, "1 disk ;2 disk needed;"},
+		"two of six":                  {6, func(v []Vitals) { v[1].Disk, v[2].Disk = slow, slow }, "1 disk ;2 disk ;"},
+	} {
+		m := newStateWithTopic(t, max(c.count, 3), partitionWithISR(1, 2, 3)).image()
+		if got := describeSlow(new(Triage).Judge(time.Unix(1, 0), m, vitalsWith(c.count, c.change), true)); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// ward carries out the results of a Triage for three brokers, one round in a second.
+type ward struct {
+	*testState
+	triage Triage
+	now    time.Time
+}
+
+func newWard(t *testing.T) *ward {
+	return &ward{testState: newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfVitals)), now: time.Unix(1, 0)}
+}
+
+// run checks which brokers are set aside after some seconds.
+func (w *ward) run(seconds int, all AllVitals, want ...wire.BrokerID) {
+	w.t.Helper()
+	for range seconds {
+		w.now = w.now.Add(time.Second)
+		r := w.triage.Judge(w.now, w.image(), all, true)
+		for _, id := range r.Returns {
+			w.commit(ReturnSlow(w.image(), id)...)
+		}
+		for _, id := range r.Cured {
+			w.commit(ForgetReturns(w.image(), id)...)
+		}
+		for _, s := range r.Slow {
+			if s.Exemption == "" {
+				w.commit(SetAsideSlow(w.image(), s)...)
+			}
+		}
+	}
+	if got := SlowReplicas(w.image(), new(w.partition())); !slices.Equal(got, want) {
+		w.t.Fatal("set aside:", got, "want:", want)
+	}
+}
+
+var allSound = vitalsWith(3, func([]Vitals) {})
+
+func withSlowDisk(id int) AllVitals {
+	return vitalsWith(3, func(v []Vitals) { v[id].Disk = steady(200) })
+}
+
+func TestEachRelapseDoublesTheProbation(t *testing.T) {
+	w := newWard(t)
+	for _, probation := range []int{20, 40, 80} {
+		w.triage = Triage{} // of another controller
+		w.run(100, withSlowDisk(1), 1)
+		w.run(probation, allSound, 1)
+		w.run(2, allSound)
+	}
+	w.run(3600, allSound)
+	w.run(1, withSlowDisk(1), 1)
+	w.run(21, allSound)
+}
+
+func TestABrokerReturnsOnlyOnEvidence(t *testing.T) {
+	w := newWard(t)
+	w.run(1, withSlowDisk(1), 1)
+	w.run(100, AllVitals{2: allSound[2], 3: allSound[3]}, 1)
+	w.run(100, vitalsWith(3, func(v []Vitals) { v[1].Disk = Delay{} }), 1)
+	w.commit(&metadata.RegisterBroker{Broker: 1, Directory: wire.UUID{1}, Generation: 2}, &metadata.BrokerState{Broker: 1})
+	w.run(100, withSlowDisk(1), 1)
+	w.run(6, allSound) // soon, after its restart
+}
+
+func TestTroubleIsNotPassedOn(t *testing.T) {
+	w := newWard(t)
+	w.run(1, withSlowDisk(1), 1)
+	w.run(6, allSound, 1)
+	w.run(600, withSlowDisk(2))
+}
+
+func TestABrokerOnProbationMakesRoomForASickOne(t *testing.T) {
+	w := newWard(t)
+	w.run(60, withSlowDisk(1), 1)
+	w.run(1, withSlowDisk(2), 2)
+}
+
+func TestASlowReplicaIsNotSparedIfAMoveNeedsIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		p    metadata.PartitionInfo
+		want bool
+	}{
+		"it is added":            {metadata.PartitionInfo{Replicas: ids(1, 2, 3), Adding: ids(1), ISR: ids(2, 3)}, true},
+		"it is removed":          {metadata.PartitionInfo{Replicas: ids(1, 2, 3, 4), Adding: ids(4), Removing: ids(1), ISR: ids(2, 3)}, false},
+		"another is replaced":    {metadata.PartitionInfo{Replicas: ids(1, 2, 3, 4), Adding: ids(4), Removing: ids(2), ISR: ids(2, 3)}, false},
+		"it is one of two":       {metadata.PartitionInfo{Replicas: ids(1, 2, 3), Adding: ids(3), Removing: ids(2), ISR: ids(1, 2)}, true},
+		"the replicas get fewer": {metadata.PartitionInfo{Replicas: ids(1, 2, 3, 4), Removing: ids(4), ISR: ids(2, 3, 4)}, true},
+	} {
+		if got := isAwaitedByMove(&c.p, 1); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}
