@@ -71,6 +71,7 @@ func (n *Node) serve() error {
 		n.clients.handlers.HasLostProtection = func() bool { return authorizer == nil && n.config.Settings[control.ACLsSetting] == "" }
 		n.run.background.Go(func() { n.security.RestoreProtection(n.controlPlane.controller, n.clients.handlers.Settings) })
 	}
+	n.clients.handlers.SpeedStatus = selfCheck{n}.status
 	n.clients.handlers.Clients = tracking.NewTracker(time.Now)
 	n.run.background.Go(func() { n.clients.handlers.Clients.Run(n.run.ctx) })
 	n.registry.open(n, n.clients.handlers)
@@ -97,7 +98,7 @@ func (n *Node) serve() error {
 		n.log.Warn("this broker is cordoned, and is given no new replicas, until it is uncordoned ('kraftgo node uncordon')", "broker", self)
 	}
 	ready := readiness{self: self, metadata: n.metadata, quorum: n.quorum, cluster: n.clusterView(), agent: n.agent.Load(), partitions: &n.partitions, handlers: n.clients.handlers}
-	n.admin.SetReady(ready.checkRestart, ready.checkServing, ready.newSyncedCheck())
+	n.admin.SetReady(ready.checkRestart, ready.checkServing, ready.newSyncedCheck(), ready.checkAside)
 	return nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/seeds"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
+	"github.com/kraftgo/kraftgo/cluster/internal/vitals"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/logqueue"
@@ -45,6 +46,7 @@ type Node struct {
 	run       *runState
 	clock     *clock.Clock
 	duties    *duty.Board
+	meter     *vitals.Meter
 
 	seeds    seeds.Seeds
 	dir      *datadir.Dir
@@ -124,6 +126,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 func newNode(c Config, testHooks hooks.Hooks) *Node {
 	n := &Node{config: c, log: c.Log, endLog: func() {}, testHooks: testHooks, run: newRunState(c.Log), clock: clock.New(testHooks.ClockError)}
 	n.duties = duty.NewBoard()
+	n.meter = vitals.NewMeter()
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
 	n.partitions.deletions = disks.NewDeletionLog(c.Log)

@@ -75,7 +75,7 @@ func (n *Node) openStorage() error {
 			return n.partitions.beforeClean(id, &n.coordinators, topic)
 		},
 		OnSync: n.metrics.ObserveSync, Fail: n.run.fail, FailStart: n.run.failStart, OnHang: n.onDiskHang, OnFull: n.onDiskFull, Tune: n.testHooks.TuneDisk,
-		AgreedTime: n.clock.Now, OnDeletion: n.partitions.deletions.Add, Duties: n.duties,
+		AgreedTime: n.clock.Now, OnDeletion: n.partitions.deletions.Add, Duties: n.duties, Meter: n.meter,
 	})
 	s, report, err := n.partitions.directories.Open(dir)
 	if errors.Is(err, storage.ErrCorrupt) {
@@ -213,6 +213,7 @@ func (n *Node) watchPartitions(p *placement.Placement) {
 	n.metrics.AddElectionMetrics(p.Elections)
 	n.metrics.AddDutyMetrics(n.duties)
 	n.metrics.AddClockMetrics(timekeeper{n}.status)
+	selfCheck{n}.start()
 	n.admin.HandleDebug("/debug/replicas", func(*http.Request) (any, error) { return n.partitions.manager.Describe(), nil })
 }
 

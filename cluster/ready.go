@@ -38,11 +38,11 @@ func (r *readiness) checkRestart() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), quorumCheckTimeout)
 	defer cancel()
-	c, err := r.askController(ctx)
+	c, err := r.askController(ctx, r.metadata.WaitPublished)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(checkReached(c.image, c.image.Live()...), checkReplicas(c.image)); err != nil {
+	if err := cmp.Or(checkReached(c.image, c.image.Live()...), checkNoneAside(c.image), checkReplicas(c.image)); err != nil {
 		return err
 	}
 	return r.checkVoters(ctx, c)
@@ -89,7 +89,7 @@ func (r *readiness) newSyncedCheck() func() error {
 func (r *readiness) checkSynced() error {
 	ctx, cancel := context.WithTimeout(context.Background(), quorumCheckTimeout)
 	defer cancel()
-	c, err := r.askController(ctx)
+	c, err := r.askController(ctx, r.metadata.WaitPublished)
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,10 @@ func (p *partitions) storageFaults(b *api.Broker) (count int, first error) {
 // checkReplicas returns an error if, according to the metadata, partitions lack replicas in sync,
 // or brokers are fenced or shutting down. It checks the whole cluster, and not only the partitions
 // that this broker leads: a broker that has just started leads none yet.
-func checkReplicas(m *metadata.Image) error {
+func checkReplicas(m *metadata.Image) error { return checkReplicasExcept(m, wire.NoBroker) }
+
+// checkReplicasExcept is checkReplicas if the replicas of one broker need not be in sync.
+func checkReplicasExcept(m *metadata.Image, excused wire.BrokerID) error {
 	var away []wire.BrokerID
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		if !b.Live() {
@@ -148,7 +151,9 @@ func checkReplicas(m *metadata.Image) error {
 			switch p := &t.Partitions[i]; {
 			case p.Leader == wire.NoBroker:
 				leaderless++
-			case slices.ContainsFunc(p.Replicas, func(b wire.BrokerID) bool { return !slices.Contains(p.ISR, b) && !slices.Contains(p.Adding, b) }):
+			case slices.ContainsFunc(p.Replicas, func(b wire.BrokerID) bool {
+				return b != excused && !slices.Contains(p.ISR, b) && !slices.Contains(p.Adding, b)
+			}):
 				lacking++
 			}
 		}

@@ -26,7 +26,8 @@ type controllerReport struct {
 }
 
 // askController returns the controller's report. A node's own raft log and metadata may be old.
-func (r *readiness) askController(ctx context.Context) (report controllerReport, err error) {
+// The function await waits until this node has the metadata up to an index.
+func (r *readiness) askController(ctx context.Context, await func(context.Context, wire.Index) error) (report controllerReport, err error) {
 	controller := r.metadata.Image().Broker(r.cluster.ControllerID())
 	if controller == nil {
 		return report, fmt.Errorf("broker %d knows no controller", r.self)
@@ -37,7 +38,7 @@ func (r *readiness) askController(ctx context.Context) (report controllerReport,
 	if report.Leader != controller.Directory {
 		return report, fmt.Errorf("broker %d is not the controller any more", controller.Broker)
 	}
-	if r.metadata.WaitPublished(ctx, report.Index) != nil {
+	if await(ctx, report.Index) != nil {
 		return report, fmt.Errorf("the metadata of broker %d is behind the controller's", r.self)
 	}
 	for _, member := range report.Members {

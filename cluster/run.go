@@ -20,6 +20,8 @@ type runState struct {
 	// full.
 	handedOver atomic.Bool
 
+	failure atomic.Pointer[error] // the first error with which the node cannot go on
+
 	failed chan error // gets the first reason why the node must stop
 	once   sync.Once  // lets only the first reason into the channel above
 }
@@ -32,6 +34,7 @@ func newRunState(log *slog.Logger) *runState {
 
 // fail reports and logs that the node cannot go on because of an error.
 func (r *runState) fail(err error) {
+	r.failure.CompareAndSwap(nil, &err)
 	if !r.starting.Load() { // a start returns the error instead
 		r.log.Error("the node cannot go on", "error", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/disks"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -63,7 +64,11 @@ func (n *Node) handOver(ctx context.Context, quorumFirst bool) {
 	if quorumFirst {
 		n.transferQuorum()
 	}
-	if err := agent.Shutdown(bounded); err != nil {
+	failure := ""
+	if err := n.run.failure.Load(); err != nil && n.metadata.Image().Level() >= metadata.LevelOfVitals {
+		failure = (*err).Error()
+	}
+	if err := agent.Shutdown(bounded, failure); err != nil {
 		n.log.Info("the controller could not move all leaderships off this broker, which stops anyway", "error", err)
 	}
 	if !quorumFirst {
@@ -74,6 +79,9 @@ func (n *Node) handOver(ctx context.Context, quorumFirst bool) {
 // transferQuorum hands the leadership of the quorum over to another voter, if this node is the
 // leader.
 func (n *Node) transferQuorum() {
+	if n.controlPlane.supervisor.HandOverToFittest() {
+		return
+	}
 	if status, err := n.quorum.Status(); err == nil && status.SelfLeads && len(status.Members) > 1 {
 		if err := n.quorum.Transfer(); err != nil {
 			n.log.Info("could not hand over the leadership of the quorum", "error", err)
@@ -130,6 +138,7 @@ func (n *Node) close(ctx context.Context) error {
 	if n.partitions.directories != nil {
 		n.partitions.directories.EndWatching()
 	}
+	n.meter.Close()
 	if p := n.partitions.placement.Load(); p != nil {
 		p.End()
 	}
@@ -181,13 +190,13 @@ func (n *Node) closeQuorumAndConnections(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// onDiskHang is called when the disk of the logs has not completed an operation for a long time.
+// onDiskHang is called when the disk of the logs hangs, and those of another node work.
 // While the disk hangs, no write of this node ends. So other nodes take over the leaderships of
 // this node at once, and clients are disconnected. The process itself can end only when the disk
 // has completed its pending writes.
 func (n *Node) onDiskHang(waited time.Duration) {
 	n.log.Error("the disk of the logs hangs: giving up all leaderships, and stopping", "waited", waited)
-	n.giveUp(fmt.Errorf("%w: no operation has ended for %s", disks.ErrHangs, waited))
+	n.giveUp(fmt.Errorf("%w: no sync has ended for %s", disks.ErrHangs, waited.Round(time.Second)))
 }
 
 // onDiskFull is called when producers have found no room on the disk for some time. Other nodes may
@@ -202,6 +211,7 @@ func (n *Node) giveUp(reason error) {
 	ctx, cancel := context.WithTimeout(context.Background(), n.settings.atStart.Membership.SessionTimeout)
 	defer cancel()
 	registered := n.agent.Load() != nil // false: there was nothing to hand over
+	n.run.failure.CompareAndSwap(nil, &reason)
 	n.handOver(ctx, true)
 	n.run.handedOver.Store(registered)
 	for _, l := range n.clients.listeners {

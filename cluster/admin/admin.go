@@ -44,7 +44,7 @@ import (
 )
 
 // readiness has the checks that /readyz runs: for the whole cluster, and for this node.
-type readiness struct{ cluster, node, synced func() error }
+type readiness struct{ cluster, node, synced, aside func() error }
 
 // Server is the HTTP listener. It serves from the call of [Serve] until [Server.Close].
 type Server struct {
@@ -203,10 +203,10 @@ func (s *Server) HandleDebug(path string, respond func(*http.Request) (any, erro
 	}))
 }
 
-// SetReady sets the checks for /readyz, and for its scopes node and synced. If a check returns an
-// error, the response is 503 with its text.
-func (s *Server) SetReady(cluster, node, synced func() error) {
-	s.ready.Store(&readiness{cluster, node, synced})
+// SetReady sets the checks for /readyz, and for its scopes node, synced and aside. If a check returns
+// an error, the response is 503 with its text.
+func (s *Server) SetReady(cluster, node, synced, aside func() error) {
+	s.ready.Store(&readiness{cluster, node, synced, aside})
 }
 
 // SetUnready makes /readyz respond with 503, until SetReady is called again.
@@ -225,8 +225,10 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 		check = ready.node
 	case "synced":
 		check = ready.synced
+	case "aside":
+		check = ready.aside
 	default:
-		http.Error(w, fmt.Sprintf("scope=%s: want node, synced or cluster", scope), http.StatusBadRequest)
+		http.Error(w, fmt.Sprintf("scope=%s: want node, synced, aside or cluster", scope), http.StatusBadRequest)
 		return
 	}
 	if err := check(); err != nil {

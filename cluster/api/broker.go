@@ -74,9 +74,10 @@ type Broker struct {
 	Duties      *duty.Board                // nil: they are not reported
 	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
 	HasLostProtection func() bool
-	Backup            Backup            // nil: requests about the backup are ignored, as Kafka does
-	Notes             notebook.Set      // those that are reported and repaired if they cannot be read
-	Registry          *registry.Service // nil: requests to the schema registry are ignored, and no topic may validate records
+	Backup            Backup                     // nil: requests about the backup are ignored, as Kafka does
+	SpeedStatus       func() measure.SpeedStatus // nil: it is not reported
+	Notes             notebook.Set               // those that are reported and repaired if they cannot be read
+	Registry          *registry.Service          // nil: requests to the schema registry are ignored, and no topic may validate records
 	// Alive reports whether this broker has a session with the controller, see
 	// [lifecycle.Agent.Alive].
 	Alive func() bool

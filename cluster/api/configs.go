@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -190,6 +191,10 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 	}
 	if slices.Contains(names, measure.LogOutputSetting) {
 		add(measure.LogOutputSetting, b.describeLogOutput())
+	}
+	if slices.Contains(names, measure.SpeedStatusSetting) && b.SpeedStatus != nil {
+		text, _ := json.Marshal(b.SpeedStatus()) // it has only numbers and text
+		add(measure.SpeedStatusSetting, string(text))
 	}
 	if slices.Contains(names, measure.CertificatesSetting) {
 		add(measure.CertificatesSetting, b.describeCertificates())

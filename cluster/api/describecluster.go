@@ -63,14 +63,17 @@ func brokerNotes(m *metadata.Image) string {
 	var notes []admincall.BrokerNote
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		unreached := control.UnreachedNote(m, b)
-		n := admincall.BrokerNote{Broker: int32(b.Broker), Internal: b.Internal, Reason: unreached.Reason}
+		n := admincall.BrokerNote{Broker: int32(b.Broker), Internal: b.Internal, Reason: unreached.Reason, Failure: control.FailureOf(m, b.Broker)}
 		for _, id := range unreached.Callers {
 			n.Callers = append(n.Callers, int32(id))
 		}
 		if s := control.SuccessorOf(m, b); s != nil {
 			n.Successor = new(int32(s.Broker))
 		}
-		if len(n.Callers) > 0 || n.Successor != nil {
+		if s, isAside := control.SlowNoteOf(m, b.Broker); isAside {
+			n.Slow = &admincall.SlowNote{Cause: string(s.Cause), DelayMs: s.DelayMs, OthersMs: s.OthersMs, ProbationMs: s.Probation().Milliseconds()}
+		}
+		if len(n.Callers) > 0 || n.Successor != nil || n.Slow != nil || n.Failure != "" {
 			notes = append(notes, n)
 		}
 		return true

@@ -188,6 +188,8 @@ var alertFaults = map[string]alertFault{
 	"KraftgoTransactionsHang":          {`(partitionswithlatetransactionscount) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoRecordsDamaged":            {`(kraftgo_log_damaged_ranges) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoCompactionFails":           {`(uncleanable_partitions_count|kraftgo_duty_failing{duty="compaction"}) 0`, "$1 1", "127.0.0.1:", nil},
+	"KraftgoBrokerSlow":                {`(?m)^(kraftgo_brokers_set_aside) 0`, "$1 1", "far slower", nil},
+	"KraftgoDiskHangs":                 {`(?m)^(kraftgo_log_directories_hung) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoCertificateExpires":        {`$`, `kraftgo_certificate_expiry_timestamp_seconds{listener="SSL"} 864000` + "\n", "listener SSL", nil},
 	"KraftgoCertificateRefused":        {`$`, `kraftgo_certificate_replacement_refused{listener="SSL"} 1` + "\n", "listener SSL", nil},
 	"KraftgoClockFarOff":               {`(?m)^(kraftgo_clock_far_off) 0`, "$1 1", "127.0.0.1:", nil},

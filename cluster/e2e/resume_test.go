@@ -12,10 +12,20 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
-// When the disk of a node hangs, kraftgo stops the node, but the process does not end. When the
-// disk works again, the same process starts the node again by itself, and all acknowledged records
+// When the disk of one node of three hangs, kraftgo stops the node, but the process does not end. When
+// the disk works again, the same process starts the node again by itself, and all acknowledged records
 // are there.
 func TestANodeStartsAgainWhenItsDiskAnswers(t *testing.T) {
+	freezeDiskOfFounder(t, 3, "the node cannot go on", 2)
+}
+
+func TestASoleNodeWaitsForItsDisk(t *testing.T) {
+	freezeDiskOfFounder(t, 1, "the node waits for it", 1)
+}
+
+// freezeDiskOfFounder freezes the disk until the founder has logged a text. It must then have started
+// so many times in all.
+func freezeDiskOfFounder(t *testing.T, nodes int, logged string, starts int) {
 	tier.Second(t)
 	t.Parallel()
 	if os.Getuid() != 0 {
@@ -27,7 +37,13 @@ func TestANodeStartsAgainWhenItsDiskAnswers(t *testing.T) {
 	}
 	p := &process{t: t, dir: filepath.Join(mount, "data"), args: []string{"--set", "cluster.disk.hang.ms=1000"}}
 	p.startNew("init")
-	client, err := kgo.NewClient(kgo.SeedBrokers(p.clientAddr), kgo.DefaultProduceTopic("t"), kgo.ConsumeTopics("t"), kgo.AllowAutoTopicCreation())
+	all := []*process{p}
+	for len(all) < nodes {
+		other := &process{t: t, dir: filepath.Join(t.TempDir(), "data")}
+		other.startNew("join", "--seed", p.gossipAddr)
+		all = append(all, other)
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(clientAddrs(all)...), kgo.DefaultProduceTopic("t"), kgo.ConsumeTopics("t"), kgo.AllowAutoTopicCreation())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +57,7 @@ func TestANodeStartsAgainWhenItsDiskAnswers(t *testing.T) {
 	produce("before")
 	thaw := freeze(t, mount)
 	client.Produce(t.Context(), kgo.StringRecord("meanwhile"), nil)
-	for deadline := time.Now().Add(20 * time.Second); !strings.Contains(p.stderr.String(), "the node cannot go on"); pauseFor(t, 10*time.Millisecond) {
+	for deadline := time.Now().Add(20 * time.Second); !strings.Contains(p.stderr.String(), logged); pauseFor(t, 10*time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Error("the node did not notice within 20 s that its disk hangs")
 			break
@@ -52,9 +68,9 @@ func TestANodeStartsAgainWhenItsDiskAnswers(t *testing.T) {
 	// The second ready line shows that the process has started the node again. The node serves
 	// requests a little before this line is printed. So the line may still be missing here,
 	// although the last record was acknowledged.
-	for deadline := time.Now().Add(20 * time.Second); p.readyLines.Load() < 2; pauseFor(t, 10*time.Millisecond) {
+	for deadline := time.Now().Add(20 * time.Second); int(p.readyLines.Load()) != starts; pauseFor(t, 10*time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("the process has not started its node again after 20 s")
+			t.Fatalf("the process has started its node %d times, want %d", p.readyLines.Load(), starts)
 		}
 	}
 	var got []string

@@ -77,6 +77,7 @@ type Agent struct {
 		epoch         wire.BrokerEpoch  // 0: not registered
 		lastResponse  HeartbeatResponse // the response to the last heartbeat
 		wantsShutdown bool
+		failure       string
 		giveUpReason  error         // why the heartbeats ended for good; nil: they did not
 		changed       chan struct{} // closed and replaced when any of these fields changes
 	}
@@ -211,10 +212,10 @@ const maxControllerSilence = 1500 * time.Millisecond
 
 // Shutdown requests from the controller that it moves leadership off this broker, and waits until
 // that is done. It returns an error if ctx ends, or if the controller does not answer for
-// maxControllerSilence.
-func (a *Agent) Shutdown(ctx context.Context) error {
+// maxControllerSilence. The parameter failure is that of [HeartbeatRequest].
+func (a *Agent) Shutdown(ctx context.Context, failure string) error {
 	a.mu.Lock()
-	a.mu.wantsShutdown = true
+	a.mu.wantsShutdown, a.mu.failure = true, failure
 	a.mu.Unlock()
 	a.lastResponseAt.Store(int64(time.Since(a.start))) // maxControllerSilence begins now
 	a.HeartbeatNow()
@@ -339,6 +340,7 @@ func (a *Agent) updateSession(sent time.Duration, response HeartbeatResponse) {
 func (a *Agent) step(ctx context.Context) (soon bool, err error) {
 	a.mu.Lock()
 	epoch, broker, shutdown, giveUpReason := a.mu.epoch, a.mu.registered.Broker, a.mu.wantsShutdown, a.mu.giveUpReason
+	failure := a.mu.failure
 	a.mu.Unlock()
 	if giveUpReason != nil {
 		return false, nil
@@ -374,7 +376,7 @@ func (a *Agent) step(ctx context.Context) (soon bool, err error) {
 	state := a.opts.State()
 	response, err := a.opts.Heartbeat(ctx, HeartbeatRequest{
 		Broker: broker, Epoch: epoch, Applied: a.opts.Applied(), State: state, LogEnd: a.opts.LogEnd(), WantUnfence: a.isReady.Load() && !shutdown, WantShutdown: shutdown,
-		LeaseMs: a.lease.Milliseconds(),
+		LeaseMs: a.lease.Milliseconds(), Failure: failure,
 	})
 	switch {
 	case errors.As(err, &refusal) && refusal.Code == wire.ErrBrokerIDNotRegistered:

@@ -53,6 +53,8 @@
 //   - a broker's heartbeats arrive, but the controller or another voter cannot call it: the controller
 //     notes that in the metadata, and the broker gets no vote, and no leadership that another can have.
 //     If most voters cannot call the controller, it hands over to one of them (reach.go);
+//   - a broker is far slower than the others: the controller sets it aside (slow.go). If that is its own
+//     broker, or if no change of the metadata ends, it hands over to a sound voter (resignation.go);
 //   - a broker leaves an ISR whose other members do not answer, as after a power cut: all of them stay
 //     eligible (heirs.go);
 //   - a node returns from an older copy of its disk: the logs are compared before an eligible replica

@@ -49,6 +49,8 @@ type HeartbeatRequest struct {
 	LeaseMs int64 `json:"LeaseMs,omitempty"`
 	// Clock is set from [metadata.LevelOfAgreedTime] on.
 	Clock *clock.Reading `json:"Clock,omitempty"`
+	// Failure is the error for which the broker shuts down. It is set from [metadata.LevelOfVitals] on.
+	Failure string `json:"Failure,omitempty"`
 }
 
 // HeartbeatResponse has the state of the broker as the controller sees it.

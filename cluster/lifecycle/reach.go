@@ -104,7 +104,7 @@ func (l *Supervisor) unfence(ctx context.Context, m *metadata.Image, b *metadata
 		if isUnfenced = current != nil && current.Epoch == b.Epoch && current.Fenced; !isUnfenced {
 			return nil
 		}
-		notes := control.NoteReach(m, current, r.Unreached)
+		notes := append(control.NoteReach(m, current, r.Unreached), control.NoteFailure(m, b.Broker, "")...)
 		return append(notes, control.Unfence(m.With(notes...), b.Broker)...)
 	})
 	if err == nil && isUnfenced && len(r.Callers) > 0 {

@@ -20,8 +20,8 @@ const successorTimeout = 700 * time.Millisecond
 // partitions to other brokers, and waits until all live brokers know of that, for at most
 // successorTimeout. Then it fences the broker. Until then the broker keeps serving, and refers
 // clients to the new leaders. So when the broker stops, the new leaders know that they lead, unless
-// the time was too short.
-func (l *Supervisor) retireBroker(ctx context.Context, id wire.BrokerID, epoch wire.BrokerEpoch) error {
+// the time was too short. The parameter failure is that of [HeartbeatRequest].
+func (l *Supervisor) retireBroker(ctx context.Context, id wire.BrokerID, epoch wire.BrokerEpoch, failure string) error {
 	isSameEpoch := func(m *metadata.Image) bool {
 		b := m.Broker(id)
 		return b != nil && b.Epoch == epoch
@@ -31,7 +31,8 @@ func (l *Supervisor) retireBroker(ctx context.Context, id wire.BrokerID, epoch w
 		if !isSameEpoch(m) {
 			return nil
 		}
-		return afterKeepingEligible(m, id, silent, func(m *metadata.Image) []metadata.Record { return control.BeginShutdown(m, id) })
+		records := afterKeepingEligible(m, id, silent, func(m *metadata.Image) []metadata.Record { return control.BeginShutdown(m, id) })
+		return append(records, control.NoteFailure(m, id, failure)...)
 	})
 	if err != nil {
 		return err

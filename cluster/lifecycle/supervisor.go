@@ -38,6 +38,10 @@ type SupervisorOptions struct {
 	ReplicaStates func(ctx context.Context, b *metadata.BrokerInfo, partitions []wire.TopicIDPartition) ([]control.ReplicaState, error)
 	// AwaitMetadata waits until the metadata up to an index has taken effect on a broker.
 	AwaitMetadata func(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) error
+	// Vitals gets what a broker has measured of itself. With wantsSyncs, it begins to measure idle disks.
+	Vitals func(ctx context.Context, b *metadata.BrokerInfo, wantsSyncs bool) (control.Vitals, error)
+	// CheckDisks returns nil if a sync has just ended on each disk of a broker.
+	CheckDisks func(ctx context.Context, b *metadata.BrokerInfo) error
 	// Load gets a broker's report for the balancer. It has the effects of the metadata up to the index. If Load
 	// is nil, the balancer does not run.
 	Load     func(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) (control.LoadReport, error)
@@ -81,7 +85,10 @@ type Supervisor struct {
 	equalHashes, differentHashes atomic.Int64
 
 	balancerStatus atomic.Pointer[control.BalancerStatus]
-	clocks         atomic.Pointer[clockWatch] // each call of SetTerm replaces it
+	clocks         atomic.Pointer[clockWatch]           // each call of SetTerm replaces it
+	slowBrokers    atomic.Pointer[[]control.SlowBroker] // those that are not set aside
+	stuckSince     atomic.Pointer[time.Time]            // nil: the controller makes progress
+	resignations   resignations
 }
 
 // NewSupervisor returns a Supervisor that does nothing until [Supervisor.SetTerm] is called.
@@ -154,6 +161,8 @@ func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 	running.Go(func() { l.callFenced(ctx) })
 	running.Go(func() { l.watchReach(ctx) })
 	running.Go(func() { l.noteClocks(ctx, l.clocks.Load()) })
+	running.Go(func() { l.watchVitals(ctx) })
+	running.Go(func() { l.watchProgress(ctx) })
 	if l.opts.Load != nil {
 		running.Go(func() { l.balance(ctx) })
 	}
@@ -481,7 +490,7 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 	switch {
 	case err != nil:
 	case r.WantShutdown && !b.Fenced:
-		err = l.retireBroker(ctx, r.Broker, r.Epoch)
+		err = l.retireBroker(ctx, r.Broker, r.Epoch, r.Failure)
 	case r.WantUnfence && b.Fenced && !b.ShuttingDown && r.Applied >= wire.Index(b.Epoch):
 		err = l.unfence(ctx, image, b)
 		l.wakeLoops() // the broker may become a voter now

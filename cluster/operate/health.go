@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -131,6 +132,7 @@ func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir
 	for _, b := range s.Brokers {
 		h.assessBroker(&s, b, dirs)
 		h.assessReach(&s, b)
+		h.assessAside(&s, b)
 	}
 	h.assessPartitions(&s, moves)
 	h.Notes = append(h.Notes, removalNotes(&s, dirs)...)
@@ -220,6 +222,9 @@ func (s *Survey) isKraftgo() bool { return s.Features.Feature(LevelFeature) != n
 // describeAbsence returns the possible reasons why a broker is fenced and, if that is known, since
 // when the controller has not heard from it.
 func (s *Survey) describeAbsence(broker int32) string {
+	if failure := s.notes[broker].Failure; failure != "" {
+		return "it has stopped with this error: " + escape.Line(failure)
+	}
 	for _, r := range s.Quorum.Replicas {
 		if r.Node == broker && !r.LastFetch.IsZero() {
 			return "its process is down, is still starting, or does not reach the controller, which has not heard from it since " + r.LastFetch.Format(time.DateTime)
@@ -243,6 +248,9 @@ func (s *Survey) howToRestore(b *Broker) string {
 	start := "start it on " + b.Host
 	if s.isKraftgo() {
 		start += " ('kraftgo start --data DIR')"
+	}
+	if s.notes[b.ID].Failure != "" {
+		start = "remove that cause. If it does not start again by itself then, " + start
 	}
 	if b.ReplicaCount == 0 {
 		return fmt.Sprintf("%s; if it is gone for good, 'kraftgo node remove %d' forgets it", start, b.ID)

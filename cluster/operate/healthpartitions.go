@@ -141,6 +141,11 @@ func (s *Survey) howToSync(g partitionGroup) string {
 			return "start the brokers that are down"
 		}
 	}
+	for id := range g.brokers {
+		if s.notes[id].Slow != nil {
+			return "repair the broker that is set aside"
+		}
+	}
 	return "wait until they have caught up: 'kraftgo cluster health --wait'. If that takes long, look for errors in the logs of these brokers"
 }
 
@@ -150,7 +155,9 @@ func (s *Survey) describeBrokers(replicas map[int32]int) string {
 	var out []string
 	for _, id := range slices.Sorted(maps.Keys(replicas)) {
 		state := "down"
-		if s.answers(id) {
+		if s.answers(id) && s.notes[id].Slow != nil {
+			state = "set aside"
+		} else if s.answers(id) {
 			state = "behind"
 		} else if s.withoutListener[id] {
 			state = "without this listener"

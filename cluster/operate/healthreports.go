@@ -15,7 +15,10 @@ import (
 )
 
 // reportNames are the values in JSON that brokers of kraftgo report among their settings.
-var reportNames = []string{measure.CertificatesSetting, measure.ClockStatusSetting, notebook.ReportSetting, config.BackupStatus, duty.StatusSetting, measure.LogOutputSetting}
+var reportNames = []string{
+	measure.CertificatesSetting, measure.ClockStatusSetting, notebook.ReportSetting, config.BackupStatus, duty.StatusSetting,
+	measure.LogOutputSetting, measure.SpeedStatusSetting,
+}
 
 // brokerReports has the values of reportNames, by broker.
 type brokerReports map[int32]map[string]string
@@ -26,7 +29,7 @@ func (c *Client) requestReports(ctx context.Context, s *Survey, g *gaps) brokerR
 	about := reportSubject("settings")
 	if s.isKraftgo() {
 		names = append(names, reportNames...)
-		about = reportSubject("background duties, backup, certificates, clock, log output, notes, settings")
+		about = reportSubject("background duties, backup, certificates, clock, delays, log output, notes, settings")
 	}
 	var mu sync.Mutex // guards both maps
 	reports := brokerReports{}
@@ -71,6 +74,7 @@ func (h *Health) assessReports(reports brokerReports, g *gaps) {
 	h.assessCertificates(decodeReports[[]measure.Certificate](reports, measure.CertificatesSetting, "certificates", g))
 	h.assessNotes(decodeReports[[]notebook.Report](reports, notebook.ReportSetting, "notes", g))
 	h.assessBackup(decodeReports[backupstatus.Status](reports, config.BackupStatus, "backup", g))
+	h.assessSpeed(decodeReports[measure.SpeedStatus](reports, measure.SpeedStatusSetting, "delays", g))
 	h.assessClocks(decodeReports[measure.ClockStatus](reports, measure.ClockStatusSetting, "clock", g))
 	h.assessLogOutputs(decodeReports[measure.LogOutput](reports, measure.LogOutputSetting, "log output", g))
 	h.assessDuties(decodeReports[[]duty.Status](reports, duty.StatusSetting, "background duties", g))

@@ -181,7 +181,7 @@ func (p *Placement) addAssigned(list []replica.Assignment, image *metadata.Image
 	return append(list, replica.Assignment{
 		Replica: disk.Replica{TopicID: t.ID, Topic: t.Name, Partition: i}, Leader: info.Leader,
 		Assignment: replication.Assignment{
-			Epoch: info.LeaderEpoch, PartitionEpoch: info.Epoch, Replicas: info.Replicas, Adding: info.Adding, InSync: info.ISR,
+			Epoch: info.LeaderEpoch, PartitionEpoch: info.Epoch, Replicas: info.Replicas, Adding: info.Adding, InSync: info.ISR, Slow: control.SlowReplicas(image, info),
 			Unconfirmed: len(info.LastKnownELR) > 0, Unsynced: info.Unsynced, MinInSync: p.opts.Settings.MinInSync(image, t.Name, info),
 		},
 		MayLackRecords: len(info.Replicas) > 1 && slices.Contains(info.LastKnownELR, self),
@@ -227,10 +227,10 @@ func (p *Placement) Apply(image *metadata.Image, records []metadata.Record) {
 		c.topics = p.opts.Partitions.Topics()
 	}
 	p.configureTopics(image, c.topics)
-	if c.membersChanged {
+	if c.membersChanged || c.slowChanged {
 		c.topics = p.opts.Partitions.Topics()
 	}
-	p.assign(image, p.withNewMinimum(image, c.topics))
+	p.assign(image, p.withNewRules(image, c.topics))
 }
 
 // changes collects what Apply has to do when it has passed all records of an image to the method
@@ -245,6 +245,7 @@ type changes struct {
 	settingsChanged bool                    // a setting of brokers has changed
 	brokersChanged  bool                    // a broker has changed its state
 	membersChanged  bool                    // a broker has registered, or was removed
+	slowChanged     bool                    // a slow broker was set aside, or has returned
 }
 
 func (c *changes) add(r metadata.Record) {
@@ -278,6 +279,8 @@ func (c *changes) add(r metadata.Record) {
 			c.topics = append(c.topics, r.Resource.Name)
 		case metadata.ResourceBroker, metadata.ResourceCluster:
 			c.settingsChanged = true
+		case metadata.ResourceBrokerNotes:
+			c.slowChanged = c.slowChanged || r.Name == string(control.FarSlower)
 		}
 	}
 }
@@ -313,10 +316,10 @@ func (p *Placement) applyWhole(image *metadata.Image) {
 	p.configureBroker(image)
 }
 
-// withNewMinimum returns the partitions of these topics that this broker leads with another minimum
-// of in-sync replicas than the image gives. The minimum also depends on settings and brokers, so it
-// can change without a record about the partition.
-func (p *Placement) withNewMinimum(image *metadata.Image, topics []string) (list []replica.Assignment) {
+// withNewRules returns the partitions of these topics that this broker leads with another minimum
+// of in-sync replicas, or other slow replicas, than the image gives. Both also depend on settings and
+// brokers, so they can change without a record about the partition.
+func (p *Placement) withNewRules(image *metadata.Image, topics []string) (list []replica.Assignment) {
 	for _, name := range topics {
 		t, before := image.Topic(name), p.last.Topic(name)
 		if t == nil || before == nil {
@@ -326,7 +329,9 @@ func (p *Placement) withNewMinimum(image *metadata.Image, topics []string) (list
 			if t.Partitions[i].Leader != p.opts.Broker {
 				continue
 			}
-			if p.opts.Settings.MinInSync(image, name, &t.Partitions[i]) != p.opts.Settings.MinInSync(p.last, name, &before.Partitions[i]) {
+			now, then := &t.Partitions[i], &before.Partitions[i]
+			isSameMinimum := p.opts.Settings.MinInSync(image, name, now) == p.opts.Settings.MinInSync(p.last, name, then)
+			if !isSameMinimum || !slices.Equal(control.SlowReplicas(image, now), control.SlowReplicas(p.last, then)) {
 				list = p.addAssigned(list, image, t, wire.Partition(i))
 			}
 		}

@@ -112,6 +112,7 @@ type Transactions struct {
 type Controller struct {
 	Voters                 int
 	AutoRebalance          bool
+	SetsSlowAside          bool
 	ImbalanceCheckInterval time.Duration
 	ImbalancePercent       int
 	ReplicaRebuildAfter    time.Duration
@@ -240,7 +241,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			Voters: number("cluster.voters"), AutoRebalance: s.Bool(m, "auto.leader.rebalance.enable"),
 			ImbalanceCheckInterval: time.Duration(number("leader.imbalance.check.interval.seconds")) * time.Second,
 			ImbalancePercent:       number("leader.imbalance.per.broker.percentage"), ReplicaRebuildAfter: duration("cluster.replica.rebuild.ms"),
-			SecondReplicaAfter: secondReplicaAfter(s, m),
+			SecondReplicaAfter: secondReplicaAfter(s, m), SetsSlowAside: s.Bool(m, control.AsideSetting),
 			Balancer: control.BalancerSettings{
 				IsEnabled: s.Bool(m, "cluster.balance.enable"), Delay: duration("cluster.balance.delay.ms"), ElectsLeaders: s.Bool(m, "auto.leader.rebalance.enable"),
 				BalanceLimits:  control.BalanceLimits{TolerancePercent: number("cluster.balance.tolerance.percent"), DiskPercent: number("cluster.balance.disk.percent")},

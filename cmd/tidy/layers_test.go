@@ -73,7 +73,7 @@ var allowedImports = map[string]string{
 		cluster/internal/peers/secrets cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
 		cluster/security/quota cluster/security/sasl cluster/security/sso cluster/settings cluster/shares cluster/backup storage/bucket
-		cluster/host/space cluster/tiering cluster/internal/clock storage/tier storage/vfs coordinator/registry cluster/registry
+		cluster/host/space cluster/tiering cluster/internal/clock cluster/internal/vitals storage/tier storage/vfs coordinator/registry cluster/registry
 		cluster/admin/clients cluster/operate/connect metadata/notebook storage/duty`,
 	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/proxy cluster/auth
 		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema cluster/operate/admincall`,
@@ -130,7 +130,8 @@ var allowedImports = map[string]string{
 	"cluster/internal/address": "",
 	"cluster/internal/disks": `wire storage storage/disk storage/logdirs storage/vfs replication/replica metadata
 		metadata/config metadata/control metadata/feed coordinator/journal cluster/datadir cluster/internal/peers/calls
-		cluster/internal/peers/rpc cluster/lifecycle cluster/placement cluster/settings storage/duty`,
+		cluster/internal/peers/rpc cluster/lifecycle cluster/placement cluster/settings storage/duty cluster/internal/vitals`,
+	"cluster/internal/vitals": "wire storage/vfs metadata metadata/control",
 	"cluster/internal/clock":  "wire wire/mutant",
 	"cluster/internal/golden": "",
 	"cluster/internal/hooks": `wire storage/disk storage/kv replication/replica metadata metadata/control metadata/feed
@@ -146,7 +147,7 @@ var allowedImports = map[string]string{
 	"cluster/internal/peers/rpc":     "wire cluster/host/socket cluster/internal/peers/secrets",
 	"cluster/internal/peers/secrets": "",
 	"cluster/internal/peers/seeds":   "cluster/internal/peers/gossip cluster/internal/peers/secrets",
-	"cluster/internal/simulated":     "storage storage/bucket/store storage/kv storage/vfs cluster/internal/peers/rpc",
+	"cluster/internal/simulated":     "storage storage/bucket/store storage/kv storage/vfs cluster/internal/peers/rpc cluster/internal/vitals",
 	"cluster/internal/sockets":       "metadata/config cluster/internal/address",
 	"cluster/internal/wallclock":     "",
 	"cluster/kafkaimage":             "metadata/config cluster/security/sasl",

@@ -173,7 +173,7 @@ func TestANodeStopsIfItsMetadataWaitsForAHungDisk(t *testing.T) {
 				return nil
 			})
 		},
-	}})
+	}, {}})
 	t.Cleanup(func() { close(answer) }) // before the node is stopped, which waits for the disk
 	hangs.Store(true)
 	topic := control.NewTopic{Name: "t", ID: wire.UUID{1}, Partitions: 6, Replicas: 1}

@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
+	"github.com/kraftgo/kraftgo/cluster/internal/vitals"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/placement"
 	"github.com/kraftgo/kraftgo/cluster/settings"
@@ -87,6 +89,7 @@ type Options struct {
 	Dir       *datadir.Dir
 	Metadata  *feed.LocalCopy
 	Client    *calls.Client
+	Meter     *vitals.Meter
 
 	Agent     func() *lifecycle.Agent     // returns nil before the broker registers
 	Placement func() *placement.Placement // returns nil before the partitions are open
@@ -112,6 +115,7 @@ type Directories struct {
 	opts         Options
 	storage      *replica.Storage
 	full         fullDisks
+	hangs        sync.Map      // by directory: for how long its disk has hung, if that is past the timeout
 	stopWatching chan struct{} // closed when the node stops watching its disks
 }
 
@@ -191,15 +195,16 @@ func (d *Directories) directoryOptions(first string) (logdirs.Options, error) {
 }
 
 // firstDiskOptions returns the options of the first log directory. If this directory fails, or its
-// disk hangs, the node ends. To notice a hang, firstDiskOptions starts a goroutine that watches the
-// disk. The parameter directories is the number of log directories that the node has.
+// disk hangs while those of another node work, the node ends. To notice a hang, firstDiskOptions starts
+// a goroutine that watches the disk. The parameter directories is the number of log directories that
+// the node has.
 func (d *Directories) firstDiskOptions(dir string, directories int) disk.Options {
 	o := d.diskOptions(dir, directories)
 	o.OnOffline = func(err error) { d.opts.Fail(fmt.Errorf("the log directory failed: %w", err)) }
 	if d.opts.Tune != nil {
 		d.opts.Tune(&o)
 	}
-	go d.useWatchedFS(&o).WatchForHang(d.stopWatching, time.Second, d.opts.Storage.HangTimeout, d.opts.OnHang)
+	go d.watchFirstDisk(dir, d.useWatchedFS(&o))
 	return o
 }
 
@@ -210,45 +215,17 @@ func (d *Directories) otherDiskOptions(dir string, directories int) disk.Options
 	if d.opts.Tune != nil {
 		d.opts.Tune(&o)
 	}
-	watched, stop := d.useWatchedFS(&o), d.stopWatching
-	go func() {
-		for {
-			select {
-			case <-stop:
-				return
-			default:
-			}
-			watched.WatchForHang(stop, time.Second, d.opts.Storage.HangTimeout, func(waited time.Duration) { d.onOtherDiskHang(dir, waited) })
-		}
-	}()
+	go d.watchOtherDisk(dir, d.useWatchedFS(&o))
 	return o
 }
 
-// onOtherDiskHang is called when the disk of a log directory that is not the first one hangs. It
-// takes that directory offline.
-//
-// This is not enough while a replica is being opened or removed on that disk. Until the disk
-// answers, no new metadata can take effect on this node, and all partitions of the node would have
-// to wait. If this node is the controller, the whole cluster would wait. So in this case the node
-// hands over its leaderships, and stops.
-func (d *Directories) onOtherDiskHang(dir string, waited time.Duration) {
-	if d.opts.Placement() == nil { // d.storage may not be set yet
-		d.opts.Log.Error("the disk of a log directory hangs, and the start of the node may wait for it", "directory", dir, "waited", waited)
-		return
-	}
-	// Fail also writes to the disk, so it may block until the disk answers.
-	go d.storage.Fail(dir, fmt.Errorf("%w: no operation has ended for %s", ErrHangs, waited))
-	if patience := d.opts.Storage.HangTimeout; !d.opts.Placement().RespondsWithin(patience) {
-		d.opts.OnHang(waited + patience)
-	}
-}
-
 // useWatchedFS replaces the file system of a log directory by one that measures its syncs, and can
-// find out whether its disk hangs. To use this, the caller calls WatchForHang on the result.
+// find out whether its disk hangs.
 func (d *Directories) useWatchedFS(o *disk.Options) *vfs.Watched {
 	watched := vfs.Watch(o.FS)
 	watched.OnSync = d.opts.OnSync
 	o.FS = watched
+	d.opts.Meter.AddDisk(o.Dir, watched)
 	return watched
 }
 

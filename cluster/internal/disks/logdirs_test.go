@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/vitals"
 	"github.com/kraftgo/kraftgo/cluster/placement"
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -19,7 +20,7 @@ func TestADirectoryIsWatchedOnce(t *testing.T) {
 	second := filepath.Join(t.TempDir(), "second")
 	d := New(Options{
 		Settings: &control.Settings{Static: map[string]string{"log.dirs": second}}, Storage: settings.Storage{HangTimeout: time.Hour}, Log: slog.New(slog.DiscardHandler),
-		Placement: func() *placement.Placement { return nil },
+		Placement: func() *placement.Placement { return nil }, Meter: vitals.NewMeter(),
 	})
 	defer d.EndWatching()
 	o, err := d.directoryOptions(t.TempDir())

@@ -17,11 +17,21 @@ type GroupLag struct {
 
 // BrokerNote is what the controller has noted about a broker.
 type BrokerNote struct {
-	Broker    int32   `json:"broker"`
-	Internal  string  `json:"internal"` // the address at which other brokers call it
-	Callers   []int32 `json:"callers"`  // the brokers that cannot
-	Reason    string  `json:"reason"`
-	Successor *int32  `json:"successor,omitempty"` // the new broker at its address
+	Broker    int32     `json:"broker"`
+	Internal  string    `json:"internal"` // the address at which other brokers call it
+	Callers   []int32   `json:"callers"`  // the brokers that cannot
+	Reason    string    `json:"reason"`
+	Successor *int32    `json:"successor,omitempty"` // the new broker at its address
+	Slow      *SlowNote `json:"slow,omitempty"`      // it is set aside for being slow
+	Failure   string    `json:"failure,omitempty"`   // the error for which it has stopped
+}
+
+// SlowNote says why a broker is set aside, and for how long it must keep up before it returns.
+type SlowNote struct {
+	Cause       string `json:"cause"`
+	DelayMs     int64  `json:"delayMs"`
+	OthersMs    int64  `json:"othersMs"`
+	ProbationMs int64  `json:"probationMs"`
 }
 
 // SharePartition is the state of a share group in a partition.

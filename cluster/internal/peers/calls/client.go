@@ -79,8 +79,8 @@ type connectionKey struct {
 	// since one may wait for another. For example, AddPartitionsToTxn for a new transaction waits
 	// until WriteTxnMarkers has written the markers of the last one. [Client.Shares] uses the key of
 	// ShareFetch.
-	apiKey     wire.APIKey
-	isForPings bool // the connection is used only by [Client.ping]
+	apiKey wire.APIKey
+	pings  pingKind // if it is set, the connection is used only by [Client.ping]
 }
 
 // NewClient returns a client. It can call other brokers at once, and this broker after [NewServer]

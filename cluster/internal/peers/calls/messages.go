@@ -42,6 +42,8 @@ const (
 	callSchemaIDs
 	callStartSettings
 	callJudgeCuts
+	callVitals
+	callCheckDisks
 )
 
 // The codes of errors between brokers.

@@ -29,9 +29,9 @@ func (c *Client) Reach(ctx context.Context, caller, target *metadata.BrokerInfo,
 func (s *Server) serveReach(ctx context.Context, q reachRequest) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(q.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	err := s.opts.Client.ping(ctx, q.Target)
+	err := s.opts.Client.ping(ctx, q.Target, pingsOfReach)
 	if errors.Is(err, rpc.ErrUnknownOutcome) && ctx.Err() == nil { // the connection may be to an earlier process
-		err = s.opts.Client.ping(ctx, q.Target)
+		err = s.opts.Client.ping(ctx, q.Target, pingsOfReach)
 	}
 	switch {
 	case err == nil:
@@ -42,10 +42,18 @@ func (s *Server) serveReach(ctx context.Context, q reachRequest) (string, error)
 	return err.Error(), nil
 }
 
+// pingKind keeps the connections of pings apart, since their timeouts differ.
+type pingKind uint8
+
+const (
+	pingsOfReach pingKind = iota + 1
+	pingsOfLink
+)
+
 // ping makes a call that does nothing, on a connection of its own. It closes that connection after a
 // failure, so that the next call looks the name up again.
-func (c *Client) ping(ctx context.Context, t Target) error {
-	key := connectionKey{Target: t, isForPings: true}
+func (c *Client) ping(ctx context.Context, t Target, kind pingKind) error {
+	key := connectionKey{Target: t, pings: kind}
 	r, err := c.connectionTo(key)
 	if err != nil {
 		return err

@@ -65,6 +65,7 @@ type ServerOptions struct {
 	// damaged, it is repaired. CheckLog does not block.
 	CheckLog func(wire.TopicIDPartition, wire.Offset)
 	Secrets  func() secrets.State
+	Meter    Meter
 	// MaxVoters is this broker's cluster.voters.
 	MaxVoters int
 	// Mirror serves a call of [Client.Mirror].
@@ -159,6 +160,10 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return s.opts.Registry(ctx, body)
 	case callShares:
 		return s.opts.Shares(ctx, body)
+	case callVitals:
+		return serveJSON(ctx, body, s.serveVitals)
+	case callCheckDisks:
+		return serveJSON(ctx, body, s.serveCheckDisks)
 	case callReach:
 		return serveJSON(ctx, body, s.serveReach)
 	case callMeasure:

@@ -40,7 +40,7 @@ func KubernetesCommand() *cli.Command {
 			},
 			{
 				Name: "prestop", Usage: "wait until the cluster can spare the node of this pod", UsageText: "kraftgo kubernetes prestop [flags]",
-				Description: cmdline.Example("  kraftgo kubernetes prestop --wait 10m") + "\n\nThe command waits as 'kraftgo node probe --restart' does, but not for a node that does not serve.",
+				Description: cmdline.Example("  kraftgo kubernetes prestop --wait 10m") + "\n\nThe command waits as 'kraftgo node probe --restart' does, but not for a node that does not serve, or that is set aside while all others are sound.",
 				Flags:       []cli.Flag{waitFlag("wait for at most this `TIME`"), adminFlag()},
 				Action:      exit.EndOnSignal(prestop),
 			},

@@ -35,7 +35,7 @@ func prestop(c *cli.Context) error {
 	for end := time.Now().Add(c.Duration("wait")); c.Context.Err() == nil; pause(probeInterval) {
 		shortage := p.ask(c.Context, "/readyz")
 		switch {
-		case shortage == nil:
+		case shortage == nil, p.ask(c.Context, "/readyz?scope=aside") == nil:
 			pause(stopPause)
 			return nil
 		case p.waitForYes(c.Context, "/readyz?scope=node", min(notServingLimit, time.Until(end))) != nil:

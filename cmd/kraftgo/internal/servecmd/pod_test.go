@@ -153,3 +153,15 @@ func TestPrestop(t *testing.T) {
 		}
 	}
 }
+
+// The cluster is never ready for a restart while a node is set aside, and that node must not wait for it.
+func TestPrestopOfANodeThatIsSetAside(t *testing.T) {
+	t.Parallel()
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !r.URL.Query().Has("scope") {
+			http.Error(w, "brokers [1] are set aside", http.StatusServiceUnavailable)
+		}
+	}))
+	defer node.Close()
+	commandtest.NewShell(t).Must(t, "", "kubernetes", "prestop", "--wait", "1ns", "--admin", node.Listener.Addr().String())
+}

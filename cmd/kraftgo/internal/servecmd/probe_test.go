@@ -37,7 +37,7 @@ func TestProbe(t *testing.T) {
 		sh.Fails(t, 2, "the node is starting or stopping", "node", "probe", "--admin", s.Addr())
 		// The first function says whether all of the cluster is ready, and the second one whether
 		// this node is.
-		s.SetReady(func() error { return errors.New("broker 2 is missing") }, func() error { return nil }, func() error { return errors.New("not copied yet") })
+		s.SetReady(func() error { return errors.New("broker 2 is missing") }, func() error { return nil }, func() error { return errors.New("not copied yet") }, nil)
 		sh.Must(t, "", "node", "probe", "--admin", s.Addr())
 		sh.Fails(t, 2, "not copied yet", "node", "probe", "--synced", "--admin", s.Addr())
 		sh.Fails(t, 2, "broker 2 is missing", "node", "probe", "--restart", "--admin", s.Addr())
@@ -61,7 +61,7 @@ func TestProbeWaits(t *testing.T) {
 			return errors.New("not yet")
 		}
 		return nil
-	}, nil, nil)
+	}, nil, nil, nil)
 	sh.Setenv("KRAFTGO_ADMIN_LISTENER", s.Addr())
 	sh.Must(t, "", "node", "probe", "--restart", "--wait", "1h")
 	if asked != 2 {

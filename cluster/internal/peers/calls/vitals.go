@@ -1,0 +1,55 @@
+package calls
+
+import (
+	"context"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+)
+
+// Brokers know the calls for vitals and disks from [metadata.LevelOfVitals] on.
+
+// Meter measures how fast this node is.
+type Meter interface {
+	Vitals() control.Vitals
+	// ProbeIdleDisks begins a sync on each disk that has not just ended one.
+	ProbeIdleDisks()
+	// CheckDisks is ProbeIdleDisks, and waits for the results.
+	CheckDisks(ctx context.Context) error
+}
+
+type vitalsRequest struct {
+	WantsSyncs bool `json:"WantsSyncs"`
+}
+
+// Vitals returns what a broker, which may be this one, has measured of itself. With wantsSyncs, the
+// broker also measures its idle disks, for later calls.
+func (c *Client) Vitals(ctx context.Context, b *metadata.BrokerInfo, wantsSyncs bool) (v control.Vitals, err error) {
+	err = c.callBroker(ctx, b, callVitals, vitalsRequest{wantsSyncs}, &v)
+	return v, err
+}
+
+func (s *Server) serveVitals(_ context.Context, q vitalsRequest) (control.Vitals, error) {
+	if q.WantsSyncs {
+		s.opts.Meter.ProbeIdleDisks()
+	}
+	return s.opts.Meter.Vitals(), nil
+}
+
+// CheckDisks returns nil if a sync has just ended on each disk that a broker uses.
+func (c *Client) CheckDisks(ctx context.Context, b *metadata.BrokerInfo) error {
+	return c.callBroker(ctx, b, callCheckDisks, struct{}{}, &struct{}{})
+}
+
+func (s *Server) serveCheckDisks(ctx context.Context, none struct{}) (struct{}, error) {
+	// Calls that waited for a hung disk would take the places of heartbeats on their connection.
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return none, s.opts.Meter.CheckDisks(ctx)
+}
+
+// PingLink makes a call that does nothing, on a connection where it waits behind no other.
+func (c *Client) PingLink(ctx context.Context, b *metadata.BrokerInfo) error {
+	return c.ping(ctx, Target{b.Directory, b.Internal}, pingsOfLink)
+}

@@ -1,0 +1,126 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	progressInterval = time.Second
+	stuckAfter       = 4 * time.Second
+	// A node that has resigned does so again only after a pause, which doubles. Otherwise work that
+	// would hold up any controller would send the office round and round.
+	firstResignationPause = 10 * time.Second
+	maxResignationPause   = 10 * time.Minute
+)
+
+// resignations is the back-off of one node, over all its terms.
+type resignations struct {
+	mu    sync.Mutex // a leaf lock
+	last  time.Time
+	pause time.Duration
+}
+
+func (r *resignations) isAllowed(now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return now.Sub(r.last) >= r.pause
+}
+
+func (r *resignations) add(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Sub(r.last) > 2*maxResignationPause {
+		r.pause = 0
+	}
+	r.last = now
+	r.pause = min(max(2*r.pause, firstResignationPause), maxResignationPause)
+}
+
+// resign hands the office to one of the sound brokers, and reports whether it has.
+func (l *Supervisor) resign(sound []wire.BrokerID, why string) bool {
+	view, _, leads := l.quorumView()
+	if !leads || !l.resignations.isAllowed(l.opts.Now()) {
+		return false
+	}
+	step := control.PlanResignation(view, sound, why)
+	if step == nil || l.handOver(step) != nil {
+		return false
+	}
+	l.resignations.add(l.opts.Now())
+	return true
+}
+
+// watchProgress gives up the office when a change of the metadata does not end, until ctx ends.
+func (l *Supervisor) watchProgress(ctx context.Context) {
+	defer l.stuckSince.Store(nil)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(progressInterval):
+		}
+		begin := l.opts.Now()
+		if l.makesProgress(ctx, stuckAfter) {
+			l.stuckSince.Store(nil)
+			continue
+		}
+		l.stuckSince.CompareAndSwap(nil, &begin)
+		// The second check is for trouble that all nodes had, and that has just ended.
+		if sound := l.sounderVoters(ctx); !l.makesProgress(ctx, progressInterval) {
+			l.resign(sound, "changes of the metadata do not end on this node")
+		}
+	}
+}
+
+// makesProgress queues up like a change. It reports whether its turn has come in time, or the changes
+// before it have been moving on.
+func (l *Supervisor) makesProgress(ctx context.Context, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	before := l.opts.Quorum.Image().Index()
+	err := l.opts.Controller.Change(ctx, func(*metadata.Image) []metadata.Record { return nil })
+	isLate := err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
+	return !isLate || l.opts.Quorum.Image().Index() > before
+}
+
+// sounderVoters returns the voters on which all committed metadata has taken effect, and whose disks work.
+func (l *Supervisor) sounderVoters(ctx context.Context) []wire.BrokerID {
+	m := l.opts.Quorum.Image()
+	voters, _ := l.voters(m)
+	voters = slices.DeleteFunc(voters, func(b *metadata.BrokerInfo) bool { return b.Directory == l.opts.Self })
+	sound := askEach(ctx, voters, vitalsTimeout, func(ctx context.Context, b *metadata.BrokerInfo) (none struct{}, _ error) {
+		if err := l.opts.AwaitMetadata(ctx, b, m.Index()); err != nil || m.Level() < metadata.LevelOfVitals {
+			return none, err
+		}
+		return none, l.opts.CheckDisks(ctx, b)
+	})
+	return slices.Collect(maps.Keys(sound))
+}
+
+// StuckFor returns for how long this controller has had work, and has made no progress.
+func (l *Supervisor) StuckFor() time.Duration {
+	if since := l.stuckSince.Load(); since != nil {
+		return l.opts.Now().Sub(*since)
+	}
+	return 0
+}
+
+// HandOverToFittest gives the office to the voter that suits best, if a broker is set aside. The quorum
+// alone would choose by the logs, and might take the slow one. It reports whether it has handed over.
+func (l *Supervisor) HandOverToFittest() bool {
+	view, _, leads := l.quorumView()
+	if !leads || len(view.Slow) == 0 {
+		return false
+	}
+	step := control.PlanHandOver(view)
+	return step != nil && l.handOver(step) == nil
+}

@@ -1,0 +1,114 @@
+package lifecycle
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+const (
+	calmVitalsPause  = time.Second // between two rounds of calls
+	alertVitalsPause = 500 * time.Millisecond
+	// vitalsTimeout leaves time to send a lost packet again three times.
+	vitalsTimeout = 2 * time.Second
+)
+
+// watchVitals sets slow brokers aside and lets them return, until ctx ends.
+func (l *Supervisor) watchVitals(ctx context.Context) {
+	defer l.slowBrokers.Store(nil)
+	var triage control.Triage
+	var last control.TriageResult
+	for {
+		m := l.opts.Quorum.Image()
+		if m.Level() >= metadata.LevelOfVitals {
+			all := askEach(ctx, m.Live(), vitalsTimeout, func(ctx context.Context, b *metadata.BrokerInfo) (control.Vitals, error) {
+				return l.opts.Vitals(ctx, b, last.WantsSyncs)
+			})
+			last = triage.Judge(l.opts.Now(), m, all, l.settings.In(l.opts.Settings, m).Controller.SetsSlowAside)
+			l.slowBrokers.Store(new(last.Slow))
+			l.treat(ctx, m, last)
+		}
+		pause := calmVitalsPause
+		if last.IsAlert {
+			pause = alertVitalsPause
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+	}
+}
+
+// askEach calls brokers at the same time, and returns the answers that came in time.
+func askEach[T any](ctx context.Context, brokers []*metadata.BrokerInfo, timeout time.Duration, ask func(context.Context, *metadata.BrokerInfo) (T, error)) map[wire.BrokerID]T {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var mu sync.Mutex // guards answers
+	answers := map[wire.BrokerID]T{}
+	var running sync.WaitGroup
+	for _, b := range brokers {
+		running.Go(func() {
+			if answer, err := ask(ctx, b); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers[b.Broker] = answer
+			}
+		})
+	}
+	running.Wait()
+	return answers
+}
+
+// treat carries out a result. After a failure, the next round tries again.
+func (l *Supervisor) treat(ctx context.Context, m *metadata.Image, r control.TriageResult) {
+	due := slices.DeleteFunc(slices.Clone(r.Slow), func(s control.SlowBroker) bool { return s.Exemption != "" })
+	if self := m.BrokerByDirectory(l.opts.Self); self != nil {
+		isDue := slices.ContainsFunc(due, func(s control.SlowBroker) bool { return s.Broker == self.Broker })
+		staysAside := control.IsAside(m, self.Broker, control.FarSlower) && !slices.Contains(r.Returns, self.Broker)
+		// The office goes first, since a commit would wait for this node. The next controller gets the
+		// same vitals, and writes the note.
+		if (isDue || staysAside) && l.resign(slices.Concat(r.Sound, r.Returns), "this node is far slower than the others") {
+			return
+		}
+	}
+	for _, id := range r.Returns {
+		if l.commit(ctx, func(m *metadata.Image) []metadata.Record { return control.ReturnSlow(m, id) }) {
+			l.opts.Log.Info("broker is not set aside any more", "broker", id)
+		}
+	}
+	for _, id := range r.Cured {
+		l.commit(ctx, func(m *metadata.Image) []metadata.Record { return control.ForgetReturns(m, id) })
+	}
+	for _, s := range due {
+		if l.commit(ctx, func(m *metadata.Image) []metadata.Record { return control.SetAsideSlow(m, s) }) {
+			l.opts.Log.Warn("broker is slow; it is set aside", "broker", s.Broker, "cause", s.Cause, "delay_ms", s.DelayMs, "others_ms", s.OthersMs)
+		}
+	}
+}
+
+// commit makes a change that rests on vitals, and reports whether it had records and has taken effect.
+// It gives up when the vitals are not current any more.
+func (l *Supervisor) commit(ctx context.Context, plan func(*metadata.Image) []metadata.Record) bool {
+	ctx, cancel := context.WithTimeout(ctx, stuckAfter)
+	defer cancel()
+	var records []metadata.Record
+	err := l.opts.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
+		records = plan(m)
+		return records
+	})
+	return err == nil && len(records) > 0
+}
+
+// SlowBrokers returns the brokers that are slow, and not set aside. Only the controller knows of any.
+func (l *Supervisor) SlowBrokers() []control.SlowBroker {
+	if list := l.slowBrokers.Load(); list != nil {
+		return *list
+	}
+	return nil
+}

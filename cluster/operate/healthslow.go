@@ -1,0 +1,90 @@
+package operate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/control"
+)
+
+// The kinds of problems with nodes that run, and are slow.
+const (
+	BrokerSlow      ProblemKind = "broker-slow"      // far slower than the others
+	BrokerBusy      ProblemKind = "broker-busy"      // a note: it is that slow, and has much more work
+	DiskHangs       ProblemKind = "disk-hangs"       // and the broker waits for it
+	ControllerStuck ProblemKind = "controller-stuck" // no change of the metadata ends
+)
+
+// slowTexts has, by cause, what is slow, how that was measured, and what to check.
+var slowTexts = map[control.SlowCause]struct{ what, measured, check string }{
+	control.SlowDisk:    {"its disk is slow", "its syncs took", "check that disk for errors, for limits of its provider, and for other programs that use it"},
+	control.SlowProcess: {"its process gets too little CPU time", "it stood still again and again for", "check its CPU limit, and its machine for swapping and for other programs"},
+	control.SlowLink:    {"its network link loses or delays packets", "its calls were late by", "check the network of its machine"},
+}
+
+// assessAside adds a problem for a live broker that is set aside.
+func (h *Health) assessAside(s *Survey, b *Broker) {
+	n := s.notes[b.ID].Slow
+	if n == nil || !b.isAlive() {
+		return
+	}
+	p := Problem{Kind: BrokerSlow, Severity: Warning, Broker: b.ID,
+		Text: fmt.Sprintf("broker %d is set aside", b.ID),
+		Why:  "it leads only what no other broker can, and acknowledgements do not wait for it where enough others are in sync",
+		Next: fmt.Sprintf("stop no other node meanwhile. It returns when it has kept up for %s, and sooner after a restart", FormatDuration(time.Duration(n.ProbationMs)*time.Millisecond)),
+	}
+	if t, ok := slowTexts[control.SlowCause(n.Cause)]; ok {
+		p.Text += ", since " + t.what
+		p.Why = fmt.Sprintf("%s %d ms (other brokers: %d ms). So %s", t.measured, n.DelayMs, n.OthersMs, p.Why)
+		p.Next = t.check + ", and " + p.Next
+	}
+	h.add(p)
+}
+
+// exemptionTexts say why a slow broker is not set aside.
+var exemptionTexts = map[control.Exemption]string{
+	control.ExemptBusy:      "it has much more work than the others",
+	control.ExemptOff:       "that is turned off: 'kraftgo config set brokers " + control.AsideSetting + "=true' turns it on",
+	control.ExemptNeeded:    "too few other brokers are sound",
+	control.ExemptInherited: "it became slow when it took over from another slow broker, so the load may be too high for any",
+}
+
+// assessSpeed adds the delays that the cluster does not end by itself.
+func (h *Health) assessSpeed(byBroker map[int32]measure.SpeedStatus) {
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		status := byBroker[id]
+		for _, dir := range status.HungDirs {
+			h.add(Problem{Kind: DiskHangs, Severity: Critical, Broker: id,
+				Text: fmt.Sprintf("the disk of %s on broker %d does not answer", escape.Line(dir), id),
+				Why:  "producers wait for it. The node stays, since no other node is known to do better",
+				Next: "check that storage. The node goes on when it answers"})
+		}
+		if status.IsStuck {
+			h.add(Problem{Kind: ControllerStuck, Severity: Critical, Broker: id,
+				Text: fmt.Sprintf("changes of the metadata do not end on the controller, broker %d", id),
+				Why:  "it could not hand over to a sounder voter. A broker that fails now is not replaced",
+				Next: "check the disks of the voters. If these work, restart that broker"})
+		}
+		for _, slow := range status.Slow {
+			h.add(slowProblem(slow))
+		}
+	}
+}
+
+func slowProblem(b measure.SlowBroker) Problem {
+	t, exemption := slowTexts[control.SlowCause(b.Cause)], control.Exemption(b.Exemption)
+	p := Problem{Kind: BrokerSlow, Severity: Warning, Broker: b.Broker, Next: t.check,
+		Text: fmt.Sprintf("broker %d is far slower than the others: %s", b.Broker, cmp.Or(t.what, escape.Line(b.Cause))),
+		Why:  "it is not set aside, since " + cmp.Or(exemptionTexts[exemption], "the controller could not commit that"),
+	}
+	if exemption == control.ExemptBusy {
+		p.Kind, p.Severity = BrokerBusy, Note
+		p.Next = "wait if it is catching up. Otherwise spread its load over more partitions, or give it a faster machine"
+	}
+	return p
+}

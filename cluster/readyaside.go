@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// checkNoneAside returns an error while a slow broker is set aside. It may be in all its ISRs, but the
+// cluster would go at its pace if a sound broker stopped.
+func checkNoneAside(m *metadata.Image) error {
+	if slow := slowBrokersOf(m); len(slow) > 0 {
+		return fmt.Errorf("brokers %v are set aside for being slow: see 'kraftgo cluster health'", slow)
+	}
+	return nil
+}
+
+// checkAside returns nil if this broker is set aside, and nothing else is wrong. It may be stopped
+// then, although checkRestart fails.
+func (r *readiness) checkAside() error {
+	ctx, cancel := context.WithTimeout(context.Background(), quorumCheckTimeout)
+	defer cancel()
+	c, err := r.askController(ctx, r.awaitImage)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(slowBrokersOf(c.image), []wire.BrokerID{r.self}) {
+		return fmt.Errorf("broker %d is not the one broker that is set aside", r.self)
+	}
+	others := slices.DeleteFunc(c.image.Live(), func(b *metadata.BrokerInfo) bool { return b.Broker == r.self })
+	if err := cmp.Or(checkReached(c.image, others...), checkReplicasExcept(c.image, r.self)); err != nil {
+		return err
+	}
+	for _, b := range others {
+		if !slices.Contains(c.voters, b.Directory) {
+			continue
+		}
+		if err := r.checkVoter(ctx, c, b); err != nil {
+			return err
+		}
+	}
+	if why := control.MissingVoter(c.image, c.voters, c.MaxVoters); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}
+
+// awaitImage waits until this node knows the metadata up to an index. On a slow disk, that metadata
+// takes effect only much later.
+func (r *readiness) awaitImage(ctx context.Context, index wire.Index) error {
+	for r.metadata.Image().Index() < index {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	return nil
+}

@@ -1,0 +1,60 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// lastingDelay is how long a delay that the cluster does not end by itself lasts before the health has it.
+const lastingDelay = 10 * time.Second
+
+// selfCheck connects the meter of a node with its other parts and with reports.
+type selfCheck struct{ n *Node }
+
+// start begins the measurements. They end when the node begins to stop.
+func (c selfCheck) start() {
+	n := c.n
+	n.run.background.Go(func() { n.meter.Run(n.run.ctx, c.onlineDirs) })
+	n.run.background.Go(func() { n.meter.RunLink(n.run.ctx, n.dir.Broker, n.metadata.Image, n.connections.client.PingLink) })
+	n.metrics.AddSpeedMetrics(c.status, c.countAside)
+}
+
+func (c selfCheck) onlineDirs() (paths []string) {
+	for _, d := range c.n.partitions.storage.Directories() {
+		if d.Err == nil {
+			paths = append(paths, d.Path)
+		}
+	}
+	return paths
+}
+
+// countAside returns how many live brokers are set aside for being slow.
+func (c selfCheck) countAside() int { return len(slowBrokersOf(c.n.metadata.Image())) }
+
+func (c selfCheck) status() (s measure.SpeedStatus) {
+	hangs := c.n.partitions.directories.Hangs()
+	s.HungDirs = slices.DeleteFunc(c.onlineDirs(), func(dir string) bool { return hangs[dir] == 0 })
+	supervisor := c.n.controlPlane.supervisor
+	s.IsStuck = supervisor.StuckFor() >= lastingDelay
+	for _, b := range supervisor.SlowBrokers() {
+		if b.For >= lastingDelay {
+			s.Slow = append(s.Slow, measure.SlowBroker{Broker: int32(b.Broker), Cause: string(b.Cause), Exemption: string(b.Exemption)})
+		}
+	}
+	return s
+}
+
+// slowBrokersOf returns the live brokers that are set aside for being slow.
+func slowBrokersOf(m *metadata.Image) (slow []wire.BrokerID) {
+	for _, b := range m.Live() {
+		if control.IsAside(m, b.Broker, control.FarSlower) {
+			slow = append(slow, b.Broker)
+		}
+	}
+	return slow
+}
