@@ -68,7 +68,8 @@ import (
 //
 // Topics with one replica and with acks=1 are in solo_test.go.
 //
-// The faults are in faults_test.go, surroundings_test.go and supervisor_test.go.
+// The faults are in faults_test.go, surroundings_test.go, sick_test.go and supervisor_test.go.
+// The rules for the health are in health_test.go.
 // A run has only those faults from which the topic's durability
 // protects acknowledged records. No process's timers stop, and no disk fills up or
 // returns errors: the tests of cluster/sim and cluster/e2e cause such faults.
@@ -502,6 +503,7 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 		}
 	}
 	d.awaitNoProblem(2*time.Minute, "the workload goes on after the last fault", withRestarts(d.workloadProblem))
+	d.awaitNoProblem(5*time.Minute, "slow brokers return after the last fault", withRestarts(d.asideProblem))
 	d.workload.Load().Finish()
 	if !d.awaitNoProblem(30*time.Second, "the cluster recovers after the last fault", withRestarts(d.clusterProblem)) || !d.awaitNoProblem(30*time.Second, "all replicas are in sync after the last fault", withRestarts(d.clusterProblem, d.syncProblem)) {
 		return
@@ -538,9 +540,11 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 	d.checkGroup()
 	d.checkDeleted()
 	d.checkRecreatedTopic(ctx)
+	d.awaitWell()
 	total := d.countFaults()
 	d.mu.Lock()
 	d.operator.acknowledged["moves of the balancer"] = strings.Count(d.log.String(), "the balancer moves")
+	d.operator.acknowledged["brokers set aside"] = strings.Count(d.log.String(), "it is set aside")
 	d.mu.Unlock()
 	d.t.Logf("seed %d: %d records acknowledged, %d failed (%v), %d deleted, %d commits; faults %v; actions of the operator %v; workload %v", d.seed, v.Acked, v.Failed, v.LastError, v.Deleted, d.readers.commits, d.faultCounts, d.operator.acknowledged, d.workload.Load().Counts())
 	if v.Acked < 150 || d.readers.commits < 5 || total < 3 {
@@ -612,9 +616,10 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 		defer mirror.close()
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	var finalizing sync.WaitGroup
+	var beside sync.WaitGroup
+	beside.Go(func() { d.watchHealth(ctx) })
 	if d.finalizes {
-		finalizing.Go(func() { d.finalize(ctx) })
+		beside.Go(func() { d.finalize(ctx) })
 	}
 	d.note("the surroundings are %+v", d.surroundings)
 	d.net.SetDistances(d.nodeRoundTrip, d.clientRoundTrip)
@@ -625,7 +630,7 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	endBackupFaults()
 	d.net.SetDistances(0, 0)
 	cancel()
-	finalizing.Wait()
+	beside.Wait()
 	if d.hasFailed() { // the cluster may never recover, and each check would wait for that
 		endOperator()
 		return
@@ -669,6 +674,7 @@ func simulateData(t *testing.T, root string, seed uint64) {
 	for i := range []int{3, 3, 3, 4, 5}[random.IntN(5)] { // mostly three nodes
 		x := d.newNode(i + 1)
 		x.disk = d.newDisk(maxSyncDelay, settings())
+		x.disk.lacksWAL = seed%5 == 4 || x.number == 2 && seed%5 == 3 || len(fromMenu([]string{"no WAL"})) > 0
 		d.nodes = append(d.nodes, x)
 	}
 	d.nodes[0].start(asFounder)

@@ -19,6 +19,8 @@ type simDisk struct {
 	*simulated.Disk
 	settings map[string]string                                     // of the broker
 	onDamage func(*simProcess, wire.TopicIDPartition, disk.Damage) // is called when the broker reports damage
+	// The writes of the write-ahead log cannot be delayed. So only without it, all syncs can be slow.
+	lacksWAL bool
 
 	maintenance sync.WaitGroup // the goroutines of runMaintenance and runCleanerAndScrubber
 }
@@ -46,8 +48,15 @@ func (d *simDisk) prepareStart(x *simNode, n *simProcess, h *hooks.Hooks) {
 				return len(storage.RunFirstSyncs([]*storage.Log{l}, all.SyncAll)) > 0 && l.RunSync()
 			}
 		}
-		o.Schedule, o.RetentionInterval = func(l *storage.Log) { d.Sync(l, runSync) }, time.Second
+		runSlowSync := func(l *storage.Log) bool {
+			d.AwaitSlowSync(o.FS, o.Dir) // by now, the node has replaced o.FS with the one that it watches
+			return runSync(l)
+		}
+		o.Schedule, o.RetentionInterval = func(l *storage.Log) { d.Sync(l, runSlowSync) }, time.Second
 		o.WALBytes, o.WALFileBytes = 256<<10, 16<<10
+		if d.lacksWAL {
+			o.WALBytes = 0
+		}
 	}
 }
 

@@ -279,7 +279,7 @@ func (d *dataSimulation) note(format string, args ...any) {
 }
 
 // exclusiveFaults are the faults during which there must be no other fault.
-var exclusiveFaults = []string{"blackout", "wipe", "rot", "unclean", "supervisor", "move and power", "power cut", "older copy"}
+var exclusiveFaults = []string{"blackout", "wipe", "rot", "unclean", "supervisor", "move and power", "power cut", "older copy", "storage stalls"}
 
 // outages are the faults during which the other nodes go on without the faulty one.
 var outages = []string{"kill", "stop", "power", "isolate", "apart", "deaf", "mute", "refuse", "firewall", "stale name", "suspend"}
@@ -337,6 +337,9 @@ func (d *dataSimulation) causeDataFaults() {
 		}
 		d.faultCounts[name]++
 		lasts := d.between(200*time.Millisecond, 8*time.Second)
+		if sickFaults[name] != nil {
+			lasts += 6 * time.Second
+		}
 		if isLong {
 			// The other nodes have the time to compact what this one misses, and it has the time to
 			// catch up afterwards.
@@ -369,12 +372,16 @@ func (d *dataSimulation) hasFailed() bool {
 // restartDamaged starts those nodes again that ask for it, as the program does.
 func (d *dataSimulation) restartDamaged() {
 	for _, x := range d.nodes {
-		if n := x.currentProcess(); n != nil && x.checkFailure(n) {
-			d.note("node %d starts again for a damaged replica", x.number)
-			d.faultCounts["restart for damage"]++
-			x.stop()
-			x.start(asMember)
-		}
+		d.restartIfAsked(x)
+	}
+}
+
+func (d *dataSimulation) restartIfAsked(x *simNode) {
+	if n := x.currentProcess(); n != nil && x.checkFailure(n) {
+		d.note("node %d starts again for a damaged replica or a hung disk", x.number)
+		d.faultCounts["restart for damage"]++
+		x.stop()
+		x.start(asMember)
 	}
 }
 

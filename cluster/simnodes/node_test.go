@@ -15,6 +15,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
+	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
@@ -38,9 +39,10 @@ type simProcess struct {
 // the other runs on it, each of which is a [simProcess]. Without a simDisk the processes have only the
 // parts for the metadata, and no partitions.
 type simNode struct {
-	backupClock simulated.Clock // is wrong by a multiple of clockJump
-	usedPercent atomic.Int64    // of its disks, as the tiering finds them
-	clock       simulated.Clock
+	backupClock    simulated.Clock // is wrong by a multiple of clockJump
+	usedPercent    atomic.Int64    // of its disks, as the tiering finds them
+	clock          simulated.Clock
+	mayStopForDisk atomic.Bool // its disk has hung since its start, and those of others have not
 
 	sim       *simulation
 	number    int    // the number of the node, from 1 on
@@ -139,6 +141,7 @@ func (x *simNode) start(kind startKind) {
 	}
 	up := make(chan struct{})
 	x.started, x.detached = up, false
+	x.mayStopForDisk.Store(false)
 	x.process.Store(n)
 	go func() {
 		defer close(up)
@@ -204,11 +207,12 @@ func (x *simNode) detach() {
 }
 
 // checkFailure fails the run if n has reported that it cannot continue, unless the reason is a
-// damaged replica, for which it must start again. It reports whether that is the reason.
+// damaged replica or a hung disk, for which it must start again. It reports whether that is the reason.
 func (x *simNode) checkFailure(n *simProcess) (mustRestart bool) {
 	select {
 	case err := <-n.Failed():
-		if canRestart, _ := cluster.CanStartAgain(err); canRestart && errors.Is(err, replica.ErrDamagedLate) {
+		isExpected := errors.Is(err, replica.ErrDamagedLate) || errors.Is(err, disks.ErrHangs) && x.mayStopForDisk.Load()
+		if canRestart, _ := cluster.CanStartAgain(err); canRestart && isExpected {
 			return true
 		}
 		x.sim.addFailure("node %d failed: %v", x.number, err)

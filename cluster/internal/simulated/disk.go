@@ -23,7 +23,8 @@ import (
 // A sync is delayed before it begins, and not while it runs. A running sync holds locks of the log,
 // and the clock of the simulation stops while a goroutine waits for a lock.
 type Disk struct {
-	net *Net // for its random numbers
+	net  *Net                     // for its random numbers
+	sick atomic.Pointer[sickness] // nil: there is none
 
 	mu           sync.Mutex       // no other lock is taken under it
 	files        *vfs.Mem         // the log directories
@@ -46,6 +47,7 @@ type Mount struct {
 	files   *vfs.Mem
 	offsets *pebblevfs.MemFS
 	ended   *atomic.Bool
+	disk    *Disk
 }
 
 // Attach gives the disk to a new process. The previous one must have ended.
@@ -56,7 +58,7 @@ func (d *Disk) Attach() Mount {
 	if d.net.RandomTime(time.Second) < time.Second/4 { // the store is a cache, which an operator may delete
 		d.offsets = pebblevfs.NewCrashableMem()
 	}
-	return Mount{d.files, d.offsets, d.ended}
+	return Mount{d.files, d.offsets, d.ended, d}
 }
 
 // HasEnded reports whether the disk was taken from the process.
@@ -68,7 +70,8 @@ func (m Mount) OpenOffsets() (*kv.Store, error) { return kv.OpenFS("/offsets", m
 // LogDirectory makes a directory, and returns the file system through which the process uses it.
 func (m Mount) LogDirectory(dir string) vfs.FS {
 	makeDurably(m.files, dir)
-	return vfs.Inject(m.files, func(vfs.Op, string) error {
+	return vfs.Inject(m.files, func(op vfs.Op, name string) error {
+		m.disk.delayIfSick(op, name)
 		if m.HasEnded() {
 			return errProcessEnded
 		}
@@ -166,10 +169,16 @@ func (d *Disk) CurrentFiles() *vfs.Mem {
 }
 
 // IsHung reports whether syncs hang.
-func (d *Disk) IsHung() bool { return d.hungChannel() != nil }
+func (d *Disk) IsHung() bool {
+	s := d.sick.Load()
+	return d.hungChannel() != nil || s != nil && s.syncTime == Forever
+}
 
 // EndHang lets waiting syncs continue. It does nothing if syncs do not hang.
 func (d *Disk) EndHang() {
+	if s := d.sick.Load(); s != nil {
+		s.cure()
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.hung != nil {

@@ -29,7 +29,8 @@ type Net struct {
 	streams   map[*stream]struct{}
 	detached  map[string]bool // the hosts whose process has ended; its goroutines may still run
 
-	sent sync.Map // by host: an *atomic.Int64 with the bytes that it has sent
+	sent       sync.Map // by host: an *atomic.Int64 with the bytes that it has sent
+	lossyHosts sync.Map // by host: the share of packets that is lost
 
 	metadataLags     map[string]time.Duration // by receiving host: see DelayMetadata
 	areLagsSuspended atomic.Bool

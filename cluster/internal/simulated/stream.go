@@ -123,7 +123,7 @@ func (s *stream) read(p []byte) (int, error) {
 
 // write writes p, which arrives after the delay of the network. It waits while the buffer is full.
 func (s *stream) write(p []byte) (int, error) {
-	at := time.Now().Add(s.net.delay() + s.net.distance(s.from, s.to) + s.metadataLag())
+	at := time.Now().Add(s.net.delay() + s.net.distance(s.from, s.to) + s.metadataLag() + s.net.retransmissions(s.from, s.to))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for {
