@@ -118,7 +118,7 @@ func (c *Client) Survey(ctx context.Context) (Survey, error) {
 	}
 	s.Features = c.markUnreachable(ctx, s.Brokers)
 	c.markCordoned(ctx, s.Brokers)
-	s.Quorum, s.QuorumErr = c.Quorum(ctx)
+	s.Quorum, s.QuorumErr = c.requestQuorum(ctx, c.wayToController(&s))
 	for _, r := range s.Quorum.Replicas {
 		if b := s.Broker(r.Node); b != nil {
 			b.Quorum = r.Role
@@ -148,7 +148,7 @@ func (c *Client) listBrokers(ctx context.Context) (Survey, error) {
 	request.IncludeFencedBrokers = true
 	admincall.BrokerNotes.Request.Set(&request.UnknownTags)
 	response, err := requestAnyBroker(ctx, func(ctx context.Context) (*kmsg.DescribeClusterResponse, error) {
-		return request.RequestWith(ctx, c.kafka)
+		return new(*request).RequestWith(ctx, c.kafka)
 	})
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)

@@ -139,7 +139,7 @@ func (c *Client) addSettings(ctx context.Context, out map[string]map[string]stri
 		request.Resources = append(request.Resources, resource)
 	}
 	response, err := requestAnyBroker(ctx, func(ctx context.Context) (*kmsg.DescribeConfigsResponse, error) {
-		return request.RequestWith(ctx, c.kafka)
+		return new(*request).RequestWith(ctx, c.kafka)
 	})
 	if err != nil {
 		return nil

@@ -68,7 +68,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	var balancer *Balancer
 	var movesErr error
 	g.askController(ctx, &s, subjectMoves, func(ctx context.Context) error {
-		moves, balancer, movesErr = listMoves(ctx, c.kafka)
+		moves, balancer, movesErr = listMoves(ctx, c.wayToController(&s))
 		return movesErr
 	})
 	lacking := underReplicatedTopics(s.Topics)

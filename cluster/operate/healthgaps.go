@@ -95,7 +95,7 @@ func (g *gaps) askEach(ctx context.Context, s *Survey, about subject, ask func(c
 // hang, or wait for one. It gets little time then.
 func (g *gaps) askController(ctx context.Context, s *Survey, about subject, ask func(context.Context) error) {
 	timeout := slowResponseTimeout
-	if len(g.silent) > 0 || errors.Is(s.QuorumErr, ErrNoController) || slices.ContainsFunc(s.Brokers, func(b *Broker) bool { return b.Unreachable }) {
+	if len(g.silent) > 0 || errors.Is(s.QuorumErr, ErrNoController) || s.hasUnreachable() {
 		timeout = responseTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -19,7 +19,7 @@ const (
 
 // addMirrorProblems adds what the status of the mirrors shows, if the cluster reports one.
 func (c *Client) addMirrorProblems(ctx context.Context, h *Health) error {
-	mirrors, err := c.Mirrors(ctx)
+	mirrors, err := untilDone(ctx, c.Mirrors)
 	if errors.Is(err, ErrNoMirrors) {
 		return nil
 	}

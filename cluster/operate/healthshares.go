@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,9 +31,7 @@ func (c *Client) addShareProblems(ctx context.Context, h *Health, s *Survey, unc
 	var mu sync.Mutex // guards problems
 	var problems []Problem
 	unchecked.askEach(ctx, s, subjectShares, func(ctx context.Context, b *Broker) error {
-		request := kmsg.NewPtrListGroupsRequest()
-		request.TypesFilter = []string{string(ShareGroup)}
-		response, err := requestTo[*kmsg.ListGroupsResponse](ctx, c, b.ID, request)
+		response, err := c.listShareGroups(ctx, b.ID)
 		if err != nil {
 			return err
 		}
@@ -57,6 +56,25 @@ func (c *Client) addShareProblems(ctx context.Context, h *Health, s *Survey, unc
 	})
 	sortByText(problems)
 	h.Problems = append(h.Problems, problems...)
+}
+
+// listShareGroups asks one broker. It waits a moment for coordinators that load after an election,
+// since that is not worth a note.
+func (c *Client) listShareGroups(ctx context.Context, broker int32) (*kmsg.ListGroupsResponse, error) {
+	const maxAttempts = 5 // they fit into responseTimeout
+	request := kmsg.NewPtrListGroupsRequest()
+	request.TypesFilter = []string{string(ShareGroup)}
+	for attempt := 1; ; attempt++ {
+		response, err := requestTo[*kmsg.ListGroupsResponse](ctx, c, broker, request)
+		if err != nil || response.ErrorCode != kerr.CoordinatorLoadInProgress.Code || attempt == maxAttempts {
+			return response, err
+		}
+		select {
+		case <-time.After(retryPause):
+		case <-ctx.Done():
+			return response, nil
+		}
+	}
 }
 
 // Problems returns the problems of a share group: one for each reason that its partitions have.

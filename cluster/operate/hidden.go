@@ -47,7 +47,9 @@ func (c *Client) hiddenTopics(ctx context.Context, visible kadm.TopicDetails, di
 		topic.Topic = kmsg.StringPtr(name)
 		request.Topics = append(request.Topics, topic)
 	}
-	response, err := requestAnyBroker(ctx, func(ctx context.Context) (*kmsg.MetadataResponse, error) { return request.RequestWith(ctx, c.kafka) })
+	response, err := requestAnyBroker(ctx, func(ctx context.Context) (*kmsg.MetadataResponse, error) {
+		return new(*request).RequestWith(ctx, c.kafka)
+	})
 	if err != nil {
 		return nil, WrapError("look up topics", err)
 	}

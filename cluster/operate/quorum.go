@@ -72,6 +72,10 @@ func (quorumRequest) Timeout() int32 { return int32(quorumTimeout.Milliseconds()
 // Its text names the voters that do not answer. If it is not known which brokers vote, the text
 // names all brokers that do not answer.
 func (c *Client) Quorum(ctx context.Context) (Quorum, error) {
+	return c.requestQuorum(ctx, boundedRequestor{c.kafka})
+}
+
+func (c *Client) requestQuorum(ctx context.Context, controller kmsg.Requestor) (Quorum, error) {
 	const doing = "describe the quorum"
 	unknown := Quorum{Leader: -1}
 	request := kmsg.NewPtrDescribeQuorumRequest()
@@ -82,7 +86,7 @@ func (c *Client) Quorum(ctx context.Context) (Quorum, error) {
 	bounded, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	var response *kmsg.DescribeQuorumResponse
-	answer, err := c.kafka.Request(bounded, quorumRequest{request})
+	answer, err := controller.Request(bounded, quorumRequest{request})
 	if err == nil {
 		response = answer.(*kmsg.DescribeQuorumResponse)
 		err = kerr.ErrorForCode(response.ErrorCode)
