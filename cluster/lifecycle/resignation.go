@@ -3,8 +3,6 @@ package lifecycle
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -93,17 +91,28 @@ func (l *Supervisor) makesProgress(ctx context.Context, timeout time.Duration) b
 }
 
 // sounderVoters returns the voters on which all committed metadata has taken effect, and whose disks work.
-func (l *Supervisor) sounderVoters(ctx context.Context) []wire.BrokerID {
+func (l *Supervisor) sounderVoters(ctx context.Context) (sound []wire.BrokerID) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
 	m := l.opts.Quorum.Image()
 	voters, _ := l.voters(m)
-	voters = slices.DeleteFunc(voters, func(b *metadata.BrokerInfo) bool { return b.Directory == l.opts.Self })
-	sound := askEach(ctx, voters, vitalsTimeout, func(ctx context.Context, b *metadata.BrokerInfo) (none struct{}, _ error) {
-		if err := l.opts.AwaitMetadata(ctx, b, m.Index()); err != nil || m.Level() < metadata.LevelOfVitals {
-			return none, err
-		}
-		return none, l.opts.CheckDisks(ctx, b)
-	})
-	return slices.Collect(maps.Keys(sound))
+	var mu sync.Mutex // guards sound
+	var running sync.WaitGroup
+	for _, b := range voters {
+		running.Go(func() {
+			if b.Directory == l.opts.Self || l.opts.AwaitMetadata(ctx, b, m.Index()) != nil {
+				return
+			}
+			if m.Level() >= metadata.LevelOfVitals && l.opts.CheckDisks(ctx, b) != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			sound = append(sound, b.Broker)
+		})
+	}
+	running.Wait()
+	return sound
 }
 
 // StuckFor returns for how long this controller has had work, and has made no progress.

@@ -3,32 +3,28 @@ package lifecycle
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/wire"
 )
 
 const (
 	calmVitalsPause  = time.Second // between two rounds of calls
 	alertVitalsPause = 500 * time.Millisecond
-	// vitalsTimeout leaves time to send a lost packet again three times.
-	vitalsTimeout = 2 * time.Second
 )
 
 // watchVitals sets slow brokers aside and lets them return, until ctx ends.
 func (l *Supervisor) watchVitals(ctx context.Context) {
 	defer l.slowBrokers.Store(nil)
+	c := collector{ask: l.opts.Vitals, answers: map[incarnation]vitalsAnswer{}}
+	defer c.calls.Wait()
 	var triage control.Triage
 	var last control.TriageResult
 	for {
 		m := l.opts.Quorum.Image()
 		if m.Level() >= metadata.LevelOfVitals {
-			all := askEach(ctx, m.Live(), vitalsTimeout, func(ctx context.Context, b *metadata.BrokerInfo) (control.Vitals, error) {
-				return l.opts.Vitals(ctx, b, last.WantsSyncs)
-			})
+			all := c.collect(ctx, m.Live(), last.WantsSyncs)
 			last = triage.Judge(l.opts.Now(), m, all, l.settings.In(l.opts.Settings, m).Controller.SetsSlowAside)
 			l.slowBrokers.Store(new(last.Slow))
 			l.treat(ctx, m, last)
@@ -43,26 +39,6 @@ func (l *Supervisor) watchVitals(ctx context.Context) {
 		case <-time.After(pause):
 		}
 	}
-}
-
-// askEach calls brokers at the same time, and returns the answers that came in time.
-func askEach[T any](ctx context.Context, brokers []*metadata.BrokerInfo, timeout time.Duration, ask func(context.Context, *metadata.BrokerInfo) (T, error)) map[wire.BrokerID]T {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	var mu sync.Mutex // guards answers
-	answers := map[wire.BrokerID]T{}
-	var running sync.WaitGroup
-	for _, b := range brokers {
-		running.Go(func() {
-			if answer, err := ask(ctx, b); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers[b.Broker] = answer
-			}
-		})
-	}
-	running.Wait()
-	return answers
 }
 
 // treat carries out a result. After a failure, the next round tries again.

@@ -9,6 +9,10 @@ import (
 // FeltMs is the least delay, in milliseconds, that clients feel.
 const FeltMs = 50
 
+// Lanes is over how many connections links are measured, and vitals are collected. After a few lost
+// packets in a row, TCP holds a connection up for seconds.
+const Lanes = 3
+
 // Delay sums up the waits of one kind in a broker's last six seconds. Each second has one value,
 // in milliseconds. The zero value says that nothing was measured.
 type Delay struct {

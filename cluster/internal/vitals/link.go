@@ -3,6 +3,7 @@ package vitals
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -11,9 +12,9 @@ import (
 )
 
 const (
-	calmPause = 250 * time.Millisecond // between two pings
+	calmPause = 600 * time.Millisecond // between two pings of a lane
 	// After a late ping the next ones follow sooner, since it takes many to tell how many are late.
-	alertPause  = 20 * time.Millisecond
+	alertPause  = 50 * time.Millisecond
 	pingTimeout = 5 * time.Second
 	// The shortest of the last few round trips stands for the distance. They are few, so that a
 	// longer route counts as the distance before it could count as a lasting delay.
@@ -22,44 +23,62 @@ const (
 	tardyShare = 6
 )
 
+// link is the measurement of the way to the next broker. The lock of the [Meter] guards it.
+type link struct {
+	neighbor wire.BrokerID
+	delays   series
+	trips    []time.Duration // the last ones
+	lateAt   time.Time
+}
+
+// Ping calls a broker on one of [control.Lanes] connections.
+type Ping func(ctx context.Context, b *metadata.BrokerInfo, lane int) error
+
 // RunLink measures the link from the broker self to the next one, until ctx ends.
-func (m *Meter) RunLink(ctx context.Context, self wire.BrokerID, image func() *metadata.Image, ping func(context.Context, *metadata.BrokerInfo) error) {
-	var trips []time.Duration
-	var lateAt time.Time
-	for {
-		pause := calmPause
-		if time.Since(lateAt) < alertFor {
-			pause = alertPause
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
-		next := neighborOf(image(), self)
-		if next == nil {
-			continue
-		}
-		begin := time.Now()
-		bounded, cancel := context.WithTimeout(ctx, pingTimeout)
-		err := ping(bounded, next)
-		cancel()
-		if err != nil { // sessions deal with a broker that does not answer
-			continue
-		}
-		now := time.Now()
-		m.mu.Lock()
-		if m.neighbor != next.Broker {
-			m.neighbor, m.link, trips = next.Broker, series{}, nil
-		}
-		trips = append(trips[max(0, len(trips)+1-distanceTrips):], now.Sub(begin))
-		// The factor leaves room for the jitter of a long route.
-		delay := max(0, now.Sub(begin)-2*slices.Min(trips))
-		m.link.add(now, delay)
-		m.mu.Unlock()
-		if delay >= felt {
-			lateAt = now
-		}
+func (m *Meter) RunLink(ctx context.Context, self wire.BrokerID, image func() *metadata.Image, ping Ping) {
+	var running sync.WaitGroup
+	for lane := range control.Lanes {
+		running.Go(func() {
+			for pause := calmPause; ; pause = m.measureTrip(ctx, neighborOf(image(), self), lane, ping) {
+				select {
+				case <-ctx.Done():
+					return
+				case <-time.After(pause):
+				}
+			}
+		})
+	}
+	running.Wait()
+}
+
+// measureTrip pings a broker, unless it is nil, and returns the pause until the lane's next ping.
+func (m *Meter) measureTrip(ctx context.Context, next *metadata.BrokerInfo, lane int, ping Ping) time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	begin := time.Now()
+	if next == nil || ping(ctx, next, lane) != nil { // sessions deal with a broker that does not answer
+		return calmPause
+	}
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.link.neighbor != next.Broker {
+		m.link = link{neighbor: next.Broker}
+	}
+	m.link.add(now, now.Sub(begin))
+	if now.Sub(m.link.lateAt) < alertFor {
+		return alertPause
+	}
+	return calmPause
+}
+
+func (l *link) add(now time.Time, trip time.Duration) {
+	l.trips = append(l.trips[max(0, len(l.trips)+1-distanceTrips):], trip)
+	// The factor leaves room for the jitter of a long route.
+	delay := max(0, trip-2*slices.Min(l.trips))
+	l.delays.add(now, delay)
+	if delay >= felt {
+		l.lateAt = now
 	}
 }
 

@@ -33,13 +33,12 @@ type Meter struct {
 	process  series
 	cpu      rate
 	disks    []*disk
-	link     series
-	neighbor wire.BrokerID
+	link     link
 	isClosed bool
 }
 
 // NewMeter returns a meter that has measured nothing. The caller closes it.
-func NewMeter() *Meter { return &Meter{neighbor: wire.NoBroker} }
+func NewMeter() *Meter { return &Meter{link: link{neighbor: wire.NoBroker}} }
 
 // Run measures the process and the disks until ctx ends. The function online returns the log
 // directories that are in use.
@@ -101,7 +100,7 @@ func (m *Meter) Vitals() control.Vitals {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	v := control.Vitals{Process: m.process.summary(now), Link: linkSummary(&m.link, now), Neighbor: m.neighbor, CPUMs: m.cpu.perSecond()}
+	v := control.Vitals{Process: m.process.summary(now), Link: linkSummary(&m.link.delays, now), Neighbor: m.link.neighbor, CPUMs: m.cpu.perSecond()}
 	last := int64(0)
 	for _, d := range m.disks {
 		if !d.isOnline {

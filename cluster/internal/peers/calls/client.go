@@ -80,7 +80,7 @@ type connectionKey struct {
 	// until WriteTxnMarkers has written the markers of the last one. [Client.Shares] uses the key of
 	// ShareFetch.
 	apiKey wire.APIKey
-	pings  pingKind // if it is set, the connection is used only by [Client.ping]
+	lane   lane // if it is set, the connection is used only by [Client.callOn]
 }
 
 // NewClient returns a client. It can call other brokers at once, and this broker after [NewServer]

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -29,9 +30,9 @@ func (c *Client) Reach(ctx context.Context, caller, target *metadata.BrokerInfo,
 func (s *Server) serveReach(ctx context.Context, q reachRequest) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(q.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	err := s.opts.Client.ping(ctx, q.Target, pingsOfReach)
+	err := s.opts.Client.ping(ctx, q.Target, reachLane)
 	if errors.Is(err, rpc.ErrUnknownOutcome) && ctx.Err() == nil { // the connection may be to an earlier process
-		err = s.opts.Client.ping(ctx, q.Target, pingsOfReach)
+		err = s.opts.Client.ping(ctx, q.Target, reachLane)
 	}
 	switch {
 	case err == nil:
@@ -42,23 +43,31 @@ func (s *Server) serveReach(ctx context.Context, q reachRequest) (string, error)
 	return err.Error(), nil
 }
 
-// pingKind keeps the connections of pings apart, since their timeouts differ.
-type pingKind uint8
+// lane numbers the connections to a broker whose calls must not wait behind others.
+type lane int
 
 const (
-	pingsOfReach pingKind = iota + 1
-	pingsOfLink
+	reachLane       lane = 1
+	firstLinkLane        = reachLane + 1
+	firstVitalsLane      = firstLinkLane + control.Lanes
 )
 
-// ping makes a call that does nothing, on a connection of its own. It closes that connection after a
-// failure, so that the next call looks the name up again.
-func (c *Client) ping(ctx context.Context, t Target, kind pingKind) error {
-	key := connectionKey{Target: t, pings: kind}
+// ping makes a call that does nothing.
+func (c *Client) ping(ctx context.Context, t Target, l lane) error {
+	_, err := c.callOn(ctx, t, l, callMeasure, nil)
+	return err
+}
+
+// callOn makes a call on the connection of a lane. It closes that connection after a failure, so that
+// the next call looks the name up again.
+func (c *Client) callOn(ctx context.Context, t Target, l lane, m rpc.Method, body []byte) ([]byte, error) {
+	key := connectionKey{Target: t, lane: l}
 	r, err := c.connectionTo(key)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if _, err = r.Call(ctx, callMeasure, nil); err != nil {
+	response, err := r.Call(ctx, m, body)
+	if err != nil {
 		c.mu.Lock()
 		if c.connections[key] == r {
 			delete(c.connections, key)
@@ -66,7 +75,7 @@ func (c *Client) ping(ctx context.Context, t Target, kind pingKind) error {
 		c.mu.Unlock()
 		_ = r.Close() // it returns no error
 	}
-	return err
+	return response, err
 }
 
 // QuorumReport is what a broker knows of the quorum.

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -25,8 +26,19 @@ type vitalsRequest struct {
 
 // Vitals returns what a broker, which may be this one, has measured of itself. With wantsSyncs, the
 // broker also measures its idle disks, for later calls.
-func (c *Client) Vitals(ctx context.Context, b *metadata.BrokerInfo, wantsSyncs bool) (v control.Vitals, err error) {
-	err = c.callBroker(ctx, b, callVitals, vitalsRequest{wantsSyncs}, &v)
+// The number of the lane is below [control.Lanes].
+func (c *Client) Vitals(ctx context.Context, b *metadata.BrokerInfo, number int, wantsSyncs bool) (v control.Vitals, err error) {
+	q := vitalsRequest{wantsSyncs}
+	// The first lane is the usual connection, which a new controller has to its predecessor already.
+	if number == 0 || b.Directory == c.opts.Addresses.Self {
+		err = c.callBroker(ctx, b, callVitals, q, &v)
+		return v, err
+	}
+	body, _ := json.Marshal(q) // it has only a flag
+	response, err := c.callOn(ctx, Target{b.Directory, b.Internal}, firstVitalsLane+lane(number), callVitals, body)
+	if err == nil {
+		err = json.Unmarshal(response, &v)
+	}
 	return v, err
 }
 
@@ -49,7 +61,7 @@ func (s *Server) serveCheckDisks(ctx context.Context, none struct{}) (struct{}, 
 	return none, s.opts.Meter.CheckDisks(ctx)
 }
 
-// PingLink makes a call that does nothing, on a connection where it waits behind no other.
-func (c *Client) PingLink(ctx context.Context, b *metadata.BrokerInfo) error {
-	return c.ping(ctx, Target{b.Directory, b.Internal}, pingsOfLink)
+// PingLink makes a call that does nothing. The number of the lane is below [control.Lanes].
+func (c *Client) PingLink(ctx context.Context, b *metadata.BrokerInfo, number int) error {
+	return c.ping(ctx, Target{b.Directory, b.Internal}, firstLinkLane+lane(number))
 }
