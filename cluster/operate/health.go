@@ -57,6 +57,7 @@ const (
 // Health requests the state of the brokers and of the metadata quorum, and returns the faults and
 // notes that follow from this state. What it could not find out is in notes of the kind [NotChecked].
 func (c *Client) Health(ctx context.Context) (Health, error) {
+	begin := time.Now()
 	s, err := c.Survey(ctx)
 	if err != nil {
 		return Health{}, err
@@ -88,6 +89,9 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 		g.add(subjectMirrors, NoBroker, movesErr) // the same request carries both
 		c.addShareProblems(ctx, &h, &s, g)
 		h.assessReports(reports, g)
+		if h.Healthy() && time.Since(begin) > responseTimeout {
+			c.addLateAside(ctx, &h, g)
+		}
 	}
 	sortBySeverity(h.Problems)
 	h.Notes = append(h.Notes, g.notes()...)

@@ -174,6 +174,15 @@ func TestHealthNamesASlowNodeThatIsNotSetAside(t *testing.T) {
 	})
 }
 
+func TestHealthNamesANodeThatIsSetAsideDuringTheCheck(t *testing.T) {
+	runWithWriter(t, func(d *dataSimulation) {
+		defer d.nodes[1].disk.SlowSyncs(time.Second)()
+		d.net.SetDistances(0, 600*time.Millisecond)
+		d.wantHealth("broker 2 is set aside")
+		d.net.SetDistances(0, 0)
+	})
+}
+
 func TestTroubleThatSinglesOutNoNodeChangesNothing(t *testing.T) {
 	for name, cause := range map[string]func(d *dataSimulation) func(){
 		"all disks are slow": func(d *dataSimulation) func() { return d.slowAllDisks(time.Second) },
