@@ -20,20 +20,24 @@ import (
 // NotChecked is a note about something that [Client.Health] could not find out.
 const NotChecked ProblemKind = "not-checked"
 
-// subject is something that the health checks, and the right that it needs for that.
-type subject struct{ name, right string }
+// subject is something that the health checks, and the command that grants the right for that.
+type subject struct{ name, grant string }
+
+const grantDescribe = "'kraftgo acl grant USER describe cluster'"
 
 var (
-	subjectMoves     = subject{"moves of partitions", "describe cluster"}
-	subjectMirrors   = subject{"mirrors", "describe cluster"}
-	subjectLogDirs   = subject{"log directories", "describe cluster"}
-	subjectShares    = subject{"share groups", `describe group "*"`}
-	subjectHidden    = subject{"whether topics are hidden", `describe topic "*"`}
-	subjectMinInSync = subject{"min.insync.replicas of topics that lack replicas", `describe-configs topic "*"`}
+	subjectMoves     = subject{"moves of partitions", grantDescribe}
+	subjectMirrors   = subject{"mirrors", grantDescribe}
+	subjectLogDirs   = subject{"log directories", grantDescribe}
+	subjectShares    = subject{"share groups", `'kraftgo acl grant USER describe group "*"'`}
+	subjectHidden    = subject{"whether topics are hidden", `'kraftgo acl grant USER describe topic "*"'`}
+	subjectMinInSync = subject{"min.insync.replicas of topics that lack replicas", `'kraftgo acl grant USER describe-configs topic "*"'`}
 )
 
 // reportSubject returns a subject that brokers report among their settings.
-func reportSubject(name string) subject { return subject{name, "describe-configs cluster"} }
+func reportSubject(name string) subject {
+	return subject{name, "'kraftgo acl grant USER describe-configs cluster'"}
+}
 
 var (
 	errOlderBroker = errors.New("an older version of kraftgo does not report that")
@@ -63,9 +67,9 @@ func (g *gaps) add(s subject, broker int32, err error) {
 	switch {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed):
 		key.why = "the user of this client lacks a right"
-		key.next = fmt.Sprintf("'kraftgo acl grant USER %s' allows it", s.right)
+		key.next = s.grant + " allows it"
 	case errors.Is(err, errNoSetting):
-		key.next = fmt.Sprintf("'kraftgo acl grant USER %s' allows it", s.right)
+		key.next = s.grant + " allows it"
 	case errors.Is(err, errOlderBroker):
 		key.next = "upgrade; 'kraftgo node list' shows the versions"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):

@@ -51,7 +51,7 @@ func (h *Health) assessAside(s *Survey, b *Broker) {
 // reason why it took long, and "well" would then be out of date.
 func (c *Client) addLateAside(ctx context.Context, h *Health, g *gaps) {
 	s, err := c.listBrokers(ctx)
-	g.add(subject{"slow brokers", "describe cluster"}, NoBroker, err)
+	g.add(subject{"slow brokers", grantDescribe}, NoBroker, err)
 	for _, b := range s.Brokers {
 		h.assessAside(&s, b)
 	}
@@ -60,7 +60,7 @@ func (c *Client) addLateAside(ctx context.Context, h *Health, g *gaps) {
 // exemptionTexts say why a slow broker is not set aside.
 var exemptionTexts = map[control.Exemption]string{
 	control.ExemptBusy:      "it has much more work than the others",
-	control.ExemptOff:       "that is turned off: 'kraftgo config set brokers " + control.AsideSetting + "=true' turns it on",
+	control.ExemptOff:       "that is turned off: 'kraftgo config set brokers cluster.slow.aside.enable=true' turns it on",
 	control.ExemptNeeded:    "too few other brokers are sound",
 	control.ExemptInherited: "it became slow when it took over from another slow broker, so the load may be too high for any",
 }
