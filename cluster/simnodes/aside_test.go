@@ -33,13 +33,15 @@ func runWithWriter(t *testing.T, script func(d *dataSimulation)) {
 			hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
 		}}
 		d.net.SetLatency(time.Millisecond)
-		for i, kind := range []startKind{asFounder, asNewNode, asNewNode} {
+		for i := range 3 {
 			x := d.newNode(i + 1)
 			x.disk = d.newDisk(2*time.Millisecond, nil)
 			x.disk.lacksWAL = true
 			d.nodes = append(d.nodes, x)
-			x.start(kind)
-			d.wait(time.Minute, "the node serves", x.ready)
+		}
+		for i, kind := range []startKind{asFounder, asNewNode, asNewNode} {
+			d.nodes[i].start(kind)
+			d.wait(time.Minute, "the node serves", d.nodes[i].ready)
 		}
 		if d.awaitNoProblem(time.Minute, "all nodes vote", d.clusterProblem) && d.createTopic() {
 			d.runScript(script)
