@@ -188,7 +188,9 @@ func (n *Node) foundCluster() error {
 // it is not the controller any more.
 func (n *Node) onLeadership(term wire.Term) {
 	c := &n.controlPlane
-	<-c.opened
+	if !c.awaitOpened(n.run.ctx) {
+		return
+	}
 	if term != 0 && n.testHooks.OnLeadership != nil {
 		n.testHooks.OnLeadership(term)
 	}
@@ -208,6 +210,21 @@ func (n *Node) onLeadership(term wire.Term) {
 	}
 	if a := n.agent.Load(); a != nil {
 		a.HeartbeatNow()
+	}
+}
+
+// awaitOpened reports whether the control plane was opened before the node began to stop. A start
+// can fail after raft has begun, and raft cannot be closed while it waits here.
+func (c *controlPlane) awaitOpened(running context.Context) bool {
+	select {
+	case <-c.opened:
+	case <-running.Done():
+	}
+	select {
+	case <-c.opened:
+		return true
+	default:
+		return false
 	}
 }
 
