@@ -45,11 +45,13 @@ func (b *Broker) findPartition(name string, id wire.TopicID, byID bool, p wire.P
 // caller must not use the partition, which may be nil. The code is NOT_LEADER_OR_FOLLOWER while
 // this broker's state is too old to answer reads (see [Broker.MayServeReads]).
 func (b *Broker) findLedPartition(topic string, partition wire.Partition, epoch wire.LeaderEpoch) (*replica.Partition, wire.ErrorCode) {
+	// This comes first. Otherwise the broker could catch up after its old role was checked.
+	isRecent := b.MayServeReads()
 	p, code := b.findPartition(topic, wire.TopicID{}, false, partition)
 	if code == wire.ErrNone {
 		code = p.CheckLeads(epoch)
 	}
-	if code == wire.ErrNone && !b.MayServeReads() {
+	if code == wire.ErrNone && !isRecent {
 		code = wire.ErrNotLeaderOrFollower
 	}
 	return p, code

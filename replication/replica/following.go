@@ -141,6 +141,9 @@ func (p *Partition) HandleResponse(request FollowerFetch, response replication.R
 	p.responseLock.Lock()
 	defer p.responseLock.Unlock()
 	validatedBefore, action := p.decide(request, response)
+	if !validatedBefore {
+		defer p.endFirstResponse()
+	}
 	if action.Kind == replication.Truncate || action.Kind == replication.ClearLog {
 		if !p.mayCut(request, response) {
 			return replication.Retry, nil
@@ -224,9 +227,17 @@ func (p *Partition) decide(request FollowerFetch, response replication.Response)
 		return false, replication.Action{Kind: replication.Ignore}
 	}
 	validatedBefore, log.IsReliedOn = f.Validated(), p.mu.reliedOn
+	p.mu.isInFirstResponse = !validatedBefore
 	action := f.HandleResponse(request.Epoch, request.Position, response, log)
 	p.noteResponseLocked(action)
 	return validatedBefore, action
+}
+
+// endFirstResponse is called when a response was carried out that may have validated the log.
+func (p *Partition) endFirstResponse() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.isInFirstResponse = false
 }
 
 // appendFromLeader appends the leader's records, and adopts its log start and high watermark.

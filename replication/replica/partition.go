@@ -148,6 +148,8 @@ type Partition struct {
 		inSync   bool          // the metadata has this follower in the ISR
 		copy     copyProgress
 		cut      *cutState // nil: no cut was doubtful
+		// isInFirstResponse is true while a follower still has the watermark of its former role.
+		isInFirstResponse bool
 		// reliedOn says that this follower is in the ISR, or may be elected though it is not in the
 		// ISR (KIP-966). Then its log must not be emptied, since the cluster relies on its records.
 		reliedOn bool
@@ -404,7 +406,7 @@ func (p *Partition) CheckServesReads(epoch wire.LeaderEpoch) wire.ErrorCode {
 		return wire.ErrFencedLeaderEpoch
 	case epoch > f.Epoch():
 		return wire.ErrUnknownLeaderEpoch
-	case !f.Validated() || p.log.Suspect() != "":
+	case !f.Validated() || p.mu.isInFirstResponse || p.log.Suspect() != "":
 		return wire.ErrNotLeaderOrFollower
 	}
 	return wire.ErrNone

@@ -166,6 +166,20 @@ func TestBatchesOfAnEarlierEpochAreRefused(t *testing.T) {
 	}
 }
 
+// The append of the first response may sync a file. Meanwhile a former leader still has its old
+// watermark, and consumers that take it for the leader would see the log shrink.
+func TestAFollowerServesNoReadsWhileItAppendsItsFirstResponse(t *testing.T) {
+	p, _ := newTestPartition(t, Settings{})
+	p.Follow(2, 1, false, false)
+	request, _ := p.NextFetch(2)
+	if _, action := p.decide(request, replication.Response{HighWatermark: 1, RecordBytes: 70}); action.Kind != replication.Append {
+		t.Fatalf("got the action %+v, want an append", action)
+	}
+	if code := p.CheckServesReads(1); code != wire.ErrNotLeaderOrFollower {
+		t.Errorf("a read at the watermark %d gets %s, want a refusal", p.HighWatermark(), code)
+	}
+}
+
 // A follower serves consumers only after its log is known to agree with the leader's. It adopts the
 // leader's log start. After a truncation its high watermark is not above its log end. The follower
 // schedules another report of its synced offset when its settings change, while it is outside the
