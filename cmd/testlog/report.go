@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 )
 
@@ -77,7 +78,7 @@ func (r *report) finish(e event, output []string) {
 	switch {
 	case e.Action == "fail":
 		r.print(output)
-		r.problems = append(r.problems, fmt.Errorf("failed: %s %s", e.Package, e.Test))
+		r.problems = append(r.problems, fmt.Errorf("failed: %s %s%s", e.Package, e.Test, firstMessages(output)))
 	case e.Test == "":
 		if e.Action == "pass" && len(output) > 0 {
 			r.print(output[len(output)-1:]) // the line with "ok" and the time
@@ -96,3 +97,19 @@ func (r *report) finish(e event, output []string) {
 }
 
 func (r *report) print(lines []string) { fmt.Fprint(r.out, strings.Join(lines, "")) }
+
+// messageStart matches the first line of what a test has logged with one call.
+var messageStart = regexp.MustCompile(`^\s+\w+\.go:\d+: `)
+
+// firstMessages returns the beginnings of a test's first messages, for the summary. The logs of its
+// nodes follow them, so they are gone where only the end of the output is kept.
+func firstMessages(output []string) string {
+	const maxMessages = 6
+	var lines []string
+	for _, line := range output {
+		if messageStart.MatchString(line) && len(lines) < maxMessages {
+			lines = append(lines, fmt.Sprintf("\n    %.400s", strings.TrimSpace(line)))
+		}
+	}
+	return strings.Join(lines, "")
+}

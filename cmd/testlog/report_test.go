@@ -30,7 +30,7 @@ func TestOnlyACompleteRunWithListedSkipsPasses(t *testing.T) {
 		"a listed skip":  {passed + eventsOf("TestB", "needs root", "skip"), "<nil>", "1 passed, 1 skipped"},
 		"another reason": {passed + eventsOf("TestB", "needs Java", "skip"), "wire TestB: needs Java", ""},
 		"another test":   {passed + eventsOf("TestC", "needs root", "skip"), "wire TestC: needs root", ""},
-		"a failure":      {passed + eventsOf("TestB", "got 1", "fail"), "failed: ", "got 1"},
+		"a failure":      {passed + eventsOf("TestB", "got 1", "fail"), "wire TestB\n    a_test.go:7: got 1", "got 1"},
 		"a timeout":      {passed + eventsOf("TestB", "the stacks", "pause"), "not finished: ", "the stacks"},
 		"only skips":     {eventsOf("TestB", "needs root", "skip"), "no test has passed", ""},
 		"no events":      {"go: no such package\n", "no test has passed", "no such package"},
