@@ -116,6 +116,11 @@ func (c *Client) Survey(ctx context.Context) (Survey, error) {
 	if err != nil {
 		return s, err
 	}
+	return c.completeSurvey(ctx, s), nil
+}
+
+// completeSurvey adds what the result of listBrokers lacks.
+func (c *Client) completeSurvey(ctx context.Context, s Survey) Survey {
 	s.Features = c.markUnreachable(ctx, s.Brokers)
 	c.markCordoned(ctx, s.Brokers)
 	s.Quorum, s.QuorumErr = c.requestQuorum(ctx, c.wayToController(&s))
@@ -124,7 +129,7 @@ func (c *Client) Survey(ctx context.Context) (Survey, error) {
 			b.Quorum = r.Role
 		}
 	}
-	return s, nil
+	return s
 }
 
 // Broker returns one broker of [Client.Survey], or an error if it is not registered.

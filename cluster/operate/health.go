@@ -57,11 +57,25 @@ const (
 // Health requests the state of the brokers and of the metadata quorum, and returns the faults and
 // notes that follow from this state. What it could not find out is in notes of the kind [NotChecked].
 func (c *Client) Health(ctx context.Context) (Health, error) {
-	begin := time.Now()
-	s, err := c.Survey(ctx)
+	s, err := c.listBrokers(ctx)
 	if err != nil {
 		return Health{}, err
 	}
+	// A slow broker makes the check slow. If it is set aside meanwhile, the findings are out of date.
+	watched, endWatch := c.watchAside(ctx, s)
+	h := c.checkHealth(watched, s)
+	if isOutdated := endWatch(); !isOutdated {
+		return h, nil
+	}
+	if s, err = c.listBrokers(ctx); err != nil {
+		return Health{}, err
+	}
+	return c.checkHealth(ctx, s), nil
+}
+
+// checkHealth is [Client.Health] for a result of listBrokers.
+func (c *Client) checkHealth(ctx context.Context, listed Survey) Health {
+	s := c.completeSurvey(ctx, listed)
 	g := newGaps()
 	reports := c.requestReports(ctx, &s, g)
 	dirs := c.requestLogDirs(ctx, &s, g)
@@ -77,6 +91,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	if len(s.MinInSync) < len(lacking) {
 		g.add(subjectMinInSync, NoBroker, errNoSetting)
 	}
+	var err error
 	s.HiddenTopics, err = c.hiddenTopics(ctx, s.Topics, dirs)
 	g.add(subjectHidden, NoBroker, err)
 	s.UnprotectedTopics = c.unprotectedTopics(ctx, &s)
@@ -89,13 +104,10 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 		g.add(subjectMirrors, NoBroker, movesErr) // the same request carries both
 		c.addShareProblems(ctx, &h, &s, g)
 		h.assessReports(reports, g)
-		if h.Healthy() && time.Since(begin) > responseTimeout {
-			c.addLateAside(ctx, &h, g)
-		}
 	}
 	sortBySeverity(h.Problems)
 	h.Notes = append(h.Notes, g.notes()...)
-	return h, nil
+	return h
 }
 
 // underReplicatedTopics returns the topics that have a replica which is not in sync.

@@ -2,7 +2,6 @@ package operate
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -45,16 +44,6 @@ func (h *Health) assessAside(s *Survey, b *Broker) {
 		p.Next = t.check + ", and " + p.Next
 	}
 	h.add(p)
-}
-
-// addLateAside adds the brokers that were set aside during a long check. A slow broker is the likely
-// reason why it took long, and "well" would then be out of date.
-func (c *Client) addLateAside(ctx context.Context, h *Health, g *gaps) {
-	s, err := c.listBrokers(ctx)
-	g.add(subject{"slow brokers", grantDescribe}, NoBroker, err)
-	for _, b := range s.Brokers {
-		h.assessAside(&s, b)
-	}
 }
 
 // exemptionTexts say why a slow broker is not set aside.

@@ -37,10 +37,11 @@ func (b boundedRequestor) Request(ctx context.Context, request kmsg.Request) (km
 }
 
 // wayToController returns where to send a request for the controller. The client library may still
-// take an unreachable broker for that. Then a broker that answers relays the request.
+// take an unreachable or slow broker for that. Then a sound broker relays the request.
 func (c *Client) wayToController(s *Survey) kmsg.Requestor {
-	i := slices.IndexFunc(s.Brokers, func(b *Broker) bool { return s.answers(b.ID) })
-	if i >= 0 && s.hasUnreachable() {
+	isAside := func(b *Broker) bool { return s.notes[b.ID].Slow != nil }
+	i := slices.IndexFunc(s.Brokers, func(b *Broker) bool { return s.answers(b.ID) && !isAside(b) })
+	if i >= 0 && (s.hasUnreachable() || slices.ContainsFunc(s.Brokers, isAside)) {
 		return c.kafka.Broker(int(s.Brokers[i].ID))
 	}
 	return boundedRequestor{c.kafka}

@@ -1,0 +1,60 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
+)
+
+var errSetAside = errors.New("a broker was set aside")
+
+// watchAside returns a context that ends when a broker is set aside that is not in s. The function
+// end reports whether that has happened. A watch that lasts less than a second sends no request.
+func (c *Client) watchAside(ctx context.Context, s Survey) (watched context.Context, end func() bool) {
+	const maxAsked = 2 // one of them may be the slow one
+	watched, cancel := context.WithCancelCause(ctx)
+	asked := 0
+	for _, b := range s.Brokers {
+		if !b.isAlive() || asked == maxAsked {
+			continue
+		}
+		asked++
+		go func() {
+			for {
+				select {
+				case <-watched.Done():
+					return
+				case <-time.After(time.Second):
+				}
+				// The end of the watch must not cancel a request, which would close a shared connection.
+				if c.knowsOtherAside(ctx, b.ID, s.notes) {
+					cancel(errSetAside)
+				}
+			}
+		}()
+	}
+	return watched, func() bool {
+		cancel(nil)
+		return errors.Is(context.Cause(watched), errSetAside)
+	}
+}
+
+// knowsOtherAside asks a broker whether one is set aside of which the known notes do not say so.
+func (c *Client) knowsOtherAside(ctx context.Context, broker int32, known map[int32]admincall.BrokerNote) bool {
+	request := kmsg.NewPtrDescribeClusterRequest()
+	admincall.BrokerNotes.Request.Set(&request.UnknownTags)
+	response, err := requestTo[*kmsg.DescribeClusterResponse](ctx, c, broker, request)
+	if err != nil {
+		return false // the check itself finds the brokers that do not answer
+	}
+	for id, note := range readBrokerNotes(response) {
+		if note.Slow != nil && known[id].Slow == nil {
+			return true
+		}
+	}
+	return false
+}
