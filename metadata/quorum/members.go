@@ -66,7 +66,8 @@ func (q *Quorum) Status() (Status, error) {
 	if s.SelfLeads {
 		s.Progress = map[wire.UUID]Progress{}
 		for _, m := range s.Members {
-			if f := q.trans.followers.get(raft.ServerID(m.ID.String())); !f.lastAnsweredRequest.IsZero() {
+			// An answer from an earlier time in office is not the last that this node has heard.
+			if f := q.trans.followers.get(raft.ServerID(m.ID.String())); wire.Term(f.term) == s.Term && !f.lastAnsweredRequest.IsZero() {
 				s.Progress[m.ID] = Progress{f.lastAnsweredRequest, f.lastCaughtUp}
 			}
 		}
