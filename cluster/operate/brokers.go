@@ -39,6 +39,8 @@ type Broker struct {
 	Leads              int         `json:"leads"`   // number of partitions that the broker leads
 	ReplicaCount       int         `json:"holds"`   // number of its replicas
 	LeaderlessReplicas int         `json:"offline"` // number of its replicas whose partition has no leader
+	// SetAside says that the broker is far slower than the others, and that the cluster does not wait for it.
+	SetAside bool `json:"setAside,omitempty"`
 	// Version is the version and commit of kraftgo that the broker runs. [Client.FindVersions] sets
 	// it. Brokers of Apache Kafka do not report theirs.
 	Version string `json:"version,omitempty"`
@@ -181,6 +183,7 @@ func newSurvey(response *kmsg.DescribeClusterResponse, topics kadm.TopicDetails)
 		if from.IsFenced {
 			b.State = StateFenced
 		}
+		b.SetAside = b.isAlive() && s.notes[b.ID].Slow != nil
 		byID[b.ID] = b
 		s.Brokers = append(s.Brokers, b)
 	}

@@ -49,7 +49,7 @@ func (h *Health) assessAside(s *Survey, b *Broker) {
 // exemptionTexts say why a slow broker is not set aside.
 var exemptionTexts = map[control.Exemption]string{
 	control.ExemptBusy:      "it has much more work than the others",
-	control.ExemptOff:       "that is turned off: 'kraftgo config set brokers cluster.slow.aside.enable=true' turns it on",
+	control.ExemptOff:       "that is turned off on the controller: 'kraftgo config set brokers cluster.slow.aside.enable=true' turns it on, unless that broker has a value of its own",
 	control.ExemptNeeded:    "too few other brokers are sound",
 	control.ExemptInherited: "it became slow when it took over from another slow broker, so the load may be too high for any",
 }

@@ -39,7 +39,7 @@ func (b boundedRequestor) Request(ctx context.Context, request kmsg.Request) (km
 // wayToController returns where to send a request for the controller. The client library may still
 // take an unreachable or slow broker for that. Then a sound broker relays the request.
 func (c *Client) wayToController(s *Survey) kmsg.Requestor {
-	isAside := func(b *Broker) bool { return s.notes[b.ID].Slow != nil }
+	isAside := func(b *Broker) bool { return b.SetAside }
 	i := slices.IndexFunc(s.Brokers, func(b *Broker) bool { return s.answers(b.ID) && !isAside(b) })
 	if i >= 0 && (s.hasUnreachable() || slices.ContainsFunc(s.Brokers, isAside)) {
 		return c.kafka.Broker(int(s.Brokers[i].ID))

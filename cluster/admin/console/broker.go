@@ -64,6 +64,8 @@ func brokerState(b *operate.Broker) cell {
 		return badge("no answer", "critical")
 	case b.Cordoned:
 		return badge("cordoned", "warning")
+	case b.SetAside:
+		return badge("set aside", "warning")
 	}
 	return badge("alive", "good")
 }

@@ -50,13 +50,15 @@ func NodeCommand() *cli.Command {
 }
 
 // formatState returns the text for a broker's state in a table. The text also says if the broker
-// does not answer or is cordoned.
+// does not answer, is cordoned or is set aside.
 func formatState(b *operate.Broker) string {
 	switch {
 	case b.Unreachable:
 		return string(b.State) + ", does not answer"
 	case b.Cordoned:
 		return string(b.State) + ", cordoned"
+	case b.SetAside:
+		return string(b.State) + ", set aside"
 	}
 	return string(b.State)
 }
