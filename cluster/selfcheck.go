@@ -8,6 +8,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
 // lastingDelay is how long a delay that the cluster does not end by itself lasts before the health has it.
@@ -38,6 +39,9 @@ func (c selfCheck) countAside() int { return len(slowBrokersOf(c.n.metadata.Imag
 
 func (c selfCheck) status() (s measure.SpeedStatus) {
 	hangs := c.n.partitions.directories.Hangs()
+	if mutant.HideHungDisks.On() {
+		hangs = nil
+	}
 	s.HungDirs = slices.DeleteFunc(c.onlineDirs(), func(dir string) bool { return hangs[dir] == 0 })
 	supervisor := c.n.controlPlane.supervisor
 	s.IsStuck = supervisor.StuckFor() >= lastingDelay

@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
 	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -51,7 +52,7 @@ func runWithWriter(t *testing.T, script func(d *dataSimulation)) {
 		}
 		d.pause(time.Minute) // memberlist does not wait for its own goroutines
 		if len(d.failures) > 0 {
-			t.Errorf("%s\n%s", strings.Join(d.failures, "\n"), lastLines(d.log.String(), 60))
+			t.Errorf("broken: %s\n%s", strings.Join(d.failures, "\n"), lastLines(d.log.String(), 60))
 		}
 	})
 }
@@ -137,12 +138,29 @@ func TestASlowNodeRejoinsWhenAnotherFails(t *testing.T) {
 				d.setInMetadata(metadata.Resource{Type: metadata.ResourceTopic, Name: simTopicName}, control.MinInSyncSetting, minimum)
 				defer d.nodes[1].disk.SlowSyncs(2 * time.Second)()
 				d.awaitISRs(1, 3)
+				d.wantShownAside(2)
 				d.nodes[2].kill()
 				d.awaitISRs(1, 2)
 				d.nodes[2].start(asMember)
 				d.awaitISRs(1, 3)
 			})
 		})
+	}
+}
+
+// wantShownAside checks that the list of brokers and a preferred election say so.
+func (d *dataSimulation) wantShownAside(id int32) {
+	c, err := kgo.NewClient(d.clientOptions()...)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	defer c.Close()
+	if b, err := operate.NewClient(c).Broker(d.t.Context(), id); err != nil || !b.SetAside {
+		d.addFailure("got the broker %+v and the error %v, want one that is set aside", b, err)
+	}
+	_, results := control.ElectPreferred(d.newest(), nil)
+	if len(results) == 0 || !strings.Contains(fmt.Sprint(results[0].Refusal), "set aside") {
+		d.addFailure("a preferred election gives %+v, want the reason", results)
 	}
 }
 
@@ -182,6 +200,17 @@ func TestHealthNamesANodeThatIsSetAsideDuringTheCheck(t *testing.T) {
 		d.net.SetDistances(0, 600*time.Millisecond)
 		d.wantHealth("broker 2 is set aside")
 		d.net.SetDistances(0, 0)
+	})
+}
+
+func TestHealthIsNotWellWhileTheWriterWaits(t *testing.T) {
+	runWithWriter(t, func(d *dataSimulation) {
+		// Otherwise the ISRs would shrink in time, which is a problem too.
+		d.setInMetadata(metadata.Resource{Type: metadata.ResourceBroker}, "replica.lag.time.max.ms", "120000")
+		defer d.slowAllDisks(simulated.Forever)()
+		ctx, cancel := contextFor(2 * unwellAfter)
+		defer cancel()
+		d.watchHealth(ctx)
 	})
 }
 
