@@ -113,3 +113,24 @@ func TestRetentionThatHangsIsOverdue(t *testing.T) {
 	release()
 	s.awaitWell()
 }
+
+func TestAReplicaThatCannotBeOpenedIsAProblemUntilItOpens(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	var isFull atomic.Bool
+	s := newSite(t, withFaults(func(op vfs.Op, name string) error {
+		if isFull.Load() && op == vfs.OpWrite && strings.Contains(name, "manifest") {
+			return syscall.ENOSPC
+		}
+		return nil
+	}), nil)
+	isFull.Store(true)
+	defer isFull.Store(false)
+	_, err := s.admin.CreateTopic(s.Context(), 1, 1, nil, "late")
+	s.check(err)
+	s.awaitFailing(duty.Opening)
+	s.awaitProblem(operate.DutyFailing, "no space left")
+	isFull.Store(false)
+	s.awaitSuccess(duty.Opening)
+	s.awaitWell()
+}

@@ -1,0 +1,26 @@
+package console_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
+	"github.com/kraftgo/kraftgo/storage/duty"
+)
+
+func TestTheOverviewShowsAFailingDutyUntilItSucceeds(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	board := hooks.PartsOf(w.nodes[0].Node()).Duties()
+	board.SetLimits(duty.Limits{Overdue: time.Hour})
+	worker := board.Start(t.Context(), duty.Retention, "")
+	worker.Report("orders-0", errors.New(hostile))
+	r := u.want("/", "retention keeps failing on", "orders-0", "alert(2)", duty.Retention.Next)
+	if strings.Contains(r.body, "<img src=x") || strings.Contains(r.body, "<script>alert") {
+		t.Errorf("the page has the error as markup: %s", r.body)
+	}
+	worker.Report("orders-0", nil)
+	u.want("/", "No problems found.")
+}
