@@ -85,7 +85,7 @@ func (n *Node) openCoordinators() (err error) {
 	n.coordinators.producerIDs = lifecycle.NewProducerIDs(func(ctx context.Context) (wire.ProducerID, error) { return client.AllocateProducerIDs(ctx, id) })
 	n.openTransactions()
 	n.coordinators.schemas = registry.New(registry.Options{
-		Topic: control.SchemasTopic, Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log,
+		Topic: control.SchemasTopic, Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log, Duties: n.duties,
 		MayServe: n.agent.Load().MayServeReads, Confirm: n.coordinators.confirmer.confirm, IDs: schemaIDs{client, n.metadata.Image},
 	})
 	return nil

@@ -34,7 +34,7 @@ const maxMarkersWait = 500 * time.Millisecond
 func (n *Node) openTransactions() {
 	var live settings.Live
 	n.coordinators.transactions = transactions.New(transactions.Options{
-		Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log, AgreedTime: n.clock.Now,
+		Journal: n.coordinators.journal, Store: n.coordinators.store, Log: n.log, AgreedTime: n.clock.Now, Duties: n.duties,
 		Partitions: func() int {
 			if t := n.metadata.Image().Topic(control.TransactionTopic); t != nil {
 				return len(t.Partitions)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -40,12 +41,14 @@ type repairState struct {
 	silentBrokers silentBrokers
 	balancedIndex wire.Index // index at which no leadership had to move to a preferred leader
 	lastBalance   time.Time
+	balanceFailed bool         // the attempt at lastBalance has failed
+	elections     *duty.Worker // gets the results of these attempts
 }
 
 // repairPartitions finds leaders for partitions that lost theirs, and moves leadership back to
 // preferred leaders. It does so until ctx ends.
 func (l *Supervisor) repairPartitions(ctx context.Context) {
-	h := repairState{lastBalance: l.opts.Now()}
+	h := repairState{lastBalance: l.opts.Now(), elections: l.opts.Duties.Start(ctx, duty.Elections, "")}
 	tick := time.NewTicker(repairInterval)
 	defer tick.Stop()
 	for {
@@ -194,20 +197,29 @@ func (l *Supervisor) surveyReplicas(ctx context.Context, m *metadata.Image, list
 }
 
 // balanceLeaders moves leadership back to preferred leaders. It does so only once in every
-// leader.imbalance.check.interval.seconds, and only if the metadata has changed.
+// leader.imbalance.check.interval.seconds, and only if the metadata has changed. After a failure
+// it tries again sooner.
 func (l *Supervisor) balanceLeaders(ctx context.Context, h *repairState, now time.Time) {
 	m := l.opts.Quorum.Image()
 	if m.Index() == h.balancedIndex {
 		return
 	}
 	s := &l.settings.In(l.opts.Settings, m).Controller
-	if now.Sub(h.lastBalance) < s.ImbalanceCheckInterval {
+	pause := s.ImbalanceCheckInterval
+	if h.balanceFailed {
+		pause = min(pause, duty.RetryPause)
+	}
+	if now.Sub(h.lastBalance) < pause {
 		return
 	}
 	h.lastBalance = now
+	h.balanceFailed = false
 	if !s.AutoRebalance {
+		h.elections.Forget("")
 		return
 	}
+	h.elections.Expect(0)
+	defer h.elections.Rest()
 	for more := true; more; {
 		moved := 0
 		err := l.opts.Controller.Change(ctx, func(m *metadata.Image) (records []metadata.Record) {
@@ -215,7 +227,9 @@ func (l *Supervisor) balanceLeaders(ctx context.Context, h *repairState, now tim
 			moved = len(records)
 			return records
 		})
+		h.elections.Report("", err)
 		if err != nil {
+			h.balanceFailed = true
 			if ctx.Err() == nil {
 				l.opts.Log.Warn("could not elect preferred leaders", "error", err)
 			}

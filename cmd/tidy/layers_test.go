@@ -21,7 +21,7 @@ var allowedImports = map[string]string{
 	"storage/inspect":        "storage/inspect/decode wire wire/batch wire/compress storage storage/format storage/segment storage/vfs storage/wal",
 	"storage/kv":             "wire",
 	"storage/logcopy":        "wire wire/mutant",
-	"storage/logdirs":        "wire wire/batch storage storage/disk storage/pace storage/vfs storage/logcopy",
+	"storage/logdirs":        "wire wire/batch storage storage/disk storage/pace storage/vfs storage/logcopy storage/duty",
 	"storage/pace":           "storage/pace/bucket",
 	"storage/pace/bucket":    "",
 	"storage/segment":        "wire wire/batch storage/format storage/vfs",
@@ -58,10 +58,10 @@ var allowedImports = map[string]string{
 		coordinator/groups/offset`,
 	"coordinator/journal":          "wire wire/mutant storage storage/logcopy replication/replica coordinator/shard",
 	"coordinator/leadership":       "wire",
-	"coordinator/shard":            "wire wire/batch storage storage/kv storage/logcopy",
+	"coordinator/shard":            "wire wire/batch storage storage/kv storage/logcopy storage/duty",
 	"coordinator/shard/shardtest":  "wire wire/batch storage/logcopy coordinator/shard",
-	"coordinator/registry":         "wire wire/mutant storage/kv coordinator/shard",
-	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn",
+	"coordinator/registry":         "wire wire/mutant storage/kv coordinator/shard storage/duty",
+	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn storage/duty",
 	"coordinator/transactions/txn": "wire wire/message wire/record",
 
 	"cluster": `cluster/logqueue wire wire/message wire/mutant storage storage/disk storage/kv replication replication/replica metadata

@@ -44,6 +44,7 @@ func New(o Options) *Coordinator {
 	c.closing, c.cancel = context.WithCancel(context.Background())
 	c.driver = shard.New(shard.Options{
 		Topic: "__consumer_offsets", StoreID: kv.ConsumerOffsets, StoreVersion: storeVersion, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Confirm: o.Confirm, Now: o.Now, AgreedTime: o.AgreedTime,
+		Duties:     o.Duties,
 		NewMachine: func(s *shard.Shard) shard.Machine { return newGroupShard(c, s) },
 		NewTable:   func(p *kv.Partition) shard.Table { return newTable(o.Log, p) },
 	})

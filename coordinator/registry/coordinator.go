@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -29,6 +30,7 @@ type Options struct {
 	MayServe func() bool
 	Confirm  shard.ConfirmFunc
 	IDs      IDs
+	Duties   *duty.Board // may be nil
 }
 
 // Coordinator is the coordinator of schemas on one broker. Any goroutine may call its methods.
@@ -44,6 +46,7 @@ func New(o Options) *Coordinator {
 	c := &Coordinator{turn: make(chan struct{}, 1)}
 	c.driver = shard.New(shard.Options{
 		Topic: o.Topic, StoreID: kv.Schemas, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Confirm: o.Confirm,
+		Duties:     o.Duties,
 		NewMachine: func(s *shard.Shard) shard.Machine { return &machine{shard: s, ids: idBlock{source: o.IDs}} },
 	})
 	c.ReplicaWatcher = c.driver

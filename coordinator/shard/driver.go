@@ -1,19 +1,22 @@
 package shard
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"sync"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // Driver has the shards of one internal topic on this broker. Any goroutine may call its methods.
 type Driver struct {
-	opts  Options
-	start time.Time // the time 0 of the shards' clock
+	opts      Options
+	start     time.Time    // the time 0 of the shards' clock
+	following *duty.Worker // gets the results of applyFollowed
 
 	// mu protects the fields below. The mutex of a shard's inbox may be locked while mu is locked,
 	// and not the other way round.
@@ -40,7 +43,8 @@ func New(o Options) *Driver {
 	}
 	return &Driver{
 		opts: o, start: o.Now(), shards: map[wire.Partition]*Shard{}, applierEnded: map[wire.Partition]<-chan struct{}{},
-		followed: followed{grown: map[wire.TopicIDPartition]int{}, due: map[wire.TopicIDPartition]bool{}},
+		followed:  followed{grown: map[wire.TopicIDPartition]int{}, due: map[wire.TopicIDPartition]bool{}, retries: map[wire.TopicIDPartition]*time.Timer{}},
+		following: o.Duties.Start(context.Background(), duty.OffsetStore, ""),
 	}
 }
 
@@ -130,6 +134,7 @@ func (d *Driver) Close() {
 	}
 	d.mu.Unlock()
 	d.running.Wait()
+	d.following.End()
 }
 
 // Partitions returns the partitions that this broker leads, in no particular order.

@@ -1,6 +1,14 @@
 package shard
 
-import "github.com/kraftgo/kraftgo/wire"
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/wire"
+)
 
 // MaxUnappliedBytes is by how much the log of a followed partition grows before it is applied to
 // the store. So when this broker becomes the coordinator, about 1 MiB of the log is left to read,
@@ -15,6 +23,8 @@ type followed struct {
 	due     map[wire.TopicIDPartition]bool // the partitions whose logs must be applied
 	running bool                           // the goroutine runs
 	working *applier                       // the goroutine's present applier; nil: none
+
+	retries map[wire.TopicIDPartition]*time.Timer // of the partitions whose last attempt has failed
 }
 
 // FollowedLogGrew must be called when the log of a followed partition of the topic has grown, with
@@ -50,11 +60,49 @@ func (d *Driver) applyFollowed() {
 		if previousEnded != nil {
 			<-previousEnded
 		}
-		if err := a.follow(); err != nil && err != ErrStopped {
-			d.opts.Log.Warn("could not apply the log of a followed partition to the offset store", "topic", d.opts.Topic, "partition", a.id.Partition, "error", err)
-		}
+		d.noteFollowed(a.id, a.follow())
 		close(a.ended)
 	}
+}
+
+// errFollow is reported in place of the cause, which may name a group.
+var errFollow = errors.New("could not apply the log to the offset store")
+
+// noteFollowed takes the result of an applier. A failed attempt is repeated, since the log may not
+// become due again for days.
+func (d *Driver) noteFollowed(id wire.TopicIDPartition, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	retry := d.followed.retries[id]
+	if err != nil && err != ErrStopped && retry == nil {
+		d.opts.Log.Warn("could not apply the log of a followed partition to the offset store", "topic", d.opts.Topic, "partition", id.Partition, "error", err)
+	}
+	switch {
+	case err == nil:
+		d.following.Report(d.partName(id), nil)
+		d.endRetriesLocked(id)
+	case err == ErrStopped, errors.As(err, new(*storage.DamageError)): // damage has its own report and repair
+		d.endRetriesLocked(id)
+	default:
+		d.following.Report(d.partName(id), errFollow)
+		if retry != nil {
+			retry.Stop()
+		}
+		d.followed.retries[id] = time.AfterFunc(duty.RetryPause, func() { d.FollowedLogGrew(id, MaxUnappliedBytes) })
+	}
+}
+
+// endRetriesLocked forgets that the log of a partition could not be applied.
+func (d *Driver) endRetriesLocked(id wire.TopicIDPartition) {
+	if retry := d.followed.retries[id]; retry != nil {
+		retry.Stop()
+		delete(d.followed.retries, id)
+		d.following.Forget(d.partName(id))
+	}
+}
+
+func (d *Driver) partName(id wire.TopicIDPartition) string {
+	return fmt.Sprintf("%s-%d", d.opts.Topic, id.Partition)
 }
 
 // nextDue returns an applier for a partition whose log is due, and that this broker does not lead.
@@ -68,6 +116,7 @@ func (d *Driver) nextDue() (a *applier, previousEnded <-chan struct{}) {
 	for id := range f.due {
 		delete(f.due, id)
 		if d.shards[id.Partition] != nil || d.closed {
+			d.endRetriesLocked(id)
 			continue
 		}
 		a := newApplier(&d.opts, id)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/shard/shardtest"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -72,7 +73,9 @@ type broker struct {
 	store *kv.Store
 }
 
-func newBroker(t *testing.T, log shard.Journal) broker {
+func newBroker(t *testing.T, log shard.Journal) broker { return newReportingBroker(t, log, nil) }
+
+func newReportingBroker(t *testing.T, log shard.Journal, board *duty.Board) broker {
 	store, err := kv.OpenFS("store", vfs.NewMem())
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +86,7 @@ func newBroker(t *testing.T, log shard.Journal) broker {
 		}
 	})
 	return broker{shard.New(shard.Options{
-		Topic: "accounts", StoreID: 99, Journal: log, Store: store,
+		Topic: "accounts", StoreID: 99, Journal: log, Store: store, Duties: board,
 		NewMachine: func(s *shard.Shard) shard.Machine { return &accounts{Shard: s, balances: map[string]int64{}} },
 	}), store}
 }

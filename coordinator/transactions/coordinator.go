@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
+	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -27,6 +28,7 @@ type Options struct {
 	Now        func() time.Time
 	// AgreedTime is that of [shard.Options].
 	AgreedTime func() (now time.Time, isAgreed bool)
+	Duties     *duty.Board // may be nil
 	// Config returns the present settings. It need not set MaxRecordBytes, which the coordinator
 	// computes from the maximum length of a batch.
 	Config func() txn.Config
@@ -83,6 +85,7 @@ func New(o Options) *Coordinator {
 	c.markers = newMarkerWriter(c)
 	c.driver = shard.New(shard.Options{
 		Topic: "__transaction_state", StoreID: kv.TransactionState, Journal: o.Journal, Store: o.Store, Log: o.Log, MayServe: o.MayServe, Confirm: o.Confirm, Now: o.Now, AgreedTime: o.AgreedTime,
+		Duties:     o.Duties,
 		NewMachine: func(s *shard.Shard) shard.Machine { return newMachine(c, s) },
 	})
 	c.ReplicaWatcher = c.driver

@@ -20,11 +20,14 @@ var (
 	Compaction  = Kind{"compaction", "compaction", checkDisk}
 	Scrubbing   = Kind{"scrubbing", "the search for damaged records", checkDisk}
 	Opening     = Kind{"opening", "the opening of replicas", checkDisk}
+	DiskMoves   = Kind{"disk-moves", "the moving of replicas between log directories", checkDisk}
 
 	Balancing    = Kind{"balancing", "balancing", checkLog}
 	Rebuilding   = Kind{"rebuilding", "the re-creation of lost replicas", checkLog}
+	Elections    = Kind{"elections", "the election of preferred leaders", checkLog}
 	TokenExpiry  = Kind{"token-expiry", "the removal of expired delegation tokens", checkLog}
 	OffsetExpiry = Kind{"offset-expiry", "the removal of expired offsets", checkLog}
+	OffsetStore  = Kind{"offset-store", "the updating of a follower's offset store", checkLog}
 	Lag          = Kind{"lag", "the measuring of consumer lag", checkLog}
 
 	Points  = Kind{"points", "the taking of backup points", checkBucket}
@@ -37,6 +40,7 @@ var (
 
 	TLSKeys     = Kind{"tls-keys", "the reloading of TLS keys", "correct the files before you restart the broker"}
 	IssuerKeys  = Kind{"issuer-keys", "the reloading of the token issuer's keys", "check sasl.oauthbearer.jwks.endpoint.url, and that the broker reaches it"}
+	Keytab      = Kind{"keytab", "the reloading of the Kerberos keytab", "correct the file before you restart the broker"}
 	Secret      = Kind{"secret", "the reloading of the cluster's secret", "correct the file before you restart the broker"}
 	Certificate = Kind{"certificate", "the renewal of the node's certificate", checkLog}
 )

@@ -74,6 +74,9 @@ func (s *Set) Move(key wire.TopicIDPartition, path string) error {
 		}
 		err := s.runMove(ctx, m)
 		s.endMove(m)
+		if ctx.Err() == nil && s.holder(key) != nil { // a replica that is gone needs no move
+			s.moved.note(m, err)
+		}
 		if s.options.OnMoved != nil && ctx.Err() == nil {
 			s.options.OnMoved(m.replica, path, err)
 		}

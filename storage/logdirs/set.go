@@ -65,6 +65,7 @@ type Set struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 	isOpen  bool // Open has returned
+	moved   *moveResults
 
 	// mu is locked for short times only. The one file that is written under it is listFile, when
 	// the list changes.
@@ -96,6 +97,7 @@ func Open(o Options) (*Set, disk.Report, error) {
 	o.First.FS = cmp.Or(o.First.FS, vfs.OS)
 	s := &Set{options: o, offline: map[wire.TopicIDPartition]*directory{}, preferred: map[string]string{}, moves: map[wire.TopicIDPartition]*move{}}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.moved = newMoveResults(s.ctx, o.First.Duties)
 	first, report, err := disk.Open(s.withCleaningLimit(o.First))
 	if err != nil {
 		s.stop()

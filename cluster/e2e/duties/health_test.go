@@ -19,10 +19,10 @@ import (
 
 func TestDutiesWithoutWorkHaveEvidence(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, hooks.Hooks{}, map[string]string{"offsets.retention.check.interval.ms": "100", "offsets.topic.num.partitions": "1"})
+	s := newSite(t, hooks.Hooks{}, map[string]string{"offsets.retention.check.interval.ms": "100", "offsets.topic.num.partitions": "1", "leader.imbalance.check.interval.seconds": "1"})
 	_, err := s.admin.FetchOffsets(s.Context(), "g") // starts a coordinator
 	s.check(err)
-	for _, kind := range []duty.Kind{duty.Balancing, duty.Rebuilding, duty.TokenExpiry, duty.OffsetExpiry} {
+	for _, kind := range []duty.Kind{duty.Balancing, duty.Rebuilding, duty.TokenExpiry, duty.OffsetExpiry, duty.Elections} {
 		s.awaitSuccess(kind)
 	}
 	s.awaitWell()

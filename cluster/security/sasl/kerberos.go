@@ -34,13 +34,14 @@ type kerberos struct {
 	service types.PrincipalName // the broker's own name, without the realm
 	names   *localNames
 	replays replays
+	stop    func() // ends the reports of keytab
 }
 
 // maxClockSkew is by how much the clocks of clients and of the KDC may differ from the broker's
 // clock. All implementations of Kerberos allow these five minutes.
 const maxClockSkew = 5 * time.Minute
 
-func newKerberos(settings Settings, warn func(error)) (*kerberos, error) {
+func newKerberos(settings Settings, sources Sources) (*kerberos, error) {
 	login, err := ParseJAAS(settings("sasl.jaas.config"))
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
@@ -59,9 +60,10 @@ func newKerberos(settings Settings, warn func(error)) (*kerberos, error) {
 	if k.names, err = parseLocalNames(service.realm, orDefault(settings("sasl.kerberos.principal.to.local.rules"), "DEFAULT")); err != nil {
 		return nil, fmt.Errorf("sasl.kerberos.principal.to.local.rules: %w", err)
 	}
-	if k.keytab, err = openKeytab(login.Options["keyTab"], service, warn); err != nil {
+	if k.keytab, err = openKeytab(login.Options["keyTab"], service, sources.Warn); err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: keyTab: %w", err)
 	}
+	k.stop = k.keytab.reportTo(sources.Duties)
 	return k, nil
 }
 
@@ -75,7 +77,7 @@ func (k *kerberos) GoString() string { return GSSAPI }
 func (k *kerberos) Name() string { return GSSAPI }
 
 // Close implements [Mechanism].
-func (k *kerberos) Close() {}
+func (k *kerberos) Close() { k.stop() }
 
 // Start implements [Mechanism].
 func (k *kerberos) Start(context.Context) Exchange {

@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -9,18 +10,20 @@ import (
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/keytab"
+
+	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // keytabInterval is the shortest time between two reads of a keytab.
 const keytabInterval = 3 * time.Second
 
-// keytabFile has the broker's keys for Kerberos. It has no goroutine. When a client sends a ticket,
-// keytabFile checks whether the file has changed, unless it has read the file less than
-// keytabInterval ago.
+// keytabFile has the broker's keys for Kerberos. When a client sends a ticket, keytabFile checks
+// whether the file has changed, unless it has read the file less than keytabInterval ago.
 type keytabFile struct {
 	name    string
 	service kerberosName // the broker, which must have a key in the file
 	warn    func(error)
+	worker  *duty.Worker // gets the results of the reads; may be nil
 
 	mu          sync.Mutex // guards the fields below, and is held while the file is read
 	readAt      time.Time
@@ -39,6 +42,28 @@ func openKeytab(name string, service kerberosName, warn func(error)) (*keytabFil
 	return f, f.read()
 }
 
+// reportTo reports the reads to a board, which may be nil, until stop is called. The file is then
+// also read without clients: otherwise a failure would neither show nor end until the next login.
+func (f *keytabFile) reportTo(board *duty.Board) (stop func()) {
+	if board == nil {
+		return func() {}
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	f.worker = board.Start(ctx, duty.Keytab, "")
+	go func() {
+		for {
+			f.worker.Expect(keytabInterval)
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(keytabInterval):
+				f.keys()
+			}
+		}
+	}()
+	return stop
+}
+
 // keys returns the keys in the file. If the file cannot be used any more, it returns the keys that
 // were read from it last.
 func (f *keytabFile) keys() *keytab.Keytab {
@@ -49,7 +74,9 @@ func (f *keytabFile) keys() *keytab.Keytab {
 	}
 	f.readAt = time.Now()
 	fault := ""
-	if err := f.read(); err != nil {
+	err := f.read()
+	f.worker.Report("", err)
+	if err != nil {
 		fault = err.Error()
 	}
 	if fault != "" && fault != f.reportedError {

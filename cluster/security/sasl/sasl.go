@@ -130,7 +130,7 @@ type Sources struct {
 	// Warn is called with errors that do not end the mechanism. For example, the keys of a token
 	// issuer or a changed keytab could not be read. Nil: these errors are ignored.
 	Warn func(error)
-	// Duties gets the results of the fetches of an issuer's keys. It may be nil.
+	// Duties gets the results of the reloads of an issuer's keys and of a keytab. It may be nil.
 	Duties *duty.Board
 }
 
@@ -260,7 +260,7 @@ func New(mechanism string, settings Settings, sources Sources) (Mechanism, error
 	case OAuthBearer:
 		m, err = newBearer(settings, sources)
 	case GSSAPI:
-		m, err = newKerberos(settings, sources.Warn)
+		m, err = newKerberos(settings, sources)
 	default:
 		err = fmt.Errorf("sasl.enabled.mechanisms: there is no mechanism %s; want some of %v", mechanism, Mechanisms)
 	}

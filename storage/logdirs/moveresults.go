@@ -1,0 +1,36 @@
+package logdirs
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kraftgo/kraftgo/storage/duty"
+)
+
+// moveFailureLifetime is how long a failed move counts. Nobody may want that move again, and then no
+// success would end the failure. With its default delay, the balancer tries again sooner.
+const moveFailureLifetime = 30 * time.Minute
+
+// moveResults reports how moves end. The parts of the duty are their target directories, since the
+// balancer tries another replica each time. It needs no lock, as moves run one after the other.
+type moveResults struct {
+	worker   *duty.Worker
+	expiries map[string]*time.Timer // of the failures, by part
+}
+
+func newMoveResults(ctx context.Context, board *duty.Board) *moveResults {
+	return &moveResults{board.Start(ctx, duty.DiskMoves, ""), map[string]*time.Timer{}}
+}
+
+func (r *moveResults) note(m *move, err error) {
+	part := "to " + m.path
+	if expiry := r.expiries[part]; expiry != nil {
+		expiry.Stop()
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w", m.replica.DirName(), err)
+		r.expiries[part] = time.AfterFunc(moveFailureLifetime, func() { r.worker.Forget(part) })
+	}
+	r.worker.Report(part, err)
+}
