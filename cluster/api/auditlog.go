@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/quorum"
 )
 
 // AuditLog logs which operations clients were denied, and which changes clients have made. The
@@ -126,9 +128,12 @@ func (f *auditFile) append(line []byte) error {
 }
 
 // logChange logs the changes that a client has made to users, tokens, ACLs, quotas, topics and
-// settings. The parameter before is the metadata to which the records were added.
-func (a *AuditLog) logChange(by auth.Caller, before *metadata.Image, records []metadata.Record) {
-	if a == nil || len(a.events) == 0 {
+// settings. The parameter before is the metadata to which the records were added, and result is that
+// of their commit. A change with an unknown outcome is logged too: it may take effect, and no other
+// controller would log it.
+func (a *AuditLog) logChange(by auth.Caller, before *metadata.Image, records []metadata.Record, result error) {
+	isUncertain := errors.Is(result, quorum.ErrOutcomeUnknown)
+	if a == nil || len(a.events) == 0 || result != nil && !isUncertain {
 		return
 	}
 	newPartitions := map[string]int{} // number of new partitions, by topic id
@@ -139,6 +144,9 @@ func (a *AuditLog) logChange(by auth.Caller, before *metadata.Image, records []m
 	}
 	for _, r := range records {
 		event, what, details := describeChange(before, newPartitions, r)
+		if isUncertain {
+			details = append(details, "outcome", "unknown")
+		}
 		if event != "" {
 			a.loggerFor(event).Info(what, append(authorDetails(by), details...)...)
 		}

@@ -57,6 +57,9 @@ func (b *Broker) changeMetadata(r *listen.Request, timeoutMs int32, plan func(*m
 		}
 		return records, compressResponse(response.AppendTo(nil, r.Header.Version))
 	})
+	if !isRepeated {
+		b.Audit.logChange(r.Caller(), before, planned, err)
+	}
 	switch {
 	case isRepeated && err == nil:
 		var body []byte
@@ -64,7 +67,6 @@ func (b *Broker) changeMetadata(r *listen.Request, timeoutMs int32, plan func(*m
 			return &storedResponse{body: body}
 		}
 	case err == nil:
-		b.Audit.logChange(r.Caller(), before, planned)
 		return response
 	case errors.Is(err, quorum.ErrNotLeader), errors.Is(err, metadata.ErrStaleTerm), errors.Is(err, metadata.ErrIncomplete), errors.Is(err, quorum.ErrOutcomeUnknown):
 		// Another controller has to finish the change. If the request was relayed to this broker,

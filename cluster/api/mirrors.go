@@ -18,8 +18,8 @@ import (
 type MirrorCaller struct {
 	MayAlter          bool // the cluster
 	MayDescribeQuotas bool
-	MayDescribe       func(t auth.ResourceType, name string) bool       // a topic or group
-	OnChange          func(before *metadata.Image, _ []metadata.Record) // writes the audit log
+	MayDescribe       func(t auth.ResourceType, name string) bool                     // a topic or group
+	OnChange          func(before *metadata.Image, _ []metadata.Record, result error) // writes the audit log
 }
 
 // mirrorTimeout bounds a request about mirrors. It is below relayTimeout.
@@ -37,8 +37,8 @@ func (b *Broker) serveMirror(r *listen.Request, request string, mayAlter bool) (
 		MayAlter:          mayAlter,
 		MayDescribeQuotas: b.mayClusterQuietly(r, auth.DescribeConfigs),
 		MayDescribe:       func(t auth.ResourceType, name string) bool { return b.mayQuietly(r, auth.Describe, t, name) },
-		OnChange: func(before *metadata.Image, records []metadata.Record) {
-			b.Audit.logChange(r.Caller(), before, records)
+		OnChange: func(before *metadata.Image, records []metadata.Record, result error) {
+			b.Audit.logChange(r.Caller(), before, records, result)
 		},
 	})
 	return response, refusalOf(err)

@@ -26,8 +26,8 @@ type Caller struct {
 	MayAlter          bool // the cluster
 	MayDescribeQuotas bool
 	MayDescribe       func(t auth.ResourceType, name string) bool
-	// OnChange is called with the records of each change that the request has made.
-	OnChange func(before *metadata.Image, records []metadata.Record)
+	// OnChange is called with the records of each change that the request has tried, and its result.
+	OnChange func(before *metadata.Image, records []metadata.Record, result error)
 }
 
 const (
@@ -151,10 +151,10 @@ func (s *Service) commit(ctx context.Context, by Caller, plan func(*metadata.Ima
 		before = m
 		return records
 	})
+	by.OnChange(before, records, err)
 	if err != nil {
 		return metadataError{err}
 	}
-	by.OnChange(before, records)
 	return refusal
 }
 
