@@ -207,6 +207,10 @@ bench-failover *ARGS: build
 bench-sick *ARGS: build
     go run ./cmd/bench sick -kraftgo bin/kraftgo {{ARGS}}
 
+# careless clients against three nodes of 256 MiB, beside a transactional client and a group; -loads chooses what they do (needs unshare)
+bench-flood *ARGS: build
+    go run ./cmd/bench flood -kraftgo bin/kraftgo {{ARGS}}
+
 # CPU and memory of idle clusters of three with 1,000 partitions (needs Java and Maven)
 bench-idle *ARGS: build
     go run ./cmd/bench idle -kraftgo bin/kraftgo {{ARGS}}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -18,14 +19,18 @@ type node struct {
 	client, gossip, registry string // addresses of the listeners, HOST:PORT
 	dir, log                 string // data directory, and the file for the standard error output
 	cmd                      *exec.Cmd
+
+	admin    string        // address of the admin listener
+	logLevel string        // "": warn
+	onStart  func(pid int) // is called before the node is ready; may be nil
 }
 
-var nodeReady = regexp.MustCompile(`broker=(\d+) client=(\S+) internal=\S+ gossip=(\S+) admin=\S+(?: registry=(\S+))?`)
+var nodeReady = regexp.MustCompile(`broker=(\d+) client=(\S+) internal=\S+ gossip=(\S+) admin=(\S+)(?: registry=(\S+))?`)
 
 // start starts the node's process, and waits until it prints its ready line. The first of args is
 // the command, such as init or join.
 func (n *node) start(binary string, args ...string) error {
-	n.cmd = exec.Command(binary, append(args, "--data", n.dir, "--admin", "127.0.0.1:0", "--log-level", "warn")...)
+	n.cmd = exec.Command(binary, append(args, "--data", n.dir, "--admin", "127.0.0.1:0", "--log-level", cmp.Or(n.logLevel, "warn"))...)
 	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -39,13 +44,16 @@ func (n *node) start(binary string, args ...string) error {
 	if err := n.cmd.Start(); err != nil {
 		return err
 	}
+	if n.onStart != nil {
+		n.onStart(n.cmd.Process.Pid)
+	}
 	line, err := bufio.NewReader(out).ReadString('\n')
 	m := nodeReady.FindStringSubmatch(line)
 	if err != nil || m == nil {
 		return errors.Join(fmt.Errorf("kraftgo is not ready: %q, see %s", line, n.log), err, n.cmd.Process.Kill())
 	}
 	id, err := strconv.ParseInt(m[1], 10, 32)
-	n.id, n.client, n.gossip, n.registry = int32(id), m[2], m[3], m[4]
+	n.id, n.client, n.gossip, n.admin, n.registry = int32(id), m[2], m[3], m[4], m[5]
 	return err
 }
 

@@ -16,6 +16,7 @@
 //	bench failover [-runs N]     stop, kill or suspend a broker while all partitions are written to, and print the longest pause
 //	bench sick                   make one node of three slow, and print when producers have their usual latency again
 //	bench sick -harmless         conditions under which no node may be set aside, and whether one was
+//	bench flood [-loads A,B]     careless clients against three small nodes: memory, health, and what other clients see
 //	bench idle [-partitions N]   CPU and memory of clusters that hold partitions to which nothing is written
 //	bench growth                 how long one node takes with more and more topics, offsets, groups and members
 //	bench quotas                 the rates of users who write and read as fast as their quotas allow
@@ -56,10 +57,10 @@ func main() {
 	commands := map[string]func([]string) error{
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand, "groups": groupsCommand,
 		"shares": sharesCommand, "overhead": overheadCommand, "console": consoleCommand, "mirror": mirrorCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand, "clients": clientsCommand, "bare-loop": bareLoopCommand,
-		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "sick": sickCommand,
+		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "sick": sickCommand, "flood": floodCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|sick|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror|backup|tiering|schemas|clients [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|sick|flood|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror|backup|tiering|schemas|clients [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

@@ -79,15 +79,21 @@ func (c *preparedConn) exchange(request []byte) ([]byte, error) {
 
 func errorAt(b []byte) error { return kerr.ErrorForCode(int16(binary.BigEndian.Uint16(b))) }
 
-// prepareProduce returns a request with one record, and acks=all.
-func prepareProduce(topic string, partition int32, value []byte) []byte {
+// batchOfOne returns a batch with one record.
+func batchOfOne(value []byte, producer int64, epoch int16, sequence int32) []byte {
 	record := kmsg.Record{Value: value}
 	record.Length = int32(len(record.AppendTo(nil)) - 1) // without the one byte of the length 0
 	now := time.Now().UnixMilli()
-	header := kmsg.RecordBatch{PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1, Records: record.AppendTo(nil)}
+	header := kmsg.RecordBatch{PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: producer, ProducerEpoch: epoch, FirstSequence: sequence, NumRecords: 1, Records: record.AppendTo(nil)}
 	batch := header.AppendTo(nil)
 	binary.BigEndian.PutUint32(batch[8:], uint32(len(batch)-12))
 	binary.BigEndian.PutUint32(batch[17:], crc32.Checksum(batch[21:], crc32.MakeTable(crc32.Castagnoli)))
+	return batch
+}
+
+// prepareProduce returns a request with one record, and acks=all.
+func prepareProduce(topic string, partition int32, value []byte) []byte {
+	batch := batchOfOne(value, -1, -1, -1)
 	return prepare(&kmsg.ProduceRequest{Version: 7, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}},
 	}})

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -17,6 +18,9 @@ type rawConn struct {
 	conn net.Conn
 	sent int32  // requests so far, and the correlation id of the last one
 	body []byte // of the last response
+
+	clientID string    // "": bench
+	deadline time.Time // of requests; zero: each has five minutes
 }
 
 func dialRaw(addr string) (*rawConn, error) {
@@ -28,13 +32,13 @@ func dialRaw(addr string) (*rawConn, error) {
 }
 
 // request sends a request, and waits for the response. Byte slices in the response are valid until
-// the next request.
+// the next request. If a is nil, the response is not decoded.
 func (l *rawConn) request(q kmsg.Request, a kmsg.Response) error {
 	l.sent++
-	if _, err := l.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, q, l.sent)); err != nil {
+	if err := l.conn.SetDeadline(cmp.Or(l.deadline, time.Now().Add(5*time.Minute))); err != nil {
 		return err
 	}
-	if err := l.conn.SetReadDeadline(time.Now().Add(5 * time.Minute)); err != nil {
+	if _, err := l.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(cmp.Or(l.clientID, "bench"))).AppendRequest(nil, q, l.sent)); err != nil {
 		return err
 	}
 	var head [8]byte
@@ -47,7 +51,7 @@ func (l *rawConn) request(q kmsg.Request, a kmsg.Response) error {
 	size := int(binary.BigEndian.Uint32(head[:]) - 4)
 	l.body = slices.Grow(l.body[:0], size)
 	body := l.body[:size]
-	if _, err := io.ReadFull(l.conn, body); err != nil {
+	if _, err := io.ReadFull(l.conn, body); err != nil || a == nil {
 		return err
 	}
 	if q.IsFlexible() {

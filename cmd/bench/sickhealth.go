@@ -24,10 +24,16 @@ type healthFinding struct {
 
 // watchHealth runs 'kraftgo cluster health' until ctx ends. It returns the first finding of each kind
 // and broker. A report without problems is a finding too, so that it differs from no answer.
-func (c *sickCluster) watchHealth(ctx context.Context, begun time.Time) (found []healthFinding) {
+func (c *sickCluster) watchHealth(ctx context.Context, begun time.Time) []healthFinding {
+	found := pollHealth(ctx, begun, 2*time.Second, c.binary, "-b", strings.Join(c.seeds, ","))
+	return slices.DeleteFunc(found, func(f healthFinding) bool { return f.Severity == "note" && f.Kind != setAsideKind })
+}
+
+// pollHealth is watchHealth for any cluster, and also returns the notes.
+func pollHealth(ctx context.Context, begun time.Time, interval time.Duration, binary string, flags ...string) (found []healthFinding) {
 	for {
-		pauseWithin(ctx, 2*time.Second)
-		out, err := exec.CommandContext(ctx, c.binary, "cluster", "health", "--format", "json", "-b", strings.Join(c.seeds, ",")).Output()
+		pauseWithin(ctx, interval)
+		out, err := exec.CommandContext(ctx, binary, append([]string{"cluster", "health", "--format", "json"}, flags...)...).Output()
 		if ctx.Err() != nil {
 			return found
 		}
@@ -41,8 +47,10 @@ func (c *sickCluster) watchHealth(ctx context.Context, begun time.Time) (found [
 			report.Details = append(report.Details, healthFinding{Kind: "well"})
 		}
 		for _, f := range report.Details {
-			isKnown := slices.ContainsFunc(found, func(old healthFinding) bool { return old.Kind == f.Kind && old.Broker == f.Broker })
-			if !isKnown && (f.Severity != "note" || f.Kind == setAsideKind) {
+			isKnown := slices.ContainsFunc(found, func(old healthFinding) bool {
+				return old.Kind == f.Kind && old.Broker == f.Broker && old.Severity == f.Severity
+			})
+			if !isKnown {
 				f.after = time.Since(begun)
 				found = append(found, f)
 			}

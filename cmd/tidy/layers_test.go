@@ -219,7 +219,7 @@ var allowedImports = map[string]string{
 	"cluster/schemas/internal/judge":      "cluster/schemas/internal/jsontext cluster/schemas/schema",
 	"cluster/schemas/internal/schematest": "cluster/schemas/schema",
 
-	"cmd/bench": "wire wire/batch storage/bucket/store storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema wire/message cluster/operate/clientreport",
+	"cmd/bench": "metadata/config cluster/security/clientlogin wire wire/batch storage/bucket/store storage/format storage/vfs cluster/e2e/acked cluster/operate cluster/security/tlskeys cluster/operate/subjects cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema wire/message cluster/operate/clientreport",
 
 	"cmd/kraftgo":                  "cmd/kraftgo/internal/environ cmd/kraftgo/internal/root",
 	"cmd/kraftgo/manual":           "",
