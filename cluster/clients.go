@@ -8,6 +8,7 @@ import (
 
 	tracking "github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
@@ -27,6 +28,8 @@ type clients struct {
 	handlers  *api.Broker                // set just before the first listener opens; nil until then
 	serving   atomic.Pointer[api.Broker] // the same handlers, set when all listeners are open; nil until then
 	listeners []*listen.Listener
+
+	bounds atomic.Pointer[bounds.Ledger] // of what they make the node keep; nil until there are handlers
 }
 
 // opened returns the handlers and the listeners; nil until all listeners are open.
@@ -74,6 +77,7 @@ func (n *Node) serve() error {
 	n.clients.handlers.SpeedStatus = selfCheck{n}.status
 	n.clients.handlers.Clients = tracking.NewTracker(time.Now)
 	n.run.background.Go(func() { n.clients.handlers.Clients.Run(n.run.ctx) })
+	n.openBounds(n.clients.handlers)
 	n.registry.open(n, n.clients.handlers)
 	n.shares.open(n, n.clients.handlers)
 	n.openMirrors(n.clients.handlers)

@@ -95,7 +95,7 @@ func (n *Node) openCoordinators() (err error) {
 func (n *Node) newLagMonitor() *lag.Monitor {
 	// Both methods with the name Unread return how many records are still to be read.
 	return lag.New(lag.Options{
-		Broker: n.dir.Broker, Image: n.metadata.Image, Committed: n.coordinators.groups.Committed, Assignments: n.coordinators.groups.Assignments,
+		Broker: n.dir.Broker, Image: n.metadata.Image, Committed: n.committedForLags, Assignments: n.coordinators.groups.Assignments,
 		Local: n.partitions.manager.Unread, Remote: n.connections.client.Unread, Stopping: n.run.ctx, Duties: n.duties,
 	})
 }

@@ -152,6 +152,9 @@ const LevelOfSchemas int16 = 4
 // LevelOfClientMetrics is the lowest level at which every broker knows the setting client.metrics.enable.
 const LevelOfClientMetrics int16 = 4
 
+// LevelOfMemoryBounds is the lowest level at which every broker knows the settings cluster.memory.*.
+const LevelOfMemoryBounds int16 = 5
+
 // LevelOfUserGroups is the lowest level at which every broker applies ACLs to the groups of a client for which
 // another broker has forwarded a request.
 const LevelOfUserGroups int16 = 4
@@ -193,6 +196,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Name == "cluster.slow.aside.enable" {
 		return LevelOfVitals
+	}
+	if strings.HasPrefix(c.Name, "cluster.memory.") {
+		return LevelOfMemoryBounds
 	}
 	if c.Name == TwoInSyncKey {
 		return LevelOfSharedMinimum

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
@@ -173,6 +174,7 @@ type producerTable struct {
 	// cleanedTo is that of the log, while batches are copied or read again. A batch below it opens
 	// no transaction: it is committed or empty, and compaction may have removed its marker.
 	cleanedTo wire.Offset
+	count     atomic.Int32 // of states; it may be read without the lock
 }
 
 // settle prepares the table, which has the state at an offset, for the batches from there on. Below
@@ -189,6 +191,7 @@ func (t *producerTable) settle(at, cleanedTo wire.Offset) {
 func (t *producerTable) reset() {
 	clear(t.states)
 	clear(t.verifying)
+	t.recount()
 }
 
 // stageProducer returns the staged copy of a producer's state, and makes that copy if there is
@@ -241,6 +244,11 @@ func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset
 		if a.Origin == FromClient {
 			if code := p.checkSequence(epoch, h.BaseSequence(), v); code != wire.ErrNone {
 				return earlier, false, code
+			}
+			if p.epoch == noProducerEpoch && a.Gate != nil && !a.Gate.AdmitProducer(h.Transactional()) {
+				// The gate may open for a later batch that is in flight, which must wait for this one again.
+				delete(t.refused, p.id)
+				return earlier, false, wire.ErrNotEnoughReplicas
 			}
 			if a.AwaitsEarlierBatches && p.epoch == noProducerEpoch && t.refuseOnce(p.id, h.BaseSequence()) {
 				return earlier, false, wire.ErrNotEnoughReplicas
@@ -327,6 +335,7 @@ func (t *producerTable) applyStaged(s *staging, nowMs int64) {
 				t.states = make(map[wire.ProducerID]*producerState)
 			}
 			t.states[staged.id] = p
+			t.recount()
 		}
 		*p = *staged
 	}
@@ -371,6 +380,7 @@ func (t *producerTable) expire(nowMs, afterMs int64) {
 			delete(t.states, id)
 		}
 	}
+	t.recount()
 	for id, v := range t.verifying {
 		if nowMs-v.since >= afterMs {
 			delete(t.verifying, id)

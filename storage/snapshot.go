@@ -42,6 +42,7 @@ func (t *producerTable) loadSnapshot(b []byte, nowMs, expireMs int64) error {
 		}
 		t.states[p.id] = p
 	})
+	t.recount()
 	if err != nil {
 		return fmt.Errorf("%w: producer snapshot: %w", ErrCorrupt, err)
 	}

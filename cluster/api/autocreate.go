@@ -42,6 +42,7 @@ func (b *Broker) autoCreate(r *listen.Request, m *message.MetadataRequest) (deni
 	// versions know the first of these errors, but old clients do not know the second.
 	quota, partitions := b.partitionQuota(r, 0), int(b.topicDefaults(image).Partitions)
 	missing = slices.DeleteFunc(missing, func(string) bool { return quota.admit(partitions) != nil })
+	missing = b.admitFirstUses(r, image, missing)
 	if len(missing) == 0 {
 		return denied
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/logqueue"
@@ -59,6 +60,7 @@ type Broker struct {
 	Shares             *shares.Service
 	Mirrors            MirrorServer   // nil: requests about mirrors are ignored, as Kafka does
 	GroupMemory        *listen.Budget // limits the memory for members of groups; nil: no limit
+	Bounds             *bounds.Ledger // limits what clients make this broker keep; nil: no limit
 	Metrics            *metrics.Metrics
 	Clients            *clients.Tracker // nil: no client is listed, or asked for metrics
 	Faults             *Faults

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/measure"
@@ -188,6 +189,9 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 	}
 	if slices.Contains(names, notebook.ReportSetting) {
 		add(notebook.ReportSetting, b.describeNotes())
+	}
+	if slices.Contains(names, bounds.StatusSetting) && b.Bounds != nil {
+		add(bounds.StatusSetting, b.describeBounds())
 	}
 	if slices.Contains(names, measure.LogOutputSetting) {
 		add(measure.LogOutputSetting, b.describeLogOutput())

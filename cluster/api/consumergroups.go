@@ -42,7 +42,7 @@ var consumerGroupHeartbeatHandler = handleAsync(message.KeyConsumerGroupHeartbea
 		refuse(wire.ErrTopicAuthorizationFailed, nil)
 		return
 	}
-	from := coordinatorCaller(r)
+	from := b.creatingCaller(r)
 	from.Connection = r.Conn.Number()
 	from.Software, from.RoundTrip = r.Software()
 	if b.Authorizer != nil {
@@ -53,7 +53,7 @@ var consumerGroupHeartbeatHandler = handleAsync(message.KeyConsumerGroupHeartbea
 	}
 	if b.GroupMemory != nil && (m.MemberEpoch == 0 || m.SubscribedTopicNames != nil || m.SubscribedTopicRegex != nil) {
 		const stringHeader = 16
-		if from.Memory = b.holdMember(r, m.GroupID, len(from.ClientID)+consumer.SubscriptionBytes(m)+stringHeader*len(m.SubscribedTopicNames)); from.Memory == nil {
+		if !b.holdJoin(r, &from, m.GroupID, len(from.ClientID)+consumer.SubscriptionBytes(m)+stringHeader*len(m.SubscribedTopicNames)) {
 			refuse(wire.ErrCoordinatorLoadInProgress, nil)
 			return
 		}

@@ -24,7 +24,7 @@ const memberBytes = 3 << 10
 // holdMember reserves the memory for a member whose metadata and strings have a size. If it returns
 // nil, the caller answers COORDINATOR_LOAD_IN_PROGRESS, after which clients try again.
 func (b *Broker) holdMember(r *listen.Request, group string, size int) classic.Memory {
-	if held := r.Hold(b.GroupMemory, memberBytes+int64(size)); held != nil {
+	if held := b.holdGroupMemory(r, group, memberBytes+int64(size)); held != nil {
 		return held
 	}
 	b.Log.Warn("no memory for more members of groups", "principal", r.Caller().Principal, "peer", r.RemoteAddr(), "group", group)
@@ -44,7 +44,7 @@ var (
 		if m.GroupInstanceID != nil {
 			texts = append(texts, *m.GroupInstanceID)
 		}
-		from, size := coordinatorCaller(r), 0
+		from, size := b.creatingCaller(r), 0
 		for i := range m.Protocols {
 			texts = append(texts, m.Protocols[i].Name)
 			size += len(m.Protocols[i].Metadata)
@@ -58,7 +58,7 @@ var (
 		}
 		size += len(from.ClientID)
 		if b.GroupMemory != nil {
-			if from.Memory = b.holdMember(r, m.GroupID, size); from.Memory == nil {
+			if !b.holdJoin(r, &from, m.GroupID, size) {
 				r.Reply(&message.JoinGroupResponse{ErrorCode: wire.ErrCoordinatorLoadInProgress, GenerationID: -1, MemberID: m.MemberID})
 				return
 			}

@@ -52,7 +52,7 @@ var offsetCommitHandler = handleAsync(message.KeyOffsetCommit, func(b *Broker, r
 			m.Topics = append(m.Topics, q)
 		}
 	}
-	b.Groups.CommitOffsets(coordinatorCaller(r), m, func(response *message.OffsetCommitResponse) {
+	b.Groups.CommitOffsets(b.creatingCaller(r), m, func(response *message.OffsetCommitResponse) {
 		codesByTopic := map[string]map[wire.Partition]wire.ErrorCode{}
 		for _, t := range response.Topics {
 			if codesByTopic[t.Name] == nil { // the response may have a topic twice

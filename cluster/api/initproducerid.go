@@ -23,7 +23,8 @@ var initProducerIDHandler = handle(message.KeyInitProducerID, func(b *Broker, r 
 		// FindCoordinator, whose response has it.
 		return fail(wire.ErrCoordinatorNotAvailable)
 	case m.TransactionalID != nil:
-		b.Transactions.InitProducerID(r.Header.Version, m, func(a *message.InitProducerIDResponse) { r.Reply(a) })
+		admit := func() bool { return b.admitTransactionalID(r, *m.TransactionalID) }
+		b.Transactions.InitProducerIDIf(admit, r.Header.Version, m, func(a *message.InitProducerIDResponse) { r.Reply(a) })
 		return nil
 	case (m.ProducerID == wire.NoProducerID) != (m.ProducerEpoch == -1):
 		return fail(wire.ErrInvalidRequest)

@@ -50,8 +50,12 @@ func (b *Broker) changeMetadata(r *listen.Request, timeoutMs int32, plan func(*m
 	var planned []metadata.Record
 	stored, isRepeated, err := b.Controller.ChangeOnce(ctx, id, func(image *metadata.Image) ([]metadata.Record, []byte) {
 		records := plan(image)
+		refusal := b.admitRecords(r, image, records)
+		if refusal != nil {
+			records = nil
+		}
 		before, planned = image, records
-		response = respond(nil)
+		response = respond(refusal)
 		if len(records) == 0 && !r.IsRelayed() {
 			return nil, nil // no need to store the response: only a relayed request can arrive here again with the same id
 		}

@@ -116,6 +116,7 @@ type produce struct {
 	// could be very long, since a request may name one partition ten thousand times.
 	errorsLeft  int
 	recordBytes int // size of the whole request, which has little beside the records
+	appending   int // index of the partition whose append runs
 }
 
 // checkTopics returns an error code for each topic of the request: ErrNone if the client may write
@@ -205,7 +206,8 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 		guard = p.verified[i].guard
 	}
 	p.broker.Metrics.ProducedBytes.Add(float64(len(result.Batch)))
-	partition.Append(wait, i, acks, storage.Append{Batches: result.Batch, Guard: guard, AwaitsEarlierBatches: true})
+	p.appending = i
+	partition.Append(wait, i, acks, storage.Append{Batches: result.Batch, Guard: guard, AwaitsEarlierBatches: true, Gate: p})
 }
 
 // validationOptions returns how a partition with some settings checks a batch.

@@ -49,11 +49,11 @@ var shareGroupHeartbeatHandler = handleAsync(message.KeyShareGroupHeartbeat, fun
 		refuse(wire.ErrTopicAuthorizationFailed, nil)
 		return
 	}
-	from := coordinatorCaller(r)
+	from := b.creatingCaller(r)
 	from.Software, from.RoundTrip = r.Software()
 	if b.GroupMemory != nil && m.SubscribedTopicNames != nil {
 		const stringHeader = 16
-		if from.Memory = b.holdMember(r, m.GroupID, len(from.ClientID)+sharegroup.SubscriptionBytes(m)+stringHeader*len(m.SubscribedTopicNames)); from.Memory == nil {
+		if !b.holdJoin(r, &from, m.GroupID, len(from.ClientID)+sharegroup.SubscriptionBytes(m)+stringHeader*len(m.SubscribedTopicNames)) {
 			refuse(wire.ErrCoordinatorLoadInProgress, nil)
 			return
 		}

@@ -44,7 +44,7 @@ var streamsGroupHeartbeatHandler = handleAsync(message.KeyStreamsGroupHeartbeat,
 		refuse(code, text)
 		return
 	}
-	from := coordinatorCaller(r)
+	from := b.creatingCaller(r)
 	from.Connection = r.Conn.Number()
 	from.Software, from.RoundTrip = r.Software()
 	if !b.holdStreamsMember(r, m, &from) {

@@ -15,7 +15,7 @@ import (
 // Transactions is the transaction coordinator. Every method calls reply exactly once, before it
 // returns or later, from any goroutine. The method may keep the request.
 type Transactions interface {
-	InitProducerID(version int16, m *message.InitProducerIDRequest, reply func(*message.InitProducerIDResponse))
+	InitProducerIDIf(admit func() bool, version int16, m *message.InitProducerIDRequest, reply func(*message.InitProducerIDResponse))
 	AddPartitions(version int16, m *message.AddPartitionsToTxnRequest, reply func(*message.AddPartitionsToTxnResponse))
 	AddOffsets(version int16, m *message.AddOffsetsToTxnRequest, reply func(*message.AddOffsetsToTxnResponse))
 	EndTxn(version int16, m *message.EndTxnRequest, reply func(*message.EndTxnResponse))

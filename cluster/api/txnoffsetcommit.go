@@ -58,7 +58,7 @@ var txnOffsetCommitHandler = handleAsync(message.KeyTxnOffsetCommit, func(b *Bro
 		respondAll(code)
 		return
 	}
-	b.Groups.CommitOffsetsInTransaction(coordinatorCaller(r), producer, commit, func(a *message.OffsetCommitResponse) {
+	b.Groups.CommitOffsetsInTransaction(b.creatingCaller(r), producer, commit, func(a *message.OffsetCommitResponse) {
 		codes := map[wire.TopicPartition]wire.ErrorCode{}
 		for _, t := range a.Topics {
 			for _, p := range t.Partitions {

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -34,6 +35,7 @@ type Broker struct {
 	Transactions Transactions
 	Cleaner      Cleaner
 	Scrubber     Scrubber
+	Memory       bounds.Settings
 	LogLevel     string
 }
 
@@ -254,6 +256,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 			OffsetsRetention:      offsetsRetention(s, m),
 			OffsetsRetentionCheck: duration("offsets.retention.check.interval.ms"), Consumers: consumerGroupsOf(s, m), Shares: shareGroupsOf(s, m), Streams: streamsGroupsOf(s, m),
 		},
+		Memory:  bounds.ReadSettings(func(name string) int64 { return s.Int(m, name) }),
 		Cleaner: cleanerOf(s, m), Scrubber: Scrubber{Interval: duration("cluster.disk.scrub.ms")}, LogLevel: s.Text(m, "log.level"),
 	}
 }

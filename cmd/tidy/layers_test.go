@@ -64,7 +64,7 @@ var allowedImports = map[string]string{
 	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn storage/duty",
 	"coordinator/transactions/txn": "wire wire/message wire/record",
 
-	"cluster": `cluster/logqueue wire wire/message wire/mutant storage storage/disk storage/kv replication replication/replica metadata
+	"cluster": `cluster/bounds cluster/logqueue wire wire/message wire/mutant storage storage/disk storage/kv replication replication/replica metadata
 		metadata/config metadata/control metadata/feed metadata/plural metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/journal coordinator/leadership coordinator/shard coordinator/transactions
 		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics cluster/api
@@ -86,16 +86,17 @@ var allowedImports = map[string]string{
 	"cluster/admin/proxy":      "",
 	"cluster/admin/dashboards": "",
 	"cluster/admin/lag":        "wire wire/record replication/replica metadata coordinator/groups storage/duty",
-	"cluster/admin/metrics": `wire wire/message storage storage/disk storage/logdirs replication/replica metadata metadata/control
+	"cluster/admin/metrics": `cluster/bounds wire wire/message storage storage/disk storage/logdirs replication/replica metadata metadata/control
 		coordinator/groups coordinator/transactions cluster/admin/lag cluster/host/space cluster/listen
 		cluster/measure cluster/security/escape cluster/operate/backupstatus storage/duty`,
-	"cluster/api": `cluster/logqueue wire wire/batch wire/message storage storage/disk storage/logcopy storage/logdirs replication
+	"cluster/api": `cluster/bounds cluster/logqueue wire wire/batch wire/message storage storage/disk storage/logcopy storage/logdirs replication
 		replication/replica replication/share metadata metadata/config metadata/control metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/groups/classic coordinator/groups/consumer coordinator/groups/sharegroup
 		coordinator/shard cluster/admin/metrics cluster/auth cluster/buildinfo cluster/host/space cluster/lifecycle
 		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares cluster/registry
 		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record cluster/operate/admincall metadata/notebook storage/duty`,
-	"cluster/auth": "metadata",
+	"cluster/bounds": "wire metadata metadata/control cluster/auth",
+	"cluster/auth":   "metadata",
 	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
 		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn
@@ -166,7 +167,7 @@ var allowedImports = map[string]string{
 		metadata/plural metadata/quorum coordinator/groups coordinator/shard cluster/admin/metrics cluster/auth
 		cluster/internal/peers/secrets cluster/lifecycle cluster/operate cluster/security/clientlogin
 		cluster/security/escape cluster/operate/subjects cluster/operate/admincall metadata/notebook storage/duty`,
-	"cluster/operate": `wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
+	"cluster/operate": `cluster/bounds wire metadata metadata/config metadata/control metadata/plural cluster/auth cluster/measure cluster/security/escape
 		cluster/security/quota cluster/operate/backupstatus
 		cluster/operate/clientreport cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/operate/declare": `metadata metadata/config metadata/control metadata/plural cluster/auth cluster/operate cluster/operate/records
@@ -205,7 +206,7 @@ var allowedImports = map[string]string{
 
 	"cluster/operate/admincall": "cluster/operate/backupstatus cluster/operate/clientreport metadata/control replication/share wire",
 
-	"cluster/settings": "metadata metadata/config metadata/control",
+	"cluster/settings": "cluster/bounds metadata metadata/config metadata/control",
 	"cluster/shares": `wire wire/batch wire/compress wire/mutant storage storage/segment replication/replica replication/share metadata
 		metadata/config metadata/control coordinator/groups coordinator/groups/assignor coordinator/groups/consumer
 		coordinator/shard cluster/settings cluster/operate/admincall storage/duty`,

@@ -125,7 +125,7 @@ func (s *groupShard) cleanupGroup(store *kv.Partition, id string, now wire.Times
 	if groupInfo.Empty && kept == 0 && !hasPending && !awaitsJoin(g) && !s.IsWriting(id) {
 		deletions = append(g.tombstones(), deletions...)
 		g.stop(s, wire.ErrGroupIDNotFound)
-		delete(s.groups, id)
+		s.drop(id)
 		onEnd = func(code wire.ErrorCode) {
 			if code != wire.ErrNone {
 				s.lose(id, g.barrier())

@@ -21,13 +21,19 @@ type CommittedOffset struct {
 // of a group are together, and in the order of their topics. Offsets of deleted topics are left
 // out.
 func (c *Coordinator) Committed(ctx context.Context) ([]CommittedOffset, error) {
+	return c.CommittedIf(ctx, func(int) bool { return true })
+}
+
+// CommittedIf is Committed, but has the offsets of a group without members in a topic only if fits
+// returns true for their number. Several goroutines call fits at once.
+func (c *Coordinator) CommittedIf(ctx context.Context, fits func(offsets int) bool) ([]CommittedOffset, error) {
 	var running sync.WaitGroup
 	var mu sync.Mutex
 	var out []CommittedOffset
 	var failed error
 	for _, p := range c.driver.Partitions() {
 		running.Add(1)
-		l := &committedList{ctx: ctx}
+		l := &committedList{ctx: ctx, fits: fits}
 		l.done = func(err error) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -55,6 +61,20 @@ type committedList struct {
 	found  []CommittedOffset
 	resume func(from []byte) // calls read again on the shard's goroutine
 	done   func(error)
+	fits   func(offsets int) bool
+	judged int // the offsets in found from this index on are of one group and topic, and may not fit
+}
+
+// judge drops the offsets of the last group and topic, unless they fit. A part of them would give a
+// wrong lag.
+func (l *committedList) judge(s *groupShard) {
+	if last := l.found[l.judged:]; len(last) > 0 {
+		g := s.groups[last[0].Group]
+		if (g == nil || g.isEmpty()) && !l.fits(len(last)) {
+			l.found = l.found[:l.judged]
+		}
+	}
+	l.judged = len(l.found)
 }
 
 // read adds the next offsets of the shard, beginning at a key in the store. It calls done if there
@@ -74,6 +94,7 @@ func (l *committedList) read(s *groupShard, from []byte) {
 		err = l.ctx.Err()
 	}
 	if err != nil || next == nil {
+		l.judge(s)
 		l.done(err)
 		return
 	}
@@ -102,6 +123,7 @@ func (l *committedList) add(s *groupShard, key, value []byte) error {
 		c.Group = string(group)
 	}
 	if c.Topic == "" {
+		l.judge(s)
 		c.Topic = string(topic)
 	}
 	if !offset.Stale(&v, s.c.opts.Topic(c.Topic)) {

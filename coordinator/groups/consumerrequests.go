@@ -39,6 +39,10 @@ func (c *Coordinator) ConsumerHeartbeat(caller Caller, m *message.ConsumerGroupH
 			s.AfterWrites(m.GroupID, func() { s.whenReady(m.GroupID, serve, refuse) }, refuse)
 			return
 		}
+		if !s.admitsMember(&caller, m.GroupID, m.MemberID, m.InstanceID, m.MemberEpoch == 0) {
+			refuse(errNoMemory)
+			return
+		}
 		step := s.step(m.GroupID)
 		g, refusal := s.groupForHeartbeat(step, m)
 		var a *message.ConsumerGroupHeartbeatResponse

@@ -27,6 +27,8 @@ type Coordinator struct {
 	resolving   chan struct{}
 	members     atomic.Int64 // of all consumer, share and streams groups
 	shareStates atomic.Int64 // the share groups, and their states of partitions
+	groupCount  atomic.Int64 // of all shards
+	idBytes     atomic.Int64 // of these groups
 }
 
 // New returns a coordinator without partitions.

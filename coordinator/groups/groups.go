@@ -57,6 +57,10 @@ func (c *Coordinator) Join(caller Caller, m *message.JoinGroupRequest, reply fun
 	}
 	j.NewID = newMemberID(name)
 	c.runOnShard(m.GroupID, func(s *groupShard) {
+		if !s.admitsMember(&caller, m.GroupID, m.MemberID, m.GroupInstanceID, m.MemberID == "") {
+			refuse(errNoMemory)
+			return
+		}
 		confirmed := func(a *message.JoinGroupResponse) {
 			if a.ErrorCode == wire.ErrNone || a.ErrorCode == wire.ErrMemberIDRequired {
 				reply(a) // only SyncGroup gives the member partitions
@@ -363,7 +367,7 @@ func (s *groupShard) deleteGroup(id string, answer func(wire.ErrorCode)) {
 	}
 	tombstones := g.tombstones()
 	g.stop(s, wire.ErrGroupIDNotFound)
-	delete(s.groups, id)
+	s.drop(id)
 	end := func(code wire.ErrorCode) {
 		if code != wire.ErrNone {
 			s.lose(id, g.barrier())

@@ -140,7 +140,7 @@ func (s *groupShard) loadClassic(id string, v *record.GroupMetadataValue) classi
 }
 
 func (s *groupShard) add(g group) {
-	s.groups[g.ID()] = g
+	s.put(g)
 	s.noteNextDue(g)
 }
 
@@ -155,7 +155,7 @@ func (s *groupShard) addClassic(id string) classicGroup {
 // that of the group that wrote the records.
 func (s *groupShard) lose(id string, barrier []shard.Record) {
 	if g := s.groups[id]; g != nil {
-		delete(s.groups, id)
+		s.drop(id)
 		g.stop(s, wire.ErrCoordinatorNotAvailable)
 		barrier = append(barrier, g.barrier()...)
 	}

@@ -95,7 +95,9 @@ func (s *groupShard) Stop() {
 	for _, g := range s.groups {
 		g.stop(s, wire.ErrNotCoordinator)
 	}
-	clear(s.groups) // writes that fail after this find no group
+	for id := range s.groups { // writes that fail after this find no group
+		s.drop(id)
+	}
 }
 
 // noteNextDue lowers nextGroupDue if the group has work that is due earlier.

@@ -162,6 +162,6 @@ func (s *groupShard) copyStartOffsets(id string, offsets []MirroredOffset, isTri
 		reply(result)
 		return
 	}
-	s.groups[id] = g
+	s.put(g)
 	s.writeShares(g, changed, func(code wire.ErrorCode) { reply(cmp.Or(code, result)) })
 }

@@ -53,6 +53,10 @@ func (c *Coordinator) commitOffsets(caller Caller, p shard.Producer, m *message.
 				s.confirm(code, func() { answerAll(code) }, answerAll)
 				return
 			}
+			if !s.admits(&caller, m.GroupID) {
+				answerAll(errNoMemory)
+				return
+			}
 			g = s.addClassic(m.GroupID)
 		}
 		commit := offset.Commit{Member: m.MemberID, Instance: m.GroupInstanceID, Epoch: generation, Version: caller.Version, InTransaction: inTransaction, Partitions: partitionsOf(m)}

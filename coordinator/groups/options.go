@@ -29,11 +29,16 @@ type Caller struct {
 	// Memory is the memory that is reserved for a member. The coordinator releases it
 	// when it keeps nothing of the request any more. It may be nil.
 	Memory classic.Memory
+	// MayOnlyRejoin says that Memory was not free. So it may only replace that of an existing member.
+	MayOnlyRejoin bool
 	// TopologyMemory is the same for the topology in a heartbeat of a streams group.
 	TopologyMemory classic.Memory
 	// Reserve reserves memory for the tasks of a streams group, or returns nil if there is none. Any goroutine
 	// may call it, before the response. nil: there is no limit.
 	Reserve func(bytes int) classic.Memory
+	// AdmitGroup reports whether the request may create a group. The shard calls it before the response.
+	// nil: it may.
+	AdmitGroup func(id string) bool
 }
 
 // Config has the broker's settings for groups.

@@ -84,7 +84,7 @@ func (s *groupShard) restoreShares(id wire.TopicID, p RestoredPositions, reply f
 			changed = append(changed, key)
 		}
 	}
-	s.groups[p.Group] = g
+	s.put(g)
 	s.writeShares(g, changed, reply)
 }
 

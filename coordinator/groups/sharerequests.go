@@ -47,6 +47,10 @@ func (c *Coordinator) ShareHeartbeat(caller Caller, m *message.ShareGroupHeartbe
 		return
 	}
 	c.runOnShard(m.GroupID, func(s *groupShard) {
+		if !s.admitsMember(&caller, m.GroupID, m.MemberID, nil, m.MemberEpoch == 0) {
+			refuse(errNoMemory)
+			return
+		}
 		g, refusal := s.findShareGroup(m.GroupID, m.MemberEpoch == 0)
 		if s.groups[m.GroupID] == nil && m.MemberEpoch > 0 {
 			refusal.Message = "Share group " + m.GroupID + " not found."

@@ -41,7 +41,7 @@ func (c *Coordinator) onShareGroup(id string, mayBeNew bool, change func(*groupS
 			s.confirm(refusal.Code, func() { reply(*refusal) }, answer)
 			return
 		}
-		s.groups[id] = g
+		s.put(g)
 		s.writeShares(g, changed, func(code wire.ErrorCode) {
 			if len(changed) > 0 {
 				answer(code)

@@ -37,6 +37,10 @@ func (c *Coordinator) StreamsHeartbeat(caller Caller, m *message.StreamsGroupHea
 			s.whenWritten(m.GroupID, serve, refuse)
 			return
 		}
+		if m.MemberEpoch == 0 && !s.admits(&caller, m.GroupID) {
+			refuse(errNoMemory)
+			return
+		}
 		step := s.streamsStep(m.GroupID)
 		g, refusal := s.groupForStreamsHeartbeat(m)
 		var a *streams.Response

@@ -11,6 +11,7 @@ import (
 type counts struct {
 	ids                          [txn.CompleteAbort + 1]atomic.Int64
 	committed, aborted, timedOut atomic.Int64
+	nameBytes                    atomic.Int64
 }
 
 // Stats says what a coordinator has done since the node has started, and what it has to do.
@@ -38,17 +39,22 @@ func (c *Coordinator) Stats() Stats {
 	return s
 }
 
+// Kept returns the number of transactional ids in memory, and the bytes of their names.
+func (c *Coordinator) Kept() (ids, nameBytes int64) { return c.Stats().IDs, c.counts.nameBytes.Load() }
+
 // count notes that the state of a transactional id changes from before to after. A
 // [txn.Transaction] is the state of an id, even if the id has no transaction now. The parameter
 // before is nil if the id was not known, and after is nil if it is not known any more.
-func (c *counts) count(before, after *txn.Transaction) {
+func (c *counts) count(name string, before, after *txn.Transaction) {
 	if before != nil {
 		c.ids[before.State].Add(-1)
+		c.nameBytes.Add(-int64(len(name)))
 	}
 	if after == nil {
 		return
 	}
 	c.ids[after.State].Add(1)
+	c.nameBytes.Add(int64(len(name)))
 	if before == nil {
 		return
 	}

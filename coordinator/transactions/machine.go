@@ -104,7 +104,7 @@ func (m *machine) add(e *entry) {
 	if _, mayTimeOut := e.transaction.Deadline(); mayTimeOut && int64(e.transaction.StartedAt) < m.c.opts.RestoredAt.UnixMilli() {
 		e.transaction.TimeoutMs, e.isCut = 1, true
 	}
-	m.c.counts.count(nil, e.transaction)
+	m.c.counts.count(e.name, nil, e.transaction)
 	m.ids[e.name] = e
 	if e.transaction.Markers() != nil {
 		m.unsent = append(m.unsent, e)
@@ -114,7 +114,7 @@ func (m *machine) add(e *entry) {
 
 // set replaces the state of a transactional id.
 func (m *machine) set(e *entry, t *txn.Transaction) {
-	m.c.counts.count(e.transaction, t)
+	m.c.counts.count(e.name, e.transaction, t)
 	e.transaction = t
 }
 
@@ -200,7 +200,7 @@ func (m *machine) removeExpired(wall wire.Timestamp) {
 			continue
 		}
 		delete(m.ids, name)
-		m.c.counts.count(e.transaction, nil)
+		m.c.counts.count(e.name, e.transaction, nil)
 		m.WriteFor(name, []shard.Record{{Key: keyOf(name)}}, func(code wire.ErrorCode) {
 			if code != wire.ErrNone {
 				m.lose(name)
@@ -212,7 +212,7 @@ func (m *machine) removeExpired(wall wire.Timestamp) {
 // Stop implements [shard.Machine]. The shard refuses the requests that wait.
 func (m *machine) Stop() {
 	for _, e := range m.ids {
-		m.c.counts.count(e.transaction, nil)
+		m.c.counts.count(e.name, e.transaction, nil)
 	}
 	clear(m.ids) // lose, which is called for each record that was not committed, must not count them again
 }
@@ -229,7 +229,7 @@ func (m *machine) lose(name string) {
 	delete(m.ongoing, name)
 	m.Lose(name)
 	if e != nil {
-		m.c.counts.count(e.transaction, nil)
+		m.c.counts.count(e.name, e.transaction, nil)
 		e.isLost.Store(true)
 		e.release()
 	}

@@ -31,15 +31,26 @@ func submit[R any](c *Coordinator, name string, version int16, awaitsMarkers boo
 
 // InitProducerID handles an InitProducerId request with a transactional id.
 func (c *Coordinator) InitProducerID(version int16, r *message.InitProducerIDRequest, reply func(*message.InitProducerIDResponse)) {
+	c.InitProducerIDIf(func() bool { return true }, version, r, reply)
+}
+
+// InitProducerIDIf is InitProducerID, but creates a transactional id only if admit returns true.
+func (c *Coordinator) InitProducerIDIf(admit func() bool, version int16, r *message.InitProducerIDRequest, reply func(*message.InitProducerIDResponse)) {
 	name := ""
 	if r.TransactionalID != nil {
 		name = *r.TransactionalID
 	}
-	submit(c, name, version, true, func(o txn.Config, t *txn.Transaction, call txn.Call) (txn.Decision, message.InitProducerIDResponse) {
-		return txn.InitProducerID(o, t, r, call)
-	}, func(code wire.ErrorCode) message.InitProducerIDResponse {
+	refusal := func(code wire.ErrorCode) message.InitProducerIDResponse {
 		return message.InitProducerIDResponse{ErrorCode: code, ProducerID: wire.NoProducerID, ProducerEpoch: -1, OngoingTxnProducerID: wire.NoProducerID, OngoingTxnProducerEpoch: -1}
-	}, reply)
+	}
+	submit(c, name, version, true, func(o txn.Config, t *txn.Transaction, call txn.Call) (txn.Decision, message.InitProducerIDResponse) {
+		d, response := txn.InitProducerID(o, t, r, call)
+		if t == nil && d.NeedsProducerID && !admit() {
+			// Clients wait and try again after this code. Most others are fatal for Java's producer.
+			return txn.Decision{}, refusal(wire.ErrCoordinatorLoadInProgress)
+		}
+		return d, response
+	}, refusal, reply)
 }
 
 // AddPartitions handles an AddPartitionsToTxn request. The caller must make sure that all

@@ -251,7 +251,7 @@ var settingsWithoutEffect = []struct {
 
 // allKeys returns the settings in mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, settingsWithoutEffect, groupKeys and formerKeys.
 func allKeys() []Key {
-	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys)
+	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, memoryKeys)
 	for _, group := range settingsWithoutEffect {
 		for _, k := range group.keys {
 			k.Scope, k.Support, k.Reason, k.Doc = Broker, group.support, group.reason, "A setting of Kafka."

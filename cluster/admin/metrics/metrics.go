@@ -4,11 +4,13 @@ package metrics
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -31,6 +33,8 @@ type Metrics struct {
 	history history
 	traffic trafficMetrics // set by AddPartitionMetrics
 	lags    lagCollector   // set by AddLagMetrics
+
+	bounds atomic.Pointer[bounds.Ledger] // set by AddMemoryMetrics
 }
 
 // New returns the metrics of a node that serves the requests with these keys, all at zero.

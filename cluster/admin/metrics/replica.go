@@ -3,6 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
@@ -11,7 +12,7 @@ import (
 // AddPartitionMetrics adds metrics that are read from the partitions and the metadata at each
 // scrape.
 func (m *Metrics) AddPartitionMetrics(partitions *replica.Manager, image func() *metadata.Image) {
-	m.traffic = trafficMetrics{partitions, image}
+	m.traffic = trafficMetrics{partitions, image, m.bounds.Load}
 	m.Registry.MustRegister(replicaMetrics{partitions}, m.traffic, imageMetrics{image})
 	rate := func(name, help string, t *replica.Throttle) {
 		m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, t.MeasuredByteRate))
@@ -89,6 +90,7 @@ func (c replicaMetrics) Collect(ch chan<- prometheus.Metric) {
 type trafficMetrics struct {
 	partitions *replica.Manager
 	image      func() *metadata.Image
+	bounds     func() *bounds.Ledger
 }
 
 // trafficRow is a counter for each topic and for the total.
@@ -132,6 +134,7 @@ func (trafficMetrics) Describe(ch chan<- *prometheus.Desc) {
 func (c trafficMetrics) Collect(ch chan<- prometheus.Metric) {
 	image := c.image()
 	topics, total := c.partitions.Traffic(func(id wire.TopicID) bool { return image.TopicByID(id) != nil })
+	keepBusiest(c.bounds(), topics)
 	for _, s := range trafficRows {
 		if s.totalOnly {
 			ch <- prometheus.MustNewConstMetric(s.desc, prometheus.CounterValue, float64(s.value(total)))

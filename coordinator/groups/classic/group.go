@@ -335,3 +335,8 @@ func (g *Group) checkInvariants() {
 		panic(fmt.Sprintf("group %s: %s with %d members", g.id, g.state, len(g.members)))
 	}
 }
+
+// HasMember reports whether the group has a member with the id, or with the instance id if that is not nil.
+func (g *Group) HasMember(id string, instance *string) bool {
+	return g.members[id] != nil || instance != nil && g.staticMembers[*instance] != ""
+}

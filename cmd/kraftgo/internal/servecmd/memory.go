@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"sync"
 
+	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
@@ -18,7 +19,8 @@ const smallMemory = 1 << 30
 // the process may use, or near 40 % if that memory is at most smallMemory. The rest of the memory
 // is for the page cache, which a cgroup counts too, and for the program itself, which takes 40 MiB.
 // The rest is also a reserve, since a burst of requests may take the heap beyond these 60 % or 40 %
-// for a moment. If GOMEMLIMIT is set, its value holds instead.
+// for a moment. If GOMEMLIMIT is set, its value holds instead. Otherwise the limit rises when clients
+// make the node keep much: see [memory.MakeRoom].
 //
 // Unless GOGC is set, limitHeap also changes how often garbage is collected: see smallMemory and
 // ballast.
@@ -30,9 +32,9 @@ func limitHeap(variables environ.Variables, usableMemory int64) {
 	switch {
 	case variables.Get("GOMEMLIMIT") != "" || usableMemory <= 0:
 	case isSmall:
-		debug.SetMemoryLimit(usableMemory / 10 * 4)
+		memory.LimitHeap(usableMemory/10*4, usableMemory)
 	default:
-		debug.SetMemoryLimit(usableMemory / 10 * 6)
+		memory.LimitHeap(usableMemory/10*6, usableMemory)
 	}
 	switch {
 	case variables.Get("GOGC") != "":

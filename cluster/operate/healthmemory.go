@@ -1,0 +1,47 @@
+package operate
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/cluster/bounds"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+// The kinds of problems about what clients make a node keep.
+const (
+	MemoryFillsUp ProblemKind = "memory-fills-up" // four fifths of a bound are used
+	MemoryAtBound ProblemKind = "memory-at-bound" // new entries are refused
+)
+
+// assessMemory adds the bounds that are reached, or nearly so.
+func (h *Health) assessMemory(byBroker map[int32][]bounds.Status) {
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		for _, s := range byBroker[id] {
+			if s.IsNear || s.IsRefusing {
+				h.add(memoryProblem(id, s))
+			}
+		}
+	}
+}
+
+func memoryProblem(broker int32, s bounds.Status) Problem {
+	p := Problem{Kind: MemoryFillsUp, Severity: Warning, Broker: broker,
+		Text: fmt.Sprintf("broker %d has used most of its memory for %s", broker, s.What),
+		Why:  fmt.Sprintf("they need %s, and have %s", FormatBytes(s.Bytes), FormatBytes(s.BoundBytes)),
+		Next: fmt.Sprintf("%s. Or give the nodes more memory, or raise %s: see 'kraftgo manual limits'", s.Remedy, s.Setting),
+	}
+	if s.IsRefusing {
+		p.Kind = MemoryAtBound
+		p.Text = fmt.Sprintf("broker %d has no memory for more %s", broker, s.What)
+	}
+	if s.Top != nil {
+		p.Text += fmt.Sprintf(": user %s at %s has lately asked for %d %% of the new ones", escape.Word(s.Top.User), escape.Word(s.Top.Address), s.TopPercent)
+	}
+	if !s.IsEnforced {
+		p.Why += ". No bound is set, so the node can run out of memory"
+		p.Next = s.Remedy + ". 'kraftgo config set brokers cluster.memory.percent=50' sets a bound"
+	}
+	return p
+}
