@@ -44,11 +44,19 @@ func (b *Broker) admitTransactionalID(r *listen.Request, id string) bool {
 	return b.Bounds.Admit(bounds.TransactionalIDs, askerOf(r, id), bounds.TransactionalIDBytes+int64(len(id)))
 }
 
+// refusedGroupPauseMs delays the next request after a new group was refused. Some consumers join again
+// without a pause.
+const refusedGroupPauseMs = 100
+
 // creatingCaller is coordinatorCaller for a request that can create a group.
 func (b *Broker) creatingCaller(r *listen.Request) groups.Caller {
 	c := coordinatorCaller(r)
 	c.AdmitGroup = func(id string) bool {
-		return b.Bounds.Admit(bounds.Groups, askerOf(r, id), bounds.GroupBytes+int64(len(id)))
+		isAdmitted := b.Bounds.Admit(bounds.Groups, askerOf(r, id), bounds.GroupBytes+int64(len(id)))
+		if !isAdmitted {
+			r.ThrottleFor(refusedGroupPauseMs)
+		}
+		return isAdmitted
 	}
 	return c
 }

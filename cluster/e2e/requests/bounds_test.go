@@ -179,6 +179,20 @@ func TestAMemberRejoinsAtTheBound(t *testing.T) {
 	}
 }
 
+func TestARefusedGroupCannotSpin(t *testing.T) {
+	t.Parallel()
+	n := startBoundedNode(t)
+	n.awaitEntry((*boundedNode).join, 0)
+	nodetest.SetForAll(t, n.Node, bounds.Groups.Setting()+"=1")
+	begun := time.Now()
+	for range 5 {
+		n.join(1)
+	}
+	if took := time.Since(begun); took < 200*time.Millisecond {
+		t.Errorf("five refused joins took %v, want pauses between them", took)
+	}
+}
+
 func TestWhatIsRemovedFreesItsMemory(t *testing.T) {
 	t.Parallel()
 	n := startBoundedNode(t)
