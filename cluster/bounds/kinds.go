@@ -26,7 +26,7 @@ const (
 	TopicBytes           = 1000
 	PartitionBytes       = 250  // in the metadata, which every node has
 	ReplicaBytes         = 5500 // with one segment
-	AccessBytes          = 250  // an ACL, a credential, a token, a setting, or the quotas of an entity
+	AccessBytes          = 320  // an ACL, a credential, a token, a setting, or the quotas of an entity
 	SeriesBytes          = 900  // during a scrape
 	OffsetBytes          = 300  // while lags are measured
 )
