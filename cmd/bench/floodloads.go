@@ -36,7 +36,8 @@ var floodLoads = []floodLoad{
 	// One address alone would stop at max.connections.per.ip.
 	{name: "connections", step: (*carelessClient).leakConnection, clients: 3, addresses: 12},
 	{name: "metadata", step: (*carelessClient).readAllMetadata, clients: 500, idlePartitions: 5000},
-	{name: "logins", step: (*carelessClient).logInAndLeave, clients: 500, needsLogin: true},
+	// A handshake costs the client more than the node, so one process would only overload itself.
+	{name: "logins", step: (*carelessClient).logInAndLeave, clients: 50, addresses: 10, needsLogin: true},
 }
 
 func floodLoadNames() (names []string) {
