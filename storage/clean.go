@@ -244,7 +244,8 @@ func (w *cleaningWork) scan(scanner *clean.Scanner) (*batchRuns, error) {
 func (w *cleaningWork) filterSegments(end wire.Offset, filter *clean.Filter) error {
 	rest := w.plan.segments
 	for len(rest) > 0 && rest[0].Base < end {
-		n, err := w.filterGroup(rest, end, filter)
+		// The files of a whole group are open while it is replaced. A later cleaning merges further.
+		n, err := w.filterGroup(rest[:min(len(rest), w.log.config.Files.MaxHeldSegments())], end, filter)
 		if err != nil {
 			return err
 		}

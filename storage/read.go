@@ -174,7 +174,8 @@ func (s *Slice) Release() {
 // removed that batch, Read starts with the next one. It returns as many batches as fit into
 // maxBytes, all of them below upTo and in one segment. If minOneBatch is set, it returns the first
 // batch even if that is larger than maxBytes. The slice is empty if there is no such batch, for
-// example if `from` is End. The caller releases the slice.
+// example if `from` is End. Without minOneBatch, it is also empty while readers hold too many
+// files. The caller releases the slice.
 //
 // An offset below Start or above End is refused with OFFSET_OUT_OF_RANGE, and one in the tier with
 // OFFSET_MOVED_TO_TIERED_STORAGE.
@@ -184,7 +185,7 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 		return Slice{}, l.Tiers().whyAbsent(from), nil
 	}
 	upTo = min(upTo, end)
-	if from >= upTo || (maxBytes <= 0 && !minOneBatch) {
+	if from >= upTo || !minOneBatch && (maxBytes <= 0 || l.config.Files.IsCrowded()) {
 		return Slice{}, wire.ErrNone, nil
 	}
 	if l.fault.Load() != nil {

@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"sort"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/host/descriptors"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
@@ -15,6 +17,10 @@ const (
 	// maxTailBytes is how far the backup of a log may be behind at its deletion.
 	maxTailBytes = 256 << 20
 )
+
+// tailFileLimit lowers maxTailFiles in a process with few descriptors. KeepTail would otherwise wait
+// for a descriptor, while only the release of a tail can free one.
+func tailFileLimit() int { return min(cmp.Or(descriptors.Limit()/5, maxTailFiles), maxTailFiles) }
 
 // tail is the end of a deleted partition's log, which its last leader keeps for the next point.
 type tail struct {
@@ -52,7 +58,7 @@ func (s *Service) KeepTail(p *replica.Partition, epoch wire.LeaderEpoch) {
 	if t.from < t.end {
 		var ok bool
 		t.pin = storage.Source{Log: log}.Pin(t.from, t.end)
-		if t.files, ok = t.pin.Detach(maxTailFiles - l.tailFiles); !ok {
+		if t.files, ok = t.pin.Detach(tailFileLimit() - l.tailFiles); !ok {
 			t.pin.Release()
 			return
 		}

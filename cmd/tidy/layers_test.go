@@ -19,7 +19,7 @@ var allowedImports = map[string]string{
 	"storage/format":         "wire",
 	"storage/inspect/decode": "wire wire/batch wire/record",
 	"storage/inspect":        "storage/inspect/decode wire wire/batch wire/compress storage storage/format storage/segment storage/vfs storage/wal",
-	"storage/kv":             "wire",
+	"storage/kv":             "wire storage/vfs",
 	"storage/logcopy":        "wire wire/mutant",
 	"storage/logdirs":        "wire wire/batch storage storage/disk storage/pace storage/vfs storage/logcopy storage/duty",
 	"storage/pace":           "storage/pace/bucket",
@@ -72,7 +72,7 @@ var allowedImports = map[string]string{
 		cluster/internal/laststart cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/rpc
 		cluster/internal/peers/secrets cluster/internal/peers/seeds cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/measure cluster/mirror cluster/placement cluster/schemas cluster/security/escape cluster/security/protection
-		cluster/security/quota cluster/security/sasl cluster/security/sso cluster/settings cluster/shares cluster/backup storage/bucket
+		cluster/host/descriptors cluster/security/quota cluster/security/sasl cluster/security/sso cluster/settings cluster/shares cluster/backup storage/bucket
 		cluster/host/space cluster/tiering cluster/internal/clock cluster/internal/vitals storage/tier storage/vfs coordinator/registry cluster/registry
 		cluster/admin/clients cluster/operate/connect metadata/notebook storage/duty`,
 	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/proxy cluster/auth
@@ -97,7 +97,7 @@ var allowedImports = map[string]string{
 		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/bounds": "wire metadata metadata/control cluster/auth",
 	"cluster/auth":   "metadata",
-	"cluster/backup": `wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
+	"cluster/backup": `cluster/host/descriptors wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
 		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn
 		storage/format storage/pace cluster/operate/admincall metadata/notebook storage/duty`,
@@ -125,6 +125,7 @@ var allowedImports = map[string]string{
 	"cluster/e2e/security":     "",
 	"cluster/e2e/tcpproxy":     "",
 	"cluster/e2e/workload":     "wire/batch storage/vfs cluster/operate/admincall",
+	"cluster/host/descriptors": "",
 	"cluster/host/memory":      "",
 	"cluster/host/socket":      "",
 	"cluster/host/space":       "",
@@ -159,7 +160,7 @@ var allowedImports = map[string]string{
 	"cluster/kraftgotest/wait":       "",
 	"cluster/kubernetes":             "metadata/config cluster/operate",
 	"cluster/lifecycle":              "wire wire/mutant metadata metadata/config metadata/control metadata/quorum cluster/settings cluster/internal/clock storage/duty",
-	"cluster/listen":                 "wire wire/message replication/burst cluster/auth cluster/host/socket",
+	"cluster/listen":                 "wire wire/message replication/burst cluster/auth cluster/host/socket cluster/measure",
 	"cluster/listen/login":           "wire wire/message cluster/listen cluster/security/sasl",
 	"cluster/logqueue":               "",
 	"cluster/measure":                "cluster/host/memory",

@@ -26,6 +26,7 @@ func Open(o Options) (*Disk, Report, error) {
 	}
 	logs := &vfs.DeferredSyncFS{FS: o.FS}
 	d := &Disk{options: o, logFS: logs, files: storage.NewFileCache(logs, o.OpenFiles), allSyncer: vfs.NewAllSyncer(o.FS, o.Dir)}
+	d.files.CloseIdleOnShortage()
 	d.syncers.limit, d.maintainer.d, d.cleaner = o.Syncers, d, newCleaner(d)
 	d.scrubber, d.mender, d.freer = newScrubber(d), newMender(d), newFreer(o.Dir)
 	if o.Schedule == nil {

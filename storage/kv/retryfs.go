@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	files "github.com/kraftgo/kraftgo/storage/vfs"
 )
 
 // retryFS hides failed writes from Pebble, because Pebble panics after a failed write. If the
@@ -49,7 +51,7 @@ func (fs *retryFS) close() { close(fs.closed) }
 // full disk, it does not call f again, and blocks until the store is closed.
 func (fs *retryFS) retry(f func() error) error {
 	for {
-		err := f()
+		err := files.AwaitDescriptor(f)
 		if err == nil || !fs.opened.Load() || errors.Is(err, iofs.ErrNotExist) || errors.Is(err, iofs.ErrExist) {
 			return err
 		}
@@ -79,6 +81,15 @@ func (fs *retryFS) openFile(f func() (vfs.File, error)) (file vfs.File, err erro
 		return nil, err
 	}
 	return &retryFile{file, fs}, nil
+}
+
+// Open waits only for a file descriptor. Pebble can deal with a failed read.
+func (fs *retryFS) Open(name string, options ...vfs.OpenOption) (file vfs.File, err error) {
+	err = files.AwaitDescriptor(func() error {
+		file, err = fs.FS.Open(name, options...)
+		return err
+	})
+	return file, err
 }
 
 func (fs *retryFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {

@@ -19,8 +19,9 @@ type FileCache struct {
 	// itself. CloseRemoved is set before the cache is used.
 	CloseRemoved func(vfs.File)
 
-	fsys     vfs.FS
-	capacity int
+	fsys      vfs.FS
+	capacity  int
+	isCrowded atomic.Bool // see IsCrowded
 
 	// mu is held while files are added or removed. The use of an open file does not need it.
 	mu struct {
@@ -181,6 +182,7 @@ func (c *FileCache) add(f *File) {
 	}
 	c.mu.ring = append(c.mu.ring, f)
 	f.ringNumber = len(c.mu.ring)
+	c.updateCrowdedLocked()
 	c.mu.Unlock()
 	for _, victim := range victims {
 		if victim != nil {
@@ -227,6 +229,7 @@ func (c *FileCache) removeLocked(f *File) {
 	c.mu.ring[last] = nil
 	c.mu.ring = c.mu.ring[:last]
 	f.ringNumber = 0
+	c.updateCrowdedLocked()
 }
 
 // NewFile returns a file that is in no cache, with the caller as its only user.

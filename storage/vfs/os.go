@@ -81,18 +81,18 @@ func (f *osFile) Size() (int64, error) {
 }
 
 func (osFS) Create(name string) (File, error) {
-	return newOSFile(os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644))
+	return newOSFile(openOSFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644))
 }
 
 // createPrivate is osFS.Create for a file that only its owner may read.
 func createPrivate(name string) (File, error) {
-	return newOSFile(os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600))
+	return newOSFile(openOSFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600))
 }
 
-func (osFS) Open(name string) (File, error) { return newOSFile(os.OpenFile(name, os.O_RDWR, 0)) }
+func (osFS) Open(name string) (File, error) { return newOSFile(openOSFile(name, os.O_RDWR, 0)) }
 
 func (osFS) OpenDirect(name string) (File, error) {
-	f, err := newOSFile(os.OpenFile(name, os.O_RDWR|unix.O_DIRECT, 0))
+	f, err := newOSFile(openOSFile(name, os.O_RDWR|unix.O_DIRECT, 0))
 	// Some file systems have no direct writes, for example those in memory.
 	if errors.Is(err, unix.EINVAL) {
 		return OS.Open(name)
@@ -104,7 +104,9 @@ func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
 
 func (osFS) Remove(name string) error { return os.Remove(name) }
 
-func (osFS) RemoveAll(name string) error { return os.RemoveAll(name) }
+func (osFS) RemoveAll(name string) error {
+	return AwaitDescriptor(func() error { return os.RemoveAll(name) })
+}
 
 func (osFS) Mkdir(name string) error {
 	err := os.Mkdir(name, 0o755)
@@ -117,7 +119,7 @@ func (osFS) Mkdir(name string) error {
 }
 
 func (osFS) List(dir string) ([]string, error) {
-	f, err := os.Open(dir)
+	f, err := openOSFile(dir, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +138,7 @@ func (osFS) Stat(name string) (Info, error) {
 }
 
 func (osFS) SyncDir(dir string) error {
-	f, err := os.Open(dir)
+	f, err := openOSFile(dir, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -148,7 +150,7 @@ func (osFS) SyncDir(dir string) error {
 }
 
 func (osFS) Lock(name string) (io.Closer, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := openOSFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return nil, err
 	}

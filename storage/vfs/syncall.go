@@ -92,7 +92,7 @@ func (osFS) allSyncer(dir string) AllSyncer {
 	if err := unix.Uname(&name); err != nil || !reportsFailedWrites(unix.ByteSliceToString(name.Release[:])) {
 		return nil
 	}
-	f, err := os.Open(dir)
+	f, err := openOSFile(dir, os.O_RDONLY, 0)
 	if err != nil {
 		return nil
 	}

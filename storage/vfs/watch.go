@@ -61,6 +61,10 @@ func (w *Watched) watchHangs(stop <-chan struct{}, period time.Duration, yield f
 			return
 		case <-tick.C:
 		}
+		if shortage.waiting.Load() > 0 {
+			// An operation that waits for a file descriptor has not reached the disk.
+			syncs, probed, changes, all = fresh, fresh, fresh, fresh
+		}
 		// The counts of ended operations are loaded first, so that they are never larger than those
 		// of begun ones.
 		changesEnded, readsEnded := w.changes.ended.Load(), w.reads.ended.Load()
