@@ -60,6 +60,7 @@ func (n *Node) serve() error {
 		return err
 	}
 	n.clients.handlers.Audit = audit
+	n.clients.handlers.Connections = n.clients.connectionStatus
 	n.clients.handlers.LogQueue = n.logQueue
 	n.metrics.AddLogOutputMetrics(n.clients.handlers.LogOutput)
 	authorizer, err := api.NewAuthorizer(n.clients.handlers.Settings, n.metadata.Image(), n.log, audit)

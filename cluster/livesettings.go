@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/disk"
@@ -29,7 +30,7 @@ func (n *Node) applySettings(s *settings.Broker) {
 	if last == nil {
 		last = n.settings.atStart
 	}
-	n.clients.limits.Set(connectionLimits(&s.Clients))
+	n.clients.limits.Set(fitConnections(s, n.sockets.Endpoints, memory.Limit()))
 	n.clients.requests.Set(s.Clients.RequestMaxBytes, idleTimeout(s.Clients.MaxIdle))
 	n.clients.sessions.SetMaxSessions(s.Clients.FetchSessions)
 	n.partitions.manager.SetTimings(s.Replication.LagMax, fetchOptions(&s.Replication))

@@ -56,7 +56,7 @@ func (r *schemaRegistry) listen(n *Node) error {
 	if err != nil {
 		return n.last.WithLastFlags(err)
 	}
-	r.listener, n.sockets.Registry = r.service.Load().Listen(n.sockets.Registry, protection), nil
+	r.listener, n.sockets.Registry = r.service.Load().Listen(n.clients.limits.LimitHTTP("registry", n.sockets.Registry), protection), nil
 	return nil
 }
 

@@ -60,7 +60,8 @@ func (n *Node) bindSockets() (err error) {
 		n.metrics.AddCertificateMetrics(read)
 	}
 	adminLogin.Hosts = n.security.Hosts
-	n.admin = admin.Serve(socket, n.metrics.Registry, n.log, adminLogin)
+	n.shareDescriptors()
+	n.admin = admin.Serve(n.clients.limits.LimitHTTP("admin", socket), n.metrics.Registry, n.log, adminLogin)
 	// 'kraftgo dev' can run several nodes on one machine. All but the first node join the cluster
 	// of the first, and always find the default ports taken. So these nodes log no warning.
 	if !(n.config.Temporary && n.config.Join) {

@@ -73,6 +73,7 @@ type Broker struct {
 	// AgreedTime returns the time by which records are stamped and checked; nil: Now.
 	AgreedTime  func() (now time.Time, isAgreed bool)
 	ClockStatus func() measure.ClockStatus // nil: it is not reported
+	Connections func() measure.Connections // nil: they are not reported
 	Duties      *duty.Board                // nil: they are not reported
 	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
 	HasLostProtection func() bool

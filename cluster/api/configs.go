@@ -200,6 +200,9 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 		text, _ := json.Marshal(b.SpeedStatus()) // it has only numbers and text
 		add(measure.SpeedStatusSetting, string(text))
 	}
+	if slices.Contains(names, measure.ConnectionsSetting) && b.Connections != nil {
+		add(measure.ConnectionsSetting, b.describeConnections(r))
+	}
 	if slices.Contains(names, measure.CertificatesSetting) {
 		add(measure.CertificatesSetting, b.describeCertificates())
 	}

@@ -201,6 +201,7 @@ var alertFaults = map[string]alertFault{
 	"KraftgoTieringBehind":             {`(?m)^(kraftgo_tier_refusing_partitions) 0`, "$1 1", "keeps files of tiered topics", nil},
 	"KraftgoMirrorFailing":             {`$`, `kraftgo_mirror_failures{mirror="old"} 1` + "\n", "mirror old", nil},
 	"KraftgoMemoryFillsUp":             {`(?m)^(kraftgo_memory_near_bound\{kind="producers"\}) .*`, "$1 1", "producers", nil},
+	"KraftgoConnectionsNearLimit":      {`(?m)^(kraftgo_connections_limit_used_ratio\{.*\}) .*`, "$1 0.9", "127.0.0.1:", nil},
 	"KraftgoLogBlocked":                {`(?m)^(kraftgo_logging_delay_seconds) .*`, "$1 60", "127.0.0.1:", nil},
 	"KraftgoMirrorBehind":              {`$`, `kraftgo_mirror_lag_seconds{mirror="old",topic="orders"} 4000` + "\n", "mirror old is 4000 s behind", nil},
 	"KraftgoShareRecordsLost":          {`$`, `kraftgo_share_records_lost_total{group="slow",topic="orders"} COUNT` + "\n", "topic orders before share group slow", nil},

@@ -34,7 +34,9 @@ type Conn struct {
 	session    context.Context
 	endSession context.CancelFunc
 	ip         string
-	tls        *socket.TLSConn // the same as net if clients use TLS, else nil
+	tls        *socket.TLSConn  // the same as net if clients use TLS, else nil
+	belowTLS   *handshakeSocket // nil without TLS
+	entry      entry
 
 	identity           atomic.Pointer[Identity] // nil: the client was not authenticated
 	authentication     Authentication           // nil: the listener needs none

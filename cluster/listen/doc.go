@@ -45,6 +45,11 @@
 //   - an address opens connections faster than [Limiter.LimitAddresses] allows: a new connection
 //     waits before anything is read from it. If the limiter refuses the connection, it is closed
 //     after the wait, and never read;
+//   - a listener has all its connections, or clients have all file descriptors that the process can
+//     spare ([Limiter.LimitFiles]): an address with few connections takes the place of the most
+//     idle one of the address with the most. Other addresses are refused;
+//   - many clients want TLS handshakes or large responses ([Request.ReplyExpensive]): half of the
+//     processors work on those, the addresses take turns, and clients that have gone are skipped;
 //   - Close is called: no further request is read, those that were read are answered, and then the
 //     connections close. If the context that was passed to Close ends before that, the connections
 //     close without the remaining responses.

@@ -7,7 +7,9 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // Some listeners read the first bytes of a connection before they serve it: the header of a proxy, which
@@ -23,6 +25,9 @@ type arrival struct {
 	socket net.Conn
 	cancel context.CancelFunc
 	ip     string // the client's, for which the arrival counts; "": not known yet
+	entry  entry
+	// arrivedAt, in unix nanoseconds, stands for the last activity: passed bytes are not watched.
+	arrivedAt atomic.Int64
 }
 
 // enter starts to read the first bytes of a connection, unless there are too many connections.
@@ -32,8 +37,12 @@ func (s *Listener) enter(c net.Conn) {
 	if !s.isProxy(c.RemoteAddr()) {
 		a.ip = ipOf(c.RemoteAddr())
 	}
-	if err := s.addArrival(a); err != nil {
-		s.opts.Log.Warn("connection refused", "listener", s.opts.Name, "peer", c.RemoteAddr(), "reason", err)
+	a.arrivedAt.Store(time.Now().UnixNano())
+	a.entry = entry{lastActive: &a.arrivedAt, close: cancel}
+	victim, reason := s.addArrival(a)
+	closeVictim(victim)
+	if reason != "" {
+		s.warnOfLimit("connection refused", c.RemoteAddr(), reason)
 		cancel()
 		reset(c)
 		return
@@ -113,21 +122,18 @@ func ipOf(a net.Addr) string {
 	return ip
 }
 
-func (s *Listener) addArrival(a *arrival) error {
+func (s *Listener) addArrival(a *arrival) (victim *entry, reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.closed {
-		return errors.New("the node is stopping")
-	}
-	if reason := s.opts.Limiter.reasonToRefuse(a.ip, s.countLocked(), s.mu.byIP[a.ip]); reason != "" {
-		return errors.New(reason)
+	if victim, reason = s.enrollLocked(&a.entry, a.ip); reason != "" {
+		return nil, reason
 	}
 	if s.mu.arrivals[a] = struct{}{}; a.ip != "" {
 		s.mu.byIP[a.ip]++
 	}
 	s.observeLocked()
 	s.running.Add(1)
-	return nil
+	return victim, ""
 }
 
 // setArrivalIP lets an arrival from a proxy count for the address of its client.
@@ -138,6 +144,7 @@ func (s *Listener) setArrivalIP(a *arrival, ip string) error {
 		return errors.New(reason)
 	}
 	a.ip = ip
+	s.opts.Limiter.roster.setIP(&a.entry, ip)
 	s.mu.byIP[ip]++
 	return nil
 }
@@ -146,6 +153,7 @@ func (s *Listener) removeArrival(a *arrival) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.arrivals, a)
+	s.opts.Limiter.roster.remove(&a.entry)
 	s.uncountLocked(a.ip)
 }
 

@@ -2,6 +2,7 @@ package listen
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,9 @@ import (
 // brackets.
 type Limits struct {
 	Connections int // in all [10000]
+	// InMemory is how many connections fit into the memory. [Limiter.Status] reports it in place of
+	// Connections, unless it is 0.
+	InMemory int
 	// PerIP is the limit for one address [1000]. If PerIPOverrides is not empty, there is no
 	// default: with a PerIP of 0, only the addresses in PerIPOverrides may connect.
 	PerIP          int
@@ -25,6 +29,8 @@ type Limits struct {
 type Limiter struct {
 	limits  atomic.Pointer[Limits]
 	admitIP func(now time.Time, ip string) (wait time.Duration, ok bool) // see LimitAddresses; nil: no address waits
+	roster  roster
+	slots   *slots // for expensive work
 
 	mu sync.Mutex // guards lastAdmission; no other lock is taken while it is held
 	// lastAdmission is when the newest connection was admitted, or will be. Each new connection
@@ -34,7 +40,10 @@ type Limiter struct {
 
 // NewLimiter returns a limiter with the limits l.
 func NewLimiter(l Limits) *Limiter {
-	r := &Limiter{}
+	// Half of the processors are left for records, replication and the quorum.
+	r := &Limiter{slots: newSlots(max(1, runtime.GOMAXPROCS(0)/2))}
+	r.roster.bySource = map[source]map[*entry]struct{}{}
+	r.roster.byListener = map[string]int{}
 	r.Set(l)
 	return r
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
@@ -23,6 +24,8 @@ type Listener struct {
 	started      time.Time
 	directWrites burst.Limiter // limits the responses that are written by the goroutines that complete requests
 	writers      sharedWriters
+
+	warnedSecond, warnings atomic.Int64 // see warnOfLimit
 
 	mu struct {
 		sync.Mutex
@@ -121,14 +124,12 @@ func (s *Listener) admit(n net.Conn, usesTLS bool) {
 			c.Throttle(c.setupBeginsAt)
 		}
 	}
+	c.entry = entry{lastActive: &c.lastActive, identity: &c.identity, close: c.closeEvicted}
 	s.mu.Lock()
-	reason := s.opts.Limiter.reasonToRefuse(c.ip, s.countLocked(), s.mu.byIP[c.ip])
-	if s.mu.closed {
-		reason = "the node is stopping"
-	}
+	victim, reason := s.enrollLocked(&c.entry, c.ip)
 	if reason != "" {
 		s.mu.Unlock()
-		s.opts.Log.Warn("connection refused", "listener", s.opts.Name, "peer", n.RemoteAddr(), "reason", reason)
+		s.warnOfLimit("connection refused", n.RemoteAddr(), reason)
 		c.cancel()
 		if introduced, ok := n.(*introducedConn); ok {
 			reset(introduced.Conn) // its first bytes were read, so Close would send no reset
@@ -150,6 +151,7 @@ func (s *Listener) admit(n net.Conn, usesTLS bool) {
 	// after the reader has ended.
 	s.running.Add(2)
 	s.mu.Unlock()
+	closeVictim(victim)
 	go func() {
 		defer s.running.Done()
 		c.read()
@@ -173,6 +175,7 @@ func (s *Listener) removeConn(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.conns, c)
+	s.opts.Limiter.roster.remove(&c.entry)
 	s.uncountLocked(c.ip)
 }
 

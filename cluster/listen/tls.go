@@ -16,7 +16,8 @@ import (
 
 // startTLS puts TLS over the connection. The reader goroutine makes the handshake.
 func (c *Conn) startTLS() {
-	c.tls = socket.TLSServer(c.net, c.listener.opts.TLS())
+	c.belowTLS = &handshakeSocket{Conn: c.net, client: c}
+	c.tls = socket.TLSServer(c.belowTLS, c.listener.opts.TLS())
 	c.plainSocket = nil
 	c.net = c.tls
 }
@@ -26,11 +27,13 @@ func (c *Conn) startTLS() {
 func (c *Conn) handshake() error {
 	ctx, cancel := context.WithTimeout(c.ctx, c.listener.opts.SetupTimeout)
 	defer cancel()
-	if err := c.tls.HandshakeContext(ctx); err != nil {
+	if err := c.belowTLS.runHandshake(ctx); err != nil {
 		var plain tls.RecordHeaderError
 		switch {
 		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
 			return err // the client hung up, as the health checks of load balancers do
+		case errors.Is(err, context.Canceled):
+			return err // this node has closed the connection
 		case errors.As(err, &plain) && beginsProxyHeader(plain.RecordHeader[:]):
 			return &setupError{unexpectedProxyHeader}
 		case errors.As(err, &plain) && plain.Conn != nil:

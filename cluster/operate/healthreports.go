@@ -18,7 +18,7 @@ import (
 // reportNames are the values in JSON that brokers of kraftgo report among their settings.
 var reportNames = []string{
 	measure.CertificatesSetting, measure.ClockStatusSetting, notebook.ReportSetting, config.BackupStatus, duty.StatusSetting,
-	measure.LogOutputSetting, measure.SpeedStatusSetting, bounds.StatusSetting,
+	measure.LogOutputSetting, measure.SpeedStatusSetting, bounds.StatusSetting, measure.ConnectionsSetting,
 }
 
 // brokerReports has the values of reportNames, by broker.
@@ -30,7 +30,7 @@ func (c *Client) requestReports(ctx context.Context, s *Survey, g *gaps) brokerR
 	about := reportSubject("settings")
 	if s.isKraftgo() {
 		names = append(names, reportNames...)
-		about = reportSubject("background duties, backup, certificates, clock, delays, log output, memory, notes, settings")
+		about = reportSubject("background duties, backup, certificates, clock, connections, delays, log output, memory, notes, settings")
 	}
 	var mu sync.Mutex // guards both maps
 	reports := brokerReports{}
@@ -78,6 +78,7 @@ func (h *Health) assessReports(reports brokerReports, g *gaps) {
 	h.assessSpeed(decodeReports[measure.SpeedStatus](reports, measure.SpeedStatusSetting, "delays", g))
 	h.assessClocks(decodeReports[measure.ClockStatus](reports, measure.ClockStatusSetting, "clock", g))
 	h.assessMemory(decodeReports[[]bounds.Status](reports, bounds.StatusSetting, "memory", g))
+	h.assessConnections(decodeReports[measure.Connections](reports, measure.ConnectionsSetting, "connections", g))
 	h.assessLogOutputs(decodeReports[measure.LogOutput](reports, measure.LogOutputSetting, "log output", g))
 	h.assessDuties(decodeReports[[]duty.Status](reports, duty.StatusSetting, "background duties", g))
 }

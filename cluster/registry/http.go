@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/net/netutil"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
@@ -47,7 +46,6 @@ type Listener struct {
 }
 
 const (
-	maxConnections = 10_000
 	allBodiesBytes = 4 * MaxBodyBytes
 	// smallBodyBytes is the size up to which a body never waits for others, which slow callers may hold up.
 	smallBodyBytes = 16 << 10
@@ -56,7 +54,7 @@ const (
 	smallResponseBytes = 64 << 10
 )
 
-// Listen begins to serve a socket, and returns at once.
+// Listen begins to serve a socket, and returns at once. The socket must limit its connections.
 func (s *Service) Listen(socket net.Listener, p Protection) *Listener {
 	l := &Listener{service: s, protection: p, origins: http.NewCrossOriginProtection(), ended: make(chan struct{})}
 	l.bodies, l.responses = semaphore.NewWeighted(allBodiesBytes), semaphore.NewWeighted(allResponsesBytes)
@@ -64,7 +62,7 @@ func (s *Service) Listen(socket net.Listener, p Protection) *Listener {
 		Handler: l, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: requestTimeout, WriteTimeout: 3 * requestTimeout, IdleTimeout: 2 * time.Minute,
 		MaxHeaderBytes: 32 << 10, ErrorLog: slog.NewLogLogger(s.opts.Log.Handler(), slog.LevelDebug),
 	}
-	if socket = netutil.LimitListener(socket, maxConnections); p.TLS != nil {
+	if p.TLS != nil {
 		socket = tls.NewListener(socket, p.TLS)
 	}
 	go func() {

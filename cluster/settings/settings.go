@@ -69,6 +69,7 @@ type Storage struct {
 // Clients has the settings of the connections and requests of clients.
 type Clients struct {
 	MaxConnections, MaxConnectionsPerIP, MaxConnectionRate int
+	IsMaxConnectionsSet                                    bool // false: it is the default
 	MaxConnectionsOfIP                                     map[string]int
 	MaxIdle                                                time.Duration // below 0: no limit
 	RequestMaxBytes                                        int
@@ -219,7 +220,8 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 		},
 		Clients: Clients{
 			MaxConnections: number("max.connections"), MaxConnectionsPerIP: number("max.connections.per.ip"), MaxConnectionRate: number("max.connection.creation.rate"),
-			MaxConnectionsOfIP: config.ConnectionOverrides(s.Text(m, "max.connections.per.ip.overrides")), MaxIdle: duration("connections.max.idle.ms"),
+			IsMaxConnectionsSet: s.BrokerValues(m, config.Lookup(config.Broker, "max.connections"))[0].Source != control.SourceDefault,
+			MaxConnectionsOfIP:  config.ConnectionOverrides(s.Text(m, "max.connections.per.ip.overrides")), MaxIdle: duration("connections.max.idle.ms"),
 			RequestMaxBytes: number("socket.request.max.bytes"), QueuedMaxBytes: s.Int(m, "queued.max.request.bytes"), FetchMaxBytes: number("fetch.max.bytes"),
 			FetchSessions: number("max.incremental.fetch.session.cache.slots"), PartitionsPerDescription: number("max.request.partition.size.limit"),
 			StoredACLs: s.Text(m, "cluster.acls") == "stored", FetchByRack: s.Text(m, "replica.selector.class") == config.RackAwareSelector,

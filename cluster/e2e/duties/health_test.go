@@ -47,7 +47,7 @@ func TestABrokerThatStopsAnsweringIsANoteAndIsNotAskedAgain(t *testing.T) {
 		c, err := new(net.Dialer).DialContext(ctx, network, address)
 		return hangingConn{c}, err
 	})))
-	const want = "not checked on broker 1: background duties, backup, certificates, clock, delays, log output, memory, notes, settings, log directories, share groups there was no answer in time"
+	const want = "not checked on broker 1: background duties, backup, certificates, clock, connections, delays, log output, memory, notes, settings, log directories, share groups there was no answer in time"
 	nodetest.AwaitNoProblem(t, "the cluster is well, with the note: "+want, func() string {
 		h, err := client.Health(t.Context())
 		if !h.Healthy() || !strings.Contains(fmt.Sprint(h.Notes), want) {

@@ -1,0 +1,55 @@
+package listen
+
+import (
+	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/measure"
+)
+
+// Status returns how near clients are to each limit.
+func (r *Limiter) Status() measure.Connections {
+	r.roster.countFiles()
+	return measure.Connections{Uses: r.roster.uses(r.limits.Load()), Refused: r.roster.refused.Load(), Evicted: r.roster.evicted.Load()}
+}
+
+func (r *roster) uses(l *Limits) []measure.ConnectionUse {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fullest := ""
+	for s := range r.bySource {
+		if !s.isHTTP && r.byListener[s.listener] > r.byListener[fullest] {
+			fullest = s.listener
+		}
+	}
+	ofListener := r.useLocked(measure.LimitOfListener, l.Connections, func(s source) bool { return s.listener == fullest })
+	ofListener.Open = r.byListener[fullest]
+	if l.InMemory > 0 {
+		ofListener.Limit, ofListener.Max = measure.LimitOfMemory, l.InMemory
+	}
+	ofAddress := r.useLocked(measure.LimitOfAddress, l.PerIP, func(s source) bool {
+		_, hasOverride := l.PerIPOverrides[s.ip]
+		return !s.isHTTP && s.ip != "" && !hasOverride
+	})
+	ofAddress.Open = ofAddress.OpenOfAddress
+	ofFiles := r.useLocked(measure.LimitOfFiles, r.files.forClients(), anySource)
+	ofFiles.Open = r.total
+	return []measure.ConnectionUse{ofFiles, ofListener, ofAddress}
+}
+
+// useLocked describes the largest of the sources that match. The caller sets Open.
+func (r *roster) useLocked(name string, limit int, matches func(source) bool) measure.ConnectionUse {
+	largest, most := r.largestLocked(matches)
+	use := measure.ConnectionUse{Limit: name, Max: limit, Listener: largest.listener, Address: largest.ip, OpenOfAddress: most}
+	counts := map[auth.Principal]int{}
+	for e := range r.bySource[largest] {
+		if e.identity != nil && e.identity.Load() != nil {
+			counts[e.identity.Load().Principal]++
+		}
+	}
+	mostOfUser := 0
+	for user, count := range counts {
+		if count > mostOfUser {
+			use.User, mostOfUser = user.String(), count
+		}
+	}
+	return use
+}

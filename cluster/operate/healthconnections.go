@@ -1,0 +1,62 @@
+package operate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+// The kinds of problems and notes about connections and open files.
+const (
+	ConnectionsNearLimit ProblemKind = "connections-near-limit" // a note if it is the limit of one address
+	FilesUsedUp          ProblemKind = "files-used-up"          // the node's files wait for a descriptor
+)
+
+// nearConnectionLimit is the part of a limit from which its use is reported.
+const nearConnectionLimit = 0.8
+
+const raiseFileLimit = "raise the node's limit of open files: LimitNOFILE= in the unit of systemd, or --ulimit nofile= of a container"
+
+// assessConnections adds the limits that clients have nearly reached.
+func (h *Health) assessConnections(byBroker map[int32]measure.Connections) {
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		if byBroker[id].LacksFiles {
+			h.add(Problem{Kind: FilesUsedUp, Severity: Warning, Broker: id, Text: fmt.Sprintf("broker %d cannot open files, and waits", id),
+				Why: "its process or its machine has too many open files", Next: raiseFileLimit})
+		}
+		for _, use := range byBroker[id].Uses {
+			if use.Ratio() >= nearConnectionLimit {
+				h.add(connectionProblem(id, use))
+			}
+		}
+	}
+}
+
+func connectionProblem(id int32, use measure.ConnectionUse) Problem {
+	who := cmp.Or(use.Address, "one address")
+	if use.User != "" {
+		who += " (" + use.User + ")"
+	}
+	p := Problem{Kind: ConnectionsNearLimit, Severity: Warning, Broker: id}
+	limit := escape.Line(use.Limit)
+	remedy := "raise " + limit
+	switch use.Limit {
+	case measure.LimitOfFiles:
+		limit = "its limit of open files"
+		remedy = raiseFileLimit
+	case measure.LimitOfMemory:
+		limit = "its memory"
+		remedy = "give the node more memory, or set max.connections"
+	case measure.LimitOfAddress:
+		p.Severity = Note // no other address is affected
+	}
+	p.Text = fmt.Sprintf("clients of broker %d use most of the connections that %s allows", id, limit)
+	p.Why = escape.Line(fmt.Sprintf("they have %d of %d, and %s has the most: %d on the listener %s",
+		use.Open, use.Max, who, use.OpenOfAddress, use.Listener))
+	p.Next = "repair that client if it leaks connections, or " + remedy
+	return p
+}
