@@ -27,6 +27,20 @@ var metadataHandler = handle(message.KeyMetadata, func(b *Broker, r *listen.Requ
 	if !all {
 		deniedCreation = b.autoCreate(r, m)
 	}
+	if !isExpensiveMetadata(b.Controller.Image(), m.Topics, all) {
+		return b.describeMetadata(r, m, all, deniedCreation, nil)
+	}
+	var space *partitionSpace
+	r.ReplyExpensive(func() message.Response {
+		space = partitionSpaces.Get().(*partitionSpace)
+		return b.describeMetadata(r, m, all, deniedCreation, space)
+	})
+	space.release()
+	return nil
+})
+
+// describeMetadata returns the brokers, and the requested topics or all. It waits for nothing.
+func (b *Broker) describeMetadata(r *listen.Request, m *message.MetadataRequest, all bool, deniedCreation map[string]bool, space *partitionSpace) *message.MetadataResponse {
 	image := b.Controller.Image()
 	a := &message.MetadataResponse{ClusterID: textOrNil(image.ClusterID()), ControllerID: b.controllerID(image, r.Listener()), ClusterAuthorizedOperations: operationsOmitted}
 	if m.IncludeClusterAuthorizedOperations {
@@ -37,7 +51,7 @@ var metadataHandler = handle(message.KeyMetadata, func(b *Broker, r *listen.Requ
 			a.Brokers = append(a.Brokers, message.MetadataResponseBroker{NodeID: broker.Broker, Host: e.Host, Port: int32(e.Port), Rack: broker.Rack})
 		}
 	}
-	d := topicDescriber{broker: b, request: r, image: image, withOperations: m.IncludeTopicAuthorizedOperations}
+	d := topicDescriber{broker: b, request: r, image: image, withOperations: m.IncludeTopicAuthorizedOperations, space: space}
 	if all {
 		a.Topics = make([]message.MetadataResponseTopic, 0, image.TopicCount())
 		image.Topics(func(t *metadata.Topic) bool {
@@ -67,7 +81,7 @@ var metadataHandler = handle(message.KeyMetadata, func(b *Broker, r *listen.Requ
 		a.Topics = append(a.Topics, t)
 	}
 	return a
-})
+}
 
 // isRequestedByID reports whether a topic is requested by its id. Clients may do that from version
 // 12 on. Versions 10 and 11 have the field, but in Kafka it did not work.
@@ -105,7 +119,8 @@ type topicDescriber struct {
 	broker         *Broker
 	request        *listen.Request
 	image          *metadata.Image
-	withOperations bool // the descriptions include the operations that the client may do
+	withOperations bool            // the descriptions include the operations that the client may do
+	space          *partitionSpace // may be nil
 }
 
 // mayDescribe reports whether the client may describe a topic, and logs a denial.
@@ -148,7 +163,7 @@ func (d topicDescriber) describe(t *metadata.Topic) message.MetadataResponseTopi
 	if d.withOperations {
 		a.TopicAuthorizedOperations = d.broker.allowedOperations(d.request, auth.Topic, t.Name, topicOperations)
 	}
-	a.Partitions = make([]message.MetadataResponsePartition, len(t.Partitions))
+	a.Partitions = d.space.take(len(t.Partitions))
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		out := message.MetadataResponsePartition{
@@ -165,7 +180,7 @@ func (d topicDescriber) describe(t *metadata.Topic) message.MetadataResponseTopi
 
 // isReachable reports whether a broker is not fenced, and has the listener that the client uses.
 func (d topicDescriber) isReachable(id wire.BrokerID) bool {
-	broker := d.image.Broker(id)
+	broker := d.brokerInfo(id)
 	if broker == nil || broker.Fenced {
 		return false
 	}
@@ -177,7 +192,7 @@ func (d topicDescriber) isReachable(id wire.BrokerID) bool {
 func (d topicDescriber) offlineReplicas(p *metadata.PartitionInfo) []wire.BrokerID {
 	var out []wire.BrokerID
 	for _, id := range p.Replicas {
-		if broker := d.image.Broker(id); broker == nil || broker.Fenced {
+		if broker := d.brokerInfo(id); broker == nil || broker.Fenced {
 			out = append(out, id)
 		}
 	}
