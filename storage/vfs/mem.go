@@ -82,6 +82,21 @@ func (m *Mem) checkParentLocked(op, name string) error {
 	return nil
 }
 
+// UsedBytes returns the size of all files below a directory.
+func (m *Mem) UsedBytes(dir string) (sum int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	prefix := path.Clean(dir) + "/"
+	for name, n := range m.mu.names {
+		if strings.HasPrefix(name, prefix) {
+			n.mu.RLock()
+			sum += int64(len(n.mu.data))
+			n.mu.RUnlock()
+		}
+	}
+	return sum
+}
+
 // Create implements [FS].
 func (m *Mem) Create(name string) (File, error) {
 	name = path.Clean(name)

@@ -9,6 +9,7 @@
 //   - [Inject] calls a function before each operation. The function can make the operation fail.
 //   - [DeferredSyncFS] can skip syncs. One call of an [AllSyncer] then makes the same data
 //     durable.
+//   - [WithRoom] counts what is written, and repeats a change after room was made for it.
 //   - [Watched] detects that a disk hangs, and measures how long the syncs of files take.
 //
 // Several goroutines may use each of these at the same time. Only goroutines that write the same

@@ -1,0 +1,224 @@
+package room
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/vfs"
+)
+
+// ErrReserved is the error of work that would need the reserve of a disk.
+var ErrReserved = fmt.Errorf("%w, apart from its reserve", syscall.ENOSPC)
+
+const (
+	// releaseBytes is added to what a write needs. It is small, since another program may take it.
+	releaseBytes = 64 << 10
+	// growthBytes is allocated with each Tend. So a node that lives for seconds allocates little.
+	growthBytes = 4 << 20
+	// failureLasts is how long a failed write makes a disk full. No measurement shows a used-up quota.
+	failureLasts = 3 * time.Second
+)
+
+// Guard watches the disk of one log directory. Any goroutine may use it.
+type Guard struct {
+	dir     string
+	measure func(dir string) (Space, error)
+
+	// These are read without the lock, which is held while a disk hangs.
+	last    atomic.Pointer[balance]
+	state   atomic.Int32
+	written atomic.Int64 // since the last measurement
+	copied  atomic.Int64 // by followers, since the disk became full
+
+	mu struct {
+		sync.Mutex
+		reserve    reserve
+		holdsFiles bool
+		failedAt   time.Time
+	}
+}
+
+// NewGuard returns the guard of a directory on the real file system. It does not touch the disk.
+func NewGuard(dir string, maxReserve int64, measure func(dir string) (Space, error)) *Guard {
+	g := &Guard{dir: dir, measure: measure}
+	g.last.Store(&balance{maxReserve: maxReserve})
+	g.UseFS(vfs.OS)
+	return g
+}
+
+// UseFS sets the file system that has the directory.
+func (g *Guard) UseFS(fsys vfs.FS) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.mu.reserve = reserve{fsys, g.dir + "/" + ReserveFile}
+}
+
+// IsFull reports whether only the reserve is left.
+func (g *Guard) IsFull() bool { return g != nil && state(g.state.Load()) >= full }
+
+// IsExhausted reports whether the rest of the reserve is needed for deletions and a restart.
+func (g *Guard) IsExhausted() bool { return g != nil && state(g.state.Load()) == exhausted }
+
+// Fits reports whether bytes can be written without making the disk full.
+func (g *Guard) Fits(bytes int64) bool {
+	if g == nil {
+		return true
+	}
+	b := g.last.Load()
+	return !g.IsFull() && (b.Capacity == 0 || g.written.Load()+bytes+b.slack() <= b.spare())
+}
+
+// MayCopy reports whether a follower on a full disk may append bytes, and counts them if so. What
+// leaders send before they know of the full disk cannot take the share of those whose leader waits.
+func (g *Guard) MayCopy(bytes int64, leaderWaits bool) bool {
+	b := g.last.Load()
+	allowance := b.toHold() / 4
+	if leaderWaits {
+		allowance = b.reserve() / 2
+	}
+	if g.copied.Load()+bytes > allowance || b.left()-bytes < 2*b.slack() {
+		return false
+	}
+	g.copied.Add(bytes)
+	return true
+}
+
+func isReplacement(name string) bool { return strings.HasSuffix(name, format.CleanedSuffix) }
+
+// Take implements [vfs.Room].
+func (g *Guard) Take(name string, bytes int) error {
+	if g.written.Load() >= g.last.Load().unmeasured() && g.mu.TryLock() {
+		g.measureLocked()
+		g.mu.Unlock()
+	}
+	if isReplacement(name) && !g.mayBorrow(int64(bytes)) {
+		return ErrReserved
+	}
+	g.written.Add(int64(bytes))
+	return nil
+}
+
+// mayBorrow reports whether the replacement of a segment may grow by bytes.
+func (g *Guard) mayBorrow(bytes int64) bool {
+	b := g.last.Load()
+	return g.Fits(bytes) || g.IsFull() && g.written.Load()+bytes+b.slack() <= b.Free
+}
+
+// Recover implements [vfs.Room].
+func (g *Guard) Recover(name string, bytes int, err error) bool {
+	return !isReplacement(name) && g.release(int64(bytes), err)
+}
+
+// MakeRoom is Recover for the other files on the disk.
+func (g *Guard) MakeRoom(err error) bool { return g != nil && g.release(0, err) }
+
+func lacksRoom(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// release gives up a part of the reserve if err is that of a full disk, and reports whether it has.
+func (g *Guard) release(bytes int64, err error) bool {
+	if !lacksRoom(err) {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.mu.failedAt = time.Now()
+	b := g.measureLocked()
+	// The error does not say whether blocks or inodes are lacking.
+	g.mu.holdsFiles = false
+	hasReleased := g.mu.reserve.releaseFile()
+	if b.Files > 0 && b.FreeFiles == 0 && b.Free > bytes+releaseBytes {
+		return hasReleased
+	}
+	return b.held > 0 && g.mu.reserve.resize(b.held, max(b.held-bytes-releaseBytes, 0)) == nil || hasReleased
+}
+
+// PrepareStart frees what the start of a node needs, if the disk lacks it.
+func (g *Guard) PrepareStart() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	b := g.measureLocked()
+	if lacking := b.slack() - b.Free; lacking > 0 && b.held > 0 {
+		_ = g.mu.reserve.resize(b.held, max(b.held-lacking, 0)) // the start finds out whether there is room
+	}
+	for free := b.FreeFiles; b.Files > 0 && free < heldFiles/4 && g.mu.reserve.releaseFile(); free++ {
+	}
+}
+
+// measureLocked measures the disk. It never ends the state full: that needs a whole reserve.
+func (g *Guard) measureLocked() balance {
+	b := *g.last.Load()
+	g.written.Store(0)
+	if space, err := g.measure(g.dir); err == nil { // a disk that fails is reported by its logs
+		b.Space, b.held = space, g.mu.reserve.size()
+	}
+	g.last.Store(&b)
+	was := state(g.state.Load())
+	now := b.next(was)
+	if was != roomy || g.hasFailedLocked() {
+		now = max(now, full)
+	}
+	g.state.Store(int32(now))
+	return b
+}
+
+func (g *Guard) hasFailedLocked() bool { return time.Since(g.mu.failedAt) < failureLasts }
+
+// Tend measures the disk, adjusts the files of the reserve if mayHold is true, and finds out whether
+// there is room again. It should be called each second. A full disk is no error.
+func (g *Guard) Tend(mayHold bool) (err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	b := g.measureLocked()
+	if mayHold && b.Capacity > 0 {
+		err = g.holdLocked(b)
+	}
+	if lacksRoom(err) {
+		g.mu.failedAt, err = time.Now(), nil
+	}
+	if g.IsFull() && b.next(full) == roomy && !g.hasFailedLocked() {
+		g.copied.Store(0)
+		g.state.Store(int32(roomy))
+	}
+	return err
+}
+
+func (g *Guard) holdLocked(b balance) error {
+	wanted := b.wantedHeld()
+	if !g.IsFull() {
+		wanted = min(wanted, b.held+growthBytes)
+	}
+	if wanted != b.held {
+		if err := g.mu.reserve.resize(b.held, wanted); err != nil {
+			return err
+		}
+		g.measureLocked()
+	}
+	if g.mu.holdsFiles || b.Files == 0 || b.FreeFiles < b.fileReserve()+2*heldFiles {
+		return nil
+	}
+	err := g.mu.reserve.holdFiles()
+	g.mu.holdsFiles = err == nil
+	return err
+}
+
+// Status is the last measurement of a disk, in bytes.
+type Status struct {
+	Capacity, Reserve int64
+	Held              int64 // the part of the reserve that is allocated
+	Spare             int64 // for new records; negative by as much as is gone of the reserve
+	LacksFiles        bool
+}
+
+// Status does not touch the disk.
+func (g *Guard) Status() Status {
+	b := g.last.Load()
+	return Status{b.Capacity, b.reserve(), b.held, b.spare(), b.FreeFiles < b.fileReserve()}
+}

@@ -1,0 +1,81 @@
+package room
+
+// Space is the measurement of a file system. One that does not tell its size has the Capacity 0, and
+// one without a limit of inodes has the Files 0.
+type Space struct{ Capacity, Free, Files, FreeFiles int64 }
+
+// MaxReserve is the reserve on the largest disks.
+const MaxReserve = 1 << 30
+
+const (
+	maxHeldBytes = 64 << 20
+	maxFreeFiles = 512
+)
+
+// state is how full a disk is.
+type state int32
+
+const (
+	roomy state = iota
+	full
+	exhausted
+)
+
+// balance is a disk with the bytes that the files of the reserve hold.
+type balance struct {
+	Space
+	held, maxReserve int64
+}
+
+// reserve is a hundredth of the disk, and up to a sixteenth of a small one. Tiered topics leave at
+// least twice as much, so they stop before the others.
+func (b balance) reserve() int64 {
+	return min(max(b.Capacity/100, min(b.Capacity/16, 128<<20)), b.maxReserve)
+}
+
+// toHold is the part of the reserve that is allocated.
+func (b balance) toHold() int64 { return min(b.reserve()/4*3, maxHeldBytes) }
+
+// slack is how much stays free for writers that cannot ask for the reserve, such as the node's log.
+func (b balance) slack() int64 { return b.toHold() / 8 }
+
+func (b balance) fileReserve() int64 { return min(b.Files/16, maxFreeFiles) }
+
+// left is how much this node can still write.
+func (b balance) left() int64 { return b.Free + b.held }
+
+// spare is how much is left for new records. It is negative on a full disk.
+func (b balance) spare() int64 { return b.left() - b.reserve() }
+
+// next returns the state after a measurement. A full disk needs a margin to count as roomy, so that
+// its replicas do not come and go with each segment.
+func (b balance) next(was state) state {
+	bytes, files := b.reserve(), b.fileReserve()
+	if was != roomy {
+		bytes, files = bytes+bytes/4, files+files/4
+	}
+	switch {
+	case b.left() < b.slack():
+		return exhausted
+	case b.left() < bytes, b.FreeFiles < files:
+		return full
+	}
+	return roomy
+}
+
+// wantedHeld returns the size that the reserve's file should have now. Only half of it goes for the
+// slack, since a program that goes on writing takes each byte that is released.
+func (b balance) wantedHeld() int64 {
+	if b.Free < b.slack() {
+		return min(b.held, max(b.left()-b.slack(), b.toHold()/2))
+	}
+	return min(b.held+max(b.Free-2*b.slack(), 0), b.toHold())
+}
+
+// unmeasured returns how much may be written until the next measurement. Others may share the disk.
+func (b balance) unmeasured() int64 {
+	if b.Capacity == 0 {
+		return maxHeldBytes
+	}
+	return min(max(b.spare()/8, b.slack()/4), maxHeldBytes)
+}
