@@ -129,7 +129,20 @@ func ignoreFull(err error) error {
 // Retain deletes the oldest segments, by age and by size, and returns how many it deleted. It does
 // not delete a segment that reaches past highWatermark. It also forgets idle producers. While the log has
 // a tier, its oldest records are there, so Retain deletes nothing.
-func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
+func (l *Log) Retain(highWatermark wire.Offset) (int, error) { return l.retain(highWatermark, 0) }
+
+// FreeSpace is [Log.Retain] for a full disk. It also deletes the active segment if all its records are
+// below the start, and removes the files of deleted segments without their delay.
+func (d Deleter) FreeSpace(highWatermark wire.Offset) error {
+	if _, err := d.Log.retain(highWatermark, d.Log.Start()); ignoreFull(err) != nil {
+		return err
+	}
+	_, err := d.Log.emptyTrash(true)
+	return err
+}
+
+// retain is Retain, and also deletes the segments that end at or below trimmedTo.
+func (l *Log) retain(highWatermark, trimmedTo wire.Offset) (int, error) {
 	// This waits for a running sync, which may still have to write a snapshot of the producers.
 	// That snapshot must be on the disk before segments are deleted.
 	l.syncing.Lock()
@@ -157,7 +170,8 @@ func (l *Log) Retain(highWatermark wire.Offset) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if !due {
+		isTrimmed := segments[n].Size() > 0 && segments[n].End() <= min(trimmedTo, oldStart)
+		if !due && !isTrimmed {
 			break
 		}
 		size -= segments[n].Size()
@@ -313,11 +327,13 @@ func (l *Log) oldestDueLocked() (at time.Time, ok bool) {
 
 // EmptyTrash removes the files of deleted segments whose delay has passed. next is when EmptyTrash
 // should be called again. The zero time means that no files are left.
-func (l *Log) EmptyTrash() (next time.Time, err error) {
+func (l *Log) EmptyTrash() (next time.Time, err error) { return l.emptyTrash(false) }
+
+func (l *Log) emptyTrash(skipsDelay bool) (next time.Time, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.config.Now()
-	for len(l.mu.trash) > 0 && !l.mu.trash[0].due.After(now) {
+	for len(l.mu.trash) > 0 && (skipsDelay || !l.mu.trash[0].due.After(now)) {
 		t, remove := l.mu.trash[0], l.config.FS.Remove
 		if t.log != nil {
 			remove = t.log.RemoveRetired

@@ -23,6 +23,7 @@ type maintainer struct {
 
 	appendedBytes atomic.Int64 // to all logs, since the last checkpoint began
 	hastened      atomic.Bool  // the next checkpoint begins early, because of appendedBytes
+	mustRelieve   atomic.Bool  // see [Disk.Relieve]
 
 	// noting is held while the results of checkpoints are written. The cleaner makes checkpoints too.
 	noting sync.Mutex
@@ -295,17 +296,22 @@ func (m *maintainer) maintainDue() {
 	for _, r := range dueLogs {
 		m.maintainLog(r)
 	}
+	m.relieveLogs()
+}
+
+// retentionLimit returns the offset below which retention may delete.
+func (m *maintainer) retentionLimit(r *replica) wire.Offset {
+	if r.log.Suspect() == CopyReason {
+		return 0 // a copy gets its start from its source, and would begin again if it started later
+	}
+	return m.d.highWatermark(r)
 }
 
 // maintainLog applies retention to a log, removes its old files, and schedules its next
 // maintenance.
 func (m *maintainer) maintainLog(r *replica) {
 	d := m.d
-	limit := d.highWatermark(r)
-	if r.log.Suspect() == CopyReason {
-		limit = 0 // a copy gets its start from its source, and would begin again if it started later
-	}
-	_, err := r.log.Retain(limit)
+	_, err := r.log.Retain(m.retentionLimit(r))
 	var next time.Time
 	if err == nil {
 		next, err = r.log.EmptyTrash()

@@ -24,6 +24,10 @@ func Open(o Options) (*Disk, Report, error) {
 	if err := o.validate(); err != nil {
 		return nil, Report{}, fmt.Errorf("log directory options: %w", err)
 	}
+	if o.Room != nil {
+		o.Room.PrepareStart()
+		o.FS = vfs.WithRoom(o.FS, o.Room)
+	}
 	logs := &vfs.DeferredSyncFS{FS: o.FS}
 	d := &Disk{options: o, logFS: logs, files: storage.NewFileCache(logs, o.OpenFiles), allSyncer: vfs.NewAllSyncer(o.FS, o.Dir)}
 	d.files.CloseIdleOnShortage()
@@ -141,7 +145,7 @@ func (d *Disk) open() (r Report, err error) {
 		}
 		d.wal = wal.New(wal.Options{
 			SyncLogs: syncLogs, FS: fsys, Dir: dir, DirectoryID: d.uuid, MaxBytes: d.options.WALBytes, MinFileBytes: d.options.WALFileBytes, MaxFileBytes: 8 * d.options.WALFileBytes, OnFault: d.markFailed,
-			MaxClients: d.options.OpenFiles,
+			MaxClients: d.options.OpenFiles, MayGrow: d.mayGrowWAL,
 		})
 	}
 	open := func() (err error) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -23,6 +24,8 @@ import (
 type Options struct {
 	Dir string // must exist
 	FS  vfs.FS // nil: the operating system's
+	// Room guards the reserve of the disk. It may be nil.
+	Room *room.Guard
 	// HadFault says that the disk has failed since this process last opened the directory. If the
 	// disk took no writes at that time, the directory may lack the marker file of the failure. Open
 	// must know of the failure, because the kernel may still cache data that never reached the

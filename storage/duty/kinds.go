@@ -16,6 +16,7 @@ const (
 // The duties. The monitoring page of the manual lists them.
 var (
 	Retention   = Kind{"retention", "retention", checkDisk}
+	Reserve     = Kind{"reserve", "the allocation of the disk's reserve", checkDisk}
 	Checkpoints = Kind{"checkpoints", "the writing of checkpoints", checkDisk}
 	Compaction  = Kind{"compaction", "compaction", checkDisk}
 	Scrubbing   = Kind{"scrubbing", "the search for damaged records", checkDisk}

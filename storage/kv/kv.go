@@ -63,7 +63,13 @@ type Store struct {
 // once, and the process must end. The store fails if it is damaged ([ErrDamaged]), or if the disk
 // returns an error. But it waits while the disk is full.
 func Open(dir string, onFault func(error)) (*Store, error) {
-	return openStore(dir, vfs.Default, onFault)
+	return OpenWithReserve(dir, onFault, nil)
+}
+
+// OpenWithReserve is Open on a disk with a reserve. makeRoom gets the error of a write that has found
+// no room, and reports whether it has made some.
+func OpenWithReserve(dir string, onFault func(error), makeRoom func(error) bool) (*Store, error) {
+	return openStore(dir, vfs.Default, makeRoom, onFault)
 }
 
 // ErrDamaged is wrapped by the error that onFault gets when the store has read damaged data
@@ -79,13 +85,14 @@ const damagedSuffix = ".damaged"
 
 // OpenFS is Open on another file system, for tests. It panics on a fault.
 func OpenFS(dir string, fs vfs.FS) (*Store, error) {
-	return openStore(dir, fs, func(err error) { panic(fmt.Sprintf("the offset store in %s: %v", dir, err)) })
+	return openStore(dir, fs, nil, func(err error) { panic(fmt.Sprintf("the offset store in %s: %v", dir, err)) })
 }
 
 // openStore opens the store, or creates it. openStore deletes and re-creates a store that is
 // damaged, or that has the marker of earlier damage, because the logs have all of its data.
-func openStore(dir string, disk vfs.FS, onFault func(error)) (*Store, error) {
+func openStore(dir string, disk vfs.FS, makeRoom func(error) bool, onFault func(error)) (*Store, error) {
 	fs := newRetryFS(disk, func(err error) { onFault(fmt.Errorf("the offset store in %s failed: %w", dir, err)) })
+	fs.makeRoom = makeRoom
 	var err error
 	if _, statErr := fs.Stat(dir + damagedSuffix); statErr == nil {
 		err = errors.Join(fs.RemoveAll(dir), fs.Remove(dir+damagedSuffix))

@@ -27,7 +27,8 @@ import (
 // applied again from the partitions' logs after the next start.
 type retryFS struct {
 	vfs.FS
-	onFault func(error)
+	onFault  func(error)
+	makeRoom func(error) bool // see [OpenWithReserve]; may be nil
 
 	// opened is set when Open has succeeded. Before that, errors are not hidden, so that Open
 	// returns them.
@@ -52,6 +53,9 @@ func (fs *retryFS) close() { close(fs.closed) }
 func (fs *retryFS) retry(f func() error) error {
 	for {
 		err := files.AwaitDescriptor(f)
+		if isFull(err) && fs.makeRoom != nil && fs.makeRoom(err) {
+			continue
+		}
 		if err == nil || !fs.opened.Load() || errors.Is(err, iofs.ErrNotExist) || errors.Is(err, iofs.ErrExist) {
 			return err
 		}
@@ -132,6 +136,9 @@ func (f *retryFile) Write(b []byte) (written int, err error) {
 	})
 	return written, err
 }
+
+// Preallocate does nothing. Pebble asks for megabytes, and would take all that is free on a full disk.
+func (f *retryFile) Preallocate(_, _ int64) error { return nil }
 
 func (f *retryFile) Sync() error { return f.fs.retry(f.File.Sync) }
 

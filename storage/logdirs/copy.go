@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -23,6 +24,7 @@ const (
 // copier copies a log to another directory, by the rule of package logcopy.
 type copier struct {
 	source, to *storage.Log
+	room       *room.Guard // of the disk of the copy
 
 	// These describe the portion that was read last.
 	portion     []byte
@@ -42,6 +44,10 @@ func (c *copier) catchUp(ctx context.Context, pause func(ctx context.Context, by
 			continue
 		}
 		failures = 0
+		// The move does not wait for room: its copy would keep the disk nearly full, and other moves waiting.
+		if !c.room.Fits(int64(len(c.portion))) {
+			return room.ErrReserved
+		}
 		hasContinued, err := c.write(isInRange)
 		switch {
 		case err != nil:

@@ -113,7 +113,7 @@ func (s *Set) runMove(ctx context.Context, m *move) error {
 	s.mu.Unlock()
 	// The partition is closed while finish runs. So the copy is synced before, and then gets what
 	// was appended during that sync.
-	c := &copier{source: source, to: m.copy}
+	c := &copier{source: source, to: m.copy, room: to.Room()}
 	err := c.catchUp(ctx, s.pace)
 	if err == nil {
 		err = m.copy.Sync()

@@ -2,10 +2,12 @@ package logdirs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/room"
 )
 
 // moveFailureLifetime is how long a failed move counts. Nobody may want that move again, and then no
@@ -24,6 +26,9 @@ func newMoveResults(ctx context.Context, board *duty.Board) *moveResults {
 }
 
 func (r *moveResults) note(m *move, err error) {
+	if errors.Is(err, room.ErrReserved) {
+		return // a refusal, and no fault; a disk that fills up has its own report
+	}
 	part := "to " + m.path
 	if expiry := r.expiries[part]; expiry != nil {
 		expiry.Stop()

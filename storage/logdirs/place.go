@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -98,6 +99,14 @@ func (s *Set) Prefer(replica wire.TopicPartition, path string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.preferred[replica.String()] = path
+}
+
+// Room returns the guard of the disk that has a replica, or nil.
+func (s *Set) Room(key wire.TopicIDPartition) *room.Guard {
+	if d := s.holder(key); d != nil {
+		return d.Room()
+	}
+	return nil
 }
 
 // FreeingBytes is [disk.Disk.FreeingBytes] for the directory at a path.

@@ -101,7 +101,8 @@ func (l *Log) makeFileAvailable() {
 	l.reclaimLocked()
 	var err error
 	size := min(max(l.mu.bytes, l.options.MinFileBytes), l.options.MaxFileBytes, l.options.MaxBytes-l.mu.bytes) &^ (blockSize - 1)
-	if len(l.mu.free) == 0 && size >= l.options.MinFileBytes && !l.mu.closed {
+	mayGrow := l.options.MayGrow == nil || l.options.MayGrow(size)
+	if len(l.mu.free) == 0 && mayGrow && size >= l.options.MinFileBytes && !l.mu.closed {
 		l.mu.Unlock()
 		err = l.createFile(size, true)
 		l.mu.Lock()
@@ -172,6 +173,9 @@ func (l *Log) syncClients() {
 	l.mu.Unlock()
 }
 
+// smallVoidFileBytes is the size of a file for voids on a disk that is nearly full.
+const smallVoidFileBytes = 64 << 10
+
 // createVoidFile creates a file for voids, the entries that cancel earlier ones. It does so even if
 // the files then have more than MaxBytes: a log that is being truncated must not wait for the syncs
 // of other logs. If many logs are truncated at the same time, createVoidFile creates one file for
@@ -181,11 +185,16 @@ func (l *Log) createVoidFile() error {
 	defer l.creatingVoidFile.Unlock()
 	l.mu.Lock()
 	notNeeded := l.mu.closed || l.fitsLocked(voidBelowSize, true)
+	staged := int64(roundUp(l.mu.staging.used))
 	l.mu.Unlock()
 	if notNeeded {
 		return nil
 	}
-	return l.createFile(l.options.MinFileBytes, false)
+	size := l.options.MinFileBytes
+	if l.options.MayGrow != nil && !l.options.MayGrow(size) {
+		size = min(size, staged+smallVoidFileBytes)
+	}
+	return l.createFile(size, false)
 }
 
 // createFile creates a file of `size` bytes, and writes all its blocks. If background is set, no

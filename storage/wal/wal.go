@@ -43,6 +43,8 @@ type Options struct {
 	// writes than one sync for each log. It may leave out some of the logs: each of these is then
 	// synced separately. It may be nil.
 	SyncLogs func([]wire.TopicIDPartition)
+	// MayGrow reports whether the disk can spare a further file of this size. It may be nil.
+	MayGrow func(bytes int64) bool
 	// OnFault is called once, when a write or the sync of a new file has failed. It may be nil.
 	OnFault func(error)
 

@@ -1,0 +1,48 @@
+package disk
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/room"
+)
+
+// Room returns the guard of the directory's disk, or nil.
+func (d *Disk) Room() *room.Guard { return d.options.Room }
+
+// Relieve makes the next maintenance free all that it may, without the usual delays: the files of
+// deleted replicas and segments, and the segments that retention does not keep. It is for a full disk.
+func (d *Disk) Relieve() {
+	m := &d.maintainer
+	m.mu.Lock()
+	for i := range m.mu.removals {
+		m.mu.removals[i].at = d.options.Now()
+	}
+	m.mu.Unlock()
+	m.mustRelieve.Store(true)
+	m.wakeUp()
+}
+
+// relieveLogs does that for the logs, if it was asked for.
+func (m *maintainer) relieveLogs() {
+	if !m.mustRelieve.Swap(false) {
+		return
+	}
+	d := m.d
+	d.mu.RLock()
+	all := slices.Collect(maps.Values(d.mu.replicas))
+	d.mu.RUnlock()
+	for _, r := range all {
+		d.duties.retention.Progress()
+		err := storage.Deleter{Log: r.log}.FreeSpace(m.retentionLimit(r))
+		if err != nil && !errors.Is(err, storage.ErrClosed) {
+			d.markFailed(err)
+		}
+	}
+}
+
+// mayGrowWAL reports whether the write-ahead log may get another file. Its files stay until the next
+// start, so they must leave most of the room to the records.
+func (d *Disk) mayGrowWAL(bytes int64) bool { return d.options.Room.Fits(4 * bytes) }
