@@ -44,6 +44,8 @@ type Options struct {
 	Bootstrap bool            // create a new quorum with this node as its only voter; Open fails if the log is not empty
 	Metadata  *feed.LocalCopy // raft's state machine: committed commands are applied to it
 	Streams   Streams         // the connections between the members
+	// MakeRoom gets the error of a write, and reports whether it has made room on the disk. It may be nil.
+	MakeRoom func(error) bool
 	// Resolve returns the present address of a member. If ok is false, raft uses the address in the
 	// quorum's configuration.
 	Resolve func(id wire.UUID) (address string, ok bool)
@@ -118,6 +120,9 @@ func Open(opts Options) (*Quorum, error) {
 	}
 	if opts.wrapStore != nil {
 		inner = opts.wrapStore(inner)
+	}
+	if opts.MakeRoom != nil {
+		inner = roomyStore{inner, opts.MakeRoom}
 	}
 	q := &Quorum{opts: opts, storeCloser: store, raftEnded: make(chan struct{}), stop: make(chan struct{}), watchEnded: make(chan struct{})}
 	q.guarded = newGuardedStore(inner, opts.WriteDeadline, opts.Logger, q.stopRaft)
