@@ -116,6 +116,7 @@ func (n *Node) openQuorum(dir string, addresses *calls.Addresses) (err error) {
 	o := quorum.Options{
 		Dir: dir, ID: n.dir.ID, Address: n.sockets.InternalAddr, Bootstrap: n.config.Found, Metadata: n.metadata,
 		Streams: raftStreams{n}, Resolve: addresses.Resolve, OnLeadership: n.onLeadership, OnFollowing: n.controlPlane.onFollowing, Fatal: n.run.fail, Logger: n.log,
+		MakeRoom: n.partitions.firstRoom.MakeRoom,
 	}
 	if n.testHooks.TuneQuorum != nil {
 		n.testHooks.TuneQuorum(&o)
@@ -143,7 +144,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	n.connections.client = client
 	n.connections.server = calls.NewServer(calls.ServerOptions{
 		Client: client, Metadata: n.metadata, Controller: supervisor, ProducerIDs: controller.AllocateProducerIDs, Broker: n.calledBroker, Partitions: n.partitions.opened, Secrets: n.connections.secrets.State,
-		StartSettings: controller.NoteStartSettings, Meter: n.meter,
+		StartSettings: controller.NoteStartSettings, Meter: n.meter, IsFull: n.partitions.rooms.AnyFull,
 
 		MaxVoters: n.settings.atStart.Controller.Voters,
 		Mirror:    n.serveMirrorCall,

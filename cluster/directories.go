@@ -68,6 +68,7 @@ func (n *Node) openDirectory() (err error) {
 	if n.dir, err = datadir.Open(c.Data, o); err != nil {
 		return err
 	}
+	n.partitions.openReserve(c.Data)
 	n.connections.brokerID.Store(int32(n.dir.Broker))
 	if encrypted, err := n.dir.EncryptsConnections(); err != nil {
 		return err

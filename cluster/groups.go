@@ -40,7 +40,9 @@ type coordinators struct {
 func (n *Node) openCoordinators() (err error) {
 	open := n.testHooks.OpenOffsets
 	if open == nil {
-		open = func() (*kv.Store, error) { return kv.Open(filepath.Join(n.config.Data, "offsets"), n.run.fail) }
+		open = func() (*kv.Store, error) {
+			return kv.OpenWithReserve(filepath.Join(n.config.Data, "offsets"), n.run.fail, n.partitions.firstRoom.MakeRoom)
+		}
 	}
 	if n.coordinators.store, err = open(); err != nil {
 		return err

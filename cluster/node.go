@@ -129,6 +129,7 @@ func newNode(c Config, testHooks hooks.Hooks) *Node {
 	n.meter = vitals.NewMeter()
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
+	n.partitions.rooms = disks.NewRooms(c.Temporary, testHooks.MeasureRoom)
 	n.partitions.deletions = disks.NewDeletionLog(c.Log)
 	n.clients.limits = listen.NewLimiter(listen.Limits{})
 	n.connections.brokerID.Store(int32(wire.NoBroker))

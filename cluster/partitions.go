@@ -22,12 +22,15 @@ import (
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // partitions has the replicas of this broker, and the disk with their logs.
 type partitions struct {
 	directories    *disks.Directories
+	rooms          *disks.Rooms
+	firstRoom      *room.Guard // of the disk that also has the metadata
 	deletions      *disks.DeletionLog
 	storage        *replica.Storage
 	manager        *replica.Manager
@@ -44,6 +47,14 @@ func (p *partitions) opened() *replica.Manager {
 		return nil
 	}
 	return p.manager
+}
+
+// openReserve makes the reserve of the data directory's disk available, before the first write of a start.
+func (p *partitions) openReserve(data string) {
+	if dir, err := filepath.Abs(filepath.Join(data, "logs")); err == nil { // otherwise openStorage fails
+		p.firstRoom = p.rooms.Guard(dir)
+		p.firstRoom.PrepareStart()
+	}
 }
 
 // damage returns which replicas may lack records that they had.
@@ -75,7 +86,7 @@ func (n *Node) openStorage() error {
 			return n.partitions.beforeClean(id, &n.coordinators, topic)
 		},
 		OnSync: n.metrics.ObserveSync, Fail: n.run.fail, FailStart: n.run.failStart, OnHang: n.onDiskHang, OnFull: n.onDiskFull, Tune: n.testHooks.TuneDisk,
-		AgreedTime: n.clock.Now, OnDeletion: n.partitions.deletions.Add, Duties: n.duties, Meter: n.meter,
+		AgreedTime: n.clock.Now, OnDeletion: n.partitions.deletions.Add, Duties: n.duties, Meter: n.meter, Rooms: n.partitions.rooms,
 	})
 	s, report, err := n.partitions.directories.Open(dir)
 	if errors.Is(err, storage.ErrCorrupt) {
@@ -148,6 +159,10 @@ func (n *Node) openPartitions() error {
 		return err
 	}
 	n.partitions.placementBegun.Store(true)
+	mayHold := func() bool { return n.metadata.Image().Level() >= metadata.LevelOfReserves }
+	for _, d := range n.partitions.storage.Directories() {
+		n.run.background.Go(func() { n.partitions.rooms.Tend(n.run.ctx, d.Path, mayHold, n.log, n.duties) })
+	}
 	if len(n.partitions.storage.Directories()) > 1 {
 		n.run.background.Go(func() { p.EvenOutDirectories(n.run.ctx) })
 	}
@@ -211,6 +226,7 @@ func (n *Node) watchPartitions(p *placement.Placement) {
 		return err == nil && status.SelfLeads
 	})
 	n.metrics.AddElectionMetrics(p.Elections)
+	n.metrics.AddRoomMetrics(n.partitions.rooms.Status)
 	n.metrics.AddDutyMetrics(n.duties)
 	n.metrics.AddClockMetrics(timekeeper{n}.status)
 	selfCheck{n}.start()

@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -33,7 +34,7 @@ type readiness struct {
 // be stopped. It checks the partitions of the whole cluster, and not only those of this broker. So
 // an operator may ask any broker that serves.
 func (r *readiness) checkRestart() error {
-	if err := r.checkServing(); err != nil {
+	if err := cmp.Or(r.checkServing(), r.checkLogs(r.partitions.manager.All())); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), quorumCheckTimeout)
@@ -61,8 +62,14 @@ func (r *readiness) checkServing() error {
 	if b := r.metadata.Image().Broker(self); b == nil || b.Fenced {
 		return fmt.Errorf("broker %d is fenced", self)
 	}
-	if count, first := r.partitions.storageFaults(r.handlers); count > 0 {
-		return fmt.Errorf("%s on broker %d cannot be written or read; the first is %w", plural.Count(count, "partition"), self, first)
+	// A node with a full disk must stay reachable, for consumers and for the deletion that makes room.
+	all := slices.Clone(r.partitions.manager.All())
+	return r.checkLogs(slices.DeleteFunc(all, r.handlers.Faults.OnlyLackedRoom))
+}
+
+func (r *readiness) checkLogs(list []*replica.Partition) error {
+	if count, first := r.handlers.Faults.CountStorageFaults(list); count > 0 {
+		return fmt.Errorf("%s on broker %d cannot be written or read; the first is %w", plural.Count(count, "partition"), r.self, first)
 	}
 	return nil
 }
@@ -103,7 +110,8 @@ func (r *readiness) checkSynced() error {
 	if why := control.PendingTakeover(c.image, r.self, c.voters); why != "" {
 		return errors.New(why)
 	}
-	if count := countBehind(c.image, r.self); count > 0 {
+	// A full disk cannot catch up, and must not hold up a rollout that may bring a shorter retention.
+	if count := countBehind(c.image, r.self); count > 0 && !r.partitions.rooms.AnyFull() {
 		return fmt.Errorf("%s on broker %d %s not caught up since its start", plural.Count(count, "replica"), r.self, plural.Pick(count, "has", "have"))
 	}
 	return r.checkOwnVote(ctx, c, self)
@@ -151,6 +159,7 @@ func checkReplicasExcept(m *metadata.Image, excused wire.BrokerID) error {
 			switch p := &t.Partitions[i]; {
 			case p.Leader == wire.NoBroker:
 				leaderless++
+			case onlyWaitsForRoom(m, t.Name, p):
 			case slices.ContainsFunc(p.Replicas, func(b wire.BrokerID) bool {
 				return b != excused && !slices.Contains(p.ISR, b) && !slices.Contains(p.Adding, b)
 			}):

@@ -31,7 +31,9 @@ func (r *readiness) checkAside() error {
 	if err != nil {
 		return err
 	}
-	if !slices.Equal(slowBrokersOf(c.image), []wire.BrokerID{r.self}) {
+	slow := slowBrokersOf(c.image)
+	isFull := len(slow) == 0 && control.IsAside(c.image, r.self, control.DiskFull)
+	if !isFull && !slices.Equal(slow, []wire.BrokerID{r.self}) {
 		return fmt.Errorf("broker %d is not the one broker that is set aside", r.self)
 	}
 	others := slices.DeleteFunc(c.image.Live(), func(b *metadata.BrokerInfo) bool { return b.Broker == r.self })
@@ -50,6 +52,15 @@ func (r *readiness) checkAside() error {
 		return errors.New(why)
 	}
 	return nil
+}
+
+// onlyWaitsForRoom reports whether a partition stays as it is if one more broker stops: it can be read,
+// and takes no records. Its full replicas cannot catch up, and a restart may bring the remedy.
+func onlyWaitsForRoom(m *metadata.Image, topic string, p *metadata.PartitionInfo) bool {
+	full := control.FullReplicas(m, topic, p)
+	isFull := func(id wire.BrokerID) bool { return slices.Contains(full, id) }
+	isBehind := func(id wire.BrokerID) bool { return !isFull(id) && !slices.Contains(p.ISR, id) }
+	return len(p.ISR) == 2 && slices.ContainsFunc(p.ISR, isFull) && !slices.ContainsFunc(p.Replicas, isBehind)
 }
 
 // awaitImage waits until this node knows the metadata up to an index. On a slow disk, that metadata

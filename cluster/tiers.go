@@ -24,7 +24,11 @@ func (b *backups) newTierReader(n *Node) *tier.Reader {
 
 // openTiering starts the removal of the files that the backup has uploaded.
 func (b *backups) openTiering(n *Node, s *backup.Service) {
-	describe := space.Describe
+	describe := func(dir string) (space.FileSystem, error) {
+		fs, err := space.Describe(dir)
+		fs.Free += n.partitions.rooms.Guard(dir).Status().Held // it counts towards the reserve of tiering
+		return fs, err
+	}
 	if n.testHooks.DescribeDisk != nil {
 		describe = n.testHooks.DescribeDisk
 	}

@@ -111,6 +111,10 @@ const LevelOfBrokerNotes int16 = 4
 // at which the controller sets brokers aside.
 const LevelOfAgreedTime int16 = 5
 
+// LevelOfReserves is the lowest level at which log directories have the files of a reserve, and a
+// node with a full disk goes on.
+const LevelOfReserves int16 = 5
+
 // LevelOfVitals is the lowest level at which every broker reports how fast it is and why it stops, and
 // leaves slow brokers out of ISRs.
 const LevelOfVitals int16 = 5

@@ -67,6 +67,8 @@ type Assignment struct {
 	InSync []wire.BrokerID
 	// Slow lists the replicas that stay out of the ISR while it can spare them.
 	Slow []wire.BrokerID
+	// Full lists those of them whose disks take no new records.
+	Full []wire.BrokerID
 	// MinInSync is how many members the ISR needs for the high watermark to move. It comes together
 	// with the ISR, since the ISR of one image with the minimum of another could allow what neither does.
 	MinInSync int
@@ -443,7 +445,7 @@ const maxJoinWait = 500 * time.Millisecond
 func (l *Leader) isAboutToJoin(now time.Duration, id wire.BrokerID, f *progress) bool {
 	wait := min(maxJoinWait, l.lagMax)
 	if slices.Contains(l.assigned.Slow, id) {
-		if l.spares(now, id) {
+		if l.spares(now, id) || slices.Contains(l.assigned.Full, id) {
 			return false
 		}
 		// The follower is needed, and would never reach a watermark that waits so briefly.

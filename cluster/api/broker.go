@@ -78,6 +78,7 @@ type Broker struct {
 	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
 	HasLostProtection func() bool
 	Backup            Backup                     // nil: requests about the backup are ignored, as Kafka does
+	RoomStatus        func() []measure.Room      // nil: it is not reported
 	SpeedStatus       func() measure.SpeedStatus // nil: it is not reported
 	Notes             notebook.Set               // those that are reported and repaired if they cannot be read
 	Registry          *registry.Service          // nil: requests to the schema registry are ignored, and no topic may validate records

@@ -193,6 +193,10 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 	if slices.Contains(names, bounds.StatusSetting) && b.Bounds != nil {
 		add(bounds.StatusSetting, b.describeBounds())
 	}
+	if slices.Contains(names, measure.RoomSetting) && b.RoomStatus != nil {
+		text, _ := json.Marshal(b.RoomStatus()) // it has only numbers and text
+		add(measure.RoomSetting, string(text))
+	}
 	if slices.Contains(names, measure.LogOutputSetting) {
 		add(measure.LogOutputSetting, b.describeLogOutput())
 	}

@@ -55,8 +55,9 @@ type Faults struct {
 
 // fault is the last failure of a partition.
 type fault struct {
-	at   time.Time
-	text string
+	at     time.Time
+	text   string
+	isFull bool // the disk had no room
 }
 
 // repetition counts the failures since the last log line about them.
@@ -88,7 +89,7 @@ func (f *Faults) Record(operation string, partition wire.TopicPartition, err err
 		maps.DeleteFunc(f.logged, func(_ string, r *repetition) bool { return now.Sub(r.loggedAt) >= 2*faultLogInterval })
 	}
 	f.hasFaults.Store(true)
-	f.latest[partition] = fault{now, fmt.Sprintf("%s failed: %v", operation, err)}
+	f.latest[partition] = fault{now, fmt.Sprintf("%s failed: %v", operation, err), storage.IsFull(err)}
 	r := f.logged[operation+" "+subject]
 	if r == nil {
 		r = &repetition{}
@@ -167,6 +168,14 @@ func (f *Faults) storageFault(p *replica.Partition) string {
 	}
 	delete(f.latest, p.Name)
 	return ""
+}
+
+// OnlyLackedRoom reports whether the log of a partition works, and its last failure was a full disk.
+func (f *Faults) OnlyLackedRoom(p *replica.Partition) bool {
+	f.mu.Lock()
+	isFull := f.latest[p.Name].isFull
+	f.mu.Unlock()
+	return isFull && p.Log().Err() == nil
 }
 
 // CountStorageFaults returns how many of the partitions have a log that cannot be written or read,

@@ -323,6 +323,9 @@ func (p *produce) fillPartition(a *message.ProduceResponsePartition, i int, o *r
 		}
 		return
 	}
+	if o.Code == wire.ErrKafkaStorageError && p.partitions[i] != nil && p.partitions[i].LacksRoom() {
+		a.ErrorMessage = new("The disk of a replica is full. The partition takes records again when there is room.")
+	}
 	if o.Code != wire.ErrNone {
 		// If the log starts past its last record, franz-go takes a refusal of its sequence or epoch for
 		// harmless. It gets a new epoch, which aborts its transaction, and then commits only the rest.

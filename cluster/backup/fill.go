@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -77,6 +78,9 @@ func (f *filling) run(ctx context.Context, b *bucket.Bucket, p *bucket.Point, re
 			}
 		}
 		logs[i], wanted[i] = log, bucket.Log{Row: row, Visit: func(batches []byte) error {
+			if !f.disk.Room(replica.Key()).Fits(int64(len(batches))) {
+				return ofDisk(room.ErrReserved)
+			}
 			for rest := batches; f.epoch != 0 && len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
 				batch.Header(rest).SetLeaderEpoch(f.epoch)
 			}

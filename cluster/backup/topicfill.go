@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/mutant"
@@ -192,7 +193,9 @@ func (j *topicJob) deleteLogs(isUnwanted func(wire.Partition) bool) {
 // fill fills the replicas of this broker. It tries again for as long as the bucket does not answer.
 func (j *topicJob) fill(ctx context.Context) {
 	logs, err := j.read(ctx)
-	for patience := new(patience); err != nil && ctx.Err() == nil && !patience.endsAt(err); logs, err = j.read(ctx) {
+	patience := new(patience)
+	mayPass := func(err error) bool { return errors.Is(err, room.ErrReserved) || !patience.endsAt(err) }
+	for ; err != nil && ctx.Err() == nil && mayPass(err); logs, err = j.read(ctx) {
 		j.update(func(s *fillState) { s.Problem = err.Error() })
 		sleep(ctx, retryPause(err))
 	}

@@ -235,9 +235,9 @@ func (a *testbed) slowDisk(i int) (undo func()) {
 
 // newDisk creates a file with an ext4 file system (image), and mounts it until the test ends. It
 // needs root.
-func newDisk(t *testing.T, size string) (image, mount string, err error) {
+func newDisk(t *testing.T, size string, options ...string) (image, mount string, err error) {
 	image, mount = filepath.Join(t.TempDir(), "disk"), t.TempDir()
-	for _, words := range [][]string{{"truncate", "-s", size, image}, {"mkfs.ext4", "-q", "-F", image}, {"mount", "-o", "loop", image, mount}} {
+	for _, words := range [][]string{{"truncate", "-s", size, image}, append([]string{"mkfs.ext4", "-q", "-F", image}, options...), {"mount", "-o", "loop", image, mount}} {
 		if err := sh(words...); err != nil {
 			return "", "", err
 		}

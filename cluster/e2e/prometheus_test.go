@@ -176,6 +176,8 @@ var alertFaults = map[string]alertFault{
 	"KraftgoRecordsLost":               {`(uncleanleaderelections_total) 0`, "$1 COUNT", "kraftgo-KraftgoRecordsLost", nil},
 	"KraftgoLogDirectoryOffline":       {`(offlinelogdirectorycount) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoPartitionsFaulty":          {`(kraftgo_partitions_faulty) 0`, "$1 3", "3 partitions on 127.0.0.1:", nil},
+	"KraftgoDiskRefusesRecords":        {`(kraftgo_log_directory_full{.*}) 0`, "$1 1", "logs on 127.0.0.1:", nil},
+	"KraftgoDiskFullSoon":              {`(kraftgo_log_directory_full_in_seconds{.*}) .*`, "$1 600", "logs on 127.0.0.1:", nil},
 	"KraftgoDiskFull":                  {`(kraftgo_log_directory_free_bytes{.*}) .*`, "$1 1e6", "logs on 127.0.0.1:", []string{"KraftgoDiskFillsUp"}},
 	"KraftgoDiskFillsUp":               {`(kraftgo_log_directory_free_bytes{.*}) .*\n((?:#.*\n)*kraftgo_log_directory_size_bytes{.*}) .*`, "$1 1e10\n$2 1e11", "logs on 127.0.0.1:", nil},
 	"KraftgoBrokerFenced":              {`(kraftgo_broker_fenced{broker="2"}) 0`, "$1 1", "broker 2", nil},

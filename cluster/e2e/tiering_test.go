@@ -41,6 +41,10 @@ func (c *smallDisks) addNode() *process {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	return c.addNodeOn(mount)
+}
+
+func (c *smallDisks) addNodeOn(mount string) *process {
 	p := &process{t: c.t, dir: filepath.Join(mount, "n"), args: c.args}
 	if len(c.nodes) == 0 {
 		p.startNew("init")

@@ -28,6 +28,7 @@ func (l *Supervisor) watchVitals(ctx context.Context) {
 			last = triage.Judge(l.opts.Now(), m, all, l.settings.In(l.opts.Settings, m).Controller.SetsSlowAside)
 			l.slowBrokers.Store(new(last.Slow))
 			l.treat(ctx, m, last)
+			l.noteFullDisks(ctx, all)
 		}
 		pause := calmVitalsPause
 		if last.IsAlert {
@@ -65,6 +66,14 @@ func (l *Supervisor) treat(ctx context.Context, m *metadata.Image, r control.Tri
 		if l.commit(ctx, func(m *metadata.Image) []metadata.Record { return control.SetAsideSlow(m, s) }) {
 			l.opts.Log.Warn("broker is slow; it is set aside", "broker", s.Broker, "cause", s.Cause, "delay_ms", s.DelayMs, "others_ms", s.OthersMs)
 		}
+	}
+}
+
+// noteFullDisks sets brokers with full disks aside, and lets those return that have room again.
+func (l *Supervisor) noteFullDisks(ctx context.Context, all control.AllVitals) {
+	plan := func(m *metadata.Image) []metadata.Record { return control.NoteFullDisks(m, all) }
+	if len(plan(l.opts.Quorum.Image())) > 0 {
+		l.commit(ctx, plan)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 
 // reportNames are the values in JSON that brokers of kraftgo report among their settings.
 var reportNames = []string{
+	measure.RoomSetting,
 	measure.CertificatesSetting, measure.ClockStatusSetting, notebook.ReportSetting, config.BackupStatus, duty.StatusSetting,
 	measure.LogOutputSetting, measure.SpeedStatusSetting, bounds.StatusSetting, measure.ConnectionsSetting,
 }
@@ -73,6 +74,7 @@ func decodeReports[T any](reports brokerReports, name, about string, g *gaps) ma
 // assessReports adds what the reports show. It comes last, as assessDuties must.
 func (h *Health) assessReports(reports brokerReports, g *gaps) {
 	h.assessCertificates(decodeReports[[]measure.Certificate](reports, measure.CertificatesSetting, "certificates", g))
+	h.assessRoom(decodeReports[[]measure.Room](reports, measure.RoomSetting, "room on disks", g))
 	h.assessNotes(decodeReports[[]notebook.Report](reports, notebook.ReportSetting, "notes", g))
 	h.assessBackup(decodeReports[backupstatus.Status](reports, config.BackupStatus, "backup", g))
 	h.assessSpeed(decodeReports[measure.SpeedStatus](reports, measure.SpeedStatusSetting, "delays", g))

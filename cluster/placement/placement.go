@@ -178,10 +178,14 @@ func (p *Placement) addAssigned(list []replica.Assignment, image *metadata.Image
 	if !slices.Contains(info.Replicas, self) {
 		return list
 	}
+	slow, full := control.SlowReplicas(image, info), control.FullReplicas(image, t.Name, info)
+	if len(full) > 0 {
+		slow = full // a slow replica takes records, so it is better than a full one
+	}
 	return append(list, replica.Assignment{
 		Replica: disk.Replica{TopicID: t.ID, Topic: t.Name, Partition: i}, Leader: info.Leader,
 		Assignment: replication.Assignment{
-			Epoch: info.LeaderEpoch, PartitionEpoch: info.Epoch, Replicas: info.Replicas, Adding: info.Adding, InSync: info.ISR, Slow: control.SlowReplicas(image, info),
+			Epoch: info.LeaderEpoch, PartitionEpoch: info.Epoch, Replicas: info.Replicas, Adding: info.Adding, InSync: info.ISR, Slow: slow, Full: full,
 			Unconfirmed: len(info.LastKnownELR) > 0, Unsynced: info.Unsynced, MinInSync: p.opts.Settings.MinInSync(image, t.Name, info),
 		},
 		MayLackRecords: len(info.Replicas) > 1 && slices.Contains(info.LastKnownELR, self),
@@ -245,7 +249,7 @@ type changes struct {
 	settingsChanged bool                    // a setting of brokers has changed
 	brokersChanged  bool                    // a broker has changed its state
 	membersChanged  bool                    // a broker has registered, or was removed
-	slowChanged     bool                    // a slow broker was set aside, or has returned
+	slowChanged     bool                    // a slow or full broker was set aside, or has returned
 }
 
 func (c *changes) add(r metadata.Record) {
@@ -280,7 +284,7 @@ func (c *changes) add(r metadata.Record) {
 		case metadata.ResourceBroker, metadata.ResourceCluster:
 			c.settingsChanged = true
 		case metadata.ResourceBrokerNotes:
-			c.slowChanged = c.slowChanged || r.Name == string(control.FarSlower)
+			c.slowChanged = c.slowChanged || r.Name == string(control.FarSlower) || r.Name == string(control.DiskFull)
 		}
 	}
 }
@@ -326,10 +330,15 @@ func (p *Placement) withNewRules(image *metadata.Image, topics []string) (list [
 			continue
 		}
 		for i := range min(len(t.Partitions), len(before.Partitions)) {
-			if t.Partitions[i].Leader != p.opts.Broker {
+			now, then := &t.Partitions[i], &before.Partitions[i]
+			// Followers need to know of full disks too.
+			if !slices.Equal(control.FullReplicas(image, name, now), control.FullReplicas(p.last, name, then)) {
+				list = p.addAssigned(list, image, t, wire.Partition(i))
 				continue
 			}
-			now, then := &t.Partitions[i], &before.Partitions[i]
+			if now.Leader != p.opts.Broker {
+				continue
+			}
 			isSameMinimum := p.opts.Settings.MinInSync(image, name, now) == p.opts.Settings.MinInSync(p.last, name, then)
 			if !isSameMinimum || !slices.Equal(control.SlowReplicas(image, now), control.SlowReplicas(p.last, then)) {
 				list = p.addAssigned(list, image, t, wire.Partition(i))

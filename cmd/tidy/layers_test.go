@@ -14,14 +14,15 @@ var allowedImports = map[string]string{
 	"storage": `wire wire/batch wire/mutant storage/clean storage/format storage/segment storage/vfs storage/wal
 		storage/logcopy`,
 	"storage/clean":          "wire wire/batch",
-	"storage/disk":           "wire storage storage/clean storage/format storage/pace storage/segment storage/vfs storage/wal storage/duty",
+	"storage/disk":           "storage/room wire storage storage/clean storage/format storage/pace storage/segment storage/vfs storage/wal storage/duty",
+	"storage/room":           "storage/format storage/vfs",
 	"storage/duty":           "",
 	"storage/format":         "wire",
 	"storage/inspect/decode": "wire wire/batch wire/record",
 	"storage/inspect":        "storage/inspect/decode wire wire/batch wire/compress storage storage/format storage/segment storage/vfs storage/wal",
 	"storage/kv":             "wire storage/vfs",
 	"storage/logcopy":        "wire wire/mutant",
-	"storage/logdirs":        "wire wire/batch storage storage/disk storage/pace storage/vfs storage/logcopy storage/duty",
+	"storage/logdirs":        "storage/room wire wire/batch storage storage/disk storage/pace storage/vfs storage/logcopy storage/duty",
 	"storage/pace":           "storage/pace/bucket",
 	"storage/pace/bucket":    "",
 	"storage/segment":        "wire wire/batch storage/format storage/vfs",
@@ -31,7 +32,7 @@ var allowedImports = map[string]string{
 	"replication":         "wire wire/mutant storage/logcopy",
 	"replication/burst":   "",
 	"replication/logcopy": "storage/logcopy",
-	"replication/replica": `wire wire/batch wire/message wire/mutant storage storage/disk storage/logdirs replication replication/burst
+	"replication/replica": `storage/room wire wire/batch wire/message wire/mutant storage storage/disk storage/logdirs replication replication/burst
 		storage/logcopy storage/pace/bucket`,
 	"replication/share": "wire wire/mutant",
 
@@ -64,7 +65,7 @@ var allowedImports = map[string]string{
 	"coordinator/transactions":     "wire wire/message wire/mutant wire/record storage/kv coordinator/shard coordinator/transactions/txn storage/duty",
 	"coordinator/transactions/txn": "wire wire/message wire/record",
 
-	"cluster": `cluster/bounds cluster/logqueue wire wire/message wire/mutant storage storage/disk storage/kv replication replication/replica metadata
+	"cluster": `storage/room cluster/bounds cluster/logqueue wire wire/message wire/mutant storage storage/disk storage/kv replication replication/replica metadata
 		metadata/config metadata/control metadata/feed metadata/plural metadata/quorum coordinator/groups
 		coordinator/groups/assignor coordinator/journal coordinator/leadership coordinator/shard coordinator/transactions
 		coordinator/transactions/txn cluster/admin cluster/admin/console cluster/admin/lag cluster/admin/metrics cluster/api
@@ -97,7 +98,7 @@ var allowedImports = map[string]string{
 		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/bounds": "wire metadata metadata/control cluster/auth",
 	"cluster/auth":   "metadata",
-	"cluster/backup": `cluster/host/descriptors wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
+	"cluster/backup": `storage/room cluster/host/descriptors wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
 		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn
 		storage/format storage/pace cluster/operate/admincall metadata/notebook storage/duty`,
@@ -130,13 +131,13 @@ var allowedImports = map[string]string{
 	"cluster/host/socket":      "",
 	"cluster/host/space":       "",
 	"cluster/internal/address": "",
-	"cluster/internal/disks": `wire storage storage/disk storage/logdirs storage/vfs replication/replica metadata
+	"cluster/internal/disks": `storage/room cluster/measure wire storage storage/disk storage/logdirs storage/vfs replication/replica metadata
 		metadata/config metadata/control metadata/feed coordinator/journal cluster/datadir cluster/internal/peers/calls
 		cluster/internal/peers/rpc cluster/lifecycle cluster/placement cluster/settings storage/duty cluster/internal/vitals`,
 	"cluster/internal/vitals": "wire storage/vfs metadata metadata/control",
 	"cluster/internal/clock":  "wire wire/mutant",
 	"cluster/internal/golden": "",
-	"cluster/internal/hooks": `wire storage/disk storage/kv replication/replica metadata metadata/control metadata/feed
+	"cluster/internal/hooks": `storage/room wire storage/disk storage/kv replication/replica metadata metadata/control metadata/feed
 		metadata/quorum coordinator/transactions cluster/admin/lag cluster/datadir cluster/internal/disks
 		cluster/internal/peers/calls cluster/internal/peers/gossip cluster/internal/peers/secrets cluster/internal/sockets
 		cluster/lifecycle cluster/placement storage/bucket cluster/host/space storage/duty`,
@@ -149,7 +150,7 @@ var allowedImports = map[string]string{
 	"cluster/internal/peers/rpc":     "wire cluster/host/socket cluster/internal/peers/secrets",
 	"cluster/internal/peers/secrets": "",
 	"cluster/internal/peers/seeds":   "cluster/internal/peers/gossip cluster/internal/peers/secrets",
-	"cluster/internal/simulated":     "storage storage/bucket/store storage/kv storage/vfs cluster/internal/peers/rpc cluster/internal/vitals",
+	"cluster/internal/simulated":     "storage/format storage/room storage storage/bucket/store storage/kv storage/vfs cluster/internal/peers/rpc cluster/internal/vitals",
 	"cluster/internal/sockets":       "metadata/config cluster/internal/address",
 	"cluster/internal/wallclock":     "",
 	"cluster/kafkaimage":             "metadata/config cluster/security/sasl",

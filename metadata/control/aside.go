@@ -49,6 +49,7 @@ const (
 	noHandicap    handicap = iota
 	clockHandicap          // clients do not feel it, since the broker goes by the time of the others
 	slowHandicap
+	fullHandicap
 	unreachedHandicap // the worst, since followers may not be able to fetch from the broker
 )
 
@@ -56,6 +57,8 @@ func handicapOf(m *metadata.Image, b *metadata.BrokerInfo) handicap {
 	switch {
 	case IsUnreached(m, b):
 		return unreachedHandicap
+	case IsAside(m, b.Broker, DiskFull):
+		return fullHandicap
 	case IsAside(m, b.Broker, FarSlower):
 		return slowHandicap
 	case IsAside(m, b.Broker, ClockFarOff):

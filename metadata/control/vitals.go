@@ -39,6 +39,8 @@ type Vitals struct {
 
 	WrittenBytes int64 `json:"WrittenBytes"` // to that log directory, in a second
 	CPUMs        int64 `json:"CPUMs"`        // in a second
+
+	IsFull bool `json:"IsFull,omitempty"` // a log directory has only its reserve left
 }
 
 // SlowCause is the part of a node that is slow.

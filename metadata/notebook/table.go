@@ -48,6 +48,7 @@ var KeptSetting = New(&Kind{
 // The notes about a broker, whose id names the resource.
 var (
 	AsideForClock = &Kind{Type: broker, Resource: "*", Key: "aside.clock"}
+	AsideForRoom  = &Kind{Type: broker, Resource: "*", Key: "aside.full"}
 	Spared        = oneOf(&Kind{Type: broker, Resource: "*", Key: "spared", Effect: balancerWaits}, "emptied", "demoted")
 	Successor     = number[wire.BrokerID](&Kind{Type: broker, Resource: "*", Key: "successor", Effect: "no successor takes the broker's place"})
 	// AsideForSlowness is a control.SlowNote.

@@ -127,6 +127,19 @@ func (p *Partition) HandleResponse(request FollowerFetch, response replication.R
 	if len(records) > 0 && p.tiering.IsShortOfRoom.Load() {
 		return replication.Retry, nil
 	}
+	if len(records) == 0 || p.mayCopy(records) {
+		return p.applyResponse(request, response, records)
+	}
+	// The log start and the watermark still count, since deletions need them.
+	kind, err := p.applyResponse(request, response, nil)
+	if kind == replication.Append {
+		kind = replication.Retry
+	}
+	return kind, err
+}
+
+// applyResponse is HandleResponse for records that are checked.
+func (p *Partition) applyResponse(request FollowerFetch, response replication.Response, records []byte) (replication.ActionKind, error) {
 	response.IsTiered = p.Settings().IsTiered
 	seed, err := seedOf(&response)
 	if err != nil {

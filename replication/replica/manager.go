@@ -353,6 +353,7 @@ func (m *Manager) assign(a Assignment, settings func(topic string) TopicSettings
 			m.observer.Added(p)
 		}
 	}
+	p.assignRoom(&a)
 	p.isLeaderAlone.Store(len(a.InSync) == 1)
 	p.rebuilt.Store(a.Rebuilt)
 	p.added.Store(slices.Contains(a.Adding, m.env.Broker))
@@ -390,6 +391,7 @@ func (m *Manager) addPartition(r disk.Replica, settings func(topic string) Topic
 	}
 	name := wire.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 	p := NewPartition(name, r.Key(), m.env, log, s.Request, m.disk.Watermark(r.Key()))
+	p.room.guard = m.disk.Room(r.Key())
 	m.mu.Lock()
 	p.traffic = m.trafficOfLocked(r.TopicID)
 	m.partitions[r.Key()] = p

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -46,6 +47,13 @@ func (p *Partition) appendMirrored(m Mirrored) error {
 	}
 	if len(m.Batches) > 0 && p.tiering.IsShortOfRoom.Load() {
 		return ErrShortOfRoom
+	}
+	origin := storage.FromClient
+	if areMarkers(m.Batches) {
+		origin = storage.FromCoordinator // a failover must be able to end the open transactions
+	}
+	if len(m.Batches) > 0 && !p.mayAppend(origin) {
+		return fmt.Errorf("the disk of a replica is full: %w", room.ErrReserved)
 	}
 	if m.Begin > 0 {
 		if err := p.log.TruncateFullyAndStartAt(m.Begin); err != nil {

@@ -24,6 +24,7 @@ type Settings struct {
 	Compact           bool  // cleanup.policy has compact
 	Delete            bool  // cleanup.policy has delete
 	IsTiered          bool  // remote.storage.enable
+	IsInternal        bool  // only coordinators write to the topic
 	// Mirror is the name of the mirror that alone may write to the partition, or "".
 	Mirror     string
 	Validation Validation
@@ -129,6 +130,7 @@ type Partition struct {
 	// removalLimit is one more than the offset of [Partition.LimitRemoval]; 0: there is no limit.
 	removalLimit atomic.Int64
 	tiering      Tiering
+	room         roomState
 
 	// roleLock is read-locked while the log is written as leader or follower, and write-locked
 	// while the role changes. So no goroutine writes in a role that has ended. Only Retire changes

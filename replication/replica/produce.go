@@ -195,7 +195,7 @@ func (p *Partition) append(epoch wire.LeaderEpoch, out *Outcome, acks Acks, a *s
 	if code != wire.ErrNone {
 		return leadership, code
 	}
-	if a.Origin == storage.FromClient && p.tiering.IsShortOfRoom.Load() {
+	if a.Origin == storage.FromClient && p.tiering.IsShortOfRoom.Load() || !p.mayAppend(a.Origin) {
 		return leadership, wire.ErrKafkaStorageError
 	}
 	out.Appended, out.Code, out.Err = p.log.AppendAsLeader(*a)

@@ -90,20 +90,21 @@ func TestAFullDiskIsReported(t *testing.T) {
 	if err := client.ProduceSync(ctx, kgo.StringRecord("after")).FirstErr(); err == nil || !strings.Contains(err.Error(), kerr.KafkaStorageError.Message) {
 		t.Fatalf("produce on a full disk: %v, want %v", err, kerr.KafkaStorageError)
 	}
-	for _, query := range []string{"", "?scope=node", "?scope=synced"} {
-		if code, text := readyz(query); code != http.StatusServiceUnavailable || !strings.Contains(text, "no space left") {
-			t.Errorf("/readyz%s on a full disk: %d %s, want %d and \"no space left\"", query, code, text, http.StatusServiceUnavailable)
+	if code, text := readyz(""); code != http.StatusServiceUnavailable || !strings.Contains(text, "no space left") {
+		t.Errorf("/readyz on a full disk: %d %s, want %d and \"no space left\"", code, text, http.StatusServiceUnavailable)
+	}
+	for _, query := range []string{"?scope=node", "?scope=synced"} {
+		if code, text := readyz(query); code != http.StatusOK {
+			t.Errorf("/readyz%s on a full disk: %d %s, want that clients still reach the node", query, code, text)
 		}
 	}
 	if got := storageFault(); !strings.Contains(got, "append failed") || !strings.Contains(got, "no space left") {
 		t.Errorf("on a full disk, DescribeLogDirs returns fault %q, want a failed append and \"no space left\"", got)
 	}
 	full.Store(false)
-	if err := client.ProduceSync(ctx, kgo.StringRecord("room again")).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	if code, text := readyz("?scope=node"); code != http.StatusOK || storageFault() != "" {
-		t.Errorf("/readyz?scope=node after a write: %d %s, and fault %q; want %d and none", code, text, storageFault(), http.StatusOK)
+	wait.Until(t, "a write succeeds", func() bool { return client.ProduceSync(ctx, kgo.StringRecord("room again")).FirstErr() == nil })
+	if code, text := readyz(""); code != http.StatusOK || storageFault() != "" {
+		t.Errorf("/readyz after a write: %d %s, and fault %q; want %d and none", code, text, storageFault(), http.StatusOK)
 	}
 }
 

@@ -2,6 +2,7 @@ package disks
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -19,9 +21,17 @@ import (
 )
 
 // If the disk of a partition leader is full and the followers' disks are not, the leader's node
-// hands over its partitions and stops. Producers need only retry.
-func TestANodeWithAFullDiskStops(t *testing.T) {
+// hands over its partitions. Producers need only retry. The node stops for that only in a cluster that
+// is not finalized.
+func TestANodeWithAFullDiskGivesWay(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
+	for _, level := range []int16{metadata.LevelOfReserves - 1, metadata.LevelOfReserves} {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { testGivingWay(t, level) })
+	}
+}
+
+func testGivingWay(t *testing.T, level int16) {
 	t.Parallel()
 	var full atomic.Bool
 	nodes := nodetest.StartNodesWithHooks(t, []nodetest.Hooks{{TuneDisk: func(o *disk.Options) {
@@ -34,6 +44,11 @@ func TestANodeWithAFullDiskStops(t *testing.T) {
 	}}, {}, {}})
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
 	defer cancel()
+	if err := nodes[0].Controller().Change(ctx, func(*metadata.Image) []metadata.Record {
+		return []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)}}
+	}); err != nil {
+		t.Fatal(err)
+	}
 	leader := nodes[0].Dir().Broker
 	nodetest.CreateAtController(t, ctx, nodes[0], control.NewTopic{Name: "t", ID: wire.UUID{1}, Assignment: []control.ManualPartition{
 		{Partition: 0, Brokers: []wire.BrokerID{leader, nodes[1].Dir().Broker, nodes[2].Dir().Broker}},
@@ -52,6 +67,16 @@ func TestANodeWithAFullDiskStops(t *testing.T) {
 	}
 	if p := nodes[1].Metadata().Image().Topic("t").Partitions[0]; p.Leader == leader {
 		t.Errorf("the record was acknowledged, and the broker with the full disk still leads: %+v", p)
+	}
+	if level >= metadata.LevelOfReserves {
+		full.Store(false)
+		nodetest.AwaitPartition(t, ctx, nodes[0], wire.UUID{1}, "the node is in sync again", func(p metadata.PartitionInfo) bool {
+			return len(p.ISR) == 3 && p.Leader != leader
+		})
+		if len(nodes[0].Failed()) > 0 {
+			t.Errorf("the node stops: %v", <-nodes[0].Failed())
+		}
+		return
 	}
 	select {
 	case err := <-nodes[0].Failed():

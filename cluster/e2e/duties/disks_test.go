@@ -3,11 +3,14 @@ package duties
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
@@ -88,10 +91,17 @@ func TestCheckpointsWithoutRoomAreAProblem(t *testing.T) {
 		}
 		return nil
 	}), map[string]string{"log.flush.offset.checkpoint.interval.ms": "50"})
+	s.fill("t")
 	isFull.Store(true)
 	defer isFull.Store(false)
-	s.fill("t")
-	s.awaitProblem(operate.DutyFailing, duty.Checkpoints.Work, "no space left")
+	s.kafka.Produce(t.Context(), &kgo.Record{Topic: "t"}, nil) // it waits if a checkpoint has failed already
+	nodetest.AwaitNoProblem(t, "the health has the full disk and the duty", func() string {
+		h, err := s.Health(t.Context())
+		if p := h.Problems; len(p) != 2 || p[0].Kind != operate.DiskFull || !strings.Contains(p[1].Text, duty.Checkpoints.Work) {
+			return fmt.Sprint(h, err)
+		}
+		return ""
+	})
 	isFull.Store(false)
 	s.awaitWell()
 }

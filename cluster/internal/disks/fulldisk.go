@@ -6,6 +6,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // These are the reasons for which a node gives up a disk.
@@ -17,6 +19,11 @@ var (
 // NoteFull is called when a producer has found no room in a log directory. The parameter now is the
 // time since a fixed moment in the start of the node.
 func (d *Directories) NoteFull(dir string, now time.Duration) {
+	// Below that level the controller does not learn of a full disk. Giving it up is then the only way
+	// to let others lead.
+	if d.opts.Metadata.Image().Level() >= metadata.LevelOfReserves {
+		return
+	}
 	lasted, giveUp := d.full.noteRefusal(dir, now)
 	if giveUp && dir == d.storage.Dir() {
 		go d.opts.OnFull(lasted) // returns when the node has failed

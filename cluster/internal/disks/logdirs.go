@@ -90,6 +90,7 @@ type Options struct {
 	Metadata  *feed.LocalCopy
 	Client    *calls.Client
 	Meter     *vitals.Meter
+	Rooms     *Rooms
 
 	Agent     func() *lifecycle.Agent     // returns nil before the broker registers
 	Placement func() *placement.Placement // returns nil before the partitions are open
@@ -134,6 +135,9 @@ func (d *Directories) Open(first string) (_ *replica.Storage, report disk.Report
 		return nil, report, errors.New(reason)
 	}
 	d.storage, report, err = replica.OpenDirectories(o)
+	if err == nil {
+		d.opts.Rooms.set.Store(d.storage.Set)
+	}
 	return d.storage, report, err
 }
 
@@ -222,6 +226,7 @@ func (d *Directories) otherDiskOptions(dir string, directories int) disk.Options
 // useWatchedFS replaces the file system of a log directory by one that measures its syncs, and can
 // find out whether its disk hangs.
 func (d *Directories) useWatchedFS(o *disk.Options) *vfs.Watched {
+	o.Room.UseFS(o.FS)
 	watched := vfs.Watch(o.FS)
 	watched.OnSync = d.opts.OnSync
 	o.FS = watched
@@ -336,7 +341,7 @@ func (d *Directories) allInSync(id wire.TopicIDPartition) bool {
 // has.
 func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 	return disk.Options{
-		Dir: dir, FS: vfs.OS, AgreedTime: d.opts.AgreedTime, OnDeletion: d.opts.OnDeletion, Duties: d.opts.Duties,
+		Dir: dir, FS: vfs.OS, Room: d.opts.Rooms.Guard(dir), AgreedTime: d.opts.AgreedTime, OnDeletion: d.opts.OnDeletion, Duties: d.opts.Duties,
 		LogOptions: func(r disk.Replica) storage.Options {
 			return placement.TopicSettings(*d.opts.Settings, d.opts.Metadata.Image(), r.Topic).Log
 		},

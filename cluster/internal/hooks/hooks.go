@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/kv"
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -36,6 +37,8 @@ type Hooks struct {
 	BackupClock func() time.Time
 	// DescribeDisk replaces the measurement of disks for tiered storage.
 	DescribeDisk func(dir string) (space.FileSystem, error)
+	// MeasureRoom replaces it for the reserves.
+	MeasureRoom func(dir string) (room.Space, error)
 	// IsStepwise makes the start return a node that has opened nothing. The test then takes its [Steps].
 	IsStepwise bool
 }

@@ -46,7 +46,9 @@ func (s *Server) serveVitals(_ context.Context, q vitalsRequest) (control.Vitals
 	if q.WantsSyncs {
 		s.opts.Meter.ProbeIdleDisks()
 	}
-	return s.opts.Meter.Vitals(), nil
+	v := s.opts.Meter.Vitals()
+	v.IsFull = s.opts.IsFull()
+	return v, nil
 }
 
 // CheckDisks returns nil if a sync has just ended on each disk that a broker uses.

@@ -1,0 +1,157 @@
+package disks
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/logdirs"
+	"github.com/kraftgo/kraftgo/storage/room"
+)
+
+// temporaryReserve is the largest reserve of a node whose data is thrown away. It must also work on a
+// laptop that has little room.
+const temporaryReserve = 4 << 20
+
+// Rooms has the guards of a node's disks. It exists before the log directories are open, since the
+// metadata needs the reserve of the first one.
+type Rooms struct {
+	maxReserve int64
+	measure    func(dir string) (room.Space, error)
+	byDir      sync.Map // of *watchedRoom
+	set        atomic.Pointer[logdirs.Set]
+}
+
+type watchedRoom struct {
+	*room.Guard
+	older, newer atomic.Pointer[usage]
+}
+
+// NewRooms returns guards that use measure, or the real disks if that is nil.
+func NewRooms(isTemporary bool, measure func(dir string) (room.Space, error)) *Rooms {
+	r := &Rooms{maxReserve: room.MaxReserve, measure: room.Measure}
+	if isTemporary {
+		r.maxReserve = temporaryReserve
+	}
+	if measure != nil {
+		r.measure = measure
+	}
+	return r
+}
+
+// Guard returns the guard of a log directory.
+func (r *Rooms) Guard(dir string) *room.Guard { return r.at(dir).Guard }
+
+func (r *Rooms) at(dir string) *watchedRoom {
+	w, ok := r.byDir.Load(dir)
+	if !ok {
+		w, _ = r.byDir.LoadOrStore(dir, &watchedRoom{Guard: room.NewGuard(dir, r.maxReserve, r.measure)})
+	}
+	return w.(*watchedRoom)
+}
+
+func (r *Rooms) working() []*disk.Disk {
+	if set := r.set.Load(); set != nil {
+		return set.Disks()
+	}
+	return nil
+}
+
+// AnyFull reports whether a log directory that works is full.
+func (r *Rooms) AnyFull() bool {
+	return slices.ContainsFunc(r.working(), func(d *disk.Disk) bool { return d.Room().IsFull() })
+}
+
+// Tend looks after the disk of one log directory until ctx ends. The function mayHold reports whether
+// the reserve may have files.
+func (r *Rooms) Tend(ctx context.Context, dir string, mayHold func() bool, log *slog.Logger, duties *duty.Board) {
+	w, wasFull := r.at(dir), false
+	work := duties.Start(ctx, duty.Reserve, dir)
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		all := r.working()
+		if i := slices.IndexFunc(all, func(d *disk.Disk) bool { return d.Dir() == dir }); i >= 0 {
+			work.Report("", w.Tend(mayHold()))
+			w.keepSamples(all[i])
+			if w.IsFull() {
+				all[i].Relieve()
+			}
+		} else {
+			work.Forget("") // the directory has a problem of its own
+		}
+		switch isFull := w.IsFull(); {
+		case isFull && !wasFull:
+			wasFull = true
+			log.Warn("the disk is full, so it takes no records of producers; deleting topics or records makes room", "directory", dir, "reserve", w.Status().Reserve)
+		case wasFull && !isFull:
+			wasFull = false
+			log.Info("the disk has room again", "directory", dir)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// keepSamples renews the samples. Those of a full disk stay, since they show what has filled it.
+func (w *watchedRoom) keepSamples(d *disk.Disk) {
+	last := w.newer.Load()
+	if last != nil && (w.IsFull() || time.Since(last.at) < samplePeriod) {
+		return
+	}
+	now := sample(d)
+	if last == nil || now.at.Sub(last.at) > 2*samplePeriod {
+		last = now
+	}
+	w.older.Store(last)
+	w.newer.Store(now)
+}
+
+func sample(d *disk.Disk) *usage {
+	u := &usage{at: time.Now(), spare: d.Room().Status().Spare, topics: map[string]int64{}}
+	for _, r := range d.Replicas() {
+		if log := d.Log(r.Key()); log != nil {
+			u.topics[r.Topic] += log.Size()
+		}
+	}
+	return u
+}
+
+// Status describes the log directories that work. It does not touch their disks.
+func (r *Rooms) Status() (list []measure.Room) {
+	for _, d := range r.working() {
+		list = append(list, r.at(d.Dir()).describe(d))
+	}
+	return list
+}
+
+func (w *watchedRoom) describe(d *disk.Disk) measure.Room {
+	s := w.Status()
+	out := measure.Room{
+		Dir: d.Dir(), IsFull: w.IsFull(), IsExhausted: w.IsExhausted(), LacksInodes: s.LacksFiles,
+		ReserveBytes: s.Reserve, HeldBytes: s.Held, SpareBytes: s.Spare,
+	}
+	// A disk that is half empty gets no forecast, since topics grow until their retention begins.
+	before := w.older.Load()
+	if before == nil || !out.IsFull && s.Spare >= s.Capacity/2 {
+		return out
+	}
+	now := sample(d)
+	if !out.IsFull {
+		out.SecondsLeft = secondsLeft(before, now)
+	}
+	if out.IsFull || out.SecondsLeft > 0 {
+		out.Topics = topTopics(before, now)
+		out.OtherBytes = max(s.Capacity-s.Spare-s.Reserve-now.recordBytes(), 0)
+	}
+	return out
+}

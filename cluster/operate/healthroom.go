@@ -1,0 +1,63 @@
+package operate
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+// The kinds of problems with the room on disks.
+const (
+	DiskFull    ProblemKind = "disk-full"     // only its reserve is left
+	DiskFillsUp ProblemKind = "disk-fills-up" // a note: it will be full within a day
+)
+
+func (h *Health) assessRoom(byBroker map[int32][]measure.Room) {
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		for _, r := range byBroker[id] {
+			if r.IsFull || r.SecondsLeft > 0 {
+				h.add(roomProblem(id, r))
+			}
+		}
+	}
+}
+
+func roomProblem(broker int32, r measure.Room) Problem {
+	p := Problem{Kind: DiskFull, Severity: Critical, Broker: broker, Why: describeUse(r),
+		Text: fmt.Sprintf("the disk of %s on broker %d ", escape.Line(r.Dir), broker),
+		Next: "'kraftgo topic delete' removes a topic, " + waysToMakeRoom + ". Or remove other files, or enlarge the disk",
+	}
+	for _, t := range r.Topics {
+		p.Topics = append(p.Topics, t.Topic)
+	}
+	switch {
+	case r.IsExhausted:
+		p.Text += "is full, and its reserve is used up: it takes neither records nor commits"
+	case r.IsFull && r.LacksInodes:
+		p.Text += "is full, since it has too few free inodes: it takes no records of producers"
+	case r.IsFull:
+		p.Text += "is full: it takes no records of producers"
+	default:
+		p.Kind, p.Severity = DiskFillsUp, Note
+		p.Text += fmt.Sprintf("will be full in about %s at its present growth", FormatDuration(time.Duration(r.SecondsLeft)*time.Second))
+	}
+	return p
+}
+
+func describeUse(r measure.Room) string {
+	var parts []string
+	for _, t := range r.Topics {
+		part := fmt.Sprintf("topic %s has %s", escape.Line(t.Topic), FormatBytes(t.Bytes))
+		if t.GrownBytes > 0 {
+			part += fmt.Sprintf(" (%s of it new)", FormatBytes(t.GrownBytes))
+		}
+		parts = append(parts, part)
+	}
+	parts = append(parts, fmt.Sprintf("files other than records have %s, and the reserve is %s", FormatBytes(r.OtherBytes), FormatBytes(r.ReserveBytes)))
+	return strings.Join(parts, "; ")
+}
