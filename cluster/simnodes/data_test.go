@@ -545,6 +545,7 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 	d.mu.Lock()
 	d.operator.acknowledged["moves of the balancer"] = strings.Count(d.log.String(), "the balancer moves")
 	d.operator.acknowledged["brokers set aside"] = strings.Count(d.log.String(), "it is set aside")
+	d.operator.acknowledged["disks that ran full"] = strings.Count(d.log.String(), "the disk is full, so")
 	d.mu.Unlock()
 	d.t.Logf("seed %d: %d records acknowledged, %d failed (%v), %d deleted, %d commits; faults %v; actions of the operator %v; workload %v", d.seed, v.Acked, v.Failed, v.LastError, v.Deleted, d.readers.commits, d.faultCounts, d.operator.acknowledged, d.workload.Load().Counts())
 	if v.Acked < 150 || d.readers.commits < 5 || total < 3 {
@@ -625,7 +626,9 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	d.net.SetDistances(d.nodeRoundTrip, d.clientRoundTrip)
 	endBackupFaults := d.backup.start()
 	endWrongClocks := d.startWrongClocks()
+	endFullDisks := d.startFullDisks()
 	d.causeDataFaults()
+	endFullDisks()
 	endWrongClocks()
 	endBackupFaults()
 	d.net.SetDistances(0, 0)
@@ -675,6 +678,9 @@ func simulateData(t *testing.T, root string, seed uint64) {
 		x := d.newNode(i + 1)
 		x.disk = d.newDisk(maxSyncDelay, settings())
 		x.disk.lacksWAL = seed%5 == 4 || x.number == 2 && seed%5 == 3 || len(fromMenu([]string{"no WAL"})) > 0
+		if d.hasSmallDisks() {
+			x.disk.SetCapacity(smallDiskBytes)
+		}
 		d.nodes = append(d.nodes, x)
 	}
 	d.nodes[0].start(asFounder)

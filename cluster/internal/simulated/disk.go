@@ -25,6 +25,7 @@ import (
 type Disk struct {
 	net  *Net                     // for its random numbers
 	sick atomic.Pointer[sickness] // nil: there is none
+	size size
 
 	mu           sync.Mutex       // no other lock is taken under it
 	files        *vfs.Mem         // the log directories
@@ -75,7 +76,7 @@ func (m Mount) LogDirectory(dir string) vfs.FS {
 		if m.HasEnded() {
 			return errProcessEnded
 		}
-		return nil
+		return m.checkRoom(dir, op, name)
 	})
 }
 
