@@ -34,7 +34,7 @@ type entryMaker func(n *boundedNode, i int) wire.ErrorCode
 func startBoundedNode(t *testing.T) *boundedNode {
 	n := &boundedNode{t: t, Node: kraftgotest.Start(t, map[string]string{
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "group.initial.rebalance.delay.ms": "0",
-		"auto.create.topics.enable": "true", "producer.id.expiration.check.interval.ms": "50",
+		"auto.create.topics.enable": "true", "log.retention.check.interval.ms": "100",
 	})}
 	nodetest.CreateTopic(t, n.Node, "t", 1, nil)
 	n.raw = nodetest.DialRaw(t, n.Node)
