@@ -131,16 +131,6 @@ func ignoreFull(err error) error {
 // a tier, its oldest records are there, so Retain deletes nothing.
 func (l *Log) Retain(highWatermark wire.Offset) (int, error) { return l.retain(highWatermark, 0) }
 
-// FreeSpace is [Log.Retain] for a full disk. It also deletes the active segment if all its records are
-// below the start, and removes the files of deleted segments without their delay.
-func (d Deleter) FreeSpace(highWatermark wire.Offset) error {
-	if _, err := d.Log.retain(highWatermark, d.Log.Start()); ignoreFull(err) != nil {
-		return err
-	}
-	_, err := d.Log.emptyTrash(true)
-	return err
-}
-
 // retain is Retain, and also deletes the segments that end at or below trimmedTo.
 func (l *Log) retain(highWatermark, trimmedTo wire.Offset) (int, error) {
 	// This waits for a running sync, which may still have to write a snapshot of the producers.

@@ -218,6 +218,9 @@ func (c *segmentCheck) noteRead(bytes int) error {
 		return nil
 	}
 	c.paceErr, c.unpaced = c.pace(c.unpaced), 0
+	if c.paceErr == nil && (!c.isCurrent() || c.log.isClosed()) {
+		return ErrClosed // the open file would keep the space of a deleted segment for minutes
+	}
 	return c.paceErr
 }
 
