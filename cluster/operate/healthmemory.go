@@ -11,7 +11,7 @@ import (
 
 // The kinds of problems about what clients make a node keep.
 const (
-	MemoryFillsUp ProblemKind = "memory-fills-up" // four fifths of a bound are used
+	MemoryFillsUp ProblemKind = "memory-fills-up" // a note: four fifths of a bound are used
 	MemoryAtBound ProblemKind = "memory-at-bound" // new entries are refused
 )
 
@@ -27,13 +27,13 @@ func (h *Health) assessMemory(byBroker map[int32][]bounds.Status) {
 }
 
 func memoryProblem(broker int32, s bounds.Status) Problem {
-	p := Problem{Kind: MemoryFillsUp, Severity: Warning, Broker: broker,
+	p := Problem{Kind: MemoryFillsUp, Severity: Note, Broker: broker,
 		Text: fmt.Sprintf("broker %d has used most of its memory for %s", broker, s.What),
 		Why:  fmt.Sprintf("they need %s, and have %s", FormatBytes(s.Bytes), FormatBytes(s.BoundBytes)),
 		Next: fmt.Sprintf("%s. Or give the nodes more memory, or raise %s: see 'kraftgo manual limits'", s.Remedy, s.Setting),
 	}
 	if s.IsRefusing {
-		p.Kind = MemoryAtBound
+		p.Kind, p.Severity = MemoryAtBound, Warning
 		p.Text = fmt.Sprintf("broker %d has no memory for more %s", broker, s.What)
 	}
 	if s.Top != nil {
