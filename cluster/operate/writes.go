@@ -25,7 +25,10 @@ func (c *Client) WriteProblems(ctx context.Context, topic string, partitions []i
 	if len(partitions) > 0 {
 		details = slices.DeleteFunc(details, func(p kadm.PartitionDetail) bool { return !slices.Contains(partitions, p.Partition) })
 	}
-	return c.problemsOfWrites(ctx, &s, topic, details, allInSync), nil
+	if problems := c.problemsOfWrites(ctx, &s, topic, details, allInSync); len(problems) > 0 {
+		return problems, nil
+	}
+	return c.fullDisksOf(ctx, &s, details), nil
 }
 
 // surveyTopic returns the brokers, with those marked that cannot be reached, and the partitions of
