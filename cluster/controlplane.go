@@ -144,7 +144,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	n.connections.client = client
 	n.connections.server = calls.NewServer(calls.ServerOptions{
 		Client: client, Metadata: n.metadata, Controller: supervisor, ProducerIDs: controller.AllocateProducerIDs, Broker: n.calledBroker, Partitions: n.partitions.opened, Secrets: n.connections.secrets.State,
-		StartSettings: controller.NoteStartSettings, Meter: n.meter, IsFull: n.partitions.rooms.AnyFull,
+		StartSettings: controller.NoteStartSettings, Meter: n.meter, Fullness: n.partitions.rooms.Fullness,
 
 		MaxVoters: n.settings.atStart.Controller.Voters,
 		Mirror:    n.serveMirrorCall,

@@ -111,7 +111,7 @@ func (r *readiness) checkSynced() error {
 		return errors.New(why)
 	}
 	// A full disk cannot catch up, and must not hold up a rollout that may bring a shorter retention.
-	if count := countBehind(c.image, r.self); count > 0 && !r.partitions.rooms.AnyFull() {
+	if count := countBehind(c.image, r.self); count > 0 && r.partitions.rooms.Fullness() == control.Roomy {
 		return fmt.Errorf("%s on broker %d %s not caught up since its start", plural.Count(count, "replica"), r.self, plural.Pick(count, "has", "have"))
 	}
 	return r.checkOwnVote(ctx, c, self)

@@ -48,7 +48,7 @@ func startOnTinyDisks(t *testing.T, fileSystem string) *tinyDisks {
 	c.must("create the topics", err)
 	for _, p := range c.nodes {
 		eventually(t, "the reserve is allocated", func() error {
-			_, err := os.Stat(filepath.Join(p.dir, "logs", room.ReserveFile+"-31"))
+			_, err := os.Stat(filepath.Join(p.dir, "logs", room.ReserveFile+"-95"))
 			return err
 		})
 	}
@@ -115,6 +115,10 @@ func (c *tinyDisks) awaitRefusal(topic string) {
 	eventually(c.t, "a producer is refused", func() error {
 		if err := c.produce(client, topic); !errors.Is(err, kerr.KafkaStorageError) {
 			return fmt.Errorf("it gets %v", err)
+		}
+		why, err := operate.NewClient(client).WriteProblems(c.ctx, topic, nil, true)
+		if text := fmt.Sprint(why); !strings.Contains(text, "is full") && !strings.Contains(text, "no space left") {
+			return fmt.Errorf("the reason is %s (error %v)", text, err)
 		}
 		return nil
 	})

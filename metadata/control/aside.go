@@ -50,6 +50,7 @@ const (
 	clockHandicap          // clients do not feel it, since the broker goes by the time of the others
 	slowHandicap
 	fullHandicap
+	exhaustedHandicap
 	unreachedHandicap // the worst, since followers may not be able to fetch from the broker
 )
 
@@ -57,6 +58,8 @@ func handicapOf(m *metadata.Image, b *metadata.BrokerInfo) handicap {
 	switch {
 	case IsUnreached(m, b):
 		return unreachedHandicap
+	case fullnessOf(m, b.Broker) == Exhausted:
+		return exhaustedHandicap
 	case IsAside(m, b.Broker, DiskFull):
 		return fullHandicap
 	case IsAside(m, b.Broker, FarSlower):

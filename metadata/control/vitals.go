@@ -40,7 +40,7 @@ type Vitals struct {
 	WrittenBytes int64 `json:"WrittenBytes"` // to that log directory, in a second
 	CPUMs        int64 `json:"CPUMs"`        // in a second
 
-	IsFull bool `json:"IsFull,omitempty"` // a log directory has only its reserve left
+	Fullness Fullness `json:"Fullness,omitempty"`
 }
 
 // SlowCause is the part of a node that is slow.

@@ -18,7 +18,7 @@ var ErrReserved = fmt.Errorf("%w, apart from its reserve", syscall.ENOSPC)
 
 const (
 	// releaseBytes is added to what a write needs. It is small, since another program may take it.
-	releaseBytes = 64 << 10
+	releaseBytes = 8 << 10
 	// growthBytes is allocated with each Tend. So a node that lives for seconds allocates little.
 	growthBytes = 4 << 20
 	// failureLasts is how long a failed write makes a disk full. No measurement shows a used-up quota.
@@ -116,7 +116,7 @@ func (g *Guard) Recover(name string, bytes int, err error) bool {
 }
 
 // MakeRoom is Recover for the other files on the disk.
-func (g *Guard) MakeRoom(err error) bool { return g != nil && g.release(0, err) }
+func (g *Guard) MakeRoom(err error) bool { return g != nil && g.release(2*releaseBytes, err) }
 
 func lacksRoom(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
@@ -132,12 +132,13 @@ func (g *Guard) release(bytes int64, err error) bool {
 	g.mu.failedAt = time.Now()
 	b := g.measureLocked()
 	// The error does not say whether blocks or inodes are lacking.
-	g.mu.holdsFiles = false
-	hasReleased := g.mu.reserve.releaseFile()
-	if b.Files > 0 && b.FreeFiles == 0 && b.Free > bytes+releaseBytes {
-		return hasReleased
+	lacksOnlyFiles := b.Files > 0 && b.FreeFiles == 0 && b.Free > bytes+releaseBytes
+	hasBytes := !lacksOnlyFiles && b.held > 0 && g.mu.reserve.resize(b.held, max(b.held-bytes-releaseBytes, 0)) == nil
+	if hasBytes {
+		return true
 	}
-	return b.held > 0 && g.mu.reserve.resize(b.held, max(b.held-bytes-releaseBytes, 0)) == nil || hasReleased
+	g.mu.holdsFiles = false
+	return g.mu.reserve.releaseFile()
 }
 
 // PrepareStart frees what the start of a node needs, if the disk lacks it.
@@ -148,7 +149,7 @@ func (g *Guard) PrepareStart() {
 	if lacking := b.slack() - b.Free; lacking > 0 && b.held > 0 {
 		_ = g.mu.reserve.resize(b.held, max(b.held-lacking, 0)) // the start finds out whether there is room
 	}
-	for free := b.FreeFiles; b.Files > 0 && free < heldFiles/4 && g.mu.reserve.releaseFile(); free++ {
+	for free := b.FreeFiles; b.Files > 0 && free < lastFiles/4 && g.mu.reserve.releaseFile(); free++ {
 	}
 }
 
@@ -158,6 +159,9 @@ func (g *Guard) measureLocked() balance {
 	g.written.Store(0)
 	if space, err := g.measure(g.dir); err == nil { // a disk that fails is reported by its logs
 		b.Space, b.held = space, g.mu.reserve.size()
+	}
+	if b.FreeFiles < min(b.fileReserve(), lastFiles) { // otherwise they do not matter
+		b.heldFiles = g.mu.reserve.countFiles()
 	}
 	g.last.Store(&b)
 	was := state(g.state.Load())

@@ -39,9 +39,10 @@ func TestWhenADiskIsFull(t *testing.T) {
 		"no margin":                {Space{Capacity: 64 * mib, Free: mib}, 3 * mib, full, full},
 		"a margin":                 {Space{Capacity: 64 * mib, Free: 2 * mib}, 3 * mib, full, roomy},
 		"few inodes":               {Space{64 * mib, 60 * mib, 1600, 99}, 3 * mib, roomy, full},
+		"the last inodes":          {Space{64 * mib, 60 * mib, 1600, 21}, 3 * mib, full, exhausted},
 		"the rest is for deleting": {Space{Capacity: 64 * mib}, mib / 4, full, exhausted},
 	} {
-		if got := (balance{c.Space, c.held, MaxReserve}).next(c.was); got != c.want {
+		if got := (balance{c.Space, c.held, 10, MaxReserve}).next(c.was); got != c.want {
 			t.Errorf("%s: state %d, want %d", name, got, c.want)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 // They are not in a folder, since Kafka refuses a log directory with a folder that is no partition.
 const ReserveFile = ".kraftgo-reserve"
 
-// heldFiles is enough for a start, and for a few new segments.
-const heldFiles = 32
+// heldFiles is enough for a start, and for twenty new logs of the coordinators.
+const heldFiles = 96
 
 // reserve is the files of a reserve. They are never synced: what a power cut takes is free then.
 type reserve struct {
@@ -57,6 +57,15 @@ func (r reserve) holdFiles() error {
 		f.Close()
 	}
 	return nil
+}
+
+func (r reserve) countFiles() (count int64) {
+	for i := range heldFiles {
+		if _, err := r.fsys.Stat(r.fileName(i)); err == nil {
+			count++
+		}
+	}
+	return count
 }
 
 // releaseFile frees one inode, and reports whether there was one.

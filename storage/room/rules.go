@@ -10,6 +10,8 @@ const MaxReserve = 1 << 30
 const (
 	maxHeldBytes = 64 << 20
 	maxFreeFiles = 512
+	// lastFiles are for a start, and for the logs that were just begun: each takes three.
+	lastFiles = 32
 )
 
 // state is how full a disk is.
@@ -21,10 +23,10 @@ const (
 	exhausted
 )
 
-// balance is a disk with the bytes that the files of the reserve hold.
+// balance is a disk with the bytes and the inodes that its reserve holds.
 type balance struct {
 	Space
-	held, maxReserve int64
+	held, heldFiles, maxReserve int64
 }
 
 // reserve is a hundredth of the disk, and up to a sixteenth of a small one. Tiered topics leave at
@@ -55,7 +57,7 @@ func (b balance) next(was state) state {
 		bytes, files = bytes+bytes/4, files+files/4
 	}
 	switch {
-	case b.left() < b.slack():
+	case b.left() < b.slack(), b.FreeFiles+b.heldFiles < min(b.fileReserve(), lastFiles):
 		return exhausted
 	case b.left() < bytes, b.FreeFiles < files:
 		return full

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
@@ -63,9 +64,18 @@ func (r *Rooms) working() []*disk.Disk {
 	return nil
 }
 
-// AnyFull reports whether a log directory that works is full.
-func (r *Rooms) AnyFull() bool {
-	return slices.ContainsFunc(r.working(), func(d *disk.Disk) bool { return d.Room().IsFull() })
+// Fullness returns that of the fullest log directory which works and is needed.
+func (r *Rooms) Fullness() (worst control.Fullness) {
+	for _, d := range r.working() {
+		switch {
+		case !d.Room().IsFull(), d.Dir() != r.set.Load().Dir() && len(d.Replicas()) == 0:
+		case d.Room().IsExhausted():
+			return control.Exhausted
+		default:
+			worst = control.Full
+		}
+	}
+	return worst
 }
 
 // Tend looks after the disk of one log directory until ctx ends. The function mayHold reports whether

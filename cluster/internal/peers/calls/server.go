@@ -66,7 +66,7 @@ type ServerOptions struct {
 	CheckLog func(wire.TopicIDPartition, wire.Offset)
 	Secrets  func() secrets.State
 	Meter    Meter
-	IsFull   func() bool // reports whether a log directory has only its reserve left
+	Fullness func() control.Fullness
 	// MaxVoters is this broker's cluster.voters.
 	MaxVoters int
 	// Mirror serves a call of [Client.Mirror].

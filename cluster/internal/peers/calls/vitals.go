@@ -47,7 +47,7 @@ func (s *Server) serveVitals(_ context.Context, q vitalsRequest) (control.Vitals
 		s.opts.Meter.ProbeIdleDisks()
 	}
 	v := s.opts.Meter.Vitals()
-	v.IsFull = s.opts.IsFull()
+	v.Fullness = s.opts.Fullness()
 	return v, nil
 }
 
