@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -28,11 +29,17 @@ func TestDutiesWithoutWorkHaveEvidence(t *testing.T) {
 	s.awaitWell()
 }
 
-// hangingConn loses the request for the duties, and so has no response to it.
-type hangingConn struct{ net.Conn }
+// hangingConn loses the request for the duties, and all after it: responses keep their order.
+type hangingConn struct {
+	net.Conn
+	hangs atomic.Bool
+}
 
-func (c hangingConn) Write(b []byte) (int, error) {
+func (c *hangingConn) Write(b []byte) (int, error) {
 	if bytes.Contains(b, []byte(duty.StatusSetting)) {
+		c.hangs.Store(true)
+	}
+	if c.hangs.Load() {
 		return len(b), nil
 	}
 	return c.Conn.Write(b)
@@ -45,7 +52,7 @@ func TestABrokerThatStopsAnsweringIsANoteAndIsNotAskedAgain(t *testing.T) {
 	s.awaitWell()
 	client := operate.NewClient(nodetest.ManualClient(t, []string{s.node.Address().Client}, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := new(net.Dialer).DialContext(ctx, network, address)
-		return hangingConn{c}, err
+		return &hangingConn{Conn: c}, err
 	})))
 	const want = "not checked on broker 1: background duties, backup, certificates, clock, connections, delays, log output, memory, notes, settings, log directories, share groups there was no answer in time"
 	nodetest.AwaitNoProblem(t, "the cluster is well, with the note: "+want, func() string {
