@@ -68,6 +68,9 @@ func (l *Log) Checkpoint() (wire.Offset, error) {
 // nil, the new snapshot. After that it removes the snapshot of the previous checkpoint, which is
 // not needed any more unless a segment starts at it.
 func (l *Log) writeCheckpoint(active *logSegment, newSnapshot *snapshot) error {
+	if err := l.checkRoom(); err != nil {
+		return err
+	}
 	if active != nil && !active.deleted.Load() {
 		if err := active.FlushIndexes(false); err != nil {
 			return err
@@ -88,4 +91,11 @@ func (l *Log) writeCheckpoint(active *logSegment, newSnapshot *snapshot) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.snapshots.replaceCheckpointLocked(newSnapshot.offset, l.currentSegments())
+}
+
+func (l *Log) checkRoom() error {
+	if l.config.CheckRoom == nil {
+		return nil
+	}
+	return l.config.CheckRoom()
 }

@@ -169,6 +169,10 @@ type Config struct {
 	// AgreedTime returns the time by which records, tombstones and producers age. While isAgreed is
 	// false, nothing is deleted because of its age. Delays and schedules use Now. nil: Now, always agreed.
 	AgreedTime func() (now time.Time, isAgreed bool)
+
+	// CheckRoom is called before files are written that recovery can do without. It returns nil, or an
+	// error for which [IsFull] is true. It may be nil.
+	CheckRoom func() error
 }
 
 // Kept is what the log directory remembers of a log. It is stored outside the log's own files.

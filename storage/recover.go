@@ -150,7 +150,7 @@ func (v *recovery) finishRecoveryLocked(first, cutAt int, at segment.Boundary) e
 	// read all batches, and does not know when the producers last wrote. So a
 	// snapshot is written now. A small log gets its snapshot with the next checkpoint: there may be
 	// thousands of small logs, and the node should start quickly.
-	if end := l.End(); end > l.snapshots.last && l.suspect.damagedAt == noOffset && !l.isSmallLocked() {
+	if end := l.End(); end > l.snapshots.last && l.suspect.damagedAt == noOffset && !l.isSmallLocked() && l.checkRoom() == nil {
 		if err := segments[len(segments)-1].FlushAborted(); err != nil {
 			return err
 		}

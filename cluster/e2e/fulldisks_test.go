@@ -61,7 +61,7 @@ func mountTiny(t *testing.T, fileSystem string) (mount string) {
 		_, mount, err = newDisk(t, "64M", "-m", "0") // the other program is root here
 	} else {
 		mount = t.TempDir()
-		err = sh("mount", "-t", "tmpfs", "-o", "size=64m,nr_inodes=2000", "tiny", mount)
+		err = sh("mount", "-t", "tmpfs", "-o", "size=64m,nr_inodes=1000", "tiny", mount)
 		t.Cleanup(func() { _ = sh("umount", "-l", mount) })
 	}
 	if err != nil {
@@ -270,6 +270,27 @@ func TestOneFullDiskStopsOnlyPartitionsThatNeedIt(t *testing.T) {
 	undo()
 	c.awaitWell()
 	c.must("write with room", c.produce(c.client(), "strict"))
+}
+
+// A clean stop would give each of these logs several files.
+func TestFullDisksKeepInodesForARestart(t *testing.T) {
+	c := startOnTinyDisks(t, "tmpfs")
+	const partitions = 60
+	_, err := c.admin.CreateTopic(c.ctx, partitions, 3, nil, "wide")
+	c.must("create a topic", err)
+	client := c.client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	for range partitions {
+		c.must("write", c.produce(client, "wide"))
+	}
+	c.crowd(c.nodes[0], true)
+	c.awaitFull(1, "inodes")
+	c.nodes[0].stop()
+	c.nodes[0].restart()
+	eventually(t, "the topic is deleted", func() error {
+		_, err := c.admin.DeleteTopic(c.ctx, "wide")
+		return err
+	})
+	c.awaitWell()
 }
 
 func TestFullDisksWithoutAReserveAreStillRead(t *testing.T) {

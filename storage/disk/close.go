@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -57,6 +58,9 @@ func (d *Disk) Close() error {
 	}
 	if err == nil {
 		err = vfs.WriteFile(fsys, dir+"/"+cleanFile, []byte("1\n"))
+	}
+	if errors.Is(err, room.ErrReserved) && !vfs.IsSyncError(err) {
+		err = d.Err() // the records are synced, and the next start recovers the rest
 	}
 	if d.allSyncer != nil {
 		err = errors.Join(err, d.allSyncer.Close())

@@ -317,6 +317,7 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 		},
 		WAL: d.wal, Keeper: r.keeper, Schedule: d.options.Schedule, OnFault: d.markFailed, Now: d.options.Now, AgreedTime: d.options.AgreedTime,
 		OnDirty: func() { d.markDirty(r) }, OnRetention: func() { d.markDirty(r) }, OnAppended: d.countAppended,
+		CheckRoom: d.options.Room.CheckCheckpoint,
 	}
 	if config.Schedule == nil {
 		config.Schedule = d.syncers.schedule

@@ -8,8 +8,9 @@
 //   - Moves, restores and the write-ahead log ask [Guard.Fits]. So they do not make a disk full.
 //   - Compaction and repairs may also use what is free on a full disk, since they give it back.
 //   - Followers get a limited part of the reserve ([Guard.MayCopy]).
+//   - Checkpoints stop while some of it is left ([Guard.CheckCheckpoint]).
 //   - Coordinators and markers stop only at [Guard.IsExhausted].
-//   - All other writes get what they need: checkpoints, deletions, the metadata, a restart.
+//   - All other writes get what they need: deletions, the metadata, a restart.
 //
 // A write costs one atomic addition. The disk is measured when a share of its room has been written,
 // and by [Guard.Tend]. A nil Guard stands for a disk that always has room.

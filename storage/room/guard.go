@@ -89,6 +89,18 @@ func (g *Guard) MayCopy(bytes int64, leaderWaits bool) bool {
 	return true
 }
 
+// CheckCheckpoint returns [ErrReserved] if the checkpoint of a log must wait. Those of many logs would
+// take all of the reserve.
+func (g *Guard) CheckCheckpoint() error {
+	if !g.IsFull() {
+		return nil
+	}
+	if b := g.last.Load(); b.left() < 3*b.slack() || b.FreeFiles < b.fileReserve()/2 {
+		return ErrReserved
+	}
+	return nil
+}
+
 func isReplacement(name string) bool { return strings.HasSuffix(name, format.CleanedSuffix) }
 
 // Take implements [vfs.Room].
