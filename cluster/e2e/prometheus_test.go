@@ -108,6 +108,9 @@ func alertsOfThisMachine(t *testing.T) (names []string) {
 		t.Fatal(err)
 	}
 	freeShare := float64(s.Bavail) / float64(s.Blocks)
+	if freeShare < 0.55 {
+		names = append(names, "KraftgoDiskFullSoon")
+	}
 	if freeShare < 0.2 {
 		names = append(names, "KraftgoDiskFillsUp")
 	}
@@ -179,7 +182,7 @@ var alertFaults = map[string]alertFault{
 	"KraftgoDiskRefusesRecords":        {`(kraftgo_log_directory_full{.*}) 0`, "$1 1", "logs on 127.0.0.1:", nil},
 	"KraftgoDiskFullSoon":              {`(kraftgo_log_directory_full_in_seconds{.*}) .*`, "$1 600", "logs on 127.0.0.1:", nil},
 	"KraftgoDiskFull":                  {`(kraftgo_log_directory_free_bytes{.*}) .*`, "$1 1e6", "logs on 127.0.0.1:", []string{"KraftgoDiskFillsUp"}},
-	"KraftgoDiskFillsUp":               {`(kraftgo_log_directory_free_bytes{.*}) .*\n((?:#.*\n)*kraftgo_log_directory_size_bytes{.*}) .*`, "$1 1e10\n$2 1e11", "logs on 127.0.0.1:", nil},
+	"KraftgoDiskFillsUp":               {`(kraftgo_log_directory_free_bytes{.*}) .*\n((?:.*\n)*?kraftgo_log_directory_size_bytes{.*}) .*`, "$1 1e10\n$2 1e11", "logs on 127.0.0.1:", nil},
 	"KraftgoBrokerFenced":              {`(kraftgo_broker_fenced{broker="2"}) 0`, "$1 1", "broker 2", nil},
 	"KraftgoPartitionsUnderReplicated": {`(kraftgo_topic_under_replicated_partitions{topic="orders"}) 0`, "$1 2", "topic orders", nil},
 	"KraftgoRequestsFail":              {`$`, `kafka_network_requestmetrics_errors_total{request="Produce",error="KAFKA_STORAGE_ERROR"} COUNT` + "\n", "KAFKA_STORAGE_ERROR", nil},
@@ -234,6 +237,7 @@ func soundMetrics(t *testing.T, broker *process) string {
 	}
 	for pattern, value := range map[string]string{
 		`kraftgo_log_directory_free_bytes{.*}`:                          "5e10",
+		`kraftgo_log_directory_full_in_seconds{.*}`:                     "+Inf",
 		`kraftgo_log_directory_size_bytes{.*}`:                          "1e11",
 		`requestmetrics_totaltimems{quantile="0.99",request="Produce"}`: "5",
 	} {

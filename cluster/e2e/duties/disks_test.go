@@ -82,6 +82,19 @@ func TestAFailedScrubIsRepeatedBeforeTheNextPass(t *testing.T) {
 	s.awaitWell()
 }
 
+// awaitFullDisk waits until the health has two problems: a full disk, and a duty that fails for it.
+func (s *site) awaitFullDisk(kind duty.Kind) {
+	s.Helper()
+	nodetest.AwaitNoProblem(s.T, "the health has the full disk and the duty", func() string {
+		h, err := s.Health(s.Context())
+		p := h.Problems
+		if len(p) != 2 || p[0].Kind != operate.DiskFull || !strings.Contains(p[1].Text, kind.Work) || !strings.Contains(p[1].Why, "no space left") {
+			return fmt.Sprint(h, err)
+		}
+		return ""
+	})
+}
+
 func TestCheckpointsWithoutRoomAreAProblem(t *testing.T) {
 	t.Parallel()
 	var isFull atomic.Bool
@@ -95,13 +108,7 @@ func TestCheckpointsWithoutRoomAreAProblem(t *testing.T) {
 	isFull.Store(true)
 	defer isFull.Store(false)
 	s.kafka.Produce(t.Context(), &kgo.Record{Topic: "t"}, nil) // it waits if a checkpoint has failed already
-	nodetest.AwaitNoProblem(t, "the health has the full disk and the duty", func() string {
-		h, err := s.Health(t.Context())
-		if p := h.Problems; len(p) != 2 || p[0].Kind != operate.DiskFull || !strings.Contains(p[1].Text, duty.Checkpoints.Work) {
-			return fmt.Sprint(h, err)
-		}
-		return ""
-	})
+	s.awaitFullDisk(duty.Checkpoints)
 	isFull.Store(false)
 	s.awaitWell()
 }
@@ -139,7 +146,7 @@ func TestAReplicaThatCannotBeOpenedIsAProblemUntilItOpens(t *testing.T) {
 	_, err := s.admin.CreateTopic(s.Context(), 1, 1, nil, "late")
 	s.check(err)
 	s.awaitFailing(duty.Opening)
-	s.awaitProblem(operate.DutyFailing, "no space left")
+	s.awaitFullDisk(duty.Opening)
 	isFull.Store(false)
 	s.awaitSuccess(duty.Opening)
 	s.awaitWell()
