@@ -53,7 +53,7 @@ func (c *Client) fullDisksOf(ctx context.Context, s *Survey, partitions []kadm.P
 func roomProblem(broker int32, r measure.Room) Problem {
 	p := Problem{Kind: DiskFull, Severity: Critical, Broker: broker, Why: describeUse(r),
 		Text: fmt.Sprintf("the disk of %s on broker %d ", escape.Line(r.Dir), broker),
-		Next: "'kraftgo topic delete' removes a topic, " + waysToMakeRoom + ". Or remove other files, or enlarge the disk",
+		Next: "'kraftgo topic delete' removes a topic, " + waysToMakeRoom + ". Only whole segments are freed. Or remove other files, or enlarge the disk",
 	}
 	for _, t := range r.Topics {
 		p.Topics = append(p.Topics, t.Topic)

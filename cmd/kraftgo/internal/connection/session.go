@@ -79,7 +79,7 @@ func OpenWith(parent context.Context, s Settings, timeout time.Duration) (*Sessi
 			return nil, exit.Refuse("no broker answered at %s within %s", where, timeout)
 		}
 		if closed := (*kgo.ErrFirstReadEOF)(nil); errors.As(err, &closed) {
-			return nil, exit.Refuse("no broker answers at %s: %w Give a client's settings for TLS and login with --command-config FILE; 'kraftgo init --secure' wrote admin.properties for that", where, err)
+			return nil, exit.Refuse("no broker answers at %s: %w Give a client's settings for TLS and login with --command-config FILE; 'kraftgo init --secure' wrote admin.properties for that. A broker at its limit of connections closes them too, and logs that", where, err)
 		}
 		return nil, exit.Refuse("no broker answers at %s: %w", where, err)
 	}
