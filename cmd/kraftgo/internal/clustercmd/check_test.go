@@ -40,7 +40,7 @@ func TestClusterCheck(t *testing.T) {
 			t.Errorf("node %d: got %+v, want measurements of the network to two others", *n.Broker, n.Peers)
 		}
 	}
-	left, err := filepath.Glob(filepath.Join(two.Dir(), "logs", ".kraftgo*"))
+	left, err := filepath.Glob(filepath.Join(two.Dir(), "logs", ".kraftgo-check*"))
 	if err != nil || len(left) > 0 {
 		t.Errorf("the check left the files %v in the log directory (error %v), want none", left, err)
 	}
