@@ -144,10 +144,17 @@ func (g *Guard) release(bytes int64, err error) bool {
 	g.mu.failedAt = time.Now()
 	b := g.measureLocked()
 	// The error does not say whether blocks or inodes are lacking.
-	lacksOnlyFiles := b.Files > 0 && b.FreeFiles == 0 && b.Free > bytes+releaseBytes
-	hasBytes := !lacksOnlyFiles && b.held > 0 && g.mu.reserve.resize(b.held, max(b.held-bytes-releaseBytes, 0)) == nil
-	if hasBytes {
+	step := bytes + releaseBytes
+	lacksFiles := b.Files > 0 && b.FreeFiles == 0
+	lacksOnlyFiles := lacksFiles && b.Free > step
+	if b.Free > step+b.slack() {
+		step += b.held / 2 // only a quota could be helped, so few attempts must tell
+	}
+	if !lacksOnlyFiles && b.held > 0 && g.mu.reserve.resize(b.held, max(b.held-step, 0)) == nil {
 		return true
+	}
+	if !lacksFiles && !errors.Is(err, syscall.EDQUOT) {
+		return false
 	}
 	g.mu.holdsFiles = false
 	return g.mu.reserve.releaseFile()
@@ -193,13 +200,17 @@ func (g *Guard) Tend(mayHold bool) (err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	b := g.measureLocked()
+	if g.hasFailedLocked() {
+		return nil // a write may still be taking the reserve, and would never end if that grew again
+	}
 	if mayHold && b.Capacity > 0 {
 		err = g.holdLocked(b)
 	}
 	if lacksRoom(err) {
-		g.mu.failedAt, err = time.Now(), nil
+		g.mu.failedAt = time.Now()
+		return nil
 	}
-	if g.IsFull() && b.next(full) == roomy && !g.hasFailedLocked() {
+	if g.IsFull() && b.next(full) == roomy {
 		g.copied.Store(0)
 		g.state.Store(int32(roomy))
 	}

@@ -136,6 +136,17 @@ func TestCompactionNeitherFillsADiskNorGetsItsReserve(t *testing.T) {
 	}
 }
 
+func TestAWriteThatTheReserveCannotHelpEndsSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newSmallDisk(t)
+		for attempts := 0; d.MakeRoom(syscall.ENOSPC); attempts++ {
+			if d.tend(); attempts > 20 {
+				t.Fatalf("the write is still repeated: %+v", d.Status())
+			}
+		}
+	})
+}
+
 func TestAFailedSyncIsNotRepeated(t *testing.T) {
 	d := newSmallDisk(t)
 	f, err := d.files.Create("/d/0.log")
