@@ -1,15 +1,11 @@
 package operate
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -29,25 +25,6 @@ func (h *Health) assessRoom(byBroker map[int32][]measure.Room) {
 			}
 		}
 	}
-}
-
-// fullDisksOf returns the full disks of the brokers that have some partitions, as far as they tell.
-func (c *Client) fullDisksOf(ctx context.Context, s *Survey, partitions []kadm.PartitionDetail) []Problem {
-	hasReplica := func(b *Broker) bool {
-		return s.answers(b.ID) && slices.ContainsFunc(partitions, func(p kadm.PartitionDetail) bool { return slices.Contains(p.Replicas, b.ID) })
-	}
-	var mu sync.Mutex // guards reports
-	reports := brokerReports{}
-	requestEachBroker(ctx, s.Brokers, hasReplica, func(ctx context.Context, b *Broker) {
-		if r, err := c.describeBrokerFully(ctx, b.ID, []string{measure.RoomSetting}); err == nil {
-			mu.Lock()
-			defer mu.Unlock()
-			reports[b.ID] = valuesOf(r)
-		}
-	})
-	var h Health
-	h.assessRoom(decodeReports[[]measure.Room](reports, measure.RoomSetting, "", newGaps()))
-	return h.Problems
 }
 
 func roomProblem(broker int32, r measure.Room) Problem {

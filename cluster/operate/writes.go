@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/bounds"
 )
 
 // WriteProblems returns why the cluster does not acknowledge records that are sent to the given
@@ -28,7 +30,14 @@ func (c *Client) WriteProblems(ctx context.Context, topic string, partitions []i
 	if problems := c.problemsOfWrites(ctx, &s, topic, details, allInSync); len(problems) > 0 {
 		return problems, nil
 	}
-	return c.fullDisksOf(ctx, &s, details), nil
+	reports := c.resourceReports(ctx, &s, func(id int32) bool {
+		return slices.ContainsFunc(details, func(p kadm.PartitionDetail) bool { return slices.Contains(p.Replicas, id) })
+	})
+	kind := bounds.Producers
+	if topic == transactionTopic {
+		kind = bounds.TransactionalIDs
+	}
+	return append(reports.fullDisks(), reports.reachedBounds(kind)...), nil
 }
 
 // surveyTopic returns the brokers, with those marked that cannot be reached, and the partitions of

@@ -410,11 +410,11 @@ func (r *consumeRun) options(c *cli.Context) []kgo.Opt {
 // pollUntilEnd prints records until the run has reached its end, or ctx ends. It then calls stop,
 // which stops the handling of signals, and commits offsets if the run is a member of a group.
 func (r *consumeRun) pollUntilEnd(ctx context.Context, stop func(), c *cli.Context, s *connection.Session) error {
-	client, err := kgo.NewClient(append(s.Options, r.options(c)...)...)
+	client, closeClient, err := r.newConsumer(c, r.group, append(s.Options, r.options(c)...))
 	if err != nil {
 		return err
 	}
-	defer client.CloseAllowingRebalance()
+	defer closeClient()
 	for done := false; !done; {
 		fetches := r.nextFetches(ctx, client)
 		if ctx.Err() != nil && fetches.NumRecords() == 0 {

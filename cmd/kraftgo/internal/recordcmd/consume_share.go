@@ -162,15 +162,18 @@ func (r *shareRun) runMember(ctx context.Context, s *connection.Session, records
 	if r.regex {
 		options = append(options, kgo.ConsumeRegex())
 	}
-	client, err := kgo.NewClient(options...)
+	client, closeClient, err := r.newConsumer(r.c, r.shareGroup, options)
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer closeClient()
 	defer r.followTopics(ctx, s, client)()
 	// A poll accepts what the poll before has returned, unless it is released. So none follows an error.
 	for err == nil && ctx.Err() == nil && r.wants(recordsPerFetch) {
 		fetches := client.PollRecords(ctx, recordsPerFetch)
+		if fetches.NumRecords() > 0 {
+			r.assigned.Store(true) // the library has no hook for the assignment of a share group
+		}
 		if err = r.checkErrors(ctx, r.c, fetches); err == nil || errors.Is(err, kerr.UnknownTopicID) { // followTopics reports that
 			err = r.printRecords(ctx, fetches)
 		}

@@ -7,12 +7,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 )
 
 const (
-	// explainAfter is a time without any acknowledgement. After this time, 'kraftgo produce' asks
+	// explainAfter is a time without any acknowledgement or assignment. After this time, a command asks
 	// the cluster for the reason.
 	explainAfter = 5 * time.Second
 	// explainTimeout is how long all requests for the reason may take together.
@@ -42,6 +43,10 @@ func explainStall(ctx context.Context, c *cli.Context, topic string, partition i
 	if err != nil {
 		return err.Error()
 	}
+	return joinTexts(problems)
+}
+
+func joinTexts(problems []operate.Problem) string {
 	texts := make([]string, len(problems))
 	for i, p := range problems {
 		texts[i] = p.Text

@@ -1,6 +1,7 @@
 package recordcmd
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -27,4 +28,39 @@ func TestProduceSaysWhyNothingIsAcknowledged(t *testing.T) {
 	}
 	// With acks=1, one replica is enough.
 	sh.Must(t, "after\n", "produce", "t", "--acks", "1")
+}
+
+func TestCommandsNameTheBoundThatRefusesThem(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	for what, c := range map[string]struct {
+		kind     string
+		commands []string
+	}{
+		"producers in partitions": {"producers", []string{"produce t"}},
+		"transactional ids":       {"transactions", []string{"produce t --transactional-id new --timeout 5s"}},
+		"groups":                  {"groups", []string{"consume t --group a", "consume t --group b --group-protocol consumer", "consume t --share c"}},
+	} {
+		t.Run(c.kind, func(t *testing.T) {
+			t.Parallel()
+			sh := commandtest.NewShell(t)
+			sh.StartBroker(t, nil)
+			sh.Must(t, "", "topic", "create", "t")
+			sh.Must(t, "before\n", "produce", "t", "--transactional-id", "old")
+			sh.Must(t, "", "consume", "t", "--group", "old", "--count", "1")
+			sh.Must(t, "", "config", "set", "brokers", "cluster.memory."+c.kind+".bytes=1")
+			for _, command := range c.commands {
+				t.Run(command, func(t *testing.T) {
+					t.Parallel()
+					r := sh.Start(t, strings.Fields(command)...)
+					r.Send(t, "after\n")
+					r.WaitForStderr(t, "has no memory for more "+what)
+					if c.kind == "groups" {
+						r.Signal(t, os.Interrupt)
+						r.WaitForExit(t, 0)
+					}
+				})
+			}
+		})
+	}
 }

@@ -1,0 +1,59 @@
+package recordcmd
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+// newConsumer returns a client, and the function that closes it. If the coordinator of its group does
+// not let it in, that is printed: the library only tries again. The group is "" if there is none.
+func (r *consumeRun) newConsumer(c *cli.Context, group string, options []kgo.Opt) (_ *kgo.Client, closeClient func(), _ error) {
+	life, abandon := context.WithCancel(context.Background())
+	client, err := kgo.NewClient(append(options, kgo.WithContext(life))...)
+	if err != nil {
+		abandon()
+		return nil, nil, err
+	}
+	ctx, stopWatching := context.WithCancel(life)
+	var watching sync.WaitGroup
+	var wasRefused bool
+	if group != "" {
+		watching.Go(func() { wasRefused = r.explainJoin(ctx, c, client, group) })
+	}
+	return client, func() {
+		defer abandon()
+		stopWatching()
+		watching.Wait()
+		if wasRefused && !r.assigned.Load() {
+			abandon() // it has no group to leave, and would go on joining for its whole session timeout
+		}
+		client.CloseAllowingRebalance()
+	}, nil
+}
+
+// explainJoin waits for explainAfter. If the run has got nothing from its group by then, and the
+// coordinator tells why, it prints that and returns true.
+func (r *consumeRun) explainJoin(ctx context.Context, c *cli.Context, client *kgo.Client, group string) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(explainAfter):
+	}
+	if r.assigned.Load() {
+		return false
+	}
+	problems, _ := operate.NewClient(client).JoinProblems(ctx, group) // the client reports outages itself
+	if len(problems) == 0 {
+		return false
+	}
+	fmt.Fprintf(c.App.ErrWriter, "kraftgo: nothing has come from group %s yet: %s. Still waiting\n", escape.Name(group), joinTexts(problems))
+	return true
+}
