@@ -269,7 +269,7 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 			s.retryAt = now.Add(o.Backoff)
 			continue
 		}
-		maxBytes, throttledFor := budget.reserve(s, o.PartitionMaxBytes)
+		maxBytes, throttledFor := budget.reserve(s, s.partition.bytesWorthFetching(o.PartitionMaxBytes))
 		if maxBytes == 0 {
 			f.removeFromSession(key, s)
 			untilDue = min(untilDue, throttledFor)

@@ -49,6 +49,18 @@ func (p *Partition) mayCopy(batches []byte) bool {
 	return p.room.isNeeded.Load() && guard.MayCopy(int64(len(batches)), p.room.leaderWaits.Load())
 }
 
+// probeBytes is what a follower asks for if it would drop all but markers. It must go on fetching,
+// since it learns of deletions that way.
+const probeBytes = 16 << 10
+
+// bytesWorthFetching returns how many of the usual bytes of a fetch the follower asks for.
+func (p *Partition) bytesWorthFetching(usual int32) int32 {
+	if !p.room.guard.IsFull() || p.room.isNeeded.Load() || p.Settings().IsInternal {
+		return usual
+	}
+	return min(usual, probeBytes)
+}
+
 func areMarkers(batches []byte) bool {
 	for len(batches) > 0 {
 		h, rest, err := batch.Next(batches)
