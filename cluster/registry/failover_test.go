@@ -123,8 +123,8 @@ func TestOnlyTheDefaultPortMoves(t *testing.T) {
 	})
 }
 
+// It is not parallel: under the race detector, its megabytes of JSON take seconds of a request's time.
 func TestRequestsPastTheLimitsAreRefused(t *testing.T) {
-	t.Parallel()
 	n := kraftgotest.Start(t, nil)
 	c := clientOf(t, n)
 	for name, s := range map[string]subjects.Schema{
