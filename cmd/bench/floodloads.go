@@ -27,8 +27,8 @@ type floodLoad struct {
 var floodLoads = []floodLoad{
 	{name: "producers", step: (*carelessClient).newProducer, clients: 24},
 	{name: "transactional-ids", step: (*carelessClient).newTransactionalID, clients: 96},
-	{name: "partitions", step: func(c *carelessClient) error { return c.newTopic(200) }, clients: 1},
-	{name: "topics", step: func(c *carelessClient) error { return c.newTopic(1) }, clients: 12},
+	{name: "partitions", step: func(c *carelessClient) error { return c.newTopics(1, 200) }, clients: 1},
+	{name: "topics", step: func(c *carelessClient) error { return c.newTopics(100, 1) }, clients: 3},
 	{name: "groups", step: (*carelessClient).newGroup, clients: 48},
 	{name: "members", step: (*carelessClient).newMember, clients: 48},
 	{name: "sessions", step: (*carelessClient).newFetchSession, clients: 6},
@@ -78,13 +78,17 @@ func (c *carelessClient) newTransactionalID() error {
 	return cmp.Or(err, kerr.ErrorForCode(a.ErrorCode))
 }
 
-func (c *carelessClient) newTopic(partitions int32) error {
-	topic := kmsg.CreateTopicsRequestTopic{Topic: c.name, NumPartitions: partitions, ReplicationFactor: 3}
-	var a kmsg.CreateTopicsResponse
-	if err := c.request(c.home, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}, &a); err != nil {
-		return err
+func (c *carelessClient) newTopics(count int, partitions int32) error {
+	q := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000}
+	for i := range count {
+		q.Topics = append(q.Topics, kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint(c.name, "-", i), NumPartitions: partitions, ReplicationFactor: 3})
 	}
-	return kerr.ErrorForCode(a.Topics[0].ErrorCode)
+	var a kmsg.CreateTopicsResponse
+	err := c.request(c.home, q, &a)
+	for _, t := range a.Topics {
+		err = cmp.Or(err, kerr.ErrorForCode(t.ErrorCode))
+	}
+	return err
 }
 
 // newGroup commits an offset for each partition, in a new group.
