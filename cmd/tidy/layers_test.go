@@ -146,8 +146,9 @@ var allowedImports = map[string]string{
 	"cluster/internal/peers/calls": `wire wire/message storage storage/logcopy replication/replica metadata metadata/control metadata/feed
 		metadata/quorum cluster/auth cluster/datadir cluster/host/socket cluster/internal/peers/gossip
 		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/lifecycle cluster/listen`,
-	"cluster/internal/peers/gossip":  "wire storage/vfs cluster/host/socket cluster/internal/peers/secrets",
-	"cluster/internal/peers/rpc":     "wire cluster/host/socket cluster/internal/peers/secrets",
+	"cluster/internal/peers/gossip":  "wire storage/vfs cluster/host/socket cluster/internal/peers/lobby cluster/internal/peers/secrets",
+	"cluster/internal/peers/lobby":   "cluster/host/descriptors",
+	"cluster/internal/peers/rpc":     "wire cluster/host/socket cluster/internal/peers/lobby cluster/internal/peers/secrets",
 	"cluster/internal/peers/secrets": "",
 	"cluster/internal/peers/seeds":   "cluster/internal/peers/gossip cluster/internal/peers/secrets",
 	"cluster/internal/simulated":     "storage/format storage/room storage storage/bucket/store storage/kv storage/vfs cluster/internal/peers/rpc cluster/internal/vitals",

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/lobby"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -232,15 +233,21 @@ func (a *assembly) fetchVote(ctx context.Context, address string) (v vote, err e
 
 // serve starts a goroutine that answers the other nodes until the listener is closed.
 func (a *assembly) serve() {
+	pending := lobby.New(maxPendingStreams)
 	a.running.Go(func() {
 		for {
 			c, err := a.Listen.Accept()
 			if err != nil {
 				return // the listener was closed
 			}
+			guest := pending.Enter(c)
+			if guest == nil {
+				continue
+			}
 			a.running.Go(func() {
+				defer guest.Leave()
 				defer c.Close()
-				if err := a.serveStream(c); err != nil {
+				if err := a.serveStream(c, guest); err != nil {
 					a.Log.Debug("could not answer a node", "peer", c.RemoteAddr(), "error", err)
 				}
 			})
@@ -248,15 +255,15 @@ func (a *assembly) serve() {
 	})
 }
 
-func (a *assembly) serveStream(c net.Conn) error {
+func (a *assembly) serveStream(c net.Conn, guest *lobby.Guest) error {
 	if err := c.SetDeadline(time.Now().Add(firstByteTimeout)); err != nil {
 		return err
 	}
-	var magic [1]byte
-	if _, err := c.Read(magic[:]); err != nil {
+	magic, err := guest.ReadFirstByte()
+	if err != nil {
 		return err
 	}
-	switch magic[0] {
+	switch magic {
 	case assemblyMagic:
 	case helloMagic:
 		// Bytes left unread would reset the connection before the client has read the response.
@@ -266,7 +273,7 @@ func (a *assembly) serveStream(c net.Conn) error {
 		_, err := c.Write([]byte{helloAssembling})
 		return err
 	default:
-		return fmt.Errorf("a stream that begins with %#x", magic[0])
+		return fmt.Errorf("a stream that begins with %#x", magic)
 	}
 	return exchangeAsServer(c, secrets.NewRing(a.Secret), a.Log, func() []byte {
 		a.mu.Lock()

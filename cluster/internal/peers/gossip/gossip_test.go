@@ -485,3 +485,17 @@ func FuzzHello(f *testing.F) {
 		}
 	})
 }
+
+func TestIdleConnectionsMakeRoomForAHello(t *testing.T) {
+	n := start(t, 1, 1, nil)
+	for range maxPendingStreams {
+		idle, err := net.Dial("tcp", n.address())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer idle.Close()
+	}
+	if _, err := Hello(t.Context(), nil, n.address(), nil); err != nil {
+		t.Fatalf("got %v, want a response at the first attempt", err)
+	}
+}

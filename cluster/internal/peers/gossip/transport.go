@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/lobby"
 )
 
 // transport is memberlist's transport, over sockets that are bound already. It also receives the
@@ -31,9 +32,9 @@ type transport struct {
 	cancel       func()
 	shutdownOnce sync.Once
 	running      sync.WaitGroup
-	// pendingSlots has an element for each open stream that was not passed to memberlist. Either
+	// pending has each open stream that was not passed to memberlist. Either
 	// its first byte has not arrived yet, or it is a hello.
-	pendingSlots chan struct{}
+	pending *lobby.Lobby
 
 	isCut atomic.Bool // for tests: the network of this node does not work
 }
@@ -50,7 +51,7 @@ const (
 func newTransport(o *Options, hello func(net.Conn)) *transport {
 	t := &transport{
 		tcp: o.TCP, udp: o.UDP, advertise: o.Advertise, dialer: o.Dial, hello: hello, packets: make(chan *memberlist.Packet, 256), streams: make(chan net.Conn),
-		stop: make(chan struct{}), pendingSlots: make(chan struct{}, maxPendingStreams),
+		stop: make(chan struct{}), pending: lobby.New(maxPendingStreams),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.running.Add(2)
@@ -74,35 +75,32 @@ func (t *transport) accept() {
 				return
 			}
 		}
-		select {
-		case t.pendingSlots <- struct{}{}:
-		default:
-			_ = c.Close() // too many streams wait for their first byte, or are hellos
+		guest := t.pending.Enter(c)
+		if guest == nil {
 			continue
 		}
 		t.running.Add(1)
 		go func() {
 			defer t.running.Done()
-			t.route(c)
+			t.route(c, guest)
 		}()
 	}
 }
 
 // route reads the first byte of a stream, and passes the stream to memberlist or to hello.
-func (t *transport) route(c net.Conn) {
-	releaseSlot := sync.OnceFunc(func() { <-t.pendingSlots })
-	defer releaseSlot()
+func (t *transport) route(c net.Conn, guest *lobby.Guest) {
+	defer guest.Leave()
 	defer t.closeOnShutdown(c)()
-	var b [1]byte
 	if c.SetDeadline(time.Now().Add(firstByteTimeout)) != nil || t.isCut.Load() {
 		_ = c.Close() // the client has disconnected, or a test has cut off this node
 		return
 	}
-	if _, err := c.Read(b[:]); err != nil {
+	first, err := guest.ReadFirstByte()
+	if err != nil {
 		_ = c.Close() // no byte arrived
 		return
 	}
-	if b[0] == helloMagic {
+	if first == helloMagic {
 		t.hello(c)
 		_ = c.Close() // the response is sent
 		return
@@ -111,9 +109,9 @@ func (t *transport) route(c net.Conn) {
 		_ = c.Close() // the client has disconnected
 		return
 	}
-	releaseSlot()
+	guest.Leave()
 	select {
-	case t.streams <- socket.Unread(c, b[0]):
+	case t.streams <- socket.Unread(c, first):
 	case <-t.stop:
 		_ = c.Close() // memberlist takes no more streams
 	}

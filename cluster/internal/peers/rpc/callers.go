@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/lobby"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 )
 
@@ -18,12 +19,19 @@ func AwaitCaller(ctx context.Context, l net.Listener) net.Addr {
 	context.AfterFunc(ctx, func() { _ = l.Close() }) // ends the loop below
 	var running sync.WaitGroup
 	found := make(chan net.Addr, 1)
+	// Without a bound, idle connections could use up the descriptors, which would end the wait early.
+	pending := lobby.New(defaultMaxHandshakes)
 	for {
 		c, err := l.Accept()
 		if err != nil {
 			break
 		}
+		guest := pending.Enter(c)
+		if guest == nil {
+			continue
+		}
 		running.Go(func() {
+			defer guest.Leave()
 			defer c.Close()
 			defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 			if isFromNode(c) {

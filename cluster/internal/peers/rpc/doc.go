@@ -53,7 +53,8 @@
 //     of a directory ([Options.Check]): it is refused, and both sides get the reason;
 //   - another program connects and sends any bytes: its handshake fails after
 //     [Options.HandshakeTimeout] at the latest. At most [Options.MaxHandshakes] connections are in
-//     the handshake at a time, and each message of the handshake has a largest size;
+//     the handshake at a time, and each message of the handshake has a largest size. Idle
+//     connections make room for those of nodes;
 //   - a connection breaks during a call: the call returns [ErrUnknownOutcome]. The next call
 //     connects again;
 //   - a node does not read its responses: the connection is closed when a write takes longer than

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/lobby"
 )
 
 // reasonPlain is the reason why a plain connection is refused. It is a part of the protocol: from
@@ -52,13 +53,13 @@ func (o *Options) encryptDialled(ctx context.Context, conn net.Conn) (net.Conn, 
 // accept makes that one first. Then it makes the handshake of this package. The returned stream is
 // the encrypted connection, and secret is the secret on which both sides have agreed. If the
 // connection is plain, stream is conn, and secret is nil.
-func (o *Options) accept(ctx context.Context, conn net.Conn) (stream net.Conn, secret []byte, k Kind, peer Identity, err error) {
-	var first [1]byte
-	if _, err := io.ReadFull(conn, first[:]); err != nil {
+func (o *Options) accept(ctx context.Context, conn net.Conn, guest *lobby.Guest) (stream net.Conn, secret []byte, k Kind, peer Identity, err error) {
+	first, err := guest.ReadFirstByte()
+	if err != nil {
 		return nil, nil, 0, Identity{}, fmt.Errorf("handshake: %w", err)
 	}
-	peeked := socket.Unread(conn, first[0])
-	if first[0] != firstByteTLS {
+	peeked := socket.Unread(conn, first)
+	if first != firstByteTLS {
 		k, peer, err = o.acceptHandshake(peeked, o.Secrets.Newest(), o.mustEncrypt())
 		return conn, nil, k, peer, err
 	}

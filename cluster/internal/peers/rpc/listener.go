@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/lobby"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -40,16 +41,18 @@ type Options struct {
 	HandshakeTimeout   time.Duration // [5 s]
 	WriteTimeout       time.Duration // for one frame [10 s]
 	MaxConnections     int           // accepted and open at a time [4096]
-	MaxHandshakes      int           // connections that are in the handshake [256]
+	MaxHandshakes      int           // connections that are in the handshake; see [lobby.New] [256]
 	MaxCalls           int           // calls of one connection that run at a time [128]
 	Log                *slog.Logger  // [discard]
 }
+
+const defaultMaxHandshakes = 256
 
 func (o Options) withDefaults() Options {
 	setDefault(&o.HandshakeTimeout, 5*time.Second)
 	setDefault(&o.WriteTimeout, 10*time.Second)
 	setDefault(&o.MaxConnections, 4096)
-	setDefault(&o.MaxHandshakes, 256)
+	setDefault(&o.MaxHandshakes, defaultMaxHandshakes)
 	setDefault(&o.MaxCalls, 128)
 	if o.Dial == nil {
 		o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
@@ -163,13 +166,13 @@ type Listener struct {
 	running sync.WaitGroup  // the goroutines that Close waits for
 	ctx     context.Context // ends when the listener closes
 	cancel  context.CancelFunc
+	lobby   *lobby.Lobby // has the connections that are in the handshake
 
 	findListener atomic.Pointer[func(listener string) AdmitClient] // see ServeClients
 
 	mu struct {
 		sync.Mutex
 		conns          map[net.Conn]string // the open connections, each with the ID of the secret that encrypts it; "": it is plain, or in the handshake
-		handshakes     int                 // connections that are in the handshake
 		callStreams    map[incarnation]int // how many streams of calls each process has open
 		handler        Handler
 		ready          chan struct{} // closed when there is a handler
@@ -188,6 +191,7 @@ type incarnation struct {
 // Listen starts to accept connections on l. Calls wait until [Listener.Serve] is called.
 func Listen(l net.Listener, o Options) *Listener {
 	s := &Listener{opts: o.withDefaults(), net: l, stop: make(chan struct{}), streams: map[Kind]chan *Conn{KindRaft: make(chan *Conn), KindFetch: make(chan *Conn), KindConsole: make(chan *Conn)}}
+	s.lobby = lobby.New(s.opts.MaxHandshakes)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns, s.mu.callStreams, s.mu.ready, s.mu.loggedRefusals = map[net.Conn]string{}, map[incarnation]int{}, make(chan struct{}), map[string]time.Time{}
 	s.running.Add(1)
@@ -276,27 +280,31 @@ func (s *Listener) accept() {
 			}
 		}
 		backoff = 0
+		guest := s.lobby.Enter(c)
+		if guest == nil {
+			continue
+		}
 		if !s.admit(c) {
+			guest.Leave()
 			_ = c.Close() // there are too many connections, or the listener is closing
 			continue
 		}
 		go func() {
 			defer s.running.Done()
-			s.handshakeAndServe(c)
+			s.handshakeAndServe(c, guest)
 		}()
 	}
 }
 
-// admit counts an accepted connection as open, and as in the handshake. It returns false if there
-// are too many, or if the listener is closing.
+// admit counts an accepted connection as open. It returns false if there are too many, or if the
+// listener is closing.
 func (s *Listener) admit(c net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.closed || len(s.mu.conns) >= s.opts.MaxConnections || s.mu.handshakes >= s.opts.MaxHandshakes {
+	if s.mu.closed || len(s.mu.conns) >= s.opts.MaxConnections {
 		return false
 	}
 	s.mu.conns[c] = ""
-	s.mu.handshakes++
 	s.running.Add(1)
 	return true
 }
@@ -334,21 +342,19 @@ func (s *Listener) CloseOutdated() {
 
 // handshakeAndServe does the handshake of an accepted connection. It serves a stream of calls until
 // the stream ends, and passes any other stream to the Accept of its kind.
-func (s *Listener) handshakeAndServe(c net.Conn) {
+func (s *Listener) handshakeAndServe(c net.Conn, guest *lobby.Guest) {
 	err := c.SetDeadline(time.Now().Add(s.opts.HandshakeTimeout))
 	var k Kind
 	var peer Identity
 	stream := c
 	var secret []byte
 	if err == nil {
-		stream, secret, k, peer, err = s.opts.accept(s.ctx, c)
+		stream, secret, k, peer, err = s.opts.accept(s.ctx, c, guest)
 	}
 	if err == nil {
 		err = c.SetDeadline(time.Time{})
 	}
-	s.mu.Lock()
-	s.mu.handshakes--
-	s.mu.Unlock()
+	guest.Leave()
 	if err != nil {
 		level, message := slog.LevelDebug, "node refused"
 		// The refusal of a plain connection is not worth a warning. A node that can encrypt dials
@@ -393,6 +399,11 @@ const maxLoggedRefusals = 1000
 // shouldWarn reports whether a refusal is worth a warning: the same one was not logged within
 // refusalLogInterval. It records the refusal as logged.
 func (s *Listener) shouldWarn(peer Identity, refusal error) bool {
+	// The text of a network error has the port of the other side, which differs each time.
+	var ofNetwork *net.OpError
+	if errors.As(refusal, &ofNetwork) {
+		refusal = ofNetwork.Err
+	}
 	key := peer.Directory.String() + refusal.Error()
 	now := time.Now()
 	s.mu.Lock()

@@ -299,6 +299,32 @@ func TestBadConnectionsDoNotKeepNodesOut(t *testing.T) {
 	})
 }
 
+func TestIdleConnectionsMakeRoomForANode(t *testing.T) {
+	l, _ := listen(t, nodeOptions(1, func(o *Options) { o.HandshakeTimeout, o.MaxHandshakes = time.Hour, 16 }))
+	for range 20 {
+		idle, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer idle.Close()
+	}
+	c, err := Dial(t.Context(), nodeOptions(2, nil), l.Addr().String(), KindRPC, wire.UUID{1})
+	if err != nil {
+		t.Fatalf("got %v, want a stream at the first attempt", err)
+	}
+	c.Close()
+}
+
+func TestTimeoutsOfHandshakesAreLoggedOnce(t *testing.T) {
+	l, _ := listen(t, nodeOptions(1, nil))
+	for port, want := range []bool{true, false} {
+		timeout := &net.OpError{Op: "read", Addr: &net.TCPAddr{Port: port}, Err: context.DeadlineExceeded}
+		if got := l.shouldWarn(Identity{}, timeout); got != want {
+			t.Errorf("port %d: shouldWarn returned %t, want %t", port, got, want)
+		}
+	}
+}
+
 // A hello that was decoded from any bytes is still the same after it was encoded and decoded again.
 func FuzzHello(f *testing.F) {
 	h := hello{identity: nodeOptions(1, nil).Self()}
