@@ -3,6 +3,8 @@ package listen
 import (
 	"math"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
 )
 
 // fileShare says how many file descriptors are left for clients. Logs need few on one node and most
@@ -91,6 +93,7 @@ func (r *roster) evictExcess() (victims []*entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for range r.files.excess(r.total) {
+		r.reachedAt[measure.LimitOfFiles] = time.Now()
 		largest, _ := r.largestLocked(anySource)
 		victims = append(victims, r.evictLocked(largest))
 	}

@@ -44,6 +44,7 @@ func NewLimiter(l Limits) *Limiter {
 	r := &Limiter{slots: newSlots(max(1, runtime.GOMAXPROCS(0)/2))}
 	r.roster.bySource = map[source]map[*entry]struct{}{}
 	r.roster.byListener = map[string]int{}
+	r.roster.reachedAt = map[string]time.Time{}
 	r.Set(l)
 	return r
 }

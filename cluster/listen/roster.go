@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
 )
 
 // roster has the connections of all listeners that share a [Limiter]. At a limit it decides whether
@@ -18,6 +20,7 @@ type roster struct {
 	byListener map[string]int
 	total      int
 	files      fileShare
+	reachedAt  map[string]time.Time // by limit: when it last cost a connection
 }
 
 // source is an address on one listener. So a probe gets in beside a careless client on its machine.
@@ -48,12 +51,18 @@ func (r *roster) add(e *entry, whyFull string) (victim *entry, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	isRival := func(s source) bool { return s.listener == e.source.listener }
+	limit := measure.LimitOfListener
+	if e.source.isHTTP {
+		limit = measure.LimitOfHTTP
+	}
 	isAssured := e.source.isHTTP && r.byListener[e.source.listener] < assuredHTTPConnections
 	if whyFull == "" && !isAssured && r.total >= r.files.forClients() {
 		whyFull = fmt.Sprintf("clients have all file descriptors that the node can spare (%d of %d)", r.total, r.files.limit)
 		isRival = anySource
+		limit = measure.LimitOfFiles
 	}
 	if whyFull != "" {
+		r.reachedAt[limit] = time.Now()
 		largest, most := r.largestLocked(isRival)
 		if !mayEvict(len(r.bySource[e.source]), most) {
 			r.refused.Add(1)

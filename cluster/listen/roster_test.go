@@ -55,6 +55,9 @@ func TestAtALimitTheLargestAddressIsRefused(t *testing.T) {
 		for range 3 {
 			busy = append(busy, wantServed(t, dialFrom(t, "127.0.0.2", l.Addr())))
 		}
+		if use := limiter.Status().Uses[i]; use.IsRefusing {
+			t.Errorf("got %+v before any refusal", use)
+		}
 		wantClosed(t, "a connection above the limit", dialFrom(t, "127.0.0.2", l.Addr()))
 		operator := wantServed(t, dialFrom(t, "127.0.0.3", l.Addr()))
 		wantClosed(t, "the most idle connection", silent)
@@ -64,7 +67,7 @@ func TestAtALimitTheLargestAddressIsRefused(t *testing.T) {
 		}
 		want := measure.ConnectionUse{
 			Limit: []string{measure.LimitOfFiles, measure.LimitOfListener}[i],
-			Open:  4, Max: 4, Listener: "PLAINTEXT", Address: "127.0.0.2", User: "User:shop", OpenOfAddress: 3,
+			Open:  4, Max: 4, Listener: "PLAINTEXT", Address: "127.0.0.2", User: "User:shop", OpenOfAddress: 3, IsRefusing: true,
 		}
 		if s := limiter.Status(); s.Uses[i] != want || s.Refused != 2 || s.Evicted != 1 {
 			t.Errorf("got %+v; want %+v, 2 refused and 1 evicted", s, want)
@@ -82,6 +85,9 @@ func TestClientsGiveWayToTheFilesOfTheNode(t *testing.T) {
 	own.Store(18)
 	wait.Until(t, "ten connections are left", func() bool { return l.Connections() == 10 })
 	wantServed(t, modest)
+	if uses := l.opts.Limiter.Status().Uses; !uses[0].IsRefusing || uses[1].IsRefusing {
+		t.Errorf("got %+v, want only the limit of files to refuse", uses)
+	}
 }
 
 func TestHTTPClientsShareTheFilesAndProbesGetIn(t *testing.T) {

@@ -1,6 +1,8 @@
 package listen
 
 import (
+	"time"
+
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 )
@@ -39,6 +41,7 @@ func (r *roster) uses(l *Limits) []measure.ConnectionUse {
 func (r *roster) useLocked(name string, limit int, matches func(source) bool) measure.ConnectionUse {
 	largest, most := r.largestLocked(matches)
 	use := measure.ConnectionUse{Limit: name, Max: limit, Listener: largest.listener, Address: largest.ip, OpenOfAddress: most}
+	use.IsRefusing = time.Since(r.reachedAt[name]) < time.Minute
 	counts := map[auth.Principal]int{}
 	for e := range r.bySource[largest] {
 		if e.identity != nil && e.identity.Load() != nil {

@@ -7,6 +7,7 @@ const ConnectionsSetting = "kraftgo.connections"
 const (
 	LimitOfFiles    = "open.files"
 	LimitOfMemory   = "memory"
+	LimitOfHTTP     = "http"
 	LimitOfListener = "max.connections"
 	LimitOfAddress  = "max.connections.per.ip"
 )
@@ -30,6 +31,9 @@ type ConnectionUse struct {
 	Address       string `json:"address"` // "": not known, or hidden from the caller
 	User          string `json:"user"`    // of most of its connections; "": none has logged in
 	OpenOfAddress int    `json:"openOfAddress"`
+	// IsRefusing says that a connection was refused or closed at this limit within the last minute.
+	// It is false for LimitOfAddress, which affects no other address.
+	IsRefusing bool `json:"refusing"`
 }
 
 // Ratio returns which part of the limit is used.

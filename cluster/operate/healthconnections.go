@@ -12,7 +12,8 @@ import (
 
 // The kinds of problems and notes about connections and open files.
 const (
-	ConnectionsNearLimit ProblemKind = "connections-near-limit" // a note if it is the limit of one address
+	ConnectionsNearLimit ProblemKind = "connections-near-limit" // a note: four fifths of a limit are used
+	ConnectionsAtLimit   ProblemKind = "connections-at-limit"   // connections are refused or closed
 	FilesUsedUp          ProblemKind = "files-used-up"          // the node's files wait for a descriptor
 )
 
@@ -21,7 +22,7 @@ const nearConnectionLimit = 0.8
 
 const raiseFileLimit = "raise the node's limit of open files: LimitNOFILE= in the unit of systemd, or --ulimit nofile= of a container"
 
-// assessConnections adds the limits that clients have nearly reached.
+// assessConnections adds the limits that clients have reached, or nearly so.
 func (h *Health) assessConnections(byBroker map[int32]measure.Connections) {
 	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
 		if byBroker[id].LacksFiles {
@@ -41,7 +42,7 @@ func connectionProblem(id int32, use measure.ConnectionUse) Problem {
 	if use.User != "" {
 		who += " (" + use.User + ")"
 	}
-	p := Problem{Kind: ConnectionsNearLimit, Severity: Warning, Broker: id}
+	p := Problem{Kind: ConnectionsNearLimit, Severity: Note, Broker: id}
 	limit := escape.Line(use.Limit)
 	remedy := "raise " + limit
 	switch use.Limit {
@@ -51,10 +52,12 @@ func connectionProblem(id int32, use measure.ConnectionUse) Problem {
 	case measure.LimitOfMemory:
 		limit = "its memory"
 		remedy = "give the node more memory, or set max.connections"
-	case measure.LimitOfAddress:
-		p.Severity = Note // no other address is affected
 	}
 	p.Text = fmt.Sprintf("clients of broker %d use most of the connections that %s allows", id, limit)
+	if use.IsRefusing {
+		p.Kind, p.Severity = ConnectionsAtLimit, Warning
+		p.Text = fmt.Sprintf("broker %d refuses or closes connections, since %s allows no more", id, limit)
+	}
 	p.Why = escape.Line(fmt.Sprintf("they have %d of %d, and %s has the most: %d on the listener %s",
 		use.Open, use.Max, who, use.OpenOfAddress, use.Listener))
 	p.Next = "repair that client if it leaks connections, or " + remedy

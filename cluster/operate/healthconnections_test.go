@@ -9,25 +9,27 @@ import (
 
 func TestHealthNamesTheAddressWithTheMostConnections(t *testing.T) {
 	for _, c := range []struct {
-		limit    string
-		open     int
-		severity Severity
-		next     string // "": there is no problem
+		limit      string
+		open       int
+		isRefusing bool
+		severity   Severity
+		next       string // "": there is no problem
 	}{
-		{measure.LimitOfFiles, 79, Warning, ""},
-		{measure.LimitOfFiles, 80, Warning, "LimitNOFILE"},
-		{measure.LimitOfListener, 100, Warning, "raise max.connections"},
-		{measure.LimitOfAddress, 100, Note, "raise max.connections.per.ip"},
+		{measure.LimitOfFiles, 79, true, Warning, ""},
+		{measure.LimitOfFiles, 80, false, Note, "LimitNOFILE"},
+		{measure.LimitOfMemory, 300, false, Note, "more memory"},
+		{measure.LimitOfListener, 100, true, Warning, "raise max.connections"},
+		{measure.LimitOfAddress, 100, false, Note, "raise max.connections.per.ip"},
 	} {
 		h := &Health{}
-		use := measure.ConnectionUse{Limit: c.limit, Open: c.open, Max: 100, Address: "192.0.2.1", User: "User:shop"}
+		use := measure.ConnectionUse{Limit: c.limit, Open: c.open, Max: 100, Address: "192.0.2.1", User: "User:shop", IsRefusing: c.isRefusing}
 		h.assessConnections(map[int32]measure.Connections{1: {Uses: []measure.ConnectionUse{use}}})
 		found := append(h.Problems, h.Notes...)
 		if (len(found) == 0) != (c.next == "") {
 			t.Errorf("%+v: got the problems %+v", c, found)
 		}
 		for _, p := range found {
-			if p.Severity != c.severity || !strings.Contains(p.Next, c.next) || !strings.Contains(p.Why, "192.0.2.1 (User:shop)") {
+			if p.Severity != c.severity || (p.Kind == ConnectionsAtLimit) != c.isRefusing || !strings.Contains(p.Next, c.next) || !strings.Contains(p.Why, "192.0.2.1 (User:shop)") {
 				t.Errorf("%+v: got %+v", c, p)
 			}
 		}
