@@ -29,3 +29,23 @@ func TestConnectionsFitTheMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestHTTPConnectionsFitTheMemory(t *testing.T) {
+	for _, c := range []struct {
+		memoryMiB, percent    int64
+		isSet                 bool
+		wantLimit, wantWarned int // 0: the default
+	}{
+		{256, 50, false, 1365, 1365},
+		{256, 0, false, 0, 1365},
+		{256, 50, true, 0, 0},
+		{2048, 50, false, 0, 0},
+		{0, 50, false, 0, 0},
+	} {
+		s := &settings.Broker{Clients: settings.Clients{IsMaxConnectionsSet: c.isSet}}
+		s.Memory.Percent = c.percent
+		if got := fitConnections(s, nil, c.memoryMiB<<20); got.HTTP != c.wantLimit || got.HTTPInMemory != c.wantWarned {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}

@@ -7,19 +7,20 @@ import (
 	"time"
 )
 
-// maxHTTPConnections bounds the connections of a listener for HTTP.
-const maxHTTPConnections = 10_000
+// MaxHTTPConnections bounds the connections of a listener for HTTP.
+const MaxHTTPConnections = 10_000
 
 // LimitHTTP returns a listener whose connections share the file descriptors with those of Kafka's
 // clients. The settings for Kafka's clients do not apply to it.
 func (r *Limiter) LimitHTTP(name string, l net.Listener) net.Listener {
-	return &httpListener{Listener: l, name: name + " (HTTP)", roster: &r.roster}
+	return &httpListener{Listener: l, name: name + " (HTTP)", roster: &r.roster, limits: &r.limits}
 }
 
 type httpListener struct {
 	net.Listener
 	name   string
 	roster *roster
+	limits *atomic.Pointer[Limits]
 }
 
 func (l *httpListener) Accept() (net.Conn, error) {
@@ -32,7 +33,7 @@ func (l *httpListener) Accept() (net.Conn, error) {
 		c.lastActive.Store(time.Now().UnixNano())
 		c.entry = entry{source: source{l.name, ipOf(socket.RemoteAddr()), true}, lastActive: &c.lastActive, close: func() { socket.Close() }}
 		whyFull := ""
-		if l.roster.countOf(l.name) >= maxHTTPConnections {
+		if l.roster.countOf(l.name) >= l.limits.Load().HTTP {
 			whyFull = "the listener has too many connections"
 		}
 		victim, reason := l.roster.add(&c.entry, whyFull)

@@ -15,6 +15,8 @@ type Limits struct {
 	// InMemory is how many connections fit into the memory. [Limiter.Status] reports it in place of
 	// Connections, unless it is 0.
 	InMemory int
+	// HTTP [10000] and HTTPInMemory are the same two for each listener of [Limiter.LimitHTTP].
+	HTTP, HTTPInMemory int
 	// PerIP is the limit for one address [1000]. If PerIPOverrides is not empty, there is no
 	// default: with a PerIP of 0, only the addresses in PerIPOverrides may connect.
 	PerIP          int
@@ -52,6 +54,7 @@ func NewLimiter(l Limits) *Limiter {
 // Set puts new limits in force.
 func (r *Limiter) Set(l Limits) {
 	setDefault(&l.Connections, 10_000)
+	setDefault(&l.HTTP, MaxHTTPConnections)
 	if len(l.PerIPOverrides) == 0 {
 		// With PerIPOverrides, a PerIP of 0 stays: only the addresses in PerIPOverrides may
 		// connect.

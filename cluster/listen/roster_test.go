@@ -93,7 +93,21 @@ func TestClientsGiveWayToTheFilesOfTheNode(t *testing.T) {
 func TestHTTPClientsShareTheFilesAndProbesGetIn(t *testing.T) {
 	var own atomic.Int64
 	own.Store(32)
-	limiter := limiterWithFiles(&own)
+	fillHTTPListener(t, limiterWithFiles(&own))
+}
+
+func TestHTTPClientsHaveALimitOfTheirOwn(t *testing.T) {
+	limiter := NewLimiter(Limits{HTTP: assuredHTTPConnections})
+	fillHTTPListener(t, limiter)
+	for _, use := range limiter.Status().Uses {
+		if use.IsRefusing != (use.Limit == measure.LimitOfHTTP) {
+			t.Errorf("got %+v, want only the limit of HTTP to refuse", use)
+		}
+	}
+}
+
+// fillHTTPListener wants an address to get assuredHTTPConnections, and another still to get in.
+func fillHTTPListener(t *testing.T, limiter *Limiter) {
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package listen
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -16,14 +17,7 @@ func (r *Limiter) Status() measure.Connections {
 func (r *roster) uses(l *Limits) []measure.ConnectionUse {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	fullest := ""
-	for s := range r.bySource {
-		if !s.isHTTP && r.byListener[s.listener] > r.byListener[fullest] {
-			fullest = s.listener
-		}
-	}
-	ofListener := r.useLocked(measure.LimitOfListener, l.Connections, func(s source) bool { return s.listener == fullest })
-	ofListener.Open = r.byListener[fullest]
+	ofListener := r.useOfFullestLocked(measure.LimitOfListener, l.Connections, false)
 	if l.InMemory > 0 {
 		ofListener.Limit, ofListener.Max = measure.LimitOfMemory, l.InMemory
 	}
@@ -34,7 +28,21 @@ func (r *roster) uses(l *Limits) []measure.ConnectionUse {
 	ofAddress.Open = ofAddress.OpenOfAddress
 	ofFiles := r.useLocked(measure.LimitOfFiles, r.files.forClients(), anySource)
 	ofFiles.Open = r.total
-	return []measure.ConnectionUse{ofFiles, ofListener, ofAddress}
+	ofHTTP := r.useOfFullestLocked(measure.LimitOfHTTP, cmp.Or(l.HTTPInMemory, l.HTTP), true)
+	return []measure.ConnectionUse{ofFiles, ofListener, ofAddress, ofHTTP}
+}
+
+// useOfFullestLocked describes the fullest of the listeners for HTTP, or of the others.
+func (r *roster) useOfFullestLocked(name string, limit int, isHTTP bool) measure.ConnectionUse {
+	fullest := ""
+	for s := range r.bySource {
+		if s.isHTTP == isHTTP && r.byListener[s.listener] > r.byListener[fullest] {
+			fullest = s.listener
+		}
+	}
+	use := r.useLocked(name, limit, func(s source) bool { return s.listener == fullest })
+	use.Open = r.byListener[fullest]
+	return use
 }
 
 // useLocked describes the largest of the sources that match. The caller sets Open.

@@ -52,6 +52,9 @@ func connectionProblem(id int32, use measure.ConnectionUse) Problem {
 	case measure.LimitOfMemory:
 		limit = "its memory"
 		remedy = "give the node more memory, or set max.connections"
+	case measure.LimitOfHTTP:
+		limit = "its limit for HTTP"
+		remedy = "see 'kraftgo manual limits'"
 	}
 	p.Text = fmt.Sprintf("clients of broker %d use most of the connections that %s allows", id, limit)
 	if use.IsRefusing {
