@@ -8,8 +8,8 @@ type ProducerGate interface {
 	AdmitProducer(isTransactional bool) bool
 }
 
-// ProducerCount returns how many producers the log knows. It does not wait for the log's lock.
+// ProducerCount returns how many producers the log knows or awaits. It does not wait for the log's lock.
 func (l *Log) ProducerCount() int { return int(l.mu.producers.count.Load()) }
 
 // recount is called after producers were added or removed.
-func (t *producerTable) recount() { t.count.Store(int32(len(t.states))) }
+func (t *producerTable) recount() { t.count.Store(int32(len(t.states) + len(t.refused))) }

@@ -169,12 +169,12 @@ type producerTable struct {
 	states    map[wire.ProducerID]*producerState
 	verifying map[wire.ProducerID]*verification
 	lastGuard VerificationGuard
-	guessed   *guessedStamp                       // nil: no stamp awaits a check
-	refused   map[wire.ProducerID][]wire.Sequence // see [Append.AwaitsEarlierBatches]
+	guessed   *guessedStamp                      // nil: no stamp awaits a check
+	refused   map[wire.ProducerID]refusedBatches // see [Append.AwaitsEarlierBatches]
 	// cleanedTo is that of the log, while batches are copied or read again. A batch below it opens
 	// no transaction: it is committed or empty, and compaction may have removed its marker.
 	cleanedTo wire.Offset
-	count     atomic.Int32 // of states; it may be read without the lock
+	count     atomic.Int32 // of states and refused; it may be read without the lock
 }
 
 // settle prepares the table, which has the state at an offset, for the batches from there on. Below
@@ -247,7 +247,7 @@ func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset
 			}
 			if p.epoch == noProducerEpoch && a.Gate != nil && !a.Gate.AdmitProducer(h.Transactional()) {
 				// The gate may open for a later batch that is in flight, which must wait for this one again.
-				delete(t.refused, p.id)
+				t.forgetRefused(p.id)
 				return earlier, false, wire.ErrNotEnoughReplicas
 			}
 			if a.AwaitsEarlierBatches && p.epoch == noProducerEpoch && t.refuseOnce(p.id, h.BaseSequence()) {
@@ -269,29 +269,6 @@ func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset
 		s.begun = append(s.begun, openTransaction{first: first, id: p.id})
 	}
 	return earlier, false, wire.ErrNone
-}
-
-// These bound producerTable.refused. Past them, a batch is accepted at once.
-const (
-	maxRefusedProducers = 256
-	maxRefusedBatches   = 16 // of a producer; clients have at most five in flight
-)
-
-// refuseOnce reports whether a batch of an unknown producer has to be sent again.
-func (t *producerTable) refuseOnce(id wire.ProducerID, first wire.Sequence) bool {
-	refused := t.refused[id]
-	switch {
-	case first == 0 || slices.Contains(refused, first) || len(refused) == maxRefusedBatches:
-		delete(t.refused, id)
-		return false
-	case refused == nil && len(t.refused) == maxRefusedProducers:
-		t.refused = nil // most have given up
-		return false
-	case t.refused == nil:
-		t.refused = map[wire.ProducerID][]wire.Sequence{}
-	}
-	t.refused[id] = append(refused, first)
-	return true
 }
 
 // stageMarker checks a control batch, and stages the end of the producer's transaction. The
@@ -380,6 +357,7 @@ func (t *producerTable) expire(nowMs, afterMs int64) {
 			delete(t.states, id)
 		}
 	}
+	t.expireRefused(nowMs)
 	t.recount()
 	for id, v := range t.verifying {
 		if nowMs-v.since >= afterMs {
