@@ -159,7 +159,7 @@ var alterShareGroupOffsetsHandler = handle(message.KeyAlterShareGroupOffsets, fu
 		return a
 	}
 	r.BeginWait()
-	refusals, refusal := b.Shares.Reset(r.Context(), m.GroupID, offsets)
+	refusals, refusal := b.Shares.Reset(r.Context(), b.creatingCaller(r), m.GroupID, offsets)
 	if refusal.Code != wire.ErrNone {
 		return &message.AlterShareGroupOffsetsResponse{ErrorCode: refusal.Code, ErrorMessage: textOrNil(refusal.Message)}
 	}

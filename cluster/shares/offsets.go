@@ -70,7 +70,7 @@ const resetTimeout = 3 * time.Second
 
 // Reset sets start offsets of a group that this broker coordinates. A negative one leaves the start to the
 // group's settings again. It returns the refusals of single partitions, or that of the whole request.
-func (s *Service) Reset(ctx context.Context, group string, offsets map[wire.TopicIDPartition]wire.Offset) (map[wire.TopicIDPartition]share.Refusal, consumer.Refusal) {
+func (s *Service) Reset(ctx context.Context, caller groups.Caller, group string, offsets map[wire.TopicIDPartition]wire.Offset) (map[wire.TopicIDPartition]share.Refusal, consumer.Refusal) {
 	var list []lookup
 	starts, refusals := map[wire.TopicIDPartition]groups.ShareStart{}, map[wire.TopicIDPartition]share.Refusal{}
 	for id, offset := range offsets {
@@ -91,6 +91,6 @@ func (s *Service) Reset(ctx context.Context, group string, offsets map[wire.Topi
 		}
 	}
 	done := make(chan consumer.Refusal, 1)
-	s.opts.Groups.ResetShares(group, starts, func(r consumer.Refusal) { done <- r })
+	s.opts.Groups.ResetShares(caller, group, starts, func(r consumer.Refusal) { done <- r })
 	return refusals, <-done
 }

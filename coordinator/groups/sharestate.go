@@ -134,10 +134,13 @@ var notEmpty = consumer.Refusal{Code: wire.ErrNonEmptyGroup, Message: "The group
 
 // ResetShares replaces states of a share group without members, and creates the group if there is none.
 // Only the counts of dead and lost records stay. Partitions of topics that this broker lacks are left out.
-func (c *Coordinator) ResetShares(id string, starts map[wire.TopicIDPartition]ShareStart, reply func(consumer.Refusal)) {
+func (c *Coordinator) ResetShares(caller Caller, id string, starts map[wire.TopicIDPartition]ShareStart, reply func(consumer.Refusal)) {
 	c.onShareGroup(id, true, func(s *groupShard, g *shareGroup) (changed []wire.TopicIDPartition, _ *consumer.Refusal) {
 		if !g.isEmpty() {
 			return nil, &notEmpty
+		}
+		if !s.admits(&caller, id) {
+			return nil, &consumer.Refusal{Code: errNoMemory}
 		}
 		for key, start := range starts {
 			if g.reset(s, key, start) {

@@ -14,7 +14,7 @@ var sharedPartition = wire.TopicIDPartition{Topic: wire.TopicID{3}}
 
 func (r *testCoordinator) resetShares(group string) wire.ErrorCode {
 	done := make(chan consumer.Refusal, 1)
-	r.c.ResetShares(group, map[wire.TopicIDPartition]ShareStart{sharedPartition: {Offset: 7}}, func(a consumer.Refusal) { done <- a })
+	r.c.ResetShares(Caller{}, group, map[wire.TopicIDPartition]ShareStart{sharedPartition: {Offset: 7}}, func(a consumer.Refusal) { done <- a })
 	return (<-done).Code
 }
 

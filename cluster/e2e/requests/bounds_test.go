@@ -89,6 +89,12 @@ func (n *boundedNode) joinShares(i int) wire.ErrorCode {
 	return a.ErrorCode
 }
 
+func (n *boundedNode) resetShares(i int) wire.ErrorCode {
+	var a message.AlterShareGroupOffsetsResponse
+	n.raw.RoundTrip(0, &message.AlterShareGroupOffsetsRequest{GroupID: entryName(i), Topics: []message.AlterShareGroupOffsetsRequestTopic{{TopicName: "t", Partitions: []message.AlterShareGroupOffsetsRequestPartition{{}}}}}, &a)
+	return a.ErrorCode
+}
+
 func (n *boundedNode) createTopic(i int) wire.ErrorCode {
 	var a message.CreateTopicsResponse
 	n.raw.RoundTrip(4, &message.CreateTopicsRequest{TimeoutMs: 60_000, Topics: []message.CreateTopicsRequestTopic{{Name: entryName(i), NumPartitions: 1, ReplicationFactor: 1}}}, &a)
@@ -130,6 +136,7 @@ func TestABoundRefusesOnlyNewEntries(t *testing.T) {
 		"classic groups":    {bounds.Groups, (*boundedNode).join, later, false},
 		"consumer groups":   {bounds.Groups, (*boundedNode).heartbeat, later, true},
 		"share groups":      {bounds.Groups, (*boundedNode).joinShares, later, true},
+		"resets of shares":  {bounds.Groups, (*boundedNode).resetShares, later, true},
 		"members":           {bounds.Members, (*boundedNode).join, later, false},
 		"topics":            {bounds.Partitions, (*boundedNode).createTopic, wire.ErrPolicyViolation, false},
 		"first uses":        {bounds.Partitions, (*boundedNode).useTopic, wire.ErrUnknownTopicOrPartition, true},
