@@ -7,6 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -61,19 +62,14 @@ func (b *Broker) creatingCaller(r *listen.Request) groups.Caller {
 	return c
 }
 
-// maxRejoinBytes is the most metadata with which a member rejoins when no memory is free. Without a
-// limit, members could join with little, and then grow without a bound.
-const maxRejoinBytes = 8 << 10
-
 // holdJoin is holdMember for a request that may come from an existing member, which only the
-// coordinator knows. It reports whether the request may go there.
-func (b *Broker) holdJoin(r *listen.Request, from *groups.Caller, group string, size int) bool {
-	from.Memory = b.holdMember(r, group, size)
-	if from.Memory == nil && size <= maxRejoinBytes {
-		from.Memory = r.HoldAnyway(b.GroupMemory, memberBytes+int64(size))
-		from.MayOnlyRejoin = true
+// coordinator knows. If the memory is not free, it takes it anyway, and lets the coordinator decide.
+func (b *Broker) holdJoin(r *listen.Request, from *groups.Caller, group string, size int) classic.Memory {
+	if held := b.holdMember(r, group, size); held != nil {
+		return held
 	}
-	return from.Memory != nil
+	from.MayOnlyRejoin = true
+	return r.HoldAnyway(b.GroupMemory, memberBytes+int64(size))
 }
 
 // holdGroupMemory takes memory for a member of a group, or returns nil.

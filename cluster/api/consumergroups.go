@@ -53,10 +53,7 @@ var consumerGroupHeartbeatHandler = handleAsync(message.KeyConsumerGroupHeartbea
 	}
 	if b.GroupMemory != nil && (m.MemberEpoch == 0 || m.SubscribedTopicNames != nil || m.SubscribedTopicRegex != nil) {
 		const stringHeader = 16
-		if !b.holdJoin(r, &from, m.GroupID, len(from.ClientID)+consumer.SubscriptionBytes(m)+stringHeader*len(m.SubscribedTopicNames)) {
-			refuse(wire.ErrCoordinatorLoadInProgress, nil)
-			return
-		}
+		from.Memory = b.holdJoin(r, &from, m.GroupID, len(from.ClientID)+consumer.SubscriptionBytes(m)+stringHeader*len(m.SubscribedTopicNames))
 	}
 	b.Groups.ConsumerHeartbeat(from, m, func(response *message.ConsumerGroupHeartbeatResponse) { r.Reply(response) })
 })

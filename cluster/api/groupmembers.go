@@ -21,8 +21,8 @@ func (b *Broker) mayReadGroup(r *listen.Request, id string) bool {
 // strings of the member.
 const memberBytes = 3 << 10
 
-// holdMember reserves the memory for a member whose metadata and strings have a size. If it returns
-// nil, the caller answers COORDINATOR_LOAD_IN_PROGRESS, after which clients try again.
+// holdMember reserves the memory for a member whose metadata and strings have a size. It returns nil
+// if that is not free.
 func (b *Broker) holdMember(r *listen.Request, group string, size int) classic.Memory {
 	if held := b.holdGroupMemory(r, group, memberBytes+int64(size)); held != nil {
 		return held
@@ -58,10 +58,7 @@ var (
 		}
 		size += len(from.ClientID)
 		if b.GroupMemory != nil {
-			if !b.holdJoin(r, &from, m.GroupID, size) {
-				r.Reply(&message.JoinGroupResponse{ErrorCode: wire.ErrCoordinatorLoadInProgress, GenerationID: -1, MemberID: m.MemberID})
-				return
-			}
+			from.Memory = b.holdJoin(r, &from, m.GroupID, size)
 		}
 		for i := range m.Protocols {
 			m.Protocols[i].Metadata = bytes.Clone(m.Protocols[i].Metadata)

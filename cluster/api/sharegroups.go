@@ -53,10 +53,7 @@ var shareGroupHeartbeatHandler = handleAsync(message.KeyShareGroupHeartbeat, fun
 	from.Software, from.RoundTrip = r.Software()
 	if b.GroupMemory != nil && m.SubscribedTopicNames != nil {
 		const stringHeader = 16
-		if !b.holdJoin(r, &from, m.GroupID, len(from.ClientID)+sharegroup.SubscriptionBytes(m)+stringHeader*len(m.SubscribedTopicNames)) {
-			refuse(wire.ErrCoordinatorLoadInProgress, nil)
-			return
-		}
+		from.Memory = b.holdJoin(r, &from, m.GroupID, len(from.ClientID)+sharegroup.SubscriptionBytes(m)+stringHeader*len(m.SubscribedTopicNames))
 	}
 	b.Groups.ShareHeartbeat(from, m, func(response *message.ShareGroupHeartbeatResponse) { r.Reply(response) })
 })

@@ -47,10 +47,7 @@ var streamsGroupHeartbeatHandler = handleAsync(message.KeyStreamsGroupHeartbeat,
 	from := b.creatingCaller(r)
 	from.Connection = r.Conn.Number()
 	from.Software, from.RoundTrip = r.Software()
-	if !b.holdStreamsMember(r, m, &from) {
-		refuse(wire.ErrCoordinatorLoadInProgress, "")
-		return
-	}
+	b.holdStreamsMember(r, m, &from)
 	if b.GroupMemory != nil {
 		from.Reserve = func(bytes int) classic.Memory { return b.holdMember(r, m.GroupID, bytes) }
 	}
@@ -104,24 +101,17 @@ func (b *Broker) checkTopologyTopics(r *listen.Request, m *message.StreamsGroupH
 	return wire.ErrNone, ""
 }
 
-// holdStreamsMember reserves memory for what the group may keep of a heartbeat. It reports whether there is enough.
-func (b *Broker) holdStreamsMember(r *listen.Request, m *message.StreamsGroupHeartbeatRequest, from *groups.Caller) bool {
+// holdStreamsMember reserves memory for what the group may keep of a heartbeat.
+func (b *Broker) holdStreamsMember(r *listen.Request, m *message.StreamsGroupHeartbeatRequest, from *groups.Caller) {
 	size := streams.MemberBytes(m)
 	if b.GroupMemory == nil || m.MemberEpoch < 0 || m.MemberEpoch > 0 && size == 0 {
-		return true
+		return
 	}
-	from.Memory = b.holdMember(r, m.GroupID, len(m.MemberID)+len(from.ClientID)+size)
-	if m.MemberEpoch > 0 { // a member is not put out of its group for a report; its first reservation stays
-		return from.Memory != nil || size < memberBytes
+	from.Memory = b.holdJoin(r, from, m.GroupID, len(m.MemberID)+len(from.ClientID)+size)
+	if m.MemberEpoch == 0 {
+		const decodedFactor = 4 // a topology has many short strings
+		from.TopologyMemory = b.holdJoin(r, from, m.GroupID, decodedFactor*min(streams.TopologyBytes(m), streams.MaxTopologyBytes))
 	}
-	if from.Memory == nil {
-		return false
-	}
-	const decodedFactor = 4 // a topology has many short strings
-	if from.TopologyMemory = b.holdMember(r, m.GroupID, decodedFactor*min(streams.TopologyBytes(m), streams.MaxTopologyBytes)); from.TopologyMemory == nil {
-		from.Memory.Release()
-	}
-	return from.TopologyMemory != nil
 }
 
 var streamsGroupDescribeHandler = handleAsync(message.KeyStreamsGroupDescribe, func(b *Broker, r *listen.Request, m *message.StreamsGroupDescribeRequest) {

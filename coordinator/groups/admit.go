@@ -1,6 +1,9 @@
 package groups
 
-import "github.com/kraftgo/kraftgo/wire"
+import (
+	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
+	"github.com/kraftgo/kraftgo/wire"
+)
 
 // errNoMemory refuses a new group or member. All clients repeat a join or a commit after it.
 const errNoMemory = wire.ErrCoordinatorLoadInProgress
@@ -14,14 +17,26 @@ func (s *groupShard) admits(caller *Caller, id string) bool {
 	return s.findAllGroups() && caller.AdmitGroup(id)
 }
 
-// admitsMember reports whether there is memory for the member that sends a request, and for its group
-// if the request can create that.
-func (s *groupShard) admitsMember(caller *Caller, group, member string, instance *string, canCreate bool) bool {
-	if caller.MayOnlyRejoin {
-		g, ok := s.groups[group].(interface{ HasMember(string, *string) bool })
-		return ok && g.HasMember(member, instance)
+// admitsJoin reports whether there is memory for what a JoinGroup request adds.
+func (s *groupShard) admitsJoin(caller *Caller, id string, j *classic.Join) bool {
+	if g, ok := s.groups[id].(interface{ JoinGrows(*classic.Join) bool }); ok {
+		return !caller.MayOnlyRejoin || !g.JoinGrows(j)
 	}
-	return !canCreate || s.admits(caller, group)
+	return j.Member != "" || s.admitsNewMember(caller, id)
+}
+
+// admitsHeartbeat is admitsJoin for a heartbeat with a member epoch. That of a member that was removed
+// adds nothing, and must reach the group: only its error makes the client give up its partitions.
+func admitsHeartbeat[Request any](s *groupShard, caller *Caller, id string, epoch int32, q Request) bool {
+	if g, ok := s.groups[id].(interface{ HeartbeatGrows(Request) bool }); ok {
+		return !caller.MayOnlyRejoin || !g.HeartbeatGrows(q)
+	}
+	return epoch != 0 || s.admitsNewMember(caller, id)
+}
+
+// admitsNewMember reports whether there is memory for a member, and for its group if that is new too.
+func (s *groupShard) admitsNewMember(caller *Caller, id string) bool {
+	return !caller.MayOnlyRejoin && s.admits(caller, id)
 }
 
 // Kept returns the number of groups in memory, and the bytes of their ids.

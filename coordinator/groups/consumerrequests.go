@@ -39,7 +39,10 @@ func (c *Coordinator) ConsumerHeartbeat(caller Caller, m *message.ConsumerGroupH
 			s.AfterWrites(m.GroupID, func() { s.whenReady(m.GroupID, serve, refuse) }, refuse)
 			return
 		}
-		if !s.admitsMember(&caller, m.GroupID, m.MemberID, m.InstanceID, m.MemberEpoch == 0) {
+		// A static member may come back with this protocol, which upgrades its group.
+		old, isClassic := s.groups[m.GroupID].(classicGroup)
+		isReturn := isClassic && old.CoversInstance(m.InstanceID, consumer.SubscriptionBytes(m))
+		if !isReturn && !admitsHeartbeat(s, &caller, m.GroupID, m.MemberEpoch, m) {
 			refuse(errNoMemory)
 			return
 		}

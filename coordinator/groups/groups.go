@@ -57,7 +57,7 @@ func (c *Coordinator) Join(caller Caller, m *message.JoinGroupRequest, reply fun
 	}
 	j.NewID = newMemberID(name)
 	c.runOnShard(m.GroupID, func(s *groupShard) {
-		if !s.admitsMember(&caller, m.GroupID, m.MemberID, m.GroupInstanceID, m.MemberID == "") {
+		if !s.admitsJoin(&caller, m.GroupID, &j) {
 			refuse(errNoMemory)
 			return
 		}

@@ -29,7 +29,7 @@ type Caller struct {
 	// Memory is the memory that is reserved for a member. The coordinator releases it
 	// when it keeps nothing of the request any more. It may be nil.
 	Memory classic.Memory
-	// MayOnlyRejoin says that Memory was not free. So it may only replace that of an existing member.
+	// MayOnlyRejoin says that Memory or TopologyMemory was not free. So the request must not make its group grow.
 	MayOnlyRejoin bool
 	// TopologyMemory is the same for the topology in a heartbeat of a streams group.
 	TopologyMemory classic.Memory

@@ -47,7 +47,7 @@ func (c *Coordinator) ShareHeartbeat(caller Caller, m *message.ShareGroupHeartbe
 		return
 	}
 	c.runOnShard(m.GroupID, func(s *groupShard) {
-		if !s.admitsMember(&caller, m.GroupID, m.MemberID, nil, m.MemberEpoch == 0) {
+		if !admitsHeartbeat(s, &caller, m.GroupID, m.MemberEpoch, m) {
 			refuse(errNoMemory)
 			return
 		}

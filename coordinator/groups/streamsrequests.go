@@ -37,7 +37,7 @@ func (c *Coordinator) StreamsHeartbeat(caller Caller, m *message.StreamsGroupHea
 			s.whenWritten(m.GroupID, serve, refuse)
 			return
 		}
-		if m.MemberEpoch == 0 && !s.admits(&caller, m.GroupID) {
+		if !admitsHeartbeat(s, &caller, m.GroupID, m.MemberEpoch, m) {
 			refuse(errNoMemory)
 			return
 		}
@@ -45,6 +45,9 @@ func (c *Coordinator) StreamsHeartbeat(caller Caller, m *message.StreamsGroupHea
 		g, refusal := s.groupForStreamsHeartbeat(m)
 		var a *streams.Response
 		if refusal == nil {
+			if caller.MayOnlyRejoin {
+				g.DropGrownOffsets(m)
+			}
 			a, refusal = g.Heartbeat(step, &client, m)
 		}
 		releaseUnused()

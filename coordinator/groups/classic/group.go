@@ -78,8 +78,9 @@ type Memory interface{ Release() }
 
 // pendingID is a member id that was assigned, and whose client has not joined with it yet.
 type pendingID struct {
-	expires time.Duration
-	memory  Memory // may be nil
+	expires       time.Duration
+	memory        Memory // may be nil
+	protocolBytes int    // of the join that has got the id
 }
 
 // member is one member of the group.
@@ -334,9 +335,4 @@ func (g *Group) checkInvariants() {
 	if g.state == Empty && len(g.members) > 0 || g.state == Stable && len(g.members) == 0 {
 		panic(fmt.Sprintf("group %s: %s with %d members", g.id, g.state, len(g.members)))
 	}
-}
-
-// HasMember reports whether the group has a member with the id, or with the instance id if that is not nil.
-func (g *Group) HasMember(id string, instance *string) bool {
-	return g.members[id] != nil || instance != nil && g.staticMembers[*instance] != ""
 }

@@ -134,7 +134,7 @@ func (g *Group) joinNew(j *Join) {
 		return
 	}
 	if j.RequireMemberID {
-		g.pendingIDs[j.NewID] = pendingID{j.Now + j.Session, j.takeMemory()}
+		g.pendingIDs[j.NewID] = pendingID{j.Now + j.Session, j.takeMemory(), ProtocolBytes(j.Protocols)}
 		g.scheduleWake(j.Now + j.Session)
 		g.refuseJoin(j.To, j.NewID, wire.ErrMemberIDRequired)
 		return

@@ -347,8 +347,3 @@ func (g *Group) Stop() {
 		m.setMemory(nil)
 	}
 }
-
-// HasMember reports whether the group has a member with the id, or with the instance id if that is not nil.
-func (g *Group) HasMember(id string, instance *string) bool {
-	return g.members[id] != nil || instance != nil && g.static[*instance] != nil
-}

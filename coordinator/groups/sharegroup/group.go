@@ -196,6 +196,3 @@ func partitionsOf(a assignment, topic wire.TopicID) []wire.Partition {
 	}
 	return nil
 }
-
-// HasMember reports whether the group has a member with the id. Its members have no instance ids.
-func (g *Group) HasMember(id string, _ *string) bool { return g.members[id] != nil }

@@ -33,7 +33,6 @@ func TopologyBytes(q *message.StreamsGroupHeartbeatRequest) int {
 
 // MemberBytes returns about how many bytes of a heartbeat a member keeps, without the topology.
 func MemberBytes(q *message.StreamsGroupHeartbeatRequest) int {
-	const offsetBytes = 48 // of an entry in a map
 	n := len(textOf(q.InstanceID)) + len(textOf(q.RackID)) + len(textOf(q.ProcessID)) + tagBytes(q) + offsetBytes*(len(q.TaskOffsets)+len(q.TaskEndOffsets))
 	if q.UserEndpoint != nil {
 		n += len(q.UserEndpoint.Host)
