@@ -45,8 +45,8 @@ func (b *Broker) admitTransactionalID(r *listen.Request, id string) bool {
 	return b.Bounds.Admit(bounds.TransactionalIDs, askerOf(r, id), bounds.TransactionalIDBytes+int64(len(id)))
 }
 
-// refusedGroupPauseMs delays the next request after a new group was refused. Some consumers join again
-// without a pause.
+// refusedGroupPauseMs delays the next request after a new group or member was refused. Some consumers
+// join again without a pause.
 const refusedGroupPauseMs = 100
 
 // creatingCaller is coordinatorCaller for a request that can create a group.
@@ -65,10 +65,14 @@ func (b *Broker) creatingCaller(r *listen.Request) groups.Caller {
 // holdJoin is holdMember for a request that may come from an existing member, which only the
 // coordinator knows. If the memory is not free, it takes it anyway, and lets the coordinator decide.
 func (b *Broker) holdJoin(r *listen.Request, from *groups.Caller, group string, size int) classic.Memory {
-	if held := b.holdMember(r, group, size); held != nil {
+	if held := b.holdGroupMemory(r, group, memberBytes+int64(size)); held != nil {
 		return held
 	}
 	from.MayOnlyRejoin = true
+	from.OnGrowthRefused = func() {
+		b.logRefusedMember(r, group)
+		r.ThrottleFor(refusedGroupPauseMs)
+	}
 	return r.HoldAnyway(b.GroupMemory, memberBytes+int64(size))
 }
 

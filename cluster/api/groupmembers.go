@@ -27,8 +27,12 @@ func (b *Broker) holdMember(r *listen.Request, group string, size int) classic.M
 	if held := b.holdGroupMemory(r, group, memberBytes+int64(size)); held != nil {
 		return held
 	}
-	b.Log.Warn("no memory for more members of groups", "principal", r.Caller().Principal, "peer", r.RemoteAddr(), "group", group)
+	b.logRefusedMember(r, group)
 	return nil
+}
+
+func (b *Broker) logRefusedMember(r *listen.Request, group string) {
+	b.Log.Warn("no memory for more members of groups", "principal", r.Caller().Principal, "peer", r.RemoteAddr(), "group", group)
 }
 
 // The members of a group wait for one another, sometimes for minutes. A hundred waiting members

@@ -20,7 +20,7 @@ func (s *groupShard) admits(caller *Caller, id string) bool {
 // admitsJoin reports whether there is memory for what a JoinGroup request adds.
 func (s *groupShard) admitsJoin(caller *Caller, id string, j *classic.Join) bool {
 	if g, ok := s.groups[id].(interface{ JoinGrows(*classic.Join) bool }); ok {
-		return !caller.MayOnlyRejoin || !g.JoinGrows(j)
+		return !caller.MayOnlyRejoin || !g.JoinGrows(j) || caller.admitGrowth()
 	}
 	return j.Member != "" || s.admitsNewMember(caller, id)
 }
@@ -29,14 +29,22 @@ func (s *groupShard) admitsJoin(caller *Caller, id string, j *classic.Join) bool
 // adds nothing, and must reach the group: only its error makes the client give up its partitions.
 func admitsHeartbeat[Request any](s *groupShard, caller *Caller, id string, epoch int32, q Request) bool {
 	if g, ok := s.groups[id].(interface{ HeartbeatGrows(Request) bool }); ok {
-		return !caller.MayOnlyRejoin || !g.HeartbeatGrows(q)
+		return !caller.MayOnlyRejoin || !g.HeartbeatGrows(q) || caller.admitGrowth()
 	}
 	return epoch != 0 || s.admitsNewMember(caller, id)
 }
 
 // admitsNewMember reports whether there is memory for a member, and for its group if that is new too.
 func (s *groupShard) admitsNewMember(caller *Caller, id string) bool {
-	return !caller.MayOnlyRejoin && s.admits(caller, id)
+	return caller.admitGrowth() && s.admits(caller, id)
+}
+
+// admitGrowth reports whether the request may add a member, or let one grow.
+func (c *Caller) admitGrowth() bool {
+	if c.MayOnlyRejoin && c.OnGrowthRefused != nil {
+		c.OnGrowthRefused()
+	}
+	return !c.MayOnlyRejoin
 }
 
 // Kept returns the number of groups in memory, and the bytes of their ids.

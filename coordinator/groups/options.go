@@ -31,7 +31,9 @@ type Caller struct {
 	Memory classic.Memory
 	// MayOnlyRejoin says that Memory or TopologyMemory was not free. So the request must not make its group grow.
 	MayOnlyRejoin bool
-	// TopologyMemory is the same for the topology in a heartbeat of a streams group.
+	// OnGrowthRefused is called before the response to a request that is refused for that. It may be nil.
+	OnGrowthRefused func()
+	// TopologyMemory is like Memory, for the topology in a heartbeat of a streams group.
 	TopologyMemory classic.Memory
 	// Reserve reserves memory for the tasks of a streams group, or returns nil if there is none. Any goroutine
 	// may call it, before the response. nil: there is no limit.

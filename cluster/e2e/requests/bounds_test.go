@@ -186,17 +186,19 @@ func TestAMemberRejoinsAtTheBound(t *testing.T) {
 	}
 }
 
-func TestARefusedGroupCannotSpin(t *testing.T) {
+func TestARefusedJoinCannotSpin(t *testing.T) {
 	t.Parallel()
-	n := startBoundedNode(t)
-	n.awaitEntry((*boundedNode).join, 0)
-	nodetest.SetForAll(t, n.Node, bounds.Groups.Setting()+"=1")
-	begun := time.Now()
-	for range 5 {
-		n.join(1)
-	}
-	if took := time.Since(begun); took < 200*time.Millisecond {
-		t.Errorf("five refused joins took %v, want pauses between them", took)
+	for _, kind := range []bounds.Kind{bounds.Groups, bounds.Members} {
+		n := startBoundedNode(t)
+		n.awaitEntry((*boundedNode).join, 0)
+		nodetest.SetForAll(t, n.Node, kind.Setting()+"=1")
+		begun := time.Now()
+		for range 5 {
+			n.join(1)
+		}
+		if took := time.Since(begun); took < 200*time.Millisecond {
+			t.Errorf("five joins at the bound for %v took %v, want pauses between them", kind, took)
+		}
 	}
 }
 
