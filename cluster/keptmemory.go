@@ -47,8 +47,8 @@ func (k *keptMeter) measure() bounds.Bytes {
 	}
 	ids, nameBytes := k.node.coordinators.transactions.Kept()
 	used[bounds.TransactionalIDs] = bounds.AfterFailover(ids*bounds.TransactionalIDBytes+nameBytes, image.Topic(control.TransactionTopic), self)
-	count, idBytes := k.node.coordinators.groups.Kept()
-	used[bounds.Groups] = bounds.AfterFailover(count*bounds.GroupBytes+idBytes, image.Topic(control.OffsetsTopic), self)
+	count, groupBytes := k.node.coordinators.groups.Kept()
+	used[bounds.Groups] = bounds.AfterFailover(count*bounds.GroupBytes+groupBytes, image.Topic(control.OffsetsTopic), self)
 	used[bounds.Members] = k.handlers.GroupMemory.Held()
 	return used
 }

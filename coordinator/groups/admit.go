@@ -47,8 +47,27 @@ func (c *Caller) admitGrowth() bool {
 	return !c.MayOnlyRejoin
 }
 
-// Kept returns the number of groups in memory, and the bytes of their ids.
-func (c *Coordinator) Kept() (groups, idBytes int64) { return c.groupCount.Load(), c.idBytes.Load() }
+// Kept returns the number of groups in memory, and the bytes of their ids and assignments.
+func (c *Coordinator) Kept() (groups, bytes int64) {
+	return c.groupCount.Load(), c.idBytes.Load() + c.assignedBytes.Load()
+}
+
+// countAssignments is called when the assignments of a group may have changed. They grow with its
+// topics, so no request shows their size. Share and streams groups have bounds of their own for them.
+func (s *groupShard) countAssignments(id string) {
+	bytes := 0
+	if g, ok := s.groups[id].(interface{ AssignedBytes() int }); ok {
+		bytes = g.AssignedBytes()
+	}
+	if bytes == s.assignedBytes[id] {
+		return
+	}
+	s.c.assignedBytes.Add(int64(bytes - s.assignedBytes[id]))
+	s.assignedBytes[id] = bytes
+	if bytes == 0 {
+		delete(s.assignedBytes, id)
+	}
+}
 
 // put adds a group, or replaces the one with its id.
 func (s *groupShard) put(g group) {
@@ -57,6 +76,7 @@ func (s *groupShard) put(g group) {
 		s.c.idBytes.Add(int64(len(g.ID())))
 	}
 	s.groups[g.ID()] = g
+	s.countAssignments(g.ID())
 }
 
 // drop removes a group from memory.
@@ -66,4 +86,5 @@ func (s *groupShard) drop(id string) {
 		s.c.idBytes.Add(-int64(len(id)))
 	}
 	delete(s.groups, id)
+	s.countAssignments(id)
 }

@@ -84,6 +84,7 @@ func (s *groupShard) countMembers(g batchedGroup, n int) {
 func (s *groupShard) afterChanges(g batchedGroup, f func(wire.ErrorCode)) {
 	s.noteNextDue(g)
 	s.countMembers(g, g.Size())
+	s.countAssignments(g.ID())
 	switch b := g.writer(); {
 	case g.HasRecords():
 		if b.afterNext = append(b.afterNext, f); !b.isWriting {

@@ -29,6 +29,8 @@ type Coordinator struct {
 	shareStates atomic.Int64 // the share groups, and their states of partitions
 	groupCount  atomic.Int64 // of all shards
 	idBytes     atomic.Int64 // of these groups
+	// assignedBytes is the sum of groupShard.assignedBytes.
+	assignedBytes atomic.Int64
 }
 
 // New returns a coordinator without partitions.

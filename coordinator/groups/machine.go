@@ -22,6 +22,8 @@ type groupShard struct {
 
 	groups      map[string]group
 	downgrading map[string]bool // the groups whose change to the classic protocol is being written
+	// assignedBytes has what countAssignments has last found for each group, unless that is 0.
+	assignedBytes map[string]int
 	// hasAllGroups says that groups also has those with nothing but offsets; see findGroup.
 	hasAllGroups bool
 	lastToken    classic.Token // the token of the newest JoinGroup or SyncGroup request
@@ -47,7 +49,8 @@ type groupShard struct {
 func newGroupShard(c *Coordinator, s *shard.Shard) *groupShard {
 	return &groupShard{
 		Shard: s, c: c, table: s.Table().(*table), groups: map[string]group{}, downgrading: map[string]bool{}, nextGroupDue: never, metadataCoversLog: c.opts.CatchUp == nil,
-		joins: map[classic.Token]func(*message.JoinGroupResponse){}, syncs: map[classic.Token]func(*message.SyncGroupResponse){},
+		assignedBytes: map[string]int{},
+		joins:         map[classic.Token]func(*message.JoinGroupResponse){}, syncs: map[classic.Token]func(*message.SyncGroupResponse){},
 	}
 }
 
@@ -123,6 +126,7 @@ func (s *groupShard) runEffects(g classicGroup, effects []classic.Effect) {
 			delete(s.syncs, e.Sync.To)
 			reply(&e.Sync.Response)
 		case e.Write != nil:
+			s.countAssignments(g.ID())
 			id := e.Write.ID
 			value := record.Append(nil, &e.Write.Value, groupMetadataVersion)
 			s.Write([]shard.Record{{Key: groupKey(g.ID()), Value: value}}, func(code wire.ErrorCode) {

@@ -249,3 +249,27 @@ func TestMetricsLeaveOutWhatDoesNotFit(t *testing.T) {
 	nodetest.SetForAll(t, n.Node, bounds.Series.Setting()+"=1")
 	await(false)
 }
+
+func TestAssignmentsCountUntilTheirMemberLeaves(t *testing.T) {
+	t.Parallel()
+	n := startBoundedNode(t)
+	n.awaitEntry((*boundedNode).commit, 0)
+	group := entryName(0)
+	empty := n.metric("kept_bytes", bounds.Groups)
+	expect := func(when string, want int) {
+		if got := n.metric("kept_bytes", bounds.Groups) - empty; got != want {
+			t.Fatalf("%s: the assignments count as %d bytes, want %d", when, got, want)
+		}
+	}
+	var a message.JoinGroupResponse
+	n.raw.RoundTrip(3, &message.JoinGroupRequest{GroupID: group, SessionTimeoutMs: 600_000, RebalanceTimeoutMs: 600_000, ProtocolType: "p", Protocols: []message.JoinGroupRequestProtocol{{Name: "p"}}}, &a)
+	assignments := []message.SyncGroupRequestAssignment{{MemberID: a.MemberID, Assignment: make([]byte, 5000)}}
+	n.raw.RoundTrip(2, &message.SyncGroupRequest{GroupID: group, MemberID: a.MemberID, GenerationID: a.GenerationID, Assignments: assignments}, &message.SyncGroupResponse{})
+	expect("with a classic member", 5000)
+	n.raw.RoundTrip(2, &message.LeaveGroupRequest{GroupID: group, MemberID: a.MemberID}, &message.LeaveGroupResponse{})
+	expect("after it has left", 0)
+	n.awaitEntry((*boundedNode).heartbeat, 0)
+	expect("with a consumer of one partition", 150)
+	n.raw.RoundTrip(1, &message.ConsumerGroupHeartbeatRequest{GroupID: group, MemberID: "m", MemberEpoch: -1}, &message.ConsumerGroupHeartbeatResponse{})
+	expect("after that has left", 0)
+}

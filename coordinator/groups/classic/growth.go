@@ -49,3 +49,11 @@ func (g *Group) CoversInstance(instance *string, bytes int) bool {
 	m := g.members[g.staticMembers[*instance]]
 	return m != nil && !Outgrows(ProtocolBytes(m.protocols), bytes)
 }
+
+// AssignedBytes returns the size of the members' assignments.
+func (g *Group) AssignedBytes() (n int) {
+	for _, m := range g.members {
+		n += len(m.assignment)
+	}
+	return n
+}

@@ -272,6 +272,9 @@ func (g *Group) remove(m *member) {
 	g.forgetUnusedRegex(m.regex())
 	g.raiseEpoch()
 	if len(g.members) == 0 { // there is nothing to assign
+		// A map does not shrink, and an empty group stays for days.
+		g.owners = map[partition]*member{}
+		g.subscribers = map[string]int{}
 		g.targetEpoch, g.targetAt = g.epoch, 0
 		g.changed.mark(targetEpochRecord, "")
 	}

@@ -30,3 +30,9 @@ func (g *Group) memberOrHolder(id string, instance *string) *member {
 	}
 	return g.members[id]
 }
+
+// partitionBytes estimates a partition in a member's target, in its assignment, and in Group.owners.
+const partitionBytes = 150
+
+// AssignedBytes estimates the memory for the members' partitions.
+func (g *Group) AssignedBytes() int { return partitionBytes * len(g.owners) }

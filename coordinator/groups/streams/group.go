@@ -258,6 +258,8 @@ func (g *Group) remove(m *member) {
 	if len(g.members) == 0 { // there is nothing to assign
 		g.targetEpoch, g.targetAt, g.layout = g.stored.Epoch, 0, nil
 		g.taskMemory.release()
+		// A map does not shrink, and an empty group stays for days.
+		g.holders = map[task][]holder{}
 		g.changed.mark(targetEpochRecord, "")
 	}
 	g.endShutdown()
