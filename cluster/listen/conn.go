@@ -46,6 +46,7 @@ type Conn struct {
 	setupBeginsAt  time.Time
 	isRefused      bool         // the connection is closed at setupBeginsAt, and never read
 	throttledUntil atomic.Int64 // in unix nanoseconds; see Throttle
+	skipsAcks      atomic.Bool  // the client has sent a request that gets no response
 
 	software software // used by the reader alone
 

@@ -14,6 +14,10 @@ import (
 // awaitSlot waits for a slot. It returns false without one if ctx ends, or if the client has gone.
 func (c *Conn) awaitSlot(ctx context.Context, isBegun bool) bool {
 	slots := c.listener.opts.Limiter.slots
+	if c.skipsAcks.Load() {
+		// A producer with acks=0 may hang up while its last records wait behind this request.
+		return slots.acquire(ctx, c.ip, isBegun)
+	}
 	c.setReaderBlocked(true)
 	defer c.setReaderBlocked(false)
 	if !slots.acquire(ctx, c.ip, isBegun) {
@@ -28,7 +32,8 @@ func (c *Conn) awaitSlot(ctx context.Context, isBegun bool) bool {
 
 // ReplyExpensive completes the request with a response that takes much CPU and memory to make. Only
 // a few of those are made at a time, so respond must not wait for anything. It is not called if the
-// client disconnects while the request waits. Only Handle may call ReplyExpensive.
+// client disconnects while the request waits, unless it produces with acks=0. Only Handle may call
+// ReplyExpensive.
 func (r *Request) ReplyExpensive(respond func() message.Response) {
 	slots := r.listener.opts.Limiter.slots
 	if !slots.tryAcquire() && !r.awaitSlotAndMemory() {

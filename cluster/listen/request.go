@@ -146,6 +146,7 @@ func (r *Request) ReplyPieces(pieces []Piece, buffer *Buffer) {
 
 // NoReply completes the request without a response (Produce with acks=0).
 func (r *Request) NoReply() {
+	r.skipsAcks.Store(true)
 	r.pieces = nil
 	r.finishReply()
 }

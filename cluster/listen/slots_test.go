@@ -95,6 +95,36 @@ func TestExpensiveResponsesAreForClientsThatAreThere(t *testing.T) {
 	wantServed(t, dial(t, l))
 }
 
+func TestRecordsWithoutAcksOutliveTheWaitForASlot(t *testing.T) {
+	limiter, awaitWaiter := busyLimiter(t)
+	var produced atomic.Int64
+	l := startListener(t, Options{Limiter: limiter}, func(r *Request) {
+		if r.Header.CorrelationID == 2 {
+			r.ReplyExpensive(func() message.Response { return &message.HeartbeatResponse{} })
+			return
+		}
+		produced.Add(1)
+		r.NoReply()
+	})
+	producer := dial(t, l)
+	send(t, producer, heartbeat(1, 1))
+	send(t, producer, heartbeat(2, 1))
+	awaitWaiter()
+	send(t, producer, heartbeat(3, 1))
+	producer.Close()
+	awaitHangUp(t, l)
+	for _, c := range l.openConns() {
+		if c.isAbandoned() {
+			t.Error("the connection counts as abandoned, want its records to be read first")
+		}
+	}
+	limiter.slots.release()
+	wait.Until(t, "the connection is closed", func() bool { return l.Connections() == 0 })
+	if n := produced.Load(); n != 2 {
+		t.Fatalf("%d requests without a response were served, want 2", n)
+	}
+}
+
 func TestHandshakesHoldASlotOnlyToCompute(t *testing.T) {
 	limiter, awaitWaiter := busyLimiter(t)
 	server, roots := certificate(t, "broker")
