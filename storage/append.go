@@ -36,6 +36,9 @@ type Append struct {
 	// producer and its sequence is not 0. It may have overtaken the producer's first batch, which could
 	// never be appended after it. A client sends it again only after its earlier batches.
 	AwaitsEarlierBatches bool
+	// Round changes when the caller may have refused such an earlier batch itself. The later one is then
+	// refused once more.
+	Round int
 	// Gate is asked about the batch of a client whose producer the log does not know. It may be nil.
 	Gate ProducerGate
 }

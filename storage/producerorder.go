@@ -18,12 +18,16 @@ const (
 // refusedBatches are the batches of an unknown producer that have to be sent again.
 type refusedBatches struct {
 	sequences []wire.Sequence
+	round     int   // see [Append.Round]
 	expiresAt int64 // Unix milliseconds; 0 until expireRefused has seen the entry
 }
 
 // refuseOnce reports whether a batch of an unknown producer has to be sent again.
-func (t *producerTable) refuseOnce(id wire.ProducerID, first wire.Sequence) bool {
-	refused := t.refused[id].sequences
+func (t *producerTable) refuseOnce(id wire.ProducerID, first wire.Sequence, round int) bool {
+	var refused []wire.Sequence
+	if r := t.refused[id]; r.round == round {
+		refused = r.sequences
+	}
 	if first == 0 || slices.Contains(refused, first) || len(refused) == maxRefusedBatches {
 		t.forgetRefused(id)
 		return false
@@ -31,7 +35,7 @@ func (t *producerTable) refuseOnce(id wire.ProducerID, first wire.Sequence) bool
 	if t.refused == nil {
 		t.refused = map[wire.ProducerID]refusedBatches{}
 	}
-	t.refused[id] = refusedBatches{sequences: append(refused, first)}
+	t.refused[id] = refusedBatches{sequences: append(refused, first), round: round}
 	t.recount()
 	return true
 }

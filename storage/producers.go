@@ -250,7 +250,7 @@ func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset
 				t.forgetRefused(p.id)
 				return earlier, false, wire.ErrNotEnoughReplicas
 			}
-			if a.AwaitsEarlierBatches && p.epoch == noProducerEpoch && t.refuseOnce(p.id, h.BaseSequence()) {
+			if a.AwaitsEarlierBatches && p.epoch == noProducerEpoch && t.refuseOnce(p.id, h.BaseSequence(), a.Round) {
 				return earlier, false, wire.ErrNotEnoughReplicas
 			}
 		}

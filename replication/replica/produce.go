@@ -192,12 +192,16 @@ func (p *Partition) append(epoch wire.LeaderEpoch, out *Outcome, acks Acks, a *s
 	}
 	leadership = p.mu.leaderships
 	p.mu.Unlock()
+	isShortOfRoom := a.Origin == storage.FromClient && p.tiering.IsShortOfRoom.Load()
+	if code == wire.ErrNone && (isShortOfRoom || !p.mayAppend(a.Origin)) {
+		code = wire.ErrKafkaStorageError
+	}
 	if code != wire.ErrNone {
+		p.refusals.Add(1)
 		return leadership, code
 	}
-	if a.Origin == storage.FromClient && p.tiering.IsShortOfRoom.Load() || !p.mayAppend(a.Origin) {
-		return leadership, wire.ErrKafkaStorageError
-	}
+	// Between two leaderships, batches are refused before they get here.
+	a.Round = leadership + int(p.refusals.Load())
 	out.Appended, out.Code, out.Err = p.log.AppendAsLeader(*a)
 	if out.Err != nil && out.Code == wire.ErrNone {
 		out.Code = wire.ErrKafkaStorageError

@@ -10,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 // One request has batches for partitions in two log directories. Each directory has a write-ahead
@@ -54,4 +55,38 @@ func TestAProduceToTwoLogDirectories(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Each time, the trouble ends between the first and the second batch of a new producer.
+func TestNoBatchOvertakesOneThatThePartitionHasRefused(t *testing.T) {
+	p, _ := newTestPartition(t, Settings{Durability: replication.Replicated})
+	p.Lead(ledByBroker1(1, 0, 1))
+	send := func(sequence wire.Sequence, want wire.ErrorCode) {
+		t.Helper()
+		var b batch.Builder
+		b.Reset(batch.Template{Idempotent: true, ProducerID: 7, BaseSequence: sequence})
+		if err := b.Append(1, nil, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		h, err := b.Finish()
+		if err != nil {
+			t.Fatal(err)
+		}
+		code := make(chan wire.ErrorCode, 1)
+		w := NewProduceWait(1, func(o []Outcome) { code <- o[0].Code })
+		p.Append(w, 0, AcksAll, storage.Append{Batches: h, AwaitsEarlierBatches: true})
+		w.Start(time.Minute, false)
+		expectOutcome(t, code, want)
+	}
+	for range 2 {
+		p.tiering.IsShortOfRoom.Store(true)
+		send(0, wire.ErrKafkaStorageError)
+		p.tiering.IsShortOfRoom.Store(false)
+		send(1, wire.ErrNotEnoughReplicas)
+	}
+	p.Follow(2, 2, true, false)
+	p.Lead(ledByBroker1(3, 1, 1))
+	send(1, wire.ErrNotEnoughReplicas)
+	send(0, wire.ErrNone)
+	send(1, wire.ErrNone)
 }
