@@ -67,5 +67,5 @@ func (r room) admits(bytes int64, d demand) bool {
 	return d.ofApplication <= max(free-reserve/2, floor)/modestDivisor
 }
 
-// isNear reports whether four fifths of the bound are used, with some more bytes.
-func (r room) isNear(bytes int64) bool { return r.used+bytes >= r.bound-r.bound/5 }
+// isNear reports whether four fifths of the bound are used.
+func (r room) isNear() bool { return r.used >= r.bound-r.bound/5 }

@@ -148,7 +148,8 @@ func (l *Ledger) Prepare(k Kind, bytes int64) {
 	l.mu.Lock()
 	r := roomOf(k, l.opts.MemoryBytes, s, &l.mu.used)
 	l.mu.Unlock()
-	if r.isEnforced && (r.isNear(bytes) || bytes >= l.opts.MemoryBytes/stepDivisor) {
+	// Measuring new metadata reads all of it while the controller waits. So a small change that fits goes without.
+	if r.isEnforced && (r.used+bytes > r.bound || bytes >= r.bound/stepDivisor) {
 		l.measure()
 	}
 }

@@ -128,3 +128,23 @@ func TestScrapesShareWhatIsFree(t *testing.T) {
 		t.Errorf("an upgraded cluster has the bound %d, want none", got)
 	}
 }
+
+func TestOnlyADoubtfulChangeWaitsForAMeasurement(t *testing.T) {
+	for name, c := range map[string]struct {
+		used, bytes int64
+		want        bool
+	}{
+		"small, near the bound": {31 * mib, AccessBytes, false},
+		"small, at the bound":   {32 * mib, AccessBytes, true},
+		"large":                 {mib, mib, true},
+	} {
+		n := newTestNode(Settings{Percent: 50})
+		n.kept[Access] = c.used
+		n.measure()
+		n.kept[Access] = 0
+		n.Prepare(Access, c.bytes)
+		if got := n.mu.used[Access] == 0; got != c.want {
+			t.Errorf("%s: measured: %t, want %t", name, got, c.want)
+		}
+	}
+}

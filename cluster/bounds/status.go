@@ -46,9 +46,9 @@ func (l *Ledger) Statuses() []Status {
 		status := Status{
 			Kind: k.String(), What: kinds[k].what, Remedy: kinds[k].remedy, Setting: k.Setting(),
 			Bytes: used[k], BoundBytes: max(r.bound-(r.used-used[k]), 0), IsEnforced: r.isEnforced, Refusals: a.refusals,
-			IsNear: r.isNear(0) && (!r.isShared || used[k] == largest),
+			IsNear: r.isNear() && (!r.isShared || used[k] == largest),
 			// One request that was too large leaves a sound node, and so does a remedy.
-			IsRefusing: r.isNear(0) && now.Sub(a.refusedAt) < time.Minute,
+			IsRefusing: r.isNear() && now.Sub(a.refusedAt) < time.Minute,
 		}
 		if r.isShared {
 			status.Setting = PercentSetting
