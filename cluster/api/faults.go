@@ -50,7 +50,7 @@ type Faults struct {
 	mu        sync.Mutex  // a leaf lock, for the maps
 	latest    map[wire.TopicPartition]fault
 	checkedAt time.Time              // when Clear last looked for old faults
-	logged    map[string]*repetition // by operation and partition, or by operation for a full disk
+	logged    map[string]*repetition // by operation and partition, by operation for a full disk, or by the message of a refusal
 }
 
 // fault is the last failure of a partition.
@@ -90,21 +90,38 @@ func (f *Faults) Record(operation string, partition wire.TopicPartition, err err
 	}
 	f.hasFaults.Store(true)
 	f.latest[partition] = fault{now, fmt.Sprintf("%s failed: %v", operation, err), storage.IsFull(err)}
-	r := f.logged[operation+" "+subject]
-	if r == nil {
-		r = &repetition{}
-		f.logged[operation+" "+subject] = r
-	}
-	r.unlogged++
-	count := r.unlogged
-	due := r.loggedAt.IsZero() || now.Sub(r.loggedAt) >= faultLogInterval
-	if due {
-		r.loggedAt, r.unlogged = now, 0
-	}
+	count, due := f.countLocked(operation+" "+subject, now)
 	f.mu.Unlock()
 	if due {
 		f.log.Error(operation+" failed", append([]any{"partition", partition, "error", err, "failures", count}, attributes...)...)
 	}
+}
+
+// logRefusal logs a warning, unless it logged the same message in the last faultLogInterval.
+func (f *Faults) logRefusal(message string, attributes ...any) {
+	f.mu.Lock()
+	count, due := f.countLocked(message, f.now())
+	f.mu.Unlock()
+	if due {
+		f.log.Warn(message, append(attributes, "refusals", count)...)
+	}
+}
+
+// countLocked counts a failure. It returns how many there were since their last log line, and whether
+// the next one is due.
+func (f *Faults) countLocked(key string, now time.Time) (count int, due bool) {
+	r := f.logged[key]
+	if r == nil {
+		r = &repetition{}
+		f.logged[key] = r
+	}
+	r.unlogged++
+	count = r.unlogged
+	due = r.loggedAt.IsZero() || now.Sub(r.loggedAt) >= faultLogInterval
+	if due {
+		r.loggedAt, r.unlogged = now, 0
+	}
+	return count, due
 }
 
 // Clear notes that an append to a partition has succeeded, so its last failure does not count any

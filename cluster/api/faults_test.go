@@ -61,3 +61,16 @@ func TestFaultsOfDeletedPartitionsAreDropped(t *testing.T) {
 		t.Errorf("there still is a fault %s after the only failure, want none", 2*faultLifetime)
 	}
 }
+
+func TestARefusalIsLoggedOnceAMinute(t *testing.T) {
+	var out bytes.Buffer
+	now := time.Unix(1000, 0)
+	f := NewFaults(slog.New(slog.NewTextHandler(&out, nil)), func() time.Time { return now })
+	for i := range 100 {
+		f.logRefusal("no memory", "group", i)
+		now = now.Add(time.Second)
+	}
+	if got := out.String(); strings.Count(got, "\n") != 2 || !strings.HasSuffix(got, "group=60 refusals=60\n") {
+		t.Errorf("the log has %q, want the first refusal, and one for the next 60", got)
+	}
+}

@@ -32,7 +32,7 @@ func (b *Broker) holdMember(r *listen.Request, group string, size int) classic.M
 }
 
 func (b *Broker) logRefusedMember(r *listen.Request, group string) {
-	b.Log.Warn("no memory for more members of groups", "principal", r.Caller().Principal, "peer", r.RemoteAddr(), "group", group)
+	b.Faults.logRefusal("no memory for more members of groups", "principal", r.Caller().Principal, "peer", r.RemoteAddr(), "group", group)
 }
 
 // The members of a group wait for one another, sometimes for minutes. A hundred waiting members
