@@ -59,7 +59,12 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 	if f.version < firstVersionOfFormat2 {
 		r.AwaitMemory() // the converted records are in memory
 	}
-	session, full, code := sessions.Open(sessionFetch(m, f.version, f.follower))
+	q := sessionFetch(m, f.version, f.follower)
+	if q.Epoch == 0 {
+		caller := r.Caller()
+		q.Owner = replica.SessionOwner{User: caller.Principal.String(), Address: caller.Host}
+	}
+	session, full, code := sessions.Open(q)
 	if code != wire.ErrNone {
 		f.refuse(code)
 		return

@@ -11,7 +11,7 @@ import (
 // Status returns how near clients are to each limit.
 func (r *Limiter) Status() measure.Connections {
 	r.roster.countFiles()
-	return measure.Connections{Uses: r.roster.uses(r.limits.Load()), Refused: r.roster.refused.Load(), Evicted: r.roster.evicted.Load()}
+	return measure.Connections{Uses: r.roster.uses(r.limits.Load()), Refused: r.roster.refused.Load(), Evicted: r.roster.evicted.Load(), Waiting: r.waitingCrowd()}
 }
 
 func (r *roster) uses(l *Limits) []measure.ConnectionUse {
@@ -50,8 +50,14 @@ func (r *roster) useLocked(name string, limit int, matches func(source) bool) me
 	largest, most := r.largestLocked(matches)
 	use := measure.ConnectionUse{Limit: name, Max: limit, Listener: largest.listener, Address: largest.ip, OpenOfAddress: most}
 	use.IsRefusing = time.Since(r.reachedAt[name]) < time.Minute
+	use.User = r.usualUserLocked(largest)
+	return use
+}
+
+// usualUserLocked returns the user of most connections of a source, or "" if none has logged in.
+func (r *roster) usualUserLocked(s source) (name string) {
 	counts := map[auth.Principal]int{}
-	for e := range r.bySource[largest] {
+	for e := range r.bySource[s] {
 		if e.identity != nil && e.identity.Load() != nil {
 			counts[e.identity.Load().Principal]++
 		}
@@ -59,8 +65,8 @@ func (r *roster) useLocked(name string, limit int, matches func(source) bool) me
 	mostOfUser := 0
 	for user, count := range counts {
 		if count > mostOfUser {
-			use.User, mostOfUser = user.String(), count
+			name, mostOfUser = user.String(), count
 		}
 	}
-	return use
+	return name
 }

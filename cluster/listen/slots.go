@@ -14,6 +14,8 @@ import (
 //
 // The holder of a slot only computes. It never waits for a client, a disk or another node.
 type slots struct {
+	size int
+
 	mu        sync.Mutex
 	free      int
 	queues    map[string]*slotQueue // by address; none is empty
@@ -43,7 +45,9 @@ const (
 	yieldInterval = 2 * time.Millisecond
 )
 
-func newSlots(count int) *slots { return &slots{free: count, queues: map[string]*slotQueue{}} }
+func newSlots(count int) *slots {
+	return &slots{size: count, free: count, queues: map[string]*slotQueue{}}
+}
 
 // prefersNewest reports whether a queue serves its newest waiter next. If it kept the order under
 // overload, it would work only for clients that are about to give up.

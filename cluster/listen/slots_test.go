@@ -152,3 +152,21 @@ func TestHandshakesHoldASlotOnlyToCompute(t *testing.T) {
 	wait.Until(t, "the whole hello is answered", func() bool { return signed.Load() == 1 })
 	wantServed(t, tls.Client(dial(t, l), &tls.Config{RootCAs: roots, ServerName: "broker"}))
 }
+
+func TestALongQueueIsReportedWithItsLargestAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limiter, _ := busyLimiter(t)
+		for range crowdPerSlot - 1 {
+			go limiter.slots.acquire(t.Context(), "a", false)
+		}
+		synctest.Wait()
+		if got := limiter.Status().Waiting; got != nil {
+			t.Errorf("a short queue is reported: %+v", got)
+		}
+		go limiter.slots.acquire(t.Context(), "b", true)
+		synctest.Wait()
+		if got := limiter.Status().Waiting; got == nil || got.Count != crowdPerSlot || got.Address != "a" {
+			t.Errorf("got %+v, want %d waiters, most of them from a", got, crowdPerSlot)
+		}
+	})
+}

@@ -20,6 +20,17 @@ type Connections struct {
 	// FileWaits is how many operations on files have had to wait for a descriptor since the start.
 	FileWaits  int64 `json:"fileWaits"`
 	LacksFiles bool  `json:"lacksFiles"` // one waits now
+
+	Waiting  *Crowd `json:"waiting,omitempty"`  // for expensive work; nil: few clients wait
+	Sessions *Crowd `json:"sessions,omitempty"` // of fetches; nil: their cache has room
+}
+
+// Crowd counts things of clients, and names the client that has the most.
+type Crowd struct {
+	Count          int    `json:"count"`
+	Address        string `json:"address"` // "": hidden from the caller
+	User           string `json:"user"`    // "": not known, or hidden
+	CountOfAddress int    `json:"countOfAddress"`
 }
 
 // ConnectionUse is the use of one limit, with the address that has the most connections.

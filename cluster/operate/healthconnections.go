@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,6 +28,7 @@ func (h *Health) assessConnections(byBroker map[int32]measure.Connections) {
 			h.add(Problem{Kind: FilesUsedUp, Severity: Warning, Broker: id, Text: fmt.Sprintf("broker %d cannot open files, and waits", id),
 				Why: "its process or its machine has too many open files", Next: raiseFileLimit})
 		}
+		h.assessCrowds(id, byBroker[id])
 		for _, use := range byBroker[id].Uses {
 			if use.Ratio() >= nearConnectionLimit {
 				h.add(connectionProblem(id, use))
@@ -38,10 +38,7 @@ func (h *Health) assessConnections(byBroker map[int32]measure.Connections) {
 }
 
 func connectionProblem(id int32, use measure.ConnectionUse) Problem {
-	who := cmp.Or(use.Address, "one address")
-	if use.User != "" {
-		who += " (" + use.User + ")"
-	}
+	who := describeClient(use.Address, use.User)
 	p := Problem{Kind: ConnectionsNearLimit, Severity: Note, Broker: id}
 	limit := escape.Line(use.Limit)
 	remedy := "raise " + limit

@@ -35,3 +35,17 @@ func TestHealthNamesTheAddressWithTheMostConnections(t *testing.T) {
 		}
 	}
 }
+
+func TestCrowdsAreNotesThatNameTheirClient(t *testing.T) {
+	crowd := &measure.Crowd{Count: 90, Address: "192.0.2.1", User: "User:shop\n", CountOfAddress: 70}
+	for kind, c := range map[ProblemKind]measure.Connections{ClientsWait: {Waiting: crowd}, FetchSessionsFillUp: {Sessions: crowd}} {
+		h := &Health{}
+		h.assessConnections(map[int32]measure.Connections{1: c})
+		if len(h.Problems) != 0 || len(h.Notes) != 1 {
+			t.Fatalf("%s: got %+v, want one note", kind, h)
+		}
+		if n := h.Notes[0]; n.Kind != kind || !strings.Contains(n.Why, "192.0.2.1 (User:shop") || strings.Contains(n.Why, "\n") {
+			t.Errorf("%s: got %+v, want the client in one line", kind, n)
+		}
+	}
+}

@@ -52,6 +52,7 @@ type Session struct {
 	ID      int32 // 0: the session is not kept after this fetch
 	byID    bool  // requests name topics by id
 	created time.Time
+	owner   SessionOwner
 	busy    atomic.Bool // a fetch is using the session
 
 	countedTargets int   // how many targets of this session are in the total that Sessions keeps; guarded by Sessions.mu
@@ -175,6 +176,7 @@ type SessionFetch struct {
 	Wait      time.Duration
 	Targets   []FetchTarget
 	Forgotten []FetchTarget // the partitions to remove from the session
+	Owner     SessionOwner  // of a new session
 }
 
 // Open returns the session for a request. Its ID is 0 if the session is not kept. The second result
@@ -257,7 +259,7 @@ func (c *Sessions) recountTargets(s *Session) {
 }
 
 func newSession(f SessionFetch) *Session {
-	s := &Session{byID: f.ByID, targets: make(map[targetKey]*SessionTarget, len(f.Targets)), order: list.New()}
+	s := &Session{byID: f.ByID, owner: f.Owner, targets: make(map[targetKey]*SessionTarget, len(f.Targets)), order: list.New()}
 	for _, t := range f.Targets {
 		s.put(t)
 	}

@@ -209,3 +209,21 @@ func TestLongFetchesDoNotHoldBackOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestANearlyFullCacheNamesItsOwners(t *testing.T) {
+	now := time.Unix(1000, 0)
+	clock := func() time.Time { return now }
+	owner := SessionOwner{User: "u", Address: "a"}
+	for limit, c := range map[string]*Sessions{"sessions": NewSessions(5, 100, clock), "partitions": NewSessions(100, 5, clock)} {
+		for i, want := range []int{0, 0, 0, 4, 5, 5} {
+			c.Open(SessionFetch{Targets: []FetchTarget{target("t", 0)}, Owner: owner})
+			if got := c.NearlyFull()[owner]; got != want {
+				t.Errorf("limit of %s, fetch %d: %d sessions are reported, want %d", limit, i, got, want)
+			}
+		}
+		now = now.Add(evictAfter)
+		if got := c.NearlyFull(); got != nil {
+			t.Errorf("limit of %s: idle sessions are reported: %v", limit, got)
+		}
+	}
+}
