@@ -236,8 +236,11 @@ func (c *controller) loadRows(ctx context.Context, p *bucket.Point) error {
 	defer cancel()
 	var rows []bucket.Row
 	var err error
-	for i := 0; p.Name.Number != 0 && i < lossReadings && (i == 0 || bucket.IsLost(err)); i++ {
-		rows, err = c.bucket.Table(ctx, p)
+	if p.Name.Number != 0 {
+		err = bucket.Reread(lossReadings, func() (err error) {
+			rows, err = c.bucket.Table(ctx, p)
+			return err
+		})
 	}
 	if bucket.IsLost(err) {
 		c.noteLosses(&bucket.Losses{First: err}) // without rows, all logs are uploaded again

@@ -152,12 +152,9 @@ func (b *Bucket) get(ctx context.Context, folder string, ref Ref, atLeast int, b
 		return nil, fmt.Errorf("%s: %w: it does not have %d bytes", name, ErrDamaged, size)
 	}
 	endTurn := Turn(len(sealed))
-	plain, err := b.Keys.open(name, sealed, size)
+	plain, err := b.open(name, sealed, size)
 	endTurn()
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return plain, nil
+	return plain, err
 }
 
 // ErrMissing means that an object which a point names does not exist.

@@ -53,12 +53,13 @@ type Check struct {
 
 // try calls read until that succeeds, and note if it keeps failing for a lost object or a missing key.
 func (c *Check) try(ctx context.Context, read func(context.Context) error, note func(*Losses)) (err error) {
-	for range c.Readings {
+	err = Reread(c.Readings, func() error {
 		bounded, cancel := context.WithTimeout(ctx, c.Limit)
-		err = read(bounded)
-		if cancel(); !IsLost(err) && !errors.Is(err, ErrUnknownKey) {
-			return err
-		}
+		defer cancel()
+		return read(bounded)
+	})
+	if !IsLost(err) && !errors.Is(err, ErrUnknownKey) {
+		return err
 	}
 	// A directory that is not mounted lacks all objects.
 	if _, err := c.Descriptor(ctx); err != nil {

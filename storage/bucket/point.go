@@ -62,13 +62,13 @@ func (b *Bucket) Point(ctx context.Context, name PointName) (*Point, error) {
 	if err != nil {
 		return nil, describeMissing(name.String(), err)
 	}
-	plain, err := b.Keys.open(name.String(), sealed, len(sealed))
-	p := &Point{}
-	if err == nil && (json.Unmarshal(plain, p) != nil || p.Name != name) {
-		err = ErrDamaged
-	}
+	plain, err := b.open(name.String(), sealed, len(sealed))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, err
+	}
+	p := &Point{}
+	if json.Unmarshal(plain, p) != nil || p.Name != name {
+		return nil, fmt.Errorf("%s: %w", name, ErrDamaged)
 	}
 	return p, nil
 }
