@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
@@ -126,8 +127,15 @@ func (b *Broker) admitFirstUses(r *listen.Request, image *metadata.Image, topics
 	return slices.DeleteFunc(topics, func(name string) bool { return !control.InternalTopic(name) })
 }
 
-// describeBounds returns the value of [bounds.StatusSetting].
-func (b *Broker) describeBounds() string {
-	text, _ := json.Marshal(b.Bounds.Statuses()) // it has only numbers and strings
+// describeBounds returns the value of [bounds.StatusSetting]. The addresses and users need the right
+// that the list of clients needs.
+func (b *Broker) describeBounds(r *listen.Request) string {
+	statuses := b.Bounds.Statuses()
+	if !b.mayClusterQuietly(r, auth.Describe) {
+		for i := range statuses {
+			statuses[i].Top = nil
+		}
+	}
+	text, _ := json.Marshal(statuses) // it has only numbers and strings
 	return string(text)
 }

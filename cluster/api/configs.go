@@ -191,7 +191,7 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 		add(notebook.ReportSetting, b.describeNotes())
 	}
 	if slices.Contains(names, bounds.StatusSetting) && b.Bounds != nil {
-		add(bounds.StatusSetting, b.describeBounds())
+		add(bounds.StatusSetting, b.describeBounds(r))
 	}
 	if slices.Contains(names, measure.RoomSetting) && b.RoomStatus != nil {
 		text, _ := json.Marshal(b.RoomStatus()) // it has only numbers and text
