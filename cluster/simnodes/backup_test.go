@@ -122,7 +122,10 @@ func (b *simBackup) start() (end func()) {
 		defer b.store.SetFault("", 0)
 		for fault := 0; ctx.Err() == nil; fault++ {
 			if b.store.SetFault("", 0); fault%2 == 1 {
-				b.store.SetFault(simulated.BucketFaults[b.random.IntN(len(simulated.BucketFaults))], []float64{0.1, 0.3, 1}[b.random.IntN(3)])
+				kind := simulated.BucketFaults[b.random.IntN(len(simulated.BucketFaults))]
+				share := []float64{0.1, 0.3, 1}[b.random.IntN(3)]
+				b.note("the bucket %s in %.0f %% of its requests", kind, 100*share)
+				b.store.SetFault(kind, share)
 			}
 			if jumps := b.random.Int64N(12) - 1; jumps <= 1 && b.seed%3 == 0 {
 				b.nodes[b.random.IntN(len(b.nodes))].backupClock.SetOffset(time.Duration(jumps) * clockJump)
