@@ -230,14 +230,16 @@ func TestATakeOverLoadsOnlyTheTailAndStopsTheOriginal(t *testing.T) {
 	if got := restored.segments(); len(got) != 1 || filepath.Base(got[0]) != fmt.Sprintf("%020d.log", 2) {
 		t.Errorf("the restored replica has the segments %v, want one from offset 2", got)
 	}
-	wait.Until(t, "the restored cluster takes points", func() bool {
-		_, _, code := sh.Run("", "bucket", "status")
-		if code != 0 { // both may have written a point with one number
-			sh.Run("", "bucket", "adopt")
-		}
-		return code == 0
-	})
 	awaitStatus(t, sh, "the original stops", []string{"-b", original.ready["client"]}, func(s backupstatus.Status) bool { return s.Problem != "" })
+	// Both may have written a point with one number. That shows only when the next point begins.
+	before := awaitStatus(t, sh, "the restored cluster has a point", nil, func(s backupstatus.Status) bool { return s.Newest != nil })
+	awaitStatus(t, sh, "the restored cluster takes more points", nil, func(s backupstatus.Status) bool {
+		if s.Problem != "" {
+			sh.Run("", "bucket", "adopt")
+			return false
+		}
+		return s.Newest != nil && s.Newest.Number > before.Newest.Number+1
+	})
 	sh.Fails(t, 2, "cannot be adopted", "bucket", "adopt", "-b", original.ready["client"])
 	sh.Must(t, "", "topic", "alter", "events", "--config", "local.retention.ms=1")
 	produceToBucket(t, sh, "4\n", 4)
