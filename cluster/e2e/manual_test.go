@@ -205,6 +205,9 @@ func newShell(t *testing.T) *shell {
 // jobNotice matches the shell's message about a job that was ended by a signal.
 var jobNotice = regexp.MustCompile(`(?m)^\S*bash: line \d+: +\d+ (Killed|Terminated) .*\n`)
 
+// slowAnswerNotice matches a line that any command may print on a busy machine.
+var slowAnswerNotice = regexp.MustCompile(`(?m)^kraftgo: no answer yet; still waiting\..*\n`)
+
 // execute runs a command. It returns nil as soon as the command has ended and its output matches
 // the lines of want. If this does not happen within 30 s, it returns the output.
 func (s *shell) execute(want []string, command string) (got []string) {
@@ -218,6 +221,7 @@ func (s *shell) execute(want []string, command string) (got []string) {
 		text := bytes.Clone(s.unread)
 		s.mu.Unlock()
 		rest := jobNotice.ReplaceAllString(strings.Replace(string(text), stepDone, "", 1), "")
+		rest = slowAnswerNotice.ReplaceAllString(rest, "")
 		got = strings.Split(strings.TrimSuffix(rest, "\n"), "\n")
 		if rest == "" {
 			got = []string{}
