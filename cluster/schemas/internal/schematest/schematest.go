@@ -79,7 +79,14 @@ func Nest(depth int, before, inner, after string) string {
 
 // Memory returns how many bytes f allocates, and by how much it grows its stack. It empties pools
 // first. No other test may run at the same time.
+//
+// With the race detector it runs f and returns 0. Pools then drop their items at random, so the figure
+// would differ from run to run, and from that of the released program.
 func Memory(f func()) int {
+	if raceDetector {
+		f()
+		return 0
+	}
 	runtime.GC()
 	runtime.GC()
 	var before, after runtime.MemStats
