@@ -27,8 +27,23 @@ func crowdedLog(t *testing.T, fs vfs.FS, k *durableWaiter) (*Log, *Client) {
 }
 
 // With one processor and a disk that takes no time, each goroutine would write a group of its own.
+// One time in 61, Go's scheduler lets a goroutine that yields go on at once. So only most bursts share.
 func TestGoroutinesThatAreReadyShareAWrite(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const bursts = 12
+	shared := 0
+	for clients := int32(30); clients < 30+bursts; clients++ {
+		if writesOfBurst(t, clients) < clients {
+			shared++
+		}
+	}
+	if shared <= bursts/2 {
+		t.Errorf("%d of %d bursts have shared a write, want most of them", shared, bursts)
+	}
+}
+
+// writesOfBurst returns how many writes store one entry of each of some clients that are ready at once.
+func writesOfBurst(t *testing.T, clients int32) (n int32) {
 	synctest.Test(t, func(t *testing.T) {
 		var writes atomic.Int32
 		fs := testFS(t)
@@ -40,7 +55,6 @@ func TestGoroutinesThatAreReadyShareAWrite(t *testing.T) {
 		}), newDurableWaiter())
 		defer l.Close()
 		writes.Store(0)
-		const clients = 40
 		var running sync.WaitGroup
 		for i := range wire.Partition(clients) {
 			k := newDurableWaiter()
@@ -52,10 +66,12 @@ func TestGoroutinesThatAreReadyShareAWrite(t *testing.T) {
 			})
 		}
 		running.Wait()
-		if n, entries := writes.Load(), len(replayed(t, fs)); n == clients || entries != clients+minCrowdEntries {
-			t.Errorf("%d writes have stored %d entries, want fewer than %d writes for %d", n, entries, clients, clients+minCrowdEntries)
+		n = writes.Load()
+		if entries := len(replayed(t, fs)); entries != int(clients)+minCrowdEntries {
+			t.Errorf("%d entries are stored, want %d", entries, clients+minCrowdEntries)
 		}
 	})
+	return n
 }
 
 func TestAVoidThatJoinsAGatheredGroupCancelsItsEntries(t *testing.T) {
