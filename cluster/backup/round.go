@@ -77,27 +77,31 @@ func (l *leader) plan(log *ledLog, p *replica.Partition, leadership replica.Lead
 	if c.kept.Next = next; current.Head != log.row.Chain.Head {
 		c.kept = only(current, next)
 	}
-	candidates := []bucket.Row{only(next, bucket.Chain{}), c.kept, only(current, next), only(s.newChain(now), bucket.Chain{})}
-	if t != nil {
-		candidates = slices.Insert(candidates, 2, log.row)
-	} else if current.ID != 0 && l.isOutdated(log, &current, s, now) && s.backlog(s.log.Start()) < l.targetBytes() {
-		candidates = slices.Insert(candidates, 1, candidates[3])
+	bases := [...]bucket.Row{
+		nextChain:     only(next, bucket.Chain{}),
+		presentEnd:    c.kept,
+		lastPoint:     log.row,
+		presentPieces: only(current, next),
+		newChain:      only(s.newChain(now), bucket.Chain{}),
 	}
-	if log.isLost == current.ID {
-		candidates = slices.DeleteFunc(candidates, func(r bucket.Row) bool { return r.Chain.ID == current.ID })
+	state := chainState{isLost: current.ID != 0 && log.isLost == current.ID, isDeleted: t != nil}
+	if t == nil && current.ID != 0 && l.isOutdated(log, &current, s, now) {
+		state.isCheapToRenew = s.backlog(s.log.Start()) < l.targetBytes()
 	}
-	for _, r := range candidates {
-		if !s.continues(&r.Chain, r.End) || t != nil && r.End.Offset < t.from {
-			continue
+	chosen := chooseBase(state, func(b base) bool {
+		r := &bases[b]
+		if !s.continues(&r.Chain, r.End) {
+			return false
 		}
 		if t != nil {
-			c.target = r
-			break
+			return r.End.Offset >= t.from
 		}
-		if c.backlog = s.backlog(r.End.Offset); c.backlog <= maxPackedPieces*l.targetBytes() {
-			c.target, c.pin = r, storage.Source{Log: s.log}.Pin(r.End.Offset, s.end)
-			break
-		}
+		c.backlog = s.backlog(r.End.Offset)
+		return c.backlog <= maxPackedPieces*l.targetBytes()
+	})
+	c.target = bases[chosen]
+	if chosen != noBase && t == nil {
+		c.pin = storage.Source{Log: s.log}.Pin(c.target.End.Offset, s.end)
 	}
 	return c
 }
