@@ -150,6 +150,10 @@ const LevelOfGroupNotes int16 = 4
 // LevelOfBackups is the lowest level at which every broker takes part in the points of a backup.
 const LevelOfBackups int16 = 4
 
+// LevelOfKeptTiers is the lowest level at which a disk marks its tiers, a leader that may lack
+// records takes them from the bucket, and the controller asks the brokers about their buckets.
+const LevelOfKeptTiers int16 = 5
+
 // LevelOfSchemas is the lowest level at which every broker can lead the schema registry, and validates records.
 const LevelOfSchemas int16 = 4
 

@@ -215,6 +215,9 @@ func (l *Log) disinheritLocked() error {
 // BeginLeading prepares the log for [Log.AppendAsLeader] after it has copied from another log. It
 // matters only if an incomplete copy leads, after an unclean election.
 func (l *Log) BeginLeading() error {
+	if err := l.Tiers().giveUpLost(); err != nil {
+		return l.fail(fmt.Errorf("begin to lead with %s: %w", l.config.Dir, err))
+	}
 	if s := l.Compacted(); max(s.CleanedTo, s.RemovedBelow) <= l.End() {
 		return nil
 	}

@@ -92,6 +92,7 @@ type Log struct {
 		// segment shows it.
 		savedStart wire.Offset
 		trash      []trash
+		tierMark   TierMark // as Config.KeepTierMark has stored it
 	}
 }
 
@@ -136,6 +137,10 @@ func (l *Log) SetOptions(o Options) error {
 	mustSync := previous.Replicated && !o.Replicated && l.syncer.dirty
 	l.mu.options = o
 	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
+	var err error
+	if l.checkOpenLocked() == nil {
+		err = l.Tiers().markLocked()
+	}
 	l.mu.Unlock()
 	if l.config.OnRetention != nil && l.Size() > 0 && (previous.RetentionAge != o.RetentionAge || previous.RetentionBytes != o.RetentionBytes || previous.KeepOld != o.KeepOld || previous.ProducerIDExpiration != o.ProducerIDExpiration) {
 		l.config.OnRetention()
@@ -143,7 +148,7 @@ func (l *Log) SetOptions(o Options) error {
 	if mustSync {
 		l.RequestSync()
 	}
-	return nil
+	return err
 }
 
 // Dir returns the partition's directory.
@@ -204,7 +209,8 @@ func (l *Log) ClearSuspect() error {
 		// is removed last: it must not be gone while partition.metadata still names the other
 		// partition.
 		err := l.writePartitionMetadata()
-		if err == nil && l.tier.Load() == nil { // Open may have left the files of a tier that does not fit
+		// Open may have left the files of a tier that does not fit. One that is marked can still be regained.
+		if err == nil && l.tier.Load() == nil && !l.mu.tierMark.IsSet {
 			err = l.Tiers().removeFiles()
 		}
 		if err == nil {

@@ -69,6 +69,8 @@ type Options struct {
 	// markers are removed: [Log.Clean] removes them only below [Log.AllowRemovalBelow]. The log then
 	// stores that offset in a file which kraftgo 0.2 does not keep up to date.
 	SharedRemoval bool
+	// MarksTier means that a tier gets a [TierMark], which kraftgo 0.4 does not keep up to date.
+	MarksTier bool
 }
 
 func (o Options) withDefaults() Options {
@@ -173,6 +175,8 @@ type Config struct {
 	// CheckRoom is called before files are written that recovery can do without. It returns nil, or an
 	// error for which [IsFull] is true. It may be nil.
 	CheckRoom func() error
+	// KeepTierMark stores Kept.Tier. Only the removal of a mark must be durable when it returns.
+	KeepTierMark func(TierMark) error
 }
 
 // Kept is what the log directory remembers of a log. It is stored outside the log's own files.
@@ -190,6 +194,8 @@ type Kept struct {
 	// Started means that the log has had a file. If its directory is missing at Open, the replica
 	// is suspect.
 	Started bool
+	// Tier says whether the log must have a tier.
+	Tier TierMark
 }
 
 // Keeper stores, outside the log's own directory, what the next [Open] gets as [Kept]. Note may be

@@ -148,7 +148,7 @@ func (l *Log) retain(highWatermark, trimmedTo wire.Offset) (int, error) {
 	}
 	// A damaged log refuses appends, so it does not grow. Its records are kept, so that the offset
 	// of the damage stays valid for Accept.
-	if l.mu.options.KeepOld || l.tier.Load() != nil || l.suspect.damagedAt != noOffset {
+	if l.mu.options.KeepOld || l.tier.Load() != nil || l.mu.tierMark.IsSet || l.suspect.damagedAt != noOffset {
 		return 0, nil
 	}
 	segments := l.currentSegments()
@@ -297,7 +297,7 @@ func (l *Log) ProducersDue() (at time.Time, ok bool) {
 func (l *Log) oldestDueLocked() (at time.Time, ok bool) {
 	o := &l.mu.options
 	segments := l.currentSegments()
-	if o.KeepOld || l.tier.Load() != nil || len(segments) == 0 || segments[0].Size() == 0 || l.suspect.damagedAt != noOffset {
+	if o.KeepOld || l.tier.Load() != nil || l.mu.tierMark.IsSet || len(segments) == 0 || segments[0].Size() == 0 || l.suspect.damagedAt != noOffset {
 		return at, false
 	}
 	// If the log is too large, the segment is due now. Perhaps Retain could not delete it before,

@@ -91,8 +91,11 @@ func (v Tiers) writeTier(t *Tier, epochs []wire.EpochStart) error {
 	return nil
 }
 
-// removeFiles removes the files of a tier, durably. Without them it does not sync.
+// removeFiles removes the mark and the files of a tier, durably. Without them it does not sync.
 func (v Tiers) removeFiles() error {
+	if err := v.keepMarkLocked(TierMark{}); err != nil {
+		return err
+	}
 	for _, name := range tierFiles {
 		err := v.log.config.FS.Remove(v.log.config.Dir + "/" + name)
 		if err == nil {
@@ -135,9 +138,9 @@ func (v Tiers) trimTierLocked(start wire.Offset) error {
 		if err := v.writeTier(t, l.epochs.appendFrom(nil, start)); err != nil {
 			return err
 		}
-		l.tier.Store(t)
+		err := v.setLocked(t)
 		l.epochs.cutStart(start)
-		return nil
+		return err
 	}
 }
 
@@ -159,6 +162,8 @@ func (p *opener) loadTier() error {
 	switch {
 	case found > 0 && valid == 0:
 		return l.suspect.markSuspectLocked(fmt.Sprintf("the files %s are damaged, so the records in the bucket are unknown", strings.Join(tierFiles, " and ")))
+	case found == 0 && p.kept.Tier.IsSet:
+		return l.suspect.markSuspectLocked(fmt.Sprintf("the files %s are missing, so the records in the bucket are unknown", strings.Join(tierFiles, " and ")))
 	case valid == 1:
 		return ignoreFull(l.Tiers().writeTier(p.tier, slices.Clone(p.tierEpochs)))
 	}
@@ -285,7 +290,9 @@ func (v Tiers) MoveToTier(from wire.Offset, to logcopy.Position, place []byte) e
 			l.mu.writer.Close()
 		}
 	}
-	l.tier.Store(t)
+	if err := v.setLocked(t); err != nil {
+		return err
+	}
 	local := l.LocalStart()
 	if err := l.dropOldestLocked(n, to.Offset); err != nil {
 		return err

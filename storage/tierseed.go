@@ -54,6 +54,9 @@ func DecodeSeed(b []byte) (*Seed, error) {
 // Seed returns what a copy begins with, or nil if the log has no tier.
 func (s Source) Seed() (*Seed, error) {
 	l := s.Log
+	if _, isLost := l.Tiers().Lost(); isLost {
+		return nil, errLostTier // a copy would not know of it
+	}
 	if l.tier.Load() == nil {
 		return nil, nil
 	}
@@ -126,7 +129,7 @@ func (r Receiver) BeginWith(seed *Seed) error {
 	l.start.Store(int64(seed.End))
 	l.snapshots.resetLocked(seed.End)
 	l.Tiers().adoptProducersLocked(seed.Producers)
-	return nil
+	return l.Tiers().markLocked()
 }
 
 func (v Tiers) writeSeedLocked(seed *Seed) (err error) {

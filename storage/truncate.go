@@ -19,7 +19,7 @@ import (
 // cut is durable when Truncate returns.
 //
 // If `to` is at or past End, nothing changes. If the new end is below Start, Start is lowered to
-// it. If `to` is below the first segment, the log becomes empty, and starts at `to`.
+// it. If `to` is below the first segment, the log becomes empty, and starts at `to`, or where its tier began.
 func (l *Log) Truncate(to wire.Offset) (wire.Offset, error) {
 	return Deleter{l, DeletedAsDivergent}.truncate(to)
 }
@@ -39,6 +39,9 @@ func (d Deleter) truncate(to wire.Offset) (wire.Offset, error) {
 	segments := l.currentSegments()
 	i := findSegment(segments, to)
 	if i < 0 {
+		if mark := l.mu.tierMark; mark.IsSet { // a later start would claim that the tier was deleted on purpose
+			to = min(to, mark.Start)
+		}
 		return to, l.truncateFullyLocked(to, d.Reason)
 	}
 	start, end := l.Start(), l.End()

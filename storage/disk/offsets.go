@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"sync"
 
+	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -173,6 +174,18 @@ func (k *keeper) Start(offset wire.Offset) error {
 	}
 	k.d.markDirtyIfOpen(k.entry.Key())
 	return nil
+}
+
+// keepTierMark is KeepTierMark of [storage.Config]. A mark is set without a sync, since all tiers of a
+// disk may get theirs at once, and the next start sets one that a power cut has lost.
+func (k *keeper) keepTierMark(m storage.TierMark) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.data.HasTier, k.data.TierStart = m.IsSet, m.Start
+	if m.IsSet {
+		return k.writeLocked()
+	}
+	return k.writeDurably()
 }
 
 // Begin implements [storage.Keeper]. It writes to the manifest, durably, that the log has files.

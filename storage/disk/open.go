@@ -314,10 +314,11 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 		FS: d.logFS, Dir: d.options.Dir + "/" + e.DirName(), TopicID: e.TopicID, Partition: e.Partition, Listed: listed, Files: d.files,
 		Kept: storage.Kept{
 			RecoveryPoint: r.recoveryPoint, LogStart: slot.Start, Noted: slot.Durable, Clean: clean && known && point <= slot.Limit, Started: e.hadFiles,
+			Tier: storage.TierMark{IsSet: slot.HasTier, Start: slot.TierStart},
 		},
 		WAL: d.wal, Keeper: r.keeper, Schedule: d.options.Schedule, OnFault: d.markFailed, Now: d.options.Now, AgreedTime: d.options.AgreedTime,
 		OnDirty: func() { d.markDirty(r) }, OnRetention: func() { d.markDirty(r) }, OnAppended: d.countAppended,
-		CheckRoom: d.options.Room.CheckCheckpoint,
+		CheckRoom: d.options.Room.CheckCheckpoint, KeepTierMark: r.keeper.keepTierMark,
 	}
 	if config.Schedule == nil {
 		config.Schedule = d.syncers.schedule

@@ -17,7 +17,7 @@ const (
 	OwnerFile    = "partition.metadata"
 	SuspectFile  = "suspect"
 	CleanedFile  = "cleaned-offset"
-	TierCopyFile = "tier.copy" // has the same, since nothing else on the disk shows the tier
+	TierCopyFile = "tier.copy" // has the same, since nothing else on the disk says where the tier is
 	TierFile     = "tier"
 )
 

@@ -27,6 +27,9 @@ type Slot struct {
 	// Watermark is the high watermark as it was when the field Durable was last written. Clients
 	// may have read all records below it.
 	Watermark wire.Offset
+	// HasTier says that the log has a tier, which begins at TierStart or later.
+	HasTier   bool
+	TierStart wire.Offset
 }
 
 // ParseSlot parses the first SlotSize bytes of b. isValid is false if their checksum is wrong.
@@ -34,6 +37,9 @@ func ParseSlot(b []byte) (s Slot, isValid bool) {
 	r := wire.NewReader(b)
 	s.Key = wire.TopicIDPartition{Topic: r.UUID(), Partition: wire.Partition(r.Int32())}
 	s.Durable, s.Limit, s.Start, s.Watermark = wire.Offset(r.Int64()), wire.Offset(r.Int64()), wire.Offset(r.Int64()), wire.Offset(r.Int64())
+	if tier := wire.Offset(r.Int64()); tier > 0 {
+		s.HasTier, s.TierStart = true, tier-1
+	}
 	return s, binary.BigEndian.Uint32(b[SlotSize-4:]) == crc32.ChecksumIEEE(b[:SlotSize-4])
 }
 
@@ -41,7 +47,11 @@ func ParseSlot(b []byte) (s Slot, isValid bool) {
 func (s *Slot) Encode(b *[SlotSize]byte) {
 	copy(b[:], s.Key.Topic[:])
 	binary.BigEndian.PutUint32(b[16:], uint32(s.Key.Partition))
-	for i, o := range [...]wire.Offset{s.Durable, s.Limit, s.Start, s.Watermark, 0} {
+	var tier wire.Offset // 0: there is none
+	if s.HasTier {
+		tier = s.TierStart + 1
+	}
+	for i, o := range [...]wire.Offset{s.Durable, s.Limit, s.Start, s.Watermark, tier} {
 		binary.BigEndian.PutUint64(b[20+8*i:], uint64(o))
 	}
 	binary.BigEndian.PutUint32(b[SlotSize-4:], crc32.ChecksumIEEE(b[:SlotSize-4]))

@@ -67,6 +67,9 @@ type recordedLog struct {
 	durable wire.Offset
 	// cleaned means that Kafka has compacted the log.
 	cleaned bool
+	// hasTier means that the bucket has the records from tierStart up to the first file.
+	hasTier   bool
+	tierStart wire.Offset
 }
 
 // isKraftgo reports whether the log is in the manifest of a log directory of kraftgo.

@@ -44,6 +44,7 @@ func (d *directory) readSlots() {
 				d.report(DamagedDirectory, format.SlotsFile, at, at+format.SlotSize, "the offsets of %s have a wrong checksum", name)
 			case slot.Key == l.replica:
 				l.durable, l.start, limit = slot.Durable, slot.Start, slot.Limit
+				l.hasTier, l.tierStart = slot.HasTier, slot.TierStart
 			}
 		}
 		if o, ok := points[name]; ok {

@@ -101,6 +101,9 @@ func (l *logCheck) checkTier() {
 			hasValid = hasValid || damaged[name] == nil
 		}
 	}
+	if l.recorded.hasTier && len(damaged) == 0 {
+		damaged[format.TierFile] = fs.ErrNotExist
+	}
 	for _, name := range []string{format.TierFile, format.TierCopyFile} {
 		if err := damaged[name]; err != nil && hasValid {
 			l.reportFinding(Finding{Kind: DamagedSnapshot, File: l.dir + "/" + name, Detail: err.Error()})

@@ -83,7 +83,7 @@ func (r *Repair) lowerRecorded(partition string, end wire.Offset) error {
 		return r.lowerCheckpoints(partition, end)
 	}
 	l := d.logs[partition]
-	slot := format.Slot{Key: l.replica, Durable: min(l.durable, end), Limit: end, Start: min(l.start, end)}
+	slot := format.Slot{Key: l.replica, Durable: min(l.durable, end), Limit: end, Start: min(l.start, end), HasTier: l.hasTier, TierStart: l.tierStart}
 	var b [format.SlotSize]byte
 	slot.Encode(&b)
 	return r.writeSlot(int64(d.slots[partition])*format.SlotSize, b[:])

@@ -56,7 +56,7 @@ type world struct {
 	crashedKept storage.Kept
 }
 
-var options = storage.Options{SegmentBytes: 1024, KeepOld: true, Replicated: true}
+var options = storage.Options{SegmentBytes: 1024, KeepOld: true, Replicated: true, MarksTier: true}
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{T: t, random: rand.New(rand.NewPCG(seed, 0)), chain: bucket.Chain{ID: 1, End: bucket.EmptyAt(0)}}
@@ -78,7 +78,7 @@ func (w *world) newReader() {
 func (w *world) open(files *vfs.Mem, kept storage.Kept) {
 	k := &keeper{kept}
 	w.files, w.keeper, w.steps, w.crashed = files, k, -1, nil
-	log, report, err := storage.Open(storage.Config{Dir: "/log", Kept: kept, Keeper: k, Schedule: func(*storage.Log) {}, FS: vfs.Inject(files, func(vfs.Op, string) error {
+	log, report, err := storage.Open(storage.Config{Dir: "/log", Kept: kept, Keeper: k, KeepTierMark: k.keepMark, Schedule: func(*storage.Log) {}, FS: vfs.Inject(files, func(vfs.Op, string) error {
 		if w.steps--; w.steps == 0 {
 			w.crashed, w.crashedKept = files.Crash(w.random), k.Kept
 		}
