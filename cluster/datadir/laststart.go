@@ -18,6 +18,13 @@ type LastStart struct {
 	IsSecure  bool           `json:"secure,omitempty"`
 	Listeners []LastListener `json:"listeners"` // for clients, in their order
 	Flags     string         `json:"flags"`     // from where the last start that succeeded had its settings
+	Bucket    LastBucket     `json:"bucket,omitzero"`
+}
+
+// LastBucket is where a node has had its backup. Paths are absolute.
+type LastBucket struct {
+	Address string `json:"address"`
+	KeyFile string `json:"keyFile,omitempty"`
 }
 
 // LastListener is a listener of a [LastStart].

@@ -14,7 +14,7 @@ const (
 // log.retention.bytes is not among them, since its default deletes nothing.
 var KeptByCluster = protectivesNamed(
 	"log.retention.ms", "log.cleanup.policy", "log.cleaner.delete.retention.ms", "log.cleaner.min.compaction.lag.ms",
-	"offsets.retention.minutes", "producer.id.expiration.ms", "transactional.id.expiration.ms", "delete.topic.enable",
+	"offsets.retention.minutes", "producer.id.expiration.ms", "transactional.id.expiration.ms", "delete.topic.enable", BucketWindow,
 )
 
 func protectivesNamed(names ...string) map[string]*Protective {

@@ -32,6 +32,7 @@ var Protectives = []Protective{
 	{Names: []string{"producer.id.expiration.ms"}, isSafer: isHigher},
 	{Names: []string{"transactional.id.expiration.ms"}, isSafer: isHigher},
 	{Names: []string{"delete.topic.enable"}, isSafer: isOff},
+	{Names: []string{BucketWindow}, isSafer: isHigher},
 
 	{Names: []string{"log.durability"}},
 	{Names: []string{"log.flush.interval.messages"}, isSafer: isLower},

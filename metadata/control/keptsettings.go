@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -77,6 +78,7 @@ var safestValues = map[string]string{
 	"producer.id.expiration.ms":         highestInt,
 	"transactional.id.expiration.ms":    highestInt,
 	"delete.topic.enable":               "false",
+	config.BucketWindow:                 centuryMs,
 }
 
 // A century still fits into a time.Duration.
@@ -158,6 +160,33 @@ func NoteStartSettings(m *metadata.Image, id wire.BrokerID, epoch wire.BrokerEpo
 // that is as safe. A broker that omits the setting has the present value, so the value outlives all
 // the nodes that were given it.
 func valueToKeep(p *config.Protective, present string, brokers []StartSettings) string {
+	if median := reachedByHalf(p, present, brokers); p.CompareSafety(median, p.Value(nil)) > 0 {
+		return median
+	}
+	return p.Value(nil)
+}
+
+// SharedBucketWindow returns the longest window of the backup that at least half of the brokers have, in milliseconds.
+// That may be below the default. It returns 0 while brokers do not report their settings.
+func (s Settings) SharedBucketWindow(m *metadata.Image) int64 {
+	var all []StartSettings
+	m.Brokers(func(b *metadata.BrokerInfo) bool {
+		reported, _ := startSettingsNotes.Read(m, brokerNotes(b.Broker).Name) // after an error, the cluster's value counts
+		all = append(all, reported)
+		return true
+	})
+	if len(all) == 0 || m.Level() < metadata.LevelOfKeptSettings {
+		return 0
+	}
+	p := config.KeptByCluster[config.BucketWindow]
+	ms, err := strconv.ParseInt(reachedByHalf(p, clusterValue(m, p), all), 10, 64)
+	if err != nil {
+		return mustInt(clusterValue(m, p))
+	}
+	return ms
+}
+
+func reachedByHalf(p *config.Protective, present string, brokers []StartSettings) string {
 	var values []string
 	for _, s := range brokers {
 		given, isGiven := s.Given[p.Names[0]]
@@ -172,10 +201,7 @@ func valueToKeep(p *config.Protective, present string, brokers []StartSettings) 
 		}
 	}
 	slices.SortFunc(values, p.CompareSafety)
-	if median := values[len(values)/2]; p.CompareSafety(median, p.Value(nil)) > 0 {
-		return median
-	}
-	return p.Value(nil)
+	return values[len(values)/2]
 }
 
 // Omitted returns the names of the protective settings that this start omits, and that are in force

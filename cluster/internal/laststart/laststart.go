@@ -87,6 +87,7 @@ func (l *Settings) KeepOmittedSettings(data string, check func(map[string]string
 		log.Warn("this start omits a setting that protected the node at its last start, so the value stays; to change it on purpose, give it with --set", "setting", name, "value", kept[name])
 	}
 	maps.Copy(l.given, kept)
+	l.keepBucket(log)
 	return nil
 }
 
@@ -232,7 +233,7 @@ func formerListener(last []datadir.LastListener, listeners string) string {
 // changed. It is called before they take effect, with m nil, and again when the start has
 // succeeded. Only then are the flags replaced, so that an error can name those that worked.
 func (l *Settings) RememberStart(endpoints []sockets.Endpoint, m *metadata.Image) error {
-	s := datadir.LastStart{Settings: map[string]string{}, Flags: l.Flags, IsSecure: l.IsSecure}
+	s := datadir.LastStart{Settings: map[string]string{}, Flags: l.Flags, IsSecure: l.IsSecure, Bucket: l.bucketToRemember(m != nil)}
 	for name, value := range l.given {
 		if isRestrictive(name, value) || slices.ContainsFunc(config.Protectives, func(p config.Protective) bool { return p.CanBeSafer() && slices.Contains(p.Names, name) }) {
 			s.Settings[name] = value
