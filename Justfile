@@ -69,6 +69,10 @@ sim-metadata SEEDS="2000" FIRST="0":
 sim-nodes SEEDS="1000" FIRST="0":
     GOGC=400 SIM_DATA_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest -tags synctests ./cluster/simnodes -run SimulatedClusters -v -timeout 4h
 
+# clusters with a backup that start from old copies, lose their only replicas and recover their quorum: SEEDS runs
+sim-histories SEEDS="300" FIRST="0":
+    GOGC=400 SIM_HISTORY_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest -tags synctests ./cluster/simnodes -run SimulatedHistories -v -timeout 4h
+
 # whole clusters in one goroutine, under faults, replayable to the byte: SEEDS runs
 sim SEEDS="5000" FIRST="0":
     SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest ./cluster/sim -run 'TestSimulate$' -v -timeout 60m

@@ -259,10 +259,14 @@ func (p *PartitionRecord) appendTo(b []byte) []byte {
 	b = wire.AppendInt32(b, int32(p.LeaderEpoch))
 	b = wire.AppendInt32(b, int32(p.Epoch))
 	b = appendBrokers(appendBrokers(appendBrokers(appendBrokers(b, p.Adding), p.Removing), p.ELR), p.LastKnownELR)
-	if p.LossEpoch != 0 {
-		return wire.AppendInt32(wire.AppendBool(b, p.Unsynced), int32(p.LossEpoch))
+	if p.LossEpoch == 0 && !p.AwaitsTier {
+		return appendUnsynced(b, p.Unsynced)
 	}
-	return appendUnsynced(b, p.Unsynced)
+	b = wire.AppendInt32(wire.AppendBool(b, p.Unsynced), int32(p.LossEpoch))
+	if p.AwaitsTier {
+		b = wire.AppendBool(b, true)
+	}
+	return b
 }
 
 func (p *PartitionRecord) decode(r *wire.Reader) {
@@ -275,6 +279,7 @@ func (p *PartitionRecord) decode(r *wire.Reader) {
 	if r.Remaining() > 0 {
 		p.LossEpoch = wire.LeaderEpoch(r.Int32())
 	}
+	p.AwaitsTier = r.Remaining() > 0 && r.Bool()
 }
 
 // Type implements [Record].
@@ -287,10 +292,13 @@ func (p *PartitionChange) appendTo(b []byte) []byte {
 	b = wire.AppendInt32(b, int32(p.Leader))
 	b = appendBrokers(wire.AppendBool(b, p.BumpLeaderEpoch), p.Replicas)
 	b = appendBrokers(appendBrokers(appendBrokers(appendBrokers(b, p.Adding), p.Removing), p.ELR), p.LastKnownELR)
-	if p.LeastLeaderEpoch == 0 && !p.MayLoseRecords {
+	if p.LeastLeaderEpoch == 0 && !p.MayLoseRecords && p.TierWait == TierWaitStays {
 		return appendUnsynced(b, p.Unsynced)
 	}
 	b = wire.AppendInt32(wire.AppendBool(b, p.Unsynced), int32(p.LeastLeaderEpoch))
+	if p.TierWait != TierWaitStays {
+		return wire.AppendInt8(wire.AppendBool(b, p.MayLoseRecords), int8(p.TierWait))
+	}
 	if p.MayLoseRecords {
 		b = wire.AppendBool(b, true)
 	}
@@ -307,6 +315,9 @@ func (p *PartitionChange) decode(r *wire.Reader) {
 		p.LeastLeaderEpoch = wire.LeaderEpoch(r.Int32())
 	}
 	p.MayLoseRecords = r.Remaining() > 0 && r.Bool()
+	if r.Remaining() > 0 {
+		p.TierWait = TierWait(r.Int8())
+	}
 }
 
 // Type implements [Record].

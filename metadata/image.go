@@ -99,6 +99,9 @@ type PartitionInfo struct {
 	// LossEpoch is the last leader epoch whose leader may rightly lack committed records, as after
 	// an unclean election. Every later leader must have all that was committed from then on.
 	LossEpoch wire.LeaderEpoch
+	// AwaitsTier says that the topic is tiered, and that the leader may lack records which only the
+	// bucket has. No replica leads or follows until the leader has compared its log with the bucket.
+	AwaitsTier bool
 }
 
 // Reassigning reports whether a reassignment is under way.
@@ -340,7 +343,7 @@ func partitionRecord(t *Topic, i int) *PartitionRecord {
 	return &PartitionRecord{
 		Topic: t.ID, Partition: wire.Partition(i), Replicas: p.Replicas, ISR: p.ISR,
 		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Epoch: p.Epoch,
-		Adding: p.Adding, Removing: p.Removing, ELR: p.ELR, LastKnownELR: p.LastKnownELR, Unsynced: p.Unsynced, LossEpoch: p.LossEpoch,
+		Adding: p.Adding, Removing: p.Removing, ELR: p.ELR, LastKnownELR: p.LastKnownELR, Unsynced: p.Unsynced, LossEpoch: p.LossEpoch, AwaitsTier: p.AwaitsTier,
 	}
 }
 

@@ -242,6 +242,9 @@ func (c *ConfigRecord) level() int16 {
 }
 
 func (p *PartitionRecord) level() int16 {
+	if p.AwaitsTier {
+		return LevelOfKeptTiers
+	}
 	if p.LossEpoch != 0 {
 		return LevelOfLossEpochs
 	}
@@ -249,6 +252,9 @@ func (p *PartitionRecord) level() int16 {
 }
 
 func (p *PartitionChange) level() int16 {
+	if p.TierWait != TierWaitStays {
+		return LevelOfKeptTiers
+	}
 	if p.MayLoseRecords {
 		return LevelOfLossEpochs
 	}

@@ -138,7 +138,18 @@ type PartitionRecord struct {
 	ELR, LastKnownELR []wire.BrokerID
 	Unsynced          bool
 	LossEpoch         wire.LeaderEpoch
+	AwaitsTier        bool
 }
+
+// TierWait is a change of [PartitionInfo.AwaitsTier].
+type TierWait int8
+
+// All changes but TierWaitStays need [LevelOfKeptTiers].
+const (
+	TierWaitStays TierWait = iota
+	TierWaitBegins
+	TierWaitEnds
+)
 
 // PartitionChange changes the state of a partition. Its fields replace those of [PartitionInfo],
 // except that Replicas may be nil. The partition epoch rises by one. The leader epoch rises by one
@@ -153,6 +164,7 @@ type PartitionChange struct {
 	LeastLeaderEpoch wire.LeaderEpoch
 	// MayLoseRecords makes the resulting leader epoch the LossEpoch. It needs [LevelOfLossEpochs].
 	MayLoseRecords bool
+	TierWait       TierWait
 
 	Replicas          []wire.BrokerID // nil: the replicas stay as they are
 	Adding, Removing  []wire.BrokerID

@@ -193,7 +193,7 @@ func (s *State) applyPartition(r *PartitionRecord) {
 	t := s.writableTopic(old, 1)
 	t.Partitions = append(t.Partitions, PartitionInfo{
 		Replicas: r.Replicas, ISR: r.ISR, Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, Epoch: r.Epoch,
-		Adding: r.Adding, Removing: r.Removing, ELR: r.ELR, LastKnownELR: r.LastKnownELR, Unsynced: r.Unsynced, LossEpoch: r.LossEpoch,
+		Adding: r.Adding, Removing: r.Removing, ELR: r.ELR, LastKnownELR: r.LastKnownELR, Unsynced: r.Unsynced, LossEpoch: r.LossEpoch, AwaitsTier: r.AwaitsTier,
 	})
 	s.image.partitions++
 }
@@ -230,6 +230,9 @@ func (s *State) applyPartitionChange(r *PartitionChange) {
 	p.LeaderEpoch = max(p.LeaderEpoch, r.LeastLeaderEpoch)
 	if r.MayLoseRecords {
 		p.LossEpoch = p.LeaderEpoch
+	}
+	if r.TierWait != TierWaitStays {
+		p.AwaitsTier = r.TierWait == TierWaitBegins
 	}
 }
 

@@ -69,6 +69,7 @@ func (w *recordGenerator) draw(t *rapid.T) Record {
 		p := rapid.IntRange(0, w.topics[topic]-1).Draw(t, "partition")
 		return &PartitionChange{Topic: topic, Partition: wire.Partition(p), ISR: drawBrokers("isr"), Leader: wire.NoBroker, BumpLeaderEpoch: rapid.Bool().Draw(t, "bump"),
 			MayLoseRecords: rapid.Bool().Draw(t, "may lose records"),
+			TierWait:       TierWait(rapid.IntRange(0, 2).Draw(t, "tier wait")),
 			Replicas:       drawBrokers("replicas"), Adding: drawBrokers("adding"), Removing: drawBrokers("removing"), ELR: drawBrokers("elr"), LastKnownELR: drawBrokers("last known"), Unsynced: rapid.Bool().Draw(t, "unsynced")}
 	case k == 5 && !topic.IsZero():
 		delete(w.topics, topic)

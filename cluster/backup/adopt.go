@@ -1,93 +1,154 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
-// adopt is claim for a bucket with points that this cluster does not know. It returns the newest of them, and loads the rows
-// to go on from. The next point stops the cluster that has written them. restored is the point from which this cluster was
-// made with a take-over, or nil.
-func (c *controller) adopt(ctx context.Context, last committed, restored *bucket.Point) (*bucket.Point, error) {
-	bounded, cancel := context.WithTimeout(ctx, pinLimit)
+// takeOver is claim for a cluster that was restored from a point with a take-over. It returns the newest point, and
+// loads the rows of the restored one. The next point stops the original.
+func (c *controller) takeOver(ctx context.Context, last committed, restored *bucket.Point) (*bucket.Point, error) {
+	ctx, cancel := context.WithTimeout(ctx, pinLimit)
 	defer cancel()
-	b, cluster, known := c.bucket, c.Controller.Image().ClusterID(), restored
-	d, err := b.Descriptor(bounded)
-	switch {
-	case err != nil:
-		return nil, err
-	case restored != nil:
-		d.Cluster = cluster
-		if err := b.PutDescriptor(bounded, d); err != nil {
-			return nil, err
-		}
-	case d.Cluster != cluster:
-		return nil, refusalError{fmt.Errorf("%s has the backup of cluster %s, and this is %s, so it cannot be adopted", b.Address, d.Cluster, cluster)}
-	case last.Bucket == d.ID:
-		known = last.Point
-	default:
-		known = &bucket.Point{}
-	}
-	if err := c.claimDescriptor(bounded, last); err != nil {
-		return nil, err
-	}
-	names, err := b.ListPoints(bounded, known.Name.Number, 0)
+	d, err := c.bucket.Descriptor(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if names = slices.DeleteFunc(names, func(n bucket.PointName) bool { return restored == nil && n == known.Name }); len(names) == 0 {
-		if restored != nil {
-			return nil, fmt.Errorf("%s lists no point from the restored one on", b.Address)
-		}
-		return nil, refusalError{errors.New("the bucket has no point that this cluster does not know, so there is nothing to adopt")}
+	if err := c.ownDescriptor(ctx, d, last); err != nil {
+		return nil, err
 	}
-	newest, err := b.Point(bounded, names[len(names)-1])
+	names, err := c.bucket.ListPoints(ctx, restored.Name.Number, 0)
 	if err != nil {
 		return nil, err
 	}
-	if restored == nil {
-		restored = newest
+	if len(names) == 0 {
+		return nil, fmt.Errorf("%s lists no point from the restored one on", c.bucket.Address)
 	}
-	rows, err := b.Table(bounded, restored)
+	newest, err := c.bucket.Point(ctx, names[len(names)-1])
 	if err != nil {
 		return nil, err
 	}
-	c.adoptRows(newest, rows)
-	c.Log.Warn("this cluster goes on with the backup of another history, and stops any other cluster that writes there", "bucket", b.Address, "after_point", newest.Name.Number)
+	rows, err := c.bucket.Table(ctx, restored)
+	if err != nil {
+		return nil, err
+	}
+	for i := range rows {
+		rows[i] = withoutPacks(rows[i])
+	}
+	c.goOnAfter(newest, rows)
 	return newest, nil
 }
 
-// adoptRows goes on after a point from rows that are not its own. Their packs are found through a point's parents, so
-// the leaders pack these records again.
-func (c *controller) adoptRows(parent *bucket.Point, rows []bucket.Row) {
-	for i := range rows {
-		if r := &rows[i]; r.PacksFrom != 0 {
-			r.End, r.PacksFrom = r.Chain.End, 0
+// adopt is claim for a bucket with points that this cluster does not know. It returns the newest of them, and loads the rows
+// to go on from. The next point stops the cluster that has written them.
+func (c *controller) adopt(ctx context.Context, last committed, isForced bool) (*bucket.Point, error) {
+	ctx, cancel := context.WithTimeout(ctx, slowPoint)
+	defer cancel()
+	m := c.Controller.Image()
+	d, err := c.bucket.Descriptor(ctx)
+	if err != nil {
+		return nil, err
+	}
+	known, isTakenOver := last.Point, d.Cluster != m.ClusterID()
+	if last.Bucket != d.ID {
+		if isTakenOver {
+			return nil, refusalError{fmt.Errorf("%s has the backup of cluster %s, and this is %s, so it cannot be adopted", c.bucket.Address, d.Cluster, m.ClusterID())}
+		}
+		known = &bucket.Point{}
+	}
+	newest, err := c.newestUnknown(ctx, known)
+	switch {
+	case err != nil:
+		return nil, err
+	case newest == known && !isTakenOver:
+		return nil, refusalError{errors.New("the bucket has no point that this cluster does not know, so there is nothing to adopt")}
+	case isTakenOver && !isForced:
+		return nil, refusalError{takenOverError(c.bucket.Address, d.Cluster, newest.Name)}
+	}
+	own, err := c.keptRows(ctx, known, newest)
+	if err != nil {
+		return nil, err
+	}
+	foreign, err := c.keptRows(ctx, newest, newest)
+	if err != nil {
+		return nil, err
+	}
+	if isTakenOver {
+		if err := c.checkTiersExist(ctx, m, own); err != nil {
+			return nil, refusalError{err}
 		}
 	}
-	c.keepRows(parent, rows)
-	c.isAdopted = true
+	if err := c.ownDescriptor(ctx, d, last); err != nil {
+		return nil, err
+	}
+	if mutant.AdoptOtherHistory.On() {
+		own = foreign
+	}
+	c.goOnAfter(newest, adoptedRows(own, foreign, bucket.NewID))
+	if isRecoveredSince(m, last) && !isTakenOver {
+		c.forgotten = newest.Name
+	}
+	return withOwnPast(newest, known), nil
 }
 
-// earlierRows returns the rows of the newest kept point whose table is not lost, or none.
-func (c *controller) earlierRows(ctx context.Context, p *bucket.Point) (_ []bucket.Row, err error) {
-	for lost, horizon := p.Table, p.Horizon.Number; p.Parent.Number >= max(horizon, 1); {
-		if p, err = c.bucket.Point(ctx, p.Parent); err == nil && p.Table != lost {
-			var rows []bucket.Row
-			if rows, err = c.bucket.Table(ctx, p); err == nil {
-				return rows, nil
-			}
-			lost = p.Table
-		}
-		if err != nil && !bucket.IsLost(err) {
-			return nil, err
-		} else if p == nil {
-			break
+// newestUnknown returns the newest point that is not known, or else that one.
+func (c *controller) newestUnknown(ctx context.Context, known *bucket.Point) (*bucket.Point, error) {
+	names, err := c.bucket.ListPoints(ctx, known.Name.Number, 0)
+	names = slices.DeleteFunc(names, func(n bucket.PointName) bool { return n == known.Name })
+	if err != nil || len(names) == 0 {
+		return known, err
+	}
+	return c.bucket.Point(ctx, names[len(names)-1])
+}
+
+// keptRows returns the rows of a point, or none if they are lost, or a sweep may have taken their objects.
+func (c *controller) keptRows(ctx context.Context, p, newest *bucket.Point) (rows []bucket.Row, _ error) {
+	if p.Name.Number == 0 || !isKept(p, newest) {
+		return nil, nil
+	}
+	err := bucket.Reread(lossReadings, func() (err error) {
+		rows, err = c.bucket.Table(ctx, p)
+		return err
+	})
+	if bucket.IsLost(err) {
+		return nil, nil
+	}
+	return rows, err
+}
+
+// ownDescriptor claims a descriptor, which may have named another cluster so far.
+func (c *controller) ownDescriptor(ctx context.Context, d bucket.Descriptor, last committed) error {
+	if cluster := c.Controller.Image().ClusterID(); d.Cluster != cluster {
+		d.Cluster = cluster
+		if err := c.bucket.PutDescriptor(ctx, d); err != nil {
+			return err
 		}
 	}
-	return nil, nil
+	return c.claimDescriptor(ctx, last)
+}
+
+// withOwnPast returns the parent of the next point after an adoption. The other history may have removed marks and
+// keys that this one needs, and may have used the names of its marks for other points.
+func withOwnPast(newest, known *bucket.Point) *bucket.Point {
+	parent := *newest
+	parent.Keys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(newest.Keys, known.Keys))))
+	parent.Marks = slices.DeleteFunc(slices.Clone(known.Marks), func(m bucket.MarkedPoint) bool { return m.Point.Number < newest.Horizon.Number })
+	for _, foreign := range newest.Marks {
+		if !slices.ContainsFunc(parent.Marks, func(m bucket.MarkedPoint) bool { return m.Mark == foreign.Mark }) {
+			parent.Marks = append(parent.Marks, foreign)
+		}
+	}
+	slices.SortFunc(parent.Marks, func(a, b bucket.MarkedPoint) int { return cmp.Compare(a.Point.Number, b.Point.Number) })
+	return &parent
+}
+
+func (c *controller) goOnAfter(parent *bucket.Point, rows []bucket.Row) {
+	c.adoptRows(parent, rows)
+	c.Log.Warn("this cluster goes on with the backup of another history, and stops any other cluster that writes there", "bucket", c.bucket.Address, "after_point", parent.Name.Number)
 }

@@ -16,6 +16,8 @@ type Content struct {
 	Level      int16             `json:"level"`      // of kraftgo.version
 	Protection datadir.LastStart `json:"protection"` // of the controller's node
 	Records    []metadata.Record `json:"-"`          // see [control.PortableRecords]
+
+	Heritage heritage `json:"heritage,omitzero"`
 }
 
 func (c *Content) encode() []byte {

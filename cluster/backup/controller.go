@@ -44,6 +44,9 @@ type controller struct {
 	isAdopted bool               // rows are not those of that point
 	oldPoints []bucket.PointName // the first ones after the horizon
 
+	forgotten  bucket.PointName // that the next point adopts after a recovery; zero: none
+	keptWindow time.Duration    // of the cluster, for the next point
+
 	sweepHorizon bucket.PointName
 	sweepRoots   []bucket.PointName // of the points since sweepHorizon was chosen
 	sweepAt      time.Time
@@ -84,11 +87,13 @@ func (s *Service) takePoints(ctx context.Context) {
 			o.finish(nil, metadataError{quorum.ErrNotLeader})
 			c.endDuties()
 			c = nil
+			s.watchFirstPoint(ctx, m, status.Leader)
 			timer.Reset(idleInterval)
 			continue
 		}
 		if c == nil || c.term != status.Term {
 			c.endDuties()
+			s.startProblem.Store(nil)
 			c = &controller{Service: s, term: status.Term, duties: s.startDuties(ctx)}
 		}
 		begin := time.Now()
@@ -132,6 +137,13 @@ func (c *controller) noteProblem(ctx context.Context, problem error) {
 	if problem == errNoBucket {
 		problem = fmt.Errorf("the controller is broker %d, and %w", c.Settings.Broker, problem)
 	}
+	m := c.Controller.Image()
+	mayEnd := c.address() == config.NoBucket
+	if last, err := pointNote.Read(m, ""); err == nil && mayEnd && last.Point != nil {
+		if err := c.checkBrokersLeave(ctx, m, last); err != nil {
+			mayEnd, problem = false, err
+		}
+	}
 	bounded, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
 	// If this fails, another controller takes over.
@@ -140,7 +152,7 @@ func (c *controller) noteProblem(ctx context.Context, problem error) {
 		switch {
 		case err != nil:
 			return nil // each broker finds this problem in its own metadata
-		case c.address() == config.NoBucket && !hasOnlyCopy(m, noted.last) && notesOfPoints.Check(m) == nil:
+		case mayEnd && !hasOnlyCopy(m, noted.last) && notesOfPoints.Check(m) == nil:
 			records := removeNotes(m, pointKey, writtenKey, problemKey, damageKey, tieringKey, takeOverKey)
 			for _, r := range slices.Concat(noteResources(m, savingPrefix), noteResources(m, deletedPrefix)) {
 				records = append(records, removeResource(m, r)...)

@@ -72,12 +72,11 @@ func (s source) backlog(from wire.Offset) int64 {
 
 // newChain returns an empty chain at the start of the log, or one with the pieces of its tier.
 func (s source) newChain(now int64) bucket.Chain {
-	if t := s.log.Tiers().Remote(); t != nil {
-		place, err := bucket.DecodePlace(t.Place)
-		if err != nil {
-			return bucket.Chain{} // no log continues it, so the row stays, and says that it is behind
-		}
-		c := place.AsChain(t.Start, logcopy.Position{Offset: t.End, LastEpoch: s.log.EpochAt(t.End - 1)})
+	tier, err := tierRow(wire.TopicIDPartition{}, s.log)
+	if err != nil {
+		return bucket.Chain{} // no log continues it, so the row stays, and says that it is behind
+	}
+	if c := tier.Chain; tier.IsTiered {
 		c.ID, c.Epoch, c.Began, c.Extended, c.IsGrafted = bucket.NewID(), s.epoch, now, now, true
 		return c
 	}

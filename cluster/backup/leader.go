@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -31,13 +32,15 @@ type leader struct {
 	partitions *replica.Manager
 	round      atomic.Pointer[round] // the last one that was prepared
 	tieredRate pace.Limiter
+	mustRegain chan struct{} // has a token when the controller has asked for the tiers of new leaders
 
 	mu         sync.Mutex // is not held while the bucket is called
 	logs       map[wire.TopicIDPartition]*ledLog
 	bucket     *bucket.Bucket // nil: no point was prepared lately
 	number     int64          // of the point that was prepared last
 	preparedAt time.Time
-	advancedAt time.Time // when number last changed, since a point was committed
+	advancedAt time.Time              // when number last changed, since a point was committed
+	untaken    []backupstatus.GivenUp // see noteUntaken
 
 	tails     map[wire.TopicIDPartition]*tail
 	tailFiles int
@@ -199,6 +202,7 @@ func (l *leader) prepare(ctx context.Context, q request) error {
 		}
 	}
 	l.logs = logs
+	r.untaken = slices.Clone(l.untaken)
 	for _, p := range l.partitions.All() {
 		l.limitRemovalLocked(p)
 	}

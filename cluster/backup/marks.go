@@ -19,10 +19,11 @@ var markName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._-]{0,63}$`)
 
 // order asks the controller for a point now.
 type order struct {
-	mark, unmark string // may be empty
-	adopts       bool
-	done         chan error // has room for the result
-	point        bucket.PointName
+	mark, unmark  string // may be empty
+	adopts        bool
+	isForced      bool       // also from a cluster that has taken the backup over
+	done          chan error // has room for the result
+	point, parent bucket.PointName
 }
 
 // orderPoint returns when the controller has taken a point, and has written it to the bucket.
@@ -75,6 +76,7 @@ func (o *order) finish(p *bucket.Point, err error) {
 		return
 	}
 	if err == nil {
+		o.parent = p.Parent
 		if o.point = p.Name; o.mark != "" && !p.Name.IsExact {
 			err = fmt.Errorf("nothing was marked, since the point is loose: %s", strings.Join(p.WhyLoose, "; "))
 		}

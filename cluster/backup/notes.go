@@ -65,6 +65,12 @@ type committed struct {
 	Point    *bucket.Point `json:"point"`
 	Interval time.Duration `json:"interval"`
 	Window   time.Duration `json:"window"`
+
+	// These need [metadata.LevelOfKeptTiers].
+	Recoveries int64 `json:"recoveries,omitempty"` // of the metadata, before the point
+	// Forgotten is the newest point before the last recovery, if the cluster had to adopt it, while it is kept.
+	Forgotten bucket.PointName       `json:"forgotten,omitzero"`
+	GivenUp   []backupstatus.GivenUp `json:"givenUp,omitempty"`
 }
 
 // written is the newest point whose object is known to be in the bucket. A committed point cannot be
@@ -171,10 +177,14 @@ func (s *Service) Status() backupstatus.Status {
 		switch _, err := s.openBucket(); {
 		case err == errNoBucket:
 			out.IsOn = out.Problem != ""
+			out.IsOffSinceRestore = !out.IsOn && s.address() == "" && !RestoredAt(m).IsZero()
 		case m.Level() < metadata.LevelOfBackups:
 			out.IsOn, out.Problem = true, "the backup begins after 'kraftgo cluster upgrade finalize'"
 		default:
 			out.IsOn = true
+			if problem := s.startProblem.Load(); problem != nil {
+				out.Problem = *problem
+			}
 		}
 		return out
 	}
@@ -193,6 +203,7 @@ func (s *Service) Status() backupstatus.Status {
 			}
 		}
 	}
+	out.GivenUp = c.GivenUp
 	out.TieredPartitions, out.TieringProblem = c.Point.Tiered, noted.tiering
 	out.Damage = noted.damage
 	return out

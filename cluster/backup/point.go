@@ -141,7 +141,7 @@ func (c *controller) findInstant(ctx context.Context, parent bucket.PointName) (
 		byID[leader].rows = append(byID[leader].rows, row)
 	}
 	eachPartition(first, func(id wire.TopicIDPartition, p *metadata.PartitionInfo) {
-		if first.Broker(p.Leader) == nil {
+		if first.Broker(p.Leader) == nil || p.AwaitsTier {
 			leaderless = append(leaderless, id)
 			return
 		}
@@ -241,14 +241,20 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 			return nil, onlyCopyError(last.Address, err)
 		}
 	}
-	if restored != nil || o != nil && o.adopts {
-		parent, err = c.adopt(ctx, last, restored)
+	if restored != nil {
+		parent, err = c.takeOver(ctx, last, restored)
+	} else if o != nil && o.adopts {
+		parent, err = c.adopt(ctx, last, o.isForced)
 	} else if parent, err = c.claim(ctx, last); err == nil {
 		err = c.loadRows(ctx, parent)
+	}
+	if err == nil && last.Point != nil && last.Bucket != c.claimed.ID && last.Address != c.bucket.Address {
+		err = c.checkBrokersLeave(ctx, before, last)
 	}
 	if err != nil {
 		return nil, err
 	}
+	c.keptWindow = c.windowOf(before, noted)
 	if err := o.check(parent); err != nil {
 		return nil, refusalError{err}
 	}
@@ -338,7 +344,11 @@ func (a *attempt) writeContent(ctx context.Context, parent *bucket.Point, rows [
 			return nil, err
 		}
 	}
-	content := (&Content{Level: a.image.Level(), Protection: a.protection, Records: control.PortableRecords(a.image)}).encode()
+	heritage, err := a.heritage()
+	if err != nil {
+		return nil, err
+	}
+	content := (&Content{Heritage: heritage, Level: a.image.Level(), Protection: a.protection, Records: control.PortableRecords(a.image)}).encode()
 	// With the key in the hash, a new key also replaces the metadata, which has the credentials.
 	if p.MetadataHash = fmt.Sprintf("%s-%x", a.bucket.Keys[0].ID, sha256.Sum256(content)); p.MetadataHash != parent.MetadataHash || a.losses != nil {
 		p.Metadata, err = a.bucket.PutMetadata(ctx, number, content)
@@ -366,7 +376,21 @@ func (a *attempt) commit(ctx context.Context, parentNote string, parent, p *buck
 			p.Horizon = parent.Horizon
 		}
 		return slices.Concat(removeNotes(m, problemKey, takeOverKey), a.settleTiering(m, noted.tiering), a.settleBorrowing(m, restores, p), settleDeletions(m, p, a.saved), c.settleDamage(m, noted.damage, p),
-			setNote(m, pointKey, committed{c.bucket.Address, c.claimed.ID, p, c.interval, c.window}))
+			setNote(m, pointKey, a.noteOf(m, noted.last, p)))
 	})
 	return errors.Join(err, refusal)
+}
+
+// noteOf returns the note of a new point, which follows the note last.
+func (a *attempt) noteOf(m *metadata.Image, last committed, p *bucket.Point) committed {
+	note := committed{Address: a.bucket.Address, Bucket: a.claimed.ID, Point: p, Interval: a.interval, Window: a.keptWindow}
+	if m.Level() < metadata.LevelOfKeptTiers {
+		return note
+	}
+	note.Recoveries = int64(m.HistoryID().Generation)
+	note.GivenUp = a.givenUp(last.GivenUp, p)
+	if forgotten := cmp.Or(a.forgotten, last.Forgotten); forgotten.Number >= p.Horizon.Number && p.Name.Number > 1 {
+		note.Forgotten = forgotten
+	}
+	return note
 }

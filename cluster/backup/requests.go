@@ -49,8 +49,11 @@ func (s *Service) ServeClient(ctx context.Context, request string, by Caller) (s
 	case q.Action == backupstatus.ActionCancel:
 		err = s.cancelRestore(ctx, q.Name, by)
 	case q.Action == backupstatus.ActionAdopt:
-		by.Audit("adoption of the bucket requested")
-		_, err = s.orderPoint(ctx, &order{adopts: true})
+		by.Audit("adoption of the bucket requested", "force", q.IsForced)
+		o := &order{adopts: true, isForced: q.IsForced}
+		if _, err = s.orderPoint(ctx, o); err == nil {
+			a.Adopted = new(describePoint(o.parent))
+		}
 	case m.Config(notes)[pointKey] == "":
 		err = errors.New("this cluster has no point of a backup: 'kraftgo bucket status' shows why")
 	default:

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
@@ -34,6 +36,7 @@ type round struct {
 	expiry     *time.Timer   // ends the pins
 	packBy     time.Time     // after it, no further log is begun
 	spacing    time.Duration // between the first packs
+	untaken    []backupstatus.GivenUp
 
 	mu       sync.Mutex // is held during a step
 	done     step       // the last step after the preparation
@@ -47,6 +50,7 @@ type logCopy struct {
 	leadership replica.Leadership
 	isKeptOut  bool
 	isTiered   bool
+	givesUp    bool // the log is tiered, and lacks records of its pieces
 	// kept is the row if nothing is packed. target is the row that the packed batches continue; it has no
 	// chain if the log is too far ahead.
 	kept, target bucket.Row
@@ -67,6 +71,7 @@ func (l *leader) plan(log *ledLog, p *replica.Partition, leadership replica.Lead
 	if t != nil {
 		s.end = t.end
 	}
+	c.givesUp = log.isTiered && t == nil && s.lacksPieces(&log.row.Chain) && l.Controller.Image().Level() >= metadata.LevelOfKeptTiers
 	current, next := log.chains()
 	only := func(chain, next bucket.Chain) bucket.Row {
 		return bucket.Row{Partition: p.ID, Epoch: leadership.Epoch, Chain: chain, End: chain.End, Next: next}
@@ -164,6 +169,7 @@ func (r *round) upload(ctx context.Context) (a response, err error) {
 		return a, err
 	}
 	defer r.end()
+	a.GivenUp = r.untaken
 	packer, rows := r.bucket.NewPacker(r.number), make([]bucket.Row, 0, len(r.copies))
 	packer.AfterPack = func(packs int) {
 		if packs <= maxSpacedPacks {
@@ -185,6 +191,9 @@ func (r *round) upload(ctx context.Context) (a response, err error) {
 			if err == nil && chain.ID != 0 {
 				chain.Start = max(chain.Start, c.start)
 			}
+		}
+		if c.givesUp {
+			a.GivenUp = append(a.GivenUp, describeGivenUp(c.partition, r.number-1))
 		}
 		row.IsTiered = c.isTiered
 		rows = append(rows, row)

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
@@ -40,7 +41,41 @@ func (c *controller) loadRows(ctx context.Context, p *bucket.Point) error {
 
 func (c *controller) keepRows(p *bucket.Point, rows []bucket.Row) {
 	c.rows, c.rowsOf, c.isAdopted = make(map[wire.TopicIDPartition]bucket.Row, len(rows)), p.Name, false
+	c.forgotten = bucket.PointName{}
 	for _, r := range rows {
 		c.rows[r.Partition] = r
 	}
+}
+
+// adoptRows goes on after a point from rows that are not its own, and have no packs.
+func (c *controller) adoptRows(parent *bucket.Point, rows []bucket.Row) {
+	c.keepRows(parent, rows)
+	c.isAdopted = true
+}
+
+// earlierRows returns rows to go on from, by the newest kept point whose table is not lost, or none.
+func (c *controller) earlierRows(ctx context.Context, newest *bucket.Point) (_ []bucket.Row, err error) {
+	mayBeForeign := false
+	for p := newest; p.Parent.Number >= max(newest.Horizon.Number, 1); {
+		lost := p.Table
+		mayBeForeign = mayBeForeign || slices.Contains(newest.Roots, p.Name) // each adoption makes a root
+		if p, err = c.bucket.Point(ctx, p.Parent); bucket.IsLost(err) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		if p.Table == lost {
+			continue
+		}
+		switch rows, err := c.bucket.Table(ctx, p); {
+		case bucket.IsLost(err):
+		case err != nil:
+			return nil, err
+		case mayBeForeign:
+			return adoptedRows(nil, rows, bucket.NewID), nil
+		default:
+			return adoptedRows(rows, nil, bucket.NewID), nil
+		}
+	}
+	return nil, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,6 +67,7 @@ type Service struct {
 	orders           chan *order
 	jobs             topicJobs
 	first            atomic.Pointer[bucket.Bucket] // that was opened; its store keeps its connections and credentials
+	startProblem     atomic.Pointer[string]        // why the controller takes no first point; nil: no reason is known
 
 	// known is what the tiering has last been given.
 	known struct {
@@ -79,11 +81,15 @@ type Service struct {
 // New returns the backup of a broker with these partitions, and this protection at its start.
 func New(n Node, partitions *replica.Manager, protection datadir.LastStart) *Service {
 	protection.Flags = ""
+	// A restore needs neither the bucket nor the window of the original.
+	protection.Bucket = datadir.LastBucket{}
+	protection.Settings = maps.Clone(protection.Settings)
+	delete(protection.Settings, config.BucketWindow)
 	s := &Service{
 		Node: n, protection: protection, orders: make(chan *order), jobs: topicJobs{turn: make(chan struct{}, 1), byID: map[wire.TopicID]*topicJob{}},
 		interval: min(config.Milliseconds(n.Settings.StaticInt(config.BucketInterval)), 24*time.Hour), window: config.Milliseconds(n.Settings.StaticInt(config.BucketWindow)),
 	}
-	s.leader = &leader{Service: s, partitions: partitions, logs: map[wire.TopicIDPartition]*ledLog{}, tails: map[wire.TopicIDPartition]*tail{}}
+	s.leader = &leader{Service: s, partitions: partitions, logs: map[wire.TopicIDPartition]*ledLog{}, tails: map[wire.TopicIDPartition]*tail{}, mustRegain: make(chan struct{}, 1)}
 	return s
 }
 
@@ -122,6 +128,8 @@ func (s *Service) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	all.Go(func() { s.runJobs(ctx) })
+	all.Go(func() { s.endTierWaits(ctx) })
+	all.Go(func() { s.leader.regainTiers(ctx) })
 	if s.hasBucket() {
 		all.Go(func() { s.checkAtStart(ctx) })
 		all.Go(func() { s.leader.uploadPieces(ctx) })
@@ -162,6 +170,10 @@ const (
 	stepFill      step = "fill"
 	stepPositions step = "positions"
 	stepAbort     step = "abort"
+	// These need [metadata.LevelOfKeptTiers].
+	stepRegain step = "regain"
+	stepTiers  step = "tiers"
+	stepBucket step = "bucket"
 )
 
 // request is a call of the controller.
@@ -204,6 +216,32 @@ type response struct {
 	Epoch wire.BrokerEpoch `json:"epoch,omitempty"` // of a broker that has filled its replicas
 	Fill  fillState        `json:"fill,omitzero"`
 	Codes []wire.ErrorCode `json:"codes,omitempty"` // for the positions of each group
+
+	// These need [metadata.LevelOfKeptTiers].
+	Regained []election             `json:"regained,omitempty"`
+	GivenUp  []backupstatus.GivenUp `json:"givenUp,omitempty"`
+	Address  string                 `json:"address,omitempty"` // of the broker's bucket
+}
+
+// askAll makes a step on all brokers at once, and returns the answers that have come.
+func (n *Node) askAll(ctx context.Context, m *metadata.Image, s step) map[wire.BrokerID]response {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	answers := map[wire.BrokerID]response{}
+	m.Brokers(func(b *metadata.BrokerInfo) bool {
+		calls.Go(func() {
+			if a, err := n.call(ctx, b, request{Step: s}); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers[b.Broker] = a
+			}
+		})
+		return true
+	})
+	calls.Wait()
+	return answers
 }
 
 func (n *Node) call(ctx context.Context, b *metadata.BrokerInfo, q request) (a response, err error) {
@@ -243,6 +281,12 @@ func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
 			return response{}, s.serveAbort(ctx, q.Abort)
 		case stepPositions:
 			return s.servePositions(ctx, q)
+		case stepRegain:
+			return s.leader.serveRegain(), nil
+		case stepTiers:
+			return s.leader.serveTiers()
+		case stepBucket:
+			return s.serveBucket()
 		}
 		r := s.leader.round.Load()
 		if r == nil || r.id != q.Round {

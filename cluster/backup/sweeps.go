@@ -11,7 +11,7 @@ import (
 
 // nextHorizon returns the horizon of the point after parent. If the old points cannot be listed, it stays.
 func (c *controller) nextHorizon(ctx context.Context, parent *bucket.Point, now time.Time) bucket.PointName {
-	if now.Sub(parent.Horizon.At()).Abs() < c.window {
+	if now.Sub(parent.Horizon.At()).Abs() < c.keptWindow {
 		return parent.Horizon
 	}
 	c.oldPoints = slices.DeleteFunc(c.oldPoints, func(n bucket.PointName) bool { return n.Number <= parent.Horizon.Number })
@@ -23,11 +23,11 @@ func (c *controller) nextHorizon(ctx context.Context, parent *bucket.Point, now 
 	if len(c.oldPoints) > 0 && c.oldPoints[0].Number > parent.Horizon.Number+1 && c.followsGap(ctx, c.oldPoints[0]) {
 		past := *parent
 		past.Horizon.Number = c.oldPoints[0].Number - 1
-		if horizon := bucket.NextHorizon(&past, c.oldPoints[:1], now, c.window); horizon != past.Horizon {
+		if horizon := bucket.NextHorizon(&past, c.oldPoints[:1], now, c.keptWindow); horizon != past.Horizon {
 			return horizon
 		}
 	}
-	return bucket.NextHorizon(parent, c.oldPoints, now, c.window)
+	return bucket.NextHorizon(parent, c.oldPoints, now, c.keptWindow)
 }
 
 // followsGap reports whether the parent of a point is gone. That a listing lacks it is no proof.

@@ -130,7 +130,7 @@ func (s *Service) NoteLost(id wire.TopicIDPartition, chain uint64) {
 func (a *attempt) noteTiers(p, parent *bucket.Point, rows []bucket.Row) {
 	isRoot := a.isAdopted
 	for i, r := range rows {
-		if i < a.partitions && r.IsTiered && r.Chain.HasPieces() {
+		if i < a.partitions && r.IsTiered && (r.Chain.HasPieces() || r.Next.HasPieces()) {
 			p.Tiered++
 		}
 		before := a.rows[r.Partition]

@@ -41,6 +41,13 @@ func (c *Client) AdoptBucket(ctx context.Context) error {
 	return err
 }
 
+// TakeBucketBack is [Client.AdoptBucket] also for a backup that another cluster has taken over, if the tiered records of
+// this one are still there. It returns the other cluster's newest point, which is nil if the controller does not tell it.
+func (c *Client) TakeBucketBack(ctx context.Context) (*backupstatus.Point, error) {
+	a, err := c.requestBackup(ctx, "take the bucket back", backupstatus.Request{Action: backupstatus.ActionAdopt, IsForced: true})
+	return a.Adopted, err
+}
+
 // UnmarkPoint removes a mark.
 func (c *Client) UnmarkPoint(ctx context.Context, name string) error {
 	_, err := c.requestBackup(ctx, "remove a mark", backupstatus.Request{Action: backupstatus.ActionUnmark, Name: name})

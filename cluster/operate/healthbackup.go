@@ -18,6 +18,8 @@ const (
 	BackupHeld      ProblemKind = "backup-held-by-mark"
 	TieringBehind   ProblemKind = "tiering-behind"
 	PausedByRestore ProblemKind = "paused-by-restore"
+
+	RestoredWithoutBackup ProblemKind = "restored-without-backup"
 )
 
 // BackupStatus returns the state of the cluster's backup.
@@ -52,7 +54,10 @@ func (h *Health) assessBackup(byBroker map[int32]backupstatus.Status) {
 	if len(byBroker) == 0 {
 		return
 	}
-	status := byBroker[slices.Min(slices.Collect(maps.Keys(byBroker)))]
+	// Before the first point, only the brokers that have a bucket know of the backup.
+	ids := slices.Sorted(maps.Keys(byBroker))
+	first := slices.IndexFunc(ids, func(id int32) bool { return byBroker[id].IsOn })
+	status := byBroker[ids[max(first, 0)]]
 	if trouble := status.Trouble(); trouble != "" {
 		h.Problems = append(h.Problems, Problem{Kind: BackupFailing, Severity: Warning, Broker: NoBroker, Text: escape.Line(trouble), Next: "'kraftgo bucket status' shows more"})
 	} else if status.Damage != nil {
@@ -65,6 +70,11 @@ func (h *Health) assessBackup(byBroker map[int32]backupstatus.Status) {
 		name := escape.Line(marks[0].Name)
 		h.Notes = append(h.Notes, Problem{Kind: BackupHeld, Severity: Note, Broker: NoBroker, Text: "the mark " + name + " is older than the window of the backup, so the bucket only grows",
 			Next: "'kraftgo bucket unmark " + escape.Argument(marks[0].Name) + "' lets old points go"})
+	}
+	h.assessGivenUp(status.GivenUp)
+	if status.IsOffSinceRestore {
+		h.Notes = append(h.Notes, Problem{Kind: RestoredWithoutBackup, Severity: Note, Broker: NoBroker, Text: "the cluster was restored, and has no backup of its own",
+			Next: "start every node with --bucket and a new prefix, or with --bucket none if it needs no backup"})
 	}
 	if status.IsPaused {
 		h.Notes = append(h.Notes, Problem{Kind: PausedByRestore, Severity: Note, Broker: NoBroker, Text: "retention and the expiry of offsets are paused since the restore",

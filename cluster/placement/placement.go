@@ -189,6 +189,7 @@ func (p *Placement) addAssigned(list []replica.Assignment, image *metadata.Image
 			Unconfirmed: len(info.LastKnownELR) > 0, Unsynced: info.Unsynced, MinInSync: p.opts.Settings.MinInSync(image, t.Name, info),
 		},
 		MayLackRecords: len(info.Replicas) > 1 && slices.Contains(info.LastKnownELR, self),
+		AwaitsTier:     info.AwaitsTier,
 		Eligible:       slices.Contains(info.ELR, self),
 		Rebuilt:        slices.Contains(info.Adding, self) && control.IsReplacingLost(image, info),
 	})

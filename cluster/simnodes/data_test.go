@@ -712,6 +712,10 @@ func simulateData(t *testing.T, root string, seed uint64) {
 // TestSimulatedClusters runs SIM_DATA_SEEDS seeds, beginning with SIM_FIRST. With -failfast no new
 // run begins after one has failed. A failure shows the last SIM_LOG_LINES lines of the nodes' logs.
 func TestSimulatedClusters(t *testing.T) {
+	runSeeds(t, numberFromEnvironment("SIM_DATA_SEEDS", 4), simulateData)
+}
+
+func runSeeds(t *testing.T, seeds int, run func(t *testing.T, root string, seed uint64)) {
 	root, err := os.MkdirTemp(cmp.Or(os.Getenv("SIM_DIR"), "/dev/shm"), "kraftgo-sim-")
 	if err != nil {
 		root = t.TempDir()
@@ -720,7 +724,7 @@ func TestSimulatedClusters(t *testing.T) {
 	first := numberFromEnvironment("SIM_FIRST", 0)
 	var failed atomic.Bool
 	failfast := flag.Lookup("test.failfast").Value.String() == "true" // go test itself does not skip tests that have called Parallel
-	for seed := first; seed < first+numberFromEnvironment("SIM_DATA_SEEDS", 4); seed++ {
+	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			if failfast && failed.Load() {
@@ -731,7 +735,7 @@ func TestSimulatedClusters(t *testing.T) {
 					failed.Store(true)
 				}
 			}()
-			synctest.Test(t, func(t *testing.T) { simulateData(t, root, uint64(seed)) })
+			synctest.Test(t, func(t *testing.T) { run(t, root, uint64(seed)) })
 		})
 	}
 }

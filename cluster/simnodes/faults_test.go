@@ -160,6 +160,14 @@ func wipe(d *dataSimulation, x *simNode) func() {
 		release()
 		return nil
 	}
+	if d.leaveSoloTopicsToBucket() {
+		x.kill()
+		x.disk.EmptyLogs()
+		return func() {
+			x.start(asMember)
+			d.electSoloTopics(x)
+		}
+	}
 	d.giveUpSoloTopics()
 	// No bit flips for the rest of the run. The metadata may list the emptied replicas as in sync for
 	// a long time, and a flip could then damage the last copy.

@@ -60,6 +60,8 @@ type simulation struct {
 	// isLarge is set for the runs that measure costs. Their nodes have racks and raft's own settings, and
 	// do nothing only for the sake of checks.
 	isLarge bool
+	// hasRaftFiles is set for runs that copy or recover data directories. Raft's log is then in these, and has no faults.
+	hasRaftFiles bool
 
 	mu          sync.Mutex                   // no other lock is taken under it
 	log         bytes.Buffer                 // the logs of all nodes

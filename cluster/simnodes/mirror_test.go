@@ -356,6 +356,7 @@ func (m *simMirror) checkShareGroup(ctx context.Context, t operate.MirrorTopic) 
 
 // committedRecords is what a consumer of committed records finds in a partition.
 type committedRecords struct {
+	next               int64 // the first offset that was not read
 	start, stable, end int64
 	records            map[int64]string
 	values             map[string]string // of the keys that are not deleted
@@ -385,6 +386,7 @@ func readCommitted(ctx context.Context, c *kgo.Client, topic string, p int32) (o
 				delete(out.values, string(r.Key))
 			}
 		}
+		out.next = max(next, offset)
 		if out.stable, out.end = a.LastStableOffset, a.HighWatermark; next <= offset {
 			return out, errors.Join(kerr.ErrorForCode(a.ErrorCode), fetched.Err)
 		}

@@ -94,16 +94,17 @@ func (x *simNode) wipe() {
 type startKind int
 
 const (
-	asMember  startKind = iota // the node is in the cluster already
-	asFounder                  // the node founds the cluster
-	asNewNode                  // the node joins the cluster
+	asMember      startKind = iota // the node is in the cluster already
+	asFounder                      // the node founds the cluster
+	asNewNode                      // the node joins the cluster
+	asReplacement                  // the node joins in place of the broker with its id
 )
 
 // start starts a process on the node, and does not wait for it.
 func (x *simNode) start(kind startKind) {
 	s := x.sim
 	n := &simProcess{Config: cluster.Config{
-		Data: x.dir, Found: kind == asFounder, Join: kind == asNewNode, Seeds: s.gossipAddresses(x), Log: slog.New(slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelInfo})).With("node", x.number),
+		Data: x.dir, Found: kind == asFounder, Join: kind >= asNewNode, Replace: kind == asReplacement, Seeds: s.gossipAddresses(x), Log: slog.New(slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelInfo})).With("node", x.number),
 		Settings: map[string]string{},
 	}}
 	h := hooks.Hooks{
@@ -123,6 +124,9 @@ func (x *simNode) start(kind startKind) {
 	if s.isLarge {
 		n.Config.Settings["broker.rack"], h.Applied = fmt.Sprint(x.number%scaleRacks), nil
 		h.TuneQuorum = func(o *quorum.Options) { o.Store, o.Snapshots = x.store, x.snapshots }
+	}
+	if s.hasRaftFiles {
+		h.TuneQuorum = func(*quorum.Options) {}
 	}
 	if x.disk != nil {
 		x.disk.prepareStart(x, n, &h)
@@ -174,6 +178,9 @@ func (x *simNode) openSockets(n *simProcess) error {
 // createRaftFile creates an empty raft.db. The raft log of a simulated node is in memory, and not
 // in this file. But a node that starts takes the file as the sign that it has a metadata log.
 func (x *simNode) createRaftFile() error {
+	if x.sim.hasRaftFiles {
+		return nil
+	}
 	return os.WriteFile(filepath.Join(x.dir, "metadata", "raft.db"), nil, 0o600)
 }
 

@@ -154,6 +154,47 @@ func (d *dataSimulation) giveUpSoloTopics() {
 	}
 }
 
+// leaveSoloTopicsToBucket ends the writers of a tiered run, and reports whether only the bucket has the topics with
+// one replica some seconds later. They must then outlive the loss of any disk.
+func (d *dataSimulation) leaveSoloTopicsToBucket() bool {
+	if d.solo.client == nil || d.solo.areGivenUp || d.backup == nil || !d.backup.isTiered {
+		return false
+	}
+	d.checkSoloTopics()
+	hasFiles := func(x *simNode) bool {
+		return slices.ContainsFunc([]string{soloTopic, archiveTopic}, func(topic string) bool {
+			r := x.replica(d.newest().Topic(topic), 0)
+			return r != nil && r.Log().Size() > 0
+		})
+	}
+	for range 100 {
+		if !slices.ContainsFunc(d.nodes, hasFiles) {
+			return d.allReplicated()
+		}
+		d.pause(100 * time.Millisecond)
+	}
+	return false
+}
+
+// electSoloTopics lets the topics with one replica serve again, after x has started with empty disks.
+func (d *dataSimulation) electSoloTopics(x *simNode) {
+	for _, topic := range []string{soloTopic, archiveTopic} {
+		d.wait(3*time.Minute, "topic "+topic+" takes its records from the bucket", func() bool {
+			if !x.ready() {
+				return false
+			}
+			p := d.newest().Topic(topic).Partitions[0]
+			if p.Leader == wire.NoBroker {
+				ctx, cancel := contextFor(operatorTimeout)
+				defer cancel()
+				_, _ = kadm.NewClient(d.solo.client).ElectLeaders(ctx, kadm.ElectLiveReplica, kadm.TopicsSet{topic: {0: {}}}) // the next look shows the result
+			}
+			return p.Leader != wire.NoBroker && !p.AwaitsTier
+		})
+	}
+	d.faultCounts["wipe of tiered topics with one replica"]++
+}
+
 // moveAndLosePower moves the archive to node x, which loses power as soon as the move has ended.
 func moveAndLosePower(d *dataSimulation, x *simNode) func() {
 	if d.solo.client == nil || d.solo.areGivenUp || !d.awaitAllReplicated() {

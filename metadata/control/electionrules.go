@@ -93,6 +93,7 @@ type target struct {
 	comparedLeader   wire.BrokerID    // the choice of [ElectEligible]; NoBroker: there is none
 	mayHaveLost      bool             // earlier elections may have lost records, and have left no LossEpoch
 	leastLeaderEpoch wire.LeaderEpoch // see [electionRules.epochAboveLogs]
+	tierWait         metadata.TierWait
 }
 
 // unchanged returns the target that requests no change of p. planChange may still change the
@@ -126,7 +127,7 @@ func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want tar
 	minInSync := e.minInSyncOf(t.Name, want.replicas, want.adding)
 	c := &metadata.PartitionChange{
 		Topic: t.ID, Partition: i, ISR: want.isr, Leader: wire.NoBroker, Replicas: want.replicas, Adding: want.adding, Removing: want.removing,
-		LeastLeaderEpoch: want.leastLeaderEpoch, MayLoseRecords: want.mayHaveLost,
+		LeastLeaderEpoch: want.leastLeaderEpoch, MayLoseRecords: want.mayHaveLost, TierWait: want.tierWait,
 	}
 	isrLargeEnough := len(want.isr) >= minInSync
 	if !isrLargeEnough {
@@ -140,7 +141,7 @@ func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want tar
 	}
 	c.Unsynced = want.becomesFsync || p.Unsynced && !(isrLargeEnough && want.synced)
 	e.electLeader(p, want, minInSync, c)
-	c.BumpLeaderEpoch = c.Leader != p.Leader || len(without(p.Replicas, c.Replicas)) > 0
+	c.BumpLeaderEpoch = c.Leader != p.Leader || len(without(p.Replicas, c.Replicas)) > 0 || c.TierWait == metadata.TierWaitEnds
 	// With want.becomesFsync, the partition epoch must rise even if nothing else changes. The
 	// partition leader may have sent a request, before this change, which says that all records are
 	// synced. The controller must refuse this request, and does so because the request has the old
@@ -211,6 +212,7 @@ func (e *electionRules) electLeader(p *metadata.PartitionInfo, want target, minI
 		// eligible.
 		c.Leader, c.ISR, c.ELR, c.LastKnownELR = want.uncleanLeader, []wire.BrokerID{want.uncleanLeader}, nil, nil
 		c.MayLoseRecords = e.m.Level() >= metadata.LevelOfLossEpochs
+		c.TierWait = tierWaitAfterLoss(e.m, c.Topic)
 	}
 }
 

@@ -31,6 +31,8 @@ type Assignment struct {
 	Rebuilt bool
 	// Eligible says that this replica may be elected though it is not in sync (KIP-966).
 	Eligible bool
+	// AwaitsTier says that Leader must not lead before it has compared its log with the bucket.
+	AwaitsTier bool
 }
 
 // TopicSettings has a topic's settings for its logs and for its requests.
@@ -357,6 +359,15 @@ func (m *Manager) assign(a Assignment, settings func(topic string) TopicSettings
 	p.isLeaderAlone.Store(len(a.InSync) == 1)
 	p.rebuilt.Store(a.Rebuilt)
 	p.added.Store(slices.Contains(a.Adding, m.env.Broker))
+	if a.AwaitsTier {
+		if w := p.TierWait(); w != nil && w.Epoch == a.Epoch {
+			return nil
+		}
+		if a.Leader == m.env.Broker {
+			defer p.awaitTier(a.Epoch) // when the former role has ended
+		}
+		a.Leader = wire.NoBroker
+	}
 	if a.Leader == m.env.Broker {
 		m.fetchers.drop(p)
 		p.Lead(a.Assignment)

@@ -151,6 +151,7 @@ type Partition struct {
 		inSync   bool          // the metadata has this follower in the ISR
 		copy     copyProgress
 		cut      *cutState // nil: no cut was doubtful
+		tierWait *TierWait // nil: this replica is not an elected leader that awaits its tier
 		// isInFirstResponse is true while a follower still has the watermark of its former role.
 		isInFirstResponse bool
 		// reliedOn says that this follower is in the ISR, or may be elected though it is not in the
@@ -252,6 +253,7 @@ func (p *Partition) Lead(a replication.Assignment) {
 		p.mu.leaderships++
 	}
 	p.mu.follower, p.mu.leaderID = nil, wire.NoBroker
+	p.mu.tierWait = nil
 	p.mu.leader = replication.NewLeader(replication.LeaderConfig{
 		ID: p.env.Broker, Assigned: a, OwnMarks: own, HighWatermark: max(wire.Offset(p.watermark.Load()), p.log.LocalStart()),
 		Durability: s.Durability, LagMax: p.env.lagMax(), Eligible: p.env.Eligible, Now: p.env.Now(),
@@ -341,6 +343,7 @@ func (p *Partition) changeRole(f *replication.Follower, leader wire.BrokerID, co
 		f, leader, code = nil, wire.NoBroker, p.mu.retired
 	}
 	p.mu.leader, p.mu.follower, p.mu.leaderID = nil, f, leader
+	p.mu.tierWait = nil
 	if retire {
 		p.mu.retired = code
 	}

@@ -19,6 +19,9 @@ const (
 	piecesFolder   = "logs/"
 )
 
+// PiecesFolder is the folder with the objects that [Piece.Name] names.
+const PiecesFolder = piecesFolder
+
 // Ref names an object in the folder of its kind. The zero value names none.
 type Ref struct {
 	Number int64  `json:"number"` // of the point for which the object was written; from 1

@@ -23,4 +23,8 @@ const (
 	MissingPieceIsGap Mistake = 78
 	// SweepForgetsTieredPiece lets a sweep delete the oldest piece of a tiered partition.
 	SweepForgetsTieredPiece Mistake = 79
+	// AdoptOtherHistory lets a cluster that adopts a bucket continue the chains of the history that it has left.
+	AdoptOtherHistory Mistake = 87
+	// LeadWithoutTier lets a replica that may lack records lead without a look at the bucket.
+	LeadWithoutTier Mistake = 88
 )

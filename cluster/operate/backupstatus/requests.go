@@ -24,6 +24,8 @@ type Request struct {
 	// ID is drawn by the client, and becomes the id of the restored topic. A repeated request has no further effect.
 	// With ActionList, it asks for this restore alone.
 	ID string `json:"id,omitempty"`
+	// IsForced lets ActionAdopt take the backup back from a cluster that has taken it over.
+	IsForced bool `json:"force,omitempty"`
 
 	TopicOptions
 }
@@ -45,6 +47,7 @@ type Response struct {
 	Deleted  []DeletedTopic `json:"deleted,omitempty"`  // the newest first
 	Restores []TopicRestore `json:"restores,omitempty"` // the newest first
 	Mark     *Mark          `json:"mark,omitempty"`
+	Adopted  *Point         `json:"adopted,omitempty"` // the newest point of the other history
 }
 
 // Mark is a point with a name. It is kept, with all later points, until the mark is removed.

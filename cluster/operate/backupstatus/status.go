@@ -36,6 +36,10 @@ type Status struct {
 
 	// IsPaused says that retention and the expiry of offsets are paused since a restore.
 	IsPaused bool `json:"pausedByRestore,omitempty"`
+	// IsOffSinceRestore says that the cluster was restored, and that the broker was given no bucket since.
+	IsOffSinceRestore bool `json:"offSinceRestore,omitempty"`
+	// GivenUp has at most 100 partitions.
+	GivenUp []GivenUp `json:"givenUp,omitempty"`
 }
 
 // Damage is the last loss of objects that the cluster has found in its bucket. Later points do without them.

@@ -71,7 +71,7 @@ func Command() *cli.Command {
 			{
 				Name: "adopt", Usage: "go on with a backup that has points which the cluster has forgotten", UsageText: "kraftgo bucket adopt [flags]",
 				Description: cmdline.Example("  kraftgo bucket adopt") + "\n\nIt is for a cluster that was recovered, or started from an old copy of its disks. Any other cluster that writes to the bucket stops doing so.",
-				Flags:       connection.Flags(),
+				Flags:       connection.Flags(&cli.BoolFlag{Name: "force", Usage: "take the backup back from a cluster that has taken it over, whose records are then deleted after one window"}),
 				Action:      bucketAdopt,
 			},
 		},
@@ -177,10 +177,20 @@ func bucketAdopt(c *cli.Context) error {
 		return errors.New("this command takes no argument: it is about the bucket that the nodes were started with")
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
-		if err := s.Cluster.AdoptBucket(s.Ctx); err != nil {
+		var other *backupstatus.Point
+		var err error
+		if c.Bool("force") {
+			other, err = s.Cluster.TakeBucketBack(s.Ctx)
+		} else {
+			err = s.Cluster.AdoptBucket(s.Ctx)
+		}
+		if err != nil {
 			return err
 		}
 		fmt.Fprintln(c.App.Writer, "the backup goes on after the newest point of the bucket")
+		if other != nil {
+			fmt.Fprintf(c.App.Writer, "that is point %d of %s, which can be restored for one window\n", other.Number, other.Time.Format(time.RFC3339))
+		}
 		return nil
 	})
 }

@@ -81,11 +81,14 @@ func TestNothingTakesTheOnlyCopyAway(t *testing.T) {
 	n.stop(t)
 	sh.Must(t, "", "storage", "check", n.data)
 
-	startFails(t, sh, "was started without it", b.Node("start", n.data)...)
 	startFails(t, sh, "was started without it", b.Node("start", n.data, "--bucket", "none")...)
 	startFails(t, sh, "that backup is not found", b.Node("start", n.data, "--bucket", t.TempDir())...)
 	rotated := commandtest.Backup{Dir: b.Dir, Key: commandtest.WritePrivate(t, t.TempDir(), "key", strings.Repeat("n", 32))}
 	startFails(t, sh, "lacks the key", rotated.Node("start", n.data, "--bucket", b.Dir)...)
+	// The starts that were refused have not replaced the bucket and the key that the node remembers.
+	n = startWithoutFlags(t, sh, n.data)
+	wantAll(t, sh, "events", "1\n2\n")
+	n.stop(t)
 
 	moved := commandtest.Backup{Dir: t.TempDir(), Key: b.Key}
 	if err := os.CopyFS(moved.Dir, os.DirFS(b.Dir)); err != nil {
@@ -278,8 +281,8 @@ func TestAnAdoptedBucketKeepsTheTier(t *testing.T) {
 	wantAll(t, sh, "events", "1\n2\n")
 }
 
-// The bucket has records that an unclean election drops. The older ones stay, and the new history follows them.
-func TestAnUncleanElectionKeepsTheOlderTier(t *testing.T) {
+// The bucket has records that the leader of an unclean election lacks. It takes them before its first write.
+func TestAnUncleanElectionKeepsTheTier(t *testing.T) {
 	tier.Second(t)
 	kraftgotest.MovesMembers(t)
 	t.Parallel()
@@ -305,20 +308,20 @@ func TestAnUncleanElectionKeepsTheOlderTier(t *testing.T) {
 	sh.Must(t, "", "cluster", "health", "--wait", "1m")
 	behind.stop(t)
 	sh.Setenv("KRAFTGO_BOOTSTRAP_SERVER", ahead.ready["client"])
-	produceToBucket(t, sh, "lost\nlost\n", 3)
+	produceToBucket(t, sh, "missed\nmissed\n", 3)
 	ahead.Signal(t, syscall.SIGKILL)
 	behind = startTieredNode(t, sh, b, "start", behind.data)
-	produceToBucket(t, sh, "2\n", 2)
-	wantAll(t, sh, "events", "1\n2\n")
+	produceToBucket(t, sh, "2\n", 4)
+	wantAll(t, sh, "events", "1\nmissed\nmissed\n2\n")
 
 	startTieredNode(t, sh, b, "start", ahead.data)
 	sh.Must(t, "", "cluster", "health", "--wait", "1m")
 	behind.stop(t)
-	produceToBucket(t, sh, "3\n", 3)
-	wantAll(t, sh, "events", "1\n2\n3\n")
+	produceToBucket(t, sh, "3\n", 5)
+	wantAll(t, sh, "events", "1\nmissed\nmissed\n2\n3\n")
 	sh.Must(t, "", "topic", "restore", "events", "--as", "copy", "--point", awaitPoint(t, sh))
 	sh.WaitForTopic(t, "copy")
-	wantAll(t, sh, "copy", "1\n2\n3\n")
+	wantAll(t, sh, "copy", "1\nmissed\nmissed\n2\n3\n")
 }
 
 func TestAMirrorHasItsOwnTiering(t *testing.T) {

@@ -225,7 +225,7 @@ const (
 	fetchAnew = "If other brokers have these partitions ('kraftgo topic describe TOPIC'), remove these directories and start the node: it fetches the partitions anew. " +
 		"If not, 'kraftgo storage repair' keeps all records that are valid. When a broker of Apache Kafka starts, it may delete all records of a log from the damaged place on. So copy these directories before you start it."
 	remakeIndexes      = "Remove these files and start the node: it makes them again from the records."
-	restoreTier        = "Do not remove these files, and no repair helps. If another broker has the partition, start the node. If not, 'kraftgo topic restore' makes a copy of the topic from the backup."
+	restoreTier        = "Do not remove these files, and no repair helps. Start the node. If the partition gets no leader, 'kraftgo topic elect --unclean' makes a replica take the records from the bucket; below level 5, use 'kraftgo topic restore'."
 	startNode          = "Start the node: it repairs this by itself, from another broker if records are missing."
 	remakeMetadataFile = "'kraftgo storage repair' makes this file anew. Do not remove it: a broker of Apache Kafka does not use a log without it."
 	repairFile         = "The node does not start with this file. 'kraftgo storage repair' makes it anew."

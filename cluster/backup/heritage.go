@@ -1,0 +1,52 @@
+package backup
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+)
+
+// heritage is what a point has for a cluster that takes its backup over. It is empty below [metadata.LevelOfKeptTiers].
+type heritage struct {
+	Window time.Duration `json:"window,omitempty"`
+	// Deleted has the topics that can be undeleted. Those without a point have their rows in this one.
+	Deleted []*deletion `json:"deleted,omitempty"`
+}
+
+func (a *attempt) heritage() (heritage, error) {
+	if a.image.Level() < metadata.LevelOfKeptTiers {
+		return heritage{}, nil
+	}
+	deleted, err := readDeletions(a.image)
+	for i, d := range deleted {
+		if d.Point.Number != 0 {
+			continue
+		}
+		if k := slices.IndexFunc(a.saved, func(saved *deletion) bool { return saved.ID == d.ID }); k >= 0 {
+			deleted[i] = a.saved[k]
+		} else {
+			d.IsStale, d.IsNameReused = true, true // the restore then trusts nothing that needs the opposite
+		}
+	}
+	return heritage{Window: a.keptWindow, Deleted: deleted}, err
+}
+
+// takeOverRecords returns the notes with which a cluster that was restored from a point goes on with its backup.
+func (h heritage) takeOverRecords(m *metadata.Image, address string, p *bucket.Point) []metadata.Record {
+	window := h.Window
+	if window == 0 && len(p.Marks) == 0 {
+		// The point does not name its window. The age of the oldest kept point is the best hint.
+		window = p.Name.At().Sub(p.Horizon.At()).Truncate(24 * time.Hour)
+	}
+	records := setNote(m, takeOverKey, committed{Address: address, Point: p, Window: window})
+	for _, original := range h.Deleted {
+		d := *original
+		if d.Point.Number == 0 {
+			d.Point, d.Leaders, d.Epochs = p.Name, nil, nil
+		}
+		records = append(records, writeNote(m, d.resource(), noteKey, d)...)
+	}
+	return records
+}

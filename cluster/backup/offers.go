@@ -1,0 +1,95 @@
+package backup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// offer is the newest state of a tiered partition that the bucket has.
+type offer struct {
+	point       *bucket.Point
+	row         bucket.Row
+	isForgotten bool // see [offeredRow]
+}
+
+// isRecoveredSince reports whether the metadata was recovered after a point. The points after that one are then
+// the cluster's own past. Without a recovery they are a history that an operator has left on purpose.
+func isRecoveredSince(m *metadata.Image, last committed) bool {
+	return int64(m.HistoryID().Generation) > last.Recoveries
+}
+
+// readOffers returns what the bucket has for the leaders that await their tiers.
+func (s *Service) readOffers(ctx context.Context) (*bucket.Bucket, map[wire.TopicIDPartition]offer, error) {
+	m := s.Controller.Image()
+	noted, err := readState(m)
+	if err != nil {
+		return nil, nil, err
+	}
+	last := noted.last
+	if noted.takeOver.Point != nil {
+		last = noted.takeOver
+	}
+	if last.Point == nil {
+		return nil, nil, nil // no replica gives up a file before the first point
+	}
+	b, err := s.openBucket()
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, pinLimit)
+	defer cancel()
+	forgotten, err := forgottenPoint(ctx, b, m, last)
+	if err != nil {
+		return nil, nil, err
+	}
+	var points []*bucket.Point
+	if forgotten == nil || isKept(last.Point, forgotten) {
+		points = append(points, last.Point)
+	}
+	if forgotten != nil {
+		points = append(points, forgotten)
+	}
+	offers := map[wire.TopicIDPartition]offer{}
+	for _, p := range points {
+		rows, err := b.Table(ctx, p)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, row := range rows {
+			// A leader after the recovery has a higher epoch than all forgotten ones.
+			if row.IsTiered && row.Epoch >= offers[row.Partition].row.Epoch {
+				offers[row.Partition] = offer{p, row, p == forgotten}
+			}
+		}
+	}
+	return b, offers, nil
+}
+
+// isKept reports whether no sweep can have passed a point by the time of another one.
+func isKept(p, by *bucket.Point) bool { return p.Name.Number >= by.Horizon.Number }
+
+// forgottenPoint returns the newest point that a recovery has made the cluster forget, or nil.
+func forgottenPoint(ctx context.Context, b *bucket.Bucket, m *metadata.Image, last committed) (*bucket.Point, error) {
+	if isRecoveredSince(m, last) {
+		d, err := b.Descriptor(ctx)
+		if err != nil {
+			return nil, err
+		}
+		names, err := b.ListPoints(ctx, last.Point.Name.Number, 0)
+		if err != nil {
+			return nil, err
+		}
+		names = slices.DeleteFunc(names, func(n bucket.PointName) bool { return n == last.Point.Name })
+		if len(names) > 0 && d.Cluster == m.ClusterID() {
+			return b.Point(ctx, names[len(names)-1])
+		}
+	}
+	if last.Forgotten.Number == 0 {
+		return nil, nil
+	}
+	return b.Point(ctx, last.Forgotten)
+}

@@ -1,0 +1,26 @@
+package operate
+
+import (
+	"fmt"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+// TierGivenUp is a note: records of a tiered partition are only in old points, and go with these.
+const TierGivenUp ProblemKind = "tier-given-up"
+
+func (h *Health) assessGivenUp(list []backupstatus.GivenUp) {
+	if len(list) == 0 {
+		return
+	}
+	var names []string
+	for _, g := range list {
+		names = append(names, fmt.Sprintf("%s:%d", escape.Line(g.Topic), g.Partition))
+	}
+	h.Notes = append(h.Notes, Problem{
+		Kind: TierGivenUp, Severity: Note, Broker: NoBroker,
+		Text: "leaders have gone on without tiered records, which the bucket keeps only for the window of the backup: " + FormatNames(names),
+		Next: fmt.Sprintf("'kraftgo topic restore --point %d --as COPY %s' brings them back, and 'kraftgo bucket status --format json' has the points of all", list[0].Point, escape.Argument(list[0].Topic)),
+	})
+}

@@ -1,0 +1,85 @@
+//go:build synctests
+
+package simnodes
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+func (h *historyRun) awaitStatus(what string, isWanted func(backupstatus.Status) bool) {
+	h.await(what, func(ctx context.Context, client *kgo.Client) string {
+		if s, err := operate.NewClient(client).BackupStatus(ctx); err != nil || !isWanted(s) {
+			return fmt.Sprintf("the status is %+v (error %v)", s, err)
+		}
+		return ""
+	})
+}
+
+// giveOneMore starts a further node with a setting, and makes it the controller.
+func (h *historyRun) giveOneMore(name, value string) {
+	x := h.nodes[slices.IndexFunc(h.nodes, func(x *simNode) bool { return x.disk.settings[name] != value })]
+	x.stop()
+	x.disk.settings[name] = value
+	x.start(asMember)
+	h.awaitInSync()
+	h.wait(time.Minute, "the node is the controller", func() bool {
+		c := h.controller()
+		if c == nil || c == x {
+			return c == x
+		}
+		status, _ := c.currentProcess().Quorum().Status()
+		for _, m := range status.Members {
+			if m.ID == x.currentProcess().Dir().ID {
+				_ = c.currentProcess().Quorum().TransferTo(m) // the next look shows the result
+			}
+		}
+		return false
+	})
+}
+
+func TestOneControllerNeitherShortensNorEndsTheBackup(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		h.startNodes()
+		hasWindow := func(want time.Duration) {
+			h.awaitExactPoint()
+			h.awaitStatus(fmt.Sprint("the window is ", want), func(s backupstatus.Status) bool { return s.WindowMs == want.Milliseconds() })
+		}
+		h.giveOneMore(config.BucketWindow, "2000")
+		hasWindow(historyWindow)
+		h.giveOneMore(config.BucketWindow, "2000")
+		hasWindow(2 * time.Second)
+
+		for range 2 {
+			h.giveOneMore(config.BucketURL, config.NoBucket)
+			h.pause(5 * time.Second)
+			h.awaitStatus("the backup stays", func(s backupstatus.Status) bool {
+				return s.Newest != nil && strings.Contains(s.Problem, "still has that bucket")
+			})
+		}
+		h.giveOneMore(config.BucketURL, config.NoBucket)
+		h.awaitStatus("the backup ends", func(s backupstatus.Status) bool { return !s.IsOn })
+	})
+}
+
+func TestAControllerWithoutABucketIsReported(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		delete(h.settings, config.BucketURL)
+		h.startNodes()
+		x := h.nodes[2]
+		x.stop()
+		x.disk.settings[config.BucketURL] = "s3://simulated"
+		x.start(asMember)
+		h.awaitHealth("the controller is broker 1, and it was started without a bucket")
+	})
+}
