@@ -98,6 +98,9 @@ func logReplacement(c *Config, m *metadata.Image, self wire.BrokerID) {
 	if c.Replace && c.Join {
 		if sole := control.SoleCopies(m, self); len(sole) > 0 {
 			c.Log.Warn("no other broker had all records of these partitions of the replaced broker; what only it had is lost", "count", len(sole), "partitions", control.NamePartitions(sole))
+			if control.HasBackup(m) {
+				c.Log.Warn(control.BackupAdvice)
+			}
 		}
 	}
 	m.Brokers(func(b *metadata.BrokerInfo) bool {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -56,6 +57,7 @@ type RecoveryReport struct {
 	Others     []RecoveryPeer // the other nodes that this node knows
 	Topics     int
 	Partitions int
+	HasBackup  bool
 	isCopy     bool // the directory is a copy of that of a running node
 }
 
@@ -98,7 +100,7 @@ func (r *Recovery) Report(ctx context.Context) (RecoveryReport, error) {
 	m := r.stored.State.Image()
 	out := RecoveryReport{
 		Cluster: r.dir.ClusterID(), Broker: r.dir.Broker, Recovery: m.HistoryID().String(), Index: m.Index(), Term: m.Term(),
-		Written: r.stored.Written, Damage: r.stored.Damage, Topics: m.TopicCount(), Partitions: m.PartitionCount(),
+		Written: r.stored.Written, Damage: r.stored.Damage, Topics: m.TopicCount(), Partitions: m.PartitionCount(), HasBackup: control.HasBackup(m),
 	}
 	votes := map[wire.UUID]bool{}
 	for _, s := range r.stored.Members {

@@ -182,6 +182,9 @@ func CheckReplace(m *metadata.Image, r *metadata.RegisterBroker, wanted bool) *R
 	loss := "Other brokers have all its partitions."
 	if sole := SoleCopies(m, r.Broker); len(sole) > 0 {
 		loss = "No other broker has all records of these partitions: " + NamePartitions(sole) + "."
+		if HasBackup(m) {
+			loss += " " + BackupAdvice
+		}
 	}
 	return refuse(wire.ErrDuplicateBrokerRegistration, "Broker %d is registered from another directory, and the node with that directory is down. If that directory is gone for good, start this node once with --replace: it takes the broker's place, and records that no other broker has are lost. Otherwise start the broker from that directory again, or give this node another broker id. %s", r.Broker, loss)
 }

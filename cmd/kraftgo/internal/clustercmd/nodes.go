@@ -186,12 +186,16 @@ func nodeRemove(c *cli.Context) error {
 		return err
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
+		if c.Bool("force") {
+			s.AdviseOfBackup(c.App.ErrWriter)
+		}
 		err := s.Cluster.RemoveBroker(s.Ctx, id, c.Bool("force"))
 		var inUse *operate.BrokerInUseError
 		switch {
 		case errors.As(err, &inUse) && inUse.Alive:
 			return exit.Refuse("%w, or give --force, which stops it", err)
 		case errors.As(err, &inUse):
+			s.AdviseOfBackup(c.App.ErrWriter)
 			return exit.Refuse("%w, or give --force and lose what only it holds", err)
 		case err != nil:
 			return err

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -114,6 +115,9 @@ A partition is led by the replica that has the most records, once all brokers th
 The recovered cluster refuses a node that still has its old metadata. Such a node must never serve beside this one: run this command with
 --follow on it first.
 `, r.Index)
+	if r.HasBackup {
+		fmt.Fprintln(w, control.BackupAdvice)
+	}
 }
 
 // followRecovery makes a node take part in a recovered cluster, and give up its own metadata.

@@ -36,6 +36,9 @@ func topicElect(c *cli.Context) error {
 				return err
 			}
 		}
+		if c.Bool("unclean") {
+			s.AdviseOfBackup(c.App.ErrWriter)
+		}
 		result, err := s.Cluster.ElectLeaders(s.Ctx, partitions, c.Bool("unclean"))
 		if err != nil {
 			return err
