@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"iter"
 	"os"
@@ -63,7 +62,9 @@ func (d Directory) makeFolder(path string) error {
 
 // Put implements [Store].
 func (d Directory) Put(ctx context.Context, name string, content []byte) error {
-	loan := &loan{bytes: content}
+	ctx, dog := watch(ctx, directoryStallLimit)
+	defer dog.stop()
+	loan := &loan{bytes: content, dog: dog}
 	defer loan.end()
 	return unlessHung(ctx, func() error { return d.put(name, loan) })
 }
@@ -89,7 +90,9 @@ func (d Directory) put(name string, content *loan) error {
 
 // Get implements [Store].
 func (d Directory) Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error) {
-	loan := &loan{bytes: buffer}
+	ctx, dog := watch(ctx, directoryStallLimit)
+	defer dog.stop()
+	loan := &loan{bytes: buffer, dog: dog}
 	err := unlessHung(ctx, func() error { return d.get(name, limit, loan) })
 	if buffer = loan.end(); err != nil {
 		return nil, err
@@ -108,13 +111,6 @@ func (d Directory) get(name string, limit int, buffer *loan) error {
 		return err
 	}
 	return buffer.appendFrom(f, int(min(info.Size(), int64(limit))))
-}
-
-// appendFrom appends exactly n bytes of r to buffer.
-func appendFrom(buffer []byte, r io.Reader, n int) ([]byte, error) {
-	all := slices.Grow(buffer, n)[:len(buffer)+n]
-	_, err := io.ReadFull(r, all[len(buffer):])
-	return all, err
 }
 
 // List implements [Store].
@@ -159,6 +155,8 @@ func (d Directory) list(ctx context.Context, folder, after string, yield func(st
 
 // Delete implements [Store].
 func (d Directory) Delete(ctx context.Context, name string) error {
+	ctx, dog := watch(ctx, directoryStallLimit)
+	defer dog.stop()
 	if err := unlessHung(ctx, func() error { return d.explain(os.Remove(d.path(name))) }); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -29,12 +29,14 @@ func unlessHung(ctx context.Context, f func() error) error {
 	case err := <-result:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("the directory has not answered: %w", ctx.Err())
+		return fmt.Errorf("the directory has not answered: %w", context.Cause(ctx))
 	}
 }
 
 // loan is a caller's memory, which a call that outlives the caller's wait must not use. The system calls get a chunk of their own.
 type loan struct {
+	dog *watchdog // each chunk is progress
+
 	mu      sync.Mutex // is not held during a system call
 	bytes   []byte
 	isEnded bool
@@ -58,6 +60,7 @@ func (l *loan) use(f func()) error {
 	if l.isEnded {
 		return errLoanEnded
 	}
+	l.dog.noteProgress()
 	f()
 	return nil
 }

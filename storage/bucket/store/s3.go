@@ -48,8 +48,13 @@ func openS3(u *url.URL) (*s3, error) {
 		return nil, fmt.Errorf("the address of the bucket has instance-role=%s: want true or false", role)
 	}
 	keys := &keyProvider{source: awskeys.Source{MayAskInstance: query.Get("instance-role") == "true"}}
+	transport, err := minio.DefaultTransport(endpoint.Scheme == "https")
+	if err != nil {
+		return nil, err
+	}
+	transport.ResponseHeaderTimeout = 0 // it would end an upload whose last bytes are still on their way
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https",
+		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Transport: watchedTransport{transport},
 		Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")), MaxRetries: s3Tries,
 	})
 	if err != nil {
@@ -110,30 +115,9 @@ func (s *s3) explain(err error, right, name string) error {
 
 // Put implements [Store]. Content-MD5 is the one checksum that Object Lock and all servers accept.
 func (s *s3) Put(ctx context.Context, name string, content []byte) error {
-	_, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(content), int64(len(content)),
+	_, err := s.client.Client.PutObject(countingStalls(ctx), s.bucket, s.prefix+name, bytes.NewReader(content), int64(len(content)),
 		minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true})
 	return s.explain(err, "s3:PutObject", name)
-}
-
-// Get implements [Store].
-func (s *s3) Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error) {
-	var options minio.GetObjectOptions
-	if err := options.SetRange(0, int64(limit)-1); err != nil {
-		return nil, err
-	}
-	body, info, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+name, options)
-	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
-		return buffer, nil // the object is empty
-	}
-	if err != nil {
-		return nil, s.explain(err, "s3:GetObject", name)
-	}
-	defer body.Close()
-	if info.Size < 0 {
-		return nil, fmt.Errorf("the server sends %s without its length", name)
-	}
-	buffer, err = appendFrom(buffer, body, int(min(info.Size, int64(limit))))
-	return buffer, s.explain(err, "s3:GetObject", name)
 }
 
 // List implements [Store].
@@ -143,7 +127,7 @@ func (s *s3) List(ctx context.Context, folder, after string) iter.Seq2[string, e
 		options.StartAfter = s.prefix + after
 	}
 	return func(yield func(string, error) bool) {
-		for o := range s.client.ListObjectsIter(ctx, s.bucket, options) {
+		for o := range s.client.ListObjectsIter(countingStalls(ctx), s.bucket, options) {
 			if o.Err != nil {
 				yield("", s.explain(o.Err, "s3:ListBucket", folder))
 				return
@@ -161,7 +145,7 @@ func (s *s3) List(ctx context.Context, folder, after string) iter.Seq2[string, e
 
 // Delete implements [Store].
 func (s *s3) Delete(ctx context.Context, name string) error {
-	if err := s.explain(s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}), "s3:DeleteObject", name); !errors.Is(err, ErrNotFound) {
+	if err := s.explain(s.client.RemoveObject(countingStalls(ctx), s.bucket, s.prefix+name, minio.RemoveObjectOptions{}), "s3:DeleteObject", name); !errors.Is(err, ErrNotFound) {
 		return err
 	}
 	return nil

@@ -18,6 +18,8 @@ var ErrNotFound = fs.ErrNotExist
 
 // Store keeps objects by name. Names have slashes, and are relative to the store's prefix. Any
 // goroutine may call the methods.
+//
+// Put, Get and Delete need no deadline. They go on for as long as bytes move, and fail with [ErrStalled] otherwise.
 type Store interface {
 	// Put stores an object whole or not at all, durably. After an error, the object may exist, or
 	// appear later.
