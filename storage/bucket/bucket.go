@@ -35,6 +35,8 @@ type Bucket struct {
 	Keys    Keys
 	// TargetBytes is the size at which a piece or a pack is complete.
 	TargetBytes int
+
+	retry Retry // nil: each object is read once
 }
 
 // Open returns the bucket at an address of [store.Open], with the keys in a file. It sends no request.
@@ -56,7 +58,7 @@ func (b *Bucket) WithKey(id string) (*Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Bucket{b.Store, b.Address, append(Keys{key}, b.Keys...), b.TargetBytes}, nil
+	return &Bucket{b.Store, b.Address, append(Keys{key}, b.Keys...), b.TargetBytes, b.retry}, nil
 }
 
 // Descriptor says whose bucket this is. It is the only object that is not encrypted.
@@ -127,7 +129,12 @@ func Turn(bytes int) (end func()) {
 
 // put writes a new object for the point with a number. It overwrites plain.
 func (b *Bucket) put(ctx context.Context, folder string, number int64, plain []byte) (Ref, error) {
-	ref := Ref{Number: number, ID: NewID(), Size: int64(sealedSize(len(plain)))}
+	return b.putAs(ctx, folder, Ref{Number: number, ID: NewID()}, plain)
+}
+
+// putAs is put for an object whose number and id are chosen.
+func (b *Bucket) putAs(ctx context.Context, folder string, ref Ref, plain []byte) (Ref, error) {
+	ref.Size = int64(sealedSize(len(plain)))
 	sealed, err := b.Keys[0].seal(ref.name(folder), plain)
 	if err != nil {
 		return Ref{}, err
@@ -138,6 +145,10 @@ func (b *Bucket) put(ctx context.Context, folder string, number int64, plain []b
 // get returns the plain text of an object, in the memory of buffer if there is room. It reads only as many
 // blocks as have the first atLeast bytes.
 func (b *Bucket) get(ctx context.Context, folder string, ref Ref, atLeast int, buffer []byte) ([]byte, error) {
+	return transfer(ctx, b, func() ([]byte, error) { return b.getOnce(ctx, folder, ref, atLeast, buffer) })
+}
+
+func (b *Bucket) getOnce(ctx context.Context, folder string, ref Ref, atLeast int, buffer []byte) ([]byte, error) {
 	name, size := ref.name(folder), int(min(ref.Size, maxObjectBytes))
 	want := min(size, headerBytes+blocksOf(atLeast)*(blockBytes+tagBytes))
 	limit := want

@@ -88,10 +88,16 @@ func ParseKeys(text []byte) (keys Keys, err error) {
 	return keys, nil
 }
 
+// unknownKeyError is [ErrUnknownKey] for the key with an id.
+type unknownKeyError struct{ id string }
+
+func (e unknownKeyError) Error() string { return ErrUnknownKey.Error() + ", which has the id " + e.id }
+func (unknownKeyError) Unwrap() error   { return ErrUnknownKey }
+
 func (keys Keys) find(id string) (Key, error) {
 	i := slices.IndexFunc(keys, func(k Key) bool { return k.ID == id })
 	if i < 0 {
-		return Key{}, fmt.Errorf("%w, which has the id %s", ErrUnknownKey, id)
+		return Key{}, unknownKeyError{id}
 	}
 	return keys[i], nil
 }

@@ -117,10 +117,14 @@ func (b *Bucket) Extend(ctx context.Context, c Chain, number int64, e Extension)
 	buffer := buffers.Get().(*[]byte)
 	defer buffers.Put(buffer)
 	x := Index{chain: c.ID, EpochBefore: c.End.LastEpoch}
+	id := NewID()
 	if c.Head.Number != 0 {
 		switch head, _, err := b.readPiece(ctx, c.root(), blockBytes, *buffer); {
 		case err == nil:
 			x.earlier = head.listAfter(c.Start, c.End.Offset)
+			if head.Own.To == c.End.Offset { // a link vouches for all records of the earlier piece
+				id = linkedID(id, c.Head)
+			}
 		case IsLost(err) && e.OutlivesHead:
 			x.earlier = []Piece{c.root()}
 		default:
@@ -137,7 +141,7 @@ func (b *Bucket) Extend(ctx context.Context, c Chain, number int64, e Extension)
 			return c, err
 		}
 	}
-	if x.Own.Ref, err = b.put(ctx, piecesFolder, number, slices.Insert(batches, 0, x.appendTo(nil)...)); err != nil {
+	if x.Own.Ref, err = b.putAs(ctx, piecesFolder, Ref{Number: number, ID: id}, slices.Insert(batches, 0, x.appendTo(nil)...)); err != nil {
 		return c, err
 	}
 	if !e.ReadsBack {

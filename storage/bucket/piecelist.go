@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -85,7 +86,8 @@ func (x *Index) listAfter(start, end wire.Offset) []Piece {
 	return list
 }
 
-// Search finds pieces of a chain. A million pieces take four reads of an index.
+// Search finds pieces of a chain. A million pieces take four reads of an index. It ends with a [PieceError] at
+// an index that cannot be read. With the indexes of a [ListReader], it visits the pieces before a lost one first.
 type Search struct {
 	Index func(Piece) (*Index, error)
 	// Skips reports whether a piece, or a run of pieces, is of no interest. It may be nil.
@@ -105,6 +107,16 @@ func (s *Search) Run(c *Chain, from wire.Offset) error {
 
 func (s *Search) descend(run Piece, from wire.Offset) (goesOn bool, _ error) {
 	x, err := s.Index(run)
+	if detour, ok := errors.AsType[*detourError](err); ok {
+		earlier := detour.earlier
+		earlier.To = min(earlier.To, run.To)
+		earlier.covers = max(earlier.covers, run.covers)
+		if earlier.To > max(from, earlier.covers) {
+			if goesOn, err := s.descend(earlier, from); !goesOn {
+				return false, err
+			}
+		}
+	}
 	if err != nil {
 		return false, &PieceError{run.To, err}
 	}

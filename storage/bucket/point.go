@@ -58,6 +58,10 @@ func (b *Bucket) PutPoint(ctx context.Context, p *Point) error {
 
 // Point reads a point.
 func (b *Bucket) Point(ctx context.Context, name PointName) (*Point, error) {
+	return transfer(ctx, b, func() (*Point, error) { return b.readPoint(ctx, name) })
+}
+
+func (b *Bucket) readPoint(ctx context.Context, name PointName) (*Point, error) {
 	sealed, err := b.Store.Get(ctx, name.String(), defaultTargetBytes, nil)
 	if err != nil {
 		return nil, describeMissing(name.String(), err)
@@ -90,27 +94,47 @@ func (b *Bucket) ListPoints(ctx context.Context, from int64, limit int) (names [
 
 // KeptPoints returns the names of the points that can be restored, the oldest first, and their marks. There is at least one point.
 func (b *Bucket) KeptPoints(ctx context.Context) ([]PointName, []MarkedPoint, error) {
-	if _, err := b.Descriptor(ctx); err != nil {
-		return nil, nil, err
-	}
-	names, err := b.ListPoints(ctx, 0, 0)
+	names, err := b.allPoints(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(names) == 0 {
-		return nil, nil, fmt.Errorf("the backup at %s has no point yet: 'kraftgo bucket status' asks its cluster why", b.Address)
+	newest, err := b.newestSound(ctx, names)
+	if err != nil {
+		return nil, nil, err
 	}
-	// A damaged newest point must not hide the others. Reading it later shows the damage.
+	return newest.kept(names), newest.Marks, nil
+}
+
+// kept removes the names of the points before the horizon.
+func (p *Point) kept(names []PointName) []PointName {
+	return slices.DeleteFunc(names, func(n PointName) bool { return n.Number < p.Horizon.Number })
+}
+
+// allPoints returns the names of all points, of which there is at least one.
+func (b *Bucket) allPoints(ctx context.Context) ([]PointName, error) {
+	err := Reread(readingsOfLoss, func() error {
+		_, err := b.Descriptor(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	names, err := transfer(ctx, b, func() ([]PointName, error) { return b.ListPoints(ctx, 0, 0) })
+	if err == nil && len(names) == 0 {
+		err = fmt.Errorf("the backup at %s has no point yet: 'kraftgo bucket status' asks its cluster why", b.Address)
+	}
+	return names, err
+}
+
+// newestSound returns the last of some points that is not lost, or an empty point. Lost ones must not hide the
+// others, however many they are. Reading them later shows the damage.
+func (b *Bucket) newestSound(ctx context.Context, names []PointName) (*Point, error) {
 	for _, name := range slices.Backward(names) {
-		p, err := b.Point(ctx, name)
-		if err == nil {
-			return slices.DeleteFunc(names, func(n PointName) bool { return n.Number < p.Horizon.Number }), p.Marks, nil
-		}
-		if !IsLost(err) || name.Number+3 <= names[len(names)-1].Number {
-			return nil, nil, err
+		if p, err := b.Point(ctx, name); !IsLost(err) {
+			return p, err
 		}
 	}
-	return names, nil, nil
+	return &Point{}, nil
 }
 
 // maxHorizonSteps is how many points the horizon passes for each new point. So a wrong clock needs

@@ -44,6 +44,7 @@ type Reader struct {
 	turns chan struct{}
 	rate  pace.Limiter
 	names atomic.Int64
+	lists bucket.ListReader
 
 	downloadedBytes, failures atomic.Int64
 
@@ -154,7 +155,7 @@ func (r *Reader) index(p bucket.Piece) (*bucket.Index, error) {
 	e, err := r.entryLocked(&r.indexes, p, 0, func(ctx context.Context, b *bucket.Bucket, p bucket.Piece) (entry, error) {
 		ctx, cancel := context.WithTimeout(ctx, downloadLimit)
 		defer cancel()
-		x, err := b.ReadIndex(ctx, p)
+		x, err := r.lists.ReadIndex(ctx, b, p)
 		if err != nil {
 			return entry{}, err
 		}

@@ -1,0 +1,54 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+const (
+	// readingsOfLoss is how often a retrying bucket reads an object before that counts as lost.
+	readingsOfLoss = 3
+	// The pause after a failed transfer doubles from firstRetryPause up to maxRetryPause.
+	firstRetryPause = 100 * time.Millisecond
+	maxRetryPause   = 5 * time.Second
+)
+
+// Retry is called when the transfer of an object has failed for the nth time in a row, and reports whether
+// it is tried again. Calls for different objects may run at the same time.
+type Retry func(err error, n int) bool
+
+// Briefly is the [Retry] for a caller whose user waits for an answer.
+func Briefly(_ error, n int) bool { return n < 4 }
+
+// Retrying returns the bucket such that each download is repeated by itself, while the others go on.
+// An object counts as lost only by the rule of [Reread].
+func (b *Bucket) Retrying(retry Retry) *Bucket {
+	retrying := *b
+	retrying.retry = retry
+	return &retrying
+}
+
+// transfer returns the result of read, which it repeats if the bucket is a retrying one.
+func transfer[T any](ctx context.Context, b *Bucket, read func() (T, error)) (result T, _ error) {
+	if b.retry == nil {
+		return read()
+	}
+	pause := firstRetryPause
+	for n := 1; ; n++ {
+		err := Reread(readingsOfLoss, func() (err error) {
+			result, err = read()
+			return err
+		})
+		isAnswered := err == nil || IsLost(err)
+		if isAnswered || ctx.Err() != nil || !b.retry(err, n) {
+			return result, err
+		}
+		select {
+		case <-ctx.Done():
+			return result, errors.Join(err, ctx.Err())
+		case <-time.After(pause):
+		}
+		pause = min(2*pause, maxRetryPause)
+	}
+}
