@@ -71,7 +71,7 @@ func (b *backups) awaitRestore(n *Node) error {
 	if b.firstRecords = nil; !backup.IsRestoring(n.metadata.Image()) {
 		return nil
 	}
-	r := &backup.Restore{Node: backupNode(n), Start: backupStart(n)}
+	r := &backup.Restore{Node: backupNode(n), Start: backupStart(n), DataDir: n.dir.Path}
 	b.restore.Store(r)
 	return r.Run(n.run.ctx)
 }

@@ -157,6 +157,10 @@ const LevelOfKeptTiers int16 = 5
 // LevelOfSchemas is the lowest level at which every broker can lead the schema registry, and validates records.
 const LevelOfSchemas int16 = 4
 
+// LevelOfPartialRestores is the lowest level at which every broker can restore a topic past damage,
+// and a point has the names of the settings that a restore does not bring back.
+const LevelOfPartialRestores int16 = 5
+
 // LevelOfClientMetrics is the lowest level at which every broker knows the setting client.metrics.enable.
 const LevelOfClientMetrics int16 = 4
 

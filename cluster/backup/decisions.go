@@ -109,8 +109,12 @@ func (d *decisions) result() (commits []backupstatus.Transaction, toAbort []ongo
 // coordinators too: their producers must not learn of a commit afterwards.
 func (j *topicJob) findCommits(ctx context.Context, open []backupstatus.Transaction) ([]backupstatus.Transaction, error) {
 	d := newDecisions(j.note.From, !j.note.IsStale && !j.note.IsNameReused, open)
-	if err := j.replay(ctx, control.TransactionTopic, &replay{isWanted: d.isWanted, visit: d.visit}); err != nil {
+	states := &replay{isWanted: d.isWanted, visit: d.visit}
+	if err := j.replay(ctx, control.TransactionTopic, states); err != nil {
 		return nil, err
+	}
+	if states.hasSkipped {
+		d.isInOrder = false // the records of a later transaction may be lost
 	}
 	commits, toAbort := d.result()
 	for i := 0; j.note.IsDeleted && i < len(toAbort); i++ {

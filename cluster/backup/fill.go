@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/placement"
@@ -30,20 +31,42 @@ func ofDisk(err error) error {
 }
 
 // fill makes the replicas of this broker have the records of a point, durably.
-func (r *Restore) fill(ctx context.Context, b *bucket.Bucket, p *bucket.Point, takesOver bool) error {
+func (r *Restore) fill(ctx context.Context, b *bucket.Bucket, p *bucket.Point, note *restoreNote) error {
 	rows, err := b.Table(ctx, p)
 	if err != nil {
 		return err
 	}
 	m := r.Controller.Image()
-	f := filling{disk: r.Disk, loadsTails: takesOver, options: func(topic string) storage.Options { return placement.TopicSettings(r.Settings, m, topic).Log }}
+	f := filling{
+		disk: r.Disk, loadsTails: note.IsTakeOver, skipsDamage: note.Scope.SkipsDamage,
+		options: func(topic string) storage.Options { return placement.TopicSettings(r.Settings, m, topic).Log },
+	}
 	for _, row := range rows {
-		if t := m.TopicByID(row.Partition.Topic); t != nil && slices.Contains(t.Partitions[row.Partition.Partition].Replicas, r.Settings.Broker) {
-			f.rows, f.replicas = append(f.rows, row), append(f.replicas, disk.Replica{TopicID: t.ID, Topic: t.Name, Partition: row.Partition.Partition})
+		t := m.TopicByID(row.Partition.Topic)
+		if t == nil || !slices.Contains(t.Partitions[row.Partition.Partition].Replicas, r.Settings.Broker) {
+			continue
+		}
+		if !note.Scope.needsRecords(t.Name) {
+			row = bucket.Row{Partition: row.Partition, End: bucket.EmptyAt(row.End.Offset)}
+		}
+		f.rows = append(f.rows, row)
+		f.replicas = append(f.replicas, disk.Replica{TopicID: t.ID, Topic: t.Name, Partition: row.Partition.Partition})
+	}
+	if f.skipsDamage {
+		f.isForgotten, err = r.findForgotten(ctx, b, p, rows)
+		if err != nil {
+			return err
 		}
 	}
 	_, err = f.run(ctx, b, p, r.newReport())
-	return err
+	if err != nil || !f.skipsDamage {
+		return err
+	}
+	markCompacted(f.losses, func(topic string) bool {
+		return strings.Contains(r.Settings.TopicText(m, topic, "cleanup.policy"), "compact")
+	})
+	r.losses = f.losses
+	return r.reportLosses(f.losses)
 }
 
 // filling copies the rows of a point to replicas on this broker.
@@ -54,51 +77,77 @@ type filling struct {
 	options    func(topic string) storage.Options
 	epoch      wire.LeaderEpoch // is written into all batches, unless it is 0
 	loadsTails bool             // tiered records stay in the bucket
+
+	skipsDamage bool
+	isForgotten func(wire.ProducerID) bool // see [gapWriter.finish]
+	losses      []partitionLoss            // what run has left out, sorted
 }
 
 // run goes on from the ends of the logs, and returns them when they are complete and durable.
-func (f *filling) run(ctx context.Context, b *bucket.Bucket, p *bucket.Point, report func(bucket.Progress)) ([]*storage.Log, error) {
+func (f *filling) run(ctx context.Context, b *bucket.Bucket, p *bucket.Point, report func(bucket.Progress)) (logs []*storage.Log, _ error) {
 	if err := f.openReplicas(); err != nil {
 		return nil, ofDisk(err)
 	}
-	logs, wanted := make([]*storage.Log, len(f.rows)), make([]bucket.Log, len(f.rows))
+	var writers []*gapWriter
+	var wanted []bucket.Log
 	for i, replica := range f.replicas {
-		log, row := f.disk.Log(replica.Key()), &f.rows[i]
-		if log == nil {
-			return nil, ofDisk(fmt.Errorf("the log directory of %s does not work", replica.DirName()))
-		}
-		options := f.options(replica.Topic)
-		options.Replicated, options.FlushRecords, options.FlushInterval = true, 0, 0 // one sync at the end is enough
-		if err := log.SetOptions(options); err != nil {
+		w, err := f.newWriter(replica, &f.rows[i])
+		if err != nil {
 			return nil, ofDisk(err)
 		}
 		if f.loadsTails {
-			if err := beginAtTail(ctx, b, log, row); err != nil {
+			if err := beginAtTail(ctx, b, w.log, w.row); err != nil {
 				return nil, err
 			}
 		}
-		logs[i], wanted[i] = log, bucket.Log{Row: row, Visit: func(batches []byte) error {
-			if !f.disk.Room(replica.Key()).Fits(int64(len(batches))) {
-				return ofDisk(room.ErrReserved)
-			}
-			for rest := batches; f.epoch != 0 && len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
-				batch.Header(rest).SetLeaderEpoch(f.epoch)
-			}
-			return ofDisk(Receive(log, row, batches))
-		}}
-		if log.Size() > 0 || log.Tiers().Remote() != nil {
-			wanted[i].From = log.End()
+		l := bucket.Log{Row: w.row, Visit: w.visit}
+		if f.skipsDamage {
+			l.Skip = w.skip
 		}
+		if w.log.Size() > 0 || w.log.Tiers().Remote() != nil {
+			l.From = w.log.End()
+		}
+		writers = append(writers, w)
+		wanted = append(wanted, l)
 	}
-	if err := b.Read(ctx, p, wanted, report); err != nil {
+	if _, err := b.ReadAround(ctx, p, wanted, report); err != nil {
 		return nil, err
 	}
-	for i, log := range logs {
-		if err := Complete(log, &f.rows[i]); err != nil {
+	for _, w := range writers {
+		if err := Complete(w.log, w.row); err != nil {
 			return nil, ofDisk(err)
 		}
+		if err := w.finish(f.isForgotten); err != nil {
+			return nil, err
+		}
+		if w.loss.Gaps != nil || w.loss.Aborted != nil {
+			f.losses = append(f.losses, w.loss)
+		}
+		logs = append(logs, w.log)
 	}
+	slices.SortFunc(f.losses, partitionLoss.compare)
 	return logs, syncAll(ctx, logs)
+}
+
+// newWriter prepares the log of a replica for the batches of a row.
+func (f *filling) newWriter(replica disk.Replica, row *bucket.Row) (*gapWriter, error) {
+	log := f.disk.Log(replica.Key())
+	if log == nil {
+		return nil, fmt.Errorf("the log directory of %s does not work", replica.DirName())
+	}
+	w := &gapWriter{log: log, row: row, loss: partitionLoss{Topic: replica.Topic, Partition: int32(replica.Partition)}}
+	w.write = func(batches []byte) error {
+		if !f.disk.Room(replica.Key()).Fits(int64(len(batches))) {
+			return ofDisk(room.ErrReserved)
+		}
+		for rest := batches; f.epoch != 0 && len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
+			batch.Header(rest).SetLeaderEpoch(f.epoch)
+		}
+		return ofDisk(Receive(log, row, batches))
+	}
+	options := f.options(replica.Topic)
+	options.Replicated, options.FlushRecords, options.FlushInterval = true, 0, 0 // one sync at the end is enough
+	return w, log.SetOptions(options)
 }
 
 func syncAll(ctx context.Context, logs []*storage.Log) error {
@@ -116,10 +165,11 @@ func syncAll(ctx context.Context, logs []*storage.Log) error {
 	return nil
 }
 
-// openReplicas adds the replicas to the disks. Those that a crash has damaged begin again.
+// openReplicas adds the replicas to the disks. Those that a crash has damaged begin again. So do all if damage is
+// skipped, since a log does not show what an earlier run has left out.
 func (f *filling) openReplicas() error {
 	for _, replica := range f.replicas {
-		if log := f.disk.Log(replica.Key()); log != nil && log.Suspect() != "" {
+		if log := f.disk.Log(replica.Key()); log != nil && (log.Suspect() != "" || f.skipsDamage) {
 			if err := f.disk.Delete(replica.Key()); err != nil {
 				return err
 			}

@@ -48,7 +48,7 @@ func (j *topicJob) readPositions(ctx context.Context) (out []groupPositions, may
 		isOwn bool
 	}
 	newestOf := map[string]newest{}
-	err = j.replay(ctx, control.OffsetsTopic, &replay{
+	commits := &replay{
 		isWanted: func(r *batch.Record) bool {
 			return bytes.Contains(r.Key, name) || bytes.Contains(r.Key, j.note.FromID[:])
 		},
@@ -88,13 +88,14 @@ func (j *topicJob) readPositions(ctx context.Context) (out []groupPositions, may
 				}
 			}
 		},
-	})
+	}
+	err = j.replay(ctx, control.OffsetsTopic, commits)
 	for _, group := range slices.Sorted(maps.Keys(found)) {
 		if g := found[group]; len(g.Offsets)+len(g.Shares) > 0 {
 			out = append(out, g)
 		}
 	}
-	return out, mayBeOld || j.note.IsStale, err
+	return out, mayBeOld || j.note.IsStale || commits.hasSkipped, err
 }
 
 // fitShareState returns the state of a share group for the restored log. If that lacks delivered records, the group begins

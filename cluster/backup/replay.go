@@ -14,8 +14,11 @@ type replay struct {
 	isWanted func(*batch.Record) bool
 	visit    func(*batch.Record, place) // is called for one record at a time
 
+	skipsDamage bool
+
 	mu         sync.Mutex
 	partitions map[wire.Partition]*replayedLog
+	hasSkipped bool // lost records
 }
 
 // place says where a record is in its log.
@@ -35,6 +38,7 @@ type replayedLog struct {
 // deletion, since a later copy of the log may be cleaned of that topic's records.
 func (j *topicJob) replay(ctx context.Context, topic string, r *replay) error {
 	t := j.Controller.Image().Topic(topic)
+	r.skipsDamage = j.note.SkipsDamage
 	r.partitions = map[wire.Partition]*replayedLog{}
 	for _, name := range []bucket.PointName{j.note.Before, j.note.Point} {
 		if t == nil || name.Number == 0 {
@@ -77,9 +81,19 @@ func (r *replay) read(ctx context.Context, b *bucket.Bucket, p *bucket.Point, to
 			}
 			return err
 		}})
+		if r.skipsDamage {
+			logs[len(logs)-1].Skip = func(_, _ wire.Offset) error {
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				r.hasSkipped = true
+				clear(l.pending) // their markers may be lost
+				return nil
+			}
+		}
 		l.end, l.place = row.End.Offset, place{mayFollowDeletion: mayFollowDeletion}
 	}
-	return b.Read(ctx, p, logs, nil)
+	_, err = b.ReadAround(ctx, p, logs, nil)
+	return err
 }
 
 func (r *replay) add(l *replayedLog, h batch.Header, cleanedTo wire.Offset) error {

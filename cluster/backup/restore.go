@@ -29,8 +29,11 @@ func IsRestoring(m *metadata.Image) bool { return m.Config(notes)[restoreKey] !=
 // Restore is a node's part in the restore of its cluster.
 type Restore struct {
 	Node
-	Start Start
+	Start   Start
+	DataDir string
 
+	losses     []partitionLoss // is set before isFilled
+	warnedAt   atomic.Int64    // of the last failed transfer in the log, in Unix milliseconds
 	isFilled   atomic.Bool
 	reportedAt time.Time // when the controller last logged for whom it waits
 }
@@ -41,7 +44,7 @@ func (r *Restore) Serve(_ context.Context, body []byte) ([]byte, error) {
 		if q.Step != stepFilled || !r.isFilled.Load() {
 			return response{}, errors.New("this broker is being restored")
 		}
-		return response{Epoch: r.Epoch()}, nil
+		return response{Epoch: r.Epoch(), Fill: fillState{Losses: r.losses}}, nil
 	})
 }
 
@@ -67,6 +70,7 @@ func (r *Restore) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	b = b.Retrying(r.retryTransfer)
 	var p *bucket.Point
 	var content *Content
 	if err := r.persist(ctx, func() (err error) {
@@ -85,13 +89,18 @@ func (r *Restore) Run(ctx context.Context) error {
 	controlling.Go(func() { r.control(ctx, p, content) })
 	isPlaced := func(m *metadata.Image) bool {
 		note, err := clusterRestoreNote.Read(m, "")
-		return err == nil && (!IsRestoring(m) || note.IsPlaced)
+		// Metadata from before this start could show a restore that has ended since, whose logs must stay.
+		own := m.Broker(r.Settings.Broker)
+		isCurrent := own != nil && own.Epoch == r.Epoch()
+		return err == nil && (!IsRestoring(m) || note.IsPlaced && isCurrent)
 	}
 	if err := r.await(ctx, isPlaced, fmt.Sprintf("the restore waits until the cluster has %d nodes; let the others join with --bucket-key-file", note.Nodes)); err != nil {
 		return err
 	}
-	if err := r.persist(ctx, func() error { return r.fill(ctx, b, p, note.IsTakeOver) }); err != nil {
-		return err
+	if IsRestoring(r.Controller.Image()) {
+		if err := r.persist(ctx, func() error { return r.fill(ctx, b, p, &note) }); err != nil {
+			return err
+		}
 	}
 	r.isFilled.Store(true)
 	if err := r.await(ctx, func(m *metadata.Image) bool { return !IsRestoring(m) }, "this node has its records, and waits for the restore on the others"); err != nil {
@@ -101,6 +110,19 @@ func (r *Restore) Run(ctx context.Context) error {
 		"until 'kraftgo config unset brokers cluster.restore.paused'", "point", p.Name.Number, "time", p.Name.At())
 	return nil
 }
+
+// retryTransfer is a [bucket.Retry] that never gives up, since the node has nothing else to do.
+func (r *Restore) retryTransfer(err error, n int) bool {
+	now := time.Now().UnixMilli()
+	if now-r.warnedAt.Load() >= restoreRetryPause.Milliseconds() {
+		r.warnedAt.Store(now)
+		r.Log.Warn("could not read the bucket; the restore tries again", "error", err, "tries", n)
+	}
+	return true
+}
+
+// damageAdvice is for an error about lost records.
+const damageAdvice = "'kraftgo bucket verify' lists what is lost, and a restore with --skip-damage has all other records"
 
 // patience tells the errors of a restore that end it from those that may pass.
 type patience struct {
@@ -136,7 +158,7 @@ func (r *Restore) persist(ctx context.Context, try func() error) error {
 			return fmt.Errorf("the restore cannot go on: %w. Start this node again, with all keys of the backup in --bucket-key-file", err)
 		case !patience.endsAt(err):
 		case bucket.IsLost(err):
-			return fmt.Errorf("the restore has failed: %w. If the original cluster runs, it may have deleted this point as too old. Empty the directories of all nodes, and restore another point", err)
+			return fmt.Errorf("the restore has failed: %w. If the original cluster runs, it may have deleted this point as too old. Empty the directories of all nodes, and restore again. %s", err, damageAdvice)
 		default:
 			return fmt.Errorf("the restore has failed: %w. It goes on at the next start", err)
 		}
@@ -209,9 +231,12 @@ func holders(m *metadata.Image) (out []*metadata.BrokerInfo) {
 }
 
 // askHolders returns the epochs of the brokers that have filled their replicas, up to the first one that has not.
+// It returns none while the replicas of a partition differ.
 func (r *Restore) askHolders(ctx context.Context) map[wire.BrokerID]wire.BrokerEpoch {
 	filled := map[wire.BrokerID]wire.BrokerEpoch{}
-	for _, b := range holders(r.Controller.Image()) {
+	losses := map[wire.BrokerID][]partitionLoss{}
+	m := r.Controller.Image()
+	for _, b := range holders(m) {
 		bounded, cancel := context.WithTimeout(ctx, callLimit)
 		a, err := r.call(bounded, b, request{Step: stepFilled})
 		if cancel(); err != nil {
@@ -222,6 +247,15 @@ func (r *Restore) askHolders(ctx context.Context) map[wire.BrokerID]wire.BrokerE
 			break
 		}
 		filled[b.Broker] = a.Epoch
+		losses[b.Broker] = a.Fill.Losses
+	}
+	_, err := agreeOnLosses(losses, func(l partitionLoss) []wire.BrokerID { return m.Topic(l.Topic).Partitions[l.Partition].Replicas })
+	if err != nil {
+		if time.Since(r.reportedAt) > 3*reportInterval {
+			r.reportedAt = time.Now()
+			r.Log.Error("the restore cannot end. Restart both brokers, which then read the bucket again", "error", err)
+		}
+		return nil
 	}
 	return filled
 }

@@ -25,6 +25,7 @@ type restoreNote struct {
 	Protection datadir.LastStart `json:"protection"`
 	IsTakeOver bool              `json:"takeOver,omitempty"`
 	IsPlaced   bool              `json:"placed,omitempty"` // the topics exist
+	Scope      restoreScope      `json:"scope,omitzero"`
 }
 
 // Start is how the node that is to be restored was started.
@@ -48,6 +49,7 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 	if err != nil {
 		return nil, err
 	}
+	b = b.Retrying(bucket.Briefly)
 	var at time.Time
 	if text := n.Settings.StaticText(config.RestoreTime); text != "" {
 		if at, err = time.Parse(time.RFC3339, text); err != nil {
@@ -79,6 +81,13 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 		if err := checkTakesOver(&n, b.Address); err != nil {
 			return nil, err
 		}
+	}
+	note.Scope = readScope(n.Settings)
+	if err := note.Scope.check(content.Records, note.IsTakeOver); err != nil {
+		return nil, err
+	}
+	if empty := note.Scope.emptyTopics(content.Records); empty != nil {
+		n.Log.Warn("the topics that were not chosen are restored without their records", "count", len(empty), "topics", strings.Join(empty[:min(len(empty), maxListed)], ","))
 	}
 	n.Log.Info("restoring the cluster", "bucket", b.Address, "point", p.Name.Number, "time", p.Name.At(), "kind", p.Name.Kind(), "partitions", p.Partitions, "nodes", note.Nodes)
 	return append(control.BeginRestore(content.Records), setNote(nil, restoreKey, note)...), nil

@@ -27,6 +27,7 @@ type topicControl struct {
 	commits   []backupstatus.Transaction
 	positions []groupPositions // that are still to be restored
 	hasGroups bool             // positions was read
+	losses    []partitionLoss
 }
 
 // control makes the steps of the controller while this node is that, until ctx ends.
@@ -39,7 +40,7 @@ func (j *topicJob) control(ctx context.Context) {
 		}
 		err, problem := c.step(ctx), ""
 		if err != nil && patience.endsAt(err) {
-			err = c.fail(ctx, err.Error())
+			err = c.fail(ctx, j.explain(err))
 		}
 		if err != nil {
 			pause, problem = time.Second, err.Error()
@@ -79,6 +80,9 @@ func (c *topicControl) step(ctx context.Context) error {
 	if err != nil || !isRead {
 		return err
 	}
+	if err := c.noteLosses(answers); err != nil {
+		return c.fail(ctx, err.Error()+". Begin the restore again")
+	}
 	if !c.isDecided {
 		if err := c.decide(ctx, open); err != nil {
 			return err
@@ -91,6 +95,26 @@ func (c *topicControl) step(ctx context.Context) error {
 		return err
 	}
 	return c.create(ctx, answers)
+}
+
+// noteLosses adds to the outcome what the replicas lack, if they agree on that.
+func (c *topicControl) noteLosses(answers map[wire.BrokerID]*response) error {
+	byBroker := map[wire.BrokerID][]partitionLoss{}
+	for id, a := range answers {
+		byBroker[id] = a.Fill.Losses
+	}
+	losses, err := agreeOnLosses(byBroker, func(l partitionLoss) []wire.BrokerID { return c.note.Assignment[l.Partition] })
+	if err != nil {
+		return err
+	}
+	var gaps []backupstatus.Gap
+	for _, l := range losses {
+		gaps = append(gaps, l.Gaps...)
+	}
+	c.losses = losses
+	c.outcome.Missing = gaps[:min(len(gaps), maxListed)]
+	c.outcome.MissingCount = len(gaps)
+	return nil
 }
 
 // askHolders returns the answers of the live brokers that get replicas.
@@ -125,7 +149,11 @@ func (c *topicControl) decide(ctx context.Context, open map[backupstatus.Transac
 		}
 		c.commits = commits
 	}
-	aborted := slices.SortedFunc(maps.Keys(open), func(a, b backupstatus.Transaction) int {
+	aborted := slices.Collect(maps.Keys(open))
+	for _, l := range c.losses {
+		aborted = append(aborted, l.Aborted...)
+	}
+	slices.SortFunc(aborted, func(a, b backupstatus.Transaction) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.FirstOffset, b.FirstOffset))
 	})
 	aborted = slices.DeleteFunc(aborted, func(t backupstatus.Transaction) bool { return slices.Contains(c.commits, t) })

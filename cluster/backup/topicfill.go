@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
@@ -19,6 +21,9 @@ import (
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
+
+// triesInTurn is how often a job tries one transfer, in about a minute, before other jobs get their turn.
+const triesInTurn = 18
 
 // topicJobs has a broker's parts in the restores of topics.
 type topicJobs struct {
@@ -57,6 +62,8 @@ type fillState struct {
 	IsDone   bool   `json:"done,omitempty"`
 	Problem  string `json:"problem,omitempty"`
 	HasEnded bool   `json:"failed,omitempty"` // with that problem
+	// Losses is what the logs lack when they are read, if the restore skips damage.
+	Losses []partitionLoss `json:"losses,omitempty"`
 }
 
 // BeforePlacement is called with each image before the partitions follow it. It stops the jobs whose restores have
@@ -194,7 +201,11 @@ func (j *topicJob) deleteLogs(isUnwanted func(wire.Partition) bool) {
 func (j *topicJob) fill(ctx context.Context) {
 	logs, err := j.read(ctx)
 	patience := new(patience)
-	mayPass := func(err error) bool { return errors.Is(err, room.ErrReserved) || !patience.endsAt(err) }
+	mayPass := func(err error) bool {
+		// A restore that skips damage begins anew each time, so it would fill the disk again and again.
+		waitsForRoom := errors.Is(err, room.ErrReserved) && !j.note.SkipsDamage
+		return waitsForRoom || !patience.endsAt(err)
+	}
 	for ; err != nil && ctx.Err() == nil && mayPass(err); logs, err = j.read(ctx) {
 		j.update(func(s *fillState) { s.Problem = err.Error() })
 		sleep(ctx, retryPause(err))
@@ -204,9 +215,17 @@ func (j *topicJob) fill(ctx context.Context) {
 	}
 	j.update(func(s *fillState) {
 		if s.IsDone, s.Problem = err == nil, ""; err != nil && ctx.Err() == nil {
-			s.HasEnded, s.Problem = true, err.Error()
+			s.HasEnded, s.Problem = true, j.explain(err)
 		}
 	})
+}
+
+// explain returns the text of the error with which the restore fails.
+func (j *topicJob) explain(err error) string {
+	if bucket.IsLost(err) && !j.note.SkipsDamage {
+		return err.Error() + ". " + damageAdvice
+	}
+	return err.Error()
 }
 
 // read makes the logs of the replicas have the records of the point.
@@ -221,6 +240,10 @@ func (j *topicJob) read(ctx context.Context) ([]*storage.Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	b = b.Retrying(func(err error, n int) bool {
+		j.update(func(s *fillState) { s.Problem = err.Error() })
+		return n < triesInTurn
+	})
 	rows, err := j.note.readRows(ctx, b, p)
 	if err != nil {
 		return nil, err
@@ -228,7 +251,7 @@ func (j *topicJob) read(ctx context.Context) ([]*storage.Log, error) {
 	// These are the options of a topic without settings. Nothing is deleted or cleaned before the topic exists.
 	options := placement.TopicSettings(j.Settings, j.Controller.Image(), j.note.Name).Log
 	options.KeepOld, options.Compaction = true, nil
-	f := filling{disk: j.Disk, replicas: j.replicas, loadsTails: j.note.IsTiered(), options: func(string) storage.Options { return options }}
+	f := filling{disk: j.Disk, replicas: j.replicas, loadsTails: j.note.loadsTails(), skipsDamage: j.note.SkipsDamage, options: func(string) storage.Options { return options }}
 	if !mutant.RestoredTopicKeepsProducers.On() {
 		f.epoch = j.note.CopyEpoch
 	}
@@ -238,7 +261,15 @@ func (j *topicJob) read(ctx context.Context) ([]*storage.Log, error) {
 		c.CleanedTo, c.RemovedBelow, c.CleanedEpoch = min(c.CleanedTo, row.End.Offset), min(c.RemovedBelow, row.End.Offset), j.note.CopyEpoch
 		f.rows = append(f.rows, row)
 	}
-	return f.run(ctx, b, p, func(p bucket.Progress) { j.update(func(s *fillState) { s.Progress, s.Problem = p, "" }) })
+	logs, err := f.run(ctx, b, p, func(p bucket.Progress) { j.update(func(s *fillState) { s.Progress, s.Problem = p, "" }) })
+	if err != nil {
+		return nil, err
+	}
+	policy := cmp.Or(j.note.Settings["cleanup.policy"], j.Settings.TopicText(j.Controller.Image(), j.note.Name, "cleanup.policy"))
+	markCompacted(f.losses, func(string) bool { return strings.Contains(policy, "compact") })
+	logLosses(j.Log, f.losses)
+	j.update(func(s *fillState) { s.Losses = f.losses })
+	return logs, nil
 }
 
 func (s *Service) openPoint(ctx context.Context, name bucket.PointName) (*bucket.Bucket, *bucket.Point, error) {
@@ -248,9 +279,14 @@ func (s *Service) openPoint(ctx context.Context, name bucket.PointName) (*bucket
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
-	if _, err := b.Descriptor(ctx); err != nil { // all objects of a disk that is not mounted would be missing
+	err = bucket.Reread(lossReadings, func() error {
+		_, err := b.Descriptor(ctx) // all objects of a disk that is not mounted would be missing
+		return err
+	})
+	if err != nil {
 		return nil, nil, err
 	}
+	b = b.Retrying(bucket.Briefly)
 	p, err := b.Point(ctx, name)
 	return b, p, err
 }

@@ -37,6 +37,8 @@ type topicRestore struct {
 	HasGroups bool             `json:"hasGroups,omitempty"` // their positions are restored
 	// Borrows says that the topic is tiered and exists, and that no point names yet the pieces which its replicas have not loaded.
 	Borrows bool `json:"borrows,omitempty"`
+	// SkipsDamage says that the topic is made without the records that the bucket has lost.
+	SkipsDamage bool `json:"skipsDamage,omitempty"`
 
 	// These are those of a deletion. Before is zero if that point is not kept.
 	IsDeleted    bool             `json:"deleted,omitempty"`
@@ -75,6 +77,9 @@ func (r *topicRestore) resource() metadata.Resource {
 // oldestPoint returns the number of the oldest point that a restore reads.
 func (r *topicRestore) oldestPoint() int64 { return cmp.Or(r.Before.Number, r.Point.Number) }
 
+// loadsTails reports whether tiered records stay in the bucket. A tier can have no gaps, so they do not if damage is skipped.
+func (r *topicRestore) loadsTails() bool { return r.IsTiered() && !r.SkipsDamage }
+
 func (r *topicRestore) needsPoint() bool { return r.State == backupstatus.Running || r.Borrows }
 
 // isHeld reports whether a restore needs a point below a horizon.
@@ -95,7 +100,7 @@ func (a *attempt) settleBorrowing(m *metadata.Image, restores []*topicRestore, p
 
 // end returns the records that end a restore, apart from those about its name.
 func (r topicRestore) end(m *metadata.Image, failure string) []metadata.Record {
-	r.Borrows = failure == "" && r.IsTiered()
+	r.Borrows = failure == "" && r.loadsTails()
 	r.State, r.Failure, r.Assignment, r.Settings = backupstatus.Done, failure, nil, nil
 	if failure != "" {
 		r.State = backupstatus.Failed
@@ -155,10 +160,15 @@ func (s *Service) beginRestore(ctx context.Context, q *backupstatus.Request, by 
 	if err := checkNewName(m, r); err != nil {
 		return nil, err
 	}
+	r.SkipsDamage = q.SkipsDamage
+	if r.SkipsDamage && m.Level() < metadata.LevelOfPartialRestores {
+		return nil, errors.New("a restore can skip damage only after 'kraftgo cluster upgrade finalize'")
+	}
 	b, err := s.openBucket()
 	if err != nil {
 		return nil, fmt.Errorf("the controller cannot read the backup: %w", err)
 	}
+	b = b.Retrying(bucket.Briefly)
 	var p *bucket.Point
 	if q.Action == backupstatus.ActionUndelete {
 		p, err = s.findDeleted(ctx, b, q, r)

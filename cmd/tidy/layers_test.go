@@ -99,7 +99,7 @@ var allowedImports = map[string]string{
 	"cluster/bounds": "wire metadata metadata/control cluster/auth",
 	"cluster/auth":   "metadata",
 	"cluster/backup": `storage/room cluster/host/descriptors wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
-		metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
+		storage/vfs metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
 		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn
 		storage/format storage/pace cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/tiering": `wire wire/mutant storage storage/bucket storage/logcopy storage/tier replication/replica metadata metadata/config
@@ -248,7 +248,7 @@ var allowedImports = map[string]string{
 		cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit cmd/kraftgo/internal/output
 		cmd/kraftgo/internal/props cmd/kraftgo/internal/terminal`,
 	"cmd/kraftgo/internal/bucketcmd": `cluster/operate cluster/operate/backupstatus cluster/operate/syntax cluster/security/escape
-		metadata/plural storage/bucket cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit
+		wire metadata metadata/plural storage/bucket cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit
 		cmd/kraftgo/internal/output`,
 	"cmd/kraftgo/internal/clustercmd": `cluster/admin/console cluster/admin/dashboards cluster/measure cluster/operate
 		cluster/operate/clientreport cluster/operate/connect cluster/operate/records cluster/operate/syntax cluster/security/escape

@@ -13,6 +13,10 @@ const (
 	RestoreTakeOver = "cluster.restore.take.over"
 	RestorePaused   = "cluster.restore.paused"
 	BackupEnable    = "backup.enable" // of a topic
+
+	RestoreTopics        = "cluster.restore.topics"
+	RestoreExcludeTopics = "cluster.restore.exclude.topics"
+	RestoreSkipDamage    = "cluster.restore.skip.damage"
 )
 
 // NoBucket as the value of [BucketURL] ends the backup on purpose.
@@ -31,6 +35,9 @@ var bucketKeys = []Key{
 	{Name: RestorePoint, Scope: Broker, Type: String, NullDefault: true, Doc: "Restore the point with this mark, or with this number, also if it is loose. (kraftgo's own)"},
 	{Name: RestoreNodes, Scope: Broker, Type: Int, Default: "1", Min: 1, Max: 1000, Doc: "The number of nodes over which a restore spreads the replicas. It waits until they have joined. (kraftgo's own)"},
 	{Name: RestoreTakeOver, Scope: Broker, Type: Boolean, Default: "false", Doc: "The restored cluster goes on with that backup, which stops the original's. Tiered records stay in the bucket. (kraftgo's own)"},
+	{Name: RestoreTopics, Scope: Broker, Type: String, NullDefault: true, Doc: "Restore the records of only these topics, with commas between them; * stands for any text. The others are empty. (kraftgo's own)"},
+	{Name: RestoreExcludeTopics, Scope: Broker, Type: String, NullDefault: true, Doc: "Restore these topics without their records, with commas between them; * stands for any text. (kraftgo's own)"},
+	{Name: RestoreSkipDamage, Scope: Broker, Type: Boolean, Default: "false", Doc: "The restore goes on past records that the backup has lost, and lists them. (kraftgo's own)"},
 	{Name: RestorePaused, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "Retention deletes no records, and offsets do not expire. A restore sets it for all brokers. (kraftgo's own)"},
 	{Name: BackupEnable, Scope: Topic, Type: Boolean, Default: "true", Internal: true, Doc: "Whether the topic's records go into the cluster's backup. Without that, a restore makes the topic empty. Internal topics ignore it. (kraftgo's own)"},
 }

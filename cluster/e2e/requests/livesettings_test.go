@@ -33,6 +33,7 @@ func TestOnlySettingsOfOneNodeAndOfSecurityNeedARestart(t *testing.T) {
 		cluster.admin.password cluster.admin.password.file cluster.authority.certificate.file cluster.authority.key.file cluster.certificate.hosts
 		cluster.pod.name cluster.pod.uid cluster.pod.listener cluster.bucket.url cluster.bucket.key.file cluster.bucket.window.ms
 		cluster.bucket.interval.ms cluster.restore.url cluster.restore.time cluster.restore.point cluster.restore.nodes
+		cluster.restore.topics cluster.restore.exclude.topics cluster.restore.skip.damage
 		cluster.restore.take.over registry.listener registry.security.protocol telemetry.max.bytes`)
 	for _, k := range config.All(config.Broker) {
 		family, _, _ := strings.Cut(k.Name, ".")

@@ -39,6 +39,8 @@ type TopicOptions struct {
 	// At or Point, which is a number or a mark, chooses the point of a restore. Without them, it is the newest one.
 	At    time.Time `json:"at,omitzero"`
 	Point string    `json:"point,omitempty"`
+	// SkipsDamage makes the topic also if the backup has lost some of its records. The outcome lists them.
+	SkipsDamage bool `json:"skipDamage,omitempty"`
 }
 
 // Response is the answer to a [Request].
@@ -118,9 +120,12 @@ type Outcome struct {
 	HasOldPositions bool `json:"oldPositions,omitempty"`
 	// SkippedGroups could not take their positions, since they have another type by now.
 	SkippedGroups []string `json:"skippedGroups,omitempty"`
-	// Aborted are the transactions that were open in a partition.
+	// Aborted are the transactions that were open in a partition, at its end or before missing offsets.
 	Aborted      []Transaction `json:"aborted,omitempty"`
 	AbortedCount int           `json:"abortedCount,omitempty"`
+	// Missing is what a restore that skips damage has left out.
+	Missing      []Gap `json:"missing,omitempty"`
+	MissingCount int   `json:"missingCount,omitempty"`
 }
 
 // Transaction is a transaction in one partition.

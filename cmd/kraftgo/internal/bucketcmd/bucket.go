@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -16,7 +15,6 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
@@ -217,7 +215,7 @@ func bucketPoints(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	names, marks, err := b.KeptPoints(c.Context)
+	names, marks, err := b.Retrying(bucket.Briefly).KeptPoints(c.Context)
 	if err != nil {
 		return exit.Refuse("%w", err)
 	}
@@ -261,45 +259,4 @@ func ReadPointTime(c *cli.Context) (time.Time, error) {
 		t = t.Add(time.Second - time.Millisecond) // a time as 'bucket points' shows it includes that point
 	}
 	return t, nil
-}
-
-// verifiedPoint is the output of 'bucket verify'.
-type verifiedPoint struct {
-	backupstatus.Point
-	Partitions int   `json:"partitions"`
-	Bytes      int64 `json:"bytes"` // of records
-}
-
-func bucketVerify(c *cli.Context) error {
-	b, err := openBucket(c)
-	if err != nil {
-		return err
-	}
-	at, err := ReadPointTime(c)
-	if err != nil {
-		return err
-	}
-	p, err := b.Choose(c.Context, c.String("point"), at)
-	if err != nil {
-		return exit.Refuse("%w", err)
-	}
-	_, err = b.Metadata(c.Context, p)
-	rows, tableErr := b.Table(c.Context, p)
-	var bytes atomic.Int64
-	logs := make([]bucket.Log, len(rows))
-	for i := range rows {
-		logs[i] = bucket.Log{Row: &rows[i], Visit: func(batches []byte) error { bytes.Add(int64(len(batches))); return nil }}
-	}
-	reported := time.Now()
-	err = errors.Join(err, tableErr, b.Read(c.Context, p, logs, func(p bucket.Progress) {
-		if time.Since(reported) > 10*time.Second {
-			reported = time.Now()
-			output.PrintNote(c, "read %s of %s", operate.FormatBytes(p.Done), operate.FormatBytes(p.Total))
-		}
-	}))
-	if err != nil {
-		return exit.Refuse("point %d cannot be restored: %w. A running cluster finds a missing object within a day, and uploads again what it still has. With another prefix, its nodes begin a new backup at once", p.Name.Number, err)
-	}
-	result := verifiedPoint{backupstatus.Point{Number: p.Name.Number, Time: p.Name.At(), IsExact: p.Name.IsExact}, len(rows), bytes.Load()}
-	return output.PrintResult(c, result, "the %s point %d of %s is sound: %s with %s", p.Name.Kind(), p.Name.Number, p.Name.At().Format(time.RFC3339), plural.Count(len(rows), "partition"), operate.FormatBytes(result.Bytes))
 }

@@ -27,6 +27,7 @@ func restoreTopicFlags(own ...cli.Flag) []cli.Flag {
 	return connection.Flags(append(own,
 		&cli.StringFlag{Name: "as", Usage: "give the topic this `NAME`"},
 		cmdline.RepeatedFlag("config", "a setting in place of the one that the topic had, `KEY=VALUE`"),
+		&cli.BoolFlag{Name: "skip-damage", Usage: "go on past records that the backup has lost, and list them"},
 		&cli.BoolFlag{Name: "no-wait", Usage: "end when the cluster has begun; 'kraftgo bucket status' shows how far it is"},
 		&cli.BoolFlag{Name: "cancel", Usage: "end the restore that is to make the topic with this name"},
 		output.FormatFlag())...)
@@ -39,7 +40,7 @@ func UndeleteCommand() *cli.Command {
 		Description: cmdline.Example("  kraftgo topic undelete orders") + "\n\nWithout a name, the command lists the topics that can be brought back.",
 		Flags:       restoreTopicFlags(&cli.StringFlag{Name: "id", Usage: "of several deleted topics with the name, take the one with this `ID`"}),
 		Action: exit.EndOnSignal(func(c *cli.Context) error {
-			if c.NArg() == 0 && !slices.ContainsFunc([]string{"as", "id", "config", "cancel"}, c.IsSet) {
+			if c.NArg() == 0 && !slices.ContainsFunc([]string{"as", "id", "config", "cancel", "skip-damage"}, c.IsSet) {
 				return listDeleted(c)
 			}
 			return bringTopicBack(c, (*operate.Client).UndeleteTopic)
@@ -92,7 +93,7 @@ func bringTopicBack(c *cli.Context, begin func(*operate.Client, context.Context,
 	if err = errors.Join(err, pairsErr, atErr, output.CheckFormat(c)); err != nil {
 		return err
 	}
-	o := backupstatus.TopicOptions{As: c.String("as"), Settings: map[string]string{}, DeletedID: c.String("id"), At: at, Point: c.String("point")}
+	o := backupstatus.TopicOptions{As: c.String("as"), Settings: map[string]string{}, DeletedID: c.String("id"), At: at, Point: c.String("point"), SkipsDamage: c.Bool("skip-damage")}
 	for _, p := range pairs {
 		o.Settings[p.Key] = p.Value
 	}
@@ -146,6 +147,8 @@ func followRestore(c *cli.Context, s *connection.Session, r backupstatus.TopicRe
 // describeRestore returns the state of a restore in a line.
 func describeRestore(r *backupstatus.TopicRestore) string {
 	switch {
+	case r.State == backupstatus.Done && r.MissingCount > 0:
+		return fmt.Sprintf("restored from point %d, with %s", r.Point.Number, plural.Count(r.MissingCount, "gap"))
 	case r.State == backupstatus.Done:
 		return fmt.Sprintf("restored from point %d", r.Point.Number)
 	case r.State == backupstatus.Failed:
@@ -169,6 +172,12 @@ func printRestore(c *cli.Context, r *backupstatus.TopicRestore) error {
 		verb = "began to restore"
 	}
 	err := output.PrintResult(c, r, "%s topic %s from point %d of %s: %s", verb, r.Topic, r.Point.Number, r.Point.Time.Format(time.RFC3339), what)
+	for _, gap := range r.Missing {
+		output.PrintNote(c, "%s", gap.String())
+	}
+	if more := r.MissingCount - len(r.Missing); more > 0 {
+		output.PrintNote(c, "and %d more: 'kraftgo bucket verify' lists all for point %d", more, r.Point.Number)
+	}
 	if r.IsIncomplete {
 		output.PrintNote(c, "the topic may lack its last records: a leader could not upload them after the deletion")
 	}

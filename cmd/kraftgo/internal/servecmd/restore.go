@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/bucketcmd"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -21,6 +22,9 @@ func restoreFlags() []cli.Flag {
 	return append(bucketcmd.PointFlags(),
 		&cli.StringFlag{Name: "restore", Usage: "found the cluster as a point of the backup at `ADDRESS` has it; the backup is only read (cluster.restore.url)"},
 		&cli.BoolFlag{Name: "take-over", Usage: "go on with that backup, which stops the original's, and leave tiered records in the bucket (cluster.restore.take.over)"},
+		cmdline.RepeatedFlag("topics", "restore the records of only these `TOPICS`, such as 'orders,pay*' (cluster.restore.topics)"),
+		cmdline.RepeatedFlag("exclude-topics", "restore these `TOPICS` without their records (cluster.restore.exclude.topics)"),
+		&cli.BoolFlag{Name: "skip-damage", Usage: "go on past records that the backup has lost, and list them (cluster.restore.skip.damage)"},
 		&cli.StringFlag{Name: "nodes", Usage: "spread the restored replicas over `N` nodes, and wait until these have joined; by default 1, or --expect (cluster.restore.nodes)"})
 }
 
@@ -32,8 +36,10 @@ func addRestoreSettings(c *cli.Context, settings map[string]string) error {
 		}
 	}
 	if settings[config.RestoreURL] == "" {
-		if c.IsSet("take-over") {
-			return errors.New("--take-over is for a restore: give --restore with the address of the backup")
+		for _, flag := range []string{"take-over", "topics", "exclude-topics", "skip-damage"} {
+			if c.IsSet(flag) {
+				return fmt.Errorf("--%s is for a restore: give --restore with the address of the backup", flag)
+			}
 		}
 		if c.IsSet("at") || c.IsSet("point") || c.IsSet("nodes") {
 			return errors.New("--at, --point and --nodes are for a restore: give --restore with the address of the backup")
@@ -42,6 +48,18 @@ func addRestoreSettings(c *cli.Context, settings map[string]string) error {
 	}
 	if settings[config.RestoreNodes] == "" && c.Int("expect") > 0 {
 		settings[config.RestoreNodes] = strconv.Itoa(c.Int("expect"))
+	}
+	for flag, setting := range map[string]string{"topics": config.RestoreTopics, "exclude-topics": config.RestoreExcludeTopics} {
+		if !c.IsSet(flag) {
+			continue
+		}
+		settings[setting] = strings.Join(cmdline.RepeatedValues(c, flag), ",")
+		if strings.Trim(settings[setting], ", ") == "" {
+			return fmt.Errorf("--%s is empty: want names of topics, with commas between them", flag)
+		}
+	}
+	if c.IsSet("skip-damage") {
+		settings[config.RestoreSkipDamage] = strconv.FormatBool(c.Bool("skip-damage"))
 	}
 	if c.Bool("take-over") {
 		settings[config.RestoreTakeOver], settings[config.BucketURL] = "true", cmp.Or(settings[config.BucketURL], settings[config.RestoreURL])
