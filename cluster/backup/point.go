@@ -348,7 +348,10 @@ func (a *attempt) writeContent(ctx context.Context, parent *bucket.Point, rows [
 	if err != nil {
 		return nil, err
 	}
-	content := (&Content{Heritage: heritage, Level: a.image.Level(), Protection: a.protection, Records: control.PortableRecords(a.image)}).encode()
+	content := (&Content{
+		Level: a.image.Level(), Protection: a.protection, Heritage: heritage,
+		NodeSettings: nodeSettingNames(a.Settings, a.image), Records: control.PortableRecords(a.image),
+	}).encode()
 	// With the key in the hash, a new key also replaces the metadata, which has the credentials.
 	if p.MetadataHash = fmt.Sprintf("%s-%x", a.bucket.Keys[0].ID, sha256.Sum256(content)); p.MetadataHash != parent.MetadataHash || a.losses != nil {
 		p.Metadata, err = a.bucket.PutMetadata(ctx, number, content)

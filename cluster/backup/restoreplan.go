@@ -2,15 +2,12 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -70,6 +67,9 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 	if err := checkProtection(content.Protection, start); err != nil {
 		return nil, err
 	}
+	if names := settingsLeftBehind(content, start.Settings); len(names) > 0 {
+		n.Log.Warn("the original had these settings at its start or on single brokers, and a restore does not carry them over. Give those that you need with --set", "settings", strings.Join(names, ","))
+	}
 	if start.IsSecure { // the founder gives the administrator a new password, for one mechanism
 		content.Records = slices.DeleteFunc(content.Records, func(r metadata.Record) bool {
 			c, ok := r.(*metadata.Credential)
@@ -99,45 +99,4 @@ func checkTakesOver(n *Node, address string) error {
 		return fmt.Errorf("the cluster takes over the backup at %s: give every node that address with --bucket", address)
 	}
 	return nil
-}
-
-// checkProtection returns an error if a node is less protected than the original, and not on purpose.
-func checkProtection(original datadir.LastStart, s Start) error {
-	if original.IsSecure && !s.IsSecure {
-		return errors.New("the backup is of a cluster that was founded with --secure: give --secure to the restore too. It makes a new authority, and a new password for the administrator")
-	}
-	isGiven := func(name string) bool { _, ok := s.Settings[name]; return ok }
-	var flags []string
-	for _, name := range slices.Sorted(maps.Keys(original.Settings)) {
-		i := slices.IndexFunc(config.Protectives, func(p config.Protective) bool { return slices.Contains(p.Names, name) })
-		switch {
-		case name == control.ACLsSetting && original.IsSecure: // the metadata has it
-		case i >= 0 && (!config.Protectives[i].IsSafer(original.Settings, s.Settings) || slices.ContainsFunc(config.Protectives[i].Names, isGiven)):
-		case i < 0 && (isGiven(name) || isOfAbsentListener(name, s.Listeners)):
-		default:
-			flags = append(flags, "--set "+escape.Word(name+"="+original.Settings[name]))
-		}
-	}
-	var errs []error
-	if flags != nil {
-		errs = append(errs, fmt.Errorf("the original had settings that protect records or restrict clients, and this node lacks them. Give these, or other values on purpose: %s", strings.Join(flags, " ")))
-	}
-	lacksLogin := func(l datadir.LastListener) bool { return !strings.HasPrefix(l.Protocol, "SASL_") }
-	lacksTLS := func(l datadir.LastListener) bool { return !strings.HasSuffix(l.Protocol, "SSL") }
-	for _, l := range s.Listeners {
-		isWeaker := lacksLogin(l) && !slices.ContainsFunc(original.Listeners, lacksLogin) || lacksTLS(l) && !slices.ContainsFunc(original.Listeners, lacksTLS)
-		isNamed := strings.Contains(strings.ToUpper(s.Settings["listeners"]), strings.ToUpper(l.Name)+"://")
-		if isWeaker && !isNamed && len(original.Listeners) > 0 {
-			errs = append(errs, fmt.Errorf("the original had a listener with the protocol %s, and this node's is %s. Name the protocol that you want, as in --client %[1]s://HOST:PORT", original.Listeners[0].Protocol, l.Protocol))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// isOfAbsentListener reports whether a setting is for one listener, which this node does not have.
-func isOfAbsentListener(setting string, listeners []datadir.LastListener) bool {
-	rest, ok := strings.CutPrefix(setting, "listener.name.")
-	return ok && !slices.ContainsFunc(listeners, func(l datadir.LastListener) bool {
-		return strings.HasPrefix(strings.ToLower(rest), strings.ToLower(l.Name)+".")
-	})
 }
