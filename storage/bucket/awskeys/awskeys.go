@@ -3,13 +3,14 @@
 // It uses the first of these sources that is configured:
 //
 //  1. AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN;
-//  2. a profile in ~/.aws, with keys, single sign-on or a credential_process;
+//  2. a profile in ~/.aws, with keys, a role, single sign-on or a credential_process;
 //  3. a web identity (EKS with IRSA): AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN;
 //  4. a container's endpoint (ECS, EKS Pod Identity): AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI;
 //  5. the role of the instance, only with [Source.MayAskInstance].
 //
 // If that source fails, the caller gets its error. The next one is not tried, since it would be
 // another identity. The chain of minio-go is not used, because it drops errors and goes on without keys.
+// That of AWS is used only for roles, because its order differs: it puts a web identity before a profile.
 package awskeys
 
 import (
@@ -137,11 +138,11 @@ func (s *Source) find() (Keys, error) {
 	case err != nil && (isChosen || !errors.Is(err, fs.ErrPermission)):
 		return Keys{}, err
 	case values["role_arn"] != "":
-		return Keys{}, fmt.Errorf("%s assumes a role, which is not supported: %s", origin, ExportAdvice)
+		return s.assumeRole(name, values)
 	case keys.ID+keys.Secret != "":
 		return keys.Checked(origin)
 	case values["sso_role_name"] != "":
-		return retrieve(origin, &credentials.FileAWSCredentials{Profile: name}, http.DefaultClient)
+		return retrieve(origin, &credentials.FileAWSCredentials{Profile: name}, s.client())
 	case values["credential_process"] != "":
 		if keys, err = runProcess(values["credential_process"]); err != nil {
 			return Keys{}, fmt.Errorf("the credential_process of %s: %w", origin, err)
@@ -153,7 +154,7 @@ func (s *Source) find() (Keys, error) {
 	// The library's provider chooses by the same variables, and asks the instance if none is set.
 	switch {
 	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
-		return retrieve("the web identity of AWS_WEB_IDENTITY_TOKEN_FILE", &credentials.IAM{Endpoint: os.Getenv("AWS_ENDPOINT_URL_STS"), Region: s.Region()}, http.DefaultClient)
+		return retrieve("the web identity of AWS_WEB_IDENTITY_TOKEN_FILE", &credentials.IAM{Endpoint: os.Getenv("AWS_ENDPOINT_URL_STS"), Region: s.Region()}, s.client())
 	case os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")+os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "":
 		return retrieve("the container's endpoint for credentials", &credentials.IAM{}, directClient)
 	case s.MayAskInstance:

@@ -29,13 +29,19 @@ func (m *mockAWS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	m.requests.Add(1)
 	expires := time.Now().Add(time.Hour).Format(time.RFC3339)
 	const keys = `{"Code": "Success", "AccessKeyId": %q, "SecretAccessKey": "s", "Token": "t", "Expiration": %q}`
-	switch path := r.URL.Path; {
+	switch path := strings.TrimSuffix(r.URL.Path, "/"); {
 	case m.isDown.Load():
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case path == "/sts" && r.FormValue("WebIdentityToken") == "token" && r.FormValue("RoleArn") == "arn":
 		fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult><Credentials>
 			<AccessKeyId>WEB</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken><Expiration>%s</Expiration>
 			</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`, expires)
+	case path == "/sts" && r.FormValue("Action") == "AssumeRole" && r.FormValue("RoleArn") != "denied":
+		_, credential, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+		caller, _, _ := strings.Cut(credential, "/")
+		fmt.Fprintf(w, `<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>%s-%s%s</AccessKeyId><SecretAccessKey>s</SecretAccessKey>
+			<SessionToken>t</SessionToken><Expiration>%s</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>`,
+			caller, r.FormValue("RoleArn"), r.FormValue("ExternalId"), expires)
 	case path == "/sts":
 		http.Error(w, `<ErrorResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><Error><Code>AccessDenied</Code><Message>Not authorized</Message></Error></ErrorResponse>`, http.StatusForbidden)
 	case path == "/container" && r.Header.Get("Authorization") == "token":
@@ -70,6 +76,25 @@ region = eu-west-1
 credential_process = echo '{"Version": 1, "AccessKeyId": "PROCESS", "SecretAccessKey": "s"}'
 [profile failing]
 credential_process = echo the vault is locked >&2; false
+[profile role]
+role_arn = first
+source_profile = keys
+[profile chained]
+role_arn = second
+external_id = 42
+source_profile = role
+[profile web]
+role_arn = arn
+web_identity_token_file = ` + filepath.Join(m.dir, "token") + `
+[profile denied]
+role_arn = denied
+source_profile = keys
+[profile instance]
+role_arn = first
+credential_source = Ec2InstanceMetadata
+[profile indirect]
+role_arn = second
+source_profile = instance
 [profile sso]
 sso_start_url = ` + m.url + `
 sso_account_id = 1
@@ -177,4 +202,18 @@ func TestACallerNeedNotWaitForASlowSource(t *testing.T) {
 	}
 	close(m.released)
 	<-s.last.done
+}
+
+func TestAProfileAssumesARole(t *testing.T) {
+	m := startMock(t)
+	for profile, want := range map[string]string{
+		"role": "FILE-first", "chained": "FILE-first-second42", "web": "WEB", "denied": "Not authorized", "instance": "instance-role=true", "indirect": "disabled",
+	} {
+		m.setEnvironment(t, variables{"PROFILE": profile})
+		keys, err := new(Source).Get(t.Context())
+		isWanted := keys.ID == want && !keys.Expires.IsZero() || err != nil && strings.Contains(err.Error(), want)
+		if !isWanted || m.instanceCalls.Load() > 0 {
+			t.Errorf("%s: got the key %q and the error %v after %d requests to the instance, want %q after none", profile, keys.ID, err, m.instanceCalls.Load(), want)
+		}
+	}
 }

@@ -47,14 +47,24 @@ func runProcess(command string) (Keys, error) {
 	return Keys{printed.AccessKeyID, printed.SecretAccessKey, printed.SessionToken, printed.Expiration}, nil
 }
 
+func configFile() string { return cmp.Or(os.Getenv("AWS_CONFIG_FILE"), inHome("config")) }
+
+func credentialsFile() string {
+	return cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), inHome("credentials"))
+}
+
+func inHome(name string) string {
+	home, _ := os.UserHomeDir() // without one, the file is not found
+	return filepath.Join(cmp.Or(home, "/"), ".aws", name)
+}
+
 // readProfile returns the values of a profile in the two files of Amazon's tools. Those in the credentials file win.
 func readProfile(profile string) (map[string]string, error) {
-	home, _ := os.UserHomeDir() // without one, the files are not found
 	values := map[string]string{}
-	for _, file := range []struct{ variable, name, section string }{
-		{"AWS_CONFIG_FILE", "config", "profile " + profile}, {"AWS_SHARED_CREDENTIALS_FILE", "credentials", profile},
+	for _, file := range []struct{ name, section string }{
+		{configFile(), "profile " + profile}, {credentialsFile(), profile},
 	} {
-		text, err := readSmallFile(cmp.Or(os.Getenv(file.variable), filepath.Join(cmp.Or(home, "/"), ".aws", file.name)))
+		text, err := readSmallFile(file.name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("the AWS profile %s: %w", profile, err)
 		}
@@ -67,7 +77,7 @@ func readProfile(profile string) (map[string]string, error) {
 				isInside = name == file.section || name == profile && profile == "default"
 			} else if name, value, ok := strings.Cut(line, "="); ok && isInside {
 				name = strings.ToLower(strings.TrimSpace(name))
-				if name == "credential_process" {
+				if name == "credential_process" || name == "ca_bundle" {
 					values[name] = strings.TrimSpace(value)
 				} else if words := strings.Fields(value); len(words) > 0 { // a comment may follow
 					values[name] = strings.Trim(words[0], `"'`)

@@ -4,17 +4,19 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"iter"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/kraftgo/kraftgo/storage/bucket/awskeys"
 )
@@ -26,41 +28,62 @@ const s3Tries = 3
 type s3 struct {
 	client         minio.Core
 	keys           *keyProvider
-	bucket, prefix string // the prefix is "" or ends with a slash
+	bucket, prefix string             // the prefix is "" or ends with a slash
+	encryption     encrypt.ServerSide // nil: uploads ask for none
+	transport      watchedTransport
+	// trust adds the private authorities to the transport. It runs at the first request, since a node opens
+	// its bucket often, and uses only the first store.
+	trust func() error
 }
 
 func openS3(u *url.URL) (*s3, error) {
+	if err := checkAddress(u); err != nil {
+		return nil, err
+	}
 	query := u.Query()
-	for name := range query {
-		if name != "endpoint" && name != "region" && name != "instance-role" {
-			return nil, fmt.Errorf("the address of the bucket has the option %q: want endpoint, region or instance-role", name)
-		}
+	endpoint, region, err := serverOf(query)
+	if err != nil {
+		return nil, err
 	}
-	endpoint, err := url.Parse(cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
-	switch role := query.Get("instance-role"); {
-	case u.User != nil || err == nil && endpoint.User != nil:
-		return nil, errors.New("the address of the bucket has a login, which logs would show: give it in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
-	case u.Host == "" || u.Port() != "":
-		return nil, errors.New("the address of the bucket must begin with s3://BUCKET. For another server than Amazon's, add ?endpoint=https://HOST:PORT")
-	case err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || strings.Trim(endpoint.Path, "/") != "":
-		return nil, errors.New("the endpoint of the bucket must be https://HOST or http://HOST, with a port if needed")
-	case role != "" && role != "true" && role != "false":
-		return nil, fmt.Errorf("the address of the bucket has instance-role=%s: want true or false", role)
+	encryption, err := encryptionOf(query)
+	if err != nil {
+		return nil, err
 	}
-	keys := &keyProvider{source: awskeys.Source{MayAskInstance: query.Get("instance-role") == "true"}}
-	transport, err := minio.DefaultTransport(endpoint.Scheme == "https")
+	transport, err := minio.DefaultTransport(true)
 	if err != nil {
 		return nil, err
 	}
 	transport.ResponseHeaderTimeout = 0 // it would end an upload whose last bytes are still on their way
+	keys := &keyProvider{source: awskeys.Source{Profile: query.Get("profile"), MayAskInstance: query.Get("instance-role") == "true"}}
+	s := &s3{
+		keys: keys, bucket: u.Host, prefix: strings.TrimPrefix(strings.Trim(u.Path, "/")+"/", "/"), encryption: encryption, transport: watchedTransport{transport},
+		trust: sync.OnceValue(func() error { return keys.source.Trust(transport.TLSClientConfig) }),
+	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Transport: watchedTransport{transport},
-		Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")), MaxRetries: s3Tries,
+		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Transport: s,
+		Region: region, BucketLookup: addressings[query.Get("addressing")], MaxRetries: s3Tries,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the address of the bucket: %w", err)
 	}
-	return &s3{*client, keys, u.Host, strings.TrimPrefix(strings.Trim(u.Path, "/")+"/", "/")}, nil
+	if query.Get("dual-stack") == "false" {
+		client.SetS3EnableDualstack(false)
+	}
+	s.client = *client
+	return s, nil
+}
+
+// RoundTrip implements [http.RoundTripper]. A bad bundle of authorities matters only if the server needs it.
+func (s *s3) RoundTrip(request *http.Request) (*http.Response, error) {
+	bundleErr := s.trust()
+	response, err := s.transport.RoundTrip(request)
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); !ok {
+		return response, err
+	}
+	if bundleErr != nil {
+		err = fmt.Errorf("%w, and %v", err, bundleErr) // not wrapped: a missing file must not pass for a missing object
+	}
+	return nil, fmt.Errorf("%w. Start kraftgo with the file of the server's authority in AWS_CA_BUNDLE", err)
 }
 
 // keyProvider gives the library the keys of a source.
@@ -103,7 +126,7 @@ func (s *s3) explain(err error, right, name string) error {
 	case answer.Code == minio.NoSuchBucket:
 		return fmt.Errorf("the server has no bucket %s: create it, or correct the address", s.bucket)
 	case answer.Code == minio.InvalidAccessKeyID || answer.Code == minio.SignatureDoesNotMatch:
-		return fmt.Errorf("the server refuses the credentials (%s): check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the region", answer.Code)
+		return fmt.Errorf("the server refuses the credentials (%s): check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the region. The endpoint and the region of a profile count only with profile=NAME in the address", answer.Code)
 	case answer.StatusCode == http.StatusForbidden && s.keys.isAnonymous.Load():
 		return fmt.Errorf("the server denies %s for %s/%s%s, and %w: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add instance-role=true to the address for the role of this instance",
 			right, s.bucket, s.prefix, name, awskeys.ErrNoSource)
@@ -116,7 +139,10 @@ func (s *s3) explain(err error, right, name string) error {
 // Put implements [Store]. Content-MD5 is the one checksum that Object Lock and all servers accept.
 func (s *s3) Put(ctx context.Context, name string, content []byte) error {
 	_, err := s.client.Client.PutObject(countingStalls(ctx), s.bucket, s.prefix+name, bytes.NewReader(content), int64(len(content)),
-		minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true})
+		minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true, ServerSideEncryption: s.encryption})
+	if minio.ToErrorResponse(err).Code == minio.AccessDenied && s.encryption == nil {
+		return fmt.Errorf("%w. If the bucket's policy demands encryption, add sse=AES256 or sse=aws:kms to the address", s.explain(err, "s3:PutObject", name))
+	}
 	return s.explain(err, "s3:PutObject", name)
 }
 

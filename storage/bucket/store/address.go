@@ -1,0 +1,89 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"github.com/kraftgo/kraftgo/storage/bucket/awskeys"
+)
+
+// addressOptions has the options of an address of S3, with their values; nil: any.
+var addressOptions = map[string][]string{
+	"endpoint":      nil,
+	"region":        nil,
+	"profile":       nil,
+	"instance-role": {"true", "false"},
+	"addressing":    {"auto", "path", "virtual"},
+	"dual-stack":    {"true", "false"},
+	"sse":           {"AES256", "aws:kms"},
+	"sse-kms-key":   nil,
+}
+
+var addressings = map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS}
+
+var errLoginInAddress = errors.New("the address of the bucket has a login, which logs would show: give it in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+
+func checkAddress(u *url.URL) error {
+	query := u.Query()
+	for name := range query {
+		values, isKnown := addressOptions[name]
+		switch value := query.Get(name); {
+		case !isKnown:
+			return fmt.Errorf("the address of the bucket has the option %q: want one of %s", name, strings.Join(slices.Sorted(maps.Keys(addressOptions)), ", "))
+		case value != "" && values != nil && !slices.Contains(values, value):
+			return fmt.Errorf("the address of the bucket has %s=%s: want %s", name, value, strings.Join(values, " or "))
+		}
+	}
+	switch {
+	case u.User != nil:
+		return errLoginInAddress
+	case u.Host == "" || u.Port() != "":
+		return errors.New("the address of the bucket must begin with s3://BUCKET. For another server than Amazon's, add ?endpoint=https://HOST:PORT")
+	}
+	return nil
+}
+
+// serverOf returns the endpoint and the region for the options of an address. A profile counts only if the address names
+// it. Otherwise a file that was written for other programs would move a backup to another server.
+func serverOf(query url.Values) (endpoint *url.URL, region string, err error) {
+	var text string
+	if profile := query.Get("profile"); profile != "" {
+		text, region, err = awskeys.S3Server(profile)
+		if err != nil {
+			return nil, "", err
+		}
+	}
+	text = cmp.Or(query.Get("endpoint"), text, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
+	region = cmp.Or(query.Get("region"), region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
+	endpoint, err = url.Parse(text)
+	switch {
+	case err == nil && endpoint.User != nil:
+		return nil, "", errLoginInAddress
+	case err != nil, endpoint.Scheme != "http" && endpoint.Scheme != "https", endpoint.Host == "", strings.Trim(endpoint.Path, "/") != "":
+		return nil, "", errors.New("the endpoint of the bucket must be https://HOST or http://HOST, with a port if needed")
+	}
+	return endpoint, region, nil
+}
+
+// encryptionOf returns the encryption that uploads ask of the server, or nil.
+func encryptionOf(query url.Values) (encrypt.ServerSide, error) {
+	key := query.Get("sse-kms-key")
+	switch kind := query.Get("sse"); {
+	case kind == "AES256" && key != "":
+		return nil, errors.New("the address of the bucket has sse-kms-key with sse=AES256: want sse=aws:kms")
+	case kind == "AES256":
+		return encrypt.NewSSE(), nil
+	case kind == "aws:kms", key != "":
+		return encrypt.NewSSEKMS(key, nil)
+	}
+	return nil, nil
+}
