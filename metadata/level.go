@@ -161,6 +161,9 @@ const LevelOfSchemas int16 = 4
 // and a point has the names of the settings that a restore does not bring back.
 const LevelOfPartialRestores int16 = 5
 
+// LevelOfBackupChecks is the lowest level at which the controller notes the results of the backup's checks and sweeps.
+const LevelOfBackupChecks int16 = 5
+
 // LevelOfClientMetrics is the lowest level at which every broker knows the setting client.metrics.enable.
 const LevelOfClientMetrics int16 = 4
 

@@ -20,7 +20,7 @@ func isAbsent(err error) bool {
 func (c *controller) claim(ctx context.Context, last committed) (*bucket.Point, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*requestLimit)
 	defer cancel()
-	if c.claimed.ID == 0 || !slices.Contains(c.claimed.Keys, c.bucket.Keys[0].ID) {
+	if c.checks.mustClaimAgain.Swap(false) || c.claimed.ID == 0 || !slices.Contains(c.claimed.Keys, c.bucket.Keys[0].ID) {
 		if err := c.claimDescriptor(ctx, last); err != nil {
 			return nil, err
 		}
@@ -47,14 +47,18 @@ func (c *controller) claim(ctx context.Context, last committed) (*bucket.Point, 
 	if err := c.claimDescriptor(ctx, last); err != nil || c.claimed.ID != last.Bucket {
 		return nil, errors.Join(err, errors.New("the bucket lacks the last point"))
 	}
+	if err := c.noteSetback(ctx, parent); err != nil {
+		return nil, err
+	}
 	return parent, c.putPoint(ctx, parent)
 }
 
 // claimDescriptor reads the descriptor, or writes the first one into an empty bucket.
 func (c *controller) claimDescriptor(ctx context.Context, last committed) error {
+	knownKeys := c.claimed.Keys
 	c.claimed = bucket.Descriptor{}
 	cluster, b := c.Controller.Image().ClusterID(), c.bucket
-	d, err := b.Descriptor(ctx)
+	d, err := c.mendedDescriptor(ctx, last, knownKeys)
 	switch isOther := errors.Is(err, bucket.ErrNoBackup) || err == nil && d.ID != last.Bucket; {
 	case isOther && hasOnlyCopy(c.Controller.Image(), last):
 		return onlyCopyError(last.Address, fmt.Errorf("the controller does not find that backup at %s", b.Address))

@@ -53,14 +53,13 @@ type controller struct {
 	sweeping     sync.Mutex // is held during a sweep
 	stopSweep    func()     // ends the last sweep; nil: none has begun
 	lastSweep    sweep
-	swept        outcome // guarded by sweeping
+	swept        outcome       // guarded by sweeping
+	unfinished   *bucket.Sweep // of lastSweep, if it has failed; guarded by sweeping
+	sweepReport  atomic.Pointer[sweepReport]
 
-	sampling     sync.Mutex // is held during a sample
-	mustAudit    bool
-	audited      outcome                      // guarded by sampling
-	failedSample *sample                      // guarded by sampling; nil: none
-	found        atomic.Pointer[bucket.Check] // that has found losses
-	losses       *bucket.Losses               // that the next point does without; nil: none
+	checks checker
+	found  atomic.Pointer[findings] // that no point has dealt with yet
+	losses *bucket.Losses           // that the next point does without; nil: none
 }
 
 // takePoints takes a point in each interval while this node is the controller, until ctx ends.

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -29,20 +30,36 @@ func (c *controller) endDuties() {
 	}
 }
 
-// outcome is the result of the last sweep or audit. These are a day apart, so one that has failed is
-// repeated after a later point. That point proves that the bucket is still this cluster's.
+// outcome is the result of the last sweep, check or audit. One that has failed is repeated after a
+// later point. That point proves that the bucket is still this cluster's.
 type outcome struct {
-	err     error
-	backoff duty.Backoff
+	err             error
+	backoff         duty.Backoff
+	failures        int       // in a row
+	firstAt, lastAt time.Time // of these
 }
 
 func (o *outcome) note(err error) {
-	o.err = err
 	if err == nil {
-		o.backoff = duty.Backoff{}
-	} else {
-		o.backoff.Fail(time.Now())
+		*o = outcome{}
+		return
 	}
+	o.err = err
+	o.lastAt = time.Now()
+	if o.failures == 0 {
+		o.firstAt = o.lastAt
+	}
+	o.failures++
+	o.backoff.Fail(o.lastAt)
+}
+
+// lastingProblem returns the error after three failures in a row that span a minute, or ten
+// intervals between points if that is less. Otherwise it returns "", since buckets fail now and then.
+func (o *outcome) lastingProblem(interval time.Duration) string {
+	if o.failures < 3 || o.lastAt.Sub(o.firstAt) < min(time.Minute, 10*interval) {
+		return ""
+	}
+	return o.err.Error()
 }
 
 func (o *outcome) isRetryDue() bool { return o.err != nil && o.backoff.IsDue(time.Now()) }
@@ -64,14 +81,24 @@ func (s *sweep) addRoots(roots []bucket.PointName) {
 
 // noteSweep takes the result of a sweep. A loss of objects that the health tells already is no
 // failure here: an operator can do nothing until the horizon has passed the damaged points.
-func (c *controller) noteSweep(err error) {
-	if bucket.IsLost(err) && c.Controller.Image().Config(notes)[damageKey] != "" {
+func (c *controller) noteSweep(result bucket.SweepResult, err error) {
+	m := c.Controller.Image()
+	if bucket.IsLost(err) && m.Config(notes)[damageKey] != "" {
 		c.swept = outcome{}
 		c.duties.sweeps.Forget("")
-		return
+	} else {
+		c.swept.note(err)
+		c.duties.sweeps.Report("", err)
 	}
-	c.swept.note(err)
-	c.duties.sweeps.Report("", err)
+	report := &sweepReport{problem: c.swept.lastingProblem(c.interval)}
+	if result.Held > 0 && bucket.IsLost(result.WhyHeld) {
+		partition := "a deleted topic"
+		if t := m.TopicByID(result.HeldBy.Topic); t != nil {
+			partition = fmt.Sprintf("%s:%d", t.Name, result.HeldBy.Partition)
+		}
+		report.held = fmt.Sprintf("old pieces stay in the bucket (%d), since a lost list of %s may name them (%v)", result.Held, partition, result.WhyHeld)
+	}
+	c.sweepReport.Store(report)
 }
 
 // retrySweep repeats the last sweep if that has failed.

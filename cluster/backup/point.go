@@ -312,7 +312,7 @@ func (c *controller) putPoint(ctx context.Context, p *bucket.Point) error {
 		if err != nil || last.Point == nil || last.Point.Name != p.Name {
 			return nil
 		}
-		return setNote(m, writtenKey, written{last.Bucket, p.Name, p.LastExact, p.WhyLoose})
+		return setNote(m, writtenKey, written{last.Bucket, p.Name, p.LastExact, p.WhyLoose, noted.written.upkeepOf(last.Bucket)})
 	})
 	return nil
 }

@@ -68,7 +68,13 @@ func (c *controller) startSweep(ctx context.Context, spawn func(func()), horizon
 	if !c.sweeping.TryLock() {
 		return
 	}
-	c.lastSweep = sweep{horizon: horizon}
+	// A sweep that only lacked time goes on, or that of a very large bucket would never end.
+	goesOn := horizon == c.lastSweep.horizon || errors.Is(c.swept.err, context.DeadlineExceeded)
+	if c.unfinished == nil || !goesOn {
+		c.lastSweep = sweep{horizon: horizon}
+		c.unfinished = bucket.NewSweep(horizon)
+	}
+	horizon = c.lastSweep.horizon
 	c.lastSweep.addRoots(roots)
 	b, roots := c.bucket, slices.Clone(c.lastSweep.roots)
 	limit := min(sweepInterval, max(c.window, time.Minute))
@@ -79,10 +85,15 @@ func (c *controller) startSweep(ctx context.Context, spawn func(func()), horizon
 		defer cancel()
 		c.duties.sweeps.Expect(limit)
 		defer c.duties.sweeps.Rest()
-		deleted, err := b.Sweep(bounded, horizon, roots...)
-		if !errors.Is(bounded.Err(), context.Canceled) {
-			c.noteSweep(err)
+		result, err := c.unfinished.Run(bounded, b, roots)
+		isStopped := errors.Is(bounded.Err(), context.Canceled)
+		if !isStopped {
+			c.noteSweep(result, err)
 		}
+		if isStopped || c.swept.err == nil {
+			c.unfinished = nil
+		}
+		deleted := result.Deleted
 		if err != nil && ctx.Err() == nil {
 			c.Log.Warn("could not delete the old objects of the backup", "deleted", deleted, "error", err)
 		} else if deleted > 0 {

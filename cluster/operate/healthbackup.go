@@ -16,6 +16,7 @@ const (
 	BackupFailing   ProblemKind = "backup-failing"
 	BackupDamaged   ProblemKind = "backup-damaged"
 	BackupHeld      ProblemKind = "backup-held-by-mark"
+	BackupNotSwept  ProblemKind = "backup-not-swept"
 	TieringBehind   ProblemKind = "tiering-behind"
 	PausedByRestore ProblemKind = "paused-by-restore"
 
@@ -62,6 +63,13 @@ func (h *Health) assessBackup(byBroker map[int32]backupstatus.Status) {
 		h.Problems = append(h.Problems, Problem{Kind: BackupFailing, Severity: Warning, Broker: NoBroker, Text: escape.Line(trouble), Next: "'kraftgo bucket status' shows more"})
 	} else if status.Damage != nil {
 		h.Notes = append(h.Notes, Problem{Kind: BackupDamaged, Severity: Note, Broker: NoBroker, Text: escape.Line(status.Damage.String()), Next: "find out what deletes or changes objects there"})
+	}
+	if status.SweepProblem != "" {
+		h.Problems = append(h.Problems, Problem{Kind: BackupNotSwept, Severity: Warning, Broker: NoBroker, Text: "the old objects of the backup cannot be deleted, so the bucket only grows",
+			Why: escape.Line(status.SweepProblem), Next: "check that the controller may read, list and delete in the bucket"})
+	} else if status.SweepHeld != "" {
+		h.Notes = append(h.Notes, Problem{Kind: BackupNotSwept, Severity: Note, Broker: NoBroker, Text: escape.Line(status.SweepHeld),
+			Next: "bring that object back from the bucket's versions. Otherwise they go a window after the partition was uploaded again, or trimmed past it"})
 	}
 	if status.TieringProblem != "" {
 		h.Problems = append(h.Problems, Problem{Kind: TieringBehind, Severity: Warning, Broker: NoBroker, Text: escape.Line(status.TieringProblem), Next: "'kraftgo manual tiering' says what can hold the files back"})

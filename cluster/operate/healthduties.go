@@ -21,7 +21,7 @@ var closerReports = map[string][]ProblemKind{
 	duty.Opening.Name:     {LogDirFailed, PartitionsFaulty},
 	duty.Points.Name:      {BackupFailing},
 	duty.Samples.Name:     {BackupFailing},
-	duty.Sweeps.Name:      {BackupFailing},
+	duty.Sweeps.Name:      {BackupFailing, BackupNotSwept},
 	duty.Tiering.Name:     {BackupFailing, TieringBehind},
 	duty.Mirrors.Name:     {MirrorFailing, MirrorHalted},
 	duty.DeadLetters.Name: {ShareGroupBlocked},

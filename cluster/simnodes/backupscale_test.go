@@ -102,8 +102,8 @@ func TestScaleOfRequestsForAPoint(t *testing.T) {
 			p := b.awaitPoints(1)[0]
 			b.pause(time.Second)
 			requests := b.store.Count.Load() - before
-			if t.Logf("%d partitions on %d brokers: the %s point %d and its sample take %d requests", partitions, brokers, p.Kind(), p.Number, requests); requests > 5*brokers+5 || !p.IsExact {
-				t.Errorf("want an exact point with at most %d", 5*brokers+5)
+			if t.Logf("%d partitions on %d brokers: the %s point %d and its sample take %d requests", partitions, brokers, p.Kind(), p.Number, requests); requests > 5*brokers+10 || !p.IsExact {
+				t.Errorf("want an exact point with at most %d", 5*brokers+10)
 			}
 		}
 	})

@@ -94,7 +94,7 @@ func (b *Bucket) Descriptor(ctx context.Context) (d Descriptor, err error) {
 	}
 	switch err := json.Unmarshal(text, &d); {
 	case err != nil || d.Format < 1 || d.Format == format && !bytes.Equal(text, d.encode()):
-		return d, fmt.Errorf("%s: %w", descriptorName, ErrDamaged)
+		return d, &wrongBytes{descriptorName, crc32.ChecksumIEEE(text), ErrDamaged}
 	case d.Format > format:
 		return d, fmt.Errorf("the backup at %s has format %d, and this kraftgo knows up to %d: use a newer kraftgo", b.Address, d.Format, format)
 	case !slices.ContainsFunc(b.Keys, func(k Key) bool { return slices.Contains(d.Keys, k.ID) }):

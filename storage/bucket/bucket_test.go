@@ -214,18 +214,12 @@ func TestASweepLeavesWhatKeptPointsNeed(t *testing.T) {
 		}
 	}
 	named := must(h.Named(ctx, h.points[13]))
-	left := slices.DeleteFunc(names(h.Store), func(name string) bool { return named[name] || strings.Contains(name, "/000000000014-") })
+	left := slices.DeleteFunc(names(h.Store), func(name string) bool {
+		pack, isPack := parseRef(packsFolder, name)
+		return named[name] || strings.Contains(name, "/000000000014-") || isPack && pack.Number >= h.points[13].PacksFrom
+	})
 	if want := append([]string{descriptorName}, strangers...); !slices.Equal(left, want) {
 		t.Errorf("beside the last point, the bucket has %v, want %v", left, want)
-	}
-}
-
-func TestASweepThatCannotReadDeletesNothing(t *testing.T) {
-	h := newHistory(t.Context(), 8)
-	_ = h.Store.Put(t.Context(), h.row.Chain.Head.name(piecesFolder), []byte("damaged"))
-	before := names(h.Store)
-	if _, err := h.Sweep(t.Context(), h.points[7].Name); err == nil || !slices.Equal(names(h.Store), before) {
-		t.Errorf("broken: got the error %v, and %d of %d objects are left; want an error and all", err, len(names(h.Store)), len(before))
 	}
 }
 

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -17,6 +18,15 @@ type Losses struct {
 	Chains map[uint64]wire.Offset // by id, the end of the last lost piece
 	// PacksThrough is the highest number of a point whose packs cannot all be read.
 	PacksThrough int64
+}
+
+// Add adds other losses.
+func (l *Losses) Add(other *Losses) {
+	l.First = cmp.Or(l.First, other.First)
+	l.PacksThrough = max(l.PacksThrough, other.PacksThrough)
+	for id, to := range other.Chains {
+		lostChain(id, to)(l)
+	}
 }
 
 // Without returns a row that needs nothing that is lost. A tiered one keeps its chain, since that may have the only
@@ -39,13 +49,14 @@ func (l *Losses) Without(r Row) Row {
 	return r
 }
 
-// Check looks for the lost objects of a point. The errors of its methods are those of a store that does not answer.
+// Check looks for the lost objects of a point. The errors of its methods are those of a store that does not answer,
+// or denies a read. Neither counts as a loss.
 type Check struct {
 	*Bucket
 	Point    *Point
 	Rows     []Row
 	Readings int           // how often an object must be missing or damaged to count as lost
-	Limit    time.Duration // for one reading
+	Limit    time.Duration // for a listing
 
 	mu     sync.Mutex
 	Losses Losses
@@ -53,11 +64,7 @@ type Check struct {
 
 // try calls read until that succeeds, and note if it keeps failing for a lost object or a missing key.
 func (c *Check) try(ctx context.Context, read func(context.Context) error, note func(*Losses)) (err error) {
-	err = Reread(c.Readings, func() error {
-		bounded, cancel := context.WithTimeout(ctx, c.Limit)
-		defer cancel()
-		return read(bounded)
-	})
+	err = Reread(c.Readings, func() error { return read(ctx) })
 	if !IsLost(err) && !errors.Is(err, ErrUnknownKey) {
 		return err
 	}
@@ -65,13 +72,15 @@ func (c *Check) try(ctx context.Context, read func(context.Context) error, note 
 	if _, err := c.Descriptor(ctx); err != nil {
 		return err
 	}
+	c.noteLoss(err, note)
+	return nil
+}
+
+func (c *Check) noteLoss(err error, note func(*Losses)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.Losses.First == nil {
-		c.Losses.First, c.Losses.Chains = err, map[uint64]wire.Offset{}
-	}
+	c.Losses.First = cmp.Or(c.Losses.First, err)
 	note(&c.Losses)
-	return nil
 }
 
 func (c *Check) tryObject(ctx context.Context, folder string, ref Ref, isWhole bool, note func(*Losses)) error {
@@ -93,18 +102,12 @@ func lostPacks(number int64) func(*Losses) {
 func lostOther(*Losses) {}
 
 func lostChain(id uint64, to wire.Offset) func(*Losses) {
-	return func(l *Losses) { l.Chains[id] = max(l.Chains[id], to) }
-}
-
-// pieces returns the pieces of a chain, or none if their list is lost.
-func (c *Check) pieces(ctx context.Context, chain *Chain) (pieces []Piece, err error) {
-	lost := &PieceError{To: chain.End.Offset}
-	err = c.try(ctx, func(ctx context.Context) (err error) {
-		pieces, err = c.Pieces(ctx, chain)
-		errors.As(err, &lost)
-		return err
-	}, func(l *Losses) { lostChain(chain.ID, lost.To)(l) })
-	return pieces, err
+	return func(l *Losses) {
+		if l.Chains == nil {
+			l.Chains = map[uint64]wire.Offset{}
+		}
+		l.Chains[id] = max(l.Chains[id], to)
+	}
 }
 
 // parent returns the parent of a point, or nil if no row needs it, or it is lost.
@@ -112,39 +115,103 @@ func (c *Check) parent(ctx context.Context, p *Point, ahead map[PointName]*Point
 	if parent = ahead[p.Parent]; parent != nil || p.Parent.Number < max(c.Point.PacksFrom, 1) {
 		return parent, nil
 	}
-	err = c.try(ctx, func(ctx context.Context) (err error) { parent, err = c.Bucket.Point(ctx, p.Parent); return err }, lostPacks(p.Parent.Number))
-	return parent, err
+	return c.tryPoint(ctx, p.Parent)
 }
 
-// Sample reads one object that the point needs, which a seed chooses, or only its first block. It prefers the oldest pieces
-// and packs, which a rule of the bucket's lifecycle would delete first.
+// ReadEssentials reads the objects without which nothing of a point is restored: its own, its
+// table and its metadata. It needs only the name of Point, and sets Point and Rows to what it reads.
+func (c *Check) ReadEssentials(ctx context.Context) error {
+	p, err := c.tryPoint(ctx, c.Point.Name)
+	if p == nil {
+		return err
+	}
+	c.Point = p
+	tableErr := c.try(ctx, func(ctx context.Context) (err error) {
+		c.Rows, err = c.Table(ctx, p)
+		return err
+	}, lostOther)
+	return cmp.Or(tableErr, c.tryObject(ctx, metadataFolder, p.Metadata, true, lostOther))
+}
+
+// tryPoint returns a point, or nil if it cannot be read.
+func (c *Check) tryPoint(ctx context.Context, name PointName) (p *Point, _ error) {
+	err := c.try(ctx, func(ctx context.Context) (err error) {
+		p, err = c.Bucket.Point(ctx, name)
+		return err
+	}, lostPacks(name.Number))
+	return p, err
+}
+
+// firstPointFrom returns the first listed point from a number on, and at most that of the check.
+func (c *Check) firstPointFrom(ctx context.Context, number int64) (PointName, error) {
+	bounded, cancel := context.WithTimeout(ctx, c.Limit)
+	defer cancel()
+	names, err := c.ListPoints(bounded, number, 1)
+	if len(names) == 0 || names[0].Number >= c.Point.Name.Number {
+		return c.Point.Name, err
+	}
+	return names[0], nil
+}
+
+// SampleOlder makes this a check of the kept point with a number, and reads its essentials and a sample.
+func (c *Check) SampleOlder(ctx context.Context, number int64, seed uint64, isWhole bool) error {
+	name, err := c.firstPointFrom(ctx, number)
+	if err != nil {
+		return err
+	}
+	c.Point = &Point{Name: name}
+	if name.Number > number { // that a listing lacks a point is no proof, but its child has its name
+		child, err := c.tryPoint(ctx, name)
+		if child == nil || child.Parent.Number < number {
+			return err
+		}
+		c.Point.Name = child.Parent
+	}
+	err = c.ReadEssentials(ctx)
+	if err == nil && c.Losses.First == nil {
+		err = c.Sample(ctx, seed, isWhole)
+	}
+	c.Losses.Chains = nil // the same chain may begin past that piece by now
+	return err
+}
+
+// Sample reads a piece or a pack of the point, which a seed chooses, or only its first block. It
+// prefers the oldest ones, which a rule of the bucket's lifecycle would hit first. A pack takes up
+// to four requests, and a piece one more than its chain has levels of lists.
 func (c *Check) Sample(ctx context.Context, seed uint64, isWhole bool) error {
 	random := rand.New(rand.NewPCG(seed, 0))
 	withPieces := slices.DeleteFunc(slices.Clone(c.Rows), func(r Row) bool { return !r.Chain.HasPieces() })
-	switch kind := random.IntN(8); {
-	case kind == 0:
-		return c.tryObject(ctx, tablesFolder, c.Point.Table, isWhole, lostOther)
-	case kind == 1:
-		return c.tryObject(ctx, metadataFolder, c.Point.Metadata, isWhole, lostOther)
-	case kind < 5 || len(withPieces) == 0:
+	if random.IntN(2) == 0 || len(withPieces) == 0 {
 		return c.samplePack(ctx, random, isWhole)
 	}
 	chain := &withPieces[random.IntN(len(withPieces))].Chain
-	pieces, err := c.pieces(ctx, chain)
-	if len(pieces) == 0 {
+	offset := chain.Start + wire.Offset(random.Int64N(int64(chain.End.Offset-chain.Start))*random.Int64N(2))
+	var piece Piece
+	search := Search{
+		Index: func(run Piece) (x *Index, _ error) {
+			err := c.try(ctx, func(ctx context.Context) (err error) {
+				x, err = c.ReadIndex(ctx, run)
+				return err
+			}, lostChain(chain.ID, run.To))
+			return cmp.Or(x, &Index{}), err
+		},
+		Skips: func(p Piece) bool { return p.covers > offset }, // also after a lost list
+		Visit: func(p Piece) bool {
+			piece = p
+			return false
+		},
+	}
+	if err := search.Run(chain, offset); err != nil || piece.Ref.Number == 0 {
 		return err
 	}
-	p := pieces[random.IntN(len(pieces))*random.IntN(2)]
-	return c.tryObject(ctx, piecesFolder, p.Ref, isWhole, lostChain(chain.ID, p.To))
+	return c.tryObject(ctx, piecesFolder, piece.Ref, isWhole, lostChain(chain.ID, piece.To))
 }
 
 func (c *Check) samplePack(ctx context.Context, random *rand.Rand, isWhole bool) error {
 	p := c.Point
-	bounded, cancel := context.WithTimeout(ctx, c.Limit)
-	defer cancel()
-	names, err := c.ListPoints(bounded, p.PacksFrom+random.Int64N(p.Name.Number-p.PacksFrom+1)*random.Int64N(2), 1)
-	if len(names) > 0 && names[0].Number < p.Name.Number {
-		err = c.try(ctx, func(ctx context.Context) (err error) { p, err = c.Bucket.Point(ctx, names[0]); return err }, lostPacks(names[0].Number))
+	name, err := c.firstPointFrom(ctx, p.PacksFrom+random.Int64N(p.Name.Number-p.PacksFrom+1)*random.Int64N(2))
+	if name != p.Name {
+		p, err = c.tryPoint(ctx, name)
 	}
 	if err != nil || p == nil {
 		return err
@@ -154,48 +221,4 @@ func (c *Check) samplePack(ctx context.Context, random *rand.Rand, isWhole bool)
 		return err
 	}
 	return c.tryObject(ctx, packsFolder, p.Packs[random.IntN(len(p.Packs))], isWhole, lostPacks(p.Name.Number))
-}
-
-// Audit finds all missing objects of the point. It lists the bucket, and reads the objects that the listing lacks.
-func (c *Check) Audit(ctx context.Context) error {
-	isListed := map[Ref]bool{}
-	for _, folder := range []string{packsFolder, piecesFolder} {
-		for name, err := range c.Store.List(ctx, folder, "") {
-			if err != nil {
-				return err
-			}
-			ref, _ := parseRef(folder, name)
-			isListed[ref] = true
-		}
-	}
-	look := func(ctx context.Context, folder string, ref Ref, note func(*Losses)) error {
-		if isListed[Ref{Number: ref.Number, ID: ref.ID}] {
-			return nil
-		}
-		return c.tryObject(ctx, folder, ref, false, note)
-	}
-	err := errors.Join(look(ctx, tablesFolder, c.Point.Table, lostOther), look(ctx, metadataFolder, c.Point.Metadata, lostOther))
-	ahead := c.readAhead(ctx, c.Point.PacksFrom, c.Point.Name.Number)
-	for p := c.Point; err == nil && p != nil && p.Name.Number > c.Losses.PacksThrough; p, err = c.parent(ctx, p, ahead) {
-		for _, ref := range p.Packs {
-			if err := look(ctx, packsFolder, ref, lostPacks(p.Name.Number)); err != nil {
-				return err
-			}
-		}
-	}
-	if err != nil {
-		return err
-	}
-	return eachAtOnce(ctx, c.Rows, func(ctx context.Context, r Row) error {
-		for _, chain := range []*Chain{&r.Chain, &r.Next} {
-			pieces, err := c.pieces(ctx, chain)
-			for i, isLost := len(pieces)-1, false; err == nil && !isLost && i >= 0; i-- {
-				err = look(ctx, piecesFolder, pieces[i].Ref, func(l *Losses) { isLost = true; lostChain(chain.ID, pieces[i].To)(l) })
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 }

@@ -7,7 +7,7 @@
 //
 // No object is ever changed, and its name has the number of the point for which it was written. A
 // point names only what its parent names, and objects with its own number or the one before, unless it is a root. The
-// rule for deletion follows from that: see [Bucket.Sweep].
+// rule for deletion follows from that: see [Sweep].
 //
 // # What if
 //

@@ -114,6 +114,7 @@ type Extension struct {
 // Extend writes a piece for the point with a number, and returns the chain with that piece. If there is
 // no batch, the chain stays as it is. The chain must have pieces, or never have had one.
 func (b *Bucket) Extend(ctx context.Context, c Chain, number int64, e Extension) (Chain, error) {
+	number = max(number, c.Head.Number) // a sweep relies on this order if a list is lost
 	buffer := buffers.Get().(*[]byte)
 	defer buffers.Put(buffer)
 	x := Index{chain: c.ID, EpochBefore: c.End.LastEpoch}

@@ -14,13 +14,15 @@ func (m *Metrics) AddBackupMetrics(status func() backupstatus.Status) {
 type backupCollector func() backupstatus.Status
 
 var (
-	backupAge     = prometheus.NewDesc("kraftgo_backup_exact_point_age_seconds", "Age of the newest exact point of the backup.", nil, nil)
-	backupFailing = prometheus.NewDesc("kraftgo_backup_failing", "1 if the backup takes no points, or has had no exact one for five minutes.", nil, nil)
+	backupAge      = prometheus.NewDesc("kraftgo_backup_exact_point_age_seconds", "Age of the newest exact point of the backup.", nil, nil)
+	backupCheckAge = prometheus.NewDesc("kraftgo_backup_check_age_seconds", "Age of the last point of the backup whose check has succeeded.", nil, nil)
+	backupFailing  = prometheus.NewDesc("kraftgo_backup_failing", "1 if the backup takes no points, cannot be read back, or has had no exact one for five minutes.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].
 func (backupCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- backupAge
+	ch <- backupCheckAge
 	ch <- backupFailing
 }
 
@@ -32,6 +34,9 @@ func (c backupCollector) Collect(ch chan<- prometheus.Metric) {
 		failing = 1
 	}
 	ch <- prometheus.MustNewConstMetric(backupFailing, prometheus.GaugeValue, failing)
+	if s.Checked.Number != 0 {
+		ch <- prometheus.MustNewConstMetric(backupCheckAge, prometheus.GaugeValue, s.Now.Sub(s.Checked.Time).Seconds())
+	}
 	if s.NewestExact != nil {
 		ch <- prometheus.MustNewConstMetric(backupAge, prometheus.GaugeValue, s.Now.Sub(s.NewestExact.Time).Seconds())
 	}

@@ -63,8 +63,8 @@ func TestABucketThatRefusesSomethingIsAProblem(t *testing.T) {
 		want              operate.ProblemKind
 		attempts          int
 	}{
-		{duty.Sweeps, "delete ", "1000", operate.DutyFailing, 2},
-		{duty.Samples, "get metadata/", "3600000", operate.DutyFailing, 10}, // most samples are of other folders
+		{duty.Sweeps, "delete ", "1000", operate.BackupNotSwept, 2},
+		{duty.Samples, "get metadata/", "3600000", operate.BackupFailing, 2},
 		{duty.Points, "put ", "3600000", operate.BackupFailing, 2},
 	} {
 		t.Run(c.duty.Name, func(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"iter"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +21,7 @@ type Bucket struct {
 	// OnDelete is called before an object is deleted.
 	OnDelete func(name string)
 	Count    atomic.Int64 // of all requests
+	denied   atomic.Pointer[[]string]
 
 	mu     sync.Mutex // no other lock is taken under it
 	random *rand.Rand
@@ -39,6 +42,18 @@ func (b *Bucket) SetFault(fault string, share float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.fault, b.share = fault, share
+}
+
+// Deny refuses the reads and deletions that begin with one of some texts, such as "get packs/" or
+// "delete ". It replaces the texts of the last call.
+func (b *Bucket) Deny(prefixes ...string) { b.denied.Store(&prefixes) }
+
+func (b *Bucket) checkRight(request string) error {
+	matches := func(prefix string) bool { return strings.HasPrefix(request, prefix) }
+	if denied := b.denied.Load(); denied != nil && slices.ContainsFunc(*denied, matches) {
+		return errors.New("injected: access denied to " + request)
+	}
+	return nil
 }
 
 // begin waits for the time of a request. It returns the request's fault, and a random number.
@@ -86,6 +101,9 @@ func (b *Bucket) Put(ctx context.Context, name string, content []byte) error {
 func (b *Bucket) Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error) {
 	fault, number, err := b.begin(ctx)
 	if err == nil {
+		err = b.checkRight("get " + name)
+	}
+	if err == nil {
 		buffer, err = b.Now.Get(ctx, name, limit, buffer)
 	}
 	if err == nil && fault == "flips bits" {
@@ -120,6 +138,9 @@ func (b *Bucket) List(ctx context.Context, folder, after string) iter.Seq2[strin
 // Delete implements [store.Store].
 func (b *Bucket) Delete(ctx context.Context, name string) error {
 	if _, _, err := b.begin(ctx); err != nil {
+		return err
+	}
+	if err := b.checkRight("delete " + name); err != nil {
 		return err
 	}
 	b.OnDelete(name)

@@ -30,6 +30,8 @@ type Status struct {
 	Marks       []Mark   `json:"marks,omitempty"`    // the oldest first
 	Damage      *Damage  `json:"damage,omitempty"`   // while a point that it may affect is kept
 
+	Upkeep
+
 	// TieredPartitions is how many partitions may have records only in the bucket.
 	TieredPartitions int    `json:"tieredPartitions,omitempty"`
 	TieringProblem   string `json:"tieringProblem,omitempty"` // at the newest point
@@ -40,6 +42,23 @@ type Status struct {
 	IsOffSinceRestore bool `json:"offSinceRestore,omitempty"`
 	// GivenUp has at most 100 partitions.
 	GivenUp []GivenUp `json:"givenUp,omitempty"`
+}
+
+// Upkeep has the results of the controller's checks and sweeps. It is empty below level 5 of kraftgo.version.
+type Upkeep struct {
+	// Checked is the last point after which a check could read all that it tried; number 0: there is none.
+	Checked      Point  `json:"checked,omitzero"`
+	CheckProblem string `json:"checkProblem,omitempty"` // why the checks keep failing
+	SweepProblem string `json:"sweepProblem,omitempty"` // why the deletion of old objects keeps failing
+	SweepHeld    string `json:"sweepHeld,omitempty"`    // which old objects stay for a lost one
+}
+
+// LastCheck says when a check has last succeeded.
+func (u *Upkeep) LastCheck() string {
+	if u.Checked.Number == 0 {
+		return "no check has succeeded yet"
+	}
+	return fmt.Sprintf("the last sound check was that of point %d, of %s", u.Checked.Number, u.Checked.Time.Format(time.RFC3339))
 }
 
 // Damage is the last loss of objects that the cluster has found in its bucket. Later points do without them.
@@ -72,6 +91,8 @@ func (s *Status) Trouble() string {
 	switch {
 	case !s.IsOn:
 		return ""
+	case s.CheckProblem != "" && s.Problem == "":
+		return fmt.Sprintf("the backup cannot be read back, so a restore may fail (%s): %s", s.LastCheck(), s.CheckProblem)
 	case s.Damage != nil && s.Problem == "" && s.Now.Sub(s.Damage.FoundAt) < damageAlarm:
 		return s.Damage.String()
 	case s.NewestExact == nil && why != "":

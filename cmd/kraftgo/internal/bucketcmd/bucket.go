@@ -110,6 +110,15 @@ func bucketStatus(c *cli.Context) error {
 				t.AddRow("why it is loose", strings.Join(status.WhyLoose, "; "))
 			}
 			addPoint("oldest point", status.Oldest)
+			if status.Checked.Number != 0 {
+				addPoint("last sound check", &status.Checked)
+			}
+			if status.SweepProblem != "" {
+				t.AddRow("deletions fail", status.SweepProblem)
+			}
+			if status.SweepHeld != "" {
+				t.AddRow("not deleted", status.SweepHeld)
+			}
 			for _, m := range status.Marks {
 				addPoint("mark "+m.Name, &m.Point)
 			}
