@@ -392,7 +392,7 @@ var alterConfigsHandler = handle(message.KeyAlterConfigs, func(b *Broker, r *lis
 			settings = append(settings, control.Setting{Name: c.Name, Value: c.Value})
 		}
 		list[i] = resourceAlteration{resource: resource, denial: b.denialOfConfigs(r, auth.AlterConfigs, resource), plan: func(image *metadata.Image) ([]metadata.Record, *control.Refusal) {
-			return control.ReplaceConfigs(image, resource, settings)
+			return control.ReplaceConfigs(image, resource, b.Settings.KeepTiering(image, resource, settings))
 		}}
 	}
 	return b.alterAll(r, m.ValidateOnly, list, func() message.Response {

@@ -105,6 +105,16 @@ func (s Settings) withTiering(m *metadata.Image, topic string, settings []Settin
 	return settings, nil
 }
 
+// KeepTiering completes the settings that replace all of a resource. While new topics are tiered, a
+// client that never asked for tiering does not know of that setting, and does not mean to remove it.
+func (s Settings) KeepTiering(m *metadata.Image, r metadata.Resource, settings []Setting) []Setting {
+	isNamed := slices.ContainsFunc(settings, func(c Setting) bool { return c.Name == config.RemoteStorageEnable })
+	if isNamed || r.Type != metadata.ResourceTopic || !IsTiered(m, r.Name) || !s.Bool(m, config.TierNewTopics) {
+		return settings
+	}
+	return append(slices.Clip(settings), Setting{config.RemoteStorageEnable, new("true")})
+}
+
 // forgetCopiedTiering removes the settings for tiered storage that mirrors have copied while they had no effect.
 func forgetCopiedTiering(m *metadata.Image) (records []metadata.Record) {
 	for _, topic := range m.ConfigResources(metadata.ResourceMirroredTopic) {

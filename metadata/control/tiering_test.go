@@ -25,3 +25,24 @@ func TestTieringSettingsThatAMirrorHasCopiedAreForgotten(t *testing.T) {
 		}
 	}
 }
+
+func TestReplacedSettingsKeepTheTieringThatTheClusterHasAdded(t *testing.T) {
+	other := Setting{"retention.ms", new("1")}
+	for _, c := range []struct {
+		newTopics, isTiered string
+		given               Setting
+		wantAdded           bool
+	}{
+		{"true", "true", other, true},
+		{"true", "true", Setting{config.RemoteStorageEnable, new("false")}, false},
+		{"true", "false", other, false},
+		{"false", "true", other, false}, // it is refused, as in Kafka
+	} {
+		state := newStateWithTopic(t, 1, &metadata.PartitionRecord{Replicas: ids(1), ISR: ids(1), Leader: 1},
+			&metadata.ConfigRecord{Resource: allBrokers, Name: config.TierNewTopics, Value: &c.newTopics},
+			&metadata.ConfigRecord{Resource: topicResource("t"), Name: config.RemoteStorageEnable, Value: &c.isTiered})
+		if got := (Settings{}).KeepTiering(state.image(), topicResource("t"), []Setting{c.given}); (len(got) == 2) != c.wantAdded {
+			t.Errorf("%+v: the settings are %v", c, got)
+		}
+	}
+}
