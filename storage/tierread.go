@@ -17,6 +17,7 @@ var ErrRemote = errors.New("the records are in the bucket, and cannot be read no
 // Remote reads the records of tiers. Any goroutine may call the methods.
 type Remote interface {
 	// Read does not wait. If the records are not at hand, it begins to get them, and the part has only Pending.
+	// A request without room for a batch only keeps the records at hand.
 	Read(t *Tier, q Request) (RemotePart, error)
 	// BatchAtTimestamp is [Log.BatchAtTimestamp] for a tier. It waits.
 	BatchAtTimestamp(t *Tier, at wire.Timestamp, from wire.Offset) (segment.Range, error)
@@ -78,7 +79,7 @@ func (v Tiers) ReadAny(q Request) (p Part, code wire.ErrorCode, err error) {
 		if code != wire.ErrOffsetMovedToTieredStorage {
 			return p, code, err
 		}
-		if q.From >= q.UpTo || q.MaxBytes <= 0 && !q.MinOneBatch {
+		if q.From >= q.UpTo {
 			return Part{}, wire.ErrNone, nil
 		}
 		var isDone bool

@@ -187,6 +187,7 @@ type fetch struct {
 	//
 	//   - an error. For a consumer, those of isRefusal count only if all targets have one;
 	//   - a log that diverges from what the client has fetched;
+	//   - records from the bucket;
 	//   - another replica to fetch from;
 	//   - the first result that a follower gets in a leader epoch;
 	//   - a new log start or high watermark that a follower must get at once.

@@ -22,6 +22,10 @@ func (f *fetch) readForConsumer(o *fetched, q storage.Request) (storage.Slice, w
 	if o.aborted, o.pending = part.Aborted, part.Pending; part.Pending != nil {
 		f.awaitsBucket = true
 	}
+	// During a wait for more, the other partitions of the fetch would push these records out of the cache.
+	if part.Slice.Len() > 0 && q.From < o.partition.Log().LocalStart() {
+		f.respondNow = true
+	}
 	return part.Slice, code, err
 }
 

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -35,6 +37,9 @@ const (
 // maxTierLookUps is the time after which a request begins no further look-up that may wait for the bucket.
 const maxTierLookUps = 8 * time.Second
 
+// tierLookUpsAtOnce is how many of these a request makes at a time. Each has a batch in memory.
+const tierLookUpsAtOnce = 32
+
 var listOffsetsHandler = handle(message.KeyListOffsets, func(b *Broker, r *listen.Request, m *message.ListOffsetsRequest) message.Response {
 	occurrences := map[wire.TopicPartition]int{}
 	for _, t := range m.Topics {
@@ -43,7 +48,8 @@ var listOffsetsHandler = handle(message.KeyListOffsets, func(b *Broker, r *liste
 		}
 	}
 	const refused = -1 // in occurrences: the response has the refusal of this partition already
-	response, begin := &message.ListOffsetsResponse{}, time.Now()
+	response := &message.ListOffsetsResponse{}
+	var lookUps []tierLookUp
 	for _, t := range m.Topics {
 		out := message.ListOffsetsResponseTopic{Name: t.Name}
 		isAllowed := b.may(r, auth.Describe, auth.Topic, t.Name)
@@ -60,10 +66,8 @@ var listOffsetsHandler = handle(message.KeyListOffsets, func(b *Broker, r *liste
 				occurrences[name] = refused
 			default:
 				if (q.Timestamp >= 0 || q.Timestamp == maxTimestamp) && control.IsTiered(b.Controller.Image(), t.Name) {
-					if r.BeginWait(); time.Since(begin) > maxTierLookUps {
-						a.ErrorCode = wire.ErrKafkaStorageError // the client retries these partitions
-						break
-					}
+					lookUps = append(lookUps, tierLookUp{q, len(response.Topics), len(out.Partitions)})
+					break
 				}
 				b.listOffset(r.Header.Version, m, t.Name, q, &a)
 			}
@@ -71,8 +75,37 @@ var listOffsetsHandler = handle(message.KeyListOffsets, func(b *Broker, r *liste
 		}
 		response.Topics = append(response.Topics, out)
 	}
+	if lookUps != nil {
+		r.BeginWait()
+		b.lookUpInTiers(r.Header.Version, m, lookUps, response)
+	}
 	return response
 })
+
+// tierLookUp is a search by time that may wait for the bucket.
+type tierLookUp struct {
+	request          message.ListOffsetsRequestPartition
+	topic, partition int // its place in the response
+}
+
+func (b *Broker) lookUpInTiers(version int16, m *message.ListOffsetsRequest, lookUps []tierLookUp, response *message.ListOffsetsResponse) {
+	var group errgroup.Group
+	group.SetLimit(tierLookUpsAtOnce)
+	begin := time.Now()
+	for _, l := range lookUps {
+		topic := &response.Topics[l.topic]
+		a := &topic.Partitions[l.partition]
+		group.Go(func() error {
+			if time.Since(begin) > maxTierLookUps {
+				a.ErrorCode = wire.ErrKafkaStorageError // the client retries these partitions
+			} else {
+				b.listOffset(version, m, topic.Name, l.request, a)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // the response has the errors
+}
 
 // listOffset puts the offset for one requested timestamp into the response, or an error code.
 func (b *Broker) listOffset(version int16, m *message.ListOffsetsRequest, topic string, q message.ListOffsetsRequestPartition, a *message.ListOffsetsResponsePartition) {

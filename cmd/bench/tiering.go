@@ -31,7 +31,8 @@ func tieringCommand(args []string) error {
 	flags := flag.NewFlagSet("tiering", flag.ContinueOnError)
 	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
 	peer := flags.String("peer", "cluster/e2e/peer", "the script that starts Apache Kafka")
-	parts := flags.String("parts", "slow,kafka,size", "slow: a bucket with a delay; kafka: a directory, beside Kafka; size: 0.5 and 5 GB on three nodes")
+	parts := flags.String("parts", "slow,kafka,size,wide", "slow: a bucket with a delay; kafka: a directory, beside Kafka; size: 0.5 and 5 GB on three nodes; wide: one consumer of many partitions")
+	partitions := flags.Int("partitions", 5000, "of the part wide")
 	delay := flags.Duration("delay", 30*time.Millisecond, "of each request to the slow bucket")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -39,6 +40,9 @@ func tieringCommand(args []string) error {
 	measures := map[string][]func(dir, bucket, key string) error{
 		"slow": {func(dir, bucket, key string) error {
 			return measureSlowBucket(*binary, dir, slowBucket{bucket, *delay}, key)
+		}},
+		"wide": {func(dir, bucket, key string) error {
+			return measureWideConsumer(*binary, dir, slowBucket{bucket, *delay}, key, *partitions)
 		}},
 		"kafka": {
 			func(dir, bucket, key string) error {
@@ -55,7 +59,7 @@ func tieringCommand(args []string) error {
 	}
 	for part := range strings.SplitSeq(*parts, ",") {
 		if measures[part] == nil {
-			return fmt.Errorf("-parts %s: want slow, kafka or size", part)
+			return fmt.Errorf("-parts %s: want slow, kafka, size or wide", part)
 		}
 		for _, measure := range measures[part] {
 			if err := withBucket("", measure); err != nil {

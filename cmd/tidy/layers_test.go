@@ -104,7 +104,7 @@ var allowedImports = map[string]string{
 		storage/format storage/pace cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/tiering": `wire wire/mutant storage storage/bucket storage/logcopy storage/tier replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/operate/backupstatus storage/duty`,
-	"storage/tier":                 "wire wire/batch wire/mutant storage storage/bucket storage/logcopy storage/pace storage/segment storage/vfs",
+	"storage/tier":                 "wire wire/batch wire/mutant storage storage/bucket storage/bucket/store storage/format storage/logcopy storage/pace storage/segment storage/vfs",
 	"cluster/operate/backupstatus": "",
 	"storage/bucket":               "wire wire/batch wire/mutant storage/bucket/store storage/format storage/logcopy",
 	"storage/bucket/awskeys":       "",

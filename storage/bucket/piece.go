@@ -84,10 +84,16 @@ func (b *Bucket) ReadIndex(ctx context.Context, p Piece) (*Index, error) {
 	return x, err
 }
 
+// SmallPieceBytes is the size up to which [Bucket.ReadPiece] takes only as much memory as the piece has.
+const SmallPieceBytes = 2 << 20
+
 // ReadPiece reads a whole piece, and passes its batches to use, which must not keep them. They may go on past p.To.
 func (b *Bucket) ReadPiece(ctx context.Context, p Piece, use func(x *Index, batches []byte) error) error {
-	buffer := buffers.Get().(*[]byte)
-	defer buffers.Put(buffer)
+	buffer := new([]byte)
+	if p.Ref.Size > SmallPieceBytes {
+		buffer = buffers.Get().(*[]byte)
+		defer buffers.Put(buffer)
+	}
 	x, batches, err := b.readPiece(ctx, p, maxObjectBytes, *buffer)
 	if err != nil {
 		return err

@@ -2,11 +2,12 @@ package tier
 
 import (
 	"errors"
-	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
@@ -22,27 +23,18 @@ const (
 	estimateLimit = 300 * time.Millisecond
 )
 
-func chainOf(t *storage.Tier) (bucket.Chain, error) {
+func searchTier(t *storage.Tier, from wire.Offset, s bucket.Search) error {
 	place, err := bucket.DecodePlace(t.Place)
-	return place.AsChain(t.Start, logcopy.Position{Offset: t.End}), err
+	if err != nil {
+		return err
+	}
+	c := place.AsChain(t.Start, logcopy.Position{Offset: t.End})
+	return s.Run(&c, from)
 }
 
 // search runs a search without waiting.
 func (r *Reader) search(t *storage.Tier, from wire.Offset, skips, visit func(bucket.Piece) bool) error {
-	c, err := chainOf(t)
-	if err != nil {
-		return err
-	}
-	return (&bucket.Search{Index: r.index, Skips: skips, Visit: visit}).Run(&c, from)
-}
-
-// pieceAt returns the piece that has an offset of a tier. It does not wait.
-func (r *Reader) pieceAt(t *storage.Tier, o wire.Offset) (found bucket.Piece, _ error) {
-	err := r.search(t, o, nil, func(p bucket.Piece) bool { found = p; return false })
-	if err == nil && (o < found.From || o >= found.To) {
-		err = fmt.Errorf("%w: no piece has offset %d", bucket.ErrMissing, o)
-	}
-	return found, err
+	return searchTier(t, from, bucket.Search{Index: r.index, Skips: skips, Visit: visit})
 }
 
 // First returns the first piece of a tier for which skips is false; false: there is none. It waits.
@@ -55,6 +47,10 @@ func (r *Reader) First(t *storage.Tier, skips func(bucket.Piece) bool) (first bu
 
 // Read implements [storage.Remote].
 func (r *Reader) Read(t *storage.Tier, q storage.Request) (storage.RemotePart, error) {
+	if q.MaxBytes <= 0 && !q.MinOneBatch { // the response is full
+		r.keepWanted(t, q.From)
+		return storage.RemotePart{Range: segment.Range{HasBatch: true}}, nil
+	}
 	part, err := r.read(t, q)
 	if pending := (pendingError{}); errors.As(err, &pending) {
 		return storage.RemotePart{Pending: pending.Context}, nil
@@ -63,20 +59,22 @@ func (r *Reader) Read(t *storage.Tier, q storage.Request) (storage.RemotePart, e
 }
 
 func (r *Reader) read(t *storage.Tier, q storage.Request) (part storage.RemotePart, _ error) {
-	p, err := r.pieceAt(t, q.From)
+	route, err := r.routeAt(t, q.From)
 	if err != nil {
 		return part, err
 	}
-	var held *entry
-	f, x, err := r.piece(p, func(e *entry) { held = e })
+	p := route[0]
+	held, err := r.piece(p)
 	if bucket.IsLost(err) && mutant.MissingPieceIsGap.On() {
 		return storage.RemotePart{Range: segment.Range{End: p.To}}, nil
 	}
 	if err != nil {
 		return part, err
 	}
-	if part.Range, err = f.read(q.From, q.UpTo, p.To, q.MaxBytes, q.MinOneBatch); err == nil && part.Size > 0 && q.IsCommitted {
-		err = r.addAborted(&part, t, p, x, q.From)
+	f := held.file
+	part.Range, err = f.read(q.From, q.UpTo, p.To, q.MaxBytes, q.MinOneBatch)
+	if err == nil && part.Size > 0 && q.IsCommitted {
+		err = r.addAborted(&part, t, p, held.index, q.From)
 	}
 	if err != nil || part.Size == 0 {
 		f.Release()
@@ -85,67 +83,105 @@ func (r *Reader) read(t *storage.Tier, q storage.Request) (part storage.RemotePa
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	held.reads++
+	r.pieces.enqueue(held, part.End < p.To)
+	r.advanceLocked(t, route, q.From, part.End)
 	// A single read at a random offset gets nothing ahead.
-	if held.isDrained = part.End >= p.To; !held.hasAhead && (held.reads > 1 || q.From == p.From) {
+	// While other reads wait for room, a piece that is not needed yet would only take theirs.
+	readsInOrder := held.reads > 1 || q.From == p.From
+	if readsInOrder && !held.hasAhead && time.Since(r.pieces.refusedAt) >= idleTime {
 		held.hasAhead = true
-		go r.readAhead(t, p.To)
+		go r.readAhead(t, route)
 	}
 	return part, nil
 }
 
 // addAborted adds the aborted transactions to a part that was read from an offset of the piece p, whose index is x.
-func (r *Reader) addAborted(part *storage.RemotePart, t *storage.Tier, p bucket.Piece, x *bucket.Index, from wire.Offset) (err error) {
-	add := func(x *bucket.Index) (goesOn bool) {
-		for _, a := range x.Aborted {
+func (r *Reader) addAborted(part *storage.RemotePart, t *storage.Tier, p bucket.Piece, x *bucket.Index, from wire.Offset) error {
+	add := func(aborted []format.AbortedEntry, stable wire.Offset) {
+		for _, a := range aborted {
 			if a.Last >= from && a.First < part.End {
 				part.Aborted = append(part.Aborted, storage.AbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.First})
 			}
 		}
-		part.MayLackAborted = x.Stable < part.End
-		return part.MayLackAborted
+		part.MayLackAborted = stable < part.End
 	}
-	if !add(x) {
+	add(x.Aborted, x.Stable)
+	if !part.MayLackAborted || p.To >= t.End {
 		return nil
 	}
-	searchErr := r.search(t, p.To, nil, func(later bucket.Piece) bool {
-		x, err = r.index(later)
-		return err == nil && add(x)
-	})
-	return errors.Join(searchErr, err)
-}
-
-// readAhead requests the pieces from an offset on, as far as half of the cache has room.
-func (r *Reader) readAhead(t *storage.Tier, from wire.Offset) {
-	var next []bucket.Piece
-	_ = r.await(lookUpLimit, func() error { // the read that needs them gets the error
-		next = nil
-		return r.search(t, from, nil, func(p bucket.Piece) bool { next = append(next, p); return len(next) < piecesAhead })
-	})
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	wanted := int64(0)
+	e, err := r.entryLocked(r.outcomes, key{tier: t, offset: p.To}, 0, func() (content, error) { return r.findOutcomes(t, p.To) })
+	if err != nil {
+		return err
+	}
+	r.outcomes.enqueue(e, part.End < p.To)
+	add(e.aborted, e.stable)
+	return nil
+}
+
+// findOutcomes reads the indexes from an offset on, until all transactions that begin below it have ended.
+func (r *Reader) findOutcomes(t *storage.Tier, end wire.Offset) (found content, _ error) {
+	var failure error
+	err := searchTier(t, end, bucket.Search{Index: r.awaitIndex, Visit: func(later bucket.Piece) bool {
+		x, err := r.awaitIndex(later)
+		if err != nil {
+			failure = err
+			return false
+		}
+		for _, a := range x.Aborted {
+			if a.First < end {
+				found.aborted = append(found.aborted, a)
+			}
+		}
+		found.stable = x.Stable
+		return x.Stable < end
+	}})
+	found.bytes = 32 * int64(len(found.aborted))
+	return found, errors.Join(err, failure)
+}
+
+// readAhead requests the pieces after the first of a route, as far as three quarters of the cache have room.
+func (r *Reader) readAhead(t *storage.Tier, route []bucket.Piece) {
+	next := route[1:]
+	if end := route[len(route)-1].To; len(next) < piecesAhead && end < t.End {
+		more, _ := r.findRoute(t, end, r.awaitIndex) // the read that needs them gets the error
+		next = slices.Concat(next, more)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var bytes, count int64
 	for _, e := range r.pieces.entries {
-		if e.pending != nil || !e.isDrained && time.Since(e.usedAt) < idleTime {
-			wanted += e.bytes
+		if e.pending != nil || e.queue == &r.pieces.wanted && time.Since(e.usedAt) < idleTime {
+			bytes += e.bytes
+			count++
 		}
 	}
-	for _, p := range next {
-		if r.pieces.find(p.Ref) != nil {
+	for _, p := range next[:min(len(next), piecesAhead)] {
+		if r.pieces.find(key{ref: p.Ref}) != nil {
 			continue
 		}
-		if wanted += p.Ref.Size; wanted > r.pieces.limit*3/4 {
+		bytes += p.Ref.Size
+		count++
+		if bytes > r.pieces.limit*3/4 || count > maxPieces*3/4 || !r.pieces.fit(p.Ref.Size) {
 			return
 		}
-		_, _ = r.entryLocked(&r.pieces, p, p.Ref.Size, r.download)
+		_, _ = r.objectLocked(r.pieces, p, p.Ref.Size, r.downloadPiece)
 	}
 }
 
 // eachBatch passes the batches of a piece that end past an offset to visit, with the range of each. It does not wait.
 func (r *Reader) eachBatch(p bucket.Piece, from wire.Offset, visit func(batch.Header, segment.Range) bool) error {
-	f, _, err := r.piece(p, func(e *entry) { e.isDrained = e.isDrained || e.reads == 0 })
+	e, err := r.piece(p)
 	if err != nil {
 		return err
 	}
+	r.mu.Lock()
+	if e.reads == 0 {
+		r.pieces.enqueue(e, false)
+	}
+	r.mu.Unlock()
+	f := e.file
 	defer f.Release()
 	return f.eachBatch(from, p.To, func(h batch.Header, position int64) bool {
 		return visit(h, segment.Range{File: f.File, Position: position, Size: int64(h.Size())})
@@ -199,10 +235,11 @@ func (r *Reader) TimestampAt(t *storage.Tier, o wire.Offset) (at wire.Timestamp,
 	}
 	r.mu.Unlock()
 	err := r.await(limit, func() error {
-		p, err := r.pieceAt(t, o)
+		route, err := r.findRoute(t, o, r.index)
 		if err != nil {
 			return err
 		}
+		p := route[0]
 		x, err := r.index(p)
 		if err == nil {
 			at = x.Oldest + wire.Timestamp(float64(x.Own.Newest-x.Oldest)*float64(o-p.From)/float64(x.Own.To-p.From))

@@ -5,27 +5,34 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/bucket/store"
 	"github.com/kraftgo/kraftgo/storage/pace"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
 const (
-	// downloads is how many pieces are read at a time. Each takes a buffer.
-	downloads = 6
-	// downloadLimit bounds the time for one object.
-	downloadLimit = 30 * time.Second
+	// The pieces that are read at a time have buffers of at most downloadBytes together: six large
+	// pieces, or 30 small ones.
+	downloadBytes    = 60 << 20
+	largeBufferBytes = 10 << 20
+	// maxPieces bounds the open files, and maxLookUps the searches that run at a time.
+	maxPieces  = 512
+	maxLookUps = 64
+	// maxRoutes is how many positions of consumers are served at a time. Further ones wait.
+	maxRoutes = 16 << 10
 	// attempts is how often an object is read before its readers get an error.
 	attempts = 2
 	// indexBytes bounds the memory for indexes, and memoryBytes that for pieces while the disk has no room.
 	indexBytes  = 8 << 20
 	memoryBytes = 32 << 20
-	// logInterval is the time between two lines in the log about failures.
-	logInterval = 10 * time.Second
 )
 
 // Options has what a [Reader] needs.
@@ -41,7 +48,7 @@ type Options struct {
 type Reader struct {
 	opts  Options
 	ctx   context.Context
-	turns chan struct{}
+	turns *semaphore.Weighted
 	rate  pace.Limiter
 	names atomic.Int64
 	lists bucket.ListReader
@@ -49,7 +56,11 @@ type Reader struct {
 	downloadedBytes, failures atomic.Int64
 
 	mu              sync.Mutex // is not held while a file or the bucket is read
-	indexes, pieces cache
+	indexes, pieces *cache
+	routes          *cache
+	outcomes        *cache          // of the transactions that were open at the end of a piece
+	nextPoll        context.Context // is done when the reads that lack room look again
+	streaks         map[download]streak
 	isDiskShort     bool
 	loggedAt        time.Time
 	slowUntil       time.Time // up to then, nobody waits for an estimate
@@ -57,8 +68,13 @@ type Reader struct {
 
 // NewReader returns a reader that works until ctx ends. It has room for one piece until [Reader.SetLimits].
 func NewReader(ctx context.Context, o Options) *Reader {
-	r := &Reader{opts: o, ctx: ctx, turns: make(chan struct{}, downloads)}
-	r.indexes, r.pieces = cache{entries: map[bucket.Ref]*entry{}, limit: indexBytes}, cache{entries: map[bucket.Ref]*entry{}}
+	r := &Reader{
+		opts: o, ctx: ctx, turns: semaphore.NewWeighted(downloadBytes), streaks: map[download]streak{},
+		indexes:  newCache(indexBytes, math.MaxInt, 4*maxLookUps),
+		pieces:   newCache(0, maxPieces, maxPieces),
+		routes:   newCache(maxRoutes*routeBytes, maxRoutes, maxLookUps),
+		outcomes: newCache(indexBytes, 2*maxPieces, maxLookUps),
+	}
 	context.AfterFunc(ctx, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -78,9 +94,16 @@ func (r *Reader) SetLimits(diskBytes int64) {
 		r.pieces.clear(func(e *entry) bool { return e.file != nil && !e.file.isInMemory })
 	}
 	r.pieces.limit = max(diskBytes, memoryBytes)
-	r.pieces.makeRoom(0)
-	if r.pieces.bytes > 0 { // the memory of an idle node is not for a cache
-		r.pieces.clear(func(e *entry) bool { return e.file != nil && e.file.isInMemory && time.Since(e.usedAt) >= idleTime })
+	for r.pieces.bytes > r.pieces.limit && r.pieces.evict() {
+	}
+	// The memory of an idle node is not for a cache.
+	r.pieces.releaseAbandoned()
+	r.pieces.clear(func(e *entry) bool {
+		return e.file != nil && e.file.isInMemory && e.queue == &r.pieces.spare && time.Since(e.usedAt) >= idleTime
+	})
+	r.routes.releaseAbandoned()
+	for e := oldest(&r.routes.spare); e != nil && time.Since(e.usedAt) >= idleTime; e = oldest(&r.routes.spare) {
+		r.routes.remove(e)
 	}
 }
 
@@ -94,104 +117,140 @@ func (r *Reader) Stats() Stats {
 	return Stats{r.pieces.bytes, r.downloadedBytes.Load(), r.failures.Load()}
 }
 
-// entryLocked returns the complete entry of an object. Otherwise it begins to load that, if nobody has, and returns a pendingError.
-func (r *Reader) entryLocked(c *cache, p bucket.Piece, bytes int64, load func(context.Context, *bucket.Bucket, bucket.Piece) (entry, error)) (*entry, error) {
-	switch e := c.find(p.Ref); {
+// entryLocked returns a complete entry. Otherwise it begins to load that if there is room for about
+// so many bytes, and returns a pendingError.
+func (r *Reader) entryLocked(c *cache, k key, bytes int64, load func() (content, error)) (*entry, error) {
+	switch e := c.find(k); {
 	case r.ctx.Err() != nil:
 		return nil, r.ctx.Err()
-	case e == nil && !c.makeRoom(bytes):
-		return nil, pendingFor(roomPoll)
+	case e == nil && (!c.mayLoad() || !c.fit(bytes)):
+		c.refusedAt = time.Now()
+		return nil, r.awaitRoomLocked()
 	case e == nil:
 	case e.pending != nil:
 		return nil, pendingError{e.pending}
 	case e.err != nil:
 		return nil, e.err
 	default:
-		e.usedAt = time.Now()
-		return e, nil
+		return c.use(k), nil
 	}
 	pending, done := context.WithCancel(context.Background())
-	e := &entry{pending: pending}
-	c.entries[p.Ref] = e
-	c.resize(e, bytes)
+	e := &entry{key: k, pending: pending, content: content{bytes: bytes}}
+	c.add(e)
 	go func() {
 		defer done()
-		loaded, err := r.load(p, load)
+		loaded, err := load()
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		c.resize(e, loaded.bytes)
-		e.pending, e.err, e.index, e.file, e.usedAt, e.isDrained = nil, err, loaded.index, loaded.file, time.Now(), loaded.file == nil
+		c.bytes += loaded.bytes - e.bytes
+		e.pending, e.content, e.err = nil, loaded, err
+		// The search that waits for an index takes it at once.
+		c.enqueue(e, err == nil && c != r.indexes)
 		if r.ctx.Err() != nil {
-			c.remove(p.Ref)
-		} else if err != nil {
-			r.noteFailureLocked(err)
+			c.remove(e)
 		}
 	}()
 	return nil, pendingError{pending}
 }
 
-func (r *Reader) load(p bucket.Piece, load func(context.Context, *bucket.Bucket, bucket.Piece) (entry, error)) (e entry, _ error) {
-	b, err := r.opts.Bucket()
-	for try := 0; b != nil && try < attempts && (try == 0 || err != nil && !errors.Is(err, context.DeadlineExceeded)); try++ {
-		e, err = load(r.ctx, b, p)
+// awaitRoomLocked returns the error for a read that lacks room. All such reads share a timer.
+func (r *Reader) awaitRoomLocked() pendingError {
+	if r.nextPoll == nil || r.nextPoll.Err() != nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		time.AfterFunc(roomPoll, cancel)
+		r.nextPoll = ctx
 	}
-	return e, err
+	return pendingError{r.nextPoll}
 }
 
-func (r *Reader) noteFailureLocked(err error) {
-	if r.failures.Add(1); time.Since(r.loggedAt) >= logInterval {
-		r.loggedAt = time.Now()
-		r.opts.Log.Error("could not read tiered records; their consumers retry", "error", err)
+// objectLocked is entryLocked for an object of the bucket. The store ends a download that stalls.
+func (r *Reader) objectLocked(c *cache, p bucket.Piece, bytes int64, read func(*bucket.Bucket, bucket.Piece) (content, error)) (*entry, error) {
+	return r.entryLocked(c, key{ref: p.Ref}, bytes, func() (loaded content, _ error) {
+		b, err := r.opts.Bucket()
+		for try := 0; b != nil && try < attempts; try++ {
+			loaded, err = read(b, p)
+			if err == nil || errors.Is(err, store.ErrStalled) {
+				break
+			}
+		}
+		r.noteResult(download{c, p.Ref}, err)
+		return loaded, err
+	})
+}
+
+// cachedIndex is the Index of a [bucket.Search] that downloads nothing.
+func (r *Reader) cachedIndex(p bucket.Piece) (*bucket.Index, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.pieces.entries[key{ref: p.Ref}]; e != nil && e.index != nil {
+		return e.index, nil
 	}
+	if e := r.indexes.use(key{ref: p.Ref}); e != nil {
+		return e.index, nil
+	}
+	return nil, errNotCached
 }
 
 // index is the Index of a [bucket.Search] that does not wait.
 func (r *Reader) index(p bucket.Piece) (*bucket.Index, error) {
+	if x, err := r.cachedIndex(p); err == nil {
+		return x, nil
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e := r.pieces.entries[p.Ref]; e != nil && e.index != nil {
-		return e.index, nil
-	}
-	e, err := r.entryLocked(&r.indexes, p, 0, func(ctx context.Context, b *bucket.Bucket, p bucket.Piece) (entry, error) {
-		ctx, cancel := context.WithTimeout(ctx, downloadLimit)
-		defer cancel()
-		x, err := r.lists.ReadIndex(ctx, b, p)
-		if err != nil {
-			return entry{}, err
-		}
-		return entry{index: x, bytes: int64(x.Bytes())}, nil
-	})
+	e, err := r.objectLocked(r.indexes, p, 0, r.downloadIndex)
 	if err != nil {
 		return nil, err
 	}
 	return e.index, nil
 }
 
-// piece returns the file of a piece, which the caller releases, and its index. It does not wait. If use is not nil, it is
-// called with the entry, under the lock.
-func (r *Reader) piece(p bucket.Piece, use func(*entry)) (*pieceFile, *bucket.Index, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	e, err := r.entryLocked(&r.pieces, p, p.Ref.Size, r.download)
-	if err != nil {
-		return nil, nil, err
+// awaitIndex is the Index of a [bucket.Search] that waits.
+func (r *Reader) awaitIndex(p bucket.Piece) (*bucket.Index, error) {
+	for {
+		x, err := r.index(p)
+		pending, isPending := errors.AsType[pendingError](err)
+		if !isPending {
+			return x, err
+		}
+		select {
+		case <-pending.Done():
+		case <-r.ctx.Done():
+		}
 	}
-	if e.file.Acquire(); use != nil {
-		use(e)
-	}
-	return e.file, e.index, nil
 }
 
-func (r *Reader) download(ctx context.Context, b *bucket.Bucket, p bucket.Piece) (e entry, _ error) {
-	select {
-	case r.turns <- struct{}{}:
-		defer func() { <-r.turns }()
-	case <-ctx.Done():
-		return e, ctx.Err()
+func (r *Reader) downloadIndex(b *bucket.Bucket, p bucket.Piece) (content, error) {
+	const entryBytes = 400
+	x, err := r.lists.ReadIndex(r.ctx, b, p)
+	if err != nil {
+		return content{bytes: entryBytes}, err
 	}
+	return content{index: x, bytes: entryBytes + int64(x.Bytes())}, nil
+}
+
+// piece returns the entry of a piece, whose file the caller releases. It does not wait.
+func (r *Reader) piece(p bucket.Piece) (*entry, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e, err := r.objectLocked(r.pieces, p, p.Ref.Size, r.downloadPiece)
+	if err == nil {
+		e.file.Acquire()
+	}
+	return e, err
+}
+
+func (r *Reader) downloadPiece(b *bucket.Bucket, p bucket.Piece) (e content, _ error) {
+	ctx := r.ctx
+	bufferBytes := int64(largeBufferBytes)
+	if p.Ref.Size <= bucket.SmallPieceBytes {
+		bufferBytes = bucket.SmallPieceBytes
+	}
+	if err := r.turns.Acquire(ctx, bufferBytes); err != nil {
+		return e, err
+	}
+	defer r.turns.Release(bufferBytes)
 	r.rate.Wait(int(p.Ref.Size), 0, ctx.Done())
-	ctx, cancel := context.WithTimeout(ctx, downloadLimit)
-	defer cancel()
 	err := b.ReadPiece(ctx, p, func(x *bucket.Index, batches []byte) error {
 		r.downloadedBytes.Add(p.Ref.Size)
 		defer bucket.Turn(len(batches))()
@@ -208,7 +267,7 @@ func (r *Reader) download(ctx context.Context, b *bucket.Bucket, p bucket.Piece)
 		if f.isInMemory = f.File == nil; f.isInMemory {
 			f.File = inMemory(batches)
 		}
-		e = entry{index: x, file: f, bytes: p.Ref.Size}
+		e = content{index: x, file: f, bytes: p.Ref.Size}
 		return nil
 	})
 	return e, err
