@@ -58,7 +58,9 @@ func (b calledBroker) ReplicaStates(epoch wire.BrokerEpoch, list []wire.TopicIDP
 
 // Load implements [calls.Broker].
 func (b calledBroker) Load() control.LoadReport {
-	return placement.Load(b.handlers.Disk, b.handlers.Controller.Image(), b.handlers.ID)
+	report := placement.Load(b.handlers.Disk, b.handlers.Controller.Image(), b.handlers.ID)
+	report.Yielding = b.handlers.Partitions.YieldingBytes()
+	return report
 }
 
 // Serve implements [calls.Broker].

@@ -72,7 +72,7 @@ func (h *Health) assessBackup(byBroker map[int32]backupstatus.Status) {
 			Next: "bring that object back from the bucket's versions. Otherwise they go a window after the partition was uploaded again, or trimmed past it"})
 	}
 	if status.TieringProblem != "" {
-		h.Problems = append(h.Problems, Problem{Kind: TieringBehind, Severity: Warning, Broker: NoBroker, Text: escape.Line(status.TieringProblem), Next: "'kraftgo manual tiering' says what can hold the files back"})
+		h.Problems = append(h.Problems, Problem{Kind: TieringBehind, Severity: Warning, Broker: NoBroker, Text: escape.Line(status.TieringProblem), Next: "'kraftgo manual tiering' says what can hold the files back, and what to do about an object that cannot be read"})
 	}
 	if marks := status.Marks; len(marks) > 0 && status.Now.Sub(marks[0].Time).Milliseconds() > status.WindowMs {
 		name := escape.Line(marks[0].Name)

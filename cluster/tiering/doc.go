@@ -1,11 +1,11 @@
 // Package tiering removes the local files of tiered topics when the bucket has their records. The backup
 // uploads them (package cluster/backup), and package storage/tier reads them back.
 //
-// Each replica decides alone. It gives up a segment when:
+// Each replica decides alone, by the rules in decide.go. It gives up a segment when:
 //
 //  1. its local retention has passed, or the disk is above its limit;
 //  2. the table of a committed point, which this broker has read itself, has a tiered chain that agrees
-//     with the log up to the chain's end;
+//     with the log up to the chain's end, or for a follower that is behind, up to the segment's;
 //  3. the pieces were read back: whole by their writer or now, and the beginning of each now.
 //
 // The log then stores the piece with its last tiered record, whose list leads to all earlier ones. So
@@ -18,6 +18,8 @@
 // # What if
 //
 //   - the bucket is away: no file goes. When a disk is nearly full, its tiered partitions take no records;
+//   - a disk is full of active segments: these go too;
+//   - an open transaction has filled a follower's disk: it copies into the reserve, to reach the marker;
 //   - a piece is lost before its files go: they stay, and the leader uploads them again;
 //   - the log no longer continues its chain, as after an unclean election: the leader begins a new chain with the
 //     pieces of its own tier. The other replicas then take their places from that one;

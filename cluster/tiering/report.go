@@ -32,6 +32,17 @@ func (t *tiered) lateness() time.Duration {
 	return 0
 }
 
+// reportReads puts reads that keep failing on the board of duties. Only brokers that lead a
+// partition are asked for their Problem, and only while points are taken.
+func (s *Service) reportReads() {
+	const part = "the reading of tiered records"
+	if err := s.opts.Reader.LastingFailure(); err != nil {
+		s.worker.Report(part, err)
+	} else {
+		s.worker.Forget(part)
+	}
+}
+
 // Problem returns why the tiering on this broker needs an operator, or "". Files may be due for a time.
 func (s *Service) Problem(patience time.Duration) string {
 	for _, t := range *s.replicas.Load() {
@@ -45,6 +56,9 @@ func (s *Service) Problem(patience time.Duration) string {
 		case t.lateness() > patience:
 			return fmt.Sprintf("%s keeps files past their local retention, since the bucket does not have them yet%s", t.Name, why)
 		}
+	}
+	if err := s.opts.Reader.LastingFailure(); err != nil {
+		return fmt.Sprintf("tiered records cannot be read, so their consumers wait (%v)", err)
 	}
 	return ""
 }

@@ -22,6 +22,16 @@ type diskRoom struct {
 	isShort     atomic.Bool  // less than the reserve is free
 }
 
+func (d *diskRoom) pressure() pressure {
+	switch {
+	case d.wantedBytes.Load() <= 0: // also if a short disk is about to have room
+		return relaxed
+	case d.isShort.Load():
+		return short
+	}
+	return crowded
+}
+
 func (s *Service) diskOf(t *tiered) *diskRoom {
 	dir := filepath.Dir(t.Log().Dir())
 	d, ok := s.disks.Load(dir)

@@ -30,7 +30,7 @@ const (
 	idleInterval = time.Second
 	// workers is how many replicas are served at a time. Each may take a buffer.
 	workers = 3
-	// stepLimit bounds the work for one replica, and for reading a table.
+	// stepLimit is the time after which the work for one replica begins no further file or piece.
 	stepLimit = time.Minute
 	// failurePause is the time in which a replica is left alone after an error.
 	failurePause = 2 * time.Second
@@ -92,6 +92,7 @@ func (s *Service) Run(ctx context.Context) {
 	s.worker = s.opts.Duties.Start(ctx, duty.Tiering, "")
 	for wait, isWatching := time.Duration(0), false; sleep(ctx, wait); {
 		s.worker.Expect(stepLimit)
+		s.reportReads()
 		if s.findReplicas(); len(s.states) == 0 {
 			wait, s.rows, s.table = idleInterval, nil, bucket.Ref{}
 			continue
@@ -118,6 +119,7 @@ func (s *Service) findReplicas() {
 	for _, p := range s.opts.Partitions.All() {
 		if topic := m.TopicByID(p.ID.Topic); topic == nil || !control.IsTiered(m, topic.Name) && p.Log().Tiers().Remote() == nil {
 			p.Tiering().Uploaded.Store(0)
+			p.Tiering().Yielding.Store(0)
 			p.Tiering().Awaited.Store(0)
 			p.Tiering().IsShortOfRoom.Store(false)
 			continue
@@ -171,10 +173,9 @@ func (s *Service) pass(ctx context.Context) {
 			continue
 		}
 		group.Go(func() error {
-			bounded, cancel := context.WithTimeout(ctx, stepLimit)
-			defer cancel()
-			switch err := s.step(bounded, t); {
-			case err == nil || errors.Is(err, storage.ErrLogChanged) || errors.Is(err, storage.ErrClosed) || ctx.Err() != nil:
+			t.yieldAt = time.Now().Add(stepLimit)
+			switch err := s.step(ctx, t); {
+			case err == nil || errors.Is(err, errTurnOver) || errors.Is(err, storage.ErrLogChanged) || errors.Is(err, storage.ErrClosed) || ctx.Err() != nil:
 				t.failure.Store(nil)
 				s.worker.Report(t.part, nil)
 			default:
@@ -201,8 +202,6 @@ func (s *Service) readRows(ctx context.Context) (err error) {
 	if s.bucket, err = s.opts.Backup.OpenBucket(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, stepLimit/4)
-	defer cancel()
 	all, err := s.bucket.Table(ctx, p)
 	if err != nil {
 		return err

@@ -13,15 +13,18 @@ import (
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
 // tiered is a replica that is tiered or has a tier.
 type tiered struct {
 	*replica.Partition
-	rules   *topicRules
-	bytes   int64 // of its files, when the pass began
-	retryAt time.Time
+	rules    *topicRules
+	bytes    int64 // of its files, when the pass began
+	retryAt  time.Time
+	yieldAt  time.Time // when the present step leaves its turn to other replicas
+	laggards laggards
 	// first is the first piece of the tier firstOf.
 	first   bucket.Piece
 	firstOf *storage.Tier
@@ -56,51 +59,88 @@ func (s *Service) step(ctx context.Context, t *tiered) error {
 	return errors.Join(s.giveUpFiles(ctx, t), s.retain(t))
 }
 
-// chainOf returns the chain of the newest point if that has the replica's records, and otherwise nil.
-func (s *Service) chainOf(t *tiered) *bucket.Chain {
-	row, log := s.rows[t.ID], t.Log()
-	c, end := &row.Chain, row.Chain.End.Offset
-	if s.bucket == nil || !c.HasPieces() || c.IsOfCompacted || end < log.LocalStart() || end > t.HighWatermark() || log.EpochAt(end-1) != c.End.LastEpoch ||
-		t.CheckServesReads(wire.NoLeaderEpoch) != wire.ErrNone || log.Suspect() != "" {
-		return nil
+func (s *Service) stateOf(t *tiered) replicaState {
+	log := t.Log()
+	return replicaState{
+		localStart: log.LocalStart(), stable: t.LastStableOffset(), highWatermark: t.HighWatermark(), end: log.End(),
+		bytes:    log.Size(),
+		epochAt:  log.EpochAt,
+		isSound:  t.CheckServesReads(wire.NoLeaderEpoch) == wire.ErrNone && log.Suspect() == "",
+		follows:  t.CheckLeads(wire.NoLeaderEpoch) != wire.ErrNone,
+		pressure: s.diskOf(t).pressure(),
 	}
-	return c
+}
+
+// dueFiles returns the ends of the segments that the local retention or the disk does not want.
+func (t *tiered) dueFiles(r replicaState) ([]wire.Offset, error) {
+	if !t.rules.moves {
+		return nil, nil
+	}
+	ends, err := t.Log().Tiers().Surplus(t.rules.local, r.pressure != relaxed)
+	if err != nil || len(ends) > 0 {
+		return ends, err
+	}
+	switch judgeActive(r) {
+	case sealActive:
+		return nil, t.Log().Roll()
+	case giveUpActive:
+		return []wire.Offset{r.end}, nil
+	}
+	return nil, nil
+}
+
+// noteRoomOf notes what the replica can do for a disk that needs room, its own or that of a follower.
+func (s *Service) noteRoomOf(t *tiered, due []wire.Offset, row *bucket.Row, r replicaState) {
+	t.Tiering().MustCopy.Store(mustCopyToMakeRoom(due, r, s.bucket != nil))
+	t.laggards.note(time.Now(), t.rules.moves && !r.follows && hasLaggard(s.image, t.ID), r.highWatermark)
+	yielding := wire.Offset(0)
+	if t.rules.moves && row.IsTiered && t.failure.Load() == nil {
+		yielding = min(row.End.Offset, r.stable)
+	}
+	t.Tiering().Yielding.Store(int64(yielding))
 }
 
 // giveUpFiles moves the segments that are due to the tier.
 func (s *Service) giveUpFiles(ctx context.Context, t *tiered) error {
 	log, disk := t.Log(), s.diskOf(t)
-	var ends []wire.Offset
-	if t.rules.moves {
-		var err error
-		if ends, err = log.Tiers().Surplus(t.rules.local, disk.wantedBytes.Load() > 0); err != nil {
-			return err
-		}
-		stable := t.LastStableOffset()
-		ends = slices.DeleteFunc(ends, func(end wire.Offset) bool { return end > stable })
+	state := s.stateOf(t)
+	ends, err := t.dueFiles(state)
+	if err != nil {
+		return err
 	}
-	defer t.noteDue(ends, log.LocalStart())
-	c := s.chainOf(t)
-	if c == nil {
+	var row bucket.Row
+	if s.bucket != nil {
+		row = s.rows[t.ID]
+	}
+	s.noteRoomOf(t, ends, &row, state)
+	// The others do not wait for the bucket.
+	ends = slices.DeleteFunc(ends, func(end wire.Offset) bool { return judgeFile(end, &row, state) == notStable })
+	defer t.noteDue(ends, state.localStart)
+	c := &row.Chain
+	match := matchChain(c, state)
+	if !match.isUsable() {
 		return nil
 	}
 	t.Tiering().Uploaded.Store(int64(c.End.Offset))
 	if c.Start > log.Start() { // an earlier leader has deleted these records, and a follower learns that from this one
+		if match == isAhead {
+			return nil
+		}
 		return t.RaiseStart(c.Start, storage.DeletedAtLeader)
 	}
-	if tier := log.Tiers().Remote(); tier != nil {
+	if tier := log.Tiers().Remote(); tier != nil && match == agrees {
 		if place, err := bucket.DecodePlace(tier.Place); err != nil || place.Chain != c.ID {
-			if err := s.moveUpTo(ctx, t, c, tier.End, place.Index); err != nil {
+			if err := s.moveUpTo(ctx, t, c, match, tier.End, place.Index); err != nil {
 				return err
 			}
 		}
 	}
 	for _, end := range ends {
-		if !s.rows[t.ID].IsTiered || end > c.End.Offset && !mutant.DeleteBeforeCommit.On() {
+		if judgeFile(end, &row, state) != mayGo || time.Now().After(t.yieldAt) {
 			return nil
 		}
 		before := log.Size()
-		if err := s.moveUpTo(ctx, t, c, end, s.image.Index()); err != nil {
+		if err := s.moveUpTo(ctx, t, c, match, end, s.image.Index()); err != nil {
 			return err
 		}
 		disk.wantedBytes.Add(min(log.Size()-before, 0))
@@ -117,7 +157,8 @@ func (t *tiered) noteDue(ends []wire.Offset, before wire.Offset) {
 	if len(ends) > 0 && ends[len(ends)-1] > log.LocalStart() {
 		awaited = ends[len(ends)-1]
 	}
-	switch t.Tiering().Awaited.Store(int64(awaited)); {
+	t.Tiering().Awaited.Store(int64(max(awaited, t.laggards.awaited)))
+	switch {
 	case awaited == 0:
 		t.lateSince.Store(0)
 		t.lateBytes.Store(0)
@@ -129,10 +170,10 @@ func (t *tiered) noteDue(ends []wire.Offset, before wire.Offset) {
 }
 
 // moveUpTo makes the tier end at an offset, in a chain. It first reads back the pieces that have records of the log's files.
-func (s *Service) moveUpTo(ctx context.Context, t *tiered, c *bucket.Chain, end wire.Offset, index wire.Index) error {
+func (s *Service) moveUpTo(ctx context.Context, t *tiered, c *bucket.Chain, m match, end wire.Offset, index wire.Index) error {
 	log := t.Log()
 	local, to := log.LocalStart(), logcopy.Position{Offset: end, LastEpoch: log.EpochAt(end - 1)}
-	if log.EpochAt(c.End.Offset-1) != c.End.LastEpoch { // the log was cut before to was read
+	if m == agrees && log.EpochAt(c.End.Offset-1) != c.End.LastEpoch { // the log was cut before to was read
 		return storage.ErrLogChanged
 	}
 	if t.checkedChain != c.ID || t.checkedTo < local || t.lostTo != c.LostTo {
@@ -146,6 +187,10 @@ func (s *Service) moveUpTo(ctx context.Context, t *tiered, c *bucket.Chain, end 
 			if last = p; p.To > t.checkedTo && p.From < max(c.UncheckedTo, c.LostTo) { // a lost piece may be back
 				if failure = s.bucket.ReadPiece(ctx, p, func(*bucket.Index, []byte) error { return nil }); failure == nil {
 					t.checkedTo = p.To // a large segment may need several steps
+					s.worker.Progress()
+				}
+				if failure == nil && p.To < end && time.Now().After(t.yieldAt) {
+					failure = errTurnOver
 				}
 			} else {
 				_, failure = s.bucket.ReadIndex(ctx, p)
@@ -162,7 +207,36 @@ func (s *Service) moveUpTo(ctx context.Context, t *tiered, c *bucket.Chain, end 
 	if last.To < end && !mutant.DeleteBeforeCommit.On() {
 		return fmt.Errorf("%w: no piece has offset %d", bucket.ErrMissing, end-1)
 	}
+	if m == isAhead {
+		if err := s.checkAgreement(ctx, last, to); err != nil {
+			return err
+		}
+	}
 	return log.Tiers().MoveToTier(c.Start, to, c.PlaceAt(end, last, index).Encode())
+}
+
+// errTurnOver ends a step that has made progress, and has more to do.
+var errTurnOver = errors.New("the next step goes on")
+
+// checkAgreement returns an error unless a piece has the same leader epoch before a position as the log.
+func (s *Service) checkAgreement(ctx context.Context, p bucket.Piece, at logcopy.Position) error {
+	return s.bucket.ReadPiece(ctx, p, func(x *bucket.Index, batches []byte) error {
+		epoch := x.EpochBefore
+		for len(batches) > 0 {
+			h, rest, err := batch.Next(batches)
+			if err != nil {
+				return err
+			}
+			if h.BaseOffset() >= at.Offset {
+				break
+			}
+			epoch, batches = h.LeaderEpoch(), rest
+		}
+		if epoch != at.LastEpoch {
+			return fmt.Errorf("%s has other records before offset %d than this replica, whose files stay until the leader has uploaded its own", p.Name(), at.Offset)
+		}
+		return nil
+	})
 }
 
 // retain applies the retention to the tier of a leader. It deletes whole pieces, and only those whose sizes and times it knows.

@@ -102,7 +102,7 @@ var allowedImports = map[string]string{
 		storage/vfs metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
 		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn
 		storage/format storage/pace cluster/operate/admincall metadata/notebook storage/duty`,
-	"cluster/tiering": `wire wire/mutant storage storage/bucket storage/logcopy storage/tier replication/replica metadata metadata/config
+	"cluster/tiering": `wire wire/batch wire/mutant storage storage/bucket storage/logcopy storage/tier replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/operate/backupstatus storage/duty`,
 	"storage/tier":                 "wire wire/batch wire/mutant storage storage/bucket storage/bucket/store storage/format storage/logcopy storage/pace storage/segment storage/vfs",
 	"cluster/operate/backupstatus": "",

@@ -13,6 +13,8 @@ import (
 type LoadReport struct {
 	Disk   DiskInPlan  `json:"Disk"`
 	Topics []TopicLoad `json:"Topics"`
+	// Yielding is the size of the tiered files that the broker gives up when its disks need room.
+	Yielding int64 `json:"Yielding,omitempty"`
 }
 
 // TopicLoad has four numbers for each partition: its index, bytes, start offset and end offset.

@@ -12,7 +12,8 @@ import (
 type Room struct {
 	loads       loads
 	diskPercent int
-	arriving    map[string]int64 // bytes of the replicas that are being added, by diskKey
+	arriving    map[string]int64        // bytes of the replicas that are being added, by diskKey
+	yielding    map[wire.BrokerID]int64 // see [LoadReport]
 	// Refused has the brokers that were passed over since their disks are too full, or not known.
 	Refused []wire.BrokerID
 }
@@ -20,7 +21,10 @@ type Room struct {
 // NewRoom returns the room that the brokers have reported at the metadata m. No disk is to get fuller
 // than diskPercent.
 func NewRoom(m *metadata.Image, reports map[wire.BrokerID]LoadReport, diskPercent int) *Room {
-	r := &Room{diskPercent: diskPercent, arriving: map[string]int64{}}
+	r := &Room{diskPercent: diskPercent, arriving: map[string]int64{}, yielding: map[wire.BrokerID]int64{}}
+	for id, report := range reports {
+		r.yielding[id] = report.Yielding
+	}
 	r.loads.update(time.Time{}, m, reports)
 	m.Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {
@@ -41,6 +45,12 @@ func (r *Room) fits(id wire.BrokerID, p wire.TopicIDPartition) bool {
 	}
 	d, isReported := r.loads.disks[id]
 	bytes := r.loads.of(p.Topic, p.Partition).bytes
+	if yielding := r.yielding[id]; yielding > 0 && d.Total > 0 {
+		// The report does not say which of several disks has these files, so they count for each
+		// in proportion to its free room.
+		d.MostFree += int64(float64(yielding) * float64(d.MostFree) / float64(max(d.Free, d.MostFree, 1)))
+		d.Free += yielding
+	}
 	left := d.Free - r.arriving[r.loads.diskKey(id)] - bytes
 	if isReported && d.Total <= 0 || isReported && bytes >= 0 && left >= d.Total/100*int64(100-r.diskPercent) && (d.MostFree == 0 || bytes < d.MostFree) {
 		return true

@@ -217,6 +217,19 @@ func TestRebuildingFillsNoDiskPastTheLimit(t *testing.T) {
 	}
 }
 
+func TestTieredFilesYieldToARebuiltReplica(t *testing.T) {
+	s := newStatefulSet(t, metadata.LevelOfBrokerNotes, 4, partitionWithISR(1, 2, 3))
+	for yielding, want := range map[int64]bool{0: false, 69: false, 70: true} {
+		room := NewRoom(s.image(), map[wire.BrokerID]LoadReport{
+			1: {Topics: []TopicLoad{{testTopicID, [][4]int64{{0, 100, 0, 1}}}}},
+			4: {Disk: DiskInPlan{Total: 1000, Free: 180, MostFree: 90}, Yielding: yielding},
+		}, 85)
+		if got := room.fits(4, wire.TopicIDPartition{Topic: testTopicID}); got != want {
+			t.Errorf("with %d bytes that may go, the replica fits: %t, want %t", yielding, got, want)
+		}
+	}
+}
+
 func TestASuccessorGetsTheVoteAtOnce(t *testing.T) {
 	view := QuorumView{Target: 3, Self: wire.UUID{1}, Successors: map[wire.BrokerID]wire.BrokerID{3: 5}}
 	for id := byte(1); id <= 5; id++ {

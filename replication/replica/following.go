@@ -124,10 +124,7 @@ func (p *Partition) HandleResponse(request FollowerFetch, response replication.R
 	if err != nil {
 		return replication.Fail, fmt.Errorf("%s: %w: %w", p.Name, errBadRecords, err)
 	}
-	if len(records) > 0 && p.tiering.IsShortOfRoom.Load() {
-		return replication.Retry, nil
-	}
-	if len(records) == 0 || p.mayCopy(records) {
+	if len(records) == 0 || p.tiering.mayCopy(records) && p.mayCopy(records) {
 		return p.applyResponse(request, response, records)
 	}
 	// The log start and the watermark still count, since deletions need them.

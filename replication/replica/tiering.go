@@ -20,6 +20,25 @@ type Tiering struct {
 	Awaited atomic.Int64
 	// IsShortOfRoom makes the replica take no records from clients, mirrors and its leader.
 	IsShortOfRoom atomic.Bool
+	// MustCopy lets a follower copy all the same, since none of its files can go before that.
+	MustCopy atomic.Bool
+	// Yielding is the offset up to which the log is given up if its disk needs room.
+	Yielding atomic.Int64
+}
+
+// mayCopy reports whether the tiering allows a follower to append batches.
+func (t *Tiering) mayCopy(batches []byte) bool {
+	return !t.IsShortOfRoom.Load() || t.MustCopy.Load() || areMarkers(batches)
+}
+
+// YieldingBytes returns about how much the replicas give up to the bucket if their disks need room.
+func (m *Manager) YieldingBytes() (bytes int64) {
+	for _, p := range m.All() {
+		if end := wire.Offset(p.tiering.Yielding.Load()); end > 0 {
+			bytes += max(0, p.log.Size()-p.log.BytesFrom(end))
+		}
+	}
+	return bytes
 }
 
 // Tiering returns the notes of this replica.
