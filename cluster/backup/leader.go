@@ -62,6 +62,7 @@ type ledLog struct {
 	// The log had the size seenBytes at the last look, and at most grownBytes that no piece has.
 	seenBytes, grownBytes int64
 	lookedFor             int64 // the number of the point in whose time it was last a candidate for a piece
+	pointsAhead           int64 // see nextPointsAhead
 }
 
 // extension is a chain after it has got a piece.

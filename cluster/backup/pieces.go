@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
@@ -119,7 +120,7 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 	leadership, leads := p.SettledLeadership()
 	s := source{p.Log(), leadership.Epoch, p.HighWatermark()}
 	l.mu.Lock()
-	log, b, number := l.logs[p.ID], l.bucket, l.number+1
+	log, b, prepared := l.logs[p.ID], l.bucket, l.number
 	if !leads || log == nil || log.isBusy || log.isKeptOut || !l.mayWriteLocked() {
 		l.mu.Unlock()
 		return false
@@ -127,15 +128,15 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 	before, isDue := l.dueChain(log, s)
 	current, next := log.chains()
 	isFirst, isTiered := before.ID != current.ID && before.ID != next.ID, log.isTiered
+	// Numbers must not fall along a chain: by them a sweep keeps the pieces that a lost list hides.
+	number := max(prepared+1+log.pointsAhead, before.Head.Number)
 	log.isBusy = isDue
 	l.mu.Unlock()
 	if !isDue {
 		return false
 	}
-	bounded, cancel := context.WithTimeout(ctx, pinLimit)
-	defer cancel()
 	before.IsOfCompacted = before.IsOfCompacted || s.log.Options().Compaction != nil
-	chain, err := b.Extend(bounded, before, number, bucket.Extension{
+	chain, err := b.Extend(ctx, before, number, bucket.Extension{
 		Fill: s.fill(&before, storage.Source{Log: s.log}), Transactions: s.transactions, Now: s.stamp(),
 		ReadsBack: isTiered, OutlivesHead: s.log.Tiers().Remote() != nil && before.End.Offset <= s.log.LocalStart(),
 	})
@@ -159,10 +160,25 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 	if chain.Head == before.Head {
 		return false
 	}
+	if l.Controller.Image().Level() >= metadata.LevelOfKeptTiers { // an earlier leader would let the numbers fall
+		log.pointsAhead = nextPointsAhead(log.pointsAhead, l.number-prepared)
+	}
 	chain.Extended = time.Now().UnixMilli()
 	log.steps = append(log.steps, extension{before.Head, chain, isFirst})
 	l.limitRemovalLocked(p)
 	return true
+}
+
+// maxPointsAhead bounds how much longer than needed a piece stays. The numbers of points jump at an adoption.
+const maxPointsAhead = 1000
+
+// nextPointsAhead returns for how much later a point a log's next piece is written, after so many points have passed
+// during the last one. A piece that misses its point by more than one is thrown away: see [ledLog.adopt].
+func nextPointsAhead(before, passed int64) int64 {
+	if passed <= 1 {
+		return max(before-1, 0)
+	}
+	return min(max(before, 2*passed), maxPointsAhead)
 }
 
 // stamp returns the cluster's time, from which a piece without timestamps ages.

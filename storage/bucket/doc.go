@@ -6,7 +6,7 @@
 // all partitions of a broker share. So a point takes a few requests, however many partitions there are.
 //
 // No object is ever changed, and its name has the number of the point for which it was written. A
-// point names only what its parent names, and objects with its own number or the one before, unless it is a root. The
+// point names only what its parent names, and objects with at least its parent's number, unless it is a root. The
 // rule for deletion follows from that: see [Sweep].
 //
 // # What if

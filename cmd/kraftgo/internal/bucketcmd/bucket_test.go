@@ -20,7 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
-// forFullPieces are the flags of a node that uploads pieces of the full size. A leader discards a
+// forFullPieces are the flags of a node that uploads pieces of the full size. A leader discards the first
 // piece whose upload has outlasted two points, which at the usual 200 ms happens on a busy machine.
 var forFullPieces = []string{"--set", "cluster.bucket.interval.ms=2000"}
 
