@@ -74,6 +74,8 @@ func (c *controller) claimDescriptor(ctx context.Context, last committed) error 
 		d = bucket.Descriptor{Cluster: cluster, ID: bucket.NewID()}
 	case err != nil:
 		return err
+	case d.Cluster != cluster && d.ID == last.Bucket:
+		return fmt.Errorf("%s has the backup of cluster %s, which has taken it over. If that cluster is given up, 'kraftgo bucket adopt' shows the way back", b.Address, d.Cluster)
 	case d.Cluster != cluster:
 		return fmt.Errorf("%s has the backup of cluster %s, and this is %s: give the nodes a prefix of their own", b.Address, d.Cluster, cluster)
 	}
