@@ -1,6 +1,29 @@
 // Package backup takes the points of a cluster's backup, deletes old ones, and restores a cluster or a
 // topic from one. Package storage/bucket has their format.
 //
+// # Terms
+//
+//   - A point is a state of the cluster. Its table has a row for each partition.
+//   - A chain is a copy of one log, in objects that are called pieces. A row names a chain.
+//   - A pack has the newest batches of many partitions, which no piece has yet.
+//   - A round is one broker's part in one try to take a point.
+//   - The horizon is the oldest point that is kept. It follows the present at the distance of the window.
+//   - A root is a point that names old objects which its parent does not.
+//   - A tier is the part of a log that only pieces have. Its place names the last of them.
+//   - A history is a run of points by one cluster. A start from old disks, a recovery and a take-over each begin another.
+//   - An adoption lets a cluster write after the points of another history. A point is forgotten if a recovery has lost it.
+//   - A check reads the descriptor, the newest point, its table, its metadata and a sample, which is one piece or pack.
+//   - An audit compares all that a point names with a listing of the bucket.
+//   - A sweep deletes the objects that no kept point needs.
+//   - An object is lost if the bucket answers, and lacks it or has other bytes. A denied read is no loss.
+//   - A gap is a range of offsets whose records are lost.
+//
+// # Decisions
+//
+// These are pure functions: chooseBase says which chain a point continues, adoptedRows what is left of another
+// history, chooseRegaining what a new leader takes from the bucket, and checkLeaving whether a backup ends.
+// Package storage/bucket decides what a sweep deletes (garbage.go) and what a restore needs (need.go).
+//
 // # A point
 //
 // The controller takes a point in these steps, each a call of all brokers that lead partitions:
@@ -31,6 +54,9 @@
 // joined, and each node fills its own from the bucket. When all have, the replicas become eligible, and the
 // nodes go on as after a power cut.
 //
+// A restore that is told to skip damage fills each gap with abort markers and batches without records. Each broker
+// finds the gaps of its own replicas, and the controller ends the restore only if those of each partition agree.
+//
 // # A deleted topic
 //
 // A note is committed with the deletion. Each last leader keeps the end of its log open, and the next
@@ -50,6 +76,9 @@
 // Their chains may have the only copy of records, so none is dropped for a loss, and a new one begins with the
 // pieces of its leader's tier. A take-over and the restore of such a topic load only the last pieces.
 //
+// After an election that may lose records, the metadata lets a tiered partition wait. The controller asks its leader
+// until that has taken from the bucket what continues its log, and then ends the wait with a new leader epoch.
+//
 // # What if
 //
 //   - the bucket is slow or away: no request waits for it. Pins end after two minutes, and the limit on
@@ -58,6 +87,8 @@
 //     Points are loose until that is complete;
 //   - a sample finds an object lost: the next point drops the chains and packs that need it, so leaders upload
 //     these logs again;
+//   - the descriptor is lost: it is written again, if the newest point in the bucket is this cluster's;
+//   - the bucket lacks a point that it once had: an audit comes before the next point;
 //   - a node is killed during the restore of a cluster: it goes on from the ends of its logs;
 //   - a broker is down at the end of a topic's restore: its replicas begin empty, and copy from the leaders.
 //

@@ -86,7 +86,7 @@ func (v *visit) backupSummary(s backupstatus.Status, err error) (*content, error
 			Problems: v.backupProblems(&s),
 			Steps: []step{
 				{Title: "1. Make a key", Text: "All objects are encrypted with it. Keep a copy outside of the cluster.", Command: "(umask 077; head -c 32 /dev/urandom | base64 > key)"},
-				{Title: "2. Start the nodes with a bucket", Text: "Give these flags to every node, at every start. A directory that all nodes share works too.", Command: "--bucket s3://BUCKET/PREFIX --bucket-key-file key"},
+				{Title: "2. Start the nodes with a bucket", Text: "Give these flags to every node. A directory that all nodes share works too.", Command: "--bucket s3://BUCKET/PREFIX --bucket-key-file key"},
 			},
 		}, nil
 	}
