@@ -169,7 +169,7 @@ func (d *dataSimulation) leaveSoloTopicsToBucket() bool {
 	}
 	for range 100 {
 		if !slices.ContainsFunc(d.nodes, hasFiles) {
-			return d.allReplicated()
+			return d.awaitAllReplicated()
 		}
 		d.pause(100 * time.Millisecond)
 	}
