@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +16,7 @@ import (
 )
 
 // backupCommand measures what a backup costs producers, and how fast it and a restore are. The bucket is a directory.
+// A second restore reads it through a server that is slow, and breaks transfers off.
 func backupCommand(args []string) error {
 	flags := flag.NewFlagSet("backup", flag.ContinueOnError)
 	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
@@ -23,6 +25,8 @@ func backupCommand(args []string) error {
 	interval := flags.Duration("interval", 30*time.Second, "between the points of these runs")
 	buckets := flags.String("buckets", "", "a directory for the buckets, which should be on another disk than the nodes' data")
 	sizes := flags.String("gb", "0.5,5", "the sizes in GB that are backed up and restored")
+	delay := flags.Duration("delay", 100*time.Millisecond, "of each request of the second restore")
+	breakEvery := flags.Int64("break-every", 20, "one of so many of its downloads breaks off; 0: none")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -44,7 +48,9 @@ func backupCommand(args []string) error {
 		if err != nil {
 			return fmt.Errorf("-gb: %w", err)
 		}
-		if err := withBucket(*buckets, func(dir, bucket, key string) error { return measureBackupSpeed(*binary, dir, bucket, key, gigabytes) }); err != nil {
+		if err := withBucket(*buckets, func(dir, bucket, key string) error {
+			return measureBackupSpeed(*binary, dir, &breakingBucket{slowBucket: slowBucket{dir: bucket, delay: *delay}, every: *breakEvery}, key, gigabytes)
+		}); err != nil {
 			return err
 		}
 	}
@@ -85,7 +91,8 @@ func measureBackupLatency(binary, dir, bucket string, seconds int, args []string
 	return errors.Join(err, b.stop())
 }
 
-func measureBackupSpeed(binary, dir, bucket, key string, gigabytes float64) error {
+func measureBackupSpeed(binary, dir string, troubled *breakingBucket, key string, gigabytes float64) error {
+	bucket := troubled.dir
 	// run starts a node, and stops it after f. It returns how long that took, and the most memory that the node had.
 	run := func(data string, f func(*broker) error, args ...string) (seconds, megabytes float64, _ error) {
 		begin := time.Now()
@@ -100,7 +107,7 @@ func measureBackupSpeed(binary, dir, bucket, key string, gigabytes float64) erro
 		return seconds, kilobytes * 1024 / 1e6, errors.Join(err, statusErr, b.stop())
 	}
 	if _, _, err := run(dir+"/old", func(b *broker) error {
-		_, err := b.run(-1, "produce", "-size", "1024", "-records", strconv.Itoa(int(gigabytes*1e9/1024)))
+		_, err := b.run(-1, "produce", "-partitions", "1", "-size", "1024", "-records", strconv.Itoa(int(gigabytes*1e9/1024)))
 		return err
 	}, "init"); err != nil {
 		return err
@@ -123,7 +130,19 @@ func measureBackupSpeed(binary, dir, bucket, key string, gigabytes float64) erro
 	fmt.Printf("%.1f GB: backup %.0f MB/s, with %.0f MB more memory", gigabytes, gigabytes*1e3/seconds, peak-idle)
 	seconds, peak, err = run(dir+"/new", func(*broker) error { return nil }, "init", "--restore", bucket, "--bucket-key-file", key)
 	fmt.Printf("; restore %.0f MB/s, with %.0f MB more\n", gigabytes*1e3/seconds, peak-idle)
-	return err
+	err = errors.Join(err, os.RemoveAll(dir+"/new"), os.Setenv("AWS_ACCESS_KEY_ID", "bench"), os.Setenv("AWS_SECRET_ACCESS_KEY", "bench"))
+	if err != nil {
+		return err
+	}
+	server := httptest.NewServer(troubled)
+	defer server.Close()
+	seconds, peak, err = run(dir+"/new", func(*broker) error { return nil }, "init", "--restore", "s3://bench?region=bench&endpoint="+server.URL, "--bucket-key-file", key)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("  with %s for each request, and %d of %d downloads broken: restore %.0f MB/s, with %.0f MB more\n",
+		troubled.delay, troubled.broken.Load(), troubled.downloads.Load(), gigabytes*1e3/seconds, peak-idle)
+	return nil
 }
 
 var peakMemory = regexp.MustCompile(`(?s).*VmHWM:\s*(\d+) kB.*`)

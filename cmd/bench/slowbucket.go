@@ -7,7 +7,9 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
@@ -67,4 +69,36 @@ func (b slowBucket) list(w http.ResponseWriter, r *http.Request) error {
 		result.Contents = append(result.Contents, object{name})
 	}
 	return xml.NewEncoder(w).Encode(result)
+}
+
+// breakingBucket breaks one of so many downloads off in its middle.
+type breakingBucket struct {
+	slowBucket
+	every             int64
+	downloads, broken atomic.Int64
+}
+
+func (b *breakingBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	isDownload := r.Header.Get("Range") != ""
+	if isDownload && b.every > 0 && b.downloads.Add(1)%b.every == 0 {
+		b.broken.Add(1)
+		w = &halfWriter{ResponseWriter: w}
+	}
+	b.slowBucket.ServeHTTP(w, r)
+}
+
+// halfWriter sends half of a body. The server then closes the connection.
+type halfWriter struct {
+	http.ResponseWriter
+	sent int
+}
+
+func (w *halfWriter) Write(p []byte) (int, error) {
+	size, _ := strconv.Atoi(w.Header().Get("Content-Length")) // without one, nothing is sent
+	n, err := w.ResponseWriter.Write(p[:min(len(p), size/2-w.sent)])
+	w.sent += n
+	if err == nil && n < len(p) {
+		err = io.ErrShortWrite
+	}
+	return n, err
 }
