@@ -189,21 +189,36 @@ func (r *regainer) beginAgain(seed *storage.Seed) error {
 }
 
 func (r *regainer) appendRest(ctx context.Context) error {
+	isComplete := false
 	visit := func(batches []byte) error {
 		if !r.room.Fits(int64(len(batches))) {
 			return room.ErrReserved
 		}
-		return r.wait.Write(func(log *storage.Log) error { return Receive(log, &r.row, batches) })
+		return r.wait.Write(func(log *storage.Log) error {
+			if err := Receive(log, &r.row, batches); err != nil {
+				return err
+			}
+			if log.End() < r.row.End.Offset {
+				return nil
+			}
+			// The reading may still fail at a later pack, and the next try would find nothing to take.
+			isComplete = true
+			return r.complete(log)
+		})
 	}
-	if err := r.bucket.Read(ctx, r.point, []bucket.Log{{Row: &r.row, From: r.log.End(), Visit: visit}}, nil); err != nil {
+	err := r.bucket.Read(ctx, r.point, []bucket.Log{{Row: &r.row, From: r.log.End(), Visit: visit}}, nil)
+	if err != nil || isComplete {
 		return err
 	}
-	return r.wait.Write(func(log *storage.Log) error {
-		if err := Complete(log, &r.row); err != nil {
-			return err
-		}
-		return r.abortOpenTransactions(log)
-	})
+	return r.wait.Write(r.complete)
+}
+
+// complete follows the last batch of the row.
+func (r *regainer) complete(log *storage.Log) error {
+	if err := Complete(log, &r.row); err != nil {
+		return err
+	}
+	return r.abortOpenTransactions(log)
 }
 
 // abortOpenTransactions ends the transactions that were open at the point. Their markers may be lost, so they

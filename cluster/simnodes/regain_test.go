@@ -1,0 +1,70 @@
+//go:build synctests
+
+package simnodes
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// foundWithPacks founds a cluster in which the records of the topic "one" stay in packs. It returns the first
+// partition of that topic, and the node with its only replica.
+func (h *historyRun) foundWithPacks() (wire.TopicPartition, *simNode) {
+	h.settings[config.BucketWindow] = "3600000"
+	h.targetBytes = 1 << 16
+	h.found()
+	client := h.newClient()
+	defer client.Close()
+	_, err := kadm.NewClient(client).AlterTopicConfigs(context.Background(), []kadm.AlterConfig{{Name: config.LocalRetentionMs, Value: new("3600000")}}, "one")
+	h.must(err)
+	h.write(3)
+	return wire.TopicPartition{Topic: "one"}, h.nodes[h.newest().Topic("one").Partitions[0].Leader-1]
+}
+
+// packOtherTopic returns the name of a new pack that has no record of the topic "one".
+func (h *historyRun) packOtherTopic() (name string) {
+	client := h.newClient()
+	defer client.Close()
+	ctx := context.Background()
+	h.must(client.ProduceSync(ctx, &kgo.Record{Topic: untieredTopic}).FirstErr())
+	h.pause(2 * time.Second)
+	for listed := range h.store.Now.List(ctx, "packs/", "") {
+		name = listed
+	}
+	return name
+}
+
+// The reading fails after the log has got its last batch, so the next try finds nothing left to take.
+func TestALeaderAbortsOpenTransactionsThoughItsReadingFails(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		at, x := h.foundWithPacks()
+		ctx := context.Background()
+		client := h.newClient(kgo.TransactionalID("aborted"), kgo.TransactionTimeout(time.Minute))
+		defer client.Close()
+		h.must(client.BeginTransaction())
+		h.must(client.ProduceSync(ctx, &kgo.Record{Topic: at.Topic, Value: []byte(poison)}).FirstErr())
+		h.awaitExactPoint()
+		h.store.SetFault("fails", 1) // the marker reaches no point
+		h.must(client.EndTransaction(ctx, kgo.TryAbort))
+		h.pause(time.Second)
+		x.kill()
+		h.store.SetFault("", 0)
+		h.pause(15 * time.Second)
+		for range 10 { // more packs than are read ahead
+			h.packOtherTopic()
+		}
+		h.store.Deny("get " + h.packOtherTopic())
+		h.replace(x)
+		h.pause(10 * time.Second)
+		h.store.Deny()
+		h.awaitInSync()
+		h.compare("a consumer", at, h.read(at))
+	})
+}
