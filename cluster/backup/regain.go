@@ -206,7 +206,8 @@ func (r *regainer) appendRest(ctx context.Context) error {
 			return r.complete(log)
 		})
 	}
-	err := r.bucket.Read(ctx, r.point, []bucket.Log{{Row: &r.row, From: r.log.End(), Visit: visit}}, nil)
+	// Without Skip, a lost pack is an error only if it had records of this log.
+	_, err := r.bucket.ReadAround(ctx, r.point, []bucket.Log{{Row: &r.row, From: r.log.End(), Visit: visit}}, nil)
 	if err != nil || isComplete {
 		return err
 	}

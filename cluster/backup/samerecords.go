@@ -66,7 +66,8 @@ func digestOfRow(ctx context.Context, b *bucket.Bucket, p *bucket.Point, row buc
 		d.add(batches, to)
 		return nil
 	}
-	return d, b.Read(ctx, p, []bucket.Log{{Row: &row, From: from, Visit: visit}}, nil)
+	_, err := b.ReadAround(ctx, p, []bucket.Log{{Row: &row, From: from, Visit: visit}}, nil)
+	return d, err
 }
 
 // withoutPacks returns a row that ends with its pieces.

@@ -68,3 +68,20 @@ func TestALeaderAbortsOpenTransactionsThoughItsReadingFails(t *testing.T) {
 		h.compare("a consumer", at, h.read(at))
 	})
 }
+
+func TestALeaderTakesItsRecordsPastALostPackOfOthers(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		at, x := h.foundWithPacks()
+		h.awaitExactPoint()
+		lost := h.packOtherTopic()
+		h.write(2)
+		h.awaitExactPoint()
+		x.kill()
+		h.store.Deny("get packs/")
+		h.replace(x)
+		h.must(h.store.Now.Delete(context.Background(), lost))
+		h.store.Deny()
+		h.awaitInSync()
+		h.compare("a consumer", at, h.read(at))
+	})
+}
