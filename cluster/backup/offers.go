@@ -62,11 +62,21 @@ func (s *Service) readOffers(ctx context.Context) (*bucket.Bucket, map[wire.Topi
 		for _, row := range rows {
 			// A leader after the recovery has a higher epoch than all forgotten ones.
 			if row.IsTiered && row.Epoch >= offers[row.Partition].row.Epoch {
-				offers[row.Partition] = offer{p, row, p == forgotten}
+				offers[row.Partition] = offer{p, furthestOf(row), p == forgotten}
 			}
 		}
 	}
 	return b, offers, nil
+}
+
+// furthestOf returns a row with the chain that reaches furthest. While a leader catches up, as after an adoption, only
+// its next chain may name its tier. A parked chain may be of another history.
+func furthestOf(r bucket.Row) bucket.Row {
+	if !r.Next.HasPieces() || r.Next.End.LastEpoch == parkedEpoch || r.Next.End.Offset <= r.End.Offset {
+		return r
+	}
+	r.Chain, r.Next = r.Next, bucket.Chain{}
+	return withoutPacks(r)
 }
 
 // isKept reports whether no sweep can have passed a point by the time of another one.

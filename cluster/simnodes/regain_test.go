@@ -4,6 +4,7 @@ package simnodes
 
 import (
 	"context"
+	"maps"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -83,5 +85,41 @@ func TestALeaderTakesItsRecordsPastALostPackOfOthers(t *testing.T) {
 		h.store.Deny()
 		h.awaitInSync()
 		h.compare("a consumer", at, h.read(at))
+	})
+}
+
+func TestALeaderTakesAChainThatWasNotCompleteYet(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		h.targetBytes = 128
+		h.settings[config.RemoteCopyRate] = "200"
+		h.found()
+		h.awaitExactPoint()
+		h.store.SetFault("fails", 1)
+		h.write(60)
+		h.store.SetFault("", 0)
+		topic := h.newest().Topic("one")
+		incompleteRow := func() bucket.Row {
+			b, names := h.bucketIn(&h.store.Now), h.points()
+			p, err := b.Point(context.Background(), names[len(names)-1])
+			h.must(err)
+			rows, err := b.Table(context.Background(), p)
+			h.must(err)
+			for _, r := range rows {
+				if r.Partition.Topic == topic.ID && r.Chain.ID == 0 && r.Next.HasPieces() {
+					return r
+				}
+			}
+			return bucket.Row{}
+		}
+		h.wait(10*time.Minute, "a row has only its next chain", func() bool { return incompleteRow().Next.ID != 0 })
+		row := incompleteRow()
+		x := h.nodes[topic.Partitions[row.Partition.Partition].Leader-1]
+		x.kill()
+		h.replace(x)
+		h.awaitInSync()
+		at := wire.TopicPartition{Topic: topic.Name, Partition: row.Partition.Partition}
+		got := h.read(at)
+		maps.DeleteFunc(h.model[at].records, func(o int64, _ string) bool { return o >= max(got.end, int64(row.Next.End.Offset)) })
+		h.compare("a consumer", at, got)
 	})
 }
