@@ -36,7 +36,7 @@ func (h *historyRun) packOtherTopic() (name string) {
 	defer client.Close()
 	ctx := context.Background()
 	h.must(client.ProduceSync(ctx, &kgo.Record{Topic: untieredTopic}).FirstErr())
-	h.pause(2 * time.Second)
+	h.pause(3 * time.Second)
 	for listed := range h.store.Now.List(ctx, "packs/", "") {
 		name = listed
 	}
@@ -78,11 +78,13 @@ func TestALeaderTakesItsRecordsPastALostPackOfOthers(t *testing.T) {
 		lost := h.packOtherTopic()
 		h.write(2)
 		h.awaitExactPoint()
+		// An unknown point stops the backup, so no check can drop the packs from the row first.
+		ctx := context.Background()
+		h.must(h.store.Now.Put(ctx, bucket.PointName{Number: 1000, Time: time.Now().UnixMilli(), ID: 1}.String(), []byte("unknown")))
+		h.awaitHealth("which this cluster does not know")
 		x.kill()
-		h.store.Deny("get packs/")
+		h.must(h.store.Now.Delete(ctx, lost))
 		h.replace(x)
-		h.must(h.store.Now.Delete(context.Background(), lost))
-		h.store.Deny()
 		h.awaitInSync()
 		h.compare("a consumer", at, h.read(at))
 	})
