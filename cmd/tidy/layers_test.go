@@ -110,7 +110,7 @@ var allowedImports = map[string]string{
 	"storage/bucket/awskeys":       "",
 	"storage/bucket/store":         "storage/bucket/awskeys",
 	"cluster/buildinfo":            "",
-	"cluster/datadir":              "wire storage/vfs metadata metadata/quorum cluster/security/escape",
+	"cluster/datadir":              "wire storage/vfs metadata metadata/quorum cluster/security/escape metadata/control",
 	"cluster/e2e":                  "cluster/kraftgotest/port",
 	"cluster/e2e/acked":            "",
 	"cluster/e2e/chaos":            "",
@@ -232,7 +232,7 @@ var allowedImports = map[string]string{
 		cluster/operate cluster/security/escape metadata/plural cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ
 		cmd/kraftgo/internal/props`,
 	"cmd/kraftgo/internal/connection": `cluster/operate cluster/security/clientlogin cluster/security/escape cluster/security/sasl
-		cluster/security/sso cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit cmd/kraftgo/internal/props`,
+		cluster/security/sso metadata/control cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit cmd/kraftgo/internal/props`,
 	"cmd/kraftgo/internal/environ": "cluster/buildinfo",
 	"cmd/kraftgo/internal/exit":    "cluster/operate",
 	"cmd/kraftgo/internal/moving":  "cluster/operate cluster/operate/syntax metadata/plural cmd/kraftgo/internal/connection",
@@ -274,7 +274,7 @@ var allowedImports = map[string]string{
 		cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit cmd/kraftgo/internal/output cmd/kraftgo/internal/props
 		cmd/kraftgo/internal/registries cmd/kraftgo/internal/terminal`,
 	"cmd/kraftgo/internal/servecmd": `cluster/logqueue cluster cluster/host/memory cluster/kafkaimage cluster/kubernetes cluster/operate cluster/operate/syntax
-		cluster/security/escape cluster/security/tlskeys metadata/config metadata/plural storage/bucket storage/vfs cmd/kraftgo/internal/bucketcmd
+		cluster/security/escape cluster/security/tlskeys metadata/config metadata/control metadata/plural storage/bucket storage/vfs cmd/kraftgo/internal/bucketcmd
 		cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit
 		cmd/kraftgo/internal/moving cmd/kraftgo/internal/output cmd/kraftgo/internal/props cmd/kraftgo/internal/terminal`,
 	"cmd/kraftgo/internal/storagecmd": `cluster cluster/operate cluster/operate/records cluster/security/escape metadata/plural storage/inspect
