@@ -53,6 +53,12 @@ type Reader struct {
 	names atomic.Int64
 	lists bucket.ListReader
 
+	opened struct {
+		sync.Mutex
+		bucket *bucket.Bucket
+		at     time.Time
+	}
+
 	downloadedBytes, failures atomic.Int64
 
 	mu              sync.Mutex // is not held while a file or the bucket is read
@@ -163,10 +169,25 @@ func (r *Reader) awaitRoomLocked() pendingError {
 	return pendingError{r.nextPoll}
 }
 
+// openBucket returns the bucket as it was opened lately. Opening reads keys and certificates, which
+// costs more than a small download. The retry of a failed read gets the keys that were added since.
+func (r *Reader) openBucket() (*bucket.Bucket, error) {
+	r.opened.Lock()
+	defer r.opened.Unlock()
+	if time.Since(r.opened.at) >= retryPause {
+		b, err := r.opts.Bucket()
+		if err != nil {
+			return nil, err
+		}
+		r.opened.bucket, r.opened.at = b, time.Now()
+	}
+	return r.opened.bucket, nil
+}
+
 // objectLocked is entryLocked for an object of the bucket. The store ends a download that stalls.
 func (r *Reader) objectLocked(c *cache, p bucket.Piece, bytes int64, read func(*bucket.Bucket, bucket.Piece) (content, error)) (*entry, error) {
 	return r.entryLocked(c, key{ref: p.Ref}, bytes, func() (loaded content, _ error) {
-		b, err := r.opts.Bucket()
+		b, err := r.openBucket()
 		for try := 0; b != nil && try < attempts; try++ {
 			loaded, err = read(b, p)
 			if err == nil || errors.Is(err, store.ErrStalled) {

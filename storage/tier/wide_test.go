@@ -153,3 +153,23 @@ func TestAFailureLastsWhileItsObjectIsAskedFor(t *testing.T) {
 		}
 	})
 }
+
+func TestAConsumerInOrderGetsPiecesAhead(t *testing.T) {
+	const pieces, delay = 100, 30 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		r, _, all := newColdPartitions(t, 1, pieces, delay)
+		begin := time.Now()
+		for p := all[0]; p.next < p.tier.End; {
+			part := must(r.Read(p.tier, storage.Request{From: p.next, UpTo: p.tier.End, MinOneBatch: true}))
+			if part.Pending != nil {
+				<-part.Pending.Done()
+				continue
+			}
+			part.File.Release()
+			p.next = part.End
+		}
+		if waits := int(time.Since(begin) / delay); waits > pieces/3 {
+			t.Errorf("the consumer has waited for %d requests in a row, want at most %d", waits, pieces/3)
+		}
+	})
+}
