@@ -110,8 +110,13 @@ func readWide(ctx context.Context, n *node, records int) (before, most int64, er
 		return 0, 0, err
 	}
 	defer client.Close()
+	var measuredAt time.Time
 	for records > 0 && ctx.Err() == nil {
 		records -= client.PollFetches(ctx).NumRecords()
+		if time.Since(measuredAt) < 250*time.Millisecond { // the kernel walks all pages for it
+			continue
+		}
+		measuredAt = time.Now()
 		memory, err := residentBytes(n.cmd.Process.Pid)
 		if err != nil {
 			return 0, 0, err
