@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -32,6 +33,10 @@ var addressings = map[string]minio.BucketLookupType{"path": minio.BucketLookupPa
 
 var errLoginInAddress = errors.New("the address of the bucket has a login, which logs would show: give it in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 
+// strictOptions finds the options that must not be dropped silently. The others were, by earlier releases, and an
+// address that has worked there must go on working.
+var strictOptions = regexp.MustCompile(`(?:^|[&;?])(profile|addressing|dual-stack|sse-kms-key|sse)\b`)
+
 func checkAddress(u *url.URL) error {
 	query := u.Query()
 	for name := range query {
@@ -41,6 +46,11 @@ func checkAddress(u *url.URL) error {
 			return fmt.Errorf("the address of the bucket has the option %q: want one of %s", name, strings.Join(slices.Sorted(maps.Keys(addressOptions)), ", "))
 		case value != "" && values != nil && !slices.Contains(values, value):
 			return fmt.Errorf("the address of the bucket has %s=%s: want %s", name, value, strings.Join(values, " or "))
+		}
+	}
+	for _, match := range strictOptions.FindAllStringSubmatch(u.RawQuery, -1) {
+		if name := match[1]; len(query[name]) != 1 || query.Get(name) == "" {
+			return fmt.Errorf("the address of the bucket must have the option %s once, with a value, and & between its options", name)
 		}
 	}
 	switch {

@@ -52,6 +52,10 @@ func TestOnlyOptionsChangeServerAndIdentity(t *testing.T) {
 		"sse=aws:kms":                     "[aws:kms] []",
 		"sse-kms-key=arn:aws:kms:r:1:k/2": "[aws:kms] [arn:aws:kms:r:1:k/2]",
 		"sse=AES256&sse-kms-key=k":        "want sse=aws:kms",
+		"region=eu;sse=AES256":            "& between its options",
+		"region=eu?sse=AES256":            "& between its options",
+		"sse":                             "with a value",
+		"sse=AES256&sse=aws:kms":          "the option sse once",
 		"sse=yes":                         "want AES256 or aws:kms",
 	} {
 		var got string
