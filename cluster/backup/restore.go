@@ -158,7 +158,8 @@ func (r *Restore) persist(ctx context.Context, try func() error) error {
 			return fmt.Errorf("the restore cannot go on: %w. Start this node again, with all keys of the backup in --bucket-key-file", err)
 		case !patience.endsAt(err):
 		case bucket.IsLost(err):
-			return fmt.Errorf("the restore has failed: %w. If the original cluster runs, it may have deleted this point as too old. Empty the directories of all nodes, and restore again. %s", err, damageAdvice)
+			return fmt.Errorf("the restore has failed: %w. If the object is missing and the original cluster runs, that may have deleted this point as too old. "+
+				"Empty the directories of all nodes, and restore again. %s. A take-over can skip nothing, and needs another --point", err, damageAdvice)
 		default:
 			return fmt.Errorf("the restore has failed: %w. It goes on at the next start", err)
 		}

@@ -70,7 +70,7 @@ func (h *Health) assessPartitions(s *Survey, moves map[TopicPartition]Reassignme
 	if len(offline.partitions) > 0 {
 		p := offline.problem(PartitionsLeaderless, Critical, "%s "+offline.pick("has", "have")+leaderless)
 		p.Why = "all " + offline.pick("its", "their") + " replicas are on brokers that are down: " + s.describeBrokers(offline.brokers)
-		p.Next = "start these brokers: only they have the records"
+		p.Next = "start these brokers: only they have the records. If they are gone for good, see 'Replace a node' in 'kraftgo manual repair'"
 		h.add(p)
 	}
 	if len(ineligible.partitions) > 0 {

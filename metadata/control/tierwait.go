@@ -33,8 +33,8 @@ func EndTierWait(m *metadata.Image, id wire.TopicIDPartition, epoch wire.LeaderE
 }
 
 // BackupAdvice is for an operator who is about to give up records of a cluster with a backup.
-const BackupAdvice = "The backup has the records up to its newest point. From level 5 of kraftgo.version on, a tiered partition takes them back by itself. " +
-	"For other topics, 'kraftgo topic restore TOPIC --at -1h --as COPY' brings them back, with a time before the loss, within the window of the backup."
+const BackupAdvice = "The backup has the records up to its newest point. From level 5 of kraftgo.version on, a tiered partition takes them back when it gets a leader. " +
+	"For other topics, note the time at which the broker was lost: 'kraftgo topic restore' with that time in --at makes a copy with them, within the window of the backup."
 
 // HasBackup reports whether the cluster has taken a point of a backup, and has not ended that.
 func HasBackup(m *metadata.Image) bool {

@@ -122,7 +122,7 @@ func printMoveProgress(w io.Writer, p operate.MoveProgress) {
 	}
 	fmt.Fprintf(w, "%d of %s moved, %d under way%s\n", p.Moved, plural.Count(p.Total, "partition"), p.UnderWay, copied)
 	if p.Uncopyable > 0 {
-		fmt.Fprintf(w, "%d of these cannot be copied: no replica is alive that has all records\n", p.Uncopyable)
+		fmt.Fprintf(w, "%d of these cannot be copied: no replica is alive that has all records; 'kraftgo cluster health' names them, and the next step\n", p.Uncopyable)
 	}
 }
 
