@@ -96,9 +96,10 @@ func TestARepeatedRequestGetsTheFirstResponse(t *testing.T) {
 // Controllers restart one after the other, and meanwhile every request to any broker succeeds. A
 // broker may relay a request twice, if the first attempt got no response. The second attempt must
 // not fail because the first one has already made the change.
+//
+// The test runs by itself, since a broker that stops waits only briefly for the next controller.
 func TestNoRequestFailsWhileControllersChange(t *testing.T) {
 	wait.Long(t)
-	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	wait.Until(t, "there are three voters", func() bool { return len(nodetest.Voters(t, nodes[0])) == 3 })
 	ctx, cancel := context.WithCancel(t.Context())
