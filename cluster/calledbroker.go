@@ -59,7 +59,7 @@ func (b calledBroker) ReplicaStates(epoch wire.BrokerEpoch, list []wire.TopicIDP
 // Load implements [calls.Broker].
 func (b calledBroker) Load() control.LoadReport {
 	report := placement.Load(b.handlers.Disk, b.handlers.Controller.Image(), b.handlers.ID)
-	if b.handlers.Controller.Image().Level() >= metadata.LevelOfKeptTiers {
+	if b.handlers.Partitions != nil && b.handlers.Controller.Image().Level() >= metadata.LevelOfKeptTiers {
 		report.Yielding = b.handlers.Partitions.YieldingBytes()
 	}
 	return report
