@@ -132,10 +132,13 @@ func (h *historyRun) must(err error) {
 }
 
 func (h *historyRun) startNodes() {
-	for i, kind := range []startKind{asFounder, asNewNode, asNewNode} {
+	for i := range 3 { // the list is complete before a node reads it
 		x := h.newNode(i + 1)
 		x.disk = h.newDisk(5*time.Millisecond, map[string]string{"node.id": fmt.Sprint(x.number)})
 		h.nodes = append(h.nodes, x)
+	}
+	for i, kind := range []startKind{asFounder, asNewNode, asNewNode} {
+		x := h.nodes[i]
 		x.start(kind)
 		h.wait(time.Minute, "a node joins", x.ready)
 	}
