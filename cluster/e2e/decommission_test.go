@@ -41,7 +41,7 @@ func startFourNodes(t *testing.T, megabytes int, settings ...string) (nodes []*p
 		}
 		waitUntilInSync(t, admin, topic)
 	}
-	c, err := kgo.NewClient(kgo.SeedBrokers(clientAddrs(nodes)...), kgo.DefaultProduceTopic(ballastTopic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(2000))
+	c, err := kgo.NewClient(kgo.SeedBrokers(clientAddrs(nodes)...), kgo.AlwaysRetryEOF(), kgo.DefaultProduceTopic(ballastTopic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(2000))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -356,7 +356,7 @@ func findMissingLine(from, to string) error {
 // written. Streams may count a record twice, since it processes records at least once.
 func checkCounts(t *testing.T, servers []string, rounds int) {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(servers...), kgo.ConsumeTopics("counts"))
+	c, err := kgo.NewClient(kgo.SeedBrokers(servers...), kgo.AlwaysRetryEOF(), kgo.ConsumeTopics("counts"))
 	if err != nil {
 		t.Fatal(err)
 	}

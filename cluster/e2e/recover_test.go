@@ -36,7 +36,7 @@ func TestTwoOfThreeMachinesAreLost(t *testing.T) {
 	f := startTestCluster(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	c, err := kgo.NewClient(kgo.SeedBrokers(clientAddrs(f.nodes)...), kgo.DefaultProduceTopic("orders"))
+	c, err := kgo.NewClient(kgo.SeedBrokers(clientAddrs(f.nodes)...), kgo.AlwaysRetryEOF(), kgo.DefaultProduceTopic("orders"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestTwoOfThreeMachinesAreLost(t *testing.T) {
 			t.Fatalf("remove broker %d: %v: %s", p.brokerID, err, out)
 		}
 	}
-	r, err := kgo.NewClient(kgo.SeedBrokers(survivor.clientAddr), kgo.ConsumeTopics("orders"))
+	r, err := kgo.NewClient(kgo.SeedBrokers(survivor.clientAddr), kgo.AlwaysRetryEOF(), kgo.ConsumeTopics("orders"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -73,7 +73,7 @@ func (c *smallDisks) whileKilling(f func()) (kills int) {
 }
 
 func (c *smallDisks) client(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(clientAddrs(c.nodes)...), kgo.MetadataMinAge(100*time.Millisecond))...)
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(clientAddrs(c.nodes)...), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err != nil {
 		c.t.Fatal(err)
 	}

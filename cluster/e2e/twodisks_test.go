@@ -54,7 +54,7 @@ func TestOneOfTwoDisksFails(t *testing.T) {
 	(&testCluster{t: t, nodes: nodes}).waitUntilHealthy()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(nodes[0].clientAddr, nodes[1].clientAddr), kgo.MetadataMinAge(acked.RetryPause))
+	client, err := kgo.NewClient(kgo.SeedBrokers(nodes[0].clientAddr, nodes[1].clientAddr), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(acked.RetryPause))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,7 +62,7 @@ func (m *mixedCluster) moveController(toDiffering bool) {
 // write produces 100 records to a topic with acks=all. The client connects to the differing node
 // first.
 func (m *mixedCluster) write(ctx context.Context, topic string) error {
-	c, err := kgo.NewClient(kgo.SeedBrokers(m.differingNode.clientAddr), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	c, err := kgo.NewClient(kgo.SeedBrokers(m.differingNode.clientAddr), kgo.AlwaysRetryEOF(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (m *mixedCluster) read(ctx context.Context, p *process, options ...kgo.Opt)
 			missing[fmt.Sprint(topic, " ", i)] = true
 		}
 	}
-	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(p.clientAddr), kgo.ConsumeTopics(names...), kgo.ConsumerGroup(fmt.Sprintf("round-%d-%d-%d", m.round, p.brokerID, len(options))), kgo.DisableAutoCommit())...)
+	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(p.clientAddr), kgo.AlwaysRetryEOF(), kgo.ConsumeTopics(names...), kgo.ConsumerGroup(fmt.Sprintf("round-%d-%d-%d", m.round, p.brokerID, len(options))), kgo.DisableAutoCommit())...)
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (m *mixedCluster) workOff(ctx context.Context, admin *kadm.Client, topic st
 			return err
 		}
 	}
-	c, err := kgo.NewClient(kgo.SeedBrokers(m.differingNode.clientAddr), kgo.ConsumeTopics(topic), kgo.ShareGroup(group), kgo.FetchMaxWait(100*time.Millisecond))
+	c, err := kgo.NewClient(kgo.SeedBrokers(m.differingNode.clientAddr), kgo.AlwaysRetryEOF(), kgo.ConsumeTopics(topic), kgo.ShareGroup(group), kgo.FetchMaxWait(100*time.Millisecond))
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (m *mixedCluster) exercise() {
 	m.round++
 	topic, oldTopic := fmt.Sprintf("mixed-%d", m.round), fmt.Sprintf("mixed-%d", m.round-2)
 	change := func(f func(*kadm.Client) error) error {
-		c, err := kgo.NewClient(kgo.SeedBrokers(m.differingNode.clientAddr))
+		c, err := kgo.NewClient(kgo.SeedBrokers(m.differingNode.clientAddr), kgo.AlwaysRetryEOF())
 		if err != nil {
 			return err
 		}
@@ -318,7 +318,7 @@ func testMixedVersions(t *testing.T, release string) {
 // new version knows.
 func (m *mixedCluster) finalize() {
 	m.t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(m.differingNode.clientAddr))
+	c, err := kgo.NewClient(kgo.SeedBrokers(m.differingNode.clientAddr), kgo.AlwaysRetryEOF())
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -82,7 +82,7 @@ func (c *damagedCluster) must(err error) {
 }
 
 func (c *damagedCluster) connect() {
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[0].Address().Client), kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[0].Address().Client), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))
 	c.must(err)
 	c.Cleanup(client.Close)
 	c.client = client

@@ -38,10 +38,11 @@ func Client(t *testing.T, n *kraftgotest.Node, opts ...kgo.Opt) *kgo.Client {
 }
 
 // ManualClient returns a client that sends each record to the partition in the record's field
-// Partition, and quickly notices new leaders. It is closed when the test ends.
+// Partition, and quickly notices new leaders. It tries again if a new connection ends without an answer, since
+// a node may be stopping, or another test may have got its port. It is closed when the test ends.
 func ManualClient(t *testing.T, seeds []string, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50 * time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner())}, options...)...)
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(50 * time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner())}, options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func TestARecoveryLosesAMirrorAndItsLevel(t *testing.T) {
 		n, err := nodetest.StartNode(data, false, map[string]string{"cluster.acls": "stored"})
 		check(n, err)
 		defer nodetest.StopNode(t, n)
-		c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client), kgo.MetadataMinAge(20*time.Millisecond))
+		c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(20*time.Millisecond))
 		check(c, err)
 		defer c.Close()
 		f(n.Address().Client, c)

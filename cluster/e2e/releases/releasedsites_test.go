@@ -106,7 +106,7 @@ func (r *releasedSites) must(errs ...error) {
 }
 
 func (r *releasedSites) newClient(options ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(r.address), kgo.MetadataMinAge(20*time.Millisecond))...)
+	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(r.address), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(20*time.Millisecond))...)
 	r.must(err)
 	r.t.Cleanup(c.Close)
 	return c

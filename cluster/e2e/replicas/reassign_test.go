@@ -31,7 +31,7 @@ func TestReassignmentOutlivesTheController(t *testing.T) {
 	nodetest.CreateAtController(t, ctx, nodes[0], control.NewTopic{Name: "t", Partitions: -1, Replicas: -1, ID: topic, Assignment: []control.ManualPartition{{Brokers: []wire.BrokerID{2, 3}}}})
 	settings, dir := nodes[4].Config.Settings, nodes[4].Config.Data
 	nodetest.StopNodeAt(t, nodes, 4)
-	client, err := kgo.NewClient(kgo.SeedBrokers(nodes[2].Address().Client))
+	client, err := kgo.NewClient(kgo.SeedBrokers(nodes[2].Address().Client), kgo.AlwaysRetryEOF())
 	if err != nil {
 		t.Fatal(err)
 	}
