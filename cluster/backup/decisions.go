@@ -108,24 +108,33 @@ func (d *decisions) result() (commits []backupstatus.Transaction, toAbort []ongo
 // findCommits returns those of the open transactions that are committed. In a deleted topic, the others are aborted at their
 // coordinators too: their producers must not learn of a commit afterwards.
 func (j *topicJob) findCommits(ctx context.Context, open []backupstatus.Transaction) ([]backupstatus.Transaction, error) {
-	d := newDecisions(j.note.From, !j.note.IsStale && !j.note.IsNameReused, open)
-	states := &replay{isWanted: d.isWanted, visit: d.visit}
-	if err := j.replay(ctx, control.TransactionTopic, states); err != nil {
+	commits, toAbort, err := j.readDecisions(ctx, open)
+	if err != nil {
 		return nil, err
 	}
-	if states.hasSkipped {
-		d.isInOrder = false // the records of a later transaction may be lost
-	}
-	commits, toAbort := d.result()
 	for i := 0; j.note.IsDeleted && i < len(toAbort); i++ {
 		if err := j.abort(ctx, toAbort[i]); err != nil {
 			return nil, fmt.Errorf("abort the transaction of producer %d: %w", toAbort[i].Producer, err)
 		}
 	}
-	if j.note.IsIncomplete || !j.note.IsDeleted && j.note.IsStale { // a committed one may lack records here
-		return nil, nil
-	}
 	return commits, nil
+}
+
+// readDecisions returns what [decisions.result] does. It reads only the bucket, so each call has the same result.
+func (j *topicJob) readDecisions(ctx context.Context, open []backupstatus.Transaction) (commits []backupstatus.Transaction, toAbort []ongoing, _ error) {
+	d := newDecisions(j.note.From, !j.note.IsStale && !j.note.IsNameReused, open)
+	states := &replay{isWanted: d.isWanted, visit: d.visit}
+	if err := j.replay(ctx, control.TransactionTopic, states); err != nil {
+		return nil, nil, err
+	}
+	if states.hasSkipped {
+		d.isInOrder = false // the records of a later transaction may be lost
+	}
+	commits, toAbort = d.result()
+	if j.note.IsIncomplete || !j.note.IsDeleted && j.note.IsStale { // a committed one may lack records here
+		commits = nil
+	}
+	return commits, toAbort, nil
 }
 
 func (j *topicJob) abort(ctx context.Context, t ongoing) error {

@@ -140,14 +140,22 @@ func (f *filling) newWriter(replica disk.Replica, row *bucket.Row) (*gapWriter, 
 		if !f.disk.Room(replica.Key()).Fits(int64(len(batches))) {
 			return ofDisk(room.ErrReserved)
 		}
-		for rest := batches; f.epoch != 0 && len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
-			batch.Header(rest).SetLeaderEpoch(f.epoch)
+		if f.epoch != 0 {
+			setLeaderEpochs(batches, f.epoch)
 		}
 		return ofDisk(Receive(log, row, batches))
 	}
 	options := f.options(replica.Topic)
 	options.Replicated, options.FlushRecords, options.FlushInterval = true, 0, 0 // one sync at the end is enough
 	return w, log.SetOptions(options)
+}
+
+func setLeaderEpochs(batches []byte, epoch wire.LeaderEpoch) {
+	for len(batches) > 0 {
+		h := batch.Header(batches)
+		h.SetLeaderEpoch(epoch)
+		batches = batches[h.Size():]
+	}
 }
 
 func syncAll(ctx context.Context, logs []*storage.Log) error {

@@ -47,3 +47,17 @@ func (a *attempt) givenUp(list []backupstatus.GivenUp, p *bucket.Point) []backup
 	}
 	return kept
 }
+
+// pointOfParked returns a kept point from which the records of the row's parked chain can be restored.
+func (o offer) pointOfParked() (number int64, ok bool) {
+	parked := o.row.Next
+	if parked.End.LastEpoch != parkedEpoch {
+		return 0, false
+	}
+	for _, root := range o.point.Roots { // one of them has parked the chain
+		if root.Number > parked.Head.Number {
+			return root.Number - 1, true
+		}
+	}
+	return 0, false
+}

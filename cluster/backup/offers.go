@@ -13,7 +13,31 @@ import (
 type offer struct {
 	point       *bucket.Point
 	row         bucket.Row
-	isForgotten bool // see [offeredRow]
+	isForgotten bool      // see [offeredRow]
+	restore     *topicJob // nil unless the row is that of a restored topic's source
+}
+
+// offers is what the bucket has for the leaders that await their tiers.
+type offers struct {
+	bucket *bucket.Bucket
+	own    map[wire.TopicIDPartition]offer
+	loans  map[wire.TopicID]loan
+}
+
+// of returns the offer for a partition. It has no point if the bucket has nothing.
+func (o offers) of(id wire.TopicIDPartition) (offer, error) {
+	read := o.loans[id.Topic]
+	if read == nil {
+		return o.own[id], nil
+	}
+	borrowed, err := read()
+	if err != nil {
+		return offer{}, err
+	}
+	if int(id.Partition) >= len(borrowed) { // it was added after the restore
+		return o.own[id], nil
+	}
+	return furtherOf(o.own[id], borrowed[id.Partition]), nil
 }
 
 // isRecoveredSince reports whether the metadata was recovered after a point. The points after that one are then
@@ -22,29 +46,28 @@ func isRecoveredSince(m *metadata.Image, last committed) bool {
 	return int64(m.HistoryID().Generation) > last.Recoveries
 }
 
-// readOffers returns what the bucket has for the leaders that await their tiers.
-func (s *Service) readOffers(ctx context.Context) (*bucket.Bucket, map[wire.TopicIDPartition]offer, error) {
+func (s *Service) readOffers(ctx context.Context) (offers, error) {
 	m := s.Controller.Image()
 	noted, err := readState(m)
 	if err != nil {
-		return nil, nil, err
+		return offers{}, err
 	}
 	last := noted.last
 	if noted.takeOver.Point != nil {
 		last = noted.takeOver
 	}
 	if last.Point == nil {
-		return nil, nil, nil // no replica gives up a file before the first point
+		return offers{}, nil // no replica gives up a file before the first point
 	}
 	b, err := s.openBucket()
 	if err != nil {
-		return nil, nil, err
+		return offers{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, pinLimit)
+	bounded, cancel := context.WithTimeout(ctx, pinLimit)
 	defer cancel()
-	forgotten, err := forgottenPoint(ctx, b, m, last)
+	forgotten, err := forgottenPoint(bounded, b, m, last)
 	if err != nil {
-		return nil, nil, err
+		return offers{}, err
 	}
 	var points []*bucket.Point
 	if forgotten == nil || isKept(last.Point, forgotten) {
@@ -53,20 +76,22 @@ func (s *Service) readOffers(ctx context.Context) (*bucket.Bucket, map[wire.Topi
 	if forgotten != nil {
 		points = append(points, forgotten)
 	}
-	offers := map[wire.TopicIDPartition]offer{}
+	own := map[wire.TopicIDPartition]offer{}
 	for _, p := range points {
-		rows, err := b.Table(ctx, p)
+		rows, err := b.Table(bounded, p)
 		if err != nil {
-			return nil, nil, err
+			return offers{}, err
 		}
 		for _, row := range rows {
 			// A leader after the recovery has a higher epoch than all forgotten ones.
-			if row.IsTiered && row.Epoch >= offers[row.Partition].row.Epoch {
-				offers[row.Partition] = offer{p, furthestOf(row), p == forgotten}
+			if row.IsTiered && row.Epoch >= own[row.Partition].row.Epoch {
+				own[row.Partition] = offer{point: p, row: furthestOf(row), isForgotten: p == forgotten}
 			}
 		}
 	}
-	return b, offers, nil
+	// Recovered metadata may still have a loan that was settled and swept long ago.
+	loans, err := s.findLoans(ctx, m, points[len(points)-1].Horizon)
+	return offers{bucket: b, own: own, loans: loans}, err
 }
 
 // furthestOf returns a row with the chain that reaches furthest. While a leader catches up, as after an adoption, only

@@ -40,6 +40,11 @@ func (r *regainer) run(ctx context.Context) error {
 	if err := r.take(ctx); err != nil && !errors.Is(err, errOtherRecords) {
 		return err
 	}
+	if r.restore != nil {
+		if err := r.endRestoredTransactions(ctx); err != nil {
+			return err
+		}
+	}
 	r.leavesRecords = r.row.Offsets() > 0 && (r.log.Start() > r.row.Chain.Start || r.log.End() < r.row.End.Offset)
 	if r.leavesRecords {
 		r.logger.Error("nothing proves that the bucket continues the log of the new leader, which keeps its own records; 'kraftgo topic restore' has the others for the window of the backup",
@@ -164,6 +169,9 @@ func (r *regainer) checkLastEpoch(ctx context.Context) error {
 }
 
 func (r *regainer) checkFiles(ctx context.Context, from, to wire.Offset) error {
+	if r.restore != nil {
+		return nil // every log of the topic has begun as a copy of this row, with other leader epochs
+	}
 	own, err := digestOfFiles(ctx, r.log, from, to)
 	if err != nil {
 		return err
@@ -194,6 +202,9 @@ func (r *regainer) appendRest(ctx context.Context) error {
 		if !r.room.Fits(int64(len(batches))) {
 			return room.ErrReserved
 		}
+		if r.restore != nil {
+			setLeaderEpochs(batches, r.restore.note.CopyEpoch)
+		}
 		return r.wait.Write(func(log *storage.Log) error {
 			if err := Receive(log, &r.row, batches); err != nil {
 				return err
@@ -223,9 +234,10 @@ func (r *regainer) complete(log *storage.Log) error {
 }
 
 // abortOpenTransactions ends the transactions that were open at the point. Their markers may be lost, so they
-// would hang, or be committed with the producer's next one. A mirror gets its markers from its source.
+// would hang, or be committed with the producer's next one. A mirror gets its markers from its source,
+// and a restored topic those of its restore.
 func (r *regainer) abortOpenTransactions(log *storage.Log) error {
-	if r.wait.Partition.Settings().Mirror != "" {
+	if r.wait.Partition.Settings().Mirror != "" || r.restore != nil {
 		return nil
 	}
 	var builder batch.Builder

@@ -127,23 +127,44 @@ func (l *leader) regainTiers(ctx context.Context) {
 
 // regainAll makes one try for each wait, which gets its own result.
 func (l *leader) regainAll(ctx context.Context, waits []*replica.TierWait) error {
-	b, offers, readErr := l.readOffers(ctx)
+	offers, readErr := l.readOffers(ctx)
 	var group errgroup.Group
 	group.SetLimit(regainers)
 	for _, w := range waits {
 		group.Go(func() error {
-			err, p := readErr, w.Partition
-			// A mirror that a recovery has forgotten leaves epochs that no record of this leader could follow.
-			if o, ok := offers[p.ID]; ok && o.row.End.LastEpoch < w.Epoch {
-				r := regainer{offer: o, bucket: b, wait: w, log: p.Log(), room: l.Disk.Room(p.ID), logger: l.Log.With("partition", p.Name)}
-				err = r.run(ctx)
-				if err == nil && r.leavesRecords {
-					l.noteUntaken(p, o.point.Name.Number)
-				}
+			err := readErr
+			if err == nil {
+				err = l.regain(ctx, w, offers)
 			}
 			w.Report(err)
 			return err
 		})
 	}
 	return group.Wait()
+}
+
+func (l *leader) regain(ctx context.Context, w *replica.TierWait, offers offers) error {
+	p := w.Partition
+	o, err := offers.of(p.ID)
+	if err != nil || o.point == nil {
+		return err
+	}
+	if o.row.End.LastEpoch >= w.Epoch {
+		// A mirror that a recovery has forgotten leaves epochs that no record of this leader could follow.
+		l.noteUntaken(p, o.point.Name.Number)
+		return nil
+	}
+	r := regainer{offer: o, bucket: offers.bucket, wait: w, log: p.Log(), room: l.Disk.Room(p.ID), logger: l.Log.With("partition", p.Name)}
+	if err := r.run(ctx); err != nil {
+		return err
+	}
+	parkedAfter, hasParked := o.pointOfParked()
+	switch {
+	case r.leavesRecords:
+		l.noteUntaken(p, o.point.Name.Number)
+	case hasParked && r.log.Start() == r.log.End():
+		// The beginning of that chain may be this history's, but no record is left to prove it.
+		l.noteUntaken(p, parkedAfter)
+	}
+	return nil
 }

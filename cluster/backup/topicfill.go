@@ -256,10 +256,7 @@ func (j *topicJob) read(ctx context.Context) ([]*storage.Log, error) {
 		f.epoch = j.note.CopyEpoch
 	}
 	for _, r := range j.replicas {
-		row := rows[r.Partition]
-		c := &row.End.Compaction // in a loose point, a copy may end before the part that was cleaned does
-		c.CleanedTo, c.RemovedBelow, c.CleanedEpoch = min(c.CleanedTo, row.End.Offset), min(c.RemovedBelow, row.End.Offset), j.note.CopyEpoch
-		f.rows = append(f.rows, row)
+		f.rows = append(f.rows, j.note.rowToCopy(rows[r.Partition]))
 	}
 	logs, err := f.run(ctx, b, p, func(p bucket.Progress) { j.update(func(s *fillState) { s.Progress, s.Problem = p, "" }) })
 	if err != nil {
@@ -270,6 +267,15 @@ func (j *topicJob) read(ctx context.Context) ([]*storage.Log, error) {
 	logLosses(j.Log, f.losses)
 	j.update(func(s *fillState) { s.Losses = f.losses })
 	return logs, nil
+}
+
+// rowToCopy returns a row of the source with the state of compaction that its copy gets.
+func (r *topicRestore) rowToCopy(row bucket.Row) bucket.Row {
+	c := &row.End.Compaction // in a loose point, a copy may end before the part that was cleaned does
+	c.CleanedTo = min(c.CleanedTo, row.End.Offset)
+	c.RemovedBelow = min(c.RemovedBelow, row.End.Offset)
+	c.CleanedEpoch = r.CopyEpoch
+	return row
 }
 
 func (s *Service) openPoint(ctx context.Context, name bucket.PointName) (*bucket.Bucket, *bucket.Point, error) {
@@ -293,13 +299,10 @@ func (s *Service) openPoint(ctx context.Context, name bucket.PointName) (*bucket
 
 // endTransactions appends a marker for each open transaction, as the controller decides. All replicas get the same bytes.
 func (j *topicJob) endTransactions(ctx context.Context, logs []*storage.Log) error {
-	describe := func(i int, p storage.Producer) backupstatus.Transaction {
-		return backupstatus.Transaction{Partition: int32(j.replicas[i].Partition), ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch), FirstOffset: int64(p.TransactionStart)}
-	}
 	var open []backupstatus.Transaction
 	for i, log := range logs {
 		for _, p := range log.OpenTransactions() {
-			open = append(open, describe(i, p))
+			open = append(open, describeTransaction(j.replicas[i].Partition, p))
 		}
 	}
 	j.update(func(s *fillState) { s.IsRead, s.Open, s.Problem, j.logs = true, open, "", logs })
@@ -312,19 +315,31 @@ func (j *topicJob) endTransactions(ctx context.Context, logs []*storage.Log) err
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	var builder batch.Builder
 	for i, log := range logs {
-		for _, p := range log.OpenTransactions() {
-			marker := batch.Marker{Commit: slices.Contains(commits, describe(i, p)), ProducerID: p.ID, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
-			h, err := batch.BuildMarker(&builder, marker, wire.Timestamp(j.note.Point.Time), j.note.CopyEpoch)
-			if err != nil {
-				return err
-			}
-			h.SetBaseOffset(log.End())
-			if _, code, err := log.AppendMirrored(h, j.note.CopyEpoch, log.End()); err != nil || code != wire.ErrNone {
-				return fmt.Errorf("end a transaction in %s: %w", log.Dir(), errors.Join(err, code))
-			}
+		if err := j.note.appendMarkers(log, j.replicas[i].Partition, commits); err != nil {
+			return err
 		}
 	}
 	return syncAll(ctx, logs)
+}
+
+func describeTransaction(in wire.Partition, p storage.Producer) backupstatus.Transaction {
+	return backupstatus.Transaction{Partition: int32(in), ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch), FirstOffset: int64(p.TransactionStart)}
+}
+
+// appendMarkers ends the open transactions of a log. Those that are not among the commits are aborted.
+func (r *topicRestore) appendMarkers(log *storage.Log, partition wire.Partition, commits []backupstatus.Transaction) error {
+	var builder batch.Builder
+	for _, p := range log.OpenTransactions() {
+		marker := batch.Marker{Commit: slices.Contains(commits, describeTransaction(partition, p)), ProducerID: p.ID, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
+		h, err := batch.BuildMarker(&builder, marker, wire.Timestamp(r.Point.Time), r.CopyEpoch)
+		if err != nil {
+			return err
+		}
+		h.SetBaseOffset(log.End())
+		if _, code, err := log.AppendMirrored(h, r.CopyEpoch, log.End()); err != nil || code != wire.ErrNone {
+			return fmt.Errorf("end a transaction in %s: %w", log.Dir(), errors.Join(err, code))
+		}
+	}
+	return nil
 }

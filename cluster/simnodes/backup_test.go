@@ -320,7 +320,7 @@ func readPoint(ctx context.Context, b *bucket.Bucket, p *bucket.Point) (map[wire
 	for i := range rows {
 		row := &rows[i]
 		wanted[i] = bucket.Log{Row: row, Visit: func([]byte) error { return nil }}
-		if name := names[row.Partition.Topic]; name == stepsTopic || name == ledgerTopic || name == simTopicName || historyTopics[name] > 0 {
+		if name := names[row.Partition.Topic]; name == stepsTopic || name == ledgerTopic || name == simTopicName || isOfHistory(name) {
 			log, _, err := storage.Open(storage.Config{FS: files, Dir: fmt.Sprint("/", i)}, storage.Options{KeepOld: true, Replicated: true, SharedRemoval: true, Compaction: &storage.Compaction{}})
 			if err != nil {
 				return logs, err

@@ -25,10 +25,26 @@ var disasters = map[string]func(*historyRun){
 	"absent replica":  electAbsentReplica,
 	"recovery":        recoverQuorum,
 	"lost tier files": loseTierFiles,
+	"fresh copy":      loseFreshCopy,
+	"partial copy":    copyPastDamage,
 }
 
 // startFromOldCopies takes all nodes back to a copy, and writes other records at the offsets of the abandoned ones.
 func startFromOldCopies(h *historyRun) {
+	h.abandon(func() {
+		h.write(12)
+		if h.random.IntN(2) == 0 {
+			h.awaitSweep() // of the last point that the copies know
+		}
+		h.trim()
+	})
+	h.write(8 + h.random.IntN(20))
+	h.troubleBucket()
+	h.awaitExactPoint()
+}
+
+// abandon copies all disks, lets a history happen, and starts the nodes from the copies.
+func (h *historyRun) abandon(history func()) {
 	h.checkConsumers() // transactions have ended
 	var restores []func()
 	restart := func(whileDown func()) {
@@ -46,11 +62,7 @@ func startFromOldCopies(h *historyRun) {
 		}
 	})
 	model := h.model.clone()
-	h.write(12)
-	if h.random.IntN(2) == 0 {
-		h.awaitSweep() // of the last point that the copies know
-	}
-	h.trim()
+	history()
 	h.pause(4 * time.Second)
 	restart(func() {
 		for _, restore := range restores {
@@ -59,9 +71,6 @@ func startFromOldCopies(h *historyRun) {
 		h.model = model
 		h.forgetMetadata()
 	})
-	h.write(8 + h.random.IntN(20))
-	h.troubleBucket()
-	h.awaitExactPoint()
 }
 
 // forgetMetadata lets the nodes use indexes and terms again.

@@ -78,12 +78,9 @@ func TestALeaderTakesItsRecordsPastALostPackOfOthers(t *testing.T) {
 		lost := h.packOtherTopic()
 		h.write(2)
 		h.awaitExactPoint()
-		// An unknown point stops the backup, so no check can drop the packs from the row first.
-		ctx := context.Background()
-		h.must(h.store.Now.Put(ctx, bucket.PointName{Number: 1000, Time: time.Now().UnixMilli(), ID: 1}.String(), []byte("unknown")))
-		h.awaitHealth("which this cluster does not know")
+		h.pauseBackup() // so no check can drop the packs from the row first
 		x.kill()
-		h.must(h.store.Now.Delete(ctx, lost))
+		h.must(h.store.Now.Delete(context.Background(), lost))
 		h.replace(x)
 		h.awaitInSync()
 		h.compare("a consumer", at, h.read(at))

@@ -96,3 +96,26 @@ func TestTheBucketReplacesNoRecordOfALeader(t *testing.T) {
 		h.awaitHealth("only for the window of the backup: two:0")
 	})
 }
+
+// Only a chain of the abandoned history has the partition's records, and the replica that could prove them is lost.
+func TestAnEmptyLeaderReportsAParkedChain(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		h.found()
+		h.write(5)
+		h.abandon(func() {
+			h.write(12)
+			h.awaitSweep()
+		})
+		x := h.nodes[h.newest().Topic("one").Partitions[0].Leader-1]
+		x.kill()
+		h.await("the operator adopts the bucket", func(ctx context.Context, client *kgo.Client) string {
+			if err := operate.NewClient(client).AdoptBucket(ctx); err != nil {
+				return err.Error()
+			}
+			return ""
+		})
+		h.replace(x)
+		h.awaitInSync()
+		h.awaitHealth("only for the window of the backup: one:0")
+	})
+}
