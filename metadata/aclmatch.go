@@ -23,19 +23,40 @@ const WildcardResource = "*"
 // Besides these ACLs, MatchingACLs reads only a few for each prefix of the resource's name. So its
 // cost depends neither on the ACLs for other resources, nor on those of other principals.
 func (m *Image) MatchingACLs(resourceType int8, name string, principals []string, f func(*ACL) bool) (covered bool) {
-	visit := func(name string, pattern int8) (wantsMore bool) {
+	m.visitPatterns(resourceType, name, func(name string, pattern int8) (wantsMore bool) {
 		exists, wantsMore := m.aclsOfPattern(resourceType, name, pattern, principals, f)
 		covered = covered || exists
 		return wantsMore
-	}
+	})
+	return covered
+}
+
+// MatchingACLsOfPrefix is [Image.MatchingACLs] for all principals with a prefix, such as "Group:".
+func (m *Image) MatchingACLsOfPrefix(resourceType int8, name, prefix string, f func(*ACL) bool) {
+	m.visitPatterns(resourceType, name, func(name string, pattern int8) bool {
+		wantsMore := true
+		from := &ACL{ResourceType: resourceType, ResourceName: name, PatternType: pattern, Principal: prefix}
+		m.acls.AscendGreaterOrEqual(from, func(a *ACL) bool {
+			if a.ResourceType != resourceType || a.ResourceName != name || a.PatternType != pattern || !strings.HasPrefix(a.Principal, prefix) {
+				return false
+			}
+			wantsMore = f(a)
+			return wantsMore
+		})
+		return wantsMore
+	})
+}
+
+// visitPatterns calls visit for each pattern whose ACLs would cover a resource, until it returns false.
+func (m *Image) visitPatterns(resourceType int8, name string, visit func(name string, pattern int8) bool) {
 	if name != WildcardResource && !visit(WildcardResource, PatternLiteral) || !visit(name, PatternLiteral) {
-		return covered
+		return
 	}
 	// The ACLs of a resource type are sorted by name, so all prefixes of the resource's name come
 	// before it. The loop goes down through the names in the ACLs. Each round finds the greatest
 	// name that is not above bound, and then lowers bound.
 	//
-	//   - If the found name is a prefix of the resource's name, f is called for the prefixed ACLs
+	//   - If the found name is a prefix of the resource's name, visit is called for the prefixed ACLs
 	//     with the found name. The new bound is the found name without its last byte.
 	//   - If not, the new bound is the common prefix of the found name and the resource's name.
 	//     Longer prefixes of the resource's name can be left out. They are greater than the found
@@ -52,12 +73,12 @@ func (m *Image) MatchingACLs(resourceType int8, name string, principals []string
 			return false
 		})
 		if !found {
-			return covered
+			return
 		}
 		shared := commonPrefixLength(greatest, name)
 		if shared == len(greatest) {
 			if !visit(greatest, PatternPrefixed) || shared == 0 {
-				return covered
+				return
 			}
 			shared--
 		}
@@ -106,6 +127,17 @@ func lessByPrincipal(a, b *ACL) bool {
 func (m *Image) ACLsOfPrincipal(principal string, resourceType int8, f func(*ACL)) {
 	m.aclsByPrincipal.AscendGreaterOrEqual(&ACL{Principal: principal, ResourceType: resourceType, PatternType: math.MinInt8}, func(a *ACL) bool {
 		if a.Principal != principal || a.ResourceType != resourceType {
+			return false
+		}
+		f(a)
+		return true
+	})
+}
+
+// ACLsOfPrefix calls f for every ACL whose principal has a prefix, such as "Group:".
+func (m *Image) ACLsOfPrefix(prefix string, f func(*ACL)) {
+	m.aclsByPrincipal.AscendGreaterOrEqual(&ACL{Principal: prefix}, func(a *ACL) bool {
+		if !strings.HasPrefix(a.Principal, prefix) {
 			return false
 		}
 		f(a)

@@ -174,6 +174,9 @@ const LevelOfMemoryBounds int16 = 5
 // another broker has forwarded a request.
 const LevelOfUserGroups int16 = 4
 
+// LevelOfUnknownGroups is the lowest level at which every broker tells a client with unknown groups from one with none.
+const LevelOfUnknownGroups int16 = 5
+
 // LevelOfStreamsGroups is the level from which there are streams groups (KIP-1071), and settings for them.
 const LevelOfStreamsGroups int16 = 4
 
@@ -214,6 +217,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if strings.HasPrefix(c.Name, "cluster.memory.") {
 		return LevelOfMemoryBounds
+	}
+	if c.Name == "sasl.oauthbearer.groups.unknown.deny" {
+		return LevelOfUnknownGroups
 	}
 	if c.Name == TwoInSyncKey {
 		return LevelOfSharedMinimum

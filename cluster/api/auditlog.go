@@ -122,9 +122,8 @@ func (f *auditFile) append(line []byte) error {
 	if err != nil {
 		return err
 	}
-	defer file.Close()
 	_, err = file.Write(line)
-	return err
+	return errors.Join(err, file.Close()) // a network file system reports a full disk at the close
 }
 
 // logChange logs the changes that a client has made to users, tokens, ACLs, quotas, topics and
@@ -160,6 +159,9 @@ func authorDetails(by auth.Caller) []any {
 
 // groupDetails returns the attribute of a log line with the groups of a client, if it has any.
 func groupDetails(c auth.Caller) []any {
+	if c.Groups.AreUnknown() {
+		return []any{"groups_unknown", "the token lacks the claim, so " + config.UnknownGroupsDeny + " applies"}
+	}
 	if len(c.Groups.Names()) == 0 {
 		return nil
 	}

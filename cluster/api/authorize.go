@@ -106,6 +106,15 @@ func (b *Broker) imageWithACLs() *metadata.Image {
 	return nil
 }
 
+// hasAvoidableDeny returns the value of [config.AvoidableDeny].
+func (b *Broker) hasAvoidableDeny() bool {
+	image := b.imageWithACLs()
+	if image == nil || b.Settings.StaticText(config.GroupsClaim) == "" {
+		return false
+	}
+	return !b.Settings.DeniesUnknownGroups(image) && auth.HasGroupDeny(image)
+}
+
 // may reports whether the client of a request may do an operation on a resource, and logs a denial.
 func (b *Broker) may(r *listen.Request, op auth.Operation, resourceType auth.ResourceType, name string) bool {
 	return b.Authorizer == nil || b.decide(r, op, auth.Resource{Type: resourceType, Name: name}, true)

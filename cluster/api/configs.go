@@ -176,6 +176,9 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 	if slices.Contains(names, config.ProtectionLost) && b.HasLostProtection != nil {
 		add(config.ProtectionLost, strconv.FormatBool(b.HasLostProtection()))
 	}
+	if slices.Contains(names, config.AvoidableDeny) {
+		add(config.AvoidableDeny, strconv.FormatBool(b.hasAvoidableDeny()))
+	}
 	if slices.Contains(names, config.OmittedKeptByCluster) || slices.Contains(names, config.OmittedKeptByNode) {
 		byCluster, byNode := b.Settings.Omitted(b.Controller.Image())
 		add(config.OmittedKeptByCluster, strings.Join(byCluster, ","))

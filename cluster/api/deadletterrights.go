@@ -18,7 +18,7 @@ func (b *Broker) guardDeadLetters(r *listen.Request, image *metadata.Image, reso
 	if b.imageWithACLs() != nil {
 		caller := r.Caller()
 		author = control.LetterAuthor{Principal: caller.Principal.String(), Host: caller.Host}
-		if len(caller.Groups.Names()) > 0 {
+		if len(caller.Groups.Names()) > 0 || caller.Groups.AreUnknown() {
 			names, _ := json.Marshal(caller.Groups) // texts can always be marshalled
 			author.Groups = string(names)
 		}

@@ -33,6 +33,13 @@ func (r *Rules) AllowedOnAny(m *metadata.Image, c Caller, op Operation, resource
 	for _, p := range append(principalsInACLs(principal, c.Principal.Type), c.Groups.principalsInACLs()...) {
 		m.ACLsOfPrincipal(p, int8(resourceType), note)
 	}
+	if c.Groups.AreUnknown() {
+		m.ACLsOfPrefix(groupPrefix, func(a *metadata.ACL) {
+			if a.ResourceType == int8(resourceType) {
+				note(a)
+			}
+		})
+	}
 	if deniedNames[metadata.WildcardResource] {
 		return false
 	}

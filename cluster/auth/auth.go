@@ -16,7 +16,7 @@
 //     is set.
 //
 // A caller may also have [Groups]. An ACL for Group:NAME then applies as one for its principal does,
-// and Group:* stands for any group.
+// and Group:* stands for any group. A caller with [UnknownGroups] gets the DENY of every group.
 package auth
 
 import (
@@ -217,6 +217,9 @@ func (r *Rules) Decide(m *metadata.Image, c Caller, op Operation, resource Resou
 	if groups := c.Groups.principalsInACLs(); covered && deny == nil && len(groups) > 0 {
 		m.MatchingACLs(int8(resource.Type), resource.Name, groups, note)
 	}
+	if covered && deny == nil && c.Groups.AreUnknown() {
+		m.MatchingACLsOfPrefix(int8(resource.Type), resource.Name, groupPrefix, note)
+	}
 	switch {
 	case deny != nil:
 		return Decision{Reason: ByACL, ACL: deny}
@@ -262,7 +265,7 @@ func principalsInACLs(principal, kind string) []string {
 // matchesCaller reports whether an ACL is for the principal and the host of a caller. The parameter
 // principal is the caller's principal as text.
 func matchesCaller(a *metadata.ACL, c Caller, principal string) bool {
-	if a.Principal != principal && !c.Groups.matches(a.Principal) {
+	if a.Principal != principal && !c.Groups.matches(a) {
 		kind, name, _ := strings.Cut(a.Principal, ":")
 		if name != "*" || kind != c.Principal.Type {
 			return false

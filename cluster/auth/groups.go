@@ -4,6 +4,9 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // GroupType is the type of principals that stand for groups of users. These are not consumer groups.
@@ -20,6 +23,23 @@ type Groups struct {
 	names []string // sorted
 	// principals are sorted, and are all that an ACL can have to name one of the groups.
 	principals []string
+	areUnknown bool
+}
+
+// UnknownGroupsRule explains a refusal to a client that may have [UnknownGroups].
+const UnknownGroupsRule = "A token without the claim for groups is denied what the DENY of any group covers, unless " + config.UnknownGroupsDeny + " is false"
+
+// UnknownGroups returns the groups of a token that does not say which it has. Users choose the scopes of
+// their tokens, and so could hide a group. Therefore every DENY for a group applies, and no ALLOW.
+func UnknownGroups() *Groups { return &Groups{areUnknown: true} }
+
+// AreUnknown reports whether the groups are from [UnknownGroups].
+func (g *Groups) AreUnknown() bool { return g != nil && g.areUnknown }
+
+// HasGroupDeny reports whether any group has a DENY.
+func HasGroupDeny(m *metadata.Image) (found bool) {
+	m.ACLsOfPrefix(groupPrefix, func(a *metadata.ACL) { found = found || a.Permission == PermissionDeny })
+	return found
 }
 
 // NewGroups returns the groups with these names. The result is never nil.
@@ -52,20 +72,34 @@ func (g *Groups) principalsInACLs() []string {
 	return g.principals
 }
 
-// matches reports whether the principal of an ACL stands for one of the groups.
-func (g *Groups) matches(principal string) bool {
-	if g == nil || !strings.HasPrefix(principal, groupPrefix) {
+// matches reports whether an ACL is for one of the groups.
+func (g *Groups) matches(a *metadata.ACL) bool {
+	if g == nil || !strings.HasPrefix(a.Principal, groupPrefix) {
 		return false
 	}
-	_, found := slices.BinarySearch(g.principals, principal)
+	if g.areUnknown {
+		return a.Permission == PermissionDeny
+	}
+	_, found := slices.BinarySearch(g.principals, a.Principal)
 	return found
 }
 
-// MarshalJSON implements [json.Marshaler], with a list of the names.
-func (g *Groups) MarshalJSON() ([]byte, error) { return json.Marshal(append([]string{}, g.names...)) }
+const unknownInJSON = `"unknown"`
+
+// MarshalJSON implements [json.Marshaler], with a list of the names, or a string if these are unknown.
+func (g *Groups) MarshalJSON() ([]byte, error) {
+	if g.areUnknown {
+		return []byte(unknownInJSON), nil
+	}
+	return json.Marshal(append([]string{}, g.names...))
+}
 
 // UnmarshalJSON implements [json.Unmarshaler].
 func (g *Groups) UnmarshalJSON(text []byte) error {
+	if string(text) == unknownInJSON {
+		*g = *UnknownGroups()
+		return nil
+	}
 	var names []string
 	if err := json.Unmarshal(text, &names); err != nil {
 		return err

@@ -35,6 +35,11 @@ func TestACLsApplyToGroups(t *testing.T) {
 		{"+User:* -Group:*", nil, true},
 		{"+User:alice -Group:b", NewGroups("a"), true},
 		{"-Group:admins", NewGroups("admins"), true}, // a super user
+		{"+User:alice -Group:b", NewGroups(), true},
+		{"+User:alice -Group:b", UnknownGroups(), false},
+		{"+User:* +Group:a -Group:*", UnknownGroups(), false},
+		{"+User:alice +Group:a -User:bob -Groups:a -Bot:a", UnknownGroups(), true},
+		{"+Group:a +Group:*", UnknownGroups(), false},
 	} {
 		var acls []metadata.ACL
 		for word := range strings.FieldsSeq(c.acls) {
@@ -55,7 +60,7 @@ func TestACLsApplyToGroups(t *testing.T) {
 
 // The schema registry forwards its callers as JSON.
 func TestGroupsSurviveJSON(t *testing.T) {
-	for _, groups := range []*Groups{nil, NewGroups(), NewGroups("b", `a,"`)} {
+	for _, groups := range []*Groups{nil, UnknownGroups(), NewGroups("unknown"), NewGroups(), NewGroups("b", `a,"`)} {
 		var got Caller
 		text, err := json.Marshal(Caller{Groups: groups})
 		if err != nil || json.Unmarshal(text, &got) != nil || !reflect.DeepEqual(got.Groups, groups) {

@@ -167,7 +167,7 @@ func AssessHealth(s Survey, moves map[TopicPartition]Reassignment, dirs []LogDir
 	}
 	sortBySeverity(h.Problems)
 	for i := range h.Notes {
-		if h.Notes[i].Kind != ProtectionDiffers && h.Notes[i].Kind != SettingKeptByNode {
+		if !slices.Contains([]ProblemKind{ProtectionDiffers, SettingKeptByNode, DenyAvoidable}, h.Notes[i].Kind) {
 			h.Notes[i].Severity = Note
 		}
 	}

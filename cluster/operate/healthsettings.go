@@ -23,17 +23,20 @@ const (
 	// protects records or clients. It is no problem, since a script that changes such a setting
 	// node by node must be able to wait for a healthy cluster.
 	ProtectionDiffers ProblemKind = "protection-differs"
+	// DenyAvoidable is a note with the severity Warning: a token without the claim for groups is free of a group's DENY.
+	DenyAvoidable ProblemKind = "deny-avoidable"
 	// TopicsUnreplicated is a note: topics have one replica, in a cluster of several brokers.
 	TopicsUnreplicated ProblemKind = "topics-unreplicated"
 )
 
 // comparedProperties are those on which all brokers should agree. At a broker without the claim for
 // groups, a DENY for a group does not hold.
-var comparedProperties = append(slices.Clone(config.Protectives), config.Protective{Names: []string{config.GroupsClaim}})
+var comparedProperties = append(slices.Clone(config.Protectives),
+	config.Protective{Names: []string{config.GroupsClaim}}, config.Protective{Names: []string{config.GroupsDelimiter}})
 
 // protectiveNames returns the names of the settings in [Survey.ProtectiveSettings].
 func protectiveNames() []string {
-	names := []string{config.ProtectionLost, config.OmittedKeptByCluster, config.OmittedKeptByNode}
+	names := []string{config.ProtectionLost, config.AvoidableDeny, config.OmittedKeptByCluster, config.OmittedKeptByNode}
 	for _, p := range comparedProperties {
 		names = append(names, p.Names...)
 	}
@@ -61,7 +64,16 @@ func valuesInForce(r kmsg.DescribeConfigsResponseResource) map[string]string {
 // assessSettings adds what follows from the protective settings of the brokers.
 func (h *Health) assessSettings(s *Survey) {
 	ids := slices.Sorted(maps.Keys(s.ProtectiveSettings))
-	if lost := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return s.ProtectiveSettings[id][config.ProtectionLost] != "true" }); len(lost) > 0 {
+	reporting := func(name string) []int32 {
+		return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return s.ProtectiveSettings[id][name] != "true" })
+	}
+	if lenient := reporting(config.AvoidableDeny); len(lenient) > 0 {
+		h.Notes = append(h.Notes, Problem{Kind: DenyAvoidable, Severity: Warning, Broker: NoBroker,
+			Text: "a member of a group can avoid its DENY at these brokers: " + FormatIDs(lenient),
+			Why:  "a token without the claim for groups counts as one without groups, and users can often ask for such a token",
+			Next: "give the claim to the tokens of services, finalize any upgrade, and run 'kraftgo config set brokers " + config.UnknownGroupsDeny + "=true'"})
+	}
+	if lost := reporting(config.ProtectionLost); len(lost) > 0 {
 		h.add(Problem{Kind: ProtectionLost, Severity: Warning, Broker: NoBroker,
 			Text: "the cluster was founded with --secure, but these brokers let every client that logs in do everything: " + FormatIDs(lost),
 			Why:  "a config request has removed cluster.acls from the defaults of all brokers, which kraftgo 0.2 allowed",

@@ -20,6 +20,9 @@ var securityKeys = []Key{
 	{Name: "sasl.oauthbearer.expected.audience", Scope: Broker, Type: List, Doc: "The valid audiences: a token must name at least one of them."},
 	{Name: "sasl.oauthbearer.expected.issuer", Scope: Broker, Type: String, NullDefault: true, Doc: "The issuer that a token must name."},
 	{Name: GroupsClaim, Scope: Broker, Type: String, Doc: "The name of the claim in which a token lists the groups of its user, for ACLs of Group:NAME; empty: clients have no groups. With it, OAuth connections end with their token, and cannot make delegation tokens. (kraftgo's own)"},
+	{Name: GroupsDelimiter, Scope: Broker, Type: String, Doc: "The text at which a claim for groups is split if it is a string, or the word 'space'; empty: the string is one name. (kraftgo's own)"},
+	{Name: UnknownGroupsDeny, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide,
+		Doc: "Whether a token without the claim for groups is denied what the DENY of any group covers. New clusters are founded with true. (kraftgo's own)"},
 	{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Scope: Broker, Type: Long, Default: "3600000", Doc: "How often the public keys of the issuer are fetched."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Scope: Broker, Type: Long, Default: "10000", Doc: "The longest pause between attempts to fetch the keys."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Scope: Broker, Type: Long, Default: "100", Doc: "The first pause between attempts to fetch the keys."},
@@ -45,3 +48,13 @@ var securityKeys = []Key{
 
 // GroupsClaim is the setting that gives groups to clients that log in with an OAuth token.
 const GroupsClaim = "sasl.oauthbearer.groups.claim.name"
+
+// The settings that say how the [GroupsClaim] is read, and what its absence means.
+const (
+	GroupsDelimiter   = "sasl.oauthbearer.groups.claim.delimiter"
+	UnknownGroupsDeny = "sasl.oauthbearer.groups.unknown.deny"
+)
+
+// AvoidableDeny is the name of a value that brokers return in DescribeConfigs if it is requested by name.
+// It is true if a group has a DENY which does not hold there for a token without the [GroupsClaim].
+const AvoidableDeny = "kraftgo.groups.deny.avoidable"

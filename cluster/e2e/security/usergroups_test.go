@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -139,6 +140,43 @@ func TestGroupsCountAtEveryNode(t *testing.T) {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the audit log has no %s (%v):\n%s", want, err, text)
 		}
+	}
+}
+
+func TestATokenWithoutTheClaimShedsNoDeny(t *testing.T) {
+	t.Parallel()
+	first := kraftgotest.Start(t, groupSettings(t, "groups"))
+	nodes := []*kraftgotest.Node{first, first.Join(groupSettings(t, "groups"))}
+	grantToGroups(t, nodes...)
+	unknown, none := tokenOf(t, "carol"), tokenOf(t, "carol", []string{}...)
+	for i, n := range nodes {
+		if err := createTopicAt(t, clientWithToken(t, n, unknown), "hidden"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+			t.Errorf("a token without the claim creates a topic at node %d: got %v, want TOPIC_AUTHORIZATION_FAILED", i, err)
+		}
+		if status := registerSchemaAt(t, n, unknown); status != http.StatusForbidden {
+			t.Errorf("a token without the claim registers a schema at node %d: got status %d, want 403", i, status)
+		}
+		if err := createTopicAt(t, clientWithToken(t, n, none), fmt.Sprint("none", i)); err != nil {
+			t.Errorf("a token with an empty list creates a topic at node %d: %v", i, err)
+		}
+	}
+
+	admin := clientWithToken(t, first, tokenOf(t, "admin"))
+	warns := func() bool {
+		h, err := operate.NewClient(admin).Health(nodetest.Context(t))
+		return err == nil && slices.ContainsFunc(h.Notes, func(p operate.Problem) bool { return p.Kind == operate.DenyAvoidable })
+	}
+	if warns() {
+		t.Error("the health warns of a DENY that cannot be avoided")
+	}
+	off := []kadm.AlterConfig{{Name: config.UnknownGroupsDeny, Value: new("false")}}
+	if _, err := kadm.NewClient(admin).AlterBrokerConfigs(nodetest.Context(t), off); err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "the health warns of the setting", warns)
+	first.AwaitMetadata()
+	if err := createTopicAt(t, clientWithToken(t, first, unknown), "service"); err != nil {
+		t.Errorf("without the setting, a token without the claim creates a topic: %v", err)
 	}
 }
 

@@ -36,7 +36,7 @@ var restrictiveSettings = map[string]string{
 	"ssl.client.auth": "none", "ssl.enabled.protocols": "", "ssl.cipher.suites": "", "ssl.principal.mapping.rules": "DEFAULT",
 	"connections.max.reauth.ms": "0", "sasl.kerberos.principal.to.local.rules": "DEFAULT",
 	"sasl.oauthbearer.expected.audience": "", "sasl.oauthbearer.expected.issuer": "", "sasl.oauthbearer.sub.claim.name": "sub",
-	"sasl.enabled.mechanisms": "", "audit.log.file": "", "audit.log.events": "", config.GroupsClaim: "",
+	"sasl.enabled.mechanisms": "", "audit.log.file": "", "audit.log.events": "", config.GroupsClaim: "", config.GroupsDelimiter: "",
 	"console.enable": "true", "console.read.only": "false", "console.export.enable": "true",
 }
 

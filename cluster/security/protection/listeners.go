@@ -50,8 +50,10 @@ func (s *Security) Protect() error {
 	}
 	for name := range settings {
 		// A member of a group could avoid its DENY at another listener, in the console or at the registry.
-		if strings.HasPrefix(name, ListenerPrefix) && strings.HasSuffix(name, "."+config.GroupsClaim) {
-			return fmt.Errorf("%s: groups cannot be for one listener alone; set %s", name, config.GroupsClaim)
+		for _, common := range []string{config.GroupsClaim, config.GroupsDelimiter, config.UnknownGroupsDeny} {
+			if strings.HasPrefix(name, ListenerPrefix) && strings.HasSuffix(name, "."+common) {
+				return fmt.Errorf("%s: groups cannot be for one listener alone; set %s", name, common)
+			}
 		}
 	}
 	s.protections = make([]protection, len(s.opts.Sockets.Endpoints))
@@ -246,8 +248,12 @@ func (s *Security) saslSources() sasl.Sources {
 			}
 			return nil
 		},
-		Token:       sasl.DelegationTokens(auth.TokenKey(control.Settings{Static: s.opts.Settings}.StaticText("delegation.token.secret.key")), func(id string) *metadata.DelegationToken { return s.opts.Image().DelegationToken(id) }),
-		GroupsClaim: strings.TrimSpace(s.opts.Settings[config.GroupsClaim]),
+		Token: sasl.DelegationTokens(auth.TokenKey(control.Settings{Static: s.opts.Settings}.StaticText("delegation.token.secret.key")), func(id string) *metadata.DelegationToken { return s.opts.Image().DelegationToken(id) }),
+		GroupsClaim: sasl.GroupsClaim{
+			Name:             strings.TrimSpace(s.opts.Settings[config.GroupsClaim]),
+			Delimiter:        s.opts.Settings[config.GroupsDelimiter],
+			IsAbsenceUnknown: s.deniesUnknownGroups,
+		},
 		CheckGroups: func() error { return checkGroupsLevel(s.opts.Image().Level()) },
 		Warn: func(err error) {
 			s.opts.Log.Warn("authentication of clients needs attention", "error", err)
@@ -257,6 +263,15 @@ func (s *Security) saslSources() sasl.Sources {
 		sources.Secret = secrets.Derive(s.opts.Secret, "kraftgo salts of unknown users")
 	}
 	return sources
+}
+
+// deniesUnknownGroups returns the present value of [config.UnknownGroupsDeny].
+func (s *Security) deniesUnknownGroups() bool {
+	image := s.opts.Image()
+	if broker, _ := s.opts.Serving(); broker != nil {
+		return broker.Settings.DeniesUnknownGroups(image)
+	}
+	return control.Settings{Static: s.opts.Settings}.DeniesUnknownGroups(image)
 }
 
 // checkGroupsLevel returns an error if the cluster may have brokers that do not know groups. Such a

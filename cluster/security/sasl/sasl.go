@@ -120,8 +120,8 @@ type Sources struct {
 	// salts, or compare the salts of two brokers, and so find out which users exist. Nil: a random
 	// key.
 	Secret []byte
-	// GroupsClaim is the claim of a JWT that has the groups of its user. "": clients have no groups.
-	GroupsClaim string
+	// GroupsClaim is the claim of a JWT that has the groups of its user.
+	GroupsClaim GroupsClaim
 	// CheckGroups returns why the cluster cannot apply ACLs to groups now. With a GroupsClaim, every
 	// JWT is refused then. Nil: it always can.
 	CheckGroups func() error

@@ -25,7 +25,7 @@ type tokenCheck struct {
 	findKeys        func(algorithm, id string) []jwt.VerificationKey // the issuer's keys; nil: tokens are not signed
 	subjectClaim    string                                           // the claim with the user's name
 	scopeClaim      string                                           // the claim with the token's scopes
-	groupsClaim     string                                           // the claim with the user's groups; "": groups are not read
+	groupsClaim     GroupsClaim                                      // the claim with the user's groups
 	requiredScopes  []string                                         // the scopes that a token must have
 	requireIssuedAt bool                                             // a token must have the iat claim
 }
@@ -142,9 +142,9 @@ func (c *tokenCheck) verify(text string) (id Identity, r *refusal) {
 		}
 	}
 	id = Identity{Principal: auth.User(subject), Expires: expiresAt.Time}
-	if c.groupsClaim != "" {
+	if c.groupsClaim.Name != "" {
 		var err error
-		if id.Groups, err = groupsOf(claims, c.groupsClaim); err != nil {
+		if id.Groups, err = c.groupsClaim.read(claims); err != nil {
 			return Identity{}, invalidToken(err.Error())
 		}
 	}

@@ -16,7 +16,8 @@ type relayRequest struct {
 
 // encode returns the message. Brokers of the first release, whose [metadata.MaxLevel] is 1, write
 // and read only the fields before the principal. The groups are at the end, if the caller has any list
-// of them. That is only so from [metadata.LevelOfUserGroups] on.
+// of them. That is only so from [metadata.LevelOfUserGroups] on. Unknown groups are an empty list and
+// a further byte, from [metadata.LevelOfUnknownGroups] on.
 func (q relayRequest) encode() []byte {
 	b := wire.AppendString(wire.AppendUUID(nil, q.id), q.caller.Listener, true)
 	b = wire.AppendString(b, q.clientAddress, true)
@@ -30,6 +31,9 @@ func (q relayRequest) encode() []byte {
 		for _, name := range q.caller.Groups.Names() {
 			b = wire.AppendString(b, name, true)
 		}
+	}
+	if q.caller.Groups.AreUnknown() {
+		b = wire.AppendBool(b, true)
 	}
 	return b
 }
@@ -49,6 +53,9 @@ func decodeRelay(b []byte) (q relayRequest, err error) {
 			names = append(names, r.String(true))
 		}
 		q.caller.Groups = auth.NewGroups(names...)
+	}
+	if r.Err() == nil && r.Remaining() > 0 && r.Bool() {
+		q.caller.Groups = auth.UnknownGroups()
 	}
 	return q, r.Err()
 }

@@ -37,7 +37,7 @@ func TestRelayedRequestsHaveTheirCaller(t *testing.T) {
 
 // An empty list of groups differs from none: it forbids delegation tokens.
 func TestRelayedRequestsHaveTheGroupsOfTheirCaller(t *testing.T) {
-	for _, groups := range []*auth.Groups{auth.NewGroups(), auth.NewGroups("a", "b,c")} {
+	for _, groups := range []*auth.Groups{auth.UnknownGroups(), auth.NewGroups(), auth.NewGroups("a", "b,c")} {
 		want := relayRequest{frame: []byte("request"), caller: auth.Caller{Principal: auth.User("alice"), Groups: groups}}
 		if got, err := decodeRelay(want.encode()); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("decoded %+v, error %v; want the groups %q", got, err, groups.Names())

@@ -11,6 +11,9 @@ import (
 // LoginUser is the key in the app's Metadata of the user as which brokers know the command.
 const LoginUser = "loginUser"
 
+// UsesOAuth is the key in the app's Metadata that is true if the command has logged in with an OAuth token.
+const UsesOAuth = "usesOAuth"
+
 // UserOf returns the user as which brokers know a client with some properties. It returns "" if that
 // follows from a certificate, ticket or token, by rules that only the brokers have.
 func UserOf(properties map[string]string) string {
@@ -36,6 +39,7 @@ func noteUser(c *cli.Context, properties map[string]string) {
 	switch earlier, ok := c.App.Metadata[LoginUser]; {
 	case !ok:
 		c.App.Metadata[LoginUser] = UserOf(properties)
+		c.App.Metadata[UsesOAuth] = strings.EqualFold(properties["sasl.mechanism"], "OAUTHBEARER")
 	case earlier != "" && earlier != UserOf(properties):
 		c.App.Metadata[LoginUser] = ""
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -160,6 +161,9 @@ func ExplainMissing(list []*cli.Command, prefix string) {
 			end := "."
 			if strings.HasSuffix(strings.TrimRight(err.Error(), "]"), ".") {
 				end = ""
+			}
+			if c.App.Metadata[connection.UsesOAuth] == true { // no grant helps then, and Kafka's error codes cannot say so
+				end += " " + auth.UnknownGroupsRule + "."
 			}
 			commands, isComplete := names.Commands(grants...)
 			how := "as follows"
