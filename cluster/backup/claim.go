@@ -61,7 +61,7 @@ func (c *controller) claimDescriptor(ctx context.Context, last committed) error 
 	d, err := c.mendedDescriptor(ctx, last, knownKeys)
 	switch isOther := errors.Is(err, bucket.ErrNoBackup) || err == nil && d.ID != last.Bucket; {
 	case isOther && hasOnlyCopy(c.Controller.Image(), last):
-		return onlyCopyError(last.Address, fmt.Errorf("the controller does not find that backup at %s", b.Address))
+		return onlyCopyError(c.Controller.Image(), last.Address, fmt.Errorf("the controller does not find that backup at %s", b.Address))
 	case errors.Is(err, bucket.ErrNoBackup) && last.Address == b.Address:
 		return fmt.Errorf("%w. The backup was there: mount its disk, or give the nodes another prefix to begin a new one", err)
 	case errors.Is(err, bucket.ErrNoBackup):

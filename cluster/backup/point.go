@@ -238,7 +238,7 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 	last, restored := noted.last, noted.takeOver.Point
 	if hasOnlyCopy(before, last) {
 		if err := checkKeys(c.bucket, last.Point); err != nil {
-			return nil, onlyCopyError(last.Address, err)
+			return nil, onlyCopyError(before, last.Address, err)
 		}
 	}
 	if restored != nil {

@@ -22,9 +22,23 @@ func hasOnlyCopy(m *metadata.Image, last committed) bool {
 }
 
 // onlyCopyError says why a node must go on with the bucket at an address.
-func onlyCopyError(address string, problem error) error {
+func onlyCopyError(m *metadata.Image, address string, problem error) error {
 	return fmt.Errorf("%s has the only copy of the older records of tiered topics, and %w. Give every node that bucket and all its keys; one that has just joined goes on with 'kraftgo start'. "+
-		"To give those records up, first set remote.storage.enable=false and remote.log.delete.on.disable=true on these topics", address, problem)
+		"To give those records up, first set remote.storage.enable=false and remote.log.delete.on.disable=true on these topics: %s", address, problem, nameTieredTopics(m))
+}
+
+func nameTieredTopics(m *metadata.Image) string {
+	var names []string
+	m.Topics(func(t *metadata.Topic) bool {
+		if control.IsTiered(m, t.Name) {
+			names = append(names, t.Name)
+		}
+		return true
+	})
+	if len(names) > maxNamed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
+	}
+	return strings.Join(names, ", ")
 }
 
 // checkKeys returns an error if a bucket lacks a key that tiered records may need.
@@ -75,7 +89,7 @@ func CheckStart(ctx context.Context, n Node) error {
 		err = checkKeys(b, last.Point)
 	}
 	if err != nil {
-		return onlyCopyError(last.Address, err)
+		return onlyCopyError(m, last.Address, err)
 	}
 	return nil
 }

@@ -82,6 +82,7 @@ func TestNothingTakesTheOnlyCopyAway(t *testing.T) {
 	sh.Must(t, "", "storage", "check", n.data)
 
 	startFails(t, sh, "was started without it", b.Node("start", n.data, "--bucket", "none")...)
+	startFails(t, sh, "on these topics: events", b.Node("start", n.data, "--bucket", "none")...)
 	startFails(t, sh, "that backup is not found", b.Node("start", n.data, "--bucket", t.TempDir())...)
 	rotated := commandtest.Backup{Dir: b.Dir, Key: commandtest.WritePrivate(t, t.TempDir(), "key", strings.Repeat("n", 32))}
 	startFails(t, sh, "lacks the key", rotated.Node("start", n.data, "--bucket", b.Dir)...)
