@@ -50,7 +50,8 @@ func mayEvict(own, most int) bool { return 2*(own+1) <= most }
 func (r *roster) add(e *entry, whyFull string) (victim *entry, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	isRival := func(s source) bool { return s.listener == e.source.listener }
+	isOfListener := func(s source) bool { return s.listener == e.source.listener }
+	isRival := isOfListener
 	limit := measure.LimitOfListener
 	if e.source.isHTTP {
 		limit = measure.LimitOfHTTP
@@ -64,7 +65,14 @@ func (r *roster) add(e *entry, whyFull string) (victim *entry, reason string) {
 	if whyFull != "" {
 		r.reachedAt[limit] = time.Now()
 		largest, most := r.largestLocked(isRival)
-		if !mayEvict(len(r.bySource[e.source]), most) {
+		hasVictim := mayEvict(len(r.bySource[e.source]), most)
+		if !hasVictim && e.source.isHTTP {
+			// Any new connection may be a probe, also one from the address that has filled the listener.
+			// Clients of HTTP expect that a silent connection is closed.
+			largest, most = r.largestLocked(isOfListener)
+			hasVictim = most > 0
+		}
+		if !hasVictim {
 			r.refused.Add(1)
 			return nil, whyFull
 		}

@@ -106,7 +106,7 @@ func TestHTTPClientsHaveALimitOfTheirOwn(t *testing.T) {
 	}
 }
 
-// fillHTTPListener wants an address to get assuredHTTPConnections, and another still to get in.
+// fillHTTPListener wants an address to get assuredHTTPConnections, and a probe from any address still to get in.
 func fillHTTPListener(t *testing.T, limiter *Limiter) {
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -127,14 +127,15 @@ func fillHTTPListener(t *testing.T, limiter *Limiter) {
 	for range assuredHTTPConnections {
 		open = append(open, accept("127.0.0.2"))
 	}
-	refused := dialFrom(t, "127.0.0.2", l.Addr())
-	open = append(open, accept("127.0.0.3"))
-	wantClosed(t, "a connection above the limit", refused)
+	open = append(open, accept("127.0.0.2"), accept("127.0.0.3"))
+	if got := limiter.roster.countOf("admin (HTTP)"); got != assuredHTTPConnections {
+		t.Errorf("%d connections are open; want %d", got, assuredHTTPConnections)
+	}
 	for _, c := range open {
 		c.Close()
 	}
-	if s := limiter.Status(); s.Uses[0].Open != 0 || s.Evicted != 1 {
-		t.Errorf("got %+v; want no open connection, and 1 evicted", s)
+	if s := limiter.Status(); s.Uses[0].Open != 0 || s.Evicted != 2 {
+		t.Errorf("got %+v; want no open connection, and 2 evicted", s)
 	}
 }
 
