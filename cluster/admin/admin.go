@@ -13,6 +13,7 @@
 //	/debug/...     what [Server.HandleDebug] adds, to callers on this machine only
 //
 // With a [Protection] it speaks HTTPS, and callers log in for everything but /healthz and /readyz.
+// These two probes need no login, no certificate and no known host.
 //
 // Callers at a loopback address count as being on this machine. Callers at the address of the
 // listener itself also count, but only if they have logged in. A request with the header of a proxy
@@ -40,6 +41,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/door"
 	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
 )
 
@@ -62,12 +64,10 @@ type Server struct {
 // Protection is how the listener protects what it serves. The zero value protects nothing.
 type Protection struct {
 	TLS *tls.Config // nil: connections are not encrypted
-	// Authorize returns nil if a caller with this name, password and address may see everything.
-	// /healthz and /readyz are served to all callers. If Authorize is nil, everything is served to
-	// all callers.
-	Authorize func(ctx context.Context, user, password, host string) error
-	// FailureDelay is the time before the response to a failed login.
-	FailureDelay time.Duration
+	// NeedsCertificate refuses callers without a certificate that TLS has verified, except for probes.
+	NeedsCertificate bool
+	// Authorize returns nil if the caller may see the metrics. If Authorize is nil, all callers may.
+	Authorize func(*http.Request) *door.Refusal
 	// Hosts are the names of this node. A request that arrives at a loopback address may have one
 	// of them in its Host header, besides localhost and the machine's name.
 	Hosts []string
@@ -93,7 +93,7 @@ func Serve(l net.Listener, metrics *prometheus.Registry, log *slog.Logger, p Pro
 		l = tls.NewListener(l, p.TLS)
 	}
 	s.http = &http.Server{
-		Handler: s.withConsole(checkHost(p.requireLogin(mux, log), p.Hosts)), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
+		Handler: s.guard(p), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
 		ConnState: func(c net.Conn, state http.ConnState) {
 			if state == http.StateNew {
 				s.conns.Store(c, nil)
@@ -113,45 +113,34 @@ func (s *Server) SetConsole(h http.Handler) { s.console.Store(&h) }
 // HasConsole reports whether SetConsole was called.
 func (s *Server) HasConsole() bool { return s.console.Load() != nil }
 
-func (s *Server) withConsole(own http.Handler) http.Handler {
+// guard gives each request to its door. All paths of the mux but the probes are behind the login.
+func (s *Server) guard(p Protection) http.Handler {
+	protected := checkHost(p.requireLogin(s.mux), p.Hosts)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		first, _, _ := strings.Cut(strings.TrimPrefix(path.Clean(r.URL.Path), "/"), "/")
-		if h := s.console.Load(); h != nil && !slices.Contains([]string{"metrics", "healthz", "readyz", "debug"}, first) {
-			(*h).ServeHTTP(w, r)
-			return
+		console := s.console.Load()
+		switch {
+		case r.URL.Path == "/healthz" || r.URL.Path == "/readyz":
+			s.mux.ServeHTTP(w, r)
+		case p.NeedsCertificate && len(r.TLS.VerifiedChains) == 0:
+			http.Error(w, "this listener needs a client certificate (listener.name.admin.ssl.client.auth)", http.StatusForbidden)
+		case console != nil && !slices.Contains([]string{"metrics", "healthz", "readyz", "debug"}, first):
+			(*console).ServeHTTP(w, r)
+		default:
+			protected.ServeHTTP(w, r)
 		}
-		own.ServeHTTP(w, r)
 	})
 }
 
-// requireLogin serves h to callers that log in. It logs failed logins, and answers them after a
-// delay that makes guessing slow.
-func (p Protection) requireLogin(h http.Handler, log *slog.Logger) http.Handler {
+// requireLogin serves h to callers that log in.
+func (p Protection) requireLogin(h http.Handler) http.Handler {
 	if p.Authorize == nil {
 		return h
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/healthz" || r.URL.Path == "/readyz" {
-			h.ServeHTTP(w, r)
-			return
-		}
-		host, _, _ := net.SplitHostPort(r.RemoteAddr)
-		user, password, ok := r.BasicAuth()
-		err := errors.New("log in with the name and password of a user of the cluster who may describe it")
-		if ok {
-			if err = p.Authorize(r.Context(), user, password, host); err != nil {
-				log.Warn("login to the admin listener refused", "user", user, "host", host, "reason", err)
-				delay := time.NewTimer(p.FailureDelay)
-				defer delay.Stop()
-				select {
-				case <-delay.C:
-				case <-r.Context().Done():
-				}
-			}
-		}
-		if err != nil {
-			w.Header().Set("WWW-Authenticate", `Basic realm="kraftgo", charset="UTF-8"`)
-			http.Error(w, err.Error(), http.StatusUnauthorized)
+		if refusal := p.Authorize(r); refusal != nil {
+			refusal.SetHeaders(w.Header())
+			http.Error(w, refusal.Text, refusal.Status)
 			return
 		}
 		h.ServeHTTP(w, r)
@@ -166,14 +155,7 @@ func checkHost(h http.Handler, hosts []string) http.Handler {
 	hosts = append([]string{"localhost", machine}, hosts...)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-		host := r.Host
-		if h, _, err := net.SplitHostPort(host); err == nil {
-			host = h
-		}
-		host = strings.Trim(host, "[]")
-		// DNS rebinding needs a host name in the header. So an empty header and any IP address are
-		// allowed too.
-		isTrustedHost := host == "" || net.ParseIP(host) != nil || slices.ContainsFunc(hosts, func(own string) bool { return strings.EqualFold(host, own) })
+		isTrustedHost := r.Host == "" || door.IsKnownHost(r.Host, hosts) // a browser always sends the header
 		if at != nil && at.IP.IsLoopback() && !isTrustedHost {
 			http.Error(w, fmt.Sprintf("host %q: this listener is for this machine; use its address, or the name localhost", r.Host), http.StatusForbidden)
 			return

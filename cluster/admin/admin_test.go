@@ -36,3 +36,17 @@ func TestWhoIsOnThisMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyProbesNeedNoCertificate(t *testing.T) {
+	serve := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+	s := &Server{mux: http.NewServeMux()}
+	s.mux.Handle("/", serve)
+	s.SetConsole(serve)
+	for path, want := range map[string]int{"/healthz": 200, "/readyz?scope=node": 200, "/metrics": 403, "/healthz/../metrics": 403, "/topics": 403} {
+		w := httptest.NewRecorder()
+		s.guard(Protection{NeedsCertificate: true}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "https://localhost"+path, nil))
+		if w.Code != want {
+			t.Errorf("%s without a certificate has the status %d, want %d", path, w.Code, want)
+		}
+	}
+}

@@ -8,28 +8,20 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
-	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/admin/door"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
 // Protection says who may use the listener.
 type Protection struct {
-	TLS *tls.Config // nil: connections are not encrypted
-	// Login returns the caller that a request names with a password, a token or a certificate. ok is false if it
-	// names none. Login is nil if the cluster has no logins, and such names are ignored.
-	Login func(*http.Request) (_ auth.Caller, ok bool, _ error)
-	// AllowsAnonymous lets callers on this machine go without a login, and AllowsRemoteAnonymous those on others too.
-	AllowsAnonymous, AllowsRemoteAnonymous bool
-	FailureDelay                           time.Duration // before the response to a failed login
+	TLS  *tls.Config // nil: connections are not encrypted
+	Door *door.Door
 	// Hosts are the names that a request without TLS may have in its Host header, besides IP addresses.
 	Hosts []string
 }
@@ -102,9 +94,6 @@ func (l *Listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if accept := r.Header.Get("Accept"); strings.Contains(accept, "application/json") && !strings.Contains(accept, subjects.ContentType) {
 		header.Set("Content-Type", "application/json")
 	}
-	if response.Status == http.StatusUnauthorized {
-		header.Set("WWW-Authenticate", `Basic realm="kraftgo", charset="UTF-8"`)
-	}
 	w.WriteHeader(response.Status)
 	_, _ = w.Write(response.Body) // fails if the caller has gone
 }
@@ -114,12 +103,13 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) Response {
 	if l.origins.Check(r) != nil || (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document" {
 		return errorResponse(failure(subjects.CodeForbidden, "This request came from a page of another site."))
 	}
-	if r.TLS == nil && !l.isOwnHost(r.Host) { // DNS rebinding needs a name, and fails with TLS
+	if r.TLS == nil && !door.IsKnownHost(r.Host, l.protection.Hosts) { // DNS rebinding needs a name, and fails with TLS
 		return errorResponse(failure(subjects.CodeForbidden, "The host %q is not a name of this node. Use its address, or add the name to the setting console.hosts.", r.Host))
 	}
-	caller, err := l.login(r)
-	if err != nil {
-		return errorResponse(err)
+	caller, refusal := l.protection.Door.Login(r)
+	if refusal != nil {
+		refusal.SetHeaders(w.Header())
+		return errorResponse(failure(refusal.Status, "%s", refusal.Text))
 	}
 	request := Request{Method: r.Method, URL: r.URL.RequestURI(), Caller: caller, WantsAllFields: strings.EqualFold(r.Header.Get(subjects.AllFieldsHeader), "true")}
 	if size := r.ContentLength; size > MaxBodyBytes {
@@ -134,6 +124,7 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) Response {
 			}
 			defer l.bodies.Release(size)
 		}
+		var err error
 		if request.Body, err = io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBodyBytes)); errors.As(err, new(*http.MaxBytesError)) {
 			return errorResponse(bodyTooLarge())
 		} else if err != nil {
@@ -141,44 +132,4 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) Response {
 		}
 	}
 	return l.service.Do(r.Context(), request)
-}
-
-func (l *Listener) isOwnHost(host string) bool {
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	_, err := netip.ParseAddr(strings.Trim(host, "[]"))
-	return err == nil || slices.ContainsFunc(l.protection.Hosts, func(own string) bool { return strings.EqualFold(own, host) })
-}
-
-// login returns the caller of a request.
-func (l *Listener) login(r *http.Request) (auth.Caller, error) {
-	p := &l.protection
-	peer, _ := netip.ParseAddrPort(r.RemoteAddr)
-	host, isLocal := peer.Addr().Unmap().WithZone("").String(), peer.Addr().Unmap().IsLoopback() && !proxy.HasHeader(r)
-	if p.Login != nil {
-		if r.TLS == nil && !isLocal && r.Header.Get("Authorization") != "" {
-			return auth.Caller{}, failure(subjects.CodeUnauthorized, "Your login has travelled in clear, and was not tried. Start the node with registry.security.protocol=SASL_SSL, and use https.")
-		}
-		caller, ok, err := p.Login(r)
-		if err != nil {
-			user, _, _ := r.BasicAuth()
-			l.service.opts.Log.Warn("login to the schema registry refused", "user", user[:min(len(user), 255)], "host", host, "reason", err)
-			select {
-			case <-time.After(p.FailureDelay):
-			case <-r.Context().Done():
-			}
-			return caller, failure(subjects.CodeUnauthorized, "The login was refused. Use the name and password of a user of the cluster, or a token that its brokers accept.")
-		}
-		if caller.Host, caller.Listener = host, "registry"; ok {
-			return caller, nil
-		}
-	}
-	switch {
-	case p.AllowsAnonymous && (isLocal || p.AllowsRemoteAnonymous):
-		return auth.Caller{Principal: auth.Anonymous, Host: host, Listener: "registry"}, nil
-	case p.AllowsAnonymous:
-		return auth.Caller{}, failure(subjects.CodeUnauthorized, "Callers on other machines need a login, unless the node is started with console.remote.anonymous.enable=true.")
-	}
-	return auth.Caller{}, failure(subjects.CodeUnauthorized, "Log in with the name and password of a user of the cluster.")
 }

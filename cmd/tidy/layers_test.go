@@ -76,10 +76,11 @@ var allowedImports = map[string]string{
 		cluster/host/descriptors cluster/security/quota cluster/security/sasl cluster/security/sso cluster/settings cluster/shares cluster/backup storage/bucket
 		cluster/host/space cluster/tiering cluster/internal/clock cluster/internal/vitals storage/tier storage/vfs coordinator/registry cluster/registry
 		cluster/admin/clients cluster/operate/connect metadata/notebook storage/duty`,
-	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/proxy cluster/auth
+	"cluster/registry": `wire wire/batch replication/replica metadata metadata/control coordinator/registry cluster/admin/door cluster/auth
 		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema cluster/operate/admincall`,
-	"cluster/admin": "cluster/admin/proxy",
-	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
+	"cluster/admin":      "cluster/admin/door cluster/admin/proxy",
+	"cluster/admin/door": "cluster/admin/proxy cluster/auth cluster/security/sasl cluster/security/tlskeys",
+	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/door cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
 		cluster/operate/backupstatus cluster/operate/subjects cluster/schemas cluster/security/escape cluster/operate/records/fields cluster/schemas/schema
 		cluster/operate/records/formats storage/inspect/decode cluster/security/sso
 		cluster/operate/clientreport cluster/operate/connect cluster/operate/admincall`,
@@ -193,7 +194,7 @@ var allowedImports = map[string]string{
 	"cluster/schemas/schema":        "",
 	"cluster/security/clientlogin":  "storage/bucket/awskeys cluster/security/sasl cluster/security/sso cluster/security/tlskeys cluster/operate/subjects",
 	"cluster/security/escape":       "",
-	"cluster/security/protection": `wire storage/vfs metadata metadata/config metadata/control metadata/feed cluster/admin
+	"cluster/security/protection": `cluster/admin/door wire storage/vfs metadata metadata/config metadata/control metadata/feed cluster/admin
 		cluster/api cluster/auth cluster/datadir cluster/internal/peers/calls cluster/internal/peers/gossip
 		cluster/internal/peers/rpc cluster/internal/peers/secrets cluster/internal/sockets cluster/lifecycle cluster/listen
 		cluster/listen/login cluster/measure cluster/mirror cluster/security/escape cluster/security/sasl

@@ -2,8 +2,9 @@ package config
 
 // The settings of the schema registry's listener.
 const (
-	RegistryListener = "registry.listener"
-	RegistryProtocol = "registry.security.protocol"
+	RegistryListener  = "registry.listener"
+	RegistryProtocol  = "registry.security.protocol"
+	RegistryPasswords = "registry.password.login.enable"
 )
 
 // NoRegistry as the value of [RegistryListener] opens no listener.
@@ -38,6 +39,7 @@ var (
 var registryKeys = []Key{
 	{Name: RegistryListener, Scope: Broker, Type: String, Default: "127.0.0.1:9681", Doc: "HTTP for the schema registry, as host:port, or none. In a cluster that was founded before release 0.4, the default is none. Flag --registry. (kraftgo's own)"},
 	{Name: RegistryProtocol, Scope: Broker, Type: String, NullDefault: true, OneOf: []string{"PLAINTEXT", "SASL_SSL"}, Doc: "SASL_SSL: the schema registry speaks HTTPS, with the certificate of the listeners for clients, and every caller logs in. By default it is as admin.security.protocol. (kraftgo's own)"},
+	{Name: RegistryPasswords, Scope: Broker, Type: Boolean, Default: "false", Doc: "true: a user's password alone logs in to the schema registry, even if no listener for clients would take it, or only with a client certificate. (kraftgo's own)"},
 	{Name: "schema.validation.key", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Doc: "As schema.validation.value, for keys. (kraftgo's own)"},
 	{Name: "schema.validation.value", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Doc: "id: a value must name a schema of the topic's subject. full: it must also fit that schema. count-id and count-full count such records, and refuse none. (kraftgo's own)"},
 	{Name: "confluent.key.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Doc: "true stands for schema.validation.key=id, unless that is set."},

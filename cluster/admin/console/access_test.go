@@ -226,11 +226,12 @@ func TestLoginsEndAndAreLimited(t *testing.T) {
 	if r := u.do("/login?next=//evil.example", values("user", "admin", "password", w.password)); r.path != "/" {
 		t.Errorf("a login leads to %s, want /", r.path)
 	}
-	for i, want := range []int{401, 401, 401, 401, 401, 429} {
-		if r := u.do("/login", values("user", "admin", "password", fmt.Sprint("guess", i))); r.status != want {
-			t.Errorf("guess %d has status %d, want %d", i, r.status, want)
+	for i := range 5 {
+		if r := u.do("/login", values("user", "admin", "password", fmt.Sprint("guess", i))); r.status != http.StatusUnauthorized {
+			t.Errorf("guess %d has status %d, want 401", i, r.status)
 		}
 	}
+	w.logIn("admin", w.password) // the guesses of another person at this address only delay it
 	w.addUser("colleague")
 	w.logIn("colleague", userPassword)
 }

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/door"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -179,19 +179,17 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 		c.showLogin(w, r, http.StatusBadRequest, "The form is damaged, or longer than 64 KiB.")
 		return
 	}
-	user, mechanisms := readLogin(r)
-	if !c.logins.begin(browserOf(r), user, time.Now()) {
-		w.Header().Set("Retry-After", "60")
-		c.showLogin(w, r, http.StatusTooManyRequests, "Too many logins of this user, or from your address, have failed. Try again in a minute.")
+	s, err := c.authenticateForm(r)
+	if errors.Is(err, door.ErrTooManyLogins) {
+		w.Header().Set("Retry-After", "10")
+		c.showLogin(w, r, http.StatusTooManyRequests, door.TooManyLoginsText)
 		return
 	}
-	s, err := c.authenticate(r, user, mechanisms)
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {
 		c.showLogin(w, r, http.StatusUnauthorized, "The cluster refuses this login. Check the user and the password or token.")
 		return
 	}
 	if err == nil {
-		c.logins.forgive(browserOf(r), user)
 		s, err = c.addSession(s)
 	}
 	if err != nil {
@@ -202,6 +200,17 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 		old.end()
 	}
 	s.enter(w, r, localTarget(r.URL.Query().Get("next")))
+}
+
+// authenticateForm tries the login of a form, within the limits on failed logins.
+func (c *Console) authenticateForm(r *http.Request) (s *session, err error) {
+	user, mechanisms := readLogin(r)
+	secret := cmp.Or(r.PostFormValue("password"), r.PostFormValue("token"))
+	err = c.logins.failures.Try(r.Context(), browserOf(r), user, secret, func() (err error) {
+		s, err = c.authenticate(r, user, mechanisms)
+		return err
+	})
+	return s, err
 }
 
 // localTarget returns next if it is a path of this console, and otherwise "/".

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"net/netip"
 	"net/url"
 	"regexp"
 	"strings"
@@ -85,36 +84,6 @@ func TestHistoriesOfBrokersAreCombined(t *testing.T) {
 	}
 	if c := newChart("", series[3], formatMillis); c.Line != "M600.0,10.0 h0" || c.Now != "9 ms" {
 		t.Errorf("the chart of a gap and a point is %+v", c)
-	}
-}
-
-func TestFailedLoginsAreCountedByNetwork(t *testing.T) {
-	var l loginLimits
-	now := time.Now()
-	for i := range maxFailedLogins + 1 {
-		address := netip.MustParseAddr(fmt.Sprint("2001:db8::", i+1))
-		if l.begin(address, "alice", now) {
-			l.forgive(address, "alice") // a login with the right password takes back no guess
-		}
-		if got := l.begin(address, "alice", now); got != (i < maxFailedLogins) {
-			t.Errorf("guess %d is allowed: %v", i, got)
-		}
-	}
-	if !l.begin(netip.MustParseAddr("2001:db8:1::1"), "alice", now) || !l.begin(netip.MustParseAddr("2001:db8::1"), "alice", now.Add(loginWindow)) {
-		t.Error("another network, or the same one a minute later, may not log in")
-	}
-}
-
-func TestOnePersonBehindAProxyLocksNoOtherOut(t *testing.T) {
-	var l loginLimits
-	proxy, now := netip.MustParseAddr("10.0.0.1"), time.Now()
-	for range 2 * maxFailedLoginsOfAddress {
-		l.begin(proxy, "alice", now)
-	}
-	for i := maxFailedLogins; i <= maxFailedLoginsOfAddress; i++ {
-		if got := l.begin(proxy, fmt.Sprint("user", i), now); got != (i < maxFailedLoginsOfAddress) {
-			t.Errorf("after %d failed logins of its address, another user may try: %v", i, got)
-		}
 	}
 }
 

@@ -34,7 +34,7 @@ func TestOnlySettingsOfOneNodeAndOfSecurityNeedARestart(t *testing.T) {
 		cluster.pod.name cluster.pod.uid cluster.pod.listener cluster.bucket.url cluster.bucket.key.file cluster.bucket.window.ms
 		cluster.bucket.interval.ms cluster.restore.url cluster.restore.time cluster.restore.point cluster.restore.nodes
 		cluster.restore.topics cluster.restore.exclude.topics cluster.restore.skip.damage
-		cluster.restore.take.over registry.listener registry.security.protocol telemetry.max.bytes`)
+		cluster.restore.take.over registry.listener registry.password.login.enable registry.security.protocol telemetry.max.bytes`)
 	for _, k := range config.All(config.Broker) {
 		family, _, _ := strings.Cut(k.Name, ".")
 		wantFixed := slices.Contains(fixed, k.Name) || slices.Contains([]string{"ssl", "sasl", "delegation", "audit", "config", "console"}, family)

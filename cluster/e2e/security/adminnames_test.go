@@ -12,7 +12,7 @@ import (
 )
 
 // Prometheus and 'cluster bundle' reach the admin listener by its own address, or by the name that
-// clients get. The certificate has both, and the listener serves both.
+// clients get. The certificate has both, and the listener asks for a login under both.
 func TestTheAdminListenerAcceptsTheNodesNames(t *testing.T) {
 	dir := t.TempDir()
 	n, err := cluster.Start(t.Context(), cluster.Config{Data: dir, Found: true, Secure: true, Settings: map[string]string{
@@ -31,8 +31,8 @@ func TestTheAdminListenerAcceptsTheNodesNames(t *testing.T) {
 	for _, c := range []struct {
 		serverName, host string
 		want             int
-	}{{"127.0.0.2", "127.0.0.2", 200}, {"kafka-1.test", "KAFKA-1.test:9644", 200}, {"localhost", "other.test", 403}} {
-		request, _ := http.NewRequest(http.MethodGet, "https://"+n.Address().Admin+"/healthz", nil)
+	}{{"127.0.0.2", "127.0.0.2", 401}, {"kafka-1.test", "KAFKA-1.test:9644", 401}, {"localhost", "other.test", 403}} {
+		request, _ := http.NewRequest(http.MethodGet, "https://"+n.Address().Admin+"/metrics", nil)
 		request.Host = c.host
 		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: c.serverName}, DisableKeepAlives: true}
 		response, err := transport.RoundTrip(request)
