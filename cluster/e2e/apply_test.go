@@ -93,7 +93,7 @@ func TestApplyToKafka(t *testing.T) {
 	must("groups:\n- name: a\n  settings:\n    share.isolation.level: all", 2, ":4: change the settings of group a", asRoot...)
 
 	// Kafka does not say that root is a super user.
-	must("users: []", 0, "kept user root: it may be a super user", "apply", "-", "--prune", "-b", plain)
-	must("topics: [{name: orders, delete: true}]\nusers: [{name: bob, delete: true}]\nacls: []\nquotas: []", 0, "made 15 changes", append(asRoot, "--prune")...)
+	must("users: []", 2, "kept user root: it may be a super user", "apply", "-", "--prune", "-b", plain)
+	must("topics: [{name: orders, delete: true}]\nusers: [{name: alice}, {name: bob, delete: true}, {name: carol}]\nacls: []\nquotas: []", 0, "made 15 changes", append(asRoot, "--prune")...)
 	soon("", 0, "acls: []\nquotas: []\n", "export", "--only", "acls,quotas", "-b", plain)
 }

@@ -52,11 +52,11 @@ const (
 // records returns about how many records of metadata a change makes.
 func (c *Change) records() int {
 	switch {
-	case c.step == setPasswords || c.step == removePasswords:
+	case c.step == createUsers || c.step == setPasswords || c.step == removePasswords:
 		return maxBatchRecords // each user has requests of its own
 	case c.step == setSchemaLevels || c.step == registerSchemas || c.step == deleteSubjects:
 		return maxBatchRecords // each has requests of its own, and may need the one before it
-	case c.step == deleteTopics || c.step == removeACLs:
+	case c.step == deleteTopics || c.step == removeAllows || c.step == removeDenies:
 		return 10 // these take brokers longer
 	case c.topic == nil:
 		return 1 + len(c.settings) + len(c.quotas.Values)

@@ -12,6 +12,8 @@ type Plan struct {
 	Changes  []*Change `json:"changes"`  // in the order in which they are made
 	Notes    Problems  `json:"notes"`    // differences that stay, and what could not be compared
 	Refusals Problems  `json:"refusals"` // if there are any, the plan cannot be applied
+	// Undecided has the principals that are kept on a guess. The changes can be made, but the cluster still differs then.
+	Undecided Problems `json:"undecided,omitempty"`
 
 	losses int // how many of the refusals [Options.Force] overrides
 }
@@ -84,6 +86,9 @@ func (c *Change) String() string {
 func (c *Change) subject() string { return c.Kind + " " + escape.Name(c.Name) }
 
 // step is a kind of request. Steps are made in the order of their values.
+//
+// A run may end after any request, and a request may fail in part. The order of users and ACLs ensures that no
+// such state allows what neither the cluster nor the files allowed.
 type step int
 
 const (
@@ -94,11 +99,17 @@ const (
 	setQuotas
 	setSchemaLevels // before the schemas that they are to allow
 	registerSchemas // each after those that it refers to
-	setPasswords
-	addACLs // after the steps whose rights a new ACL could take away
+	setPasswords    // of existing users
+	removePasswords // before a new ALLOW for all users would count for those who are to go
+	// closeCluster adds the first ACLs of a cluster that is open without any. They are one request, since
+	// the first of them may end the caller's right to add more.
+	closeCluster
+	addDenies // after the steps whose rights a new ACL could take away
+	addAllows // before the old ones go, so that clients lose no right that both give
 	deleteTopics
 	deleteSubjects
-	removePasswords
-	removeACLs // after users, so that a user who is to go cannot log in when its DENY is gone
+	removeAllows
+	createUsers // when their DENYs are there, and the old ALLOWs are gone
+	removeDenies
 	removeQuotas
 )

@@ -1,6 +1,7 @@
 package declare
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // guard decides which users and ACLs are never pruned.
@@ -27,12 +29,19 @@ type guard struct {
 	isAdministrator  map[string]bool // by principal
 	describesCluster map[string]bool // by principal
 	isMentioned      map[string]bool // by principal: the files have the user, or an ACL for it
+	isListed         map[string]bool // by principal: the files have the user
+	isOpen           bool            // every client may alter the cluster, until that gets its first ACL
+	lacksGroups      bool            // the brokers take no groups from tokens
+
+	kept leftovers // filled in by the plans of users and ACLs
 }
 
 const (
 	everyUser = "User:*"
 	// mirrorPrefix begins the principal with whose rights a mirror's groups write dead letters.
 	mirrorPrefix = "User:kraftgo-mirror-"
+	// metricsUser is added by the Helm chart, from a file of its own.
+	metricsUser = "User:kraftgo-metrics"
 )
 
 func principalOf(user string) string { return auth.User(user).String() }
@@ -82,6 +91,8 @@ func (g *guard) readSettings(settings []operate.Setting) {
 			g.hidesSuperUsers = g.hidesSuperUsers || strings.HasPrefix(value, "SCRAM-")
 		case "allow.everyone.if.no.acl.found":
 			g.rules.AllowIfNoACL = s.Secret || strings.EqualFold(value, "true")
+		case config.GroupsClaim:
+			g.lacksGroups = value == "" && !s.Secret
 		case "cluster.acls":
 			g.isUnenforced = value == "stored"
 		}
@@ -95,7 +106,9 @@ func (g *guard) classify(want *State) {
 	for _, a := range want.acls {
 		all, g.isMentioned[a.Principal] = append(all, a.ACL), true
 	}
+	g.isListed = map[string]bool{}
 	for _, u := range want.users {
+		g.isListed[principalOf(u.name)] = true
 		g.isMentioned[principalOf(u.name)] = true
 	}
 	for _, a := range all {
@@ -109,29 +122,46 @@ func (g *guard) classify(want *State) {
 			g.describesCluster[a.Principal] = a.Principal != everyUser
 		}
 	}
-	isOpen := g.rules.AllowIfNoACL && !slices.ContainsFunc(g.acls, func(a operate.ACL) bool { return a.Type == auth.Cluster })
-	g.mayAnyoneAlter = g.aclsErr != nil || g.isUnenforced || isOpen || g.isAdministrator[everyUser]
+	g.isOpen = g.rules.AllowIfNoACL && !slices.ContainsFunc(g.acls, func(a operate.ACL) bool { return a.Type == auth.Cluster })
+	g.mayAnyoneAlter = g.aclsErr != nil || g.isUnenforced || g.isOpen || g.isAdministrator[everyUser]
+}
+
+func (g *guard) isSuperUser(principal string) bool {
+	parsed, _ := auth.ParsePrincipal(principal)
+	return g.rules.SuperUsers[parsed]
 }
 
 // whyKeep returns why the passwords and ACLs of a principal are not pruned, or "" if they are. An
 // unknown caller is kept as a super user or an administrator, unless any client may prune.
 func (g *guard) whyKeep(principal string) string {
-	parsed, _ := auth.ParsePrincipal(principal)
+	return cmp.Or(g.ruleToKeep(principal), g.guessToKeep(principal))
+}
+
+// ruleToKeep returns the reasons of whyKeep with which a run succeeds.
+func (g *guard) ruleToKeep(principal string) string {
 	switch {
 	case principal == g.caller:
 		return "this command runs as " + principal
-	case g.rules.SuperUsers[parsed]:
+	case g.isSuperUser(principal):
 		return principal + " is a super user"
 	case g.isAdministrator[principal]:
 		return principal + " may administer the cluster"
 	case strings.HasPrefix(principal, mirrorPrefix):
 		return principal + " belongs to a mirror"
-	case g.describesCluster[principal] && !g.isMentioned[principal]:
-		return principal + " may describe the cluster, as the login of another cluster's mirror does, and the files do not mention it"
+	case principal == metricsUser && !g.isListed[principal]:
+		return principal + " belongs to the Helm chart"
 	case g.mirrorOfACLs != "":
 		return fmt.Sprintf("the mirror %s copies ACLs, for the users of its source", g.mirrorOfACLs)
 	case g.caller == "" && g.mayAnyoneAlter:
 		return "this command logs in with a certificate, ticket or token, and could be any user"
+	}
+	return ""
+}
+
+// guessToKeep returns the reason of whyKeep that fits a user who was taken out of the files just as well.
+func (g *guard) guessToKeep(principal string) string {
+	if g.describesCluster[principal] && !g.isMentioned[principal] {
+		return principal + " may describe the cluster, as the login of another cluster's mirror does, and the files do not mention it"
 	}
 	return ""
 }

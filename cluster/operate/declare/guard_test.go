@@ -16,6 +16,7 @@ func planACLsOf(t *testing.T, g *guard, have, want string) *Plan {
 	p := &planner{Options: Options{Prune: true}, want: mustLoad(t, "acls: ["+want+"]"), plan: &Plan{}}
 	g.classify(p.want)
 	p.planACLs(g)
+	p.sortChanges()
 	return p.plan
 }
 
@@ -72,6 +73,13 @@ func TestUsersThatBrokersMayNeedAreDeletedOnlyByName(t *testing.T) {
 	}
 }
 
+func TestTheFirstACLsOfAnOpenClusterAreOneRequest(t *testing.T) {
+	plan := planACLsOf(t, kafkaGuard("User:ops", "allow.everyone.if.no.acl.found"), "", "{user: bob, deny: all, cluster: true}, {user: ops, allow: all, cluster: true}")
+	if got := batches(plan.Changes); len(got) != 1 {
+		t.Errorf("the requests are %v; want one, since the DENY alone locks the caller out", got)
+	}
+}
+
 func TestAHalfFinishedRunAllowsNoMoreThanBeforeOrAfter(t *testing.T) {
 	plan := planACLsOf(t, kafkaGuard("User:ops"), "{user: old, deny: read, topic: a}, {user: old, allow: read, topic: '*'}",
 		"{user: new, allow: read, topic: '*'}, {user: new, deny: read, topic: a}, {user: ops, allow: alter, cluster: true}")
@@ -79,9 +87,9 @@ func TestAHalfFinishedRunAllowsNoMoreThanBeforeOrAfter(t *testing.T) {
 	for _, c := range plan.Changes {
 		got += c.String() + "\n"
 	}
-	const want = `+ acl User:ops may alter cluster
-+ acl User:new may not read topic a
+	const want = `+ acl User:new may not read topic a
 + acl User:new may read topic *
++ acl User:ops may alter cluster
 - acl User:old may read topic *
 - acl User:old may not read topic a
 `

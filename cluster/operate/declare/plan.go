@@ -101,9 +101,13 @@ func (p *planner) listMirrors(ctx context.Context) ([]operate.Mirror, error) {
 	return p.mirrors, p.mirrorsErr
 }
 
+func (p *planner) sortChanges() {
+	slices.SortStableFunc(p.plan.Changes, func(a, b *Change) int { return int(a.step - b.step) })
+}
+
 // validate puts the changes in order, and has the brokers check those that they can check.
 func (p *planner) validate(ctx context.Context) error {
-	slices.SortStableFunc(p.plan.Changes, func(a, b *Change) int { return int(a.step - b.step) })
+	p.sortChanges()
 	for _, batch := range batches(p.plan.Changes) {
 		if !canValidate(batch[0].step) {
 			continue

@@ -3,8 +3,10 @@ package declare
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -14,7 +16,8 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
-// planAccess plans users and ACLs. They go together, since ACLs decide which users are kept.
+// planAccess plans users and ACLs. They go together, since ACLs decide which users are kept,
+// and those decide which DENYs are kept.
 func (p *planner) planAccess(ctx context.Context) error {
 	hasACLs, hasUsers := len(p.want.acls) > 0 || p.prunes(ACLs), len(p.want.users) > 0 || p.prunes(Users)
 	var guard *guard
@@ -25,13 +28,17 @@ func (p *planner) planAccess(ctx context.Context) error {
 		}
 	}
 	before := len(p.plan.Changes)
-	if hasACLs {
-		p.planACLs(guard)
-	}
 	if hasUsers {
-		if err := p.planUsers(ctx, guard); err != nil {
+		existing, err := p.users(ctx)
+		if err != nil {
 			return err
 		}
+		if err := p.planUsers(ctx, guard, existing); err != nil {
+			return err
+		}
+	}
+	if hasACLs {
+		p.planACLs(guard)
 	}
 	if len(p.plan.Changes) == before {
 		return nil
@@ -58,50 +65,124 @@ func (p *planner) planACLs(g *guard) {
 	}
 	var added, removed []acl
 	for _, a := range p.want.acls {
+		// A DENY without effect is a hole, so each run reports it.
+		if a.Deny || !exists[a.ACL] {
+			p.noteNoEffect(g, a)
+		}
 		if !exists[a.ACL] && !isWanted[a.ACL] {
-			p.checkNewACL(a)
+			p.checkHost(a)
 			added = append(added, a)
 		}
 		isWanted[a.ACL] = true
 	}
+	if p.prunes(ACLs) {
+		removed = p.chooseRemovals(g, isWanted)
+		p.refuseInheritedRights(g)
+	}
+	p.plan.Refusals = append(p.plan.Refusals, g.lockouts(added, removed)...)
+	for _, a := range added {
+		p.add(&Change{Action: actionCreate, Kind: "acl", Name: a.ACL.String(), at: a.at, step: g.stepToAdd(a), acl: a.ACL})
+	}
+	for _, a := range removed {
+		step := removeAllows
+		if a.Deny {
+			step = removeDenies
+		}
+		p.add(&Change{Action: actionDelete, Kind: "acl", Name: a.ACL.String(), step: step, acl: a.ACL})
+	}
+}
+
+func (g *guard) stepToAdd(a acl) step {
+	switch {
+	case g.isOpen && a.Type == auth.Cluster:
+		return closeCluster
+	case a.Deny:
+		return addDenies
+	}
+	return addAllows
+}
+
+// chooseRemovals returns the ACLs to prune, and notes why others stay that the files lack.
+func (p *planner) chooseRemovals(g *guard, isWanted map[operate.ACL]bool) (removed []acl) {
 	kept := map[string]int{} // by reason
 	for _, a := range g.acls {
-		if isWanted[a] || !p.prunes(ACLs) || !slices.Contains(resourceTypes, a.Type) {
+		if isWanted[a] || !slices.Contains(resourceTypes, a.Type) {
 			continue
 		}
-		if reason := g.whyKeep(a.Principal); reason != "" {
-			kept[reason]++
-		} else {
+		reason := g.whyKeep(a.Principal)
+		if reason == "" {
 			removed = append(removed, acl{ACL: a})
+			continue
 		}
+		kept[reason]++
+		g.kept.acls = append(g.kept.acls, a)
+		p.reportGuess(g, a.Principal)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(kept)) {
 		p.note(Place{}, "kept %s: %s", plural.Count(kept[reason], "ACL"), reason)
 	}
-	p.plan.Refusals = append(p.plan.Refusals, g.lockouts(added, removed)...)
-	// If a run ends half way, the caller must still have its rights, and no ALLOW may be in force
-	// without the DENY that limits it.
-	rank := func(a acl) int {
-		return slices.Index([]bool{a.Principal == g.caller && !a.Deny, a.Deny, true}, true)
+	return slices.DeleteFunc(removed, func(a acl) bool {
+		if !a.Deny {
+			return false
+		}
+		limited := g.limitedBy(a.ACL, p.want.acls)
+		if limited != "" {
+			p.note(Place{}, "kept the ACL '%s': it limits %s, which is kept. It is pruned once the files have that principal with all its ACLs; "+
+				"'kraftgo acl revoke' removes it at once", a.ACL, limited)
+		}
+		return limited != ""
+	})
+}
+
+// refuseInheritedRights refuses new users that would get an ALLOW which is kept and which the files lack,
+// such as one of a former administrator with the same name.
+func (p *planner) refuseInheritedRights(g *guard) {
+	// A mirror copies ACLs for the very users that are then created here.
+	if g.mirrorOfACLs != "" || g.isUnenforced {
+		return
 	}
-	slices.SortStableFunc(added, func(a, b acl) int { return rank(a) - rank(b) })
-	slices.SortStableFunc(removed, func(a, b acl) int { return rank(b) - rank(a) })
-	for _, a := range added {
-		p.add(&Change{Action: actionCreate, Kind: "acl", Name: a.ACL.String(), at: a.at, step: addACLs, acl: a.ACL})
-	}
-	for _, a := range removed {
-		p.add(&Change{Action: actionDelete, Kind: "acl", Name: a.ACL.String(), step: removeACLs, acl: a.ACL})
+	for _, c := range p.plan.Changes {
+		user := principalOf(c.Name)
+		if c.step != createUsers || g.isSuperUser(user) {
+			continue
+		}
+		i := slices.IndexFunc(g.kept.acls, func(a operate.ACL) bool { return !a.Deny && (a.Principal == user || a.Principal == everyUser) })
+		if i >= 0 {
+			p.refuse(c.at, "the new user %s would get the ACL '%s', which the files lack and which is never pruned. List it in the files, or remove it with 'kraftgo acl revoke'", c.Name, g.kept.acls[i])
+		}
 	}
 }
 
-// checkNewACL reports an ACL that brokers would store, and never apply.
-func (p *planner) checkNewACL(a acl) {
-	if _, err := syntax.ParseHost(a.Host, true); err != nil && a.Host != operate.AnyHost {
-		if problem := problemf(a.at, "host %s: want an IP address or a network such as 10.0.0.0/8; brokers know no names of hosts", a.Host); !slices.Contains(p.plan.Refusals, problem) {
-			p.plan.Refusals = append(p.plan.Refusals, problem)
-		}
+// reportGuess adds a principal that is kept to [Plan.Undecided], unless a rule keeps it.
+func (p *planner) reportGuess(g *guard, principal string) {
+	if g.ruleToKeep(principal) != "" {
+		return
 	}
+	remove := "use 'kraftgo acl revoke'"
+	if name, isUser := strings.CutPrefix(principal, "User:"); isUser {
+		remove = fmt.Sprintf("list it under users as {name: %q, delete: true}", name)
+	}
+	p.plan.Undecided.addOnce(problemf(Place{}, "%s is kept on a guess. To keep it, list it and its ACLs in the files, as 'kraftgo export' prints them. To remove it, %s", principal, remove))
+}
+
+func hasValidHost(a operate.ACL) bool {
+	_, err := syntax.ParseHost(a.Host, true)
+	return err == nil || a.Host == operate.AnyHost
+}
+
+// checkHost refuses a new ACL whose host brokers would store, and never match.
+func (p *planner) checkHost(a acl) {
+	if !hasValidHost(a.ACL) {
+		p.plan.Refusals.addOnce(problemf(a.at, "host %s: want an IP address or a network such as 10.0.0.0/8; brokers know no names of hosts", a.Host))
+	}
+}
+
+// noteNoEffect reports an ACL that brokers store, and never apply.
+func (p *planner) noteNoEffect(g *guard, a acl) {
 	if a.Operation != auth.OpAll && !slices.Contains(syntax.OperationsOn[a.Type], a.Operation) {
 		p.note(a.at, "the ACL '%s' has no effect: brokers never check %s on a %s", a.ACL, operate.CommandWord(a.Operation), operate.CommandWord(a.Type))
+	}
+	if why := g.whyNoMatch(a.ACL); a.Deny && why != "" {
+		p.plan.Notes.addOnce(problemf(a.at, "the DENY for %s on %s %s", a.Principal, a.ResourceText(), why))
 	}
 }

@@ -24,11 +24,7 @@ type storedUser struct {
 }
 
 // planUsers plans passwords. g may be nil if users are not pruned.
-func (p *planner) planUsers(ctx context.Context, g *guard) error {
-	existing, err := p.users(ctx)
-	if err != nil {
-		return err
-	}
+func (p *planner) planUsers(ctx context.Context, g *guard, existing []operate.User) error {
 	have := map[string]storedUser{}
 	for _, u := range existing {
 		have[u.Name] = storedUser{map[string]int32{}, map[string]Login{}}
@@ -68,6 +64,8 @@ func (p *planner) planUsers(ctx context.Context, g *guard) error {
 		}
 		if reason := cmp.Or(g.whyKeep(principalOf(u.Name)), g.whyKeepUnnamedUsers()); reason != "" {
 			p.note(Place{}, "kept user %s: %s", u.Name, reason)
+			g.kept.users = append(g.kept.users, principalOf(u.Name))
+			p.reportGuess(g, principalOf(u.Name))
 		} else {
 			p.planRemoval(Place{}, u.Name, have[u.Name].mechanisms())
 		}
@@ -160,9 +158,10 @@ func (p *planner) planCredentials(u user, stored storedUser, mechanisms []string
 		p.refuse(u.passwordAt, "user %s: %s", u.name, why)
 		return
 	}
-	c := &Change{Action: actionCreate, Kind: "user", Name: u.name, at: u.at, step: setPasswords, password: u.password}
+	c := &Change{Action: actionCreate, Kind: "user", Name: u.name, at: u.at, step: createUsers, password: u.password}
 	if len(stored.iterations) > 0 {
 		c.Action = actionChange
+		c.step = setPasswords
 	}
 	c.Details = []string{"new password for " + strings.Join(mechanisms, " and ")}
 	for _, mechanism := range mechanisms {

@@ -2,6 +2,7 @@ package declare
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -42,6 +43,12 @@ func (p Problem) String() string {
 
 // Problems is an error with a line for each problem.
 type Problems []Problem
+
+func (list *Problems) addOnce(p Problem) {
+	if !slices.Contains(*list, p) {
+		*list = append(*list, p)
+	}
+}
 
 // maxListedProblems is how many problems the text of an error has.
 const maxListedProblems = 20

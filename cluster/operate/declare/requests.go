@@ -41,7 +41,7 @@ func (c *Client) request(ctx context.Context, batch []*Change, validateOnly bool
 	switch batch[0].step {
 	case deleteTopics:
 		return c.deleteTopics(ctx, batch)
-	case addACLs, removeACLs:
+	case closeCluster, addDenies, addAllows, removeAllows, removeDenies:
 		return make([]error, len(batch)), c.alterACLs(ctx, batch)
 	}
 	results := make([]error, len(batch))
@@ -172,7 +172,7 @@ func (c *Client) alterACLs(ctx context.Context, batch []*Change) error {
 	for _, change := range batch {
 		list = append(list, change.acl)
 	}
-	if batch[0].step == addACLs {
+	if batch[0].Action == actionCreate {
 		return c.cluster.AddACLs(ctx, list...)
 	}
 	_, err := c.cluster.RemoveACLs(ctx, list...)
@@ -181,7 +181,7 @@ func (c *Client) alterACLs(ctx context.Context, batch []*Change) error {
 
 func (c *Client) alterUser(ctx context.Context, change *Change) (err error) {
 	for _, credential := range change.credentials {
-		if change.step == setPasswords {
+		if change.step != removePasswords {
 			err = c.cluster.SetPassword(ctx, change.Name, change.password, credential)
 		} else {
 			err = c.cluster.DeletePassword(ctx, change.Name, credential.Mechanism)

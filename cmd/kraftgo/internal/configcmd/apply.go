@@ -78,6 +78,17 @@ func applyOptions(c *cli.Context, s *connection.Session) (declare.Options, error
 	return options, err
 }
 
+// reportUndecided returns the result of a run that keeps users on a guess.
+func reportUndecided(c *cli.Context, plan *declare.Plan) error {
+	if !c.Bool("dry-run") {
+		return exit.Refuse("%w", plan.Undecided)
+	}
+	for _, problem := range plan.Undecided {
+		output.PrintNote(c, "warning: %s", problem)
+	}
+	return exit.Logged(exit.ErrDiffers)
+}
+
 // carryOut shows a plan, and applies it unless --dry-run is set.
 func carryOut(ctx context.Context, c *cli.Context, client *declare.Client, plan *declare.Plan) error {
 	isJSON := c.String("format") == "json"
@@ -112,6 +123,10 @@ func carryOut(ctx context.Context, c *cli.Context, client *declare.Client, plan 
 		} else {
 			summary = "made " + changes
 		}
+	}
+	if summary != "" && len(plan.Undecided) > 0 {
+		summary += ", but the cluster has more than the files"
+		result = reportUndecided(c, plan)
 	}
 	if isJSON {
 		if err := output.PrintData(c, plan, nil); err != nil {

@@ -158,10 +158,10 @@ func TestPruneLocksNoAdministratorOut(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	login := sh.StartWithACLs(t)
-	users := []string{"ops", "other-admin", "remote", "kraftgo-mirror-a", "gone", "app"}
+	users := []string{"ops", "other-admin", "remote", "kraftgo-mirror-a", "kraftgo-metrics", "gone", "app"}
 	applies(t, sh, `
 topics: [{name: old}]
-users: [{name: ops}, {name: other-admin}, {name: remote}, {name: kraftgo-mirror-a}, {name: gone}, {name: app}]
+users: [{name: ops}, {name: other-admin}, {name: remote}, {name: kraftgo-mirror-a}, {name: kraftgo-metrics}, {name: gone}, {name: app}]
 acls:
 - {user: ops, allow: [alter, alter-configs], cluster: true}
 - {user: ops, allow: [create, describe], topic: "*"}
@@ -170,6 +170,8 @@ acls:
 - {user: remote, allow: describe, cluster: true}
 - {user: remote, allow: read, topic: "*"}
 - {user: kraftgo-mirror-a, allow: read, topic: a}
+- {user: kraftgo-metrics, allow: describe, cluster: true}
+- {user: "*", deny: read, topic: salaries}
 - {user: gone, allow: read, topic: a}
 - {user: app, allow: [read, write], topic: a}
 quotas: [{user: app, produce: 1MB, fetch: 1MB}, {user: gone, fetch: 1MB}]
@@ -190,10 +192,12 @@ quotas: [{user: app, produce: 1MB, fetch: 1MB}, {user: gone, fetch: 1MB}]
 
 	// Brokers cannot validate a deletion, so this run fails half way.
 	const topics = "topics: [{name: fresh}, {name: old, delete: true}]"
-	applies(t, sh, file+topics, 2, pruning, "made 1 of 7 changes", "standard input:4: delete topic old")
+	applies(t, sh, file+topics, 2, pruning, "made 2 of 7 changes", "standard input:4: delete topic old")
 	sh.Must(t, "", "acl", "grant", "ops", "delete", "topic", "old")
-	applies(t, sh, file+topics, 0, pruning, "made 6 changes", "- topic old", "- user gone", "- acl User:gone may read topic a", "- acl User:app may write topic a",
+	applies(t, sh, file+topics, 2, pruning, "made 5 changes", "- topic old", "- acl User:gone may read topic a", "- acl User:app may write topic a",
 		"- quota user app: produce=1MB", "- quota user gone", "kept user ops", "kept user other-admin", "kept user remote", "kept user kraftgo-mirror-a")
+	applies(t, sh, file, 3, append(pruning, "--dry-run"), "User:remote is kept on a guess", `{name: "remote", delete: true}`, "salaries': it limits User:remote")
+	applies(t, sh, file+"---\nusers: [{name: remote, delete: true}]", 0, pruning, "- user remote", "- acl User:* may not read topic salaries", "kept user kraftgo-metrics")
 	applies(t, sh, file+topics, 0, pruning, "nothing to change", "kept 5 ACLs: this command runs as User:ops")
 }
 

@@ -1,0 +1,106 @@
+package declare
+
+import (
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+// This file finds the DENYs that must not be pruned, and those that can never match.
+
+// leftovers are the users and ACLs that stay although the files lack them. Without a DENY that limits
+// them, they would have a right that neither the cluster nor the files gave.
+type leftovers struct {
+	users []string // principals
+	acls  []operate.ACL
+}
+
+// limitedBy returns the principal of a leftover that a DENY limits, or "".
+func (g *guard) limitedBy(deny operate.ACL, wanted []acl) string {
+	for _, a := range g.kept.acls {
+		if !g.isSuperUser(a.Principal) && mayShareCaller(deny.Principal, a.Principal) && overrides(deny, a) {
+			return a.Principal
+		}
+	}
+	for _, user := range g.kept.users {
+		// A login with a password has no groups.
+		appliesToUser := func(a operate.ACL) bool { return a.Principal == user || a.Principal == everyUser }
+		if g.isSuperUser(user) || !appliesToUser(deny) {
+			continue
+		}
+		if g.rules.AllowIfNoACL || slices.ContainsFunc(wanted, func(a acl) bool { return appliesToUser(a.ACL) && overrides(deny, a.ACL) }) {
+			return user
+		}
+	}
+	return ""
+}
+
+// mayShareCaller reports whether ACLs for two principals can apply to one client. Any user may be in any groups.
+func mayShareCaller(a, b string) bool {
+	areUsers := strings.HasPrefix(a, "User:") && strings.HasPrefix(b, "User:")
+	return !areUsers || a == b || a == everyUser || b == everyUser
+}
+
+// overrides reports whether a DENY forbids a part of what another ACL allows, if both apply to a client.
+func overrides(deny, allow operate.ACL) bool {
+	sharesResource := deny.Type == allow.Type && (coversName(deny, allow.Name) || coversName(allow, deny.Name))
+	return !allow.Deny && sharesResource && sharesOperation(deny.Operation, allow.Operation) && mayShareAddress(deny.Host, allow.Host)
+}
+
+func coversName(a operate.ACL, name string) bool {
+	if a.Prefix {
+		return strings.HasPrefix(name, a.Name)
+	}
+	return a.Name == "*" || a.Name == name
+}
+
+// impliedBy has the operations whose ALLOW also allows another one.
+var impliedBy = map[auth.Operation][]auth.Operation{
+	auth.Describe:        {auth.Read, auth.Write, auth.Delete, auth.Alter},
+	auth.DescribeConfigs: {auth.AlterConfigs},
+}
+
+func sharesOperation(denied, allowed auth.Operation) bool {
+	return denied == allowed || denied == auth.OpAll || allowed == auth.OpAll || slices.Contains(impliedBy[denied], allowed)
+}
+
+func mayShareAddress(a, b string) bool {
+	x, y := networkOf(a), networkOf(b)
+	return !x.IsValid() || !y.IsValid() || x.Overlaps(y)
+}
+
+// networkOf returns the addresses of an ACL's host. The result is not valid for "*".
+func networkOf(host string) netip.Prefix {
+	if address, err := netip.ParseAddr(host); err == nil {
+		return netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen())
+	}
+	network, _ := netip.ParsePrefix(host)
+	return network
+}
+
+var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+
+// whyNoMatch returns why a DENY does not match what it seems to, as the end of a sentence, or "".
+func (g *guard) whyNoMatch(a operate.ACL) string {
+	const starRule = "A * is a wildcard only by itself, or at the end of a resource's name"
+	kind, name, _ := strings.Cut(a.Principal, ":")
+	isEveryResource := a.Name == "*" && !a.Prefix
+	switch {
+	case a.Type == auth.Topic && !isEveryResource && !topicName.MatchString(a.Name):
+		return "can never match, since a topic's name has only letters, digits and . _ - and at most 249 of them. " + starRule
+	case kind != "User" && kind != "Group" && (strings.EqualFold(kind, "User") || strings.EqualFold(kind, "Group")):
+		return "can never match, since the types of principals are written User and Group"
+	case !hasValidHost(a):
+		return "can never match, since brokers know no names of hosts"
+	case kind == "Group" && g.lacksGroups:
+		return "can never match, since the brokers have no " + config.GroupsClaim
+	case name != "*" && strings.Contains(name, "*"), strings.Contains(strings.TrimSuffix(a.Name, "*"), "*"):
+		return "matches only a name that has the character * in it. " + starRule
+	}
+	return ""
+}
