@@ -21,7 +21,7 @@ type schemaRegistry struct {
 // open makes the registry serve the node's clients and other brokers.
 func (r *schemaRegistry) open(n *Node, handlers *api.Broker) {
 	s := registry.New(registry.Options{
-		Broker: n.dir.Broker, Log: n.log, Image: n.metadata.Image, CatchUp: handlers.CatchUp, Coordinator: n.coordinators.schemas,
+		Broker: n.dir.Broker, Log: n.log, Settings: n.settings.Settings, Image: n.metadata.Image, CatchUp: handlers.CatchUp, Coordinator: n.coordinators.schemas,
 		CreateTopic: func(ctx context.Context) error { return handlers.Cluster.CreateTopics(ctx, control.SchemasTopic) },
 		Call:        n.connections.client.Registry, Access: handlers, Mirror: mirror.OfRegistry, CountInvalid: n.metrics.AddValidationMetrics(n.metadata.Image),
 	})

@@ -170,6 +170,9 @@ const LevelOfClientMetrics int16 = 4
 // LevelOfMemoryBounds is the lowest level at which every broker knows the settings cluster.memory.*.
 const LevelOfMemoryBounds int16 = 5
 
+// LevelOfGuardedSubjects is the lowest level at which every broker knows the setting registry.require.alter.
+const LevelOfGuardedSubjects int16 = 5
+
 // LevelOfUserGroups is the lowest level at which every broker applies ACLs to the groups of a client for which
 // another broker has forwarded a request.
 const LevelOfUserGroups int16 = 4
@@ -220,6 +223,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Name == "sasl.oauthbearer.groups.unknown.deny" {
 		return LevelOfUnknownGroups
+	}
+	if c.Name == "registry.require.alter" {
+		return LevelOfGuardedSubjects
 	}
 	if c.Name == TwoInSyncKey {
 		return LevelOfSharedMinimum

@@ -174,6 +174,7 @@ var beginsAtLevel = map[int16][]string{
 		"moves that do not raise the number of replicas which must be in sync",
 		"a reserve on each disk, with which a full node goes on",
 		"reports of slow nodes, and the settings cluster.slow.aside.enable and cluster.memory.percent, which you must set yourself",
+		"changes of registry.require.alter while the brokers run",
 	},
 }
 

@@ -158,6 +158,7 @@ func TestSubjectsFollowTheRightsOnTheirTopics(t *testing.T) {
 		return subjects.Schema{Text: fmt.Sprintf(`{"type":"record","name":%q,"fields":[{"name":"x","type":%q}]}`, name, inner), References: []subjects.Reference{{Name: inner, Subject: subject, Version: 1}}}
 	}
 	register(t, admin, "middle", using("Middle", "Base", "base"))
+	register(t, admin, "base", record("Base", "later"))
 	order := register(t, admin, "orders-value", using("Order", "Middle", "middle"))
 	users := map[string]*subjects.Client{
 		"reader": s.user("reader", kadm.OpRead, "orders"), "writer": s.user("writer", kadm.OpWrite, "orders"), "alterer": s.user("alterer", kadm.OpAlter, "orders"),
@@ -173,6 +174,8 @@ func TestSubjectsFollowTheRightsOnTheirTopics(t *testing.T) {
 		{fmt.Sprint("GET /schemas/ids/", order.ID), nil, readers}, {"GET /schemas/guids/" + order.GUID, nil, readers}, {fmt.Sprint("GET /schemas/ids/", base.ID), nil, readers},
 		{fmt.Sprint("GET /schemas/ids/", secret.ID), nil, ""}, {fmt.Sprint("GET /kraftgo/known/ids/", secret.ID), nil, ""}, {fmt.Sprintf("GET /schemas/ids/%d/subjects", secret.ID), nil, ""},
 		{"GET /subjects/base/versions/1", nil, readers}, {"GET /subjects/base/versions/latest", nil, ""}, {"GET /subjects/base/versions", nil, ""},
+		{"POST /subjects/base", record("Base"), readers}, {"POST /subjects/middle", using("Middle", "Base", "base"), readers},
+		{"POST /subjects/base", record("Base", "later"), ""}, {"POST /subjects/base", record("Other"), ""},
 		{"GET /subjects/secret-value/versions/1/schema", nil, ""}, {"GET /subjects/secret-value/metadata", nil, ""}, {"POST /subjects/secret-value", record("Secret"), ""},
 		{"POST /compatibility/subjects/secret-value/versions", record("Secret"), ""}, {"POST /compatibility/subjects/orders-key/versions", using("K", "Base", "base"), readers},
 		{"POST /compatibility/subjects/orders-key/versions", using("K", "Secret", "secret-value"), ""}, {"POST /subjects/orders-key/versions", using("K", "Secret", "secret-value"), ""},
@@ -210,6 +213,38 @@ func TestSubjectsFollowTheRightsOnTheirTopics(t *testing.T) {
 		_, err := users["reader"].Schema(ctx, order.ID)
 		return subjects.Code(err) == subjects.CodeForbidden
 	})
+}
+
+func TestASettingKeepsProducersFromChangingASubject(t *testing.T) {
+	t.Parallel()
+	s, ctx := startSecured(t), t.Context()
+	producer, owner := s.user("producer", kadm.OpWrite, "orders"), s.user("owner", kadm.OpAlter, "orders")
+	s.grant("producer", kadm.OpDelete, "orders")
+	const text = `{"type":"object"}`
+	first := register(t, producer, "orders-value", subjects.Schema{Type: "JSON", Text: text, RuleSet: []byte(`{"domainRules":[{"name":"encrypt"}]}`)})
+	nodetest.SetDefaults(t, s.admin, "registry.require.alter=true")
+	s.AwaitMetadata()
+
+	anything := subjects.Schema{Type: "JSON", Text: "{}"}
+	for _, client := range []*subjects.Client{producer, subjects.Through(s.kafka("producer")).Client()} {
+		if again := register(t, client, "orders-value", subjects.Schema{Type: "JSON", Text: text}); again.ID != first.ID {
+			t.Errorf("the version that exists has the id %d, want %d", again.ID, first.ID)
+		}
+		for _, c := range []struct {
+			method, path string
+			body         any
+		}{
+			{"POST", "orders-value/versions", anything}, {"POST", "orders-key/versions", anything},
+			{"POST", "orders-value/versions", subjects.Schema{Type: "JSON", Text: text, RuleSet: []byte(`{"domainRules":[{"name":"other"}]}`)}},
+			{"POST", "orders-value/versions", subjects.Version{Number: 2, Schema: subjects.Schema{Type: "JSON", Text: text, RuleSet: []byte("{}")}}},
+			{"DELETE", "orders-value/versions/1", nil}, {"DELETE", "orders-value", nil},
+		} {
+			err := client.Do(ctx, c.method, "/subjects/"+c.path, c.body, nil)
+			wantCode(t, c.method+" "+c.path, err, subjects.CodeForbidden)
+			nodetest.WantError(t, err, "registry.require.alter")
+		}
+	}
+	register(t, owner, "orders-value", anything)
 }
 
 func TestTheRegistryIsAnonymousOnlyWhereTheConsoleIs(t *testing.T) {

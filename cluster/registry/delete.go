@@ -65,6 +65,9 @@ func (c *call) deleteVersion() (any, error) {
 // delete deletes versions of the subject. A version stays while a live one refers to it. It is not deleted permanently
 // while a softly deleted one does, whose id must stay usable.
 func (c *call) delete(tx *store.Tx, versions []store.Version, isPermanent bool) error {
+	if err := c.needChange(); err != nil {
+		return err
+	}
 	// While a mirror copies the registry, an operator can clear a conflict with its source.
 	if c.s.opts.Mirror(c.s.opts.Image()) == "" || !c.allows(auth.Alter, auth.ClusterResource) {
 		if err := c.checkMode(tx, c.subject, readWrite, importing); err != nil {

@@ -20,7 +20,7 @@ func FuzzRequest(f *testing.F) {
 		f.Add(r.method, url, body)
 		f.Add(r.method, url, strings.Replace(body, `"id":3,`, "", 1))
 	}
-	s := New(Options{Image: func() *metadata.Image { return nil }, Mirror: func(*metadata.Image) string { return "" }})
+	s := New(Options{Image: metadata.NewState().Image, Mirror: func(*metadata.Image) string { return "" }})
 	f.Fuzz(func(t *testing.T, method, url, body string) {
 		c, err := s.newCall(t.Context(), Request{Method: method, URL: url, Body: []byte(body), IsBroker: true})
 		if err == nil && c.route.isLocal {

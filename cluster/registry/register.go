@@ -149,7 +149,8 @@ func (c *call) find(tx *store.Tx, k *candidate, withDeleted bool) (found store.V
 	for id := range tx.IDsWithHash(hash) {
 		for v := range tx.UsesIn(id, c.subject) {
 			isBetter := !ok || found.IsDeleted && !v.IsDeleted || found.IsDeleted == v.IsDeleted && v.Number > found.Number
-			if !isBetter || v.IsDeleted && !withDeleted {
+			isHidden := c.findable != nil && !c.findable[v.Number]
+			if !isBetter || isHidden || v.IsDeleted && !withDeleted {
 				continue
 			}
 			if s := tx.Schema(id); s != nil && (!k.hasContract || k.hasContractOf(s)) {
@@ -162,10 +163,13 @@ func (c *call) find(tx *store.Tx, k *candidate, withDeleted bool) (found store.V
 
 func (c *call) lookUp() (any, error) {
 	r, err := c.readRegistration()
-	if err = cmp.Or(c.needRead(c.subject), err); err != nil {
-		return nil, err
+	if err != nil {
+		return nil, cmp.Or(c.needRead(c.subject), err)
 	}
 	return view(c, func(tx *store.Tx) (subjects.Version, error) {
+		if !c.reads(c.subject) {
+			return c.lookUpReference(tx, r)
+		}
 		if !slices.ContainsFunc(tx.Versions(c.subject), func(v store.Version) bool { return !v.IsDeleted || c.flag("deleted") }) {
 			return subjects.Version{}, noSubject(c.subject)
 		}
@@ -178,6 +182,27 @@ func (c *call) lookUp() (any, error) {
 		}
 		return c.describeVersion(tx, *v)
 	})
+}
+
+// lookUpReference looks among the versions that the caller may read since its schemas refer to them.
+// A miss is a denial, so that it shows nothing of the subject's other versions.
+func (c *call) lookUpReference(tx *store.Tx, r *registration) (subjects.Version, error) {
+	c.findable = map[int32]bool{}
+	for _, v := range tx.Versions(c.subject) {
+		if c.readsAsReference(tx, c.subject, v.Number) {
+			c.findable[v.Number] = true
+		}
+	}
+	if len(c.findable) > 0 {
+		v, _, err := c.findOrPrepare(tx, r, c.flag("deleted"))
+		if v != nil {
+			return c.describeVersion(tx, *v)
+		}
+		if err != nil && subjects.Code(err) == 0 {
+			return subjects.Version{}, err // a fault of the broker, after which clients try again
+		}
+	}
+	return subjects.Version{}, c.deny(auth.Read, topicOf(c.subject))
 }
 
 // findOrPrepare returns the version that has the schema of a request, or else that schema as a candidate.
@@ -205,7 +230,7 @@ func (c *call) register() (any, error) {
 	if err == nil && r.ID > 0 {
 		return c.registerWithID(r)
 	}
-	if err = cmp.Or(c.need(auth.Write, topicOf(c.subject)), err); err != nil {
+	if err = cmp.Or(c.needRegister(), err); err != nil {
 		return nil, err
 	}
 	isNew := false
@@ -255,6 +280,9 @@ func (c *call) planRegistration(tx *store.Tx, r *registration) (_ subjects.Versi
 
 // addVersion adds the next version. If the caller wants a number, it must be the next one.
 func (c *call) addVersion(tx *store.Tx, k *candidate, wanted int32) (v store.Version, err error) {
+	if err := c.needChange(); err != nil {
+		return v, err
+	}
 	if err := c.checkMode(tx, c.subject, readWrite); err != nil {
 		return v, err
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	store "github.com/kraftgo/kraftgo/coordinator/registry"
+	setting "github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // topicOf returns the topic whose ACLs apply to a subject.
@@ -36,6 +37,30 @@ func (c *call) deny(op auth.Operation, on auth.Resource) error {
 		return failure(subjects.CodeForbidden, "%s needs the right %s on the cluster for this.", c.Caller.Principal, op)
 	}
 	return failure(subjects.CodeForbidden, "%s needs the right %s on the topic %q, whose rights apply to this subject.", c.Caller.Principal, op, on.Name)
+}
+
+func (c *call) changesNeedAlter() bool {
+	return c.s.opts.Settings.Bool(c.s.opts.Image(), setting.RegistryNeedsAlter)
+}
+
+// needRegister returns an error unless the caller may register a version that exists.
+func (c *call) needRegister() error {
+	// The owner of a schema need not be a producer.
+	if c.changesNeedAlter() && c.allows(auth.Alter, topicOf(c.subject)) {
+		return nil
+	}
+	return c.need(auth.Write, topicOf(c.subject))
+}
+
+// needChange returns an error if a change of the subject's versions needs Alter, and the caller lacks that.
+func (c *call) needChange() error {
+	topic := topicOf(c.subject)
+	if !c.changesNeedAlter() || c.allows(auth.Alter, topic) {
+		return nil
+	}
+	c.s.opts.Access.LogDenial(c.Caller, auth.Alter, topic)
+	return failure(subjects.CodeForbidden, "%s needs the right %s on the topic %q to change this subject, since the brokers have %s=true. Ask a user with that right to make the change.",
+		c.Caller.Principal, auth.Alter, topic.Name, setting.RegistryNeedsAlter)
 }
 
 // reads reports whether the caller may read a subject.

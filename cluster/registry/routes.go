@@ -91,8 +91,9 @@ type call struct {
 	params  []string // the other parameters of the path
 	isEmpty bool     // the registry has no topic yet, and changes are only tried
 
-	parsed  *parsed               // the schema of the request
-	checked map[checkKey][]string // why that is not compatible with others
+	findable map[int32]bool        // the numbers of the versions that a lookup may find; nil: all
+	parsed   *parsed               // the schema of the request
+	checked  map[checkKey][]string // why that is not compatible with others
 }
 
 func (s *Service) newCall(ctx context.Context, r Request) (*call, error) {

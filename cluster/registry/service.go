@@ -30,6 +30,7 @@ import (
 type Options struct {
 	Broker      wire.BrokerID
 	Log         *slog.Logger
+	Settings    control.Settings
 	Image       func() *metadata.Image
 	CatchUp     func(context.Context) error // returns when Image has all that was committed before the call
 	CreateTopic func(context.Context) error // creates the registry's topic unless it exists

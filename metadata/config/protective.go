@@ -47,6 +47,7 @@ var Protectives = []Protective{
 	{Names: []string{"cluster.acls", "authorizer.class.name"}, value: aclsEnforced, isSafer: func(a, b string) bool { return isOff(b, a) }},
 	{Names: []string{"super.users"}, value: sortedSuperUsers},
 	{Names: []string{"allow.everyone.if.no.acl.found"}},
+	{Names: []string{RegistryNeedsAlter}, isSafer: func(a, b string) bool { return isOff(b, a) }},
 	{Names: []string{RegistryProtocol}, isSafer: func(a, b string) bool { return a == "SASL_SSL" && b != a }},
 	{Names: []string{"admin.security.protocol"}, isSafer: func(a, b string) bool { return a == "SASL_SSL" && b != a }},
 }

@@ -7,6 +7,9 @@ const (
 	RegistryPasswords = "registry.password.login.enable"
 )
 
+// RegistryNeedsAlter is the setting with which a change of a subject needs the right Alter.
+const RegistryNeedsAlter = "registry.require.alter"
+
 // NoRegistry as the value of [RegistryListener] opens no listener.
 const NoRegistry = "none"
 
@@ -40,8 +43,9 @@ var registryKeys = []Key{
 	{Name: RegistryListener, Scope: Broker, Type: String, Default: "127.0.0.1:9681", Doc: "HTTP for the schema registry, as host:port, or none. In a cluster that was founded before release 0.4, the default is none. Flag --registry. (kraftgo's own)"},
 	{Name: RegistryProtocol, Scope: Broker, Type: String, NullDefault: true, OneOf: []string{"PLAINTEXT", "SASL_SSL"}, Doc: "SASL_SSL: the schema registry speaks HTTPS, with the certificate of the listeners for clients, and every caller logs in. By default it is as admin.security.protocol. (kraftgo's own)"},
 	{Name: RegistryPasswords, Scope: Broker, Type: Boolean, Default: "false", Doc: "true: a user's password alone logs in to the schema registry, even if no listener for clients would take it, or only with a client certificate. (kraftgo's own)"},
+	{Name: RegistryNeedsAlter, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "true: to add a version to a subject, or to delete one, a user needs the right Alter on its topic. Otherwise any producer can register a schema that undoes the topic's validation, or ends a rule for encryption. (kraftgo's own)"},
 	{Name: "schema.validation.key", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Doc: "As schema.validation.value, for keys. (kraftgo's own)"},
-	{Name: "schema.validation.value", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Doc: "id: a value must name a schema of the topic's subject. full: it must also fit that schema. count-id and count-full count such records, and refuse none. (kraftgo's own)"},
+	{Name: "schema.validation.value", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Doc: "id: a value must name a schema of the topic's subject. full: it must also fit that schema. count-id and count-full count such records, and refuse none. Producers can register other schemas, unless the brokers have registry.require.alter=true. (kraftgo's own)"},
 	{Name: "confluent.key.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Doc: "true stands for schema.validation.key=id, unless that is set."},
 	{Name: "confluent.value.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Doc: "true stands for schema.validation.value=id, unless that is set."},
 	{Name: "confluent.key.subject.name.strategy", Scope: Topic, Type: String, Default: strategies[0], OneOf: strategies, Internal: true, Doc: "The subject that must have the schema of a key: TOPIC-key, the name of its record, or TOPIC- and that name."},

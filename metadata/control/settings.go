@@ -290,7 +290,8 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 	if k.Dynamic == config.OneBroker && r.Name == "" {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: [%s]", name)
 	}
-	if strings.HasPrefix(name, "cluster.balance.") && r.Name != "" { // it would count only while that broker is the controller
+	// These would count only while that broker is the controller, or leads the registry.
+	if (strings.HasPrefix(name, "cluster.balance.") || name == config.RegistryNeedsAlter) && r.Name != "" {
 		return refuse(wire.ErrInvalidRequest, "%s can be set only for all brokers together.", name)
 	}
 	if err := k.CheckRunningValue(value); err != nil {
