@@ -16,7 +16,8 @@ import (
 const leftOut = "(left-out)"
 
 // secretName matches names of settings and options whose value may be a secret.
-const secretName = `[\w.-]*(?:password|passwd|pwd|passphrase|secret|credential|token|hmac|user\.info|api[_-]?key|private[_-]?key|keystore\.key)[\w.-]*`
+const secretName = `[\w.-]*(?:password|passwd|pwd|passphrase|secret|credential|token|hmac|user\.info|` +
+	`(?:api|private|access|account|signing|encryption|keystore)[._-]?key|connection[._-]?string)[\w.-]*`
 
 // secretPatterns match secrets in a text. The groups of each are kept: what is before the secret,
 // and what is behind it.

@@ -108,7 +108,7 @@ func cleanTrace(trace string, config map[string]string) string {
 	if len(trace) > maxTraceBytes {
 		trace = trace[:strings.LastIndexByte(trace[:maxTraceBytes], '\n')+1] + "..."
 	}
-	return operate.HideSecretsIn(trace, operate.Secrets(config))
+	return operate.HideSecretsIn(trace, secretsOf(config))
 }
 
 // Pause stops the work of a connector and its tasks, until it is resumed.
