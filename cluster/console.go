@@ -54,6 +54,7 @@ func (n *Node) openConsole() error {
 			return fmt.Errorf("console.connect.url: %w", err)
 		}
 		context.AfterFunc(n.run.ctx, o.Connect.Close)
+		o.ConnectAudit = n.clients.handlers.Audit.OfConnectors()
 	}
 	if urls := config.SplitList(n.config.Settings["console.schema.registry.url"]); len(urls) > 0 {
 		o.Registry = &schemas.Options{URLs: urls}

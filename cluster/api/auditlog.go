@@ -31,14 +31,15 @@ type AuditLog struct {
 
 // These are the kinds of events that can be logged, by their names in audit.log.events.
 const (
-	eventDenials  = "denials"
-	eventUsers    = "users"
-	eventACLs     = "acls"
-	eventQuotas   = "quotas"
-	eventTopics   = "topics"
-	eventSettings = "settings"
-	eventTokens   = "tokens"
-	eventSchemas  = "schemas"
+	eventDenials    = "denials"
+	eventUsers      = "users"
+	eventACLs       = "acls"
+	eventQuotas     = "quotas"
+	eventTopics     = "topics"
+	eventSettings   = "settings"
+	eventTokens     = "tokens"
+	eventSchemas    = "schemas"
+	eventConnectors = "connectors"
 )
 
 // NewAuditLog returns the audit log that the settings ask for. If they name no file, it writes to
@@ -46,7 +47,7 @@ const (
 // event, or a file that cannot be written.
 func NewAuditLog(s control.Settings, log *slog.Logger) (*AuditLog, error) {
 	a := &AuditLog{log: log, events: config.SplitList(s.StaticText("audit.log.events"))}
-	known := []string{eventDenials, eventUsers, eventACLs, eventQuotas, eventTopics, eventSettings, eventTokens, eventSchemas}
+	known := []string{eventDenials, eventUsers, eventACLs, eventQuotas, eventTopics, eventSettings, eventTokens, eventSchemas, eventConnectors}
 	for _, e := range a.events {
 		if !slices.Contains(known, e) {
 			return nil, fmt.Errorf("audit.log.events: there is no event %q; want some of %s", e, strings.Join(known, ", "))
@@ -77,6 +78,9 @@ func (a *AuditLog) loggerFor(event string) *slog.Logger {
 	}
 	return a.log
 }
+
+// OfConnectors returns the logger for what users of the console do with connectors.
+func (a *AuditLog) OfConnectors() *slog.Logger { return a.loggerFor(eventConnectors) }
 
 // auditWriter waits for each line, so that the file has it before the client has its response. But it
 // waits only once for a file that hangs, and uses the node's log until that write has ended.

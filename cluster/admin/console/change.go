@@ -69,9 +69,9 @@ var changeKinds = map[string]changeKind{
 	"undelete":        {"Backup", "Undelete topic", "topic", undeleteFields, planUndelete, "alter cluster; describe topic TOPIC"},
 	"cancel-restore":  {"Backup", "Cancel the restore of", "topic", nil, planCancelRestore, "alter cluster"},
 
-	"pause-connector":   {"Connect", "Pause connector", "connector", nil, planConnector(pauseConnector), "alter cluster"},
-	"resume-connector":  {"Connect", "Resume connector", "connector", nil, planConnector(resumeConnector), "alter cluster"},
-	"restart-connector": {"Connect", "Restart connector", "connector", nil, planConnector(restartConnector), "alter cluster"},
+	"pause-connector":   {"Connect", "Pause connector", "connector", nil, planConnector("pause", pauseConnector), "alter cluster"},
+	"resume-connector":  {"Connect", "Resume connector", "connector", nil, planConnector("resume", resumeConnector), "alter cluster"},
+	"restart-connector": {"Connect", "Restart connector", "connector", nil, planConnector("restart", restartConnector), "alter cluster"},
 }
 
 // change is a plan that waits for its confirmation.

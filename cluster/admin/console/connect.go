@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,23 +136,50 @@ func (t trace) Lines() []string {
 	return strings.Split(strings.NewReplacer("\t", "    ", "\r", "").Replace(strings.TrimSpace(t.Text)), "\n")
 }
 
-// planConnector plans a change, whose texts and action describe returns.
-func planConnector(describe func(connect.Connector, *connect.Client) *change) func(context.Context, *visit, url.Values) (*change, error) {
+// planConnector plans a change, which describe returns. action is its name in the audit log.
+func planConnector(action string, describe func(connect.Connector, *connect.Client) *change) func(context.Context, *visit, url.Values) (*change, error) {
 	return func(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 		found, err := v.connector(ctx, kmsg.ACLOperationAlter, v.param("connector"))
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			v.auditConnector(action, v.param("connector"), err)
+		}
 		if err != nil {
 			return nil, err
 		}
 		c := describe(found, v.console.opts.Connect)
 		apply := c.apply
 		c.next, c.apply = connectorURL(found.Name), func(ctx context.Context) error {
-			if err := v.needOnCluster(ctx, kmsg.ACLOperationAlter); err != nil {
-				return err
+			err := v.needOnCluster(ctx, kmsg.ACLOperationAlter)
+			if err == nil {
+				err = apply(ctx)
 			}
-			return apply(ctx)
+			v.auditConnector(action, found.Name, err)
+			return err
 		}
 		return c, nil
 	}
+}
+
+// auditConnector logs an action. No broker sees it, and Connect sees only the console's own login.
+func (s *session) auditConnector(action, name string, result error) {
+	o := &s.console.opts
+	if o.ConnectAudit == nil {
+		return
+	}
+	by := "User:" + cmp.Or(s.user, "ANONYMOUS")
+	if s.user == "" && o.OnToken != nil {
+		by = "unknown" // the command logs in with a certificate, ticket or token
+	}
+	details := []any{"by", by, "host", s.browser.String(), "connector", name[:min(len(name), 255)], "action", action}
+	switch {
+	case result == nil:
+		details = append(details, "outcome", "done")
+	case errors.Is(result, kerr.ClusterAuthorizationFailed):
+		details = append(details, "outcome", "denied")
+	default: // a worker may have acted without an answer
+		details = append(details, "outcome", "unknown", "error", result)
+	}
+	o.ConnectAudit.Info("action on a connector", details...)
 }
 
 func pauseConnector(c connect.Connector, client *connect.Client) *change {

@@ -3,8 +3,11 @@ package console_test
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -57,6 +60,27 @@ func (w *world) connectActions() (out []action) {
 		}})
 	}
 	return out
+}
+
+func TestActionsOnConnectorsAreInTheAuditLog(t *testing.T) {
+	t.Parallel()
+	audit := filepath.Join(t.TempDir(), "audit")
+	w := startWorld(t, 1, true, map[string]string{"audit.log.file": audit})
+	w.addUser("viewer", "describe cluster")
+	admin, viewer := w.logIn("admin", w.password), w.logIn("viewer", userPassword)
+	for _, a := range w.connectActions() {
+		link := withQuery("/change/"+a.kind, "connector", hostileConnector)
+		admin.do("/apply", applyForm(admin.review(link, a), ""))
+		viewer.do(link, nil)
+		text, err := os.ReadFile(audit)
+		w.check(err)
+		for user, outcome := range map[string]string{"admin": "done", "viewer": "denied"} {
+			want := fmt.Sprintf("by=User:%s host=127.0.0.1 connector=%q action=%s outcome=%s", user, hostileConnector, strings.TrimSuffix(a.kind, "-connector"), outcome)
+			if strings.Count(string(text), want) != 1 {
+				t.Errorf("want one line with %s in the audit log:\n%s", want, text)
+			}
+		}
+	}
 }
 
 func TestUsersAreOfferedAndShownWhatTheirRightsAllow(t *testing.T) {

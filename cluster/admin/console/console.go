@@ -56,6 +56,7 @@ type Options struct {
 	ForbidsExport         bool
 	Registry              *schemas.Options // nil: the cluster's own, with the rights of each session
 	Connect               *connect.Client  // nil: the console has no pages for Kafka Connect
+	ConnectAudit          *slog.Logger     // gets a line for each action on a connector; may be nil
 	Name, Color           string           // of the cluster, for every page; the color is a value of console.cluster.color
 	Unavailable           func() error     // returns why the console cannot serve now; may be nil
 	Log                   *slog.Logger

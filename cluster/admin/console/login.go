@@ -19,6 +19,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin/door"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/sso"
 )
 
 func isSameSecret(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
@@ -204,7 +205,7 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 
 // authenticateForm tries the login of a form, within the limits on failed logins.
 func (c *Console) authenticateForm(r *http.Request) (s *session, err error) {
-	user, mechanisms := readLogin(r)
+	user, mechanisms := c.readLogin(r)
 	secret := cmp.Or(r.PostFormValue("password"), r.PostFormValue("token"))
 	err = c.logins.failures.Try(r.Context(), browserOf(r), user, secret, func() (err error) {
 		s, err = c.authenticate(r, user, mechanisms)
@@ -223,7 +224,7 @@ func localTarget(next string) string {
 }
 
 // readLogin returns the user of a form, and the mechanisms that can log in with its password or token.
-func readLogin(r *http.Request) (string, []sasl.Mechanism) {
+func (c *Console) readLogin(r *http.Request) (string, []sasl.Mechanism) {
 	user, password := strings.TrimSpace(r.PostFormValue("user")), r.PostFormValue("password")
 	token := strings.TrimPrefix(strings.TrimSpace(r.PostFormValue("token")), "Bearer ")
 	var mechanisms []sasl.Mechanism
@@ -232,7 +233,9 @@ func readLogin(r *http.Request) (string, []sasl.Mechanism) {
 		auth := scram.Auth{User: user, Pass: password}
 		mechanisms = []sasl.Mechanism{plain.Auth{User: user, Pass: password}.AsMechanism(), auth.AsSha512Mechanism(), auth.AsSha256Mechanism()}
 	case token != "":
-		mechanisms, user = []sasl.Mechanism{tokenMechanism{oauth.Auth{Token: token}.AsMechanism()}}, subjectOf(token)
+		mechanisms = []sasl.Mechanism{tokenMechanism{oauth.Auth{Token: token}.AsMechanism()}}
+		// The audit log of connectors must have the name that ACLs know.
+		user = cmp.Or(sso.Tokens{Access: token}.Claim(c.opts.UserClaim), subjectOf(token))
 	}
 	return user, mechanisms
 }
