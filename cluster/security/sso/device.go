@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"golang.org/x/oauth2"
 )
@@ -19,7 +20,14 @@ func (p *Provider) LogInDevice(ctx context.Context, prompt func(page, code strin
 	if e.config.Endpoint.DeviceAuthURL == "" {
 		return Tokens{}, fmt.Errorf("the provider %s does not offer the device flow; turn it on there", p.opts.Issuer)
 	}
-	begun, err := e.config.DeviceAuth(ctx, p.authOptions()...)
+	authOptions, tokenOptions := p.authOptions(), p.tokenOptions()
+	// RFC 8628 has no PKCE, but Keycloak demands it in every flow of a client for which it is enforced.
+	if slices.Contains(e.PKCEMethods, "S256") {
+		verifier := oauth2.GenerateVerifier()
+		authOptions = append(authOptions, oauth2.S256ChallengeOption(verifier))
+		tokenOptions = append(tokenOptions, oauth2.VerifierOption(verifier))
+	}
+	begun, err := e.config.DeviceAuth(ctx, authOptions...)
 	if err != nil {
 		return Tokens{}, fmt.Errorf("the provider does not begin a login: %w. Check that %q is a public client that may use the device flow", p.describe(err), p.opts.ClientID)
 	}
@@ -28,7 +36,7 @@ func (p *Provider) LogInDevice(ctx context.Context, prompt func(page, code strin
 		return Tokens{}, fmt.Errorf("the provider's verification_uri: %w", err)
 	}
 	prompt(page, begun.UserCode)
-	token, err := e.config.DeviceAccessToken(ctx, begun, p.tokenOptions()...)
+	token, err := e.config.DeviceAccessToken(ctx, begun, tokenOptions...)
 	refusal, _ := errors.AsType[*oauth2.RetrieveError](err)
 	switch {
 	case err == nil:

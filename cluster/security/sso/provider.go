@@ -76,6 +76,8 @@ type endpoints struct {
 	Revocation  string   `json:"revocation_endpoint"`
 	EndSession  string   `json:"end_session_endpoint"`
 	AuthMethods []string `json:"token_endpoint_auth_methods_supported"`
+	Scopes      []string `json:"scopes_supported"`
+	PKCEMethods []string `json:"code_challenge_methods_supported"`
 }
 
 // New checks the options. It sends no request.
@@ -156,11 +158,10 @@ func (p *Provider) discover(ctx context.Context) (context.Context, *endpoints, e
 	if err != nil {
 		return ctx, nil, fmt.Errorf("could not read the configuration of the provider %s: %w. Check that it runs, and that this is exactly its issuer", p.opts.Issuer, p.describe(err))
 	}
-	scopes := slices.DeleteFunc(slices.Clone(p.opts.Scopes), func(s string) bool { return s == oidc.ScopeOpenID })
 	e.verifier = provider.Verifier(&oidc.Config{ClientID: p.opts.ClientID})
 	e.config = oauth2.Config{
 		ClientID: p.opts.ClientID, ClientSecret: p.opts.ClientSecret, RedirectURL: p.opts.RedirectURL,
-		Endpoint: provider.Endpoint(), Scopes: append([]string{oidc.ScopeOpenID}, scopes...),
+		Endpoint: provider.Endpoint(), Scopes: e.scopesFor(p.opts.Scopes),
 	}
 	// The library would find out by trying, and so send a refused code twice.
 	e.config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
@@ -169,6 +170,16 @@ func (p *Provider) discover(ctx context.Context) (context.Context, *endpoints, e
 	}
 	p.discovered.Store(e)
 	return ctx, e, nil
+}
+
+// scopesFor returns the scopes to ask for. Google and Cognito refuse a login with offline_access, which
+// they do not list. Other scopes stay, since providers do not list those of an API.
+func (e *endpoints) scopesFor(wanted []string) []string {
+	lacksOffline := len(e.Scopes) > 0 && !slices.Contains(e.Scopes, oidc.ScopeOfflineAccess)
+	others := slices.DeleteFunc(slices.Clone(wanted), func(s string) bool {
+		return s == oidc.ScopeOpenID || s == oidc.ScopeOfflineAccess && lacksOffline
+	})
+	return append([]string{oidc.ScopeOpenID}, others...)
 }
 
 // describe returns an error of the libraries as one short line. A provider may repeat the secrets of

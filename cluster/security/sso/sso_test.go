@@ -49,6 +49,9 @@ func TestRenewal(t *testing.T) {
 		{name: "due", minutes: 31, want: "new"},
 		{name: "expired", minutes: 61, later: ssotest.Behavior{Lifetime: 2 * time.Hour}, want: "new"},
 		{name: "refused", minutes: 31, later: ssotest.Behavior{Refusal: "invalid_grant"}, want: "invalid_grant not for [hidden]", wantEnded: true},
+		{name: "needs scopes", minutes: 31, later: ssotest.Behavior{Refuses: func(form url.Values) bool { return form.Get("scope") != "openid" }}, want: "new"},
+		{name: "refuses scopes", minutes: 31, later: ssotest.Behavior{Refuses: func(form url.Values) bool { return form.Has("scope") }}, want: "new"},
+		{name: "due and busy", minutes: 31, later: ssotest.Behavior{Refusal: "temporarily_unavailable"}, want: "same"},
 		{name: "due and down", minutes: 31, later: ssotest.Behavior{IsDown: true}, want: "same"},
 		{name: "expired and down", minutes: 61, later: ssotest.Behavior{IsDown: true}, want: "502 Bad Gateway. Try again later"},
 		{name: "another user", minutes: 31, later: ssotest.Behavior{AccessClaims: map[string]any{"sub": "admin"}}, want: "another user", wantEnded: true},
@@ -112,6 +115,18 @@ func TestWrongOptionsAreRefused(t *testing.T) {
 	} {
 		if _, err := New(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want one with %s", err, want)
+		}
+	}
+}
+
+func TestOfflineAccessIsLeftOutWhereItIsNotOffered(t *testing.T) {
+	for offered, want := range map[string]string{"": "openid offline_access api", "openid offline_access": "openid offline_access api", "openid email": "openid api"} {
+		fake := ssotest.Start(t)
+		fake.Behave(ssotest.Behavior{Configuration: map[string]any{"scopes_supported": strings.Fields(offered)}})
+		p := newProvider(t, fake)
+		p.opts.Scopes = []string{"offline_access", "openid", "api"}
+		if page, err := p.AuthURL(t.Context(), Attempt{}); !strings.Contains(page+"&", "scope="+url.QueryEscape(want)+"&") {
+			t.Errorf("a provider that offers %q gets %s (%v), want the scopes %q", offered, page, err, want)
 		}
 	}
 }

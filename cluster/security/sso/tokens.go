@@ -82,13 +82,8 @@ func (p *Provider) refresh(ctx context.Context, t Tokens) (Tokens, error) {
 	if err != nil {
 		return Tokens{}, err
 	}
-	// The library's own renewal cannot repeat the parameter resource. This request can have any grant.
-	request := clientcredentials.Config{
-		ClientID: p.opts.ClientID, ClientSecret: p.opts.ClientSecret, TokenURL: e.config.Endpoint.TokenURL, AuthStyle: e.config.Endpoint.AuthStyle,
-		EndpointParams: url.Values{"grant_type": {"refresh_token"}, "refresh_token": {t.Refresh}, "resource": p.parameters["resource"]},
-	}
-	token, err := request.Token(ctx)
-	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok && isFinal(refusal) {
+	token, err := p.requestRenewal(ctx, e, t.Refresh)
+	if isFinal(err) {
 		return Tokens{}, fmt.Errorf("%w: the provider does not renew it: %w", ErrEnded, p.describe(err, t.Refresh))
 	} else if err != nil {
 		return Tokens{}, fmt.Errorf("could not renew the login at the provider: %w. Try again later", p.describe(err, t.Refresh))
@@ -104,10 +99,35 @@ func (p *Provider) refresh(ctx context.Context, t Tokens) (Tokens, error) {
 	return next, nil
 }
 
+// requestRenewal asks with the scopes of the login, from which Entra ID learns what the token is for. After
+// a refusal it asks without them: some providers take none here, or have granted fewer.
+func (p *Provider) requestRenewal(ctx context.Context, e *endpoints, refreshToken string) (*oauth2.Token, error) {
+	// The library's own renewal cannot repeat the parameter resource. This request can have any grant.
+	request := clientcredentials.Config{
+		ClientID: p.opts.ClientID, ClientSecret: p.opts.ClientSecret, TokenURL: e.config.Endpoint.TokenURL, AuthStyle: e.config.Endpoint.AuthStyle,
+		EndpointParams: url.Values{"grant_type": {"refresh_token"}, "refresh_token": {refreshToken}, "resource": p.parameters["resource"]},
+		Scopes:         e.config.Scopes,
+	}
+	token, firstErr := request.Token(ctx)
+	if !isFinal(firstErr) {
+		return token, firstErr
+	}
+	request.Scopes = nil
+	token, err := request.Token(ctx)
+	if isFinal(err) { // it may only say that the scopes are missing
+		return nil, firstErr
+	}
+	return token, err
+}
+
 // isFinal reports whether the provider itself has refused a request, and would do so again.
-func isFinal(refusal *oauth2.RetrieveError) bool {
+func isFinal(err error) bool {
+	refusal, ok := errors.AsType[*oauth2.RetrieveError](err)
+	if !ok || refusal.ErrorCode == "" || refusal.ErrorCode == "temporarily_unavailable" {
+		return false
+	}
 	status := refusal.Response.StatusCode
-	return refusal.ErrorCode != "" && status < http.StatusInternalServerError && status != http.StatusTooManyRequests
+	return status < http.StatusInternalServerError && status != http.StatusTooManyRequests
 }
 
 // Revoke makes the provider forget the refresh token (RFC 7009), if there is one and the provider

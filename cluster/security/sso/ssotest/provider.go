@@ -40,6 +40,8 @@ type Behavior struct {
 	Callback                                        url.Values
 	Refusal                                         string // the error code for all requests for tokens; "": none
 	IsDown                                          bool
+	// Refuses, if set, says which requests for tokens are invalid. Their code or refresh token stays valid.
+	Refuses func(form url.Values) bool
 }
 
 // Provider serves on a loopback address until the test ends.
@@ -120,7 +122,7 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		respond(w, http.StatusOK, p.behavior.Configuration, map[string]any{
 			"issuer": p.URL, "authorization_endpoint": p.URL + "/auth", "token_endpoint": p.URL + "/token", "jwks_uri": p.URL + "/keys",
 			"device_authorization_endpoint": p.URL + "/device", "revocation_endpoint": p.URL + "/revoke", "end_session_endpoint": p.URL + "/end",
-			"id_token_signing_alg_values_supported": []string{"ES256"},
+			"id_token_signing_alg_values_supported": []string{"ES256"}, "code_challenge_methods_supported": []string{"S256"},
 		})
 	case "/keys":
 		fmt.Fprint(w, p.keys)
@@ -171,8 +173,12 @@ func clientOf(r *http.Request) string {
 func (p *Provider) issue(w http.ResponseWriter, r *http.Request) {
 	code := r.Form.Get("code") + r.Form.Get("device_code") + r.Form.Get("refresh_token")
 	first, b := p.grants[code], p.behavior
+	if b.Refuses != nil && b.Refuses(r.Form) {
+		respond(w, http.StatusBadRequest, nil, map[string]any{"error": "invalid_request"})
+		return
+	}
 	delete(p.grants, code)
-	isProven := !r.Form.Has("code") || oauth2.S256ChallengeFromVerifier(r.Form.Get("code_verifier")) == first.Get("code_challenge")
+	isProven := r.Form.Has("refresh_token") || oauth2.S256ChallengeFromVerifier(r.Form.Get("code_verifier")) == first.Get("code_challenge")
 	if b.Refusal == "" && (first == nil || !isProven || clientOf(r) != first.Get("client_id") || r.Form.Get("resource") != first.Get("resource")) {
 		b.Refusal = "invalid_grant"
 	}
