@@ -95,7 +95,7 @@ func openKeySet(settings Settings, options map[string]string, warn func(error), 
 	case address.Scheme == "file" && address.Path != "" && (address.Host == "" || address.Host == "localhost"):
 		k.fetch = func(context.Context) ([]byte, error) { return readFile(address.Path) }
 	case address.Scheme == "https" && address.Host != "":
-		_, notes, err := keyClient(options)
+		_, notes, err := keyClient(options, nil)
 		if err != nil {
 			return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 		}
@@ -103,11 +103,8 @@ func openKeySet(settings Settings, options map[string]string, warn func(error), 
 			warn(errors.New("sasl.jaas.config: " + note))
 		}
 		k.fetch = func(ctx context.Context) ([]byte, error) {
-			client, _, err := keyClient(options) // the files of the options may have changed
-			if err != nil {
-				return nil, err
-			}
-			return fetchText(ctx, client, address.String())
+			proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: address}) // nil if the variable is malformed
+			return fetchKeys(ctx, options, address.String(), proxy)
 		}
 	default:
 		return nil, fmt.Errorf("%surl=%s: want where the issuer's public keys are, as file:/PATH or https://HOST/PATH", prefix, k.address)
@@ -169,7 +166,7 @@ func (k *keySet) run(ctx context.Context) {
 // load fetches the keys once. If that fails, the keys of the last fetch stay in use. A set without
 // a usable key is an error too, but it replaces the former keys: the issuer has withdrawn them.
 func (k *keySet) load(ctx context.Context) (err error) {
-	k.worker.Expect(fetchTimeout)
+	k.worker.Expect(2 * fetchTimeout) // through a proxy, and then without it
 	defer k.worker.Rest()
 	defer func() { k.worker.Report("", err) }()
 	text, err := k.fetch(ctx)
@@ -307,11 +304,29 @@ func readLimited(r io.Reader) ([]byte, error) {
 	return text, err
 }
 
-// keyClient returns an HTTP client that connects only to the address in a request: it follows no
-// redirects and uses no proxies. The parameter options has the options of the login module. Those
+// fetchKeys tries the proxy first, unless that is nil, and then a direct connection. A node may have
+// HTTPS_PROXY only for its bucket, and an issuer that this proxy does not reach.
+func fetchKeys(ctx context.Context, options map[string]string, address string, proxy *url.URL) ([]byte, error) {
+	client, _, err := keyClient(options, proxy) // the files of the options may have changed
+	if err != nil {
+		return nil, err
+	}
+	text, err := fetchText(ctx, client, address)
+	if err == nil || proxy == nil {
+		return text, err
+	}
+	text, directErr := fetchKeys(ctx, options, address, nil)
+	if directErr != nil {
+		return nil, fmt.Errorf("through the proxy %s of HTTPS_PROXY: %w; and without it: %w", proxy.Host, err, directErr)
+	}
+	return text, nil
+}
+
+// keyClient returns an HTTP client that asks only the address in a request: it follows no
+// redirects. The proxy may be nil. The parameter options has the options of the login module. Those
 // with names such as ssl.truststore.location say which certificates the client trusts, and which
 // certificate it sends. The notes are for the operator.
-func keyClient(options map[string]string) (client *http.Client, notes []string, err error) {
+func keyClient(options map[string]string, proxy *url.URL) (client *http.Client, notes []string, err error) {
 	settings := tlskeys.Settings{}
 	for name, value := range options {
 		if !strings.HasPrefix(name, "ssl.") {
@@ -332,7 +347,7 @@ func keyClient(options map[string]string) (client *http.Client, notes []string, 
 	}
 	return &http.Client{
 		Timeout:       fetchTimeout,
-		Transport:     &http.Transport{TLSClientConfig: encryption, TLSHandshakeTimeout: fetchTimeout, MaxResponseHeaderBytes: 64 << 10, DisableKeepAlives: true},
+		Transport:     &http.Transport{Proxy: http.ProxyURL(proxy), TLSClientConfig: encryption, TLSHandshakeTimeout: fetchTimeout, MaxResponseHeaderBytes: 64 << 10, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}, notes, nil
 }

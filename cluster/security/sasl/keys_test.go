@@ -16,8 +16,10 @@ import (
 	"io"
 	"log"
 	"math/big"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -278,6 +280,37 @@ func TestWithdrawnKeysAreNotUsed(t *testing.T) {
 		}
 		if got := len(k.findKeys("ES256", "issuer")); got != wantKeys {
 			t.Errorf("after %s, %d keys are in use, want %d", answer, got, wantKeys)
+		}
+	}
+}
+
+func TestKeysComeThroughAProxyOrDirectly(t *testing.T) {
+	issuer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "keys") }))
+	defer issuer.Close()
+	trust := map[string]string{"ssl.truststore.certificates": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}))}
+	refusing := httptest.NewServer(http.NotFoundHandler())
+	defer refusing.Close()
+	tunnel := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		to := must(net.Dial("tcp", issuer.Listener.Addr().String()))
+		defer to.Close()
+		from, _, _ := http.NewResponseController(w).Hijack()
+		defer from.Close()
+		fmt.Fprint(from, "HTTP/1.1 200 OK\r\n\r\n")
+		go io.Copy(from, to)
+		io.Copy(to, from)
+	}))
+	defer tunnel.Close()
+	onlyByTunnel := strings.Replace(refusing.URL, "http:", "https:", 1)
+	for _, c := range []struct{ address, proxy, want string }{
+		{onlyByTunnel, tunnel.URL, "keys <nil>"},
+		{issuer.URL, refusing.URL, "keys <nil>"},
+		{onlyByTunnel, refusing.URL, "HTTPS_PROXY: Not Found; and without it: "},
+	} {
+		proxy := must(url.Parse(c.proxy))
+		proxy.User = url.UserPassword("user", "secret")
+		text, err := fetchKeys(t.Context(), trust, c.address, proxy)
+		if got := fmt.Sprintf("%s %v", text, err); !strings.Contains(got, c.want) || strings.Contains(got, "secret") {
+			t.Errorf("%s through %s: got %q, want %q and no password", c.address, c.proxy, got, c.want)
 		}
 	}
 }
