@@ -54,6 +54,9 @@ func (n *Node) serve() error {
 	if err := n.registry.bindDefault(n); err != nil {
 		return err
 	}
+	if err := protection.CheckIDTokens(n.settings.Settings); err != nil {
+		return n.last.WithLastFlags(err)
+	}
 	n.clients.handlers = n.newHandlers()
 	audit, err := api.NewAuditLog(n.clients.handlers.Settings, n.log)
 	if err != nil {

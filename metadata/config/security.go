@@ -1,5 +1,11 @@
 package config
 
+// These settings say which tokens of an issuer are a login.
+const (
+	IDTokens       = "sasl.oauthbearer.id.token.enable"
+	RequiredClaims = "sasl.oauthbearer.required.claims"
+)
+
 // securityKeys are the settings for the authentication of clients and the encryption of their
 // connections. Names, types, defaults and ranges are Kafka's. Each listener can have a value of its
 // own.
@@ -27,6 +33,8 @@ var securityKeys = []Key{
 	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Scope: Broker, Type: Long, Default: "10000", Doc: "The longest pause between attempts to fetch the keys."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Scope: Broker, Type: Long, Default: "100", Doc: "The first pause between attempts to fetch the keys."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.url", Scope: Broker, Type: String, NullDefault: true, Doc: "The URL of the issuer's public keys, which are a JWKS. The scheme of the URL is file or https."},
+	{Name: IDTokens, Scope: Broker, Type: Boolean, Default: "false", Doc: "Users log in with ID tokens, for a provider whose access tokens are no JWTs for the cluster. It needs an expected issuer and audience, and enforced ACLs. (kraftgo's own)"},
+	{Name: RequiredClaims, Scope: Broker, Type: List, Doc: "The claims that every token must have, each as NAME=VALUE, such as hd=example.com. A name that is repeated may have any of its values. (kraftgo's own)"},
 	{Name: "sasl.oauthbearer.scope.claim.name", Scope: Broker, Type: String, Default: "scope", Doc: "The name of the claim in which a token states its scope."},
 	{Name: "sasl.oauthbearer.sub.claim.name", Scope: Broker, Type: String, Default: "sub", Doc: "The name of the claim in which a token states the name of the principal."},
 	{Name: "sasl.server.callback.handler.class", Scope: Broker, Type: Class, NullDefault: true, Doc: "The only valid value is OAuthBearerUnsecuredValidatorCallbackHandler. With it, tokens without a signature are accepted, for tests."},

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // bearer is the OAUTHBEARER mechanism (RFC 7628).
@@ -38,6 +40,8 @@ func newBearer(settings Settings, sources Sources) (*bearer, error) {
 	}
 	class := settings("sasl.server.callback.handler.class")
 	switch {
+	case isClass(class, unsecuredHandler) && (takesIDTokens(settings) || settings(config.RequiredClaims) != ""):
+		return nil, fmt.Errorf("%s and %s need tokens with a signature; remove sasl.server.callback.handler.class", config.IDTokens, config.RequiredClaims)
 	case isClass(class, unsecuredHandler):
 		check, err := unsecuredCheck(options, sources.Now)
 		if err != nil {

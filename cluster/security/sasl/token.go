@@ -28,6 +28,8 @@ type tokenCheck struct {
 	groupsClaim     GroupsClaim                                      // the claim with the user's groups
 	requiredScopes  []string                                         // the scopes that a token must have
 	requireIssuedAt bool                                             // a token must have the iat claim
+
+	rules claimRules
 }
 
 // refusal says why a token is not accepted.
@@ -71,8 +73,12 @@ func signedCheck(settings Settings, now func() time.Time) (*tokenCheck, error) {
 	case settings("sasl.oauthbearer.allow.unverified.issuer") != "true":
 		return nil, errors.New("sasl.oauthbearer.expected.issuer is missing; set it to the tokens' iss claim")
 	}
+	rules, err := newClaimRules(settings, issuer, audience)
+	if err != nil {
+		return nil, err
+	}
 	return &tokenCheck{
-		parser: jwt.NewParser(options...), requireIssuedAt: true,
+		parser: jwt.NewParser(options...), requireIssuedAt: true, rules: rules,
 		subjectClaim: orDefault(settings("sasl.oauthbearer.sub.claim.name"), "sub"),
 		scopeClaim:   orDefault(settings("sasl.oauthbearer.scope.claim.name"), "scope"),
 	}, nil
@@ -107,6 +113,9 @@ func orDefault(value, defaultValue string) string {
 func (c *tokenCheck) verify(text string) (id Identity, r *refusal) {
 	claims := jwt.MapClaims{}
 	if _, err := c.parser.ParseWithClaims(text, claims, c.verificationKeys); err != nil {
+		return id, invalidToken(c.rules.explain(err, claims))
+	}
+	if err := c.rules.check(claims, c.subjectClaim); err != nil {
 		return id, invalidToken(err.Error())
 	}
 	// The errors can be ignored. The parser has refused an exp or nbf claim that is not a time, and
