@@ -18,6 +18,7 @@ func consoleSignOn(setting func(name string) string, c console.Options) (*sso.Pr
 	o := sso.Options{
 		Issuer: setting("console.oidc.issuer.url"), ClientID: setting("console.oidc.client.id"), ClientSecret: setting("console.oidc.client.secret"),
 		Scopes: strings.Fields(strings.ReplaceAll(setting("console.oidc.scopes"), ",", " ")), Parameters: config.SplitList(setting("console.oidc.parameters")),
+		UsesIDToken: setting(config.IDTokens) == "true",
 	}
 	takesTokens := func(e console.Entrance) bool { return slices.Contains(e.Mechanisms, sasl.OAuthBearer) }
 	switch {

@@ -15,10 +15,14 @@ import (
 var staff = []string{"staff"}
 
 // startWithSignOn starts a console behind a proxy. The group staff may read the topic orders.
-func startWithSignOn(t *testing.T) (*world, *ssotest.Provider) {
+func startWithSignOn(t *testing.T, more ...string) (*world, *ssotest.Provider) {
 	provider := ssotest.Start(t)
 	settings := provider.BrokerSettings()
 	settings["console.oidc.issuer.url"], settings["console.oidc.client.id"], settings["console.oidc.client.secret"] = provider.URL, ssotest.ClientID, ssotest.ClientSecret
+	for _, setting := range more {
+		name, value, _ := strings.Cut(setting, "=")
+		settings[name] = value
+	}
 	w := startBehindProxy(t, settings)
 	w.createTopic("orders", 1, 1)
 	w.produce(&kgo.Record{Topic: "orders", Value: []byte("first order")})
@@ -166,4 +170,21 @@ func TestASessionFollowsItsProvider(t *testing.T) {
 	u.want(ordersPage, "alice", "No ACL allows you this")
 	provider.Behave(ssotest.Behavior{Refusal: "invalid_grant"})
 	u.want(ordersPage, "Your session has ended")
+}
+
+func TestSignOnWithTheIDToken(t *testing.T) {
+	t.Parallel()
+	w, provider := startWithSignOn(t, "sasl.oauthbearer.id.token.enable=true", "sasl.oauthbearer.expected.audience="+ssotest.ClientID,
+		"sasl.oauthbearer.sub.claim.name=email", "sasl.oauthbearer.required.claims=hd=a.example")
+	signOn := func(domain string, isVerified bool, status int, text string) {
+		t.Helper()
+		provider.Behave(ssotest.Behavior{
+			Response: map[string]any{"access_token": "opaque"}, IDClaims: map[string]any{"email": "alice@a.example", "email_verified": isVerified, "hd": domain},
+		})
+		u := w.newUser(w.url)
+		wantNoSecret(t, provider, u.wantText(u.signOn(), status, text))
+	}
+	signOn("a.example", true, http.StatusOK, "alice@a.example")
+	signOn("a.example", false, http.StatusUnauthorized, "the cluster refuses")
+	signOn("b.example", true, http.StatusUnauthorized, "the cluster refuses")
 }

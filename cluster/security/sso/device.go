@@ -18,7 +18,7 @@ func (p *Provider) LogInDevice(ctx context.Context, prompt func(page, code strin
 		return Tokens{}, err
 	}
 	if e.config.Endpoint.DeviceAuthURL == "" {
-		return Tokens{}, fmt.Errorf("the provider %s does not offer the device flow; turn it on there", p.opts.Issuer)
+		return Tokens{}, fmt.Errorf("the provider %s does not offer the device flow; turn it on there, or log in with --browser", p.opts.Issuer)
 	}
 	authOptions, tokenOptions := p.authOptions(), p.tokenOptions()
 	// RFC 8628 has no PKCE, but Keycloak demands it in every flow of a client for which it is enforced.
@@ -29,7 +29,7 @@ func (p *Provider) LogInDevice(ctx context.Context, prompt func(page, code strin
 	}
 	begun, err := e.config.DeviceAuth(ctx, authOptions...)
 	if err != nil {
-		return Tokens{}, fmt.Errorf("the provider does not begin a login: %w. Check that %q is a public client that may use the device flow", p.describe(err), p.opts.ClientID)
+		return Tokens{}, fmt.Errorf("the provider does not begin a login: %w. Check that %q is a public client that may use the device flow, or log in with --browser", p.describe(err), p.opts.ClientID)
 	}
 	page := cmp.Or(begun.VerificationURIComplete, begun.VerificationURI)
 	if err := checkURL(page); err != nil {

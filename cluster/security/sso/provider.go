@@ -3,6 +3,7 @@
 //
 //	browser:  Provider.AuthURL -> the person logs in -> Provider.Exchange   (authorization code with PKCE)
 //	terminal: Provider.LogInDevice, while the person logs in elsewhere      (device flow, RFC 8628)
+//	          or LogInBrowser, with a browser on the same machine           (loopback address, RFC 8252)
 //	then:     Provider.Renew before each use, and Provider.Revoke at the end
 //
 // A Provider is safe for concurrent use, and has no goroutine or connection between calls. A [File] keeps
@@ -49,11 +50,12 @@ const (
 type Options struct {
 	Issuer       string   `json:"issuer"`
 	ClientID     string   `json:"clientId"`
-	ClientSecret string   `json:"-"`                    // "": it is a public client
-	Scopes       []string `json:"scopes"`               // besides openid
-	Parameters   []string `json:"parameters,omitempty"` // NAME=VALUE, such as the audience that some providers need
-	RedirectURL  string   `json:"-"`                    // to which the provider sends a browser back
-	Authorities  []byte   `json:"-"`                    // in PEM, trusted besides those of the machine
+	ClientSecret string   `json:"clientSecret,omitempty"` // "": it is a public client
+	Scopes       []string `json:"scopes"`                 // besides openid
+	Parameters   []string `json:"parameters,omitempty"`   // NAME=VALUE, such as the audience that some providers need
+	RedirectURL  string   `json:"redirectUrl,omitempty"`  // to which the provider sends a browser back
+	Authorities  []byte   `json:"-"`                      // in PEM, trusted besides those of the machine
+	UsesIDToken  bool     `json:"usesIdToken,omitempty"`  // the ID token takes the place of the access token
 }
 
 // ownParameters are set by the flows, whose safety depends on them.

@@ -23,7 +23,7 @@ var ErrEnded = errors.New("the login has ended")
 
 // Tokens are a login.
 type Tokens struct {
-	Access  string    `json:"accessToken"`            // a JWT
+	Access  string    `json:"accessToken"`            // a JWT; with [Options.UsesIDToken], the ID token
 	Refresh string    `json:"refreshToken,omitempty"` // "": the login ends with the access token
 	Expires time.Time `json:"expires"`                // of the access token
 	RenewAt time.Time `json:"renewAt"`
@@ -45,17 +45,24 @@ func (t Tokens) Claim(name string) string {
 
 // newTokens returns an error if no broker would accept the access token.
 func (p *Provider) newTokens(token *oauth2.Token) (Tokens, error) {
+	text, kind := token.AccessToken, "access token"
+	advice := "Many providers issue one only for a scope, audience or resource that you have set up for the cluster. " +
+		"If yours never does, use its ID token: sasl.oauthbearer.id.token.enable=true for the nodes, and --id-token for 'kraftgo login'"
+	if p.opts.UsesIDToken {
+		text, _ = token.Extra("id_token").(string)
+		kind, advice = "ID token", "The provider must send one with each login and each renewal"
+	}
 	var claims jwt.RegisteredClaims
-	if _, _, err := jwt.NewParser().ParseUnverified(token.AccessToken, &claims); err != nil || claims.ExpiresAt == nil {
-		return Tokens{}, errors.New("the provider's access token is not a JWT with an expiry, which brokers need. Many providers issue one only for a scope, audience or resource that you have set up for the cluster")
+	if _, _, err := jwt.NewParser().ParseUnverified(text, &claims); err != nil || claims.ExpiresAt == nil {
+		return Tokens{}, fmt.Errorf("the provider's %s is not a JWT with an expiry, which brokers need. %s", kind, advice)
 	}
 	now := p.now()
 	if !claims.ExpiresAt.After(now) {
-		return Tokens{}, fmt.Errorf("the provider's access token has expired at %s UTC. Check the clocks of the provider and of this machine", claims.ExpiresAt.UTC().Format(time.DateTime))
+		return Tokens{}, fmt.Errorf("the provider's %s has expired at %s UTC. Check the clocks of the provider and of this machine", kind, claims.ExpiresAt.UTC().Format(time.DateTime))
 	}
 	// The second half of its lifetime bridges an outage of the provider.
 	renewAt := now.Add(claims.ExpiresAt.Sub(now) / 2)
-	return Tokens{Access: token.AccessToken, Refresh: token.RefreshToken, Expires: claims.ExpiresAt.Time, RenewAt: renewAt}, nil
+	return Tokens{Access: text, Refresh: token.RefreshToken, Expires: claims.ExpiresAt.Time, RenewAt: renewAt}, nil
 }
 
 // Renew returns tokens that are valid now: t itself, or new ones if t is due. The caller must keep

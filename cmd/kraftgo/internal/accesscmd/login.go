@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"time"
 
@@ -30,10 +31,15 @@ func LoginCommand() *cli.Command {
 		Name: "login", Usage: "log in at an OpenID provider, for the commands that use a profile", UsageText: "kraftgo login [PROFILE] [flags]",
 		Description: cmdline.Example("  kraftgo profile set prod -b kafka-1:9092\n  kraftgo login prod --issuer https://login.example.com --client-id kraftgo\n  kraftgo topic list --profile prod") +
 			"\n\nThe command prints a page and a code, which you confirm in a browser on any machine. Commands renew the login by themselves.\n" +
+			"Where the provider forbids that device flow, --browser prints a page for a browser on this machine.\n" +
 			"The flags are kept for the next login. Without PROFILE, it is that of KRAFTGO_PROFILE, or the default profile.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "issuer", Usage: "the `URL` of the provider, as in the claim iss of its tokens"},
-			&cli.StringFlag{Name: "client-id", Usage: "the `ID` of a public client that may use the device flow"},
+			&cli.StringFlag{Name: "client-id", Usage: "the `ID` of a public client"},
+			&cli.StringFlag{Name: "client-secret-file", Usage: "a `FILE` with the client's secret, if the provider gives one even to a public client, as Google does"},
+			&cli.BoolFlag{Name: "browser", Usage: "log in through a browser on this machine, in place of the device flow"},
+			&cli.StringFlag{Name: "redirect-url", Usage: "as --browser, which then comes back to this `URL`; one without a port gets a free port", DefaultText: sso.DefaultLoopbackURL},
+			&cli.BoolFlag{Name: "id-token", Usage: "send the ID token to the brokers, if they have sasl.oauthbearer.id.token.enable=true"},
 			&cli.StringFlag{Name: "scopes", Usage: "ask for these `SCOPES`, with commas", DefaultText: defaultScopes},
 			cmdline.RepeatedFlag("parameter", "a further parameter of the login, `NAME=VALUE`, such as audience=kafka"),
 			&cli.BoolFlag{Name: "no-tls", Usage: "send the token to the brokers in clear (SASL_PLAINTEXT)"},
@@ -103,7 +109,58 @@ func loginClient(c *cli.Context, file sso.File) (sso.Options, error) {
 	if given := cmdline.RepeatedValues(c, "parameter"); len(given) > 0 {
 		o.Parameters = given
 	}
-	return o, nil
+	if c.IsSet("id-token") {
+		o.UsesIDToken = c.Bool("id-token")
+	}
+	if o.ClientID != last.Client.ClientID {
+		o.ClientSecret = ""
+	}
+	if name := c.String("client-secret-file"); name != "" {
+		secret, err := os.ReadFile(name)
+		if err != nil {
+			return o, fmt.Errorf("--client-secret-file: %w", err)
+		}
+		o.ClientSecret = strings.TrimSpace(string(secret))
+	}
+	o.RedirectURL, err = loginRedirectURL(c, o.RedirectURL)
+	return o, err
+}
+
+// loginRedirectURL returns the address to which the browser comes back, or "" for the device flow.
+func loginRedirectURL(c *cli.Context, last string) (string, error) {
+	switch {
+	case c.IsSet("browser") && !c.Bool("browser"):
+		return "", nil
+	case c.IsSet("redirect-url"):
+		if _, err := sso.ParseLoopbackURL(c.String("redirect-url")); err != nil {
+			return "", fmt.Errorf("--redirect-url: %w", err)
+		}
+		return c.String("redirect-url"), nil
+	case c.Bool("browser"):
+		return cmp.Or(last, sso.DefaultLoopbackURL), nil
+	}
+	return last, nil
+}
+
+// logInAtProvider asks the person to log in, and waits for that.
+func logInAtProvider(c *cli.Context, client sso.Options) (tokens sso.Tokens, _ error) {
+	provider, err := sso.New(client)
+	if err != nil {
+		return tokens, err
+	}
+	if client.RedirectURL != "" {
+		tokens, err = sso.LogInBrowser(c.Context, client, func(page string) {
+			fmt.Fprintf(c.App.ErrWriter, "Open %s in a browser on this machine\n", escape.Line(page))
+		})
+	} else {
+		tokens, err = provider.LogInDevice(c.Context, func(page, code string) {
+			fmt.Fprintf(c.App.ErrWriter, "Open %s in a browser, and confirm the code %s\n", escape.Line(page), escape.Line(code))
+		})
+	}
+	if err != nil {
+		return tokens, exit.Refuse("could not log in: %w", err)
+	}
+	return tokens, nil
 }
 
 func logIn(c *cli.Context) error {
@@ -130,15 +187,8 @@ func logIn(c *cli.Context) error {
 		return err
 	}
 	login.Client.Authorities = p.authorities
-	provider, err := sso.New(login.Client)
-	if err != nil {
+	if login.Tokens, err = logInAtProvider(c, login.Client); err != nil {
 		return err
-	}
-	login.Tokens, err = provider.LogInDevice(c.Context, func(page, code string) {
-		fmt.Fprintf(c.App.ErrWriter, "Open %s in a browser, and confirm the code %s\n", escape.Line(page), escape.Line(code))
-	})
-	if err != nil {
-		return exit.Refuse("could not log in: %w", err)
 	}
 	if err := file.Write(c.Context, login); err != nil {
 		return err
@@ -152,7 +202,7 @@ func logIn(c *cli.Context) error {
 		return exit.Refuse("the provider has logged you in, but %w. A broker's log says why it refuses a token", err)
 	}
 	if login.Tokens.Refresh == "" {
-		fmt.Fprintf(c.App.ErrWriter, "note: the provider has given no refresh token, so the login ends at %s. Many need the scope offline_access for one\n", login.Tokens.Expires.UTC().Format(time.RFC3339))
+		fmt.Fprintf(c.App.ErrWriter, "note: the provider has given no refresh token, so the login ends at %s. Many need the scope offline_access for one, and Google needs --parameter access_type=offline\n", login.Tokens.Expires.UTC().Format(time.RFC3339))
 	}
 	_, err = fmt.Fprintf(c.App.Writer, "profile %s is logged in as %s\n", p.name, escape.Line(cmp.Or(login.Tokens.Claim("preferred_username"), login.Tokens.Claim("sub"))))
 	if name, sub := login.Tokens.Claim("preferred_username"), login.Tokens.Claim("sub"); name != "" && name != sub {

@@ -1,12 +1,16 @@
 package accesscmd
 
 import (
+	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/security/sso/ssotest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -77,6 +81,67 @@ func TestLoginByTheDeviceFlow(t *testing.T) {
 	}
 }
 
+// logInThroughBrowser runs 'kraftgo login prod', and opens the page that it prints.
+func logInThroughBrowser(t *testing.T, sh *commandtest.Shell, wantCode int, wantText string, flags ...string) {
+	t.Helper()
+	var output commandtest.LockedBuffer
+	code := make(chan int, 1)
+	go func() {
+		code <- sh.RunWith(t.Context(), strings.NewReader(""), &output, &output, append([]string{"login", "prod"}, flags...)...)
+	}()
+	prompt := regexp.MustCompile(`Open (\S+) in a browser on this machine`)
+	wait.Until(t, "the command prints a page", func() bool { return prompt.MatchString(output.String()) })
+	page, err := url.Parse(prompt.FindStringSubmatch(output.String())[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	open := func(address string, want int) {
+		response, err := http.Get(address)
+		if err != nil || response.Body.Close() != nil || response.StatusCode != want {
+			t.Fatalf("%s: got %v (%v), want status %d", address, response, err, want)
+		}
+	}
+	open(page.Query().Get("redirect_uri")+"?state=other&code=other", http.StatusBadRequest)
+	open(page.String(), http.StatusOK)
+	if got := <-code; got != wantCode || !strings.Contains(output.String(), wantText) {
+		t.Fatalf("the login ends with %d, want %d and %q: %s", got, wantCode, wantText, &output)
+	}
+}
+
+// The provider is like Google: its access tokens are opaque, and even a program on a desktop has a secret.
+func TestLoginThroughABrowserWithTheIDToken(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	provider := ssotest.Start(t)
+	settings := provider.BrokerSettings()
+	settings["sasl.oauthbearer.id.token.enable"], settings["sasl.oauthbearer.expected.audience"] = "true", "kafka,"+ssotest.ClientID
+	_, address := sh.StartNodeWithACLs(t, settings)
+	sh.Must(t, "", "topic", "create", "orders")
+	sh.Must(t, "", "acl", "grant", "alice", "describe", "topic", "orders")
+	sh.Must(t, "", "profile", "set", "prod", "-b", address)
+	provider.Behave(ssotest.Behavior{Response: map[string]any{"access_token": "opaque"}})
+	flags := []string{"--browser", "--no-tls", "--issuer", provider.URL, "--client-id", ssotest.ClientID, "--client-secret-file", commandtest.WriteFile(t, ssotest.ClientSecret+"\n")}
+	logInThroughBrowser(t, sh, 2, "--id-token", flags...)
+	logInThroughBrowser(t, sh, 0, "logged in as alice", append(flags, "--id-token")...)
+	logInThroughBrowser(t, sh, 0, "logged in as alice") // the flags are kept
+
+	store, err := connection.OpenProfiles(sh.Env())
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := store.LoginFile("prod")
+	login, err := file.Read()
+	login.Tokens.Expires = time.Now()
+	if err != nil || file.Write(t.Context(), login) != nil {
+		t.Fatal("could not make the token expire:", err)
+	}
+	commandtest.WantTexts(t, sh.Must(t, "", "topic", "list", "--profile", "prod"), "orders")
+
+	provider.Behave(ssotest.Behavior{Callback: url.Values{"error": {"access_denied"}}})
+	logInThroughBrowser(t, sh, 2, "access_denied")
+	sh.Ends(t, 0, "", "login prod --browser=false --client-id commands --id-token=false", "confirm the code")
+}
+
 func TestWrongLoginsNameTheNextStep(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
@@ -85,6 +150,9 @@ func TestWrongLoginsNameTheNextStep(t *testing.T) {
 	sh.Must(t, "", "profile", "set", "prod", "-b", "127.0.0.1:1")
 	sh.Fails(t, 1, "--issuer URL and --client-id ID", "login", "prod")
 	sh.Fails(t, 1, "want https", "login", "prod", "--client-id", "c", "--issuer", "ftp://127.0.0.1")
+	for _, address := range []string{"http://0.0.0.0/callback", "https://127.0.0.1/callback", "8400"} {
+		sh.Fails(t, 1, "--redirect-url: want http and an address of this machine", "login", "prod", "--client-id", "c", "--issuer", "ftp://127.0.0.1", "--redirect-url", address)
+	}
 	sh.Fails(t, 1, "has no login", "logout", "prod")
 	sh.Must(t, "", "profile", "set", "prod", "--command-config", commandtest.WriteFile(t, "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.username=u\nsasl.password=p\n"))
 	sh.Fails(t, 1, "it has another login", "login", "prod")
