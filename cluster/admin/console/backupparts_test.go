@@ -11,7 +11,7 @@ import (
 )
 
 func TestTheSummaryOfTheBackupShowsRareStates(t *testing.T) {
-	v, now := &visit{session: &session{}}, time.Date(2026, 12, 20, 10, 0, 0, 0, time.UTC)
+	v, now := &visit{session: &session{sessionCore: &sessionCore{}}}, time.Date(2026, 12, 20, 10, 0, 0, 0, time.UTC)
 	old := backupstatus.Point{Number: 1, Time: now.Add(-72 * time.Hour), IsExact: true}
 	status := backupstatus.Status{
 		IsOn: true, Now: now, IntervalMs: 30_000, WindowMs: 3_600_000, Oldest: &old, Marks: []backupstatus.Mark{{Name: "drill", Point: old}}, IsPaused: true,

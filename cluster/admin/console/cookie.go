@@ -78,7 +78,7 @@ func removeCookie(w http.ResponseWriter, r *http.Request) {
 
 // sessionByCookie returns nil if the request has none. A program that sends the cookie itself may leave
 // out the base.
-func (c *Console) sessionByCookie(r *http.Request) *session {
+func (c *Console) sessionByCookie(r *http.Request) *sessionCore {
 	cookie, err := r.Cookie(cookieName(r))
 	if err != nil || cookie.Value == "" {
 		return nil

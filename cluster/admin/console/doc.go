@@ -1,5 +1,5 @@
 // Package console is the web console. It is a client of any Kafka cluster, and has no rights of its own:
-// each session has a Kafka client with its user's login, and all that a page shows or does is a request
+// each active session has a Kafka client with its user's login, and all that a page shows or does is a request
 // of that client.
 //
 //	request -> guard (host, origin) -> session (cookie, or anonymous) -> page or change

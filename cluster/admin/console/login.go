@@ -25,7 +25,7 @@ import (
 func isSameSecret(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
 // sessionOf returns the session of a request. If there is none, it answers the request, and returns nil.
-func (c *Console) sessionOf(w http.ResponseWriter, r *http.Request) *session {
+func (c *Console) sessionOf(w http.ResponseWriter, r *http.Request) *sessionCore {
 	s := c.sessionByCookie(r)
 	switch {
 	case c.opts.OnToken != nil && (s == nil || r.URL.Query().Has("token")):
@@ -42,9 +42,9 @@ func (c *Console) sessionOf(w http.ResponseWriter, r *http.Request) *session {
 	if s = c.findSession("", browserOf(r)); s != nil {
 		return s
 	}
-	s, err := c.newSession(r, c.opts.Entrances[i])
+	anonymous, err := c.newSession(r, c.opts.Entrances[i])
 	if err == nil {
-		s, err = c.addSession(s)
+		s, err = c.addSession(anonymous)
 	}
 	if err != nil {
 		refuse(w, http.StatusServiceUnavailable, "No session could be opened", err.Error())
@@ -67,7 +67,7 @@ func (c *Console) renewToken() {
 }
 
 // useToken begins a session if the request has the token. The parameter s is its present session, or nil.
-func (c *Console) useToken(w http.ResponseWriter, r *http.Request, s *session) {
+func (c *Console) useToken(w http.ResponseWriter, r *http.Request, s *sessionCore) {
 	if s == nil {
 		c.sessions.mu.Lock()
 		isRight := isLocal(r) && isSameSecret(r.URL.Query().Get("token"), c.sessions.token)
@@ -85,7 +85,7 @@ func (c *Console) useToken(w http.ResponseWriter, r *http.Request, s *session) {
 		s, err := c.newSession(r, c.opts.Entrances[0])
 		if err == nil {
 			s.id, s.base, s.user = rand.Text(), newBase(r), c.opts.TokenUser
-			s, err = c.addSession(s)
+			_, err = c.addSession(s)
 		}
 		if err != nil {
 			refuse(w, http.StatusServiceUnavailable, "No session could be opened", err.Error())
@@ -191,7 +191,7 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err == nil {
-		s, err = c.addSession(s)
+		_, err = c.addSession(s)
 	}
 	if err != nil {
 		c.showLogin(w, r, http.StatusServiceUnavailable, operate.WrapError("log in", err).Error())

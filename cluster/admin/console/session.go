@@ -21,17 +21,18 @@ import (
 )
 
 const (
-	maxSessions        = 64
+	maxSessions        = 4096
 	maxSessionsPerUser = 8 // all anonymous sessions count as one user's
 	idleTimeout        = time.Hour
 	maxSessionAge      = 12 * time.Hour
 )
 
-// session is a user at one address. All anonymous browsers at an address share one.
-type session struct {
+// sessionCore is what a session has from its beginning to its end, also while it is idle: see idle.go.
+type sessionCore struct {
 	console  *Console
 	id       string        // the value of its cookie; "": it is anonymous
 	base     string        // the path of its cookie; see [newBase]
+	root     string        // with which base begins
 	user     string        // "": it is anonymous, or not known
 	hasLogin bool          // it has logged in with a password or an OAuth token
 	signOn   *renewedLogin // nil: its login is not from a provider
@@ -41,8 +42,18 @@ type session struct {
 	pages    turns           // shared by the sessions of a user
 	ctx      context.Context // ends with the session
 	end      context.CancelFunc
+	options  []kgo.Opt // of its clients, with its login
+	watch    watch
 
-	options []kgo.Opt
+	// sessions.mu guards these.
+	lastUsed time.Time
+	active   *session // nil: it is idle
+	holders  int      // the requests and samples that use active
+}
+
+// session is a user at one address, with its clients. All anonymous browsers at an address share one.
+type session struct {
+	*sessionCore
 	kafka   *kgo.Client
 	admin   *kadm.Client
 	cluster *operate.Client
@@ -54,59 +65,41 @@ type session struct {
 
 	plans, results recent[*change]
 	cursors        recent[string] // those that are too long for a URL
-	watch          watch
 	rights         knownRights
 	templates      func() *template.Template // whose links are below base
-
-	lastUsed time.Time // guarded by sessions.mu
 }
 
 type sessions struct {
 	running sync.WaitGroup // a goroutine for each session
-	mu      sync.Mutex
-	list    []*session
+	mu      sync.Mutex     // is taken before the locks of a session
+	list    []*sessionCore
 	token   string // see [Options.OnToken]
 }
 
 // newSession returns a session that is not in the list yet. The caller must pass it to addSession, or close
 // its clients.
-func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (s *session, err error) {
-	s = &session{console: c, browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerUser)}
-	root := rootOf(r)
-	s.templates = sync.OnceValue(func() *template.Template { return parseTemplates(root, s.base) })
+func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (_ *session, err error) {
+	s := &sessionCore{console: c, root: rootOf(r), browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerUser)}
 	s.options = slices.Concat(e.Connect(r.RemoteAddr), more, []kgo.Opt{
 		kgo.ClientID("kraftgo-console"), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(brokerTimeout),
 	})
 	if s.options, err = avoidingSilent(s.options, c.opts.OnToken == nil); err != nil {
 		return nil, err
 	}
-	if s.kafka, err = kgo.NewClient(s.options...); err != nil {
-		return nil, err
-	}
-	if s.registryKafka, err = kgo.NewClient(s.options...); err != nil {
-		s.kafka.Close()
-		return nil, err
-	}
-	s.admin, s.cluster, s.ownRegistry = kadm.NewClient(s.kafka), operate.NewClient(s.kafka), subjects.Through(s.registryKafka)
-	return s, nil
+	return s.withClients()
 }
 
-func (s *session) closeClients() {
-	s.kafka.Close()
-	s.registryKafka.Close()
-}
+func compareLastUse(a, b *sessionCore) int { return a.lastUsed.Compare(b.lastUsed) }
 
-var errTooManySessions = errors.New("the console has too many sessions; try again later, or use that of another node")
-
-// addSession begins a session. If its user has too many, the one that was used longest ago ends. The
-// sessions of other users never end for it. An anonymous session is dropped if its address has one by now.
-func (c *Console) addSession(s *session) (*session, error) {
+// addSession begins a session. If its user has too many, the one that was used longest ago ends. An
+// anonymous session is dropped if its address has one by now.
+func (c *Console) addSession(s *session) (*sessionCore, error) {
 	all := &c.sessions
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	all.list = slices.DeleteFunc(all.list, func(o *session) bool { return o.ctx.Err() != nil })
-	own := slices.DeleteFunc(slices.Clone(all.list), func(o *session) bool { return o.user != s.user })
-	if i := slices.IndexFunc(own, func(o *session) bool { return o.id == s.id && o.browser == s.browser }); i >= 0 {
+	all.list = slices.DeleteFunc(all.list, func(o *sessionCore) bool { return o.ctx.Err() != nil })
+	own := slices.DeleteFunc(slices.Clone(all.list), func(o *sessionCore) bool { return o.user != s.user })
+	if i := slices.IndexFunc(own, func(o *sessionCore) bool { return o.id == s.id && o.browser == s.browser }); i >= 0 {
 		s.closeClients()
 		return own[i], nil
 	}
@@ -115,51 +108,50 @@ func (c *Console) addSession(s *session) (*session, error) {
 		s.closeClients()
 		return nil, errors.New("the console is stopping")
 	case len(own) >= maxSessionsPerUser || len(all.list) >= maxSessions && len(own) > 0:
-		slices.MinFunc(own, func(a, b *session) int { return a.lastUsed.Compare(b.lastUsed) }).end()
+		slices.MinFunc(own, compareLastUse).end()
 	case len(all.list) >= maxSessions:
-		s.closeClients()
-		return nil, errTooManySessions
+		// A refusal would lock the administrator out too. Most of so many sessions are idle.
+		idle := slices.DeleteFunc(slices.Clone(all.list), func(o *sessionCore) bool { return o.active != nil })
+		slices.MinFunc(idle, compareLastUse).end()
 	}
 	if len(own) > 0 {
 		s.pages = own[0].pages
 	}
+	all.limitActiveLocked()
 	s.ctx, s.end = context.WithCancel(c.ctx)
-	s.lastUsed, all.list = time.Now(), append(all.list, s)
+	s.lastUsed = time.Now()
+	s.active = s
+	all.list = append(all.list, s.sessionCore)
 	all.running.Go(s.run)
-	return s, nil
+	return s.sessionCore, nil
 }
 
-// run takes the samples of a session, and closes it at its end.
-func (s *session) run() {
-	all := &s.console.sessions
+// run takes the samples of a session while it is active, and closes it at its end.
+func (core *sessionCore) run() {
+	all := &core.console.sessions
 	defer func() {
-		s.end()
-		s.closeClients()
 		all.mu.Lock()
 		defer all.mu.Unlock()
-		all.list = slices.DeleteFunc(all.list, func(o *session) bool { return o == s })
+		core.deactivateLocked()
+		all.list = slices.DeleteFunc(all.list, func(o *sessionCore) bool { return o == core })
 	}()
 	for rest := sampleInterval; ; {
 		select {
-		case <-s.ctx.Done():
+		case <-core.ctx.Done():
 			return
 		case <-time.After(rest):
 		}
-		all.mu.Lock()
-		isIdle := time.Since(s.lastUsed) > idleTimeout
-		all.mu.Unlock()
-		if isIdle || s.hasLogin && time.Since(s.began) > maxSessionAge {
-			return
-		}
-		s.plans.get("", false) // drops the old ones
 		begin := time.Now()
-		s.takeSamples()
+		if s := core.expire(begin); s != nil {
+			s.takeSamples()
+			s.release()
+		}
 		rest = min(max(sampleInterval, 10*time.Since(begin)), time.Minute) // samples of a large cluster take long
 	}
 }
 
 // findSession returns the session with an id at an address, or nil.
-func (c *Console) findSession(id string, browser netip.Addr) *session {
+func (c *Console) findSession(id string, browser netip.Addr) *sessionCore {
 	c.sessions.mu.Lock()
 	defer c.sessions.mu.Unlock()
 	for _, s := range c.sessions.list {
@@ -205,26 +197,31 @@ type visit struct {
 
 // serveSession calls serve if the request has a session, or may have an anonymous one.
 func (c *Console) serveSession(w http.ResponseWriter, r *http.Request, serve func(*visit)) {
-	s := c.sessionOf(w, r)
-	if s == nil {
+	core := c.sessionOf(w, r)
+	if core == nil {
 		return
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(s.ctx, cancel)()
-	for _, t := range []turns{s.pages, c.pages} {
+	defer context.AfterFunc(core.ctx, cancel)()
+	for _, t := range []turns{core.pages, c.pages} {
 		if !t.take(ctx) {
 			refuse(w, http.StatusServiceUnavailable, "The console is busy", "Too many pages are loading. Try again in a moment.")
 			return
 		}
 		defer t.release()
 		// A browser that sends its form slowly holds up only its own user.
-		if t == s.pages && !readForm(w, r) {
+		if t == core.pages && !readForm(w, r) {
 			return
 		}
 	}
-	switch err := s.checkLogin(ctx); {
-	case s.ctx.Err() != nil:
+	s, err := core.activate()
+	if err == nil {
+		defer s.release()
+		err = s.checkLogin(ctx)
+	}
+	switch {
+	case core.ctx.Err() != nil:
 		redirectToLogin(w, r)
 	case err != nil:
 		refuse(w, http.StatusServiceUnavailable, "Your login could not be checked", operate.WrapError("ask this node", err).Error())
@@ -265,6 +262,14 @@ func (r *recent[T]) add(value T, bytes int) (id string) {
 	id = rand.Text()
 	r.list = append(slices.Delete(r.list, 0, first), recentValue[T]{id, value, time.Now(), bytes})
 	return id
+}
+
+// isEmpty drops the old values, and reports whether none is left.
+func (r *recent[T]) isEmpty() bool {
+	r.get("", false)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.list) == 0
 }
 
 // get returns a value, and removes it if remove is true.

@@ -134,7 +134,7 @@ func (c *Console) finishSignOn(w http.ResponseWriter, r *http.Request) {
 	s, err := c.authenticate(r, user, []sasl.Mechanism{tokenMechanism{oauth.Oauth(login.auth)}})
 	if err == nil {
 		s.signOn = login
-		s, err = c.addSession(s)
+		_, err = c.addSession(s)
 	}
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):

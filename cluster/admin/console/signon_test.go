@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/sso/ssotest"
 )
 
@@ -187,4 +189,22 @@ func TestSignOnWithTheIDToken(t *testing.T) {
 	signOn("a.example", true, http.StatusOK, "alice@a.example")
 	signOn("a.example", false, http.StatusUnauthorized, "the cluster refuses")
 	signOn("b.example", true, http.StatusUnauthorized, "the cluster refuses")
+}
+
+func TestIdleSessionsGoOnOrEndAtTheirNextRequest(t *testing.T) {
+	t.Parallel()
+	w, provider := startWithSignOn(t, "sasl.enabled.mechanisms=OAUTHBEARER,SCRAM-SHA-256")
+	w.check(w.cluster.SetPassword(w.ctx, "bob", userPassword, operate.Credential{Mechanism: operate.ScramSHA256, Iterations: 4096}))
+	w.awaitMetadata()
+	alice, bob, others := w.newUser(w.url), w.logIn("bob", userPassword), w.newUser(w.url)
+	alice.signOn()
+	for i := range 130 { // more than can be active
+		provider.Behave(ssotest.Behavior{AccessClaims: map[string]any{"sub": fmt.Sprint("user", i)}})
+		others.base = ""
+		others.wantText(others.do("/login/start?next=/nothing", nil), http.StatusNotFound, "no such page")
+	}
+	alice.want(ordersPage, "alice", "first order")
+	w.check(w.cluster.DeletePassword(w.ctx, "bob", operate.ScramSHA256))
+	w.awaitMetadata()
+	bob.wantText(bob.do("/topics", nil), http.StatusOK, "Your session has ended")
 }
