@@ -34,6 +34,7 @@ func (n *Node) openConsole() error {
 	n.run.background.Go(func() { n.security.AdmitConsoles(streams) })
 	setting := n.settings.StaticText
 	if setting("console.enable") != "true" {
+		n.serveConsolePeers(nil)
 		return nil
 	}
 	dialer := consoleDialer{self: n.dir.Broker, options: n.connectionOptions(), image: n.metadata.Image}
@@ -85,11 +86,13 @@ func (n *Node) openConsole() error {
 		return err
 	}
 	o.SignOn, o.UserClaim = provider, setting("sasl.oauthbearer.sub.claim.name")
+	o.Peers = &console.Peers{Self: int32(dialer.self), Dial: dialer.dialPeer}
 	c, err := console.New(o)
 	if err != nil {
 		return fmt.Errorf("console.schema.registry.url: %w", err)
 	}
 	n.admin.SetConsole(c)
+	n.serveConsolePeers(c)
 	n.run.background.Go(func() { n.metrics.RecordHistory(n.run.ctx) })
 	n.run.background.Go(func() {
 		<-n.run.ctx.Done()

@@ -95,6 +95,10 @@ const LevelOfSharedPort int16 = 4
 // opens for a browser.
 const LevelOfConsole int16 = 3
 
+// LevelOfConsoleRelay is the lowest level at which a console relays a browser's requests to the node that
+// has its session.
+const LevelOfConsoleRelay int16 = 5
+
 // LevelOfMirrors is the lowest level at which every broker can keep partitions as copies of those of
 // another cluster.
 const LevelOfMirrors int16 = 3

@@ -52,6 +52,7 @@ type Options struct {
 	URL                   *url.URL      // at which browsers reach the console, from [ParseURL]; nil: not known
 	SignOn                *sso.Provider // at which users log in; nil: there is none. It needs URL
 	UserClaim             string        // has the user's name in the access tokens of SignOn; "": sub
+	Peers                 *Peers        // nil: sessions work only at this console
 	IsReadOnly            bool
 	ForbidsExport         bool
 	Registry              *schemas.Options // nil: the cluster's own, with the rights of each session
@@ -88,6 +89,7 @@ type Console struct {
 	logins   loginLimits
 	siblings []Sibling
 	signOns  signOns
+	peers    *http.Transport // to Options.Peers; nil: there are none
 
 	pages, reads, searches, exports, measurements turns
 	configured                                    *subjects.Client // of Options.Registry; nil: there is none
@@ -123,6 +125,9 @@ func New(o Options) (*Console, error) {
 	c.signOns = signOns{key: rand.Text(), running: make(turns, maxSignOns)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.handler = sync.OnceValue(c.newHandler)
+	if o.Peers != nil {
+		c.peers = o.Peers.transport()
+	}
 	if o.OnToken != nil {
 		c.renewToken()
 	}
@@ -185,7 +190,7 @@ func (c *Console) newHandler() http.Handler {
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, "There is no such page", "The overview has links to all pages.")
 	})
-	return c.guard(mux)
+	return c.guard(limitForms(mux))
 }
 
 // ServeHTTP implements [http.Handler].
@@ -197,6 +202,9 @@ func (c *Console) Close() {
 	c.cancel()
 	c.sessions.mu.Unlock()
 	c.sessions.running.Wait()
+	if c.peers != nil {
+		c.peers.CloseIdleConnections()
+	}
 	if c.configured != nil {
 		c.configured.Close()
 	}

@@ -57,13 +57,21 @@ func cookieName(r *http.Request) string {
 	return "kraftgo-console-" + port
 }
 
+// cookieValue returns "" if the request has no such cookie.
+func cookieValue(r *http.Request, name string) string {
+	if cookie, err := r.Cookie(name); err == nil {
+		return cookie.Value
+	}
+	return ""
+}
+
 func newCookie(r *http.Request, id, base string) *http.Cookie {
 	return &http.Cookie{Name: cookieName(r), Value: id, Path: base + "/", HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: isEncrypted(r)}
 }
 
 // enter gives the browser the cookie of a new session, and leads it to a path below the session's base.
 func (s *session) enter(w http.ResponseWriter, r *http.Request, path string) {
-	http.SetCookie(w, newCookie(r, s.id, s.base))
+	http.SetCookie(w, newCookie(r, s.console.ownerPrefix()+s.id, s.base))
 	if baseOf(r) != "" {
 		removeCookie(w, r)
 	}
@@ -79,11 +87,11 @@ func removeCookie(w http.ResponseWriter, r *http.Request) {
 // sessionByCookie returns nil if the request has none. A program that sends the cookie itself may leave
 // out the base.
 func (c *Console) sessionByCookie(r *http.Request) *sessionCore {
-	cookie, err := r.Cookie(cookieName(r))
-	if err != nil || cookie.Value == "" {
+	id, isOwn := strings.CutPrefix(cookieValue(r, cookieName(r)), c.ownerPrefix())
+	if !isOwn || id == "" {
 		return nil
 	}
-	if s := c.findSession(cookie.Value, browserOf(r)); s != nil && (baseOf(r) == "" || baseOf(r) == s.base) {
+	if s := c.findSession(id, browserOf(r)); s != nil && (baseOf(r) == "" || baseOf(r) == s.base) {
 		return s
 	}
 	return nil

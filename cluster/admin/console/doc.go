@@ -6,6 +6,7 @@
 //
 // Code names pages by paths from the root. Templates and redirects put the base of a session with a cookie
 // before them: see cookie.go. Behind a proxy, the path of the public URL comes first: see publicurl.go.
+// A request whose session is at another node goes there: see relay.go.
 //
 // A page is a list of parts, which load at the same time. A part that fails shows its error, and one that
 // is slow is sent later in the same response. The script in web/ puts late parts in their places, and
@@ -34,6 +35,7 @@
 //     with a Kafka request, which then fails to log in, and ends the session;
 //   - the OpenID provider of a session refuses to renew its token: the session ends. If the provider is
 //     down, the session works until its token expires, and again when the provider is back. See signon.go;
+//   - the node with a session dies or hangs: the other nodes lead its user to the login;
 //   - too many pages or reads run: further ones wait for their turn, and then get status 503;
 //   - code of a page panics: the part or request fails, and the node goes on.
 package console

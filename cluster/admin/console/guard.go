@@ -28,13 +28,7 @@ func (c *Console) guard(next http.Handler) http.Handler {
 		}
 		r = cutBase(c.cutRoot(r))
 		setDeadline(w, responseTimeout)
-		direct := w // w is replaced below
-		defer context.AfterFunc(c.ctx, func() { setDeadline(direct, 0) })()
-		limit := int64(maxFormBytes)
-		if r.URL.Path == "/change/produce" || r.URL.Path == "/subject/check" {
-			limit = maxRecordFormBytes
-		}
-		r.Body = http.MaxBytesReader(w, r.Body, limit)
+		defer c.interruptAtClose(w)()
 		w = rootedWriter{w, rootOf(r)}
 		var unavailable error
 		if c.opts.Unavailable != nil && !strings.HasPrefix(r.URL.Path, "/static/") {
@@ -50,9 +44,36 @@ func (c *Console) guard(next http.Handler) http.Handler {
 		case unavailable != nil:
 			refuse(w, http.StatusServiceUnavailable, "The console is not available yet", unavailable.Error())
 		default:
-			next.ServeHTTP(w, r)
+			c.route(w, r, next)
 		}
 	})
+}
+
+// limitForms bounds the bodies of the requests that this node serves itself.
+func limitForms(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		limit := int64(maxFormBytes)
+		if r.URL.Path == "/change/produce" || r.URL.Path == "/subject/check" {
+			limit = maxRecordFormBytes
+		}
+		r.Body = http.MaxBytesReader(w.(rootedWriter).Unwrap(), r.Body, limit)
+		next.ServeHTTP(w, r)
+	})
+}
+
+// interruptAtClose ends the reads and writes of a request when the console closes. The handler must call
+// the result before it returns: with HTTP/2, a later use of w would panic.
+func (c *Console) interruptAtClose(w http.ResponseWriter) func() {
+	done := make(chan struct{})
+	stop := context.AfterFunc(c.ctx, func() {
+		defer close(done)
+		setDeadline(w, 0)
+	})
+	return func() {
+		if !stop() {
+			<-done
+		}
+	}
 }
 
 // setDeadline bounds a request, whose browser could otherwise keep its turn by not sending or not reading.
@@ -84,7 +105,15 @@ func browserOf(r *http.Request) netip.Addr {
 	return address.Addr().Unmap()
 }
 
-// isLocal reports whether a request is from this machine, and not passed on by a proxy on it.
+// isLocal reports whether a request is from this machine, and not passed on by a proxy or by a node.
 func isLocal(r *http.Request) bool {
-	return browserOf(r).IsLoopback() && !proxy.HasHeader(r) && !arrivalOf(r).isRemote
+	return browserOf(r).IsLoopback() && !proxy.HasHeader(r) && !arrivalOf(r).isRemote && relayedOf(r) == nil
+}
+
+// hasCertificate reports whether a browser has shown a certificate that the listener trusts.
+func hasCertificate(r *http.Request) bool {
+	if b := relayedOf(r); b != nil {
+		return b.HasCertificate
+	}
+	return r.TLS != nil && len(r.TLS.VerifiedChains) > 0
 }

@@ -95,8 +95,13 @@ func isLoopbackName(host string) bool {
 // rootOf returns the root of a request's URL; "" if it had none.
 func rootOf(r *http.Request) string { return arrivalOf(r).root }
 
-// isEncrypted reports whether a request has come to this machine over TLS.
-func isEncrypted(r *http.Request) bool { return r.TLS != nil || arrivalOf(r).isEncrypted }
+// isEncrypted reports whether a request has come over TLS to this machine, or to the one that relays it.
+func isEncrypted(r *http.Request) bool {
+	if b := relayedOf(r); b != nil {
+		return b.IsEncrypted
+	}
+	return r.TLS != nil || arrivalOf(r).isEncrypted
+}
 
 // rootedWriter passes the root of a request to showAlone, which needs it for its links.
 type rootedWriter struct {

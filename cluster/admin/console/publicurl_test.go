@@ -30,8 +30,10 @@ func startBehindProxy(t *testing.T, settings map[string]string) *world {
 	settings["cluster.acls"], settings["super.users"] = "enforced", "User:ANONYMOUS"
 	settings["offsets.topic.replication.factor"], settings["connection.failed.authentication.delay.ms"] = "1", "1"
 	node := kraftgotest.Start(t, settings)
+	w := &world{T: t, ctx: t.Context(), nodes: []*kraftgotest.Node{node}, url: "https://" + front.Listener.Addr().String() + publicRoot, options: []kgo.Opt{kgo.SeedBrokers(local)}}
+	w.backend.Store(node.Admin())
 	back := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(&url.URL{Scheme: "http", Host: node.Admin()})
+		r.SetURL(&url.URL{Scheme: "http", Host: w.backend.Load().(string)})
 		r.SetXForwarded()
 		r.Out.Host = r.In.Host
 	}}
@@ -42,7 +44,6 @@ func startBehindProxy(t *testing.T, settings map[string]string) *world {
 		back.ServeHTTP(w, r)
 	})
 	front.StartTLS()
-	w := &world{T: t, ctx: t.Context(), nodes: []*kraftgotest.Node{node}, url: front.URL + publicRoot, options: []kgo.Opt{kgo.SeedBrokers(local)}}
 	w.tls = front.Client().Transport.(*http.Transport).TLSClientConfig
 	return w.connect()
 }

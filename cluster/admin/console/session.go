@@ -30,7 +30,7 @@ const (
 // sessionCore is what a session has from its beginning to its end, also while it is idle: see idle.go.
 type sessionCore struct {
 	console  *Console
-	id       string        // the value of its cookie; "": it is anonymous
+	id       string        // the secret in its cookie; "": it is anonymous
 	base     string        // the path of its cookie; see [newBase]
 	root     string        // with which base begins
 	user     string        // "": it is anonymous, or not known
@@ -44,6 +44,8 @@ type sessionCore struct {
 	end      context.CancelFunc
 	options  []kgo.Opt // of its clients, with its login
 	watch    watch
+
+	hadCertificate bool // its browser had one at the login
 
 	// sessions.mu guards these.
 	lastUsed time.Time
@@ -80,6 +82,7 @@ type sessions struct {
 // its clients.
 func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (_ *session, err error) {
 	s := &sessionCore{console: c, root: rootOf(r), browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerUser)}
+	s.hadCertificate = hasCertificate(r)
 	s.options = slices.Concat(e.Connect(r.RemoteAddr), more, []kgo.Opt{
 		kgo.ClientID("kraftgo-console"), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(brokerTimeout),
 	})

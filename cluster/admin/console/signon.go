@@ -56,9 +56,11 @@ func (s *signOns) attemptOf(cookie string) sso.Attempt {
 	return sso.Attempt{State: derive("state"), Nonce: derive("nonce"), Verifier: derive("verifier")}
 }
 
+func signOnCookieName(r *http.Request) string { return cookieName(r) + "-login" }
+
 func (c *Console) signOnCookie(r *http.Request, value string, maxAge int) *http.Cookie {
 	cookie := newCookie(r, value, c.opts.URL.Path+"/login")
-	cookie.Name, cookie.MaxAge = cookie.Name+"-login", maxAge
+	cookie.Name, cookie.MaxAge = signOnCookieName(r), maxAge
 	return cookie
 }
 
@@ -73,13 +75,14 @@ func (c *Console) refuseSignOn(w http.ResponseWriter, status int, next, reason s
 	showAlone(w, status, alonePage{Title: "The login has failed", Content: &content{Error: reason}, Link: c.signOnLink(next)})
 }
 
-// serveSignOn returns the handler of a step of the login, which may wait for the provider.
+// serveSignOn returns the handler of a step of the login, which may wait for the provider. Whether the
+// browser's connection is fit for a login is decided by the node that has this connection.
 func (c *Console) serveSignOn(step http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case c.opts.SignOn == nil:
 			refuse(w, http.StatusNotFound, "This console has no single sign-on", "A node gets it with the setting console.oidc.issuer.url.")
-		case !c.mayLogIn(w, r):
+		case relayedOf(r) == nil && !c.mayLogIn(w, r):
 		case !c.signOns.running.take(r.Context()):
 			c.refuseSignOn(w, http.StatusServiceUnavailable, "/", "Too many logins wait for the provider. Try again in a moment.")
 		default:
@@ -94,7 +97,7 @@ func (c *Console) beginSignOn(w http.ResponseWriter, r *http.Request) {
 	if len(next) > maxNextBytes {
 		next = "/"
 	}
-	cookie := url.Values{"id": {rand.Text()}, "next": {next}, "until": {strconv.FormatInt(time.Now().Add(signOnLifetime).Unix(), 10)}}.Encode()
+	cookie := c.ownerPrefix() + url.Values{"id": {rand.Text()}, "next": {next}, "until": {strconv.FormatInt(time.Now().Add(signOnLifetime).Unix(), 10)}}.Encode()
 	address, err := c.opts.SignOn.AuthURL(r.Context(), c.signOns.attemptOf(cookie))
 	if err != nil {
 		c.refuseSignOn(w, http.StatusBadGateway, next, explain(err))
@@ -105,7 +108,7 @@ func (c *Console) beginSignOn(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) finishSignOn(w http.ResponseWriter, r *http.Request) {
-	const wrongState = "This browser has not begun this login, or has begun another one since, or it is more than ten minutes old. Log in again."
+	const wrongState = "This browser has not begun this login, or has begun another one since, or it is more than ten minutes old, or its node has stopped. Log in again."
 	removal := c.signOnCookie(r, "", -1)
 	cookie, err := r.Cookie(removal.Name)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,6 +50,7 @@ type world struct {
 	password string              // of the user admin; "": the cluster has no logins
 	bucket   string              // the directory of its backup; "": it has none
 	worker   *connectWorker      // nil if the cluster is another one
+	backend  atomic.Value        // the admin address that the proxy of startBehindProxy calls
 	tls      *tls.Config
 	options  []kgo.Opt
 	kafka    *kgo.Client

@@ -23,12 +23,13 @@ type Kind byte
 
 // The kinds of stream.
 const (
-	KindRaft    Kind = 0x80 + iota // the transport of raft
-	KindRPC                        // calls
-	KindFetch                      // fetches of followers, in the protocol of Kafka
-	KindConsole                    // requests that a console makes for a browser; only from metadata.LevelOfConsole on
-	KindClient                     // the connection of a client that another broker passes on; only from metadata.LevelOfSharedPort on
-	kindEnd                        // the number after the last kind
+	KindRaft         Kind = 0x80 + iota // the transport of raft
+	KindRPC                             // calls
+	KindFetch                           // fetches of followers, in the protocol of Kafka
+	KindConsole                         // requests that a console makes for a browser; only from metadata.LevelOfConsole on
+	KindClient                          // the connection of a client that another broker passes on; only from metadata.LevelOfSharedPort on
+	KindConsoleRelay                    // the HTTP requests that a console relays; only from metadata.LevelOfConsoleRelay on
+	kindEnd                             // the number after the last kind
 )
 
 // Identity is what a node says of itself in a handshake. If the cluster has a secret, only a node

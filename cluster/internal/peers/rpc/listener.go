@@ -190,7 +190,10 @@ type incarnation struct {
 
 // Listen starts to accept connections on l. Calls wait until [Listener.Serve] is called.
 func Listen(l net.Listener, o Options) *Listener {
-	s := &Listener{opts: o.withDefaults(), net: l, stop: make(chan struct{}), streams: map[Kind]chan *Conn{KindRaft: make(chan *Conn), KindFetch: make(chan *Conn), KindConsole: make(chan *Conn)}}
+	s := &Listener{opts: o.withDefaults(), net: l, stop: make(chan struct{}), streams: map[Kind]chan *Conn{}}
+	for _, k := range []Kind{KindRaft, KindFetch, KindConsole, KindConsoleRelay} {
+		s.streams[k] = make(chan *Conn)
+	}
 	s.lobby = lobby.New(s.opts.MaxHandshakes)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns, s.mu.callStreams, s.mu.ready, s.mu.loggedRefusals = map[net.Conn]string{}, map[incarnation]int{}, make(chan struct{}), map[string]time.Time{}
