@@ -188,7 +188,16 @@ oracles:
 # the console and the commands log in at npm's oidc-provider, behind nginx (needs npm and Chromium)
 sign-on:
     cluster/e2e/clients/install oidc
-    KRAFTGO_CLIENTS=oidc .ci/gotest ./cluster/e2e -run SignOn -v
+    KRAFTGO_CLIENTS=oidc .ci/gotest ./cluster/e2e -run SignOnAtAnIndependent -v
+
+# Chromium, the commands, Java and librdkafka log in at Keycloak, with three nodes behind nginx (needs npm, mvn, a JDK and Chromium)
+keycloak:
+    cluster/e2e/clients/install keycloak oidc streams44 librdkafka
+    KRAFTGO_CLIENTS=keycloak,oidc,streams44,librdkafka .ci/gotest ./cluster/e2e -run SignOnAtKeycloak -v -timeout 20m
+
+# the memory of a node at whose console many users have signed on, 50 of them active
+console-users USERS="1000":
+    CONSOLE_USERS={{USERS}} .ci/gotest ./cluster/e2e -run ManyUsersOfTheConsole -v
 
 # logins at a real KDC (needs Debian's krb5-kdc and krb5-user)
 kerberos:

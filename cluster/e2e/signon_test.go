@@ -41,22 +41,29 @@ type signOnWorld struct {
 	*testing.T
 	dir, console, issuer string
 	logins               string // the address of the node's listener for tokens
+	authority            string // the file with roots
 	roots                *x509.CertPool
 	provider             *tail // what it has printed
 }
 
-func startSignOnWorld(t *testing.T) *signOnWorld {
-	home := requireClient(t, "oidc", "node")
-	front, issuer, provider, admin, local := port.Reserve(t), port.Reserve(t), port.Reserve(t), port.Reserve(t), port.Reserve(t)
-	w := &signOnWorld{T: t, dir: t.TempDir(), console: "https://" + front + "/kafka", issuer: "https://" + issuer, logins: port.Reserve(t), roots: x509.NewCertPool()}
+// newSignOnWorld makes the certificates. The parameter front is the address of nginx before the console.
+func newSignOnWorld(t *testing.T, front, issuer string) *signOnWorld {
+	w := &signOnWorld{T: t, dir: t.TempDir(), console: "https://" + front + "/kafka", issuer: issuer, logins: port.Reserve(t), roots: x509.NewCertPool()}
 	t.Setenv("XDG_CONFIG_HOME", w.dir) // for the profiles
 	authority, err := tlskeys.NewAuthority(24 * time.Hour)
 	w.check(err)
 	certificate, err := authority.IssueNode("nginx", []string{"127.0.0.1"}, time.Hour)
 	w.check(err)
 	w.roots.AppendCertsFromPEM(authority.CertificatePEM())
-	ca := w.write("ca.pem", string(authority.CertificatePEM()))
+	w.authority = w.write("ca.pem", string(authority.CertificatePEM()))
 	w.write("nginx.pem", string(certificate.PEM()))
+	return w
+}
+
+func startSignOnWorld(t *testing.T) *signOnWorld {
+	home := requireClient(t, "oidc", "node")
+	front, issuer, provider, admin := port.Reserve(t), port.Reserve(t), port.Reserve(t), port.Reserve(t)
+	w := newSignOnWorld(t, front, "https://"+issuer)
 	_, providerPort, _ := net.SplitHostPort(provider)
 	w.provider, _ = w.background("node", clientSource(t, "oidc", "provider.mjs"), home, providerPort, w.issuer, w.console+"/login/callback", w.write("claims.json", "{}"))
 	w.background(filepath.Join(home, "usr/sbin/nginx"), "-e", "stderr", "-p", w.dir, "-c", w.write("nginx.conf", fmt.Sprintf(nginxConfig, front, admin, issuer, provider)))
@@ -67,20 +74,34 @@ func startSignOnWorld(t *testing.T) *signOnWorld {
 		}
 		return err
 	})
+	node := w.startNode(nil, admin, "sasl.oauthbearer.jwks.endpoint.url="+w.issuer+"/jwks", "console.oidc.client.secret=a secret",
+		"console.oidc.scopes=openid,offline_access,kafka", "console.oidc.parameters=prompt=consent,resource=urn:kafka")
+	w.command(true, "topic", "create", "orders", "-b", node.clientAddr)
+	w.command(true, "acl", "grant", "Group:staff", "read", "topic", "orders", "-b", node.clientAddr)
+	w.setProfile()
+	return w
+}
+
+// startNode starts a node that takes tokens at w.logins. If seed is nil, it founds the cluster.
+func (w *signOnWorld) startNode(seed *process, admin string, settings ...string) *process {
+	t := w.T
 	args := []string{"--admin", admin, "--internal", port.Reserve(t), "--gossip", port.Reserve(t)}
-	for _, setting := range []string{
-		"listeners=PLAINTEXT://" + local + ",SASL_SSL://" + w.logins, "ssl.keystore.type=PEM", "ssl.keystore.location=" + filepath.Join(w.dir, "nginx.pem"),
+	for _, setting := range append([]string{
+		"listeners=PLAINTEXT://" + port.Reserve(t) + ",SASL_SSL://" + w.logins, "ssl.keystore.type=PEM", "ssl.keystore.location=" + filepath.Join(w.dir, "nginx.pem"),
 		"registry.listener=" + port.Reserve(t), "cluster.acls=enforced", "super.users=User:ANONYMOUS", "sasl.enabled.mechanisms=OAUTHBEARER",
-		fmt.Sprintf(`sasl.jaas.config=a.OAuthBearerLoginModule required ssl.truststore.type=PEM ssl.truststore.location=%q;`, ca),
-		"sasl.oauthbearer.jwks.endpoint.url=" + w.issuer + "/jwks", "sasl.oauthbearer.expected.issuer=" + w.issuer, "sasl.oauthbearer.expected.audience=kafka",
+		fmt.Sprintf(`sasl.jaas.config=a.OAuthBearerLoginModule required ssl.truststore.type=PEM ssl.truststore.location=%q;`, w.authority),
+		"sasl.oauthbearer.expected.issuer=" + w.issuer, "sasl.oauthbearer.expected.audience=kafka",
 		"sasl.oauthbearer.groups.claim.name=groups", "console.url=" + w.console + "/",
-		"console.oidc.issuer.url=" + w.issuer, "console.oidc.client.id=console", "console.oidc.client.secret=a secret", "console.oidc.authority.file=" + ca,
-		"console.oidc.scopes=openid,offline_access,kafka", "console.oidc.parameters=prompt=consent,resource=urn:kafka",
-	} {
+		"console.oidc.issuer.url=" + w.issuer, "console.oidc.client.id=console", "console.oidc.authority.file=" + w.authority,
+	}, settings...) {
 		args = append(args, "--set", setting)
 	}
-	node := &process{t: t, dir: filepath.Join(w.dir, "n1")}
-	node.start("init", args...)
+	node := &process{t: t, dir: filepath.Join(t.TempDir(), "n")}
+	if seed == nil {
+		node.start("init", args...)
+	} else {
+		node.start("join", append(args, "--seed", seed.gossipAddr)...)
+	}
 	t.Cleanup(func() {
 		node.kill()
 		if log := node.stderr.String(); strings.Contains(log, "a secret") || strings.Contains(log, "eyJ") {
@@ -90,10 +111,11 @@ func startSignOnWorld(t *testing.T) *signOnWorld {
 			t.Logf("the node wrote:\n%s", node.stderr)
 		}
 	})
-	w.command(true, "topic", "create", "orders", "-b", local)
-	w.command(true, "acl", "grant", "Group:staff", "read", "topic", "orders", "-b", local)
-	w.command(true, "profile", "set", "prod", "-b", w.logins, "--command-config", w.write("tls.properties", "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+ca))
-	return w
+	return node
+}
+
+func (w *signOnWorld) setProfile() {
+	w.command(true, "profile", "set", "prod", "-b", w.logins, "--command-config", w.write("tls.properties", "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+w.authority))
 }
 
 func (w *signOnWorld) check(err error) {
@@ -282,10 +304,8 @@ func (w *signOnWorld) awaitRevocation(client string) {
 	})
 }
 
-func (w *signOnWorld) checkCommands() {
-	w.write("claims.json", `{"groups": ["staff"]}`)
-	output, ended := w.background(binary(w), "login", "prod", "--issuer", w.issuer, "--client-id", "commands",
-		"--scopes", "openid,offline_access,kafka", "--parameter", "prompt=consent", "--parameter", "resource=urn:kafka")
+// awaitPrompt returns the page that 'kraftgo login' prints.
+func (w *signOnWorld) awaitPrompt(output *tail) string {
 	var page []string
 	eventually(w.T, "the command prints a page", func() error {
 		if page = regexp.MustCompile(`Open (\S+) in a browser`).FindStringSubmatch(output.String()); page == nil {
@@ -293,8 +313,15 @@ func (w *signOnWorld) checkCommands() {
 		}
 		return nil
 	})
+	return page[1]
+}
+
+func (w *signOnWorld) checkCommands() {
+	w.write("claims.json", `{"groups": ["staff"]}`)
+	output, ended := w.background(binary(w), "login", "prod", "--issuer", w.issuer, "--client-id", "commands",
+		"--scopes", "openid,offline_access,kafka", "--parameter", "prompt=consent", "--parameter", "resource=urn:kafka")
 	b := w.newBrowser()
-	b.open(page[1])
+	b.open(w.awaitPrompt(output))
 	b.want(http.StatusOK, "Sign-in Success")
 	if <-ended; !strings.Contains(output.String(), "profile prod is logged in as alice") {
 		w.Fatalf("the login prints %q, want that alice is logged in", output)
