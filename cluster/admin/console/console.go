@@ -178,7 +178,10 @@ func (c *Console) newHandler() http.Handler {
 	}
 	for _, name := range []string{"console.css", "console.js", "icon.svg"} {
 		mux.HandleFunc("GET /static/"+name, func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Cache-Control", "max-age=31536000, immutable") // the URL has assetVersion
+			// During an upgrade, the page may have come from a node with other files.
+			if r.URL.Query().Get("v") == assetVersion() {
+				w.Header().Set("Cache-Control", "max-age=31536000, immutable")
+			}
 			http.ServeFileFS(w, r, web, "web/"+name)
 		})
 	}

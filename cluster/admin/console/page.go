@@ -136,17 +136,21 @@ func rootTemplates(root string) *template.Template {
 	return templates.(*template.Template)
 }
 
-// parseTemplates returns templates whose function "at" puts a base before a path.
-func parseTemplates(root, base string) *template.Template {
+// assetVersion is in the URLs of the static files, and changes with their content.
+var assetVersion = sync.OnceValue(func() string {
 	version := sha256.New()
 	for _, name := range []string{"console.css", "console.js", "icon.svg"} {
 		text, _ := web.ReadFile("web/" + name) // it is embedded
 		version.Write(text)
 	}
-	assetVersion := hex.EncodeToString(version.Sum(nil)[:6])
+	return hex.EncodeToString(version.Sum(nil)[:6])
+})
+
+// parseTemplates returns templates whose function "at" puts a base before a path.
+func parseTemplates(root, base string) *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"line": escape.Line, "prose": splitCommands, "problemURL": problemURL, "problemText": problemText, "sections": func() []section { return sections },
-		"asset": func(name string) string { return root + "/static/" + name + "?v=" + assetVersion },
+		"asset": func(name string) string { return root + "/static/" + name + "?v=" + assetVersion() },
 		"at": func(path string) string {
 			if path == "" {
 				return ""

@@ -175,3 +175,14 @@ func TestACookieDoesNotOpenTheAnonymousSessionOfAnotherNode(t *testing.T) {
 		u.wantText(u.do("/topics", nil), http.StatusForbidden, "for its own machine")
 	}
 }
+
+func TestBrowsersKeepOnlyTheStaticFilesThatTheyAskedFor(t *testing.T) {
+	t.Parallel()
+	_, u := startSingleNode(t)
+	own := u.do("/nothing", nil).find(`href="(/static/console.css[^"]*)"`)[0]
+	for path, want := range map[string]string{own: "immutable", own + "0": "no-store"} {
+		if got := u.do(path, nil).header.Get("Cache-Control"); !strings.Contains(got, want) {
+			t.Errorf("%s has Cache-Control %q, want %s", path, got, want)
+		}
+	}
+}
