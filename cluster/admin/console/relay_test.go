@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -11,6 +12,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -185,4 +188,39 @@ func TestBrowsersKeepOnlyTheStaticFilesThatTheyAskedFor(t *testing.T) {
 			t.Errorf("%s has Cache-Control %q, want %s", path, got, want)
 		}
 	}
+}
+
+func TestASessionWithAPasswordIsRelayedOverTheEncryptedLink(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 2, true, nil)
+	w.createTopic("orders", 1, 1)
+	large := strings.Repeat("x", 900_000) // several times the relay's buffer
+	w.produce(&kgo.Record{Topic: "orders", Value: []byte(large)})
+	w.addUser("alice", "read topic orders")
+	u := w.logIn("alice", userPassword)
+	u.http.Transport = &http.Transport{TLSClientConfig: w.tls, DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
+		return net.Dial("tcp", w.nodes[1].Admin())
+	}}
+	if r := u.do("/topics/orders/export?format=CSV", nil); !strings.Contains(r.body, large) {
+		t.Errorf("a relayed export has status %d and %d bytes, want the record", r.status, len(r.body))
+	}
+	w.check(w.cluster.DeletePassword(w.ctx, "alice", "SCRAM-SHA-256"))
+	u.want("/topics", "Your session has ended")
+}
+
+func TestTheUserOfAHangingNodeGetsTheLogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer far.Close()
+		go io.Copy(io.Discard, far)
+		c, _ := console.New(console.Options{ // only a registry can be wrong
+			Log: slog.New(slog.DiscardHandler), Peers: &console.Peers{Self: 2, Dial: func(context.Context, int32) (net.Conn, error) { return near, nil }},
+		})
+		defer c.Close()
+		begin := time.Now()
+		w := relayPair{T: t}.send(c, "/", nil, &http.Cookie{Name: "kraftgo-console-", Value: "1.SECRET"})
+		if got := w.Header().Get("Location"); got != "/login" || time.Since(begin) != 5*time.Second {
+			t.Errorf("the browser is led to %q after %s of simulated time, want /login after 5s", got, time.Since(begin))
+		}
+	})
 }
