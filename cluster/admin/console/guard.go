@@ -3,13 +3,12 @@ package console
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/door"
 	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
 )
 
@@ -35,7 +34,7 @@ func (c *Console) guard(next http.Handler) http.Handler {
 			unavailable = c.opts.Unavailable()
 		}
 		switch {
-		case !c.isOwnHost(r.Host):
+		case !door.IsKnownHost(r.Host, c.opts.Hosts):
 			http.Error(w, fmt.Sprintf("host %q: use the address of this machine, or the name localhost; a node takes further names from the setting console.hosts", r.Host), http.StatusForbidden)
 		case origins.Check(r) != nil || isForeignFetch(r):
 			refuse(w, http.StatusForbidden, "This request came from another site", "Open the console itself, and try again there.")
@@ -81,15 +80,6 @@ func setDeadline(w http.ResponseWriter, d time.Duration) {
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(d)) // both fail only on a connection that is closed
 	_ = control.SetWriteDeadline(time.Now().Add(d))
-}
-
-// isOwnHost guards against DNS rebinding, which needs a name in the Host header.
-func (c *Console) isOwnHost(host string) bool {
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	_, err := netip.ParseAddr(strings.Trim(host, "[]"))
-	return err == nil || host != "" && slices.ContainsFunc(c.opts.Hosts, func(own string) bool { return strings.EqualFold(own, host) })
 }
 
 // isForeignFetch reports whether a page of another origin has made a request by itself. It could not read
