@@ -33,10 +33,14 @@ func (c *call) need(op auth.Operation, on auth.Resource) error {
 // deny logs a denial, and returns its error.
 func (c *call) deny(op auth.Operation, on auth.Resource) error {
 	c.s.opts.Access.LogDenial(c.Caller, op, on)
-	if on.Type == auth.Cluster {
-		return failure(subjects.CodeForbidden, "%s needs the right %s on the cluster for this.", c.Caller.Principal, op)
+	rule := ""
+	if c.Caller.Groups.AreUnknown() {
+		rule = " " + auth.UnknownGroupsRule + "."
 	}
-	return failure(subjects.CodeForbidden, "%s needs the right %s on the topic %q, whose rights apply to this subject.", c.Caller.Principal, op, on.Name)
+	if on.Type == auth.Cluster {
+		return failure(subjects.CodeForbidden, "%s needs the right %s on the cluster for this.%s", c.Caller.Principal, op, rule)
+	}
+	return failure(subjects.CodeForbidden, "%s needs the right %s on the topic %q, whose rights apply to this subject.%s", c.Caller.Principal, op, on.Name, rule)
 }
 
 func (c *call) changesNeedAlter() bool {

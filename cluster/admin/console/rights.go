@@ -2,10 +2,11 @@ package console
 
 import (
 	"cmp"
-	"fmt"
+	"errors"
 	"net/url"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
@@ -71,5 +72,9 @@ func (v *visit) withGrants(grants string, form url.Values, err error) error {
 		return err
 	}
 	commands, _ := v.grantNames(form).Commands(strings.Split(grants, "; ")...)
-	return fmt.Errorf("%s. A super user allows it with '%s'", "No ACL allows you this", strings.Join(commands, "' and '"))
+	text := "No ACL allows you this. A super user allows it with '" + strings.Join(commands, "' and '") + "'"
+	if v.signOn != nil { // no grant helps a token without the claim, and Kafka's error codes cannot say so
+		text += ". " + auth.UnknownGroupsRule
+	}
+	return errors.New(text)
 }
