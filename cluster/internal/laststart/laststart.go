@@ -38,7 +38,7 @@ var restrictiveSettings = map[string]string{
 	"sasl.oauthbearer.expected.audience": "", "sasl.oauthbearer.expected.issuer": "", "sasl.oauthbearer.sub.claim.name": "sub",
 	"sasl.enabled.mechanisms": "", "audit.log.file": "", "audit.log.events": "", config.GroupsClaim: "", config.GroupsDelimiter: "",
 	"console.enable": "true", "console.read.only": "false", "console.export.enable": "true",
-	config.IDTokens: "false", config.RequiredClaims: "",
+	config.IDTokens: "false", config.RequiredClaims: "", config.UnknownGroupsDeny: "false",
 }
 
 // Settings is what the data directory has of the last start.

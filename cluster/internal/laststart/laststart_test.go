@@ -39,6 +39,7 @@ func TestOmittedSettingsStayIfTheyWereSafer(t *testing.T) {
 		{last: "console.enable=false console.read.only=true console.remote.anonymous.enable=true", want: "console.enable=false console.read.only=true"},
 		{last: "sasl.oauthbearer.required.claims=hd=a.example", want: "sasl.oauthbearer.required.claims=hd=a.example"},
 		{last: "sasl.oauthbearer.groups.claim.name=groups", want: "sasl.oauthbearer.groups.claim.name=groups"},
+		{last: "sasl.oauthbearer.groups.unknown.deny=true", want: "sasl.oauthbearer.groups.unknown.deny=true"},
 		{last: "console.export.enable=false", given: "console.export.enable=true"},
 		{last: "sasl.enabled.mechanisms=GSSAPI audit.log.file=audit", want: "sasl.enabled.mechanisms=GSSAPI audit.log.file=audit"},
 		{last: "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN"},
