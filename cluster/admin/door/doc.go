@@ -7,8 +7,9 @@
 //	/healthz /readyz  none is needed                            every caller
 //	/metrics /debug   the listeners that need no certificate,   every caller, unless the admin
 //	                  and stored passwords                      listener has SASL_SSL
-//	registry          all listeners; stored passwords beside    local callers, if a listener needs no
-//	                  Kerberos alone, or by a setting           login and the door has no SASL_SSL
+//	registry          all listeners; stored passwords if these  local callers, if a listener needs no
+//	                  have no login but Kerberos, or by a       login and the door has no SASL_SSL
+//	                  setting
 //	console           the listeners that need no certificate    as for the registry
 //
 // Package protection makes each [Door] from the node's settings. The console has no Door, since it

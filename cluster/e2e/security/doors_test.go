@@ -50,7 +50,7 @@ var doorCases = []doorCase{
 	{name: "no login", listeners: []doorListener{{"PLAINTEXT", "", ""}}, settings: withoutHTTPS,
 		kafka: "none", registry: "*", console: "*", admin: "*"},
 	{name: "no login, but HTTPS", listeners: []doorListener{{"SSL", "", ""}},
-		kafka: "none"},
+		kafka: "none", registry: storedPasswords},
 	{name: "one kind of SCRAM", listeners: []doorListener{{"SASL_SSL", "SCRAM-SHA-512", ""}},
 		kafka: "sha512", registry: "sha512", console: "sha512"},
 	{name: "SCRAM in clear", listeners: []doorListener{{"SASL_PLAINTEXT", "SCRAM-SHA-256", ""}}, settings: withoutHTTPS,

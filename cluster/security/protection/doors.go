@@ -127,6 +127,10 @@ func (s *Security) registryDoor() *door.Door {
 	if len(d.Ways) == 0 && !d.AllowsAnonymous {
 		d.Ways = s.waysBesideKerberos()
 	}
+	// No listener has a login, but the operator has asked for one here. A password is more than the listeners ask for.
+	if len(d.Ways) == 0 && !d.AllowsAnonymous && s.hasAnonymousListener() {
+		d.Ways = s.withAllPasswords(nil)
+	}
 	d.PasswordAdvice = "A password counts only as it would at a listener for clients, unless the node is started with " + config.RegistryPasswords + "=true."
 	return d
 }
