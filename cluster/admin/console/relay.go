@@ -120,7 +120,9 @@ func (c *Console) route(w http.ResponseWriter, r *http.Request, here http.Handle
 }
 
 func (c *Console) acceptsRelayed(r *http.Request, b *relayedBrowser) bool {
-	if b.IsReadOnly && !c.opts.IsReadOnly || b.ForbidsExport && !c.opts.ForbidsExport {
+	isRelayStricter := b.IsReadOnly && !c.opts.IsReadOnly || b.ForbidsExport && !c.opts.ForbidsExport
+	// A logout that is not relayed would remove the cookie, and leave the session and its tokens.
+	if isRelayStricter && r.URL.Path != "/logout" {
 		return false
 	}
 	if r.URL.Path == CallbackPath {

@@ -163,6 +163,13 @@ func TestARelayedSessionKeepsItsGuards(t *testing.T) {
 	if got := p.logIn(p.front, old, encrypted).Value; !strings.HasPrefix(got, "2.") {
 		t.Errorf("a login with the cookie of an ended session gets the cookie %s, want one of the node that was called", got)
 	}
+
+	p = newRelayPair(t, node, console.Options{IsReadOnly: true})
+	ended := p.logIn(p.owner, nil, nil)
+	p.send(p.front, "/logout", url.Values{}, ended)
+	if got := p.send(p.owner, "/topics", nil, ended).Code; got != http.StatusSeeOther {
+		t.Errorf("after a logout at a read-only node, the session gets status %d; want 303", got)
+	}
 }
 
 func TestACookieDoesNotOpenTheAnonymousSessionOfAnotherNode(t *testing.T) {
