@@ -54,10 +54,11 @@ func (n *Node) serve() error {
 	if err := n.registry.bindDefault(n); err != nil {
 		return err
 	}
-	if err := protection.CheckIDTokens(n.settings.Settings); err != nil {
+	n.clients.handlers = n.newHandlers()
+	// The settings of the handlers include those with which a secure cluster was founded.
+	if err := protection.CheckIDTokens(n.clients.handlers.Settings); err != nil {
 		return n.last.WithLastFlags(err)
 	}
-	n.clients.handlers = n.newHandlers()
 	audit, err := api.NewAuditLog(n.clients.handlers.Settings, n.log)
 	if err != nil {
 		return err

@@ -38,3 +38,16 @@ func TestIDTokensNeedIssuerAudienceAndACLs(t *testing.T) {
 		}
 	}
 }
+
+func TestTheACLsOfASecureClusterSufficeForIDTokens(t *testing.T) {
+	t.Parallel()
+	settings := ssotest.Start(t).BrokerSettings()
+	settings["listeners"] = "SASL_SSL://127.0.0.1:0"
+	settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-512,OAUTHBEARER"
+	settings[config.IDTokens] = "true"
+	node := kraftgotest.Start(t, settings, func(c *cluster.Config) { c.Secure = true })
+	node.Stop()
+	if err := node.Resume(func(c *cluster.Config) { c.Secure = false }); err != nil {
+		t.Errorf("the second start: %v", err)
+	}
+}
