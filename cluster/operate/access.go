@@ -22,6 +22,8 @@ type Access struct {
 	// settings say that ACLs are not enforced, or they do not report a setting that could allow the
 	// operation. Doubt says which reason there is. It is empty if there is none.
 	Doubt string `json:"doubt,omitempty"`
+	// Caveat says for which logins of the user an allowed operation is denied. It is empty if none are known.
+	Caveat string `json:"caveat,omitempty"`
 	// IgnoresGroups says that the client has groups, and the brokers take none from tokens.
 	IgnoresGroups bool `json:"-"`
 }
@@ -139,7 +141,18 @@ func decideAccess(acls []ACL, settings map[string]*string, caller auth.Caller, o
 	if out.Allowed {
 		out.Doubt = ""
 	}
+	if out.Allowed && len(caller.Groups.Names()) == 0 && deniesUnknownGroups(settings) {
+		caller.Groups = auth.UnknownGroups()
+		if d := rules.Decide(image, caller, op, resource); !d.Allowed { // only a DENY can make that difference
+			out.Caveat = "an OAuth token without the claim for groups is refused, by the ACL '" + newACL(*d.ACL).String() + "' and " + config.UnknownGroupsDeny
+		}
+	}
 	return out, nil
+}
+
+func deniesUnknownGroups(settings map[string]*string) bool {
+	claim, denies := settings[config.GroupsClaim], settings[config.UnknownGroupsDeny]
+	return claim != nil && *claim != "" && denies != nil && *denies == "true"
 }
 
 // newImage returns the metadata of a cluster that has only the given records.

@@ -1,6 +1,7 @@
 package accesscmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -126,6 +127,8 @@ func warnOfGroupRule(c *cli.Context, s *connection.Session, principal string) {
 		}
 	} else if strings.HasPrefix(strings.ToLower(principal), "user:group:") {
 		output.PrintNote(c, "warning: this is the name of a user; a group is written as Group:NAME")
+	} else if !strings.HasPrefix(principal, auth.UserType+":") {
+		output.PrintNote(c, "warning: kraftgo gives no client this type of principal; a group is written as Group:NAME")
 	}
 }
 
@@ -233,8 +236,8 @@ func aclCan(c *cli.Context) error {
 			err = output.PrintData(c, access, nil)
 		} else {
 			fmt.Fprintf(c.App.Writer, "%s: %s\n", answer, escape.Line(access.Reason))
-			if access.Doubt != "" {
-				fmt.Fprintf(c.App.ErrWriter, "note: %s\n", access.Doubt)
+			if note := cmp.Or(access.Doubt, access.Caveat); note != "" {
+				fmt.Fprintf(c.App.ErrWriter, "note: %s\n", escape.Line(note))
 			}
 		}
 		if err == nil && !access.Allowed {

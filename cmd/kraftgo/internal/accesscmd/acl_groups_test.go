@@ -2,6 +2,7 @@ package accesscmd
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +33,15 @@ func TestACLCanNamesTheGroup(t *testing.T) {
 		q.Want(can+" --member-of staff --member-of Group:guests", 1, "no: by the ACL 'Group:guests ")
 		q.Want(can+" --member-of admins", 0, "yes: Group:admins is a super user")
 		q.Want(can+" --member-of Group:", 1, "the name of a group is empty")
+		q.Must("acl grant service read topic orders")
+		for command, want := range map[string]string{
+			"acl can service read topic orders":              "without the claim for groups is refused, by the ACL 'Group:guests ",
+			"acl grant Groups:temps all topic orders --deny": "a group is written as Group:NAME",
+		} {
+			if _, notes, _ := sh.Run("", strings.Fields(command)...); !strings.Contains(notes, want) {
+				t.Errorf("%s has the notes %q, want %q", command, notes, want)
+			}
+		}
 	}
 }
 
