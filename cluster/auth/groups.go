@@ -27,7 +27,8 @@ type Groups struct {
 }
 
 // UnknownGroupsRule explains a refusal to a client that may have [UnknownGroups].
-const UnknownGroupsRule = "A token without the claim for groups is denied what the DENY of any group covers, unless " + config.UnknownGroupsDeny + " is false"
+const UnknownGroupsRule = "No grant overrides a DENY, which the audit log would name. With " + config.UnknownGroupsDeny +
+	", a token gets the DENY of every group until its provider adds the claim for groups"
 
 // UnknownGroups returns the groups of a token that does not say which it has. Users choose the scopes of
 // their tokens, and so could hide a group. Therefore every DENY for a group applies, and no ALLOW.

@@ -192,6 +192,9 @@ func (d *Door) advice(isAboutPasswords bool) string {
 	if len(logins) == 0 {
 		text = "The " + d.Title + " needs a login, and no listener for clients has one."
 	}
+	if slices.ContainsFunc(d.Ways, func(w Way) bool { return w.Trust != nil }) {
+		text += " The " + d.Title + " speaks HTTPS with " + d.Listener + ".security.protocol=SASL_SSL."
+	}
 	if isAboutPasswords && d.PasswordAdvice != "" {
 		text += " " + d.PasswordAdvice
 	}

@@ -36,7 +36,7 @@ func newClaimRules(settings Settings, issuer string, audience []string) (claimRu
 		name, value, _ := strings.Cut(pair, "=")
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		if name == "" || value == "" {
-			return rules, fmt.Errorf("%s has %q; want NAME=VALUE, such as hd=example.com", config.RequiredClaims, pair)
+			return rules, fmt.Errorf("%s has %q; want NAME=VALUE, such as hd=example.com, with the name repeated for each further value", config.RequiredClaims, pair)
 		}
 		rules.required[name] = append(rules.required[name], value)
 	}
@@ -67,7 +67,7 @@ func (r claimRules) check(claims jwt.MapClaims, subjectClaim string) error {
 	// so they are refused only if they deny it.
 	verified, isStated := claims["email_verified"]
 	if subjectClaim == "email" && (isStated || r.takesIDTokens) && !hasValue(verified, "true") {
-		return errors.New("its email claim names the user, but its email_verified claim is not true; verify the address at the provider, or change sasl.oauthbearer.sub.claim.name")
+		return errors.New("its email claim names the user, but its email_verified claim is not true; ask for the scope email, verify the address at the provider, or change sasl.oauthbearer.sub.claim.name")
 	}
 	return nil
 }

@@ -196,7 +196,11 @@ func (p *Provider) describe(err error, secrets ...string) error {
 			text = strings.ReplaceAll(text, secret, "[hidden]")
 		}
 	}
-	return errors.New(escape.Line(text[:min(len(text), maxErrorBytes)]))
+	text = text[:min(len(text), maxErrorBytes)]
+	if strings.Contains(text, "invalid_scope") {
+		text += "; the scopes are " + strings.Join(p.opts.Scopes, ",") + ", from --scopes or console.oidc.scopes"
+	}
+	return errors.New(escape.Line(text))
 }
 
 // authOptions returns the parameters for a request that begins a login.

@@ -101,7 +101,7 @@ func loginClient(c *cli.Context, file sso.File) (sso.Options, error) {
 		o = sso.Options{Issuer: issuer}
 	}
 	if o.ClientID = cmp.Or(c.String("client-id"), o.ClientID); o.Issuer == "" || o.ClientID == "" {
-		return o, errors.New("where do you log in? The first login needs --issuer URL and --client-id ID, which the operator of the cluster knows")
+		return o, errors.New("where do you log in? The first login at an issuer needs --issuer URL and --client-id ID, which the operator of the cluster knows")
 	}
 	if c.IsSet("scopes") || o.Scopes == nil {
 		o.Scopes = strings.Fields(strings.ReplaceAll(cmp.Or(c.String("scopes"), defaultScopes), ",", " "))
@@ -205,7 +205,8 @@ func logIn(c *cli.Context) error {
 		fmt.Fprintf(c.App.ErrWriter, "note: the provider has given no refresh token, so the login ends at %s. Many need the scope offline_access for one, and Google needs --parameter access_type=offline\n", login.Tokens.Expires.UTC().Format(time.RFC3339))
 	}
 	_, err = fmt.Fprintf(c.App.Writer, "profile %s is logged in as %s\n", p.name, escape.Line(cmp.Or(login.Tokens.Claim("preferred_username"), login.Tokens.Claim("sub"))))
-	if name, sub := login.Tokens.Claim("preferred_username"), login.Tokens.Claim("sub"); name != "" && name != sub {
+	otherName := cmp.Or(login.Tokens.Claim("preferred_username"), login.Tokens.Claim("email"))
+	if sub := login.Tokens.Claim("sub"); otherName != "" && otherName != sub {
 		output.PrintNote(c, "note: ACLs know you as %s, unless the brokers have sasl.oauthbearer.sub.claim.name", escape.Name(sub))
 	}
 	return err
