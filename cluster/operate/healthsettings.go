@@ -32,7 +32,8 @@ const (
 // comparedProperties are those on which all brokers should agree. At a broker without the claim for
 // groups, a DENY for a group does not hold.
 var comparedProperties = append(slices.Clone(config.Protectives),
-	config.Protective{Names: []string{config.GroupsClaim}}, config.Protective{Names: []string{config.GroupsDelimiter}})
+	config.Protective{Names: []string{config.GroupsClaim}}, config.Protective{Names: []string{config.GroupsDelimiter}},
+	config.Protective{Names: []string{config.RequiredClaims}})
 
 // protectiveNames returns the names of the settings in [Survey.ProtectiveSettings].
 func protectiveNames() []string {
