@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -74,4 +75,29 @@ func TestOpenTransactionDoesNotHideAMissedTombstone(t *testing.T) {
 	ends["committed"](kgo.TryCommit)
 	target.awaitText("has removed tombstones", target.status)
 	target.cutOver("committed")
+}
+
+// Without its marker, an aborted transaction seems to be a part of the producer's next one.
+func TestAnAbortedTombstoneWhoseMarkerWasMissedStopsThePartition(t *testing.T) {
+	wait.Long(t)
+	source, target := newSites(t)
+	source.create("t", 1, "cleanup.policy=compact", "segment.ms=50", "delete.retention.ms=50")
+	source.write("t", "kept=1")
+	producer := source.newClient(kgo.TransactionalID("x"), kgo.TransactionTimeout(2*time.Minute))
+	begin := func(key string, value []byte) {
+		source.check(producer.BeginTransaction())
+		source.check(producer.ProduceSync(source.ctx, &kgo.Record{Topic: "t", Key: []byte(key), Value: value}).FirstErr())
+	}
+	begin("kept", nil)
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitEqual(source, "t")
+	target.pause()
+	// Once the cleaner has removed the tombstone here, the key is simply missing.
+	target.set("t", "min.compaction.lag.ms", "3600000")
+	source.check(producer.EndTransaction(source.ctx, kgo.TryAbort))
+	begin("other", []byte("1"))
+	source.check(producer.EndTransaction(source.ctx, kgo.TryCommit))
+	source.awaitMarkerRemoval(2)
+	target.resume()
+	target.wantRefusal("the copy lacks the last record of 1 key of the source")
 }

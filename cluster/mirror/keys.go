@@ -110,7 +110,7 @@ func (c *keyComparison) pass(ctx context.Context) error {
 	if err := c.countDeleted(ctx, live); err != nil || mutant.AuditsOneWay() {
 		return err
 	}
-	return c.countMissing(ctx, missing)
+	return c.countMissing(ctx, missing, theirs.end)
 }
 
 // countDeleted counts those keys that are still live here. The copy has gone on meanwhile, and may have got
@@ -132,20 +132,22 @@ func (c *keyComparison) countDeleted(ctx context.Context, suspects keyOffsets) e
 	return err
 }
 
-// countMissing counts those keys for which the copy has no later record either, and that the source still has.
+// countMissing counts those keys that the source still has, and that were not written again from scanEnd on.
 // Its cleaner may have removed a value together with its tombstone while the scan was between the two.
-func (c *keyComparison) countMissing(ctx context.Context, suspects keyOffsets) error {
+//
+// A tombstone that only the copy has below scanEnd excuses nothing. The source has aborted it, and the copy has missed the marker.
+func (c *keyComparison) countMissing(ctx context.Context, suspects keyOffsets, scanEnd wire.Offset) error {
 	log := c.partition.Log()
 	if maps.DeleteFunc(suspects, func(_ uint64, o wire.Offset) bool { return o < log.Start() }); len(suspects) == 0 {
 		return nil
 	}
-	dropReplaced := func(r *batch.Record, by wire.Offset) {
+	dropReplaced := func(r *batch.Record) {
 		key := maphash.Bytes(c.seed, r.Key)
-		if o, ok := suspects[key]; ok && r.Offset >= o+by {
+		if o, ok := suspects[key]; ok && r.Offset > o {
 			delete(suspects, key)
 		}
 	}
-	if err := visitCommitted(ctx, &localScan{log: log, upTo: log.End()}, func(_ batch.Header, r *batch.Record) { dropReplaced(r, 0) }); err != nil {
+	if err := visitCommitted(ctx, &localScan{log: log, from: scanEnd, upTo: log.End()}, func(_ batch.Header, r *batch.Record) { dropReplaced(r) }); err != nil {
 		return err
 	}
 	theirs, isStillThere := c.scan, map[uint64]bool{}
@@ -154,7 +156,7 @@ func (c *keyComparison) countMissing(ctx context.Context, suspects keyOffsets) e
 		if o, ok := suspects[key]; ok && r.Offset == o {
 			isStillThere[key] = true
 		}
-		dropReplaced(r, 1)
+		dropReplaced(r)
 	})
 	for key, o := range suspects {
 		if isStillThere[key] && o >= log.Start() {

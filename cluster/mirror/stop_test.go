@@ -175,18 +175,7 @@ func TestMarkerThatWasMissedStopsThePartition(t *testing.T) {
 	end(kgo.TryAbort)
 	source.awaitText("stable 2", func() string { return source.contents("t", true) }) // the marker has offset 1
 	source.awaitRemoval("t", "aborted")
-	source.await("the source removes the marker", func() string {
-		source.write("t", "filler=1")
-		q, request := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
-		q.FetchOffset, q.PartitionMaxBytes = 1, 1 // the marker's offset, and one batch
-		request.Topics = []kmsg.FetchRequestTopic{{Topic: "t", TopicID: source.describe("t").TopicID, Partitions: []kmsg.FetchRequestTopicPartition{q}}}
-		response, err := request.RequestWith(source.ctx, source.client.Broker(int(source.nodes[0].Broker())))
-		source.check(err)
-		if h, err := batch.Parse(response.Topics[0].Partitions[0].RecordBatches); err != nil || h.Control() && h.Count() > 0 {
-			return fmt.Sprint("it is there; error ", err)
-		}
-		return ""
-	})
+	source.awaitMarkerRemoval(1)
 	target.resume()
 	target.awaitText("the source has removed the marker", func() string {
 		return fmt.Sprint(target.status(), "\nhere: ", target.contents("t", true), "\nsource: ", source.contents("t", true))
@@ -252,4 +241,21 @@ func TestMarkerAboveTheWatermarkOfTheSourceStopsNothing(t *testing.T) {
 	}
 	target.awaitEqual(source, "t", "compacted")
 	target.cutOver()
+}
+
+// awaitMarkerRemoval writes to the topic t until compaction has removed the marker at an offset.
+func (s *site) awaitMarkerRemoval(offset int64) {
+	s.Helper()
+	s.await("the source removes the marker", func() string {
+		s.write("t", "filler=1")
+		q, request := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
+		q.FetchOffset, q.PartitionMaxBytes = offset, 1 // one batch
+		request.Topics = []kmsg.FetchRequestTopic{{Topic: "t", TopicID: s.describe("t").TopicID, Partitions: []kmsg.FetchRequestTopicPartition{q}}}
+		response, err := request.RequestWith(s.ctx, s.client.Broker(int(s.nodes[0].Broker())))
+		s.check(err)
+		if h, err := batch.Parse(response.Topics[0].Partitions[0].RecordBatches); err != nil || h.Control() && h.Count() > 0 {
+			return fmt.Sprint("it is there; error ", err)
+		}
+		return ""
+	})
 }
