@@ -243,8 +243,15 @@ func (g *growingNode) measureTopics(size int) error {
 // measurePartitions writes a record to each partition of a new topic, twice.
 func (g *growingNode) measurePartitions(size int) error {
 	topic := fmt.Sprint("p", size)
-	if _, err := g.admin.CreateTopic(context.Background(), int32(size), 1, nil, topic); err != nil {
+	const step = 10_000 // as in Kafka, one request makes no more partitions
+	if _, err := g.admin.CreateTopic(context.Background(), int32(min(size, step)), 1, nil, topic); err != nil {
 		return err
+	}
+	for count := step; count < size; count += step {
+		added, err := g.admin.UpdatePartitions(context.Background(), min(count+step, size), topic)
+		if err := errors.Join(err, added.Error()); err != nil {
+			return err
+		}
 	}
 	write := func() error {
 		records := make([]*kgo.Record, size)
