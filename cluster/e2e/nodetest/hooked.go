@@ -114,10 +114,10 @@ func StopNodeAt(t *testing.T, nodes []*HookedNode, i int) {
 	}
 }
 
-// CreateAtController creates a topic through n, which must be the controller.
+// CreateAtController creates a topic through the controller of n. On a busy machine, n may have lost that office.
 func CreateAtController(t *testing.T, ctx context.Context, n *HookedNode, topic control.NewTopic) {
 	t.Helper()
-	err := n.Controller().Change(ctx, func(m *metadata.Image) []metadata.Record {
+	err := n.peers.AwaitController(t, n.Parts).Controller().Change(ctx, func(m *metadata.Image) []metadata.Record {
 		records, answers := control.CreateTopics(m, control.TopicRules{MaxPartitions: 100}, []control.NewTopic{topic})
 		if answers[0].Refusal != nil {
 			t.Error(answers[0].Refusal)

@@ -51,9 +51,11 @@ func startOlderCopyCluster(t *testing.T) *olderCopy {
 func newOlderCopy(t *testing.T) *olderCopy {
 	c := startOlderCopyCluster(t)
 	nodetest.ProduceNumbered(t, c.client, "t", 0, 10)
+	c.awaitInSync(2) // a busy machine can cost broker 3 its place for a while
 	snapshot := nodetest.CopyDirectory(t, c.configs[2].Data)
 	nodetest.ProduceNumbered(t, c.client, "t", 10, 10)
 	nodetest.ProduceNumbered(t, c.client, "t", 20, 10)
+	c.awaitInSync(2)
 	nodetest.StopNodeAt(t, c.nodes, 1)
 	nodetest.StopNodeAt(t, c.nodes, 2)
 	replaceDirectory(t, c.configs[2].Data, snapshot)

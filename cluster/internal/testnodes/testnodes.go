@@ -56,3 +56,18 @@ func (c *Cluster) AwaitMetadata(t testing.TB) {
 		})
 	})
 }
+
+// AwaitController returns the active controller among the running nodes and one more, which is tried first.
+func (c *Cluster) AwaitController(t testing.TB, first hooks.Parts) (controller hooks.Parts) {
+	t.Helper()
+	wait.Until(t, "a node is the controller", func() bool {
+		nodes, _ := c.running()
+		for _, controller = range append([]hooks.Parts{first}, nodes...) {
+			if controller.Controller().IsActive() {
+				return true
+			}
+		}
+		return false
+	})
+	return controller
+}
