@@ -98,7 +98,7 @@ var allowedImports = map[string]string{
 		cluster/listen cluster/measure cluster/security/escape cluster/security/quota cluster/settings cluster/shares cluster/registry
 		cluster/admin/clients cluster/operate/clientreport cluster/security/tlskeys coordinator/groups/streams wire/record cluster/operate/admincall metadata/notebook storage/duty`,
 	"cluster/bounds": "wire metadata metadata/control cluster/auth",
-	"cluster/auth":   "metadata",
+	"cluster/auth":   "metadata metadata/config",
 	"cluster/backup": `storage/room cluster/host/descriptors wire wire/batch wire/mutant storage storage/bucket storage/disk storage/logcopy storage/logdirs replication/replica metadata
 		storage/vfs metadata/config metadata/control metadata/quorum cluster/datadir cluster/operate/backupstatus cluster/placement cluster/security/escape
 		wire/record replication/share coordinator/groups coordinator/shard coordinator/transactions coordinator/transactions/txn
@@ -241,7 +241,7 @@ var allowedImports = map[string]string{
 	"cmd/kraftgo/internal/props":   "cluster/security/clientlogin cluster/security/sasl metadata/config cmd/kraftgo/internal/environ",
 	"cmd/kraftgo/internal/registries": `cluster/operate/subjects cluster/schemas cluster/security/clientlogin cluster/security/escape
 		cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit cmd/kraftgo/internal/output`,
-	"cmd/kraftgo/internal/rights": `cluster/operate/syntax cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection
+	"cmd/kraftgo/internal/rights": `cluster/auth cluster/operate/syntax cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection
 		cmd/kraftgo/internal/exit`,
 	"cmd/kraftgo/internal/terminal": "cluster/operate/syntax cluster/security/escape cmd/kraftgo/internal/exit",
 	"cmd/kraftgo/internal/accesscmd": `cluster/auth cluster/operate cluster/operate/syntax cluster/security/clientlogin cluster/security/escape
