@@ -72,7 +72,7 @@ func (h *Health) assessSettings(s *Survey) {
 		h.Notes = append(h.Notes, Problem{Kind: DenyAvoidable, Severity: Warning, Broker: NoBroker,
 			Text: "a member of a group can avoid its DENY at these brokers: " + FormatIDs(lenient),
 			Why:  "a token without the claim for groups counts as one without groups, and users can often ask for such a token",
-			Next: "give the claim to the tokens of services, finalize any upgrade, and run 'kraftgo config set brokers sasl.oauthbearer.groups.unknown.deny=true'"})
+			Next: "give the claim to the tokens of services, finalize any upgrade, and restart each of these brokers with --set " + config.UnknownGroupsDeny + "=true"})
 	}
 	if lost := reporting(config.ProtectionLost); len(lost) > 0 {
 		h.add(Problem{Kind: ProtectionLost, Severity: Warning, Broker: NoBroker,

@@ -27,7 +27,7 @@ var securityKeys = []Key{
 	{Name: "sasl.oauthbearer.expected.issuer", Scope: Broker, Type: String, NullDefault: true, Doc: "The issuer that a token must name."},
 	{Name: GroupsClaim, Scope: Broker, Type: String, Doc: "The name of the claim in which a token lists the groups of its user, for ACLs of Group:NAME; empty: clients have no groups. With it, OAuth connections end with their token, and cannot make delegation tokens. (kraftgo's own)"},
 	{Name: GroupsDelimiter, Scope: Broker, Type: String, Doc: "The text at which a claim for groups is split if it is a string, or the word 'space'; empty: the string is one name. (kraftgo's own)"},
-	{Name: UnknownGroupsDeny, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide,
+	{Name: UnknownGroupsDeny, Scope: Broker, Type: Boolean, Default: "false",
 		Doc: "Whether a token without the claim for groups is denied what the DENY of any group covers. New clusters are founded with true. (kraftgo's own)"},
 	{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Scope: Broker, Type: Long, Default: "3600000", Doc: "How often the public keys of the issuer are fetched."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Scope: Broker, Type: Long, Default: "10000", Doc: "The longest pause between attempts to fetch the keys."},

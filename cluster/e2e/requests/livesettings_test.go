@@ -38,9 +38,6 @@ func TestOnlySettingsOfOneNodeAndOfSecurityNeedARestart(t *testing.T) {
 	for _, k := range config.All(config.Broker) {
 		family, _, _ := strings.Cut(k.Name, ".")
 		wantFixed := slices.Contains(fixed, k.Name) || slices.Contains([]string{"ssl", "sasl", "delegation", "audit", "config", "console"}, family)
-		if k.Name == config.UnknownGroupsDeny { // it is a rule of the cluster, and is read at each login
-			wantFixed = false
-		}
 		if isFixed := k.Dynamic == config.ReadOnly; k.Support == config.InForce && isFixed != wantFixed {
 			t.Errorf("%s needs a restart: %v, want %v", k.Name, isFixed, wantFixed)
 		}

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -169,13 +168,12 @@ func TestATokenWithoutTheClaimShedsNoDeny(t *testing.T) {
 	if warns() {
 		t.Error("the health warns of a DENY that cannot be avoided")
 	}
-	off := []kadm.AlterConfig{{Name: config.UnknownGroupsDeny, Value: new("false")}}
-	if _, err := kadm.NewClient(admin).AlterBrokerConfigs(nodetest.Context(t), off); err != nil {
-		t.Fatal(err)
-	}
+	settings := groupSettings(t, "groups")
+	settings[config.UnknownGroupsDeny] = "false"
+	lenient := first.Join(settings)
 	wait.Until(t, "the health warns of the setting", warns)
 	first.AwaitMetadata()
-	if err := createTopicAt(t, clientWithToken(t, first, unknown), "service"); err != nil {
+	if err := createTopicAt(t, clientWithToken(t, lenient, unknown), "service"); err != nil {
 		t.Errorf("without the setting, a token without the claim creates a topic: %v", err)
 	}
 }

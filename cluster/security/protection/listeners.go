@@ -265,13 +265,9 @@ func (s *Security) saslSources() sasl.Sources {
 	return sources
 }
 
-// deniesUnknownGroups returns the present value of [config.UnknownGroupsDeny].
+// deniesUnknownGroups is asked at each login, since the finalize of an upgrade can change the answer.
 func (s *Security) deniesUnknownGroups() bool {
-	image := s.opts.Image()
-	if broker, _ := s.opts.Serving(); broker != nil {
-		return broker.Settings.DeniesUnknownGroups(image)
-	}
-	return control.Settings{Static: s.opts.Settings}.DeniesUnknownGroups(image)
+	return control.Settings{Static: s.opts.Settings}.DeniesUnknownGroups(s.opts.Image())
 }
 
 // checkGroupsLevel returns an error if the cluster may have brokers that do not know groups. Such a
