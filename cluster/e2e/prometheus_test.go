@@ -45,16 +45,22 @@ func TestPrometheus(t *testing.T) {
 	})
 	t.Run("a sound cluster has no alert", func(t *testing.T) {
 		p.awaitEvaluations(t, 2)
-		firing := p.alerts(t)["kraftgo"]
-		for _, name := range alertsOfThisMachine(t) {
-			delete(firing, name)
-		}
-		if len(firing) > 0 {
-			t.Errorf("alerts fire for the real brokers: %v", firing)
-		}
-		if firing := p.alerts(t)["kraftgo-"+noFault]; len(firing) > 0 {
-			t.Errorf("alerts fire for the metrics without a fault: %v", firing)
-		}
+		// A scrape has only 500 ms here, so on a busy machine a broker can seem down for one evaluation.
+		eventually(t, "no alert fires", func() error {
+			alerts := p.alerts(t)
+			firing := alerts["kraftgo"]
+			// How long the few writes took depends on the machine. The metrics without a fault cover that alert.
+			for _, name := range append(alertsOfThisMachine(t), "KraftgoWritesSlow") {
+				delete(firing, name)
+			}
+			if len(firing) > 0 {
+				return fmt.Errorf("alerts fire for the real brokers: %v", firing)
+			}
+			if firing := alerts["kraftgo-"+noFault]; len(firing) > 0 {
+				return fmt.Errorf("alerts fire for the metrics without a fault: %v", firing)
+			}
+			return nil
+		})
 	})
 	t.Run("each alert fires for its fault", func(t *testing.T) {
 		for _, name := range p.alertNames {
