@@ -161,6 +161,10 @@ const LevelOfKeptTiers int16 = 5
 // LevelOfSchemas is the lowest level at which every broker can lead the schema registry, and validates records.
 const LevelOfSchemas int16 = 4
 
+// LevelOfSchemaForms is the lowest level at which the schema registry stores the second version of
+// printed forms and hashes.
+const LevelOfSchemaForms int16 = 5
+
 // LevelOfPartialRestores is the lowest level at which every broker can restore a topic past damage,
 // and a point has the names of the settings that a restore does not bring back.
 const LevelOfPartialRestores int16 = 5

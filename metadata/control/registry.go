@@ -99,6 +99,12 @@ func ReserveSchemaIDs(m *metadata.Image, above int32) ([]metadata.Record, int32,
 // lostSchemaIDs is more than a registry gives while its copy is behind.
 const lostSchemaIDs = 1_000_000
 
+// LastForeignSchemaID returns up to which id another registry may give ids, if it has given this
+// one. Imports, mirrors and restores all skip these. Half of the remaining ids always stay usable.
+func LastForeignSchemaID(given int32) int32 {
+	return given + min(lostSchemaIDs, (math.MaxInt32-given)/2)
+}
+
 // SkipSchemaIDs plans that new ids begin far above the present ones, since the registry of which this is a copy may have
 // given more. One further id is skipped for each second of the copy's age, so that two restores of one point differ too.
 func SkipSchemaIDs(m *metadata.Image, age time.Duration) []metadata.Record {
@@ -106,7 +112,7 @@ func SkipSchemaIDs(m *metadata.Image, age time.Duration) []metadata.Record {
 		return nil // no id is given until RepairNote, which skips too
 	}
 	highest, before := ReservedSchemaIDs(m)
-	skipped := int64(max(highest, before)) + lostSchemaIDs + max(0, int64(age/time.Second))
+	skipped := int64(LastForeignSchemaID(max(highest, before))) + max(0, int64(age/time.Second))
 	return []metadata.Record{noteSchemaID(reservedKey, skipped), noteSchemaID(skippedKey, skipped)}
 }
 
