@@ -10,7 +10,8 @@
 // # Compatibility
 //
 // The rules are those of schema resolution. They ignore namespaces and logical types: a change of a
-// decimal's scale, or from milliseconds to microseconds, is compatible.
+// decimal's scale, or from milliseconds to microseconds, is compatible. A default that does not fit
+// its field counts as none: Java's check accepts it, but its reader then fails.
 //
 // # Records
 //

@@ -1,6 +1,7 @@
 package avro
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,7 +28,7 @@ func (s *parsed) ProblemsReading(ctx context.Context, writer schema.Schema) ([]s
 	} else {
 		c.problems.Add(at, fmt.Sprintf("the reader is an Avro schema, and the writer has the format %s", writer.Format()), "keep the format, or use another subject")
 	}
-	if err := c.budget.Err(); err != nil {
+	if err := cmp.Or(c.budget.Err(), c.defaults.budget.Err()); err != nil {
 		return nil, err
 	}
 	return c.problems, nil
@@ -43,13 +44,18 @@ type checker struct {
 	reported map[pair]bool
 	branches map[*node]map[branchKey][]*node // the index of each union of the reader
 	problems judge.Problems
+
+	defaults    *encoder
+	defaultFits map[*field]bool // for the fields that have needed their default
 }
 
 func newChecker(ctx context.Context) *checker {
 	return &checker{
-		budget:   judge.NewBudget(ctx, "comparing the schemas", maxCheckSteps, maxTypeDepth),
-		reported: map[pair]bool{},
-		branches: map[*node]map[branchKey][]*node{},
+		budget:      judge.NewBudget(ctx, "comparing the schemas", maxCheckSteps, maxTypeDepth),
+		reported:    map[pair]bool{},
+		branches:    map[*node]map[branchKey][]*node{},
+		defaults:    newDefaultEncoder(ctx),
+		defaultFits: map[*field]bool{},
 	}
 }
 
@@ -229,8 +235,21 @@ func (c *checker) compareField(f *field, w *node, at *judge.Place) bool {
 	if isFound {
 		return c.canRead(f.node, w.fields[index].node, at)
 	}
-	return f.defaultValue.Exists() || c.problems.Add(at, "the reader has this field without a default, and the writer lacks it",
-		"give the field a default, or an alias if it was renamed")
+	return c.canFillIn(f, at)
+}
+
+// canFillIn reports whether a reader has a value for a field that the writer lacks.
+func (c *checker) canFillIn(f *field, at *judge.Place) bool {
+	if !f.defaultValue.Exists() {
+		return c.problems.Add(at, "the reader has this field without a default, and the writer lacks it",
+			"give the field a default, or an alias if it was renamed")
+	}
+	if _, isChecked := c.defaultFits[f]; !isChecked {
+		c.defaultFits[f] = c.defaults.encodeDefault(f)
+	}
+	return c.defaultFits[f] || at != nil && c.problems.Add(at,
+		fmt.Sprintf("the writer lacks this field, and the reader's default, %s, is not a value of %s", f.defaultValue.Brief(), f.node),
+		`give the field a default of its type; null needs a union with "null"`)
 }
 
 func (c *checker) compareSymbols(r, w *node, at *judge.Place) bool {

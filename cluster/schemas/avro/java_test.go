@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/schemas/internal/judge"
 	"github.com/kraftgo/kraftgo/cluster/schemas/internal/schematest"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
@@ -37,9 +38,21 @@ func judgePair(t *testing.T, pair [2]schema.Source) (j judgement) {
 	t.Helper()
 	both := [2]schema.Schema{parseSource(t, pair[0]), parseSource(t, pair[1])}
 	for i, s := range both {
-		j.Texts[i], j.CanRead[i] = s.Text(), schematest.Verdict(t, s, both[1-i]) == "compatible"
+		j.Texts[i], j.CanRead[i] = s.Text(), canReadWithAnyDefault(t, s.(*parsed), both[1-i].(*parsed))
 	}
 	return j
+}
+
+// canReadWithAnyDefault takes each default for a valid one, as Java's check does.
+func canReadWithAnyDefault(t *testing.T, reader, writer *parsed) bool {
+	c := newChecker(t.Context())
+	reader.walk(func(n *node) {
+		for i := 0; n.kind == kindRecord && i < len(n.fields); i++ {
+			c.defaultFits[&n.fields[i]] = true
+		}
+	})
+	c.canRead(reader.root, writer.root, judge.Root("root"))
+	return len(c.problems) == 0
 }
 
 func TestAgreesWithJava(t *testing.T) {

@@ -183,7 +183,7 @@ func (p *parser) measure(n *node) {
 }
 
 func (p *parser) checkDefaults() error {
-	e := encoder{budget: judge.NewBudget(context.Background(), "checking its defaults", maxDefaultSteps, schema.MaxDepth), isDefault: true}
+	e := newDefaultEncoder(context.Background())
 	for _, w := range p.written {
 		if w.node.kind != kindRecord {
 			continue

@@ -24,6 +24,8 @@ const (
 	formNormalized
 	// formShape is formNormalized without docs and aliases, and with all inner types by name.
 	formShape
+	// formEssence has full names, the types of references, and the logical types that are in effect. It is not JSON.
+	formEssence
 )
 
 type printer struct {
@@ -78,6 +80,9 @@ func (w *printer) node(n *node, namespace string) {
 	}
 	w.depth++
 	defer func() { w.depth-- }()
+	if w.form == formEssence && n.logical != nil {
+		w.out = fmt.Append(w.out, *n.logical) // a precision of 4.0 need not have the effect of 4
+	}
 	switch {
 	case n.kind == kindUnion:
 		w.list(len(n.branches), func(i int) { w.node(n.branches[i], namespace) })
@@ -109,7 +114,7 @@ func (w *printer) isKnown(n *node) bool {
 	if w.form == formShape {
 		return w.depth > 1
 	}
-	return n.isReference || w.defined[n]
+	return n.isReference && w.form != formEssence || w.defined[n]
 }
 
 // reference returns the name of a type as it is written inside a namespace.
@@ -175,7 +180,7 @@ func (w *printer) field(f *field, namespace string) {
 	if f.defaultValue.Exists() {
 		w.key("default")
 		if number, ok := quotedFloat(f.defaultValue, w.budget); ok && (f.node.kind == kindFloat || f.node.kind == kindDouble) {
-			w.out = appendJavaDouble(w.out, number)
+			w.double(number)
 		} else {
 			w.out = w.style.Append(w.out, f.defaultValue)
 		}
@@ -189,6 +194,14 @@ func (w *printer) field(f *field, namespace string) {
 	w.raw("}")
 }
 
+func (w *printer) double(f float64) {
+	text := appendJavaDouble(nil, f)
+	if w.form == formEssence {
+		text = appendExact(nil, text)
+	}
+	w.out = append(w.out, text...)
+}
+
 func (w *printer) doc(doc jsontext.Value) {
 	if doc.Kind() == jsontext.String && w.form != formShape {
 		w.key("doc")
@@ -200,7 +213,7 @@ func (w *printer) aliases(aliases []string, namespace string) {
 	if len(aliases) == 0 || w.form == formShape {
 		return
 	}
-	if w.form == formNormalized {
+	if w.style.SortKeys {
 		aliases = slices.Sorted(slices.Values(aliases))
 	}
 	w.key("aliases")

@@ -3,6 +3,7 @@ package jsontext
 import (
 	"bytes"
 	"cmp"
+	"strconv"
 )
 
 // Decimal is the exact value of a number: its digits, read as an integer, times 10 to the power of
@@ -130,4 +131,18 @@ func (d *Decimal) IsMultipleOf(e *Decimal) bool {
 		rest = 10 * rest % divisor
 	}
 	return rest == 0
+}
+
+// AppendExactNumber prints a valid JSON number in a form that is the same for all its spellings.
+func AppendExactNumber(dst, text []byte) []byte {
+	d := ParseDecimal(text)
+	switch {
+	case d.Len() == 0:
+		return append(dst, '0')
+	case max(d.Exponent, -d.Exponent) > maxExponent/2: // the exponent may have been cut off
+		return append(dst, text...)
+	case d.IsNegative:
+		dst = append(dst, '-')
+	}
+	return strconv.AppendInt(append(d.AppendDigits(dst), 'e'), d.Exponent, 10)
 }
