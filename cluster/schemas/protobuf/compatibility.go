@@ -67,7 +67,7 @@ func (c *comparison) add(reader, writer *message, place string) {
 }
 
 // matchMessages pairs the messages that the writer declares in parent with those of the reader. Map
-// entries and groups are parts of their fields, and come and go with them.
+// entries, their placeholders and groups are parts of their fields, and come and go with them.
 func (c *comparison) matchMessages(reader, writer nestedMessages, parent container) {
 	if len(writer.declared) == 0 {
 		return
@@ -89,7 +89,7 @@ func (c *comparison) matchMessages(reader, writer nestedMessages, parent contain
 	for _, w := range writer.declared {
 		place := string(w.descriptor.FullName())
 		switch r := byName[w.descriptor.Name()]; {
-		case groups[w.descriptor]:
+		case groups[w.descriptor], isPlaceholder(w.descriptor):
 		case r == nil:
 			c.report(place, "keep the message under this name in both schemas; the option deprecated marks one that is no longer used",
 				"the writer has this message, and the reader lacks it")

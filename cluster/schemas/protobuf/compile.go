@@ -63,6 +63,10 @@ type unit struct {
 	undefinedOptions map[protoreflect.FullName][]option
 	textTokens       int
 	searchCost       searchCost
+	// writtenEntries has the map entries that a text spells as messages.
+	writtenEntries map[protoreflect.FullName]*descriptorpb.DescriptorProto
+	counting       schema.Counting // of a descriptor
+	isDescriptor   bool
 }
 
 // fileImport is an import statement. Its modifier is "", "public " or "weak ".
@@ -173,14 +177,20 @@ func (c *compiler) compile(ctx context.Context, path, text string) (*unit, error
 	text = cleanText(text)
 	data, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
 	if err != nil || len(data) == 0 || data[0] == 0xff { // slashes are base64 too, but begin no descriptor
-		return c.compileText(ctx, path, text)
+		return c.compileWithEdition(ctx, path, text)
 	}
 	var u *unit
-	if text, err = c.printDescriptor(ctx, path, data); err == nil {
+	file := &descriptorpb.FileDescriptorProto{}
+	if text, err = c.printDescriptor(ctx, path, data, file); err == nil {
 		u, err = c.compileText(ctx, path, text)
 	}
-	if err == nil || errors.As(err, new(*referenceError)) {
-		return u, err
+	if err == nil {
+		u.isDescriptor = true
+		u.counting = countingOfDescriptor(file)
+		return u, nil
+	}
+	if errors.As(err, new(*referenceError)) {
+		return nil, err
 	}
 	if placed := new(placedError); errors.As(err, &placed) { // the caller has never seen that text
 		err = placed.cause
@@ -216,19 +226,18 @@ func (c *compiler) compileText(ctx context.Context, path, text string) (_ *unit,
 	if u.searchCost, err = c.charge(path, file, imports); err != nil {
 		return nil, err
 	}
-	entries := takeMapEntryOptions(file)
+	u.writtenEntries = takeMapEntryOptions(file)
 	if imports, err = c.resolveOptions(ctx, u, parsed, imports); err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if u.linked, err = c.link(parsed, imports); err != nil {
+	if u.linked, err = c.link(u, parsed, imports); err != nil {
 		return nil, err
 	}
-	// The linker refuses a field whose type is a map entry, unless it is written as a map.
-	for _, entry := range entries {
-		entry.Options.MapEntry, entry.OneofDecl = new(true), nil
+	for _, entry := range u.writtenEntries {
+		entry.OneofDecl = nil
 		for _, field := range entry.Field {
 			field.Proto3Optional, field.OneofIndex = nil, nil
 		}
@@ -287,10 +296,10 @@ func (c *compiler) loadImports(ctx context.Context, file *descriptorpb.FileDescr
 	return imports, nil
 }
 
-func (c *compiler) link(parsed parser.Result, imports []*unit) (linker.File, error) {
+func (c *compiler) link(u *unit, parsed parser.Result, imports []*unit) (linker.File, error) {
 	var files linker.Files
-	for _, u := range imports {
-		files = append(files, u.linked)
+	for _, imported := range imports {
+		files = append(files, imported.linked)
 	}
 	handler := reporter.NewHandler(nil)
 	linked, err := linker.Link(parsed, files, c.symbols, handler)
@@ -299,6 +308,11 @@ func (c *compiler) link(parsed parser.Result, imports []*unit) (linker.File, err
 	}
 	if _, err := options.InterpretOptions(linked, handler); err != nil {
 		return nil, err
+	}
+	// The linker refuses a field whose type is a map entry, unless it is written as a map. But the
+	// validation must know the maps, which may have the features of strings.
+	for _, entry := range u.writtenEntries {
+		entry.Options.MapEntry = new(true)
 	}
 	if err := linked.ValidateOptions(handler, c.symbols); err != nil {
 		return nil, err
@@ -342,9 +356,8 @@ func importsOf(file *descriptorpb.FileDescriptorProto) []fileImport {
 	return imports
 }
 
-// printDescriptor returns the text of an encoded FileDescriptorProto.
-func (c *compiler) printDescriptor(ctx context.Context, path string, data []byte) (string, error) {
-	file := &descriptorpb.FileDescriptorProto{}
+// printDescriptor returns the text of an encoded FileDescriptorProto, which it decodes into file.
+func (c *compiler) printDescriptor(ctx context.Context, path string, data []byte, file *descriptorpb.FileDescriptorProto) (string, error) {
 	data = withoutSourceInfo(data)
 	// The tokens are charged when the text is compiled.
 	trial := c.budget

@@ -13,6 +13,14 @@
 // each declare a nested message too. Nested messages therefore stand between the fields where that
 // is needed to keep their indexes.
 //
+// The serializer for Python counts the entry of a map among the messages. So does that for Java,
+// which spells it as a message with the option map_entry. But the readers for Java and JavaScript do
+// not count a map<>, and Go's refuses that option. So if such an entry precedes a message, an empty
+// placeholder takes its index, and the map<> follows the messages. All readers then agree with the
+// writer. The serializer for JavaScript skips entries, so its maps move without a placeholder. A
+// map<> of a text stays where it is, since its writers disagree. This is the one case in which a
+// text and its descriptor can be printed differently.
+//
 // The normalized form also sorts imports, fields, enum values and reserved numbers and names, and
 // has the options in the order of their names.
 //
@@ -20,6 +28,7 @@
 //
 //   - a text spells a map as a repeated message with the option map_entry, as the serializer for
 //     Java does: it is read and printed as a map;
+//   - a text has features, and no line for its syntax: it is of edition 2023;
 //   - a text uses confluent.field_meta or a sibling without the import: the import is added;
 //   - a text uses another option that nothing defines: a strict parse refuses it. Otherwise it is
 //     printed as it is written. The descriptor lacks it, since it has no number;

@@ -18,6 +18,7 @@ type printer struct {
 	compiler     *compiler
 	unit         *unit
 	isNormalized bool
+	maps         mapLayout
 	maxBytes     int
 
 	extensions  extensionTypes
@@ -164,17 +165,21 @@ func (p *printer) members(c container, fields []protoreflect.FieldDescriptor, on
 			}
 		}
 	}
-	var waiting []protoreflect.MessageDescriptor
+	var waiting []slot
 	writeWaiting := func() {
-		for _, m := range waiting {
-			p.block("message "+string(m.Name()), func() { p.messageBody(m) })
+		for _, s := range waiting {
+			if s.message == nil {
+				p.block("message "+s.placeholder, func() {})
+			} else {
+				p.block("message "+string(s.message.Name()), func() { p.messageBody(s.message) })
+			}
 		}
 		waiting = nil
 	}
-	for _, m := range collect(c.Messages()) {
-		q := declaredBy[m]
+	for _, s := range p.slots(c, declaredBy) {
+		q := declaredBy[s.message]
 		if q == nil {
-			waiting = append(waiting, m)
+			waiting = append(waiting, s)
 			continue
 		}
 		writeWaiting()
@@ -203,7 +208,7 @@ func (p *printer) next(q *queue) {
 	s := q.statements[0]
 	q.statements = q.statements[1:]
 	for _, f := range s.fields {
-		if declaresType(f) {
+		if isGroup(f) || f.IsMap() && p.maps != mapsFirst {
 			q.typesAhead++
 		}
 	}

@@ -87,14 +87,15 @@ func checkForms(t testing.TB, s *Schema, references ...schema.Reference) {
 	expectText(t, "printed again", printed.Text(), s.Text())
 	expectText(t, "printed, then normalized", printed.NormalizedText(), s.NormalizedText())
 	expectText(t, "normalized again", normalized.NormalizedText(), s.NormalizedText())
-	for _, other := range []*Schema{printed, normalized} {
+	for _, isNormalized := range []bool{false, true} {
+		other := parse(t, s.TextWithoutPlaceholders(isNormalized), references...)
 		if got, want := indexedNames(other.file), indexedNames(s.file); !slices.Equal(got, want) {
 			t.Fatalf("got the messages %q, want %q in\n%s", got, want, other.Text())
 		}
 	}
 	// A descriptor lacks the options that nothing defines.
 	if _, err := Parse(t.Context(), schema.Source{Text: s.Text(), References: references, IsStrict: true}); err == nil {
-		expectText(t, "from the descriptor", parse(t, s.Serialized(), references...).Text(), s.Text())
+		expectText(t, "from the descriptor", parse(t, s.Serialized(), references...).TextWithoutPlaceholders(false), s.TextWithoutPlaceholders(false))
 	}
 }
 
@@ -132,8 +133,13 @@ func TestSpellingsOfOneSchemaArePrintedAlike(t *testing.T) {
 		"type names": {proto3 + `package a.b; message M { M m = 1; b.M n = 2; }`, proto3 + `package a.b; message M { .a.b.M m = 1; a.b.M n = 2; }`},
 		"json_name":  {proto3 + `message M { int32 a_b = 1; }`, proto3 + `message M { int32 a_b = 0x1 [json_name = "aB"]; }`},
 		"oneof last": {proto3 + `message M { oneof o { int32 a = 1; } int32 b = 2; }`, proto3 + `message M { int32 b = 2; oneof o { int32 a = 1; } }`},
-		"map entry": {proto3 + `message M { map<string, M> my_map = 1; message N {} }`,
+		"map entry": {proto3 + `message M { message MapEntryPlaceholder0 {} message N {} map<string, M> my_map = 1; }`,
 			proto3 + `message M { repeated .M.MyMapEntry my_map = 1; message MyMapEntry { option map_entry = true; optional string key = 1; optional M value = 2; } message N {} }`},
+		"edition from Java": {`edition = "2023"; message M { reserved old; int32 a = 1 [features.field_presence = LEGACY_REQUIRED]; M b = 2; map<int32, string> c = 3 [features.utf8_validation = NONE]; }`,
+			`message M { reserved "old"; required int32 a = 1 [features = { field_presence: LEGACY_REQUIRED }]; ` + strings.Repeat("/* long */ ", 200) + `optional M b = 2;
+			repeated CEntry c = 3 [features = { utf8_validation: NONE }];
+			message CEntry { option map_entry = true; optional int32 key = 1 [features = { utf8_validation: NONE }]; optional string value = 2 [features = { utf8_validation: NONE }]; } }`},
+		"features as a name": {proto2 + `message M { optional int32 features = 1; }`, `message M { optional int32 features = 1; }`},
 		"no map entry": {proto3 + `message M { repeated P p = 1; message P { string key = 1; M value = 2; } }`,
 			proto3 + `message M { repeated P p = 1; message P { option map_entry = true; string key = 1; M value = 2; } }`},
 		"meta without its import": {proto3 + meta + `message M { int32 a = 1 [(confluent.field_meta).tags = "PII"]; }`,
@@ -235,7 +241,8 @@ func TestErrorsNameThePlaceAndTheCause(t *testing.T) {
 		`import "` + exemptPath + `";`:                                                   `in the reference "` + exemptPath + `": in the base64 descriptor: EDITION_1_TEST_ONLY is not supported`,
 		serialize(t, required):                                                           "in the base64 descriptor: M.a is required or a group",
 		"message M { extensions 1 [a = b] }":                                             "line 1, column 34: syntax error",
-		"AAAA":                                                                           "in the base64 descriptor: it is no FileDescriptorProto",
+		"option features = {};\nmessage M { optional N n = 1; }":                         "line 2, column 22: field M.n: unknown type N",
+		"AAAA": "in the base64 descriptor: it is no FileDescriptorProto",
 		serialize(t, &descriptorpb.FileDescriptorProto{Dependency: []string{"x.proto"}}): `in the base64 descriptor: the import "x.proto" is not among`,
 		serialize(t, &descriptorpb.FileDescriptorProto{Options: unknownOption}):          "in the base64 descriptor: an option of the file has the field 50000",
 	} {

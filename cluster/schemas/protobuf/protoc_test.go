@@ -91,7 +91,7 @@ func TestProtocAgreesOnTheExamples(t *testing.T) {
 			files["main.proto"] = text
 			a := ask(question{Files: files, Serialized: s.Serialized()})
 			expectText(t, "from protoc's descriptor", parse(t, a.Descriptors["main.proto"]).Text(), parse(t, text).Text())
-			expectText(t, "from generated code", parse(t, a.Generated).Text(), parse(t, text).Text())
+			expectText(t, "from generated code", parse(t, a.Generated).TextWithoutPlaceholders(false), parse(t, text).Text())
 			if !slices.Equal(a.Tags, tags) {
 				t.Errorf("%s: Python finds the tags %q, want %q", name, a.Tags, tags)
 			}
@@ -112,7 +112,7 @@ func TestProtocReadsRandomValuesOfCompatibleWriters(t *testing.T) {
 		want := []string{p.reader.Text(), p.reader.Text(), p.reader.NormalizedText()}[pairs%3]
 		imported := schema.Reference{Name: "lib.proto", Text: a.Descriptors["lib.proto"]}
 		expectText(t, "from protoc's descriptor", parse(t, a.Descriptors["main.proto"], imported).Text(), want)
-		expectText(t, "from generated code", parse(t, a.Generated, imported).Text(), want)
+		expectText(t, "from generated code", parse(t, a.Generated, imported).TextWithoutPlaceholders(false), want)
 		pairs, values, closedEnumNumbers = pairs+1, values+len(p.values), closedEnumNumbers+a.ClosedEnumNumbers
 	})
 	t.Logf("%d compatible pairs with %d values; %d pairs were incompatible; closed enums lacked %d numbers", pairs, values, incompatible, closedEnumNumbers)

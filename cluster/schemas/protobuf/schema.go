@@ -15,12 +15,14 @@ import (
 
 // Schema is what [Parse] returns.
 type Schema struct {
-	file                 protoreflect.FileDescriptor
-	types                *dynamicpb.Types // of file and all its imports
-	messages             nestedMessages   // at the top of file
-	text, normalizedText string
-	descriptor           []byte
-	memoryBytes          int
+	file         protoreflect.FileDescriptor
+	types        *dynamicpb.Types // of file and all its imports
+	messages     nestedMessages   // at the top of file
+	forms        [mapsFirst + 1]printedForms
+	survey       mapSurvey
+	isDescriptor bool
+	descriptor   []byte
+	memoryBytes  int
 }
 
 // Parse returns a [*Schema]. The text of s and those of its references are each a .proto text or a
@@ -44,24 +46,40 @@ func Parse(ctx context.Context, s schema.Source) (_ schema.Schema, err error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Schema{file: main.file, types: dynamicpb.NewTypes(c.files), descriptor: main.descriptor}
+	if main.isDescriptor && s.Counting != "" {
+		main.counting = s.Counting
+	}
+	out := &Schema{file: main.file, types: dynamicpb.NewTypes(c.files), descriptor: main.descriptor, isDescriptor: main.isDescriptor}
+	out.survey.add(main, main.file)
 	// The printed forms are stored and parsed again, so they must be within the limits too.
 	maxBytes := min(schema.MaxTextBytes, schema.MaxTotalBytes-referenceBytes)
-	for i, text := range []*string{&out.text, &out.normalizedText} {
-		p := printer{compiler: c, unit: main, isNormalized: i == 1, maxBytes: maxBytes}
-		if *text, err = p.print(); err != nil {
+	for layout := range mapsFirst + 1 {
+		if layout != mapsInPlace && !out.survey.hasMapBesideMessage {
+			out.forms[layout] = out.forms[mapsInPlace]
+		} else if out.forms[layout], err = c.printForms(main, layout, maxBytes); err != nil {
 			return nil, err
-		}
-		rest := budget{tokens: c.budget.tokens - main.textTokens}
-		if err := rest.scan(*text); err != nil {
-			return nil, fmt.Errorf("in the printed form of the schema: %w", err)
 		}
 	}
 	if out.messages, err = buildMessages(main.file, c.extensions); err != nil {
 		return nil, err
 	}
-	out.memoryBytes = baseMemoryBytes + len(out.text) + len(out.normalizedText) + c.memoryBytes
+	out.memoryBytes = baseMemoryBytes + c.memoryBytes
 	return out, nil
+}
+
+func (c *compiler) printForms(u *unit, layout mapLayout, maxBytes int) (forms printedForms, err error) {
+	for i, text := range []*string{&forms.plain, &forms.normalized} {
+		p := printer{compiler: c, unit: u, isNormalized: i == 1, maps: layout, maxBytes: maxBytes}
+		if *text, err = p.print(); err != nil {
+			return forms, err
+		}
+		rest := budget{tokens: c.budget.tokens - u.textTokens}
+		if err := rest.scan(*text); err != nil {
+			return forms, fmt.Errorf("in the printed form of the schema: %w", err)
+		}
+		c.memoryBytes += len(*text)
+	}
+	return forms, nil
 }
 
 var errCompilerPanic = errors.New("the schema could not be compiled")
@@ -78,10 +96,10 @@ func cleanText(text string) string {
 func (*Schema) Format() schema.Format { return schema.Protobuf }
 
 // Text implements [schema.Schema].
-func (s *Schema) Text() string { return s.text }
+func (s *Schema) Text() string { return s.forms[mapsWithPlaceholders].plain }
 
 // NormalizedText implements [schema.Schema].
-func (s *Schema) NormalizedText() string { return s.normalizedText }
+func (s *Schema) NormalizedText() string { return s.forms[mapsWithPlaceholders].normalized }
 
 // Serialized returns the FileDescriptorProto in base64. The name of the file is "default".
 func (s *Schema) Serialized() string { return base64.StdEncoding.EncodeToString(s.descriptor) }

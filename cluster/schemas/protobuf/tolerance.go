@@ -24,8 +24,9 @@ const metaNumber = 1088
 var metaOptions = []string{"confluent.file_meta", "confluent.message_meta", "confluent.field_meta", "confluent.enum_meta", "confluent.enum_value_meta"}
 
 // takeMapEntryOptions removes the option map_entry from all messages. It returns those that had it
-// and can be written as a map.
-func takeMapEntryOptions(file *descriptorpb.FileDescriptorProto) (entries []*descriptorpb.DescriptorProto) {
+// and can be written as a map, by their full names.
+func takeMapEntryOptions(file *descriptorpb.FileDescriptorProto) map[protoreflect.FullName]*descriptorpb.DescriptorProto {
+	entries := map[protoreflect.FullName]*descriptorpb.DescriptorProto{}
 	candidates := map[*descriptorpb.DescriptorProto]bool{}
 	walkElements(file, func(e element) {
 		m, ok := e.proto.(*descriptorpb.DescriptorProto)
@@ -38,7 +39,7 @@ func takeMapEntryOptions(file *descriptorpb.FileDescriptorProto) (entries []*des
 		e.deleteOptions(func(o *descriptorpb.UninterpretedOption) bool {
 			isMapEntry := len(o.Name) == 1 && !o.Name[0].GetIsExtension() && o.Name[0].GetNamePart() == "map_entry"
 			if isMapEntry && o.GetIdentifierValue() == "true" && candidates[m] {
-				entries = append(entries, m)
+				entries[e.fullName()] = m
 			}
 			return isMapEntry
 		})

@@ -44,7 +44,18 @@ type Source struct {
 	References []Reference
 	// IsStrict also refuses faults that registries commonly accept, such as an Avro default of the wrong type.
 	IsStrict bool
+	// Counting matters only if Text is a Protobuf descriptor.
+	Counting Counting `json:"-"`
 }
+
+// Counting says whether a client counts the entries of Protobuf's maps in the indexes of nested messages.
+type Counting string
+
+// The ways to count. The zero value says that it is not known.
+const (
+	CountsEntries Counting = "counts"
+	SkipsEntries  Counting = "skips"
+)
 
 // Reference is a text by the name under which a schema refers to it: the full name of an Avro type, the path
 // of a Protobuf import, or the URL in a $ref.
@@ -58,6 +69,10 @@ type Schema interface {
 	Text() string
 	// NormalizedText is Text with properties sorted and names qualified. It must never change either.
 	NormalizedText() string
+	// Essence returns Text or NormalizedText without what clients change when they print a schema again: the
+	// spelling of numbers, whether Avro's references are written out, and the places of Protobuf's maps. It is
+	// only for comparisons, and is never stored. The error is that of ctx, or wraps ErrTooLarge.
+	Essence(ctx context.Context, isNormalized bool) (string, error)
 	// Name returns the full name of the Avro record or of the first Protobuf message, or the title of a JSON Schema.
 	Name() string
 	// ProblemsReading returns the reasons why this schema cannot read all that another one of its format can
