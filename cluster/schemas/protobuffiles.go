@@ -89,7 +89,7 @@ func (f *protobufFiles) read(path, text string) (*descriptorpb.FileDescriptorPro
 		}
 	}
 	handler := reporter.NewHandler(nil)
-	tree, err := parser.Parse(path, strings.NewReader(text), handler)
+	tree, err := parser.Parse(path, strings.NewReader(protobuf.WithEdition(text)), handler)
 	if err != nil {
 		return nil, err
 	}
