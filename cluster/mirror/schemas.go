@@ -174,6 +174,9 @@ func (w *steward) followSchemas() {
 func (c *schemaCopy) note(pass schemaPass) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if pass.isQuick {
+		pass.report.LeftOut = c.lastGood.report.LeftOut // only a full pass reads all settings
+	}
 	if c.last = pass; pass.err == nil {
 		c.lastGood, c.compared, c.trouble = pass, pass.source, trouble{}
 		if !pass.isQuick {
@@ -245,6 +248,9 @@ func (a *attempt) hasAllSchemas(s *sample) bool {
 func (a *attempt) hasSeenSchemas(report subjects.CopyReport) bool {
 	if report.Subjects == 0 {
 		return a.refuse("the source's registry lists no subject to this login. Let it read them all, or give --registry '' to 'kraftgo mirror alter' if there are none")
+	}
+	if len(report.LeftOut) > 0 {
+		a.warn("settings of the source's registry were not copied: %s", listed(report.LeftOut))
 	}
 	if n := len(report.OnlyHere); n > 0 {
 		a.warn("the source's registry does not list the %s %s, so new versions may be missing here: it has deleted %s, or hides %[3]s from this login",

@@ -48,6 +48,8 @@ func (s *site) foreignRegistry(intercept func(http.ResponseWriter, *http.Request
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }, Transport: transport}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
+		case r.URL.Path == "/kraftgo/settings":
+			http.NotFound(w, r)
 		case r.Method != http.MethodGet || strings.HasPrefix(r.URL.Path, "/kraftgo"):
 			s.Errorf("the source gets %s %s", r.Method, r.URL)
 		case intercept == nil || !intercept(w, r):
@@ -68,6 +70,8 @@ func TestSchemasAreCarriedWithTheirIDs(t *testing.T) {
 	source.check(source.registry().DeleteVersion(source.ctx, "orders-value", 1, false))
 	source.check(source.registry().SetLevel(source.ctx, "orders-value", "FULL"))
 	source.check(source.registry().SetLevel(source.ctx, "", "NONE"))
+	source.check(source.registry().SetMode(source.ctx, "z/lib", "READONLY", false))
+	source.check(source.registry().SetMode(source.ctx, "a-value", "READONLY", false))
 	if plan := target.mirror(source, operate.MirrorOptions{Registry: source.foreignRegistry(nil)}); plan.Schemas == nil || plan.Schemas.Versions != 4 {
 		t.Errorf("the plan has the schemas %+v, want 4 versions", plan.Schemas)
 	}
@@ -79,6 +83,9 @@ func TestSchemasAreCarriedWithTheirIDs(t *testing.T) {
 	// The cut-over does not wait for the next pass.
 	last := source.register("orders-value", "third")
 	source.check(source.registry().SetLevel(source.ctx, "orders-value", ""))
+	source.check(source.registry().SetMode(source.ctx, "a-value", "", false))
+	_, err = source.registry().Register(source.ctx, "maps", subjects.Schema{Type: "PROTOBUF", Text: "message A { map<int32, bool> m = 1; message N {} }"}, false)
+	source.check(err)
 	if target.cutOver(); target.schemas() != source.schemas() {
 		t.Errorf("after the cut-over the registry has\n%s\nand the source\n%s", target.schemas(), source.schemas())
 	}
@@ -87,6 +94,33 @@ func TestSchemasAreCarriedWithTheirIDs(t *testing.T) {
 	}
 	_, err = target.tryWrite("orders", writer{}, "k=plain text")
 	target.wantError(err, "INVALID_RECORD")
+}
+
+func TestSettingsOfSubjectsAreCopiedOrNamed(t *testing.T) {
+	source, target := newSites(t)
+	source.create("orders", 1)
+	source.register("s", "first")
+	target.mirror(source, operate.MirrorOptions{Registry: source.foreignRegistry(func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/config/s" {
+			fmt.Fprint(w, `{"compatibilityLevel":"FULL","compatibilityPolicy":"LENIENT"}`)
+		}
+		return r.URL.Path == "/config/s"
+	})})
+	target.awaitTopic("orders")
+	if warnings := fmt.Sprint(target.cutOver().Warnings); !strings.Contains(warnings, "LENIENT") {
+		t.Errorf("the cut-over warns of %s, want the policy", warnings)
+	}
+	source.check(source.registry().SetLevel(source.ctx, "planned", "FORWARD"))
+	source.check(source.registry().SetMode(source.ctx, "planned", "READONLY", false))
+	for range 2 {
+		_, err := target.registry().Copy(target.ctx, source.registry(), subjects.CopyOptions{})
+		target.check(err)
+	}
+	config, err := target.registry().Config(target.ctx, "planned")
+	target.check(err)
+	if mode, err := target.registry().OwnMode(target.ctx, "planned"); mode != "READONLY" || config.Level() != "FORWARD" {
+		t.Errorf("a subject without versions has the mode %q (%v) and the level %q, want those of the source", mode, err, config.Level())
+	}
 }
 
 func TestValidationIsNotCarriedWithoutSchemas(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/kraftgo/kraftgo/cluster/buildinfo"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
@@ -40,4 +41,18 @@ func TestAPI(t *testing.T) {
 			return out
 		})
 	})
+}
+
+func TestTheRegistryNamesItsClusterAndRelease(t *testing.T) {
+	t.Parallel()
+	c := clientOf(t, kraftgotest.Start(t, nil))
+	var got struct {
+		Version string
+		Scope   struct{ Clusters map[string]string }
+	}
+	check(t, c.Do(t.Context(), http.MethodGet, "/v1/metadata/id", nil, &got))
+	check(t, c.Do(t.Context(), http.MethodGet, "/v1/metadata/version", nil, &got))
+	if got.Version != buildinfo.Release || got.Scope.Clusters["kafka-cluster"] == "" {
+		t.Errorf("got %+v, want the release and the cluster's id", got)
+	}
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin/door"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // Protection says who may use the listener.
@@ -112,6 +114,10 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) Response {
 		return errorResponse(failure(refusal.Status, "%s", refusal.Text))
 	}
 	request := Request{Method: r.Method, URL: r.URL.RequestURI(), Caller: caller, WantsAllFields: strings.EqualFold(r.Header.Get(subjects.AllFieldsHeader), "true")}
+	request.Counting = l.countingOf(r)
+	if r.Method == http.MethodHead {
+		request.Method = http.MethodGet // package http drops the body of the response
+	}
 	if size := r.ContentLength; size > MaxBodyBytes {
 		return errorResponse(bodyTooLarge())
 	} else if size != 0 {
@@ -132,4 +138,18 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) Response {
 		}
 	}
 	return l.service.Do(r.Context(), request)
+}
+
+// countingOf goes by the name of the client, since those for Python and JavaScript can send the same descriptor.
+func (l *Listener) countingOf(r *http.Request) schema.Counting {
+	if r.Method != http.MethodPost || l.service.opts.Image().Level() < metadata.LevelOfSchemaForms {
+		return ""
+	}
+	switch language, _, _ := strings.Cut(r.Header.Get("Confluent-Client-Version"), "/"); language {
+	case "python":
+		return schema.CountsEntries
+	case "javascript":
+		return schema.SkipsEntries
+	}
+	return ""
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	store "github.com/kraftgo/kraftgo/coordinator/registry"
 )
 
@@ -19,6 +20,7 @@ func (c *call) registerWithID(r *registration) (any, error) {
 		return nil, err
 	}
 	r.Subject, r.IsDeleted = c.subject, false
+	c.Counting = "" // the caller is not the writer of the records
 	isChanged := false
 	v, err := update(c, func(tx *store.Tx) (_ subjects.Version, err error) {
 		q := r.Version
@@ -27,6 +29,9 @@ func (c *call) registerWithID(r *registration) (any, error) {
 			for use := range tx.UsesIn(q.ID, c.subject) {
 				q.Number = use.Number
 			}
+		}
+		if tx.Schema(q.ID) == nil {
+			c.skipForeignIDs(tx, q.ID)
 		}
 		if isChanged, err = c.importVersion(tx, &q); err == nil && isChanged {
 			err = c.checkMode(tx, c.subject, importing)
@@ -52,7 +57,7 @@ func (c *call) importAll() (any, error) {
 	if err := cmp.Or(c.need(auth.Alter, auth.ClusterResource), c.decodeBody(&q)); err != nil {
 		return nil, err
 	}
-	if len(q.Versions)+len(q.Configs) > 2*maxImportVersions || len(q.Versions) > maxImportVersions {
+	if len(q.Versions)+len(q.Configs)+len(q.Modes) > 2*maxImportVersions || len(q.Versions) > maxImportVersions {
 		return nil, failure(subjects.CodeTooLarge, "An import has at most %d versions and as many configurations. Send several.", maxImportVersions)
 	}
 	changed := 0
@@ -80,8 +85,10 @@ func (c *call) planImport(tx *store.Tx, q *subjects.Import) (changed int, err er
 		}
 		return c.checkMode(tx, subject, readWrite, importing)
 	}
+	var highestID int32
 	for i := range q.Versions {
 		v := &q.Versions[i]
+		highestID = max(highestID, v.ID)
 		if v.Subject, err = cleanSubject(v.Subject); err != nil {
 			return 0, err
 		}
@@ -93,22 +100,42 @@ func (c *call) planImport(tx *store.Tx, q *subjects.Import) (changed int, err er
 			return 0, err
 		}
 	}
+	c.skipForeignIDs(tx, highestID)
+	err = c.importSettings(tx, q, note)
+	return changed, err
+}
+
+// importSettings calls note for each change, with the subject whose mode must allow it.
+func (c *call) importSettings(tx *store.Tx, q *subjects.Import, note func(subject string) error) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(q.Configs)) {
 		subject := name
 		if name != "" {
 			if subject, err = cleanSubject(name); err != nil {
-				return 0, err
+				return err
 			}
 		}
-		isChanged, err := replaceConfig(tx, subject, q.Configs[name])
+		isChanged, err := c.replaceConfig(tx, subject, q.Configs[name])
 		if err == nil && isChanged {
 			err = note(subject)
 		}
 		if err != nil {
-			return 0, err
+			return err
 		}
 	}
-	return changed, nil
+	for _, name := range slices.Sorted(maps.Keys(q.Modes)) {
+		subject, err := cleanSubject(name)
+		if err != nil {
+			return err
+		}
+		isChanged, err := replaceMode(tx, subject, mode(q.Modes[name]))
+		if err == nil && isChanged {
+			err = note("") // the mode of a subject does not forbid its own change
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 var guidPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
@@ -123,21 +150,8 @@ func (c *call) importVersion(tx *store.Tx, q *subjects.Version) (isChanged bool,
 	if err != nil {
 		return false, err
 	}
-	stored := tx.Schema(q.ID)
-	if stored == nil || stored.IsRetired || !isSameContent(&stored.Content, &content) {
-		s, err := c.imported(tx, q.ID, content)
-		if err != nil {
-			return false, err
-		}
-		switch s.Subject, s.GUID = q.Subject, cmp.Or(guid, s.GUID); {
-		case stored == nil || stored.IsRetired && stored.Hashes[0] == s.Hashes[0]:
-			tx.PutSchema(s)
-			isChanged = true
-		case stored.IsRetired:
-			return false, failure(subjects.CodeIDMismatch, "The id %d of version %d of subject '%s' belonged to another schema here, which was deleted. An id is never used twice.", q.ID, q.Number, q.Subject)
-		case !slices.Contains(stored.Hashes, s.Hashes[0]) || !isSameObject(stored.Metadata, s.Metadata) || !isSameObject(stored.RuleSet, s.RuleSet):
-			return false, failure(subjects.CodeIDMismatch, "The id %d of version %d of subject '%s' belongs to another schema here. An id is never used twice: import into a registry that has given no ids of its own.", q.ID, q.Number, q.Subject)
-		}
+	if isChanged, err = c.claimID(tx, q, content, guid); err != nil {
+		return false, err
 	}
 	if s := tx.Schema(q.ID); s != nil && guid != "" && tx.AddGUID(s, guid) {
 		isChanged = true
@@ -158,13 +172,21 @@ func isSameContent(a, b *store.Content) bool {
 	return a.Type == b.Type && a.Text == b.Text && slices.Equal(a.References, b.References) && isSameObject(a.Metadata, b.Metadata) && isSameObject(a.RuleSet, b.RuleSet)
 }
 
-// imported returns a schema to store. The source has accepted it, so it need not be one that can be parsed here.
-func (c *call) imported(tx *store.Tx, id int32, content store.Content) (*store.Schema, error) {
+// imported returns a schema to store, and its parsed form or nil. The source has accepted it, so it
+// need not be one that can be parsed here.
+func (c *call) imported(tx *store.Tx, q *subjects.Version, content store.Content) (*store.Schema, schema.Schema, error) {
 	p, err := c.parseNew(tx, &content, false)
-	if code := subjects.Code(err); code == subjects.CodeInvalidSchema || code == subjects.CodeTooLarge {
-		return newSchema(id, content, nil), nil
+	if isUnparsable(err) {
+		return newSchema(q.ID, content, anySpelling, content.Text), nil, nil
 	} else if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return newSchema(id, content, p.Schema), nil
+	// Each look-up that succeeds at the source must succeed here.
+	printed, version := form(firstForm), anySpelling
+	if q.HasOwnSpelling {
+		printed, version = c.storageOf(p.Schema)
+	}
+	s := newSchema(q.ID, content, version, printed(p.Schema, false), printed(p.Schema, true))
+	s.Name = p.Name()
+	return s, p.Schema, nil
 }

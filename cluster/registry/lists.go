@@ -94,6 +94,25 @@ func (c *call) pageSubjects() (any, error) {
 	})
 }
 
+// listSettings returns the [subjects.Settings] of the subjects that the caller may read.
+func (c *call) listSettings() (any, error) {
+	return view(c, func(tx *store.Tx) (subjects.Settings, error) {
+		out := subjects.Settings{Modes: map[string]string{}, Configs: map[string]subjects.Config{}}
+		for _, name := range tx.SubjectsWith(store.Mode) {
+			if c.reads(name) {
+				out.Modes[name] = string(ownMode(tx, name))
+			}
+		}
+		for _, name := range tx.SubjectsWith(store.Config) {
+			var own subjects.Config
+			if c.reads(name) && len(tx.Versions(name)) == 0 && tx.Setting(store.Config, name, &own) {
+				out.Configs[name] = own
+			}
+		}
+		return out, nil
+	})
+}
+
 // usesOfSchema returns the versions with the id of the path that the caller may read.
 func (c *call) usesOfSchema() ([]store.Version, error) {
 	return view(c, func(tx *store.Tx) (out []store.Version, _ error) {

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/md5"
-	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -114,11 +112,18 @@ func (s *Service) parseWithID(ctx context.Context, id int32, source schema.Sourc
 	return p, err
 }
 
+// isUnparsable reports whether an error is about a schema, and no fault of the broker.
+func isUnparsable(err error) bool {
+	code := subjects.Code(err)
+	return code == subjects.CodeInvalidSchema || code == subjects.CodeTooLarge
+}
+
 // parsed is a schema of a request.
 type parsed struct {
 	schema.Schema
-	source schema.Source
-	err    error
+	source   schema.Source
+	err      error
+	essences map[bool]string // their hashes, by whether they are normalized
 }
 
 // parseNew parses a schema of the request, once for all its transactions.
@@ -127,25 +132,12 @@ func (c *call) parseNew(tx *store.Tx, content *store.Content, isStrict bool) (*p
 	if err != nil {
 		return nil, err
 	}
-	source.IsStrict = isStrict
+	source.IsStrict, source.Counting = isStrict, c.Counting
 	if p := c.parsed; p == nil || p.source.Text != source.Text || p.source.Format != source.Format || p.source.IsStrict != isStrict || !slices.Equal(p.source.References, source.References) {
-		c.parsed, c.checked = &parsed{source: source}, map[checkKey][]string{}
+		c.parsed, c.checked = &parsed{source: source, essences: map[bool]string{}}, map[checkKey][]string{}
 		c.parsed.Schema, c.parsed.err = c.s.parse(c.ctx, "Invalid schema", source)
 	}
 	return c.parsed, c.parsed.err
-}
-
-// The kinds of hashes, with the version of the printed forms. See FORMAT.md of the coordinator.
-const printedHash, normalizedHash = "p1:", "n1:"
-
-// hashOf returns the hash of a schema in one of its forms. The order of the references does not count.
-func hashOf(kind string, content *store.Content, text string) string {
-	h := sha256.New()
-	fmt.Fprintf(h, "%s %d %s", content.Type, len(text), text)
-	for _, r := range slices.SortedFunc(slices.Values(content.References), func(a, b store.Reference) int { return cmp.Compare(a.Name, b.Name) }) {
-		fmt.Fprintf(h, "%d %s%d %s%d ", len(r.Name), r.Name, len(r.Subject), r.Subject, r.Version)
-	}
-	return kind + hex.EncodeToString(h.Sum(nil)[:16])
 }
 
 // guidOf returns the GUID of a schema: the MD5 of its text, references, metadata and rules.
@@ -159,13 +151,4 @@ func guidOf(content *store.Content) string {
 
 func formatGUID(b [16]byte) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
-
-// newSchema returns a schema to store. p is its parsed form, or nil if it has none.
-func newSchema(id int32, content store.Content, p schema.Schema) *store.Schema {
-	s := &store.Schema{ID: id, Content: content, GUID: guidOf(&content), Hashes: []string{hashOf(printedHash, &content, content.Text)}}
-	if p != nil {
-		s.Name, s.Hashes = p.Name(), []string{hashOf(printedHash, &content, p.Text()), hashOf(normalizedHash, &content, p.NormalizedText())}
-	}
-	return s
 }

@@ -61,6 +61,8 @@ func contentOf(s *subjects.Schema) (content store.Content, err error) {
 type candidate struct {
 	store.Content // with the printed text
 	parsed        *parsed
+	form          form
+	hashVersion   hashVersion
 	isNormalized  bool
 	hasContract   bool // the request has metadata or rules
 	config        config
@@ -109,9 +111,8 @@ func (c *call) prepare(tx *store.Tx, r *registration) (*candidate, error) {
 		}
 		return nil, err
 	}
-	if content.Text = k.parsed.Text(); k.isNormalized {
-		content.Text = k.parsed.NormalizedText()
-	}
+	k.form, k.hashVersion = c.storageOf(k.parsed.Schema)
+	content.Text = k.form(k.parsed.Schema, k.isNormalized)
 	if k.Content = content; len(content.Text) > schema.MaxTextBytes {
 		return nil, failure(subjects.CodeTooLarge, "In its printed form, the schema has more than %d MiB. Split it, with references.", schema.MaxTextBytes>>20)
 	}
@@ -140,28 +141,8 @@ func (k *candidate) hasContractOf(s *store.Schema) bool {
 	return isSameObject(k.Metadata, s.Metadata) && isSameObject(k.RuleSet, s.RuleSet)
 }
 
-// find returns the newest version of the subject with the candidate's schema. If the request has no metadata and no rules, any will do.
-func (c *call) find(tx *store.Tx, k *candidate, withDeleted bool) (found store.Version, ok bool) {
-	hash := hashOf(printedHash, &k.Content, k.Text)
-	if k.isNormalized {
-		hash = hashOf(normalizedHash, &k.Content, k.Text)
-	}
-	for id := range tx.IDsWithHash(hash) {
-		for v := range tx.UsesIn(id, c.subject) {
-			isBetter := !ok || found.IsDeleted && !v.IsDeleted || found.IsDeleted == v.IsDeleted && v.Number > found.Number
-			isHidden := c.findable != nil && !c.findable[v.Number]
-			if !isBetter || isHidden || v.IsDeleted && !withDeleted {
-				continue
-			}
-			if s := tx.Schema(id); s != nil && (!k.hasContract || k.hasContractOf(s)) {
-				found, ok = v, true
-			}
-		}
-	}
-	return found, ok
-}
-
 func (c *call) lookUp() (any, error) {
+	c.isLookup = true
 	r, err := c.readRegistration()
 	if err != nil {
 		return nil, cmp.Or(c.needRead(c.subject), err)
@@ -173,9 +154,9 @@ func (c *call) lookUp() (any, error) {
 		if !slices.ContainsFunc(tx.Versions(c.subject), func(v store.Version) bool { return !v.IsDeleted || c.flag("deleted") }) {
 			return subjects.Version{}, noSubject(c.subject)
 		}
-		v, _, err := c.findOrPrepare(tx, r, c.flag("deleted"))
+		v, k, err := c.findOrPrepare(tx, r, c.flag("deleted"))
 		if err == nil && v == nil {
-			err = failure(subjects.CodeNoSchema, "Schema not found: subject '%s' has no version with it.", c.subject)
+			err = search{c, tx, k, c.flag("deleted")}.notFound()
 		}
 		if err != nil {
 			return subjects.Version{}, err
@@ -203,26 +184,6 @@ func (c *call) lookUpReference(tx *store.Tx, r *registration) (subjects.Version,
 		}
 	}
 	return subjects.Version{}, c.deny(auth.Read, topicOf(c.subject))
-}
-
-// findOrPrepare returns the version that has the schema of a request, or else that schema as a candidate.
-func (c *call) findOrPrepare(tx *store.Tx, r *registration, withDeleted bool) (*store.Version, *candidate, error) {
-	k, err := c.prepare(tx, r)
-	if code := subjects.Code(err); code == subjects.CodeInvalidSchema || code == subjects.CodeTooLarge {
-		// An import may have stored this very text, although it cannot be parsed here.
-		if content, contentErr := contentOf(&r.Schema); contentErr == nil {
-			if v, ok := c.find(tx, &candidate{Content: content, hasContract: content.Metadata != nil || content.RuleSet != nil}, withDeleted); ok {
-				return &v, nil, nil
-			}
-		}
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	if v, ok := c.find(tx, k, withDeleted); ok {
-		return &v, k, nil
-	}
-	return nil, k, nil
 }
 
 func (c *call) register() (any, error) {
@@ -270,6 +231,10 @@ func (c *call) planRegistration(tx *store.Tx, r *registration) (_ subjects.Versi
 		described, err := c.describeVersion(tx, *found)
 		return described, false, err
 	}
+	// Only a new version is checked, so that a request still finds what was stored without the check.
+	if err := checkShapes(r.Metadata, r.RuleSet); err != nil {
+		return subjects.Version{}, false, err
+	}
 	v, err := c.addVersion(tx, k, r.Number)
 	if err != nil {
 		return subjects.Version{}, false, err
@@ -297,8 +262,11 @@ func (c *call) addVersion(tx *store.Tx, k *candidate, wanted int32) (v store.Ver
 	if len(reasons) > 0 {
 		return v, failure(subjects.CodeIncompatible, "Schema being registered is incompatible with an earlier schema for subject %q, whose level is %s. %s", c.subject, k.config.Level, strings.Join(reasons, " "))
 	}
-	hash := hashOf(printedHash, &k.Content, k.Text)
-	for id := range tx.IDsWithHash(hash) {
+	ids, err := c.exactIDs(tx, k, k.Text, false)
+	if err != nil {
+		return v, err
+	}
+	for _, id := range ids {
 		// Two schemas with one printed form have one id. An imported text may be in another form, which means the same.
 		if s := tx.Schema(id); s != nil && k.hasContractOf(s) {
 			v.ID = id
@@ -309,8 +277,8 @@ func (c *call) addVersion(tx *store.Tx, k *candidate, wanted int32) (v store.Ver
 		if v.ID, err = tx.NewID(c.ctx); err != nil {
 			return v, err
 		}
-		s := newSchema(v.ID, k.Content, k.parsed)
-		s.Subject, s.Hashes[0] = c.subject, hash // of the normalized text, if that is stored
+		s := newSchema(v.ID, k.Content, k.hashVersion, k.Text, k.form(k.parsed.Schema, true))
+		s.Subject, s.Name = c.subject, k.parsed.Name()
 		tx.PutSchema(s)
 	}
 	tx.PutVersion(v)
@@ -383,6 +351,9 @@ func (c *call) checkCompatibility() (any, error) {
 		found, k, err := c.findOrPrepare(tx, r, false)
 		if err != nil || k == nil || found != nil && len(c.params) == 0 {
 			return subjects.Verdict{IsCompatible: true}, err
+		}
+		if err := checkShapes(r.Metadata, r.RuleSet); err != nil && found == nil {
+			return verdict, err
 		}
 		versions := live(k.versions)
 		if len(c.params) > 0 {

@@ -67,9 +67,12 @@ func init() {
 		add("DELETE /mode"+subject, (*call).deleteMode)
 	}
 	add("GET /kraftgo/subjects", (*call).pageSubjects)
+	add("GET /kraftgo/settings", (*call).listSettings)
 	add("GET /kraftgo/accepted/*/*", (*call).getAccepted)
 	add("POST /kraftgo/import", (*call).importAll).changes = true
 	add("GET /", constant(struct{}{})).isLocal = true
+	add("GET /v1/metadata/id", (*call).getClusterID).isLocal = true
+	add("GET /v1/metadata/version", (*call).getRelease).isLocal = true
 	add("GET /contexts", constant([]string{"."})).isLocal = true
 	add("GET /schemas/types", constant([]schema.Format{schema.JSON, schema.Protobuf, schema.Avro})).isLocal = true
 }
@@ -91,6 +94,7 @@ type call struct {
 	params  []string // the other parameters of the path
 	isEmpty bool     // the registry has no topic yet, and changes are only tried
 
+	isLookup bool                  // the request only asks for the version of a schema
 	findable map[int32]bool        // the numbers of the versions that a lookup may find; nil: all
 	parsed   *parsed               // the schema of the request
 	checked  map[checkKey][]string // why that is not compatible with others

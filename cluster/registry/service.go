@@ -56,6 +56,7 @@ type Service struct {
 	opts     Options
 	parsing  *semaphore.Weighted // bounds the parsers and checks that run at once, and so their memory
 	parsed   *cache[int32, schema.Schema]
+	essences *cache[essenceKey, string]
 	known    *cache[schemaName, *knownSchema]
 	removals atomic.Pointer[removalCount] // not nil if known has entries
 	verdicts validation
@@ -74,9 +75,10 @@ func (s *Service) isFresh(askedAt, maxAge time.Duration) bool {
 }
 
 const (
-	parallelParsers  = 2
-	parsedCacheBytes = 32 << 20
-	knownCacheBytes  = 16 << 20
+	parallelParsers   = 2
+	parsedCacheBytes  = 32 << 20
+	knownCacheBytes   = 16 << 20
+	essenceCacheBytes = 4 << 20
 )
 
 // New returns the registry of a broker.
@@ -84,6 +86,7 @@ func New(o Options) *Service {
 	return &Service{
 		opts: o, start: time.Now().Add(-time.Second), parsing: semaphore.NewWeighted(parallelParsers), verdicts: newValidation(),
 		parsed: newCache[int32, schema.Schema](parsedCacheBytes), known: newCache[schemaName, *knownSchema](knownCacheBytes),
+		essences: newCache[essenceKey, string](essenceCacheBytes),
 	}
 }
 
@@ -97,6 +100,8 @@ type Request struct {
 	WantsAllFields bool `json:",omitempty"`
 	// IsBroker says that the caller is the cluster itself, which may do everything.
 	IsBroker bool `json:",omitempty"`
+	// Counting is how the caller numbers the messages of a descriptor that it sends.
+	Counting schema.Counting `json:",omitempty"`
 }
 
 // Response is the response to a [Request].

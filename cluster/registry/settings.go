@@ -17,6 +17,8 @@ import (
 type config struct {
 	Level     compatibility.Level `json:"compatibilityLevel,omitempty"`
 	Normalize *bool               `json:"normalize,omitempty"`
+	// Policy is "" or [subjects.StrictPolicy], which mean the same.
+	Policy string `json:"compatibilityPolicy,omitempty"`
 	// Group is the name of a property of the metadata. A schema is checked only against those with the same value of it.
 	Group            string          `json:"compatibilityGroup,omitempty"`
 	DefaultMetadata  json.RawMessage `json:"defaultMetadata,omitempty"`
@@ -32,6 +34,7 @@ func (c *config) objects() [4]*json.RawMessage {
 // over returns c with the values of another configuration where it has none.
 func (c config) over(other config) config {
 	c.Level, c.Normalize, c.Group = cmp.Or(c.Level, other.Level), cmp.Or(c.Normalize, other.Normalize), cmp.Or(c.Group, other.Group)
+	c.Policy = cmp.Or(c.Policy, other.Policy)
 	for i, o := range c.objects() {
 		if isMissing(*o) {
 			*o = *other.objects()[i]
@@ -66,6 +69,11 @@ func (q configChange) checked() (c config, err error) {
 		return c, failure(subjects.CodeNotPermitted, "This registry has neither the setting alias nor validateFields.")
 	}
 	c = q.config
+	c.Policy = strings.ToUpper(c.Policy)
+	if c.Policy != "" && c.Policy != subjects.StrictPolicy {
+		return c, failure(subjects.CodeNotPermitted, "This registry has only the compatibilityPolicy STRICT. To add properties to a JSON Schema, "+
+			"give its objects \"additionalProperties\": false, or choose the level FORWARD or NONE.")
+	}
 	if name := cmp.Or(q.Compatibility, q.Level); name != "" {
 		if c.Level, err = compatibility.ParseLevel(string(name)); err != nil {
 			return c, failure(subjects.CodeInvalidLevel, "Invalid compatibility level: %v.", err)
@@ -84,8 +92,16 @@ func (q configChange) checked() (c config, err error) {
 	return c, nil
 }
 
+// storable leaves out what an older broker would not keep. The strict policy is in force anyway.
+func (c *call) storable(next config) config {
+	if !c.hasNewForms() {
+		next.Policy = ""
+	}
+	return next
+}
+
 // replaceConfig stores an imported configuration, and reports whether that has changed anything.
-func replaceConfig(tx *store.Tx, subject string, imported subjects.Config) (isChanged bool, _ error) {
+func (c *call) replaceConfig(tx *store.Tx, subject string, imported subjects.Config) (isChanged bool, _ error) {
 	var q configChange
 	text, _ := json.Marshal(imported) // all parts were JSON
 	if err := json.Unmarshal(text, &q); err != nil {
@@ -95,6 +111,7 @@ func replaceConfig(tx *store.Tx, subject string, imported subjects.Config) (isCh
 	if e, ok := err.(*subjects.Error); ok {
 		return false, failure(e.Code, "The configuration of subject '%s' cannot be imported. %s", subject, e.Message)
 	}
+	next = c.storable(next)
 	last, _ := ownConfig(tx, subject)
 	before, _ := json.Marshal(last)
 	if after, _ := json.Marshal(next); string(before) == string(after) {
@@ -150,7 +167,7 @@ func (c *call) putConfig() (any, error) {
 		return nil, err
 	}
 	next, err := q.checked()
-	if err != nil {
+	if err := cmp.Or(err, next.checkShapes()); err != nil {
 		return nil, err
 	}
 	if reflect.ValueOf(next).IsZero() {
@@ -160,7 +177,7 @@ func (c *call) putConfig() (any, error) {
 	response.Level = ""
 	_, err = update(c, func(tx *store.Tx) (struct{}, error) {
 		last, _ := ownConfig(tx, c.subject)
-		tx.SetSetting(store.Config, c.subject, next.over(last))
+		tx.SetSetting(store.Config, c.subject, c.storable(next.over(last)))
 		return struct{}{}, c.checkMode(tx, c.subject, readWrite, importing)
 	})
 	if err == nil {
@@ -199,6 +216,26 @@ const (
 	// readOnlyOverride, as the mode of the registry, also holds for subjects with a mode of their own.
 	readOnlyOverride mode = "READONLY_OVERRIDE"
 )
+
+func (m mode) check() error {
+	if !slices.Contains([]mode{readWrite, readOnly, importing, readOnlyOverride}, m) {
+		return failure(subjects.CodeInvalidMode, "Invalid mode: want READWRITE, READONLY, READONLY_OVERRIDE or IMPORT.")
+	}
+	return nil
+}
+
+// replaceMode stores an imported mode, and reports whether that has changed anything. "" removes it.
+func replaceMode(tx *store.Tx, subject string, next mode) (isChanged bool, _ error) {
+	switch next {
+	case ownMode(tx, subject):
+		return false, nil
+	case "":
+		tx.SetSetting(store.Mode, subject, nil)
+		return true, nil
+	}
+	tx.SetSetting(store.Mode, subject, next)
+	return true, next.check()
+}
 
 type modeBody struct {
 	Mode mode `json:"mode"`
@@ -262,8 +299,9 @@ func (c *call) putMode() (any, error) {
 	if err := cmp.Or(c.need(auth.Alter, auth.ClusterResource), c.decodeBody(&q)); err != nil {
 		return nil, err
 	}
-	if q.Mode = mode(strings.ToUpper(string(q.Mode))); !slices.Contains([]mode{readWrite, readOnly, importing, readOnlyOverride}, q.Mode) {
-		return nil, failure(subjects.CodeInvalidMode, "Invalid mode: want READWRITE, READONLY, READONLY_OVERRIDE or IMPORT.")
+	q.Mode = mode(strings.ToUpper(string(q.Mode)))
+	if err := q.Mode.check(); err != nil {
+		return nil, err
 	}
 	_, err := update(c, func(tx *store.Tx) (struct{}, error) {
 		if last, _ := c.modeInForce(tx, c.subject); q.Mode == importing && last != importing && !c.flag("force") {

@@ -67,6 +67,7 @@ func (c *call) describe(v store.Version, s *store.Schema, text string) subjects.
 	}
 	if c.WantsAllFields {
 		out.GUID, out.TimeMs, out.IsDeleted = s.GUID, v.TimeMs, v.IsDeleted
+		out.HasOwnSpelling = hashVersionOf(s) == ownSpelling
 	}
 	if c.WantsAllFields || s.Type != string(schema.Avro) {
 		out.Type = s.Type

@@ -105,6 +105,12 @@ func uniqueSchema(name string) subjects.Schema {
 	return subjects.Schema{Text: fmt.Sprintf(`{"type":"record","name":"R","doc":%q,"fields":[{"name":"n","type":"int"}]}`, name)}
 }
 
+// schemaWithMap returns a text in its printed form, which gets the second version of the hashes.
+func schemaWithMap(name string) subjects.Schema {
+	const text = "syntax = \"proto3\";\n\nmessage A {\n  map<int32, bool> m = 1 [json_name = %q];\n  message N {\n  }\n}\n"
+	return subjects.Schema{Type: "PROTOBUF", Text: fmt.Sprintf(text, name)}
+}
+
 // changeSchemas registers schemas in subjects that it shares with another writer, and in its own, which it deletes.
 func (s *simSchemas) changeSchemas(ctx context.Context, c *subjects.Client, writer uint64) {
 	random := rand.New(rand.NewPCG(s.seed, 20+writer))
@@ -112,12 +118,16 @@ func (s *simSchemas) changeSchemas(ctx context.Context, c *subjects.Client, writ
 		name := fmt.Sprintf("%d-%d", writer, i)
 		subject := []string{validatedTopic + "-value", "shared", "own-" + name}[random.IntN(3)]
 		bounded, cancel := context.WithTimeout(ctx, time.Duration(50+random.IntN(6000))*time.Millisecond)
-		v, err := c.Register(bounded, subject, uniqueSchema(name), false)
+		schema := uniqueSchema(name)
+		if subject == "own-"+name && i%2 == 0 {
+			schema = schemaWithMap(name)
+		}
+		v, err := c.Register(bounded, subject, schema, false)
 		if code := subjects.Code(err); code != 0 && code < subjects.CodeStore {
 			s.addFailure("register a schema in %s: %v", subject, err)
 		}
 		if err == nil {
-			s.noteMeaning(s.dataSimulation, v.ID, uniqueSchema(name).Text)
+			s.noteMeaning(s.dataSimulation, v.ID, schema.Text)
 			a := &ackedSchema{Version: v, ackedAt: time.Now()}
 			set := func(at *time.Time) { s.mu.Lock(); defer s.mu.Unlock(); *at = time.Now() }
 			s.mu.Lock()
@@ -215,7 +225,7 @@ func (s *simSchemas) check(in *dataSimulation, at time.Time, isMirror bool) {
 		case isMirror && !a.purgeSentAt.IsZero():
 		case err == nil && mayBeBefore(a.purgeSentAt) && got.ID > a.ID && got.Text == a.Text:
 			// An attempt of the registration that the client had given up has arrived after the purge.
-		case err == nil && (got.ID != a.ID || got.Text != a.Text || isBefore(a.goneAt) || isBefore(a.deletedAt) && !got.IsDeleted):
+		case err == nil && (got.ID != a.ID || got.Text != a.Text || got.HasOwnSpelling != a.HasOwnSpelling || isBefore(a.goneAt) || isBefore(a.deletedAt) && !got.IsDeleted):
 			in.addFailure("the registry has %+v; want %+v", got, a)
 		case !isBefore(a.ackedAt) || mayBeBefore(a.purgeSentAt):
 		case err != nil:

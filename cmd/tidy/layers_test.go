@@ -76,7 +76,7 @@ var allowedImports = map[string]string{
 		cluster/host/descriptors cluster/security/quota cluster/security/sasl cluster/security/sso cluster/settings cluster/shares cluster/backup storage/bucket
 		cluster/host/space cluster/tiering cluster/internal/clock cluster/internal/vitals storage/tier storage/vfs coordinator/registry cluster/registry
 		cluster/admin/clients cluster/operate/connect metadata/notebook storage/duty`,
-	"cluster/registry": `wire wire/batch replication/replica metadata metadata/config metadata/control coordinator/registry cluster/admin/door cluster/auth
+	"cluster/registry": `wire wire/batch replication/replica metadata metadata/config metadata/control coordinator/registry cluster/admin/door cluster/auth cluster/buildinfo
 		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema cluster/operate/admincall`,
 	"cluster/admin":      "cluster/admin/door cluster/admin/proxy",
 	"cluster/admin/door": "cluster/admin/proxy cluster/auth cluster/security/sasl cluster/security/tlskeys",
@@ -270,7 +270,7 @@ var allowedImports = map[string]string{
 		cluster/operate/subjects cluster/operate/syntax cluster/schemas cluster/security/escape metadata/plural cmd/kraftgo/internal/cmdline
 		cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit cmd/kraftgo/internal/output cmd/kraftgo/internal/props
 		cmd/kraftgo/internal/registries cmd/kraftgo/internal/rights cmd/kraftgo/internal/terminal`,
-	"cmd/kraftgo/internal/schemacmd": `cluster/operate cluster/operate/records cluster/operate/subjects cluster/schemas/compatibility
+	"cmd/kraftgo/internal/schemacmd": `cluster/schemas/protobuf cluster/operate cluster/operate/records cluster/operate/subjects cluster/schemas/compatibility
 		cluster/schemas/schema cluster/security/escape metadata/config metadata/plural cmd/kraftgo/internal/cmdline
 		cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit cmd/kraftgo/internal/output cmd/kraftgo/internal/props
 		cmd/kraftgo/internal/registries cmd/kraftgo/internal/terminal`,

@@ -34,6 +34,8 @@ type Schema struct {
 	Hashes     []string `json:"hashes,omitempty"` // by which [Tx.IDsWithHash] finds it
 	// IsRetired says that no version has the schema any more. Only its ID, GUID and hashes are left, and these do not find it.
 	IsRetired bool `json:"retired,omitempty"`
+	// ReferencesHash stands for the schemas that a retired one referred to. It may be missing.
+	ReferencesHash string `json:"referencesHash,omitempty"`
 }
 
 // Version is a version of a subject.

@@ -98,6 +98,16 @@ func (t *Tx) Setting(kind Setting, subject string, into any) bool {
 	return t.entries.decode(t.entries.get(string(rune(kind))+subject), into)
 }
 
+// SubjectsWith returns the subjects that have a setting, with or without versions.
+func (t *Tx) SubjectsWith(kind Setting) (names []string) {
+	for key := range t.entries.scan(string(rune(kind)), "") {
+		if name := key[1:]; name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // SetSetting stores a setting as JSON. A nil value removes it.
 func (t *Tx) SetSetting(kind Setting, subject string, value any) {
 	switch key := string(rune(kind)) + subject; {
@@ -108,7 +118,7 @@ func (t *Tx) SetSetting(kind Setting, subject string, value any) {
 	}
 }
 
-// HighestID returns the highest id that a schema has ever had, or 0.
+// HighestID returns the highest id that a schema has ever had, or that was skipped, or 0.
 func (t *Tx) HighestID() (id int32) {
 	t.entries.decode(t.entries.get(highestKey), &id)
 	return id
@@ -134,8 +144,14 @@ func (t *Tx) PutSchema(s *Schema) {
 	for _, key := range s.indexKeys() {
 		t.entries.set(key, present)
 	}
-	if t.highest = max(t.highest, s.ID); s.ID > t.HighestID() {
-		t.entries.set(highestKey, strconv.AppendInt(nil, int64(s.ID), 10))
+	t.SkipIDs(s.ID)
+}
+
+// SkipIDs makes all new ids higher than last.
+func (t *Tx) SkipIDs(last int32) {
+	t.highest = max(t.highest, last)
+	if last > t.HighestID() {
+		t.entries.set(highestKey, strconv.AppendInt(nil, int64(last), 10))
 	}
 }
 
@@ -155,8 +171,9 @@ func (t *Tx) PutVersion(v Version) {
 	t.entries.set(useKey(v), present)
 }
 
-// RemoveVersion deletes a version permanently. If it was the last one with its schema, that is retired.
-func (t *Tx) RemoveVersion(v Version) {
+// RemoveVersion deletes a version permanently. If it was the last one with its schema, that is retired,
+// and keeps referencesHash.
+func (t *Tx) RemoveVersion(v Version, referencesHash string) {
 	t.entries.set(versionKey(v.Subject, v.Number), nil)
 	t.entries.set(useKey(v), nil)
 	t.entries.setJSON(removalsKey, t.Removals()+1)
@@ -174,5 +191,5 @@ func (t *Tx) RemoveVersion(v Version) {
 	for _, key := range s.indexKeys() {
 		t.entries.set(key, nil)
 	}
-	t.entries.setJSON(schemaKey(s.ID), Schema{GUID: s.GUID, Hashes: s.Hashes, IsRetired: true})
+	t.entries.setJSON(schemaKey(s.ID), Schema{GUID: s.GUID, Hashes: s.Hashes, IsRetired: true, ReferencesHash: referencesHash})
 }

@@ -1,12 +1,9 @@
 package subjects
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,9 +12,11 @@ import (
 // CopyOptions are the options of [Client.Copy].
 type CopyOptions struct {
 	DryRun bool
-	// IsQuick compares the content of only the newest versions of each subject. It is for a repeated copy.
+	// IsQuick compares the content of only the newest versions of each subject, and only the configurations
+	// of subjects with versions. It is for a repeated copy.
 	IsQuick bool
 	// DeletesOthers softly deletes the versions that a subject has here, and not at the source, if the source has the subject.
+	// It removes the mode of such a subject too.
 	DeletesOthers bool
 }
 
@@ -30,6 +29,8 @@ type CopyReport struct {
 	Conflicts []string `json:"conflicts,omitempty"`
 	// OnlyHere has the subjects that the source did not list. They stay, since the source may hide them from this login.
 	OnlyHere []string `json:"onlyHere,omitempty"`
+	// LeftOut has a text for each setting of the source that was not copied.
+	LeftOut []string `json:"leftOut,omitempty"`
 }
 
 // Err returns an error if there are conflicts.
@@ -51,7 +52,7 @@ const (
 	importBytes    = 512 << 10
 )
 
-// Copy copies the versions and configurations of any registry into this one, which must be kraftgo's. Ids, numbers, GUIDs,
+// Copy copies the versions, configurations and subjects' modes of any registry into this one, which must be kraftgo's. Ids, numbers, GUIDs,
 // texts and soft deletions stay as they are, and compatibility is not checked. It deletes nothing permanently,
 // and ends at an id that has another content here. A repeated call goes on where the last one ended.
 func (c *Client) Copy(ctx context.Context, from *Client, o CopyOptions) (CopyReport, error) {
@@ -124,7 +125,14 @@ func (p *copier) run(ctx context.Context) error {
 		return err
 	}
 	p.addConfig("", ours, theirs)
-	return p.send(ctx)
+	if err := p.send(ctx); err != nil || p.opts.IsQuick {
+		return err
+	}
+	if err := p.addOtherSettings(ctx); err != nil {
+		return err
+	}
+	// Even an empty import makes the registry skip the ids that the source may give.
+	return p.post(ctx)
 }
 
 // listSource returns the subjects of the source, or an error if it has some that cannot be copied.
@@ -234,15 +242,6 @@ func (p *copier) deleteOthers(ctx context.Context, ours, theirs *Subject) error 
 	return nil
 }
 
-func (p *copier) addConfig(subject string, ours, theirs Config) {
-	if !maps.EqualFunc(ours, theirs, func(a, b json.RawMessage) bool { return bytes.Equal(a, b) }) {
-		if p.next.Configs == nil {
-			p.next.Configs = map[string]Config{}
-		}
-		p.next.Configs[subject] = theirs
-	}
-}
-
 // addVersion adds a version to the import, after those that it refers to. It returns false after a conflict.
 func (p *copier) addVersion(ctx context.Context, v Version) (isCopied bool, _ error) {
 	key := Reference{Subject: v.Subject, Version: v.Number}
@@ -297,11 +296,17 @@ func (p *copier) addReference(ctx context.Context, r Reference) (ok bool, err er
 	return true, nil
 }
 
+// send sends the import unless it is empty.
 func (p *copier) send(ctx context.Context) error {
-	next := p.next
-	if p.next, p.bytes = (Import{}), 0; len(next.Versions)+len(next.Configs) == 0 {
+	if len(p.next.Versions)+len(p.next.Configs)+len(p.next.Modes) == 0 {
 		return nil
 	}
+	return p.post(ctx)
+}
+
+func (p *copier) post(ctx context.Context) error {
+	next := p.next
+	p.next, p.bytes = Import{}, 0
 	next.DryRun = p.opts.DryRun
 	return p.to.Do(ctx, http.MethodPost, "/kraftgo/import", next, nil)
 }

@@ -35,6 +35,9 @@ type Version struct {
 	Schema
 	TimeMs    int64 `json:"ts,omitempty"`
 	IsDeleted bool  `json:"deleted,omitempty"`
+	// HasOwnSpelling says that a text which spells the maps of this Protobuf schema as messages is
+	// another schema. Only kraftgo's registry sends it, so that a copy finds the same versions.
+	HasOwnSpelling bool `json:"kraftgoOwnSpelling,omitempty"`
 }
 
 // Latest stands for the newest version that is not deleted.
@@ -74,12 +77,23 @@ type Page struct {
 	HasMore  bool      `json:"more,omitempty"`
 }
 
+// Settings is the response to GET /kraftgo/settings.
+type Settings struct {
+	Modes   map[string]string `json:"modes"`   // of the subjects that have their own
+	Configs map[string]Config `json:"configs"` // of the subjects without versions, which no other list has
+}
+
+// StrictPolicy is the only compatibilityPolicy of kraftgo's registry.
+const StrictPolicy = "STRICT"
+
 // Import is the request to POST /kraftgo/import. All of it is applied, or nothing.
 type Import struct {
 	Versions []Version `json:"versions,omitempty"` // each after those that it refers to
 	// Configs replaces configurations by subject. "" is the registry's own, and nil removes one.
 	Configs map[string]Config `json:"configs,omitempty"`
-	DryRun  bool              `json:"dryRun,omitempty"`
+	// Modes replaces the modes of subjects. The mode "" removes one.
+	Modes  map[string]string `json:"modes,omitempty"`
+	DryRun bool              `json:"dryRun,omitempty"`
 }
 
 // Verdict is the result of a check of compatibility.
