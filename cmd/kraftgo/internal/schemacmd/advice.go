@@ -7,8 +7,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/compatibility"
+	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -28,23 +30,36 @@ func withSchemaAdvice(c *cli.Context, s subjects.Schema, reason string) string {
 	return reason
 }
 
-// warnOfTolerated calls warnUnlessStrict for a schema that a registry has accepted.
+// warnOfTolerated calls warnOfFaults for a schema that a registry has accepted.
 func warnOfTolerated(c *cli.Context, registry *subjects.Client, s subjects.Schema, file string) {
-	if s.Format() != schema.Avro {
+	if s.Format() == schema.JSON {
 		return
 	}
 	if source, err := registry.Source(c.Context, s); err == nil {
-		warnUnlessStrict(c, source, file)
+		warnOfFaults(c, source, file)
 	}
 }
 
-// warnUnlessStrict names a fault that registries accept, such as a default of the wrong type.
-func warnUnlessStrict(c *cli.Context, source schema.Source, file string) {
-	if source.IsStrict = true; source.Format != schema.Avro {
-		return
-	}
-	if _, err := compatibility.Parse(c.Context, source); err != nil {
-		output.PrintNote(c, "warning: %s: %s. Registries accept that, but clients may fail on it", file, escape.Line(err.Error()))
+// warnOfFaults names what registries accept, and clients may fail on or misread.
+func warnOfFaults(c *cli.Context, source schema.Source, file string) {
+	warn := func(text string) { output.PrintNote(c, "warning: %s: %s", file, escape.Line(text)) }
+	parsed, _ := compatibility.Parse(c.Context, source) // the caller reports an invalid schema
+	switch parsed := parsed.(type) {
+	case *protobuf.Schema:
+		if names := parsed.AmbiguousMessages(); len(names) > 0 {
+			warn("clients do not agree on the index of a nested message behind a map: " + operate.FormatNames(names) + ". Declare nested messages before maps")
+		}
+	case interface{ ForbiddenNames() []string }:
+		const consequence = ". Registries accept that, but clients may fail on it"
+		names := parsed.ForbiddenNames()
+		source.IsStrict = true
+		if _, err := compatibility.Parse(c.Context, source); err != nil {
+			warn(err.Error() + consequence)
+			names = slices.DeleteFunc(names, func(name string) bool { return strings.Contains(err.Error(), fmt.Sprintf("the name %q", name)) })
+		}
+		if len(names) > 0 {
+			warn("Avro allows only A-Z, a-z, _ and, after the first character, 0-9 in names, and the schema has " + operate.FormatNames(names) + consequence)
+		}
 	}
 }
 

@@ -270,8 +270,9 @@ func schemaImportCommand() *cli.Command {
 	return &cli.Command{
 		Name: "import", Usage: "copy all schemas of another registry into the cluster's, with their ids", UsageText: "kraftgo schema import --from URL [flags]",
 		Description: cmdline.Example("  kraftgo schema import --from http://old-registry:8081 --dry-run\n  kraftgo schema import --from https://old-registry --from-config old.properties") +
-			"\n\nIds, version numbers, levels and soft deletions stay as they are, and compatibility is not checked. The command can be repeated,\n" +
-			"and then copies what is new. If a version here has another schema than at the source, the exit code is 2.",
+			"\n\nIds, version numbers, settings and soft deletions stay as they are, and compatibility is not checked. The command can be repeated,\n" +
+			"and then copies what is new. If a version here has another schema than at the source, the exit code is 2.\n" +
+			"New schemas then get ids a million above the imported ones, since the source may give more.",
 		Flags: registries.Flags(output.FormatFlag(),
 			&cli.StringFlag{Name: "from", Usage: "the `URL` of the registry to copy", DefaultText: "schema.registry.url of --from-config"},
 			&cli.StringFlag{Name: "from-config", Usage: "read the login for that registry from the client properties in `FILE`"},
@@ -312,6 +313,9 @@ func schemaImport(c *cli.Context) error {
 			}
 			t.AddLine("%s %s; the source has %s in %s", verb, plural.Count(report.Added, "version"), plural.Count(report.Versions, "version"), plural.Count(report.Subjects, "subject"))
 		})
+		for _, setting := range report.LeftOut {
+			output.PrintNote(c, "warning: not copied: %s", escape.Line(setting))
+		}
 		if len(report.OnlyHere) > 0 {
 			output.PrintNote(c, "note: subjects that the source does not list stay here: %s", operate.FormatNames(report.OnlyHere))
 		}

@@ -294,7 +294,7 @@ func (v *schemaVerdict) compareFiles(c *cli.Context, source schema.Source) error
 		v.Reasons = append(v.Reasons, err.Error())
 		return nil
 	}
-	warnUnlessStrict(c, source, v.File)
+	warnOfFaults(c, source, v.File)
 	files := cmdline.RepeatedValues(c, "against")
 	if !level.IsTransitive() {
 		files = files[max(len(files)-1, 0):]

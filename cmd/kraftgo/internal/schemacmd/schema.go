@@ -16,7 +16,7 @@ func Command() *cli.Command {
 			"the client properties, they use any other registry with Confluent's API.",
 		Subcommands: []*cli.Command{
 			schemaListCommand(), schemaShowCommand(), schemaRegisterCommand(), schemaDiffCommand(), schemaCheckCommand(),
-			schemaDeleteCommand(), schemaLevelCommand(), schemaModeCommand(), schemaImportCommand(),
+			schemaDeleteCommand(), schemaLevelCommand(), schemaModeCommand(), schemaImportCommand(), schemaAmbiguousCommand(),
 		},
 	}
 }

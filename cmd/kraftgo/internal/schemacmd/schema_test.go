@@ -159,3 +159,14 @@ func TestSchemaCheckComparesFilesWithoutARegistry(t *testing.T) {
 	sh.Ends(t, 2, "// a user\n"+commandtest.UserJSON, "schema check - --type json", "JSON has no comments")
 	sh.Ends(t, 1, "", "schema check 1.avsc --level full", "--level needs --against")
 }
+
+func TestSchemasThatClientsMayMisreadAreNamed(t *testing.T) {
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Ends(t, 0, `{"type":"enum","name":"a-b","symbols":["1st","\u00e4"]}`, "schema check -", `the name "a-b"`, "1st", "\u00e4")
+	sh.Ends(t, 0, "message A { message N {} map<int32, bool> m = 1; }", "schema register s -")
+	sh.Ends(t, 0, "", "schema ambiguous", "no schema has")
+	sh.Ends(t, 0, "message A { map<int32, bool> m = 1; message N {} }", "schema register s -", "behind a map: A.N")
+	sh.Ends(t, 0, "", "schema delete s 2")
+	sh.Ends(t, 0, "", "schema ambiguous", "s 2 2", "A.N")
+}
