@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,6 +38,20 @@ type serializer func(t *testing.T, input string) (output string)
 // with full validation accept their records, and each reads what all have written. KafkaJS frames Protobuf in its own way.
 func TestSerializers(t *testing.T) {
 	tier.Second(t)
+	serializers := map[string][]string{}
+	t.Run("others", func(t *testing.T) {
+		home, script := requireClient(t, "serializers", "node"), clientSource(t, "serializers", "serializers")
+		serializers = map[string][]string{
+			"confluent-python": {filepath.Join(home, "venv", "bin", "python"), script + ".py"}, "confluent-go": {filepath.Join(home, "confluentgo")},
+			"confluent-javascript": {"node", script + ".mjs", home, "confluent"}, "kafkajs": {"node", script + ".mjs", home, "kafkajs"},
+		}
+	})
+	t.Run("first message", func(t *testing.T) { testSerializers(t, serializers, false) })
+	t.Run("behind a map", func(t *testing.T) { testSerializers(t, serializers, true) })
+}
+
+// testSerializers runs franz-go and some programs. If isNested, the order is a message behind a map.
+func testSerializers(t *testing.T, programs map[string][]string, isNested bool) {
 	s := startSecuredNode(t)
 	admin := newAdminClient(t, nil, kgoOptions(t, s.admin)...)
 	for _, prefix := range []string{"avro", "json", "protobuf", "kafkajs", "money."} {
@@ -48,37 +61,41 @@ func TestSerializers(t *testing.T) {
 	if _, err := admin.CreateTopics(t.Context(), 1, 1, map[string]*string{"schema.validation.value": new("full")}, "avro", "json", "protobuf"); err != nil {
 		t.Fatal(err)
 	}
-	arguments := []string{"https://" + s.registryAddr, s.admin.authority, "alice:" + alicePassword, compileOrders(t)}
+	arguments := []string{"https://" + s.registryAddr, s.admin.authority, "alice:" + alicePassword, compileOrders(t, isNested)}
 	franz := newFranzSerializer(t, arguments)
 	serializers := map[string]serializer{"franz-go": franz.run}
-	t.Run("others", func(t *testing.T) {
-		home, script := requireClient(t, "serializers", "node"), clientSource(t, "serializers", "serializers")
-		for name, words := range map[string][]string{
-			"confluent-python": {filepath.Join(home, "venv", "bin", "python"), script + ".py"}, "confluent-go": {filepath.Join(home, "confluentgo")},
-			"confluent-javascript": {"node", script + ".mjs", home, "confluent"}, "kafkajs": {"node", script + ".mjs", home, "kafkajs"},
-		} {
-			serializers[name] = func(t *testing.T, input string) string {
-				stdout, stderr, err := runCommand(t, 2*time.Minute, input, words[0], slices.Concat(words[1:], arguments)...)
-				if err != nil {
-					t.Fatalf("%s: %v\n%s%s", name, err, stdout, stderr)
-				}
-				return string(stdout)
+	for name, words := range programs {
+		serializers[name] = func(t *testing.T, input string) string {
+			stdout, stderr, err := runCommand(t, 2*time.Minute, input, words[0], slices.Concat(words[1:], arguments)...)
+			if err != nil {
+				t.Fatalf("%s: %v\n%s%s", name, err, stdout, stderr)
 			}
+			return string(stdout)
 		}
-	})
+	}
+	var fromJava []string
+	if isNested {
+		fromJava = []string{franz.writeAsJava(t)}
+	}
 	producer, err := kgo.NewClient(kgoOptions(t, s.configFor("SASL_SSL", "SCRAM-SHA-512"))...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer producer.Close()
 	var written []string
-	for _, name := range slices.Sorted(maps.Keys(serializers)) {
+	hasTwoReadings := map[string]bool{} // by line
+	// Those that send descriptors come first, since they would also take the id of a text with map<>.
+	for _, name := range []string{"confluent-javascript", "confluent-python", "confluent-go", "franz-go", "kafkajs"} {
+		if serializers[name] == nil {
+			continue
+		}
 		lines := strings.Split(strings.TrimSpace(strings.ReplaceAll(serializers[name](t, ""), "wrote ", "")), "\n")
 		if written = append(written, lines...); len(lines) != 6 {
 			t.Fatalf("%s has written %q, want six records", name, lines)
 		}
 		for _, line := range lines {
 			topic, text, _ := strings.Cut(line, " ")
+			hasTwoReadings[line] = isNested && topic == "protobuf" && strings.HasSuffix(name, "-go")
 			if value, _ := hex.DecodeString(text); topic != "kafkajs" {
 				if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: value}).FirstErr(); err != nil {
 					t.Errorf("the record %q of %s: %v", line, name, err)
@@ -86,9 +103,14 @@ func TestSerializers(t *testing.T) {
 			}
 		}
 	}
+	written = append(written, fromJava...)
 	for name, run := range serializers {
 		var input, want string
 		for i, line := range written {
+			// Go counts the map<> of the text that it has registered, and JavaScript does not.
+			if name == "confluent-javascript" && hasTwoReadings[line] {
+				continue
+			}
 			if isOwnFraming := name == "kafkajs"; !strings.HasPrefix(line, map[bool]string{true: "protobuf", false: "kafkajs"}[isOwnFraming]) {
 				input, want = input+line+"\n", want+[]string{"read 1 250 -\n", "read 2 250 n\n"}[i%6/3]
 			}
@@ -97,7 +119,11 @@ func TestSerializers(t *testing.T) {
 			t.Errorf("%s prints\n%swant at the end\n%s", name, got, want)
 		}
 	}
-	for subject, want := range map[string]int{"avro-value": 2, "json-value": 2, "protobuf-value": 2, "money.avsc": 1, "money.json": 1, "money.proto": 1} {
+	numberings := 2 + len(fromJava)
+	if isNested && len(programs) > 0 {
+		numberings = 6 // each order from Go, from JavaScript, and from Python or Java
+	}
+	for subject, want := range map[string]int{"avro-value": 2, "json-value": 2, "protobuf-value": numberings, "money.avsc": 1, "money.json": 1, "money.proto": 1} {
 		if all, err := franz.client.Schemas(t.Context(), subject); err != nil || len(all) != want {
 			t.Errorf("%s has %+v (%v); want %d versions, since all have sent the same schemas", subject, all, err, want)
 		}
@@ -130,11 +156,37 @@ func readFile(t *testing.T, name string) string {
 	return string(must(t, func() ([]byte, error) { return os.ReadFile(name) }))
 }
 
+// nestedOrder returns a file in which shop.Order is nested. The outer message has the same fields, since KafkaJS has no indexes.
+func nestedOrder(note, labels string) string {
+	fields := "int32 id = 1; bank.Money price = 2; " + note
+	return `syntax = "proto3"; import "money.proto"; message shop { ` + fields + labels + " message Order { " + fields + " } message Refund { string why = 1; } }"
+}
+
+// writeAsJava registers the first nested order as the serializer for Java spells it, and returns the line of a record.
+func (f franzSerializer) writeAsJava(t *testing.T) string {
+	money := must(t, func() (sr.SubjectSchema, error) {
+		return f.client.CreateSchema(t.Context(), "money.proto", sr.Schema{Type: sr.TypeProtobuf, Schema: readFile(t, filepath.Join(f.folder, "money.proto"))})
+	})
+	text := nestedOrder("", "repeated LabelsEntry labels = 4; message LabelsEntry { option map_entry = true; string key = 1; string value = 2; }")
+	references := []sr.SchemaReference{{Name: "money.proto", Subject: money.Subject, Version: money.Version}}
+	order := must(t, func() (sr.SubjectSchema, error) {
+		return f.client.CreateSchema(t.Context(), "protobuf-value", sr.Schema{Type: sr.TypeProtobuf, Schema: text, References: references})
+	})
+	const path, fields = "040002", "0801120308fa01" // [0, 1], and order 1 for 250 cents
+	return fmt.Sprintf("protobuf 00%08x%s%s", order.ID, path, fields)
+}
+
 // compileOrders returns a folder with the schemas and their descriptors.
-func compileOrders(t *testing.T) string {
+func compileOrders(t *testing.T, isNested bool) string {
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(clientSource(t, "serializers", "schemas"))); err != nil {
 		t.Fatal(err)
+	}
+	if isNested {
+		const labels = "map<string, string> labels = 4;"
+		writeFile(t, filepath.Join(dir, "money.proto"), `syntax = "proto3"; package bank; message Money { int32 cents = 1; }`)
+		writeFile(t, filepath.Join(dir, "order1.proto"), nestedOrder("", labels))
+		writeFile(t, filepath.Join(dir, "order2.proto"), nestedOrder("string note = 3;", labels))
 	}
 	for _, name := range []string{"order1", "order2"} {
 		file := compileOrder(t, map[string]string{"order.proto": readFile(t, filepath.Join(dir, name+".proto")), "money.proto": readFile(t, filepath.Join(dir, "money.proto"))})
@@ -183,8 +235,13 @@ func (f franzSerializer) serde(t *testing.T, id int) *sr.Serde {
 		schema := must(t, func() (*avro.Schema, error) { return cache.Parse(s.Schema) })
 		options = []sr.EncodingOpt{sr.EncodeFn(func(v any) ([]byte, error) { return schema.Encode(v) }), sr.DecodeFn(func(b []byte, v any) error { _, err := schema.Decode(b, v); return err })}
 	case sr.TypeProtobuf:
-		m := dynamicpb.NewMessage(compileOrder(t, map[string]string{"order.proto": s.Schema, r.Name: money}).Messages().Get(0))
-		options = []sr.EncodingOpt{sr.Index(0), sr.EncodeFn(func(v any) ([]byte, error) {
+		order := compileOrder(t, map[string]string{"order.proto": s.Schema, r.Name: money}).Messages().Get(0)
+		path := []int{0}
+		if nested := order.Messages().ByName("Order"); nested != nil {
+			order, path = nested, append(path, nested.Index())
+		}
+		m := dynamicpb.NewMessage(order)
+		options = []sr.EncodingOpt{sr.Index(path...), sr.EncodeFn(func(v any) ([]byte, error) {
 			if err := protojson.Unmarshal(must(t, func() ([]byte, error) { return json.Marshal(v) }), m); err != nil {
 				return nil, err
 			}
