@@ -16,16 +16,18 @@ import (
 // and for values whose usual type in Go does not say how they are to be printed.
 type avroDecoder struct {
 	schema *avro.Schema
+	root   *avro.SchemaNode
 	// fields has the names of the fields of each record type, in the order of the schema. The key
 	// is the full name of the record type.
-	fields        map[string][]string
-	valuesLeft    int  // how many more values the data may have
-	hasNamedUnion bool // the schema has a union of several records or other named types
-	output        output
+	fields            map[string][]string
+	fieldTypes        map[string][]avro.SchemaField // of the same records
+	valuesLeft        int                           // how many more values the data may have
+	hasAmbiguousUnion bool                          // see avroSimplifier
+	output            output
 }
 
 func newAvroDecoder(text string, needed []source, o output) (decodeFunc, error) {
-	d := &avroDecoder{fields: map[string][]string{}, output: o}
+	d := &avroDecoder{fields: map[string][]string{}, fieldTypes: map[string][]avro.SchemaField{}, output: o}
 	options := d.options()
 	cache, simplifier := avro.SchemaCache{}, avroSimplifier{}
 	parse := func(text string) (*avro.Schema, error) {
@@ -53,9 +55,10 @@ func newAvroDecoder(text string, needed []source, o output) (decodeFunc, error) 
 	if d.schema, err = parse(text); err != nil {
 		return nil, err
 	}
-	d.addFields(d.schema.Root())
-	d.hasNamedUnion = simplifier.hasNamedUnion
-	if root := d.schema.Root(); root.Type == "bytes" && root.LogicalType == "" {
+	d.root = d.schema.Root()
+	d.addFields(d.root)
+	d.hasAmbiguousUnion = simplifier.hasAmbiguousUnion
+	if d.root.Type == "bytes" && d.root.LogicalType == "" {
 		// Confluent's serializers write such a value without its length.
 		return func(data []byte) ([]byte, error) { return d.output.appendAvro(nil, data) }, nil
 	}
@@ -77,7 +80,7 @@ func (d *avroDecoder) addFields(node *avro.SchemaNode) {
 			names[i] = node.Fields[i].Name
 			d.addFields(&node.Fields[i].Type)
 		}
-		d.fields[name] = names
+		d.fields[name], d.fieldTypes[name] = names, node.Fields
 	}
 	d.addFields(node.Items)
 	d.addFields(node.Values)
@@ -95,7 +98,7 @@ func (d *avroDecoder) decode(data []byte) ([]byte, error) {
 	d.valuesLeft = min(4*len(data)+1<<16, d.output.textLimit()/2) // a value has two characters at least
 	var value any
 	var options []avro.Opt
-	if d.output.unionBranches {
+	if d.output.unionBranches || d.output.isExact {
 		options = append(options, avro.TaggedUnions())
 	}
 	rest, err := d.schema.Decode(data, &value, options...)
@@ -106,8 +109,10 @@ func (d *avroDecoder) decode(data []byte) ([]byte, error) {
 		return nil, err
 	case len(rest) > 0:
 		return nil, fmt.Errorf("%d bytes are left over", len(rest))
-	case d.hasNamedUnion && !d.output.unionBranches:
-		d.output.warn(HiddenBranch, "its schema has a union of several named types, and the text does not say which one a value has")
+	case d.dropsTags():
+		value = dropNeedlessTags(d.root, value)
+	case d.hasAmbiguousUnion && !d.output.unionBranches:
+		d.output.warn(HiddenBranch, "its schema has a union of types that may look the same, and the text does not say which one a value has")
 	}
 	return d.output.appendAvro(nil, value)
 }
@@ -149,6 +154,12 @@ func (d *avroDecoder) record(v any, node *avro.SchemaNode) (any, error) {
 	values, ok := v.(map[string]any)
 	if !ok {
 		return nil, avro.ErrSkipCustomType
+	}
+	if d.dropsTags() {
+		fields := d.fieldTypes[node.Name]
+		for i := range fields {
+			values[fields[i].Name] = dropNeedlessTags(&fields[i].Type, values[fields[i].Name])
+		}
 	}
 	return avroRecord{d.fields[node.Name], values}, d.count(len(values))
 }

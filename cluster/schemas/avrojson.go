@@ -42,9 +42,9 @@ func (o output) appendAvro(dst []byte, v any) ([]byte, error) {
 	case rawJSON:
 		return append(dst, v...), nil
 	case string:
-		return appendString(dst, v), nil
+		return o.appendText(dst, v), nil
 	case []byte:
-		return appendString(dst, bytesText(v)), nil
+		return o.appendBytes(dst, v), nil
 	case [16]byte: // a UUID
 		return fmt.Appendf(dst, `"%x-%x-%x-%x-%x"`, v[:4], v[4:6], v[6:8], v[8:10], v[10:]), nil
 	case avro.Duration:
@@ -78,7 +78,7 @@ func (o output) appendObject(dst []byte, names []string, values map[string]any) 
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(appendString(dst, name), ':')
+		dst = append(o.appendText(dst, name), ':')
 		if dst, err = o.appendAvro(dst, values[name]); err != nil {
 			return nil, err
 		}
@@ -115,12 +115,39 @@ func appendString(dst []byte, s string) []byte {
 	return bytes.TrimSuffix(out.Bytes(), []byte("\n"))
 }
 
-// bytesText returns bytes as they are if they are text, and in base64 if they are not. A text has
-// no control characters except tabs and line breaks.
-func bytesText(b []byte) string {
-	isControl := func(r rune) bool { return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0x7f }
-	if utf8.Valid(b) && !bytes.ContainsFunc(b, isControl) {
-		return string(b)
+// appendText appends a string of the data.
+func (o output) appendText(dst []byte, s string) []byte {
+	if !utf8.ValidString(s) {
+		o.warn(AlteredValue, "it has a string that is not UTF-8, and the text has U+FFFD for the wrong bytes")
 	}
-	return base64.StdEncoding.EncodeToString(b)
+	return appendString(dst, s)
+}
+
+// appendBytes appends bytes as they are if they are text, and in base64 if they are not.
+func (o output) appendBytes(dst, b []byte) []byte {
+	opening, text := `{"@text":`, string(b)
+	if !isText(b) {
+		opening, text = `{"@base64":`, base64.StdEncoding.EncodeToString(b)
+	} else if !o.isExact && isBase64OfBinary(text) {
+		o.warn(AmbiguousBytes, "it has bytes that are printed as text but look like base64, so encoding the text may give other bytes")
+	}
+	if o.isExact {
+		return append(appendString(append(dst, opening...), text), '}')
+	}
+	return appendString(dst, text)
+}
+
+// isText reports whether b is UTF-8 without control characters, except tabs and line breaks.
+func isText(b []byte) bool {
+	isControl := func(r rune) bool { return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0x7f }
+	return utf8.Valid(b) && !bytes.ContainsFunc(b, isControl)
+}
+
+// isBase64OfBinary reports whether other bytes are printed as this text too.
+func isBase64OfBinary(text string) bool {
+	if len(text)%4 != 0 || strings.ContainsAny(text, " \r\n") {
+		return false
+	}
+	b, err := base64.StdEncoding.Strict().DecodeString(text)
+	return err == nil && !isText(b)
 }

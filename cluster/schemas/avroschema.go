@@ -13,9 +13,8 @@ import (
 // aliases or logical types are wrong. Confluent's deserializers ignore these faults, and the library
 // would refuse the whole schema.
 type avroSimplifier struct {
-	// hasNamedUnion says that a union has several named types, such as records. Their values may look
-	// the same.
-	hasNamedUnion bool
+	// hasAmbiguousUnion says that a union has several types whose values may look the same.
+	hasAmbiguousUnion bool
 }
 
 // simplify returns the text of the reduced schema.
@@ -33,13 +32,13 @@ func (s *avroSimplifier) simplify(text string) (string, error) {
 func (s *avroSimplifier) schema(schema any) any {
 	switch schema := schema.(type) {
 	case []any:
-		named := 0
+		var seen jsonKinds
 		for i := range schema {
-			if schema[i] = s.schema(schema[i]); isNamedAvroType(schema[i]) {
-				named++
-			}
+			schema[i] = s.schema(schema[i])
+			kinds := printedKinds(schema[i])
+			s.hasAmbiguousUnion = s.hasAmbiguousUnion || seen&kinds != 0
+			seen |= kinds
 		}
-		s.hasNamedUnion = s.hasNamedUnion || named > 1
 	case map[string]any:
 		return s.object(schema)
 	}

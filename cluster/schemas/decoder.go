@@ -44,11 +44,20 @@ const (
 	IrregularValue Reason = "value has no JSON text" // it is printed as its plain fields
 	UnknownFields  Reason = "fields not in the schema"
 	AmbiguousType  Reason = "message type is ambiguous"
+	AmbiguousBytes Reason = "bytes look like base64"
+	HiddenMessage  Reason = "message type not shown" // it is not the first one of its file
+	AlteredValue   Reason = "text alters a value"    // also with [Options.Exact]
 )
+
+// NeedsExact reports whether a warning is about something that [Options.Exact] would show or keep.
+func (r Reason) NeedsExact() bool {
+	return r == HiddenBranch || r == IrregularValue || r == UnknownFields || r == AmbiguousBytes || r == HiddenMessage
+}
 
 // output is the part of [Options] that concerns the text.
 type output struct {
 	unionBranches bool
+	isExact       bool
 	onWarning     func(*Error) // may be nil
 	maxTextBytes  int
 }

@@ -21,6 +21,20 @@
 // with their defaults. For JSON Schema, the data is the text already. It is not checked against the
 // schema.
 //
+// # Exact text
+//
+// That text is made for reading, and different data may have the same one. [Options.Warn] reports
+// such data. With [Options.Exact], the text is made for the encoders in the packages below this one:
+//
+//   - a value of an Avro union with several types besides null is {"TYPE": value};
+//   - Avro's bytes and fixed are {"@text": "..."} or {"@base64": "..."};
+//   - a Protobuf message names its type in "@message", unless it is the only one at the top of its
+//     file. "@indexes" has its path, if the writer has not counted the entries of maps;
+//   - "@raw" has, in base64, the encoded fields of a message that its schema or JSON cannot express;
+//   - "@value" has the content of such an Any, or a whole value of a well-known type.
+//
+// Values and types are kept, not bytes: the order of a map and the payload of a NaN may change.
+//
 // # What if
 //
 //   - a record is hostile, and a few of its bytes stand for much text or for many values: Decode

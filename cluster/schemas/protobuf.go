@@ -63,6 +63,12 @@ func (d *protobufDecoder) decode(data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if d.output.isExact {
+		return d.exactText(message, path)
+	}
+	if descriptor := message.Descriptor(); descriptor != d.file.Messages().Get(0) {
+		d.output.warn(HiddenMessage, "it is the message "+string(descriptor.FullName())+" and not the first one of its schema, which the text does not say")
+	}
 	text, err := d.marshal(message)
 	if err != nil {
 		var value any
@@ -103,7 +109,7 @@ func (d *protobufDecoder) unmarshalAt(path []int, data []byte) (protoreflect.Mes
 			d.output.warn(AmbiguousType, fmt.Sprintf("it is printed as %s. It is a %s if the serializer counted the entries of maps as messages, as those for Python and Go do", inText.FullName(), inDescriptor.FullName()))
 		}
 	}
-	if err == nil && !fits {
+	if err == nil && !fits && !d.output.isExact {
 		d.output.warn(UnknownFields, "it has fields that its schema does not have, and these are left out")
 	}
 	return message, err

@@ -49,6 +49,9 @@ type Options struct {
 	// UnionBranches prints a value of an Avro union with the name of its type, as Avro's own JSON
 	// does: {"shop.Deleted":{"id":1}}. null stays alone.
 	UnionBranches bool
+	// Exact prints a text from which an encoder gets the same values and types again. The package's
+	// documentation describes it.
+	Exact bool
 	// Warn is called during the decoding of data whose text may mislead. It may be nil.
 	Warn func(*Error)
 	// MaxTextBytes limits the text of one key or value; 0: 256 MiB.
@@ -64,7 +67,7 @@ type registry struct {
 }
 
 func newRegistry(o Options) (*registry, error) {
-	out := &registry{output: output{o.UnionBranches, o.Warn, o.MaxTextBytes}}
+	out := &registry{output: output{unionBranches: o.UnionBranches, isExact: o.Exact, onWarning: o.Warn, maxTextBytes: o.MaxTextBytes}}
 	for _, text := range o.URLs {
 		u, err := url.Parse(text)
 		// If a password has a slash in it, url.Parse reads the slash as the end of the host. The

@@ -56,7 +56,10 @@ func expectWarning(t *testing.T, o Options, kind, schema, data, want string, war
 	var got []Reason
 	o.URLs, o.Warn = []string{r.URL}, func(e *Error) { got = append(got, e.Reason) }
 	expectText(t, newDecoder(t, o), withID(1, []byte(data)...), want)
-	if warning == "" && got != nil || warning != "" && !slices.Equal(got, []Reason{warning}) {
+	if warning != HiddenMessage { // all messages but the first one have it
+		got = slices.DeleteFunc(got, func(r Reason) bool { return r == HiddenMessage })
+	}
+	if warning == "" && len(got) > 0 || warning != "" && !slices.Equal(got, []Reason{warning}) {
 		t.Errorf("%s: got the warnings %q, want %q", schema, got, warning)
 	}
 }
@@ -154,10 +157,10 @@ func FuzzSchemas(f *testing.F) {
 	f.Add(`{"type":"record","name":"R","fields":[{"name":"f","type":["null","bytes"],"logicalType":"big-decimal"},{"name":"e","type":"array","items":"R"}]}`, []byte("\x02\x06\x02\x7b\x04\x00"))
 	f.Add(`message M { repeated MEntry m = 1; message MEntry { option map_entry = true; string key = 1; M value = 2; } map<int32, M> n = 2 [(a) = 1]; }`, []byte("\x00\x0a\x00"))
 	f.Fuzz(func(t *testing.T, schema string, data []byte) {
-		if decode, err := newAvroDecoder(schema, nil, output{unionBranches: len(data)%2 == 0}); err == nil {
+		if decode, err := newAvroDecoder(schema, nil, output{unionBranches: len(data)%2 == 0, isExact: len(data)%3 == 0}); err == nil {
 			checkText(t, decode, data)
 		}
-		if decode, err := newProtobufDecoder(t.Context(), `syntax = "proto3"; `+schema, nil, output{}); err == nil {
+		if decode, err := newProtobufDecoder(t.Context(), `syntax = "proto3"; `+schema, nil, output{isExact: len(data)%2 == 0}); err == nil {
 			checkText(t, decode, data)
 		}
 	})

@@ -185,7 +185,7 @@ var allowedImports = map[string]string{
 	"cluster/operate/syntax":          "metadata/config metadata/plural cluster/auth cluster/operate cluster/operate/records cluster/security/escape cluster/security/quota",
 	"cluster/placement": `wire wire/batch storage storage/disk storage/logdirs replication replication/replica metadata metadata/config
 		metadata/control cluster/host/space cluster/settings storage/duty`,
-	"cluster/schemas":               "cluster/schemas/protobuf",
+	"cluster/schemas":               "cluster/schemas/protobuf cluster/schemas/internal/jsontext",
 	"cluster/schemas/protobuf":      "cluster/schemas/schema",
 	"cluster/operate/clientreport":  "",
 	"cluster/operate/connect":       "cluster/operate",

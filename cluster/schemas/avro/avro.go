@@ -21,7 +21,7 @@
 // Encode accepts the value of a union alone or as {"TYPE": value}. A value alone goes to the first
 // branch that holds it without loss. A missing field gets its default. A string for bytes is read as
 // base64 if it is the base64 of something other than text, since package schemas prints such bytes
-// that way; otherwise it stands for its UTF-8.
+// that way; otherwise it stands for its UTF-8. {"@text": "..."} and {"@base64": "..."} say which it is.
 package avro
 
 import (

@@ -33,6 +33,9 @@ func (s *parsed) Encode(_ string, text []byte) ([]int, []byte, error) {
 	if s.root.kind == kindBytes && s.root.logical == nil && v.Kind() == jsontext.String {
 		return nil, printedBytes(v.Text()), nil
 	}
+	if b, ok := markedBytes(v); ok && s.root.kind == kindBytes && s.root.logical == nil {
+		return nil, b, nil
+	}
 	steps := maxDefaultSteps + encodeStepsPerByte*int64(len(text))
 	e := encoder{budget: judge.NewBudget(context.Background(), "encoding the value", steps, schema.MaxDepth), out: []byte{}}
 	fault := e.value(s.root, v)
@@ -102,6 +105,15 @@ func (e *encoder) value(n *node, v jsontext.Value) *judge.Fault {
 		return e.float(n, v)
 	case k == jsontext.String:
 		return e.text(n, v)
+	case e.takesMarkedBytes(n, v):
+		e.budget.Spend(len(v.Raw()))
+		b, ok := markedBytes(v)
+		if !ok {
+			return judge.Faultf(`bytes are a string, {"@text": "..."}, or {"@base64": "..."} with valid base64`)
+		}
+		if !e.bytesOrFixed(n, b) {
+			return judge.Faultf("%s has %d bytes, and these are %d", n, n.size, len(b))
+		}
 	case n.kind == kindArray && k == jsontext.Array, (n.kind == kindMap || n.kind == kindRecord) && k == jsontext.Object:
 		if !e.budget.Enter(v.Len()) {
 			return gaveUp()
@@ -164,16 +176,42 @@ func (e *encoder) text(n *node, v jsontext.Value) *judge.Fault {
 		} else if n.kind == kindBytes || len(text) != n.size {
 			b = printedBytes(text)
 		}
-		if ok && n.kind == kindBytes {
-			e.bytes(b)
-			return nil
-		}
-		if ok && len(b) == n.size {
-			e.out = append(e.out, b...)
+		if ok && e.bytesOrFixed(n, b) {
 			return nil
 		}
 	}
 	return mismatch(n, v)
+}
+
+// bytesOrFixed encodes b, and returns false if it has the wrong size.
+func (e *encoder) bytesOrFixed(n *node, b []byte) bool {
+	switch {
+	case n.kind == kindBytes:
+		e.bytes(b)
+	case len(b) == n.size:
+		e.out = append(e.out, b...)
+	default:
+		return false
+	}
+	return true
+}
+
+// takesMarkedBytes reports whether v can be a value of n only by [markedBytes].
+func (e *encoder) takesMarkedBytes(n *node, v jsontext.Value) bool {
+	return (n.kind == kindBytes || n.kind == kindFixed) && v.Kind() == jsontext.Object && !e.isDefault
+}
+
+// markedBytes reads bytes from an object that says how they are written.
+func markedBytes(v jsontext.Value) (_ []byte, ok bool) {
+	if v.Tokens() != 3 { // the object, one key and its value
+		return nil, false
+	}
+	if text := v.Get("@text"); text.Kind() == jsontext.String {
+		return []byte(text.Text()), true
+	}
+	encoded := v.Get("@base64")
+	b, err := base64.StdEncoding.DecodeString(encoded.Text())
+	return b, err == nil && encoded.Kind() == jsontext.String
 }
 
 func defaultBytes(text string) (b []byte, ok bool) {
@@ -268,12 +306,13 @@ func (e *encoder) union(n *node, v jsontext.Value) (deepest *judge.Fault) {
 			return nil
 		}
 	}
-	for _, mayRound := range []bool{false, true} {
+	// A number goes to a type that holds it exactly, and an object to a map rather than to bytes.
+	for _, isLastResort := range []bool{false, true} {
 		for i, b := range n.branches {
 			if !e.budget.Spend(valueSteps) {
 				return gaveUp()
 			}
-			if e.rounds(b, v) == mayRound && try(i, v) {
+			if (e.rounds(b, v) || e.takesMarkedBytes(b, v)) == isLastResort && try(i, v) {
 				return nil
 			}
 		}

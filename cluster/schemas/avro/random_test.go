@@ -35,6 +35,8 @@ type generator struct {
 	*rand.Rand
 	all, named []*model
 	names      int
+	// isAmbiguous adds values that only the exact text keeps apart, and maps that are not sorted.
+	isAmbiguous bool
 }
 
 func pick[T any](g *generator, items ...T) T { return items[g.IntN(len(items))] }

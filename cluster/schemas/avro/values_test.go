@@ -77,6 +77,9 @@ func TestEncode(t *testing.T) {
 		{`["bytes"]`, `"AAE="`, "\x00\x04\x00\x01", ""},
 		{`["bytes"]`, `"YWJj"`, "\x00\x08YWJj", ""},
 		{`{"type":"fixed","name":"F","size":4}`, `"AAE="`, "AAE=", ""},
+		{`["bytes",{"type":"map","values":"string"}]`, `{"@text":""}`, "\x02\x02\x0a@text\x00\x00", ""},
+		{`"bytes"`, `{"@base64":"?"}`, "", "with valid base64"},
+		{`{"type":"fixed","name":"F","size":4}`, `{"@base64":"AAE="}`, "", "has 4 bytes, and these are 2"},
 		{`["double","long"]`, `9007199254740993`, "\x02" + varint(9007199254740993), ""},
 		{`["null","float"]`, `0.1000000001`, "\x02\xcd\xcc\xcc\x3d", ""},
 		{`["int","long"]`, `{"long":1}`, "\x02\x02", ""},
@@ -131,9 +134,12 @@ func (g *generator) appendValue(dst []byte, n *node, depth int) (_ []byte, ok bo
 	case kindDouble:
 		dst = append(dst, pick(g, "\x00\x00\x00\x00\x00\x00\xf8\x7f", string(noise(7))+"\x50")...)
 	case kindString:
-		dst = withLength(dst, pick(g, "", "test", "\u00e9\"\n\x00"))
+		dst = withLength(dst, pick(g, "", "test", "A", "NaN", "123E4567-E89B-12D3-A456-426614174000", "\u00e9\"\n\x00"))
 	case kindBytes:
 		digits := pick(g, "\x00", "\xff", "\x00\x80", "\x01"+string(noise(g.IntN(8))), "\xfe"+string(noise(3)), "hi!")
+		if g.isAmbiguous && g.oneIn(3) {
+			digits = "9f3c0a7b"
+		}
 		if n.logical != nil && n.logical.name == "big-decimal" {
 			digits = string(withLength(nil, digits)) + varint(pick[int64](g, 0, 2, -3, 90))
 		}
@@ -159,7 +165,9 @@ func (g *generator) appendValue(dst []byte, n *node, depth int) (_ []byte, ok bo
 			dst = binary.AppendVarint(dst, int64(count))
 		}
 		for i := 0; i < count && ok; i++ {
-			if n.kind == kindMap {
+			if n.kind == kindMap && g.isAmbiguous {
+				dst = withLength(dst, pick(g, "map", "null", "int", "@text", "z", "a"))
+			} else if n.kind == kindMap {
 				dst = withLength(dst, fmt.Sprint("k", i))
 			}
 			dst, ok = g.appendValue(dst, n.element, depth+1)

@@ -31,6 +31,8 @@
 package jsonschema
 
 import (
+	"bytes"
+	"encoding/json"
 	"iter"
 	"strings"
 
@@ -256,5 +258,12 @@ func (s *parsed) Encode(_ string, text []byte) ([]int, []byte, error) {
 	if err := s.Validate(nil, v.Raw()); err != nil {
 		return nil, nil, err
 	}
-	return nil, jsontext.Style{}.Append(nil, v), nil
+	data := jsontext.Style{}.Append(nil, v)
+	if !bytes.Contains(data, []byte("\ufffd")) {
+		return nil, data, nil
+	}
+	// Half of a surrogate pair, as in a string that JavaScript has cut, survives only as an escape.
+	var escaped bytes.Buffer
+	err = json.Compact(&escaped, v.Raw())
+	return nil, escaped.Bytes(), err
 }

@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,9 +21,9 @@ import (
 // parsed in vain.
 const maxIrregularDepth = 32
 
-// Encode implements [schema.Schema]. The name of the message may lack the package. The path counts
+// encodeAs encodes a text as a message. The name of the message may lack the package. The path counts
 // map entries, as the deserializers do that work with descriptors.
-func (s *Schema) Encode(messageName string, text []byte) (path []int, data []byte, err error) {
+func (s *Schema) encodeAs(messageName string, text []byte) (path []int, data []byte, err error) {
 	d, err := s.findByName(messageName)
 	if err != nil {
 		return nil, nil, err
@@ -79,7 +80,8 @@ func (s *Schema) readStandardJSON(m protoreflect.Message, text []byte) error {
 
 // readJSON fills a message from Protobuf's JSON. That has no text for some values, such as a
 // Timestamp out of range or an Any of an unknown type. Package schemas prints those as their plain
-// fields, and readJSON accepts that too. The error is always that of the standard form.
+// fields, and readJSON accepts that too. The error is that of the standard form, unless the text is
+// an exact one: that error would blame the added members.
 func (s *Schema) readJSON(m protoreflect.Message, text []byte, depth int) error {
 	err := s.readStandardJSON(m, text)
 	var members map[string]json.RawMessage
@@ -91,16 +93,21 @@ func (s *Schema) readJSON(m protoreflect.Message, text []byte, depth int) error 
 	if m.Descriptor().FullName() == "google.protobuf.Any" {
 		read = s.readAny
 	}
-	if read(m, members, depth+1) {
-		return nil
+	if ownErr := read(m, members, depth+1); ownErr == nil || mentions(text, RawMember) || mentions(text, ValueMember) {
+		return ownErr
 	}
 	return err
 }
 
-// readMembers fills a message field by field, and reports whether all members fit.
-func (s *Schema) readMembers(m protoreflect.Message, members map[string]json.RawMessage, depth int) bool {
+// readMembers fills a message field by field.
+func (s *Schema) readMembers(m protoreflect.Message, members map[string]json.RawMessage, depth int) error {
 	fields := m.Descriptor().Fields()
-	isWellKnown := m.Descriptor().ParentFile().Package() == "google.protobuf"
+	raw := members[RawMember]
+	if fields.ByJSONName(RawMember) == nil {
+		delete(members, RawMember)
+	} else {
+		raw = nil
+	}
 	nested := map[protoreflect.FieldDescriptor]json.RawMessage{}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		f := fields.ByJSONName(name)
@@ -114,18 +121,32 @@ func (s *Schema) readMembers(m protoreflect.Message, members map[string]json.Raw
 		}
 	}
 	rest, err := json.Marshal(members)
-	switch {
-	case err != nil || !isWellKnown && len(nested) == 0:
-		return false
-	case isWellKnown && !readPlainFields(m, rest), !isWellKnown && s.readStandardJSON(m, rest) != nil:
-		return false
+	if err != nil {
+		return err
+	}
+	if raw == nil && len(nested) == 0 && !IsWellKnown(m.Descriptor()) {
+		// Only the standard form is left, and members hides one of its faults.
+		return cmp.Or(s.readStandardJSON(m, rest), errors.New("a field is there twice"))
+	}
+	read := s.readStandardJSON
+	if IsWellKnown(m.Descriptor()) {
+		read = readPlainFields
+	}
+	if err := read(m, rest); err != nil {
+		return err
 	}
 	for f, text := range nested {
-		if oneof := f.ContainingOneof(); oneof != nil && m.WhichOneof(oneof) != nil || !s.readMessages(m.Mutable(f), f, text, depth) {
-			return false
+		if oneof := f.ContainingOneof(); oneof != nil && m.WhichOneof(oneof) != nil {
+			return fmt.Errorf("several fields of the oneof %s are set", oneof.Name())
+		}
+		if err := s.readMessages(m.Mutable(f), f, text, depth); err != nil {
+			return fmt.Errorf("%s: %w", f.JSONName(), err)
 		}
 	}
-	return true
+	if raw == nil {
+		return nil
+	}
+	return s.addRawFields(m, raw)
 }
 
 // renamedMessage hides the name of a well-known type, for which protojson expects a special form.
@@ -143,17 +164,17 @@ func (m plainMessage) Descriptor() protoreflect.MessageDescriptor {
 func (m plainMessage) ProtoReflect() protoreflect.Message { return m }
 
 // readPlainFields fills a message of a well-known type from an object with its fields.
-func readPlainFields(m protoreflect.Message, text []byte) bool {
-	return protojson.UnmarshalOptions{AllowPartial: true}.Unmarshal(text, plainMessage{m}) == nil
+func readPlainFields(m protoreflect.Message, text []byte) error {
+	return protojson.UnmarshalOptions{AllowPartial: true}.Unmarshal(text, plainMessage{m})
 }
 
 // readMessages fills the value of a field that has a message, or a list or map of messages.
-func (s *Schema) readMessages(value protoreflect.Value, f protoreflect.FieldDescriptor, text []byte, depth int) bool {
+func (s *Schema) readMessages(value protoreflect.Value, f protoreflect.FieldDescriptor, text []byte, depth int) error {
 	switch {
 	case f.IsMap():
 		var items map[string]json.RawMessage
 		if json.Unmarshal(text, &items) != nil {
-			return false
+			return errors.New("a map must be an object")
 		}
 		for key, item := range items {
 			// In JSON every key is a string, which protojson reads for numbers, but not for a bool.
@@ -163,40 +184,52 @@ func (s *Schema) readMessages(value protoreflect.Value, f protoreflect.FieldDesc
 			}
 			entry := dynamicpb.NewMessage(f.Message())
 			entryText, err := json.Marshal(map[string]any{"key": keyValue})
-			if err != nil || s.readStandardJSON(entry, entryText) != nil ||
-				s.readJSON(value.Map().Mutable(entry.Get(f.MapKey()).MapKey()).Message(), item, depth) != nil {
-				return false
+			if err != nil || s.readStandardJSON(entry, entryText) != nil {
+				return fmt.Errorf("%.40q is no key of this map", key)
+			}
+			if err := s.readJSON(value.Map().Mutable(entry.Get(f.MapKey()).MapKey()).Message(), item, depth); err != nil {
+				return err
 			}
 		}
-		return true
+		return nil
 	case f.IsList():
 		var items []json.RawMessage
-		return json.Unmarshal(text, &items) == nil && !slices.ContainsFunc(items, func(item json.RawMessage) bool {
-			return s.readJSON(value.List().AppendMutable().Message(), item, depth) != nil
-		})
+		if json.Unmarshal(text, &items) != nil {
+			return errors.New("a repeated field must be an array")
+		}
+		for _, item := range items {
+			if err := s.readJSON(value.List().AppendMutable().Message(), item, depth); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
-	return s.readJSON(value.Message(), text, depth) == nil
+	return s.readJSON(value.Message(), text, depth)
 }
 
 // readAny fills an Any from its "@type" and its "value", which is in base64 if the type is unknown.
-func (s *Schema) readAny(m protoreflect.Message, members map[string]json.RawMessage, depth int) bool {
+func (s *Schema) readAny(m protoreflect.Message, members map[string]json.RawMessage, depth int) error {
 	var url string
 	var data []byte
 	urlField, valueField := m.Descriptor().Fields().ByName("type_url"), m.Descriptor().Fields().ByName("value")
 	if len(members) != 2 || json.Unmarshal(members["@type"], &url) != nil ||
 		urlField == nil || urlField.Kind() != protoreflect.StringKind || valueField == nil || valueField.Kind() != protoreflect.BytesKind {
-		return false
+		return errors.New("an Any must have its @type and its value")
 	}
 	t, err := s.types.FindMessageByURL(url)
 	if err != nil {
 		err = json.Unmarshal(members["value"], &data)
 	} else {
+		text, ok := members[ValueMember]
+		if !ok {
+			text = members["value"]
+		}
 		content := t.New()
-		if err = s.readJSON(content, members["value"], depth); err == nil {
+		if err = s.readJSON(content, text, depth); err == nil {
 			data, err = proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(content.Interface())
 		}
 	}
 	m.Set(urlField, protoreflect.ValueOfString(url))
 	m.Set(valueField, protoreflect.ValueOfBytes(data))
-	return err == nil
+	return err
 }
