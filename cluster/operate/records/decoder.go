@@ -81,6 +81,9 @@ func (s *Decoder) noteWarnings(r *kgo.Record, part string) {
 		if warning.Reason == schemas.HiddenBranch {
 			next = "; --union-branches shows it"
 		}
+		if warning.Reason.NeedsExact() {
+			next += "; for 'kraftgo produce --encode', print it with --exact"
+		}
 		s.noteOnce(warning.Reason, fmt.Sprintf("%s-%d: the %s at offset %d: %v%s. Others like it are not reported", r.Topic, r.Partition, part, r.Offset, warning, next))
 	}
 	s.warnings = s.warnings[:0]

@@ -73,7 +73,8 @@ stands for any item. A name or value with blanks or signs needs double quotes. R
 --registry. 'kraftgo manual console' has the details, under "Filters by field".
 
 With --registry or --decode, keys and values that Confluent's serializers wrote are decoded to JSON: Avro, Protobuf and
-JSON Schema. The filters and --format get that text. What cannot be decoded is printed as it is.
+JSON Schema. The filters and --format get that text. What cannot be decoded is printed as it is. The text is made for reading.
+To send it again with 'kraftgo produce --encode', add --exact.
 
 --format is raw (the value and a line feed), json (a line that 'kraftgo produce --input json' takes), or a text with
 %k key, %v value, %t topic, %p partition, %o offset, %T timestamp in ms, %D date and time, %h headers, %%, \n, \t, \r, \0 and \\.`
@@ -99,6 +100,7 @@ func ConsumeCommand() *cli.Command {
 			&cli.StringFlag{Name: "format", Value: "raw", Usage: "`FORMAT`: raw, json or a text with %k %v and more"},
 			&cli.StringFlag{Name: "registry", Usage: "decode records with the schemas of the schema registry at `URL`"},
 			&cli.BoolFlag{Name: "union-branches", Usage: "print a value of an Avro union with the name of its type, as Confluent's console consumer does"},
+			&cli.BoolFlag{Name: "exact", Usage: "decode to a text from which 'kraftgo produce --encode' gets the same values and types"},
 			&cli.BoolFlag{Name: "decode", Usage: "decode records with the cluster's own registry, or the one that --command-config or the profile names (schema.registry.url)"},
 			&cli.BoolFlag{Name: "regex", Usage: "topics are regular expressions, which match whole names; topics that are created later are read too"},
 			&cli.StringFlag{Name: "isolation", Value: "read_uncommitted", Usage: "`LEVEL`: read_committed leaves out what transactions aborted"}),

@@ -22,8 +22,10 @@ import (
 // need the records as they are.
 func (r *consumeRun) readDecodeFlags(c *cli.Context) error {
 	if !c.IsSet("registry") && !c.Bool("decode") {
-		if c.Bool("union-branches") {
-			return errors.New("--union-branches needs --registry or --decode")
+		for _, flag := range []string{"union-branches", "exact"} {
+			if c.Bool(flag) {
+				return fmt.Errorf("--%s needs --registry or --decode", flag)
+			}
 		}
 		return nil
 	}
@@ -62,6 +64,7 @@ func (r *consumeRun) connectOwnRegistry(c *cli.Context, s *connection.Session) (
 
 func newRecordDecoder(c *cli.Context, options schemas.Options) (*records.Decoder, error) {
 	options.UnionBranches = c.Bool("union-branches")
+	options.Exact = c.Bool("exact")
 	note := func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", escape.Line(text)) }
 	return records.NewDecoder(options, c.String("partitioner") != "", note)
 }

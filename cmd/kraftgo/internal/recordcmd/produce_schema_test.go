@@ -49,6 +49,12 @@ func testEncodedRoundTrip(t *testing.T, sh *commandtest.Shell) {
 			t.Errorf("%s %s: the decoded record is sent as %q, want %q", c.topic, c.flags, again, c.sent)
 		}
 	}
+	sh.Ends(t, 0, "", "consume bills --last 1 --decode", "print it with --exact")
+	refund := sh.Must(t, "", "consume", "bills", "--last", "1")
+	sh.Ends(t, 0, sh.Must(t, "", "consume", "bills", "--last", "1", "--decode", "--exact"), "produce bills --encode", "1 record read")
+	if again := sh.Must(t, "", "consume", "bills", "--last", "1"); again != refund {
+		t.Errorf("the exact text is sent as %q, want %q", again, refund)
+	}
 }
 
 func testEncodeRefuses(t *testing.T, sh *commandtest.Shell, node *kraftgotest.Node) {
