@@ -81,7 +81,7 @@ var allowedImports = map[string]string{
 	"cluster/admin":      "cluster/admin/door cluster/admin/proxy",
 	"cluster/admin/door": "cluster/admin/proxy cluster/auth cluster/security/sasl cluster/security/tlskeys",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/door cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
-		cluster/operate/backupstatus cluster/operate/subjects cluster/schemas cluster/security/escape cluster/operate/records/fields cluster/schemas/schema
+		cluster/operate/backupstatus cluster/operate/subjects cluster/schemas cluster/security/escape cluster/operate/records/fields
 		cluster/operate/records/formats storage/inspect/decode cluster/security/sso
 		cluster/operate/clientreport cluster/operate/connect cluster/operate/admincall`,
 	"cluster/admin/clients":    "wire wire/message metadata metadata/config cluster/operate/clientreport",

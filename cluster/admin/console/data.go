@@ -70,8 +70,10 @@ type dataView struct {
 	IsCut      bool   // in the view that is shown at first
 	IsTextCut  bool
 	IsHexCut   bool
-	Schema     link   // with which it was decoded
-	Link       string // the URL of its record, for the script to copy; may be empty
+	Schema     link     // with which it was decoded
+	Warnings   []string // why the decoded text may mislead
+	ExactURL   string   // of the exact text; "": that would not say more
+	Link       string   // the URL of its record, for the script to copy; may be empty
 }
 
 // node is a value of JSON. Unlike a map, the tree keeps the order of fields, repeated ones, and the digits of numbers.

@@ -38,16 +38,25 @@ var errTooLargeToDecode = errors.New("the console decodes at most 256 KiB of a r
 // The cluster's registry is used unasked, and binary data may only seem to begin with an id. So with
 // that registry, data that has no schema, or does not fit it, is no failure.
 type decoder struct {
+	options schemas.Options
 	// Keys and values each have a decoder, since one pauses after many ids that do not exist.
-	keys, values *schemas.Decoder
-	topic        string
-	isOwn        bool // it uses the cluster's registry
-	began        time.Time
-	labels       map[schemaName]schemaLabel
-	outage       error // why the cluster's registry has failed the last request; nil: it has not
+	decoders map[decoderUse]*schemas.Decoder
+	topic    string
+	isOwn    bool // it uses the cluster's registry
+	began    time.Time
+	labels   map[schemaName]schemaLabel
+	outage   error // why the cluster's registry has failed the last request; nil: it has not
 
 	failure error // the first
 	doubt   error // the first failure that matters only if the data really has an id
+	// warnings has, for the last key and the last value, one of each reason why its text may mislead.
+	warnings map[string][]*schemas.Error
+}
+
+// decoderUse says what one of the decoders of package schemas is for.
+type decoderUse struct {
+	part    string
+	isExact bool
 }
 
 // schemaName is what a key or value says about its schema. It is zero for data that was not decoded.
@@ -62,17 +71,30 @@ func (n schemaName) isSet() bool { return n != schemaName{} }
 
 type recordSchemas struct{ key, value schemaName }
 
-// newDecoder returns a decoder. See [schemas.Options] for unionBranches.
-func (s *session) newDecoder(topic string, unionBranches bool) *decoder {
+func (s *session) newDecoder(topic string) *decoder {
 	d := &decoder{topic: topic, isOwn: s.console.configured == nil, began: time.Now(), labels: map[schemaName]schemaLabel{}}
 	o := schemas.Options{Transport: d.watching(s.ownRegistry), Timeout: schemaTimeout, MaxTextBytes: maxDecodedText}
 	if !d.isOwn {
 		o = *s.console.opts.Registry
 	}
-	o.UnionBranches = unionBranches
-	d.keys, _ = schemas.NewDecoder(o) // New has checked the options
-	d.values, _ = schemas.NewDecoder(o)
+	d.options = o
+	d.decoders = map[decoderUse]*schemas.Decoder{}
+	d.warnings = map[string][]*schemas.Error{}
 	return d
+}
+
+func (d *decoder) decoderFor(use decoderUse) *schemas.Decoder {
+	if d.decoders[use] == nil {
+		o := d.options
+		o.Exact = use.isExact
+		o.Warn = func(warning *schemas.Error) {
+			if !slices.ContainsFunc(d.warnings[use.part], func(e *schemas.Error) bool { return e.Reason == warning.Reason }) {
+				d.warnings[use.part] = append(d.warnings[use.part], warning)
+			}
+		}
+		d.decoders[use], _ = schemas.NewDecoder(o) // New has checked the options
+	}
+	return d.decoders[use]
 }
 
 // takeDecoder returns a decoder, and a function that the caller must call when it is done with it.
@@ -80,7 +102,7 @@ func (s *session) newDecoder(topic string, unionBranches bool) *decoder {
 func (s *session) takeDecoder(topic string) (_ *decoder, release func()) {
 	d, ok := s.decoders.Get().(*decoder)
 	if !ok || d.topic != topic || time.Since(d.began) > maxDecoderAge {
-		d = s.newDecoder(topic, false)
+		d = s.newDecoder(topic)
 	}
 	d.failure, d.doubt = nil, nil
 	return d, func() { s.decoders.Put(d) }
@@ -110,14 +132,13 @@ func (d *decoder) watching(inner subjects.Transport) subjects.Transport {
 
 // decode replaces the key and the value of a record, and returns the schemas of those that it has replaced.
 func (d *decoder) decode(ctx context.Context, r *kgo.Record) recordSchemas {
-	return recordSchemas{d.decodePart(ctx, r, keyPart), d.decodePart(ctx, r, valuePart)}
+	return recordSchemas{d.decodePart(ctx, r, keyPart, asGuessed), d.decodePart(ctx, r, valuePart, asGuessed)}
 }
 
-func (d *decoder) decodePart(ctx context.Context, r *kgo.Record, p recordPart) (name schemaName) {
-	data, part, with := p.of(r), p.withSchemaHeader(r), d.values
-	if p.name == keyPart.name {
-		with = d.keys
-	}
+// decodePart decodes with a schema. chosen is asGuessed or asExact.
+func (d *decoder) decodePart(ctx context.Context, r *kgo.Record, p recordPart, chosen string) (name schemaName) {
+	data, part := p.of(r), p.withSchemaHeader(r)
+	delete(d.warnings, p.name)
 	if *data == nil || part.SchemaHeader == nil && (len(*data) < 5 || (*data)[0] > 1) {
 		return name
 	}
@@ -125,7 +146,7 @@ func (d *decoder) decodePart(ctx context.Context, r *kgo.Record, p recordPart) (
 	if part.Subject = r.Topic + "-" + p.name; isTooLarge {
 		part.Data = part.Data[:32] // enough to learn whether it has a schema
 	}
-	text, err := with.DecodePart(ctx, part)
+	text, err := d.decoderFor(decoderUse{p.name, chosen == asExact}).DecodePart(ctx, part)
 	var reason schemas.Reason
 	if e, ok := errors.AsType[*schemas.Error](err); ok {
 		reason = e.Reason

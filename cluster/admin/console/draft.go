@@ -13,7 +13,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/formats"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
-	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
 
 // maxEditedBytes limits the texts of a record in its form together. A browser may send three bytes for each.
@@ -34,10 +33,10 @@ type draftPart struct {
 	text      string
 	example   string
 	stored    []byte // in the original
-	isLossy   bool   // encoding the text does not give the stored bytes
+	warning   string // for the review, if the part is edited
+	hint      string // why the text is not the usual one
 
-	hasBranches bool // the text names the branches of unions
-	hasHeader   bool // a header of the original names its schema
+	hasHeader bool // a header of the original names its schema
 }
 
 // newDraft returns the draft for the URL. It edits a record if that has an offset.
@@ -137,23 +136,28 @@ func (v *visit) draftStored(ctx context.Context, p *draftPart, r *kgo.Record, ch
 	var e encoding
 	var text []byte
 	isDecoded := false
-	if chosen == asGuessed {
+	if isAutomatic(chosen) {
 		e, text, isDecoded = v.draftDecoded(ctx, p, r)
 	}
-	if f, decoded, _ := decodeFormat(p.stored, chosen); f != nil && !isDecoded { // data that does not fit is shown as it is
-		again, _ := f.Encode(decoded) // nil after an error
-		e, text, isDecoded, p.isLossy = formatEncoding(f), decoded, true, !bytes.Equal(again, p.stored)
+	if f, decoded, _ := decodeFormat(p.stored, chosen); f != nil && !isDecoded && p.hint == "" { // data that does not fit is shown as it is
+		e, text, isDecoded = formatEncoding(f), decoded, true
+		e.encode = func(_ context.Context, text []byte) ([]byte, error) { return f.Edit(p.stored, text) }
+		if again, _ := f.Encode(decoded); !bytes.Equal(again, p.stored) {
+			p.warning = "Warning: the " + p.name + " may have types that JSON lacks, such as bytes or times. What you have changed is written as a plain string or number. The rest keeps its type."
+		}
 	}
 	switch {
 	case isDecoded:
-	case !isText(p.stored) || isKey && !fitsLine(p.stored):
+	case p.hint != "" || !isText(p.stored) || isKey && !fitsLine(p.stored):
 		e, text = hexEncoding, fmt.Appendf(nil, "% x", p.stored)
 	default:
 		e, text = textEncoding, p.stored
 		if compact, _ := compactJSON(text); !isKey && beginsLikeJSON(text) && bytes.Equal(compact, text) {
 			e = jsonEncoding
 		}
-		p.isLossy = bytes.ContainsRune(text, '\r')
+		if bytes.ContainsRune(text, '\r') {
+			p.warning = "Warning: more than your edit may change in the " + p.name + ", since all its line breaks become line feeds."
+		}
 	}
 	if !isKey && (isDecoded || e.name == jsonEncoding.name) {
 		text = indentJSON(text)
@@ -161,14 +165,10 @@ func (v *visit) draftStored(ctx context.Context, p *draftPart, r *kgo.Record, ch
 	p.encodings, p.text = []encoding{e}, withLineFeeds(string(text))
 }
 
-// draftDecoded returns the JSON of a part that has a schema, and the encoding with the same schema.
+// draftDecoded returns the exact JSON of a part that has a schema, and the encoding with the same schema.
 func (v *visit) draftDecoded(ctx context.Context, p *draftPart, r *kgo.Record) (e encoding, text []byte, ok bool) {
-	decode := func(withBranches bool) ([]byte, schemaName) {
-		copied := *r
-		name := v.newDecoder(r.Topic, withBranches).decodePart(ctx, &copied, p.recordPart)
-		return *p.of(&copied), name
-	}
-	text, name := decode(false)
+	d, decoded := v.newDecoder(r.Topic), *r
+	name := d.decodePart(ctx, &decoded, p.recordPart, asExact)
 	if !name.isSet() {
 		return e, nil, false
 	}
@@ -185,16 +185,19 @@ func (v *visit) draftDecoded(ctx context.Context, p *draftPart, r *kgo.Record) (
 	}
 	stored := p.withSchemaHeader(r)
 	e, _ = v.schemaEncoding("own", p.recordPart, version, stored)
-	isExact := func(text []byte) bool {
+	text = *p.of(&decoded)
+	// After a warning even the exact text may be wrong, and only the same bytes prove that it is not.
+	for _, warning := range d.warnings[p.name] {
 		data, _ := e.encode(ctx, text) // nil after an error
-		return data != nil && bytes.Equal(records.Payload(schemas.Part{Data: data}), records.Payload(stored))
-	}
-	p.isLossy = version.Format() != schema.JSON && !isExact(text)
-	// Without the names of a union's branches, the encoder takes the first branch that fits.
-	if p.isLossy && version.Format() == schema.Avro {
-		if tagged, name := decode(true); name.isSet() && isExact(tagged) {
-			text, p.isLossy, p.hasBranches = tagged, false, true
+		if !bytes.Equal(records.Payload(schemas.Part{Data: data}), records.Payload(stored)) {
+			p.hint = "It is in hex, since an edit of its JSON could change other fields: " + warning.Error() + "."
+			return e, nil, false
 		}
+		p.warning = "Warning about the original's " + p.name + ": " + warning.Error() + "."
+	}
+	plain := *r
+	if d.decodePart(ctx, &plain, p.recordPart, asGuessed).isSet() && !bytes.Equal(*p.of(&plain), text) {
+		p.hint = "The names of types, and the names that begin with @, keep what plain JSON would lose. Leave them in place."
 	}
 	return e, text, true
 }

@@ -24,7 +24,7 @@ func produceFields(ctx context.Context, v *visit) ([]field, error) {
 	if err != nil {
 		return nil, err
 	}
-	value := field{Name: "value", Label: "Value", Kind: "textarea", Value: d.value.text, Hint: "Text in UTF-8. Ctrl+Enter goes on to the review."}
+	value := field{Name: "value", Label: "Value", Kind: "textarea", Value: d.value.text, Hint: cmp.Or(d.value.hint, "Text in UTF-8.") + " Ctrl+Enter goes on to the review."}
 	null := field{Name: "null", Label: "No value: a tombstone, which deletes the key in a compacted topic", Kind: "checkbox"}
 	partition := field{Name: "partition", Label: "Partition", Kind: "number", Example: "by the key"}
 	if d.value.text != "" {
@@ -36,7 +36,7 @@ func produceFields(ctx context.Context, v *visit) ([]field, error) {
 		}
 	}
 	list := []field{
-		{Name: "key", Label: "Key", Example: cmp.Or(d.key.example, "none"), Value: d.key.text}, d.key.encodingField(), value, d.value.encodingField(), null,
+		{Name: "key", Label: "Key", Example: cmp.Or(d.key.example, "none"), Value: d.key.text, Hint: d.key.hint}, d.key.encodingField(), value, d.value.encodingField(), null,
 		{Name: "headers", Label: "Headers", Kind: "textarea", Value: d.headers, Hint: "One NAME=VALUE on each line."},
 	}
 	if len(d.others) > 0 {
@@ -149,7 +149,7 @@ func (v *visit) asWritten(ctx context.Context, p *draftPart, edited editedPart, 
 	if edited.isKept || *p.of(r) == nil {
 		return edited
 	}
-	if edited.encoding.version.Number != 0 && v.newDecoder(r.Topic, p.hasBranches).decodePart(ctx, &written, p.recordPart).isSet() {
+	if edited.encoding.version.Number != 0 && v.newDecoder(r.Topic).decodePart(ctx, &written, p.recordPart, asExact).isSet() {
 		edited.text = string(*p.of(&written))
 	} else if f := formats.Named(edited.encoding.name); f != nil {
 		if text, err := f.Decode(*p.of(r)); err == nil {
@@ -180,9 +180,8 @@ func (p *draftPart) describe(c *change, edited editedPart, preview *cell) {
 	if edited.losesSchema {
 		c.notes = append(c.notes, "Warning: the header "+p.header+" is removed, since the edited "+p.name+" is not encoded with its schema.")
 	}
-	if p.isLossy {
-		c.notes = append(c.notes, "Warning: encoding the original's text again does not give the original's bytes, so more than your edit may change in the "+p.name+
-			", such as the order of a map, the line breaks, or what the text cannot express: in MessagePack and CBOR, bytes and times become strings.")
+	if p.warning != "" {
+		c.notes = append(c.notes, p.warning)
 	}
 }
 

@@ -129,7 +129,13 @@ func TestRecordsAreWrittenWithTheirSchemas(t *testing.T) {
 	u.wantWritten(u.edit(record(framed(union.ID, "\x02\x08Oslo")), "value", "Oslo", "Rome"), record(framed(union.ID, "\x02\x08Rome")))
 	proto := w.register("proto", subjects.Schema{Type: "PROTOBUF", Text: `syntax = "proto3"; message A { string city = 1; } message B { string city = 2; }`})
 	u.wantWritten(u.edit(record(framed(proto.ID, "\x02\x02\x12\x04Oslo")), "value", "Oslo", "Rome"), record(framed(proto.ID, "\x02\x02\x12\x04Rome")))
-	u.wantText(u.edit(record(framed(proto.ID, "\x00\x0a\x04Oslo\x48\x01")), "value", "Oslo", "Rome"), http.StatusOK, "more than your edit may change")
+	u.wantWritten(u.edit(record(framed(proto.ID, "\x00\x0a\x04Oslo\x48\x01")), "value", "Oslo", "Rome"), record(framed(proto.ID, "\x00\x0a\x04Rome\x48\x01")))
+	u.wantWritten(u.edit(record(framed(first.ID, "\x04a\xff")), "value", "61 ff", "62 ff"), record(framed(first.ID, "\x04b\xff")))
+
+	mixed := w.register("mixed", subjects.Schema{Text: orderSchema(cityField, `{"name":"m","type":{"type":"map","values":"null"}}`, `{"name":"n","type":["int","long"]}`, `{"name":"b","type":"bytes"}`)})
+	unsorted := record(framed(mixed.ID, "\x08Oslo\x04\x02z\x02a\x00\x02\x02\x089f3c"))
+	u.wantWritten(u.edit(unsorted, "value", "Oslo", "Rome"), record(framed(mixed.ID, "\x08Rome\x04\x02a\x02z\x00\x02\x02\x089f3c")))
+	u.click(u.see(fmt.Sprint("/topics/t/record?partition=0&offset=", unsorted.Offset), "has a union", "look like base64"), "Show the exact text", `"n":{"long":1}`)
 
 	_, ruled := w.fillSchemas()
 	u.wantText(u.edit(record(framed(ruled.ID, "\x08Oslo\x00")), "value", "Oslo", "Rome"), http.StatusUnprocessableEntity, "has rules, which the console does not run")

@@ -17,8 +17,12 @@ import (
 // The parameters keyas and valueas have one of these words, or the name of a format. They may be empty for asGuessed.
 const (
 	asGuessed = "guess"
+	asExact   = "exact" // as guessed, but data with a schema gets the text of schemas.Options.Exact
 	asStored  = "stored"
 )
+
+// isAutomatic reports whether a choice leaves it to the console to find the schema or format.
+func isAutomatic(chosen string) bool { return chosen == asGuessed || chosen == asExact }
 
 // chosenFormats says how keys and values are decoded.
 type chosenFormats struct{ key, value string }
@@ -26,7 +30,7 @@ type chosenFormats struct{ key, value string }
 func readFormats(query url.Values) (chosenFormats, error) {
 	c := chosenFormats{cmp.Or(query.Get("keyas"), asGuessed), cmp.Or(query.Get("valueas"), asGuessed)}
 	for _, name := range []string{c.key, c.value} {
-		if name != asGuessed && name != asStored && formats.Named(name) == nil {
+		if !isAutomatic(name) && name != asStored && formats.Named(name) == nil {
 			return c, fmt.Errorf("there is no format %.40q; choose one in the form of the tab Records", name)
 		}
 	}
@@ -48,7 +52,7 @@ func (v *visit) formatParams() []string {
 }
 
 func formatChoices() []choice {
-	list := []choice{{"", "guessed"}, {asStored, "stored"}}
+	list := []choice{{"", "guessed"}, {asExact, "exact"}, {asStored, "stored"}}
 	for _, f := range formats.All {
 		list = append(list, choice{f.Name, f.Label})
 	}
@@ -66,8 +70,8 @@ func (d *decoder) decodeAs(ctx context.Context, r *kgo.Record, chosen chosenForm
 }
 
 func (d *decoder) decodePartAs(ctx context.Context, r *kgo.Record, p recordPart, chosen string) (name schemaName) {
-	if chosen == asGuessed {
-		if name = d.decodePart(ctx, r, p); name.isSet() {
+	if isAutomatic(chosen) {
+		if name = d.decodePart(ctx, r, p, chosen); name.isSet() {
 			return name
 		}
 	}
@@ -76,7 +80,7 @@ func (d *decoder) decodePartAs(ctx context.Context, r *kgo.Record, p recordPart,
 		d.failure = formatError{fmt.Errorf("the %s at offset %d of partition %d: %w. Choose another format", p.name, r.Offset, r.Partition, err)}
 	}
 	if f != nil {
-		if *p.of(r), name.format = text, f.Label; chosen == asGuessed {
+		if *p.of(r), name.format = text, f.Label; isAutomatic(chosen) {
 			name.format += "?"
 		}
 	}
@@ -107,7 +111,7 @@ func decodeFormat(data []byte, chosen string) (f *formats.Format, text []byte, e
 	switch {
 	case data == nil || chosen == asStored:
 		return nil, nil, nil
-	case chosen == asGuessed:
+	case isAutomatic(chosen):
 		f, text = formats.Guess(data)
 		return f, text, nil
 	}

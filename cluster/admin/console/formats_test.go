@@ -57,7 +57,7 @@ func TestBinaryFormatsAreGuessedOrChosen(t *testing.T) {
 	}
 	u.wantWritten(u.edit(record(long, "\x81\xa1s\xa2no"), "value", "no", "yes"), record(long, "\x81\xa1s\xa3yes"))
 	u.wantWritten(u.edit(record(long, "v"), "key", "42", "43"), record(long[:7]+"\x2b", "v"))
-	u.wantText(u.edit(record(long, "\x82\xa1b\xc4\x01\xff\xa1s\xa2no"), "value", "no", "yes"), http.StatusOK, "more than your edit may change")
+	u.wantWritten(u.edit(record(long, "\x82\xa1b\xc4\x01\xff\xa1s\xa2no"), "value", "no", "yes"), record(long, "\x82\xa1b\xc4\x01\xff\xa1s\xa3yes"))
 	u.wantText(u.edit(record(long, "v"), "key", "42", "x"), http.StatusUnprocessableEntity, "key: it is no int64: want a whole number")
 
 	w.commit(hostileGroup, "t", 3)

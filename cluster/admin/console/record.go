@@ -116,7 +116,7 @@ func (v *visit) describeRecord(ctx context.Context, r *storedRecord) ([4]*conten
 	if err != nil {
 		return [4]*content{}, err
 	}
-	d := v.newDecoder(r.Topic, false) // one that was used before does not remember why it lacks a schema
+	d := v.newDecoder(r.Topic) // one that was used before does not remember why it lacks a schema
 	storedKey, storedValue := r.Key, r.Value
 	names := d.decodeAs(ctx, r.Record, chosen)
 	key, value := newDataView(r.Key, storedKey, nil), newDataView(r.Value, storedValue, v.filterLinks(r.Topic))
@@ -124,6 +124,8 @@ func (v *visit) describeRecord(ctx context.Context, r *storedRecord) ([4]*conten
 	labels := v.labelSchemas(ctx, d, []schemaName{names.key, names.value})
 	key.setLabel(labels[names.key])
 	value.setLabel(labels[names.value])
+	v.addWarnings(key, d, r.Record, keyPart)
+	v.addWarnings(value, d, r.Record, valuePart)
 	headers := newTable("It has none.", "Name", "Value", "")
 	q := readTableQuery(v.r.URL, "headers")
 	for i, h := range r.Headers {
@@ -137,6 +139,16 @@ func (v *visit) describeRecord(ctx context.Context, r *storedRecord) ([4]*conten
 		}},
 		{Data: key}, {Data: value}, {Table: headers},
 	}, nil
+}
+
+// addWarnings says what the decoded text of a part hides, and offers the text that shows it.
+func (v *visit) addWarnings(view *dataView, d *decoder, r *kgo.Record, p recordPart) {
+	for _, warning := range d.warnings[p.name] {
+		view.Warnings = append(view.Warnings, "Note: "+warning.Error()+".")
+		if warning.Reason.NeedsExact() {
+			view.ExactURL = recordURL("record", r.Topic, r.Partition, r.Offset, append(v.formatParams(), p.name+"as", asExact)...)
+		}
+	}
 }
 
 // chosenHeader returns the header whose number, from 0, is in the URL.

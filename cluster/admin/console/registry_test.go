@@ -29,7 +29,7 @@ func TestPagesSayWhyThereIsNoRegistry(t *testing.T) {
 			requests++
 			return c.status, []byte(c.body), c.err
 		}}
-		d := s.newDecoder("t", false)
+		d := s.newDecoder("t")
 		v := &visit{session: s}
 		for range 2 { // the decoder pauses after the first record
 			const value = "\x00\x00\x00\x00\x07\x08Oslo"

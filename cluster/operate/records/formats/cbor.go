@@ -85,3 +85,50 @@ func toCBOR(value any) any {
 	}
 	return value
 }
+
+// The first byte of a value has its major type in the upper three bits.
+const (
+	cborTypeBits = 0xe0
+	cborArray    = 0x80
+	cborMap      = 0xa0
+	cborTag      = 0xc0
+	cborBreak    = 0xff // ends a container that has no count
+)
+
+// skipCBORHead skips the first byte of a value, and the number of 1 to 8 bytes that it may announce.
+func skipCBORHead(data []byte) []byte {
+	if size := data[0] &^ cborTypeBits; size >= 24 && size <= 27 {
+		return data[1+1<<(size-24):]
+	}
+	return data[1:]
+}
+
+func splitCBOR(data []byte) (c container, ok bool) {
+	rest := data
+	for rest[0]&cborTypeBits == cborTag {
+		rest = skipCBORHead(rest)
+	}
+	c.tags = data[:len(data)-len(rest)]
+	c.isMap = rest[0]&cborTypeBits == cborMap
+	if !c.isMap && rest[0]&cborTypeBits != cborArray {
+		return c, false
+	}
+	decoder, err := cborDecoder()
+	for rest = skipCBORHead(rest); err == nil && len(rest) > 0 && rest[0] != cborBreak; {
+		before := rest
+		rest, err = decoder.UnmarshalFirst(before, new(cbor.RawMessage))
+		c.items = append(c.items, before[:len(before)-len(rest)])
+	}
+	return c, err == nil
+}
+
+// cborHeader writes the count as a number, whose major type is 0, and then sets the type.
+func cborHeader(c container) []byte {
+	header, _ := cbor.Marshal(c.count()) // every number has an encoding
+	if c.isMap {
+		header[0] |= cborMap
+	} else {
+		header[0] |= cborArray
+	}
+	return header
+}

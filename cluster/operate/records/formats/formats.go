@@ -3,7 +3,8 @@
 // which one it has, so [Guess] can be wrong.
 //
 // Numbers, MessagePack and CBOR become JSON. What JSON lacks becomes a string: bytes in base64, times
-// as in RFC 3339, keys that are no strings, NaN and the infinities. Encoding does not turn those back.
+// as in RFC 3339, keys that are no strings, NaN and the infinities. Encoding does not turn those back,
+// but [Format.Edit] keeps those that the user has not changed.
 package formats
 
 import (

@@ -51,6 +51,26 @@ func TestFormatsAreDecodedGuessedAndEncoded(t *testing.T) {
 	}
 }
 
+func TestAnEditKeepsTheTypesOfOtherValues(t *testing.T) {
+	for _, c := range []struct {
+		format                       *Format
+		data, old, replacement, want string
+	}{
+		{MessagePack, "8401c401ff02d6ff0000003c03ca3dcccccd04c3", "true", `false, "n": 1`, "8501c401ff02d6ff0000003c03ca3dcccccd04c2a16e01"},
+		{MessagePack, "93c3c401ff92c401fe01", `true,"/w==",`, `"/w==",true,7,`, "94c401ffc30792c401fe01"},
+		{MessagePack, "92c392c401fe01", "1", "2", "92c392c401fe02"},
+		{MessagePack, "8201c3a131c2", "true", "false", ""},
+		{CBOR, "d9d9f7bf01c24901000000000000000002c11a514b67b003f5ff", "true", "[]", "d9d9f7a301c24901000000000000000002c11a514b67b00380"},
+		{CBOR, "83f97e0041ffd8206161", `"NaN",`, "", "8241ffd8206161"},
+	} {
+		data, _ := hex.DecodeString(c.data)
+		text, _ := c.format.Decode(data)
+		if got, err := c.format.Edit(data, bytes.Replace(text, []byte(c.old), []byte(c.replacement), 1)); hex.EncodeToString(got) != c.want {
+			t.Errorf("%s: got %x (%v), want %s", text, got, err, c.want)
+		}
+	}
+}
+
 func TestErrorsNameTheCause(t *testing.T) {
 	for _, c := range []struct {
 		convert  func([]byte) ([]byte, error)
@@ -88,6 +108,11 @@ func FuzzFormats(f *testing.F) {
 		for _, format := range All {
 			if text, err := format.Decode(in); err == nil && (format != UUID && !json.Valid(text) || len(text) > 40*len(in)) {
 				t.Errorf("as %s, the text is %s; want short JSON", format.Name, text)
+			}
+			if data, err := format.Edit(in, []byte(`[{"a":1},[2]]`)); err == nil {
+				if _, err := format.Decode(data); err != nil {
+					t.Errorf("after an edit it is %x, but %v", data, err)
+				}
 			}
 			if data, err := format.Encode(in); err == nil && len(data) <= MaxBytes {
 				if _, err := format.Decode(data); err != nil {

@@ -96,3 +96,25 @@ func appendMessagePack(out []byte, value any) []byte {
 	out, _ = msgp.AppendIntf(out, value) // it knows all plain values of parseJSON
 	return out
 }
+
+func splitMessagePack(data []byte) (c container, ok bool) {
+	c.isMap = msgp.NextType(data) == msgp.MapType
+	readHeader := msgp.ReadArrayHeaderBytes
+	if c.isMap {
+		readHeader = msgp.ReadMapHeaderBytes
+	}
+	_, rest, err := readHeader(data)
+	for err == nil && len(rest) > 0 {
+		before := rest
+		rest, err = msgp.Skip(before)
+		c.items = append(c.items, before[:len(before)-len(rest)])
+	}
+	return c, err == nil
+}
+
+func messagePackHeader(c container) []byte {
+	if c.isMap {
+		return msgp.AppendMapHeader(nil, uint32(c.count()))
+	}
+	return msgp.AppendArrayHeader(nil, uint32(c.count()))
+}
