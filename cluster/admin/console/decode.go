@@ -104,7 +104,7 @@ func (s *session) takeDecoder(topic string) (_ *decoder, release func()) {
 	if !ok || d.topic != topic || time.Since(d.began) > maxDecoderAge {
 		d = s.newDecoder(topic)
 	}
-	d.failure, d.doubt = nil, nil
+	d.failure = nil // doubt stays, like the missing schema that it explains
 	return d, func() { s.decoders.Put(d) }
 }
 

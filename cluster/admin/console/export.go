@@ -191,6 +191,9 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 		// The file must not seem complete without a record whose fields could not be read.
 		if len(e.filter.Where) > 0 && !errors.As(d.failure, new(formatError)) {
 			err = cmp.Or(err, d.failure)
+			if err == nil && d.doubt != nil && e.isUndecoded(r, valuePart, names.value) {
+				err = fmt.Errorf("the filter cannot read offset %d of partition %d: %w", r.Offset, r.Partition, d.doubt)
+			}
 		}
 		if err = cmp.Or(err, ctx.Err()); err != nil || !e.filter.MatchesWithin(ctx, r) && !matchesAsStored(ctx, &e.filter, r, names, key, value) {
 			return err == nil

@@ -102,3 +102,15 @@ func TestRecordsAreFilteredAndShownByField(t *testing.T) {
 	}
 	u.lack(u.see("/topics/avro/export?where=city%3DOslo&format=JSON+Lines", `"offset":0`), `"offset":1`, "city")
 }
+
+func TestASearchSaysWhatItCouldNotLookAt(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 1, 1)
+	w.produce(&kgo.Record{Topic: "t", Value: []byte(`{"data":{"status":"PAID"}}`)}, &kgo.Record{Topic: "t"})
+	search := func(where string) string { return withQuery("/topics/t/records", "where", where) }
+	u.lack(u.see(search("data.status = FAILED"), "No record matches."), "searched record", "not JSON", "could not decode")
+	u.see(search("status = FAILED"), "Did you mean data.status?")
+	w.produce(&kgo.Record{Topic: "t", Value: []byte("text")}, &kgo.Record{Topic: "t", Value: framed(77, "\x08Oslo")})
+	u.see(search("data.status = FAILED"), "values that are not JSON", "a schema that the registry lacks")
+}

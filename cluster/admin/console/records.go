@@ -41,6 +41,7 @@ type recordList struct {
 	Query    string // of the list, for the rows that the script opens
 	Paths    string // of Columns, as the parameter columns takes them
 	shown    string // the columns that the next step must keep; "": it may choose them
+	seen     string // see searchSurvey
 }
 
 // ValueSpan returns how many columns the value of a row without cells takes.
@@ -307,6 +308,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	defer turn.release()
 	d, release := v.takeDecoder(topic)
 	defer release()
+	survey := v.newSurvey(&q, d)
 	wanted := []byte(v.param("value"))
 	b.match = func(r *kgo.Record) *recordRow {
 		if ctx.Err() != nil { // an expression may take long for a large batch
@@ -315,6 +317,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 		size := len(r.Key) + len(r.Value)
 		key, value := r.Key, r.Value
 		names := d.decodeAs(ctx, r, q.formats)
+		survey.add(r, names)
 		if !q.filter.MatchesWithin(ctx, r) && !matchesAsStored(ctx, &q.filter, r, names, key, value) {
 			columns.passOver(r.Value)
 			return nil
@@ -343,7 +346,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	if notes = slices.Concat(notes, failures, v.decodingNotes(d.failure)); !isOrdered && !b.isSearch {
+	if notes = slices.Concat(notes, failures, survey.notes(), v.decodingNotes(d.failure)); !isOrdered && !b.isSearch {
 		notes = append(notes, "There was not time to read all partitions, so records of the next page may belong before these.")
 	}
 	for i := range rows {
@@ -351,7 +354,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	}
 	v.labelRows(ctx, d, rows)
 	columns.finish(rows)
-	list := &recordList{Rows: rows, Empty: "There are no records here."}
+	list := &recordList{Rows: rows, Empty: "There are no records here.", seen: survey.seen()}
 	v.describeColumns(list, columns, b.isSearch)
 	v.describeOpening(list, columns)
 	if v.param("live") != "" && b.isBackward {
@@ -364,6 +367,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	} else {
 		v.describePage(list, b, position, total)
 	}
+	list.Empty = survey.withHints(list.Empty)
 	return &content{Notes: notes, Records: list}, nil
 }
 
@@ -372,7 +376,7 @@ func (v *visit) describeTail(list *recordList, b *browse, ends cursor) {
 	if left := b.left(); left > 0 && v.param("after") != "" {
 		list.Status = "Live; " + counted(left, "record") + " of the last second " + plural.Pick(left, "was", "were") + " passed over"
 	}
-	list.Tail = changeParams(v.r.URL, "after", v.encodeCursor(ends), "shown", list.shown)
+	list.Tail = changeParams(v.r.URL, "after", v.encodeCursor(ends), "shown", list.shown, "seen", list.seen)
 }
 
 func (v *visit) describePage(list *recordList, b *browse, position cursor, total int64) {
@@ -390,7 +394,7 @@ func (v *visit) describePage(list *recordList, b *browse, position cursor, total
 	}
 	left := b.left()
 	if left > 0 {
-		more.URL = changeParams(v.r.URL, "cursor", v.encodeCursor(position), "shown", list.shown)
+		more.URL = changeParams(v.r.URL, "cursor", v.encodeCursor(position), "shown", list.shown, "seen", list.seen)
 	}
 	if b.isSearch {
 		list.Status = fmt.Sprintf("Searched %s of %s", formatCount(total-left), counted(total, "record"))

@@ -17,6 +17,7 @@
 //
 //   - a text is not JSON: it matches no filter, not even one with "absent";
 //   - an object has a name twice: the first field counts;
-//   - a path with [*] leads to several values: a condition holds if it holds for one of them;
+//   - a path with [*] leads to several values: a condition holds if it holds for one of them. So
+//     "absent" needs an item that lacks the rest of the path;
 //   - a number has more digits than a float64: it is compared exactly.
 package fields

@@ -13,7 +13,7 @@ import (
 )
 
 const order = `{"id":"007","note":"a \"b\" }","st\u0061te":"l\u0061te", "big":12345678901234567891,"count":"42","gone":null,"ok":true,
-	"time":"2026-12-20T10:00:00Z","a.b":{"":1},"twice":1,"twice":2,
+	"time":"2026-12-20T10:00:00Z","a.b":{"":1},"price":"12.50","hex":"1e3","local":"2026-12-20 12:00:00.25+0200","twice":1,"twice":2,
 	"data" : {"status":"FAILED","amount":100.50,"none":[],"items":[{"sku":"A","tags":["x"]},{"sku":"B","tags":["y","z"]}]}}`
 
 var matching = []string{
@@ -21,12 +21,16 @@ var matching = []string{
 	"id = 007", "count >= 42", "count < 100", "big > 12345678901234567890", "gone = null", "gone present", "missing absent", "ok = true", "state = late",
 	`note = "a \"b\" }"`, "note contains b", "state contains lat", "time > 2026-12-20T09:59", `"a.b"."" = 1`, "twice = 1", ". present",
 	"data.items[1].sku = B", "data.items[*].sku = B", "data.items[*].tags[*] = z", "data.none[*] absent", "data.none[0] absent", "id.x absent", "data != 1",
+	"data.items[*].tags[1] absent", "price = 12.5", "count = 42.0", "time = 2026-12-20T12:00+02:00", `time = "2026-12-20 11:00:00.000+01:00"`,
+	"time > 2026-12-20T11:00+02:00", "time < 2026-12-20T10:00:00.5Z", `time < "2026-12-20 11:00"`, "local > 2026-12-20T11:59", "local < 2026-12-20T10:01Z", "time > 2026-12",
 }
 
 var notMatching = []string{
 	"status = FAILED", "data.status = failed", "data.status = FAIL", "data.status = FAILED and ok = false", "data.amount > 100.5", `data.amount = "100.50"`,
 	"id = 7", "big = 12345678901234567890", "gone absent", `gone = "null"`, "missing != 1", "missing < 1", "note > 1", "data.amount < x", "ok contains true",
 	"twice = 2", "data.items[0].sku = B", "data.items[2] present", "data.items.sku present", "data[0] present", "data.none = []", "data.items[*].sku absent",
+	"data.none[*].sku absent", "missing[*].sku absent", `price = "12.5"`, "price != 12.5", "hex = 1000", "count = 042",
+	"time != 2026-12-20T10:00Z", "time > 2026-12-20T09:00-02:00", "note > 2026-12-20T10:00Z",
 }
 
 func TestConditions(t *testing.T) {
@@ -34,6 +38,24 @@ func TestConditions(t *testing.T) {
 		f, err := Parse(text)
 		if want := slices.Contains(matching, text); err != nil || f.Matches([]byte(order)) != want {
 			t.Errorf("%s: matches is not %v (%v)", text, want, err)
+		}
+	}
+}
+
+func TestASurveyNamesConditionsThatCannotHold(t *testing.T) {
+	for text, want := range map[string]string{
+		"data.status = PAID and late present": "",
+		"ok = true and Status = FAILED":       "No searched record has the field Status. Did you mean data.status?",
+		"big > 2026-12-20":                    `can big be compared with "2026-12-20"`,
+		"data.items[*].tags = x":              "can data.items[*].tags be compared",
+	} {
+		f, _ := Parse(text)
+		s := NewSurvey(f)
+		for _, value := range [][]byte{[]byte(order), nil, []byte(`{"cut":`), []byte(`{"late":1}`)} {
+			s.Add(value)
+		}
+		if got := strings.Join(s.Hints(), " "); !strings.Contains(got, want) || want == "" && got != "" || s.NotJSON != 1 {
+			t.Errorf("%s: got %q, and %d texts that are not JSON; want %q, and 1", text, got, s.NotJSON, want)
 		}
 	}
 }
@@ -147,12 +169,19 @@ func FuzzFilter(f *testing.F) {
 		if again, err := Parse(filter.String()); len(filter.String()) <= MaxBytes && (err != nil || !reflect.DeepEqual(again, filter)) {
 			t.Errorf("%s is read back as %s, %v", filter, again, err)
 		}
+		survey := NewSurvey(filter)
+		survey.Add(value)
+		survey.Hints()
 		got, want := filter.Matches(value), true
 		if !isJSON {
 			return
 		}
 		for _, c := range filter {
-			want = want && slices.ContainsFunc(modelValues(value, c.path), func(v string) bool { return c.accepts([]byte(v)) }) != (c.operator == absent)
+			if items, rest := c.path.cutAtItems(); c.operator == absent {
+				want = want && slices.ContainsFunc(modelValues(value, items), func(v string) bool { return modelValues([]byte(v), rest) == nil })
+			} else {
+				want = want && slices.ContainsFunc(modelValues(value, c.path), func(v string) bool { return c.accepts([]byte(v)) })
+			}
 		}
 		if got != want {
 			t.Errorf("%s: matches is %v, want %v", filter, got, want)

@@ -17,6 +17,8 @@ type Condition struct {
 	isQuoted bool // the operand stands only for a string
 	isNumber bool // the operand is a word, and number has its value
 	number   number
+	isTime   bool // moment has the value of the operand
+	moment   moment
 }
 
 type operator uint8
@@ -41,6 +43,7 @@ func newCondition(path Path, op operator, operand string, isQuoted bool) Conditi
 	if !isQuoted {
 		c.number, c.isNumber = parseNumber(c.operand)
 	}
+	c.moment, c.isTime = parseMoment(c.operand)
 	return c
 }
 
@@ -89,29 +92,32 @@ func (f Filter) Matches(text []byte) bool {
 
 func (c *Condition) holdsIn(text []byte) bool {
 	// Most texts lack the operand altogether, and a search for bytes is the fastest way to tell.
-	isLiteral := c.operator == contains || c.operator == equal && !c.isNumber
+	isLiteral := c.operator == contains || c.operator == equal && !c.isNumber && !c.moment.hasOffset
 	if isLiteral && !bytes.Contains(text, c.operand) && bytes.IndexByte(text, '\\') < 0 {
 		return false
 	}
-	return c.path.hasValue(text, skipSpace(text, 0), c.accepts) != (c.operator == absent)
+	at := skipSpace(text, 0)
+	if c.operator != absent {
+		return c.path.hasValue(text, at, c.accepts)
+	}
+	items, rest := c.path.cutAtItems()
+	if len(items) == 0 {
+		return rest.Find(text) == nil
+	}
+	return items.hasValue(text, at, func(item []byte) bool { return rest.Find(item) == nil })
 }
 
 func (c *Condition) accepts(value []byte) bool {
 	switch c.operator {
-	case present, absent:
+	case present:
 		return true
 	case contains:
 		return value[0] == '"' && bytes.Contains(Unquote(value), c.operand)
 	case equal, notEqual:
 		return c.equals(value) == (c.operator == equal)
 	}
-	var order int
-	if c.isNumber {
-		n, ok := parseNumber(Unquote(value)) // Protobuf's JSON has 64-bit numbers as strings
-		if order = n.compare(c.number); !ok {
-			return false
-		}
-	} else if order = bytes.Compare(Unquote(value), c.operand); value[0] != '"' {
+	order, ok := c.compare(value)
+	if !ok {
 		return false
 	}
 	if order == 0 {
@@ -123,7 +129,7 @@ func (c *Condition) accepts(value []byte) bool {
 func (c *Condition) equals(value []byte) bool {
 	switch {
 	case value[0] == '"':
-		return bytes.Equal(Unquote(value), c.operand)
+		return c.equalsString(Unquote(value))
 	case c.isQuoted || value[0] == '{' || value[0] == '[':
 		return false
 	case c.isNumber:
@@ -131,4 +137,34 @@ func (c *Condition) equals(value []byte) bool {
 		return ok && n.compare(c.number) == 0
 	}
 	return bytes.Equal(value, c.operand)
+}
+
+func (c *Condition) equalsString(text []byte) bool {
+	switch {
+	case bytes.Equal(text, c.operand):
+		return true
+	case c.moment.hasOffset:
+		m, ok := parseMoment(text)
+		return ok && m.compare(c.moment) == 0
+	case c.isNumber && isPlainDecimal(text) && isPlainDecimal(c.operand):
+		n, ok := parseNumber(text)
+		return ok && n.compare(c.number) == 0
+	}
+	return false
+}
+
+// compare returns the order of a value and the operand, if they have one.
+func (c *Condition) compare(value []byte) (order int, ok bool) {
+	text := Unquote(value) // Protobuf's JSON has 64-bit numbers as strings
+	if c.isNumber {
+		n, ok := parseNumber(text)
+		return n.compare(c.number), ok
+	}
+	if c.isTime {
+		// The order of texts would ignore an offset.
+		if m, ok := parseMoment(text); ok || c.moment.hasOffset {
+			return m.compare(c.moment), ok
+		}
+	}
+	return bytes.Compare(text, c.operand), value[0] == '"'
 }

@@ -86,3 +86,11 @@ func (n number) compare(other number) int {
 	}
 	return n.sign * cmp.Compare(len(a), len(b))
 }
+
+// isPlainDecimal reports whether a number is written as amounts are. In a string, 007 and 1e3 are
+// more likely ids, which must not equal 7 and 1000.
+func isPlainDecimal(text []byte) bool {
+	digits := bytes.TrimPrefix(text, []byte("-"))
+	hasLeadingZero := len(digits) > 1 && digits[0] == '0' && digits[1] != '.'
+	return !hasLeadingZero && !bytes.ContainsAny(text, "eE")
+}

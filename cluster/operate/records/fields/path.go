@@ -119,3 +119,13 @@ func findField(text []byte, at int, wanted string) int {
 		at = nextItem(text, valueAt)
 	}
 }
+
+// cutAtItems cuts the path after the last [*] that further steps follow. items is empty if there is none.
+func (p Path) cutAtItems() (items, rest Path) {
+	for end := len(p) - 1; end > 0; end-- {
+		if p[end-1].index == anyItem {
+			return p[:end], p[end:]
+		}
+	}
+	return nil, p
+}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -121,6 +122,7 @@ type consumeRun struct {
 	limit         int               // of records; 0: no limit
 	lastCount     int               // how many of the last records to print; 0: all
 	filter        records.Filter
+	survey        *fields.Survey   // of the values that the filter has got
 	noteSchemas   func()           // tells the user once that --where needs --decode; nil: there is no need
 	keyToFind     []byte           // read only the partition of this key; nil: all partitions
 	partitioner   string           // by which the partition is chosen
@@ -224,6 +226,7 @@ func (r *consumeRun) do(c *cli.Context) error {
 	if err := r.sink.finish(); err != nil {
 		return err
 	}
+	r.noteSurvey(c)
 	fmt.Fprintln(c.App.ErrWriter, plural.Count(r.printed, "record"))
 	if incomplete && !r.interrupted && (r.limit == 0 || r.printed < r.limit) {
 		return exit.Refuse("these are not all records, since partitions have no leader")
@@ -249,6 +252,7 @@ func newConsumeRun(c *cli.Context, topics []string, now time.Time) (*consumeRun,
 	if run.filter, err = readFilter(c); err != nil {
 		return nil, err
 	}
+	run.survey = fields.NewSurvey(run.filter.Where)
 	run.partitioner = strings.ToLower(c.String("partitioner"))
 	if run.keyToFind, err = readKeyToFind(c, run.filter, len(run.topics)); err != nil {
 		return nil, err
@@ -511,10 +515,7 @@ func (r *consumeRun) pass(ctx context.Context, fetches kgo.Fetches) (committable
 			return committable, true
 		}
 		committable = append(committable, record)
-		if isControl || !r.filter.Matches(record) {
-			if !isControl && r.noteSchemas != nil && r.schemas == nil && len(record.Value) >= 5 && record.Value[0] == 0 {
-				r.noteSchemas()
-			}
+		if isControl || !r.matches(record) {
 			continue
 		}
 		r.sink.add(record)

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -57,6 +59,25 @@ func readWhere(c *cli.Context) (all fields.Filter, _ error) {
 		return nil, fmt.Errorf("--where: all together may have %d conditions; leave some out", fields.MaxConditions)
 	}
 	return all, nil
+}
+
+// matches reports whether a record passes the filter, and keeps track of why it may not.
+func (r *consumeRun) matches(record *kgo.Record) bool {
+	r.survey.Add(record.Value)
+	if r.noteSchemas != nil && r.schemas == nil && len(record.Value) >= 5 && record.Value[0] == 0 {
+		r.noteSchemas()
+	}
+	return r.filter.Matches(record)
+}
+
+// noteSurvey says at the end of a run why --where may have missed records.
+func (r *consumeRun) noteSurvey(c *cli.Context) {
+	if n := r.survey.NotJSON; n > 0 {
+		output.PrintNote(c, "note: --where has passed over %s that %s neither JSON nor decoded to it", plural.Count(n, "value"), plural.Pick(n, "was", "were"))
+	}
+	for _, hint := range r.survey.Hints() {
+		output.PrintNote(c, "note: --where: %s", hint)
+	}
 }
 
 // readKeyToFind checks --partitioner, and returns the key whose partition is to be read. It returns

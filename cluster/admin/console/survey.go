@@ -1,0 +1,75 @@
+package console
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
+)
+
+// searchSurvey collects why a search may miss records that the user expects.
+type searchSurvey struct {
+	query        *recordQuery
+	decoder      *decoder
+	fields       *fields.Survey
+	hasUndecoded bool
+}
+
+// newSurvey goes on from the parameter seen, which the earlier steps of the search have set.
+func (v *visit) newSurvey(q *recordQuery, d *decoder) *searchSurvey {
+	s := &searchSurvey{query: q, decoder: d, fields: fields.NewSurvey(q.filter.Where)}
+	s.fields.Seen, _ = strconv.ParseUint(v.param("seen"), 16, 64) // 0 in the first step
+	return s
+}
+
+// add is called with each record after it was decoded.
+func (s *searchSurvey) add(r *kgo.Record, names recordSchemas) {
+	filter := &s.query.filter
+	if filter.Key != nil && s.query.isUndecoded(r, keyPart, names.key) {
+		s.hasUndecoded = true
+	}
+	if (filter.Value != nil || len(filter.Where) > 0) && s.query.isUndecoded(r, valuePart, names.value) {
+		s.hasUndecoded = true
+	} else {
+		s.fields.Add(r.Value)
+	}
+}
+
+// isUndecoded reports whether a part seems to name a schema, and the console has failed to decode it.
+func (q *recordQuery) isUndecoded(r *kgo.Record, p recordPart, name schemaName) bool {
+	if name.isSet() || *p.of(r) == nil || !isAutomatic(q.formats.of(p)) {
+		return false
+	}
+	id, guid := p.withSchemaHeader(r).SchemaID()
+	return id != 0 || guid != ""
+}
+
+// notes have no counts, so that the script shows those of all steps only once.
+func (s *searchSurvey) notes() (notes []string) {
+	const undecoded = "The search could not decode some data, and may have missed matches in it"
+	switch {
+	case !s.hasUndecoded:
+	case s.decoder.doubt != nil:
+		notes = append(notes, undecoded+": "+s.decoder.doubt.Error())
+	case s.decoder.failure != nil: // it has its own note
+		notes = append(notes, undecoded+".")
+	default:
+		notes = append(notes, undecoded+": it seems to name a schema that the registry lacks, or that it does not fit.")
+	}
+	if s.fields.NotJSON > 0 {
+		notes = append(notes, `Where has passed over values that are not JSON. "Value contains" searches these too.`)
+	}
+	return notes
+}
+
+// seen returns the parameter for the next step.
+func (s *searchSurvey) seen() string {
+	return strings.TrimPrefix(strconv.FormatUint(s.fields.Seen, 16), "0")
+}
+
+// withHints adds to the text of an empty list. Unlike a note, each step replaces that text.
+func (s *searchSurvey) withHints(empty string) string {
+	return strings.Join(append([]string{empty}, s.fields.Hints()...), " ")
+}
