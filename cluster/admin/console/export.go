@@ -185,6 +185,9 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 	decodeForSearch := v.searchDecoder(ctx, d, e, format, decodes)
 	sc := &scanner{session: v.session, topic: e.topic, isCommitted: e.isCommitted, findsOutcomes: format == decodedLines}
 	visit := func(r *kgo.Record) bool {
+		if !e.isInTime(r) {
+			return true
+		}
 		key, value := r.Key, r.Value
 		d.failure = nil
 		names := decodeForSearch(r)

@@ -114,3 +114,29 @@ func TestASearchSaysWhatItCouldNotLookAt(t *testing.T) {
 	w.produce(&kgo.Record{Topic: "t", Value: []byte("text")}, &kgo.Record{Topic: "t", Value: framed(77, "\x08Oslo")})
 	u.see(search("data.status = FAILED"), "values that are not JSON", "a schema that the registry lacks")
 }
+
+func TestARecordFromTheFutureDoesNotEndUntil(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 1, 1)
+	begin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	var records []*kgo.Record
+	for n := range 1000 {
+		records = append(records, &kgo.Record{Topic: "t", Timestamp: begin.Add(time.Duration(n) * time.Minute), Value: []byte("v")})
+	}
+	records[1].Timestamp = begin.AddDate(0, 0, 9)
+	w.produce(records...)
+	for _, c := range [][]string{
+		{"0:3 0:2 0:0", "until", "2026-01-01 00:04"},
+		{"0:600 0:601", "from", "2026-01-01 10:00", "until", "2026-01-01 10:02"},
+		{"0:999", "from", "999", "until", "2026-01-02"},
+	} {
+		query := withQuery("", c[1:]...)
+		if got := strings.Join(u.pageThrough("/topics/t/records"+query), " "); got != c[0] {
+			t.Errorf("%q finds %q, want %q", c[1:], got, c[0])
+		}
+		if got := strings.Count(u.do("/topics/t/export"+query+"&format=JSON+Lines", nil).body, "\n"); got != len(strings.Fields(c[0])) {
+			t.Errorf("the export of %q has %d lines, want the records %q", c[1:], got, c[0])
+		}
+	}
+}

@@ -85,6 +85,8 @@ type recordQuery struct {
 	isCommitted bool
 	formats     chosenFormats
 	flags       []string // of 'kraftgo consume' for the same
+	// beginsAtFixedTime is not set for a time ago, which moves on between the pages of a list.
+	beginsAtFixedTime bool
 }
 
 // queryParams are the parameters of a recordQuery.
@@ -100,6 +102,7 @@ func (v *visit) recordQuery() (q recordQuery, err error) {
 			return q, err
 		}
 		q.from, q.flags = &from, append(q.flags, flag("from", word))
+		q.beginsAtFixedTime = from.Kind == operate.AtTime && text[0] != '-'
 	}
 	if text := strings.TrimSpace(v.param("until")); text != "" {
 		until, word, err := parseReadPosition(text)
@@ -224,6 +227,13 @@ func (s *session) ranges(ctx context.Context, t kadm.TopicDetail, q recordQuery)
 		return found
 	}
 	froms, untils := locate(q.from, starts), locate(q.until, ends)
+	if q.endsAtTime() {
+		failures, err := s.passEarlierRecords(ctx, t, q.until.Value, untils, ends)
+		if err != nil {
+			return nil, nil, err
+		}
+		notes = append(notes, failures...)
+	}
 	var missing []int32
 	for _, p := range t.Partitions.Sorted() {
 		start, hasStart := starts.of(t.Topic, p.Partition)
@@ -311,7 +321,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	survey := v.newSurvey(&q, d)
 	wanted := []byte(v.param("value"))
 	b.match = func(r *kgo.Record) *recordRow {
-		if ctx.Err() != nil { // an expression may take long for a large batch
+		if !q.isInTime(r) || ctx.Err() != nil { // an expression may take long for a large batch
 			return nil
 		}
 		size := len(r.Key) + len(r.Value)

@@ -44,3 +44,7 @@ func ParseZonedTime(text string) (t time.Time, err error) {
 // zonedTime has groups for the date, the minute, the seconds, and the hours and minutes of the zone.
 // Go prints the name of the zone after its offset.
 var zonedTime = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:[.,]\d+)?)? ?(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?(?: [A-Z]{3,5})?)$`)
+
+// TimeLookAhead is how many offsets in a row must have no record from before a time, until a reader
+// assumes that none follows. Producers stamp records, so the times in a log need not rise.
+const TimeLookAhead = 50

@@ -61,7 +61,8 @@ A group goes on from its committed offsets, and --from is only for partitions wi
 the start offsets of a share group; without --from, its setting share.auto.offset.reset decides, which is the end by default.
 
 --until is the PLACE at which to end: the record there is not printed. With end, or with a time in the future, the run
-ends with the last record that the topic has when the command starts.
+ends with the last record that the topic has when the command starts. A time stands for the first record of that time or
+later in each partition. A note says if records with earlier times follow it.
 
 --key, --value and --header NAME=TEXT print only the records that match all of them. A key or header must be equal to
 the text, and a value must contain it. /EXPRESSION/ is a regular expression. With --partitioner, the command reads only the
@@ -213,6 +214,7 @@ func (r *consumeRun) do(c *cli.Context) error {
 		return err
 	}
 	defer r.sink.close()
+	r.noteEarlyEnd(ctx, c, s)
 	if r.lastCount > 0 {
 		if err := r.printLast(ctx, c, s, r.topics); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 )
@@ -17,10 +18,12 @@ type endOffsets struct {
 	at         map[string]map[int32]int64
 	next       map[operate.TopicPartition]int64 // where the run is in each partition
 	emptyPolls int                              // in a row
+	// lookAhead has the offsets right after those at which a time stops the run.
+	lookAhead map[operate.TopicPartition]offsetRange
 }
 
 func newEndOffsets() *endOffsets {
-	return &endOffsets{at: map[string]map[int32]int64{}, next: map[operate.TopicPartition]int64{}}
+	return &endOffsets{at: map[string]map[int32]int64{}, next: map[operate.TopicPartition]int64{}, lookAhead: map[operate.TopicPartition]offsetRange{}}
 }
 
 // findEndOffsets looks up the offset at which the run stops in each partition. It leaves out
@@ -64,6 +67,9 @@ func findEndOffsets(s *connection.Session, r *consumeRun) (*endOffsets, error) {
 	for topic, partitions := range r.readable {
 		out.at[topic] = map[int32]int64{}
 		for p := range partitions {
+			if stop := places[topic][p]; r.until.Kind == operate.AtTime && stop+1 < ends[topic][p] {
+				out.lookAhead[operate.TopicPartition{Topic: topic, Partition: p}] = offsetRange{stop, min(stop+records.TimeLookAhead, ends[topic][p])}
+			}
 			if end := min(ends[topic][p], places[topic][p]); begins[topic][p] < end {
 				out.at[topic][p], out.next[operate.TopicPartition{Topic: topic, Partition: p}] = end, begins[topic][p]
 			}
