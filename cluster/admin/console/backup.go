@@ -46,7 +46,7 @@ func problemURL(kind operate.ProblemKind) string {
 	return ""
 }
 
-func formatSecond(t time.Time) string { return t.UTC().Format(time.DateTime) }
+func formatSecond(t time.Time) string { return t.UTC().Format(time.DateTime) + "Z" }
 
 func timeCell(t time.Time) cell { return cell{Text: formatSecond(t), number: float64(t.UnixMilli())} }
 

@@ -46,7 +46,7 @@ func planMark(_ context.Context, v *visit, form url.Values) (*change, error) {
 	}
 	c.apply = func(ctx context.Context) error {
 		m, err := v.cluster.MarkPoint(ctx, name)
-		c.Done = fmt.Sprintf("The exact point %d of %s UTC has the mark %s.", m.Number, formatSecond(m.Time), name)
+		c.Done = fmt.Sprintf("The exact point %d of %s has the mark %s.", m.Number, formatSecond(m.Time), name)
 		return err
 	}
 	return c, nil
@@ -97,7 +97,7 @@ func planUndelete(ctx context.Context, v *visit, form url.Values) (*change, erro
 		flags = append(flags, flag("as", o.As))
 	}
 	c := &change{
-		summary: fmt.Sprintf("Topic %s will be made as %s was at its deletion at %s UTC, with its %s, its settings and the positions of its groups. It gets a new id, for which some clients need a restart. Its retention holds at once, also for records that have expired since.",
+		summary: fmt.Sprintf("Topic %s will be made as %s was at its deletion at %s, with its %s, its settings and the positions of its groups. It gets a new id, for which some clients need a restart. Its retention holds at once, also for records that have expired since.",
 			name, d.Topic, formatSecond(d.DeletedAt), counted(d.Partitions, "partition")),
 		button: "Undelete", Done: restoreBegun(name), next: backupURL, Command: v.command("topic undelete", []string{d.Topic}, flags...),
 		apply: func(ctx context.Context) error {
@@ -115,11 +115,11 @@ func restoreBegun(topic string) string {
 	return "The restore of topic " + topic + " has begun. The topic appears when it is complete."
 }
 
-const pointTimeHint = "-10m or -2d for a time ago, or a time in UTC such as 2026-12-20 10:00."
+const pointTimeHint = "-10m or -2d for a time ago, or a time such as 2026-12-20 10:00+01:00."
 
 func restoreFields(ctx context.Context, v *visit) ([]field, error) {
 	status, err := v.optionalBackupStatus(ctx)
-	at := field{Name: "at", Label: "As of the time", Example: "the newest point", Hint: pointTimeHint}
+	at := field{Name: "at", Label: "As of the time", Example: "the newest point", Kind: "time", Hint: pointTimeHint}
 	point := field{Name: "point", Label: "Or as of the mark", Hint: "The name of a mark, or the number of a point."}
 	if status.Oldest != nil {
 		at.Hint += " The oldest point is of " + formatSecond(status.Oldest.Time) + "."
@@ -166,9 +166,9 @@ func planRestore(ctx context.Context, v *visit, form url.Values) (*change, error
 			return nil, err
 		}
 		if status.Oldest != nil && o.At.Before(status.Oldest.Time) {
-			return nil, fmt.Errorf("the oldest point is of %s UTC: choose a later time", formatSecond(status.Oldest.Time))
+			return nil, fmt.Errorf("the oldest point is of %s: choose a later time", formatSecond(status.Oldest.Time))
 		}
-		when, flags = "the newest point at or before "+formatSecond(o.At)+" UTC", append(flags, flag("at", o.At.Format(time.RFC3339Nano)))
+		when, flags = "the newest point at or before "+formatSecond(o.At), append(flags, flag("at", o.At.Format(time.RFC3339Nano)))
 	}
 	return &change{
 		summary: fmt.Sprintf("Topic %s will be made as a copy of %s, from %s. The copy gets retention.ms=-1, and no offsets of groups. Topic %[2]s stays as it is.", o.As, topic, when),
@@ -268,7 +268,7 @@ func (s *session) reportDeletion(ctx context.Context, c *change, t kadm.TopicDet
 	defer cancel()
 	switch d, err := s.findDeleted(ctx, t.Topic, wire.TopicID(t.ID).String()); {
 	case d != nil:
-		c.Done, c.DoneLink = c.Done+" It can be brought back until "+formatSecond(d.KeptUntil)+" UTC.", link{Text: "Undelete", URL: undeleteURL(*d)}
+		c.Done, c.DoneLink = c.Done+" It can be brought back until "+formatSecond(d.KeptUntil)+".", link{Text: "Undelete", URL: undeleteURL(*d)}
 		if status, err := s.cluster.BackupStatus(ctx); err == nil && status.Trouble() != "" {
 			c.Done += " Its newest records may be lost, since " + status.Trouble() + "."
 		}

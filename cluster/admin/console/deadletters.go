@@ -139,7 +139,7 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 func resendFields(_ context.Context, v *visit) ([]field, error) {
 	fields := []field{{Name: "target", Label: "To the topic", Hint: "Every group that reads it gets the records. They keep their key, value and own headers, and get a new time."}}
 	if v.param("offset") == "" {
-		fields = append(fields, field{Name: "from", Label: "Letters from", Example: "start", Hint: positionHint}, field{Name: "until", Label: "Until", Example: "end"})
+		fields = append(fields, field{Name: "from", Label: "Letters from", Example: "start", Kind: "time", Hint: positionHint}, field{Name: "until", Label: "Until", Kind: "time", Example: "end"})
 	}
 	return fields, nil
 }

@@ -12,7 +12,7 @@ import (
 
 func resetFields(context.Context, *visit) ([]field, error) {
 	return []field{
-		{Name: "to", Label: "Go on from", Hint: positionHint},
+		{Name: "to", Label: "Go on from", Kind: "time", Hint: positionHint},
 		{Name: "topic", Label: "Topic", Example: "all in which the group has offsets"},
 		{Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 	}, nil

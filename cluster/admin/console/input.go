@@ -31,7 +31,7 @@ func parsePartition(text string) (partitions []int32, flags []string, _ error) {
 	return []int32{int32(n)}, []string{flag("partition", itoa(n))}, err
 }
 
-const positionHint = "start, end, offset:N, -10m or -2d for a time ago, or a time in UTC such as 2026-12-20 10:00."
+const positionHint = "start, end, offset:N, -10m or -2d for a time ago, or a time such as 2026-12-20 10:00+01:00."
 
 // leastPlainMillis is a day in 2001. A smaller number is hardly meant as milliseconds since 1970.
 const leastPlainMillis = 1e12
@@ -53,7 +53,7 @@ func parsePosition(text string) (p operate.Position, word string, err error) {
 	case err != nil:
 		err = fmt.Errorf("%w, and if it is an offset, offset:%d", err, n)
 	case n < leastPlainMillis:
-		err = fmt.Errorf("%d could be an offset or a time: write offset:%[1]d, or a time in UTC such as 2026-12-20 10:00", n)
+		err = fmt.Errorf("%d could be an offset or a time: write offset:%[1]d, or a time such as 2026-12-20 10:00+01:00", n)
 	}
 	return p, word, err
 }

@@ -64,13 +64,21 @@ func TestBrowserOpensRowsAndCopiesFromThem(t *testing.T) {
 	_, err := chromedp.Call(b.tab, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: "Asia/Tokyo"})
 	w.check(err)
 	b.open("/topics/t/records")
-	b.want("Time (Asia/Tokyo)", "2026-01-02 08:30:00.000")
+	b.want("Time (Asia/Tokyo)", "2026-01-02 08:30:00.000+09:00")
 	b.submit("#query form", values("from", "2026-01-02 09:00"))
 	if b.want("2026-01-02 09:30:00.000"); b.rows() != 1 || b.eval(`document.querySelector("[name=from]").value`) != "2026-01-02 09:00+09:00" {
 		t.Errorf("a local time leads to %s with %d records, want its zone in the URL, and one record", b.eval("location.href"), b.rows())
 	}
 	b.open("/topics/t/record?partition=0&offset=0")
 	b.want("Time (Asia/Tokyo)", "2026-01-02 08:30:00.000")
+	for _, text := range []string{b.eval(`document.querySelector("time").innerText.replace(":30:", ":31:")`), "2026-01-02 8:31"} {
+		b.open("/change/trim?topic=t")
+		b.want("without a zone is in Asia/Tokyo")
+		b.submit("#change form", values("until", text))
+		b.want("1 record will be deleted", "+09:00")
+	}
+	b.open("/topics/t/records?from=2026-01-02")
+	b.await(`document.querySelector("[name=from]").value == "2026-01-02 00:00Z"`)
 	b.open("/topics/t/records?live=1&where=n+%3D+2")
 	b.want("Waiting for records")
 	w.produce(&kgo.Record{Topic: "t", Timestamp: at.Add(2 * time.Hour), Value: []byte(`{"n":2,"m":"late"}`)}, &kgo.Record{Topic: "t", Value: []byte(`{"n":2,"m":"later"}`)})
@@ -79,7 +87,7 @@ func TestBrowserOpensRowsAndCopiesFromThem(t *testing.T) {
 	b.clickOn("[data-zone]", "Show UTC")
 	b.want("Time (UTC)", "2026-01-02 01:30:00.000")
 	b.open("/topics/t/records")
-	b.want("Time (UTC)", "2026-01-01 23:30:00.000", "Show local time")
+	b.want("Time (UTC)", "2026-01-01 23:30:00.000Z", "Show local time")
 
 	w.fillQueue()
 	w.produce(letter("jobs", 1, []byte("\x81\xa1s\xa6needle")))

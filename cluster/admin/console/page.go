@@ -96,7 +96,7 @@ type form struct {
 
 type field struct {
 	Name, Label, Hint, Value, Example string
-	Kind                              string // "" for text, or hidden, password, number, checkbox, textarea, document (a large textarea)
+	Kind                              string // "" for text, or hidden, password, number, time (it may have one), checkbox, textarea, document (a large textarea)
 	Options                           []string
 	Choices                           []choice // in place of Options, if their values are not their texts
 	Complete                          string   // for the attribute autocomplete

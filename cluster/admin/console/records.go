@@ -266,9 +266,9 @@ func recordsPage(v *visit) {
 		p.Actions = slices.Insert(p.Actions, 1, link{Text: "Export", URL: withParams(path+"/export", query...)})
 	}
 	f := &form{Action: path + "/records", IsQuery: true, Button: "Show", Fields: []field{
-		{Name: "where", Label: "Where", Example: "status = FAILED and data.amount > 100", Hint: "Where takes a field with =, !=, <, <=, >, >=, contains, present or absent."},
-		{Name: "from", Label: "From", Example: "newest", Hint: "From and Until take " + strings.Replace(positionHint, "in UTC", "in the zone of the column Time,", 1) + " A search tells upper from lower case, unless it is like /(?i)text/."},
-		{Name: "until", Label: "Until", Example: "end"}, {Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
+		{Name: "where", Label: "Where", Example: "status = FAILED and data.amount > 100", Hint: "Where takes a field with =, !=, <, <=, >, >=, contains, present or absent. A search tells upper from lower case, unless it is like /(?i)text/."},
+		{Name: "from", Label: "From", Kind: "time", Example: "newest", Hint: "From and Until take " + positionHint},
+		{Name: "until", Label: "Until", Kind: "time", Example: "end"}, {Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 		{Name: "key", Label: "Key is", Example: "text or /regex/"}, {Name: "value", Label: "Value contains", Example: "text or /regex/"},
 		{Name: "header", Label: "Header", Example: "name=text"}, {Name: "columns", Label: "Columns", Example: "id, data.status"},
 		{Name: "keyas", Label: "Key as", Choices: formatChoices()}, {Name: "valueas", Label: "Value as", Choices: formatChoices()},

@@ -53,7 +53,7 @@ func formatTime(millis int64) string {
 	if millis < 0 {
 		return "-"
 	}
-	return time.UnixMilli(millis).UTC().Format("2006-01-02 15:04:05.000")
+	return time.UnixMilli(millis).UTC().Format("2006-01-02 15:04:05.000Z")
 }
 
 // counted is like plural.Count, with commas between the thousands.

@@ -217,7 +217,7 @@ func planReplicas(ctx context.Context, v *visit, form url.Values) (*change, erro
 
 func trimFields(context.Context, *visit) ([]field, error) {
 	return []field{
-		{Name: "until", Label: "Delete the records before", Hint: positionHint},
+		{Name: "until", Label: "Delete the records before", Kind: "time", Hint: positionHint},
 		{Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 	}, nil
 }

@@ -25,29 +25,47 @@
   const localZone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const showsUTC = () => localStorage.getItem("zone") === "UTC";
 
-  /** Shows the times of records in the zone that the user has chosen. */
-  function showTimes() {
-    for (const time of findAll(document, "time")) {
+  /** Returns the offset of the chosen zone at a time, in minutes east of UTC. @param {Date} at */
+  const offsetAt = (at) => (showsUTC() ? 0 : -Math.round(at.getTimezoneOffset()));
+  /** @param {number} minutes */
+  const formatOffset = (minutes) => (minutes === 0 ? "Z" : `${minutes < 0 ? "-" : "+"}${new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16)}`);
+
+  /** Shows the times of records in the zone that the user has chosen. With its offset, a copied time means the same everywhere. */
+  function showTimes(page = document) {
+    for (const time of findAll(page, "time")) {
       const at = new Date((time.getAttribute("datetime") ?? "").replace(" ", "T"));
-      const shifted = new Date(at.getTime() - (showsUTC() ? 0 : at.getTimezoneOffset() * 60_000));
+      const shifted = new Date(at.getTime() + offsetAt(at) * 60_000);
       if (Number.isNaN(shifted.getTime())) continue; // the record has no time, or one after the year 9999
-      const text = shifted.toISOString().replace("T", " ").slice(0, -1);
+      const text = shifted.toISOString().replace("T", " ").slice(0, -1) + formatOffset(offsetAt(at));
       if (time.textContent !== text) time.textContent = text; // a change would end the user's selection
     }
-    const label = `Time (${showsUTC() ? "UTC" : localZone})`;
-    for (const heading of findAll(document, ":is(.records table, table:has(time)) th:first-child, .fact:has(time) .label")) (find(heading, "a") ?? heading).textContent = label;
-    const button = find(document, "[data-zone]");
+    const zone = showsUTC() ? "UTC" : localZone;
+    for (const name of findAll(page, "[data-zone-name]")) name.textContent = zone;
+    const label = `Time (${zone})`;
+    for (const heading of findAll(page, ":is(.records table, table:has(time)) th:first-child, .fact:has(time) .label")) (find(heading, "a") ?? heading).textContent = label;
+    const button = find(page, "[data-zone]");
     button?.replaceChildren(showsUTC() ? "Show local time" : "Show UTC");
     button?.toggleAttribute("hidden", localZone === "UTC");
   }
 
-  /** Adds the zone of the page to a time that the user has typed, since the server would take it for UTC. @param {HTMLElement} input */
-  function addZone(input) {
-    if (!(input instanceof HTMLInputElement) || input.value === input.defaultValue || showsUTC()) return;
-    const [, date, time = "00:00"] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))?$/.exec(input.value.trim()) ?? [];
-    const minutes = -new Date(`${date}T${time}`).getTimezoneOffset();
-    if (date === undefined || Number.isNaN(minutes)) return;
-    input.value = `${date} ${time}${minutes < 0 ? "-" : "+"}${new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16)}`;
+  /**
+   * Adds an offset to a time that has none, and returns any other text as it is. It must know all forms that the server does.
+   * @param {string} text
+   * @param {(at: Date) => number} offsetOf
+   */
+  function withOffset(text, offsetOf) {
+    const [, date, hour = "0", rest = ":00"] = /^(?:timestamp:)?(\d{4}-\d\d-\d\d)(?:(?:T| +)(\d\d?)(:\d\d(?::\d\d(?:[.,]\d+)?)?))?$/.exec(text.trim()) ?? [];
+    const time = hour.padStart(2, "0") + rest.replace(",", ".");
+    const at = new Date(`${date}T${time}`);
+    return date === undefined || Number.isNaN(at.getTime()) ? text : `${date} ${time}${formatOffset(offsetOf(at))}`;
+  }
+
+  /** @param {ParentNode} scope */
+  const timeInputs = (scope) => findAll(scope, "[data-time]").filter((e) => e instanceof HTMLInputElement);
+
+  /** Adds the chosen zone to the times that the user has typed, since the server would take them for UTC. @param {HTMLFormElement} form */
+  function addOffsets(form) {
+    for (const input of timeInputs(form)) input.value = withOffset(input.value, offsetAt);
   }
 
   /** Moves the parts that came late to their places. @param {Document} page */
@@ -112,6 +130,7 @@
       return;
     }
     showHeld(false);
+    showTimes(page);
     for (const part of findAll(document, "section[data-live]")) {
       const old = find(part, ".body");
       const body = find(page, `#${part.id} > .body`);
@@ -417,7 +436,7 @@
   document.addEventListener("submit", (event) => {
     if (event.target instanceof HTMLElement && event.target.matches("[data-live] .filter, .switch")) event.preventDefault(); // onInput has done it
     const action = event.target instanceof HTMLFormElement ? event.target.getAttribute("action") : null;
-    if (action?.endsWith("/records")) for (const input of findAll(document, ".query :is([name=from], [name=until])")) addZone(input);
+    if (event.target instanceof HTMLFormElement) addOffsets(event.target);
     if (action?.endsWith("/apply")) event.submitter?.setAttribute("disabled", "");
     if (action?.endsWith("/logout")) localStorage.removeItem(baseKey);
   });
@@ -429,6 +448,8 @@
     if (resumeSession()) return;
     placeLateParts(document);
     showTimes();
+    // A time that came in the URL was read as UTC, and must keep that meaning when the form is sent.
+    for (const input of timeInputs(document)) input.defaultValue = withOffset(input.defaultValue, () => 0);
     if (/[?&]done=/.test(location.search)) history.replaceState(null, "", location.href.replace(/done=\w+&?/, "").replace(/[?&]$/, ""));
     // A button gets no focus: a link of another site may have led here, and the next key would press it.
     const first = find(document, "#change .document") ?? find(document, "#change .fields :is(input:not([type=hidden]), textarea), .alone input");
