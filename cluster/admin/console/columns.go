@@ -78,6 +78,13 @@ func (c *fieldColumns) fill(row *recordRow, value []byte) {
 	case c.isKnown:
 		row.Cells = c.cells(value, false)
 	default:
+		// This needs the whole value, since the operation is at its end. An event without a row, such
+		// as a truncation, says too little about the columns.
+		if paths := envelopeColumns(value); len(paths) > 1 {
+			c.paths, c.isKnown = paths, true
+			row.Cells = c.cells(value, false)
+			return
+		}
 		row.head, row.isHeadCut = bytes.Clone(value[:min(len(value), c.headBytes)]), len(value) > c.headBytes
 	}
 }
@@ -91,6 +98,10 @@ func (c *fieldColumns) passOver(value []byte) {
 
 func (c *fieldColumns) cells(value []byte, isCut bool) (out []snippet) {
 	for _, path := range c.paths {
+		if old := deletedField(value, path); !isNullOrMissing(old) {
+			out = append(out, snippet{"was " + newSnippet(fields.Unquote(old), cellBytes).Text, "muted"})
+			continue
+		}
 		switch found := path.Find(value); {
 		case found == nil && isCut:
 			out = append(out, snippet{"...", "muted"})
@@ -107,9 +118,17 @@ func (c *fieldColumns) cells(value []byte, isCut bool) (out []snippet) {
 
 // finish chooses the columns unless they are known, and sets the cells that fill has left out.
 func (c *fieldColumns) finish(rows []recordRow) {
-	if c.isKnown || len(rows) == 0 {
-		return
+	if !c.isKnown && len(rows) > 0 {
+		c.choose(rows)
 	}
+	for i, row := range rows {
+		if row.head != nil {
+			rows[i].Cells, rows[i].head = c.cells(row.head, row.isHeadCut), nil
+		}
+	}
+}
+
+func (c *fieldColumns) choose(rows []recordRow) {
 	var heads [][]byte
 	for _, row := range rows {
 		if row.head != nil {
@@ -121,11 +140,6 @@ func (c *fieldColumns) finish(rows []recordRow) {
 	}
 	if c.isKnown = true; 2*len(heads) >= len(rows) {
 		c.paths = differingFields(heads, c.sample)
-	}
-	for i, row := range rows {
-		if row.head != nil {
-			rows[i].Cells, rows[i].head = c.cells(row.head, row.isHeadCut), nil
-		}
 	}
 }
 

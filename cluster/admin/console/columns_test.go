@@ -23,6 +23,9 @@ func TestColumnsAreTheFieldsThatDiffer(t *testing.T) {
 		{"some text", []string{`{"v":1,"id":1`, `{"v":1,"id":2}`, `{"v":1,"id":3}`}, nil, "id: []"},
 		{"mostly text", []string{"a", "b", "c", `{"v":1,"id":2}`, `{"v":1,"id":3}`}, nil, ".: []"},
 		{"equal", []string{`{"v":1,"w":2}`, `{"v":1,"w":2}`}, nil, ".: []"},
+		{"deleted row", []string{`{"before":{"id":1,"n":"x"},"after":null,"source":{"lsn":1},"op":"d"}`, "", ""}, nil, "op, after.id, after.n: [{d } {was 1 muted} {was x muted}]"},
+		{"envelope with a long schema", []string{`{"schema":"` + strings.Repeat("x", maxHeadBytes) + `","payload":{"after":{"id":1},"source":{},"op":"c"}}`}, nil, "payload.op, payload.after.id: [{c } {1 }]"},
+		{"truncation, and a document", []string{`{"after":null,"source":{},"op":"t"}`, `{"after":"{}","source":{},"op":"c"}`}, nil, "op, after: [{t } {null muted}]"},
 		{"one field", []string{`{"v":1}`, `{"v":2}`}, nil, ".: []"},
 	} {
 		columns, rows := &fieldColumns{headBytes: maxHeadBytes}, make([]recordRow, len(c.values))
