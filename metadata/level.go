@@ -185,6 +185,9 @@ const LevelOfGuardedSubjects int16 = 5
 // another broker has forwarded a request.
 const LevelOfUserGroups int16 = 4
 
+// LevelOfWideRanges is the lowest level at which every broker takes the nearest value for a setting beyond its own range.
+const LevelOfWideRanges int16 = 5
+
 // LevelOfUnknownGroups is the lowest level at which every broker tells a client with unknown groups from one with none.
 const LevelOfUnknownGroups int16 = 5
 

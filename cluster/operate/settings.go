@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/metadata/config"
+
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
@@ -161,7 +163,7 @@ func (c *Client) ChangeSettings(ctx context.Context, r Resource, changes []Setti
 	for _, answer := range response.Resources {
 		err := wrapCode(doing, answer.ErrorCode, answer.ErrorMessage)
 		if err != nil && answer.ErrorMessage != nil && strings.HasPrefix(*answer.ErrorMessage, notDynamic) && !strings.Contains(*answer.ErrorMessage, LevelFeature) {
-			return refuse("%w. A broker reads these settings only when it starts: change them in its settings file or command line, and start it again", err)
+			return refuse("%w. %s", err, c.adviseOnStaticSetting(ctx, *answer.ErrorMessage))
 		}
 		if err != nil {
 			return err
@@ -174,6 +176,18 @@ func (c *Client) ChangeSettings(ctx context.Context, r Resource, changes []Setti
 // it runs. Brokers of Apache Kafka send the same text. The error code alone does not say this,
 // since it is also sent for other reasons.
 const notDynamic = "Cannot update these configs dynamically"
+
+// adviseOnStaticSetting returns the next step after a message that begins with notDynamic.
+func (c *Client) adviseOnStaticSetting(ctx context.Context, message string) string {
+	name := strings.TrimSuffix(strings.TrimPrefix(message, notDynamic+": Set("), ")")
+	if k := config.Lookup(config.Broker, name); k != nil && k.Support != config.InForce {
+		// In Apache Kafka, the setting has an effect.
+		if features, err := c.Features(ctx); err == nil && features.Feature(LevelFeature) != nil {
+			return fmt.Sprintf("Leave %s out, since it has no effect in kraftgo: %s", name, k.Reason)
+		}
+	}
+	return "A broker reads these settings only when it starts: change them in its settings file or command line, and start it again"
+}
 
 // requestAbout sends a request about the settings of a resource. The parameter at is the broker
 // that configBroker has returned for the resource. The parameter doing says what was tried, and the

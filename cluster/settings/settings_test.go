@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
@@ -55,5 +56,19 @@ func TestLiveFollowsTheMetadata(t *testing.T) {
 	live.In(s, newest)
 	if n := testing.AllocsPerRun(100, func() { live.In(s, newest) }); n != 0 {
 		t.Errorf("a read of the settings allocates %v times, want none", n)
+	}
+}
+
+// Kafka 4.4 has these values within its ranges.
+func TestTheNearestValueIsInForce(t *testing.T) {
+	given := map[string]string{"group.min.session.timeout.ms": "0", "replica.fetch.backoff.ms": "0", "num.replica.fetchers": "100"}
+	for name, value := range given {
+		if k := config.Lookup(config.Broker, name); k.Check(value) != nil || k.WhyNoEffect(value) == "" || k.WhyNoEffect("2") != "" {
+			t.Errorf("%s=%s: got %v and the note %q; want a note for this value only", name, value, k.Check(value), k.WhyNoEffect(value))
+		}
+	}
+	got := Of(control.Settings{Broker: 1, Static: given}, metadata.NewState().Image())
+	if got.Groups.MinSessionTimeout != time.Millisecond || got.Replication.FetchBackoff != time.Millisecond || got.Replication.Fetchers != 64 {
+		t.Errorf("got %+v and %+v; want 1 ms for both times, and 64 fetchers", got.Groups, got.Replication)
 	}
 }

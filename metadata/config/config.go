@@ -101,6 +101,8 @@ type Key struct {
 	Min         float64             // see Max
 	Max         float64             // a number must lie between Min and Max, both included; if both are 0, any number is valid
 	NotZero     bool                // 0 is not valid, although it lies between Min and Max
+	TakesLess   bool                // a number below Min is valid, as in Kafka, and Min is in force for it
+	TakesMore   bool                // the same for a number above Max
 	Form        *regexp.Regexp      // each element of a list must match this expression; nil: any element is valid
 	FormDoc     string              // says which elements Form matches, for error messages
 	Verify      func(string) string // returns what is wrong with the value of a string or list, or "" if it is valid; nil: any value is valid
@@ -301,10 +303,10 @@ func (k *Key) checkRange(n float64, bad func(string, ...any) error) error {
 	if n == 0 && k.NotZero {
 		return bad("Value must be -1, or at least 1")
 	}
-	if n < k.Min {
+	if n < k.Min && !k.TakesLess {
 		return bad("Value must be at least %s", strconv.FormatFloat(k.Min, 'f', -1, 64))
 	}
-	if n > k.Max {
+	if n > k.Max && !k.TakesMore {
 		return bad("Value must be no more than %s", strconv.FormatFloat(k.Max, 'f', -1, 64))
 	}
 	return nil

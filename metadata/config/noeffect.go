@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -9,6 +10,9 @@ import (
 func (k *Key) WhyNoEffect(value string) string {
 	if k.Support == Ignored {
 		return k.Reason
+	}
+	if nearest, ok := k.Substitute(value); ok {
+		return fmt.Sprintf("it counts as %d, the nearest value that kraftgo works with", nearest)
 	}
 	switch list := SplitList(value); k.Name {
 	case "group.consumer.assignors":

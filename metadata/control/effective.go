@@ -142,7 +142,9 @@ func (s Settings) StaticText(name string) string {
 func (s Settings) StaticInt(name string) int64 { return mustInt(s.StaticText(name)) }
 
 // Int is Text for numbers.
-func (s Settings) Int(m *metadata.Image, name string) int64 { return mustInt(s.Text(m, name)) }
+func (s Settings) Int(m *metadata.Image, name string) int64 {
+	return config.Lookup(config.Broker, name).Nearest(mustInt(s.Text(m, name)))
+}
 
 // Bool is Text for booleans.
 func (s Settings) Bool(m *metadata.Image, name string) bool {

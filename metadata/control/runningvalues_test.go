@@ -30,3 +30,13 @@ func TestHarmfulValuesAreRefusedWhileBrokersRun(t *testing.T) {
 		}
 	}
 }
+
+// A follower of release 0.4 would take this value as it is, and retry without a pause.
+func TestAValueBeyondTheOwnRangeWaitsForTheFinalize(t *testing.T) {
+	for level, isRefused := range map[int16]bool{metadata.LevelOfWideRanges - 1: true, metadata.LevelOfWideRanges: false} {
+		m := metadata.NewState().Image().With(featureRecord(metadata.VersionFeature, level))
+		if _, refusal := ReplaceConfigs(m, allBrokers, []Setting{{Name: "replica.fetch.backoff.ms", Value: new("0")}}); (refusal != nil) != isRefused {
+			t.Errorf("level %d: got %v; want a refusal: %t", level, refusal, isRefused)
+		}
+	}
+}

@@ -297,6 +297,9 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 	if err := k.CheckRunningValue(value); err != nil {
 		return refuse(wire.ErrInvalidRequest, "%v", err) // Kafka uses INVALID_CONFIG for topics, and this code for brokers
 	}
+	if _, ok := k.Substitute(value); ok && m.Level() < metadata.LevelOfWideRanges {
+		return refuse(wire.ErrInvalidRequest, "%s cannot be %s yet: %v", name, value, &metadata.LevelTooLowError{Needs: metadata.LevelOfWideRanges, Finalized: m.Level()})
+	}
 	if name == config.CordonedLogDirs {
 		return checkCordonedSetting(m, r.Name, value)
 	}

@@ -40,6 +40,7 @@ func TestConfigValues(t *testing.T) {
 	sh.Fails(t, 2, "no setting log.cleaner.backoff", "config", "unset", "brokers", "log.cleaner.backoff")
 	sh.Must(t, "", "config", "unset", "brokers", "log.cleaner.backoff.ms", "log.retention.ms")
 	sh.Fails(t, 2, "only when it starts", "config", "set", "brokers", "log.wal.bytes=1GB")
+	sh.Fails(t, 2, "has no effect in kraftgo", "config", "set", "brokers", "offsets.commit.timeout.ms=9000")
 	sh.Fails(t, 2, "retention.ms", "config", "set", "topic", "a", "retention.ms=soon")
 	sh.Fails(t, 1, "want topic NAME", "config", "get", "table", "a")
 	sh.Fails(t, 1, "want SETTING=VALUE", "config", "set", "topic", "a", "retention.ms")
