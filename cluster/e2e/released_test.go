@@ -33,41 +33,69 @@ func releasedBinary(t *testing.T, releasedCommit string) string {
 		t.Skipf("SKIPPED: no cluster of mixed versions is tested, since this checkout has no commit %s", releasedCommit)
 	}
 	program := filepath.Join(clientsHome(t), "released", "kraftgo-"+releasedCommit)
-	if err := makeOnce(program, func(built string) error {
-		source := t.TempDir()
-		archive := filepath.Join(source, "source.tar")
-		for _, words := range [][]string{
-			{"git", "-C", "../..", "archive", "-o", archive, releasedCommit},
-			{"tar", "-xf", archive, "-C", source},
-			{"go", "-C", source, "build", "-o", built, "./cmd/kraftgo"},
-		} {
-			if out, err := exec.Command(words[0], words[1:]...).CombinedOutput(); err != nil {
-				return fmt.Errorf("%s: %w: %s", strings.Join(words, " "), err, out)
-			}
-		}
-		return nil
-	}); err != nil {
+	if err := makeOnce(program, func(built string) error { return buildRelease(releasedCommit, built) }); err != nil {
 		t.Fatal(err)
 	}
 	return program
 }
 
-// makeOnce creates a file unless it exists. write gets a temporary name, so that an interrupted call
-// leaves no incomplete file. Calls for the same file wait for each other, also in other processes.
-func makeOnce(name string, write func(temporary string) error) error {
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+// buildRelease unpacks a commit anew, but always at the same path, since Go's build cache goes by that path.
+func buildRelease(commit, program string) error {
+	cache, err := os.UserCacheDir()
+	if err != nil {
 		return err
 	}
-	lock, err := os.Create(name + ".lock")
+	source := filepath.Join(cache, "kraftgo-sources", commit)
+	lock, err := lockBeside(source)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
+	if err := errors.Join(os.RemoveAll(source), os.Mkdir(source, 0o755)); err != nil {
+		return err
+	}
+	defer os.RemoveAll(source)
+	archive := filepath.Join(source, "source.tar")
+	for _, words := range [][]string{
+		{"git", "-C", "../..", "archive", "-o", archive, commit},
+		{"tar", "-xf", archive, "-C", source},
+		{"go", "-C", source, "build", "-buildvcs=false", "-o", program, "./cmd/kraftgo"},
+	} {
+		if out, err := exec.Command(words[0], words[1:]...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w: %s", strings.Join(words, " "), err, out)
+		}
+	}
+	return nil
+}
+
+// lockBeside waits for the lock of a path, which holds until the returned file is closed.
+func lockBeside(name string) (*os.File, error) {
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return nil, err
+	}
+	lock, err := os.Create(name + ".lock")
+	if err != nil {
+		return nil, err
+	}
 	for err = syscall.EINTR; errors.Is(err, syscall.EINTR); {
 		err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
 	}
-	if _, missing := os.Stat(name); err != nil || missing == nil {
+	if err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
+}
+
+// makeOnce creates a file unless it exists. write gets a temporary name, so that an interrupted call
+// leaves no incomplete file. Calls for the same file wait for each other, also in other processes.
+func makeOnce(name string, write func(temporary string) error) error {
+	lock, err := lockBeside(name)
+	if err != nil {
 		return err
+	}
+	defer lock.Close()
+	if _, err := os.Stat(name); err == nil {
+		return nil
 	}
 	// The compiler of a test that was killed may still be writing, so no name is used twice.
 	dir, err := os.MkdirTemp(filepath.Dir(name), "building-")
