@@ -58,7 +58,7 @@ func newHostileLoad(t *testing.T) *hostileLoad {
 	if l.commandPrefix == nil {
 		l.commandPrefix = []string{"env", "GOGC=50", "GOMEMLIMIT=102MiB"}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), l.duration+time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), l.duration+5*time.Minute)
 	t.Cleanup(cancel)
 	l.ctx = ctx
 	return l

@@ -18,7 +18,7 @@ func compileJava(t *testing.T, name string, sources ...string) string {
 	for _, s := range sources {
 		args = append(args, clientSource(t, "java", s))
 	}
-	if stdout, stderr, err := runCommand(t, time.Minute, "", "javac", args...); err != nil {
+	if stdout, stderr, err := runCommand(t, 5*time.Minute, "", "javac", args...); err != nil {
 		t.Fatalf("javac: %v\n%s%s", err, stdout, stderr)
 	}
 	return out + ":" + jars
