@@ -58,6 +58,10 @@ var streamsDifferences = []difference{
 		[]string{"streamsmembers/endpoints-after-idle-leaves/*"},
 	},
 	{
+		"members with the same endpoint have one entry in the table; Kafka sends one for each, and Streams before 4.4 keeps only the last",
+		[]string{"streamsmembers/endpoints-shared/*"},
+	},
+	{
 		"a member with an older topology learns no names of the group's topics, since its rights on them were not checked; Kafka names them",
 		[]string{"streamsmembers/all-statuses/*"},
 	},

@@ -55,16 +55,26 @@ func (g *Group) allEndpoints() []endpointPartitions {
 	if g.endpoints != nil {
 		return g.endpoints
 	}
+	// The threads of an instance share one entry, since Streams before 4.4 keeps only the last entry of an endpoint.
 	g.endpoints = []endpointPartitions{}
+	served := map[message.StreamsGroupHeartbeatResponseEndpoint]holdings{}
 	for _, m := range g.sortedMembers() {
-		if e := m.description.UserEndpoint; e != nil {
-			served := append(slices.DeleteFunc(m.awaited(), g.hasEndpoint), m.assigned...)
-			served.sort()
-			g.endpoints = append(g.endpoints, endpointPartitions{
-				UserEndpoint:     message.StreamsGroupHeartbeatResponseEndpoint(*e),
-				ActivePartitions: g.partitionsOf(served, active), StandbyPartitions: g.partitionsOf(m.assigned, standby, warmup),
-			})
+		if m.description.UserEndpoint == nil {
+			continue
 		}
+		endpoint := message.StreamsGroupHeartbeatResponseEndpoint(*m.description.UserEndpoint)
+		tasks, isListed := served[endpoint]
+		if !isListed {
+			g.endpoints = append(g.endpoints, endpointPartitions{UserEndpoint: endpoint})
+		}
+		tasks = append(tasks, slices.DeleteFunc(m.awaited(), g.hasEndpoint)...)
+		served[endpoint] = append(tasks, m.assigned...)
+	}
+	for i := range g.endpoints {
+		entry := &g.endpoints[i]
+		tasks := served[entry.UserEndpoint]
+		tasks.sort()
+		entry.ActivePartitions, entry.StandbyPartitions = g.partitionsOf(tasks, active), g.partitionsOf(tasks, standby, warmup)
 	}
 	return g.endpoints
 }
