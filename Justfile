@@ -116,8 +116,8 @@ chaos-backup SECONDS="600" SERVER="seaweedfs":
 
 # Kafka Streams in a streams group, and Kafka's tools; instances and brokers fail for SECONDS, near and at a round trip of 250 ms (needs Java and Maven; as root also power and networks fail)
 streams SECONDS="600":
-    cluster/e2e/clients/install streams44 tools
-    TXN_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools .ci/gotest ./cluster/e2e -run 'TestStreamsGroup|TestClientToolsWithStreamsGroups' -skip AcrossCutOver -v -timeout 180m
+    cluster/e2e/clients/install connect streams44 tools
+    TXN_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,streams44,tools .ci/gotest ./cluster/e2e -run 'TestStreamsGroup|TestClientToolsWithStreamsGroups' -skip AcrossCutOver -v -timeout 180m
 
 # an application in a streams group moves from three brokers of Kafka to kraftgo; instances, brokers and the link fail for SECONDS (needs Java and Maven)
 streams-mirror SECONDS="600":

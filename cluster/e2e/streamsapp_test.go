@@ -43,9 +43,12 @@ type streamsApp struct {
 }
 
 // newStreamsApp compiles the application. It skips the test if Kafka Streams is not installed.
-func newStreamsApp(t *testing.T) *streamsApp {
+func newStreamsApp(t *testing.T) *streamsApp { return newStreamsAppWith(t, "streams44") }
+
+// newStreamsAppWith is newStreamsApp with the jars of an installed client.
+func newStreamsAppWith(t *testing.T, client string) *streamsApp {
 	return &streamsApp{
-		t: t, classPath: compileJava(t, "streams44", "Labels.java"), random: rand.New(rand.NewPCG(1, 2)), written: map[string]int{},
+		t: t, classPath: compileJava(t, client, "Labels.java"), random: rand.New(rand.NewPCG(1, 2)), written: map[string]int{},
 		properties: "application.id=" + streamsGroup + "\ngroup.protocol=streams\n", dirs: [3]string{t.TempDir(), t.TempDir(), t.TempDir()},
 	}
 }

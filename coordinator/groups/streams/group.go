@@ -74,7 +74,7 @@ type member struct {
 	isReportLost, isReportAsked bool
 	offsets, endOffsets         map[task]wire.Offset   // as it has reported them last
 	warmingSince                map[task]time.Duration // for the warm-up tasks of its target
-	leadersEnds                 map[task]wire.Offset   // for those tasks, from the leaders of their changelogs
+	leadersEnds                 map[task]wire.Offset   // for its standby and warm-up tasks, from the leaders of their changelogs
 	endpointHash                uint32                 // its part of Group.endpointsHash
 	memory                      classic.Memory
 	memoryBytes                 int

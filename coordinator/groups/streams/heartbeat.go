@@ -32,7 +32,7 @@ type Response struct {
 	Pause time.Duration
 	// MaxIntervalMs is the longest heartbeat interval with which the member keeps its session.
 	MaxIntervalMs int32
-	// LacksEnds says that the member's warm-up needs [Group.NoteChangelogEnds].
+	// LacksEnds says that a standby or warm-up task of the member needs [Group.NoteChangelogEnds].
 	LacksEnds bool
 	// MissingTopics are the internal topics that must be created. They must not be changed.
 	MissingTopics []record.StreamsGroupTopologyValueTopicInfo

@@ -91,5 +91,8 @@ func (m *member) timeWarmups(now time.Duration) {
 		}
 		m.warmingSince[h.task] = since
 	}
-	maps.DeleteFunc(m.leadersEnds, func(t task, _ wire.Offset) bool { _, isWarming := m.warmingSince[t]; return !isWarming })
+	maps.DeleteFunc(m.leadersEnds, func(t task, _ wire.Offset) bool {
+		h, has := m.target.find(t)
+		return !has || h.isActive()
+	})
 }

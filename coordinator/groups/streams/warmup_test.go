@@ -34,7 +34,7 @@ func TestTheLeadersReportTheEndsThatAMemberDoesNotKnow(t *testing.T) {
 	if !b.last.LacksEnds || len(asked) != 2 {
 		t.Fatalf("LacksEnds is %t, and the group asks for %v; want both changelogs of the task", b.last.LacksEnds, asked)
 	}
-	type ends = map[wire.TopicIDPartition]wire.Offset
+	type ends = map[Changelog]wire.Offset
 	for _, tooEarly := range []ends{nil, {asked[0]: 0}, {asked[0]: 300, asked[1]: 301}} {
 		a.NoteChangelogEnds(a.topics, tooEarly)
 		a.want("a 2/0/0, b 0/0/1")
@@ -108,5 +108,29 @@ func TestAnApplicationFindsItsFilesAfterARestart(t *testing.T) {
 	a.beat("b")
 	if a.want("a 1/0/0, b 1/0/0"); a.owners()[taskOf(0, 1)] != "a" {
 		t.Errorf("the owners are %v, want that a has task 1", a.owners())
+	}
+}
+
+func TestAStandbyThatKnowsNoEndIsNotPassedOver(t *testing.T) {
+	a := newApp(t, 1, 2)
+	a.step.Standbys = 1
+	a.start("a", 0)
+	b := a.start("b", 0)
+	a.want("a 1/1/0, b 1/1/0")
+	b.knowsNoEnds = true
+	a.settle()
+	asked := a.ChangelogsWithoutEnd(a.topics)
+	if !b.last.LacksEnds || len(asked) != 1 || asked[0].IsSource {
+		t.Fatalf("LacksEnds is %t, and the group asks for %v; want the changelog of the standby", b.last.LacksEnds, asked)
+	}
+	a.NoteChangelogEnds(a.topics, map[Changelog]wire.Offset{asked[0]: 1000})
+	a.stop("a")
+	a.start("c", 900)
+	a.beat("c")
+	a.settle()
+	for task, owner := range a.owners() {
+		if owner != "b" {
+			t.Errorf("task %x runs on %s, which has no recent copy of it: %s", task, owner, a)
+		}
 	}
 }

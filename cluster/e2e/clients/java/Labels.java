@@ -6,7 +6,9 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Properties;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.CloseOptions;
@@ -18,17 +20,19 @@ import org.apache.kafka.streams.kstream.Repartitioned;
 import org.apache.kafka.streams.processor.StateRestoreListener;
 
 /**
- * Labels is an application of Kafka Streams, for the tests of streams groups. It has two topologies:
+ * Labels is an application of Kafka Streams, for the tests of streams groups. It has three topologies:
  *
  * <ul>
  *   <li>"count" repartitions the words of the topic "lines", joins each with its label in the table
  *       "labels", and writes each new count of a word with the right label to the topic "counts";
+ *   <li>"behind" reads the table "labels" slowly, and has a second store that gets no record;
  *   <li>"read" has no state, and only reads the topic "lines".
  * </ul>
  *
  * <p>Arguments: TOPOLOGY FILE, where FILE has the properties. SIGTERM makes the program leave its
  * group and end. It prints "started TIME", "first record TIME" and "restored TOPIC RECORDS", with
- * times in milliseconds since 1970.
+ * times in milliseconds since 1970. With an endpoint it prints "hosted N" every second: the number of
+ * partitions whose host it knows.
  */
 public final class Labels {
     private Labels() {}
@@ -41,7 +45,12 @@ public final class Labels {
         try (Reader file = Files.newBufferedReader(Path.of(args[1]))) {
             properties.load(file);
         }
-        KafkaStreams streams = new KafkaStreams(args[0].equals("count") ? count() : read(), properties);
+        Topology topology = switch (args[0]) {
+            case "count" -> count();
+            case "behind" -> behind();
+            default -> read();
+        };
+        KafkaStreams streams = new KafkaStreams(topology, properties);
         CountDownLatch failed = new CountDownLatch(1);
         streams.setStateListener((now, was) -> {
             System.out.println("state " + now + " " + System.currentTimeMillis());
@@ -55,8 +64,25 @@ public final class Labels {
         Runtime.getRuntime().addShutdownHook(new Thread(() -> streams.close(leave)));
         System.out.println("started " + System.currentTimeMillis());
         streams.start();
-        failed.await();
+        while (!failed.await(1, TimeUnit.SECONDS)) {
+            if (properties.containsKey("application.server") && streams.state() == KafkaStreams.State.RUNNING) {
+                System.out.println("hosted " + streams.metadataForAllStreamsClients().stream().mapToInt(host -> host.topicPartitions().size()).sum());
+            }
+        }
         System.exit(1);
+    }
+
+    private static Topology behind() {
+        StreamsBuilder builder = new StreamsBuilder();
+        builder.<String, String>table("labels", Materialized.as("labels"))
+            .toStream()
+            .peek((word, label) -> LockSupport.parkNanos(Duration.ofMillis(50).toNanos()))
+            .filter((word, label) -> false)
+            .groupByKey()
+            .count(Materialized.as("words"));
+        Properties optimized = new Properties();
+        optimized.put("topology.optimization", "all"); // the source topic is the table's changelog
+        return builder.build(optimized);
     }
 
     private static Topology count() {
