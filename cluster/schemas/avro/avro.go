@@ -15,7 +15,7 @@
 //
 // # Records
 //
-// Validate checks the binary encoding, and not the ranges of logical types. If the whole schema is
+// Validate checks the binary encoding, and Scrutinize can check logical types too. If the whole schema is
 // bytes, the data is the value itself without a length, as Confluent's serializers write it.
 //
 // Encode accepts the value of a union alone or as {"TYPE": value}. A value alone goes to the first
@@ -60,6 +60,7 @@ func (k kind) isNamed() bool     { return k >= kindRecord }
 // node is a type. All uses of a named type share one node.
 type node struct {
 	kind       kind
+	isUUIDText bool         // a string with the logical type uuid
 	logical    *logicalType // nil if there is none that fits
 	properties []jsontext.Member
 	element    *node   // of an array or map

@@ -348,6 +348,7 @@ func (p *parser) parseObject(slot **node, v jsontext.Value, namespace string, ow
 		return err
 	}
 	n.properties, n.logical = p.properties(v, attributes), parseLogicalType(n, v, owner)
+	n.isUUIDText = n.kind == kindString && declaresUUID(n.properties)
 	return p.take(nodeBytes)
 }
 

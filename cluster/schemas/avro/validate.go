@@ -2,6 +2,7 @@ package avro
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"unicode/utf8"
 
@@ -17,25 +18,41 @@ const maxEmptyValues = 1 << 20
 func (s *parsed) ValidationBytes(size int) int { return 256 << 10 }
 
 // Validate implements [schema.Schema]. It allocates nothing for a valid record.
-func (s *parsed) Validate(_ []int, data []byte) error {
-	if s.root.kind == kindBytes {
-		return nil
-	}
-	r := reader{data: data}
-	fault := r.value(s.root, 0)
-	if fault == nil && r.at < len(data) {
-		fault = judge.Faultf("the value ends at byte %d of %d", r.at, len(data))
-	}
-	if fault != nil {
+func (s *parsed) Validate(_ []int, data []byte) error { return s.Scrutinize(nil, nil, data) }
+
+// Scrutinize implements [schema.Schema].
+func (s *parsed) Scrutinize(how *schema.Scrutiny, _ []int, data []byte) error {
+	r := reader{data: data, checksLogical: how != nil && how.ChecksFormats}
+	if fault := r.whole(s.root); fault != nil {
 		return fault.In(s.root.label())
+	}
+	if r.hasLongDecimal {
+		return fmt.Errorf("%w: the precision of a very long decimal", schema.ErrUnchecked)
 	}
 	return nil
 }
 
 type reader struct {
-	data        []byte
-	at          int
-	emptyValues int64
+	data           []byte
+	at             int
+	emptyValues    int64
+	checksLogical  bool
+	hasLongDecimal bool
+}
+
+// whole reads all the data as one value.
+func (r *reader) whole(root *node) *judge.Fault {
+	if root.kind == kindBytes && r.checksLogical {
+		return r.checkLogical(root, r.data)
+	}
+	if root.kind == kindBytes {
+		return nil
+	}
+	fault := r.value(root, 0)
+	if fault == nil && r.at < len(r.data) {
+		return judge.Faultf("the value ends at byte %d of %d", r.at, len(r.data))
+	}
+	return fault
 }
 
 func cutShort() *judge.Fault { return judge.Faultf("the data ends before the value does") }
@@ -110,6 +127,7 @@ func (r *reader) value(n *node, depth int) (fault *judge.Fault) {
 		}
 		n = n.branches[i]
 	}
+	start := r.at
 	switch n.kind {
 	case kindNull:
 	case kindBoolean:
@@ -142,6 +160,9 @@ func (r *reader) value(n *node, depth int) (fault *judge.Fault) {
 				return fault.InField(f.name)
 			}
 		}
+	}
+	if r.checksLogical && fault == nil {
+		return r.checkLogical(n, content(n, r.data[start:r.at]))
 	}
 	return fault
 }

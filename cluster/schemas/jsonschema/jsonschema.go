@@ -1,16 +1,17 @@
 // Package jsonschema implements [schema.Schema] for JSON Schema, drafts 4, 6, 7, 2019-09 and 2020-12.
 // A text without $schema is of draft 7. Nothing is ever fetched: a $ref leads into the text itself
-// or into one of its references.
+// or into one of its references, or to the meta-schema of a draft.
 //
 // # Meaning
 //
 // Numbers are exact, and 1.0 is an integer in every draft. The keywords format, contentEncoding and
-// contentMediaType are annotations, which neither validation nor compatibility looks at. A record
+// contentMediaType are annotations, which neither Validate nor compatibility looks at. A record
 // with the same key twice in an object is refused, since its readers may disagree on the value.
 //
 // Patterns are matched without backtracking. Lookahead, lookbehind, backreferences and counts above
 // 1000 cannot be matched that way. Validate checks the rest of such a pattern, and refuses a record
-// only if it is invalid whatever those parts say.
+// only if it is invalid whatever those parts say. Scrutinize matches them by backtracking, for a
+// limited time, and checks the keyword format on request.
 //
 // Unless [schema.Source.IsStrict] is set, an unknown $schema means draft 7, exclusiveMinimum,
 // exclusiveMaximum and items may have the form of another draft, and definitions that nothing refers
@@ -88,6 +89,7 @@ type node struct {
 
 	length  span
 	pattern *pattern
+	format  string // only for Scrutinize: isAny and shape leave it out
 
 	itemCount        span
 	prefixItems      []*node
@@ -241,6 +243,9 @@ type parsed struct {
 	maxInstructions int // of one pattern
 	hasUnevaluated  bool
 	hasDynamic      bool
+	hasBacktracking bool
+
+	hasMetaSchema bool
 }
 
 func (s *parsed) Format() schema.Format  { return schema.JSON }

@@ -66,6 +66,7 @@ func (p *parser) readNode(n *node, v jsontext.Value) error {
 	if source := k.get("pattern", jsontext.String); source.Exists() {
 		n.pattern = k.pattern(source)
 	}
+	n.format = k.values["format"].Text()
 	k.readArrayKeywords()
 	k.readObjectKeywords()
 	n.allOf, n.anyOf, n.oneOf = append(n.allOf, k.alternatives("allOf")...), k.alternatives("anyOf"), k.alternatives("oneOf")

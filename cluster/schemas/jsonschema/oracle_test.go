@@ -115,8 +115,7 @@ type suiteGroup struct {
 	}
 }
 
-// The suite's remote schemas are passed as references. Its groups that need a meta-schema, by $ref or
-// for its vocabularies, are left out.
+// The suite's remote schemas are passed as references. Its groups about vocabularies are left out.
 func TestOfficialSuite(t *testing.T) {
 	suite := os.DirFS(filepath.Join(schematest.Tool(t, "jsonschema"), "json"))
 	read := func(name string) []byte {
@@ -156,7 +155,7 @@ func TestOfficialSuite(t *testing.T) {
 			}
 			for _, g := range groups {
 				s, err := Parse(t.Context(), schema.Source{Text: withDraft(g.Schema), References: references})
-				if strings.HasSuffix(file, "vocabulary.json") || err != nil && strings.Contains(err.Error(), "://json-schema.org/") {
+				if strings.HasSuffix(file, "vocabulary.json") {
 					leftOut += len(g.Tests)
 					continue
 				}

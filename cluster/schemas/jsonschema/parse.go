@@ -157,7 +157,7 @@ func (p *parser) link() error {
 	// A node that is only a $ref is replaced by its target, so that it does not matter whether a
 	// subschema is written in place. Dynamic references depend on the resources along the way.
 	unwrap := func(slot **node) {
-		for !p.hasDynamic && (*slot).shape == wrapperShape {
+		for !p.hasDynamic && (*slot).shape == wrapperShape && (*slot).format == "" {
 			*slot = (*slot).allOf[0]
 		}
 	}

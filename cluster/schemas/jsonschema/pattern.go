@@ -7,8 +7,11 @@ import (
 	"regexp/syntax"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/dlclark/regexp2/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/schemas/internal/judge"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
@@ -23,6 +26,8 @@ type pattern struct {
 	isLoose    bool
 	isAnchored bool   // each match begins at the start of the string
 	prefix     string // what each string that matches begins with
+	// backtracker is set for most patterns without an exact program. It returns nil if their syntax is unknown.
+	backtracker func() *regexp2.Regexp
 }
 
 // excludes reports whether no string can match both patterns.
@@ -67,6 +72,9 @@ func (p *parser) compilePattern(source string) (*pattern, error) {
 	out := &pattern{source: source, isLoose: t.isLoose}
 	p.patterns[source] = out
 	tree, err := syntax.Parse(text, syntax.Perl)
+	if t.isLoose || err != nil {
+		p.prepareBacktracking(out, t.keepsDot)
+	}
 	if syntaxErr, ok := errors.AsType[*syntax.Error](err); ok {
 		if isUnsupported(syntaxErr) && !t.hasBadCount {
 			return out, nil
@@ -138,6 +146,9 @@ type translator struct {
 	keepsDot    bool // the pattern has a flag for the meaning of the dot
 	isLoose     bool
 	hasBadCount bool
+	// isForBacktracking keeps the parts that Go's syntax lacks.
+	isForBacktracking bool
+	hasForeignEscape  bool
 }
 
 var (
@@ -172,6 +183,8 @@ func (t *translator) translate() string {
 			t.replace(3, `(?s:.)`)
 		case c == '.' && !t.keepsDot:
 			t.replace(1, `[^\n\r\x{2028}\x{2029}]`)
+		case t.isForBacktracking && (c == '(' || c == '{'):
+			t.replace(1, t.rest[:1])
 		case c == '(':
 			t.openGroup()
 		case c == ')' && len(t.closings) > 0:
@@ -237,8 +250,7 @@ func (t *translator) escape() {
 	} else if m != nil {
 		code(len(m[0]), hex(m[3]+m[4]))
 	} else if m := backreference.FindString(t.rest); m != "" && !t.isInClass {
-		t.isLoose = true
-		t.replace(len(m), `(?s:.*)`)
+		t.backreference(m)
 	} else if m := propertyKey.FindStringSubmatch(t.rest); m != nil {
 		t.replace(len(m[0]), m[1])
 	} else if controlLetter.MatchString(t.rest) {
@@ -251,9 +263,32 @@ func (t *translator) escape() {
 		code(2, '\b')
 	} else if c >= utf8.RuneSelf {
 		t.replace(1, "")
+	} else if c == 'b' && t.isForBacktracking {
+		t.replace(2, wordBoundary)
+	} else if c == 'B' && t.isForBacktracking && !t.isInClass {
+		t.replace(2, "(?!"+wordBoundary+")")
 	} else {
+		t.hasForeignEscape = t.hasForeignEscape || unicode.IsLetter(rune(c)) && !strings.ContainsRune(commonEscapes, rune(c))
 		t.replace(2, t.rest[:2])
 	}
+}
+
+const (
+	// commonEscapes has the letters that mean the same behind a backslash in both engines.
+	commonEscapes = "dDwWtnrfvxpPAz"
+	// wordBoundary is \b for ASCII. The library's own counts the letters of all scripts.
+	wordBoundary = `(?:(?<=\w)(?!\w)|(?<!\w)(?=\w))`
+)
+
+func (t *translator) backreference(source string) {
+	if !t.isForBacktracking {
+		t.isLoose = true
+		t.replace(len(source), `(?s:.*)`)
+		return
+	}
+	// In ECMA-262, a reference to a group that has not taken part matches the empty string.
+	group := strings.TrimSuffix(strings.TrimPrefix(source[1:], "k<"), ">")
+	t.replace(len(source), "(?("+group+")"+source+"|)")
 }
 
 // matcher runs programs by following all their threads at once. Package regexp does the same, but

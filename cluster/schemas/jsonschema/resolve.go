@@ -193,6 +193,12 @@ func (p *parser) resolve(ref jsontext.Value, r *resource) (_ location, fragment 
 		if r = p.byName[address]; r == nil && u != nil {
 			r = p.resources[u.String()]
 		}
+		if r == nil && u != nil {
+			var err error
+			if r, err = p.addMetaSchema(u); err != nil {
+				return location{}, "", err
+			}
+		}
 		if r == nil {
 			return location{}, "", ref.Errorf("%q is not among the references, and nothing is fetched; register it, and add a reference with this name", jsontext.Shorten(address))
 		}

@@ -52,6 +52,9 @@ func (s *parsed) ValidationBytes(size int) int {
 	// value at least two.
 	bytes := 96<<10 + levelBytes*levels + 512*min(size/2, schema.MaxDepth) + jsontext.ParseBytes(size) + 4*size + 8*size +
 		matcherBytes*s.maxInstructions
+	if s.hasBacktracking {
+		bytes += backtrackingBytes
+	}
 	if s.hasUnevaluated {
 		// A node has up to two sets of marks, with a bit for each property or item.
 		depth := s.inPlaceDepth
@@ -66,9 +69,13 @@ func (s *parsed) ValidationBytes(size int) int {
 var validators = sync.Pool{New: func() any { return new(validator) }}
 
 // Validate implements [schema.Schema]. It allocates nothing for a valid record of a usual size.
-func (s *parsed) Validate(_ []int, data []byte) error {
+func (s *parsed) Validate(_ []int, data []byte) error { return s.Scrutinize(nil, nil, data) }
+
+// Scrutinize implements [schema.Schema].
+func (s *parsed) Scrutinize(how *schema.Scrutiny, _ []int, data []byte) error {
 	v := validators.Get().(*validator)
 	defer v.release()
+	v.scrutiny = how
 	if err := v.document.Parse(data); err != nil {
 		return err
 	}
@@ -86,6 +93,9 @@ func (s *parsed) Validate(_ []int, data []byte) error {
 	if result == no {
 		return v.fault.In("$")
 	}
+	if result == maybe && how != nil {
+		return fmt.Errorf("%w: the %s %q", schema.ErrUnchecked, v.guessedKeyword, jsontext.Shorten(v.guessedValue))
+	}
 	return nil
 }
 
@@ -99,6 +109,9 @@ type validator struct {
 	marks []uint64
 	// guesses counts the verdicts maybe from patterns and dynamic references.
 	guesses int
+	// These name the last pattern or format with the verdict maybe.
+	guessedKeyword, guessedValue string
+	scrutiny                     *schema.Scrutiny // or nil
 	// scope has the resources that were entered, if tracksScope is set. Without it, the verdict of a
 	// dynamic reference is maybe.
 	scope       []*resource
@@ -109,7 +122,7 @@ type validator struct {
 func (v *validator) release() {
 	v.document.Release(maxPooledBytes)
 	clear(v.scope[:cap(v.scope)])
-	v.fault = nil
+	v.fault, v.scrutiny, v.guessedValue = nil, nil, ""
 	if max(cap(v.buffer), 16*cap(v.digests), 8*cap(v.marks), matcherBytes*len(v.matcher.visitedIn)) <= maxPooledBytes {
 		validators.Put(v)
 	}
@@ -170,11 +183,21 @@ func (v *validator) wasEvaluated(at visit, i int) bool {
 
 func (v *validator) match(p *pattern, s []byte) verdict {
 	result := v.matcher.match(p, s, &v.budget)
+	if result == maybe && v.scrutiny != nil {
+		result = p.backtrack(s, &v.scrutiny.TimeLeft)
+	}
 	if result == maybe {
-		v.budget.Spend(1)
-		v.guesses++
+		return v.guess("pattern", p.source)
 	}
 	return result
+}
+
+// guess notes a keyword that could not be checked.
+func (v *validator) guess(keyword, value string) verdict {
+	v.budget.Spend(1)
+	v.guesses++
+	v.guessedKeyword, v.guessedValue = keyword, value
+	return maybe
 }
 
 // typeOf reads all of a number.
@@ -261,7 +284,7 @@ func (v *validator) checkValue(n *node, x jsontext.Value, at visit) verdict {
 	case typeInteger, typeFraction:
 		return v.checkNumber(n, x, at)
 	case typeString:
-		return v.checkString(n, x, at)
+		return min(v.checkString(n, x, at), v.checkFormat(n, x, at))
 	}
 	return yes
 }

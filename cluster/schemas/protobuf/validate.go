@@ -18,19 +18,40 @@ import (
 // It is stricter than the runtimes in two ways. A known field with another wire type is refused,
 // where they would keep it as an unknown field. And if a nested message comes in several pieces,
 // each piece must have the required fields.
-func (s *Schema) Validate(path []int, data []byte) error {
-	first := s.messages.find(path, true)
-	var second *message
+func (s *Schema) Validate(path []int, data []byte) error { return s.Scrutinize(nil, path, data) }
+
+// readings returns the message that a path names, or nil. If writers count in two ways, second is the other one.
+func (s *Schema) readings(path []int) (first, second *message) {
+	first = s.messages.find(path, true)
 	if len(path) > 1 { // map entries are never at the top of a file
 		second = s.messages.find(path, false)
 		if first == nil || first == second || first.descriptor.IsMapEntry() {
 			first, second = second, nil
 		}
 	}
+	return first, second
+}
+
+// MessageNames returns the full name of the message at a path, or "". If the path has two readings, other is the second one.
+func (s *Schema) MessageNames(path []int) (name, other string) {
+	first, second := s.readings(path)
+	if first != nil {
+		name = string(first.descriptor.FullName())
+	}
+	if second != nil {
+		other = string(second.descriptor.FullName())
+	}
+	return name, other
+}
+
+// Scrutinize implements [schema.Schema].
+func (s *Schema) Scrutinize(how *schema.Scrutiny, path []int, data []byte) error {
+	first, second := s.readings(path)
 	if first == nil {
 		return fmt.Errorf("the schema has no message with the index %v", slices.Clone(path[:min(len(path), maxPathLength)]))
 	}
-	var v, other validator
+	v := validator{checksEnums: how != nil}
+	other := v
 	if v.message(first, data, 0, 1) >= 0 || second != nil && other.message(second, data, 0, 1) >= 0 {
 		return nil
 	}
@@ -58,8 +79,10 @@ const (
 	faultGroupEnd
 )
 
-// validator walks the wire format. Its fields describe the first fault.
+// validator walks the wire format.
 type validator struct {
+	checksEnums bool
+	// The other fields describe the first fault.
 	fault    fault
 	wireType protowire.Type // for faultWireType
 	// trail has the innermost fields around the fault, from the inside out. trailLength counts all.
@@ -118,7 +141,7 @@ func (v *validator) message(m *message, data []byte, group protowire.Number, dep
 				v.wireType = wireType
 				return v.fail(faultWireType, f)
 			}
-			if i := f.requiredIndex; i >= 0 && seen[i/64]&(1<<(i%64)) == 0 {
+			if i := f.requiredIndex; i >= 0 && seen[i/64]&(1<<(i%64)) == 0 && !(v.checksEnums && f.drops(data[at:])) {
 				seen[i/64] |= 1 << (i % 64)
 				missing--
 			}
@@ -162,6 +185,21 @@ func (v *validator) message(m *message, data []byte, group protowire.Number, dep
 		}
 	}
 	return at
+}
+
+// drops reports whether data begins with a number that the field's closed enum lacks. Parsers keep
+// such a number among the unknown fields, so the field stays unset.
+func (f *field) drops(data []byte) bool {
+	if f.wireType != protowire.VarintType || !f.hasClosedEnum() {
+		return false
+	}
+	number, _ := protowire.ConsumeVarint(data) // the caller finds a malformed one
+	return f.descriptor.Enum().Values().ByNumber(protoreflect.EnumNumber(number)) == nil
+}
+
+func (f *field) hasClosedEnum() bool {
+	enum := f.descriptor.Enum()
+	return enum != nil && enum.IsClosed()
 }
 
 // delimited reports whether a value that has a length is valid for a field.
@@ -217,6 +255,9 @@ func (v *validator) error(root *message) error {
 		reason = "the packed list has a malformed number"
 	case faultRequired:
 		reason = "the field is required, and the record lacks it"
+		if v.checksEnums && v.trail[0].hasClosedEnum() {
+			reason += ", or has a number that is not in " + v.trail[0].typeText()
+		}
 	case faultDepth:
 		reason = fmt.Sprintf("messages are nested more than %d deep", schema.MaxDepth)
 	case faultGroupEnd:

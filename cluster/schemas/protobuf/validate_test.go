@@ -210,3 +210,27 @@ func BenchmarkValidate(b *testing.B) {
 		})
 	}
 }
+
+func TestARequiredEnumNeedsAKnownNumber(t *testing.T) {
+	const (
+		proto2  = `syntax = "proto2"; enum E { A = 1; B = -1; } message M { required E e = 1; optional E o = 2; }`
+		edition = `edition = "2023"; enum E { A = 0; } message M { E e = 1 [features.field_presence = LEGACY_REQUIRED]; }`
+	)
+	for _, c := range []struct {
+		schema, data string
+		isValid      bool
+	}{
+		{proto2, "\x08\x01\x10\x09", true},
+		{proto2, "\x08" + strings.Repeat("\xff", 9) + "\x01", true},
+		{proto2, "\x08\x09", false},
+		{proto2, "\x08\x09\x08\x01\x08\x09", true}, // parsers keep the known one
+		{edition, "\x08\x09", true},
+		{edition + "option features.enum_type = CLOSED;", "\x08\x09", false},
+	} {
+		s := parse(t, c.schema)
+		expectVerdict(t, s, nil, c.data, "")
+		if err := s.Scrutinize(&schema.Scrutiny{}, nil, []byte(c.data)); (err == nil) != c.isValid {
+			t.Errorf("%s, %q: got %v; want valid: %t", c.schema, c.data, err, c.isValid)
+		}
+	}
+}

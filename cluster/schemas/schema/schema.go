@@ -82,7 +82,10 @@ type Schema interface {
 	// data has no id before it. message is the path of a Protobuf message in its file, and nil for other formats.
 	// The time is in proportion to len(data), and the memory is at most ValidationBytes(len(data)).
 	Validate(message []int, data []byte) error
-	// ValidationBytes returns how much memory Validate may use for data of a size.
+	// Scrutinize is Validate with further checks: of patterns that need backtracking, of the values of required enums,
+	// and of formats on request. With a nil Scrutiny it is Validate. Its error may wrap ErrUnchecked.
+	Scrutinize(how *Scrutiny, message []int, data []byte) error
+	// ValidationBytes returns how much memory Validate and Scrutinize may use for data of a size.
 	ValidationBytes(size int) int
 	// Encode turns one JSON text, as package schemas prints it, into a value of the schema. messageName chooses a
 	// Protobuf message; "": the first one.
