@@ -191,6 +191,10 @@ const LevelOfWideRanges int16 = 5
 // LevelOfUnknownGroups is the lowest level at which every broker tells a client with unknown groups from one with none.
 const LevelOfUnknownGroups int16 = 5
 
+// LevelOfThoroughValidation is the lowest level at which every broker knows the validation strict and the
+// meta-schemas of JSON Schema, and checks required enums and patterns that need backtracking.
+const LevelOfThoroughValidation int16 = 5
+
 // LevelOfStreamsGroups is the level from which there are streams groups (KIP-1071), and settings for them.
 const LevelOfStreamsGroups int16 = 4
 
@@ -222,6 +226,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Resource.Type == ResourceBackup || c.Name == "backup.enable" || c.Name == "cluster.restore.paused" || strings.HasPrefix(c.Name, "cluster.tiering.") {
 		return LevelOfBackups
+	}
+	if strings.HasPrefix(c.Name, "schema.validation.") && c.Value != nil && strings.Contains(*c.Value, "strict") {
+		return LevelOfThoroughValidation
 	}
 	if c.Resource.Type == ResourceRegistry || strings.HasPrefix(c.Name, "schema.validation.") || strings.HasPrefix(c.Name, "confluent.") {
 		return LevelOfSchemas

@@ -172,6 +172,7 @@ var beginsAtLevel = map[int16][]string{
 		"a long retention, and the like, that the cluster keeps for nodes that are started without it",
 		"followers that keep acknowledged records which a leader from an older copy of its disk lacks",
 		"moves that do not raise the number of replicas which must be in sync",
+		"the refusal of records that break a pattern with lookaround or a required enum, which full validation has only counted",
 		"a reserve on each disk, with which a full node goes on",
 		"reports of slow nodes, and the settings cluster.slow.aside.enable and cluster.memory.percent, which you must set yourself",
 		"changes of registry.require.alter while the brokers run",

@@ -85,7 +85,7 @@ func schemaRule(m *metadata.Image, topic, part string) replica.SchemaRule {
 		return replica.SchemaRule{}
 	}
 	depth, onlyCounts := strings.CutPrefix(kind, "count-")
-	rule := replica.SchemaRule{IsOn: true, IsFull: depth == config.ValidationFull, OnlyCounts: onlyCounts, Subject: topic + "-" + part}
+	rule := replica.SchemaRule{IsOn: true, IsFull: depth != config.ValidationID, IsStrict: depth == config.ValidationStrict, OnlyCounts: onlyCounts, Subject: topic + "-" + part}
 	strategy := m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic})["confluent."+part+".subject.name.strategy"]
 	switch strings.TrimPrefix(strings.TrimSpace(strategy), config.StrategyPackage) {
 	case "RecordNameStrategy":

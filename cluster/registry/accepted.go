@@ -20,18 +20,20 @@ import (
 // acceptKey is the question whether the keys or values of a topic may have a schema.
 type acceptKey struct {
 	// subject is the subject that must have the schema. With hasName, the name of the schema's record follows.
-	subject string
-	hasName bool
-	isFull  bool
-	name    schemaID
+	subject  string
+	hasName  bool
+	isFull   bool
+	isStrict bool
+	name     schemaID
 }
 
 // accepted is the answer.
 type accepted struct {
-	id      int32
-	err     error         // nil: yes
-	parsed  schema.Schema // nil unless the validation is full
-	askedAt atomic.Int64  // as [Service.now] counts
+	id       int32
+	err      error           // nil: yes
+	parsed   schema.Schema   // nil unless the validation is full, or there are messages
+	messages map[string]bool // as in acceptance
+	askedAt  atomic.Int64    // as [Service.now] counts
 }
 
 const (
@@ -48,7 +50,7 @@ const (
 )
 
 func keyOf(rule *replica.SchemaRule, name schemaID) acceptKey {
-	return acceptKey{subject: rule.Subject, hasName: rule.HasRecordName, isFull: rule.IsFull, name: name}
+	return acceptKey{subject: rule.Subject, hasName: rule.HasRecordName, isFull: rule.IsFull, isStrict: rule.IsStrict, name: name}
 }
 
 // lookUp returns the answer for a schema if that needs no waiting, or nil.
@@ -78,12 +80,16 @@ func (v *validator) resolve() error {
 	p := v.missing
 	key, now := keyOf(p.rule, p.name), v.s.now()
 	last, isCached := v.s.verdicts.accepted.get(key)
-	hasFallback, wait := isCached && last.err == nil, firstAnswerWait
+	hasFallback, wait := isCached && last.err == nil && !p.needsNewAnswer, firstAnswerWait
+	p.needsNewAnswer = false
 	if hasFallback {
 		last.askedAt.Store(int64(now)) // other batches go on meanwhile
 	}
 	if hasFallback || p.rule.OnlyCounts {
 		wait = 0
+	}
+	if v.answers == nil {
+		v.answers, v.fallbacks = map[acceptKey]*accepted{}, map[*accepted]bool{}
 	}
 	v.Client.BeginWait()
 	a, err := v.s.ask(v.Client.Context(), key, wait)
@@ -92,7 +98,7 @@ func (v *validator) resolve() error {
 		a.askedAt.Store(int64(now))
 		v.s.verdicts.accepted.put(key, a, len(key.subject)+a.bytes())
 	case hasFallback:
-		a = last
+		a, v.fallbacks[last] = last, true
 	case p.rule.OnlyCounts:
 		a = unanswered
 		v.s.verdicts.failedAt.Store(int64(v.s.now()))
@@ -102,10 +108,8 @@ func (v *validator) resolve() error {
 	if a.err != nil {
 		p.rejections++
 	}
-	if v.answers == nil {
-		v.answers = map[acceptKey]*accepted{}
-	}
 	v.answers[key] = a
+	v.parts[0].last, v.parts[1].last = nil, nil // either may have an older answer to this question
 	return nil
 }
 
@@ -113,13 +117,16 @@ func (a *accepted) bytes() int {
 	if a.parsed == nil {
 		return 0
 	}
-	return a.parsed.MemoryBytes()
+	const nameBytes = 128
+	return a.parsed.MemoryBytes() + nameBytes*len(a.messages)
 }
 
 // acceptance is the leader's answer.
 type acceptance struct {
 	ID     int32
 	Source *schema.Source `json:",omitempty"`
+	// Messages has the only messages of a Protobuf file that are accepted, or is nil. It comes with the source.
+	Messages map[string]bool `json:",omitempty"`
 }
 
 // ask asks the leader. An error says that there is no answer.
@@ -130,6 +137,9 @@ func (s *Service) ask(ctx context.Context, key acceptKey, wait time.Duration) (*
 	}
 	parsed, isParsed := s.parsed.get(key.name.number)
 	query := url.Values{"subject": {key.subject}, "named": {strconv.FormatBool(key.hasName)}, "source": {strconv.FormatBool(key.isFull && !isParsed)}}
+	// A leader of release 0.4 ignores these two, and answers for the first message of a file.
+	query.Set("messages", strconv.FormatBool(key.hasName))
+	query.Set("strict", strconv.FormatBool(key.isStrict))
 	bounded, cancel := context.WithTimeout(ctx, wait+refreshTimeout)
 	defer cancel()
 	response := s.askLeader(bounded, Request{Method: http.MethodGet, URL: path + "?" + query.Encode(), IsBroker: true}, false, wait)
@@ -138,7 +148,8 @@ func (s *Service) ask(ctx context.Context, key acceptKey, wait time.Duration) (*
 	if err == nil {
 		err = json.Unmarshal(response.Body, &answer)
 	}
-	if err == nil && key.isFull && !isParsed {
+	needsSchema := key.isFull || answer.Messages != nil
+	if err == nil && needsSchema && !isParsed {
 		if parsed, isParsed = s.parsed.get(answer.ID); !isParsed {
 			parsed, err = s.parseWithID(ctx, answer.ID, *answer.Source)
 		}
@@ -146,8 +157,8 @@ func (s *Service) ask(ctx context.Context, key acceptKey, wait time.Duration) (*
 	if e, ok := errors.AsType[*subjects.Error](err); ok && e.Status() < http.StatusInternalServerError {
 		return &accepted{err: errors.New(e.Message)}, nil
 	}
-	a := &accepted{id: answer.ID}
-	if key.isFull {
+	a := &accepted{id: answer.ID, messages: answer.Messages}
+	if needsSchema {
 		a.parsed = parsed
 	}
 	return a, err
@@ -165,6 +176,13 @@ func (c *call) getAccepted() (any, error) {
 			if c.flag("named") {
 				subject += s.Name
 			}
+			if c.flag("messages") && s.Type == string(schema.Protobuf) && s.Name != "" {
+				names := registeredMessages(tx, s.ID, c.query.Get("subject"))
+				if len(names) > 0 && (c.flag("strict") || !names[s.Name]) {
+					source, err := sourceOf(tx, &s.Content)
+					return acceptance{ID: s.ID, Source: &source, Messages: names}, err
+				}
+			}
 			for v := range tx.UsesIn(s.ID, subject) {
 				if v.IsDeleted {
 					continue
@@ -173,7 +191,7 @@ func (c *call) getAccepted() (any, error) {
 					return acceptance{ID: s.ID}, nil
 				}
 				source, err := sourceOf(tx, &s.Content)
-				return acceptance{s.ID, &source}, err
+				return acceptance{ID: s.ID, Source: &source}, err
 			}
 			reason = fmt.Sprintf("its schema %s is no version of the subject %q", c.params[1], subject)
 		}

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -40,6 +42,8 @@ const (
 	smallValidationBytes = 256 << 10
 	// batchTimeout bounds a batch, since a JSON Schema can be made to take milliseconds for a tiny record.
 	batchTimeout = 10 * time.Second
+	// backtrackingTime is for the patterns of the keys of one batch, and again for those of its values.
+	backtrackingTime = time.Second
 	// logInterval is the time between two lines about the invalid records of one producer in one topic.
 	logInterval = time.Minute
 	maxLogged   = 1000
@@ -74,6 +78,7 @@ func (s *Service) Validate(b Batch) *batch.Refusal {
 	v := &validator{s: s, Batch: b, deadline: s.now() + batchTimeout}
 	for i := range v.parts {
 		v.parts[i] = part{rule: &b.Rules[i], isKey: i == 0}
+		v.parts[i].scrutiny = schema.Scrutiny{ChecksFormats: b.Rules[i].IsStrict, TimeLeft: backtrackingTime}
 	}
 	for {
 		v.missing, v.index = nil, -1
@@ -106,7 +111,7 @@ func (s *Service) hasAcceptedID(b *Batch, part int) bool {
 	prefix, isShared := b.Records.SharedPrefix(part == 0)
 	name, _, hasID := cutSchemaID(prefix[:])
 	a, isCached := s.verdicts.accepted.get(keyOf(rule, name))
-	return isShared && hasID && isCached && a.err == nil && s.isFresh(time.Duration(a.askedAt.Load()), maxAcceptedAge)
+	return isShared && hasID && isCached && a.err == nil && a.messages == nil && s.isFresh(time.Duration(a.askedAt.Load()), maxAcceptedAge)
 }
 
 // validator validates one batch. It goes through the records until one needs an answer of the registry, since it
@@ -122,10 +127,12 @@ type validator struct {
 	next    int32                   // the index of the first record that is not checked
 	missing *part                   // whose name needs an answer
 	answers map[acceptKey]*accepted // that this batch has got
+	// fallbacks has those of the answers that are old ones, since the leader has given none.
+	fallbacks map[*accepted]bool
 
-	errors                      []batch.RecordError // of records that are refused
-	refused, counted, unchecked int
-	firstCounted                string
+	errors                       []batch.RecordError // of records that are refused
+	refused, counted, unchecked  int
+	firstCounted, firstUnchecked string
 }
 
 // part is the key or the value of the records.
@@ -136,6 +143,9 @@ type part struct {
 	last  *accepted // for that name; nil: it is not known
 	// rejections counts the answers that were a no. Unless the part is only counted, one of them refuses the batch.
 	rejections int
+	// needsNewAnswer says that an old answer would refuse the record, so it is no fallback.
+	needsNewAnswer bool
+	scrutiny       schema.Scrutiny
 }
 
 // schemaID is how a record names its schema: by a number, or else by a GUID.
@@ -154,6 +164,7 @@ func (p *part) String() string {
 var (
 	errMissing   = errors.New("the registry must be asked")
 	errUnchecked = errors.New("the registry has not answered")
+	errNotYet    = errors.New("such records are refused after the finalize of the upgrade")
 	errNoID      = errors.New("it does not begin with the id of a schema, as the serializers for a schema registry write it")
 )
 
@@ -208,10 +219,15 @@ func (v *validator) check(p *part, r *batch.Record, data []byte) error {
 			return errors.New("the path of its Protobuf message cannot be read")
 		}
 	}
+	if p.last.messages != nil {
+		if err := v.checkMessage(p, message); err != nil || !p.rule.IsFull {
+			return err
+		}
+	}
 	if !isInHeader {
 		data = rest
 	}
-	return v.s.verdicts.validate(p.last, message, data)
+	return v.checkData(p, message, data)
 }
 
 // schemaHeader returns the last header that names the schema of a part, or nil.
@@ -240,18 +256,24 @@ func cutSchemaID(data []byte) (id schemaID, rest []byte, ok bool) {
 	return id, nil, false
 }
 
-// validate checks data against a schema. It waits only for other validations, which wait for nothing.
-func (v *validation) validate(a *accepted, message []int, data []byte) error {
+// checkData checks data against a schema. It waits only for other validations, which wait for nothing.
+func (v *validator) checkData(p *part, message []int, data []byte) error {
+	a, memory := p.last, v.s.verdicts.memory
 	if bytes := int64(a.parsed.ValidationBytes(len(data))); bytes > validationBytes {
 		return fmt.Errorf("it has %d bytes, and their validation could take more than %d MiB of memory; check only the id of such records", len(data), validationBytes>>20)
 	} else if bytes > smallValidationBytes {
-		_ = v.memory.Acquire(context.Background(), bytes) // fails only if the context ends
-		defer v.memory.Release(bytes)
+		_ = memory.Acquire(context.Background(), bytes) // fails only if the context ends
+		defer memory.Release(bytes)
 	}
-	if err := a.parsed.Validate(message, data); err != nil {
-		return fmt.Errorf("it does not fit schema %d: %w", a.id, err)
+	err := a.parsed.Scrutinize(&p.scrutiny, message, data)
+	if err == nil || errors.Is(err, schema.ErrUnchecked) {
+		return err
 	}
-	return nil
+	// During an upgrade, all brokers refuse the same records.
+	if v.s.opts.Image().Level() < metadata.LevelOfThoroughValidation && a.parsed.Validate(message, data) == nil {
+		return fmt.Errorf("it does not fit schema %d (%w): %w", a.id, errNotYet, err)
+	}
+	return fmt.Errorf("it does not fit schema %d: %w", a.id, err)
 }
 
 // maxReasonBytes limits the reason for one record, which may quote the record.
@@ -267,7 +289,9 @@ func (v *validator) note(errs [2]error) {
 	for i, err := range errs {
 		switch {
 		case err == nil || err == errUnchecked:
-		case v.parts[i].rule.OnlyCounts:
+		case errors.Is(err, schema.ErrUnchecked):
+			v.firstUnchecked = cmp.Or(v.firstUnchecked, err.Error())
+		case v.parts[i].rule.OnlyCounts || errors.Is(err, errNotYet):
 			counted = i
 		default:
 			if v.refused++; len(v.errors) == 0 || len(v.errors) < min(batch.MaxRecordErrors, *v.ErrorsLeft) {
@@ -298,6 +322,9 @@ func (v *validator) result() *batch.Refusal {
 	}
 	if v.unchecked > 0 {
 		v.s.opts.CountInvalid(v.Topic, "unchecked", v.unchecked)
+	}
+	if v.unchecked > 0 && v.firstUnchecked != "" {
+		v.log("records accepted without a complete validation", v.unchecked, v.firstUnchecked)
 	}
 	return nil
 }

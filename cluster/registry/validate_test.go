@@ -83,7 +83,7 @@ func TestTopicsRefuseInvalidRecords(t *testing.T) {
 	c := clientOf(t, n)
 	avro, foreign := register(t, c, "A", record("A", "a")), register(t, c, "other-value", record("B"))
 	proto := register(t, c, "p", subjects.Schema{Type: "PROTOBUF", Text: `syntax = "proto3"; message M { int32 a = 1; } message N { string s = 1; }`})
-	json := register(t, c, "j", subjects.Schema{Type: "JSON", Text: `{"properties":{"a":{"type":"integer"}}}`})
+	json := register(t, c, "j", subjects.Schema{Type: "JSON", Text: `{"properties":{"a":{"type":"integer"},"b":{"pattern":"^(?!x)","format":"date"},"c":{"format":"x"}}}`})
 	guid, _ := hex.DecodeString("01" + strings.ReplaceAll(avro.GUID, "-", ""))
 	good, short, unknown := framed(avro.ID, "\x02"), framed(avro.ID, ""), [][]byte{}
 	for i := range int32(50) {
@@ -114,6 +114,9 @@ func TestTopicsRefuseInvalidRecords(t *testing.T) {
 		{[]string{id, "schema.validation.key=count-id"}, []testRecord{{key: unknown[0]}, {key: unknown[1]}, {key: unknown[2]}, {key: unknown[3]}, {key: unknown[4], value: unknown[5]}}, "[4]", "The value of record 4"},
 		{[]string{"schema.validation.value=count-full"}, values(good, short, []byte("x")), "[]", ""},
 		{[]string{id}, []testRecord{{value: good}, {value: good, header: framed(foreign.ID, "")}}, "[1]", "no version of the subject"},
+		{[]string{full}, values(framed(json.ID, `{"b":"y"}`), framed(json.ID, `{"b":"x"}`)), "[1]", "does not match the pattern"},
+		{[]string{"schema.validation.value=strict"}, values(framed(json.ID, `{"b":"2026-02-28"}`), framed(json.ID, `{"b":"y"}`)), "[1]", `the format "date"`},
+		{[]string{"schema.validation.value=strict"}, values(framed(json.ID, `{"c":""}`)), "[]", ""},
 	} {
 		topic := fmt.Sprint("t", i)
 		nodetest.CreateTopic(t, n, topic, 1, settings(c.settings...))
@@ -134,7 +137,7 @@ func TestTopicsRefuseInvalidRecords(t *testing.T) {
 		}
 	}
 	metrics, _ := nodetest.GetAdmin(t, n, "/metrics")
-	for _, want := range []string{`{outcome="refused",topic="t2"} 4`, `{outcome="counted",topic="t15"} 4`} {
+	for _, want := range []string{`{outcome="refused",topic="t2"} 4`, `{outcome="counted",topic="t15"} 4`, `{outcome="unchecked",topic="t19"} 2`} {
 		if !strings.Contains(metrics, "kraftgo_schema_invalid_records_total"+want) {
 			t.Errorf("the metrics lack %s", want)
 		}
@@ -201,6 +204,29 @@ func TestValidationFollowsTheRegistry(t *testing.T) {
 	_, err := c.DeleteSubject(t.Context(), "t-value", false)
 	check(t, err)
 	want("after its deletion", wire.ErrInvalidRecord)
+}
+
+func TestARecordNameIsThatOfTheRecordsOwnMessage(t *testing.T) {
+	t.Parallel()
+	n := kraftgotest.Start(t, nil)
+	file := subjects.Schema{Type: "PROTOBUF", Text: `syntax = "proto3"; package p; message A {} message B { message C {} } message D {}`}
+	paths := []string{"\x00", "\x02\x02", "\x04\x02\x00", "\x02\x04"} // A, B, B.C and D
+	for kind, want := range map[string]string{"id": "B BC ABCD ", "full": "B BC ABCD ", "strict": "B BC ABC "} {
+		nodetest.CreateTopic(t, n, kind, 1, settings("schema.validation.value="+kind, "confluent.value.subject.name.strategy=TopicRecordNameStrategy"))
+		got := ""
+		for _, name := range []string{"p.B", "p.B.C", "p.A"} {
+			id := register(t, clientOf(t, n), kind+"-"+name, file).ID
+			for i, path := range paths {
+				if produce(t, n, kind, batch.CodecNone, values(framed(id, path))).ErrorCode == wire.ErrNone {
+					got += "ABCD"[i : i+1]
+				}
+			}
+			got += " "
+		}
+		if got != want {
+			t.Errorf("%s: after each registration, the topic takes the messages %q; want %q", kind, got, want)
+		}
+	}
 }
 
 func TestValidationWithoutALeader(t *testing.T) {

@@ -15,11 +15,13 @@ const NoRegistry = "none"
 
 // The values of schema.validation.key and schema.validation.value.
 const (
-	ValidationOff       = "off"
-	ValidationID        = "id"
-	ValidationFull      = "full"
-	ValidationCountID   = "count-id"
-	ValidationCountFull = "count-full"
+	ValidationOff         = "off"
+	ValidationID          = "id"
+	ValidationFull        = "full"
+	ValidationCountID     = "count-id"
+	ValidationCountFull   = "count-full"
+	ValidationStrict      = "strict"
+	ValidationCountStrict = "count-strict"
 )
 
 // ValidationSettings are the settings of a topic that concern the schemas of its records.
@@ -32,7 +34,7 @@ var ValidationSettings = []string{
 const StrategyPackage = "io.confluent.kafka.serializers.subject."
 
 var (
-	validations = []string{ValidationOff, ValidationID, ValidationFull, ValidationCountID, ValidationCountFull}
+	validations = []string{ValidationOff, ValidationID, ValidationFull, ValidationStrict, ValidationCountID, ValidationCountFull, ValidationCountStrict}
 	strategies  = []string{
 		StrategyPackage + "TopicNameStrategy", StrategyPackage + "RecordNameStrategy", StrategyPackage + "TopicRecordNameStrategy",
 		"TopicNameStrategy", "RecordNameStrategy", "TopicRecordNameStrategy",
@@ -45,7 +47,7 @@ var registryKeys = []Key{
 	{Name: RegistryPasswords, Scope: Broker, Type: Boolean, Default: "false", Doc: "true: a user's password alone logs in to the schema registry, even if no listener for clients would take it, or only with a client certificate. (kraftgo's own)"},
 	{Name: RegistryNeedsAlter, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "true: to add a version to a subject, or to delete one, a user needs the right Alter on its topic. Otherwise any producer can register a schema that undoes the topic's validation, or ends a rule for encryption. (kraftgo's own)"},
 	{Name: "schema.validation.key", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Doc: "As schema.validation.value, for keys. (kraftgo's own)"},
-	{Name: "schema.validation.value", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Doc: "id: a value must name a schema of the topic's subject. full: it must also fit that schema. count-id and count-full count such records, and refuse none. Producers can register other schemas, unless the brokers have registry.require.alter=true. (kraftgo's own)"},
+	{Name: "schema.validation.value", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Doc: "id: a value must name a schema of the topic's subject. full: it must also fit that schema. strict: also its formats and logical types. count-id, count-full and count-strict count such records, and refuse none. Producers can register other schemas, unless the brokers have registry.require.alter=true. (kraftgo's own)"},
 	{Name: "confluent.key.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Doc: "true stands for schema.validation.key=id, unless that is set."},
 	{Name: "confluent.value.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Doc: "true stands for schema.validation.value=id, unless that is set."},
 	{Name: "confluent.key.subject.name.strategy", Scope: Topic, Type: String, Default: strategies[0], OneOf: strategies, Internal: true, Doc: "The subject that must have the schema of a key: TOPIC-key, the name of its record, or TOPIC- and that name."},

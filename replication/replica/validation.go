@@ -7,6 +7,7 @@ type Validation [2]SchemaRule
 type SchemaRule struct {
 	IsOn       bool
 	IsFull     bool // the data must fit the schema
+	IsStrict   bool // and also its formats
 	OnlyCounts bool
 	// Subject is the subject that must have the schema. With HasRecordName, the name of the schema's record is appended to it.
 	Subject       string

@@ -162,6 +162,9 @@ var validationEffects = map[string]string{
 	"full":       "refuses %s that name no schema of %s, or do not fit it",
 	"count-id":   "counts, but accepts, %s that name no schema of %s",
 	"count-full": "counts, but accepts, %s that name no schema of %s, or do not fit it",
+
+	"strict":       "refuses %s that name no schema of %s, or do not fit it or its formats",
+	"count-strict": "counts, but accepts, %s that name no schema of %s, or do not fit it or its formats",
 }
 
 // describeValidation says what a topic with some settings checks, or returns "".

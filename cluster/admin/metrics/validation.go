@@ -27,7 +27,7 @@ type validationCollector struct {
 }
 
 var invalidRecords = prometheus.NewDesc("kraftgo_schema_invalid_records_total",
-	"Records that have not passed the validation of their topic: refused, only counted, or unchecked for lack of an answer of the registry.", []string{"topic", "outcome"}, nil)
+	"Records that have not passed the validation of their topic: refused, only counted, or unchecked since the registry did not answer or a pattern or format could not be checked.", []string{"topic", "outcome"}, nil)
 
 // Describe implements [prometheus.Collector].
 func (*validationCollector) Describe(ch chan<- *prometheus.Desc) { ch <- invalidRecords }
