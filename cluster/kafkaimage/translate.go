@@ -51,15 +51,16 @@ type translation struct {
 // derivedOrigin is the origin of a login that the translation has made.
 const derivedOrigin = "the login of a listener"
 
-// Translate returns the node that a container describes. It returns nil and no error if neither a
-// variable nor a mounted file gives listeners, roles or a node id.
+// Translate returns the node that a container describes. It returns nil and no error if the container
+// has no setting with an effect, and no volume for the data.
 func Translate(c Container) (*Node, error) {
 	t := &translation{Container: c, node: Node{Settings: map[string]string{}}, origins: map[string]string{}}
 	t.readVariables()
 	if err := t.readSettingsFile(); err != nil {
 		return nil, err
 	}
-	if !t.describesNode() {
+	isBare, protection := t.isBare(), t.findProtection()
+	if isBare && t.asksForNothing() {
 		return nil, nil
 	}
 	for _, step := range []func() error{
@@ -67,6 +68,11 @@ func Translate(c Container) (*Node, error) {
 		t.chooseDirectories, t.findPeers, t.dropControllerListeners, t.checkRemainder,
 	} {
 		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	if isBare {
+		if err := t.finishBareNode(protection); err != nil {
 			return nil, err
 		}
 	}

@@ -86,6 +86,11 @@ func TestVariablesBecomeSettings(t *testing.T) {
 		"Apache's default directory": {one + apacheDataDir, want{"data.dir": apacheDataDir}},
 		"Bitnami's directory":        {bitnami, want{"data.dir": bitnamiDataDir}},
 		"the volume decides":         {bitnami + "/var/lib/kafka", want{"data.dir": confluentDataDir}},
+		"only a directory":           {"KAFKA_CFG_LOG_DIRS=/a", want{"data.dir": "/a", "advertised.listeners": "PLAINTEXT://127.0.0.1:9092"}},
+		"only an own directory":      {"data.dir=/a", want{"data.dir": "/a"}},
+		"only a volume":              {"/bitnami", want{"data.dir": bitnamiDataDir}},
+		"only a setting":             {"KAFKA_NUM_PARTITIONS=3", want{"num.partitions": "3"}},
+		"only an id":                 {"CLUSTER_ID=abc", want{"ClusterID": "abc"}},
 		"three voters": {three, want{
 			"Founders": "3", "cluster.seeds": "a:9093,b:9093,c:9093", "gossip.listener": ":9093", "internal.listener": ":9193", "listeners": "IN://:9092", "ClusterID": "abc", "SecretSource": "the id of the cluster",
 		}},
@@ -142,7 +147,7 @@ func TestVariablesBecomeSettings(t *testing.T) {
 }
 
 func TestOtherVariablesDescribeNoNode(t *testing.T) {
-	for _, container := range []string{"", "KAFKA_NODE_ID=", "CLUSTER_ID=abc\nKAFKA_HEAP_OPTS=-Xmx1g\nKAFKA_PORT=tcp://10.0.0.1:9092\nKAFKA_NUM_PARTITIONS=3", "listeners=:9092"} {
+	for _, container := range []string{"", "KAFKA_NODE_ID=", "/tmp\n/data\nKAFKA_HEAP_OPTS=-Xmx1g\nKAFKA_PORT=tcp://10.0.0.1:9092\nKAFKA_NUM_IO_THREADS=3", "listeners=:9092"} {
 		if n, err := Translate(newContainer(container)); n != nil || err != nil {
 			t.Errorf("%q: got %v and the error %v, want neither", container, n, err)
 		}
@@ -181,6 +186,11 @@ var refusals = map[string]string{
 	tls + "KAFKA_SSL_KEY_CREDENTIALS=p":                                                   "no file /etc/kafka/secrets/p",
 	bitnami + "KAFKA_CLIENT_PASSWORDS=x," + password:                                      "one password for each user",
 	bitnami + "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=INTERNAL:SSL":                     "mount kafka.keystore.jks",
+
+	// The default listener would let everybody in.
+	"KAFKA_CLIENT_PASSWORDS=" + password:                 "KAFKA_CLIENT_PASSWORDS is for logins or TLS",
+	"KAFKA_OPTS=-Djava.security.auth.login.config=/jaas": "KAFKA_OPTS is for logins or TLS",
+	apacheSettingsFile + "<ssl.client.auth=required":     "is for logins or TLS",
 
 	// The secret of a cluster with logins or TLS is never from a value that others know.
 	logins: "KRAFTGO_CLUSTER_SECRET",

@@ -68,17 +68,6 @@ func settingName(variable string) string {
 	return strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(strings.ToLower(rest))
 }
 
-// describesNode reports whether listeners, roles or a node id are given.
-func (t *translation) describesNode() bool {
-	names := slices.Collect(maps.Keys(t.node.Settings))
-	for variable := range t.variables {
-		names = append(names, settingName(variable))
-	}
-	return slices.ContainsFunc(names, func(name string) bool {
-		return slices.Contains([]string{"listeners", "advertised.listeners", "process.roles", "node.id", "broker.id"}, name)
-	})
-}
-
 // findBitnamiFile returns the path and the content of a file in one of the folders in which
 // Bitnami's image looks for its configuration. The path is "" if none has it.
 func (t *translation) findBitnamiFile(name string) (path string, content []byte, err error) {

@@ -29,7 +29,7 @@ const containerHelp = `Example:
   KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092 KAFKA_LOG_DIRS=./data kraftgo container
 
 This is the default command of the image. It reads the variables of apache/kafka, confluentinc/cp-kafka and bitnami/kafka, and runs
-the node that they describe. If they give no listeners, roles or node id, it runs a broker for tests, which forgets all when it
+the node that they describe. Without any of them or a volume for the data, it runs a broker for tests, which forgets all when it
 ends, as 'kraftgo dev --client :9092 --advertise 127.0.0.1:9092'. See 'kraftgo manual containers'.`
 
 // ContainerCommand returns 'kraftgo container'.
