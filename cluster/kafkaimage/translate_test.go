@@ -91,6 +91,7 @@ func TestVariablesBecomeSettings(t *testing.T) {
 		"only a volume":              {"/bitnami", want{"data.dir": bitnamiDataDir}},
 		"only a setting":             {"KAFKA_NUM_PARTITIONS=3", want{"num.partitions": "3"}},
 		"only an id":                 {"CLUSTER_ID=abc", want{"ClusterID": "abc"}},
+		"variables of clients":       {logins + "cluster.secret=x\nKAFKA_SECURITY_PROTOCOL=SASL_PLAINTEXT\nKAFKA_SASL_MECHANISM=PLAIN", want{"Ignored": "[KAFKA_SASL_MECHANISM KAFKA_SECURITY_PROTOCOL]"}},
 		"three voters": {three, want{
 			"Founders": "3", "cluster.seeds": "a:9093,b:9093,c:9093", "gossip.listener": ":9093", "internal.listener": ":9193", "listeners": "IN://:9092", "ClusterID": "abc", "SecretSource": "the id of the cluster",
 		}},
@@ -158,6 +159,7 @@ func TestOtherVariablesDescribeNoNode(t *testing.T) {
 var refusals = map[string]string{
 	one + "KAFKA_SSL_KEYSTORE_PASWORD=" + password:                  "KAFKA_SSL_KEYSTORE_PASWORD may be meant to protect",
 	one + "KAFKA_CONFLUENT_AUTHORIZER_ACCESS_RULE_PROVIDERS=x":      "may be meant to protect",
+	one + "KAFKA_SECURITY_PROTOCOL=SSL":                             "may be meant to protect",
 	one + "KAFKA_PRINCIPAL_BUILDER_CLASS=x.Y":                       "KAFKA_PRINCIPAL_BUILDER_CLASS: Invalid value",
 	one + "KAFKA_CLUSTER_SECRET=" + password:                        "begin with KRAFTGO_",
 	one + "KAFKA_OPTS=-Djavax.net.ssl.keyStorePassword=" + password: "KAFKA_OPTS has -Djavax.net.ssl.keyStorePassword,",

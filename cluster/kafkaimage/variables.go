@@ -178,10 +178,27 @@ func (t *translation) ignore(setting string) {
 	}
 }
 
+// ignoreClientSettings removes the settings of clients that agree with a listener. Any other one may be
+// a mistaken attempt to protect the cluster, and stays to be refused.
+func (t *translation) ignoreClientSettings() {
+	for _, l := range t.listeners {
+		if l.isController {
+			continue
+		}
+		if strings.EqualFold(t.node.Settings["security.protocol"], l.protocol) {
+			t.ignore("security.protocol")
+		}
+		if slices.Contains(t.mechanismsOf(l), t.node.Settings["sasl.mechanism"]) {
+			t.ignore("sasl.mechanism")
+		}
+	}
+}
+
 // checkRemainder removes the settings without effect, and returns an error for each one that cannot
 // be honored.
 func (t *translation) checkRemainder() error {
 	t.ignore("security.inter.broker.protocol") // nodes always encrypt, and prove that they know the secret
+	t.ignoreClientSettings()
 	var errs []error
 	for _, setting := range slices.Sorted(maps.Keys(t.node.Settings)) {
 		k, value := config.Lookup(config.Broker, setting), t.node.Settings[setting]
