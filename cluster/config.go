@@ -37,6 +37,8 @@ type Config struct {
 	// "": a random one, and any.
 	ClusterID string
 	Users     []User // with which a new cluster begins
+	// OwnNames are host names of this node. They choose among the machine's addresses if nothing else does.
+	OwnNames []string
 	// Readmit lets a broker that was removed from the cluster come back, with the replicas in its
 	// directory.
 	Readmit bool

@@ -28,7 +28,7 @@ func (n *Node) bindSockets() (err error) {
 		}
 	}
 	peers := func() []string { return slices.Concat(c.Seeds, datadir.KnownPeers(c.Data)) }
-	b := sockets.NewBinder(&n.sockets, c.Settings, n.dir.Addresses, n.HasSecret(), sockets.OwnHost(n.run.ctx, c.Settings, n.dir.Addresses, peers, n.log))
+	b := sockets.NewBinder(&n.sockets, c.Settings, n.dir.Addresses, n.HasSecret(), sockets.OwnHost(n.run.ctx, c.Settings, n.dir.Addresses, c.OwnNames, peers, n.log))
 	adminAddress, _ := b.ListenAddress("admin")
 	n.security.Hosts = append(protection.OwnHosts(n.sockets.Endpoints, adminAddress), config.SplitList(c.Settings["cluster.certificate.hosts"])...)
 	if err := n.security.IssueCertificate(); err != nil {

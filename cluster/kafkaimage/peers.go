@@ -132,7 +132,9 @@ func (t *translation) findPeers() error {
 		host = "127.0.0.1"
 	}
 	t.listenForPeers(host, t.gossipPort(voters, own))
-	if !isAlone {
+	if isAlone {
+		t.node.OwnNames = []string{voters[0].host, t.Hostname}
+	} else {
 		var seeds []string
 		for _, v := range voters {
 			seeds = append(seeds, joinAddress(cmp.Or(host, v.host), v.port))

@@ -24,6 +24,7 @@ type Node struct {
 	Founders  int               // how many nodes found the cluster, this one included; 0: it only joins
 	ClusterID string            // "": any
 	Users     []User            // with which a new cluster begins
+	OwnNames  []string          // of a sole voter, which has no seed to choose among its networks by
 	// IsOnVolume is false if the data directory is removed with the container.
 	IsOnVolume bool
 	// SecretSource says from what [Node.Secret] is derived; "": the node needs none, or is given one.

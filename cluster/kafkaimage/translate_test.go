@@ -98,7 +98,7 @@ func TestVariablesBecomeSettings(t *testing.T) {
 		"a port that is taken": {three + "KAFKA_LISTENERS=IN://:9193,CONTROLLER://:9093", want{"internal.listener": ":9293"}},
 		"only a broker":        {three + "KAFKA_NODE_ID=4\nKAFKA_PROCESS_ROLES=broker\nKAFKA_LISTENERS=IN://:9094", want{"Founders": "0", "gossip.listener": ":9194", "cluster.seeds": "a:9093,b:9093,c:9093"}},
 		"voters on loopback":   {three + "KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9093,2@localhost:9095", want{"gossip.listener": "127.0.0.1:9093", "cluster.seeds": "127.0.0.1:9093,127.0.0.1:9095"}},
-		"a dynamic quorum":     {three + "KAFKA_CONTROLLER_QUORUM_VOTERS=\nKAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093", want{"Founders": "1", "cluster.seeds": ""}},
+		"a dynamic quorum":     {three + "KAFKA_CONTROLLER_QUORUM_VOTERS=\nKAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093", want{"Founders": "1", "cluster.seeds": "", "OwnNames": "[a a]"}},
 		"a later controller":   {three + "KAFKA_CONTROLLER_QUORUM_VOTERS=\nKAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=b:9093", want{"Founders": "0", "cluster.seeds": "b:9093"}},
 		"initial controllers":  {three + "KAFKA_CONTROLLER_QUORUM_VOTERS=\nKAFKA_INITIAL_CONTROLLERS=1@a:9093:x,2@b:9093:y", want{"Founders": "2", "cluster.seeds": "a:9093,b:9093"}},
 		"a given secret":       {logins + "cluster.secret=x", want{"SecretSource": "", "gossip.listener": ":9093"}},

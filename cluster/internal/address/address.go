@@ -20,6 +20,8 @@ type Hints struct {
 	Own []string
 	// Peers are its seeds, and the other nodes that it knows.
 	Peers []string
+	// Names are hosts without a port. Any of their addresses will do, if nothing else chooses one.
+	Names []string
 }
 
 // Local is an address of this machine.
@@ -45,9 +47,9 @@ type Machine struct {
 
 // Choose returns the machine's address, and what it was chosen by. The first of these that gives an
 // address of the machine counts: the hints about its own address, a seed that is the machine itself,
-// the route to the peers, its only IPv4 address, its host name, and the only address that is left
-// without those of bridges and idle interfaces. A machine without a network gets the loopback address,
-// if no hint names another one.
+// the route to the peers, its only IPv4 address, its host name, the only address that is left
+// without those of bridges and idle interfaces, and the names in the hints. A machine without a network
+// gets the loopback address, if no hint names another one.
 func (m Machine) Choose(ctx context.Context, h Hints) (ip netip.Addr, by string, err error) {
 	var own []netip.Addr
 	for _, a := range h.Own {
@@ -81,6 +83,9 @@ func (m Machine) Choose(ctx context.Context, h Hints) (ip netip.Addr, by string,
 	}
 	if ip, ok := m.single(plain); ok {
 		return ip, "being the only one outside of bridges and idle interfaces", nil
+	}
+	if ip, ok := m.firstOwn(m.resolve(ctx, h.Names)); ok {
+		return ip, "the name by which others know it", nil
 	}
 	switch {
 	case len(global) > 0:

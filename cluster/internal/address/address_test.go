@@ -61,9 +61,10 @@ func TestChoose(t *testing.T) {
 		"a link-local network":           {addresses: "eth0=169.254.1.5", peers: "169.254.1.6:9094", want: "169.254.1.5"},
 		"no network":                     {own: "127.0.0.1:9094", want: "127.0.0.1"},
 		"the network is not up yet":      {own: "10.0.0.5:9094", want: "may not be up yet"},
+		"a container in two networks":    {addresses: two, names: names{"host": "10.0.0.5 10.8.0.2", "kafka": "10.8.0.2"}, want: "10.8.0.2"},
 		"nothing settles it":             {addresses: two, want: "[10.0.0.5 10.8.0.2], and neither"},
 	} {
-		ip, by, err := machineWith(c.addresses, c.names).Choose(t.Context(), Hints{strings.Fields(c.own), strings.Fields(c.peers)})
+		ip, by, err := machineWith(c.addresses, c.names).Choose(t.Context(), Hints{strings.Fields(c.own), strings.Fields(c.peers), []string{"kafka"}})
 		if err == nil && ip.String() != c.want || err != nil && (!strings.Contains(c.want, " ") || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: got %v by %s, error %v; want %s", name, ip, by, err, c.want)
 		}

@@ -57,8 +57,8 @@ func AddressTowards(peer string) string {
 
 // OwnHost returns a function that finds, once, the address at which other nodes reach this machine.
 // last has the addresses of the last start, and peers returns those of other nodes.
-func OwnHost(ctx context.Context, settings, last map[string]string, peers func() []string, log *slog.Logger) func() (string, error) {
-	hints := address.Hints{Own: []string{last["advertise-gossip"]}}
+func OwnHost(ctx context.Context, settings, last map[string]string, names []string, peers func() []string, log *slog.Logger) func() (string, error) {
+	hints := address.Hints{Own: []string{last["advertise-gossip"]}, Names: names}
 	for _, name := range []string{"internal.advertised.listener", "internal.listener", "gossip.advertised.listener", "gossip.listener"} {
 		hints.Own = append(hints.Own, settings[name])
 	}

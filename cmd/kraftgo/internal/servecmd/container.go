@@ -152,7 +152,7 @@ func containerConfig(c *cli.Context, node *kafkaimage.Node) (conf cluster.Config
 			return conf, fmt.Errorf("user %d cannot write the data to %s: %w. Run the container as the owner of that directory (user: in a Compose file), or give the directory to this user", os.Getuid(), dir, err)
 		}
 	}
-	conf.ClusterID = node.ClusterID
+	conf.ClusterID, conf.OwnNames = node.ClusterID, node.OwnNames
 	for _, u := range node.Users {
 		conf.Users = append(conf.Users, cluster.User(u))
 	}
