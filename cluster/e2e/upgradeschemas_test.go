@@ -138,3 +138,44 @@ func TestSchemasKeepTheirMeaningThroughAnUpgrade(t *testing.T) {
 		t.Errorf("after the deletion, Java's text gets %+v; want a new id with a placeholder", v)
 	}
 }
+
+func TestNewChecksOnlyCountUntilTheFinalize(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	r := &upgradedRegistry{process: &process{t: t, dir: t.TempDir(), program: releasedBinary(t, releaseOfLevel4), args: []string{"--registry", "127.0.0.1:0"}}}
+	r.startNew("init")
+	id := r.register(t, "names-value", subjects.Schema{Type: "JSON", Text: `{"type":"string","pattern":"^(?!tmp_)"}`}).ID
+	r.command(t, "", "topic", "create", "names", "--config", "schema.validation.value=full")
+	r.stop()
+	r.program = binary(t)
+	r.restart()
+	r.command(t, "", "cluster", "health", "--wait", "90s")
+
+	succeeds := func(input string, words ...string) bool {
+		_, _, err := runCommand(t, 2*time.Minute, input, r.program, append(words, "-b", r.clientAddr)...)
+		return err == nil
+	}
+	isStored := func(text string) bool {
+		value := base64.StdEncoding.EncodeToString(append([]byte{0, 0, 0, 0, byte(id)}, text...))
+		return succeeds(`{"valueBase64":"`+value+`"}`, "produce", "names", "--input", "json")
+	}
+	check := func(isFinalized bool) {
+		t.Helper()
+		if good, bad, forbidden := isStored(`"a"`), isStored("1"), isStored(`"tmp_a"`); !good || bad || forbidden == isFinalized {
+			t.Errorf("finalized: %t; stored are a good name: %t, a number: %t, a forbidden name: %t", isFinalized, good, bad, forbidden)
+		}
+		meta := subjects.Schema{Type: "JSON", Text: `{"$ref":"http://json-schema.org/draft-07/schema#"}`}
+		if _, err := r.client(t).Register(t.Context(), "meta", meta, false); (err == nil) != isFinalized {
+			t.Errorf("finalized: %t; a reference to a meta-schema gets %v", isFinalized, err)
+		}
+		if isSet := succeeds("", "config", "set", "topic", "names", "schema.validation.key=strict"); isSet != isFinalized {
+			t.Errorf("finalized: %t; strict can be set: %t", isFinalized, isSet)
+		}
+	}
+	check(false)
+	if metrics, err := getText(r.adminAddr, "/metrics"); !strings.Contains(metrics, `{outcome="counted",topic="names"} 1`) {
+		t.Errorf("the forbidden name is not counted (%v)", err)
+	}
+	r.command(t, "", "cluster", "upgrade", "finalize")
+	check(true)
+}

@@ -77,7 +77,7 @@ var allowedImports = map[string]string{
 		cluster/host/space cluster/tiering cluster/internal/clock cluster/internal/vitals storage/tier storage/vfs coordinator/registry cluster/registry
 		cluster/admin/clients cluster/operate/connect metadata/notebook storage/duty`,
 	"cluster/registry": `wire wire/batch replication/replica metadata metadata/config metadata/control coordinator/registry cluster/admin/door cluster/auth cluster/buildinfo
-		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema cluster/operate/admincall`,
+		cluster/internal/peers/rpc cluster/operate/subjects cluster/schemas cluster/schemas/jsonschema cluster/schemas/compatibility cluster/schemas/protobuf cluster/schemas/schema cluster/operate/admincall`,
 	"cluster/admin":      "cluster/admin/door cluster/admin/proxy",
 	"cluster/admin/door": "cluster/admin/proxy cluster/auth cluster/security/sasl cluster/security/tlskeys",
 	"cluster/admin/console": `wire wire/batch metadata/plural cluster/admin/door cluster/admin/proxy cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax
