@@ -34,7 +34,7 @@ func columnsOf(r response) string {
 func TestRecordsAreFilteredAndShownByField(t *testing.T) {
 	t.Parallel()
 	w, u := startSingleNode(t)
-	w.createTopic("t", 1, 1)
+	w.createTopic("t", 1, 1, "retention.ms=-1")
 	begin := time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC)
 	var records []*kgo.Record
 	for n := range 300 {
@@ -106,7 +106,7 @@ func TestRecordsAreFilteredAndShownByField(t *testing.T) {
 func TestASearchSaysWhatItCouldNotLookAt(t *testing.T) {
 	t.Parallel()
 	w, u := startSingleNode(t)
-	w.createTopic("t", 1, 1)
+	w.createTopic("t", 1, 1, "retention.ms=-1")
 	w.produce(&kgo.Record{Topic: "t", Value: []byte(`{"data":{"status":"PAID"}}`)}, &kgo.Record{Topic: "t"})
 	search := func(where string) string { return withQuery("/topics/t/records", "where", where) }
 	u.lack(u.see(search("data.status = FAILED"), "No record matches."), "searched record", "not JSON", "could not decode")
@@ -118,7 +118,7 @@ func TestASearchSaysWhatItCouldNotLookAt(t *testing.T) {
 func TestARecordFromTheFutureDoesNotEndUntil(t *testing.T) {
 	t.Parallel()
 	w, u := startSingleNode(t)
-	w.createTopic("t", 1, 1)
+	w.createTopic("t", 1, 1, "retention.ms=-1")
 	begin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	var records []*kgo.Record
 	for n := range 1000 {

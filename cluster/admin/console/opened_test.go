@@ -23,7 +23,7 @@ func TestBrowserOpensRowsAndCopiesFromThem(t *testing.T) {
 	chromium(t)
 	t.Parallel()
 	w, _ := startSingleNode(t)
-	w.createTopic("t", 1, 1)
+	w.createTopic("t", 1, 1, "retention.ms=-1")
 	long := strings.Repeat("\u00e4", 1500)
 	value := `{"a b":"x\u0022` + "\u202e" + `","long":"` + long + `", "n":12345678901234567890,"o":{"p": [1]},"same":1}`
 	at := time.Date(2026, 1, 1, 23, 30, 0, 0, time.UTC)
