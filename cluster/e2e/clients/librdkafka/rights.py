@@ -8,10 +8,14 @@ import sys
 from confluent_kafka import KafkaError, KafkaException, Message, Producer
 
 
-def report(error: KafkaError | None, record: Message) -> None:
+def report(error: KafkaError | None, topic: str) -> None:
     if error is not None and error.code() != KafkaError.TOPIC_AUTHORIZATION_FAILED:
         raise KafkaException(error)
-    print(record.topic(), "allowed" if error is None else "denied")
+    print(topic, "allowed" if error is None else "denied")
+
+
+def report_delivery(error: KafkaError | None, record: Message) -> None:
+    report(error, str(record.topic()))
 
 
 def main(bootstrap: str, authority: str, token_url: str, client: str, secret: str, *topics: str) -> None:
@@ -26,7 +30,10 @@ def main(bootstrap: str, authority: str, token_url: str, client: str, secret: st
         "sasl.oauthbearer.client.secret": secret,
     })
     for topic in topics:
-        producer.produce(topic, b"from librdkafka", on_delivery=report)
+        try:
+            producer.produce(topic, b"from librdkafka", on_delivery=report_delivery)
+        except KafkaException as refusal:  # the topic's metadata was quicker than this call
+            report(refusal.args[0], topic)
         producer.flush()
 
 
