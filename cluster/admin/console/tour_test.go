@@ -245,12 +245,12 @@ func (b *browser) browseSchemas() {
 	b.want("does not allow this schema", "zip")
 }
 
-// stopSearch stops a search that would take minutes.
+// stopSearch stops a search that would take about a minute.
 func (b *browser) stopSearch() {
 	b.createTopic("words", 1, 1)
 	var records []*kgo.Record
 	for range 1000 {
-		records = append(records, &kgo.Record{Topic: "words", Value: bytes.Repeat([]byte("a"), 20_000)})
+		records = append(records, &kgo.Record{Topic: "words", Value: bytes.Repeat([]byte("a"), 4_000)})
 	}
 	b.check(b.client(kgo.ProducerBatchMaxBytes(30_000)).ProduceSync(b.ctx, records...).FirstErr())
 	b.open(withQuery("/topics/words/records", "value", `/\pL{250}\d/`))
