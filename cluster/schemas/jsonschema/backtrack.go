@@ -1,6 +1,8 @@
 package jsonschema
 
 import (
+	"regexp"
+	"strconv"
 	"sync"
 	"time"
 
@@ -10,6 +12,8 @@ import (
 const (
 	// maxBacktrackedBytes limits the patterns for backtracking, whose compiler cannot be stopped.
 	maxBacktrackedBytes = 4 << 10
+	// maxExpandedSize limits their counts, since the compiler writes out the repetitions that a match needs.
+	maxExpandedSize = 32 << 10
 	// matchTimeout limits one match. The library looks at its clock only every 100 ms.
 	matchTimeout = 100 * time.Millisecond
 	// backtrackingSlots limits the stack of one match, and backtrackingBytes covers it as it grows.
@@ -23,8 +27,12 @@ func (p *parser) prepareBacktracking(out *pattern, keepsDot bool) {
 	if len(out.source) > maxBacktrackedBytes {
 		return
 	}
+	expanded := expandedSize(out.source)
+	if expanded > maxExpandedSize {
+		return
+	}
 	p.hasBacktracking = true
-	p.memoryBytes += 2<<10 + 64*len(out.source)
+	p.memoryBytes += 2<<10 + 64*len(out.source) + 8*expanded
 	out.backtracker = sync.OnceValue(func() *regexp2.Regexp {
 		t := translator{rest: out.source, keepsDot: keepsDot, isForBacktracking: true}
 		text := t.translate()
@@ -39,6 +47,34 @@ func (p *parser) prepareBacktracking(out *pattern, keepsDot bool) {
 		re.MatchTimeout = matchTimeout
 		return re
 	})
+}
+
+// sizeToken is an escape, the beginning of a count, or one character.
+var sizeToken = regexp.MustCompile(`(?s)\\u\{[[:xdigit:]]{1,6}\}|\\.|\{\d+|.`)
+
+// expandedSize estimates the size of a pattern whose least counts are written out. It stops above maxExpandedSize.
+func expandedSize(source string) (size int) {
+	var groupStarts []int
+	last := 1 // the size of what a count would repeat
+	for _, token := range sizeToken.FindAllString(source, -1) {
+		switch open := len(groupStarts); {
+		case token == "(":
+			groupStarts = append(groupStarts, size)
+		case token == ")" && open > 0:
+			last = max(size-groupStarts[open-1], 1)
+			groupStarts = groupStarts[:open-1]
+		case token[0] == '{' && len(token) > 1:
+			count, _ := strconv.Atoi(token[1:]) // the largest int if it is out of range
+			size += last * min(count, maxExpandedSize+1)
+		default:
+			size++
+			last = 1
+		}
+		if size > maxExpandedSize {
+			break
+		}
+	}
+	return size
 }
 
 // backtrack matches a pattern exactly. The verdict is maybe if its syntax is unknown, or if time or memory are used up.

@@ -68,6 +68,9 @@ func TestWhatCannotBeCheckedIsReported(t *testing.T) {
 		`{"pattern":"^a\\h$"}`:             `"a "`,
 		`{"not":{"format":"colour"}}`:      `"red"`,
 		`{"pattern":"^(?=(a|b|ab)*c\\1)"}`: marshal(strings.Repeat("ab", 100_000)),
+		// The library would need memory in proportion to these counts.
+		`{"pattern":"(?=[Aa]{20000000}[Bb])"}`: `"x"`,
+		`{"pattern":"(?=(a{2000}b){2000})"}`:   `"x"`,
 		// Without a bound for all matches together, this would take hours.
 		`{"items":{"pattern":"^(?=(a|aa)+\\1$)"}}`: "[" + schematest.List(50_000, marshal(strings.Repeat("a", 80)+"!")) + "]",
 	} {
