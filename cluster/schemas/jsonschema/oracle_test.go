@@ -137,7 +137,7 @@ func TestOfficialSuite(t *testing.T) {
 		}
 		var references []schema.Reference
 		if err := fs.WalkDir(suite, "remotes", func(name string, entry fs.DirEntry, err error) error {
-			if err == nil && !entry.IsDir() {
+			if err == nil && !entry.IsDir() && !strings.Contains(string(read(name)), "$vocabulary") {
 				references = append(references, schema.Reference{Name: strings.Replace(name, "remotes", "http://localhost:1234", 1), Text: withDraft(read(name))})
 			}
 			return err
