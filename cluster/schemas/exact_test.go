@@ -30,11 +30,11 @@ func TestExactTextIsEncodedAsTheSameData(t *testing.T) {
 		{schema.Protobuf, `message M { map<int32, int32> m = 1; message A {} }`, "\x04\x00\x00", `{"@message":"M.A","@indexes":[0,0]}`, HiddenMessage},
 		{schema.Protobuf, `message M { optional string s = 1 [json_name = "@message"]; }`, "\x00" + field(1, "x"), `{"@message":"x"}`, ""},
 		{schema.Protobuf, `syntax = "proto3"; package google.protobuf; message StringValue { string value = 1; }`, "\x00" + field(1, "x"), `{"@message":"google.protobuf.StringValue","@value":"x"}`, ""},
-		{schema.Protobuf, withWellKnown, "\x00\x08\x01" + field(2, unknown), `{"n":1,"m":{"@raw":"SAE="}}`, UnknownFields},
-		{schema.Protobuf, withWellKnown, "\x00" + field(3, field(1, "/M")+field(2, unknown)), `{"a":{"@type":"/M","@value":{"@raw":"SAE="}}}`, UnknownFields},
-		{schema.Protobuf, withWellKnown, "\x00" + field(3, field(1, "/X")+field(2, unknown)), `{"a":{"@type":"/X","value":"SAE="}}`, IrregularValue},
-		{schema.Protobuf, withWellKnown, "\x00" + field(4, ""), `{"@raw":"IgA="}`, IrregularValue},
-		{schema.Protobuf, withWellKnown, "\x00" + field(5, "\x08\x80\x80\x80\x80\x80\x20"), `{"t":{"seconds":"1099511627776"}}`, IrregularValue},
+		{schema.Protobuf, withWellKnown, "\x00\x08\x01" + field(2, unknown), `{"@message":"M","n":1,"m":{"@raw":"SAE="}}`, UnknownFields},
+		{schema.Protobuf, withWellKnown, "\x00" + field(3, field(1, "/M")+field(2, unknown)), `{"@message":"M","a":{"@type":"/M","@value":{"@raw":"SAE="}}}`, UnknownFields},
+		{schema.Protobuf, withWellKnown, "\x00" + field(3, field(1, "/X")+field(2, unknown)), `{"@message":"M","a":{"@type":"/X","value":"SAE="}}`, IrregularValue},
+		{schema.Protobuf, withWellKnown, "\x00" + field(4, ""), `{"@message":"M","@raw":"IgA="}`, IrregularValue},
+		{schema.Protobuf, withWellKnown, "\x00" + field(5, "\x08\x80\x80\x80\x80\x80\x20"), `{"@message":"M","t":{"seconds":"1099511627776"}}`, IrregularValue},
 	} {
 		source := schema.Source{Format: c.format, Text: c.schema}
 		var warning Reason

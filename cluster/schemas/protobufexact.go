@@ -27,7 +27,9 @@ func (r *avroRecord) add(name string, value any) {
 func (d *protobufDecoder) exactText(m protoreflect.Message, path []int) ([]byte, error) {
 	var out avroRecord
 	descriptor := m.Descriptor()
-	if len(path) > 1 || d.file.Messages().Len() > 1 || protobuf.IsWellKnown(descriptor) {
+	// Even the only message is named, since a later version may have another one before it.
+	isOnly := len(path) <= 1 && d.file.Messages().Len() == 1
+	if !isOnly || descriptor.Fields().ByJSONName(protobuf.MessageMember) == nil {
 		out.add(protobuf.MessageMember, string(descriptor.FullName()))
 	}
 	if d.find(path, nil) != descriptor {
