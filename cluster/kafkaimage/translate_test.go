@@ -190,9 +190,10 @@ var refusals = map[string]string{
 	bitnami + "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=INTERNAL:SSL":                     "mount kafka.keystore.jks",
 
 	// The default listener would let everybody in.
-	"KAFKA_CLIENT_PASSWORDS=" + password:                 "KAFKA_CLIENT_PASSWORDS is for logins or TLS",
-	"KAFKA_OPTS=-Djava.security.auth.login.config=/jaas": "KAFKA_OPTS is for logins or TLS",
-	apacheSettingsFile + "<ssl.client.auth=required":     "is for logins or TLS",
+	"KAFKA_CONTROLLER_LISTENER_NAMES=SSL\nKAFKA_CLIENT_USERS=a": "is for logins or TLS",
+	"KAFKA_CLIENT_PASSWORDS=" + password:                        "KAFKA_CLIENT_PASSWORDS is for logins or TLS",
+	"KAFKA_OPTS=-Djava.security.auth.login.config=/jaas":        "KAFKA_OPTS is for logins or TLS",
+	apacheSettingsFile + "<ssl.client.auth=required":            "is for logins or TLS",
 
 	// The secret of a cluster with logins or TLS is never from a value that others know.
 	logins: "KRAFTGO_CLUSTER_SECRET",
