@@ -54,6 +54,14 @@ func NewEncoding(ctx context.Context, registry *subjects.Client, v subjects.Vers
 	return &Encoding{v, parsed, message}, nil
 }
 
+// AmbiguousMessages returns the Protobuf messages of the schema that a reader may take for others.
+func (e *Encoding) AmbiguousMessages() []string {
+	if file, ok := e.parsed.(*protobuf.Schema); ok {
+		return file.AmbiguousMessages()
+	}
+	return nil
+}
+
 // Encode replaces the key and the value of a record. Null stays null.
 func (e *Encoder) Encode(r *kgo.Record) error {
 	if e.Key != nil && r.Key != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
 )
 
@@ -87,5 +88,9 @@ func (p encodedPart) load(c *cli.Context, registry *subjects.Client, topic strin
 		return nil, exit.Refuse("%s: it has rules, which this command does not run, so a field that they encrypt would be sent in clear; --force sends the records nevertheless", doing)
 	}
 	encoding, err := records.NewEncoding(c.Context, registry, v, c.String(p.message))
+	if err == nil && len(encoding.AmbiguousMessages()) > 0 {
+		output.PrintNote(c, "warning: readers may take a record that is a nested message behind a map, such as %s, for another message; to write one, register a version with the nested messages first",
+			escape.Name(encoding.AmbiguousMessages()[0]))
+	}
 	return encoding, registries.WrapError(err, "%s", doing)
 }

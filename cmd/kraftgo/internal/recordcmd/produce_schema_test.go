@@ -25,6 +25,8 @@ func TestProduceWithSchemas(t *testing.T) {
 	t.Run("round trip", func(t *testing.T) { testEncodedRoundTrip(t, sh.Clone()) })
 	t.Run("bad input", func(t *testing.T) { testEncodeRefuses(t, sh, node) })
 	t.Run("validation", func(t *testing.T) { testReasonOfAValidatingTopic(t, sh.Clone()) })
+	sh.Must(t, `syntax = "proto3"; message O { map<int32, bool> m = 1; message A {} }`, "schema", "register", "nested", "-", "--type", "protobuf")
+	sh.Ends(t, 0, "{}", "produce plain --subject nested --message O.A", "such as O.A")
 }
 
 func testEncodedRoundTrip(t *testing.T, sh *commandtest.Shell) {
