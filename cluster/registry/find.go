@@ -185,7 +185,7 @@ func (s search) reprinted() (*store.Version, error) {
 	k := s.wanted
 	// Fields that move before messages keep only Java's indexes. That is enough for a converter which
 	// asks for the version of what it has read, but a writer must get an id that counts as it does.
-	if k.Type == string(schema.Protobuf) && !(s.isLookup && s.hasFieldsFirst()) {
+	if k.Type == string(schema.Protobuf) && !(s.mayBeConverter() && s.hasFieldsFirst()) {
 		return nil, nil
 	}
 	versions := slices.DeleteFunc(slices.Clone(k.versions), func(v store.Version) bool { return !s.mayFind(v) })
@@ -207,6 +207,11 @@ func (s search) reprinted() (*store.Version, error) {
 		}
 	}
 	return s.newest(ids), nil
+}
+
+// mayBeConverter is false for the requests of known writers. Below the level, a request does not name its client.
+func (s search) mayBeConverter() bool {
+	return s.isLookup && s.hasNewForms() && s.Counting == "" && !s.wanted.parsed.Schema.(*protobuf.Schema).IsDescriptor()
 }
 
 func (s search) hasFieldsFirst() bool {

@@ -45,6 +45,9 @@ func (c *call) claimID(tx *store.Tx, q *subjects.Version, content store.Content,
 		return false, err
 	case !hasHashOf(stored, &content, p):
 		return false, failure(subjects.CodeIDMismatch, "%s belonged to another schema here, which was deleted. An id is never used twice.", what)
+	case p != nil && dependsOnSpelling(p) && guid != stored.GUID && !hasGUIDOf(stored, content, p):
+		return false, failure(subjects.CodeIDMismatch, "%s was deleted, and this text may number its nested messages otherwise. "+
+			"An id is never used twice: send the text, metadata and rules that it had, or its guid.", what)
 	case !hasFormerReferences(tx, stored, &content):
 		return false, failure(subjects.CodeIDMismatch, "%s was deleted, and the versions that it refers to are no longer those that it had. "+
 			"An id is never used twice: first import those again, with their former ids.", what)
@@ -66,6 +69,14 @@ func hasHashOf(stored *store.Schema, content *store.Content, p schema.Schema) bo
 		return true
 	}
 	return p != nil && (has(p.Text()) || version == anySpelling && has(firstForm(p, false)))
+}
+
+// hasGUIDOf tells the spellings of a map apart, which can have one hash.
+func hasGUIDOf(stored *store.Schema, content store.Content, p schema.Schema) bool {
+	return slices.ContainsFunc([]string{content.Text, p.Text(), p.NormalizedText()}, func(text string) bool {
+		content.Text = text
+		return guidOf(&content) == stored.GUID
+	})
 }
 
 // meansTheSame compares a schema that is not retired with another text. p is that parsed, or nil.

@@ -146,7 +146,7 @@ func (l *Listener) countingOf(r *http.Request) schema.Counting {
 		return ""
 	}
 	switch language, _, _ := strings.Cut(r.Header.Get("Confluent-Client-Version"), "/"); language {
-	case "python":
+	case "python", "go":
 		return schema.CountsEntries
 	case "javascript":
 		return schema.SkipsEntries
