@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -289,7 +291,16 @@ func TestAdminRequestsSucceedWhileTheControllerStops(t *testing.T) {
 			start := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 			f.lastTopic++
-			if _, err := kadm.NewClient(c).CreateTopic(ctx, 1, 1, nil, fmt.Sprintf("t%d", f.lastTopic)); err != nil {
+			_, err := kadm.NewClient(c).CreateTopic(ctx, 1, 1, nil, fmt.Sprintf("t%d", f.lastTopic))
+			// A stopping node waits only briefly for a request that it has relayed. If the new controller
+			// stalls for longer, the client's retry finds the topic of its first attempt.
+			if errors.Is(err, kerr.TopicAlreadyExists) {
+				<-done
+				if strings.Contains(old.stderr.String(), "before the response came: context canceled") {
+					err = nil
+				}
+			}
+			if err != nil {
 				t.Fatalf("create a topic while the controller shuts down (request %d): %v", i, err)
 			}
 			cancel()
