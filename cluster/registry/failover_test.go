@@ -143,7 +143,7 @@ func TestRequestsPastTheLimitsAreRefused(t *testing.T) {
 }
 
 func TestSlowReadersHoldABoundedNumberOfLargeResponses(t *testing.T) {
-	t.Parallel()
+	// Not parallel: with the race detector, this takes so much CPU that requests pass their time limits.
 	n := kraftgotest.Start(t, nil)
 	c := clientOf(t, n)
 	for i := range 14 {

@@ -251,7 +251,7 @@ func (t trial) protobuf() (isAmbiguous bool) {
 }
 
 func TestRandomSchemasAreFoundAndKeepTheirIndexes(t *testing.T) {
-	t.Parallel()
+	// Not parallel: with the race detector, this takes so much CPU that requests pass their time limits.
 	client := clientOf(t, kraftgotest.Start(t, nil))
 	const writers = 8
 	var ambiguous atomic.Int64
