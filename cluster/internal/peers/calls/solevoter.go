@@ -43,6 +43,10 @@ type VoterQuorum interface {
 // millisecond.
 const checkTimeout = time.Second
 
+// startCheckTimeout replaces checkTimeout at the start. A later check is repeated, but after this one
+// the node serves clients, so a node that is only busy must have time to object.
+const startCheckTimeout = 5 * time.Second
+
 // requestQuorumView returns what a node knows of the quorum.
 func requestQuorumView(ctx context.Context, c *rpc.Client) (view quorumView, err error) {
 	response, err := c.Call(ctx, callQuorum, []byte("{}"))
@@ -71,7 +75,7 @@ func (s *ForkDetector) Check(ctx context.Context) error {
 	if err := s.Quorum.WaitUntilLeader(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 	defer cancel()
 	others, formerAddresses := s.Client.targets(), s.formerAddresses()
 	errs := make([]error, len(others)+len(formerAddresses))
