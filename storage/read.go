@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kraftgo/kraftgo/storage/segment"
-	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -232,17 +231,6 @@ func (v Tiers) whyAbsent(o wire.Offset) wire.ErrorCode {
 	}
 	return wire.ErrOffsetOutOfRange
 }
-
-// readAhead makes the kernel read what a reader that is behind will want after its next read. The
-// disk then works while the reader is busy with the range, and the read after it does not wait.
-func readAhead(r segment.Range) {
-	if r.Size >= minReadAheadBytes && r.OmittedBytes > r.Size {
-		vfs.StartRead(r.File.File, r.Position+2*r.Size, min(r.Size, r.OmittedBytes-r.Size, maxReadAheadBytes))
-	}
-}
-
-// For smaller reads, what the kernel reads ahead by itself is enough.
-const minReadAheadBytes, maxReadAheadBytes = 256 << 10, 8 << 20
 
 // ReadCommitted is [Log.Read] for a read_committed consumer: it also returns the aborted
 // transactions that have records in the slice. upTo must not be above the last stable offset.

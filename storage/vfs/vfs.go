@@ -124,20 +124,6 @@ func StartWriteback(f File, from, bytes int64) {
 	}
 }
 
-// StartRead makes the kernel begin to read a range of a file into the page cache, and does not wait
-// for the bytes. On other file systems than the real one, StartRead does nothing.
-func StartRead(f File, from, bytes int64) {
-	fd, ok := Descriptor(f)
-	if !ok || bytes <= 0 {
-		return
-	}
-	// The hint visits each page. So it is left out if the last one is in the cache, as all are for most readers.
-	var last [1]byte
-	if n, _ := unix.Preadv2(fd, [][]byte{last[:]}, from+bytes-1, unix.RWF_NOWAIT); n != 1 {
-		_ = unix.Fadvise(fd, from, bytes, unix.FADV_WILLNEED) // only a hint
-	}
-}
-
 // IsRemoved reports whether an open file of the real file system has no name any more. The file
 // then disappears when it is closed. For files of other file systems, IsRemoved returns false.
 func IsRemoved(f File) bool {
