@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -548,7 +549,9 @@ func (w *wakeups) runBrief() {
 
 // run ends the waits and sends the proposal.
 func (w *wakeups) run() {
-	for _, p := range w.produces {
+	// A connection writes its responses in order. If its oldest request ends last, it writes all of
+	// them with one system call.
+	for _, p := range slices.Backward(w.produces) {
 		p.wait.settle(p.index, w.code)
 	}
 	for _, f := range w.fetches {

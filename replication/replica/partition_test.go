@@ -306,3 +306,21 @@ func TestANewLeaderSyncsWhatItHas(t *testing.T) {
 		}
 	}
 }
+
+// In this order, the responses of one connection share a write.
+func TestWaitsThatEndTogetherEndNewestFirst(t *testing.T) {
+	p, _ := newTestPartition(t, Settings{Durability: replication.Replicated})
+	p.Lead(ledByBroker1(1, 0, 1, 2))
+	ended := make(chan Outcome, 3)
+	for range cap(ended) {
+		w := NewProduceWait(1, func(o []Outcome) { ended <- o[0] })
+		p.Append(w, 0, AcksAll, storage.Append{Batches: oneRecord(t, 0, 0)})
+		w.Start(time.Minute, false)
+	}
+	p.Lead(ledByBroker1(1, 1, 1))
+	for want := wire.Offset(2); want >= 0; want-- {
+		if o := <-ended; o.Code != wire.ErrNone || o.Appended.First != want {
+			t.Errorf("the wait for offset %d has ended with %s, want offset %d without an error", o.Appended.First, o.Code, want)
+		}
+	}
+}
