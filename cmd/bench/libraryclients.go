@@ -23,7 +23,7 @@ const clientSources = "cluster/e2e/clients"
 var quickSettings = map[string]string{
 	"java":       "request.timeout.ms=3000 socket.connection.setup.timeout.ms=2000 socket.connection.setup.timeout.max.ms=2000 metadata.max.age.ms=2000",
 	"librdkafka": "enable.idempotence=true socket.timeout.ms=3000 request.timeout.ms=2000 topic.metadata.refresh.interval.ms=2000",
-	"franz-go":   "ProduceRequestTimeout=1s RequestTimeoutOverhead=1s MetadataMinAge=250ms FetchMaxWait=500ms",
+	"franz-go":   "ProduceRequestTimeout=5s RequestTimeoutOverhead=1s DialTimeout=1s MetadataMinAge=250ms MetadataMaxAge=1s FetchMaxWait=500ms",
 }
 
 // familyOf returns the name of a library without its version.
@@ -81,6 +81,7 @@ func franzOptions(pairs []string) (options []kgo.Opt, err error) {
 		option := map[string]kgo.Opt{
 			"ProduceRequestTimeout": kgo.ProduceRequestTimeout(d), "RequestTimeoutOverhead": kgo.RequestTimeoutOverhead(d),
 			"MetadataMinAge": kgo.MetadataMinAge(d), "MetadataMaxAge": kgo.MetadataMaxAge(d), "FetchMaxWait": kgo.FetchMaxWait(d),
+			"DialTimeout": kgo.DialTimeout(d),
 		}[name]
 		if err != nil || option == nil {
 			return nil, fmt.Errorf("%s: want a time for an option, as in %s", pair, quickSettings["franz-go"])
