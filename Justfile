@@ -208,6 +208,10 @@ kerberos:
 bench *ARGS: build
     go run ./cmd/bench compare -kraftgo bin/kraftgo {{ARGS}}
 
+# all figures of the README in one table, ours and Kafka's; takes 45 minutes and 10 GB of disk (needs Java, Maven and Python)
+bench-headline *ARGS: build
+    go run ./cmd/bench headline -kraftgo bin/kraftgo {{ARGS}}
+
 # many small clients on one broker, ours and Kafka's (needs Java and Maven)
 bench-crowds *ARGS: build
     go run ./cmd/bench compare -kraftgo bin/kraftgo -crowds {{ARGS}}

@@ -69,9 +69,12 @@ func (b *broker) cpu() (sum float64, err error) {
 }
 
 // resident returns the memory of all processes of the broker in bytes, as proportional set size.
-func (b *broker) resident() (sum int64, err error) {
+func (b *broker) resident() (int64, error) { return b.memory("Pss") }
+
+// memory returns the sum of a field of smaps_rollup over all processes of the broker, in bytes.
+func (b *broker) memory(field string) (sum int64, err error) {
 	for _, pid := range b.pids {
-		bytes, pidErr := residentBytes(pid)
+		bytes, pidErr := memoryOf(pid, field)
 		sum, err = sum+bytes, errors.Join(err, pidErr)
 	}
 	return sum, err
@@ -230,7 +233,7 @@ func startKafka(script, dir string, brokers, cpu int, lines ...string) (*broker,
 	}
 	words := append(pinWords(cpu), script, "start", strconv.Itoa(brokers))
 	cmd := exec.Command(words[0], words[1:]...)
-	cmd.Env = append(os.Environ(), "PEER_HOME="+home, "PEER_CONF="+conf, "PEER_PORT="+strconv.Itoa(kafkaPort), "JAVA_TOOL_OPTIONS=-XX:ActiveProcessorCount=2")
+	cmd.Env = append(os.Environ(), "PEER_HOME="+home, "PEER_CONF="+conf, "PEER_PORT="+strconv.Itoa(kafkaPort), "JAVA_TOOL_OPTIONS=-XX:ActiveProcessorCount="+strconv.Itoa(runtime.NumCPU()))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -287,14 +290,17 @@ func cpuOf(pid int) (float64, error) {
 }
 
 // residentBytes returns the memory of a process in bytes, as proportional set size.
-func residentBytes(pid int) (int64, error) {
+func residentBytes(pid int) (int64, error) { return memoryOf(pid, "Pss") }
+
+// memoryOf returns a field of smaps_rollup in bytes.
+func memoryOf(pid int, field string) (int64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	if err != nil {
 		return 0, err
 	}
-	m := regexp.MustCompile(`Pss:\s+(\d+) kB`).FindSubmatch(b)
+	m := regexp.MustCompile(`\n` + field + `:\s+(\d+) kB`).FindSubmatch(b)
 	if m == nil {
-		return 0, errors.New("no Pss in smaps_rollup")
+		return 0, errors.New("no " + field + " in smaps_rollup")
 	}
 	kb, err := strconv.ParseInt(string(m[1]), 10, 64)
 	return kb << 10, err

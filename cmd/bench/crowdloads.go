@@ -5,9 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,14 +45,8 @@ func (c *crowd) setUp(args []string) error {
 	if c.clients < 1 || c.partitions < 1 || c.seconds <= 0 || c.size < 8 {
 		return errors.New("want at least one client and one partition, a time above 0, and a size of at least 8")
 	}
-	var unused []string
-	c.Visit(func(f *flag.Flag) {
-		if slices.Contains([]string{"acks", "compression", "batch", "linger", "records"}, f.Name) {
-			unused = append(unused, "-"+f.Name)
-		}
-	})
-	if len(unused) > 0 {
-		return fmt.Errorf("remove %v: this load sends single records with acks=all", unused)
+	if err := c.refuseFlags("this load sends single records with acks=all", "acks", "compression", "batch", "linger", "records"); err != nil {
+		return err
 	}
 	client, err := c.client()
 	if err != nil {

@@ -52,6 +52,8 @@ type failover struct {
 	binary, script   string
 	dir              string
 	runs, kafkaRuns  int
+
+	kafkaSettings []string // further lines for the brokers of Kafka
 }
 
 // failoverCommand measures for how long partitions accept no records after the outage of a broker,
@@ -223,7 +225,7 @@ func (e outage) bySignal(send func(id int32, s syscall.Signal) error) outageFunc
 // of one of them.
 func (f *failover) start(dir, name string, e outage) (*broker, outageFunc, error) {
 	if name == "kafka" {
-		b, err := startKafka(f.script, f.dir, 3, -1)
+		b, err := startKafka(f.script, f.dir, 3, -1, f.kafkaSettings...)
 		if err != nil {
 			return nil, nil, err
 		}

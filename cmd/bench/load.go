@@ -79,6 +79,20 @@ func newLoad(name string) *load {
 	return l
 }
 
+// refuseFlags returns an error with the reason if one of some flags was given a value.
+func (l *load) refuseFlags(reason string, names ...string) error {
+	var given []string
+	l.Visit(func(f *flag.Flag) {
+		if slices.Contains(names, f.Name) && f.Value.String() != "" {
+			given = append(given, "-"+f.Name)
+		}
+	})
+	if len(given) > 0 {
+		return fmt.Errorf("remove %v: %s", given, reason)
+	}
+	return nil
+}
+
 // client returns a client with the settings that the flags say.
 func (l *load) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	codec, ok := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}[l.compression]
@@ -107,7 +121,7 @@ func (l *load) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(append(all, encryption...), opts...)...)
 }
 
-// createTopic creates the topic, unless it exists.
+// createTopic creates the topic, unless it exists, and waits until its partitions are served.
 func (l *load) createTopic(ctx context.Context, c *kgo.Client) error {
 	configs := map[string]*string{}
 	for _, pair := range strings.Split(l.config, ",") {
@@ -119,7 +133,11 @@ func (l *load) createTopic(ctx context.Context, c *kgo.Client) error {
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("create topic %s: %w", l.topic, err)
 	}
-	return nil
+	// Kafka answers before its leaders are ready. A producer that begins then backs off for seconds.
+	return retryFor(time.Minute, func() error {
+		ends, err := kadm.NewClient(c).ListEndOffsets(ctx, l.topic)
+		return errors.Join(err, ends.Error())
+	})
 }
 
 // randomValues returns 64 random values for records, so that no codec and no file system can

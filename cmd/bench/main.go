@@ -1,6 +1,7 @@
 // Command bench measures brokers that speak the Kafka protocol, and compares kraftgo with Apache
 // Kafka. Clients and brokers run on one machine.
 //
+//	bench headline               all figures of the README beside Kafka, in one table
 //	bench produce -b ADDR ...    load one broker, print one JSON line
 //	bench consume -b ADDR ...    read a topic from its start
 //	bench e2e -b ADDR ...        write records at an even rate, and measure how long each takes to reach a consumer
@@ -9,6 +10,8 @@
 //	bench readers -b ADDR ...    many connections that wait at the end of one partition
 //	bench commits -b ADDR ...    many connections that each commit one offset at a time
 //	bench catch-up -b ADDR ...   read partition 0 from its start, while others write to another topic
+//	bench perf-test -b ADDR ...  run kafka-producer-perf-test with the defaults of the Java client
+//	bench transact -b ADDR ...   write one transaction after the other
 //	bench compare [-pairs N]     run the workloads on kraftgo and on Kafka in turn, and print the table
 //	bench compare -brokers 3     the same with clusters of three and replicated topics
 //	bench compare -tls           the same with one broker, whose clients use TLS
@@ -59,10 +62,10 @@ func main() {
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand, "groups": groupsCommand,
 		"shares": sharesCommand, "overhead": overheadCommand, "console": consoleCommand, "mirror": mirrorCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand, "clients": clientsCommand, "bare-loop": bareLoopCommand,
 		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "sick": sickCommand, "flood": floodCommand,
-		"libraries": librariesCommand, "franz-go": franzCommand,
+		"libraries": librariesCommand, "franz-go": franzCommand, "headline": headlineCommand, "perf-test": perfTestCommand, "transact": transactCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|libraries|sick|flood|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror|backup|tiering|schemas|clients [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|libraries|sick|flood|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror|backup|tiering|schemas|clients [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

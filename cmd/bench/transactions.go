@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,7 +55,7 @@ func transactionsCommand(args []string) (err error) {
 				if parseErr != nil {
 					return errors.Join(parseErr, b.stop())
 				}
-				if err = measureTransactions(b, n, *measure); err != nil {
+				if err = printTransactions(b, n, *measure); err != nil {
 					break
 				}
 			}
@@ -68,19 +67,46 @@ func transactionsCommand(args []string) (err error) {
 	return nil
 }
 
-// measureTransactions lets producers write transactions, and prints a row of the table.
-func measureTransactions(b *broker, producers int, length time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.Background(), length+time.Minute)
-	defer cancel()
-	seeds, topic := kgo.SeedBrokers(strings.Split(b.addr, ",")...), fmt.Sprintf("transactions-%d-%d", producers, b.topics)
-	b.topics++
-	consumer, err := kgo.NewClient(seeds, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
+// transactCommand is the load of one producer that writes transactions.
+func transactCommand(args []string) error {
+	l := newLoad("transact")
+	seconds := l.Float64("seconds", 10, "how long the load is measured")
+	if err := l.Parse(args); err != nil {
+		return err
+	}
+	if err := l.refuseFlags("a transaction has one small record in each of two partitions", "acks", "compression", "batch", "linger", "records", "size", "partitions", "tls"); err != nil {
+		return err
+	}
+	r, err := measureTransactions(l, 1, time.Duration(*seconds*float64(time.Second)))
 	if err != nil {
 		return err
 	}
+	return printResult(r)
+}
+
+// printTransactions measures a broker, and prints a row of the table.
+func printTransactions(b *broker, producers int, length time.Duration) error {
+	b.topics++
+	r, err := measureTransactions(&load{seed: b.addr, topic: fmt.Sprint("transactions-", b.topics), replicas: 1}, producers, length)
+	if err == nil {
+		fmt.Printf("| %s | %d | %.0f | %.1f, %.1f ms |\n", b.name, producers, float64(r.Records)/r.Seconds, r.P50, r.P99)
+	}
+	return err
+}
+
+// measureTransactions lets producers write transactions, which the result counts as its records.
+func measureTransactions(l *load, producers int, length time.Duration) (r result, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), length+time.Minute)
+	defer cancel()
+	seeds, topic := kgo.SeedBrokers(strings.Split(l.seed, ",")...), l.topic
+	l.partitions = 2
+	consumer, err := kgo.NewClient(seeds, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
+	if err != nil {
+		return r, err
+	}
 	defer consumer.Close()
-	if _, err := kadm.NewClient(consumer).CreateTopic(ctx, 2, 1, nil, topic); err != nil {
-		return err
+	if err := l.createTopic(ctx, consumer); err != nil {
+		return r, err
 	}
 	var mu sync.Mutex
 	committedAt, latencies := map[string]time.Time{}, []time.Duration(nil)
@@ -122,12 +148,14 @@ func measureTransactions(b *broker, producers int, length time.Duration) error {
 		err = errors.Join(err, <-results)
 	}
 	if err != nil {
-		return err
+		return r, err
 	}
-	var r result
+	if len(latencies) == 0 {
+		return r, errors.New("the consumer has got no transaction")
+	}
+	r = result{Records: count, Seconds: length.Seconds()}
 	r.setPercentiles(latencies)
-	fmt.Printf("| %s | %d | %.0f | %.1f, %.1f ms |\n", b.name, producers, float64(count)/length.Seconds(), r.P50, r.P99)
-	return nil
+	return r, nil
 }
 
 // runTransactions writes transactions one after the other, until the given end time. Before each

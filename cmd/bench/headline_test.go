@@ -1,0 +1,31 @@
+package main
+
+import (
+	"testing"
+	"time"
+)
+
+func TestTheHeadlineTableHasMediansRangesAndSettings(t *testing.T) {
+	var table headlineTable
+	for _, v := range []float64{250.4, 0.123, 7.26} {
+		table.add("pause", "a=1", ours, v)
+	}
+	table.add("rate", "b=2", tunedKafka, 3)
+	table.add("pause", "a=1", kafka, 0)
+	want := "| figure | kraftgo | Kafka | Kafka with one setting |\n|---|---|---|---|\n" +
+		"| pause | 7.3 (0.12 to 250) | 0 | |\n" +
+		"| rate | | | 3 with `b=2` |\n"
+	if got := table.markdown(); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestAWarmUpOutlastsAShortPlateau(t *testing.T) {
+	w := warmth{window: 20 * time.Second}
+	speeds := []float64{5, 8, 8, 20, 30, 31, 29}
+	for i, speed := range speeds {
+		if got, want := w.isLevelAfter(speed, 10*time.Second), i == len(speeds)-1; got != want {
+			t.Errorf("after run %d, the speed counts as level: %t, want %t", i+1, got, want)
+		}
+	}
+}

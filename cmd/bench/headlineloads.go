@@ -1,0 +1,81 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+)
+
+// headlineLoad is a load of the headline table.
+type headlineLoad struct {
+	workload
+	rows []figure
+	// tuning is the setting of tunedKafka; empty: that side is not measured. It is one of the topic,
+	// unless isBrokerTuned is set. Then Kafka was started with it, and has no run with its defaults.
+	tuning        string
+	isBrokerTuned bool
+	isPaced       bool // the client sets the rate, so the broker's CPU time shows how warm it is
+}
+
+// figure is a row of a load.
+type figure struct {
+	unit  string
+	value func(m measurement) float64
+}
+
+func thousands(of string) figure {
+	return figure{"thousand " + of + "/s", func(m measurement) float64 { return float64(m.Records) / m.Seconds / 1e3 }}
+}
+
+var (
+	p50Figure = figure{"p50, ms", func(m measurement) float64 { return m.P50 }}
+	p99Figure = figure{"p99, ms", func(m measurement) float64 { return m.P99 }}
+)
+
+// count scales a number for the flags of a load.
+func (h *headline) count(n int) string { return strconv.Itoa(max(1, int(float64(n)*h.scale))) }
+
+func (h *headline) oneBroker() error {
+	crowd := func(name, command, clients string) workload {
+		return workload{name: name, isCrowd: true, load: []string{command, "-clients", clients, "-size", "200", "-partitions", "12", "-seconds", fmt.Sprint(max(4*h.scale, 2))}}
+	}
+	million := func(command, partitions string) []string {
+		return []string{command, "-size", "1024", "-partitions", partitions, "-records", h.count(1e6)}
+	}
+	cold := crowd("one reader of a log that is not in the page cache", "catch-up", "20")
+	cold.isCold, cold.prepare = true, million("produce", "1")
+	records := []figure{thousands("records")}
+	cpu := figure{"broker CPU, µs each", func(m measurement) float64 { return m.LoadCPU / float64(m.Records) * 1e6 }}
+	bytes := figure{"MB/s", func(m measurement) float64 { return float64(m.Bytes) / m.Seconds / 1e6 }}
+	return h.measureLoads(1, nil, []headlineLoad{
+		// This load is first, since its many requests warm a JVM soonest.
+		{workload: crowd("20 writers of single records of 200 B", "writers", "20"), rows: []figure{thousands("requests"), p99Figure}, tuning: flushEach},
+		{workload: workload{name: "`kafka-producer-perf-test`, 1 KiB, one partition", load: million("perf-test", "1")}, rows: records, tuning: flushEach},
+		{workload: workload{name: "`kafka-producer-perf-test`, 1 KiB, six partitions", load: million("perf-test", "6")}, rows: records},
+		{workload: workload{name: "1 KiB in full batches", load: million("produce", "6"), measureDisk: diskThroughput(1024, 1)}, rows: records, tuning: flushEach},
+		{workload: crowd("offset commits over 50 connections", "commits", "50"), rows: []figure{thousands("commits"), cpu}},
+		{workload: workload{name: "from producer to consumer, 1,000 records/s", load: []string{"e2e", "-size", "1024", "-rate", "1000", "-seconds", h.count(6)}},
+			rows: []figure{p50Figure, p99Figure}, isPaced: true},
+		{workload: cold, rows: []figure{bytes}},
+	})
+}
+
+func (h *headline) transactions() error {
+	plain := headlineLoad{
+		workload: workload{name: "one producer, two partitions", load: []string{"transact", "-seconds", fmt.Sprint(6 * h.scale)}},
+		rows:     []figure{{"transactions/s", func(m measurement) float64 { return float64(m.Records) / m.Seconds }}},
+	}
+	if err := h.measureLoads(1, nil, []headlineLoad{plain}); err != nil {
+		return err
+	}
+	// By default, Kafka sleeps for 20 ms when a transaction begins before the last one is complete.
+	tuned := plain
+	tuned.tuning, tuned.isBrokerTuned = "add.partitions.to.txn.retry.backoff.ms=1", true
+	return h.measureLoads(1, []string{tuned.tuning}, []headlineLoad{tuned})
+}
+
+func (h *headline) threeBrokers() error {
+	const minInSync = "min.insync.replicas=2"
+	w := workload{name: "three brokers, 1 KiB in full batches", kraftgoSettings: minInSync, kafkaSettings: minInSync,
+		load: []string{"produce", "-replicas", "3", "-size", "1024", "-records", h.count(400_000)}}
+	return h.measureLoads(3, nil, []headlineLoad{{workload: w, rows: []figure{thousands("records")}}})
+}

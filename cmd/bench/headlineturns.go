@@ -1,0 +1,129 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// measureLoads starts Kafka with some settings, and measures loads beside it.
+func (h *headline) measureLoads(brokers int, kafkaSettings []string, loads []headlineLoad) (err error) {
+	peer, err := startKafka(h.script, h.dir, brokers, -1, kafkaSettings...)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, peer.stop()) }()
+	for _, l := range loads {
+		if err := h.warmKafka(l, peer); err != nil {
+			return fmt.Errorf("warm up with %s: %w", l.name, err)
+		}
+		if err := h.measureLoad(l, peer); err != nil {
+			return fmt.Errorf("%s: %w", l.name, err)
+		}
+	}
+	return nil
+}
+
+// warmth follows the speed of a JVM, which rises in steps while it compiles.
+type warmth struct {
+	window time.Duration // for so long the speed must not have risen
+	speed  float64       // after the last rise
+	since  time.Duration // time under load since then
+}
+
+// isLevelAfter notes a run. A rise of up to a twentieth counts as noise.
+func (w *warmth) isLevelAfter(speed float64, took time.Duration) bool {
+	w.since += took
+	if speed > 1.05*w.speed {
+		w.speed, w.since = speed, 0
+	}
+	return w.since >= w.window
+}
+
+func (h *headline) warmKafka(l headlineLoad, peer *broker) error {
+	w := warmth{window: h.scaled(12 * time.Second)}
+	for {
+		m, err := h.runLoad(l, kafka, peer)
+		if err != nil {
+			return err
+		}
+		speed := l.rows[0].value(m)
+		if l.isPaced {
+			speed = float64(m.Records) / m.BrokerCPU
+		}
+		fmt.Fprintf(os.Stderr, "%s warm-up of Kafka: %s: speed %s\n", time.Now().Format(time.TimeOnly), l.name, rounded(speed))
+		if w.isLevelAfter(speed, time.Duration(m.Seconds*float64(time.Second))) {
+			return nil
+		}
+	}
+}
+
+// measureLoad starts kraftgo, and lets all sides run a load in turn.
+func (h *headline) measureLoad(l headlineLoad, peer *broker) (err error) {
+	brokers := map[side]*broker{}
+	if l.tuning != "" {
+		brokers[tunedKafka] = peer
+	}
+	if l.isBrokerTuned { // the other sides have run the load already
+		return h.takeTurns(l, brokers)
+	}
+	brokers[kafka] = peer
+	for _, s := range h.kraftgoSides() {
+		if brokers[s], err = h.startKraftgo(s, len(peer.pids)); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, brokers[s].stop()) }()
+		if _, err := h.runLoad(l, s, brokers[s]); err != nil {
+			return err
+		}
+	}
+	return h.takeTurns(l, brokers)
+}
+
+func (h *headline) takeTurns(l headlineLoad, brokers map[side]*broker) error {
+	order := slices.Sorted(maps.Keys(brokers))
+	for range h.pairs {
+		for _, s := range order {
+			m, err := h.runLoad(l, s, brokers[s])
+			if err != nil {
+				return err
+			}
+			h.stolen = append(h.stolen, m.Stolen)
+			for _, f := range l.rows {
+				h.note(l.name+": "+f.unit, l.tuning, s, f.value(m))
+			}
+		}
+		slices.Reverse(order) // so that a drift of the machine favours no side
+		if l.measureDisk != nil {
+			alone, err := l.measureDisk(h.dir)
+			if err != nil {
+				return fmt.Errorf("measure the disk alone: %w", err)
+			}
+			h.note("the same writes and syncs, without a broker or a client", "", ours, alone["rec/s"]/1e3)
+		}
+	}
+	return nil
+}
+
+// runLoad runs a load once, after the disk has finished the work of the run before.
+func (h *headline) runLoad(l headlineLoad, s side, b *broker) (measurement, error) {
+	if s == tunedKafka && !l.isBrokerTuned {
+		l.kafkaSettings += "," + l.tuning
+	}
+	unix.Sync()
+	if err := h.ballast.fill(); err != nil {
+		return measurement{}, err
+	}
+	c := comparison{dir: h.dir}
+	m, topic, err := c.run(l.workload, b)
+	if err == nil && b.name == "kafka" && l.prepare == nil {
+		err = b.deleteTopic(topic)
+		pause(time.Second) // Kafka removes the files after its response
+	}
+	return m, err
+}
