@@ -48,6 +48,9 @@ func (b *ballast) create() error {
 // pages that the host has taken back, and the first write to each is slow.
 const maxFreeBytes = 256 << 20
 
+// maxBlocksWithoutGain ends a fill on a machine whose kernel keeps more than maxFreeBytes free.
+const maxBlocksWithoutGain = 32
+
 // fill reads the file until less than maxFreeBytes of memory are free. It begins where the last
 // call stopped. The first call creates the file. A nil ballast does nothing.
 func (b *ballast) fill() error {
@@ -65,10 +68,14 @@ func (b *ballast) fill() error {
 	}
 	defer f.Close()
 	block := make([]byte, 16<<20)
-	for range 2 * b.size / int64(len(block)) {
+	least, blocksWithoutGain := b.size, 0
+	for blocksWithoutGain < maxBlocksWithoutGain {
 		free, err := memory("MemFree")
 		if err != nil || free < maxFreeBytes {
 			return err
+		}
+		if blocksWithoutGain++; free < least-int64(len(block)) {
+			least, blocksWithoutGain = free, 0
 		}
 		n, err := f.ReadAt(block, b.next)
 		b.next += int64(n)
