@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const headlineMethod = `Clients and brokers share this machine. A cell has the median of its runs, and their range. No run and no stall is left out.
+const headlineMethod = `Clients and brokers share this machine. A cell has the median of its runs, and their range. No stall is left out of a percentile.
+On every side, a load is repeated up to twice if the host of a virtual machine took over a tenth of the CPU time.
 Brokers have their default settings, so kraftgo syncs before it acknowledges, and Kafka does not. cluster/e2e/peer starts Kafka with a heap of 1 GB,
 group.initial.rebalance.delay.ms=0, and as many replicas of internal topics as there are brokers. Topics with three replicas have min.insync.replicas=2.
 The sides take turns, and those that wait are idle. Before a load is measured, Kafka runs it until its speed is level, and kraftgo runs it once.
@@ -32,7 +33,8 @@ type headline struct {
 	smallHeap   string
 	ballast     *ballast
 	table       headlineTable
-	stolen      []float64 // measurement.Stolen of all measured loads
+	stolen      []float64  // measurement.Stolen of all measured loads
+	repeated    [sides]int // disturbed runs, with those of the warm-up
 }
 
 // headlineCommand measures all figures of the README, and prints one table.
@@ -46,8 +48,8 @@ func headlineCommand(args []string) (err error) {
 	flags.IntVar(&h.runs, "runs", 5, "how many brokers are killed on each side")
 	flags.Float64Var(&h.scale, "scale", 1, "length of the loads and of their warm-up")
 	flags.StringVar(&h.smallHeap, "heap", "192m", "the smallest heap with which Kafka bears the idle partitions")
-	only := flags.String("only", "one,transactions,three,idle,failover", "the parts to run, with commas between them")
-	fillMemory := flags.Bool("ballast", true, "fill free memory with the pages of a file before each run, so that no broker pays for fresh memory")
+	only := flags.String("only", "idle,failover,transactions,one,three", "the parts to run, with commas between them")
+	fillMemory := flags.Bool("ballast", true, "fill free memory with the pages of a file before each run with full batches, so that no broker pays for fresh memory")
 	flags.Usage = func() {
 		fmt.Fprintln(flags.Output(), headlineMethod)
 		flags.PrintDefaults()
@@ -88,6 +90,7 @@ func headlineCommand(args []string) (err error) {
 	if len(h.stolen) > 0 {
 		_, middle, high := spread(h.stolen)
 		fmt.Printf("\nThe host of the machine took %.1f %% of the CPU time in the median run of a load, and at most %.1f %%.\n", middle, high)
+		fmt.Printf("Repeated runs: %d of kraftgo, %d of Kafka.\n", h.repeated[ours]+h.repeated[older], h.repeated[kafka]+h.repeated[tunedKafka])
 	}
 	return err
 }

@@ -49,12 +49,12 @@ func (h *headline) oneBroker() error {
 	return h.measureLoads(1, nil, []headlineLoad{
 		// This load is first, since its many requests warm a JVM soonest.
 		{workload: crowd("20 writers of single records of 200 B", "writers", "20"), rows: []figure{thousands("requests"), p99Figure}, tuning: flushEach},
-		{workload: workload{name: "`kafka-producer-perf-test`, 1 KiB, one partition", load: million("perf-test", "1")}, rows: records, tuning: flushEach},
-		{workload: workload{name: "`kafka-producer-perf-test`, 1 KiB, six partitions", load: million("perf-test", "6")}, rows: records},
-		{workload: workload{name: "1 KiB in full batches", load: million("produce", "6"), measureDisk: diskThroughput(1024, 1)}, rows: records, tuning: flushEach},
 		{workload: crowd("offset commits over 50 connections", "commits", "50"), rows: []figure{thousands("commits"), cpu}},
 		{workload: workload{name: "from producer to consumer, 1,000 records/s", load: []string{"e2e", "-size", "1024", "-rate", "1000", "-seconds", h.count(6)}},
 			rows: []figure{p50Figure, p99Figure}, isPaced: true},
+		{workload: workload{name: "`kafka-producer-perf-test`, 1 KiB, one partition", load: million("perf-test", "1")}, rows: records},
+		{workload: workload{name: "`kafka-producer-perf-test`, 1 KiB, six partitions", load: million("perf-test", "6")}, rows: records},
+		{workload: workload{name: "1 KiB in full batches", load: million("produce", "6"), measureDisk: diskThroughput(1024, 1)}, rows: records, tuning: flushEach},
 		{workload: cold, rows: []figure{bytes}},
 	})
 }

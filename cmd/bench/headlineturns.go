@@ -48,7 +48,7 @@ func (w *warmth) isLevelAfter(speed float64, took time.Duration) bool {
 func (h *headline) warmKafka(l headlineLoad, peer *broker) error {
 	w := warmth{window: h.scaled(12 * time.Second)}
 	for {
-		m, err := h.runLoad(l, kafka, peer)
+		m, err := h.runUndisturbed(l, kafka, peer)
 		if err != nil {
 			return err
 		}
@@ -89,7 +89,7 @@ func (h *headline) takeTurns(l headlineLoad, brokers map[side]*broker) error {
 	order := slices.Sorted(maps.Keys(brokers))
 	for range h.pairs {
 		for _, s := range order {
-			m, err := h.runLoad(l, s, brokers[s])
+			m, err := h.runUndisturbed(l, s, brokers[s])
 			if err != nil {
 				return err
 			}
@@ -110,14 +110,31 @@ func (h *headline) takeTurns(l headlineLoad, brokers map[side]*broker) error {
 	return nil
 }
 
+// A run counts as disturbed if the host of a virtual machine took more than maxStolenPercent of the
+// CPU time. The rule is the same for all sides, and does not look at the result.
+const maxStolenPercent, maxAttempts = 10, 3
+
+// runUndisturbed repeats a disturbed run. The last attempt counts in any case.
+func (h *headline) runUndisturbed(l headlineLoad, s side, b *broker) (measurement, error) {
+	for attempt := 1; ; attempt++ {
+		m, err := h.runLoad(l, s, b)
+		if err != nil || m.Stolen <= maxStolenPercent || attempt == maxAttempts {
+			return m, err
+		}
+		h.repeated[s]++
+	}
+}
+
 // runLoad runs a load once, after the disk has finished the work of the run before.
 func (h *headline) runLoad(l headlineLoad, s side, b *broker) (measurement, error) {
 	if s == tunedKafka && !l.isBrokerTuned {
 		l.kafkaSettings += "," + l.tuning
 	}
 	unix.Sync()
-	if err := h.ballast.fill(); err != nil {
-		return measurement{}, err
+	if l.load[0] == "produce" { // fresh memory matters most at these rates, and a fill disturbs latencies
+		if err := h.ballast.fill(); err != nil {
+			return measurement{}, err
+		}
 	}
 	c := comparison{dir: h.dir}
 	m, topic, err := c.run(l.workload, b)
