@@ -47,7 +47,7 @@ func headlineCommand(args []string) (err error) {
 	flags.IntVar(&h.pairs, "pairs", 3, "how often each side runs each load")
 	flags.IntVar(&h.runs, "runs", 5, "how many brokers are killed on each side")
 	flags.Float64Var(&h.scale, "scale", 1, "length of the loads and of their warm-up")
-	flags.StringVar(&h.smallHeap, "heap", "192m", "the smallest heap with which Kafka bears the idle partitions")
+	flags.StringVar(&h.smallHeap, "heap", "256m", "the smallest heap with which Kafka bears the idle partitions, in steps of 64m")
 	only := flags.String("only", "idle,failover,transactions,one,three", "the parts to run, with commas between them")
 	fillMemory := flags.Bool("ballast", true, "fill free memory with the pages of a file before each run with full batches, so that no broker pays for fresh memory")
 	flags.Usage = func() {
