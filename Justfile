@@ -208,7 +208,7 @@ kerberos:
 bench *ARGS: build
     go run ./cmd/bench compare -kraftgo bin/kraftgo {{ARGS}}
 
-# all figures of the README in one table, ours and Kafka's; takes an hour and 10 GB of disk (needs Java, Maven and Python)
+# all figures of the README in one table, ours and Kafka's; takes over an hour and 10 GB of disk (needs Java, Maven and Python)
 bench-headline *ARGS: build
     go run ./cmd/bench headline -kraftgo bin/kraftgo {{ARGS}}
 

@@ -22,7 +22,7 @@ The sides take turns, and those that wait are idle. Before a load is measured, K
 Kafka's topics are deleted after each run (file.delete.delay.ms=100). kraftgo frees space slowly, so it gets new nodes for each load instead.
 Full batches are those of franz-go: 64 KiB, a linger of 5 ms, no compression, six partitions. For latency and transactions it has no linger.
 Small writers, committers and the cold reader send one prepared request at a time. In a failover, the libraries have their defaults.
-`
+` + librariesMethod
 
 // headline has the flags and the results of 'bench headline'.
 type headline struct {

@@ -17,9 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const librariesMethod = `Three brokers. The libraries run at the same time, each with a topic of 12 partitions and three replicas. A producer writes
-to each partition every 20 ms, and a consumer in a group reads them all. Each run has a new cluster, and the runs take brokers 1, 2 and 3 in turn,
-so the controller and the coordinators are among them. The figure of a run is the longest pause of any partition.
+const librariesMethod = `Three brokers. The libraries run at the same time, each with a topic of six partitions and three replicas. A producer writes
+to each partition every 100 ms, and a consumer in a group reads them all. Each run has a new cluster, and the runs take brokers 1, 2 and 3 in turn,
+so the controller and the coordinators are among them. The figure of a run is the longest pause of any partition, so it is at least 0.1 s.
+The outage begins when the brokers keep up with all libraries.
 `
 
 // libraryBench has the flags of 'bench libraries'.

@@ -121,6 +121,7 @@ func franzCommand(args []string) error {
 				}
 			})
 		}
-		pause(20 * time.Millisecond)
+		fmt.Println("s 0", number)
+		pause(100 * time.Millisecond)
 	}
 }

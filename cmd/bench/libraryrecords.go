@@ -8,12 +8,13 @@ import (
 	"time"
 )
 
-const libraryPartitions = 12
+const libraryPartitions = 6
 
 // libraryRecords has what the program of a library has reported.
 type libraryRecords struct {
 	mu          sync.Mutex
 	acked, read sightings
+	sent        int // the last number that all partitions were sent
 }
 
 // sightings has the records of each partition, in the order in which they were reported.
@@ -31,22 +32,29 @@ func (r *libraryRecords) follow(out io.Reader) {
 		if _, err := fmt.Sscan(lines.Text(), &kind, &partition, &number); err != nil {
 			continue // a line that the kill has cut off
 		}
-		list := &r.acked[partition]
-		if kind == "r" {
-			list = &r.read[partition]
-		}
 		r.mu.Lock()
-		*list = append(*list, sighting{number, time.Now()})
+		switch seen := (sighting{number, time.Now()}); kind {
+		case "s":
+			r.sent = number
+		case "a":
+			r.acked[partition] = append(r.acked[partition], seen)
+		case "r":
+			r.read[partition] = append(r.read[partition], seen)
+		}
 		r.mu.Unlock()
 	}
 }
 
-// flowsAfter reports whether each partition has been written and read after a time.
+// maxBacklog is how many records of a partition may be on their way. A JVM that has just started falls
+// behind by seconds, and a client's request for the new leaders would wait behind these records.
+const maxBacklog = 3
+
+// flowsAfter reports whether each partition has been written and read after a time, and has no backlog.
 func (r *libraryRecords) flowsAfter(t time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, list := range append(r.acked[:], r.read[:]...) {
-		if len(list) == 0 || !list[len(list)-1].at.After(t) {
+		if len(list) == 0 || !list[len(list)-1].at.After(t) || list[len(list)-1].number < r.sent-maxBacklog {
 			return false
 		}
 	}

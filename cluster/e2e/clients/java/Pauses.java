@@ -9,10 +9,11 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * Pauses writes to each partition of a topic every 20 ms, and reads the topic in a group, until it is killed.
+ * Pauses writes to each partition of a topic every 100 ms, and reads the topic in a group, until it is killed.
  *
  * <p>Arguments: TOPIC PARTITIONS NAME=VALUE..., which are the settings of both clients. It prints
  * "a PARTITION NUMBER" for an acknowledged record, and "r PARTITION NUMBER" for one that it has read.
+ * It prints "s 0 NUMBER" when it has sent that number to all partitions.
  */
 public final class Pauses {
     public static void main(String[] args) throws Exception {
@@ -33,7 +34,8 @@ public final class Pauses {
                         }
                     });
                 }
-                Thread.sleep(20);
+                System.out.println("s 0 " + value);
+                Thread.sleep(100);
             }
         }
     }

@@ -20,7 +20,8 @@ def main(topic: str, partitions: str, *pairs: str) -> None:
     for number in itertools.count():
         for partition in range(int(partitions)):
             producer.produce(topic, str(number), partition=partition, on_delivery=lambda error, message: report("a", error, message))
-        time.sleep(0.02)
+        print("s 0", number)
+        time.sleep(0.1)
         producer.poll(0)
         for message in consumer.consume(10000, 0):
             report("r", message.error(), message)
