@@ -44,7 +44,7 @@ func (h *headline) oneBroker() error {
 	cold := crowd("one reader of a log that is not in the page cache", "catch-up", "20")
 	cold.isCold, cold.prepare = true, million("produce", "1")
 	records := []figure{thousands("records")}
-	cpu := figure{"broker CPU, µs each", func(m measurement) float64 { return m.LoadCPU / float64(m.Records) * 1e6 }}
+	cpu := figure{"broker CPU, us each", func(m measurement) float64 { return m.LoadCPU / float64(m.Records) * 1e6 }}
 	bytes := figure{"MB/s", func(m measurement) float64 { return float64(m.Bytes) / m.Seconds / 1e6 }}
 	return h.measureLoads(1, nil, []headlineLoad{
 		// This load is first, since its many requests warm a JVM soonest.
