@@ -51,7 +51,7 @@ func headlineCommand(args []string) (err error) {
 	only := flags.String("only", "idle,failover,transactions,one,three", "the parts to run, with commas between them")
 	fillMemory := flags.Bool("ballast", true, "fill free memory with the pages of a file before each run with full batches, so that no broker pays for fresh memory")
 	flags.Usage = func() {
-		fmt.Fprintln(flags.Output(), headlineMethod)
+		fmt.Fprint(flags.Output(), headlineMethod, "\n")
 		flags.PrintDefaults()
 	}
 	if err := flags.Parse(args); err != nil {
