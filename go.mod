@@ -85,12 +85,12 @@ require (
 )
 
 // Some of these are in the program although it does not use them. pebble's errors come from
-// cockroachdb/errors, which brings 53 of the 562 packages, sentry-go among them. Neither pebble nor
+// cockroachdb/errors, which brings about 50 packages, sentry-go among them. Neither pebble nor
 // kraftgo reports anything to Sentry. To leave them out, we would have to maintain a copy of pebble.
 //
 // go-md2man and blackfriday belong to a part of urfave/cli that writes documentation. The build tag
 // urfave_cli_no_docs leaves them out, as 'just build' does. A plain 'go build' has them, since a tag
-// cannot be set in the source. They are 0.4 of 56 MB. cmd/release makes the man page with them.
+// cannot be set in the source. They are about 0.4 MB. cmd/release makes the man page with them.
 require (
 	github.com/BurntSushi/toml v1.6.0 // indirect
 	github.com/DataDog/zstd v1.5.7 // indirect

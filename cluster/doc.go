@@ -7,8 +7,8 @@
 //	       -> listeners -> unfenced
 //
 // A node finds the other nodes by gossip, and calls them over the internal listener (package
-// internal/calls). The metadata reaches a node in two ways, which end in the same local copy: raft
-// brings it to the members of the quorum, and every node except the raft leader fetches it from
+// internal/peers/calls). The metadata reaches a node in two ways, which end in the same local copy:
+// raft brings it to the members of the quorum, and every node except the raft leader fetches it from
 // another broker, if possible from the raft leader. A member that is not the raft leader uses both
 // ways. Package placement opens the partitions that the metadata assigns to this broker. If only
 // the controller can serve a request of a client, this node relays the request. It sends the
@@ -91,7 +91,7 @@
 //     of this directory, it elects itself as the controller, and registers with itself. No other
 //     node takes part in this, so none refuses it. So before such a node serves clients, it calls
 //     the nodes that it knows. Later it also calls the nodes that it finds. It stops if the cluster
-//     has gone on without it (internal/calls, ForkDetector);
+//     has gone on without it (internal/peers/calls, ForkDetector);
 //   - the directory is a copy from the node's last run: nothing shows that, so every node that starts
 //     is treated as one. Its vote and its logs are compared with those of the nodes that can be reached;
 //   - a majority of the voters is lost for good: an operator re-creates the quorum from the
