@@ -24,8 +24,9 @@ var movedSections = map[string]string{
 	"operations#names-from-clients":               "monitoring#names-from-clients",
 	"operations#who-may-do-what":                  "security#authorization-acls",
 	"operations#users-acls-and-quotas":            "security#users-acls-and-quotas",
-	"operations#upgrade-the-program":              "operations#upgrades",
+	"operations#upgrade-the-program":              "upgrading#steps",
 	"operations#add-a-node":                       "operations#add-a-node-and-rebalance-partitions",
 	"operations#several-disks":                    "operations#several-disks-jbod",
 	"production#damaged-offsets-and-transactions": "repair#damaged-offsets-and-transactions",
+	"operations#upgrades":                         "upgrading#steps",
 }

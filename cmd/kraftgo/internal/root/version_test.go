@@ -64,7 +64,7 @@ func TestTheReleaseAndItsLevelAreShown(t *testing.T) {
 	if b := commandtest.Parse[[]operate.Broker](t, sh.Must(t, "", "node", "list", "--format", "json"))[0]; b.Release != buildinfo.Release || b.MaxLevel != metadata.MaxLevel {
 		t.Errorf("got %+v, want this release and its level", b)
 	}
-	if row := fmt.Sprintf("| %d | %s |", metadata.MaxLevel, buildinfo.Release); !strings.Contains(manualPage("operations"), row) {
-		t.Errorf("the table of levels in the page operations has no row that begins with %q", row)
+	if heading := fmt.Sprintf("## Release %s (level %d)", buildinfo.Release, metadata.MaxLevel); !strings.Contains(manualPage("upgrading"), heading) {
+		t.Errorf("the page upgrading has no heading %q", heading)
 	}
 }
