@@ -13,7 +13,7 @@ const (
 	checkLog    = "look for errors in the broker's log"
 )
 
-// The duties. The monitoring page of the manual lists them.
+// The duties. The troubleshooting page of the manual lists them.
 var (
 	Retention   = Kind{"retention", "retention", checkDisk}
 	Reserve     = Kind{"reserve", "the allocation of the disk's reserve", checkDisk}

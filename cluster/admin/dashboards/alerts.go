@@ -122,6 +122,10 @@ func alertArgument(label, placeholder string) string {
 // do.
 const brokerErrors = "UNKNOWN_SERVER_ERROR|KAFKA_STORAGE_ERROR|NOT_ENOUGH_REPLICAS|NOT_ENOUGH_REPLICAS_AFTER_APPEND|REQUEST_TIMED_OUT"
 
+// manualHint ends the description of each alert. The manual is a part of the program, and has no
+// address for a runbook_url.
+const manualHint = " See 'kraftgo manual troubleshooting#problems-and-alerts'."
+
 // WriteAlerts writes the alerts as a file of rules for Prometheus. The parameter jobs is a regular
 // expression for the jobs that scrape kraftgo.
 func WriteAlerts(w io.Writer, jobs string) error {
@@ -130,7 +134,7 @@ func WriteAlerts(w io.Writer, jobs string) error {
 	b.WriteString("groups:\n  - name: kraftgo\n    rules:\n")
 	for _, a := range Alerts() {
 		fmt.Fprintf(&b, "      - alert: %s\n        expr: %s\n        for: %s\n        labels:\n          severity: %s\n        annotations:\n          summary: %s\n          description: %s\n",
-			a.Name, QuoteYAML(selectJobs(a.Query, jobs)), a.Wait, a.Severity, QuoteYAML(a.Summary), QuoteYAML(a.Advice))
+			a.Name, QuoteYAML(selectJobs(a.Query, jobs)), a.Wait, a.Severity, QuoteYAML(a.Summary), QuoteYAML(a.Advice+manualHint))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

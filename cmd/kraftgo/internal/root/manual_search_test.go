@@ -25,6 +25,7 @@ func TestSearchFindsTheRightSection(t *testing.T) {
 		"JBOD":                  "operations#several-disks-jbod",
 		"backup":                "backup",
 		"tiered storage":        "tiering",
+		"troubleshoot":          "troubleshooting",
 		"super users may do":    "security#authorization-acls",
 	} {
 		out := sh.Must(t, "", append([]string{"manual", "--search"}, strings.Fields(phrase)...)...)

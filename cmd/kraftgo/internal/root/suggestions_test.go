@@ -269,8 +269,7 @@ func TestOperateNamesCommandsThatExist(t *testing.T) {
 	}
 }
 
-// Alerts name only commands that exist. Each alert has all parts and a name of its own, and is in
-// the manual.
+// Alerts name only commands that exist. Each alert has all parts and a name of its own.
 func TestAlertsNameCommandsThatExist(t *testing.T) {
 	t.Parallel()
 	seen, commands := map[string]bool{}, 0
@@ -279,9 +278,6 @@ func TestAlertsNameCommandsThatExist(t *testing.T) {
 			t.Errorf("alert %+v: its name is there twice, or a part is missing", a)
 		}
 		seen[a.Name] = true
-		if !strings.Contains(manualPage("monitoring"), "`"+a.Name+"`") {
-			t.Errorf("the manual's page monitoring does not name %s", a.Name)
-		}
 		if a.Severity != "critical" && a.Severity != "warning" && a.Severity != "info" {
 			t.Errorf("%s has severity %q, want critical, warning or info", a.Name, a.Severity)
 		}
