@@ -26,6 +26,8 @@ func TestSearchFindsTheRightSection(t *testing.T) {
 		"backup":                "backup",
 		"tiered storage":        "tiering",
 		"troubleshoot":          "troubleshooting",
+		"disaster":              "backup#restore-a-cluster",
+		"point-in-time":         "backup#point-in-time-recovery",
 		"super users may do":    "security#authorization-acls",
 	} {
 		out := sh.Must(t, "", append([]string{"manual", "--search"}, strings.Fields(phrase)...)...)
