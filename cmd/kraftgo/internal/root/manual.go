@@ -14,9 +14,9 @@ import (
 
 // manualPages are the names of the pages, in the order in which a reader needs them.
 var manualPages = []string{
-	"tutorial", "console", "transactions", "install", "containers", "kubernetes", "load-balancer", "production", "operations", "upgrading", "apply", "balancing", "groups", "streams", "queues",
+	"tutorial", "guarantees", "console", "transactions", "install", "containers", "kubernetes", "load-balancer", "production", "operations", "upgrading", "apply", "balancing", "groups", "streams", "queues",
 	"schemas", "repair", "full-disks", "slow-nodes", "clocks", "limits", "monitoring", "troubleshooting", "backup", "tiering", "mirrors", "security", "providers", "securing", "certificates",
-	"configuration", "commands", "kafka-differences", "kafka-migration", "benchmarks", "architecture", "extending", "testing", "contributing",
+	"configuration", "commands", "glossary", "kafka-differences", "kafka-migration", "benchmarks", "architecture", "extending", "testing", "contributing",
 }
 
 func manualCommand() *cli.Command {
