@@ -103,7 +103,8 @@ func (h *headline) printConditions() error {
 	}
 	var system unix.Utsname
 	bytes, memoryErr := memory("MemTotal")
-	syncs, diskErr := measureSyncedWrites(h.dir, 1000)
+	// At a rate that the disk cannot follow, the figures would be the wait behind earlier writes.
+	syncs, diskErr := measureSyncedWrites(h.dir, 50)
 	if err := errors.Join(unix.Uname(&system), memoryErr, diskErr); err != nil {
 		return err
 	}
