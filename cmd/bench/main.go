@@ -50,6 +50,9 @@
 // Kafka, kraftgo and so on. The table has medians over the pairs, with minimum and maximum. Each
 // run is also printed as a JSON line before the table. The CPU time of brokers comes from /proc,
 // and includes the time that the kernel works for them.
+//
+// To see the brokers without the disk, mount a file system from a file in memory, and set TMPDIR and
+// PEER_HOME to folders there.
 package main
 
 import (

@@ -3,6 +3,23 @@ package root
 // movedSections has the present places of sections that releases had elsewhere, or under another
 // heading. Their messages and alerts name the former places.
 var movedSections = map[string]string{
+	"benchmarks#one-port-for-all-brokers":  "benchmarks#more-benchmarks",
+	"benchmarks#quotas":                    "benchmarks#more-benchmarks",
+	"benchmarks#compaction":                "benchmarks#more-benchmarks",
+	"benchmarks#consumer-groups":           "benchmarks#more-benchmarks",
+	"benchmarks#streams-groups":            "benchmarks#more-benchmarks",
+	"benchmarks#share-groups":              "benchmarks#more-benchmarks",
+	"benchmarks#mirrors":                   "benchmarks#more-benchmarks",
+	"benchmarks#console":                   "benchmarks#more-benchmarks",
+	"benchmarks#clients":                   "benchmarks#more-benchmarks",
+	"benchmarks#many-small-clients":        "benchmarks#throughput-and-latency-of-one-broker",
+	"benchmarks#how-much-the-disk-matters": "benchmarks#throughput-and-latency-of-one-broker",
+	"benchmarks#transactions":              "benchmarks#throughput-and-latency-of-one-broker",
+	"benchmarks#faults":                    "testing#the-soak",
+	"benchmarks#kubernetes":                "testing#the-soak",
+	"benchmarks#moves-and-placement":       "benchmarks#balancer",
+	"apply#speed":                          "benchmarks#many-partitions",
+
 	"operations#install":                          "install#packages",
 	"operations#debian":                           "install#debian",
 	"operations#addresses-of-a-node":              "install#addresses-of-a-node",
