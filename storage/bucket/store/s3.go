@@ -127,6 +127,8 @@ func (s *s3) explain(err error, right, name string) error {
 		return fmt.Errorf("the server has no bucket %s: create it, or correct the address", s.bucket)
 	case answer.Code == minio.InvalidAccessKeyID || answer.Code == minio.SignatureDoesNotMatch:
 		return fmt.Errorf("the server refuses the credentials (%s): check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the region. The endpoint and the region of a profile count only with profile=NAME in the address", answer.Code)
+	case answer.Code == "RequestTimeTooSkewed": // its status is that of a missing right
+		return fmt.Errorf("the server refuses the time of the request (%w): set the clock of the machine that sent it, or that of the server", err)
 	case answer.StatusCode == http.StatusForbidden && s.keys.isAnonymous.Load():
 		return fmt.Errorf("the server denies %s for %s/%s%s, and %w: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add instance-role=true to the address for the role of this instance",
 			right, s.bucket, s.prefix, name, awskeys.ErrNoSource)

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/minio/minio-go/v7"
 )
 
 func list(ctx context.Context, s Store, folder, after string) (names []string, err error) {
@@ -124,5 +126,13 @@ func TestS3ExplainsItsCredentials(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%v: got the error %v, want %q", c, err, c.want)
 		}
+	}
+}
+
+func TestS3BlamesAWrongClockAndNoRight(t *testing.T) {
+	s := &s3{keys: &keyProvider{}}
+	err := s.explain(minio.ErrorResponse{StatusCode: http.StatusForbidden, Code: "RequestTimeTooSkewed"}, "s3:ListBucket", "points/")
+	if text := err.Error(); !strings.Contains(text, "set the clock") || strings.Contains(text, "credentials") {
+		t.Errorf("got the error %q, want advice about the clock alone", text)
 	}
 }
