@@ -201,12 +201,8 @@ func (a *testbed) setBlocked(i, j int, cut bool) {
 // slowDisk freezes a node's disk for 200 ms at a time, with short pauses, so that most writes take
 // up to 200 ms.
 func (a *testbed) slowDisk(i int) (undo func()) {
-	// As in freeze, this command ends the last freeze even if the test dies.
-	guard := exec.Command("sh", "-c", "sleep 40; fsfreeze -u "+a.mounts[i])
-	if err := guard.Start(); err != nil {
-		a.t.Fatal(err)
-	}
-	stop, stopped := make(chan struct{}), make(chan int)
+	endGuard := guardFreeze(a.t, a.mounts[i])
+	stop, stopped := make(chan struct{}), make(chan int, 1)
 	go func() {
 		times := 0
 		defer func() { stopped <- times }()
@@ -219,6 +215,8 @@ func (a *testbed) slowDisk(i int) (undo func()) {
 			select {
 			case <-stop:
 				return
+			case <-a.t.Context().Done():
+				return
 			case <-time.After(50 * time.Millisecond):
 			}
 		}
@@ -228,8 +226,7 @@ func (a *testbed) slowDisk(i int) (undo func()) {
 		if times := <-stopped; times == 0 {
 			a.t.Error("the disk was never frozen, so it was not slow")
 		}
-		_ = guard.Process.Kill()
-		_ = guard.Wait() // it was killed
+		endGuard()
 	}
 }
 
@@ -246,15 +243,31 @@ func newDisk(t *testing.T, size string, options ...string) (image, mount string,
 	return image, mount, nil
 }
 
-// freeze makes all writes to a disk wait until the returned function is called.
-func freeze(t *testing.T, mount string) (thaw func()) {
+// guardFreeze starts a process that thaws a disk when the test ends or dies, or after ten minutes.
+// A process that writes to a frozen disk cannot be killed.
+func guardFreeze(t *testing.T, mount string) (end func()) {
 	t.Helper()
-	// This command ends the freeze even if the test dies, since a process that writes to a frozen
-	// disk cannot be killed.
-	guard := exec.Command("sh", "-c", "sleep 30; fsfreeze -u "+mount)
+	guard := exec.Command("sh", "-c", `timeout 600 cat; fsfreeze -u "$0"`, mount)
+	guard.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C does not reach it
+	input, err := guard.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
 	if err := guard.Start(); err != nil {
 		t.Fatal(err)
 	}
+	end = sync.OnceFunc(func() {
+		input.Close()
+		_ = guard.Wait() // it fails if the disk is not frozen
+	})
+	t.Cleanup(end)
+	return end
+}
+
+// freeze makes all writes to a disk wait until the returned function is called.
+func freeze(t *testing.T, mount string) (thaw func()) {
+	t.Helper()
+	endGuard := guardFreeze(t, mount)
 	if err := sh("fsfreeze", "-f", mount); err != nil {
 		t.Fatal(err)
 	}
@@ -263,8 +276,7 @@ func freeze(t *testing.T, mount string) (thaw func()) {
 		if err := sh("fsfreeze", "-u", mount); err != nil {
 			t.Fatal(err)
 		}
-		_ = guard.Process.Kill()
-		_ = guard.Wait() // it was killed
+		endGuard()
 	}
 }
 
