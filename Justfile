@@ -115,6 +115,11 @@ chaos-backup SECONDS="600" SERVER="seaweedfs":
     cluster/e2e/clients/install connect {{SERVER}}
     BACKUP_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,{{SERVER}} .ci/gotest ./cluster/e2e -run 'TestBackup(Chaos|StoreOnS3Servers)/{{SERVER}}' -v -timeout 180m
 
+# a secure cluster with every feature in use is upgraded from the last release, meets one lasting fault after the other, and is restored (as root on amd64; needs Java, Maven and micromamba)
+left-alone MINUTES="90":
+    cluster/e2e/clients/install streams44 seaweedfs
+    ALONE_MINUTES={{MINUTES}} KRAFTGO_CLIENTS=streams44,seaweedfs .ci/gotest ./cluster/e2e -run TestLeftAlone -v -timeout $(({{MINUTES}} + 60))m
+
 # Kafka Streams in a streams group, and Kafka's tools; instances and brokers fail for SECONDS, near and at a round trip of 250 ms (needs Java and Maven; as root also power and networks fail)
 streams SECONDS="600":
     cluster/e2e/clients/install connect streams44 tools

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -34,8 +35,25 @@ const (
 type queueRun struct {
 	t       *testing.T
 	options []kgo.Opt
+	tls     *tls.Config // nil: none. It is not in the options, since the ledger reads the clear text
 	ledger  *shareLedger
 	isCalm  atomic.Bool // consumers no longer stall, leave or die
+}
+
+// start keeps a number of consumers running, until end is called or the test ends.
+func (r *queueRun) start(seed, count uint64) (end func()) {
+	ctx, cancel := context.WithCancel(r.t.Context())
+	var consumers sync.WaitGroup
+	for i := range count {
+		consumers.Go(func() {
+			for random := rand.New(rand.NewPCG(seed, 2+i)); ctx.Err() == nil; {
+				r.consume(ctx, random)
+			}
+		})
+	}
+	end = func() { cancel(); consumers.Wait() }
+	r.t.Cleanup(end)
+	return end
 }
 
 // consume runs one consumer until it dies or leaves, or until ctx ends.
@@ -51,6 +69,9 @@ func (r *queueRun) consume(ctx context.Context, random *rand.Rand) {
 				return nil, err
 			}
 			context.AfterFunc(alive, func() { conn.Close() })
+			if r.tls != nil {
+				return &tappedConn{Conn: tls.Client(conn, r.tls), ledger: r.ledger}, nil
+			}
 			return &tappedConn{Conn: conn, ledger: r.ledger}, nil
 		}))
 	if random.IntN(2) == 0 {
@@ -98,9 +119,8 @@ func (r *queueRun) consume(ctx context.Context, random *rand.Rand) {
 }
 
 // check compares the ledger with the topic and its dead letters. The consumers must have ended.
-func (r *queueRun) check() {
+func (r *queueRun) check(records, letters []*kgo.Record) {
 	t, l := r.t, r.ledger
-	records, letters := readTopic(t, queueName, r.options...), readTopic(t, "dlq."+queueName, r.options...)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	dead := map[string]*kgo.Record{}
@@ -165,17 +185,7 @@ func TestShareChaos(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var consumers sync.WaitGroup
-	endConsumers := func() { cancel(); consumers.Wait() }
-	defer endConsumers()
-	for i := range uint64(queueConsumers) {
-		consumers.Go(func() {
-			for random := rand.New(rand.NewPCG(seed, 2+i)); ctx.Err() == nil; {
-				r.consume(ctx, random)
-			}
-		})
-	}
+	endConsumers := r.start(seed, queueConsumers)
 	pauseFor(t, 3*time.Second)
 
 	a.disturb(chaos.Bind(a, faults), seconds, func(int) {
@@ -202,5 +212,5 @@ func TestShareChaos(t *testing.T) {
 		}
 	}
 	endConsumers()
-	r.check()
+	r.check(readTopic(t, queueName, r.options...), readTopic(t, "dlq."+queueName, r.options...))
 }

@@ -74,12 +74,17 @@ func (a *streamsApp) createTopics(names ...string) {
 	awaitTopics(a.t, a.client, names...)
 }
 
-// prepareCounting creates the topics of the topology "count", and gives each word its label. The
-// labels are older than all lines, so the join reads them first.
+// prepareCounting creates the topics of the topology "count", and gives each word its label.
 func (a *streamsApp) prepareCounting() {
 	a.t.Helper()
 	a.properties += "processing.guarantee=exactly_once_v2\n"
 	a.createTopics("lines", "labels", "counts")
+	a.writeLabels()
+}
+
+// writeLabels writes labels that are older than all lines, so the join reads them first.
+func (a *streamsApp) writeLabels() {
+	a.t.Helper()
 	var labels []*kgo.Record
 	for i := range streamsWords {
 		word := fmt.Sprint("word", i)
@@ -133,10 +138,14 @@ func (a *streamsApp) start(name, topology string) *javaProcess {
 // superviseThree starts three instances that count, and that are started again whenever they end.
 func (a *streamsApp) superviseThree() (instances []*supervised) {
 	for i, dir := range a.dirs {
-		args := a.arguments("count", dir)
-		instances = append(instances, supervise(a.t, fmt.Sprint("Streams instance ", i+1), func() *exec.Cmd { return javaProgram(a.classPath, args...) }))
+		instances = append(instances, a.superviseOne(fmt.Sprint("Streams instance ", i+1), dir))
 	}
 	return instances
+}
+
+func (a *streamsApp) superviseOne(name, dir string) *supervised {
+	args := a.arguments("count", dir)
+	return supervise(a.t, name, func() *exec.Cmd { return javaProgram(a.classPath, args...) })
 }
 
 // terminate sends SIGTERM to the programs, and waits until they have ended for good.
