@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -47,6 +48,12 @@ const (
 	minFreeingPause   = 5 * time.Millisecond
 	maxFreeingPause   = 20 * time.Millisecond
 )
+
+// maxFolioBytes is the size of the largest run of pages in the page cache: 2 MiB with pages of 4 KiB
+// (MAX_PAGECACHE_ORDER in Linux). A file is truncated only at multiples of it. After sendfile has
+// returned, a socket still refers to the cached pages, and a truncation within a folio fills the
+// rest of it with zeros. A consumer would receive these in place of its records.
+var maxFolioBytes = int64(os.Getpagesize() * min(os.Getpagesize()/8, 2048))
 
 // freeingPause returns the pause between two portions while this many bytes wait to be freed.
 func freeingPause(waitingBytes int64) time.Duration {
@@ -127,7 +134,11 @@ func (r *spaceFreer) stop() {
 func (r *spaceFreer) run() {
 	for f, ok := r.next(); ok; f, ok = r.next() {
 		var err error
-		for size := f.size - freedPortionBytes; err == nil && size > 0 && r.pause(); size -= freedPortionBytes {
+		first := (f.size - 1) / freedPortionBytes * freedPortionBytes
+		for size := first; err == nil && size > 0 && r.pause(); size -= freedPortionBytes {
+			if size%maxFolioBytes != 0 {
+				continue // this portion is freed with a later one
+			}
 			// Without the sync, the file system would free many portions at the same time.
 			if err = f.Truncate(size); err == nil {
 				err = f.Sync()

@@ -1,12 +1,16 @@
 package disk
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -129,5 +133,37 @@ func TestFreeingPause(t *testing.T) {
 		if got := freeingPause(waitingBytes); got != want {
 			t.Errorf("%d bytes wait: the pause is %s, want %s", waitingBytes, got, want)
 		}
+	}
+}
+
+// A response that waits in a socket keeps its bytes while the space of their file is freed.
+func TestFreeingKeepsTheBytesThatWaitInASocket(t *testing.T) {
+	const portions, sentBytes = 4, 4096
+	name, toClose, watched := createFile(t, 0)
+	if _, err := toClose.WriteAt(bytes.Repeat([]byte{'x'}, portions*freedPortionBytes+1000), 0); err != nil {
+		t.Fatal(err)
+	}
+	sockets, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	consumer := os.NewFile(uintptr(sockets[1]), "consumer")
+	defer consumer.Close()
+	for i := range int64(portions) {
+		if _, err := unix.Sendfile(sockets[0], int(watched.Fd()), new(i*freedPortionBytes), sentBytes); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(unix.Close(sockets[0]), os.Remove(name)); err != nil {
+		t.Fatal(err)
+	}
+
+	r := newFreer("")
+	r.hasRoom = func() bool { return true }
+	r.close(toClose)
+	r.ended.Wait()
+	received, err := io.ReadAll(consumer)
+	if kept := bytes.Count(received, []byte{'x'}); err != nil || kept != portions*sentBytes {
+		t.Errorf("%d bytes have arrived as they were sent (%v), want all %d", kept, err, portions*sentBytes)
 	}
 }
