@@ -36,12 +36,13 @@ var allowedImports = map[string]string{
 		storage/logcopy storage/pace/bucket`,
 	"replication/share": "wire wire/mutant",
 
-	"metadata":         "wire",
-	"metadata/config":  "",
-	"metadata/control": "wire wire/mutant metadata metadata/config metadata/plural metadata/notebook",
-	"metadata/feed":    "wire metadata",
-	"metadata/plural":  "",
-	"metadata/quorum":  "wire storage/vfs metadata metadata/feed",
+	"metadata":           "wire",
+	"metadata/config":    "",
+	"metadata/control":   "wire wire/mutant metadata metadata/config metadata/plural metadata/notebook",
+	"metadata/feed":      "wire metadata",
+	"metadata/plural":    "",
+	"metadata/reference": "",
+	"metadata/quorum":    "wire storage/vfs metadata metadata/feed",
 
 	"metadata/notebook": "metadata metadata/config wire",
 

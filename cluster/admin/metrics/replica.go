@@ -14,11 +14,11 @@ import (
 func (m *Metrics) AddPartitionMetrics(partitions *replica.Manager, image func() *metadata.Image) {
 	m.traffic = trafficMetrics{partitions, image, m.bounds.Load}
 	m.Registry.MustRegister(replicaMetrics{partitions}, m.traffic, imageMetrics{image})
-	rate := func(name, help string, t *replica.Throttle) {
-		m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, t.MeasuredByteRate))
+	rate := func(name, help string, throttle func() *replica.Throttle) {
+		m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return throttle().MeasuredByteRate() }))
 	}
-	rate("kafka_server_leaderreplication_byte_rate", "Bytes a second, over the last ten seconds, that this broker sent to followers from its throttled partitions. Only followers that are not in sync count.", partitions.SendThrottle())
-	rate("kafka_server_followerreplication_byte_rate", "Bytes a second, over the last ten seconds, that this broker fetched for its throttled replicas. Only replicas that are not in sync count.", partitions.FetchThrottle())
+	rate("kafka_server_leaderreplication_byte_rate", "Bytes a second, over the last ten seconds, that this broker sent to followers from its throttled partitions. Only followers that are not in sync count.", partitions.SendThrottle)
+	rate("kafka_server_followerreplication_byte_rate", "Bytes a second, over the last ten seconds, that this broker fetched for its throttled replicas. Only replicas that are not in sync count.", partitions.FetchThrottle)
 }
 
 // metricRow is a row in the table of a collector. It describes one metric, and has the function

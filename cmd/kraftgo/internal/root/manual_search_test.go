@@ -26,6 +26,8 @@ func TestSearchFindsTheRightSection(t *testing.T) {
 		"backup":                "backup",
 		"tiered storage":        "tiering",
 		"troubleshoot":          "troubleshooting",
+		"no effect":             "settings#accepted-but-with-no-effect",
+		"kraftgo_mirror_paused": "metrics#kraftgo_mirror",
 		"disaster":              "backup#restore-a-cluster",
 		"point-in-time":         "backup#point-in-time-recovery",
 		"super users may do":    "security#authorization-acls",

@@ -1,7 +1,6 @@
 package root
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path"
@@ -20,25 +19,13 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/servecmd"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/manual"
+	"github.com/kraftgo/kraftgo/metadata/reference"
 )
-
-// writeReference makes TestCommandReference write the page instead of comparing it.
-var writeReference = flag.Bool("write-reference", false, "write the manual's page of commands anew ('go generate ./cmd/kraftgo' does it)")
 
 // The manual's page of commands is up to date. It is generated from the commands.
 func TestCommandReference(t *testing.T) {
 	t.Parallel()
-	const name = "../../manual/commands.md"
-	want := commandReference()
-	if *writeReference {
-		if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if got := manualPage("commands"); got != want {
-		t.Errorf("%s is not what the commands say now: run 'go generate ./cmd/kraftgo'", name)
-	}
+	reference.Check(t, "../../manual/commands.md", commandReference())
 }
 
 // commandReference returns the text of the manual's page of commands.

@@ -1,0 +1,193 @@
+package config_test
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/metadata/reference"
+)
+
+// settingsIntroduction has ~ for the backticks of Markdown.
+const settingsIntroduction = `# Settings
+
+Every setting with its default, made from the program itself.
+
+[Configuration](configuration.md) says how to give settings, and ~kraftgo config reference WORD~ prints those
+with a word. Quotas are in [security](security.md#users-acls-and-quotas).
+
+| mark | meaning |
+|---|---|
+| kraftgo's own | Apache Kafka does not have the setting. |
+| live | ~kraftgo config set~ or an admin client can change it while the cluster runs. |
+| restart | A node reads it only when it starts. |
+| per listener | ~listener.name.NAME.SETTING~ gives one listener a value of its own. |
+| new clusters | A cluster that this version founds has this default in place of the other one. |
+
+A short has 16 bits, an int 32 and a long 64. A list has commas between its elements.
+`
+
+// The manual's page of settings is up to date.
+func TestSettingsReference(t *testing.T) {
+	page := strings.ReplaceAll(settingsIntroduction, "~", "`")
+	page += "\n## Nodes and the cluster\n" + reference.Sections("###", entriesInForce(config.Broker), func(name string) string {
+		return strings.SplitAfter(name, ".")[0]
+	})
+	page += "\n## Settings of a topic\n\n" + joinSorted(entriesInForce(config.Topic))
+	page += "\n## Settings of a group\n\nThe settings of nodes with `min` and `max` in their names narrow these ranges.\n\n" + joinSorted(entriesInForce(config.Group))
+	page += "\n## Settings of a subscription to client metrics\n\n" + joinSorted(entriesInForce(config.ClientMetrics))
+	page += "\n## Accepted, but with no effect\n\nThese are listed by the reason. They are settings of nodes, unless another kind is named.\n\n"
+	page += listByReason(namesWith(config.Ignored))
+	page += "\nA node also ignores these names at its start:\n\n" + listByReason(ignoredNames())
+	page += "\n## Accepted only with the default\n\nAny other value is refused. A name without a value must be left out, or be empty.\n\n"
+	page += listByReason(namesWith(config.NotBuilt, config.NotBuiltSecurity))
+
+	for _, k := range config.AllSettings {
+		if !strings.Contains(page, code(k.Name)) && !strings.Contains(page, code(k.Name+"="+k.Default)) {
+			t.Errorf("no section of the page has %s; want one for each scope", k.Name)
+		}
+	}
+	reference.Check(t, "../../cmd/kraftgo/manual/settings.md", page)
+}
+
+func code(text string) string {
+	if text == "" {
+		return "empty"
+	}
+	return "`" + text + "`"
+}
+
+func joinSorted(entries map[string]string) (text string) {
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		text += entries[name]
+	}
+	return text
+}
+
+// entriesInForce returns the entries of the settings that have an effect, by name.
+func entriesInForce(scope config.Scope) map[string]string {
+	entries := map[string]string{}
+	for _, k := range config.All(scope) {
+		if k.Support != config.InForce {
+			continue
+		}
+		const ownMark = " (kraftgo's own)"
+		name := code(k.Name)
+		if k.IsOwn() {
+			name += ownMark
+		}
+		head := fmt.Sprintf("%s: %s; %s; %s.", name, validValues(k), defaultOf(k), howToChange(k))
+		entries[k.Name] = reference.Entry(head, strings.TrimSuffix(k.Doc, ownMark))
+	}
+	return entries
+}
+
+func validValues(k *config.Key) string {
+	if k.OneOf == nil {
+		return k.Type.String() + rangeOf(k)
+	}
+	var values []string
+	for _, value := range k.OneOf {
+		values = append(values, code(value))
+	}
+	if k.Type == config.List {
+		return "list of " + strings.Join(values, ", ")
+	}
+	return "one of " + strings.Join(values, ", ")
+}
+
+// rangeOf returns the limits of a number, except those of its type.
+func rangeOf(k *config.Key) (text string) {
+	if !math.IsInf(k.Min, -1) {
+		text += " from " + strconv.FormatFloat(k.Min, 'f', -1, 64)
+	}
+	maxOfType := map[config.Type]float64{config.Short: math.MaxInt16, config.Int: math.MaxInt32, config.Long: math.MaxInt64}
+	if !math.IsInf(k.Max, 1) && k.Max != maxOfType[k.Type] {
+		text += " up to " + strconv.FormatFloat(k.Max, 'f', -1, 64)
+	}
+	if k.NotZero {
+		text += ", not 0"
+	}
+	return text
+}
+
+func defaultOf(k *config.Key) string {
+	text := "default " + code(k.Default)
+	if k.NullDefault {
+		text = "no default"
+	}
+	if len(k.Synonyms) > 0 && config.Lookup(config.Broker, k.Synonyms[0].Name).Support == config.InForce {
+		text += ", or the node's " + code(k.Synonyms[0].Name)
+	}
+	for _, record := range control.FoundedDefaults() {
+		if r := record.(*metadata.ConfigRecord); k.Scope == config.Broker && r.Name == k.Name {
+			text += " (new clusters: " + code(*r.Value) + ")"
+		}
+	}
+	return text
+}
+
+func howToChange(k *config.Key) string {
+	if k.Scope != config.Broker {
+		return "live"
+	}
+	text := "live"
+	switch k.Dynamic {
+	case config.ReadOnly:
+		text = "restart"
+	case config.OneBroker:
+		text = "live, for one node at a time"
+	}
+	if config.Lookup(config.Broker, "listener.name.any."+k.Name).Support == config.InForce {
+		text += "; per listener"
+	}
+	return text
+}
+
+// namesWith returns the settings with one of these kinds of support, by the reason for it.
+func namesWith(kinds ...config.Support) map[string][]string {
+	names := map[string][]string{}
+	for _, k := range config.AllSettings {
+		if !slices.Contains(kinds, k.Support) {
+			continue
+		}
+		name := code(k.Name)
+		if k.Support != config.Ignored && k.Default != "" {
+			name = code(k.Name + "=" + k.Default)
+		}
+		if k.Scope != config.Broker {
+			name += " (" + k.Scope.String() + ")"
+		}
+		names[k.Reason] = append(names[k.Reason], name)
+	}
+	return names
+}
+
+// ignoredNames returns the names that are no settings and yet no error, by the reason for it.
+func ignoredNames() map[string][]string {
+	names := map[string][]string{}
+	for _, name := range config.IgnoredNames() {
+		reason := config.IgnoredNameReason(name)
+		if strings.HasSuffix(name, ".") {
+			name += "*"
+		}
+		names[reason] = append(names[reason], code(name))
+	}
+	return names
+}
+
+func listByReason(names map[string][]string) string {
+	entries := map[string]string{}
+	for reason, list := range names {
+		slices.Sort(list)
+		entries[reason] = reference.Entry(reason+":", strings.Join(list, ", ")+".")
+	}
+	return joinSorted(entries)
+}
