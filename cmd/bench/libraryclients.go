@@ -20,6 +20,7 @@ import (
 const clientSources = "cluster/e2e/clients"
 
 // quickSettings are those with which a library leaves a silent broker soon, and writes no record twice.
+// The manual has them in clients#quick-failover.
 var quickSettings = map[string]string{
 	"java":       "request.timeout.ms=3000 socket.connection.setup.timeout.ms=2000 socket.connection.setup.timeout.max.ms=2000 metadata.max.age.ms=2000",
 	"librdkafka": "enable.idempotence=true socket.timeout.ms=3000 request.timeout.ms=2000 topic.metadata.refresh.interval.ms=2000",

@@ -16,7 +16,7 @@ import (
 var manualPages = []string{
 	"tutorial", "guarantees", "console", "transactions", "install", "containers", "kubernetes", "load-balancer", "production", "operations", "upgrading", "apply", "balancing", "groups", "streams", "queues",
 	"schemas", "repair", "full-disks", "slow-nodes", "clocks", "limits", "monitoring", "troubleshooting", "backup", "tiering", "mirrors", "security", "providers", "securing", "certificates",
-	"configuration", "commands", "settings", "metrics", "glossary", "kafka-differences", "kafka-migration", "benchmarks", "architecture", "extending", "testing", "contributing",
+	"clients", "configuration", "commands", "settings", "metrics", "glossary", "kafka-differences", "kafka-migration", "benchmarks", "architecture", "extending", "testing", "contributing",
 }
 
 func manualCommand() *cli.Command {

@@ -46,4 +46,5 @@ var movedSections = map[string]string{
 	"operations#several-disks":                    "operations#several-disks-jbod",
 	"production#damaged-offsets-and-transactions": "repair#damaged-offsets-and-transactions",
 	"operations#upgrades":                         "upgrading#steps",
+	"production#clients-and-the-loss-of-a-broker": "clients#quick-failover",
 }

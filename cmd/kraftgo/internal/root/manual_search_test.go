@@ -26,6 +26,7 @@ func TestSearchFindsTheRightSection(t *testing.T) {
 		"backup":                "backup",
 		"tiered storage":        "tiering",
 		"troubleshoot":          "troubleshooting",
+		"follower fetch":        "clients#reading-from-the-nearest-replica",
 		"no effect":             "settings#accepted-but-with-no-effect",
 		"kraftgo_mirror_paused": "metrics#kraftgo_mirror",
 		"disaster":              "backup#restore-a-cluster",
