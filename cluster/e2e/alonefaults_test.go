@@ -67,7 +67,7 @@ func (c *aloneCluster) suffer(f lastingFault, duration time.Duration, load *alon
 	c.logf("%s begins, with broker %s", f.name, broker)
 	begin := time.Now()
 	undo := f.cause(c, node)
-	isNamed := c.awaitReport(report, 6*time.Minute) // a silent bucket shows only when the newest point is five minutes old
+	isNamed := c.awaitReport(report, 6*time.Minute) // a silent bucket may show only when the newest point is five minutes old
 	namedAfter := time.Since(begin)
 	if !f.stopsLoad {
 		load.awaitProgress()
