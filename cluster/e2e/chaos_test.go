@@ -121,6 +121,8 @@ func (a *testbed) connect(i int) {
 	a.mustRun("ip", "netns", "add", space)
 	t.Cleanup(func() { _ = sh("ip", "netns", "del", space) })
 	a.mustRun("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", space)
+	// The kernel removes a namespace's links only later, and the next test uses the same names.
+	t.Cleanup(func() { _ = sh("ip", "link", "del", link) })
 	a.mustRun("ip", "link", "set", link, "master", a.name, "up")
 	a.mustRun("ip", "-n", space, "addr", "add", a.address(i)+"/24", "dev", "eth0")
 	a.mustRun("ip", "-n", space, "link", "set", "eth0", "up")
