@@ -25,6 +25,7 @@ func (l *Supervisor) quorumView() (control.QuorumView, quorum.Status, bool) {
 	view := control.QuorumView{Target: l.settings.In(l.opts.Settings, l.opts.Quorum.Image()).Controller.Voters, Self: l.opts.Self, LastIndex: status.LastIndex, Cordoned: map[wire.BrokerID]bool{}, Unresponsive: map[wire.UUID]bool{}}
 	view.Unreached, view.Successors = unreachedBrokers(image), control.Takeovers(image)
 	view.Slow = map[wire.BrokerID]bool{}
+	view.WrongClock = map[wire.BrokerID]bool{}
 	for _, m := range status.Members {
 		view.Members = append(view.Members, control.QuorumMember{Directory: m.ID, Address: m.Address, Votes: m.Votes})
 		// A member also counts as unresponsive for some time after a handover to it has failed.
@@ -36,6 +37,9 @@ func (l *Supervisor) quorumView() (control.QuorumView, quorum.Status, bool) {
 		}
 		if control.IsAside(image, b.Broker, control.FarSlower) {
 			view.Slow[b.Broker] = true
+		}
+		if control.IsAside(image, b.Broker, control.ClockFarOff) {
+			view.WrongClock[b.Broker] = true
 		}
 		return true
 	})

@@ -23,6 +23,7 @@
 //   - moveplan.go: plan the moves that empty a broker, fill a new one, or spread partitions over
 //     racks. These functions take no image, since clients plan moves too, and have none;
 //     movespread.go: the moves that even out the numbers of replicas;
+//   - succession.go: which voter leads the metadata quorum next;
 //   - voters.go: which brokers vote in the metadata quorum; voterrequests.go: requests to add or
 //     remove a voter;
 //   - acl.go, scram.go, quota.go, features.go: change ACLs, credentials, quotas and levels of

@@ -38,6 +38,7 @@ type QuorumView struct {
 	Cordoned     map[wire.BrokerID]bool
 	Unreached    map[wire.BrokerID]bool          // brokers that cannot be called, and so get no vote
 	Slow         map[wire.BrokerID]bool          // brokers that are set aside for being slow
+	WrongClock   map[wire.BrokerID]bool          // brokers whose clock is far off
 	Successors   map[wire.BrokerID]wire.BrokerID // see [Takeovers]
 	Unresponsive map[wire.UUID]bool              // directories of members that cannot take over the leadership now, since they do not respond
 }
@@ -91,7 +92,7 @@ func NextQuorumStep(v QuorumView) *QuorumStep {
 		// not needed any more, and might take the vote of another voter that is still needed.
 		return nil
 	}
-	for _, rule := range []func() *QuorumStep{q.removeUnregistered, q.updateAddress, q.handOverIfCordoned, q.demoteSurplus, q.demoteDead, q.promoteStaged, q.promoteForRack, q.stageSuccessor, q.stageBroker, q.removeStaged} {
+	for _, rule := range []func() *QuorumStep{q.removeUnregistered, q.updateAddress, q.handOverIfUnsuited, q.demoteSurplus, q.demoteDead, q.promoteStaged, q.promoteForRack, q.stageSuccessor, q.stageBroker, q.removeStaged} {
 		if step := rule(); step != nil {
 			return step
 		}
@@ -195,69 +196,6 @@ func (q *quorumState) updateAddress() *QuorumStep {
 			kind = PromoteVoter
 		}
 		return &QuorumStep{kind, s.Directory, n.Address, fmt.Sprintf("broker %d has moved from %s", n.Broker, s.Address)}
-	}
-	return nil
-}
-
-// handOverIfCordoned hands over the leadership if this node's broker is cordoned. A cordoned broker
-// is usually about to be drained and removed. If it stopped while it leads, no command could be
-// committed until an election has ended. A handover takes less time.
-func (q *quorumState) handOverIfCordoned() *QuorumStep {
-	n := q.node[q.Self]
-	if !q.Cordoned[n.Broker] {
-		return nil
-	}
-	if s := q.successor(); s != nil && !q.Cordoned[q.brokerOf(*s)] && !q.Slow[q.brokerOf(*s)] {
-		return &QuorumStep{HandOver, s.Directory, s.Address, fmt.Sprintf("broker %d, which leads the quorum, is cordoned", n.Broker)}
-	}
-	return nil
-}
-
-// successor returns the voter that should lead next, or nil if there is none. It must be live and
-// not in Unresponsive. Voters on brokers that are not slow and not cordoned are preferred, and then
-// the voter with the longest log, by its last report. Before the handover, this voter gets the rest
-// of the log.
-func (q *quorumState) successor() *QuorumMember {
-	fit := slices.DeleteFunc(slices.Clone(q.voters), func(s QuorumMember) bool { return s.Directory == q.Self || q.Unresponsive[s.Directory] || !q.alive(s) })
-	if len(fit) == 0 {
-		return nil
-	}
-	best := slices.MinFunc(fit, func(a, b QuorumMember) int {
-		if c := compareBool(q.Slow[q.brokerOf(a)], q.Slow[q.brokerOf(b)]); c != 0 {
-			return c
-		}
-		if c := compareBool(q.Cordoned[q.brokerOf(a)], q.Cordoned[q.brokerOf(b)]); c != 0 {
-			return c
-		}
-		if c := cmp.Compare(q.node[b.Directory].LastIndex, q.node[a.Directory].LastIndex); c != 0 {
-			return c
-		}
-		return cmp.Compare(q.brokerOf(a), q.brokerOf(b))
-	})
-	return &best
-}
-
-// PlanHandOver returns the step that hands over the leadership before an operator stops or removes
-// the leader; nil if no voter can take over.
-func PlanHandOver(v QuorumView) *QuorumStep {
-	q := newQuorumState(v)
-	if s := q.successor(); s != nil {
-		return &QuorumStep{HandOver, s.Directory, s.Address, "an operator is about to stop or remove the leader"}
-	}
-	return nil
-}
-
-// PlanResignation returns the step with which a leader that is slow or stuck hands over to one of the
-// sound brokers. It returns nil unless these have a majority of the votes: an election that needs
-// the vote of a sick node may not end.
-func PlanResignation(v QuorumView, sound []wire.BrokerID, why string) *QuorumStep {
-	q := newQuorumState(v)
-	count := len(q.voters)
-	q.voters = slices.DeleteFunc(q.voters, func(s QuorumMember) bool {
-		return s.Directory == q.Self || q.Unreached[q.brokerOf(s)] || !slices.Contains(sound, q.brokerOf(s))
-	})
-	if s := q.successor(); s != nil && len(q.voters) > count/2 {
-		return &QuorumStep{HandOver, s.Directory, s.Address, why}
 	}
 	return nil
 }

@@ -392,6 +392,33 @@ func TestACordonedLeaderHandsOver(t *testing.T) {
 	}
 }
 
+// The leadership comes to rest with one handover at most.
+func TestALeaderWithAWrongClockHandsOver(t *testing.T) {
+	type brokers = map[wire.BrokerID]bool
+	for name, c := range map[string]struct {
+		wrong, cordoned, slow brokers
+		want                  byte // the leader afterwards
+	}{
+		"the others are fit":                     {wrong: brokers{1: true}, want: 2},
+		"another clock is wrong too":             {wrong: brokers{1: true, 2: true}, want: 3},
+		"the others are cordoned":                {wrong: brokers{1: true}, cordoned: brokers{2: true, 3: true}, want: 2},
+		"no other voter is better":               {wrong: brokers{1: true, 2: true}, slow: brokers{3: true}, want: 1},
+		"a cordoned leader avoids a wrong clock": {wrong: brokers{2: true}, cordoned: brokers{1: true}, want: 3},
+	} {
+		view := QuorumView{Target: 3, Self: wire.UUID{1}, WrongClock: c.wrong, Cordoned: c.cordoned, Slow: c.slow}
+		for i := byte(1); i <= 3; i++ {
+			view.Nodes = append(view.Nodes, QuorumNode{Broker: wire.BrokerID(i), Directory: wire.UUID{i}, Address: "h:1", AliveFor: time.Hour})
+			view.Members = append(view.Members, QuorumMember{Directory: wire.UUID{i}, Address: "h:1", Votes: true})
+		}
+		if step := NextQuorumStep(view); step != nil && step.Kind == HandOver {
+			view.Self = step.Directory
+		}
+		if next := NextQuorumStep(view); view.Self[0] != c.want || next != nil {
+			t.Errorf("%s: broker %d leads, and its step is %s; want broker %d, and no step", name, view.Self[0], stepText(next), c.want)
+		}
+	}
+}
+
 // A cordoned broker gets no vote, since it is usually about to be removed. This is so even if its
 // rack has no voter, or if a voter is dead.
 func TestACordonedBrokerGetsNoVote(t *testing.T) {

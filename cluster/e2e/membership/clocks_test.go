@@ -119,6 +119,10 @@ func TestOneWrongClockDeletesAndRefusesNothing(t *testing.T) {
 					t.Errorf("broker 1 leads with the ISR %v, want another one", p.ISR)
 				}
 			}
+			wait.Until(t, "another node is the controller", func() bool {
+				s, err := operate.NewClient(c.client).Survey(nodetest.Context(t))
+				return err == nil && s.QuorumErr == nil && s.Broker(1).Quorum == operate.RoleVoter
+			})
 			c.setAll(0)
 			c.awaitHealth(operate.ClockFarOff, 1, false)
 			c.awaitLeft(9, 3)
