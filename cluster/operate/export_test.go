@@ -2,7 +2,10 @@ package operate
 
 // Tests with nodes are in package operate_test, since a node's console imports this package.
 
-var SettingsOfTopics = (*Client).settingsOfTopics
+var (
+	SettingsOfTopics = (*Client).settingsOfTopics
+	CheckHealth      = (*Client).checkHealth
+)
 
 func (b *Bundle) Contents(name string) []byte { return b.contents[name] }
 

@@ -86,6 +86,9 @@ func (c *Client) checkHealth(ctx context.Context, listed Survey) Health {
 		moves, balancer, movesErr = listMoves(ctx, c.wayToController(&s))
 		return movesErr
 	})
+	if movesErr == nil {
+		c.updateEndedMoves(ctx, &s)
+	}
 	lacking := underReplicatedTopics(s.Topics)
 	s.MinInSync = c.minInSync(ctx, lacking)
 	if len(s.MinInSync) < len(lacking) {
