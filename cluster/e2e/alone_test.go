@@ -55,6 +55,7 @@ func TestLeftAlone(t *testing.T) {
 	minutes, seed := chaosOptions(t, "ALONE_MINUTES")
 	duration := time.Duration(minutes) * time.Minute
 	percent := duration / 100
+	faults := chooseLastingFaults(t, seed)
 	newer, app := binary(t), newStreamsApp(t)
 	c := startAloneCluster(t, seed)
 	load := startAloneLoad(c, app, seed)
@@ -68,7 +69,7 @@ func TestLeftAlone(t *testing.T) {
 	c.staysWell(time.Until(c.begin.Add(24 * percent)))
 	before := c.staysWell(12 * percent)
 
-	for _, fault := range c.chooseFaults() {
+	for _, fault := range faults {
 		c.suffer(fault, min(2*percent, 2*time.Minute), load)
 		c.staysWell(2 * percent)
 	}

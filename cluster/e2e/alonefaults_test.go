@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -40,11 +42,11 @@ func testbedFault(name string) func(*aloneCluster, int) func() {
 	return func(c *aloneCluster, i int) func() { return faults[name](&c.testbed, i) }
 }
 
-// chooseFaults returns those of CHAOS_FAULTS, or else all in random order.
-func (c *aloneCluster) chooseFaults() (chosen []lastingFault) {
+// chooseLastingFaults returns those of CHAOS_FAULTS, or else all in random order.
+func chooseLastingFaults(t *testing.T, seed uint64) (chosen []lastingFault) {
 	names := os.Getenv("CHAOS_FAULTS")
 	if names == "" {
-		for _, i := range c.random.Perm(len(lastingFaults)) {
+		for _, i := range rand.New(rand.NewPCG(seed, 2)).Perm(len(lastingFaults)) {
 			chosen = append(chosen, lastingFaults[i])
 		}
 		return chosen
@@ -52,7 +54,7 @@ func (c *aloneCluster) chooseFaults() (chosen []lastingFault) {
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(lastingFaults, func(f lastingFault) bool { return f.name == name })
 		if i < 0 {
-			c.t.Fatalf("CHAOS_FAULTS has %q, want names from lastingFaults", name)
+			t.Fatalf("CHAOS_FAULTS has %q, want names from lastingFaults", name)
 		}
 		chosen = append(chosen, lastingFaults[i])
 	}
