@@ -5,6 +5,7 @@ package servecmd
 import (
 	"runtime/debug"
 	"sync"
+	"syscall"
 
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
@@ -50,6 +51,13 @@ func limitHeap(variables environ.Variables, usableMemory int64) {
 // Without the ballast, the heap of a node with few requests is only a few megabytes, and would
 // double every half second. Collecting garbage so often would delay one request in a hundred. The
 // ballast is allocated by the first call, and never freed.
-var ballast = sync.OnceValue(func() []byte { return make([]byte, ballastBytes) })
+var ballast = sync.OnceValue(func() []byte { return releasePages(make([]byte, ballastBytes)) })
 
 const ballastBytes = 16 << 20
+
+// releasePages gives the physical memory of a large new buffer back to the kernel. The runtime writes
+// zeros to all of such a buffer if any of its pages was in use before, which depends on chance.
+func releasePages(buffer []byte) []byte {
+	_ = syscall.Madvise(buffer, syscall.MADV_DONTNEED) // after a failure, the buffer just keeps its memory
+	return buffer
+}

@@ -1,7 +1,9 @@
 package servecmd
 
 import (
+	"bytes"
 	"runtime/debug"
+	"syscall"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -23,5 +25,19 @@ func TestTheHeapIsLimited(t *testing.T) {
 		if limitHeap(sh.Env().Variables, limit); debug.SetMemoryLimit(-1) != want {
 			t.Errorf("of %d bytes the heap may have %d, want %d", limit, debug.SetMemoryLimit(-1), want)
 		}
+	}
+}
+
+// A page that the kernel has taken back reads as zeros.
+func TestThePagesOfABallastAreReleased(t *testing.T) {
+	t.Parallel()
+	buffer, err := syscall.Mmap(-1, 0, ballastBytes, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Munmap(buffer)
+	buffer[0], buffer[ballastBytes-1] = 1, 1
+	if at := bytes.IndexByte(releasePages(buffer), 1); at >= 0 {
+		t.Errorf("the page of byte %d is still in memory", at)
 	}
 }
