@@ -203,5 +203,8 @@ func settingsLeftBehind(c *Content, given map[string]string) []string {
 			delete(isLeft, r.Name)
 		}
 	}
+	if c.Protection.IsSecure { // so is the restored cluster, whose metadata has this setting
+		delete(isLeft, control.ACLsSetting)
+	}
 	return slices.Sorted(maps.Keys(isLeft))
 }
