@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// LooseRisk tells an operator what a restore of a loose point may cost.
+const LooseRisk = "it may have torn transactions, and partitions may lack their newer records, or all"
+
 // Choose returns the kept point with a number or a mark. If that is "", it returns the newest one, or the newest at or
 // before a time that is not zero. That point must be exact: a loose one is only chosen by its number.
 func (b *Bucket) Choose(ctx context.Context, numberOrMark string, at time.Time) (*Point, error) {
@@ -65,7 +68,7 @@ func (b *Bucket) Choose(ctx context.Context, numberOrMark string, at time.Time) 
 	if name != last {
 		which = "the point for that time"
 	}
-	return nil, fmt.Errorf("%s is loose, so it may have torn transactions (%s). --point %d chooses it all the same: %s. %s", which, strings.Join(p.WhyLoose, "; "), name.Number, name.describe(), other)
+	return nil, fmt.Errorf("%s is loose, so %s (%s). --point %d chooses it all the same: %s. %s", which, LooseRisk, strings.Join(p.WhyLoose, "; "), name.Number, name.describe(), other)
 }
 
 func (n PointName) describe() string {

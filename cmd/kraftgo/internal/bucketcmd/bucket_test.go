@@ -144,10 +144,18 @@ func TestABrokerWithAnotherDirectoryIsNamed(t *testing.T) {
 	first := commandtest.ReadReady(t, sh.Start(t, b.Node("init", t.TempDir(), "--bucket", b.Dir)...))
 	commandtest.ReadReady(t, sh.Start(t, b.Node("join", t.TempDir(), "--bucket", t.TempDir(), "--seed", first["gossip"])...))
 	sh.Must(t, "", "topic", "create", "orders", "--partitions", "2", "-b", first["client"])
-	awaitStatus(t, sh, "a loose point names the broker", []string{"-b", first["client"]}, func(s backupstatus.Status) bool {
+	status := awaitStatus(t, sh, "a loose point names the broker", []string{"-b", first["client"]}, func(s backupstatus.Status) bool {
 		return len(s.WhyLoose) == 1 && strings.Contains(s.WhyLoose[0], "broker 2") && strings.Contains(s.WhyLoose[0], "is not the controller's")
 	})
 	sh.Fails(t, 2, "is loose", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key)
+
+	// Who chooses the point by its number is told what it lacks.
+	point := fmt.Sprint(status.Newest.Number)
+	_, notes, _ := sh.Run("", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key, "--point", point)
+	if !strings.Contains(notes, "may lack their newer records") || !strings.Contains(notes, "orders") {
+		t.Errorf("verify notes %q, want that a partition of orders may lack records", notes)
+	}
+	sh.Start(t, b.Node("init", t.TempDir(), "--restore", b.Dir, "--point", point)...).WaitForStderr(t, "may lack their newer records")
 }
 
 func TestADamagedBackupFailsLoudly(t *testing.T) {

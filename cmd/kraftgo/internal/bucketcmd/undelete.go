@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
 // restoreTopicFlags returns the flags that 'topic undelete' and 'topic restore' share, after others.
@@ -197,7 +198,7 @@ func printRestore(c *cli.Context, r *backupstatus.TopicRestore) error {
 		output.PrintNote(c, "in other topics, these transactions may be committed")
 	}
 	if c.Command.Name == "restore" && !r.Point.IsExact {
-		output.PrintNote(c, "that point is loose, so some partitions may be older than others")
+		output.PrintNote(c, "that point is loose, so %s", bucket.LooseRisk)
 	}
 	if len(r.SkippedGroups) > 0 {
 		output.PrintNote(c, "these groups have another type by now, and got no positions: %s", strings.Join(r.SkippedGroups, ", "))

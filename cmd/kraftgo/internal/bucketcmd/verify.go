@@ -46,6 +46,9 @@ func bucketVerify(c *cli.Context) error {
 	if err != nil {
 		return exit.Refuse("%w", err)
 	}
+	if !p.Name.IsExact {
+		output.PrintNote(c, "this point is loose, so %s: %s", bucket.LooseRisk, strings.Join(p.WhyLoose, "; "))
+	}
 	content, metadataErr := b.Metadata(c.Context, p)
 	rows, tableErr := b.Table(c.Context, p)
 	result, readErr := verifyRows(c, b, p, rows, readTopics(content))
