@@ -113,7 +113,7 @@ func bringTopicBack(c *cli.Context, begin func(*operate.Client, context.Context,
 		if err != nil {
 			return err
 		}
-		return printRestore(c, &r)
+		return printRestore(c, &r, o)
 	})
 }
 
@@ -160,7 +160,7 @@ func describeRestore(r *backupstatus.TopicRestore) string {
 	return fmt.Sprintf("being restored: %s of %s", operate.FormatBytes(r.DoneBytes), operate.FormatBytes(r.TotalBytes))
 }
 
-func printRestore(c *cli.Context, r *backupstatus.TopicRestore) error {
+func printRestore(c *cli.Context, r *backupstatus.TopicRestore, o backupstatus.TopicOptions) error {
 	if r.State == backupstatus.Failed {
 		return exit.Refuse("topic %s was %s", r.Topic, describeRestore(r))
 	}
@@ -187,6 +187,9 @@ func printRestore(c *cli.Context, r *backupstatus.TopicRestore) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Changed)) {
 		output.PrintNote(c, "the copy has %s=%s, so that its old records stay", name, r.Changed[name])
+	}
+	if o.Settings["retention.ms"] == "" && r.Changed["retention.ms"] == "" {
+		output.PrintNote(c, "its retention deletes the records that have expired meanwhile; retention.ms=-1 keeps them")
 	}
 	for _, t := range r.Aborted {
 		output.PrintNote(c, "aborted the open transaction of producer %d in partition %d, from offset %d on", t.ProducerID, t.Partition, t.FirstOffset)
