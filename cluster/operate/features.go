@@ -174,8 +174,9 @@ var beginsAtLevel = map[int16][]string{
 		"moves that do not raise the number of replicas which must be in sync",
 		"the refusal of records that break a pattern with lookaround or a required enum, which full validation has only counted",
 		"a reserve on each disk, with which a full node goes on",
-		"reports of slow nodes, and the settings cluster.slow.aside.enable and cluster.memory.percent, which you must set yourself",
+		"reports of slow nodes",
 		"changes of registry.require.alter while the brokers run",
+		"only if you set them yourself: min.insync.replicas=2, cluster.slow.aside.enable and cluster.memory.percent, which a new cluster has by default; see 'kraftgo manual upgrading'",
 	},
 }
 
