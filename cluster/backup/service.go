@@ -106,7 +106,7 @@ func (s *Service) openBucket() (*bucket.Bucket, error) {
 	case !s.hasBucket():
 		return nil, errNoBucket
 	case s.Settings.StaticText(config.BucketKeyFile) == "":
-		return nil, errors.New("the bucket needs a key: give --bucket-key-file, and make the file with: head -c 32 /dev/urandom | base64")
+		return nil, errors.New("the bucket needs a key: give --bucket-key-file. If you have no key yet, make a new file with: head -c 32 /dev/urandom | base64")
 	}
 	b, err := s.Open(s.address(), s.Settings.StaticText(config.BucketKeyFile))
 	if err == nil && !s.first.CompareAndSwap(nil, b) {

@@ -89,7 +89,7 @@ func (f *findings) assessDirectory(n NodeReport, d measure.Directory) {
 			severity = Critical
 		}
 		f.add(severity, "disk-almost-full", n.Broker, fmt.Sprintf("%s has %s left of %s", where, FormatBytes(d.FreeBytes), FormatBytes(d.TotalBytes)),
-			"a broker whose disk is full stops serving clients", waysToMakeRoom)
+			"a broker whose disk is full takes no records", waysToMakeRoom)
 	}
 	switch d.UnsuitableFileSystem {
 	case "":

@@ -82,7 +82,7 @@ func (h *Health) assessBackup(byBroker map[int32]backupstatus.Status) {
 	h.assessGivenUp(status.GivenUp)
 	if status.IsOffSinceRestore {
 		h.Notes = append(h.Notes, Problem{Kind: RestoredWithoutBackup, Severity: Note, Broker: NoBroker, Text: "the cluster was restored, and has no backup of its own",
-			Next: "start every node with --bucket and a new prefix, or with --bucket none if it needs no backup"})
+			Next: "start every node with a new prefix in --bucket and with --bucket-key-file, or with --bucket none if it needs no backup"})
 	}
 	if status.IsPaused {
 		h.Notes = append(h.Notes, Problem{Kind: PausedByRestore, Severity: Note, Broker: NoBroker, Text: "retention and the expiry of offsets are paused since the restore",

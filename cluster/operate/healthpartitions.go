@@ -146,7 +146,7 @@ func (s *Survey) howToSync(g partitionGroup) string {
 			return "repair the broker that is set aside"
 		}
 	}
-	return "wait until they have caught up: 'kraftgo cluster health --wait'. If that takes long, look for errors in the logs of these brokers"
+	return "wait until they have caught up: 'kraftgo cluster health --wait'. A broker whose disk is full needs room first. If it takes long, look for errors in the logs of these brokers"
 }
 
 // describeBrokers returns a list of brokers, each with its state and its number of replicas: broker

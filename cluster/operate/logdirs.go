@@ -165,7 +165,7 @@ func (d LogDir) compactionNotes() []Problem {
 }
 
 // waysToMakeRoom are commands that make room on the disk of a broker that still serves clients.
-const waysToMakeRoom = "'kraftgo topic trim' deletes old records, 'kraftgo config set topic NAME retention.ms=MS' keeps them for a shorter time, and 'kraftgo reassign plan --spread' moves replicas to other brokers"
+const waysToMakeRoom = "'kraftgo topic trim' deletes old records, 'kraftgo config set topic NAME retention.ms=MS' keeps them for a shorter time, and 'kraftgo reassign plan --spread' moves replicas if other brokers have room"
 
 // isAlmostFull reports whether less than a twentieth of the disk is free, and less than 1 GiB.
 func (d LogDir) isAlmostFull() bool {
