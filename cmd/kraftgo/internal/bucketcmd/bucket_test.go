@@ -77,6 +77,7 @@ func TestASecureClusterIsRestored(t *testing.T) {
 	restore := func(data string, more ...string) []string {
 		return b.Node("init", data, append([]string{"--restore", b.Dir, "--point", point}, more...)...)
 	}
+	authority := filepath.Join(data, "authority.pem")
 	data = t.TempDir()
 	startFails(t, sh, "give --secure", restore(data)...)
 	startFails(t, sh, "--set log.retention.hours=9000", restore(data, "--secure")...)
@@ -100,6 +101,12 @@ func TestASecureClusterIsRestored(t *testing.T) {
 	awaitStatus(t, sh, "the restored cluster leaves the original's bucket alone, and is paused", as(data), func(s backupstatus.Status) bool {
 		return s.IsPaused && s.Newest == nil && strings.Contains(s.Problem, "has the backup of cluster")
 	})
+
+	// With the original's authority, the file of a client works as it is.
+	args := restore(t.TempDir(), "--secure", "--set", "log.retention.hours=9000",
+		"--set", "cluster.authority.certificate.file="+authority, "--set", "cluster.authority.key.file="+authority)
+	address := commandtest.ReadReady(t, sh.Start(t, args...))["client"]
+	sh.Must(t, "5\n", "produce", "orders", "--command-config", alice, "-b", address)
 }
 
 // A node from a copy of its directory finds the points of the original, and writes nothing.
