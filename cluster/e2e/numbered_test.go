@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -96,6 +97,9 @@ type topicFollower struct {
 // followTopic fails the test, and stops reading, at the first record for which check returns an error.
 func followTopic(t *testing.T, from clientConfig, topic string, check func(*kgo.Record) error, options ...kgo.Opt) *topicFollower {
 	usual := append(kgoOptions(t, from), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.AlwaysRetryEOF())
+	// franz-go takes the leader epoch only from records that it returns. Without the markers, it would
+	// report a loss after a leader that has written nothing else.
+	usual = append(usual, kgo.KeepControlRecords())
 	client, err := kgo.NewClient(append(usual, options...)...)
 	if err != nil {
 		t.Fatal(err)
@@ -108,10 +112,17 @@ func followTopic(t *testing.T, from clientConfig, topic string, check func(*kgo.
 		defer client.Close()
 		for ctx.Err() == nil {
 			fetches := client.PollFetches(ctx)
-			if err := fetches.Err(); err != nil && ctx.Err() == nil {
-				t.Logf("a reader of %s goes on after the error: %v", topic, err)
-			}
+			fetches.EachError(func(_ string, _ int32, err error) {
+				if loss := (*kgo.ErrDataLoss)(nil); errors.As(err, &loss) {
+					t.Error(err)
+				} else if ctx.Err() == nil {
+					t.Logf("a reader of %s goes on after the error: %v", topic, err)
+				}
+			})
 			for r := range fetches.RecordsAll() {
+				if r.Attrs.IsControl() {
+					continue
+				}
 				if err := check(r); err != nil {
 					t.Errorf("offset %d of %s-%d: %v", r.Offset, topic, r.Partition, err)
 					return
