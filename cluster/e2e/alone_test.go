@@ -65,6 +65,7 @@ func TestLeftAlone(t *testing.T) {
 	c.upgrade(newer)
 	c.addAloneNode(newer)
 	c.awaitBalance()
+	load.useTransactionLogs()
 	load.awaitProgress()
 	c.staysWell(time.Until(c.begin.Add(24 * percent)))
 	before := c.staysWell(12 * percent)

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // lastingFault is a fault of TestLeftAlone.
@@ -102,10 +101,7 @@ func (c *aloneCluster) flood() (end func()) {
 					return
 				}
 				for range 500 {
-					request := kmsg.NewPtrInitProducerIDRequest()
-					request.TransactionalID = new(fmt.Sprint("careless-", asked.Add(1)))
-					request.TransactionTimeoutMillis = 10_000
-					if response, err := request.RequestWith(ctx, client); err == nil && response.ErrorCode == 0 {
+					if takeTransactionalID(ctx, client, fmt.Sprint("careless-", asked.Add(1))) == nil {
 						granted.Add(1)
 					}
 				}

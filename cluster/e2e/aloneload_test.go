@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // These topics of TestLeftAlone are numbered, and so is its queue.
@@ -135,6 +137,27 @@ func (l *aloneLoad) checkCount(r *kgo.Record) error {
 		return fmt.Errorf("count number %d of %s is %s", l.counts[word], word, r.Value)
 	}
 	return nil
+}
+
+// useTransactionLogs writes to all partitions of the transactions' topic. A log has no files until its first
+// record, so the flood would else add those of fifty logs, which is no leak.
+func (l *aloneLoad) useTransactionLogs() {
+	for i := range 500 {
+		eventuallyWithin(l.t, time.Minute, "a transactional id is taken", func() error {
+			return takeTransactionalID(l.t.Context(), l.client, fmt.Sprint("brief-", i))
+		})
+	}
+}
+
+func takeTransactionalID(ctx context.Context, client *kgo.Client, id string) error {
+	request := kmsg.NewPtrInitProducerIDRequest()
+	request.TransactionalID = &id
+	request.TransactionTimeoutMillis = 10_000
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(response.ErrorCode)
 }
 
 // awaitProgress waits until all that was sent to the numbered topics is read, and the queue and
