@@ -205,7 +205,7 @@ keycloak:
 console-users USERS="1000":
     CONSOLE_USERS={{USERS}} .ci/gotest ./cluster/e2e -run ManyUsersOfTheConsole -v
 
-# logins at a real KDC (needs Debian's krb5-kdc and krb5-user)
+# logins at a real KDC (needs Debian's krb5-kdc, krb5-admin-server and krb5-user)
 kerberos:
     .ci/gotest ./cluster/e2e -run LoginByKerberos -v
 

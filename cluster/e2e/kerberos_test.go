@@ -20,7 +20,7 @@ func startKeyDistributionCenter(t *testing.T) (dir string) {
 	t.Helper()
 	for _, program := range []string{"krb5kdc", "kdb5_util", "kadmin.local", "kinit"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("SKIPPED: logins by Kerberos need %s (Debian's packages krb5-kdc and krb5-user)", program)
+			t.Skipf("SKIPPED: logins by Kerberos need %s (Debian's packages krb5-kdc, krb5-admin-server and krb5-user)", program)
 		}
 	}
 	dir = t.TempDir()
