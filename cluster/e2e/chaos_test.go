@@ -98,10 +98,8 @@ func (a *testbed) startCluster(secret string, isSecure bool, further ...string) 
 // secret of the cluster. The testbed has no nodes yet.
 func newEmptyTestbed(t *testing.T, seed uint64) (a *testbed, secret string) {
 	t.Helper()
-	pid := os.Getpid()
-	a = &testbed{t: t, name: fmt.Sprintf("kg%d", pid%100000), network: fmt.Sprintf("10.77.%d", pid%250), random: rand.New(rand.NewPCG(seed, 1)), faultCounts: map[string]int{}}
-	a.mustRun("ip", "link", "add", a.name, "type", "bridge")
-	t.Cleanup(func() { _ = sh("ip", "link", "del", a.name) })
+	a = &testbed{t: t, random: rand.New(rand.NewPCG(seed, 1)), faultCounts: map[string]int{}}
+	a.addBridge()
 	a.mustRun("ip", "addr", "add", a.network+".254/24", "dev", a.name)
 	a.mustRun("ip", "link", "set", a.name, "up")
 	secret = filepath.Join(t.TempDir(), "secret")
@@ -109,6 +107,21 @@ func newEmptyTestbed(t *testing.T, seed uint64) (a *testbed, secret string) {
 		t.Fatal(err)
 	}
 	return a, secret
+}
+
+// addBridge chooses a network that no other testbed on the machine has. The bridge is named after
+// the network, and the kernel gives out a name only once.
+func (a *testbed) addBridge() {
+	var err error
+	for _, number := range rand.Perm(250) {
+		a.name = fmt.Sprint("kg", number)
+		a.network = fmt.Sprint("10.77.", number)
+		if err = sh("ip", "link", "add", a.name, "type", "bridge"); err == nil {
+			a.t.Cleanup(func() { _ = sh("ip", "link", "del", a.name) })
+			return
+		}
+	}
+	a.t.Fatal(err)
 }
 
 func (a *testbed) namespace(i int) string { return fmt.Sprintf("%s-%d", a.name, i) }
@@ -121,7 +134,7 @@ func (a *testbed) connect(i int) {
 	a.mustRun("ip", "netns", "add", space)
 	t.Cleanup(func() { _ = sh("ip", "netns", "del", space) })
 	a.mustRun("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", space)
-	// The kernel removes a namespace's links only later, and the next test uses the same names.
+	// The kernel removes a namespace's links only later, and the next test may use the same names.
 	t.Cleanup(func() { _ = sh("ip", "link", "del", link) })
 	a.mustRun("ip", "link", "set", link, "master", a.name, "up")
 	a.mustRun("ip", "-n", space, "addr", "add", a.address(i)+"/24", "dev", "eth0")
