@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -224,16 +223,11 @@ func TestClientToolsMovePartitions(t *testing.T) {
 	}
 
 	k.run("", "TopicCommand", withServer("--create", "--topic", "u", "--replica-assignment", "1"), nil)
-	signal := func(s syscall.Signal) {
-		if err := f.nodes[2].cmd.Process.Signal(s); err != nil {
-			t.Fatal(err)
-		}
-	}
-	signal(syscall.SIGSTOP) // so that the move waits
-	k.run("", move, withServer("--execute", "--reassignment-json-file", moves(`{"topic":"u","partition":0,"replicas":[3]}`)), nil)
+	// With these records and its throttle, the move would take more than an hour.
+	k.run(strings.Repeat(strings.Repeat("x", 1000)+"\n", 6000), "ConsoleProducer", withServer("--topic", "u"), nil)
+	k.run("", move, withServer("--execute", "--reassignment-json-file", moves(`{"topic":"u","partition":0,"replicas":[3]}`), "--throttle", "1000"), nil)
 	k.run("", move, withServer("--list"), []string{`u-0: replicas: 3,1. adding: 3. removing: 1.`})
-	k.run("", move, withServer("--cancel", "--preserve-throttles", "--reassignment-json-file", file), []string{"Successfully cancelled partition reassignments? for: u-0"})
-	signal(syscall.SIGCONT)
+	k.run("", move, withServer("--cancel", "--reassignment-json-file", file), []string{"Successfully cancelled partition reassignments? for: u-0"})
 	k.run("", move, withServer("--list"), []string{"No partition reassignments found"})
 
 	f.nodes[2].stop()
