@@ -22,7 +22,7 @@ const (
 
 // slowTexts has, by cause, what is slow, how that was measured, and what to check.
 var slowTexts = map[control.SlowCause]struct{ what, measured, check string }{
-	control.SlowDisk:    {"its disk is slow", "its syncs took", "check that disk for errors, for limits of its provider, and for other programs that use it"},
+	control.SlowDisk:    {"its disk is slow", "its writes or syncs took", "check that disk for errors, for limits of its provider, and for other programs that use it"},
 	control.SlowProcess: {"its process gets too little CPU time", "it stood still again and again for", "check its CPU limit, and its machine for swapping and for other programs"},
 	control.SlowLink:    {"its network link loses or delays packets", "its calls were late by", "check the network of its machine"},
 }

@@ -31,7 +31,7 @@ func (d Delay) isKnown() bool { return d.Seconds >= 3 }
 // Vitals is what a broker has measured of itself.
 type Vitals struct {
 	Process Delay `json:"Process"` // how late its timers run
-	Disk    Delay `json:"Disk"`    // how long the syncs of its slowest log directory take
+	Disk    Delay `json:"Disk"`    // how long the syncs or stalls of its slowest log directory take
 	// Link is how much longer than the distance explains its calls to Neighbor take. Each broker
 	// calls the one with the next id, so each has two measured links.
 	Link     Delay         `json:"Link"`

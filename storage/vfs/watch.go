@@ -19,7 +19,7 @@ import (
 type Watched struct {
 	FS
 	changes, reads         operations
-	syncs, probes          operations   // the syncs are changes too
+	writes, syncs, probes  operations   // the writes and syncs are changes too
 	syncTime, writtenBytes atomic.Int64 // see Activity
 	// OnSync, if it is not nil, is called after each successful sync of a file, with the time that
 	// it took.
@@ -92,12 +92,15 @@ type Activity struct {
 	ProbesBegun, ProbesEnded int64
 	SyncTime                 time.Duration // of the syncs and probes that have ended
 	WrittenBytes             int64
+	WritesBegun, WritesEnded int64 // without those that also sync
 }
 
 // Activity returns the totals. It does not touch the disk.
 func (w *Watched) Activity() (a Activity) {
 	a.SyncsEnded, a.ProbesEnded = w.syncs.ended.Load(), w.probes.ended.Load() // first, so that they are never larger
 	a.SyncsBegun, a.ProbesBegun = w.syncs.begun.Load(), w.probes.begun.Load()
+	a.WritesEnded = w.writes.ended.Load()
+	a.WritesBegun = w.writes.begun.Load()
 	a.SyncTime, a.WrittenBytes = time.Duration(w.syncTime.Load()), w.writtenBytes.Load()
 	return a
 }
@@ -247,7 +250,9 @@ func (f *watchedFile) ReadAt(b []byte, offset int64) (int, error) {
 
 func (f *watchedFile) WriteAt(b []byte, offset int64) (int, error) {
 	f.watched.changes.begun.Add(1)
+	f.watched.writes.begun.Add(1)
 	n, err := f.File.WriteAt(b, offset)
+	f.watched.writes.ended.Add(1)
 	f.watched.writtenBytes.Add(int64(n))
 	f.watched.changes.ended.Add(1)
 	return n, err

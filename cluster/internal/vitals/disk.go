@@ -34,6 +34,9 @@ type disk struct {
 	isStalled        bool          // that had lasted for probeAfter at the last tick
 	longestStall     time.Duration // in this second
 	probe            *probe        // nil: none is running
+
+	// A file system that stands still holds up the writes, and then no sync begins.
+	writeStalls, syncStalls stalls
 }
 
 type probe struct {
@@ -52,6 +55,11 @@ func (m *Meter) AddDisk(dir string, files *vfs.Watched) {
 func (d *disk) observe(now time.Time, a vfs.Activity) bool {
 	hasSynced, hasProbed := a.SyncsEnded > d.atTick.SyncsEnded, a.ProbesEnded > d.atTick.ProbesEnded
 	mayBeLarge := d.written.perSecond() >= largeRate
+	d.writeStalls.observe(now, a.WritesBegun, a.WritesEnded)
+	d.syncStalls.observe(now, a.SyncsBegun, a.SyncsEnded)
+	if hasProbed && mayBeLarge && !hasSynced {
+		d.syncStalls.excuse()
+	}
 	if hasSynced || hasProbed && (mayBeLarge || a.SyncsBegun == a.SyncsEnded) {
 		d.syncedAt, d.waitsSince, d.isStalled = now, time.Time{}, false
 	}
@@ -72,10 +80,11 @@ func (d *disk) observe(now time.Time, a vfs.Activity) bool {
 	return d.isStalled && (mayBeLarge || a.ProbesEnded == d.atSecond.ProbesEnded)
 }
 
-// endSecond notes the delay of a second: the mean time of its syncs, or its longest stall. The mean
+// endSecond notes the delay of a second: the mean time of its syncs, or that of its stalls. The syncs
 // alone would miss a disk that hangs, and one that makes many quick syncs between its stalls.
 func (d *disk) endSecond(now time.Time, a vfs.Activity) {
 	delay, count := d.longestStall, a.SyncsEnded-d.atSecond.SyncsEnded+a.ProbesEnded-d.atSecond.ProbesEnded
+	delay = max(delay, d.writeStalls.endSecond(), d.syncStalls.endSecond())
 	if count > 0 {
 		delay = max(delay, (a.SyncTime-d.atSecond.SyncTime)/time.Duration(count))
 	}

@@ -2,8 +2,8 @@
 // broker. The controller compares the results of all brokers ([control.Triage]). Each node keeps its
 // own last seconds, so a new controller can judge at once.
 //
-// Nothing here is on the path of a request. The disks are measured by the syncs that they do anyway,
-// and an idle one is touched only on request.
+// Nothing here is on the path of a request. The disks are measured by the writes and syncs that they do
+// anyway, and an idle one is touched only on request.
 package vitals
 
 import (
@@ -21,7 +21,7 @@ import (
 const (
 	// calmTick shares no beat with the 100 ms in which Linux throttles a cgroup.
 	calmTick = 70 * time.Millisecond
-	// After a late tick, the next ones follow sooner, so that they show nearly all of each stall.
+	// After a late tick or a stall of a disk, the next ones follow sooner, so that they show nearly all of each stall.
 	alertTick = 10 * time.Millisecond
 	lateTick  = 20 * time.Millisecond
 	alertFor  = time.Second
@@ -58,8 +58,8 @@ func (m *Meter) Run(ctx context.Context, online func() []string) {
 			m.countWork(now, online())
 			countedAt = now
 		}
-		m.tick(now, lateness)
-		if lateness >= lateTick {
+		hasStall := m.tick(now, lateness)
+		if lateness >= lateTick || hasStall {
 			lateAt = now
 		}
 		pause := calmTick
@@ -71,7 +71,8 @@ func (m *Meter) Run(ctx context.Context, online func() []string) {
 	}
 }
 
-func (m *Meter) tick(now time.Time, lateness time.Duration) {
+// tick reports whether a disk that is in use stalls.
+func (m *Meter) tick(now time.Time, lateness time.Duration) (hasStall bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.process.add(now, lateness)
@@ -79,7 +80,11 @@ func (m *Meter) tick(now time.Time, lateness time.Duration) {
 		if isStalled := d.observe(now, d.files.Activity()); isStalled && d.isOnline {
 			m.probeLocked(d)
 		}
+		if d.isOnline && (d.writeStalls.running.isFelt() || d.syncStalls.running.isFelt()) {
+			hasStall = true
+		}
 	}
+	return hasStall
 }
 
 // countWork is called once in a second.

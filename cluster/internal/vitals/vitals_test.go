@@ -69,13 +69,17 @@ func measureDisk(t *testing.T, bytesPerSecond int, syncTime func(name string) ti
 				}
 			}
 		}()
-		m := NewMeter()
-		defer m.Close()
-		m.AddDisk("/", files)
-		m.Run(ctx, func() []string { return []string{"/"} })
-		d = m.Vitals().Disk
+		d = measureUntil(ctx, files)
 	})
 	return d
+}
+
+func measureUntil(ctx context.Context, files *vfs.Watched) control.Delay {
+	m := NewMeter()
+	defer m.Close()
+	m.AddDisk("/", files)
+	m.Run(ctx, func() []string { return []string{"/"} })
+	return m.Vitals().Disk
 }
 
 func TestWhichDisksHaveALastingDelay(t *testing.T) {
@@ -109,6 +113,67 @@ func onlyProbesEnd(name string) time.Duration {
 func TestOneLargeSyncIsNoDelay(t *testing.T) {
 	if d := measureDisk(t, 2*largeRate, onlyProbesEnd); d.Seconds < lastingSeconds || d.Repeated >= control.FeltMs {
 		t.Errorf("got %+v, want short delays", d)
+	}
+}
+
+// measureAppends writes and syncs in turn, as a log does. One kind of operation stands still in the
+// first part of each period. Probes are quick.
+func measureAppends(t *testing.T, size int, stalled vfs.Op, stall, period time.Duration) (d control.Delay) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		begin := time.Now()
+		files := vfs.Watch(vfs.Inject(vfs.NewMem(), func(op vfs.Op, name string) error {
+			wait := time.Millisecond
+			if op == stalled && path.Base(name) != ProbeFile {
+				wait = max(wait, stall-time.Since(begin)%period)
+			}
+			select {
+			case <-time.After(wait):
+			case <-ctx.Done():
+			}
+			return ctx.Err()
+		}))
+		f, err := files.Create("/log")
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() {
+			for b := make([]byte, size); ; {
+				if _, err := f.WriteAt(b, 0); err != nil || f.Sync() != nil {
+					return
+				}
+			}
+		}()
+		d = measureUntil(ctx, files)
+	})
+	return d
+}
+
+func TestShortStallsAddUp(t *testing.T) {
+	const ms, large = time.Millisecond, largeRate / 32
+	for name, c := range map[string]struct {
+		size          int
+		stalled       vfs.Op
+		stall, period time.Duration
+		want          bool
+	}{
+		"writes":               {1, vfs.OpWrite, 200 * ms, 260 * ms, true},
+		"writes, for seconds":  {1, vfs.OpWrite, 1500 * ms, 1600 * ms, true},
+		"syncs":                {1, vfs.OpSync, 200 * ms, 260 * ms, true},
+		"syncs of a busy disk": {large, vfs.OpSync, 200 * ms, 260 * ms, true},
+		"large syncs":          {large, vfs.OpSync, 700 * ms, time.Second, false},
+		"once in a second":     {1, vfs.OpWrite, 200 * ms, time.Second, false},
+		"too short to be felt": {1, vfs.OpWrite, 40 * ms, 50 * ms, false},
+	} {
+		d := measureAppends(t, c.size, c.stalled, c.stall, c.period)
+		least, most := int64(1), int64(control.FeltMs/2)
+		if c.want {
+			least, most = min(c.stall*9/10, stallsCountFrom).Milliseconds(), c.stall.Milliseconds()
+		}
+		if d.Lasting < least || d.Lasting > most {
+			t.Errorf("%s: got %+v, want a lasting delay of %d to %d ms", name, d, least, most)
+		}
 	}
 }
 
