@@ -76,6 +76,9 @@ func TestMirrorWithEachRightMissing(t *testing.T) {
 			break
 		}
 		r := rights[i]
+		if m.source.isOld && r.resource == "group" && r.op == kadm.OpDescribeConfigs {
+			r.says = "" // its groups have no settings, so nothing is missed
+		}
 		if plan, _ := run("mirror create --dry-run --acls --quotas "+name, create...); !strings.Contains(plan, r.says) {
 			t.Errorf("without %v on the %s, the plan lacks %q", r.op, r.resource, r.says)
 		}
