@@ -189,7 +189,7 @@ chaos-metadata SECONDS="600":
 oracles:
     cluster/e2e/clients/install avro jsonschema protoc tools
     KRAFTGO_CLIENTS=avro,jsonschema,protoc .ci/gotest ./cluster/schemas/... -timeout 60m
-    KRAFTGO_KAFKA_JARS=${KRAFTGO_CLIENTS_HOME:-${XDG_CACHE_HOME:-$HOME/.cache}/kraftgo-clients}/peer/tools .ci/gotest ./storage/clean -run RandomLogsLikeKafka
+    KRAFTGO_KAFKA_JARS=${KRAFTGO_CLIENTS_HOME:-${XDG_CACHE_HOME:-$HOME/.cache}/kraftgo-clients}/peer/server .ci/gotest ./storage/clean -run RandomLogsLikeKafka
 
 # the console and the commands log in at npm's oidc-provider, behind nginx (needs npm and Chromium)
 sign-on:
