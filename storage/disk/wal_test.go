@@ -300,7 +300,8 @@ func (m *walMachine) cutPowerDuring(t *rapid.T, act func()) (after *vfs.Mem) {
 	h.setHook(func(op vfs.Op, name string) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if operationsLeft--; operationsLeft == 0 {
+		// A goroutine of the write-ahead log may still call this hook after it was replaced.
+		if operationsLeft--; operationsLeft == 0 && after == nil {
 			after = m.fs.Crash(rand.New(rand.NewPCG(seed, 0)))
 		}
 		return m.defaultHook(op, name)
