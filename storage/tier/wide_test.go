@@ -26,6 +26,11 @@ type slowStore struct {
 
 func (s *slowStore) Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error) {
 	s.reads.Add(1)
+	if s.delay == 0 {
+		// A timer that is due at once runs on the caller's thread. Go's race detector has one state
+		// for all timers of a synctest bubble, and crashes if two threads use it together.
+		return s.Memory.Get(ctx, name, limit, buffer)
+	}
 	select {
 	case <-time.After(s.delay):
 		return s.Memory.Get(ctx, name, limit, buffer)
