@@ -78,7 +78,7 @@ func (r *report) finish(e event, output []string) {
 	switch {
 	case e.Action == "fail":
 		r.print(output)
-		r.problems = append(r.problems, fmt.Errorf("failed: %s %s%s", e.Package, e.Test, firstMessages(output)))
+		r.problems = append(r.problems, fmt.Errorf("failed: %s %s%s%s", e.Package, e.Test, firstMessages(output), firstRace(output)))
 	case e.Test == "":
 		if e.Action == "pass" && len(output) > 0 {
 			r.print(output[len(output)-1:]) // the line with "ok" and the time
@@ -112,4 +112,16 @@ func firstMessages(output []string) string {
 		}
 	}
 	return strings.Join(lines, "")
+}
+
+// racingAccess matches an access in a report of the race detector, with the top three calls of its stack.
+var racingAccess = regexp.MustCompile(`(?m)^\w.* at 0x\w+ by .*:(\n  .*){1,6}`)
+
+// firstRace returns both accesses of a test's first data race, for the summary. A rare race may not
+// show again, and the whole report is too long for the end of the output.
+func firstRace(output []string) (accesses string) {
+	for _, access := range racingAccess.FindAllString(strings.Join(output, ""), 2) {
+		accesses += "\n" + access
+	}
+	return accesses
 }

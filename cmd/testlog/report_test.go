@@ -26,11 +26,13 @@ func TestOnlyACompleteRunWithListedSkipsPasses(t *testing.T) {
 		t.Fatal(err)
 	}
 	passed := eventsOf("TestA", "noise", "pass")
+	const race = `\nWrite at 0x0c by goroutine 8:\n  f()\n      a.go:1\n\nPrevious read at 0x0c by main goroutine:\n  g()\n      b.go:2`
 	for name, c := range map[string]struct{ events, wantError, wantOutput string }{
 		"a listed skip":  {passed + eventsOf("TestB", "needs root", "skip"), "<nil>", "1 passed, 1 skipped"},
 		"another reason": {passed + eventsOf("TestB", "needs Java", "skip"), "wire TestB: needs Java", ""},
 		"another test":   {passed + eventsOf("TestC", "needs root", "skip"), "wire TestC: needs root", ""},
 		"a failure":      {passed + eventsOf("TestB", "got 1", "fail"), "wire TestB\n    a_test.go:7: got 1", "got 1"},
+		"a race":         {passed + eventsOf("TestB", race, "fail"), "a.go:1\nPrevious read at 0x0c by main goroutine:\n  g()\n      b.go:2", ""},
 		"a timeout":      {passed + eventsOf("TestB", "the stacks", "pause"), "not finished: ", "the stacks"},
 		"only skips":     {eventsOf("TestB", "needs root", "skip"), "no test has passed", ""},
 		"no events":      {"go: no such package\n", "no test has passed", "no such package"},
