@@ -385,11 +385,9 @@ func (d *dataSimulation) restartDamaged() {
 }
 
 func (d *dataSimulation) restartIfAsked(x *simNode) {
-	if n := x.currentProcess(); n != nil && x.checkFailure(n) {
+	if x.restartIfAsked() {
 		d.note("node %d starts again for a damaged replica or a hung disk", x.number)
 		d.faultCounts["restart for damage"]++
-		x.stop()
-		x.start(asMember)
 	}
 }
 

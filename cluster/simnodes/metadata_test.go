@@ -512,7 +512,10 @@ var simFaults = map[string]func(s *simulation, x *simNode) (undo func()){
 	},
 	"hung disk": func(_ *simulation, x *simNode) func() {
 		x.store.HangWrites()
-		return x.store.EndHang
+		return func() {
+			x.store.EndHang()
+			x.restartIfAsked()
+		}
 	},
 	"failing disk": func(s *simulation, x *simNode) func() {
 		x.store.FailAppends(1 + s.random.IntN(5))

@@ -219,6 +219,8 @@ func (x *simNode) checkFailure(n *simProcess) (mustRestart bool) {
 	select {
 	case err := <-n.Failed():
 		isExpected := errors.Is(err, replica.ErrDamagedLate) || errors.Is(err, disks.ErrHangs) && x.mayStopForDisk.Load()
+		// raft cannot go on if it has deleted the end of its log, and the write of the new end hangs.
+		isExpected = isExpected || errors.Is(err, quorum.ErrDiskHangs)
 		if canRestart, _ := cluster.CanStartAgain(err); canRestart && isExpected {
 			return true
 		}
@@ -226,6 +228,17 @@ func (x *simNode) checkFailure(n *simProcess) (mustRestart bool) {
 	default:
 	}
 	return false
+}
+
+// restartIfAsked starts the node again if it asks for that, as the program does, and reports whether it did.
+func (x *simNode) restartIfAsked() bool {
+	n := x.currentProcess()
+	if n == nil || !x.checkFailure(n) {
+		return false
+	}
+	x.stop()
+	x.start(asMember)
+	return true
 }
 
 // end does what [simNode.stop] does if orderly is true, and what [simNode.kill] does if it is
