@@ -16,7 +16,7 @@ build:
 release *ARGS:
     go run ./cmd/release {{ARGS}} dist
 
-# what operators do with the packages, on this machine: containers, and a Debian with systemd (as root; needs debootstrap, systemd-nspawn, ip and kubernetes-validate)
+# what operators do with the packages, on this machine: containers, and a Debian with systemd (as root; needs buildah, debootstrap, systemd-nspawn, ip and kubernetes-validate)
 packages:
     go run ./cmd/release --only linux-$(go env GOARCH),container dist
     test -d .cache/debian || debootstrap --variant=minbase --include=adduser,dbus,iproute2,systemd,systemd-sysv bookworm .cache/debian

@@ -228,8 +228,8 @@ func TestContainerfileBuilds(t *testing.T) {
 
 // testCluster runs three containers that together create one cluster. It checks that no record is
 // lost when a container is killed and starts again. The parameter bootstrap is the address for
-// clients that run in one of the containers.
-func testCluster(t *testing.T, containers []container, bootstrap string) {
+// clients that run in one of the containers, and ids lists the brokers.
+func testCluster(t *testing.T, containers []container, bootstrap, ids string) {
 	e := newEngine(t, containers)
 	client := func(arguments ...string) string {
 		return e.command(containers[0], append(arguments, "-b", bootstrap)...) + " 2>> client.log"
@@ -246,7 +246,7 @@ func testCluster(t *testing.T, containers []container, bootstrap string) {
 		e.startCommand(containers[2]), "third=$!",
 		e.command(containers[2], "node", "probe", "--restart", "--wait", "2m"),
 		client("consume", "orders", "--from", "start", "--until", "end")+" | sort -n | uniq | wc -l",
-		client("topic", "describe", "orders")+" | grep -c ' 1,2,3  -$'",
+		client("topic", "describe", "orders")+" | grep -c ' "+ids+"  -$'",
 		"kill -TERM $first $second $third; wait $first $second $third",
 	)
 	if want := "created topic orders\n2000\n6"; out != want {
@@ -254,8 +254,10 @@ func testCluster(t *testing.T, containers []container, bootstrap string) {
 	}
 }
 
-func TestComposeCluster(t *testing.T) { testCluster(t, composeContainers(t), "kraftgo-1:9092") }
+func TestComposeCluster(t *testing.T) {
+	testCluster(t, composeContainers(t), "kraftgo-1:9092", "1,2,3")
+}
 
 func TestKubernetesCluster(t *testing.T) {
-	testCluster(t, kubernetesContainers(t), "kraftgo-0.kraftgo.default.svc:9092")
+	testCluster(t, kubernetesContainers(t), "kraftgo-0.kraftgo.default.svc:9092", "0,1,2") // the numbers of the pods
 }
