@@ -108,6 +108,50 @@ func TestAStartWithAWrongClockForgetsNoProducer(t *testing.T) {
 	}
 }
 
+func TestASnapshotWithAGuessedTimeForgetsNoProducer(t *testing.T) {
+	for _, reload := range []string{"truncation", "restart", "restart with the wrong clock"} {
+		t.Run(reload, func(t *testing.T) {
+			fs, keeper, right := testFS(t), &testKeeper{}, testTime{time.Now(), true}
+			clock := right
+			open := func() *Log { return clock.open(t, testConfig(fs, keeper), Options{RetentionAge: Unlimited}) }
+			b := seqBatch(1, 0, 0, 1)
+			b.timestamp = wire.Timestamp(right.now.UnixMilli())
+			l := open()
+			mustAppend(t, l, b)
+			l.Abandon()
+			clock = testTime{right.now.Add(-month), false}
+			l = open()
+			if _, err := l.Checkpoint(); err != nil { // for a larger log, Open writes the snapshot
+				t.Fatal(err)
+			}
+			keeper.kept.RecoveryPoint = l.End()
+			clock = right
+			wantRetained(t, l, 0, 1)
+
+			switch reload {
+			case "truncation":
+				mustAppend(t, l, testBatch{})
+				if _, err := l.Truncate(1); err != nil {
+					t.Fatal(err)
+				}
+			case "restart with the wrong clock":
+				clock = testTime{right.now.Add(time.Hour - month), false}
+				fallthrough
+			case "restart":
+				l.Abandon()
+				l = open()
+			}
+			clock = right
+			wantRetained(t, l, 0, 1)
+			if r := mustAppend(t, l, b); !r.Duplicate {
+				t.Errorf("the retried append returned %+v, want a duplicate", r)
+			}
+			clock.now = clock.now.Add(25 * time.Hour)
+			wantRetained(t, l, 0, 0)
+		})
+	}
+}
+
 func TestTombstonesAgeOnlyByAnAgreedTime(t *testing.T) {
 	c, clock := newCompactedLog(t, testFS(t), 1), &testTime{}
 	defer c.log.Abandon()
