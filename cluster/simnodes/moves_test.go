@@ -91,7 +91,7 @@ func cancelReassignment(d *dataSimulation) bool {
 	}
 	m.Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {
-			if t.Partitions[i].Reassigning() {
+			if t.Partitions[i].Reassigning() && d.admitCancel(t.Partitions[i].Replicas) {
 				topic, p = t.Name, int32(i)
 				return false
 			}
@@ -103,6 +103,19 @@ func cancelReassignment(d *dataSimulation) bool {
 	}
 	d.note("operator: cancel the reassignment of %s-%d", topic, p)
 	return d.requestReassignment(topic, p, nil)
+}
+
+// admitCancel reports whether a move with these replicas may be cancelled, and counts those that leave a lost
+// broker. Such a rebuild begins anew each time, so one that takes longer than the operator's pauses would never end.
+func (d *dataSimulation) admitCancel(replicas []wire.BrokerID) bool {
+	const maxCancelledRebuilds = 5
+	for _, id := range replicas {
+		if _, isLost := d.lostBrokers.Load(int32(id)); isLost {
+			d.operator.cancelledRebuilds++
+			return d.operator.cancelledRebuilds <= maxCancelledRebuilds
+		}
+	}
+	return true
 }
 
 // electPreferred requests the election of the preferred leaders of all partitions. It reports

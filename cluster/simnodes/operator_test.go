@@ -30,6 +30,8 @@ type operator struct {
 	recreated        recreatedTopic
 	minInSyncChanged bool // min.insync.replicas may have been changed
 
+	cancelledRebuilds int // see admitCancel
+
 	deletedBelow []int64 // by partition: the deletion of the records below this offset was acknowledged
 
 	mu             sync.Mutex    // no other lock is taken under it
