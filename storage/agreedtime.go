@@ -1,6 +1,10 @@
 package storage
 
-import "time"
+import (
+	"time"
+
+	"github.com/kraftgo/kraftgo/storage/format"
+)
 
 // AgreedTime returns the time by which a log stamps and deletes: see [Config.AgreedTime].
 func AgreedTime(l *Log) (now time.Time, isAgreed bool) { return l.config.agreedTime() }
@@ -39,27 +43,19 @@ func (c *Config) clockLag() time.Duration {
 	return max(now.Sub(c.Now()), 0)
 }
 
-// guessedStamp is a time that producers got while none was agreed. A log is opened before its node has
-// reached the cluster. If the guess is too early, the producers expire, and their retries are duplicates.
-type guessedStamp struct {
-	guess time.Time
-	at    time.Time // when that was, by Config.Now
+// producerStamp returns the time of a producer's write, from the results of [Config.AgreedTime]. A log
+// is opened before its node has reached the cluster. If it stamped with a clock that is behind, the
+// producers would expire early, and their retries would be written twice.
+func producerStamp(now time.Time, isAgreed bool) int64 {
+	if !isAgreed {
+		return format.Undated
+	}
+	return now.UnixMilli()
 }
 
-// maxGuessError is how wrong a guessed stamp may be without a correction.
-const maxGuessError = time.Minute
-
-// correctGuess is called with an agreed time, and the time of Config.Now. If a guess was wrong, the
-// producers that may have it count as having written now.
-func (t *producerTable) correctGuess(agreed, local time.Time) {
-	g := t.guessed
-	t.guessed = nil
-	if g == nil || agreed.Sub(g.guess.Add(local.Sub(g.at))).Abs() <= maxGuessError {
-		return
-	}
-	for _, p := range t.states {
-		if p.wroteAt >= g.guess.UnixMilli() {
-			p.wroteAt = agreed.UnixMilli()
-		}
+// date gives the producer an agreed time, if it wrote while there was none.
+func (p *producerState) date(nowMs int64) {
+	if p.wroteAt == format.Undated {
+		p.wroteAt = nowMs
 	}
 }

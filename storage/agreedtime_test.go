@@ -115,7 +115,7 @@ func TestASnapshotWithAGuessedTimeForgetsNoProducer(t *testing.T) {
 			clock := right
 			open := func() *Log { return clock.open(t, testConfig(fs, keeper), Options{RetentionAge: Unlimited}) }
 			b := seqBatch(1, 0, 0, 1)
-			b.timestamp = wire.Timestamp(right.now.UnixMilli())
+			b.timestamp = wire.NoTimestamp // so the record does not show when the producer wrote
 			l := open()
 			mustAppend(t, l, b)
 			l.Abandon()
@@ -149,6 +149,24 @@ func TestASnapshotWithAGuessedTimeForgetsNoProducer(t *testing.T) {
 			clock.now = clock.now.Add(25 * time.Hour)
 			wantRetained(t, l, 0, 0)
 		})
+	}
+}
+
+func TestAWriteWithoutAnAgreedTimeAgesFromTheAgreement(t *testing.T) {
+	for _, by := range []time.Duration{month, -month} {
+		clock := &testTime{time.Now(), true}
+		l := clock.open(t, testConfig(testFS(t), &testKeeper{}), Options{RetentionAge: Unlimited})
+		*clock = testTime{time.Now().Add(by), false}
+		mustAppend(t, l, seqBatch(1, 0, 0, 1))
+		*clock = testTime{time.Now(), true}
+		if at, ok := l.ProducersDue(); !ok || at.After(l.config.Now()) {
+			t.Errorf("ProducersDue returned %v and %v, want the present, since the producer has no time yet", at, ok)
+		}
+		wantRetained(t, l, 0, 1)
+		clock.now = clock.now.Add(23 * time.Hour)
+		wantRetained(t, l, 0, 1)
+		clock.now = clock.now.Add(2 * time.Hour)
+		wantRetained(t, l, 0, 0)
 	}
 }
 

@@ -268,8 +268,9 @@ func (l *Log) writeLocked(batches []byte, end wire.Offset, held bool, epochs []w
 		l.epochs.assignBatch(h.LeaderEpoch(), next, h.BaseOffset(), epochs)
 		next = h.NextOffset()
 	}
-	s.appendedAtMs = l.config.stampMs()
-	l.mu.producers.applyStaged(&l.mu.staging, s.appendedAtMs)
+	agreed, isAgreed := l.config.agreedTime()
+	s.appendedAtMs = agreed.UnixMilli()
+	l.mu.producers.applyStaged(&l.mu.staging, producerStamp(agreed, isAgreed))
 	for _, b := range l.mu.staging.begun {
 		l.transactions.begin(b)
 	}

@@ -47,7 +47,7 @@ type producerState struct {
 
 	// wroteAt is when this log last appended a batch of the producer, or when recovery last read
 	// one, in Unix milliseconds. The timestamps of records do not show this time: a client that
-	// copies old records gives them old timestamps.
+	// copies old records gives them old timestamps. It is format.Undated until a time is agreed.
 	wroteAt int64
 }
 
@@ -169,7 +169,6 @@ type producerTable struct {
 	states    map[wire.ProducerID]*producerState
 	verifying map[wire.ProducerID]*verification
 	lastGuard VerificationGuard
-	guessed   *guessedStamp                      // nil: no stamp awaits a check
 	refused   map[wire.ProducerID]refusedBatches // see [Append.AwaitsEarlierBatches]
 	// cleanedTo is that of the log, while batches are copied or read again. A batch below it opens
 	// no transaction: it is committed or empty, and compaction may have removed its marker.
@@ -353,6 +352,7 @@ func (t *producerTable) startVerification(id wire.ProducerID, epoch wire.Produce
 // recognise the duplicate, and appends the batch a second time.
 func (t *producerTable) expire(nowMs, afterMs int64) {
 	for id, p := range t.states {
+		p.date(nowMs)
 		if p.expired(nowMs, afterMs) {
 			delete(t.states, id)
 		}

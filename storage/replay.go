@@ -33,9 +33,6 @@ func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset, namesAtOpen []st
 	expire := l.mu.options.ProducerIDExpiration.Milliseconds()
 	if !isAgreed {
 		expire = math.MaxInt64
-		if l.mu.producers.guessed == nil {
-			l.mu.producers.guessed = &guessedStamp{guess: now, at: l.config.Now()}
-		}
 	}
 	l.snapshots.last, l.snapshots.checkpoint = from, noOffset
 	for _, o := range slices.Backward(offsets) {
@@ -51,7 +48,7 @@ func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset, namesAtOpen []st
 		}
 		// A snapshot below the first segment is outdated. The producers may have written records
 		// between the snapshot and the first segment, and these records were deleted.
-		if err != nil || o < from || l.mu.producers.loadSnapshot(b, now.UnixMilli(), expire) != nil {
+		if err != nil || o < from || l.mu.producers.loadSnapshot(b, producerStamp(now, isAgreed), expire) != nil {
 			l.mu.producers.reset()
 			if err := removeIfExists(l.config.FS, l.snapshots.path(o)); err != nil {
 				return err
@@ -86,7 +83,7 @@ func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset, namesAtOpen []st
 // transactions. It also adds aborted transactions to their index, if their marker is at or past
 // indexFrom.
 func (l *Log) replayLocked(from, end, indexFrom wire.Offset) error {
-	now, wasDamaged := l.config.stampMs(), l.suspect.damagedAt != noOffset
+	now, wasDamaged := producerStamp(l.config.agreedTime()), l.suspect.damagedAt != noOffset
 	isComplete, err := l.visitBatchesLocked(from, end, func(s *logSegment, h batch.Header) (err error) {
 		for _, e := range replayBatch(&l.mu.producers, &l.transactions, &l.mu.staging, h, now) {
 			if e.Last >= indexFrom {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -143,7 +144,6 @@ func (l *Log) retain(highWatermark, trimmedTo wire.Offset) (int, error) {
 		return 0, err
 	}
 	if now, isAgreed := l.config.agreedTime(); isAgreed {
-		l.mu.producers.correctGuess(now, l.config.Now())
 		l.mu.producers.expire(now.UnixMilli(), l.mu.options.ProducerIDExpiration.Milliseconds())
 	}
 	// A damaged log refuses appends, so it does not grow. Its records are kept, so that the offset
@@ -282,6 +282,9 @@ func (l *Log) ProducersDue() (at time.Time, ok bool) {
 	}
 	var oldest int64
 	for _, p := range l.mu.producers.states {
+		if p.wroteAt == format.Undated {
+			return l.config.Now(), true // Retain dates it
+		}
 		if p.transactionStart == noOffset && (!ok || p.wroteAt < oldest) {
 			oldest, ok = p.wroteAt, true
 		}

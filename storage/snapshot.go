@@ -34,9 +34,6 @@ func (t *producerTable) loadSnapshot(b []byte, nowMs, expireMs int64) error {
 			transactionStart: stored.TransactionStart, wroteAt: stored.WroteAt, isMirrored: stored.IsMirrored,
 		}
 		p.keptCount = uint8(copy(p.batches[:], stored.Batches))
-		// A snapshot may be written before the time is agreed, so the stored time may be that of a
-		// clock that was far behind. The last record then shows that the producer wrote later.
-		p.wroteAt = max(p.wroteAt, min(int64(p.lastTimestamp), nowMs))
 		if p.expired(nowMs, expireMs) {
 			return
 		}

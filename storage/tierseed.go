@@ -157,7 +157,7 @@ func (v Tiers) writeSeedLocked(seed *Seed) (err error) {
 // adoptProducersLocked gives a log without segments the producers of a snapshot at its end. A damaged one has none.
 func (v Tiers) adoptProducersLocked(snapshot []byte) {
 	l := v.log
-	if l.mu.producers.loadSnapshot(snapshot, l.config.stampMs(), math.MaxInt64) != nil {
+	if l.mu.producers.loadSnapshot(snapshot, producerStamp(l.config.agreedTime()), math.MaxInt64) != nil {
 		l.mu.producers.reset()
 	}
 	l.mu.producers.settle(l.End(), l.CleanedTo())

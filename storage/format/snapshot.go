@@ -27,6 +27,10 @@ const (
 // MaxKeptBatches is how many of a producer's last batches are kept to recognise duplicates.
 const MaxKeptBatches = 5
 
+// Undated is the WroteAt of a producer that wrote while its node had no agreed time. It is the start
+// of the year 2200, so a reader that takes it for a time keeps the producer.
+const Undated int64 = 7_258_118_400_000
+
 // ErrChecksum means that bytes do not have the checksum that is stored with them.
 var ErrChecksum = errors.New("the checksum is wrong")
 
@@ -57,7 +61,7 @@ type Producer struct {
 	LastTimestamp    wire.Timestamp
 	TransactionStart wire.Offset // of the open transaction; -1: none
 	Batches          []KeptBatch // the newest last
-	WroteAt          int64       // in Unix milliseconds
+	WroteAt          int64       // in Unix milliseconds, or Undated
 	IsMirrored       bool        // a mirror has copied its last batch
 }
 

@@ -21,7 +21,7 @@ type Producer struct {
 	// newest one.
 	Batches []ProducerBatch `json:"batches,omitempty"`
 	// WroteAt is when the node got that last batch or marker, by the node's own clock, in Unix
-	// milliseconds; 0: the snapshot is Kafka's, and does not have this time.
+	// milliseconds; 0: the snapshot is Kafka's, or the node had no agreed time.
 	WroteAt int64 `json:"wroteAt,omitempty"`
 }
 
@@ -38,6 +38,9 @@ type ProducerBatch struct {
 func parseSnapshot(b []byte) (list []Producer, err error) {
 	err = format.VisitSnapshot(b, 0, func(s format.Producer) {
 		p := Producer{ID: s.ID, Epoch: s.Epoch, CoordinatorEpoch: s.CoordinatorEpoch, TransactionStart: s.TransactionStart, LastTimestamp: s.LastTimestamp, WroteAt: s.WroteAt}
+		if p.WroteAt == format.Undated {
+			p.WroteAt = 0
+		}
 		for _, k := range slices.Backward(s.Batches) {
 			p.Batches = append(p.Batches, ProducerBatch{k.FirstSequence(), k.LastSequence, k.LastOffset, k.Delta, k.Timestamp})
 		}
