@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -311,4 +312,30 @@ func TestFullDisksWithoutAReserveAreStillRead(t *testing.T) {
 	}
 	c.awaitWell()
 	c.must("write with room", c.produce(c.client(), "quiet"))
+}
+
+func TestANodeWithoutItsLogsStartsWhenItsFullDiskHasRoom(t *testing.T) {
+	c := startOnTinyDisks(t, "tmpfs")
+	c.must("write", c.produce(c.client(), "quiet"))
+	p := c.nodes[2]
+	p.kill()
+	c.must("remove the logs and the reserve", os.RemoveAll(filepath.Join(p.dir, "logs")))
+	undo := c.crowd(p, false)
+	log := &tail{}
+	p.stderrCopy = log
+	var start sync.WaitGroup
+	start.Go(p.restart)
+	defer start.Wait()
+	eventually(t, "the node waits for room", func() error {
+		if !strings.Contains(log.String(), "will start again when there is space") {
+			return fmt.Errorf("its log is: %s", log)
+		}
+		return nil
+	})
+	undo()
+	start.Wait()
+	c.awaitWell()
+	if info, err := os.Stat(filepath.Join(p.dir, "logs/quiet-0/00000000000000000000.log")); err != nil || info.Size() == 0 {
+		t.Errorf("the node has not copied the record (error %v)", err)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -73,4 +74,27 @@ func (d *dataSimulation) crowdDisks(random *rand.Rand) (undo func()) {
 		}
 		d.note("the disks have room")
 	}
+}
+
+// The disk runs full after the node has opened it, and before the node has added its replicas.
+func TestAWipedNodeReturnsAfterAStartOnAFullDisk(t *testing.T) {
+	runWithWriter(t, func(d *dataSimulation) {
+		x := d.nodes[2]
+		x.kill()
+		x.disk.EmptyLogs()
+		x.disk.SetCapacity(smallDiskBytes)
+		reconnect := d.cutHosts(x, d.others(x), true, true)
+		x.start(asMember)
+		d.pause(20 * time.Second)
+		var undos []func()
+		for _, dir := range x.logDirs() {
+			undos = append(undos, x.disk.Crowd(dir, 0))
+		}
+		reconnect()
+		d.wait(time.Minute, "the start ends for lack of room", x.awaitsRoom.Load)
+		for _, undo := range undos {
+			undo()
+		}
+		d.restartIfAsked(x)
+	})
 }

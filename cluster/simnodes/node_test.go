@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/pprof"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -43,6 +45,7 @@ type simNode struct {
 	usedPercent    atomic.Int64    // of its disks, as the tiering finds them
 	clock          simulated.Clock
 	mayStopForDisk atomic.Bool // its disk has hung since its start, and those of others have not
+	awaitsRoom     atomic.Bool // its start has ended on a full disk without a reserve
 
 	sim       *simulation
 	number    int    // the number of the node, from 1 on
@@ -146,19 +149,32 @@ func (x *simNode) start(kind startKind) {
 	up := make(chan struct{})
 	x.started, x.detached = up, false
 	x.mayStopForDisk.Store(false)
+	x.awaitsRoom.Store(false)
+	mayLackRoom := kind == asMember && x.lacksReserve()
 	x.process.Store(n)
 	go func() {
 		defer close(up)
 		pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("node", fmt.Sprint(x.number)))) // its goroutines inherit this
 		for _, step := range steps {
 			if err := step(); err != nil {
-				if n.Context().Err() == nil {
+				if _, isFull := cluster.CanStartAgain(err); isFull && mayLackRoom {
+					n.Steps().Cancel()
+					x.awaitsRoom.Store(true)
+				} else if n.Context().Err() == nil {
 					s.addFailure("node %d does not start: %v", x.number, err)
 				}
 				return
 			}
 		}
 	}()
+}
+
+// lacksReserve reports whether a log directory has no reserve yet, as after a wipe.
+func (x *simNode) lacksReserve() bool {
+	return x.disk != nil && slices.ContainsFunc(x.logDirs(), func(dir string) bool {
+		_, err := x.disk.CurrentFiles().Stat(dir + "/" + room.ReserveFile)
+		return err != nil
+	})
 }
 
 // openSockets is the step of a start that opens the sockets of n in the simulated network.
@@ -233,7 +249,7 @@ func (x *simNode) checkFailure(n *simProcess) (mustRestart bool) {
 // restartIfAsked starts the node again if it asks for that, as the program does, and reports whether it did.
 func (x *simNode) restartIfAsked() bool {
 	n := x.currentProcess()
-	if n == nil || !x.checkFailure(n) {
+	if n == nil || !x.checkFailure(n) && !x.awaitsRoom.Load() {
 		return false
 	}
 	x.stop()

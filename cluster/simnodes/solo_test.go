@@ -180,6 +180,7 @@ func (d *dataSimulation) leaveSoloTopicsToBucket() bool {
 func (d *dataSimulation) electSoloTopics(x *simNode) {
 	for _, topic := range []string{soloTopic, archiveTopic} {
 		d.wait(3*time.Minute, "topic "+topic+" takes its records from the bucket", func() bool {
+			d.restartIfAsked(x)
 			if !x.ready() {
 				return false
 			}

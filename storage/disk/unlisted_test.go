@@ -3,9 +3,12 @@ package disk
 import (
 	"os"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -63,5 +66,45 @@ func TestALostReplicaWithAnEmptyDirectoryIsSuspect(t *testing.T) {
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// The disk runs full at each write of AddLost in turn. What that leaves behind must not count as a
+// complete replica after a restart.
+func TestALostReplicaIsSuspectAfterAFullDisk(t *testing.T) {
+	for writes := int64(0); ; writes++ {
+		var isLimited atomic.Bool
+		var used atomic.Int64
+		fs := newFS(t)
+		d, _ := mustOpen(t, options(vfs.Inject(fs, func(op vfs.Op, _ string) error {
+			needsRoom := op == vfs.OpWrite || op == vfs.OpCreate || op == vfs.OpMkdir
+			if needsRoom && isLimited.Load() && used.Add(1) > writes {
+				return syscall.ENOSPC
+			}
+			return nil
+		})))
+		isLimited.Store(true)
+		failure := d.AddLost(firstReplica)
+		if failure != nil {
+			_ = d.AddLost(firstReplica) // a node tries each replica once more
+		}
+		_ = d.Close() // the disk is full
+
+		d, _ = mustOpen(t, options(fs))
+		if err := d.AddLost(firstReplica); err != nil {
+			t.Fatal(err)
+		}
+		if d.Log(firstReplica.Key()).Suspect() == "" {
+			t.Errorf("after the error %v, the lost replica is not suspect; want it suspect", failure)
+		}
+		if err := d.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if failure == nil {
+			if writes == 0 {
+				t.Error("AddLost needed no room, so no failure was tested")
+			}
+			return
+		}
 	}
 }
