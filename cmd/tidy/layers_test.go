@@ -244,8 +244,8 @@ var allowedImports = map[string]string{
 		cmd/kraftgo/internal/connection cmd/kraftgo/internal/exit cmd/kraftgo/internal/output`,
 	"cmd/kraftgo/internal/rights": `cluster/auth cluster/operate/syntax cmd/kraftgo/internal/cmdline cmd/kraftgo/internal/connection
 		cmd/kraftgo/internal/exit`,
-	"cmd/kraftgo/internal/terminal": "cluster/operate/syntax cluster/security/escape cmd/kraftgo/internal/exit",
-	"cmd/kraftgo/internal/accesscmd": `cluster/auth cluster/operate cluster/operate/syntax cluster/security/clientlogin cluster/security/escape
+	"cmd/kraftgo/internal/terminal": "cluster/operate/records cluster/operate/syntax cluster/security/escape cmd/kraftgo/internal/exit",
+	"cmd/kraftgo/internal/accesscmd": `cluster/auth cluster/operate cluster/operate/records cluster/operate/syntax cluster/security/clientlogin cluster/security/escape
 		cluster/security/sasl cluster/security/sso cluster/security/tlskeys metadata/config cmd/kraftgo/internal/cmdline
 		cmd/kraftgo/internal/connection cmd/kraftgo/internal/environ cmd/kraftgo/internal/exit cmd/kraftgo/internal/output
 		cmd/kraftgo/internal/props cmd/kraftgo/internal/terminal`,

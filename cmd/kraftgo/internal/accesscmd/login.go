@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sso"
@@ -120,7 +121,7 @@ func loginClient(c *cli.Context, file sso.File) (sso.Options, error) {
 		if err != nil {
 			return o, fmt.Errorf("--client-secret-file: %w", err)
 		}
-		o.ClientSecret = strings.TrimSpace(string(secret))
+		o.ClientSecret = strings.TrimSpace(string(records.DecodeText(secret)))
 	}
 	o.RedirectURL, err = loginRedirectURL(c, o.RedirectURL)
 	return o, err

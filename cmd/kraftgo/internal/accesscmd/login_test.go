@@ -120,7 +120,7 @@ func TestLoginThroughABrowserWithTheIDToken(t *testing.T) {
 	sh.Must(t, "", "acl", "grant", "alice", "describe", "topic", "orders")
 	sh.Must(t, "", "profile", "set", "prod", "-b", address)
 	provider.Behave(ssotest.Behavior{Response: map[string]any{"access_token": "opaque"}})
-	flags := []string{"--browser", "--no-tls", "--issuer", provider.URL, "--client-id", ssotest.ClientID, "--client-secret-file", commandtest.WriteFile(t, ssotest.ClientSecret+"\n")}
+	flags := []string{"--browser", "--no-tls", "--issuer", provider.URL, "--client-id", ssotest.ClientID, "--client-secret-file", commandtest.WriteFile(t, commandtest.AsUTF16(ssotest.ClientSecret+"\r\n"))}
 	logInThroughBrowser(t, sh, 2, "--id-token", flags...)
 	logInThroughBrowser(t, sh, 0, "logged in as alice", append(flags, "--id-token")...)
 	logInThroughBrowser(t, sh, 0, "logged in as alice") // the flags are kept

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 )
@@ -44,13 +45,13 @@ func ReadPassword(c *cli.Context, user string) (string, error) {
 }
 
 // ReadPasswordLine reads a password that may end with a line break and begin with a byte-order
-// mark, as editors write them.
+// mark of UTF-8 or UTF-16, as editors write them.
 func ReadPasswordLine(r io.Reader) (string, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxPasswordFileBytes))
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}
-	line := strings.TrimSuffix(strings.TrimPrefix(string(text), "\ufeff"), "\n")
+	line := strings.TrimSuffix(string(records.DecodeText(text)), "\n")
 	return strings.TrimSuffix(line, "\r"), nil
 }
 
