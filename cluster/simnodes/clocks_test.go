@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
+	"testing"
 	"time"
 )
 
@@ -52,4 +53,25 @@ func (d *dataSimulation) startWrongClocks() (end func()) {
 			x.clock.SetOffset(0)
 		}
 	}
+}
+
+// The clock of the controller goes wrong while one of the other two nodes is down.
+func TestAWrongClockBesideADeadBrokerStopsNoWrites(t *testing.T) {
+	runWithWriter(t, func(d *dataSimulation) {
+		wrong, dead := d.nodes[0], d.nodes[2]
+		dead.kill()
+		d.pause(20 * time.Second)
+		wrong.clock.SetOffset(30 * 24 * time.Hour)
+		d.pause(30 * time.Second)
+		term := d.newest().Term()
+		for range 12 {
+			d.wantUsualLatency()
+		}
+		if now := d.newest().Term(); now != term {
+			d.addFailure("the term has gone from %d to %d, want one controller", term, now)
+		}
+		d.wantHealth("clock")
+		wrong.clock.SetOffset(0)
+		dead.start(asMember)
+	})
 }
