@@ -629,6 +629,7 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	endFullDisks := d.startFullDisks()
 	d.causeDataFaults()
 	endFullDisks()
+	d.restartDamaged() // a node may wait for room, and the operators need all brokers to undo their settings
 	endWrongClocks()
 	endBackupFaults()
 	d.net.SetDistances(0, 0)
