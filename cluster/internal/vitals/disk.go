@@ -122,7 +122,8 @@ func (m *Meter) probeIdleDisks() (running []*probe, hasDisks bool) {
 			continue
 		}
 		hasDisks = true
-		if time.Since(d.syncedAt) > freshFor {
+		// A sync that has nothing to write may end on a disk that hangs, so a running probe decides.
+		if d.probe != nil || time.Since(d.syncedAt) > freshFor {
 			m.probeLocked(d)
 			running = append(running, d.probe)
 		}
@@ -130,7 +131,7 @@ func (m *Meter) probeIdleDisks() (running []*probe, hasDisks bool) {
 	return running, hasDisks
 }
 
-// CheckDisks returns nil if a sync has just ended on each disk that is in use.
+// CheckDisks returns nil if a sync has just ended on each disk that is in use, and no probe of it hangs.
 func (m *Meter) CheckDisks(ctx context.Context) error {
 	running, hasDisks := m.probeIdleDisks()
 	if !hasDisks {

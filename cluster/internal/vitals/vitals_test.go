@@ -194,3 +194,35 @@ func TestALinkIsSlowByItsShareOfLateCalls(t *testing.T) {
 		}
 	}
 }
+
+func TestADiskWhoseProbeHangsDoesNotPassTheCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cured := make(chan struct{})
+		files := vfs.Watch(vfs.Inject(vfs.NewMem(), func(op vfs.Op, name string) error {
+			if op == vfs.OpSync && path.Base(name) == ProbeFile {
+				<-cured
+			}
+			return nil
+		}))
+		m := NewMeter()
+		defer m.Close()
+		m.AddDisk("/", files)
+		m.countWork(time.Now(), []string{"/"})
+		m.ProbeIdleDisks()
+		synctest.Wait()
+		if err := files.SyncDir("/"); err != nil {
+			t.Error(err)
+		}
+		m.tick(time.Now(), 0)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if m.CheckDisks(ctx) == nil {
+			t.Error("the check has passed because another sync has ended, want an error")
+		}
+		close(cured)
+		if err := m.CheckDisks(t.Context()); err != nil {
+			t.Errorf("the check of the cured disk returned %v, want nil", err)
+		}
+	})
+}
