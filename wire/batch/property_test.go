@@ -169,7 +169,11 @@ func FuzzValidate(f *testing.F) {
 	}
 	f.Add(golden(f, "v0-lz4.bin"), byte(0xff))
 	f.Add(golden(f, "v1-none.bin"), byte(0xf8))
+	unreadable := build(f, Template{Codec: CodecGzip}, []decodedRecord{{Timestamp: clientOptions().Now + 1}})
+	unreadable[HeaderSize]++
+	f.Add([]byte(unreadable), byte(0x40))
 	f.Fuzz(func(t *testing.T, b []byte, flags byte) {
+		b = bytes.Clone(b) // Validate changes it, and the fuzzer must save the input as it was
 		o := clientOptions()
 		o.MaxPlainBytes = 1 << 20
 		o.Codec, o.Recompress, o.Compacted = Codec(flags%5), flags&8 != 0, flags&16 != 0
@@ -200,9 +204,11 @@ func FuzzValidate(f *testing.F) {
 			if err := it.Check(); err != nil {
 				t.Fatal(err)
 			}
+			// With this type, Validate may read the records. So it is only for those that were read before.
+			o.TimestampType = CreateTime
 		}
 		accepted := bytes.Clone(h)
-		o.ProduceVersion, o.TimestampType = 11, CreateTime
+		o.ProduceVersion = 11
 		if h.TimestampType() == LogAppendTime {
 			o.Internal = true // a client's batch must not have this type
 		}
