@@ -174,8 +174,16 @@ func TestRecordsAfterUnsyncedDeletedOnesNeedASync(t *testing.T) {
 			syncNow()
 			waitDurable(t, l)
 		}
+		// The write-ahead log may sync the segment at any time, to free its own files.
+		var isSynced atomic.Bool
+		h.setHook(func(op vfs.Op, name string) error {
+			if op == vfs.OpSync && isSegment(name) {
+				isSynced.Store(true)
+			}
+			return nil
+		})
 		appendNumbered(t, l, 100_000) // too large for the write-ahead log
-		if l.Durable() == l.End() {
+		if l.Durable() == l.End() && !isSynced.Load() {
 			t.Fatal("a large batch is durable before a sync of its segment; want it durable only after that")
 		}
 		if code, err := l.SetLogStart(l.End()); code != 0 || err != nil {
