@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Token is all that a new node needs to join a cluster.
@@ -111,7 +114,10 @@ func ReadTokenFile(name string) (Token, error) {
 
 // ParseToken is the inverse of [Token.String].
 func ParseToken(s string) (t Token, err error) {
-	s = strings.TrimPrefix(s, "\ufeff") // the byte-order mark that some editors write
+	// Some editors write a byte-order mark, and '>' in Windows PowerShell writes UTF-16.
+	if s, _, err = transform.String(unicode.BOMOverride(transform.Nop), s); err != nil {
+		return t, err
+	}
 	body, ok := strings.CutPrefix(strings.TrimSpace(s), tokenPrefix)
 	if !ok {
 		return t, fmt.Errorf("this is no token: 'kraftgo cluster token' prints one, which begins with %s", tokenPrefix)

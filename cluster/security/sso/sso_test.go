@@ -1,13 +1,18 @@
 package sso
 
 import (
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 
 	"github.com/kraftgo/kraftgo/cluster/security/sso/ssotest"
 )
@@ -115,6 +120,21 @@ func TestWrongOptionsAreRefused(t *testing.T) {
 	} {
 		if _, err := New(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want one with %s", err, want)
+		}
+	}
+}
+
+func TestAuthoritiesAreReadAsEditorsSaveThem(t *testing.T) {
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	defer server.Close()
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	for _, saved := range []encoding.Encoding{unicode.UTF8, unicode.UTF8BOM, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)} {
+		file, err := saved.NewEncoder().Bytes(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := New(Options{Issuer: server.URL, ClientID: "c", Authorities: file}); err != nil {
+			t.Errorf("%v: %v", saved, err)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func NewAuthority(lifetime time.Duration) (*Authority, error) {
 // ReadAuthority returns the authority that has the given certificate and private key. Both are in
 // PEM. It returns an error if the certificate is not valid now.
 func ReadAuthority(certificate, key []byte) (*Authority, error) {
-	s, err := readStore(append(append(append([]byte{}, key...), '\n'), certificate...), "", "")
+	s, err := readStore(JoinPEM(key, certificate), "", "")
 	if err != nil {
 		return nil, err
 	}

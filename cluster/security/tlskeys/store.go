@@ -107,6 +107,11 @@ func toUTF8(data []byte) []byte {
 	return []byte(string(utf16.Decode(text)))
 }
 
+// JoinPEM returns the content of two files in PEM as one text. Each file may be in UTF-16.
+func JoinPEM(first, second []byte) []byte {
+	return slices.Concat(toUTF8(first), []byte("\n"), toUTF8(second))
+}
+
 const (
 	pemBegin = "-----BEGIN "
 	// byteOrderMark is what editors of Windows put before a text. If files are joined, the mark can

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -97,7 +96,7 @@ func readGivenAuthority(settings map[string]string) ([]byte, error) {
 			return nil, fmt.Errorf("%s: %w", keySetting, err)
 		}
 	}
-	authority := slices.Concat(key, []byte("\n"), certificate)
+	authority := tlskeys.JoinPEM(key, certificate)
 	if _, err := tlskeys.ReadAuthority(authority, nil); err != nil {
 		return nil, fmt.Errorf("the authority in %s and %s: %w; 'kraftgo cert ca' makes one", settings[certificateSetting], settings[keySetting], err)
 	}

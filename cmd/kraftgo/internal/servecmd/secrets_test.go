@@ -217,3 +217,25 @@ func nodeEnds(t *testing.T, sh *commandtest.Shell, want string, args ...string) 
 		t.Errorf("kraftgo %q: exit %d, %s; want 1, and an error about %q", args, code, stderr, want)
 	}
 }
+
+func TestTheFilesOfAnAuthorityMayBeInUTF16(t *testing.T) {
+	t.Parallel()
+	authority, err := tlskeys.NewAuthority(time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keyPEM, err := authority.KeyPEM()
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, certificate := string(keyPEM), string(authority.CertificatePEM())
+	for _, keyFile := range []string{key, commandtest.AsUTF16(key)} {
+		got, err := readGivenAuthority(map[string]string{
+			"cluster.authority.key.file":         commandtest.WriteFile(t, keyFile),
+			"cluster.authority.certificate.file": commandtest.WriteFile(t, commandtest.AsUTF16(certificate)),
+		})
+		if err != nil || strings.ReplaceAll(string(got), "\ufeff", "") != key+"\n"+certificate {
+			t.Errorf("got %q and the error %v, want the key and the certificate", got, err)
+		}
+	}
+}

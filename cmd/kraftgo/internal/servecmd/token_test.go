@@ -127,8 +127,10 @@ func TestAProcessDoesNotShowItsToken(t *testing.T) {
 func TestATokenFileMayHaveAByteOrderMarkAndBlanks(t *testing.T) {
 	t.Parallel()
 	want := cluster.Token{Cluster: "c", Seeds: []string{"127.0.0.1:1"}}
-	name := commandtest.WriteFile(t, "\ufeff"+want.String()+"\r\n")
-	if got, err := cluster.ReadTokenFile(name); err != nil || got.String() != want.String() {
-		t.Errorf("got the token %+v and the error %v, want %+v", got, err, want)
+	line := want.String() + "\r\n"
+	for _, file := range []string{"\ufeff" + line, commandtest.AsUTF16(line)} {
+		if got, err := cluster.ReadTokenFile(commandtest.WriteFile(t, file)); err != nil || got.String() != want.String() {
+			t.Errorf("the file %q gives the token %+v and the error %v, want %+v", file, got, err, want)
+		}
 	}
 }
