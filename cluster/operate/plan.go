@@ -151,7 +151,7 @@ func (l *Layout) planDrain(id int32) drainPlan {
 		}
 	}
 	if len(d.Problems) > 0 {
-		d.stuckErr = refuse("broker %d cannot be emptied: %s. Let another broker join, or assign fewer replicas with 'kraftgo topic alter TOPIC --replicas 2'", id, d.Problems[0])
+		d.stuckErr = refuse("broker %d cannot be emptied: %s. %s", id, d.Problems[0], l.stuckDrainAdvice(id))
 		// The broker stays in the cluster then, so internal topics keep the replicas that it serves.
 		if slices.ContainsFunc(l.Brokers, func(b *Broker) bool { return b.ID == id && b.isAlive() }) {
 			d.Moves = slices.DeleteFunc(d.Moves, func(m Move) bool { return len(m.To) < len(m.From) })
@@ -159,6 +159,19 @@ func (l *Layout) planDrain(id int32) drainPlan {
 	}
 	d.assignments = l.movesOffBroker(d.Plan, id)
 	return d
+}
+
+// stuckDrainAdvice returns the next step if a broker has replicas that no other broker can take.
+func (l *Layout) stuckDrainAdvice(id int32) string {
+	others := slices.DeleteFunc(slices.Clone(l.Brokers), func(b *Broker) bool { return b.ID == id })
+	if len(others) == 0 {
+		return "Let another broker join"
+	}
+	// Nobody should give up replicas because a broker is away for a while.
+	if slices.ContainsFunc(others, func(b *Broker) bool { return !b.isAlive() || b.Cordoned }) {
+		return "Let another broker join, or bring back those that 'kraftgo node list' shows as fenced or cordoned"
+	}
+	return fmt.Sprintf("Let another broker join, or assign fewer replicas with 'kraftgo topic alter TOPIC --replicas %d'", len(others))
 }
 
 // plan plans moves of the partitions for which wanted returns true. Whatever the goal is, it also

@@ -88,6 +88,21 @@ func TestPlanOfADrain(t *testing.T) {
 	}
 }
 
+func TestAStuckDrainAdvisesAStepThatHelps(t *testing.T) {
+	withCordoned := layoutOf(3, []int32{1, 2})
+	withCordoned.Brokers[2].Cordoned = true
+	for want, l := range map[string]*Layout{
+		"Let another broker join": layoutOf(1, []int32{1}),
+		"--replicas 1'":           layoutOf(2, []int32{1, 2}),
+		"--replicas 3'":           layoutOf(4, []int32{1, 2, 3, 4}),
+		"fenced or cordoned":      withCordoned,
+	} {
+		if err := l.planDrain(1).stuckErr; err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("got %v, want a refusal that ends with %q", err, want)
+		}
+	}
+}
+
 // Every plan that spreads replicas over brokers or racks also replaces the replicas of removed
 // brokers. If the cluster does not list fenced brokers, a broker that is not listed may come back.
 // Its replicas then stay, unless the plan is to drain it.
