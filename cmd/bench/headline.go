@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -69,6 +70,9 @@ func headlineCommand(args []string) (err error) {
 		return fmt.Errorf("-only: there is no part %q; want some of %s", names[i], flags.Lookup("only").DefValue)
 	}
 	h.binaries = map[side]string{ours: *binary, older: *olderBinary}
+	if err := h.checkSides(); err != nil {
+		return err
+	}
 	if h.dir, err = os.MkdirTemp("", "headline-"); err != nil {
 		return err
 	}
@@ -93,6 +97,21 @@ func headlineCommand(args []string) (err error) {
 		fmt.Printf("Repeated runs: %d of kraftgo, %d of Kafka.\n", h.repeated[ours]+h.repeated[older], h.repeated[kafka]+h.repeated[tunedKafka])
 	}
 	return err
+}
+
+var javaHeapSize = regexp.MustCompile(`^[1-9][0-9]*[kKmMgG]?$`)
+
+// checkSides refuses flags that would otherwise fail only at their side's turn, minutes later.
+func (h *headline) checkSides() error {
+	if !javaHeapSize.MatchString(h.smallHeap) {
+		return fmt.Errorf("-heap: %q is no size for Java's -Xmx; give one like 256m or 1g", h.smallHeap)
+	}
+	for _, s := range h.kraftgoSides() {
+		if _, err := exec.LookPath(h.binaries[s]); err != nil {
+			return fmt.Errorf("%w; give -kraftgo and -older the path of a kraftgo binary", err)
+		}
+	}
+	return nil
 }
 
 // printConditions prints the commit, the machine and the method.

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -26,6 +29,22 @@ func TestAWarmUpOutlastsAShortPlateau(t *testing.T) {
 	for i, speed := range speeds {
 		if got, want := w.isLevelAfter(speed, 10*time.Second), i == len(speeds)-1; got != want {
 			t.Errorf("after run %d, the speed counts as level: %t, want %t", i+1, got, want)
+		}
+	}
+}
+
+func TestTheSidesOfTheHeadlineAreChecked(t *testing.T) {
+	program, missing := os.Args[0], filepath.Join(t.TempDir(), "missing")
+	for _, c := range []struct{ heap, older, wantErr string }{
+		{heap: "256m"},
+		{heap: "1G", older: program},
+		{heap: "256MB", wantErr: "-heap"},
+		{heap: "256m", older: missing, wantErr: missing},
+	} {
+		h := headline{smallHeap: c.heap, binaries: map[side]string{ours: program, older: c.older}}
+		err := h.checkSides()
+		if (err == nil) != (c.wantErr == "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
+			t.Errorf("%+v: got the error %v", c, err)
 		}
 	}
 }
