@@ -89,7 +89,7 @@ func TestLeftAlone(t *testing.T) {
 }
 
 func startAloneCluster(t *testing.T, seed uint64) *aloneCluster {
-	older := releasedBinary(t, releaseOfLevel4)
+	older := releasedBinary(t, lastRelease)
 	c := &aloneCluster{testbed: testbed{t: t, random: rand.New(rand.NewPCG(seed, 1))}, server: startS3Server(t, "seaweedfs")}
 	c.begin = time.Now()
 	c.bucket = c.server.client(s3Reader)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,7 +21,23 @@ const (
 	releaseOfLevel2 = "8dde799b"
 	releaseOfLevel3 = "e38bbaaf"
 	releaseOfLevel4 = "7bf3ce27"
+	releaseOfLevel5 = "85f1d47a"
 )
+
+var (
+	releases    = []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3, releaseOfLevel4, releaseOfLevel5}
+	lastRelease = releases[len(releases)-1]
+)
+
+// forReleasesFrom runs a parallel subtest for a release, and for each later one.
+func forReleasesFrom(t *testing.T, first string, test func(t *testing.T, release string)) {
+	for _, release := range releases[slices.Index(releases, first):] {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			test(t, release)
+		})
+	}
+}
 
 // releasedBinary returns the path of a released kraftgo command. The first call on a machine
 // builds it from the Git history of this checkout.

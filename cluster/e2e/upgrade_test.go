@@ -33,12 +33,7 @@ type upgradeRun struct {
 func TestUpgradeUnderLoad(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	for _, release := range []string{releaseOfLevel2, releaseOfLevel3, releaseOfLevel4} {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			testUpgradeUnderLoad(t, release)
-		})
-	}
+	forReleasesFrom(t, releaseOfLevel2, testUpgradeUnderLoad)
 }
 
 func testUpgradeUnderLoad(t *testing.T, release string) {

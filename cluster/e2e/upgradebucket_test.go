@@ -17,7 +17,11 @@ import (
 func TestABucketIsContinuedThroughAnUpgrade(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	older, newer := releasedBinary(t, releaseOfLevel4), binary(t)
+	forReleasesFrom(t, releaseOfLevel4, testBucketThroughUpgrade)
+}
+
+func testBucketThroughUpgrade(t *testing.T, release string) {
+	older, newer := releasedBinary(t, release), binary(t)
 	bucket, key := t.TempDir(), filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(key, []byte(strings.Repeat("k", 32)), 0o600); err != nil {
 		t.Fatal(err)

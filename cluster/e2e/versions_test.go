@@ -253,12 +253,7 @@ func startMixedCluster(t *testing.T, older string, args ...string) *mixedCluster
 func TestMixedVersions(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	for _, release := range []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3, releaseOfLevel4} {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			testMixedVersions(t, release)
-		})
-	}
+	forReleasesFrom(t, releaseOfLevel1, testMixedVersions)
 }
 
 func testMixedVersions(t *testing.T, release string) {

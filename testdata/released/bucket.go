@@ -11,14 +11,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// storeWithBucket fills one node and its bucket with what level 4 has added.
-func (s *sites) storeWithBucket() {
+// createBucket returns the flags for the nodes that use the bucket.
+func (s *sites) createBucket() []string {
 	bucket := filepath.Join(s.dir, "bucket")
 	key := filepath.Join(s.dir, "key")
 	must(os.Mkdir(bucket, 0o700), os.WriteFile(key, []byte("dGhlIGtleSBvZiBvbmUgcmVsZWFzZWQgYnVja2V0ISE=\n"), 0o600))
 	// The window is a century, so that nothing in the archive expires.
-	n := s.start("init", "data", "127.0.0.1", "--bucket", bucket, "--bucket-key-file", key, "--registry", "127.0.0.1:0",
-		"--set", "cluster.bucket.interval.ms=500", "--set", "cluster.bucket.window.ms=36500d", "--set", "cluster.acls=stored")
+	return []string{"--bucket", bucket, "--bucket-key-file", key, "--registry", "127.0.0.1:0",
+		"--set", "cluster.bucket.interval.ms=500", "--set", "cluster.bucket.window.ms=36500d", "--set", "cluster.acls=stored"}
+}
+
+// storeWithBucket fills one node and its bucket with what level 4 has added.
+func (s *sites) storeWithBucket() {
+	n := s.start("init", "data", "127.0.0.1", s.createBucket()...)
 	s.nodes = append(s.nodes, n)
 	s.address = n.client
 	s.connect()
@@ -68,11 +73,16 @@ func (s *sites) storeSchemas() {
 		{"protobuf-value", "3.proto", `syntax = "proto3"; message Payment { int64 cents = 1; }`},
 		{"json-value", "4.json", `{"$schema":"http://json-schema.org/draft-07/schema#","type":"object","properties":{"city":{"type":"string"}}}`},
 	} {
-		file := filepath.Join(s.dir, schema.file)
-		must(os.WriteFile(file, []byte(schema.text), 0o600))
-		s.command("schema", "register", schema.subject, file)
+		s.register(schema.subject, schema.file, schema.text)
 	}
 	s.command("topic", "create", "avro", "--partitions", "1", "--config", "schema.validation.value=full")
+}
+
+// register registers a schema, whose format follows from the name of its file.
+func (s *sites) register(subject, name, text string) {
+	file := filepath.Join(s.dir, name)
+	must(os.WriteFile(file, []byte(text), 0o600))
+	s.command("schema", "register", subject, file)
 }
 
 // storeStreamsGroup stores the streams group app. Its member worker has the only task, which reads

@@ -23,22 +23,18 @@ import (
 func main() {
 	binary := flag.String("binary", "", "the released kraftgo")
 	out := flag.String("out", "", "the folder for the archives")
-	secure := flag.Bool("secure", false, "write secure-clean.tar.gz and secure-killed.tar.gz; needs a kraftgo of level 2 or higher")
-	sites := flag.Bool("sites", false, "write sites-clean.tar.gz and sites-killed.tar.gz; needs a kraftgo of level 3 or higher")
-	bucket := flag.Bool("bucket", false, "write bucket-clean.tar.gz and bucket-killed.tar.gz; needs a kraftgo of level 4 or higher")
+	kind := flag.String("kind", "", "secure, sites, bucket or faults: write KIND-clean.tar.gz and KIND-killed.tar.gz, as KIND.go describes")
 	flag.Parse()
-	if err := makeAll(*binary, *out, *secure, *sites, *bucket); err != nil {
+	if err := makeAll(*binary, *out, *kind); err != nil {
 		fmt.Fprintln(os.Stderr, "make:", err)
 		os.Exit(1)
 	}
 }
 
 // makeAll writes two archives into the folder out: clean.tar.gz has the data directory of a node
-// that was stopped, and killed.tar.gz that of a node that was killed. If secure is true, the node
-// is the one that secure.go describes, and the names begin with "secure-". If withSites is true,
-// the nodes are those that sites.go describes, and the names begin with "sites-". The same holds
-// for withBucket, bucket.go and "bucket-".
-func makeAll(binary, out string, secure, withSites, withBucket bool) error {
+// that was stopped, and killed.tar.gz that of a node that was killed. With a kind, the nodes are
+// those that the file of this name describes, and the names begin with the kind.
+func makeAll(binary, out, kind string) error {
 	if binary == "" || out == "" {
 		return errors.New("-binary and -out are needed: the path of the released kraftgo, and the folder for the archives")
 	}
@@ -51,20 +47,29 @@ func makeAll(binary, out string, secure, withSites, withBucket bool) error {
 			return err
 		}
 		defer os.RemoveAll(dir)
-		flags, fill, folders := []string{"--set", "cluster.acls=stored"}, store, []string{"data"}
-		if secure {
-			name, flags, folders = "secure-"+name, secureFlags(dir), []string{"data", "second"}
-			fill = func(client string) error { return storeSecure(dir, client) }
-		}
-		switch {
-		case withSites:
-			name, folders = "sites-"+name, []string{"source", "first", "second"}
+		var folders []string
+		switch kind {
+		case "":
+			folders = []string{"data"}
+			err = run(binary, filepath.Join(dir, "data"), []string{"--set", "cluster.acls=stored"}, store, stopSignal)
+		case "secure":
+			folders = []string{"data", "second"}
+			err = run(binary, filepath.Join(dir, "data"), secureFlags(dir), func(client string) error { return storeSecure(dir, client) }, stopSignal)
+		case "sites":
+			folders = []string{"source", "first", "second"}
 			err = storeSites(binary, dir, (*sites).storeBothClusters, stopSignal)
-		case withBucket:
-			name, folders = "bucket-"+name, []string{"data", "bucket", "key"}
+		case "bucket":
+			folders = []string{"data", "bucket", "key"}
 			err = storeSites(binary, dir, (*sites).storeWithBucket, stopSignal)
+		case "faults":
+			folders = []string{"first", "second", "small/third", "bucket", "key"}
+			defer syscall.Unmount(filepath.Join(dir, "small"), 0)
+			err = storeSites(binary, dir, (*sites).storeWithFaults, stopSignal)
 		default:
-			err = run(binary, filepath.Join(dir, "data"), flags, fill, stopSignal)
+			return fmt.Errorf("-kind is %q, want secure, sites, bucket or faults", kind)
+		}
+		if kind != "" {
+			name = kind + "-" + name
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)

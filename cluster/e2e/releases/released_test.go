@@ -71,7 +71,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 	}
 	for _, archive := range archives {
 		if strings.Contains(filepath.Base(archive), "-") {
-			continue // see TestReleasedSecureDirectoriesOpen, TestReleasedSitesOpen and TestReleasedBucketsOpen
+			continue // each other kind has a test of its own
 		}
 		name := filepath.Base(filepath.Dir(archive)) + "/" + strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
 		t.Run(name, func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 	}
 }
 
-var levelOfRelease = map[string]int16{"c8718d7": 1, "8dde799b": 2, "e38bbaaf": 3, "7bf3ce27": 4}
+var levelOfRelease = map[string]int16{"c8718d7": 1, "8dde799b": 2, "e38bbaaf": 3, "7bf3ce27": 4, "85f1d47a": 5}
 
 // checkLevel checks that a start has not changed the finalized level, and returns that.
 func checkLevel(t *testing.T, n *cluster.Node, want int16) int16 {

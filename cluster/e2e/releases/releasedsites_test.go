@@ -72,14 +72,11 @@ type releasedSites struct {
 func startReleasedSites(t *testing.T, dir string) *releasedSites {
 	r := &releasedSites{t: t, ctx: nodetest.Context(t)}
 	var sourceAddress string
-	// The nodes run on other ports than the stored ones, which other programs may have now.
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
-		if strings.HasPrefix(address, "127.0.0.2:") {
-			return nil, errors.New("the node has moved")
-		} else if address == "127.0.0.1:19092" {
+		if address == "127.0.0.1:19092" {
 			address = sourceAddress
 		}
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
+		return dialUnlessMoved(ctx, address)
 	}
 	start := func(name string, applied func(*metadata.Image), seeds ...string) cluster.Address {
 		settings := nodetest.LoopbackSettings()
