@@ -10,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/internal/golden"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -23,6 +24,7 @@ import (
 
 func TestReleasedJSONMessagesKeepTheirFields(t *testing.T) {
 	messages := []golden.Message{{Name: "described copy question", Value: &describedCopyRequest{}}, {Name: "load answer", Value: &control.LoadReport{}}}
+	messages = append(messages, golden.Message{Name: "note of a slow broker", Value: &control.SlowNote{}})
 	for _, m := range jsonMessages {
 		messages = append(messages, golden.Message{Name: m.name, Value: m.value})
 	}
@@ -40,6 +42,8 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 	}
 	withGroups := relayed
 	withGroups.caller.Groups = auth.NewGroups("billing", "staff")
+	withUnknownGroups := relayed
+	withUnknownGroups.caller.Groups = auth.UnknownGroups()
 	offsets := []replica.PartitionOffset{{Partition: partition, Offset: 9}}
 	unread := []replica.Unread{{Records: 10, Since: 11}}
 	var commands feed.FetchResponse
@@ -49,9 +53,14 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 	described := copied
 	described.Source = &logcopy.Description{Start: 1, Next: 90, Compaction: logcopy.Compaction{CleanedTo: 80, CleanedEpoch: 3, RemovedBelow: 70}, Epochs: []wire.EpochStart{{Epoch: 2, Start: 1}, {Epoch: 3, Start: 60}}}
 	fetch := message.FetchRequest{DescribeLogs: true, Topics: []message.FetchRequestTopic{{Partitions: []message.FetchRequestPartition{{CleanedTo: 12, RemovedBelow: 11}}}}}
+	one := []wire.BrokerID{1}
+	lost := &metadata.PartitionRecord{Topic: partition.Topic, Replicas: one, ISR: one, Leader: 1, LeaderEpoch: 8, LossEpoch: 7, AwaitsTier: true}
+	losing := &metadata.PartitionChange{Topic: partition.Topic, ISR: one, Leader: 1, MayLoseRecords: true, TierWait: metadata.TierWaitEnds}
+	decodeRecord := func(b []byte) (any, error) { return metadata.ReadRecord(new(wire.NewReader(b))) }
 	released := golden.Read(t, "testdata/8dde799b/binary.golden")
 	maps.Copy(released, golden.Read(t, "testdata/e38bbaaf/binary.golden")) // those that level 3 has added
 	maps.Copy(released, golden.Read(t, "testdata/7bf3ce27/binary.golden")) // and level 4
+	maps.Copy(released, golden.Read(t, "testdata/85f1d47a/binary.golden")) // and level 5
 	for _, m := range []struct {
 		name    string
 		written []byte
@@ -64,6 +73,9 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 		{"fetch of a follower", fetch.AppendTo(nil, 18), nil, nil},
 		{"relay request", relayed.encode(), relayed, func(b []byte) (any, error) { return decodeRelay(b) }},
 		{"relay request with groups", withGroups.encode(), withGroups, func(b []byte) (any, error) { return decodeRelay(b) }},
+		{"relay request with unknown groups", withUnknownGroups.encode(), withUnknownGroups, func(b []byte) (any, error) { return decodeRelay(b) }},
+		{"partition after a loss", metadata.AppendRecord(nil, lost), lost, decodeRecord},
+		{"partition change with a loss", metadata.AppendRecord(nil, losing), losing, decodeRecord},
 		{"unread request", encodeOffsets(offsets), offsets, func(b []byte) (any, error) { return decodeOffsets(b) }},
 		{"unread response", encodeUnread(unread), unread, func(b []byte) (any, error) { return appendUnread(nil, b, 1) }},
 		{"fetch metadata response", commands.AppendTo(nil), commands, func(b []byte) (any, error) { return feed.DecodeFetchResponse(b) }},
@@ -84,7 +96,7 @@ func TestReleasedMethodsKeepTheirNumbers(t *testing.T) {
 	for i, m := range []rpc.Method{
 		callRegister, callHeartbeat, callFetchMetadata, callFetchSnapshot, callRelay, callCreateTopics, callProducerIDs, callAlterPartition, callReplicas, callAwaitMetadata,
 		notifySynced, callNudge, callQuorum, callSecrets, callCopyRecords, callCheckRecords, callTakeOffline, callSend, callMeasure, callUnread,
-		callLoad, callMirror, callShares, callReach, callBackup, callRegistry, callSchemaIDs,
+		callLoad, callMirror, callShares, callReach, callBackup, callRegistry, callSchemaIDs, callStartSettings, callJudgeCuts, callVitals, callCheckDisks,
 	} {
 		if int(m) != i+1 {
 			t.Errorf("released method %d has the number %d now", i+1, m)
