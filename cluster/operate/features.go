@@ -178,6 +178,9 @@ var beginsAtLevel = map[int16][]string{
 		"changes of registry.require.alter while the brokers run",
 		"only if you set them yourself: min.insync.replicas=2, cluster.slow.aside.enable and cluster.memory.percent, which a new cluster has by default; see 'kraftgo manual upgrading'",
 	},
+	6: {
+		"a feature level that release 0.5 does not support, so that no node can go back to it",
+	},
 }
 
 // TurnsOn returns what begins with the finalize, in phrases for an operator.

@@ -101,9 +101,9 @@ func (d *dataSimulation) staleName(x *simNode) (undo func()) {
 	return d.net.CloseGate(&simulated.Gate{From: d.someOthers(x), To: x.host, Port: 9093})
 }
 
-// lowerLevel gives a cluster that was just founded the level and the defaults of the last release.
+// lowerLevel gives a cluster that was just founded the level and the defaults of one of the last two releases.
 func (d *dataSimulation) lowerLevel() {
-	const level = metadata.MaxLevel - 1
+	level := metadata.MaxLevel - 1 - int16(rand.New(rand.NewPCG(d.seed, 21)).IntN(2))
 	ctx, cancel := contextFor(operatorTimeout)
 	defer cancel()
 	err := d.nodes[0].currentProcess().Controller().Change(ctx, func(*metadata.Image) (records []metadata.Record) {

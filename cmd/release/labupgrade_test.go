@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// releasedChart is the commit of release 0.4.
-const releasedChart = "7bf3ce27"
+// releasedCharts has the commits of the released charts, by their versions.
+var releasedCharts = map[string]string{"0.4.0": "7bf3ce27", "0.5.0": "85f1d47a"}
 
 // buildRelease returns a folder with the program of a commit, and with further parts of its release.
 func buildRelease(t *testing.T, commit, parts string) string {
@@ -31,15 +31,21 @@ func buildRelease(t *testing.T, commit, parts string) string {
 
 // A cluster of the released chart takes today's under load, can go back, and takes the new values.
 func TestLabChartUpgradesTheReleasedChart(t *testing.T) {
-	old := buildRelease(t, releasedChart, "container,chart")
-	l := startLab(t, map[string]string{labImage + ":0.4.0": old})
+	for version, commit := range releasedCharts {
+		t.Run(version, func(t *testing.T) { testChartUpgrade(t, version, commit) })
+	}
+}
+
+func testChartUpgrade(t *testing.T, version, commit string) {
+	old := buildRelease(t, commit, "container,chart")
+	l := startLab(t, map[string]string{labImage + ":" + version: old})
 	released := *l
-	released.chart = filepath.Join(old, "kraftgo-0.4.0.tgz")
+	released.chart = filepath.Join(old, "kraftgo-"+version+".tgz")
 	l.must(t, released.helm("install", "events", "--set 'apply.file=topics: [{name: load}]' --set 'settings.num\\.partitions=6'")+rolledOut)
 	secrets := l.must(t, listSecrets)
 	upgrade := func(flags string) string { return l.helm("upgrade", "events", "--reuse-values "+flags) }
 	w := startLoad(t, l.secureOptions(t)...)
-	w.step(t, "today's chart with the released image", func() { l.must(t, upgrade("--set image.tag=0.4.0")+rolledOut) })
+	w.step(t, "today's chart with the released image", func() { l.must(t, upgrade("--set image.tag="+version)+rolledOut) })
 	w.step(t, "back to the released chart", func() { l.must(t, "helm rollback events"+rolledOut) })
 	writeText(t, l.dir, "values.yaml", `
 commonLabels: {cost: shop}
