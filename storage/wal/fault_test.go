@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
-	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -12,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -74,15 +74,13 @@ func TestAFailedWriteEndsWaitingVoids(t *testing.T) {
 	k := newDurableWaiter()
 	a, b := mustClient(t, l, partition0, newDurableWaiter()), mustClient(t, l, partition1, k)
 	b.Add(0, 0, []byte("x"), 1, 0) // without an entry to cancel, Void would write nothing
-	k.wait(1)
+	k.wait(t, 1)
 	g.block(vfs.OpWrite)
 	a.Add(0, 0, []byte("x"), 1, 0)
 	<-g.entered
 	voided := start(b.Void)
 	isVoidWaiting := func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.mu.staging.waiting) > 0 }
-	for !isVoidWaiting() {
-		runtime.Gosched()
-	}
+	wait.Until(t, "the void waits for its write", isVoidWaiting)
 	g.results <- syscall.EIO
 	if err := waitFor(t, "Void", voided); !errors.Is(err, syscall.EIO) {
 		t.Fatalf("Void returned %v after another write had failed, want EIO", err)
@@ -105,7 +103,7 @@ func TestAVoidDoesNotWaitForDurableFunctions(t *testing.T) {
 	k := newDurableWaiter()
 	b := mustClient(t, l, partition1, k)
 	b.Add(0, 0, []byte("x"), 1, 0) // without an entry to cancel, Void would write nothing
-	k.wait(1)
+	k.wait(t, 1)
 	a.Add(0, 0, []byte("x"), 1, 0)
 	<-notified
 	if err := waitFor(t, "Void", start(b.Void)); err != nil {
@@ -115,7 +113,7 @@ func TestAVoidDoesNotWaitForDurableFunctions(t *testing.T) {
 	if !b.Add(0, 1, []byte("x"), 2, 1) {
 		t.Fatal("Add returned false, though there is a file")
 	}
-	k.wait(2)
+	k.wait(t, 2)
 	close(release)
 	if err := waitFor(t, "Close", start(l.Close)); err != nil {
 		t.Fatal(err)
@@ -130,12 +128,8 @@ func TestClosedClientsAreForgotten(t *testing.T) {
 	for i := range 100 {
 		k := newDurableWaiter()
 		c := mustClient(t, l, wire.TopicIDPartition{Topic: wire.TopicID{9}, Partition: wire.Partition(i)}, k)
-		for !c.Add(0, 0, make([]byte, 3000), 1, 0) {
-			l.mu.Lock()
-			l.mu.retryAt = time.Time{} // the next attempt to get a file need not wait
-			l.mu.Unlock()
-		}
-		k.wait(1)
+		mustAdd(t, c, 0, 0, blockOfText, 1, 0)
+		k.wait(t, 1)
 		c.Close()
 	}
 	l.mu.Lock()
@@ -164,10 +158,8 @@ func TestAnInterruptedRemoveKeepsVoids(t *testing.T) {
 				a.Add(0, int64(i), []byte("x"), wire.Offset(i+1), 0)
 			}
 			for j := range 4 {
-				for !b.Add(0, 0, make([]byte, 3000), wire.Offset(10*i+j+1), 0) {
-					addFile(t, l)
-				}
-				k.wait(wire.Offset(10*i + j + 1))
+				mustAdd(t, b, 0, 0, blockOfText, wire.Offset(10*i+j+1), 0)
+				k.wait(t, wire.Offset(10*i+j+1))
 			}
 		}
 	}
@@ -220,8 +212,8 @@ func TestAVoidOnAFullDisk(t *testing.T) {
 	mu.Unlock()
 	k := newDurableWaiter()
 	a := mustClient(t, l, partition0, k)
-	for i := 0; a.Add(0, int64(i)*3000, bytes.Repeat([]byte{1}, 3000), wire.Offset(i+1), 0); i++ {
-		k.wait(wire.Offset(i + 1))
+	for i := 0; i < 16 && a.Add(0, int64(i)*3000, bytes.Repeat([]byte{1}, 3000), wire.Offset(i+1), 0); i++ {
+		k.wait(t, wire.Offset(i+1))
 	}
 	if err := a.Void(); err != nil {
 		t.Fatalf("Void on a full disk returned %v; want no error, since a part of the file is reserved for voids", err)
@@ -296,7 +288,7 @@ func TestWriteDoesNotWaitForAnotherWrite(t *testing.T) {
 	k := newDurableWaiter()
 	a, b := mustClient(t, l, partition0, newDurableWaiter()), mustClient(t, l, partition1, k)
 	b.Add(0, 0, []byte("x"), 1, 0)
-	k.wait(1)
+	k.wait(t, 1)
 	g.block(vfs.OpWrite)
 	a.Stage(0, 0, []byte("x"), 1, 0)
 	first := start(func() error { a.Write(true); return nil })

@@ -93,6 +93,7 @@ func (l *Log) usedLocked() (n int64) {
 func (l *Log) makeFileAvailable() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	begunBefore := l.mu.filesBegun
 	if l.mu.unsyncedClients < minSyncedTogether { // a few logs are synced quickly, which may free a file
 		l.mu.Unlock()
 		l.syncClients()
@@ -111,7 +112,12 @@ func (l *Log) makeFileAvailable() {
 	l.syncClients()
 	l.mu.Lock()
 	l.mu.preparing, l.mu.retryAt = false, time.Time{}
-	if err != nil || len(l.mu.free) == 0 {
+	switch {
+	case err == nil && l.mu.filesBegun > begunBefore:
+		// The writer has taken a free file meanwhile, so an empty list is no sign of a failure. Its
+		// request for the next file was dropped, because this call was running.
+		l.requestFileLocked()
+	case err != nil || len(l.mu.free) == 0:
 		// The disk is full, or does not keep up. Until the next attempt, the logs sync their own
 		// files.
 		l.mu.retryAt = time.Now().Add(time.Second)

@@ -21,7 +21,7 @@ func crowdedLog(t *testing.T, fs vfs.FS, k *durableWaiter) (*Log, *Client) {
 		c.Stage(0, i, []byte("x"), wire.Offset(i+1), 0)
 	}
 	c.Write(true)
-	k.wait(minCrowdEntries)
+	k.wait(t, minCrowdEntries)
 	synctest.Wait()
 	return l, c
 }
@@ -62,7 +62,7 @@ func writesOfBurst(t *testing.T, clients int32) (n int32) {
 			running.Go(func() {
 				c.Stage(0, 0, []byte("x"), 1, 0)
 				c.Write(true)
-				k.wait(1)
+				k.wait(t, 1)
 			})
 		}
 		running.Wait()

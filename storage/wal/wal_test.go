@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
@@ -40,32 +40,27 @@ func testOptions(fs vfs.FS) Options {
 
 // durableWaiter has a client's durable function, and waits for its calls.
 type durableWaiter struct {
-	mu         sync.Mutex
-	endChanged sync.Cond // signalled when end has changed
+	mu sync.Mutex
 	// end is the highest offset with which durable was called. The calls may be out of order.
 	end   wire.Offset
 	syncs int // calls of the client's sync function
 }
 
-func newDurableWaiter() *durableWaiter {
-	k := &durableWaiter{}
-	k.endChanged.L = &k.mu
-	return k
-}
+func newDurableWaiter() *durableWaiter { return &durableWaiter{} }
 
 func (k *durableWaiter) durable(end wire.Offset, _ uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.end = max(k.end, end)
-	k.endChanged.Broadcast()
 }
 
-func (k *durableWaiter) wait(end wire.Offset) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for k.end < end {
-		k.endChanged.Wait()
-	}
+func (k *durableWaiter) wait(t *testing.T, end wire.Offset) {
+	t.Helper()
+	wait.Until(t, fmt.Sprintf("offset %d is durable", end), func() bool {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		return k.end >= end
+	})
 }
 
 func mustClient(t *testing.T, l *Log, key wire.TopicIDPartition, k *durableWaiter) *Client {
@@ -97,7 +92,23 @@ func addFile(t *testing.T, l *Log) {
 // runs. If the file is full, Add fails, and the log creates another one.
 func mustAdd(t *testing.T, c *Client, base wire.Offset, position int64, text string, end wire.Offset, generation uint64) {
 	t.Helper()
+	defer func() {
+		if t.Failed() {
+			t.Log(describeFiles(c.log))
+		}
+	}()
 	wait.Until(t, "the write-ahead log has room", func() bool { return c.Add(base, position, []byte(text), end, generation) })
+}
+
+// blockOfText is an entry whose group fills one block.
+var blockOfText = strings.Repeat("x", 3000)
+
+// describeFiles returns the state that decides whether an Add is refused.
+func describeFiles(l *Log) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return fmt.Sprintf("%d files in use with %d bytes, %d free, %d unsynced logs, preparing: %t, next attempt in %s",
+		len(l.mu.files), l.usedLocked(), len(l.mu.free), l.mu.unsyncedClients, l.mu.preparing, max(time.Until(l.mu.retryAt), 0))
 }
 
 // replayed returns the entries that Replay passes to apply, as partition:base+position=bytes.
@@ -124,7 +135,7 @@ func TestReplayReturnsAddedBytesInOrder(t *testing.T) {
 	if !a.Add(5, 0, []byte("x"), 6, 0) || !b.Add(0, 100, []byte("yy"), 1, 0) || !a.Add(5, 1, []byte("zzz"), 7, 0) {
 		t.Fatal("Add returned false, though there is a file")
 	}
-	k.wait(7)
+	k.wait(t, 7)
 	after := fs.Crash(rand.New(rand.NewPCG(1, 1)))
 	if got, want := replayed(t, after), []string{"0:5+0=x", "1:0+100=yy", "0:5+1=zzz"}; !slices.Equal(got, want) {
 		t.Fatalf("Replay returned %v, want %v", got, want)
@@ -155,9 +166,9 @@ func TestReplayOmitsEntriesBeforeAVoid(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustAdd(t, a, 0, 0, "new", 3, 1)
-	k.wait(3)
+	k.wait(t, 3)
 	mustAdd(t, a, 0, 3, "more", 4, 1)
-	k.wait(4)
+	k.wait(t, 4)
 	if got, want := replayed(t, fs), []string{"1:0+0=other", "0:0+0=new", "0:0+3=more"}; !slices.Equal(got, want) {
 		t.Fatalf("Replay returned %v, want %v", got, want)
 	}
@@ -188,7 +199,7 @@ func TestReplayOmitsEntriesOfCleanedSegments(t *testing.T) {
 		}
 	}
 	mustAdd(t, a, 0, 0, "d", 22, 0) // as if a new file had replaced that of the segment at 0
-	k.wait(22)
+	k.wait(t, 22)
 	if got, want := replayed(t, fs), []string{"0:20+0=c", "0:0+0=d"}; !slices.Equal(got, want) {
 		t.Fatalf("Replay returned %v, want %v", got, want)
 	}
@@ -199,7 +210,9 @@ func TestReplayOmitsEntriesOfCleanedSegments(t *testing.T) {
 
 // Files are reused once all logs that added bytes to them have synced their own files, and not
 // before. Until then, Replay must still return these bytes.
-func TestFilesAreReused(t *testing.T) {
+func TestFilesAreReused(t *testing.T) { synctest.Test(t, testFilesAreReused) }
+
+func testFilesAreReused(t *testing.T) {
 	fs := testFS(t)
 	l := New(testOptions(fs))
 	addFile(t, l)
@@ -212,14 +225,14 @@ func TestFilesAreReused(t *testing.T) {
 	if !b.Add(0, 0, []byte("kept"), 1, 0) {
 		t.Fatal("Add returned false, though there is a file")
 	}
-	waiter.wait(1)
+	waiter.wait(t, 1)
 	blocks := 0
-	for i := range 10_000 {
+	for i := range 1000 {
 		if a.Add(0, int64(i)*3000, bytes.Repeat([]byte{byte(i)}, 3000), wire.Offset(i+1), 0) {
 			blocks++
-			k.wait(wire.Offset(i + 1))
+			k.wait(t, wire.Offset(i+1))
 		} else {
-			runtime.Gosched()
+			synctest.Wait()
 		}
 		a.Synced(a.Added())
 	}
@@ -228,12 +241,8 @@ func TestFilesAreReused(t *testing.T) {
 	}
 	b.Synced(b.Added())
 	for i := range 100 {
-		for !a.Add(0, int64(i)*3000, bytes.Repeat([]byte{byte(i)}, 3000), wire.Offset(1000+i), 0) {
-			l.mu.Lock()
-			l.mu.retryAt = time.Time{} // the next attempt to get a file need not wait
-			l.mu.Unlock()
-		}
-		k.wait(wire.Offset(1000 + i))
+		mustAdd(t, a, 0, int64(i)*3000, blockOfText, wire.Offset(1001+i), 0)
+		k.wait(t, wire.Offset(1001+i))
 		a.Synced(a.Added())
 	}
 	all, err := listFiles(fs, "/d")
@@ -252,17 +261,69 @@ func TestLogsMustSyncWhenTheSpaceIsUsed(t *testing.T) {
 	addFile(t, l)
 	k := newDurableWaiter()
 	a := mustClient(t, l, partition0, k)
-	hasSynced := func() bool { k.mu.Lock(); defer k.mu.Unlock(); return k.syncs > 0 }
-	for i := 0; !hasSynced(); i++ { // or until the test's time is up
-		if a.Add(0, int64(i)*3000, make([]byte, 3000), wire.Offset(i+1), 0) {
-			k.wait(wire.Offset(i + 1))
-		} else {
-			runtime.Gosched() // a file is being created
-		}
+	for i := range 17 { // the files have 16 blocks
+		mustAdd(t, a, 0, int64(i)*3000, blockOfText, wire.Offset(i+1), 0)
+		k.wait(t, wire.Offset(i+1))
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
+	if k.syncs == 0 {
+		t.Error("a file was reused without a sync of the log")
+	}
+}
+
+// A fast writer can use up the free files while they are still being made available. That is no
+// failure of the disk, so the next file must come without a backoff. The test tries each choice of
+// the first six rounds of syncs during which that happens.
+func TestAFastWriterCausesNoBackoff(t *testing.T) {
+	for fastRounds := range 1 << 6 {
+		synctest.Test(t, func(t *testing.T) { testFastWriter(t, fastRounds) })
+	}
+}
+
+func testFastWriter(t *testing.T, fastRounds int) {
+	var clients []*Client
+	writeGroup := func() bool {
+		defer clients[0].Write(true)
+		return !slices.ContainsFunc(clients, func(c *Client) bool { return !c.Stage(0, 0, []byte("x"), 1, 0) })
+	}
+	syncing := make(chan struct{})
+	o := testOptions(testFS(t))
+	o.MaxFileBytes = o.MinFileBytes
+	o.SyncLogs = func([]wire.TopicIDPartition) {
+		for _, c := range clients {
+			c.Synced(c.Added())
+		}
+		syncing <- struct{}{}
+		<-syncing
+	}
+	l := New(o)
+	defer l.Close()
+	addFile(t, l)
+	for p := range wire.Partition(minSyncedTogether) {
+		clients = append(clients, mustClient(t, l, wire.TopicIDPartition{Partition: p}, newDurableWaiter()))
+	}
+	round := 0
+	for range 100 {
+		synctest.Wait() // no time passes, so a backoff would not end
+		select {
+		case <-syncing:
+			for range (fastRounds >> round & 1) * 16 { // the files have 16 blocks
+				writeGroup()
+			}
+			round++
+			syncing <- struct{}{}
+		default:
+			if round >= 6 {
+				return
+			}
+			if !writeGroup() {
+				t.Fatalf("fast rounds %06b: an Add was refused after round %d: %s", fastRounds, round, describeFiles(l))
+			}
+		}
+	}
+	t.Fatalf("got %d rounds of syncs, want 6", round)
 }
 
 // If few logs have unsynced records, the write-ahead log makes them sync, and creates few files. If
@@ -281,13 +342,10 @@ func TestFewLogsMakeFewFiles(t *testing.T) {
 		for i := range clients {
 			clients[i] = mustClient(t, l, wire.TopicIDPartition{Partition: wire.Partition(i)}, k)
 		}
-		for end, written := wire.Offset(1), 0; written < 24<<20; {
-			if clients[int(end)%logs].Add(0, 0, make([]byte, 500_000), end, 0) {
-				k.wait(end)
-				end, written = end+1, written+500_000
-			} else {
-				runtime.Gosched() // a file is being created
-			}
+		text := strings.Repeat("x", 500_000)
+		for i := range 51 {
+			mustAdd(t, clients[i%logs], 0, 0, text, wire.Offset(i+1), 0)
+			k.wait(t, wire.Offset(i+1))
 		}
 		l.mu.Lock()
 		bytes := l.mu.bytes
@@ -375,7 +433,7 @@ func TestReplayIgnoresTornAndForeignGroups(t *testing.T) {
 		if !a.Add(0, int64(i)*8000, bytes.Repeat([]byte{'a'}, 8000), wire.Offset(i+1), 0) {
 			t.Fatal("Add returned false, though there is a file")
 		}
-		k.wait(wire.Offset(i + 1))
+		k.wait(t, wire.Offset(i+1))
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
