@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"regexp"
 	"strings"
 )
@@ -17,6 +18,7 @@ type testName struct{ Package, Test string }
 type event struct {
 	testName
 	Action, Output string
+	Elapsed        float64 // in seconds
 }
 
 type report struct {
@@ -92,9 +94,14 @@ func (r *report) finish(e event, output []string) {
 		r.passed++
 		if r.isVerbose {
 			r.print(output)
+		} else if e.Elapsed >= slowSeconds {
+			fmt.Fprintf(r.out, "slow\t%s %s\t%.0fs\n", path.Base(e.Package), e.Test, e.Elapsed)
 		}
 	}
 }
+
+// slowSeconds is the time from which a test that passes is named, so that a log shows where its time went.
+const slowSeconds = 10
 
 func (r *report) print(lines []string) { fmt.Fprint(r.out, strings.Join(lines, "")) }
 

@@ -34,6 +34,7 @@ func TestOnlyACompleteRunWithListedSkipsPasses(t *testing.T) {
 		"a failure":      {passed + eventsOf("TestB", "got 1", "fail"), "wire TestB\n    a_test.go:7: got 1", "got 1"},
 		"a race":         {passed + eventsOf("TestB", race, "fail"), "a.go:1\nPrevious read at 0x0c by main goroutine:\n  g()\n      b.go:2", ""},
 		"a timeout":      {passed + eventsOf("TestB", "the stacks", "pause"), "not finished: ", "the stacks"},
+		"a slow test":    {`{"Action":"pass","Package":"a/wire","Test":"TestS","Elapsed":12.3}`, "<nil>", "wire TestS\t12s"},
 		"only skips":     {eventsOf("TestB", "needs root", "skip"), "no test has passed", ""},
 		"no events":      {"go: no such package\n", "no test has passed", "no such package"},
 	} {
