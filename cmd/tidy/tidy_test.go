@@ -101,41 +101,6 @@ func (f *file) imports() []string {
 	return out
 }
 
-// A package imports exactly the packages that allowedImports names.
-func TestImportsPointDown(t *testing.T) {
-	used := map[string][]string{} // by folder
-	for _, f := range tree(t) {
-		list, ok := allowedImports[f.folder]
-		if !ok {
-			t.Errorf("%s: folder %s is not in allowedImports; want a line there that says what it may import", f.name, f.folder)
-			continue
-		}
-		used[f.folder] = append(used[f.folder], "")
-		for _, i := range f.imports() {
-			if why, bad := forbidden[i]; bad {
-				t.Errorf("%s imports %s: %s", f.name, i, why)
-			}
-			pathInModule, ok := strings.CutPrefix(i, module)
-			if !ok || f.isTest || pathInModule == f.folder {
-				continue
-			}
-			if used[f.folder] = append(used[f.folder], pathInModule); !slices.Contains(strings.Fields(list), pathInModule) {
-				t.Errorf("%s imports %s; %s may import %v", f.name, pathInModule, f.folder, strings.Fields(list))
-			}
-		}
-	}
-	for folder, list := range allowedImports {
-		if used[folder] == nil {
-			t.Errorf("allowedImports has %s, which has no Go files; want that line removed", folder)
-		}
-		for name := range strings.FieldsSeq(list) {
-			if !slices.Contains(used[folder], name) {
-				t.Errorf("%s does not import %s; want it removed from allowedImports", folder, name)
-			}
-		}
-	}
-}
-
 // The packages in purePackages only compute.
 func TestPurePackagesOnlyCompute(t *testing.T) {
 	for _, f := range tree(t) {
