@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -69,9 +70,7 @@ func (s *sharedCatchUp) wait(ctx context.Context) error {
 	if earliest := time.Now().Add(-catchUpBurst * catchUpInterval); s.next.Before(earliest) {
 		s.next = earliest
 	}
-	select {
-	case <-time.After(time.Until(s.next)):
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, time.Until(s.next)) {
 		return ctx.Err()
 	}
 	s.next = s.next.Add(catchUpInterval)

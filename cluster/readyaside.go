@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -67,10 +68,8 @@ func onlyWaitsForRoom(m *metadata.Image, topic string, p *metadata.PartitionInfo
 // takes effect only much later.
 func (r *readiness) awaitImage(ctx context.Context, index wire.Index) error {
 	for r.metadata.Image().Index() < index {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 20*time.Millisecond) {
 			return ctx.Err()
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 	return nil

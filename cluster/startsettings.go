@@ -6,6 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -35,10 +36,8 @@ func (n *Node) reportStartSettings(epoch wire.BrokerEpoch) {
 			m = n.metadata.Image()
 		}
 		for n.sendStartSettings(report) != nil {
-			select {
-			case <-n.run.ctx.Done():
+			if !backoff.Sleep(n.run.ctx, startSettingsBackoff) {
 				return
-			case <-time.After(startSettingsBackoff):
 			}
 		}
 	})

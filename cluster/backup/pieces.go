@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -31,10 +32,10 @@ func (l *leader) uploadPieces(ctx context.Context) {
 		l.dropTails(func(wire.TopicID) bool { return true })
 	}()
 	slots := make(chan struct{}, pieceWriters)
-	for sleep(ctx, min(lookInterval, l.interval)) {
+	for backoff.Sleep(ctx, min(lookInterval, l.interval)) {
 		due := l.candidates()
 		for _, p := range due {
-			sleep(ctx, min(l.spacing(), 12*l.spacing()/time.Duration(len(due))))
+			backoff.Sleep(ctx, min(l.spacing(), 12*l.spacing()/time.Duration(len(due))))
 			select {
 			case slots <- struct{}{}:
 			case <-ctx.Done():

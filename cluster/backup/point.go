@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -265,7 +266,7 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 			return nil, err
 		}
 		hasFailed := slices.ContainsFunc(a.brokers, func(p *participant) bool { return p.err != nil })
-		if a.reasons == nil && !hasFailed || !a.mayPass || try == maxHolds || !sleep(ctx, min(holdPause, c.interval/4)) {
+		if a.reasons == nil && !hasFailed || !a.mayPass || try == maxHolds || !backoff.Sleep(ctx, min(holdPause, c.interval/4)) {
 			break
 		}
 	}

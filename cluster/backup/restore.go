@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -164,7 +165,7 @@ func (r *Restore) persist(ctx context.Context, try func() error) error {
 			return fmt.Errorf("the restore has failed: %w. It goes on at the next start", err)
 		}
 		r.Log.Warn("could not read the bucket; the restore tries again", "error", err)
-		if !sleep(ctx, retryPause(err)) {
+		if !backoff.Sleep(ctx, retryPause(err)) {
 			return ctx.Err()
 		}
 	}
@@ -177,7 +178,7 @@ func (r *Restore) await(ctx context.Context, isDone func(*metadata.Image) bool, 
 			r.Log.Info(text)
 			logAt = time.Now().Add(3 * reportInterval)
 		}
-		if !sleep(ctx, restorePoll) {
+		if !backoff.Sleep(ctx, restorePoll) {
 			return ctx.Err()
 		}
 	}
@@ -186,7 +187,7 @@ func (r *Restore) await(ctx context.Context, isDone func(*metadata.Image) bool, 
 
 // control makes the steps of the controller while this node is that, until ctx ends.
 func (r *Restore) control(ctx context.Context, p *bucket.Point, content *Content) {
-	for ok := true; ok; ok = sleep(ctx, restorePoll) {
+	for ok := true; ok; ok = backoff.Sleep(ctx, restorePoll) {
 		if !r.Controller.IsActive() {
 			continue
 		}

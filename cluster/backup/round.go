@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
@@ -173,7 +174,7 @@ func (r *round) upload(ctx context.Context) (a response, err error) {
 	packer, rows := r.bucket.NewPacker(r.number), make([]bucket.Row, 0, len(r.copies))
 	packer.AfterPack = func(packs int) {
 		if packs <= maxSpacedPacks {
-			sleep(ctx, r.spacing)
+			backoff.Sleep(ctx, r.spacing)
 		}
 	}
 	for _, c := range slices.SortedFunc(slices.Values(r.copies), func(a, b *logCopy) int { return cmp.Compare(a.backlog, b.backlog) }) {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
@@ -61,7 +62,7 @@ func (c *controller) startSample(ctx context.Context, spawn func(func()), p *buc
 		defer c.checks.running.Unlock()
 		for c.check(ctx, b, id, p, rows) != nil {
 			isTooLate := time.Now().After(lastTryAt) || c.found.Load() != nil
-			if isTooLate || !sleep(ctx, recheckPause) || !c.Controller.IsActive() {
+			if isTooLate || !backoff.Sleep(ctx, recheckPause) || !c.Controller.IsActive() {
 				return
 			}
 		}

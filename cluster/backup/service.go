@@ -307,14 +307,3 @@ func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		return response{}, fmt.Errorf("this broker does not know the step %q of a backup", q.Step)
 	})
 }
-
-func sleep(ctx context.Context, d time.Duration) (goOn bool) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
-}

@@ -10,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -31,7 +32,7 @@ type election struct {
 // endTierWaits lets partitions serve whose leaders have their tiers, while this node is the controller. It does not
 // depend on points, which may fail for reasons that do not keep a leader from reading.
 func (s *Service) endTierWaits(ctx context.Context) {
-	for sleep(ctx, tierWaitPoll) {
+	for backoff.Sleep(ctx, tierWaitPoll) {
 		m := s.Controller.Image()
 		if s.Controller.IsActive() && s.askWaitingLeaders(ctx, m) {
 			continue
@@ -120,7 +121,7 @@ func (l *leader) regainTiers(ctx context.Context) {
 		}
 		_, open := l.tierWaits()
 		if len(open) > 0 && l.regainAll(ctx, open) != nil {
-			sleep(ctx, min(restoreRetryPause, l.interval))
+			backoff.Sleep(ctx, min(restoreRetryPause, l.interval))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -34,7 +35,7 @@ type topicControl struct {
 func (j *topicJob) control(ctx context.Context) {
 	c := &topicControl{topicJob: j, outcome: j.note.Outcome, hasGroups: !j.note.HasGroups}
 	var patience patience
-	for pause := time.Duration(0); sleep(ctx, pause); {
+	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {
 		if pause = restorePoll; !j.Controller.IsActive() {
 			continue
 		}

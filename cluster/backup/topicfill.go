@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/room"
@@ -208,7 +209,7 @@ func (j *topicJob) fill(ctx context.Context) {
 	}
 	for ; err != nil && ctx.Err() == nil && mayPass(err); logs, err = j.read(ctx) {
 		j.update(func(s *fillState) { s.Problem = err.Error() })
-		sleep(ctx, retryPause(err))
+		backoff.Sleep(ctx, retryPause(err))
 	}
 	if err == nil {
 		err = j.endTransactions(ctx, logs)

@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // AccountDir is where Kubernetes puts the token, the authority and the namespace of a pod.
@@ -72,7 +74,7 @@ func (a *API) get(ctx context.Context, path string) (o *object, err error) {
 		if o, err = a.getOnce(ctx, path); err == nil || try == apiTries {
 			return o, err
 		}
-		if sleep(ctx, time.Duration(try)*a.pause) != nil {
+		if !backoff.Sleep(ctx, time.Duration(try)*a.pause) {
 			return nil, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // retryPause is the time between two looks at something that is awaited.
@@ -45,22 +46,13 @@ func (s Set) CheckComplete(survey operate.Survey) error {
 	return survey.QuorumErr
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
-
 // Retry calls try until it returns nil or limit has passed, and returns its last error.
 func Retry(ctx context.Context, limit time.Duration, try func(context.Context) error) error {
 	for end := time.Now().Add(limit); ; {
 		once, cancel := context.WithTimeout(ctx, operate.RequestTimeout)
 		err := try(once)
 		cancel()
-		if err == nil || time.Now().After(end) || sleep(ctx, retryPause) != nil {
+		if err == nil || time.Now().After(end) || !backoff.Sleep(ctx, retryPause) {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -228,10 +229,7 @@ func (a *Agent) Shutdown(ctx context.Context, failure string) error {
 				cancel(errors.New("the controller does not answer"))
 				return
 			}
-			select {
-			case <-time.After(remaining):
-			case <-ctx.Done():
-			}
+			backoff.Sleep(ctx, remaining)
 		}
 	}()
 	return a.wait(ctx, "for other brokers to take over leadership", func() bool { return a.mu.lastResponse.ShouldShutdown })

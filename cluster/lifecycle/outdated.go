@@ -6,6 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -16,12 +17,7 @@ const outdatedInterval = 2 * time.Second
 // [control.DropOutdated]. It has its own goroutine, so that no election waits for these reports.
 func (l *Supervisor) dropOutdated(ctx context.Context) {
 	var settledIndex wire.Index // no follower was eligible at this index
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(outdatedInterval):
-		}
+	for backoff.Sleep(ctx, outdatedInterval) {
 		if m := l.opts.Quorum.Image(); m.Index() != settledIndex && !l.compareFollowers(ctx, m) {
 			settledIndex = m.Index()
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
@@ -120,10 +121,8 @@ func (l *Supervisor) watchReach(ctx context.Context) {
 		if m := l.opts.Quorum.Image(); checksReach(m) {
 			failedAt = l.callBrokers(ctx, m, failedAt, round%reachRounds == 0)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, reachPause) {
 			return
-		case <-time.After(reachPause):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -60,12 +61,7 @@ func (l *Supervisor) resign(sound []wire.BrokerID, why string) bool {
 // watchProgress gives up the office when a change of the metadata does not end, until ctx ends.
 func (l *Supervisor) watchProgress(ctx context.Context) {
 	defer l.stuckSince.Store(nil)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(progressInterval):
-		}
+	for backoff.Sleep(ctx, progressInterval) {
 		begin := l.opts.Now()
 		if l.makesProgress(ctx, stuckAfter) {
 			l.stuckSince.Store(nil)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const (
@@ -34,10 +35,8 @@ func (l *Supervisor) watchVitals(ctx context.Context) {
 		if last.IsAlert {
 			pause = alertVitalsPause
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -263,9 +264,7 @@ func (l *Supervisor) isCertainlyDead(ctx context.Context, b *metadata.BrokerInfo
 			return !lives
 		}
 		l.opts.Log.Debug("could not find out whether a broker is alive", "broker", b.Broker, "address", b.Internal, "error", err)
-		select {
-		case <-time.After(20 * time.Millisecond << try):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 20*time.Millisecond<<try) {
 			return false
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
@@ -45,10 +46,8 @@ func (l *Supervisor) awaitAgreedTime(ctx context.Context) {
 		if _, isAgreed := l.opts.AgreedTime(); isAgreed {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Second) {
 			return
-		case <-time.After(time.Second):
 		}
 	}
 }

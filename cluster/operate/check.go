@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // Checkup is the result of [Client.Check].
@@ -121,9 +122,7 @@ func (c *Client) settingsOfTopics(ctx context.Context, topics, settings []string
 			return out
 		}
 		topics = unknown
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retryPause) {
 			return out
 		}
 	}

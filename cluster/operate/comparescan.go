@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // maxDifferenceExamples is how many differences a comparison lists for a partition.
@@ -108,8 +110,8 @@ func (s *replicaScan) awaitCommonEnd(ctx context.Context) (int64, error) {
 				}
 				return 0, &replicaError{r, fmt.Errorf("it is behind: its high watermark is %d, and that of another replica is %d", r.high, high)}
 			}
-			if err := pause(ctx, replicaPollInterval); err != nil {
-				return 0, err
+			if !backoff.Sleep(ctx, replicaPollInterval) {
+				return 0, ctx.Err()
 			}
 			if err := r.refresh(ctx); err != nil {
 				return 0, err

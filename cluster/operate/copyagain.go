@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // ReplicaCopy names a replica that [Client.CopyAgain] replaces by a copy of another one.
@@ -215,8 +216,8 @@ func (r *copyRun) awaitDropped(ctx context.Context) error {
 		default:
 			return refuse("the broker has not deleted its replica within %s", maxOutage)
 		}
-		if err := pause(ctx, retryPause); err != nil {
-			return err
+		if !backoff.Sleep(ctx, retryPause) {
+			return ctx.Err()
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // HangingTransaction is a transaction that is open in a partition although no coordinator knows of
@@ -67,9 +68,7 @@ func (c *Client) FindHanging(ctx context.Context, partitions kadm.TopicsSet, lea
 	if err != nil || len(first.Transactions) == 0 {
 		return first, err
 	}
-	select {
-	case <-time.After(recheckPause):
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, recheckPause) {
 		return HangingSearch{}, WrapError("find hanging transactions", ctx.Err())
 	}
 	suspects := kadm.TopicsSet{}

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // ShareGroupBlocked is the kind of problem of a share group that cannot write its dead letters, or
@@ -69,9 +69,7 @@ func (c *Client) listShareGroups(ctx context.Context, broker int32) (*kmsg.ListG
 		if err != nil || response.ErrorCode != kerr.CoordinatorLoadInProgress.Code || attempt == maxAttempts {
 			return response, err
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retryPause) {
 			return response, nil
 		}
 	}

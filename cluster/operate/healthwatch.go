@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 var errSetAside = errors.New("a broker was set aside")
@@ -25,10 +26,8 @@ func (c *Client) watchAside(ctx context.Context, s Survey) (watched context.Cont
 		asked++
 		go func() {
 			for {
-				select {
-				case <-watched.Done():
+				if !backoff.Sleep(watched, time.Second) {
 					return
-				case <-time.After(time.Second):
 				}
 				// The end of the watch must not cancel a request, which would close a shared connection.
 				if c.knowsOtherAside(ctx, b.ID, s.notes) {

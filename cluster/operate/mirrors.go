@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 var mirrorCall = admincall.Mirror[MirrorRequest, MirrorResponse]()
@@ -120,9 +121,7 @@ func (c *Client) switchMirror(ctx context.Context, q MirrorRequest, o CutOverOpt
 		if o.OnWait != nil {
 			o.OnWait(s.Waiting)
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retryPause) {
 			return s, refuse("%s: %w", s.Waiting[0], ctx.Err())
 		}
 	}

@@ -8,12 +8,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // ReplicaDir is the log directory in which a broker is to keep its replica of a partition.
@@ -120,10 +120,7 @@ func (c *Client) AwaitReplicaDirs(ctx context.Context, list []ReplicaDir) error 
 				return err
 			}
 		}
-		select {
-		case <-time.After(checkInterval):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, checkInterval)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // moveRun carries out a list of moves, some at a time, and waits for them.
@@ -70,10 +71,7 @@ func (r *moveRun) completeAll(ctx context.Context) error {
 			r.reportedAt = time.Now()
 			r.report(r.progress(ctx))
 		}
-		select {
-		case <-time.After(checkInterval):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, checkInterval)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const (
@@ -60,8 +62,8 @@ func (b brokerReplica) fetch(ctx context.Context, offset int64, maxBytes int32) 
 		}
 		// A client that is over its quota gets no records, although the replica has some.
 		if response.ThrottleMillis > 0 && (answer == nil || answer.ErrorCode == 0 && len(answer.RecordBatches) == 0) {
-			if err := pause(ctx, time.Duration(response.ThrottleMillis)*time.Millisecond); err != nil {
-				return nil, err
+			if !backoff.Sleep(ctx, time.Duration(response.ThrottleMillis)*time.Millisecond) {
+				return nil, ctx.Err()
 			}
 			continue
 		}
@@ -93,16 +95,6 @@ func (b brokerReplica) logStart(ctx context.Context) (int64, error) {
 	}
 	answer := response.Topics[0].Partitions[0]
 	return answer.Offset, kerr.ErrorForCode(answer.ErrorCode)
-}
-
-// pause waits for d, or returns the error of ctx if that ends first.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // replicaReader reads the records of one replica as a read_committed consumer does. It holds the
@@ -153,8 +145,8 @@ func (r *replicaReader) request(ctx context.Context, offset int64, maxBytes int3
 		if time.Now().After(deadline) {
 			return nil, 0, &replicaError{r, WrapError(fmt.Sprintf("fetch offset %d", offset), err)}
 		}
-		if err := pause(ctx, replicaPollInterval); err != nil {
-			return nil, 0, err
+		if !backoff.Sleep(ctx, replicaPollInterval) {
+			return nil, 0, ctx.Err()
 		}
 	}
 }
@@ -218,8 +210,8 @@ func (r *replicaReader) fill(ctx context.Context, end int64) error {
 		case time.Now().After(deadline):
 			return &replicaError{r, fmt.Errorf("it returns no records at offset %d", offset)}
 		}
-		if err := pause(ctx, replicaPollInterval); err != nil {
-			return err
+		if !backoff.Sleep(ctx, replicaPollInterval) {
+			return ctx.Err()
 		}
 	}
 }

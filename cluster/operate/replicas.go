@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // TopicPartition names a partition.
@@ -152,9 +153,7 @@ func (c *Client) PartitionStates(ctx context.Context) (PartitionStates, error) {
 		if err == nil || errors.As(err, &code) && !code.Retriable || time.Now().After(end) {
 			return out, err
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retryPause) {
 			return out, err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // ShareRecords counts the records of a share group by their state. Only kraftgo reports them.
@@ -110,7 +111,7 @@ func (c *Client) fetchShareOffsets(ctx context.Context, groups ...string) map[st
 			}
 		}
 		groups = slices.DeleteFunc(slices.Clone(groups), func(name string) bool { return !kerr.IsRetriable(out[name].err) })
-		if len(groups) > 0 && (time.Now().After(deadline) || pause(ctx, retryPause) != nil) {
+		if len(groups) > 0 && (time.Now().After(deadline) || !backoff.Sleep(ctx, retryPause)) {
 			break
 		}
 	}
@@ -169,7 +170,7 @@ func (c *Client) describeShareGroup(ctx context.Context, group string) (message 
 			message, err = *cmp.Or(response.Groups[0].ErrorMessage, new("")), kerr.ErrorForCode(response.Groups[0].ErrorCode)
 		}
 		// A new cluster has no coordinator until the first request for one has created its topic.
-		if !kerr.IsRetriable(err) || time.Now().After(deadline) || pause(ctx, retryPause) != nil {
+		if !kerr.IsRetriable(err) || time.Now().After(deadline) || !backoff.Sleep(ctx, retryPause) {
 			return message, err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // TransactionState is the state of a transactional id at its coordinator.
@@ -270,9 +271,7 @@ func (c *Client) describeTransactions(ctx context.Context, ids []string) (map[st
 		if !errors.As(err, &shards) || !errors.Is(shards.Errs[0].Err, kerr.CoordinatorNotAvailable) || time.Now().After(end) {
 			return nil, c.WrapTransactionError(ctx, "describe transactions", strings.Join(ids[:min(len(ids), 1)], ""), err)
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retryPause) {
 			return nil, WrapError("describe transactions", err)
 		}
 	}
@@ -319,9 +318,7 @@ func (c *Client) WaitForCommit(ctx context.Context, id string) error {
 		if err != nil || described[id].State != TransactionPrepareCommit {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 	}
@@ -357,9 +354,7 @@ func (c *Client) AbortTransaction(ctx context.Context, id string) error {
 		if !errors.Is(err, kerr.ConcurrentTransactions) {
 			return WrapError(doing, err)
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retryPause) {
 			return refuse("%s: the abort has begun, and is not complete yet. 'kraftgo txn describe %s' shows in which partitions the transaction has not ended yet", doing, escape.Argument(id))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/settings"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -61,10 +62,8 @@ func (p *Placement) EvenOutDirectories(ctx context.Context) {
 	worker := p.opts.Duties.Start(ctx, duty.Balancing, "between log directories")
 	for wait := time.Second; ; {
 		worker.Expect(wait)
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		m := p.opts.Image()
 		s := live.In(p.opts.Settings, m).Controller.Balancer

@@ -23,6 +23,7 @@ import (
 	store "github.com/kraftgo/kraftgo/coordinator/registry"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -208,9 +209,7 @@ func (s *Service) askLeader(ctx context.Context, r Request, changes bool, patien
 		if !mayRepeat || time.Since(begin) >= patience {
 			return response
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retryPause) {
 			return response
 		}
 	}

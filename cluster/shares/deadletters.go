@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -120,7 +121,7 @@ func (w *letterWriter) backOff() bool {
 	d := max(min(25*time.Millisecond<<min(w.failures, 10), maxLetterPause), min(time.Duration(w.failures), 20)*w.took)
 	w.took = 0
 	w.worker.Expect(d)
-	return pause(w.s.ctx, d)
+	return backoff.Sleep(w.s.ctx, d)
 }
 
 // letterTopic returns the topic with a name, if it may get dead letters. The group's members need no right

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -74,7 +75,7 @@ func (s *Service) look(ctx context.Context, list []lookup, timeout time.Duration
 			}
 		})
 		missing = slices.DeleteFunc(missing, func(i int) bool { return out[i].Code == wire.ErrNone })
-		if len(missing) == 0 || !repeats || !pause(ctx, wait) {
+		if len(missing) == 0 || !repeats || !backoff.Sleep(ctx, wait) {
 			return out
 		}
 	}

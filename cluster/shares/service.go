@@ -140,18 +140,6 @@ func (s *Service) followMetadata() {
 	}
 }
 
-// pause waits, and reports whether the context is still alive.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // timeOfDay returns the cluster's time.
 func (s *Service) timeOfDay() time.Time {
 	now, _ := s.opts.AgreedTime()

@@ -7,6 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -43,7 +44,7 @@ func (s *Service) storeAll(g *group) {
 			wait = 0
 		} else {
 			wait = min(2*wait+5*time.Millisecond, maxStorePause)
-			pause(s.ctx, wait)
+			backoff.Sleep(s.ctx, wait)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // A disk is measured every roomInterval, or every shortInterval if less than four reserves are free.
@@ -51,7 +52,7 @@ func wantedFree(capacity, percent int64) int64 {
 
 // watchRoom measures the disks until ctx ends.
 func (s *Service) watchRoom(ctx context.Context) {
-	for wait := roomInterval; sleep(ctx, wait); {
+	for wait := roomInterval; backoff.Sleep(ctx, wait); {
 		wait = s.measureRoom()
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/tier"
@@ -90,7 +91,7 @@ func (s *Service) Run(ctx context.Context) {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	s.worker = s.opts.Duties.Start(ctx, duty.Tiering, "")
-	for wait, isWatching := time.Duration(0), false; sleep(ctx, wait); {
+	for wait, isWatching := time.Duration(0), false; backoff.Sleep(ctx, wait); {
 		s.worker.Expect(stepLimit)
 		s.reportReads()
 		if s.findReplicas(); len(s.states) == 0 {
@@ -213,15 +214,4 @@ func (s *Service) readRows(ctx context.Context) (err error) {
 		}
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) (goOn bool) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -109,9 +110,7 @@ func (a *alterer) run(ctx context.Context) {
 		pause = min(max(2*pause, 20*time.Millisecond), time.Second)
 		a.log.Info("could not change in-sync replicas; retrying", "partitions", len(list), "error", err)
 		a.putBack(partitions, list)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
@@ -134,9 +135,6 @@ func (m *Manager) askAboutCuts(ctx context.Context, judge func(context.Context, 
 					"partition", partitions[i].Name, "committed", cuts[i].Committed)
 			}
 		}
-		select {
-		case <-time.After(cutPause):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, cutPause)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication/burst"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -117,7 +118,7 @@ func (r *reporter) run() {
 		// The leader may have rejected a report because it does not have the newest metadata yet.
 		// The pause gives the leader time to get the metadata before the reports are sent again.
 		if lost {
-			if pause = r.nextPause(pause); !sleep(ctx, pause) {
+			if pause = r.nextPause(pause); !backoff.Sleep(ctx, pause) {
 				return
 			}
 		}
@@ -142,7 +143,7 @@ func (r *reporter) run() {
 		for p := range pending {
 			r.reportLater(p) // if it follows another leader by then, this reporter skips it
 		}
-		if pause = r.nextPause(pause); !sleep(ctx, pause) {
+		if pause = r.nextPause(pause); !backoff.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -151,14 +152,4 @@ func (r *reporter) run() {
 // nextPause returns the pause after another failure.
 func (r *reporter) nextPause(pause time.Duration) time.Duration {
 	return min(max(2*pause, 5*time.Millisecond), r.owner.limits().Backoff)
-}
-
-// sleep waits for d. It returns false if ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const (
@@ -44,10 +46,8 @@ func transfer[T any](ctx context.Context, b *Bucket, read func() (T, error)) (re
 		if isAnswered || ctx.Err() != nil || !b.retry(err, n) {
 			return result, err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return result, errors.Join(err, ctx.Err())
-		case <-time.After(pause):
 		}
 		pause = min(2*pause, maxRetryPause)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -282,10 +283,7 @@ func (m *mender) verify(r *replica, s *suspicion) {
 	portionEnd := time.Now()
 	v, more, err := r.log.VerifySegment(s.at, func(int) error {
 		if m.d.options.Schedule == nil {
-			select {
-			case <-time.After(min(time.Since(portionEnd), maxPortionPause)): // clients have half of the disk's time
-			case <-m.ctx.Done():
-			}
+			backoff.Sleep(m.ctx, min(time.Since(portionEnd), maxPortionPause)) // clients have half of the disk's time
 		}
 		portionEnd = time.Now()
 		return m.ctx.Err()

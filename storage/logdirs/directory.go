@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -270,7 +270,7 @@ func (x *directory) takeOffline(ctx context.Context, reason error) {
 	}
 	s.mu.Unlock()
 	for ctx.Err() == nil && !x.report(ctx, newlyOffline) {
-		wait(ctx, s.options.RetryInterval)
+		backoff.Sleep(ctx, s.options.RetryInterval)
 	}
 	x.close()
 }
@@ -316,7 +316,7 @@ func (x *directory) close() {
 func (x *directory) reopen(ctx context.Context) {
 	s := x.set
 	for ctx.Err() == nil {
-		wait(ctx, s.options.RetryInterval)
+		backoff.Sleep(ctx, s.options.RetryInterval)
 		s.mu.RLock()
 		wasFull := storage.IsFull(x.reason)
 		s.mu.RUnlock()
@@ -356,16 +356,6 @@ func (s *Set) putOnline(x *directory) {
 		if at == x || at == nil && (isComplete || x.disk.Log(key) != nil) {
 			delete(s.offline, key)
 		}
-	}
-}
-
-// wait waits for a time, or until ctx ends.
-func wait(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // changeKind is something that the console can change. The parameters of its URL name what is changed.
@@ -306,10 +307,7 @@ func applyChange(v *visit) {
 		return
 	}
 	// The next page may ask a broker that learns of the change a moment later.
-	select {
-	case <-time.After(200 * time.Millisecond):
-	case <-ctx.Done():
-	}
+	backoff.Sleep(ctx, 200*time.Millisecond)
 	next, _ := url.Parse(c.next) // the console has made it
 	redirect(v.w, v.r, changeParams(next, "done", v.results.add(&change{Command: c.Command, Done: c.Done, DoneLink: c.DoneLink}, len(c.Command))))
 }

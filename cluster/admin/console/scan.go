@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -183,10 +184,7 @@ func (sc *scanner) readResponse(ctx context.Context, response *kmsg.FetchRespons
 		}
 	}
 	if !hasProgress {
-		select {
-		case <-time.After(emptyAnswerPause):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, emptyAnswerPause)
 	}
 	return nil
 }

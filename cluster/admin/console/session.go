@@ -18,6 +18,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const (
@@ -139,10 +140,8 @@ func (core *sessionCore) run() {
 		all.list = slices.DeleteFunc(all.list, func(o *sessionCore) bool { return o == core })
 	}()
 	for rest := sampleInterval; ; {
-		select {
-		case <-core.ctx.Done():
+		if !backoff.Sleep(core.ctx, rest) {
 			return
-		case <-time.After(rest):
 		}
 		begin := time.Now()
 		if s := core.expire(begin); s != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const settingsHint = "One NAME=VALUE on each line. Times and sizes may have units, as in retention.ms=7d."
@@ -90,10 +91,7 @@ func (s *session) awaitTopic(ctx context.Context, name string) {
 		if m, err := s.metadata(ctx, name); err != nil || !errors.Is(m.Topics[name].Err, kerr.UnknownTopicOrPartition) {
 			return
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, 100*time.Millisecond)
 	}
 }
 

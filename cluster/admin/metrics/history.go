@@ -10,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -50,9 +51,7 @@ func (m *Metrics) RecordHistory(ctx context.Context) {
 			all, _ := m.lags()
 			lags = largestLags(all)
 		}
-		select {
-		case <-time.After(time.Until(time.Now().Truncate(sampleInterval).Add(sampleInterval))):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Until(time.Now().Truncate(sampleInterval).Add(sampleInterval))) {
 			return
 		}
 	}

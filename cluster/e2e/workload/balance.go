@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // unbalance puts all partitions on the same brokers with the same leader, and leaves the rest to the
@@ -30,7 +32,7 @@ func unbalance(ctx context.Context, w *Workload, random *rand.Rand) error {
 	if err := errors.Join(err, w.enableBalancer(ctx, true), w.assign(ctx, plan)); err != nil {
 		return err
 	}
-	pause(w.operators.ctx, milliseconds(random, 2000, 9000)) // it stands still while an operator moves partitions
+	backoff.Sleep(w.operators.ctx, milliseconds(random, 2000, 9000)) // it stands still while an operator moves partitions
 	return nil
 }
 

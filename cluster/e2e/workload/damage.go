@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -79,7 +80,7 @@ func (w *Workload) remainingFlips() (remaining []*flip) {
 
 // watchFlips notes when damaged batches are gone, until ctx ends.
 func (w *Workload) watchFlips(ctx context.Context) {
-	for pause(ctx, 300*time.Millisecond) {
+	for backoff.Sleep(ctx, 300*time.Millisecond) {
 		w.remainingFlips()
 	}
 }
@@ -155,7 +156,7 @@ func flipAndElect(ctx context.Context, w *Workload, random *rand.Rand) error {
 		return err
 	}
 	_, start := w.committedRange(ctx, replica.partition)
-	pause(w.operators.ctx, milliseconds(random, 1500, 4000))
+	backoff.Sleep(w.operators.ctx, milliseconds(random, 1500, 4000))
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	_, stable := w.committedRange(ctx, replica.partition)

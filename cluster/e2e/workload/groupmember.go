@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const (
@@ -48,7 +50,7 @@ type ownedPartition struct {
 func (c groupClient) runGroupMembers(ctx context.Context, random *rand.Rand, group string) {
 	for ctx.Err() == nil {
 		m := &groupMember{groupClient: c, random: random, group: group, isClassic: group == classicGroup || group == mixedGroup && random.IntN(4) == 0, seed: random.IntN(len(c.seeds))}
-		for end := time.Now().Add(milliseconds(random, 5000, 30000)); time.Now().Before(end) && pause(ctx, milliseconds(random, 200, 900)); {
+		for end := time.Now().Add(milliseconds(random, 5000, 30000)); time.Now().Before(end) && backoff.Sleep(ctx, milliseconds(random, 200, 900)); {
 			m.step(ctx)
 		}
 		if m.id != "" && (random.IntN(6) > 0 || c.membersLeave.Load() || ctx.Err() != nil) {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // groups is the model of committed offsets. Each group has an offset for one partition, and only
@@ -70,7 +72,7 @@ func (w *Workload) possibleOffsets(group string) []int64 {
 // offsets, until ctx ends. It changes only the newest groups, so the state of older ones must last.
 func (w *Workload) runGroups(ctx context.Context, random *rand.Rand) {
 	name := func(step, window int) string { return fmt.Sprint("workload-", max(0, step/4-random.IntN(window))) }
-	for step := 0; pause(ctx, milliseconds(random, 100, 600)); step++ {
+	for step := 0; backoff.Sleep(ctx, milliseconds(random, 100, 600)); step++ {
 		bounded, cancel := context.WithTimeout(ctx, requestTimeout)
 		w.changeGroup(bounded, name(step, 5), pick(random, []int64{int64(step), int64(step), noOffset}))
 		_ = w.checkOffset(bounded, name(step, 20)) // the coordinator may be unavailable

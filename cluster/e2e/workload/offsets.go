@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // groupClient sends the requests of groups to seed brokers. A client of Kafka would follow the metadata,
@@ -99,7 +101,7 @@ func groupsOfSeed(seed int) []string {
 
 // commitAtSeed commits offsets of the groups of a seed broker, until ctx ends.
 func (c groupClient) commitAtSeed(ctx context.Context, random *rand.Rand, seed int) {
-	for step := int64(0); pause(ctx, milliseconds(random, 200, 700)); step++ {
+	for step := int64(0); backoff.Sleep(ctx, milliseconds(random, 200, 700)); step++ {
 		request := kmsg.NewPtrOffsetCommitRequest()
 		request.Group = groupsOfSeed(seed)[step%2]
 		c.commitAt(ctx, seed, request, 0, step)
@@ -114,7 +116,7 @@ func (c groupClient) fetchAtSeed(ctx context.Context, random *rand.Rand, seed in
 			others = slices.Concat(others, groupsOfSeed(i))
 		}
 	}
-	for pause(ctx, milliseconds(random, 200, 700)) {
+	for backoff.Sleep(ctx, milliseconds(random, 200, 700)) {
 		c.fetchAt(ctx, seed, random.IntN(2) == 0, pick(random, [][]string{others, others, MemberGroups})...)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // operations are what an operator does, by name. Each returns nil if it was acknowledged. Its
@@ -36,7 +38,7 @@ var errNotPossible = errors.New("the operation is not possible now")
 
 // runOperator makes random operations until ctx ends.
 func (w *Workload) runOperator(ctx context.Context, random *rand.Rand) {
-	for len(w.options.Operations) > 0 && pause(ctx, milliseconds(random, 100, 900)) {
+	for len(w.options.Operations) > 0 && backoff.Sleep(ctx, milliseconds(random, 100, 900)) {
 		name := pick(random, w.options.Operations)
 		bounded, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		if operations[name](bounded, w, random) == nil {
@@ -137,7 +139,7 @@ func drain(ctx context.Context, w *Workload, random *rand.Rand) error {
 		return errNotPossible
 	}
 	err = w.assign(ctx, away)
-	pause(w.operators.ctx, milliseconds(random, 1500, 5000))
+	backoff.Sleep(w.operators.ctx, milliseconds(random, 1500, 5000))
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	return errors.Join(err, w.assign(ctx, back))

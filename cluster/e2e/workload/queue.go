@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const (
@@ -123,7 +124,7 @@ func (w *Workload) writeJobs(ctx context.Context, random *rand.Rand) {
 		return
 	}
 	defer c.Close()
-	for n := 0; pause(ctx, milliseconds(random, 100, 700)); {
+	for n := 0; backoff.Sleep(ctx, milliseconds(random, 100, 700)); {
 		partition := random.Int32N(jobsPartitions)
 		for range 1 + random.IntN(8) {
 			n++

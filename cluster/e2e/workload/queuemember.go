@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // The first four actions are those of the protocol.
@@ -55,7 +57,7 @@ func (w *Workload) runMembers(ctx context.Context, random *rand.Rand) {
 			return
 		}
 		m := &queueMember{Workload: w, id: fmt.Sprint("m", random.Uint32()), random: random, client: c, sessions: map[int32]*shareSession{}}
-		for end := time.Now().Add(milliseconds(random, 3000, 15000)); time.Now().Before(end) && pause(ctx, milliseconds(random, 50, 500)); {
+		for end := time.Now().Add(milliseconds(random, 3000, 15000)); time.Now().Before(end) && backoff.Sleep(ctx, milliseconds(random, 50, 500)); {
 			m.work(ctx)
 		}
 		for _, s := range m.sessions {

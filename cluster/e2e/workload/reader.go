@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // view is what a read_committed consumer has got from one replica, in one or more fetches.
@@ -25,7 +27,7 @@ type view struct {
 
 // runReader reads and checks all replicas of the i-th broker again and again, until ctx ends.
 func (w *Workload) runReader(ctx context.Context, i int) {
-	for pause(ctx, w.options.CheckPause) {
+	for backoff.Sleep(ctx, w.options.CheckPause) {
 		w.checkBroker(ctx, w.brokers()[i])
 	}
 }

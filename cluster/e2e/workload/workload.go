@@ -222,15 +222,6 @@ func (w *Workload) report(r rule, subject any, format string, args ...any) {
 	}
 }
 
-// pause waits for d, and reports whether ctx is still live then.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
 // retry calls try until it returns nil. If the patience ends first, it returns the last error.
 func retry(patience time.Duration, try func(ctx context.Context) error) error {
 	for end := time.Now().Add(patience); ; <-time.After(300 * time.Millisecond) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // writer is a producer that makes one step after the other. After an error it goes on with a new
@@ -58,7 +60,7 @@ const transactionTimeout = 4 * time.Second
 // run makes steps until ctx ends.
 func (x *writer) run(ctx context.Context, random *rand.Rand) {
 	x.random = random
-	for generation := 0; pause(ctx, 100*time.Millisecond); {
+	for generation := 0; backoff.Sleep(ctx, 100*time.Millisecond); {
 		options := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.StopProducerOnDataLossDetected()}
 		if random.IntN(4) > 0 {
 			options = append(options, kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -80,7 +82,7 @@ func (x *writer) run(ctx context.Context, random *rand.Rand) {
 			x.report(ruleRecovers, x.name, "could not create a client: %v", err)
 			return
 		}
-		for err == nil && pause(ctx, milliseconds(random, 0, 2*x.meanPauseMs)) {
+		for err == nil && backoff.Sleep(ctx, milliseconds(random, 0, 2*x.meanPauseMs)) {
 			err = x.runStep()
 		}
 		x.producer.Close()
@@ -172,7 +174,7 @@ func (x *writer) transact(ctx context.Context, hasOffset bool, names ...partitio
 		err = x.commitInTransaction(ctx, t)
 	}
 	// A transaction that stays open for a while spans segments, and other writers' records.
-	if err == nil && !x.isQuick && x.random.IntN(3) == 0 && pause(ctx, milliseconds(x.random, 0, 700)) {
+	if err == nil && !x.isQuick && x.random.IntN(3) == 0 && backoff.Sleep(ctx, milliseconds(x.random, 0, 700)) {
 		err = x.produce(ctx, t, pick(x.random, names))
 	}
 	if err == nil && !x.isQuick && x.random.IntN(60) == 0 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/disk"
 )
 
@@ -84,10 +85,8 @@ func (l *DeletionLog) Run(ctx context.Context) {
 		if left := l.write(deletionLinesPerSecond); left > 0 {
 			l.wakeUp()
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Second) {
 			return
-		case <-time.After(time.Second):
 		}
 	}
 }

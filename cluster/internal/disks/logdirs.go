@@ -24,6 +24,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
@@ -306,10 +307,7 @@ func (d *Directories) ReportMissing(replicas []wire.TopicIDPartition) error {
 			return err
 		}
 		d.opts.Log.Warn("could not report missing replicas to the controller; trying again", "error", err)
-		select {
-		case <-time.After(time.Second):
-		case <-d.opts.Context.Done():
-		}
+		backoff.Sleep(d.opts.Context, time.Second)
 	}
 }
 

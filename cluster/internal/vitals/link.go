@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -40,10 +41,8 @@ func (m *Meter) RunLink(ctx context.Context, self wire.BrokerID, image func() *m
 	for lane := range control.Lanes {
 		running.Go(func() {
 			for pause := calmPause; ; pause = m.measureTrip(ctx, neighborOf(image(), self), lane, ping) {
-				select {
-				case <-ctx.Done():
+				if !backoff.Sleep(ctx, pause) {
 					return
-				case <-time.After(pause):
 				}
 			}
 		})

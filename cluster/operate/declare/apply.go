@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // Apply makes the changes of a plan, and sets their status. It ends after the first request in which
@@ -94,7 +95,7 @@ func (c *Client) sendBatch(ctx context.Context, batch []*Change, validateOnly bo
 			results[change] = answers[i]
 		}
 		rest = slices.DeleteFunc(slices.Clone(rest), func(c *Change) bool { return !errors.Is(results[c], kerr.ThrottlingQuotaExceeded) })
-		if len(rest) == 0 || pause(ctx) != nil {
+		if len(rest) == 0 || !backoff.Sleep(ctx, retryPause) {
 			break
 		}
 	}

@@ -62,16 +62,6 @@ func answerError(doing string, code int16, message *string) error {
 	return operate.WrapAnswer(doing, kerr.ErrorForCode(code), text)
 }
 
-// pause waits for retryPause, or until ctx ends.
-func pause(ctx context.Context) error {
-	select {
-	case <-time.After(retryPause):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // lookUp returns the topics with some names, or all that the client may see if names is nil, and
 // the ids of the live brokers. It bypasses the cache of the client library, and creates no topic.
 func (c *Client) lookUp(ctx context.Context, names []string) (topics kadm.TopicDetails, brokers []int32, _ error) {

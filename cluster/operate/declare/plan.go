@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // Options say what a plan may do.
@@ -53,7 +54,7 @@ func (c *Client) Plan(ctx context.Context, want *State, o Options) (*Plan, error
 			return p.plan, nil
 		case !errors.Is(err, errStale):
 			return nil, err
-		case time.Now().After(deadline) || pause(ctx) != nil:
+		case time.Now().After(deadline) || !backoff.Sleep(ctx, retryPause):
 			return nil, operate.WrapError("compare the topics", err)
 		}
 	}

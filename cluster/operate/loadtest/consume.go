@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // Consume reads the topic from its start to the end that it has when Consume is called, and
@@ -109,9 +110,7 @@ func (l *Load) offsets(ctx context.Context) (starts, ends map[int32]int64, err e
 		if !isNew || time.Since(begun) > creationTimeout {
 			return starts, ends, err
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return nil, nil, ctx.Err()
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // Load says what a measurement does.
@@ -206,10 +208,7 @@ func (s *sendSchedule) next(ctx context.Context, i int64) (partition int32, due 
 	global := i*int64(s.load.Clients) + int64(s.client)
 	due = s.begun.Add(time.Duration(float64(global) / s.load.Rate * float64(time.Second)))
 	if wait := time.Until(due); wait > 0 {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, wait)
 	}
 	return int32(global % int64(s.load.Partitions)), due, ctx.Err() == nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -103,9 +104,7 @@ func (s *Security) RenewCertificate() {
 	worker := s.opts.Duties.Start(s.opts.Context, duty.Certificate, "")
 	for pause := certificateCheckInterval; ; {
 		worker.Expect(pause)
-		select {
-		case <-time.After(pause):
-		case <-s.opts.Context.Done():
+		if !backoff.Sleep(s.opts.Context, pause) {
 			return
 		}
 		pause = certificateCheckInterval

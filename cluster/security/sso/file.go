@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // File is the path of a file with an access token alone, as Kafka's clients read it. Beside it are
@@ -134,9 +135,7 @@ func (f File) withLock(ctx context.Context, do func() error) error {
 		} else if isLocked {
 			return do()
 		}
-		select {
-		case <-time.After(lockPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, lockPause) {
 			return fmt.Errorf("another command is renewing the login; try again: %w", ctx.Err())
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/lobby"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -132,9 +133,7 @@ func Assemble(ctx context.Context, o AssemblyOptions) (member string, err error)
 			o.Log.Info("waiting for a cluster to join, or for enough nodes to found a new one; the seeds must name all nodes of a new cluster", attributes...)
 			loggedAt = time.Now()
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return "", ctx.Err()
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // Seeds are the gossip addresses of other nodes that a node is started with. The node asks them for
@@ -97,9 +98,7 @@ func (s *Seeds) FindCluster(ctx context.Context) (cluster string, err error) {
 			s.Log.Info("no seed responds; trying again", "seeds", strings.Join(s.Addresses, ", "), "error", errors.Join(errs...))
 			logged = time.Now()
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return "", fmt.Errorf("stopped before a seed answered: %w", errors.Join(errs...))
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
@@ -121,10 +122,8 @@ func bringTopicBack(c *cli.Context, begin func(*operate.Client, context.Context,
 func followRestore(c *cli.Context, s *connection.Session, r backupstatus.TopicRestore) (backupstatus.TopicRestore, error) {
 	begin := time.Now()
 	for reportAt, answeredAt := begin.Add(3*time.Second), begin; r.State == backupstatus.Running; {
-		select {
-		case <-c.Context.Done():
+		if !backoff.Sleep(c.Context, 200*time.Millisecond) {
 			return r, exit.Refuse("the cluster goes on with topic %s: 'kraftgo bucket status' shows how far it is, and --cancel ends that", r.Topic)
-		case <-time.After(200 * time.Millisecond):
 		}
 		ctx, cancel := context.WithTimeout(c.Context, operate.RequestTimeout)
 		now, err := s.Cluster.TopicRestore(ctx, r.ID)

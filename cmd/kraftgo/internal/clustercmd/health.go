@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const healthHelp = `Example:
@@ -180,9 +181,7 @@ func followHealth(ctx context.Context, c *cli.Context, report func(healthReport)
 		if !report(newHealthReport(health)) {
 			return nil
 		}
-		select {
-		case <-time.After(healthInterval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, healthInterval) {
 			return nil
 		}
 	}

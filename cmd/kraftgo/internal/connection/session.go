@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const (
@@ -198,9 +199,7 @@ func confirmNoController(ctx context.Context, options []kgo.Opt) error {
 		if time.Since(begin) > electionPatience {
 			return err
 		}
-		select {
-		case <-time.After(500 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 500*time.Millisecond) {
 			return nil
 		}
 	}

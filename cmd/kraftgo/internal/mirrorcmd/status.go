@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const mirrorStatusHelp = `Example:
@@ -145,10 +146,7 @@ func watchMirrors(c *cli.Context, s *connection.Session) error {
 			}
 		}
 		last = data
-		select {
-		case <-time.After(mirrorWatchInterval):
-		case <-c.Context.Done():
-		}
+		backoff.Sleep(c.Context, mirrorWatchInterval)
 	}
 }
 

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // newConsumer returns a client, and the function that closes it. If the coordinator of its group does
@@ -42,10 +42,8 @@ func (r *consumeRun) newConsumer(c *cli.Context, group string, options []kgo.Opt
 // explainJoin waits for explainAfter. If the run has got nothing from its group by then, and the
 // coordinator tells why, it prints that and returns true.
 func (r *consumeRun) explainJoin(ctx context.Context, c *cli.Context, client *kgo.Client, group string) bool {
-	select {
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, explainAfter) {
 		return false
-	case <-time.After(explainAfter):
 	}
 	if r.assigned.Load() {
 		return false

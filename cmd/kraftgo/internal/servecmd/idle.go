@@ -18,6 +18,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // runUnlessIdle is 'kraftgo run'. While the file of --idle-file exists, it leaves the data directory
@@ -62,10 +63,7 @@ func stayIdle(c *cli.Context, name string) (isStopped bool, err error) {
 
 func awaitRemoval(ctx context.Context, name string) {
 	for ctx.Err() == nil && mayExist(name) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(probeInterval):
-		}
+		backoff.Sleep(ctx, probeInterval)
 	}
 }
 

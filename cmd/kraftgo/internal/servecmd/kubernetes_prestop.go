@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kubernetes"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const (
@@ -28,17 +29,11 @@ func prestop(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	pause := func(d time.Duration) {
-		select {
-		case <-c.Context.Done():
-		case <-time.After(d):
-		}
-	}
-	for end := time.Now().Add(c.Duration("wait")); c.Context.Err() == nil; pause(probeInterval) {
+	for end := time.Now().Add(c.Duration("wait")); c.Context.Err() == nil; backoff.Sleep(c.Context, probeInterval) {
 		shortage := p.ask(c.Context, "/readyz")
 		switch {
 		case shortage == nil, p.ask(c.Context, "/readyz?scope=aside") == nil:
-			pause(stopPause)
+			backoff.Sleep(c.Context, stopPause)
 			return nil
 		case p.waitForYes(c.Context, "/readyz?scope=node", min(notServingLimit, time.Until(end))) != nil:
 			return nil

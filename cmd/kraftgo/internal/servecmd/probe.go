@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 const probeHelp = `Example:
@@ -121,10 +122,8 @@ func (p prober) waitForYes(ctx context.Context, path string, limit time.Duration
 		if err == nil || time.Until(end) < probeInterval {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, probeInterval) {
 			return err
-		case <-time.After(probeInterval):
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // clientSettings returns the settings from a tool's flags, and from Java's options in the environment.
@@ -81,10 +82,8 @@ func repeat(ctx context.Context, limit time.Duration, try func() (isDone bool)) 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for !try() {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 200*time.Millisecond) {
 			return
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }
