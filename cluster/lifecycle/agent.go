@@ -269,7 +269,7 @@ func (a *Agent) update(f func()) {
 
 // minRetryInterval is the pause before the next heartbeat if that should follow soon, for example
 // while the broker waits to be unfenced. After a failure, the next pause is twice the last one, up
-// to the heartbeat interval or 500 ms, whichever is shorter.
+// to the heartbeat interval or 500 ms, whichever is shorter, less the jitter.
 const minRetryInterval = 20 * time.Millisecond
 
 func (a *Agent) run(ctx context.Context) {
@@ -288,7 +288,7 @@ func (a *Agent) run(ctx context.Context) {
 		case err == nil:
 			wait = minRetryInterval
 		default:
-			wait = min(max(2*wait, minRetryInterval), a.opts.HeartbeatInterval, 500*time.Millisecond)
+			wait = backoff.Next(wait, minRetryInterval, min(a.opts.HeartbeatInterval, 500*time.Millisecond))
 			if time.Since(loggedAt) > 3*time.Second {
 				a.opts.Log.Info("could not reach the controller; retrying", "error", err)
 				loggedAt = time.Now()

@@ -41,7 +41,7 @@ func (r *resignations) add(now time.Time) {
 		r.pause = 0
 	}
 	r.last = now
-	r.pause = min(max(2*r.pause, firstResignationPause), maxResignationPause)
+	r.pause = backoff.Double(r.pause, firstResignationPause, maxResignationPause)
 }
 
 // resign hands the office to one of the sound brokers, and reports whether it has.

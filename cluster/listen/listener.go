@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
 	"github.com/kraftgo/kraftgo/replication/burst"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // Listener accepts client connections on one address.
@@ -66,7 +67,7 @@ func (s *Listener) countLocked() int { return len(s.mu.conns) + len(s.mu.arrival
 
 func (s *Listener) accept() {
 	defer s.running.Done()
-	backoff := time.Duration(0)
+	pause := time.Duration(0)
 	for {
 		c, err := s.net.Accept()
 		if err != nil {
@@ -75,15 +76,15 @@ func (s *Listener) accept() {
 			}
 			// Most likely the process is out of file descriptors, and will close some.
 			s.opts.Log.Error("accept failed", "listener", s.opts.Name, "error", err)
-			backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
+			pause = backoff.Double(pause, 5*time.Millisecond, time.Second)
 			select {
-			case <-time.After(backoff):
+			case <-time.After(pause):
 				continue
 			case <-s.stop:
 				return
 			}
 		}
-		backoff = 0
+		pause = 0
 		// Further clients wait in the kernel's queue meanwhile.
 		if wait := s.opts.Limiter.scheduleAdmission(time.Now()); wait > 0 {
 			select {

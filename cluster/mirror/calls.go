@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -135,7 +136,7 @@ func (s *Service) ServeBroker(ctx context.Context, request []byte) ([]byte, erro
 	if q.Kind == callConfirm && f != nil {
 		f.verifyAgain(q.Topics)
 	}
-	for deadline, pause := time.Now().Add(callWait), holdPause; ; pause = min(2*pause, 10*holdPause) {
+	for deadline, pause := time.Now().Add(callWait), holdPause; ; pause = backoff.Double(pause, holdPause, 10*holdPause) {
 		a, isDone := s.describe(&q, f)
 		if isDone || time.Now().After(deadline) || !sleep(ctx, pause, nil) {
 			return json.Marshal(a)

@@ -313,7 +313,7 @@ func newTransactionDescription(a kadm.DescribedTransaction, now time.Time) Trans
 // commit succeeds earlier: as soon as the coordinator has decided it. The error is that of ctx if
 // ctx ends first.
 func (c *Client) WaitForCommit(ctx context.Context, id string) error {
-	for pause := time.Millisecond; ; pause = min(2*pause, retryPause) {
+	for pause := time.Millisecond; ; pause = backoff.Next(pause, 0, retryPause) {
 		described, err := c.describeTransactions(ctx, []string{id})
 		if err != nil || described[id].State != TransactionPrepareCommit {
 			return err

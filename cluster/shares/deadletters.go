@@ -38,6 +38,7 @@ type letterWriter struct {
 	from     wire.Offset
 	omission omission
 	failures int
+	pause    time.Duration // after the last failure
 	worker   *duty.Worker
 	took     time.Duration // to build letters, since the last pause or success
 }
@@ -73,7 +74,7 @@ func (w *letterWriter) handle(c *groupSettings, err error) bool {
 	switch {
 	case err == nil:
 		if w.from == 0 {
-			w.failures, w.took = 0, 0
+			w.failures, w.pause, w.took = 0, 0, 0
 			w.worker.Report("", nil)
 		}
 		return true
@@ -118,7 +119,8 @@ func (q *queue) stepAndStore(c *groupSettings, f func()) bool {
 // backOff waits after a failure. A batch that takes long to decompress must not keep a processor and the
 // memory for that busy.
 func (w *letterWriter) backOff() bool {
-	d := max(min(25*time.Millisecond<<min(w.failures, 10), maxLetterPause), min(time.Duration(w.failures), 20)*w.took)
+	w.pause = backoff.Double(w.pause, 50*time.Millisecond, maxLetterPause) // no jitter: failures are counted
+	d := max(w.pause, min(time.Duration(w.failures), 20)*w.took)
 	w.took = 0
 	w.worker.Expect(d)
 	return backoff.Sleep(w.s.ctx, d)

@@ -62,7 +62,7 @@ func (s *Service) look(ctx context.Context, list []lookup, timeout time.Duration
 	for i := range list {
 		out[i].Code, missing[i] = wire.ErrLeaderNotAvailable, i
 	}
-	for wait := 2 * time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
+	for wait := 2 * time.Millisecond; ; wait = backoff.Next(wait, 0, 100*time.Millisecond) {
 		forEachLeader(s.opts.Image(), missing, func(i int) wire.TopicIDPartition { return list[i].Partition }, func(leader wire.BrokerID, led []int) {
 			c := &call{}
 			for _, i := range led {

@@ -43,7 +43,7 @@ func (s *Service) storeAll(g *group) {
 		if s.storeOnce(g, queues) {
 			wait = 0
 		} else {
-			wait = min(2*wait+5*time.Millisecond, maxStorePause)
+			wait = backoff.Next(wait, 5*time.Millisecond, maxStorePause)
 			backoff.Sleep(s.ctx, wait)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // MaxLoadWait is how long a shard may load its state before the waiting requests are refused. Most
@@ -43,7 +44,7 @@ func (s *Shard) load() bool {
 		case <-s.stopped:
 		case <-time.After(pause):
 		}
-		pause = min(2*pause, maxSettlePoll)
+		pause = backoff.Double(pause, minSettlePoll, maxSettlePoll)
 	}
 	return false
 }

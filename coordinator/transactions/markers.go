@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 	"github.com/kraftgo/kraftgo/wire/mutant"
@@ -32,7 +33,7 @@ type marker struct {
 	*txn.Markers
 	partition        wire.TopicPartition
 	coordinatorEpoch int32
-	attempts         int
+	pause            time.Duration               // before the last retry
 	hasCaughtUp      bool                        // the metadata is known to be newer than the transaction
 	onWritten        func([]wire.TopicPartition) // is called once for this partition, unless isStopped returns true before
 	isStopped        func() bool                 // returns true when this broker does not coordinate the transaction any more
@@ -125,9 +126,9 @@ const (
 func (w *markerWriter) sendLater(list []*marker) {
 	byPause := map[time.Duration][]*marker{}
 	for _, m := range list {
-		pause := min(minRetryPause<<min(m.attempts, 10), maxRetryPause)
-		m.attempts++
-		byPause[pause] = append(byPause[pause], m)
+		// No jitter: markers with the same pause share a timer and a request.
+		m.pause = backoff.Double(m.pause, minRetryPause, maxRetryPause)
+		byPause[m.pause] = append(byPause[m.pause], m)
 	}
 	for pause, list := range byPause {
 		time.AfterFunc(pause, func() { w.send(list) })

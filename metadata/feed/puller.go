@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -111,7 +112,7 @@ func (p *Puller) run(ctx context.Context) {
 		timer := time.NewTimer(pause)
 		select {
 		case <-timer.C:
-			pause = min(2*pause, 16*p.opts.Retry)
+			pause = backoff.Next(pause, p.opts.Retry, 16*p.opts.Retry)
 		case <-p.wake:
 			pause = p.opts.Retry
 		case <-ctx.Done():
@@ -171,7 +172,8 @@ func (p *Puller) waitForBetter(ctx context.Context, s Source) bool {
 	for {
 		pause := p.opts.Wait
 		if all := p.opts.Sources(); len(all) > 0 && all[0] != s {
-			pause, p.probeInterval = p.probeInterval, min(2*p.probeInterval, p.opts.Wait)
+			pause = p.probeInterval
+			p.probeInterval = backoff.Next(pause, p.opts.Retry, p.opts.Wait)
 		}
 		timer := time.NewTimer(pause)
 		select {

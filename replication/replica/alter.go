@@ -107,7 +107,7 @@ func (a *alterer) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		pause = min(max(2*pause, 20*time.Millisecond), time.Second)
+		pause = backoff.Next(pause, 20*time.Millisecond, time.Second)
 		a.log.Info("could not change in-sync replicas; retrying", "partitions", len(list), "error", err)
 		a.putBack(partitions, list)
 		if !backoff.Sleep(ctx, pause) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -162,7 +163,7 @@ func (f *fetcher) run() {
 			f.backoff = 0
 			continue
 		}
-		f.backoff = min(max(2*f.backoff, 10*time.Millisecond), f.owner.limits().Backoff)
+		f.backoff = backoff.Next(f.backoff, 10*time.Millisecond, f.owner.limits().Backoff)
 		if time.Since(f.lastLogged) > 5*time.Second {
 			f.lastLogged = time.Now()
 			f.owner.log.Info("could not reach a partition leader; retrying", "leader", f.leader, "error", err)
@@ -257,7 +258,7 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 		}
 		if s.partition.AwaitsSync() {
 			f.removeFromSession(key, s)
-			s.backoff = min(max(2*s.backoff, 2*time.Millisecond), maxSyncPoll)
+			s.backoff = backoff.Double(s.backoff, 2*time.Millisecond, maxSyncPoll)
 			s.retryAt, untilDue = now.Add(s.backoff), min(untilDue, s.backoff)
 			continue
 		}
@@ -407,7 +408,8 @@ func (f *fetcher) handlePartition(now time.Time, key wire.TopicIDPartition, a *m
 		}
 	case kind == replication.Retry, kind == replication.Wait:
 		f.owner.log.Debug("partition leader refused a fetch; retrying", "partition", s.partition.Name, "leader", f.leader, "code", a.ErrorCode.String())
-		s.backoff = min(max(2*s.backoff, 2*time.Millisecond), f.owner.limits().Backoff)
+		// No jitter: partitions that were refused together are retried in one request.
+		s.backoff = backoff.Double(s.backoff, 2*time.Millisecond, f.owner.limits().Backoff)
 	case kind == replication.ClearLog && response.Source != nil:
 		f.owner.log.Info("emptied the log to copy it again: the partition leader has removed tombstones or markers that it lacks", "partition", s.partition.Name, "leader", f.leader,
 			"fetched_from", s.request.Offset, "removed_below", response.Source.RemovedBelow)

@@ -151,5 +151,5 @@ func (r *reporter) run() {
 
 // nextPause returns the pause after another failure.
 func (r *reporter) nextPause(pause time.Duration) time.Duration {
-	return min(max(2*pause, 5*time.Millisecond), r.owner.limits().Backoff)
+	return backoff.Next(pause, 5*time.Millisecond, r.owner.limits().Backoff)
 }

@@ -49,6 +49,6 @@ func transfer[T any](ctx context.Context, b *Bucket, read func() (T, error)) (re
 		if !backoff.Sleep(ctx, pause) {
 			return result, errors.Join(err, ctx.Err())
 		}
-		pause = min(2*pause, maxRetryPause)
+		pause = backoff.Double(pause, firstRetryPause, maxRetryPause) // no jitter: Retry counts the attempts
 	}
 }

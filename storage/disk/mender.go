@@ -52,6 +52,7 @@ type suspicion struct {
 	end                 wire.Offset     // of the segment; 0: it was not checked yet
 	err                 error           // of the last attempt to repair the segment
 	failures            int             // attempts that have failed in a row
+	pause               time.Duration   // after the last of them
 	reported            bool            // OnDamage was called
 	due                 time.Time
 }
@@ -316,7 +317,8 @@ func (m *mender) retryLater(s *suspicion, err error) {
 	if errors.Is(err, storage.ErrNotSealed) {
 		s.due = m.d.options.Now().Add(notSealedRetryPause)
 	} else {
-		s.due = m.d.options.Now().Add(min(time.Second<<min(s.failures, 16), maxRepairRetryPause))
+		s.pause = backoff.Double(s.pause, time.Second, maxRepairRetryPause) // no jitter: failures are counted
+		s.due = m.d.options.Now().Add(s.pause)
 		s.failures++
 	}
 	mustReport := !s.reported && (s.failures >= failuresToReport || errors.Is(err, ErrNoCopy))

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // shortage is about the file descriptors of the process, which all file systems share.
@@ -46,7 +48,7 @@ func AwaitDescriptor(open func() error) error {
 	defer shortage.waiting.Add(-1)
 	for pause := time.Duration(0); lacksDescriptor(err) && callShortageHandlers(); err = open() {
 		time.Sleep(pause)
-		pause = min(2*pause+time.Millisecond, maxDescriptorPause)
+		pause = backoff.Double(pause, time.Millisecond, maxDescriptorPause)
 	}
 	return err
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
@@ -131,9 +132,9 @@ func (k *keySet) close() {
 // missing. After a fetch that failed, it tries again with a growing pause.
 func (k *keySet) run(ctx context.Context) {
 	defer close(k.done)
-	wait, backoff := k.refreshInterval, k.retryBackoff
+	wait, retryWait := k.refreshInterval, k.retryBackoff
 	if keys := k.keys.Load(); keys == nil || len(*keys) == 0 {
-		wait, backoff = backoff, 2*backoff
+		wait, retryWait = retryWait, 2*retryWait
 	}
 	last := time.Now()
 	for {
@@ -153,13 +154,14 @@ func (k *keySet) run(ctx context.Context) {
 		err := k.load(ctx)
 		last = time.Now()
 		if err == nil {
-			wait, backoff = k.refreshInterval, k.retryBackoff
+			wait, retryWait = k.refreshInterval, k.retryBackoff
 			continue
 		}
 		if ctx.Err() == nil {
 			k.warn(err)
 		}
-		wait, backoff = backoff, min(2*backoff, k.maxRetryBackoff)
+		wait = retryWait
+		retryWait = backoff.Double(retryWait, 0, k.maxRetryBackoff) // no jitter: the settings limit the rate
 	}
 }
 

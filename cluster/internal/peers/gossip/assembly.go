@@ -112,7 +112,7 @@ func Assemble(ctx context.Context, o AssemblyOptions) (member string, err error)
 	}
 	var loggedAt time.Time
 	start := time.Now()
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	for wait := 50 * time.Millisecond; ; wait = backoff.Next(wait, 0, time.Second) {
 		member, others, faults := a.surveySeeds(ctx)
 		for _, err := range faults {
 			if Permanent(err) {

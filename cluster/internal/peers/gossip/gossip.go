@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -251,7 +252,7 @@ func (g *Gossip) joinAbsent() {
 			wait = g.opts.RejoinInterval
 		case g.list.NumMembers() <= 1:
 			if n, err := g.list.Join(absent); n == 0 {
-				wait = min(2*wait, max(g.opts.RejoinInterval/4, 50*time.Millisecond))
+				wait = backoff.Next(wait, 0, max(g.opts.RejoinInterval/4, 50*time.Millisecond))
 				if time.Since(loggedAt) > 5*time.Second {
 					g.diagnose(absent, err)
 					loggedAt = time.Now()

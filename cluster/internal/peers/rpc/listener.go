@@ -17,6 +17,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/lobby"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -266,7 +267,7 @@ func (s *Listener) Close() error {
 
 func (s *Listener) accept() {
 	defer s.running.Done()
-	backoff := time.Duration(0)
+	pause := time.Duration(0)
 	for {
 		c, err := s.net.Accept()
 		if err != nil {
@@ -274,15 +275,15 @@ func (s *Listener) accept() {
 				return
 			}
 			s.opts.Log.Error("accept failed", "listener", "internal", "error", err)
-			backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
+			pause = backoff.Double(pause, 5*time.Millisecond, time.Second)
 			select {
-			case <-time.After(backoff):
+			case <-time.After(pause):
 				continue
 			case <-s.stop:
 				return
 			}
 		}
-		backoff = 0
+		pause = 0
 		guest := s.lobby.Enter(c)
 		if guest == nil {
 			continue
