@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
+	"github.com/kraftgo/kraftgo/wire/message"
 )
 
 // Handler serves requests.
@@ -25,6 +26,7 @@ type Conn struct {
 	listener    *Listener
 	number      uint64
 	net         net.Conn
+	accepted    net.Conn        // net without this listener's TLS
 	plainSocket syscall.RawConn // the TCP socket, to read and write; nil: the connection encrypts
 	socket      syscall.RawConn // the TCP socket, also below TLS; nil: not a TCP connection
 	done        chan struct{}   // closed when the connection is closed
@@ -81,6 +83,7 @@ type Conn struct {
 		// client has hung up. Requests that have arrived must still be served, so sweep closes the
 		// connection only if the socket has no unread bytes either.
 		isReaderThrottled bool
+		isUsed            bool // a request other than ApiVersions was read
 		writerStarted     bool // the writer goroutine was started
 		isClosing         bool // no more requests are taken; the connection closes when the queue is empty
 	}
@@ -217,6 +220,9 @@ func (c *Conn) readRequests() error {
 		}
 		c.mu.queue = append(c.mu.queue, r)
 		c.mu.isHandling = true
+		if r.Header.Key != message.KeyAPIVersions {
+			c.mu.isUsed = true
+		}
 		c.mu.Unlock()
 		r.beginTimes()
 		if c.authentication == nil || !c.authentication.Handle(r) {
@@ -334,6 +340,7 @@ func (c *Conn) close() {
 		return
 	}
 	close(c.done)
+	isUsed := c.mu.isUsed
 	c.mu.queueShrunk.Broadcast()
 	var drop []*Request
 	if !c.mu.isWriting {
@@ -342,6 +349,11 @@ func (c *Conn) close() {
 	c.mu.Unlock()
 	for _, r := range drop {
 		r.free()
+	}
+	// franz-go takes an EOF on a new connection for missing TLS or SASL, and fails the request. After
+	// a reset it retries. A used connection is not reset, since that would discard unsent responses.
+	if !isUsed && c.listener.isStopping() {
+		reset(c.accepted)
 	}
 	c.cancel()
 	if c.tls != nil && (c.writeBegunAt.Load() != 0 || !c.canWrite()) {

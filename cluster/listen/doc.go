@@ -52,7 +52,8 @@
 //     processors work on those, the addresses take turns, and clients that have gone are skipped;
 //   - Close is called: no further request is read, those that were read are answered, and then the
 //     connections close. If the context that was passed to Close ends before that, the connections
-//     close without the remaining responses.
+//     close without the remaining responses. A connection that has had no request but ApiVersions
+//     is reset, so that its client retries.
 //
 // A listener can use TLS ([Options.TLS]) and authenticate its clients ([Options.Authenticate]). If
 // it authenticates them, every request is first passed to the connection's [Authentication], which

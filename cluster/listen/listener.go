@@ -107,7 +107,7 @@ func (s *Listener) AdmitEncrypted(c net.Conn) { s.admit(c, false) }
 // admit starts to serve a connection. It closes the connection instead if there are too many, or if
 // the listener is closed.
 func (s *Listener) admit(n net.Conn, usesTLS bool) {
-	c := &Conn{listener: s, number: lastConnNumber.Add(1), net: n, done: make(chan struct{}), wake: make(chan struct{}, 1)}
+	c := &Conn{listener: s, number: lastConnNumber.Add(1), net: n, accepted: n, done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.session, c.endSession = c.ctx, c.cancel
 	if s.opts.Authenticate != nil {
@@ -132,8 +132,9 @@ func (s *Listener) admit(n net.Conn, usesTLS bool) {
 		s.mu.Unlock()
 		s.warnOfLimit("connection refused", n.RemoteAddr(), reason)
 		c.cancel()
-		if introduced, ok := n.(*introducedConn); ok {
-			reset(introduced.Conn) // its first bytes were read, so Close would send no reset
+		// Close sends no reset if the first bytes were read. Conn.close says why a shutdown needs one.
+		if _, wasRead := n.(*introducedConn); wasRead || s.isStopping() {
+			reset(n)
 		}
 		n.Close()
 		return
@@ -263,6 +264,13 @@ func (s *Listener) StopAccepting() error {
 		return err
 	}
 	return nil
+}
+
+// isStopping reports whether StopAccepting was called.
+func (s *Listener) isStopping() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.closed
 }
 
 // Abort closes the listener and all connections at once. Requests in work get no response.

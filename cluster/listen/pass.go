@@ -40,6 +40,9 @@ func pass(ctx context.Context, client, broker net.Conn, grace time.Duration) {
 // reset closes a connection as if its port were closed. A client then tries again. If its connection just
 // ended during the TLS handshake, franz-go would take that for a broker without TLS, and give up.
 func reset(c net.Conn) {
+	if introduced, ok := c.(*introducedConn); ok {
+		c = introduced.Conn
+	}
 	if tcp, ok := c.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // fails only if it is closed
 	}
