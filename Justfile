@@ -246,14 +246,6 @@ bench-idle *ARGS: build
 bench-growth *ARGS: build
     go run ./cmd/bench growth -kraftgo bin/kraftgo {{ARGS}}
 
-# the rates of users who write and read as fast as their quotas allow (needs Java and Maven)
-bench-quotas *ARGS: build
-    go run ./cmd/bench quotas -kraftgo bin/kraftgo {{ARGS}}
-
-# rebalances, idle members, commits and takeovers of consumer groups (needs Java and Maven)
-bench-groups *ARGS: build
-    go run ./cmd/bench groups -kraftgo bin/kraftgo {{ARGS}}
-
 # share groups: rate and CPU, the pause after a broker's death, ten times the groups and records in flight (needs Java and Maven)
 bench-shares *ARGS: build
     go run ./cmd/bench shares -kraftgo bin/kraftgo {{ARGS}}
@@ -262,11 +254,6 @@ bench-shares *ARGS: build
 bench-streams JOINS="5":
     cluster/e2e/clients/install streams44 tools
     STREAMS_JOINS={{JOINS}} KRAFTGO_CLIENTS=streams44,tools go test ./cluster/e2e -count 1 -run TestStreamsGroupJoinBesideKafka -v -timeout 60m
-
-# a mirror from Kafka beside MirrorMaker 2, with 10,000 idle partitions, and its cut-over (needs Java and Maven)
-bench-mirror *ARGS: build
-    cluster/e2e/clients/install connect
-    go run ./cmd/bench mirror -kraftgo bin/kraftgo {{ARGS}}
 
 # reads of tiered records from a slow bucket and beside Kafka's plugin; start and failover with 0.5 and 5 GB (needs Java and Maven)
 bench-tiering *ARGS: build
@@ -280,14 +267,6 @@ bench-backup *ARGS: build
 # the schema registry with 100,000 schemas, and what the validation of a record costs
 bench-schemas *ARGS: build
     go run ./cmd/bench schemas -kraftgo bin/kraftgo {{ARGS}}
-
-# what 10,000 clients cost that push their metrics
-bench-clients *ARGS: build
-    go run ./cmd/bench clients -kraftgo bin/kraftgo {{ARGS}}
-
-# the console with 10,000 topics and groups and a topic of 2 GB, and what it costs while it is not opened
-bench-console *ARGS: build
-    go run ./cmd/bench console -kraftgo bin/kraftgo {{ARGS}}
 
 # pictures of all pages of the console in bin/screenshots, and the one of the README (needs Chromium)
 screenshots SECONDS="300":

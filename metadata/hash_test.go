@@ -69,18 +69,3 @@ func TestHashArithmeticAndText(t *testing.T) {
 		}
 	})
 }
-
-// BenchmarkApplyPartitions measures a command that creates a topic with 10,000 partitions.
-func BenchmarkApplyPartitions(b *testing.B) {
-	const n = 10_000
-	topic := wire.UUID{1}
-	c := Command{Term: 1, Records: []Record{&TopicRecord{Name: "t", ID: topic}}}
-	for i := range n {
-		c.Records = append(c.Records, &PartitionRecord{Topic: topic, Partition: wire.Partition(i), Replicas: []wire.BrokerID{1, 2, 3}, ISR: []wire.BrokerID{1, 2, 3}, Leader: 1})
-	}
-	for b.Loop() {
-		if _, err := NewState().Apply(1, 1, c); err != nil {
-			b.Fatal(err)
-		}
-	}
-}

@@ -431,3 +431,15 @@ func printLogs(dir string) error {
 	}
 	return err
 }
+
+// printPairs prints a row for each figure. The indexes of runs are the side, the pair and the figure.
+func printPairs(rows []string, runs [2][][]float64) {
+	for figure, row := range rows {
+		var ours, others, ratios []float64
+		for pair := range runs[0] {
+			a, b := runs[0][pair][figure], runs[1][pair][figure]
+			ours, others, ratios = append(ours, a), append(others, b), append(ratios, a/b)
+		}
+		fmt.Printf("| %s | %s | %s | %s |\n", row, formatSpread(ours), formatSpread(others), formatSpread(ratios))
+	}
+}

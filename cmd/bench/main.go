@@ -23,16 +23,10 @@
 //	bench flood [-loads A,B]     careless clients against three small nodes: memory, health, and what other clients see
 //	bench idle [-partitions N]   CPU and memory of clusters that hold partitions to which nothing is written
 //	bench growth                 how long one node takes with more and more topics, offsets, groups and members
-//	bench quotas                 the rates of users who write and read as fast as their quotas allow
-//	bench compaction             how long the brokers take to compact a log, and what that costs producers
-//	bench transactions           how many transactions producers complete, and when consumers get them
-//	bench groups                 rebalances, idle members, commits, and the takeover of a coordinator
 //	bench shares                 share groups: rate and CPU, the pause after a broker's death, and what groups and records in flight cost
-//	bench mirror                 a mirror from Kafka beside MirrorMaker 2: rate, CPU and delay; many idle partitions; a cut-over
 //	bench backup                 what a backup costs producers; the rate and memory of a backup and a restore
 //	bench tiering                reads of tiered records, also beside Kafka; start and failover with many
 //	bench schemas                lookups, registrations and failover of the schema registry; the cost of validating records
-//	bench overhead               CPU for a record, beside a loop that only checks, appends and answers (bench bare-loop)
 //	bench footprint              start-up times, idle memory and binary size of kraftgo
 //
 // The commands e2e and acks do not wait for a response before they send the next record (open
@@ -62,13 +56,13 @@ import (
 
 func main() {
 	commands := map[string]func([]string) error{
-		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand, "quotas": quotasCommand, "compaction": compactionCommand, "transactions": transactionsCommand, "groups": groupsCommand,
-		"shares": sharesCommand, "overhead": overheadCommand, "console": consoleCommand, "mirror": mirrorCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand, "clients": clientsCommand, "bare-loop": bareLoopCommand,
+		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand,
+		"shares": sharesCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand,
 		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "sick": sickCommand, "flood": floodCommand,
 		"libraries": librariesCommand, "franz-go": franzCommand, "headline": headlineCommand, "perf-test": perfTestCommand, "transact": transactCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|libraries|sick|flood|footprint|idle|growth|quotas|compaction|transactions|groups|shares|overhead|console|mirror|backup|tiering|schemas|clients [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|libraries|sick|flood|footprint|idle|growth|shares|backup|tiering|schemas [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

@@ -62,3 +62,12 @@ func (a *systemTimer) wait(d time.Duration) bool {
 		return errno != syscall.EAGAIN && errno != syscall.EINTR
 	}) == nil
 }
+
+// retryFor calls f every millisecond until it succeeds, and returns its last error after the limit.
+func retryFor(limit time.Duration, f func() error) error {
+	for end := time.Now().Add(limit); ; pause(time.Millisecond) {
+		if err := f(); err == nil || time.Now().After(end) {
+			return err
+		}
+	}
+}

@@ -3,10 +3,12 @@ package main
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,4 +61,18 @@ func (l *rawConn) request(q kmsg.Request, a kmsg.Response) error {
 	}
 	a.SetVersion(q.GetVersion())
 	return a.ReadFrom(body)
+}
+
+// inLoops calls loop on n goroutines, each with its number and a connection of its own.
+func inLoops(addr string, n int, loop func(i int, c *rawConn) error) error {
+	errs := make([]error, n)
+	var running sync.WaitGroup
+	for i := range n {
+		c, err := dialRaw(addr)
+		if errs[i] = err; err == nil {
+			running.Go(func() { errs[i] = errors.Join(loop(i, c), c.conn.Close()) })
+		}
+	}
+	running.Wait()
+	return cmp.Or(errs...)
 }

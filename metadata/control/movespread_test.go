@@ -20,12 +20,7 @@ type randomCluster struct {
 
 // newCluster returns equal brokers with topics of a number of partitions, whose sizes differ by three
 // orders of magnitude. Each partition has three replicas on neighbouring brokers.
-func newCluster(seed uint64, old, added, racks, topics, partitions int) randomCluster {
-	return newClusterWithStride(seed, old, added, racks, topics, partitions, 1)
-}
-
-// With stride 3, also the replicas of a topic with few partitions are even.
-func newClusterWithStride(seed uint64, old, added, racks, topics, partitions, stride int) (c randomCluster) {
+func newCluster(seed uint64, old, added, racks, topics, partitions int) (c randomCluster) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	for i := range old + added {
 		c.brokers = append(c.brokers, BrokerInPlan{Broker: wire.BrokerID(i + 1), Rack: fmt.Sprint(i % racks), Usable: true})
@@ -36,7 +31,7 @@ func newClusterWithStride(seed uint64, old, added, racks, topics, partitions, st
 			q := PartitionInPlan{Topic: fmt.Sprint("t", topic), Partition: wire.Partition(i), Bytes: int64(size * (0.5 + random.Float64()))}
 			q.Rate = q.Bytes / 1000
 			for k := range 3 {
-				q.Replicas = append(q.Replicas, wire.BrokerID((first+stride*i+k)%old+1))
+				q.Replicas = append(q.Replicas, wire.BrokerID((first+i+k)%old+1))
 			}
 			c.partitions = append(c.partitions, q)
 		}
@@ -256,31 +251,5 @@ func TestSpreadExaminesEachReplicaAFewTimes(t *testing.T) {
 				t.Errorf("%d racks, %d replicas: %d were examined, want %d to %d", racks, n, p.examined, n/10, 10*n)
 			}
 		}
-	}
-}
-
-// BenchmarkPlan plans for 200,000 partitions on 100 brokers in 5 racks, to which 20 are added.
-func BenchmarkPlan(b *testing.B) {
-	for _, shape := range []struct {
-		name                     string
-		partitions, stride, rack int // rack: how many neighbours share one
-	}{{"1 per topic", 1, 3, 1}, {"4 per topic", 4, 3, 1}, {"50 per topic", 50, 3, 1}, {"one topic", 200_000, 3, 1}, {"small uneven topics", 4, 1, 1}, {"large uneven topics", 50, 1, 1}, {"all racks wrong", 50, 3, 24}} {
-		c := newClusterWithStride(1, 100, 20, 5, 200_000/shape.partitions, shape.partitions, shape.stride)
-		for i := range c.brokers {
-			c.brokers[i].Rack = fmt.Sprint(i / shape.rack % 5)
-		}
-		b.Run(shape.name, func(b *testing.B) {
-			for b.Loop() {
-				plan, copied, needed := PlanMoves(c.brokers, c.partitions, allGoals), int64(0), int64(0)
-				for _, m := range plan.Moves {
-					copied += m.BytesToCopy
-				}
-				for _, l := range plan.Brokers {
-					needed += max(0, l.Target.Bytes-l.Before.Bytes)
-				}
-				b.ReportMetric(float64(len(plan.Moves)), "moves")
-				b.ReportMetric(float64(copied)/float64(needed), "copied/needed")
-			}
-		})
 	}
 }

@@ -220,17 +220,6 @@ func TestHostileSchemasAreJudgedOrRefused(t *testing.T) {
 	schematest.CheckError(t, "defaults that double", err, "checking its defaults takes too many steps")
 }
 
-func BenchmarkHostileSchemas(b *testing.B) {
-	for _, p := range hostilePairs() {
-		b.Run(p.name, func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				p.judge(b)
-			}
-		})
-	}
-}
-
 // Both printed forms parse again, print the same, and mean the same.
 func FuzzParse(f *testing.F) {
 	for seed := range uint64(100) {

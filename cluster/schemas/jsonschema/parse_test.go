@@ -223,17 +223,6 @@ func TestHostileSchemasAreJudgedOrRefused(t *testing.T) {
 	}
 }
 
-func BenchmarkHostileSchemas(b *testing.B) {
-	for _, p := range hostilePairs() {
-		b.Run(p.name, func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				p.judge(b)
-			}
-		})
-	}
-}
-
 // Both printed forms parse again and print the same.
 func FuzzParse(f *testing.F) {
 	for seed := range uint64(50) {

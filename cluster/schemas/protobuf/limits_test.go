@@ -130,18 +130,6 @@ func TestCostlySchemasAreRefused(t *testing.T) {
 	}
 }
 
-// This also shows what the largest schemas cost that are accepted.
-func BenchmarkHostileSchemas(b *testing.B) {
-	for _, h := range hostileSchemas() {
-		b.Run(h.name, func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				h.judge(b)
-			}
-		})
-	}
-}
-
 func TestMemoryBytesIsNearWhatSchemasHold(t *testing.T) {
 	held := func() int {
 		var stats runtime.MemStats

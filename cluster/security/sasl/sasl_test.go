@@ -417,21 +417,3 @@ func TestSettingsAreChecked(t *testing.T) {
 		}
 	}
 }
-
-// BenchmarkPlain compares two passwords: a right one, which is remembered, and a wrong one, from
-// which keys are derived each time.
-func BenchmarkPlain(b *testing.B) {
-	m, err := New(Plain, func(string) string { return "" }, Sources{Credential: credentials("bob", "bob-secret")})
-	if err != nil {
-		b.Fatal(err)
-	}
-	for _, password := range []string{"bob-secret", "wrong"} {
-		b.Run(password, func(b *testing.B) {
-			for b.Loop() {
-				if _, done, _ := m.Start(context.Background()).Next([]byte("\x00bob\x00" + password)); done != (password == "bob-secret") {
-					b.Fatal("want only bob-secret accepted")
-				}
-			}
-		})
-	}
-}

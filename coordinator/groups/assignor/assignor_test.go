@@ -130,17 +130,3 @@ func TestUniformPrefersTheRackOfAReplica(t *testing.T) {
 		}
 	}
 }
-
-func BenchmarkAJoin(b *testing.B) {
-	for _, name := range []string{"uniform", "range"} {
-		b.Run(name, func(b *testing.B) {
-			topics, members := newTopics(5000, 5000), slices.Repeat([]Member{{Topics: []int{0, 1}}}, 1000)
-			for i, list := range ByName(name)(topics, members[1:]) {
-				members[i+1].Has = list
-			}
-			for b.Loop() {
-				ByName(name)(topics, members)
-			}
-		})
-	}
-}

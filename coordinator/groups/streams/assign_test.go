@@ -123,23 +123,3 @@ func TestANewMemberTakesOnlyItsShareOfEachSubtopology(t *testing.T) {
 		t.Errorf("the new member has %v tasks of the subtopologies, want two of each", taken)
 	}
 }
-
-// BenchmarkRebalance measures a member that joins ten others and leaves again, with one standby for each task.
-func BenchmarkRebalance(b *testing.B) {
-	for _, tasks := range []int{100, 1000, 10_000, 100_000} {
-		b.Run(fmt.Sprint(tasks, "_tasks"), func(b *testing.B) {
-			a := newApp(b, 2, tasks/4, tasks/4, tasks/4, tasks/4)
-			a.store, a.step.Standbys = nil, 1
-			for i := range 10 {
-				a.start(string(rune('a'+i)), -1)
-			}
-			a.settle()
-			for b.Loop() {
-				a.start("z", -1)
-				a.settle()
-				a.stop("z")
-				a.settle()
-			}
-		})
-	}
-}
