@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
@@ -27,9 +28,8 @@ import (
 type javaProcess struct {
 	t      *testing.T
 	name   string
-	cmd    *exec.Cmd
+	child  *launch.Process
 	output *tail
-	exited chan struct{}
 }
 
 // javaProgram returns a command that runs a main class with the given class path. args has the
@@ -61,36 +61,16 @@ listeners=http://` + address + "\n"
 func startJava(t *testing.T, name, path string, args ...string) *javaProcess {
 	t.Helper()
 	cmd := javaProgram(path, args...)
-	p := &javaProcess{t: t, name: name, cmd: cmd, output: &tail{}, exited: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = p.output, p.output
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		_ = cmd.Wait() // returns an error if the process was killed, as at the end of the test
-		close(p.exited)
-	}()
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended
-		<-p.exited
-		if t.Failed() {
-			t.Logf("%s wrote:\n%s", name, p.output)
-		}
-	})
-	return p
+	output := &tail{}
+	cmd.Stdout, cmd.Stderr = output, output
+	return &javaProcess{t: t, name: name, child: launch.ForTest(t, name, cmd), output: output}
 }
 
 // end sends a signal to the program, and waits until it has ended.
 func (p *javaProcess) end(s syscall.Signal) {
 	p.t.Helper()
-	if err := p.cmd.Process.Signal(s); err != nil {
-		p.t.Fatalf("send signal %d to %s: %v", s, p.name, err)
-	}
-	select {
-	case <-p.exited:
-	case <-time.After(time.Minute):
-		p.t.Fatalf("%s still runs a minute after signal %d", p.name, s)
+	if err := p.child.Stop(s, time.Minute); err != nil {
+		p.t.Fatalf("end %s with signal %d: %v", p.name, s, err)
 	}
 }
 
@@ -105,7 +85,7 @@ var errorLine = regexp.MustCompile(`(?m)^.* ERROR .*\n.*$`)
 func (p *javaProcess) check() {
 	p.t.Helper()
 	select {
-	case <-p.exited:
+	case <-p.child.Exited:
 		p.t.Errorf("%s has ended, want it to run until the test ends it", p.name)
 	default:
 	}

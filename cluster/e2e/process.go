@@ -27,6 +27,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 )
 
@@ -65,6 +66,7 @@ func binary(t testing.TB) string {
 // restarted.
 type process struct {
 	t             testing.TB
+	child         *launch.Process
 	cmd           *exec.Cmd
 	dir           string
 	brokerID      int32
@@ -136,55 +138,41 @@ func (p *process) start(command string, args ...string) {
 	words := append(append(slices.Clone(p.commandPrefix), p.program), args...)
 	p.cmd = exec.Command(words[0], words[1:]...)
 	p.cmd.Env = slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "KRAFTGO_") }) // these variables are for the tests, not for the node
-	// If the test process ends without a cleanup, the kernel kills the node.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	stdout, err := p.cmd.StdoutPipe()
-	if err != nil {
-		p.t.Fatal(err)
-	}
 	p.stderr = &tail{}
 	p.cmd.Stderr = p.stderr
 	if p.stderrCopy != nil {
 		p.cmd.Stderr = io.MultiWriter(p.stderr, p.stderrCopy)
 	}
-	if err := p.cmd.Start(); err != nil {
+	child, err := launch.Start(p.cmd)
+	if err != nil {
 		p.t.Fatal(err)
 	}
-	p.exited = make(chan struct{})
+	p.child, p.exited = child, child.Exited
 	p.readyLines.Store(0)
-	ready := make(chan []string, 1)
+	line, err := child.AwaitReady(time.Minute)
+	m := readyLine.FindStringSubmatch(strings.TrimSuffix(line, "\n"))
+	if m == nil {
+		p.kill()
+		p.t.Fatalf("got %q, want a ready line: %v: %s", line, err, p.stderr)
+	}
+	p.clientAddr, p.gossipAddr, p.adminAddr, p.registryAddr = m[3], m[4], m[5], m[6]
+	id, _ := strconv.ParseInt(m[2], 10, 32) // the pattern matches only digits
+	p.brokerID = int32(id)
+	p.readyLines.Store(1)
 	go func() {
-		lines := bufio.NewScanner(stdout)
-		for lines.Scan() {
-			if m := readyLine.FindStringSubmatch(lines.Text()); m != nil {
-				if p.readyLines.Add(1) == 1 {
-					ready <- m
-				}
+		for lines := bufio.NewScanner(child.Out); lines.Scan(); {
+			if readyLine.MatchString(lines.Text()) {
+				p.readyLines.Add(1)
 			}
 		}
-		_ = p.cmd.Wait() // returns an error if the process was killed, as tests do on purpose
-		close(p.exited)
 	}()
-	select {
-	case m := <-ready:
-		p.clientAddr, p.gossipAddr, p.adminAddr, p.registryAddr = m[3], m[4], m[5], m[6]
-		id, err := strconv.ParseInt(m[2], 10, 32)
-		if err != nil {
-			p.t.Fatal(err)
-		}
-		p.brokerID = int32(id)
-	case <-p.exited:
-		p.t.Fatalf("kraftgo %s ended: %s", strings.Join(args, " "), p.stderr)
-	case <-time.After(60 * time.Second):
-		p.kill()
-		p.t.Fatalf("kraftgo %s is not ready after 60 s: %s", strings.Join(args, " "), p.stderr)
-	}
 }
 
 // kill ends the process as a crash does.
 func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // it may have ended by itself
-	<-p.exited
+	if err := p.child.Kill(); err != nil {
+		p.t.Error(err)
+	}
 }
 
 // restart starts a node that has ended, on the same ports. The node itself remembers the ports for
@@ -216,14 +204,8 @@ func (p *process) suspend() {
 // code is not 0.
 func (p *process) stop() {
 	p.t.Helper()
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := p.child.Stop(syscall.SIGTERM, 40*time.Second); err != nil {
 		p.t.Fatal(err)
-	}
-	select {
-	case <-p.exited:
-	case <-time.After(40 * time.Second):
-		p.kill()
-		p.t.Fatal("kraftgo still runs 40 s after SIGTERM")
 	}
 	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
 		p.t.Fatalf("kraftgo stopped with code %d, want 0: %s", code, p.stderr)

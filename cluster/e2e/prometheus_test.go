@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
@@ -322,19 +323,8 @@ func startPrometheus(t *testing.T, home string, f *testCluster, faulty map[strin
 		p.alertNames = append(p.alertNames, m[1])
 	}
 	cmd := exec.Command(filepath.Join(home, "usr/bin/prometheus"), "--config.file", config, "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", p.address, "--log.level", "warn")
-	stderr := &tail{}
-	cmd.Stderr = stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended by itself
-		_ = cmd.Wait()         // returns an error, since the process was killed
-		if t.Failed() {
-			t.Logf("Prometheus wrote to stderr:\n%s", stderr)
-		}
-	})
+	cmd.Stderr = &tail{}
+	launch.ForTest(t, "Prometheus", cmd)
 	eventually(t, "Prometheus is ready", func() error {
 		_, err := getText(p.address, "/-/ready")
 		return err

@@ -5,10 +5,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
@@ -69,17 +69,7 @@ func startSchemaRegistry(t *testing.T, home string) string {
 	output := &tail{}
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.Dir = t.TempDir()
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended by itself
-		_ = cmd.Wait()         // returns an error, since the process was killed
-		if t.Failed() {
-			t.Logf("the registry wrote:\n%s", output)
-		}
-	})
+	launch.ForTest(t, "the registry", cmd)
 	eventually(t, "the registry is ready", func() error {
 		_, err := getText(address, "/apis/ccompat/v6/subjects")
 		return err

@@ -16,10 +16,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
@@ -134,20 +134,10 @@ func (w *signOnWorld) write(name, text string) (path string) {
 
 // background starts a program that ends with the test at the latest. The channel is closed when it has ended.
 func (w *signOnWorld) background(program string, args ...string) (*tail, <-chan struct{}) {
-	cmd, output, ended := exec.Command(program, args...), &tail{}, make(chan struct{})
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = output, output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	w.check(cmd.Start())
-	go func() {
-		defer close(ended)
-		_ = cmd.Wait() // tests look at the output
-	}()
-	w.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended by itself
-		if <-ended; w.Failed() {
-			w.Logf("%s wrote:\n%s", filepath.Base(program), output)
-		}
-	})
-	return output, ended
+	cmd := exec.Command(program, args...)
+	output := &tail{}
+	cmd.Stdout, cmd.Stderr = output, output
+	return output, launch.ForTest(w, filepath.Base(program), cmd).Exited
 }
 
 func (w *signOnWorld) command(wantSuccess bool, args ...string) (output string) {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
@@ -116,7 +117,7 @@ func (c *txnCluster) startKafka(settings []string) {
 		c.addresses, controllers = append(c.addresses, port.Reserve(t)), append(controllers, port.Reserve(t))
 		voters = append(voters, fmt.Sprintf("%d@%s", i+1, controllers[i]))
 	}
-	processes := make([]*exec.Cmd, 3)
+	processes := make([]*launch.Process, 3)
 	start := make([]func(), 3)
 	for i := range 3 {
 		file := writeFile(t, fmt.Sprintf("%s/%d.properties", dir, i+1), fmt.Sprintf(`process.roles=broker,controller
@@ -132,38 +133,26 @@ log.dirs=%s/data%d
 		if stdout, stderr, err := runCommand(t, time.Minute, "", "java", format...); err != nil {
 			t.Fatalf("format: %v\n%s%s", err, stdout, stderr)
 		}
-		output := &tail{}
 		start[i] = func() {
+			output := &tail{}
 			cmd := exec.Command("java", append(slices.Clone(javaArgs), "kafka.Kafka", file)...)
 			cmd.Stdout, cmd.Stderr = output, output
-			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
-			processes[i] = cmd
+			processes[i] = launch.ForTest(t, fmt.Sprint("Kafka's broker ", i+1), cmd)
 		}
 		start[i]()
-		t.Cleanup(func() {
-			_ = processes[i].Process.Kill()
-			_ = processes[i].Wait() // returns an error, since the process was killed
-			if t.Failed() {
-				t.Logf("Kafka's broker %d wrote:\n%s", i+1, output)
-			}
-		})
 	}
 	end := func(s syscall.Signal) func(int) func() {
 		return func(i int) func() {
-			if err := processes[i].Process.Signal(s); err != nil {
+			if err := processes[i].Stop(s, 10*time.Minute); err != nil {
 				t.Fatal(err)
 			}
-			_ = processes[i].Wait() // returns an error, since a signal has ended the process
 			return start[i]
 		}
 	}
 	c.faults["kill -9"], c.faults["SIGTERM"] = end(syscall.SIGKILL), end(syscall.SIGTERM)
 	c.faults["SIGSTOP"] = func(i int) func() {
-		_ = processes[i].Process.Signal(syscall.SIGSTOP)
-		return func() { _ = processes[i].Process.Signal(syscall.SIGCONT) }
+		_ = processes[i].Cmd.Process.Signal(syscall.SIGSTOP)
+		return func() { _ = processes[i].Cmd.Process.Signal(syscall.SIGCONT) }
 	}
 	c.servers = strings.Join(c.addresses, ",")
 	eventually(t, "Kafka's three brokers are there", func() error {

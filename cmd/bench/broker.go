@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -19,15 +18,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 )
 
 // broker is what is measured: a running broker of kraftgo or Apache Kafka, or a cluster of several
 // brokers, which is measured as if it were one broker.
 type broker struct {
-	name  string // kraftgo or kafka
-	addr  string // HOST:PORT of each broker, with commas between them
-	admin string // HOST:PORT of the admin listener of a single kraftgo
-	pids  []int  // process id of each broker
+	name string // kraftgo or kafka
+	addr string // HOST:PORT of each broker, with commas between them
+	pids []int  // process id of each broker
 	// authority is the file with the authority that clients must trust; empty: they do not use TLS.
 	authority string
 	stop      func() error
@@ -157,7 +157,8 @@ func pinWords(cpu int) []string {
 	return []string{"taskset", "-c", strconv.Itoa(cpu)}
 }
 
-var readyLine = regexp.MustCompile(`client=(\S+).* admin=(\S+)`)
+// nodeLimit is how long a node may take to start or stop. It allows for many thousand topics.
+const nodeLimit = 10 * time.Minute
 
 // startKraftgo starts a node of kraftgo with its data in dir, and waits until it is ready. The
 // first of args is the command, such as init or start. The node is pinned to a CPU unless cpu is
@@ -165,38 +166,26 @@ var readyLine = regexp.MustCompile(`client=(\S+).* admin=(\S+)`)
 func startKraftgo(binary, dir string, cpu int, args ...string) (*broker, error) {
 	words := append(pinWords(cpu), binary)
 	words = append(words, args...)
-	if args[0] != "dev" {
-		words = append(words, "--data", dir)
-	}
-	words = append(words, "--client", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--log-level", "warn")
+	words = append(words, "--data", dir, "--client", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--log-level", "warn")
 	cmd := exec.Command(words[0], words[1:]...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
-	out, err := cmd.StdoutPipe()
+	p, err := launch.Start(cmd)
 	if err != nil {
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
+	line, err := p.AwaitReady(nodeLimit)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", err, &stderr)
 	}
-	line, err := bufio.NewReader(out).ReadString('\n')
-	m := readyLine.FindStringSubmatch(line)
-	if err != nil || m == nil {
-		return nil, errors.Join(fmt.Errorf("kraftgo is not ready: %q: %w: %s", line, err, &stderr), cmd.Process.Kill())
-	}
-	addr, _, _ := strings.Cut(m[1], ",")
-	return &broker{name: "kraftgo", addr: addr, admin: m[2], pids: []int{cmd.Process.Pid}, stop: func() error {
-		return errors.Join(cmd.Process.Signal(syscall.SIGTERM), ignoreExit(cmd.Wait()))
-	}}, nil
+	addr, _, _ := strings.Cut(launch.Fields(line)["client"], ",")
+	return &broker{name: "kraftgo", addr: addr, pids: []int{cmd.Process.Pid}, stop: func() error { return endProcess(p, syscall.SIGTERM) }}, nil
 }
 
-// ignoreExit returns nil if err only says that a process ended with an exit code or by a signal.
-func ignoreExit(err error) error {
-	var e *exec.ExitError
-	if errors.As(err, &e) {
-		return nil
-	}
-	return err
+// endProcess sends a signal, and waits until the process has ended.
+func endProcess(p *launch.Process, s syscall.Signal) error {
+	_ = p.Cmd.Process.Signal(s) // the benchmark may have killed it before
+	return p.AwaitExit(nodeLimit)
 }
 
 // kafkaPort is the port of the first Kafka broker. It must be free, and was chosen for two reasons.

@@ -1,16 +1,16 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 )
 
 // node is one process of a kraftgo cluster.
@@ -19,13 +19,12 @@ type node struct {
 	client, gossip, registry string // addresses of the listeners, HOST:PORT
 	dir, log                 string // data directory, and the file for the standard error output
 	cmd                      *exec.Cmd
+	child                    *launch.Process
 
 	admin    string        // address of the admin listener
 	logLevel string        // "": warn
 	onStart  func(pid int) // is called before the node is ready; may be nil
 }
-
-var nodeReady = regexp.MustCompile(`broker=(\d+) client=(\S+) internal=\S+ gossip=(\S+) admin=(\S+)(?: registry=(\S+))?`)
 
 // start starts the node's process, and waits until it prints its ready line. The first of args is
 // the command, such as init or join.
@@ -37,30 +36,26 @@ func (n *node) start(binary string, args ...string) error {
 	}
 	defer log.Close()
 	n.cmd.Stderr = log
-	out, err := n.cmd.StdoutPipe()
+	child, err := launch.Start(n.cmd)
 	if err != nil {
 		return err
 	}
-	if err := n.cmd.Start(); err != nil {
-		return err
-	}
+	n.child = child
 	if n.onStart != nil {
 		n.onStart(n.cmd.Process.Pid)
 	}
-	line, err := bufio.NewReader(out).ReadString('\n')
-	m := nodeReady.FindStringSubmatch(line)
-	if err != nil || m == nil {
-		return errors.Join(fmt.Errorf("kraftgo is not ready: %q, see %s", line, n.log), err, n.cmd.Process.Kill())
+	line, err := child.AwaitReady(nodeLimit)
+	if err != nil {
+		return fmt.Errorf("%w; see %s", err, n.log)
 	}
-	id, err := strconv.ParseInt(m[1], 10, 32)
-	n.id, n.client, n.gossip, n.admin, n.registry = int32(id), m[2], m[3], m[4], m[5]
+	ready := launch.Fields(line)
+	id, err := strconv.ParseInt(ready["broker"], 10, 32)
+	n.id, n.client, n.gossip, n.admin, n.registry = int32(id), ready["client"], ready["gossip"], ready["admin"], ready["registry"]
 	return err
 }
 
 // end sends a signal to the process, and waits until the process has ended.
-func (n *node) end(s syscall.Signal) error {
-	return errors.Join(n.cmd.Process.Signal(s), ignoreExit(n.cmd.Wait()))
-}
+func (n *node) end(s syscall.Signal) error { return endProcess(n.child, s) }
 
 // numberedDirs returns the names of several directories. Each is the parameter dir, followed by a
 // number from 1 to count.

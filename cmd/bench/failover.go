@@ -245,14 +245,7 @@ func (f *failover) start(dir, name string, e outage) (*broker, outageFunc, error
 	if err != nil {
 		return nil, nil, errors.Join(err, removeDisks(disks))
 	}
-	b := &broker{name: name, stop: func() error {
-		var errs []error
-		for _, n := range nodes {
-			_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
-			errs = append(errs, ignoreExit(n.cmd.Wait()))
-		}
-		return errors.Join(append(errs, removeDisks(disks))...)
-	}}
+	b := &broker{name: name, stop: func() error { return errors.Join(stopNodes(nodes), removeDisks(disks)) }}
 	var addresses []string
 	for _, n := range nodes {
 		addresses = append(addresses, n.client)

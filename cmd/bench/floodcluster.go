@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -220,8 +219,6 @@ func (c *floodCluster) restart() error {
 	for i, n := range c.nodes {
 		starting.Go(func() { errs[i] = c.startNode(n, "start") })
 	}
-	// A node waits for its quorum without a limit.
-	defer time.AfterFunc(3*time.Minute, c.memory.killFollowed).Stop()
 	starting.Wait()
 	fmt.Printf("the restart of all nodes took %.1f s\n", since(begun))
 	return errors.Join(errs...)
@@ -229,9 +226,7 @@ func (c *floodCluster) restart() error {
 
 func (c *floodCluster) kill() {
 	for _, n := range c.nodes {
-		if n.cmd.Process != nil {
-			_ = n.end(syscall.SIGKILL) // fails if the node has ended before
-		}
+		_ = n.child.Kill() // a node that survives shows at its next start
 	}
 }
 

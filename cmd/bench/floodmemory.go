@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 )
 
@@ -61,15 +60,6 @@ func (w *memoryWatch) check(when string, limitMiB int) error {
 		return fmt.Errorf("a node with %d MiB took %d MiB %s", limitMiB, most, when)
 	}
 	return nil
-}
-
-// killFollowed kills the processes, which must not have been waited for.
-func (w *memoryWatch) killFollowed() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, pid := range w.pids {
-		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
-	}
 }
 
 // anonymousMiB returns the memory of a process that the kernel cannot take back; 0: it has ended.

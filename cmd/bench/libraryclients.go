@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 )
 
 // This file has the programs that 'bench libraries' runs. They all have the arguments and the lines
@@ -58,16 +60,13 @@ func prepareLibrary(library, dir string) ([]string, error) {
 func startLibrary(words []string, log *os.File) (r *libraryRecords, stop func() error, err error) {
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Stderr = log
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
+	p, err := launch.Start(cmd)
 	if err != nil {
 		return nil, nil, err
 	}
 	r = &libraryRecords{}
-	go r.follow(out)
-	return r, func() error { return errors.Join(cmd.Process.Kill(), ignoreExit(cmd.Wait())) }, nil
+	go r.follow(p.Out)
+	return r, p.Kill, nil
 }
 
 // franzOptions reads bootstrap.servers, and times by the names of their options.

@@ -1,13 +1,15 @@
 package commandtest
 
 import (
-	"bufio"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
@@ -15,12 +17,14 @@ import (
 // process that can get signals.
 const asCommand = "TEST_AS_KRAFTGO"
 
+// ProcessLimit is how long a test waits for the output or the exit of a process.
+const ProcessLimit = 2 * time.Minute
+
 // RunningCommand is a command that runs in a process of its own, so that it can get signals.
 type RunningCommand struct {
-	Process *exec.Cmd
-	In      io.WriteCloser
-	Out     *bufio.Reader
-	Errs    LockedBuffer
+	*launch.Process
+	In   io.WriteCloser
+	Errs LockedBuffer
 }
 
 // Start starts a command in a process of its own. The process is killed at the end of the test if
@@ -31,36 +35,21 @@ func (sh *Shell) Start(t *testing.T, args ...string) *RunningCommand {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &RunningCommand{Process: exec.Command(self, args...)}
-	r.Process.Env = sh.ProcessVariables()
-	r.Process.Stderr = &r.Errs
-	out, err := r.Process.StdoutPipe()
-	if err != nil {
+	r := &RunningCommand{}
+	cmd := exec.Command(self, args...)
+	cmd.Env = sh.ProcessVariables()
+	cmd.Stderr = &r.Errs
+	if r.In, err = cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
-	if r.In, err = r.Process.StdinPipe(); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.Process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if r.Process.ProcessState == nil {
-			r.Process.Process.Kill() //nolint:errcheck // the test has failed already
-			r.Process.Wait()         //nolint:errcheck // likewise
-		}
-		if t.Failed() {
-			t.Logf("standard error of kraftgo %q:\n%s", args, &r.Errs)
-		}
-	})
-	r.Out = bufio.NewReader(out)
+	r.Process = launch.ForTest(t, fmt.Sprintf("kraftgo %q", args), cmd)
 	return r
 }
 
 // Expect reads the next line of the command's output, and checks that it is want.
 func (r *RunningCommand) Expect(t *testing.T, want string) {
 	t.Helper()
-	if line, err := r.Out.ReadString('\n'); err != nil || line != want {
+	if line, err := r.ReadLine(ProcessLimit); err != nil || line != want {
 		t.Fatalf("the command printed %q (error %v), want %q; standard error: %s", line, err, want, r.Errs.String())
 	}
 }
@@ -78,7 +67,7 @@ func (r *RunningCommand) Send(t *testing.T, text string) {
 // read output of the command, or a record that the command has produced.
 func (r *RunningCommand) Signal(t *testing.T, s os.Signal) {
 	t.Helper()
-	if err := r.Process.Process.Signal(s); err != nil {
+	if err := r.Cmd.Process.Signal(s); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -86,9 +75,11 @@ func (r *RunningCommand) Signal(t *testing.T, s os.Signal) {
 // WaitForExit waits until the command has ended, and checks its exit code.
 func (r *RunningCommand) WaitForExit(t *testing.T, code int) {
 	t.Helper()
-	io.Copy(io.Discard, r.Out) //nolint:errcheck // the exit code shows a failure
-	r.Process.Wait()           //nolint:errcheck // likewise
-	if got := r.Process.ProcessState.ExitCode(); got != code {
+	go io.Copy(io.Discard, r.Out) //nolint:errcheck // the exit code shows a failure
+	if err := r.AwaitExit(ProcessLimit); err != nil {
+		t.Fatal(err)
+	}
+	if got := r.Cmd.ProcessState.ExitCode(); got != code {
 		t.Errorf("exit %d, want %d: %s", got, code, r.Errs.String())
 	}
 }
@@ -96,8 +87,8 @@ func (r *RunningCommand) WaitForExit(t *testing.T, code int) {
 // ReadUntil reads the output of the command up to the first line that contains the parameter text.
 func (r *RunningCommand) ReadUntil(t *testing.T, text string) {
 	t.Helper()
-	for {
-		line, err := r.Out.ReadString('\n')
+	for deadline := time.Now().Add(ProcessLimit); ; {
+		line, err := r.ReadLine(time.Until(deadline))
 		if err != nil {
 			t.Fatalf("the output ends without a line with %q (%v); standard error: %s", text, err, r.Errs.String())
 		}
@@ -116,14 +107,9 @@ func (r *RunningCommand) WaitForStderr(t *testing.T, text string) {
 // ReadReady returns the fields of a node's ready line, by name.
 func ReadReady(t *testing.T, r *RunningCommand) map[string]string {
 	t.Helper()
-	line, err := r.Out.ReadString('\n')
-	if err != nil || !strings.HasPrefix(line, "ready ") {
-		t.Fatalf("the node printed %q (error %v), want its ready line; standard error: %s", line, err, r.Errs.String())
+	line, err := r.AwaitReady(ProcessLimit)
+	if err != nil {
+		t.Fatal(err)
 	}
-	fields := map[string]string{}
-	for _, field := range strings.Fields(line) {
-		name, value, _ := strings.Cut(field, "=")
-		fields[name] = value
-	}
-	return fields
+	return launch.Fields(line)
 }

@@ -77,7 +77,7 @@ func TestKickRemovesAMemberOfAShareGroup(t *testing.T) {
 	q.Fill("a")
 	r := sh.Start(t, q.Words("consume TOPIC --share GROUP")...)
 	r.Expect(t, "a\n")
-	if err := r.Process.Process.Kill(); err != nil {
+	if err := r.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	r.WaitForExit(t, -1)

@@ -36,9 +36,10 @@ func TestANodeStartsAndStopsWithAFullPipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := nodeProcess(t, commandtest.NewShell(t), write, t.TempDir(), "dev")
-	send(t, p, syscall.SIGTERM)
-	if err := p.Wait(); err != nil {
-		t.Errorf("the node ended with %v, want code 0", err)
+	send(t, p.Cmd, syscall.SIGTERM)
+	<-p.Exited
+	if !p.Cmd.ProcessState.Success() {
+		t.Errorf("the node ended with %v, want code 0", p.Cmd.ProcessState)
 	}
 }
 

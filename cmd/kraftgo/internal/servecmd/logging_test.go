@@ -32,9 +32,10 @@ func TestALogInJSONHasOnlyJSONLines(t *testing.T) {
 	}
 	defer errs.Close()
 	p := nodeProcess(t, sh, errs, t.TempDir(), "init", "--data", t.TempDir(), "--log-format", "json")
-	send(t, p, syscall.SIGTERM)
-	if err := p.Wait(); err != nil {
-		t.Fatal(err)
+	send(t, p.Cmd, syscall.SIGTERM)
+	<-p.Exited
+	if !p.Cmd.ProcessState.Success() {
+		t.Fatal(p.Cmd.ProcessState)
 	}
 	text, err := os.ReadFile(name)
 	if err != nil {

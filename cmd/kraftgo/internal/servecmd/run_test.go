@@ -21,9 +21,9 @@ func startService(t *testing.T, sh *commandtest.Shell, args ...string) (*command
 		args = append(args, l, "127.0.0.1:0")
 	}
 	r := sh.Start(t, args...)
-	line, err := r.Out.ReadString('\n')
-	if err != nil || !strings.HasPrefix(line, "ready ") {
-		t.Fatalf("'kraftgo %s' printed %q (error %v), want its ready line; standard error: %s", strings.Join(args, " "), line, err, r.Errs.String())
+	line, err := r.AwaitReady(commandtest.ProcessLimit)
+	if err != nil {
+		t.Fatal(err)
 	}
 	return r, line
 }

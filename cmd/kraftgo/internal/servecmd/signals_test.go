@@ -14,13 +14,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
 // nodeProcess starts a command that runs a node in a process of its own, and waits until the node
 // is ready. The process writes its standard error to errs, and its temporary files to dir.
-func nodeProcess(t *testing.T, sh *commandtest.Shell, errs *os.File, dir string, args ...string) *exec.Cmd {
+func nodeProcess(t *testing.T, sh *commandtest.Shell, errs *os.File, dir string, args ...string) *launch.Process {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
@@ -29,27 +30,14 @@ func nodeProcess(t *testing.T, sh *commandtest.Shell, errs *os.File, dir string,
 	for _, listener := range []string{"--client", "--internal", "--gossip", "--admin"} {
 		args = append(args, listener, "127.0.0.1:0")
 	}
-	p := exec.Command(self, args...)
-	p.Env = append(sh.ProcessVariables(), "TMPDIR="+dir)
-	p.Stderr = errs
-	out, err := p.StdoutPipe()
-	if err != nil {
+	cmd := exec.Command(self, args...)
+	cmd.Env = append(sh.ProcessVariables(), "TMPDIR="+dir)
+	cmd.Stderr = errs
+	p := launch.ForTest(t, "the node", cmd)
+	// A node that does not react is killed. That ends every wait for its log or its exit.
+	go p.AwaitExit(commandtest.ProcessLimit) //nolint:errcheck // the tests check the exit code
+	if _, err := p.AwaitReady(commandtest.ProcessLimit); err != nil {
 		t.Fatal(err)
-	}
-	if err := p.Start(); err != nil {
-		t.Fatal(err)
-	}
-	// A node that does not react is killed. That ends every wait for its output or its exit.
-	deadline := time.AfterFunc(2*time.Minute, func() { p.Process.Kill() }) //nolint:errcheck // it may have ended
-	t.Cleanup(func() {
-		deadline.Stop()
-		if p.ProcessState == nil {
-			p.Process.Kill() //nolint:errcheck // the test has failed already
-			p.Wait()         //nolint:errcheck // likewise
-		}
-	})
-	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || !strings.HasPrefix(line, "ready ") {
-		t.Fatalf("the node prints %q (%v), want its ready line", line, err)
 	}
 	return p
 }
@@ -73,9 +61,10 @@ func TestANodeOutlivesTheReaderOfItsLog(t *testing.T) {
 	p := nodeProcess(t, sh, write, t.TempDir(), "dev")
 	write.Close()
 	read.Close()
-	send(t, p, syscall.SIGTERM) // the node then logs that it stops, and gets SIGPIPE
-	if err := p.Wait(); err != nil {
-		t.Errorf("the node ended with %v, want code 0", err)
+	send(t, p.Cmd, syscall.SIGTERM) // the node then logs that it stops, and gets SIGPIPE
+	<-p.Exited
+	if !p.Cmd.ProcessState.Success() {
+		t.Errorf("the node ended with %v, want code 0", p.Cmd.ProcessState)
 	}
 }
 
@@ -98,18 +87,19 @@ func TestHangupStopsANodeAndQuitDoesNot(t *testing.T) {
 	dir := t.TempDir()
 	p := nodeProcess(t, sh, write, dir, "dev")
 	write.Close()
-	send(t, p, syscall.SIGQUIT)
+	send(t, p.Cmd, syscall.SIGQUIT)
 	lines := bufio.NewScanner(read)
 	for lines.Scan() && !strings.Contains(lines.Text(), "goroutine ") {
 	}
 	if !strings.Contains(lines.Text(), "goroutine ") {
 		t.Fatal("the node ended without the stacks of its goroutines")
 	}
-	send(t, p, syscall.SIGHUP)
+	send(t, p.Cmd, syscall.SIGHUP)
 	for lines.Scan() { // read until the node ends
 	}
-	if err := p.Wait(); err != nil {
-		t.Errorf("the node ended with %v, want code 0", err)
+	<-p.Exited
+	if !p.Cmd.ProcessState.Success() {
+		t.Errorf("the node ended with %v, want code 0", p.Cmd.ProcessState)
 	}
 	if remaining, err := os.ReadDir(dir); err != nil || len(remaining) > 0 {
 		t.Errorf("the node left %v behind (%v), want nothing", remaining, err)

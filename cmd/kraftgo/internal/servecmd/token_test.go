@@ -106,11 +106,9 @@ func TestAProcessDoesNotShowItsToken(t *testing.T) {
 			args = append(args, l, "127.0.0.1:0")
 		}
 		r := sh.Start(t, append(args, given...)...)
-		if line, err := r.Out.ReadString('\n'); err != nil || !strings.HasPrefix(line, "ready ") {
-			t.Fatalf("the node printed %q (error %v), want its ready line; standard error: %s", line, err, r.Errs.String())
-		}
+		commandtest.ReadReady(t, r)
 		for _, what := range []string{"cmdline", "environ"} {
-			shown, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", r.Process.Process.Pid, what))
+			shown, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", r.Cmd.Process.Pid, what))
 			if err != nil {
 				t.Fatal(err)
 			}
