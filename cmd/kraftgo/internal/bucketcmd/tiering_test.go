@@ -236,13 +236,13 @@ func TestATakeOverLoadsOnlyTheTailAndStopsTheOriginal(t *testing.T) {
 	}
 	awaitStatus(t, sh, "the original stops", []string{"-b", original.ready["client"]}, func(s backupstatus.Status) bool { return s.Problem != "" })
 	// Both may have written a point with one number. That shows only when the next point begins.
+	// These are the manual's steps for an original that still runs.
 	before := awaitStatus(t, sh, "the restored cluster has a point", nil, func(s backupstatus.Status) bool { return s.Newest != nil })
 	awaitStatus(t, sh, "the restored cluster takes more points", nil, func(s backupstatus.Status) bool {
-		if s.Problem != "" {
+		if strings.Contains(s.Problem, "which this cluster does not know") {
 			sh.Run("", "bucket", "adopt")
-			return false
 		}
-		return s.Newest != nil && s.Newest.Number > before.Newest.Number+1
+		return s.Problem == "" && s.Newest != nil && s.Newest.Number > before.Newest.Number+1
 	})
 	sh.Fails(t, 2, "cannot be adopted", "bucket", "adopt", "-b", original.ready["client"])
 	sh.Must(t, "", "topic", "alter", "events", "--config", "local.retention.ms=1")
