@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -37,6 +38,7 @@ type aloneCluster struct {
 	server  *s3Server
 	bucket  *minio.Client   // of the test
 	proxy   *tcpproxy.Proxy // between the nodes and the server
+	samples []usageSample   // from staysWell
 }
 
 // A secure cluster runs with a backup in an S3 server, tiering, validation, a mirror, a queue, Kafka
@@ -44,8 +46,8 @@ type aloneCluster struct {
 // a fourth node. From then on no operator acts, while one lasting fault follows the other.
 //
 // No record is lost or doubled. The health names each fault, and is well between them. The use of
-// memory, goroutines, files, disks and the bucket levels off. At the end, a restored cluster has
-// the same records and offsets, and Streams goes on there.
+// memory, goroutines, files, partitions and the bucket levels off. At the end, a restored cluster
+// has the same records and offsets, and Streams goes on there.
 //
 // The test needs root, and runs for ALONE_MINUTES. Only a run of an hour or more judges the levels.
 // CHAOS_SEED chooses the order and the nodes of the faults, and CHAOS_FAULTS can select some. With
@@ -68,6 +70,7 @@ func TestLeftAlone(t *testing.T) {
 	load.useTransactionLogs()
 	load.awaitProgress()
 	c.staysWell(time.Until(c.begin.Add(24 * percent)))
+	c.samples = nil // the cluster was still filling
 	before := c.staysWell(12 * percent)
 
 	for _, fault := range faults {
@@ -81,6 +84,13 @@ func TestLeftAlone(t *testing.T) {
 	if duration >= time.Hour {
 		for _, growth := range after.growthSince(before) {
 			t.Error(growth)
+		}
+		for name, limit := range maxSlopes {
+			slope := steadySlope(c.samples, name)
+			t.Logf("figures: %s: %+.1f %% per hour", name, slope)
+			if slope > limit || math.IsNaN(slope) {
+				t.Errorf("%s: a steady growth of %.1f %% per hour, want at most %.0f", name, slope, limit)
+			}
 		}
 	}
 

@@ -82,6 +82,7 @@ func (c *aloneCluster) staysWell(duration time.Duration) usage {
 			c.logf("%v", sample)
 		}
 		samples = append(samples, sample)
+		c.samples = append(c.samples, usageSample{time.Since(c.begin), sample})
 	}
 	return meanUsage(samples)
 }

@@ -20,8 +20,7 @@ import (
 // since replicas and offices move between them.
 type usage map[string]float64
 
-// allowedGrowth is far below what a steady leak gives: the second measurement of TestLeftAlone is
-// more than three times as late as the first.
+// allowedGrowth limits what the check of slopes leaves out: one step, and the files beside the partitions.
 const allowedGrowth = 1.25
 
 func (c *aloneCluster) measureUsage() usage {
@@ -32,13 +31,16 @@ func (c *aloneCluster) measureUsage() usage {
 		u["descriptors"] += c.numberAfter("process_open_fds", metrics)
 		u["memory MB"] += c.numberAfter("RssAnon:", readText(c.t, fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))) * 1024 / 1e6
 		// The walk passes over errors, since the node deletes files meanwhile.
-		_ = filepath.WalkDir(p.dir, func(_ string, entry fs.DirEntry, err error) error {
+		_ = filepath.WalkDir(p.dir, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil {
 				return nil
 			}
 			if info, err := entry.Info(); err == nil {
 				u["files"]++
 				u["disk MB"] += float64(info.Size()) / 1e6
+				if filepath.Dir(filepath.Dir(path)) == filepath.Join(p.dir, "logs") {
+					u["partitions MB"] += float64(info.Size()) / 1e6
+				}
 			}
 			return nil
 		})
@@ -96,7 +98,7 @@ func meanUsage(samples []usage) usage {
 	return mean
 }
 
-// growthSince describes each figure that has not levelled off.
+// growthSince describes each figure that has grown by more than allowedGrowth.
 func (u usage) growthSince(before usage) (growths []string) {
 	for name, value := range u {
 		if limit := before[name] * allowedGrowth; value > limit {
