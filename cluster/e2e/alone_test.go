@@ -33,12 +33,13 @@ const (
 // aloneCluster is the cluster of TestLeftAlone. Its nodes are on loopback, and have a disk each.
 type aloneCluster struct {
 	testbed
-	begin   time.Time
-	keyFile string
-	server  *s3Server
-	bucket  *minio.Client   // of the test
-	proxy   *tcpproxy.Proxy // between the nodes and the server
-	samples []usageSample   // from staysWell
+	begin       time.Time
+	keyFile     string
+	server      *s3Server
+	bucket      *minio.Client   // of the test
+	proxy       *tcpproxy.Proxy // between the nodes and the server
+	samples     []usageSample   // from staysWell
+	falseAlarms int             // how often staysWell saw a problem begin
 }
 
 // A secure cluster runs with a backup in an S3 server, tiering, validation, a mirror, a queue, Kafka

@@ -63,14 +63,22 @@ func (c *aloneCluster) awaitWell() {
 }
 
 // staysWell watches the cluster for a time without faults, and returns what it has used on average.
-// A short problem is only logged, since the test's machine may really have stalled.
+// A short problem is only logged, since the test's machine may really have stalled. More than
+// maxFalseAlarms of them in one run count as flapping.
 func (c *aloneCluster) staysWell(duration time.Duration) usage {
 	const interval, samplesInAMinute = 10 * time.Second, 6
+	const maxFalseAlarms = 5
 	var samples []usage
 	unwell := 0
 	for end := time.Now().Add(duration); time.Now().Before(end); pauseFor(c.t, min(interval, time.Until(end))) {
 		if problems := c.problems(); problems != "" {
 			c.logf("without a fault, the health has:\n%s", problems)
+			if unwell == 0 {
+				c.falseAlarms++
+				if c.falseAlarms > maxFalseAlarms {
+					c.t.Errorf("the cluster has become unhealthy %d times without a fault, want at most %d", c.falseAlarms, maxFalseAlarms)
+				}
+			}
 			if unwell++; unwell == samplesInAMinute {
 				c.t.Error("the cluster has not been well for a minute, although it has no fault")
 			}

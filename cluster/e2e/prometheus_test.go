@@ -44,25 +44,7 @@ func TestPrometheus(t *testing.T) {
 			eventually(t, query+" has a result", func() error { return p.checkResult(query) })
 		}
 	})
-	t.Run("a sound cluster has no alert", func(t *testing.T) {
-		p.awaitEvaluations(t, 2)
-		// A scrape has only 500 ms here, so on a busy machine a broker can seem down for one evaluation.
-		eventually(t, "no alert fires", func() error {
-			alerts := p.alerts(t)
-			firing := alerts["kraftgo"]
-			// How long the few writes took depends on the machine. The metrics without a fault cover that alert.
-			for _, name := range append(alertsOfThisMachine(t), "KraftgoWritesSlow") {
-				delete(firing, name)
-			}
-			if len(firing) > 0 {
-				return fmt.Errorf("alerts fire for the real brokers: %v", firing)
-			}
-			if firing := alerts["kraftgo-"+noFault]; len(firing) > 0 {
-				return fmt.Errorf("alerts fire for the metrics without a fault: %v", firing)
-			}
-			return nil
-		})
-	})
+	t.Run("a sound cluster has no alert", p.checkQuiet)
 	t.Run("each alert fires for its fault", func(t *testing.T) {
 		for _, name := range p.alertNames {
 			fault, ok := alertFaults[name]
@@ -103,6 +85,46 @@ func TestPrometheus(t *testing.T) {
 		dead[1].kill() // the last broker has no majority, and gives up being the controller
 		f.expectAlerts(p, "KraftgoNoController")
 	})
+}
+
+// checkQuiet checks that no alert fires for the healthy brokers, and that none has flapped since
+// Prometheus started. An alert may have fired once, since a busy machine can really stall a broker.
+func (p *prometheus) checkQuiet(t *testing.T) {
+	eventually(t, "the brokers were scraped 25 times", func() error {
+		return p.checkResult(`count_over_time(up{job="kraftgo"}[1h]) >= 25`)
+	})
+	p.awaitEvaluations(t, 2)
+	for job, ignored := range map[string][]string{
+		// How long the few writes took depends on the machine. The metrics without a fault cover that alert.
+		"kraftgo":            append(alertsOfThisMachine(t), "KraftgoWritesSlow"),
+		"kraftgo-" + noFault: nil,
+	} {
+		eventually(t, "no alert fires", func() error {
+			firing := p.alerts(t)[job]
+			for _, name := range ignored {
+				delete(firing, name)
+			}
+			if len(firing) > 0 {
+				return fmt.Errorf("alerts fire for the job %s: %v", job, firing)
+			}
+			return nil
+		})
+		for _, name := range p.alertNames {
+			// The value of this series is the time at which the alert last began.
+			query := fmt.Sprintf("changes(ALERTS_FOR_STATE{job=%q,alertname=%q}[1h]) > 0", job, name)
+			// A scrape has only 500 ms here, so on a busy machine a broker can seem down again and again.
+			if name == "KraftgoBrokerDown" || name == "KraftgoNoController" {
+				query += " unless on (job) min_over_time(up[1h]) == 0"
+			}
+			var flapping struct{ Result []any }
+			if err := p.get("query?query="+url.QueryEscape(query), &flapping); err != nil {
+				t.Fatal(err)
+			}
+			if len(flapping.Result) > 0 && !slices.Contains(ignored, name) {
+				t.Errorf("%s has fired again after it had ended, want no flapping: %v", name, flapping.Result)
+			}
+		}
+	}
 }
 
 // alertsOfThisMachine returns the alerts that may rightly fire for a sound cluster, because the disk
