@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -59,7 +60,9 @@ func TestReadsDuringAppendsAndSyncs(t *testing.T) {
 // readUpTo reads the log from its start until it has read all records below target.
 func readUpTo(t *testing.T, l *Log, target wire.Offset) {
 	buf := make([]byte, 64<<10)
+	deadline := wait.NewDeadline(t)
 	for at := wire.Offset(0); at < target; {
+		deadline.Check("read up to %d in a log that ends at %d, want %d", at, l.End(), target)
 		upTo := l.End()
 		s, code, err := l.Read(at, 8<<10, upTo, true)
 		if code != 0 || err != nil {

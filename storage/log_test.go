@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
@@ -176,7 +177,9 @@ func TestAppendsInTheWALAreWrittenBack(t *testing.T) {
 	// add appends a batch, and returns when the batch is durable.
 	add := func(size int) {
 		t.Helper()
-		for mustAppend(t, l, testBatch{valueBytes: size}); l.Durable() < l.End(); runtime.Gosched() {
+		mustAppend(t, l, testBatch{valueBytes: size})
+		for deadline := wait.NewDeadline(t); l.Durable() < l.End(); runtime.Gosched() {
+			deadline.Check("the log is durable up to %d, want %d", l.Durable(), l.End())
 			if l.wal.walEnd != l.End() {
 				l.RunSync()
 			}
@@ -184,7 +187,8 @@ func TestAppendsInTheWALAreWrittenBack(t *testing.T) {
 	}
 	// The write-ahead log refuses the first batches, because it has no file yet. The loop ends when
 	// it has taken a batch.
-	for l.wal.walEnd != l.End() || l.End() == 0 {
+	for deadline := wait.NewDeadline(t); l.wal.walEnd != l.End() || l.End() == 0; {
+		deadline.Check("the write-ahead log has refused all %d batches", l.End())
 		add(0)
 		// The batches are small and come slowly, so that they do not fill a portion.
 		<-time.After(time.Millisecond)
@@ -207,11 +211,10 @@ func TestAppendsInTheWALAreWrittenBack(t *testing.T) {
 		if requested.Load() != before {
 			t.Fatalf("a sync was requested before %d bytes were appended; want none", portion)
 		}
-		for add(8<<10 + 200*portion/(8<<10)); requested.Load() == before; {
-			// The write-ahead log's goroutine requests the sync after it has reported the records
-			// as durable.
-			runtime.Gosched()
-		}
+		add(8<<10 + 200*portion/(8<<10))
+		// The write-ahead log's goroutine requests the sync after it has reported the records
+		// as durable.
+		wait.Until(t, "a sync is requested", func() bool { return requested.Load() != before })
 		if l.RunSync() || requested.Load() != before+1 {
 			t.Errorf("%d syncs were requested, want 1", requested.Load()-before)
 		}

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"runtime"
 	"testing"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -37,9 +37,7 @@ func TestReadingAheadLoadsTheRangeAndThenClosesTheFile(t *testing.T) {
 
 	startLoader(file, 2*size, size)
 	file.Release()
-	for loaders.Load() > 0 {
-		runtime.Gosched()
-	}
+	wait.Until(t, "no loader runs", func() bool { return loaders.Load() == 0 })
 	if file.Acquire() {
 		t.Error("the file is still open")
 	}
@@ -86,9 +84,7 @@ func TestColdReadsBesideDeletionAndTruncation(t *testing.T) {
 					t.Errorf("reader %d of a truncated batch got the error %v, want an unexpected EOF", i, err)
 				}
 			}
-			for loaders.Load() > 0 {
-				runtime.Gosched()
-			}
+			wait.Until(t, "no loader runs", func() bool { return loaders.Load() == 0 })
 			if file.Acquire() {
 				t.Error("the file is still open")
 			}

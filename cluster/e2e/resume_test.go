@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -74,10 +75,12 @@ func freezeDiskOfFounder(t *testing.T, nodes int, logged string, starts int) {
 		}
 	}
 	var got []string
+	reading, stopReading := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer stopReading()
 	for len(got) < 3 {
-		f := client.PollFetches(t.Context())
+		f := client.PollFetches(reading)
 		if err := f.Err(); err != nil {
-			t.Fatal(err)
+			t.Fatalf("read %q, want 3 records: %v", got, err)
 		}
 		f.EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 // damages has the ways to damage the log of partition p while its broker is down. The parameter
@@ -102,8 +103,8 @@ func TestSuspectLogsAreFetchedAnew(t *testing.T) {
 		damage := damages[i%len(damages)]
 		logs := filepath.Join(nodes[damagedNode].dir, "logs")
 		for q := range partitions { // wait until there is something to damage
-			for segmentSize(logs, q) < sizesAtOpen[damagedNode][q]+4096 {
-				pauseFor(t, 10*time.Millisecond)
+			for deadline := wait.NewDeadline(t); segmentSize(logs, q) < sizesAtOpen[damagedNode][q]+4096; pauseFor(t, 10*time.Millisecond) {
+				deadline.Check("partition %d has %d bytes, want 4096 more than %d", q, segmentSize(logs, q), sizesAtOpen[damagedNode][q])
 			}
 		}
 		nodes[damagedNode].kill()

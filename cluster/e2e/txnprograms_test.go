@@ -78,7 +78,7 @@ func (p *supervised) start() error {
 // run starts the program again whenever it has ended.
 func (p *supervised) run() {
 	defer close(p.ended)
-	for {
+	for { // until stop is called
 		p.mu.Lock()
 		cmd := p.mu.cmd
 		p.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
 func user(name string) owner {
@@ -29,15 +30,15 @@ func take(t *testing.T, b *Budget, name string, n int64) <-chan share {
 	return got
 }
 
-func awaitWaiters(b *Budget, n int) {
-	for {
+func awaitWaiters(t *testing.T, b *Budget, n int) {
+	for deadline := wait.NewDeadline(t); ; runtime.Gosched() {
 		b.mu.Lock()
 		waiting := len(b.mu.waiters)
 		b.mu.Unlock()
 		if waiting == n {
 			return
 		}
-		runtime.Gosched()
+		deadline.Check("%d requests wait for memory, want %d", waiting, n)
 	}
 }
 
@@ -47,12 +48,12 @@ func TestMemoryIsSharedAmongUsers(t *testing.T) {
 	b := NewBudget(10)
 	greedy := []share{<-take(t, b, "greedy", 5), <-take(t, b, "greedy", 5)}
 	waiting := take(t, b, "greedy", 5)
-	awaitWaiters(b, 1)
+	awaitWaiters(t, b, 1)
 	modest := take(t, b, "modest", 5)
-	awaitWaiters(b, 2)
+	awaitWaiters(t, b, 2)
 	greedy[0].release()
 	s := <-modest
-	awaitWaiters(b, 1)
+	awaitWaiters(t, b, 1)
 	greedy[1].release()
 	last := <-waiting
 	s.release()
@@ -77,18 +78,14 @@ func TestUnreadResponsesTakeMemory(t *testing.T) {
 	b := l.opts.Budget
 	c := dial(t, l)
 	write(t, c, heartbeat(1, 1))
-	for !b.isShort.Load() { // until the response is counted
-		runtime.Gosched()
-	}
+	wait.Until(t, "the response is counted", b.isShort.Load)
 	write(t, c, heartbeat(1, 1))
 	if !b.mustAwaitMemory(owner{ip: "127.0.0.1"}) || b.mustAwaitMemory(user("other")) {
 		t.Error("want the client with the unread response to wait, and no other one")
 	}
 	second := dial(t, l)
 	write(t, second, heartbeat(1, 1))
-	for !lacked.Load() { // until the request has found that memory is short
-		runtime.Gosched()
-	}
+	wait.Until(t, "the request has found that memory is short", lacked.Load)
 	for range 2 {
 		expectResponse(t, c, "a request, once the earlier responses are read")
 	}

@@ -1,10 +1,10 @@
 package listen
 
 import (
-	"runtime"
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -42,9 +42,7 @@ func TestTimesOfARequest(t *testing.T) {
 		defer close(returned)
 		go func() {
 			<-returned
-			for r.localEnd.Load() == 0 { // the reader sets it after Handle has returned
-				runtime.Gosched()
-			}
+			wait.Until(t, "the reader has noted that Handle has returned", func() bool { return r.localEnd.Load() != 0 })
 			finish()
 		}()
 	})

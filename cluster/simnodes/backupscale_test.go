@@ -46,8 +46,10 @@ func runLargeBackup(t *testing.T, brokers, partitions, replicas int, interval ti
 // awaitPoints returns the next n points.
 func (b *simBackup) awaitPoints(n int) []bucket.PointName {
 	before := len(b.points())
-	for len(b.points()) < before+n {
-		b.pause(100 * time.Millisecond)
+	for deadline := time.Now().Add(time.Hour); len(b.points()) < before+n; b.pause(100 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			b.t.Fatalf("the bucket has %d points after an hour, want %d", len(b.points()), before+n)
+		}
 	}
 	return b.points()[before : before+n]
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/backup"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/storage/bucket"
@@ -24,8 +25,13 @@ func TestSimulatedClustersShowOnlyWrittenPoints(t *testing.T) {
 		var shown int64
 		for _, fault := range []string{"", "hangs", "fails", "completes late"} {
 			b.store.SetFault(fault, 0.2)
+			deadline := time.Now().Add(time.Hour) // of simulated time, in which many requests hang
 			for last := shown + 8; shown < last; b.pause(20 * time.Millisecond) {
 				s, err := operate.NewClient(client).BackupStatus(context.Background())
+				if time.Now().After(deadline) {
+					t.Errorf("with the fault %q, the status is %+v (%v) after an hour, want point %d", fault, s, err, last)
+					return
+				}
 				if err != nil || s.Newest == nil {
 					continue
 				}
@@ -48,8 +54,8 @@ func TestATopicIsUndeletedAsSoonAsItIsSaved(t *testing.T) {
 			b.createTopicVia(b.nodes[0], name, 1, 1)
 			id := b.newest().Topic(name).ID
 			b.deleteTopic(context.Background(), client, name, id)
-			for backup.IsSaving(b.newest(), id) {
-				b.pause(time.Millisecond)
+			for deadline := wait.NewDeadline(t); backup.IsSaving(b.newest(), id); b.pause(time.Millisecond) {
+				deadline.Check("the deleted topic %s is still being saved", name)
 			}
 			if _, err := operate.NewClient(client).UndeleteTopic(context.Background(), name, backupstatus.TopicOptions{}); err != nil {
 				t.Errorf("undelete %s: %v", name, err)

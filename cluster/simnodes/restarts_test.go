@@ -77,6 +77,9 @@ func (d *dataSimulation) leaderlessProblem(term wire.Term, back []wire.BrokerID)
 	for ; then == nil; term-- {
 		last, _ := d.lastOfTerms.Load(term)
 		then, _ = last.(*metadata.Image)
+		if then == nil && term == 0 {
+			return "no metadata from before the power loss is known"
+		}
 	}
 	isBack := func(id wire.BrokerID) bool { return slices.Contains(back, id) }
 	then.Topics(func(t *metadata.Topic) bool {

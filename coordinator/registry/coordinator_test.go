@@ -16,6 +16,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/coordinator/shard/shardtest"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
@@ -116,8 +117,7 @@ func TestAResultWithoutChangesNeedsAConfirmedLeader(t *testing.T) {
 		Confirm: func(_ wire.TopicIDPartition, _ wire.LeaderEpoch, _ time.Duration, done func(bool)) { done(false) }})
 	defer c.Close()
 	c.StartLeading(wire.TopicIDPartition{}, 0)
-	for c.View(t.Context(), func(*Tx) (bool, error) { return false, nil }) != nil { // until it is loaded
-	}
+	wait.Until(t, "the registry is loaded", func() bool { return c.View(t.Context(), func(*Tx) (bool, error) { return false, nil }) == nil })
 	missing := errors.New("no such subject")
 	for name, err := range map[string]error{
 		"the newest state":     c.View(t.Context(), func(*Tx) (bool, error) { return true, nil }),

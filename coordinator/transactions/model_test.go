@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/coordinator/shard/shardtest"
 	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
 	"github.com/kraftgo/kraftgo/storage"
@@ -187,13 +188,14 @@ func isRetriable(code wire.ErrorCode) bool {
 // repeat sends a request until there is a response without a retriable code. Some responses are
 // lost, and the request is then sent again. It returns the last response and its code.
 func repeat[R any](w *world, send func(c *Coordinator, reply func(*R)), code func(*R) wire.ErrorCode) (*R, wire.ErrorCode) {
-	for {
+	for deadline := wait.NewDeadline(w.t); ; {
 		answer := make(chan *R, 1)
 		send(w.coordinator(), func(a *R) { answer <- a })
 		a := <-answer
 		if c := code(a); !isRetriable(c) && !w.chance(5) {
 			return a, c
 		}
+		deadline.Check("the response is %+v, want one that is not retriable", a)
 		<-time.After(time.Duration(1+w.intN(20)) * time.Millisecond)
 	}
 }

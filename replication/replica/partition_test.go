@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
@@ -296,15 +297,7 @@ func TestANewLeaderSyncsWhatItHas(t *testing.T) {
 		t.Fatalf("durable end %d, %v; want 0 without a sync", p.Log().Durable(), err)
 	}
 	p.Lead(ledByBroker1(2, 0, 1))
-	timeout, poll := time.After(10*time.Second), time.NewTicker(time.Millisecond)
-	defer poll.Stop()
-	for p.Log().Durable() != 1 {
-		select {
-		case <-timeout:
-			t.Fatal("the new leader did not sync its log")
-		case <-poll.C:
-		}
-	}
+	wait.Until(t, "the new leader has synced its log", func() bool { return p.Log().Durable() == 1 })
 }
 
 // In this order, the responses of one connection share a write.

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -47,8 +48,8 @@ func appendKeyed(t *testing.T, l *storage.Log, newest map[string]string, records
 			t.Fatalf("AppendAsLeader returned %v, %v; want no error", code, err)
 		}
 		newest[key] = value
-		for l.Durable() < l.End() {
-			runtime.Gosched()
+		for deadline := wait.NewDeadline(t); l.Durable() < l.End(); runtime.Gosched() {
+			deadline.Check("the log is durable up to %d, want %d", l.Durable(), l.End())
 		}
 	}
 }
@@ -166,9 +167,7 @@ func TestADamagedLogIsNotCleaned(t *testing.T) {
 	before := d.Log(good.Key()).Size()
 	damaged.Store(true)
 	d.SetCleaner(CleanerOptions{Threads: 2, MapBytes: 1 << 20, Backoff: time.Millisecond})
-	for d.Log(good.Key()).Size() == before {
-		runtime.Gosched()
-	}
+	wait.Until(t, "the intact log is cleaned", func() bool { return d.Log(good.Key()).Size() != before })
 	if err := <-reported; err == nil || len(d.Uncleanable()) != 1 {
 		t.Errorf("OnUncleanable got %v, and Uncleanable returned %v; want the damaged log", err, d.Uncleanable())
 	}
@@ -228,11 +227,11 @@ func TestACheckpointOfFewLogsIsQuick(t *testing.T) {
 		t.Fatal(err)
 	}
 	appendTo(t, d, r, 2) // a checkpoint begins at once, since CheckpointBytes is 1
-	for point := wire.Offset(0); point == 0; runtime.Gosched() {
+	wait.Until(t, "the recovery point is above 0", func() bool {
 		d.mu.RLock()
-		point = d.mu.replicas[r.Key()].recoveryPoint
-		d.mu.RUnlock()
-	}
+		defer d.mu.RUnlock()
+		return d.mu.replicas[r.Key()].recoveryPoint != 0
+	})
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}

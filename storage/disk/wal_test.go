@@ -116,6 +116,8 @@ func (m *walMachine) options(fs vfs.FS) Options {
 // waitDurable waits until everything that was appended is durable. It leaves out the logs with
 // Options.Replicated: an append to such a log requests no sync.
 func (m *walMachine) waitDurable(t *rapid.T) {
+	deadline := time.Now().Add(time.Minute)
+	defer time.AfterFunc(time.Minute, func() { m.mu.Lock(); m.moved.Broadcast(); m.mu.Unlock() }).Stop()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for r := range m.models {
@@ -123,6 +125,9 @@ func (m *walMachine) waitDurable(t *rapid.T) {
 		for l.Durable() < l.End() && !m.models[r].options.Replicated {
 			if m.offline != nil {
 				t.Fatalf("the directory went offline (%v) while records wait to become durable; want it online", m.offline)
+			}
+			if !time.Now().Before(deadline) {
+				t.Fatalf("after a minute, %v is durable up to %d, want %d", r, l.Durable(), l.End())
 			}
 			m.moved.Wait()
 		}
@@ -493,8 +498,9 @@ func (m *walMachine) actions() map[string]func(*rapid.T) {
 			if err := m.disk.Delete(r.Key()); err != nil {
 				t.Fatal(err)
 			}
+			deadline := time.Now().Add(time.Minute)
 			for err := m.disk.Add(r); err != nil; err = m.disk.Add(r) {
-				if !m.refused(err) {
+				if !m.refused(err) || time.Now().After(deadline) {
 					t.Fatal(err)
 				}
 				m.full.Store(false)

@@ -81,7 +81,9 @@ func appendThroughWAL(t *testing.T, h *hooked, l *storage.Log) {
 		return nil
 	})
 	defer h.setHook(nil)
+	deadline := wait.NewDeadline(t)
 	for onlyInWAL := false; !onlyInWAL; onlyInWAL = !synced.Load() {
+		deadline.Check("each append up to offset %d synced its segment, want one in the write-ahead log alone", l.End())
 		synced.Store(false)
 		appendNumbered(t, l, 0)
 		waitDurable(t, l)

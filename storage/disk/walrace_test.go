@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -113,7 +114,9 @@ func TestWALUnderConcurrentWork(t *testing.T) {
 			})
 		}
 		for cut := range uint64(4) {
+			deadline := wait.NewDeadline(t)
 			for target := lastNumber.Load() + 500; lastNumber.Load() < target && !t.Failed(); {
+				deadline.Check("%d batches were appended, want %d", lastNumber.Load(), target)
 				runtime.Gosched()
 			}
 			checkAfterPowerCut(t, m, d, logs, round*100+cut)

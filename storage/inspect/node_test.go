@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -182,7 +183,9 @@ func (n *node) waitForWAL(t testing.TB) {
 // the log: the write-ahead log would then not get the records, or get them too late.
 func (n *node) waitDurable(t testing.TB, r disk.Replica) {
 	t.Helper()
+	deadline := wait.NewDeadline(t)
 	for l := n.disk.Log(r.Key()); ; runtime.Gosched() {
+		deadline.Check("the log is durable up to %d, want a report of %d", l.Durable(), l.End())
 		if reported, _ := n.reported.Load(r.Key()); reported == l.End() {
 			return
 		}

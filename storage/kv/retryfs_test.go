@@ -3,7 +3,6 @@ package kv
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -71,10 +71,8 @@ func TestTheStoreWorksAfterAFullDisk(t *testing.T) {
 	commit(t, s, 0, 10)
 	full := error(syscall.ENOSPC)
 	fs.err.Store(&full)
-	commit(t, s, 10, 15)        // with more batches, Pebble's buffer would be full, and the commits would wait
-	for fs.failed.Load() == 0 { // the log is written in the background
-		runtime.Gosched()
-	}
+	commit(t, s, 10, 15) // with more batches, Pebble's buffer would be full, and the commits would wait
+	wait.Until(t, "a write in the background has failed", func() bool { return fs.failed.Load() > 0 })
 	fs.err.Store(nil)
 	commit(t, s, 15, 30)
 	if err := s.Close(); err != nil {
@@ -162,9 +160,7 @@ func TestSyncAppliedWhileTheStoreIsClosed(t *testing.T) {
 			t.Error("SyncApplied returned no error on a full disk")
 		}
 	}()
-	for fs.failed.Load() == 0 {
-		runtime.Gosched()
-	}
+	wait.Until(t, "a write in the background has failed", func() bool { return fs.failed.Load() > 0 })
 	if err := s.Close(); err != nil {
 		t.Errorf("Close: %v, want no error", err)
 	}

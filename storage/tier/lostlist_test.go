@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
@@ -11,7 +12,8 @@ import (
 
 func TestTheNewestPieceHidesNoOther(t *testing.T) {
 	w := newWorld(t, 2)
-	for w.log.LocalStart() < 50 {
+	for deadline := wait.NewDeadline(t); w.log.LocalStart() < 50; {
+		deadline.Check("the local log starts at %d, want 50", w.log.LocalStart())
 		w.append()
 		w.upload()
 		w.moveToTier()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
@@ -16,7 +17,8 @@ func (k *keeper) keepMark(m storage.TierMark) error {
 
 func TestALogKnowsOfItsLostTierUntilItHasItBack(t *testing.T) {
 	w := newWorld(t, 3)
-	for w.log.LocalStart() == 0 || w.log.Size() == 0 {
+	for deadline := wait.NewDeadline(t); w.log.LocalStart() == 0 || w.log.Size() == 0; {
+		deadline.Check("the local log starts at %d and has %d bytes, want both above 0", w.log.LocalStart(), w.log.Size())
 		w.moveToTier()
 		w.append()
 		w.upload()

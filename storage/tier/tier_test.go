@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
@@ -269,7 +270,8 @@ func TestALogWithATierReadsLikeItsTwin(t *testing.T) {
 // No object can be lost or changed without an error for its offsets.
 func TestALostPieceIsAnErrorAndNoGap(t *testing.T) {
 	w, ctx := newWorld(t, 2), context.Background()
-	for w.log.LocalStart() < 100 {
+	for deadline := wait.NewDeadline(t); w.log.LocalStart() < 100; {
+		deadline.Check("the local log starts at %d, want 100", w.log.LocalStart())
 		w.append()
 		w.upload()
 		w.moveToTier()
@@ -296,7 +298,9 @@ func TestALostPieceIsAnErrorAndNoGap(t *testing.T) {
 func TestATierOutlivesTheLossOfAFile(t *testing.T) {
 	w := newWorld(t, 3)
 	for i := range 60 {
+		deadline := wait.NewDeadline(t)
 		for before := w.log.LocalStart(); w.log.LocalStart() == before; w.moveToTier() {
+			deadline.Check("the local log still starts at %d, want a later start", before)
 			w.append()
 			w.upload()
 		}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
@@ -164,7 +165,9 @@ func TestAConsumerInOrderGetsPiecesAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _, all := newColdPartitions(t, 1, pieces, delay)
 		begin := time.Now()
+		deadline := wait.NewDeadline(t)
 		for p := all[0]; p.next < p.tier.End; {
+			deadline.Check("read up to %d, want %d", p.next, p.tier.End)
 			part := must(r.Read(p.tier, storage.Request{From: p.next, UpTo: p.tier.End, MinOneBatch: true}))
 			if part.Pending != nil {
 				<-part.Pending.Done()

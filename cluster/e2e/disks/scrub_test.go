@@ -29,7 +29,7 @@ import (
 func flipRandomBit(t *testing.T, n *kraftgotest.Node, partition int, random *rand.Rand) string {
 	t.Helper()
 	dir := filepath.Join(n.Dir(), "logs", fmt.Sprintf("t-%d", partition))
-	for {
+	for deadline := wait.NewDeadline(t); ; {
 		names, err := filepath.Glob(filepath.Join(dir, "*.log"))
 		if err != nil {
 			t.Fatal(err)
@@ -40,6 +40,7 @@ func flipRandomBit(t *testing.T, n *kraftgotest.Node, partition int, random *ran
 		}
 		info, err := os.Stat(name)
 		if err != nil || info.Size() < 1000 {
+			deadline.Check("want a segment of 1000 bytes among %v", names)
 			continue // the active segment has only begun
 		}
 		f, err := os.OpenFile(name, os.O_RDWR, 0)
@@ -164,12 +165,8 @@ func TestDamageWithoutAnotherReplicaIsReported(t *testing.T) {
 	nodetest.ProduceNumbered(t, nodetest.Client(t, n), "t", 0, 2000)
 	flipRandomBit(t, n, 0, rand.New(rand.NewPCG(1, 1)))
 	ctx := nodetest.Context(t)
-	for tick := time.Tick(20 * time.Millisecond); nodetest.Metric(t, n, "kraftgo_log_damaged_ranges") != 1; {
-		select {
-		case <-tick:
-		case <-ctx.Done():
-			t.Fatal("the damage was not found within a minute")
-		}
+	for deadline := wait.NewDeadline(t); nodetest.Metric(t, n, "kraftgo_log_damaged_ranges") != 1; <-time.After(20 * time.Millisecond) {
+		deadline.Check("%d damaged ranges were found, want 1", nodetest.Metric(t, n, "kraftgo_log_damaged_ranges"))
 	}
 	// The damage is "being repaired" until the node has looked for another replica.
 	broker, fault := nodetest.Client(t, n).Broker(int(n.Broker())), "being repaired"

@@ -99,7 +99,9 @@ func TestANodeStopsWhileOffsetsAreCleaned(t *testing.T) {
 	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
+	deadline := wait.NewDeadline(t)
 	for at := int64(0); ; at++ {
+		deadline.Check("no cleaning has begun after %d commits", at)
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("t", 0, at, -1)
 		if err := admin.CommitAllOffsets(t.Context(), "g", offsets); err != nil {

@@ -162,7 +162,9 @@ func TestThrottledReplicasAreCopiedAtTheRate(t *testing.T) {
 			h.reassign(1, 2, 3)
 			// The bytes of one second may be copied at once, and the last batches may exceed the
 			// rate.
+			deadline := wait.NewDeadline(t)
 			for n, copied := 0, int64(0); copied < 3*rate; n++ {
+				deadline.Check("%d bytes were copied, want %v", copied, 3*rate)
 				copied = h.copiedBytes()
 				passed := time.Since(begin)
 				if most := rate*passed.Seconds() + rate + 2*batch; float64(copied) > most {
@@ -212,7 +214,9 @@ func TestRebuiltReplicasAreCopiedAtTheRate(t *testing.T) {
 	begin := time.Now()
 	h.nodes[1].Stop()
 	// The bytes of one second may be copied at once, and the last batches may exceed the rate.
+	deadline := wait.NewDeadline(t)
 	for copied := int64(0); copied < 3*rate; {
+		deadline.Check("%d bytes were copied, want %v", copied, 3*rate)
 		copied = h.copiedBytes()
 		passed := time.Since(begin)
 		if most := rate*passed.Seconds() + rate + 2*batch; float64(copied) > most {

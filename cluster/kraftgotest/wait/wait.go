@@ -3,14 +3,16 @@
 package wait
 
 import (
+	"fmt"
 	"os"
 	"testing"
 	"time"
 )
 
 const (
-	limit    = 30 * time.Second
-	maxPause = 20 * time.Millisecond
+	limit     = 30 * time.Second
+	loopLimit = 2 * time.Minute // longer, since such a loop may also do the work
+	maxPause  = 20 * time.Millisecond
 )
 
 // Until calls the function done repeatedly, until it returns true. After 30 s it fails the test.
@@ -25,6 +27,23 @@ func Until(t testing.TB, what string, done func() bool) {
 			t.Fatalf("timed out after %s, waiting until %s", limit, what)
 		}
 		<-time.After(pause)
+	}
+}
+
+// Deadline bounds a loop that Until does not fit: one that sets its own pace, or has a state to print.
+type Deadline struct {
+	t     testing.TB
+	begin time.Time
+}
+
+// NewDeadline returns a deadline that ends in two minutes.
+func NewDeadline(t testing.TB) Deadline { return Deadline{t, time.Now()} }
+
+// Check fails the test if the deadline has passed. The message gives the state, and what is wanted.
+func (d Deadline) Check(format string, args ...any) {
+	if time.Since(d.begin) > loopLimit {
+		d.t.Helper()
+		d.t.Fatalf("timed out after %s: %s", loopLimit, fmt.Sprintf(format, args...))
 	}
 }
 
