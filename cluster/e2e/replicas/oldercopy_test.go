@@ -177,3 +177,23 @@ func TestATopicThatAnOlderCopyHasForgottenIsSetAside(t *testing.T) {
 		t.Error("broker 1 has deleted the only copy of the topic, want it set aside")
 	}
 }
+
+// The only voter returns from an older copy. The metadata of broker 2 is then of another history, and
+// already past the index of its new registration. It must not serve the leaders of that history.
+func TestANodeWhoseMetadataLacksItsRegistrationDoesNotStart(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	c := &olderCopy{t: t, nodes: nodetest.StartNodes(t, 2)}
+	for _, n := range c.nodes {
+		c.configs = append(c.configs, cluster.Config{Data: n.Config.Data})
+	}
+	snapshot := nodetest.CopyDirectory(t, c.configs[0].Data)
+	for i := range byte(30) { // far more entries than two restarts write
+		nodetest.CreateAtController(t, nodetest.Context(t), c.nodes[0], control.NewTopic{Name: fmt.Sprint("t", i), Partitions: 1, Replicas: 1, ID: wire.UUID{7, i}})
+	}
+	nodetest.StopNodeAt(t, c.nodes, 1)
+	nodetest.StopNodeAt(t, c.nodes, 0)
+	replaceDirectory(t, c.configs[0].Data, snapshot)
+	c.start(1)
+	nodetest.WantStartError(t, c.configs[1], "it lacks the registration", "keep this directory")
+}
