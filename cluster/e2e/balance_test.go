@@ -33,7 +33,7 @@ func (f *testCluster) fillTopic(name string, partitions int32, replicas int16, b
 		f.t.Fatal(err)
 	}
 	waitUntilInSync(f.t, admin, name)
-	c, err := kgo.NewClient(kgo.SeedBrokers(clientAddrs(f.nodes)...), kgo.AlwaysRetryEOF(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(500))
+	c, err := kgo.NewClient(kgo.SeedBrokers(clientAddrs(f.nodes)...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(500))
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -93,7 +93,7 @@ func TestStreamsOnCompactedTopics(t *testing.T) {
 	tier.Second(t)
 	f := startCompactionCluster(t)
 	path, dir := compileJava(t, "connect", "Totals.java"), t.TempDir()
-	// AlwaysRetryEOF: a node may shut down just after it has accepted a connection.
+	// AlwaysRetryEOF: a node may be killed just after it has accepted a connection.
 	client, err := kgo.NewClient(kgo.SeedBrokers(clientAddrs(f.nodes)...), kgo.DefaultProduceTopic("amounts"), kgo.AlwaysRetryEOF())
 	if err != nil {
 		t.Fatal(err)

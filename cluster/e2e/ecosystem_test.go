@@ -210,7 +210,7 @@ func TestClientKafkaStreamsConnectAndMirrorMaker(t *testing.T) {
 		servers = append(servers, p.clientAddr)
 	}
 	all := strings.Join(servers, ",")
-	c, err := kgo.NewClient(kgo.SeedBrokers(servers...), kgo.AlwaysRetryEOF()) // a node may shut down just after it has accepted a connection
+	c, err := kgo.NewClient(kgo.SeedBrokers(servers...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -336,7 +336,7 @@ func findMissingLine(from, to string) error {
 // written. Streams may count a record twice, since it processes records at least once.
 func checkCounts(t *testing.T, servers []string, rounds int) {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(servers...), kgo.AlwaysRetryEOF(), kgo.ConsumeTopics("counts"))
+	c, err := kgo.NewClient(kgo.SeedBrokers(servers...), kgo.ConsumeTopics("counts"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -270,7 +270,7 @@ func TestAdminRequestsSucceedWhileTheControllerStops(t *testing.T) {
 	for range failoverRounds(t, 2) {
 		old := f.controller()
 		rest := f.others(old)
-		c, err := kgo.NewClient(kgo.SeedBrokers(rest[0].clientAddr, rest[1].clientAddr), kgo.AlwaysRetryEOF())
+		c, err := kgo.NewClient(kgo.SeedBrokers(rest[0].clientAddr, rest[1].clientAddr))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -90,7 +90,7 @@ func TestANodeStopsWhileOffsetsAreCleaned(t *testing.T) {
 		},
 	}})
 	node.Store(nodes[0])
-	c, err := kgo.NewClient(kgo.SeedBrokers(nodes[0].Address().Client), kgo.AlwaysRetryEOF())
+	c, err := kgo.NewClient(kgo.SeedBrokers(nodes[0].Address().Client))
 	if err != nil {
 		t.Fatal(err)
 	}

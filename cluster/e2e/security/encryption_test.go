@@ -77,7 +77,7 @@ func TestNodesWithASecretEncrypt(t *testing.T) {
 			}
 			defer nodetest.StopNodeAt(t, nodes, i)
 		}
-		client, err := kgo.NewClient(kgo.SeedBrokers(nodes[0].Address().Client), kgo.AlwaysRetryEOF(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		client, err := kgo.NewClient(kgo.SeedBrokers(nodes[0].Address().Client), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -107,7 +107,7 @@ func (s *secretCluster) awaitTopic(ctx context.Context, partitions int32) {
 	for i, n := range s.nodes {
 		wait.Until(s.t, fmt.Sprintf("node %d knows the topic", i), func() bool { return n.Metadata().Image().Topic("t") != nil })
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.nodes[0].Address().Client), kgo.AlwaysRetryEOF(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.nodes[0].Address().Client), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestTheSecretIsReplacedWhileTheClusterRuns(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
 	s := startSecretCluster(t)
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.nodes[0].Address().Client, s.nodes[1].Address().Client), kgo.AlwaysRetryEOF(), kgo.DefaultProduceTopic("t"), kgo.RecordRetries(0), kgo.DisableIdempotentWrite())
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.nodes[0].Address().Client, s.nodes[1].Address().Client), kgo.DefaultProduceTopic("t"), kgo.RecordRetries(0), kgo.DisableIdempotentWrite())
 	if err != nil {
 		t.Fatal(err)
 	}
