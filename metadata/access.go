@@ -146,18 +146,18 @@ type QuotaValue struct {
 }
 
 // ACLs calls f for every ACL, sorted by all fields, until f returns false.
-func (m *Image) ACLs(f func(*ACL) bool) { m.acls.Ascend(f) }
+func (m *Image) ACLs(f func(*ACL) bool) { btreeOf(m.acls).Ascend(f) }
 
 // HasACL reports whether the image has an ACL that is equal to a.
-func (m *Image) HasACL(a ACL) bool { return m.acls.Has(&a) }
+func (m *Image) HasACL(a ACL) bool { return btreeOf(m.acls).Has(&a) }
 
 // Credentials calls f for every credential, sorted by user and mechanism, until f returns false.
-func (m *Image) Credentials(f func(*Credential) bool) { m.credentials.Ascend(f) }
+func (m *Image) Credentials(f func(*Credential) bool) { btreeOf(m.credentials).Ascend(f) }
 
 // CredentialsOf returns a user's credentials, sorted by mechanism.
 func (m *Image) CredentialsOf(user string) []*Credential {
 	var out []*Credential
-	m.credentials.AscendGreaterOrEqual(&Credential{User: user, Mechanism: math.MinInt8}, func(c *Credential) bool {
+	btreeOf(m.credentials).AscendGreaterOrEqual(&Credential{User: user, Mechanism: math.MinInt8}, func(c *Credential) bool {
 		if c.User == user {
 			out = append(out, c)
 		}
@@ -168,15 +168,15 @@ func (m *Image) CredentialsOf(user string) []*Credential {
 
 // QuotasOf returns the quotas of exactly this entity, or nil.
 func (m *Image) QuotasOf(e QuotaEntity) *Quotas {
-	q, _ := m.quotas.Get(&Quotas{Entity: e})
+	q, _ := btreeOf(m.quotas).Get(&Quotas{Entity: e})
 	return q
 }
 
 // QuotaCount returns how many entities have quotas.
-func (m *Image) QuotaCount() int { return m.quotas.Len() }
+func (m *Image) QuotaCount() int { return btreeOf(m.quotas).Len() }
 
 // Quotas calls f for every entity with quotas, sorted by entity, until f returns false.
-func (m *Image) Quotas(f func(*Quotas) bool) { m.quotas.Ascend(f) }
+func (m *Image) Quotas(f func(*Quotas) bool) { btreeOf(m.quotas).Ascend(f) }
 
 // Value returns the quota with this key; false if it is not set. The receiver may be nil.
 func (q *Quotas) Value(key string) (float64, bool) {
@@ -205,25 +205,25 @@ func (s *State) applyQuota(r *QuotaRecord) {
 		next.Values = slices.Insert(next.Values, i, QuotaValue{r.Key, r.Value})
 	}
 	if len(next.Values) == 0 {
-		s.image.quotas.Delete(next)
+		btreeOf(s.image.quotas).Delete(next)
 		return
 	}
-	s.image.quotas.ReplaceOrInsert(next)
+	btreeOf(s.image.quotas).ReplaceOrInsert(next)
 }
 
 // accessRecords returns the records that create the ACLs, credentials, quotas and delegation tokens
 // of the image.
 func (m *Image) accessRecords() []Record {
 	var out []Record
-	m.acls.Ascend(func(a *ACL) bool { out = append(out, a); return true })
-	m.credentials.Ascend(func(c *Credential) bool { out = append(out, c); return true })
-	m.quotas.Ascend(func(q *Quotas) bool {
+	btreeOf(m.acls).Ascend(func(a *ACL) bool { out = append(out, a); return true })
+	btreeOf(m.credentials).Ascend(func(c *Credential) bool { out = append(out, c); return true })
+	btreeOf(m.quotas).Ascend(func(q *Quotas) bool {
 		for _, v := range q.Values {
 			out = append(out, &QuotaRecord{Entity: q.Entity, Key: v.Key, Value: v.Value})
 		}
 		return true
 	})
-	m.tokens.Ascend(func(t *DelegationToken) bool { out = append(out, t); return true })
+	btreeOf(m.tokens).Ascend(func(t *DelegationToken) bool { out = append(out, t); return true })
 	return out
 }
 
@@ -261,7 +261,7 @@ func (x *hasher) aclOf(m *Image, a ACL) Hash {
 }
 
 func (x *hasher) credentialOf(m *Image, user string, mechanism ScramMechanism) Hash {
-	c, ok := m.credentials.Get(&Credential{User: user, Mechanism: mechanism})
+	c, ok := btreeOf(m.credentials).Get(&Credential{User: user, Mechanism: mechanism})
 	if !ok {
 		return Hash{}
 	}

@@ -36,7 +36,7 @@ func (m *Image) MatchingACLsOfPrefix(resourceType int8, name, prefix string, f f
 	m.visitPatterns(resourceType, name, func(name string, pattern int8) bool {
 		wantsMore := true
 		from := &ACL{ResourceType: resourceType, ResourceName: name, PatternType: pattern, Principal: prefix}
-		m.acls.AscendGreaterOrEqual(from, func(a *ACL) bool {
+		btreeOf(m.acls).AscendGreaterOrEqual(from, func(a *ACL) bool {
 			if a.ResourceType != resourceType || a.ResourceName != name || a.PatternType != pattern || !strings.HasPrefix(a.Principal, prefix) {
 				return false
 			}
@@ -68,7 +68,7 @@ func (m *Image) visitPatterns(resourceType int8, name string, visit func(name st
 		var greatest string
 		found := false
 		last := &ACL{ResourceType: resourceType, ResourceName: bound, PatternType: math.MaxInt8}
-		m.acls.DescendLessOrEqual(last, func(a *ACL) bool {
+		btreeOf(m.acls).DescendLessOrEqual(last, func(a *ACL) bool {
 			greatest, found = a.ResourceName, a.ResourceType == resourceType
 			return false
 		})
@@ -96,7 +96,7 @@ func (m *Image) aclsOfPattern(resourceType int8, name string, pattern int8, prin
 	wantsMore = true
 	for skips := true; skips; {
 		skips = false
-		m.acls.AscendGreaterOrEqual(from, func(a *ACL) bool {
+		btreeOf(m.acls).AscendGreaterOrEqual(from, func(a *ACL) bool {
 			if a.ResourceType != resourceType || a.ResourceName != name || a.PatternType != pattern {
 				return false
 			}
@@ -125,7 +125,7 @@ func lessByPrincipal(a, b *ACL) bool {
 
 // ACLsOfPrincipal calls f for every ACL of a principal and a resource type.
 func (m *Image) ACLsOfPrincipal(principal string, resourceType int8, f func(*ACL)) {
-	m.aclsByPrincipal.AscendGreaterOrEqual(&ACL{Principal: principal, ResourceType: resourceType, PatternType: math.MinInt8}, func(a *ACL) bool {
+	btreeOf(m.aclsByPrincipal).AscendGreaterOrEqual(&ACL{Principal: principal, ResourceType: resourceType, PatternType: math.MinInt8}, func(a *ACL) bool {
 		if a.Principal != principal || a.ResourceType != resourceType {
 			return false
 		}
@@ -136,7 +136,7 @@ func (m *Image) ACLsOfPrincipal(principal string, resourceType int8, f func(*ACL
 
 // ACLsOfPrefix calls f for every ACL whose principal has a prefix, such as "Group:".
 func (m *Image) ACLsOfPrefix(prefix string, f func(*ACL)) {
-	m.aclsByPrincipal.AscendGreaterOrEqual(&ACL{Principal: prefix}, func(a *ACL) bool {
+	btreeOf(m.aclsByPrincipal).AscendGreaterOrEqual(&ACL{Principal: prefix}, func(a *ACL) bool {
 		if !strings.HasPrefix(a.Principal, prefix) {
 			return false
 		}
@@ -147,7 +147,7 @@ func (m *Image) ACLsOfPrefix(prefix string, f func(*ACL)) {
 
 // ACLsOfType calls f for every ACL of a resource type, until f returns false.
 func (m *Image) ACLsOfType(resourceType int8, f func(*ACL) bool) {
-	m.acls.AscendGreaterOrEqual(&ACL{ResourceType: resourceType, PatternType: math.MinInt8}, func(a *ACL) bool {
+	btreeOf(m.acls).AscendGreaterOrEqual(&ACL{ResourceType: resourceType, PatternType: math.MinInt8}, func(a *ACL) bool {
 		return a.ResourceType == resourceType && f(a)
 	})
 }

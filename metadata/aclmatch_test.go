@@ -26,7 +26,7 @@ func TestMatchingACLs(t *testing.T) {
 			a := ACL{ResourceType: int8(2 + random.IntN(2)), ResourceName: randomName(), PatternType: PatternLiteral + int8(random.IntN(2)), Principal: "User:" + randomName()[:1], Host: "*", Operation: 3, Permission: 3}
 			if !slices.Contains(all, a) {
 				all = append(all, a)
-				s.image.acls.ReplaceOrInsert(&a)
+				btreeOf(s.image.acls).ReplaceOrInsert(&a)
 			}
 		}
 		for range 5 {

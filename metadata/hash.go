@@ -209,7 +209,7 @@ func (p *Snapshot) computeHash() Hash {
 	for _, r := range p.requests {
 		h = h.plus(x.request(r))
 	}
-	p.image.brokers.Ascend(func(i *BrokerInfo) bool { h = h.plus(x.broker(i)); return true })
+	btreeOf(p.image.brokers).Ascend(func(i *BrokerInfo) bool { h = h.plus(x.broker(i)); return true })
 	for _, r := range p.image.Records() {
 		h = h.plus(x.record(r))
 	}

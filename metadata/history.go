@@ -73,7 +73,7 @@ func (s *State) BeginHistory(id HistoryID, highestTerm wire.Term) wire.Term {
 	for _, b := range m.filterBrokers(func(*BrokerInfo) bool { return true }) {
 		updated := *b
 		updated.Fenced, updated.ShuttingDown = true, false
-		m.brokers.ReplaceOrInsert(&updated)
+		btreeOf(m.brokers).ReplaceOrInsert(&updated)
 	}
 	var topics []*Topic
 	m.Topics(func(t *Topic) bool {

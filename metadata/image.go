@@ -3,8 +3,6 @@ package metadata
 import (
 	"sort"
 
-	"github.com/google/btree"
-
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -18,17 +16,17 @@ type Image struct {
 	clusterID string
 	historyID HistoryID
 
-	brokers *btree.BTreeG[*BrokerInfo]
-	removed *btree.BTreeG[*RemovedBrokerDirectory] // directories of brokers that an operator removed from the cluster
-	byName  *btree.BTreeG[*Topic]                  // all topics
-	byID    *btree.BTreeG[*Topic]                  // the same topics
-	configs *btree.BTreeG[*resourceConfig]
+	brokers tree[*BrokerInfo]
+	removed tree[*RemovedBrokerDirectory] // directories of brokers that an operator removed from the cluster
+	byName  tree[*Topic]                  // all topics
+	byID    tree[*Topic]                  // the same topics
+	configs tree[*resourceConfig]
 
-	acls            *btree.BTreeG[*ACL]
-	aclsByPrincipal *btree.BTreeG[*ACL] // the same ACLs
-	credentials     *btree.BTreeG[*Credential]
-	quotas          *btree.BTreeG[*Quotas]
-	tokens          *btree.BTreeG[*DelegationToken]
+	acls            tree[*ACL]
+	aclsByPrincipal tree[*ACL] // the same ACLs
+	credentials     tree[*Credential]
+	quotas          tree[*Quotas]
+	tokens          tree[*DelegationToken]
 
 	features map[string]int16 // finalised levels; a change replaces the map, and never writes to it
 	// release is the kraftgo release that introduced the finalised level of [VersionFeature], which
@@ -122,32 +120,29 @@ func lessResource(a, b *resourceConfig) bool {
 
 func lessUUID(a, b wire.UUID) bool { return string(a[:]) < string(b[:]) }
 
-// treeDegree was not tuned; 16 keeps a node within a few cache lines.
-const treeDegree = 16
-
 func emptyImage() Image {
 	return Image{
-		brokers:  btree.NewG(treeDegree, func(a, b *BrokerInfo) bool { return a.Broker < b.Broker }),
-		removed:  btree.NewG(treeDegree, func(a, b *RemovedBrokerDirectory) bool { return lessUUID(a.Directory, b.Directory) }),
-		byName:   btree.NewG(treeDegree, func(a, b *Topic) bool { return a.Name < b.Name }),
-		byID:     btree.NewG(treeDegree, func(a, b *Topic) bool { return lessUUID(a.ID, b.ID) }),
-		configs:  btree.NewG(treeDegree, lessResource),
+		brokers:  newTree(func(a, b *BrokerInfo) bool { return a.Broker < b.Broker }),
+		removed:  newTree(func(a, b *RemovedBrokerDirectory) bool { return lessUUID(a.Directory, b.Directory) }),
+		byName:   newTree(func(a, b *Topic) bool { return a.Name < b.Name }),
+		byID:     newTree(func(a, b *Topic) bool { return lessUUID(a.ID, b.ID) }),
+		configs:  newTree(lessResource),
 		features: map[string]int16{},
 
-		acls:            btree.NewG(treeDegree, func(a, b *ACL) bool { return compareACL(a, b) < 0 }),
-		aclsByPrincipal: btree.NewG(treeDegree, lessByPrincipal),
-		credentials:     btree.NewG(treeDegree, func(a, b *Credential) bool { return compareCredential(a, b) < 0 }),
-		quotas:          btree.NewG(treeDegree, func(a, b *Quotas) bool { return compareEntity(a.Entity, b.Entity) < 0 }),
-		tokens:          btree.NewG(treeDegree, func(a, b *DelegationToken) bool { return compareToken(a, b) < 0 }),
+		acls:            newTree(func(a, b *ACL) bool { return compareACL(a, b) < 0 }),
+		aclsByPrincipal: newTree(lessByPrincipal),
+		credentials:     newTree(func(a, b *Credential) bool { return compareCredential(a, b) < 0 }),
+		quotas:          newTree(func(a, b *Quotas) bool { return compareEntity(a.Entity, b.Entity) < 0 }),
+		tokens:          newTree(func(a, b *DelegationToken) bool { return compareToken(a, b) < 0 }),
 	}
 }
 
 // clone returns a copy of m. Both share the nodes of their trees until one of them is changed.
 func (m *Image) clone() *Image {
 	c := *m
-	c.brokers, c.byName, c.byID, c.configs = m.brokers.Clone(), m.byName.Clone(), m.byID.Clone(), m.configs.Clone()
-	c.removed, c.aclsByPrincipal = m.removed.Clone(), m.aclsByPrincipal.Clone()
-	c.acls, c.credentials, c.quotas, c.tokens = m.acls.Clone(), m.credentials.Clone(), m.quotas.Clone(), m.tokens.Clone()
+	c.brokers, c.byName, c.byID, c.configs = cloneOf(m.brokers), cloneOf(m.byName), cloneOf(m.byID), cloneOf(m.configs)
+	c.removed, c.aclsByPrincipal = cloneOf(m.removed), cloneOf(m.aclsByPrincipal)
+	c.acls, c.credentials, c.quotas, c.tokens = cloneOf(m.acls), cloneOf(m.credentials), cloneOf(m.quotas), cloneOf(m.tokens)
 	return &c
 }
 
@@ -166,15 +161,6 @@ func (m *Image) With(records ...Record) *Image {
 	return &s.image
 }
 
-// copyOf returns a copy of a tree that other goroutines may be reading and copying. BTreeG.Clone
-// writes to its receiver, to mark the tree's nodes as shared. This would be a data race here, so
-// copyOf clones a shallow copy of the tree. The original does not need the mark, since an image's
-// trees never change.
-func copyOf[T any](t *btree.BTreeG[T]) *btree.BTreeG[T] {
-	shallow := *t
-	return shallow.Clone()
-}
-
 // Index returns the index of the last command that was applied; 0 if there was none.
 func (m *Image) Index() wire.Index { return m.index }
 
@@ -186,50 +172,50 @@ func (m *Image) ClusterID() string { return m.clusterID }
 
 // Topic returns the topic of that name, or nil.
 func (m *Image) Topic(name string) *Topic {
-	t, _ := m.byName.Get(&Topic{Name: name})
+	t, _ := btreeOf(m.byName).Get(&Topic{Name: name})
 	return t
 }
 
 // TopicByID returns the topic of that id, or nil.
 func (m *Image) TopicByID(id wire.TopicID) *Topic {
-	t, _ := m.byID.Get(&Topic{ID: id})
+	t, _ := btreeOf(m.byID).Get(&Topic{ID: id})
 	return t
 }
 
 // Topics calls f for every topic, sorted by name, until f returns false.
-func (m *Image) Topics(f func(*Topic) bool) { m.byName.Ascend(f) }
+func (m *Image) Topics(f func(*Topic) bool) { btreeOf(m.byName).Ascend(f) }
 
 // TopicsFrom calls f for every topic whose name is not less than the given one, sorted by name,
 // until f returns false.
 func (m *Image) TopicsFrom(name string, f func(*Topic) bool) {
-	m.byName.AscendGreaterOrEqual(&Topic{Name: name}, f)
+	btreeOf(m.byName).AscendGreaterOrEqual(&Topic{Name: name}, f)
 }
 
 // TopicCount returns the number of topics.
-func (m *Image) TopicCount() int { return m.byName.Len() }
+func (m *Image) TopicCount() int { return btreeOf(m.byName).Len() }
 
 // PartitionCount returns the number of partitions of all topics.
 func (m *Image) PartitionCount() int { return m.partitions }
 
 // Broker returns a registered broker, or nil.
 func (m *Image) Broker(id wire.BrokerID) *BrokerInfo {
-	b, _ := m.brokers.Get(&BrokerInfo{RegisterBroker: RegisterBroker{Broker: id}})
+	b, _ := btreeOf(m.brokers).Get(&BrokerInfo{RegisterBroker: RegisterBroker{Broker: id}})
 	return b
 }
 
 // Brokers calls f for every registered broker, sorted by id, until f returns false.
-func (m *Image) Brokers(f func(*BrokerInfo) bool) { m.brokers.Ascend(f) }
+func (m *Image) Brokers(f func(*BrokerInfo) bool) { btreeOf(m.brokers).Ascend(f) }
 
 // RemovedBrokerDirectory returns the record of a metadata directory whose broker an operator
 // removed from the cluster; nil if there is none.
 func (m *Image) RemovedBrokerDirectory(id wire.UUID) *RemovedBrokerDirectory {
-	d, _ := m.removed.Get(&RemovedBrokerDirectory{Directory: id})
+	d, _ := btreeOf(m.removed).Get(&RemovedBrokerDirectory{Directory: id})
 	return d
 }
 
 // WasRemoved reports whether an operator has removed a broker with this id from the cluster.
 func (m *Image) WasRemoved(id wire.BrokerID) (found bool) {
-	m.removed.Ascend(func(d *RemovedBrokerDirectory) bool { found = d.Broker == id; return !found })
+	btreeOf(m.removed).Ascend(func(d *RemovedBrokerDirectory) bool { found = d.Broker == id; return !found })
 	return found
 }
 
@@ -244,7 +230,7 @@ func (m *Image) Live() []*BrokerInfo { return m.filterBrokers((*BrokerInfo).Live
 
 func (m *Image) filterBrokers(keep func(*BrokerInfo) bool) []*BrokerInfo {
 	var out []*BrokerInfo
-	m.brokers.Ascend(func(b *BrokerInfo) bool {
+	btreeOf(m.brokers).Ascend(func(b *BrokerInfo) bool {
 		if keep(b) {
 			out = append(out, b)
 		}
@@ -256,7 +242,7 @@ func (m *Image) filterBrokers(keep func(*BrokerInfo) bool) []*BrokerInfo {
 // Config returns the settings of a resource; nil if none was set. The caller must not write to the
 // map.
 func (m *Image) Config(r Resource) map[string]string {
-	if c, ok := m.configs.Get(&resourceConfig{resource: r}); ok {
+	if c, ok := btreeOf(m.configs).Get(&resourceConfig{resource: r}); ok {
 		return c.values
 	}
 	return nil
@@ -266,7 +252,7 @@ func (m *Image) Config(r Resource) map[string]string {
 // sorted.
 func (m *Image) ConfigResources(t ResourceType) []string {
 	var out []string
-	m.configs.AscendGreaterOrEqual(&resourceConfig{resource: Resource{Type: t}}, func(c *resourceConfig) bool {
+	btreeOf(m.configs).AscendGreaterOrEqual(&resourceConfig{resource: Resource{Type: t}}, func(c *resourceConfig) bool {
 		if c.resource.Type != t {
 			return false
 		}
@@ -289,7 +275,7 @@ func (m *Image) NextBrokerID() wire.BrokerID { return max(m.nextBrokerID, 1) }
 // BrokerByDirectory returns the broker whose metadata directory has this id, or nil.
 func (m *Image) BrokerByDirectory(directory wire.UUID) *BrokerInfo {
 	var found *BrokerInfo
-	m.brokers.Ascend(func(b *BrokerInfo) bool {
+	btreeOf(m.brokers).Ascend(func(b *BrokerInfo) bool {
 		if b.Directory == directory {
 			found = b
 		}
@@ -312,14 +298,14 @@ func (m *Image) Records() []Record {
 	for _, name := range names {
 		out = append(out, featureRecord(m, name))
 	}
-	m.byName.Ascend(func(t *Topic) bool {
+	btreeOf(m.byName).Ascend(func(t *Topic) bool {
 		out = append(out, t.record())
 		for i := range t.Partitions {
 			out = append(out, partitionRecord(t, i))
 		}
 		return true
 	})
-	m.configs.Ascend(func(c *resourceConfig) bool {
+	btreeOf(m.configs).Ascend(func(c *resourceConfig) bool {
 		keys := make([]string, 0, len(c.values))
 		for k := range c.values {
 			keys = append(keys, k)
@@ -331,7 +317,7 @@ func (m *Image) Records() []Record {
 		}
 		return true
 	})
-	m.removed.Ascend(func(d *RemovedBrokerDirectory) bool { out = append(out, d); return true })
+	btreeOf(m.removed).Ascend(func(d *RemovedBrokerDirectory) bool { out = append(out, d); return true })
 	out = append(out, m.accessRecords()...)
 	return append(out, producerIDs(m), &BrokerIDs{Next: m.nextBrokerID})
 }

@@ -60,8 +60,8 @@ func (p *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	body = AppendHash(body, m.hash)
 	body = appendRequests(body, p.requests)
 	body = appendPending(body, &p.pending)
-	body = wire.AppendArrayLength(body, m.brokers.Len(), true)
-	m.brokers.Ascend(func(i *BrokerInfo) bool { body = appendBroker(body, i); return true })
+	body = wire.AppendArrayLength(body, btreeOf(m.brokers).Len(), true)
+	btreeOf(m.brokers).Ascend(func(i *BrokerInfo) bool { body = appendBroker(body, i); return true })
 	records := m.Records()
 	body = wire.AppendArrayLength(body, len(records), true)
 	for _, r := range records {
@@ -145,7 +145,7 @@ func decodeSnapshot(body []byte) (*State, error) {
 			return nil, fmt.Errorf("%w: %T where a broker must be", ErrCorruptSnapshot, rec)
 		}
 		info.RegisterBroker = *registration
-		s.image.brokers.ReplaceOrInsert(&info)
+		btreeOf(s.image.brokers).ReplaceOrInsert(&info)
 		s.image.hash = s.image.hash.plus(s.hasher.broker(&info))
 	}
 	for n := r.ArrayLength(true, false, 4); n > 0; n-- {

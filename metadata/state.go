@@ -96,19 +96,19 @@ func (s *State) apply(index wire.Index, r Record) {
 	case *Cluster:
 		m.clusterID = r.ID
 	case *RegisterBroker:
-		m.brokers.ReplaceOrInsert(&BrokerInfo{RegisterBroker: *r, Epoch: wire.BrokerEpoch(index), Fenced: true})
+		btreeOf(m.brokers).ReplaceOrInsert(&BrokerInfo{RegisterBroker: *r, Epoch: wire.BrokerEpoch(index), Fenced: true})
 		m.nextBrokerID = max(m.nextBrokerID, r.Broker+1)
 	case *BrokerState:
 		b := *s.mustBroker(r.Broker)
 		b.Fenced, b.ShuttingDown = r.Fenced, r.ShuttingDown
-		m.brokers.ReplaceOrInsert(&b)
+		btreeOf(m.brokers).ReplaceOrInsert(&b)
 	case *UnregisterBroker:
-		m.brokers.Delete(s.mustBroker(r.Broker))
+		btreeOf(m.brokers).Delete(s.mustBroker(r.Broker))
 	case *RemovedBrokerDirectory:
 		if r.Readmitted {
-			m.removed.Delete(r)
+			btreeOf(m.removed).Delete(r)
 		} else {
-			m.removed.ReplaceOrInsert(r)
+			btreeOf(m.removed).ReplaceOrInsert(r)
 		}
 	case *TopicRecord:
 		s.putTopic(&Topic{Name: r.Name, ID: r.ID, TargetReplicas: r.TargetReplicas})
@@ -121,10 +121,10 @@ func (s *State) apply(index wire.Index, r Record) {
 		s.applyPartitionChange(r)
 	case *RemoveTopic:
 		t := s.mustTopic(r.Topic)
-		m.byName.Delete(t)
-		m.byID.Delete(t)
+		btreeOf(m.byName).Delete(t)
+		btreeOf(m.byID).Delete(t)
 		m.partitions -= len(t.Partitions)
-		m.configs.Delete(&resourceConfig{resource: Resource{ResourceTopic, t.Name}})
+		btreeOf(m.configs).Delete(&resourceConfig{resource: Resource{ResourceTopic, t.Name}})
 	case *ConfigRecord:
 		s.applyConfig(r)
 	case *ProducerIDs:
@@ -144,21 +144,21 @@ func (s *State) apply(index wire.Index, r Record) {
 			m.release = release
 		}
 	case *ACL:
-		m.acls.ReplaceOrInsert(r)
-		m.aclsByPrincipal.ReplaceOrInsert(r)
+		btreeOf(m.acls).ReplaceOrInsert(r)
+		btreeOf(m.aclsByPrincipal).ReplaceOrInsert(r)
 	case *RemoveACL:
-		m.acls.Delete(&r.ACL)
-		m.aclsByPrincipal.Delete(&r.ACL)
+		btreeOf(m.acls).Delete(&r.ACL)
+		btreeOf(m.aclsByPrincipal).Delete(&r.ACL)
 	case *Credential:
-		m.credentials.ReplaceOrInsert(r)
+		btreeOf(m.credentials).ReplaceOrInsert(r)
 	case *RemoveCredential:
-		m.credentials.Delete(&Credential{User: r.User, Mechanism: r.Mechanism})
+		btreeOf(m.credentials).Delete(&Credential{User: r.User, Mechanism: r.Mechanism})
 	case *QuotaRecord:
 		s.applyQuota(r)
 	case *DelegationToken:
-		m.tokens.ReplaceOrInsert(r)
+		btreeOf(m.tokens).ReplaceOrInsert(r)
 	case *RemoveDelegationToken:
-		m.tokens.Delete(&DelegationToken{ID: r.ID})
+		btreeOf(m.tokens).Delete(&DelegationToken{ID: r.ID})
 	default:
 		panic(fmt.Sprintf("metadata: no rule for record %T", r))
 	}
@@ -181,8 +181,8 @@ func (s *State) mustTopic(id wire.TopicID) *Topic {
 }
 
 func (s *State) putTopic(t *Topic) {
-	s.image.byName.ReplaceOrInsert(t)
-	s.image.byID.ReplaceOrInsert(t)
+	btreeOf(s.image.byName).ReplaceOrInsert(t)
+	btreeOf(s.image.byID).ReplaceOrInsert(t)
 }
 
 func (s *State) applyPartition(r *PartitionRecord) {
@@ -247,8 +247,8 @@ func (s *State) applyConfig(r *ConfigRecord) {
 	}
 	next := &resourceConfig{resource: r.Resource, values: values}
 	if len(values) == 0 {
-		s.image.configs.Delete(next)
+		btreeOf(s.image.configs).Delete(next)
 		return
 	}
-	s.image.configs.ReplaceOrInsert(next)
+	btreeOf(s.image.configs).ReplaceOrInsert(next)
 }

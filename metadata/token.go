@@ -37,13 +37,13 @@ func compareToken(a, b *DelegationToken) int { return cmp.Compare(a.ID, b.ID) }
 
 // DelegationToken returns the token with this id, or nil.
 func (m *Image) DelegationToken(id string) *DelegationToken {
-	t, _ := m.tokens.Get(&DelegationToken{ID: id})
+	t, _ := btreeOf(m.tokens).Get(&DelegationToken{ID: id})
 	return t
 }
 
 // DelegationTokens calls f for every token, sorted by id, until f returns false. Expired tokens are
 // among them until the controller removes them.
-func (m *Image) DelegationTokens(f func(*DelegationToken) bool) { m.tokens.Ascend(f) }
+func (m *Image) DelegationTokens(f func(*DelegationToken) bool) { btreeOf(m.tokens).Ascend(f) }
 
 // tokenOf returns the hash of a token in m. If there is no such token, it returns the zero Hash,
 // which changes no sum.

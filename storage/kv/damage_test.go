@@ -27,7 +27,7 @@ func storeWithTable(t *testing.T) (fs *vfs.MemFS, table string) {
 	if err := b.Commit(Applied{Next: 1}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.db.Flush(); err != nil {
+	if err := dbOf(s).Flush(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {

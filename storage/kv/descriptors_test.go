@@ -38,7 +38,7 @@ func TestTooManyOpenFilesAreNoFault(t *testing.T) {
 	}
 	defer s.Close()
 	commit(t, s, 0, 20)
-	if err := s.db.Flush(); err != nil {
+	if err := dbOf(s).Flush(); err != nil {
 		t.Fatal(err)
 	}
 	if v, err := s.Partition(ConsumerOffsets, 3).Get([]byte{12}); err != nil || string(v) != "12" {

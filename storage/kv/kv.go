@@ -49,7 +49,7 @@ const (
 // Store is an open store. Any goroutine may use it. While Close runs, and after it, only
 // [Partition.SyncApplied] may be called.
 type Store struct {
-	db *pebble.DB
+	db any // see dbOf
 	fs *retryFS
 
 	syncing sync.WaitGroup // the calls of SyncApplied that run; Close waits for them
@@ -184,7 +184,7 @@ func (s *Store) Close() error {
 	closed := make(chan error, 1)
 	go func() { // ends with the process if the disk does not respond
 		s.syncing.Wait()
-		closed <- s.db.Close()
+		closed <- dbOf(s).Close()
 	}()
 	select {
 	case err := <-closed:

@@ -152,7 +152,7 @@ func TestAStoreOfTheFirstReleaseIsMadeAnew(t *testing.T) {
 			t.Fatalf("Applied returned %+v, %v after a start of this version, want offset 9", a, err)
 		}
 		const applied = 1 // a kind of the first release
-		if err := s.db.Set([]byte{applied, 0, 0, 0, 0}, make([]byte, appliedBytes), nil); err != nil {
+		if err := dbOf(s).Set([]byte{applied, 0, 0, 0, 0}, make([]byte, appliedBytes), nil); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.Close(); err != nil {

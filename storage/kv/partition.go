@@ -26,13 +26,12 @@ const (
 // goroutine may use it.
 type Partition struct {
 	store *Store
-	db    *pebble.DB // of the store
-	id    [5]byte    // topic and partition, as they are in the keys
+	id    [5]byte // topic and partition, as they are in the keys
 }
 
 // Partition returns the part of the store that belongs to a partition.
 func (s *Store) Partition(t Topic, p wire.Partition) *Partition {
-	out := &Partition{store: s, db: s.db, id: [5]byte{byte(t)}}
+	out := &Partition{store: s, id: [5]byte{byte(t)}}
 	binary.BigEndian.PutUint32(out.id[1:], uint32(p))
 	return out
 }
@@ -48,7 +47,7 @@ func (p *Partition) key(kind byte, key []byte) []byte {
 // Applied returns how far the partition's log is applied. The result is zero if nothing of the log
 // is in the store.
 func (p *Partition) Applied() (Applied, error) {
-	v, err := get(p.db, p.key(kindApplied, nil))
+	v, err := get(dbOf(p.store), p.key(kindApplied, nil))
 	if err != nil || v == nil {
 		return Applied{}, err
 	}
@@ -64,11 +63,11 @@ func (p *Partition) Applied() (Applied, error) {
 // [Batch.CommitUnverified], and after a change by release 0.3 or earlier, which applied batches
 // without a check.
 func (p *Partition) IsVerified() (bool, error) {
-	applied, err := get(p.db, p.key(kindApplied, nil))
+	applied, err := get(dbOf(p.store), p.key(kindApplied, nil))
 	if err != nil {
 		return false, err
 	}
-	verified, err := get(p.db, p.key(kindVerified, nil))
+	verified, err := get(dbOf(p.store), p.key(kindVerified, nil))
 	return bytes.Equal(applied, verified), err
 }
 
@@ -84,14 +83,16 @@ func (p *Partition) SyncApplied() (Applied, error) {
 	if err != nil {
 		return Applied{}, err
 	}
-	if err := p.store.db.LogData(nil, pebble.Sync); err != nil {
+	if err := dbOf(p.store).LogData(nil, pebble.Sync); err != nil {
 		return Applied{}, fmt.Errorf("sync the offset store: %w", err)
 	}
 	return a, nil
 }
 
 // Get returns the value of a key; nil: there is none.
-func (p *Partition) Get(key []byte) ([]byte, error) { return get(p.db, p.key(kindRecord, key)) }
+func (p *Partition) Get(key []byte) ([]byte, error) {
+	return get(dbOf(p.store), p.key(kindRecord, key))
+}
 
 // Scan calls f for each key that begins with prefix, in the order of the keys. Key and value are
 // valid only during the call. Scan ends at the first error of f, and returns it.
@@ -104,10 +105,10 @@ func (p *Partition) Scan(prefix []byte, f func(key, value []byte) error) error {
 // `from` is nil. It returns the key at which the next call must start, or nil if there are no more
 // keys.
 func (p *Partition) ScanSome(prefix, from []byte, n int, f func(key, value []byte) error) (next []byte, err error) {
-	return p.scan(p.db, prefix, from, n, f)
+	return scan(p, dbOf(p.store), prefix, from, n, f)
 }
 
-func (p *Partition) scan(db pebble.Reader, prefix, from []byte, n int, f func(key, value []byte) error) (next []byte, err error) {
+func scan(p *Partition, db pebble.Reader, prefix, from []byte, n int, f func(key, value []byte) error) (next []byte, err error) {
 	lower, skip := p.key(kindRecord, prefix), 1+len(p.id)
 	upper := prefixEnd(lower)
 	if from != nil {
@@ -137,7 +138,7 @@ func (p *Partition) scan(db pebble.Reader, prefix, from []byte, n int, f func(ke
 // Drop durably removes all data of the partition. It must be called when the partition's log was
 // replaced by one with another history.
 func (p *Partition) Drop() error {
-	b := p.db.NewBatch()
+	b := dbOf(p.store).NewBatch()
 	for _, kind := range []byte{kindApplied, kindRecord, kindVerified} {
 		k := p.key(kind, nil)
 		if err := b.DeleteRange(k, prefixEnd(k), nil); err != nil {
@@ -151,7 +152,7 @@ func (p *Partition) Drop() error {
 // use it. The caller must end it with [Batch.Commit] or [Batch.Discard].
 type Batch struct {
 	p   *Partition
-	b   *pebble.Batch
+	b   any    // see batchOf
 	key []byte // the key of the last Set, as it is in the store; its memory is used again
 	err error  // the first error
 }
@@ -159,7 +160,7 @@ type Batch struct {
 // NewBatch returns an empty batch.
 func (p *Partition) NewBatch() *Batch {
 	key := append(make([]byte, 0, 128), kindRecord)
-	return &Batch{p: p, b: p.db.NewBatch(), key: append(key, p.id[:]...)}
+	return &Batch{p: p, b: dbOf(p.store).NewBatch(), key: append(key, p.id[:]...)}
 }
 
 // Set sets the value of a key. A nil value deletes the key. Errors are returned by Commit.
@@ -167,9 +168,9 @@ func (b *Batch) Set(key, value []byte) {
 	b.key = append(b.key[:1+len(b.p.id)], key...)
 	var err error
 	if value == nil {
-		err = b.b.Delete(b.key, nil)
+		err = batchOf(b).Delete(b.key, nil)
 	} else {
-		err = b.b.Set(b.key, value, nil)
+		err = batchOf(b).Set(b.key, value, nil)
 	}
 	if b.err == nil {
 		b.err = err
@@ -190,19 +191,19 @@ func (b *Batch) commit(a Applied, isVerified bool) error {
 	v = append(v, a.Topic[:]...)
 	err := b.err
 	if err == nil {
-		err = b.b.Set(b.p.key(kindApplied, nil), v, nil)
+		err = batchOf(b).Set(b.p.key(kindApplied, nil), v, nil)
 	}
 	if err == nil && isVerified {
-		err = b.b.Set(b.p.key(kindVerified, nil), v, nil)
+		err = batchOf(b).Set(b.p.key(kindVerified, nil), v, nil)
 	}
 	if err == nil {
-		err = b.b.Commit(pebble.NoSync)
+		err = batchOf(b).Commit(pebble.NoSync)
 	}
-	if err = errors.Join(err, b.b.Close()); err != nil {
+	if err = errors.Join(err, batchOf(b).Close()); err != nil {
 		return fmt.Errorf("offset store: %w", err)
 	}
 	return nil
 }
 
 // Discard ends the batch without a change to the store.
-func (b *Batch) Discard() error { return b.b.Close() }
+func (b *Batch) Discard() error { return batchOf(b).Close() }
