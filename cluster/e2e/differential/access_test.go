@@ -268,6 +268,7 @@ func accessTargets(t *testing.T, address string) (client, admin *target) {
 // accessDifferences has the exceptions.
 func TestAccess(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
 	address := *recordAccess
 	if address == "" {
 		if *record != "" {
@@ -345,6 +346,7 @@ var relayedKeys = []wire.APIKey{
 // client.
 func TestAccessThroughAnotherBroker(t *testing.T) {
 	tier.Second(t)
+	t.Parallel()
 	if *record != "" || *recordAccess != "" || *accept {
 		t.Skip("responses are recorded only from a cluster of one broker")
 	}
@@ -368,6 +370,7 @@ func TestAccessThroughAnotherBroker(t *testing.T) {
 // The ACL that allows a client to read a topic is removed while a fetch waits, and while a fetch
 // session exists. From then on, both get an error and no records.
 func TestAccessThatIsTakenAway(t *testing.T) {
+	t.Parallel()
 	if *record != "" || *recordAccess != "" {
 		t.Skip("this test is about kraftgo")
 	}

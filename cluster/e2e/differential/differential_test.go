@@ -37,6 +37,7 @@ var caseGroups = []caseGroup{
 // A kraftgo node responds like Apache Kafka, except for the differences in differences_test.go.
 func TestDifferential(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
 	address := *record
 	if address == "" {
 		address = kraftgotest.Start(t, nodeSettings).Client()
@@ -62,6 +63,7 @@ var twoBrokerEdits = []struct{ pattern, replacement string }{
 // all topics are on the broker that gets the requests.
 func TestDifferentialThroughAnotherBroker(t *testing.T) {
 	tier.Second(t)
+	t.Parallel()
 	if *record != "" || *accept {
 		t.Skip("responses are recorded only from a cluster of one broker")
 	}

@@ -36,6 +36,7 @@ var shareGroups = []struct {
 // sharedifferences_test.go.
 func TestShareGroups(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
 	address, atOnce := *recordShares, 4
 	if address == "" {
 		if *record != "" {

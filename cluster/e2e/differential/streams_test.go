@@ -34,6 +34,7 @@ var streamsGroups = []struct {
 // streamsdifferences_test.go.
 func TestStreamsGroups(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
 	address, atOnce := *recordStreams, 4
 	if address == "" {
 		if *record != "" {

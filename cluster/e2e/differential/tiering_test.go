@@ -29,6 +29,7 @@ var tieringDifferences = []difference{
 // A node with a bucket responds like Kafka with tiered storage, except for tieringDifferences and the wording of refusals.
 func TestTiering(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
 	address := *recordTiering
 	if address == "" {
 		if *record != "" {

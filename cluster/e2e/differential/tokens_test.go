@@ -415,6 +415,7 @@ func runTokenCases(t *testing.T, address string, cases []tokenCase, transcripts 
 // Kraftgo creates, renews, expires and lists delegation tokens like Kafka, and refuses the same
 // requests.
 func TestTokens(t *testing.T) {
+	t.Parallel()
 	if *record != "" || *recordAccess != "" {
 		t.Skip("the responses for this test are recorded with -record-tokens")
 	}
@@ -448,6 +449,7 @@ func compareTokens(t *testing.T, transcripts map[string]string) {
 // A broker that relays the requests to the controller also responds like Kafka. The controller
 // learns who the client is, and whether the client has logged in with a token.
 func TestTokensThroughAnotherBroker(t *testing.T) {
+	t.Parallel()
 	if *record != "" || *recordAccess != "" || *recordTokens != "" {
 		t.Skip("responses are recorded only from clusters of one broker")
 	}

@@ -65,6 +65,7 @@ func unpack(t *testing.T, archive, dir string) {
 // This version opens data directories of all released versions, with everything that is stored
 // there. testdata/released/make.go has made these directories.
 func TestReleasedDirectoriesOpen(t *testing.T) {
+	t.Parallel()
 	archives, err := filepath.Glob("../../../testdata/released/*/*.tar.gz")
 	if err != nil || len(archives) < 2 {
 		t.Fatalf("found %d directories of released versions (%v), want two or more", len(archives), err)

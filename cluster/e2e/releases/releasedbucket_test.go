@@ -29,6 +29,7 @@ import (
 // This version restores a cluster from the bucket of a release, and goes on with the release's
 // directory and bucket. testdata/released/bucket.go has made them.
 func TestReleasedBucketsOpen(t *testing.T) {
+	t.Parallel()
 	archives, err := filepath.Glob("../../../testdata/released/*/bucket-*.tar.gz")
 	if err != nil || len(archives) < 2 {
 		t.Fatalf("found %d archives with a bucket (%v), want two or more", len(archives), err)

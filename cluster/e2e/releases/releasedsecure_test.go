@@ -29,6 +29,7 @@ import (
 // testdata/released/secure.go has stored there.
 func TestReleasedSecureDirectoriesOpen(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
 	archives, err := filepath.Glob("../../../testdata/released/*/secure-*.tar.gz")
 	if err != nil || len(archives) < 2 {
 		t.Fatalf("found %d secure directories of released versions (%v), want two or more", len(archives), err)

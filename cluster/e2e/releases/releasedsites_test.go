@@ -31,6 +31,7 @@ import (
 // everything that testdata/released/sites.go has stored there, and goes on with their work.
 func TestReleasedSitesOpen(t *testing.T) {
 	wait.Long(t)
+	t.Parallel()
 	archives, err := filepath.Glob("../../../testdata/released/*/sites-*.tar.gz")
 	if err != nil || len(archives) < 2 {
 		t.Fatalf("found %d sites of released versions (%v), want two or more", len(archives), err)
