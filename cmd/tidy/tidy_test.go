@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -50,6 +51,18 @@ type file struct {
 // the folder cluster/e2e/clients, which has programs for tests, such as clients in other languages.
 func tree(t *testing.T) []file {
 	t.Helper()
+	out, err := parseTree()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(out) < 100 {
+		t.Fatalf("found %d Go files, want at least 100: the test looks in the wrong place", len(out))
+	}
+	return out
+}
+
+// parseTree takes a second, so all tests share its result.
+var parseTree = sync.OnceValues(func() ([]file, error) {
 	var out []file
 	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -76,14 +89,8 @@ func tree(t *testing.T) []file {
 		out = append(out, f)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(out) < 100 {
-		t.Fatalf("found %d Go files, want at least 100: the test looks in the wrong place", len(out))
-	}
-	return out
-}
+	return out, err
+})
 
 // isDataDir reports whether a folder is the data directory of a node. A user who follows the
 // tutorial has such folders in the checkout. The tests skip them, since files in them appear and

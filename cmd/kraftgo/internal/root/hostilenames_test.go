@@ -115,7 +115,7 @@ func TestNamesFromClientsStayText(t *testing.T) {
 }
 
 // commandsWithoutNames print no names from clients, and take seconds, run until they are stopped or write the user's files.
-var commandsWithoutNames = []string{"bench", "console", "profile", "cluster bundle", "cluster check", "cluster restart"}
+var commandsWithoutNames = []string{"bench", "console", "profile", "cluster bundle", "cluster check", "cluster restart", "kubernetes last-point"}
 
 func TestBashCompletionQuotesNames(t *testing.T) {
 	tier.Second(t)

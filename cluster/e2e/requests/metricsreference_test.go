@@ -1,4 +1,4 @@
-package metrics_test
+package requests
 
 import (
 	"cmp"
