@@ -19,6 +19,8 @@ var movedSections = map[string]string{
 	"benchmarks#kubernetes":                "testing#the-soak",
 	"benchmarks#moves-and-placement":       "benchmarks#balancer",
 	"apply#speed":                          "benchmarks#many-partitions",
+	"console#speed":                        "benchmarks#more-benchmarks",
+	"mirrors#speed":                        "benchmarks#more-benchmarks",
 
 	"operations#install":                          "install#packages",
 	"operations#debian":                           "install#debian",
