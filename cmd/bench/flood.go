@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // floodBench has the flags of 'bench flood'.
@@ -114,7 +116,7 @@ func (c *floodCluster) flood(ctx context.Context) error {
 	var late *calmClients
 	var err error
 	running.Go(func() {
-		pauseWithin(during, c.duration*6/10)
+		backoff.Sleep(during, c.duration*6/10)
 		late, err = startCalmClients(during, c, lateTopic)
 	})
 	c.printRows(ctx, begun, tallies)
@@ -144,7 +146,7 @@ func (c *floodCluster) printRows(ctx context.Context, begun time.Time, tallies [
 	interval := c.duration / floodRows
 	before := make([]struct{ done, failed int }, len(tallies))
 	for row := time.Duration(1); row <= floodRows && ctx.Err() == nil; row++ {
-		pauseWithin(ctx, time.Until(begun.Add(row*interval)))
+		backoff.Sleep(ctx, time.Until(begun.Add(row*interval)))
 		fmt.Printf("| %.0f s | %v |", since(begun), c.memory.takeRecent())
 		for i, t := range tallies {
 			done, failed := t.totals()

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // memoryWatch samples the memory of three nodes.
@@ -26,7 +28,7 @@ func (w *memoryWatch) follow(node, pid int) {
 }
 
 func (w *memoryWatch) run(ctx context.Context) {
-	for ; ctx.Err() == nil; pauseWithin(ctx, 100*time.Millisecond) {
+	for ; ctx.Err() == nil; backoff.Sleep(ctx, 100*time.Millisecond) {
 		w.mu.Lock()
 		for i, pid := range w.pids {
 			now := anonymousMiB(pid)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // condition is something that 'bench sick' does to a cluster.
@@ -35,14 +37,6 @@ var conditions = []condition{
 	{name: "shared-stalls", isHarmless: true, isForAll: true, apply: stallAllDisks},
 	{name: "distant", isHarmless: true, apply: badLink{delay: 35 * time.Millisecond}.apply},
 	{name: "rolling-restart", isHarmless: true, isForAll: true, apply: restartInTurn},
-}
-
-// pauseWithin waits for d, or until ctx ends.
-func pauseWithin(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 func slowSyncs(delay time.Duration) func(context.Context, *sickCluster) error {
@@ -125,11 +119,11 @@ func stallAllDisks(ctx context.Context, c *sickCluster) error {
 		for _, m := range c.machines {
 			m.syncs.held.Lock()
 		}
-		pauseWithin(ctx, stalls[i%len(stalls)])
+		backoff.Sleep(ctx, stalls[i%len(stalls)])
 		for _, m := range c.machines {
 			m.syncs.held.Unlock()
 		}
-		pauseWithin(ctx, 4*time.Second)
+		backoff.Sleep(ctx, 4*time.Second)
 	}
 	return nil
 }
@@ -142,14 +136,14 @@ func restartInTurn(ctx context.Context, c *sickCluster) error {
 		if err := errors.Join(m.process.Process.Signal(syscall.SIGTERM), m.process.Wait()); err != nil {
 			return fmt.Errorf("stop node %d: %w", m.id, err)
 		}
-		pauseWithin(ctx, 3*time.Second)
+		backoff.Sleep(ctx, 3*time.Second)
 		if err := c.startNode(m, "start"); err != nil {
 			return err
 		}
 		if err := c.awaitHealth(); err != nil {
 			return err
 		}
-		pauseWithin(ctx, 5*time.Second)
+		backoff.Sleep(ctx, 5*time.Second)
 	}
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
 // The signs that a node was set aside: in the controller's log, and in the cluster's health.
@@ -32,7 +34,7 @@ func (c *sickCluster) watchHealth(ctx context.Context, begun time.Time) []health
 // pollHealth is watchHealth for any cluster, and also returns the notes.
 func pollHealth(ctx context.Context, begun time.Time, interval time.Duration, binary string, flags ...string) (found []healthFinding) {
 	for {
-		pauseWithin(ctx, interval)
+		backoff.Sleep(ctx, interval)
 		out, err := exec.CommandContext(ctx, binary, append([]string{"cluster", "health", "--format", "json"}, flags...)...).Output()
 		if ctx.Err() != nil {
 			return found

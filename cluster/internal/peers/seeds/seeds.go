@@ -77,8 +77,8 @@ func (s *Seeds) FindCluster(ctx context.Context) (cluster string, err error) {
 		return "", errors.New("which cluster? Give --seed HOST:PORT, the gossip address of any of its nodes")
 	}
 	var logged time.Time
-	wrongRounds := 0                                                                     // successive ones; see maxWrongRounds
-	for wait := 50 * time.Millisecond; ; wait = backoff.Double(wait, 0, 2*time.Second) { // no jitter: rounds are counted
+	wrongRounds := 0 // successive ones; see maxWrongRounds. Since they are counted, the wait has no jitter
+	for wait := 50 * time.Millisecond; ; wait = backoff.Double(wait, 0, 2*time.Second) {
 		responses, errs := s.hello(ctx)
 		for _, err := range errs {
 			if gossip.Permanent(err) {
