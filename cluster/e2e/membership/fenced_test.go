@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
+	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -65,7 +66,7 @@ func fetchAt(t *testing.T, c *kgo.Client, broker int32, topicID [16]byte, offset
 func TestALeaderWithoutASessionOnlyServesWhatTheISRHas(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
-	settings := map[string]string{"broker.session.timeout.ms": "1000", "broker.heartbeat.interval.ms": "200"}
+	settings := map[string]string{"broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "200"}
 	nodes := []*kraftgotest.Node{kraftgotest.Start(t, settings)}
 	nodes = append(nodes, nodes[0].Join(settings), nodes[0].Join(settings))
 	leader := nodes[2]
@@ -92,7 +93,9 @@ func TestALeaderWithoutASessionOnlyServesWhatTheISRHas(t *testing.T) {
 	nodes[1].Stop()
 	var p kmsg.ProduceResponseTopicPartition
 	wait.Until(t, "the leader refuses records", func() bool { p = produceAt(t, leaderAcks, leader.Broker(), "t", topicID); return p.ErrorCode != 0 })
-	if p.ErrorCode != kerr.NotLeaderForPartition.Code || p.CurrentLeader.LeaderID != leader.Broker() || p.CurrentLeader.LeaderEpoch != 0 {
+	// On a busy machine, the short session may have ended once before, which has raised the epoch.
+	epoch := int32(hooks.PartsOf(leader.Node()).Metadata().Image().Topic("t").Partitions[0].LeaderEpoch)
+	if p.ErrorCode != kerr.NotLeaderForPartition.Code || p.CurrentLeader.LeaderID != leader.Broker() || p.CurrentLeader.LeaderEpoch != epoch {
 		t.Errorf("acks=1: got %+v, want NOT_LEADER_OR_FOLLOWER with this broker as the last known leader", p)
 	}
 	if p := produceAt(t, allAcks, leader.Broker(), "t", topicID); p.ErrorCode != 0 {

@@ -91,7 +91,7 @@ func TestWrongDirectoriesAreRefused(t *testing.T) {
 			dir := founded(t)
 			nodetest.EditMetaJSON(t, dir, func(m map[string]any) { m["cluster"] = "AAAAAAAAAAAAAAAAAAAAAA" })
 			return dir
-		}, false, nil, "belongs to another cluster"},
+		}, false, nil, "cluster AAAAAAAAAAAAAAAAAAAAAA"}, // one of two checks names it, by how soon the raft log is applied
 		"metadata lost": {func(t *testing.T) string {
 			dir := founded(t)
 			if err := os.RemoveAll(filepath.Join(dir, "metadata")); err != nil {
