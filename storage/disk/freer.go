@@ -76,8 +76,9 @@ func newFreer(dir string) *spaceFreer {
 	}}
 }
 
-// removeDir removes the directory of a replica whose log is closed.
-func (r *spaceFreer) removeDir(fsys vfs.FS, dir string) error {
+// removeDir removes the directory of a replica whose log is closed. Its files may still have
+// readers, such as the backup, which only the cache knows.
+func removeDir(fsys vfs.FS, files *segment.FileCache, dir string) error {
 	// While a segment is open, RemoveAll removes its name, but does not free its space.
 	var segments []vfs.File
 	names, _ := fsys.List(dir) // if the disk has failed, RemoveAll returns the error
@@ -91,7 +92,7 @@ func (r *spaceFreer) removeDir(fsys vfs.FS, dir string) error {
 	}
 	err := fsys.RemoveAll(dir)
 	for _, f := range segments {
-		r.close(f)
+		files.Free(f)
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -50,7 +51,7 @@ func TestARemovedFileIsFreedInPortions(t *testing.T) {
 	for what, remove := range map[string]func(r *spaceFreer, name string, f vfs.File) error{
 		"file": func(r *spaceFreer, name string, f vfs.File) error { defer r.close(f); return os.Remove(name) },
 		"directory": func(r *spaceFreer, name string, f vfs.File) error {
-			return errors.Join(f.Close(), r.removeDir(vfs.OS, filepath.Dir(name)))
+			return errors.Join(f.Close(), removeDir(vfs.OS, cacheWith(r), filepath.Dir(name)))
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
@@ -83,6 +84,45 @@ func TestARemovedFileIsFreedInPortions(t *testing.T) {
 				t.Error("the file is empty after stop; want the rest still there, since stop must not wait until it is freed")
 			}
 		})
+	}
+}
+
+func cacheWith(r *spaceFreer) *segment.FileCache {
+	files := segment.NewFileCache(vfs.OS, 0)
+	files.CloseRemoved = r.close
+	return files
+}
+
+// The backup reads the end of a deleted topic for minutes after its log was closed.
+func TestARemovedFileIsFreedAtItsLastRelease(t *testing.T) {
+	size := 2 * maxFolioBytes
+	for what, remove := range map[string]func(*segment.Dir, *segment.Segment) error{
+		"directory": func(d *segment.Dir, _ *segment.Segment) error { return removeDir(vfs.OS, d.Files, d.Path) },
+		"segment": func(_ *segment.Dir, s *segment.Segment) error {
+			s.RetireFiles()
+			return s.RemoveRetired(s.LogName)
+		},
+	} {
+		name, unused, watched := createFile(t, int(size))
+		r := newFreer("")
+		r.hasRoom = func() bool { return true }
+		dir := &segment.Dir{Path: filepath.Dir(name), FS: vfs.OS, Files: cacheWith(r)}
+		s := segment.New(dir, 0)
+		s.LogName = name
+		reader, err := s.OpenLog()
+		s.DropFiles()
+		if err := errors.Join(err, unused.Close(), remove(dir, s)); err != nil {
+			t.Fatal(err)
+		}
+		r.ended.Wait()
+		if got := sizeOf(t, watched); got != size {
+			t.Errorf("%s: the reader has %d bytes left, want all %d", what, got, size)
+		}
+		reader.Release()
+		r.ended.Wait()
+		if sizeOf(t, watched) == size {
+			t.Errorf("%s: the released file was not freed in portions", what)
+		}
 	}
 }
 

@@ -289,7 +289,7 @@ func (m *maintainer) maintainDue() {
 	defer d.duties.retention.Rest()
 	for _, dir := range dirsToRemove {
 		d.duties.retention.Progress()
-		if err := d.freer.removeDir(d.options.FS, dir); err != nil {
+		if err := removeDir(d.options.FS, d.files, dir); err != nil {
 			d.markFailed(fmt.Errorf("remove %s: %w", dir, err))
 		}
 	}

@@ -28,6 +28,8 @@ type FileCache struct {
 		sync.Mutex
 		ring []*File
 		hand int
+		// inodes also has the files that have left the ring, and are still in use.
+		inodes map[vfs.FileID]*inode
 	}
 }
 
@@ -42,7 +44,9 @@ func NewFileCache(fsys vfs.FS, capacity int) *FileCache {
 	if capacity <= 0 {
 		capacity = DefaultOpenFiles
 	}
-	return &FileCache{fsys: fsys, capacity: capacity}
+	c := &FileCache{fsys: fsys, capacity: capacity}
+	c.mu.inodes = map[vfs.FileID]*inode{}
+	return c
 }
 
 // Len returns the number of open files.
@@ -60,8 +64,7 @@ type File struct {
 	users      atomic.Int32
 	recent     atomic.Bool // used since the clock's hand last passed
 	ringNumber int         // index in FileCache.mu.ring plus 1; 0: the file is not in it. Guarded by FileCache.mu.
-	// closeRemoved is FileCache.CloseRemoved, once the file was retired.
-	closeRemoved atomic.Pointer[func(vfs.File)]
+	inode      *inode      // nil: the cache has no CloseRemoved
 }
 
 // Acquire adds the caller as a user. It returns false if the file is already closed.
@@ -85,8 +88,8 @@ func (f *File) Release() {
 	if f.users.Add(-1) > 0 {
 		return
 	}
-	if closeRemoved := f.closeRemoved.Load(); closeRemoved != nil {
-		(*closeRemoved)(f.File)
+	if f.inode != nil {
+		f.inode.close(f.File)
 		return
 	}
 	// All data that matters was synced. An error of Close does not change that.
@@ -138,24 +141,25 @@ func (c *FileCache) openFile(name string, create bool) (*File, error) {
 		return nil, err
 	}
 	f := NewFile(file)
+	if c.CloseRemoved != nil {
+		f.inode = c.inodeOf(file)
+	}
 	f.Acquire()
 	c.add(f)
 	return f, nil
 }
 
 // retire drops the file like drop, because its name was removed for good. A concurrent or later
-// acquire does not open the file again. retire returns the file, which may still have users. nil:
-// it was not open.
-func (s *fileSlot) retire(c *FileCache) *File {
+// acquire does not open the file again.
+func (s *fileSlot) retire(c *FileCache) {
 	f := s.open.Swap(retiredFile)
 	if f == nil || f == retiredFile {
-		return nil
+		return
 	}
-	if c.CloseRemoved != nil {
-		f.closeRemoved.Store(&c.CloseRemoved)
+	if f.inode != nil {
+		f.inode.markRemoved()
 	}
 	c.remove(f)
-	return f
 }
 
 // drop removes the file from the slot and from the cache. The file is closed when its last user

@@ -120,11 +120,7 @@ func (r *Replacement) Discard() {
 	for _, suffix := range Suffixes {
 		_ = dir.FS.Remove(r.w.segment.Path + suffix + CleanedSuffix) // if that fails, the next Open removes it
 	}
-	if dir.Files.CloseRemoved != nil {
-		dir.Files.CloseRemoved(r.out.File)
-	} else {
-		r.out.Close()
-	}
+	dir.Files.Free(r.out.File)
 }
 
 // fileBufferBytes is how many bytes a bufferedFile collects before it writes and syncs them. All

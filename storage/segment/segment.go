@@ -48,10 +48,8 @@ type Segment struct {
 	cuts          atomic.Uint32 // how often the segment was cut
 
 	logFile fileSlot
-	// retiredLog is the .log file after RetireFiles; nil: it was not open.
-	retiredLog atomic.Pointer[File]
-	index      sparseIndex
-	txns       txnIndex
+	index   sparseIndex
+	txns    txnIndex
 }
 
 // New returns the segment that starts at the offset `base`. It opens no file. The caller calls
@@ -98,9 +96,7 @@ func (s *Segment) DropFiles() {
 // of another segment.
 func (s *Segment) RetireFiles() {
 	for _, slot := range s.slots() {
-		if f := slot.retire(s.dir.Files); f != nil && slot == &s.logFile {
-			s.retiredLog.Store(f)
-		}
+		slot.retire(s.dir.Files)
 	}
 }
 
@@ -108,12 +104,9 @@ func (s *Segment) RetireFiles() {
 // file to `name`. A missing file is an error.
 //
 // The space of a removed file becomes free only when the file is closed, and
-// [FileCache.CloseRemoved] decides when that happens. If a reader still uses the file, CloseRemoved
-// gets it when the reader releases it. Otherwise RemoveRetired opens the file, removes it, and
-// passes the open file to CloseRemoved.
+// [FileCache.CloseRemoved] decides when that happens.
 func (s *Segment) RemoveRetired(name string) error {
-	closeRemoved := s.dir.Files.CloseRemoved
-	if f := s.retiredLog.Load(); closeRemoved == nil || f != nil && f.users.Load() > 0 {
+	if s.dir.Files.CloseRemoved == nil {
 		return s.dir.FS.Remove(name)
 	}
 	f, err := s.dir.FS.Open(name)
@@ -124,7 +117,7 @@ func (s *Segment) RemoveRetired(name string) error {
 		f.Close()
 		return err
 	}
-	closeRemoved(f)
+	s.dir.Files.Free(f)
 	return nil
 }
 

@@ -506,8 +506,7 @@ func TestAFailedIndexRepairIsTriedAgain(t *testing.T) {
 // releases it, whichever is later. That reader still gets its content.
 func TestDeletedLogFilesArePassedToCloseRemoved(t *testing.T) {
 	for _, hasReader := range []bool{false, true} {
-		mem := vfs.NewMem()
-		dir := testDir(t, mem)
+		dir := &Dir{Path: t.TempDir(), FS: vfs.OS, Files: NewFileCache(vfs.OS, 0)}
 		var closed int
 		dir.Files.CloseRemoved = func(vfs.File) { closed++ }
 		s := New(dir, testBase)
@@ -523,13 +522,13 @@ func TestDeletedLogFilesArePassedToCloseRemoved(t *testing.T) {
 		// RetireFiles may have called CloseRemoved already. That call does not count, because the
 		// file was not removed from the disk yet.
 		closed = 0
-		if err := mem.Rename(s.LogName, s.LogName+".deleted"); err != nil {
+		if err := vfs.OS.Rename(s.LogName, s.LogName+".deleted"); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.RemoveRetired(s.LogName + ".deleted"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := mem.Stat(s.LogName + ".deleted"); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := vfs.OS.Stat(s.LogName + ".deleted"); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("after RemoveRetired, Stat returned %v; want ErrNotExist", err)
 		}
 		if hasReader {

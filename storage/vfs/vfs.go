@@ -132,6 +132,19 @@ func IsRemoved(f File) bool {
 	return ok && unix.Fstat(fd, &s) == nil && s.Nlink == 0
 }
 
+// FileID identifies a file for as long as it is open.
+type FileID struct{ device, inode uint64 }
+
+// IDOf returns the id of an open file of the real file system. For other files, ok is false.
+func IDOf(f File) (id FileID, ok bool) {
+	fd, ok := Descriptor(f)
+	var s unix.Stat_t
+	if !ok || unix.Fstat(fd, &s) != nil {
+		return FileID{}, false
+	}
+	return FileID{uint64(s.Dev), s.Ino}, true
+}
+
 // IsSyncError reports whether a sync failed. Data that was written before that sync may then be
 // lost, even if the next sync succeeds.
 func IsSyncError(err error) bool {
