@@ -108,14 +108,11 @@ func (c *controller) newestUnknown(ctx context.Context, known *bucket.Point) (*b
 }
 
 // keptRows returns the rows of a point, or none if they are lost, or a sweep may have taken their objects.
-func (c *controller) keptRows(ctx context.Context, p, newest *bucket.Point) (rows []bucket.Row, _ error) {
+func (c *controller) keptRows(ctx context.Context, p, newest *bucket.Point) ([]bucket.Row, error) {
 	if p.Name.Number == 0 || !isKept(p, newest) {
 		return nil, nil
 	}
-	err := bucket.Reread(lossReadings, func() (err error) {
-		rows, err = c.bucket.Table(ctx, p)
-		return err
-	})
+	rows, err := c.bucket.Table(ctx, p)
 	if bucket.IsLost(err) {
 		return nil, nil
 	}

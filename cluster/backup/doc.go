@@ -15,7 +15,7 @@
 //   - A check reads the descriptor, the newest point, its table, its metadata and a sample, which is one piece or pack.
 //   - An audit compares all that a point names with a listing of the bucket.
 //   - A sweep deletes the objects that no kept point needs.
-//   - An object is lost if the bucket answers, and lacks it or has other bytes. A denied read is no loss.
+//   - An object is lost if the bucket has its descriptor, and lacks the object or has other bytes. A denied read is no loss.
 //   - A gap is a range of offsets whose records are lost.
 //
 // # Decisions

@@ -12,11 +12,8 @@ import (
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
-// lossReadings is how often an object must be missing or damaged to count as lost.
-const lossReadings = 3
-
 func newCheck(b *bucket.Bucket, p *bucket.Point, rows []bucket.Row) *bucket.Check {
-	return &bucket.Check{Bucket: b, Point: p, Rows: rows, Readings: lossReadings, Limit: pinLimit}
+	return &bucket.Check{Bucket: b, Point: p, Rows: rows, Limit: pinLimit}
 }
 
 // findings has the checks that have found losses.
@@ -70,10 +67,7 @@ func (c *controller) noteSetback(ctx context.Context, parent *bucket.Point) erro
 	if err != nil || w.Bucket != c.claimed.ID || w.Name.Number < parent.Horizon.Number {
 		return err
 	}
-	err = bucket.Reread(lossReadings, func() error {
-		_, err := c.bucket.Point(ctx, w.Name)
-		return err
-	})
+	_, err = c.bucket.Point(ctx, w.Name)
 	if !errors.Is(err, bucket.ErrMissing) {
 		return nil // the checks report a point that cannot be read
 	}
@@ -101,10 +95,7 @@ func isDescriptorLost(err error) bool {
 // this cluster's, it writes it again. knownKeys are those that it had; nil: they are not known.
 func (c *controller) mendedDescriptor(ctx context.Context, last committed, knownKeys []string) (d bucket.Descriptor, _ error) {
 	b := c.bucket
-	loss := bucket.Reread(lossReadings, func() (err error) {
-		d, err = b.Descriptor(ctx)
-		return err
-	})
+	d, loss := b.Descriptor(ctx)
 	if !isDescriptorLost(loss) || last.Point == nil {
 		return d, loss
 	}
@@ -118,6 +109,10 @@ func (c *controller) mendedDescriptor(ctx context.Context, last committed, known
 		return d, loss
 	}
 	if _, err := b.Point(ctx, names[len(names)-1]); err != nil { // this node may have a wrong key
+		return d, err
+	}
+	// The store may have come back since the first reading.
+	if d, err := b.Descriptor(ctx); !isDescriptorLost(err) {
 		return d, err
 	}
 	keys := slices.Concat(knownKeys, last.Point.Keys)

@@ -227,6 +227,12 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 	if c.bucket, err = c.openBucket(); err != nil {
 		return nil, err
 	}
+	defer func() {
+		// Without a point no check runs, which would find that the descriptor is lost.
+		if errors.Is(err, bucket.ErrNoBackup) {
+			c.checks.mustClaimAgain.Store(true)
+		}
+	}()
 	before := c.Controller.Image()
 	noted, err := readState(before)
 	if err = cmp.Or(err, notesOfPoints.Check(before)); err != nil {

@@ -144,11 +144,7 @@ func (r *regainer) checkIsPrefix(ctx context.Context, comparesAll bool) error {
 	if err != nil {
 		return err
 	}
-	var own *digest
-	err = bucket.Reread(lossReadings, func() (err error) {
-		own, err = digestOfRow(ctx, r.bucket, r.point, tier, end-1, end)
-		return err
-	})
+	own, err := digestOfRow(ctx, r.bucket, r.point, tier, end-1, end)
 	if errors.Is(err, bucket.ErrMissing) {
 		return r.checkLastEpoch(ctx)
 	} else if err != nil {

@@ -125,39 +125,19 @@ func (r *Restore) retryTransfer(err error, n int) bool {
 // damageAdvice is for an error about lost records.
 const damageAdvice = "'kraftgo bucket verify' lists what is lost, and a restore with --skip-damage has all other records"
 
-// patience tells the errors of a restore that end it from those that may pass.
-type patience struct {
-	lastLoss string
-	repeats  int
-}
-
-// endsAt reports whether a restore fails with an error. An object counts as lost at the third reading in a row, since
-// the network can damage it too.
-func (p *patience) endsAt(err error) bool {
-	if !bucket.IsLost(err) || err.Error() != p.lastLoss {
-		p.lastLoss, p.repeats = err.Error(), 0
-	}
-	p.repeats++
-	return p.repeats == lossReadings && bucket.IsLost(err) || errors.As(err, new(diskError))
-}
-
-func retryPause(err error) time.Duration {
-	if bucket.IsLost(err) {
-		return restorePoll
-	}
-	return restoreRetryPause
-}
+// endsRestore tells the errors that end a restore from those that may pass.
+func endsRestore(err error) bool { return bucket.IsLost(err) || errors.As(err, new(diskError)) }
 
 // persist calls try until it succeeds, or fails for a reason that does not pass.
 func (r *Restore) persist(ctx context.Context, try func() error) error {
-	for patience := new(patience); ; {
+	for {
 		err := try()
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return err
 		case errors.Is(err, bucket.ErrUnknownKey):
 			return fmt.Errorf("the restore cannot go on: %w. Start this node again, with all keys of the backup in --bucket-key-file", err)
-		case !patience.endsAt(err):
+		case !endsRestore(err):
 		case bucket.IsLost(err):
 			return fmt.Errorf("the restore has failed: %w. If the object is missing and the original cluster runs, that may have deleted this point as too old. "+
 				"Empty the directories of all nodes, and restore again. %s. A take-over can skip nothing, and needs another --point", err, damageAdvice)
@@ -165,7 +145,7 @@ func (r *Restore) persist(ctx context.Context, try func() error) error {
 			return fmt.Errorf("the restore has failed: %w. It goes on at the next start", err)
 		}
 		r.Log.Warn("could not read the bucket; the restore tries again", "error", err)
-		if !backoff.Sleep(ctx, retryPause(err)) {
+		if !backoff.Sleep(ctx, restoreRetryPause) {
 			return ctx.Err()
 		}
 	}

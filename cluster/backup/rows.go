@@ -19,10 +19,7 @@ func (c *controller) loadRows(ctx context.Context, p *bucket.Point) error {
 	var rows []bucket.Row
 	var err error
 	if p.Name.Number != 0 {
-		err = bucket.Reread(lossReadings, func() (err error) {
-			rows, err = c.bucket.Table(ctx, p)
-			return err
-		})
+		rows, err = c.bucket.Table(ctx, p)
 	}
 	if bucket.IsLost(err) {
 		c.noteLosses(&bucket.Losses{First: err}) // without rows, all logs are uploaded again

@@ -58,7 +58,7 @@ func (c *controller) checkTiersExist(ctx context.Context, m *metadata.Image, own
 				topic, id.Partition, metadata.LevelOfKeptTiers)
 			return
 		}
-		err = bucket.Reread(lossReadings, func() error { return c.checkPiecesExist(ctx, &chain, isListed) })
+		err = c.checkPiecesExist(ctx, &chain, isListed)
 		if lost := new(bucket.PieceError); bucket.IsLost(err) && errors.As(err, &lost) {
 			err = fmt.Errorf("nothing was changed, since the bucket has lost records of %s:%d below offset %d (%w). Bring the objects back from the bucket's versions, "+
 				"or give these records up with 'kraftgo topic trim'", topic, id.Partition, lost.To, err)

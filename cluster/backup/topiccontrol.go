@@ -34,13 +34,12 @@ type topicControl struct {
 // control makes the steps of the controller while this node is that, until ctx ends.
 func (j *topicJob) control(ctx context.Context) {
 	c := &topicControl{topicJob: j, outcome: j.note.Outcome, hasGroups: !j.note.HasGroups}
-	var patience patience
 	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {
 		if pause = restorePoll; !j.Controller.IsActive() {
 			continue
 		}
 		err, problem := c.step(ctx), ""
-		if err != nil && patience.endsAt(err) {
+		if err != nil && endsRestore(err) {
 			err = c.fail(ctx, j.explain(err))
 		}
 		if err != nil {

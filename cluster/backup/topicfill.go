@@ -201,15 +201,14 @@ func (j *topicJob) deleteLogs(isUnwanted func(wire.Partition) bool) {
 // fill fills the replicas of this broker. It tries again for as long as the bucket does not answer.
 func (j *topicJob) fill(ctx context.Context) {
 	logs, err := j.read(ctx)
-	patience := new(patience)
 	mayPass := func(err error) bool {
 		// A restore that skips damage begins anew each time, so it would fill the disk again and again.
 		waitsForRoom := errors.Is(err, room.ErrReserved) && !j.note.SkipsDamage
-		return waitsForRoom || !patience.endsAt(err)
+		return waitsForRoom || !endsRestore(err)
 	}
 	for ; err != nil && ctx.Err() == nil && mayPass(err); logs, err = j.read(ctx) {
 		j.update(func(s *fillState) { s.Problem = err.Error() })
-		backoff.Sleep(ctx, retryPause(err))
+		backoff.Sleep(ctx, restoreRetryPause)
 	}
 	if err == nil {
 		err = j.endTransactions(ctx, logs)
@@ -286,11 +285,8 @@ func (s *Service) openPoint(ctx context.Context, name bucket.PointName) (*bucket
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
-	err = bucket.Reread(lossReadings, func() error {
-		_, err := b.Descriptor(ctx) // all objects of a disk that is not mounted would be missing
-		return err
-	})
-	if err != nil {
+	// With a wrong key, every object would look damaged.
+	if _, err := b.Descriptor(ctx); err != nil {
 		return nil, nil, err
 	}
 	b = b.Retrying(bucket.Briefly)

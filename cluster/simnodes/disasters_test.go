@@ -117,7 +117,7 @@ func (h *historyRun) interrupt(x *simNode) {
 func replaceNode(h *historyRun) {
 	x, _, _ := h.drawOrder()
 	x.kill()
-	h.store.SetFault("fails", float64(h.random.IntN(2)))
+	h.store.SetFault([]string{"fails", simulated.Absent}[h.random.IntN(2)], float64(h.random.IntN(2)))
 	h.replace(x)
 	h.pause(h.between(0, 3*time.Second))
 	h.troubleBucket()

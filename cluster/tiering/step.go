@@ -199,7 +199,7 @@ func (s *Service) moveUpTo(ctx context.Context, t *tiered, c *bucket.Chain, m ma
 		},
 	}
 	if err := errors.Join(search.Run(c, min(local, end-1)), failure); err != nil {
-		if bucket.IsLost(err) && end > local && t.failure.Load() != nil { // not at the first failure, which the network can cause
+		if bucket.IsLost(err) && end > local {
 			s.opts.Backup.NoteLost(t.ID, c.ID)
 		}
 		return err

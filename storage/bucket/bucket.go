@@ -36,7 +36,7 @@ type Bucket struct {
 	// TargetBytes is the size at which a piece or a pack is complete.
 	TargetBytes int
 
-	retry Retry // nil: each object is read once
+	retry Retry // nil: a failed transfer is not repeated
 }
 
 // Open returns the bucket at an address of [store.Open], with the keys in a file. It sends no request.
@@ -83,18 +83,27 @@ func (d Descriptor) encode() []byte {
 // ErrNoBackup means that a store has no descriptor.
 var ErrNoBackup = errors.New("there is no backup of kraftgo")
 
-// Descriptor reads the descriptor, and checks that one of the keys is a key of this bucket.
-func (b *Bucket) Descriptor(ctx context.Context) (d Descriptor, err error) {
+func (b *Bucket) getDescriptor(ctx context.Context) ([]byte, error) {
 	text, err := b.Store.Get(ctx, descriptorName, maxKeyFileBytes, nil)
 	if errors.Is(err, store.ErrNotFound) {
-		return d, fmt.Errorf("%w at %s, since it has no %s", ErrNoBackup, b.Address, descriptorName)
+		return nil, fmt.Errorf("%w at %s, since it has no %s", ErrNoBackup, b.Address, descriptorName)
 	}
+	return text, err
+}
+
+// Descriptor reads the descriptor, and checks that one of the keys is a key of this bucket.
+func (b *Bucket) Descriptor(ctx context.Context) (Descriptor, error) {
+	return confirmed(ctx, b, func() (Descriptor, error) { return b.readDescriptor(ctx) })
+}
+
+func (b *Bucket) readDescriptor(ctx context.Context) (d Descriptor, _ error) {
+	text, err := b.getDescriptor(ctx)
 	if err != nil {
 		return d, err
 	}
 	switch err := json.Unmarshal(text, &d); {
 	case err != nil || d.Format < 1 || d.Format == format && !bytes.Equal(text, d.encode()):
-		return d, &wrongBytes{descriptorName, crc32.ChecksumIEEE(text), ErrDamaged}
+		return d, &objectError{descriptorName, crc32.ChecksumIEEE(text), ErrDamaged}
 	case d.Format > format:
 		return d, fmt.Errorf("the backup at %s has format %d, and this kraftgo knows up to %d: use a newer kraftgo", b.Address, d.Format, format)
 	case !slices.ContainsFunc(b.Keys, func(k Key) bool { return slices.Contains(d.Keys, k.ID) }):
@@ -139,7 +148,7 @@ func (b *Bucket) putAs(ctx context.Context, folder string, ref Ref, plain []byte
 	if err != nil {
 		return Ref{}, err
 	}
-	return ref, b.Store.Put(ctx, ref.name(folder), sealed)
+	return ref, b.putSealed(ctx, ref.name(folder), sealed)
 }
 
 // get returns the plain text of an object, in the memory of buffer if there is room. It reads only as many
@@ -155,31 +164,18 @@ func (b *Bucket) getOnce(ctx context.Context, folder string, ref Ref, atLeast in
 	if want == size {
 		limit++ // shows an object that has grown
 	}
-	sealed, err := b.Store.Get(ctx, name, max(limit, 1), buffer[:0])
+	sealed, err := b.getSealed(ctx, name, max(limit, 1), buffer[:0])
 	if err != nil {
-		return nil, describeMissing(name, err)
+		return nil, err
 	}
 	if len(sealed) != want {
-		return nil, fmt.Errorf("%s: %w: it does not have %d bytes", name, ErrDamaged, size)
+		return nil, &objectError{name, crc32.ChecksumIEEE(sealed), fmt.Errorf("%w: it does not have %d bytes", ErrDamaged, size)}
 	}
 	endTurn := Turn(len(sealed))
 	plain, err := b.open(name, sealed, size)
 	endTurn()
 	return plain, err
 }
-
-// ErrMissing means that an object which a point names does not exist.
-var ErrMissing = errors.New("the object is missing")
-
-func describeMissing(name string, err error) error {
-	if errors.Is(err, store.ErrNotFound) {
-		return fmt.Errorf("%s: %w", name, ErrMissing)
-	}
-	return err
-}
-
-// IsLost reports whether an error of reading means that the store has answered, and has not what was written.
-func IsLost(err error) bool { return errors.Is(err, ErrMissing) || errors.Is(err, ErrDamaged) }
 
 // PutMetadata writes the metadata for a point. This package does not look into it.
 func (b *Bucket) PutMetadata(ctx context.Context, number int64, content []byte) (Ref, error) {

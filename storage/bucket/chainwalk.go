@@ -7,9 +7,6 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// walkReadings is how often a list must be missing or damaged before a walk goes on without it.
-const walkReadings = 3
-
 // chainWalk visits all pieces of a chain, with only one list of each level in memory.
 type chainWalk struct {
 	partition wire.TopicIDPartition
@@ -65,12 +62,9 @@ func (w *chainWalk) run(ctx context.Context, b *Bucket, onList func(Piece), visi
 		}
 	}
 	var s Search
-	s.Index = func(run Piece) (x *Index, _ error) {
+	s.Index = func(run Piece) (*Index, error) {
 		onList(run)
-		err := Reread(walkReadings, func() (err error) {
-			x, err = b.ReadIndex(ctx, run)
-			return err
-		})
+		x, err := b.ReadIndex(ctx, run)
 		if err == nil {
 			return x, nil
 		}

@@ -53,23 +53,18 @@ func (l *Losses) Without(r Row) Row {
 // or denies a read. Neither counts as a loss.
 type Check struct {
 	*Bucket
-	Point    *Point
-	Rows     []Row
-	Readings int           // how often an object must be missing or damaged to count as lost
-	Limit    time.Duration // for a listing
+	Point *Point
+	Rows  []Row
+	Limit time.Duration // for a listing
 
 	mu     sync.Mutex
 	Losses Losses
 }
 
-// try calls read until that succeeds, and note if it keeps failing for a lost object or a missing key.
-func (c *Check) try(ctx context.Context, read func(context.Context) error, note func(*Losses)) (err error) {
-	err = Reread(c.Readings, func() error { return read(ctx) })
+// try calls read, and note if that fails for a lost object or a missing key.
+func (c *Check) try(ctx context.Context, read func(context.Context) error, note func(*Losses)) error {
+	err := read(ctx)
 	if !IsLost(err) && !errors.Is(err, ErrUnknownKey) {
-		return err
-	}
-	// A directory that is not mounted lacks all objects.
-	if _, err := c.Descriptor(ctx); err != nil {
 		return err
 	}
 	c.noteLoss(err, note)

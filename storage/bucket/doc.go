@@ -13,5 +13,7 @@
 //
 //   - an object has another name than it was written with, or a bit of it has changed: reading it
 //     fails with [ErrDamaged], since its key is derived from its name;
+//   - the store answers "not found" for all objects, as an empty mount point does: reads and uploads
+//     fail with [ErrNoBackup], and nothing counts as lost;
 //   - an upload fails, or a deposed leader makes one: no point names the object, and a sweep deletes it.
 package bucket

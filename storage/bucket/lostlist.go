@@ -85,9 +85,6 @@ func (l *ListReader) findEarlier(ctx context.Context, b *Bucket, lost Piece) (Pi
 	if ok && time.Since(known.foundAt) < detourLife {
 		return known.earlier, nil
 	}
-	if b.retry == nil {
-		b = b.Retrying(Briefly) // a flipped bit must not be remembered as a loss
-	}
 	earlier, err := b.earlierByLink(ctx, lost)
 	if err == nil && earlier.Ref.Number == 0 {
 		earlier, err = b.earlierByTable(ctx, lost)
@@ -152,7 +149,7 @@ func (b *Bucket) listLinked(ctx context.Context, later Ref, from, below int64) (
 
 // describeListed returns the range of a piece of which only the name is known, and not the size.
 func (b *Bucket) describeListed(ctx context.Context, ref Ref) (Piece, error) {
-	sealed, err := transfer(ctx, b, func() ([]byte, error) { return b.getSealed(ctx, ref.name(piecesFolder), maxObjectBytes) })
+	sealed, err := transfer(ctx, b, func() ([]byte, error) { return b.getSealed(ctx, ref.name(piecesFolder), maxObjectBytes, nil) })
 	if err != nil {
 		return Piece{}, err
 	}

@@ -53,7 +53,7 @@ func (b *Bucket) PutPoint(ctx context.Context, p *Point) error {
 	if err != nil {
 		return err
 	}
-	return b.Store.Put(ctx, p.Name.String(), sealed)
+	return b.putSealed(ctx, p.Name.String(), sealed)
 }
 
 // Point reads a point.
@@ -62,9 +62,9 @@ func (b *Bucket) Point(ctx context.Context, name PointName) (*Point, error) {
 }
 
 func (b *Bucket) readPoint(ctx context.Context, name PointName) (*Point, error) {
-	sealed, err := b.Store.Get(ctx, name.String(), defaultTargetBytes, nil)
+	sealed, err := b.getSealed(ctx, name.String(), defaultTargetBytes, nil)
 	if err != nil {
-		return nil, describeMissing(name.String(), err)
+		return nil, err
 	}
 	plain, err := b.open(name.String(), sealed, len(sealed))
 	if err != nil {
@@ -78,7 +78,19 @@ func (b *Bucket) readPoint(ctx context.Context, name PointName) (*Point, error) 
 }
 
 // ListPoints returns the names of at most limit points from a number on, in ascending order. 0 is no limit.
-func (b *Bucket) ListPoints(ctx context.Context, from int64, limit int) (names []PointName, err error) {
+func (b *Bucket) ListPoints(ctx context.Context, from int64, limit int) ([]PointName, error) {
+	names, err := b.listPoints(ctx, from, limit)
+	if err != nil || len(names) > 0 {
+		return names, err
+	}
+	// The store may be away, or may have been during the listing.
+	if err := b.checkPresent(ctx); err != nil {
+		return nil, err
+	}
+	return b.listPoints(ctx, from, limit)
+}
+
+func (b *Bucket) listPoints(ctx context.Context, from int64, limit int) (names []PointName, _ error) {
 	for name, err := range b.Store.List(ctx, pointsFolder, fmt.Sprintf("%s%012d", pointsFolder, from)) {
 		if err != nil {
 			return nil, err
@@ -112,11 +124,7 @@ func (p *Point) kept(names []PointName) []PointName {
 
 // allPoints returns the names of all points, of which there is at least one.
 func (b *Bucket) allPoints(ctx context.Context) ([]PointName, error) {
-	err := Reread(readingsOfLoss, func() error {
-		_, err := b.Descriptor(ctx)
-		return err
-	})
-	if err != nil {
+	if _, err := b.Descriptor(ctx); err != nil {
 		return nil, err
 	}
 	names, err := transfer(ctx, b, func() ([]PointName, error) { return b.ListPoints(ctx, 0, 0) })

@@ -121,7 +121,7 @@ func (r *reading) bear(ctx context.Context, loss error) error {
 	if r.isStrict {
 		return loss
 	}
-	if err := r.confirmLoss(ctx, loss); err != nil {
+	if err := r.checkSkippable(ctx, loss); err != nil {
 		return err
 	}
 	r.mu.Lock()

@@ -206,7 +206,7 @@ func TestDamageInAPackSparesItsOtherPartitions(t *testing.T) {
 	}
 	p := &Point{Name: PointName{Number: 1}, Packs: must(packer.Finish(ctx))}
 	name := p.Packs[0].name(packsFolder)
-	sound := must(h.getSealed(ctx, name, maxObjectBytes))
+	sound := must(h.getSealed(ctx, name, maxObjectBytes, nil))
 	flipped := func(at int) []byte {
 		b := slices.Clone(sound)
 		b[at] ^= 1

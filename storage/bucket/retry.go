@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// readingsOfLoss is how often a retrying bucket reads an object before that counts as lost.
-	readingsOfLoss = 3
 	// The pause after a failed transfer doubles from firstRetryPause up to maxRetryPause.
 	firstRetryPause = 100 * time.Millisecond
 	maxRetryPause   = 5 * time.Second
@@ -24,7 +22,6 @@ type Retry func(err error, n int) bool
 func Briefly(_ error, n int) bool { return n < 4 }
 
 // Retrying returns the bucket such that each download is repeated by itself, while the others go on.
-// An object counts as lost only by the rule of [Reread].
 func (b *Bucket) Retrying(retry Retry) *Bucket {
 	retrying := *b
 	retrying.retry = retry
@@ -32,18 +29,12 @@ func (b *Bucket) Retrying(retry Retry) *Bucket {
 }
 
 // transfer returns the result of read, which it repeats if the bucket is a retrying one.
-func transfer[T any](ctx context.Context, b *Bucket, read func() (T, error)) (result T, _ error) {
-	if b.retry == nil {
-		return read()
-	}
+func transfer[T any](ctx context.Context, b *Bucket, read func() (T, error)) (T, error) {
 	pause := firstRetryPause
 	for n := 1; ; n++ {
-		err := Reread(readingsOfLoss, func() (err error) {
-			result, err = read()
-			return err
-		})
+		result, err := confirmed(ctx, b, read)
 		isAnswered := err == nil || IsLost(err)
-		if isAnswered || ctx.Err() != nil || !b.retry(err, n) {
+		if isAnswered || ctx.Err() != nil || b.retry == nil || !b.retry(err, n) {
 			return result, err
 		}
 		if !backoff.Sleep(ctx, pause) {

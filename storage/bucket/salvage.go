@@ -9,12 +9,6 @@ import (
 	"slices"
 )
 
-// getSealed returns the first bytes of an object as they are stored.
-func (b *Bucket) getSealed(ctx context.Context, name string, limit int) ([]byte, error) {
-	sealed, err := b.Store.Get(ctx, name, limit, nil)
-	return sealed, describeMissing(name, err)
-}
-
 // keyIDOf returns the id of the key that an object names, or "".
 func keyIDOf(sealed []byte) string {
 	if len(sealed) < headerBytes {
@@ -23,22 +17,21 @@ func keyIDOf(sealed []byte) string {
 	return hex.EncodeToString(sealed[len(objectMagic):][:keyIDBytes])
 }
 
-// confirmLoss returns nil if an error of reading shows that an object is lost, and otherwise what is wrong instead.
-func (b *Bucket) confirmLoss(ctx context.Context, loss error) error {
+// checkSkippable returns nil if an error of reading shows that an object is lost, and that no key would open it.
+func (b *Bucket) checkSkippable(ctx context.Context, loss error) error {
 	if !IsLost(loss) {
 		return loss
 	}
-	// A directory that is not mounted lacks all objects.
-	d, err := transfer(ctx, b, func() (Descriptor, error) { return b.Descriptor(ctx) })
-	if err != nil {
-		return err
+	unknown, ok := errors.AsType[unknownKeyError](loss)
+	if !ok {
+		return nil
 	}
 	// Damage can change the id of an object's key, but not into that of another key of the backup.
-	unknown, ok := errors.AsType[unknownKeyError](loss)
-	if ok && slices.Contains(d.Keys, unknown.id) {
+	d, err := transfer(ctx, b, func() (Descriptor, error) { return b.readDescriptor(ctx) })
+	if err == nil && slices.Contains(d.Keys, unknown.id) {
 		return loss
 	}
-	return nil
+	return err
 }
 
 // salvagePack is readPack for a damaged pack. It returns the parts that lie in sound blocks, so that damage in
@@ -48,7 +41,7 @@ func (b *Bucket) salvagePack(ctx context.Context, ref Ref) (parts []packPart, ba
 	size := int(min(ref.Size, maxObjectBytes))
 	sealed, err := transfer(ctx, b, func() ([]byte, error) { return b.getTwice(ctx, name, size) })
 	if err != nil {
-		return nil, nil, b.confirmLoss(ctx, err)
+		return nil, nil, b.checkSkippable(ctx, err)
 	}
 	plain, isSound := b.Keys.openBlocks(name, sealed, size)
 	isReadable := func(from, to int) bool {
@@ -70,11 +63,11 @@ func (b *Bucket) salvagePack(ctx context.Context, ref Ref) (parts []packPart, ba
 
 // getTwice returns stored bytes on which two transfers agree.
 func (b *Bucket) getTwice(ctx context.Context, name string, limit int) ([]byte, error) {
-	first, err := b.getSealed(ctx, name, limit)
+	first, err := b.getSealed(ctx, name, limit, nil)
 	if err != nil {
 		return nil, err
 	}
-	second, err := b.getSealed(ctx, name, limit)
+	second, err := b.getSealed(ctx, name, limit, nil)
 	if err == nil && !bytes.Equal(first, second) {
 		err = fmt.Errorf("%s: the store returns other bytes each time; check it, and the network to it", name)
 	}

@@ -120,7 +120,7 @@ func (l *longLog) putPoint(ctx context.Context, n int64, rows []Row) *Point {
 }
 
 func (l *longLog) newCheck() *Check {
-	return &Check{Bucket: l.Bucket, Point: l.point, Rows: l.rows, Readings: 1, Limit: time.Hour}
+	return &Check{Bucket: l.Bucket, Point: l.point, Rows: l.rows, Limit: time.Hour}
 }
 
 // wantLeft checks that all pieces are left, and this part of the garbage.
@@ -228,7 +228,7 @@ func TestAnOlderPointIsSampledToo(t *testing.T) {
 	for _, name := range []string{"nothing", old.Name.String(), old.Table.name(tablesFolder), old.Metadata.name(metadataFolder)} {
 		s := h.Store.(*store.Memory).Clone()
 		must(0, s.Delete(ctx, name))
-		c := &Check{Bucket: newBucket(s, testKey), Point: h.points[7], Readings: 1, Limit: time.Hour}
+		c := &Check{Bucket: newBucket(s, testKey), Point: h.points[7], Limit: time.Hour}
 		must(0, c.SampleOlder(ctx, 2, 0, false))
 		if (c.Losses.First == nil) != (name == "nothing") || c.Point.Name != old.Name {
 			t.Errorf("after the loss of %s, point %d has the loss %v", name, c.Point.Name.Number, c.Losses.First)

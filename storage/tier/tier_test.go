@@ -62,6 +62,7 @@ var options = storage.Options{SegmentBytes: 1024, KeepOld: true, Replicated: tru
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{T: t, random: rand.New(rand.NewPCG(seed, 0)), chain: bucket.Chain{ID: 1, End: bucket.EmptyAt(0)}}
 	w.bucket = &bucket.Bucket{Store: &store.Memory{}, Keys: must(bucket.ParseKeys(bytes.Repeat([]byte("k"), 32))), TargetBytes: 1 << (7 + seed%5)}
+	must(0, w.bucket.PutDescriptor(t.Context(), bucket.Descriptor{}))
 	w.newReader()
 	w.open(vfs.NewMem(), storage.Kept{})
 	w.twin, _, _ = storage.Open(storage.Config{FS: vfs.NewMem(), Dir: "/twin"}, options)

@@ -51,6 +51,7 @@ type position struct {
 func newColdPartitions(t *testing.T, partitions, pieces int, delay time.Duration) (*tier.Reader, *slowStore, []*position) {
 	s := &slowStore{}
 	b := &bucket.Bucket{Store: s, Keys: must(bucket.ParseKeys(bytes.Repeat([]byte("k"), 32)))}
+	must(0, b.PutDescriptor(context.Background(), bucket.Descriptor{}))
 	fill := func(b []byte, _ int, at bucket.Mark) ([]byte, bucket.Mark, error) {
 		for range batchesInPiece {
 			b = append(b, must(batch.Empty(at.Offset, at.Offset+1, 0))...)

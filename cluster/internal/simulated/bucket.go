@@ -27,13 +27,20 @@ type Bucket struct {
 	random *rand.Rand
 	fault  string  // "": none
 	share  float64 // of the requests that have the fault
+	// absence is Absent or "", up to the time absenceEnd.
+	absence    string
+	absenceEnd time.Time
 }
 
 // NewBucket returns an empty bucket without a fault.
 func NewBucket(random *rand.Rand) *Bucket { return &Bucket{random: random, OnDelete: func(string) {}} }
 
 // BucketFaults are the faults that a bucket can have.
-var BucketFaults = []string{"fails", "hangs", "fails after success", "completes late", "lists late", "flips bits"}
+var BucketFaults = []string{"fails", "hangs", "fails after success", "completes late", "lists late", "flips bits", Absent}
+
+// Absent is the fault of a store that answers "not found" for every object, and lists none. It comes
+// in outages of a second or more, and not for single requests.
+const Absent = "is absent"
 
 var errBucket = errors.New("injected: the bucket fails")
 
@@ -63,6 +70,9 @@ func (b *Bucket) begin(ctx context.Context) (fault string, number int, err error
 	if number = b.random.IntN(1 << 30); b.random.Float64() < b.share {
 		fault = b.fault
 	}
+	if b.fault == Absent {
+		fault = b.drawAbsenceLocked()
+	}
 	b.mu.Unlock()
 	delay := time.Duration(number) % (60 * time.Millisecond)
 	if fault == "hangs" {
@@ -79,6 +89,17 @@ func (b *Bucket) begin(ctx context.Context) (fault string, number int, err error
 	return fault, number, err
 }
 
+func (b *Bucket) drawAbsenceLocked() string {
+	if now := time.Now(); now.After(b.absenceEnd) {
+		b.absenceEnd = now.Add(time.Second)
+		b.absence = ""
+		if b.random.Float64() < b.share {
+			b.absence = Absent
+		}
+	}
+	return b.absence
+}
+
 // Put implements [store.Store].
 func (b *Bucket) Put(ctx context.Context, name string, content []byte) error {
 	fault, number, err := b.begin(ctx)
@@ -87,6 +108,8 @@ func (b *Bucket) Put(ctx context.Context, name string, content []byte) error {
 	switch {
 	case err != nil:
 		return err
+	case fault == Absent:
+		return store.ErrNotFound
 	case fault == "completes late":
 		time.AfterFunc(time.Duration(number%10_000)*time.Millisecond, put)
 		return errBucket
@@ -103,6 +126,9 @@ func (b *Bucket) Get(ctx context.Context, name string, limit int, buffer []byte)
 	if err == nil {
 		err = b.checkRight("get " + name)
 	}
+	if err == nil && fault == Absent {
+		err = store.ErrNotFound
+	}
 	if err == nil {
 		buffer, err = b.Now.Get(ctx, name, limit, buffer)
 	}
@@ -118,6 +144,9 @@ func (b *Bucket) List(ctx context.Context, folder, after string) iter.Seq2[strin
 		fault, number, err := b.begin(ctx)
 		if err != nil {
 			yield("", err)
+			return
+		}
+		if fault == Absent {
 			return
 		}
 		var names []string
@@ -137,7 +166,7 @@ func (b *Bucket) List(ctx context.Context, folder, after string) iter.Seq2[strin
 
 // Delete implements [store.Store].
 func (b *Bucket) Delete(ctx context.Context, name string) error {
-	if _, _, err := b.begin(ctx); err != nil {
+	if fault, _, err := b.begin(ctx); err != nil || fault == Absent {
 		return err
 	}
 	if err := b.checkRight("delete " + name); err != nil {
