@@ -158,6 +158,10 @@ const LevelOfBackups int16 = 4
 // records takes them from the bucket, and the controller asks the brokers about their buckets.
 const LevelOfKeptTiers int16 = 5
 
+// LevelOfFencedLosses is the lowest level at which every coordinator, on request, aborts the
+// transactions of partitions that have taken their records from the bucket.
+const LevelOfFencedLosses int16 = 6
+
 // LevelOfSchemas is the lowest level at which every broker can lead the schema registry, and validates records.
 const LevelOfSchemas int16 = 4
 

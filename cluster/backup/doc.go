@@ -78,6 +78,7 @@
 //
 // After an election that may lose records, the metadata lets a tiered partition wait. The controller asks its leader
 // until that has taken from the bucket what continues its log, and then ends the wait with a new leader epoch.
+// Before that, the coordinators abort the transactions that have the partition, since these may have lost records.
 //
 // # What if
 //

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -12,7 +11,6 @@ import (
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/wire"
-	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 var errOtherRecords = errors.New("the log has other records than the bucket")
@@ -26,6 +24,9 @@ type regainer struct {
 	log    *storage.Log
 	room   *room.Guard
 	logger *slog.Logger
+
+	// asksCoordinators is false while the feature level allows no call of them.
+	asksCoordinators bool
 
 	leavesRecords bool // the row has records that the log has not taken
 }
@@ -226,28 +227,9 @@ func (r *regainer) complete(log *storage.Log) error {
 	if err := Complete(log, &r.row); err != nil {
 		return err
 	}
-	return r.abortOpenTransactions(log)
-}
-
-// abortOpenTransactions ends the transactions that were open at the point. Their markers may be lost, so they
-// would hang, or be committed with the producer's next one. A mirror gets its markers from its source,
-// and a restored topic those of its restore.
-func (r *regainer) abortOpenTransactions(log *storage.Log) error {
-	if r.wait.Partition.Settings().Mirror != "" || r.restore != nil {
+	// A mirror gets its markers from its source, and a restored topic those of its restore.
+	if r.asksCoordinators || r.isMirrored() || r.restore != nil {
 		return nil
 	}
-	var builder batch.Builder
-	for _, p := range log.OpenTransactions() {
-		marker := batch.Marker{ProducerID: p.ID, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
-		h, err := batch.BuildMarker(&builder, marker, wire.Timestamp(r.point.Name.Time), r.wait.Epoch)
-		if err != nil {
-			return err
-		}
-		h.SetBaseOffset(log.End())
-		if err := (storage.Receiver{Log: log}).Apply(logcopy.Decision{Kind: logcopy.Continue}, h, nil); err != nil {
-			return fmt.Errorf("abort the transaction of producer %d: %w", p.ID, err)
-		}
-		r.logger.Warn("aborted a transaction whose end the bucket does not have", "producer", p.ID, "first_offset", p.TransactionStart)
-	}
-	return nil
+	return r.endTransactions(log, nil)
 }

@@ -174,6 +174,8 @@ const (
 	stepRegain step = "regain"
 	stepTiers  step = "tiers"
 	stepBucket step = "bucket"
+	// This needs [metadata.LevelOfFencedLosses].
+	stepFence step = "fence"
 )
 
 // request is a call of the controller.
@@ -199,6 +201,8 @@ type request struct {
 	Commits   []backupstatus.Transaction `json:"commits,omitempty"`
 	Positions []groupPositions           `json:"positions,omitempty"`
 	Abort     ongoing                    `json:"abort,omitzero"`
+
+	Fence transactions.Fence `json:"fence,omitzero"`
 }
 
 // response is a broker's answer.
@@ -221,6 +225,8 @@ type response struct {
 	Regained []election             `json:"regained,omitempty"`
 	GivenUp  []backupstatus.GivenUp `json:"givenUp,omitempty"`
 	Address  string                 `json:"address,omitempty"` // of the broker's bucket
+
+	Commits []transactions.Commit `json:"commits,omitempty"` // for stepFence
 }
 
 // askAll makes a step on all brokers at once, and returns the answers that have come.
@@ -279,6 +285,9 @@ func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
 			return s.serveFill(q)
 		case stepAbort:
 			return response{}, s.serveAbort(ctx, q.Abort)
+		case stepFence:
+			commits, err := s.Transactions.Fence(ctx, q.Fence)
+			return response{Commits: commits}, err
 		case stepPositions:
 			return s.servePositions(ctx, q)
 		case stepRegain:

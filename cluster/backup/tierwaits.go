@@ -147,15 +147,27 @@ func (l *leader) regainAll(ctx context.Context, waits []*replica.TierWait) error
 func (l *leader) regain(ctx context.Context, w *replica.TierWait, offers offers) error {
 	p := w.Partition
 	o, err := offers.of(p.ID)
-	if err != nil || o.point == nil {
+	if err != nil {
 		return err
 	}
-	if o.row.End.LastEpoch >= w.Epoch {
+	r := &regainer{offer: o, bucket: offers.bucket, wait: w, log: p.Log(), room: l.Disk.Room(p.ID), logger: l.Log.With("partition", p.Name)}
+	r.asksCoordinators = l.Controller.Image().Level() >= metadata.LevelOfFencedLosses
+	if err := l.takeOffer(ctx, r); err != nil {
+		return err
+	}
+	return r.settleTransactions(ctx, &l.Node)
+}
+
+func (l *leader) takeOffer(ctx context.Context, r *regainer) error {
+	p, o := r.wait.Partition, r.offer
+	if o.point == nil {
+		return nil
+	}
+	if o.row.End.LastEpoch >= r.wait.Epoch {
 		// A mirror that a recovery has forgotten leaves epochs that no record of this leader could follow.
 		l.noteUntaken(p, o.point.Name.Number)
 		return nil
 	}
-	r := regainer{offer: o, bucket: offers.bucket, wait: w, log: p.Log(), room: l.Disk.Room(p.ID), logger: l.Log.With("partition", p.Name)}
 	if err := r.run(ctx); err != nil {
 		return err
 	}

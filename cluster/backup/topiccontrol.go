@@ -142,6 +142,9 @@ func (c *topicControl) askHolders(ctx context.Context, m *metadata.Image) (answe
 
 // decide finds those of the open transactions that were committed, and lack only their markers. The others are aborted.
 func (c *topicControl) decide(ctx context.Context, open map[backupstatus.Transaction]bool) error {
+	if err := c.fenceFormerWriters(ctx); err != nil {
+		return err
+	}
 	if len(open) > 0 {
 		commits, err := c.findCommits(ctx, slices.Collect(maps.Keys(open)))
 		if err != nil {

@@ -26,6 +26,7 @@ var disasters = map[string]func(*historyRun){
 	"recovery":        recoverQuorum,
 	"lost tier files": loseTierFiles,
 	"fresh copy":      loseFreshCopy,
+	"open commits":    refillUnderTransactions,
 	"partial copy":    copyPastDamage,
 }
 

@@ -62,6 +62,11 @@ func (h *historyRun) copyTopic(topic string, p *bucket.Point, skipsDamage bool) 
 		log := h.model[wire.TopicPartition{Topic: name, Partition: wire.Partition(gap.Partition)}]
 		maps.DeleteFunc(log.records, func(o int64, _ string) bool { return gap.First <= o && o <= gap.Last })
 	}
+	for _, t := range restore.Outcome.Aborted {
+		if skipsDamage { // its commit marker may be in a gap. A transaction has one record in a partition.
+			delete(h.model[wire.TopicPartition{Topic: name, Partition: wire.Partition(t.Partition)}].records, t.FirstOffset)
+		}
+	}
 	return name
 }
 

@@ -46,6 +46,9 @@ func (s *Shard) IsLost(owner string) bool {
 	return isLost
 }
 
+// HasLost reports whether [Shard.IsLost] is true for any owner.
+func (s *Shard) HasLost() bool { return len(s.lost) > 0 }
+
 // WhenLoaded calls f when the state of an owner is not lost, which is usually at once. If the state
 // cannot be loaded now, or the shard ends, it calls refuse instead.
 func (s *Shard) WhenLoaded(owner string, f func(), refuse func(code wire.ErrorCode)) {

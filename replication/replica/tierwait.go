@@ -2,6 +2,7 @@ package replica
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
@@ -12,6 +13,8 @@ import (
 type TierWait struct {
 	Partition *Partition
 	Epoch     wire.LeaderEpoch // of the election; no record has it yet
+	// UnansweredSince is when a transaction coordinator first failed to answer. Only the holder uses it.
+	UnansweredSince time.Time
 
 	isDone  atomic.Bool
 	failure atomic.Pointer[error]

@@ -90,7 +90,7 @@ func (p *produceRun) endTransaction(c *cli.Context, interrupted bool, err error)
 			err = errors.New("the coordinator did not answer in time")
 		case isFenced(err) || errors.Is(err, kerr.InvalidTxnState):
 			// It may be committed nevertheless, if the response to the first attempt was lost.
-			return exit.Refuse("commit the transaction of %s: another producer with this id has started, 'kraftgo txn abort' was run, or the transaction was open for longer than %s (--transaction-timeout). 'kraftgo consume --isolation read_committed' shows whether its records are there", t.id, t.timeout)
+			return exit.Refuse("commit the transaction of %s: another producer with this id has started, 'kraftgo txn abort' was run, a partition has lost records of it, or the transaction was open for longer than %s (--transaction-timeout). 'kraftgo consume --isolation read_committed' shows whether its records are there", t.id, t.timeout)
 		}
 		return exit.Refuse("it is not known whether the transaction of %s was committed ('kraftgo txn describe %s' shows it): %w", t.id, escape.Argument(t.id), operate.WrapError("commit it", err))
 	}
