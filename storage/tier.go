@@ -187,7 +187,8 @@ func (p *opener) adoptTier() error {
 		l.epochs.prepend(p.tierEpochs, local)
 		l.epochs.cutStart(p.tier.Start)
 		return nil
-	case local > p.tier.End && p.kept.LogStart <= p.tier.End:
+	case local > p.tier.End && (p.kept.Tier.IsSet || p.kept.LogStart <= p.tier.End):
+		// A deletion would have cleared the mark first.
 		return l.suspect.markSuspectLocked(fmt.Sprintf("the bucket has the records up to offset %d, and the files begin at %d", p.tier.End, local))
 	}
 	return l.Tiers().removeFiles()

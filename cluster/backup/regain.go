@@ -77,6 +77,12 @@ func (r *regainer) describeLog() electedLog {
 func (r *regainer) take(ctx context.Context) error {
 	offered := offeredRow{start: r.row.Chain.Start, piecesEnd: r.row.Chain.End.Offset, end: r.row.End.Offset, isForgotten: r.isForgotten}
 	choice := chooseRegaining(r.describeLog(), offered)
+	if choice == takeBridge {
+		if err := r.takeBridge(ctx); err != nil {
+			return err
+		}
+		choice = chooseRegaining(r.describeLog(), offered)
+	}
 	if choice == takeTier {
 		if err := r.takeTier(ctx); err != nil {
 			return err

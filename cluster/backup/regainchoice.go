@@ -27,6 +27,8 @@ const (
 	takeAll
 	// takeTier puts the pieces before the log's files, if the first batch of these is the bucket's.
 	takeTier
+	// takeBridge fills the offsets between the pieces and the files, after which takeTier can follow.
+	takeBridge
 	// takeEnd adds the later records, if the log's own are the bucket's.
 	takeEnd
 )
@@ -42,6 +44,8 @@ func chooseRegaining(log electedLog, row offeredRow) regaining {
 		return takeAll
 	case lacksTier && row.piecesEnd >= log.first:
 		return takeTier
+	case lacksTier:
+		return takeBridge
 	case log.isNewer, row.end <= log.end:
 		return takeNothing
 	case row.start < log.end:

@@ -27,7 +27,8 @@ func TestChooseRegaining(t *testing.T) {
 		{"a lost tier", electedLog{start: 10, first: 80, end: 120, isNewer: true}, row, takeTier},
 		{"a lost tier and no files", electedLog{start: 10, first: 80, end: 80}, row, takeAll},
 		{"a lost tier that has expired", electedLog{first: 10, end: 100}, row, takeNothing},
-		{"a gap between the pieces and the files", electedLog{start: 10, first: 110, end: 120}, row, takeNothing},
+		{"a gap between the pieces and the files", electedLog{start: 10, first: 110, end: 120}, row, takeBridge},
+		{"a lost segment that packs have", electedLog{start: 10, first: 90, end: 100}, row, takeBridge},
 	} {
 		if got := chooseRegaining(c.log, c.row); got != c.want {
 			t.Errorf("%s: got case %d, want %d", c.name, got, c.want)

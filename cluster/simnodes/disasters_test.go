@@ -27,6 +27,7 @@ var disasters = map[string]func(*historyRun){
 	"lost tier files": loseTierFiles,
 	"fresh copy":      loseFreshCopy,
 	"open commits":    refillUnderTransactions,
+	"lost segment":    loseFirstSegments,
 	"partial copy":    copyPastDamage,
 }
 

@@ -1,0 +1,79 @@
+//go:build synctests
+
+package simnodes
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/segment"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+func (h *historyRun) setLocalRetention(topic, ms string) {
+	client := h.newClient()
+	defer client.Close()
+	_, err := kadm.NewClient(client).AlterTopicConfigs(context.Background(), []kadm.AlterConfig{{Name: config.LocalRetentionMs, Value: &ms}}, topic)
+	h.must(err)
+	h.pause(2 * time.Second)
+}
+
+// loseFirstSegments removes the oldest files of a partition's only replica. That costs only those of
+// their records that the bucket does not have yet.
+func loseFirstSegments(h *historyRun) {
+	at := wire.TopicPartition{Topic: "one"}
+	x := h.nodes[h.newest().Topic(at.Topic).Partitions[0].Leader-1]
+	log := x.replica(h.newest().Topic(at.Topic), 0).Log()
+	h.write(2)
+	h.setLocalRetention(at.Topic, "1")
+	h.wait(time.Minute, "only the bucket has the records", func() bool { return log.Size() == 0 })
+	h.setLocalRetention(at.Topic, "3600000")
+
+	aborted := h.newWriter("bridge")
+	defer aborted.client.Close()
+	aborted.begin()
+	h.write(1 + h.random.IntN(6))
+	h.awaitExactPoint()
+	inBucket := int64(log.End())
+	h.store.SetFault("fails", 1)
+	h.write(h.random.IntN(3))
+	h.must(aborted.finishWith(kgo.TryAbort))
+	h.write(6)
+	x.stop()
+
+	files := x.disk.CurrentFiles()
+	names, err := files.List(log.Dir())
+	h.must(err)
+	var bases []wire.Offset
+	for _, name := range names {
+		if base, suffix, _ := segment.ParseName(name); suffix == segment.LogSuffix {
+			bases = append(bases, base)
+		}
+	}
+	slices.Sort(bases)
+	lost := 1 + h.random.IntN(len(bases)-1)
+	h.note("%s loses the first %d of the segments %v; the bucket ends at %d", at, lost, bases, inBucket)
+	for _, base := range bases[:lost] {
+		h.must(files.Remove(storage.SegmentFile(log.Dir(), base)))
+	}
+	h.must(files.SyncDir(log.Dir()))
+	maps.DeleteFunc(h.model[at].records, func(o int64, _ string) bool { return inBucket <= o && o < int64(bases[lost]) })
+	x.start(asMember)
+	if h.random.IntN(2) == 0 { // an operator tries a restart first
+		h.pause(10 * time.Second)
+		x.stop()
+		x.start(asMember)
+	}
+	h.troubleBucket()
+	h.awaitInSync()
+	h.interrupt(x)
+	h.check()
+	h.setLocalRetention(at.Topic, "1")
+}
