@@ -74,7 +74,7 @@ func (r *Restore) Run(ctx context.Context) error {
 	b = b.Retrying(r.retryTransfer)
 	var p *bucket.Point
 	var content *Content
-	if err := r.persist(ctx, func() (err error) {
+	if err := r.persist(ctx, b, note.Point, func() (err error) {
 		if p, err = b.Point(ctx, note.Point); err == nil {
 			content, err = ReadContent(ctx, b, p)
 		}
@@ -99,7 +99,7 @@ func (r *Restore) Run(ctx context.Context) error {
 		return err
 	}
 	if IsRestoring(r.Controller.Image()) {
-		if err := r.persist(ctx, func() error { return r.fill(ctx, b, p, &note) }); err != nil {
+		if err := r.persist(ctx, b, note.Point, func() error { return r.fill(ctx, b, p, &note) }); err != nil {
 			return err
 		}
 	}
@@ -123,13 +123,13 @@ func (r *Restore) retryTransfer(err error, n int) bool {
 }
 
 // damageAdvice is for an error about lost records.
-const damageAdvice = "'kraftgo bucket verify' lists what is lost, and a restore with --skip-damage has all other records"
+const damageAdvice = "'kraftgo bucket verify' lists what is lost, and names the newest intact point. A restore with --skip-damage has all other records"
 
 // endsRestore tells the errors that end a restore from those that may pass.
 func endsRestore(err error) bool { return bucket.IsLost(err) || errors.As(err, new(diskError)) }
 
 // persist calls try until it succeeds, or fails for a reason that does not pass.
-func (r *Restore) persist(ctx context.Context, try func() error) error {
+func (r *Restore) persist(ctx context.Context, b *bucket.Bucket, point bucket.PointName, try func() error) error {
 	for {
 		err := try()
 		switch {
@@ -140,7 +140,7 @@ func (r *Restore) persist(ctx context.Context, try func() error) error {
 		case !endsRestore(err):
 		case bucket.IsLost(err):
 			return fmt.Errorf("the restore has failed: %w. If the object is missing and the original cluster runs, that may have deleted this point as too old. "+
-				"Empty the directories of all nodes, and restore again. %s. A take-over can skip nothing, and needs another --point", err, damageAdvice)
+				"Empty the directories of all nodes, and restore again. %s. %s", err, b.AdviseIntact(ctx, point, err), damageAdvice)
 		default:
 			return fmt.Errorf("the restore has failed: %w. It goes on at the next start", err)
 		}

@@ -58,10 +58,13 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 		return nil, err
 	}
 	content, err := ReadContent(ctx, b, p)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		_, err = b.Table(ctx, p)
 	}
-	if _, err := b.Table(ctx, p); err != nil {
+	if bucket.IsLost(err) {
+		return nil, fmt.Errorf("point %d cannot be restored: %w. %s", p.Name.Number, err, b.AdviseIntact(ctx, p.Name, err))
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := checkProtection(content.Protection, start); err != nil {

@@ -40,12 +40,9 @@ func (c *controller) checkTiersExist(ctx context.Context, m *metadata.Image, own
 		return nil
 	}
 	tiers := c.askForTiers(ctx, m, own)
-	isListed := map[string]bool{}
-	for name, err := range c.bucket.Store.List(ctx, bucket.PiecesFolder, "") {
-		if err != nil {
-			return err
-		}
-		isListed[name] = true
+	isListed, err := c.bucket.Listed(ctx, bucket.PiecesFolder)
+	if err != nil {
+		return err
 	}
 	eachPartition(m, func(id wire.TopicIDPartition, p *metadata.PartitionInfo) {
 		topic := m.TopicByID(id.Topic).Name

@@ -186,3 +186,15 @@ func (b *Bucket) PutMetadata(ctx context.Context, number int64, content []byte) 
 func (b *Bucket) Metadata(ctx context.Context, p *Point) ([]byte, error) {
 	return b.get(ctx, metadataFolder, p.Metadata, maxObjectBytes, nil)
 }
+
+// Listed returns the names of the objects below a folder. That it lacks one is no proof of a loss.
+func (b *Bucket) Listed(ctx context.Context, folder string) (map[string]bool, error) {
+	listed := map[string]bool{}
+	for name, err := range b.Store.List(ctx, folder, "") {
+		if err != nil {
+			return nil, err
+		}
+		listed[name] = true
+	}
+	return listed, nil
+}

@@ -54,8 +54,8 @@ func (b *Bucket) Choose(ctx context.Context, numberOrMark string, at time.Time) 
 		return nil, fmt.Errorf("two copies of the cluster have each written a point %d: choose an earlier one with --point %d", name.Number, name.Number-1)
 	}
 	p, err := b.Point(ctx, name)
-	if IsLost(err) && newest.LastExact.Number != 0 && newest.Name.Number < name.Number {
-		return nil, fmt.Errorf("%w. --point %d chooses the exact %s", err, newest.LastExact.Number, newest.LastExact.describe())
+	if IsLost(err) {
+		return nil, fmt.Errorf("%w. %s", err, b.AdviseIntact(ctx, name, err))
 	}
 	if err != nil || name.IsExact || number != 0 {
 		return p, err

@@ -5,6 +5,7 @@ package bucketcmd
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -112,7 +113,12 @@ func TestAPartialRestoreHasAllOtherRecords(t *testing.T) {
 			return sh.Must(t, "", "consume", topic, "--from", "start", "--until", "end", "--isolation", "read_committed", "-b", client) == want
 		})
 	}
-	out, _, _ := sh.Run("", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key, "--point", point)
+	out, advice, _ := sh.Run("", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key, "--point", point)
+	intact := regexp.MustCompile(`(choose it with --point (\d+)).*--skip-damage`).FindStringSubmatch(advice)
+	if intact == nil {
+		t.Fatalf("verify advises %q, want an intact point before --skip-damage", advice)
+	}
+	sh.Must(t, "", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key, "--point", intact[2])
 	expectTexts("verify", out, filepath.Base(lost[0]), filepath.Base(lost[len(lost)-1]), "orders lacks the offsets 2 to 3", "prices lacks the offsets 0 to 0; the topic is compacted")
 
 	sh.Must(t, "", "topic", "restore", "sound", "--as", "untouched", "--point", point, "-b", client)
@@ -123,6 +129,7 @@ func TestAPartialRestoreHasAllOtherRecords(t *testing.T) {
 	expectRecords("copy", "paid\n")
 	original.Signal(t, syscall.SIGKILL)
 
+	startFails(t, sh, intact[1], b.Node("init", t.TempDir(), "--restore", b.Dir, "--point", point)...)
 	data := t.TempDir()
 	restore := b.Node("init", data, "--restore", b.Dir, "--point", point, "--skip-damage", "--exclude-topics", "so*")
 	startFails(t, sh, "cannot take over", append(slices.Clone(restore), "--take-over")...)

@@ -30,6 +30,8 @@ type verifiedPoint struct {
 	// Damage has a text for each lost object, and Missing has what a restore would lack for that.
 	Damage  []string           `json:"damage,omitempty"`
 	Missing []backupstatus.Gap `json:"missing,omitempty"`
+
+	losses []error // of Damage
 }
 
 func bucketVerify(c *cli.Context) error {
@@ -58,10 +60,14 @@ func bucketVerify(c *cli.Context) error {
 		}
 	}
 	switch err := errors.Join(metadataErr, tableErr, readErr); {
+	case bucket.IsLost(err):
+		intact := b.AdviseIntact(c.Context, p.Name, append(result.losses, metadataErr, tableErr, readErr)...)
+		return exit.Refuse("point %d cannot be restored: %w. %s. %s", p.Name.Number, err, intact, mendingAdvice)
 	case err != nil:
 		return exit.Refuse("point %d cannot be restored: %w. %s", p.Name.Number, err, mendingAdvice)
 	case result.Missing != nil:
-		return exit.Refuse("point %d cannot be restored whole: %s. A restore with --skip-damage has all records but those in the list. %s", p.Name.Number, result.Damage[0], mendingAdvice)
+		return exit.Refuse("point %d cannot be restored whole: %s. %s. A restore of point %[1]d with --skip-damage has all records but those in the list. %[4]s",
+			p.Name.Number, result.Damage[0], b.AdviseIntact(c.Context, p.Name, result.losses...), mendingAdvice)
 	case result.Damage != nil:
 		return exit.Refuse("point %d still has all its records, but older ones may not: %s. %s", p.Name.Number, result.Damage[0], mendingAdvice)
 	}
@@ -101,7 +107,7 @@ func verifyRows(c *cli.Context, b *bucket.Bucket, p *bucket.Point, rows []bucket
 	})
 	result := verifiedPoint{
 		Point:      backupstatus.Point{Number: p.Name.Number, Time: p.Name.At(), IsExact: p.Name.IsExact},
-		Partitions: len(rows), Bytes: bytes.Load(), Missing: slices.Concat(gaps...),
+		Partitions: len(rows), Bytes: bytes.Load(), Missing: slices.Concat(gaps...), losses: losses,
 	}
 	for _, loss := range losses {
 		result.Damage = append(result.Damage, loss.Error())
