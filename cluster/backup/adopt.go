@@ -13,7 +13,8 @@ import (
 
 // takeOver is claim for a cluster that was restored from a point with a take-over. It returns the newest point, and
 // loads the rows of the restored one. The next point stops the original.
-func (c *controller) takeOver(ctx context.Context, last committed, restored *bucket.Point) (*bucket.Point, error) {
+func (c *controller) takeOver(ctx context.Context, last, note committed) (*bucket.Point, error) {
+	restored := note.Point
 	ctx, cancel := context.WithTimeout(ctx, pinLimit)
 	defer cancel()
 	d, err := c.bucket.Descriptor(ctx)
@@ -30,7 +31,7 @@ func (c *controller) takeOver(ctx context.Context, last committed, restored *buc
 	if len(names) == 0 {
 		return nil, fmt.Errorf("%s lists no point from the restored one on", c.bucket.Address)
 	}
-	newest, err := c.bucket.Point(ctx, names[len(names)-1])
+	newest, err := c.bucket.ParentAfter(ctx, names)
 	if err != nil {
 		return nil, err
 	}
@@ -40,6 +41,10 @@ func (c *controller) takeOver(ctx context.Context, last committed, restored *buc
 	}
 	for i := range rows {
 		rows[i] = withoutPacks(rows[i])
+	}
+	if note.SkipsDamage {
+		// A log has other batches in a gap than its chain. So leaders begin new chains, with their tiers.
+		rows = adoptedRows(nil, rows, bucket.NewID)
 	}
 	c.goOnAfter(newest, rows)
 	return newest, nil

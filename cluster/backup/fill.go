@@ -58,6 +58,12 @@ func (r *Restore) fill(ctx context.Context, b *bucket.Bucket, p *bucket.Point, n
 			return err
 		}
 	}
+	if f.skipsDamage && f.loadsTails {
+		f.listedPieces, err = b.Listed(ctx, bucket.PiecesFolder)
+		if err != nil {
+			return err
+		}
+	}
 	_, err = f.run(ctx, b, p, r.newReport())
 	if err != nil || !f.skipsDamage {
 		return err
@@ -78,9 +84,10 @@ type filling struct {
 	epoch      wire.LeaderEpoch // is written into all batches, unless it is 0
 	loadsTails bool             // tiered records stay in the bucket
 
-	skipsDamage bool
-	isForgotten func(wire.ProducerID) bool // see [gapWriter.finish]
-	losses      []partitionLoss            // what run has left out, sorted
+	skipsDamage  bool
+	listedPieces map[string]bool            // is set if loadsTails is too
+	isForgotten  func(wire.ProducerID) bool // see [gapWriter.finish]
+	losses       []partitionLoss            // what run has left out, sorted
 }
 
 // run goes on from the ends of the logs, and returns them when they are complete and durable.
@@ -96,7 +103,7 @@ func (f *filling) run(ctx context.Context, b *bucket.Bucket, p *bucket.Point, re
 			return nil, ofDisk(err)
 		}
 		if f.loadsTails {
-			if err := beginAtTail(ctx, b, w.log, w.row); err != nil {
+			if err := f.beginAtTail(ctx, b, w); err != nil {
 				return nil, err
 			}
 		}
@@ -120,7 +127,7 @@ func (f *filling) run(ctx context.Context, b *bucket.Bucket, p *bucket.Point, re
 		if err := w.finish(f.isForgotten); err != nil {
 			return nil, err
 		}
-		if w.loss.Gaps != nil || w.loss.Aborted != nil {
+		if w.loss.Gaps != nil || w.loss.Aborted != nil || w.loss.Unreadable != nil {
 			f.losses = append(f.losses, w.loss)
 		}
 		logs = append(logs, w.log)

@@ -124,7 +124,7 @@ func (w *gapWriter) doubt(p storage.Producer) {
 }
 
 func (w *gapWriter) writeAbort(p storage.Producer, at wire.Offset, epoch wire.LeaderEpoch) error {
-	marker := batch.Marker{ProducerID: p.ID, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
+	marker := batch.Marker{ProducerID: p.ID, ProducerEpoch: max(p.Epoch, 0), CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
 	h, err := batch.BuildMarker(new(batch.Builder), marker, p.LastTimestamp, epoch)
 	if err != nil {
 		return err

@@ -122,7 +122,7 @@ func TestWhichTopicsARestoreNeeds(t *testing.T) {
 		"a broken pattern":          {excluded: "[", want: "no topic"},
 		"an internal topic":         {excluded: control.OffsetsTopic, want: "always restored"},
 		"a take-over of some":       {topics: "orders", takesOver: true, want: "cannot take over"},
-		"a take-over past a damage": {skipsDamage: true, takesOver: true, want: "cannot take over"},
+		"a take-over past a damage": {skipsDamage: true, takesOver: true, want: "[]"},
 	} {
 		s := restoreScope{strings.Fields(c.topics), strings.Fields(c.excluded), c.skipsDamage}
 		got := fmt.Sprint(s.emptyTopics(topics))

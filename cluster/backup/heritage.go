@@ -34,13 +34,13 @@ func (a *attempt) heritage() (heritage, error) {
 }
 
 // takeOverRecords returns the notes with which a cluster that was restored from a point goes on with its backup.
-func (h heritage) takeOverRecords(m *metadata.Image, address string, p *bucket.Point) []metadata.Record {
+func (h heritage) takeOverRecords(m *metadata.Image, restore restoreNote, p *bucket.Point) []metadata.Record {
 	window := h.Window
 	if window == 0 && len(p.Marks) == 0 {
 		// The point does not name its window. The age of the oldest kept point is the best hint.
 		window = p.Name.At().Sub(p.Horizon.At()).Truncate(24 * time.Hour)
 	}
-	records := setNote(m, takeOverKey, committed{Address: address, Point: p, Window: window})
+	records := setNote(m, takeOverKey, committed{Address: restore.Address, Point: p, Window: window, SkipsDamage: restore.Scope.SkipsDamage})
 	for _, original := range h.Deleted {
 		d := *original
 		if d.Point.Number == 0 {

@@ -71,6 +71,9 @@ type committed struct {
 	// Forgotten is the newest point before the last recovery, if the cluster had to adopt it, while it is kept.
 	Forgotten bucket.PointName       `json:"forgotten,omitzero"`
 	GivenUp   []backupstatus.GivenUp `json:"givenUp,omitempty"`
+
+	// SkipsDamage is set in the note of a take-over whose logs may differ from the chains of Point.
+	SkipsDamage bool `json:"skipsDamage,omitempty"`
 }
 
 // written is the newest point whose object is known to be in the bucket. A committed point cannot be

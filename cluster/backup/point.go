@@ -249,7 +249,7 @@ func (c *controller) takePoint(ctx context.Context, o *order) (_ *bucket.Point, 
 		}
 	}
 	if restored != nil {
-		parent, err = c.takeOver(ctx, last, restored)
+		parent, err = c.takeOver(ctx, last, noted.takeOver)
 	} else if o != nil && o.adopts {
 		parent, err = c.adopt(ctx, last, o.isForced)
 	} else if parent, err = c.claim(ctx, last); err == nil {
@@ -360,7 +360,7 @@ func (a *attempt) writeContent(ctx context.Context, parent *bucket.Point, rows [
 		NodeSettings: nodeSettingNames(a.Settings, a.image), Records: control.PortableRecords(a.image),
 	}).encode()
 	// With the key in the hash, a new key also replaces the metadata, which has the credentials.
-	if p.MetadataHash = fmt.Sprintf("%s-%x", a.bucket.Keys[0].ID, sha256.Sum256(content)); p.MetadataHash != parent.MetadataHash || a.losses != nil {
+	if p.MetadataHash = fmt.Sprintf("%s-%x", a.bucket.Keys[0].ID, sha256.Sum256(content)); p.MetadataHash != parent.MetadataHash || a.losses != nil || a.isAdopted {
 		p.Metadata, err = a.bucket.PutMetadata(ctx, number, content)
 	}
 	return p, err

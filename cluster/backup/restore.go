@@ -187,7 +187,7 @@ func (r *Restore) control(ctx context.Context, p *bucket.Point, content *Content
 				records := slices.Concat(control.EndRestore(m), removeNotes(m, restoreKey), setNote(m, restoredKey, time.Now().UnixMilli()),
 					control.SkipSchemaIDs(m, time.Since(p.Name.At())))
 				if note.IsTakeOver {
-					records = append(records, content.Heritage.takeOverRecords(m, note.Address, p)...)
+					records = append(records, content.Heritage.takeOverRecords(m, note, p)...)
 				}
 				return records
 			}

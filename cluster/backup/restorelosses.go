@@ -28,6 +28,8 @@ type partitionLoss struct {
 	Partition int32                      `json:"partition"`
 	Gaps      []backupstatus.Gap         `json:"missing,omitempty"`
 	Aborted   []backupstatus.Transaction `json:"aborted,omitempty"` // since their outcome is unknown
+	// Unreadable has the offsets of lost pieces that a take-over has left in the tier.
+	Unreadable []backupstatus.Gap `json:"unreadable,omitempty"`
 }
 
 func (l partitionLoss) compare(other partitionLoss) int {
@@ -60,6 +62,9 @@ func logLosses(log *slog.Logger, losses []partitionLoss) {
 	for _, l := range losses {
 		for _, gap := range l.Gaps {
 			log.Warn("the restore has skipped damage: " + gap.String())
+		}
+		for _, gap := range l.Unreadable {
+			log.Warn("a lost piece is too old to be skipped: " + gap.String() + ". Consumers wait there, until the object is back or 'kraftgo topic trim' has passed it")
 		}
 		for _, t := range l.Aborted {
 			log.Warn("the restore has aborted a transaction whose outcome is lost; it may be committed in other partitions",

@@ -50,8 +50,8 @@ func (s restoreScope) needsRecords(topic string) bool {
 // check returns an error if the scope does not fit the metadata of a point, or a take-over.
 func (s restoreScope) check(portable []metadata.Record, takesOver bool) error {
 	patterns := slices.Concat(s.Topics, s.Excluded)
-	if takesOver && (s.SkipsDamage || len(patterns) > 0) {
-		return errors.New("a restore with --topics, --exclude-topics or --skip-damage cannot take over, since the backup would then lose what the restore leaves out. " +
+	if takesOver && len(patterns) > 0 {
+		return errors.New("a restore with --topics or --exclude-topics cannot take over, since the backup would then lose what the restore leaves out. " +
 			"Leave --take-over out, and give --bucket with another prefix")
 	}
 	for _, pattern := range patterns {

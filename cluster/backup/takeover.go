@@ -55,13 +55,18 @@ func seedOf(ctx context.Context, b *bucket.Bucket, row *bucket.Row) (*storage.Se
 }
 
 // beginAtTail gives an empty log the tier of a row, if that is tiered.
-func beginAtTail(ctx context.Context, b *bucket.Bucket, log *storage.Log, row *bucket.Row) error {
-	if log.Size() > 0 || log.Tiers().Remote() != nil {
+func (f *filling) beginAtTail(ctx context.Context, b *bucket.Bucket, w *gapWriter) (err error) {
+	if w.log.Size() > 0 || w.log.Tiers().Remote() != nil {
 		return nil
 	}
-	seed, err := seedOf(ctx, b, row)
+	var seed *storage.Seed
+	if f.skipsDamage {
+		seed, err = w.seedPastDamage(ctx, b, f.listedPieces)
+	} else {
+		seed, err = seedOf(ctx, b, w.row)
+	}
 	if seed == nil {
 		return err
 	}
-	return ofDisk(storage.Receiver{Log: log}.BeginWith(seed))
+	return ofDisk(storage.Receiver{Log: w.log}.BeginWith(seed))
 }

@@ -145,6 +145,18 @@ func (b *Bucket) newestSound(ctx context.Context, names []PointName) (*Point, er
 	return &Point{}, nil
 }
 
+// ParentAfter returns the last of some points, to which a new one is to follow. If that is lost, the
+// newest readable one stands in for it under its name, since a number must not be used twice.
+func (b *Bucket) ParentAfter(ctx context.Context, names []PointName) (*Point, error) {
+	last := names[len(names)-1]
+	p, err := b.newestSound(ctx, names)
+	if err != nil || p.Name.Number == 0 {
+		return b.Point(ctx, last)
+	}
+	p.Name = last
+	return p, nil
+}
+
 // maxHorizonSteps is how many points the horizon passes for each new point. So a wrong clock needs
 // half the window to empty the bucket.
 const maxHorizonSteps = 2

@@ -3,6 +3,8 @@
 package bucketcmd
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -83,4 +85,40 @@ func TestAnAbandonedTakeOverHasAWayBack(t *testing.T) {
 	wantAll(t, sh, "events", "1\n2\n3\n")
 	sh.Must(t, "", "topic", "restore", "events", "--point", point, "--as", "theirs")
 	wantAll(t, sh, "theirs", "1\n2\nother\n")
+}
+
+func TestATakeOverSkipsLostPieces(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	sh, b := commandtest.NewShell(t), commandtest.NewBackup(t)
+	original := startTiered(t, sh, b)
+	for i := range int64(6) {
+		produceToBucket(t, sh, fmt.Sprintln(i), i+1)
+	}
+	point := awaitPoint(t, sh)
+	awaitPoint(t, sh)
+	original.stop(t)
+	pieces, _ := filepath.Glob(b.Dir + "/logs/*")
+	points, _ := filepath.Glob(b.Dir + "/points/*")
+	if err := errors.Join(os.Remove(pieces[3]), os.Remove(pieces[5]), os.Truncate(points[len(points)-1], 10)); err != nil {
+		t.Fatal(err)
+	}
+
+	takeOver := []string{"--restore", b.Dir, "--take-over", "--point", point}
+	startFails(t, sh, "The newest intact one is", b.Node("init", t.TempDir(), takeOver...)...)
+	heir := startTieredNode(t, sh, b, "init", t.TempDir(), append(takeOver, "--skip-damage")...)
+	list, _ := os.ReadFile(filepath.Join(heir.data, "restore-losses.json"))
+	if !strings.Contains(string(list), `"firstOffset": 3`) || !strings.Contains(string(list), `"lastOffset": 5`) {
+		t.Errorf("the list of losses is\n%s\nwant the offsets 3 and 5", list)
+	}
+	produceToBucket(t, sh, "6\n", 7)
+	wantAll(t, sh, "events", "0\n1\n2\n4\n6\n")
+	verify := []string{"bucket", "verify", b.Dir, "--bucket-key-file", b.Key, "--point", awaitPoint(t, sh)}
+	sh.Must(t, "", verify...)
+
+	// The tier was not loaded and uploaded again, so the new backup needs the original's first piece.
+	if err := os.Remove(pieces[0]); err != nil {
+		t.Fatal(err)
+	}
+	sh.Fails(t, 2, filepath.Base(pieces[0]), verify...)
 }

@@ -66,7 +66,8 @@ func bucketVerify(c *cli.Context) error {
 	case err != nil:
 		return exit.Refuse("point %d cannot be restored: %w. %s", p.Name.Number, err, mendingAdvice)
 	case result.Missing != nil:
-		return exit.Refuse("point %d cannot be restored whole: %s. %s. A restore of point %[1]d with --skip-damage has all records but those in the list. %[4]s",
+		return exit.Refuse("point %d cannot be restored whole: %s. %s. A restore of point %[1]d with --skip-damage has all records but those in the list; "+
+			"before a take-over, move the damaged objects of logs/ out of the bucket. %[4]s",
 			p.Name.Number, result.Damage[0], b.AdviseIntact(c.Context, p.Name, result.losses...), mendingAdvice)
 	case result.Damage != nil:
 		return exit.Refuse("point %d still has all its records, but older ones may not: %s. %s", p.Name.Number, result.Damage[0], mendingAdvice)
