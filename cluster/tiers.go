@@ -34,7 +34,7 @@ func (b *backups) openTiering(n *Node, s *backup.Service) {
 	}
 	t := tiering.New(tiering.Options{
 		Log: n.log, Settings: n.settings.Settings, Image: n.metadata.Image, Partitions: n.partitions.manager, Backup: s, Reader: b.reader, CacheDir: n.config.Data,
-		Room: describe, Freeing: n.partitions.storage.FreeingBytes, Duties: n.duties,
+		Room: describe, Freeing: n.partitions.storage.FreeingBytes, Relieve: n.partitions.storage.Relieve, Duties: n.duties,
 	})
 	s.TieringProblem = t.Problem
 	n.metrics.AddTieringMetrics(t.Stats)

@@ -158,6 +158,9 @@ func (f *Faults) PartitionFault(p *replica.Partition) string {
 		return fmt.Sprintf("no leader, and the replica here is damaged: %s. If no other replica comes back, 'kraftgo topic elect %s' makes this one the leader, and removes its records after the damage. To keep these records, stop the node before the election and run 'kraftgo storage repair'",
 			p.Log().Suspect(), escape.Argument(fmt.Sprintf("%s:%d", p.Name.Topic, p.Name.Partition), "--unclean"))
 	}
+	if p.Tiering().IsShortOfRoom.Load() && p.CheckLeads(wire.NoLeaderEpoch) == wire.ErrNone {
+		return "the disk is nearly full, so tiered partitions refuse records until the bucket has their files. See 'Tiered topics' in 'kraftgo manual full-disks'"
+	}
 	if w := p.TierWait(); w != nil {
 		return "the new leader may lack records that the bucket has, and serves when it has taken them: " + w.State() + ". See 'A leader that lacks records' in 'kraftgo manual tiering'"
 	}

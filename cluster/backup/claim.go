@@ -60,6 +60,9 @@ func (c *controller) claimDescriptor(ctx context.Context, last committed) error 
 	cluster, b := c.Controller.Image().ClusterID(), c.bucket
 	d, err := c.mendedDescriptor(ctx, last, knownKeys)
 	switch isOther := errors.Is(err, bucket.ErrNoBackup) || err == nil && d.ID != last.Bucket; {
+	case errors.Is(err, bucket.ErrNoBackup) && last.Address == b.Address && hasOnlyCopy(c.Controller.Image(), last):
+		// This is most likely an outage, so the advice must not be to give the tiers up.
+		return fmt.Errorf("%w. The backup was there, and has the only copy of the older records of tiered topics: mount its disk, or check its server", err)
 	case isOther && hasOnlyCopy(c.Controller.Image(), last):
 		return onlyCopyError(c.Controller.Image(), last.Address, fmt.Errorf("the controller does not find that backup at %s", b.Address))
 	case errors.Is(err, bucket.ErrNoBackup) && last.Address == b.Address:

@@ -91,7 +91,7 @@ func (b *Balancer) notes() (out []Problem) {
 		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: b.activity(), Next: "nothing is to be done; 'kraftgo cluster balance pause' stops it"})
 	}
 	for _, text := range b.Problems {
-		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: text, Next: "add a broker or a disk, or delete records with 'kraftgo topic trim' or a shorter retention.ms"})
+		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: text, Next: "add a broker or a disk, or delete records with 'kraftgo topic trim' or a shorter retention.ms. " + tieredTopicAdvice})
 	}
 	return out
 }

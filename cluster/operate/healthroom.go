@@ -30,7 +30,7 @@ func (h *Health) assessRoom(byBroker map[int32][]measure.Room) {
 func roomProblem(broker int32, r measure.Room) Problem {
 	p := Problem{Kind: DiskFull, Severity: Critical, Broker: broker, Why: describeUse(r),
 		Text: fmt.Sprintf("the disk of %s on broker %d ", escape.Line(r.Dir), broker),
-		Next: "'kraftgo topic delete' removes a topic, " + waysToMakeRoom + ". Only whole segments are freed. Or remove other files, or enlarge the disk",
+		Next: "remove other files, or enlarge the disk. These commands free whole segments: 'kraftgo topic delete' removes a topic, " + waysToMakeRoom,
 	}
 	for _, t := range r.Topics {
 		p.Topics = append(p.Topics, t.Topic)

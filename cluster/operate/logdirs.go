@@ -165,7 +165,12 @@ func (d LogDir) compactionNotes() []Problem {
 }
 
 // waysToMakeRoom are commands that make room on the disk of a broker that still serves clients.
-const waysToMakeRoom = "'kraftgo topic trim' deletes old records, 'kraftgo config set topic NAME retention.ms=MS' keeps them for a shorter time, and 'kraftgo reassign plan --spread' moves replicas if other brokers have room"
+const waysToMakeRoom = "'kraftgo topic trim' deletes old records, 'kraftgo config set topic NAME retention.ms=MS' keeps them for a shorter time, and 'kraftgo reassign plan --spread' moves replicas if other brokers have room. " +
+	tieredTopicAdvice
+
+// tieredTopicAdvice goes with each advice to delete old records, since those of a tiered topic are not on the disk.
+const tieredTopicAdvice = "Do not trim a tiered topic or shorten its retention.ms, which deletes its records in the bucket first: " +
+	"its files go by themselves when the backup works ('kraftgo bucket status')"
 
 // isAlmostFull reports whether less than a twentieth of the disk is free, and less than 1 GiB.
 func (d LogDir) isAlmostFull() bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage"
 )
@@ -53,6 +54,38 @@ func TestAnActiveSegmentMakesRoom(t *testing.T) {
 			b.awaitNoFiles(b.nodes[0])
 		})
 	}
+}
+
+// These are the steps that the manual gives for a tiered topic on a full disk.
+func TestAMoveAndATrimFreeTieredFilesWithoutTheBucket(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		h.found()
+		h.setLocalRetention("one", "1")
+		h.write(5)
+		topic := h.newest().Topic("one")
+		full := h.nodes[topic.Partitions[0].Leader-1]
+		other := h.nodes[full.number%len(h.nodes)]
+		h.wait(time.Minute, "the partition has a tier", func() bool { return full.replica(topic, 0).Log().Size() == 0 })
+		h.store.SetFault(simulated.Absent, 1)
+		h.write(5)
+		full.usedPercent.Store(99)
+		h.awaitHealth("tiered partitions refuse records")
+		h.awaitHealth("mount its disk")
+		client := h.newClient()
+		defer client.Close()
+		_, err := kadm.NewClient(client).AlterPartitionAssignments(context.Background(), kadm.AlterPartitionAssignmentsReq{"one": {0: {int32(other.number)}}})
+		h.must(err)
+		h.wait(time.Minute, "the replica leaves the full disk", func() bool { return full.replica(topic, 0) == nil })
+		log := other.replica(topic, 0).Log()
+		if log.Start() != 0 || log.End() != 10 {
+			t.Errorf("the new replica has the offsets from %d to %d, want 0 to 10", log.Start(), log.End())
+		}
+
+		other.usedPercent.Store(99)
+		_, err = kadm.NewClient(client).DeleteRecords(context.Background(), kadm.Offsets{"one": {0: {Topic: "one", At: 10}}})
+		h.must(err)
+		h.wait(10*time.Minute, "the trim frees the files", func() bool { return log.Size() == 0 })
+	})
 }
 
 // The leader has room, and too few records for a piece. That piece then is ahead of the follower.

@@ -90,3 +90,15 @@ func (s *Service) noteRoom(dir string, d *diskRoom, fs space.FileSystem, percent
 		s.opts.Log.Info("the disk has room again for its tiered partitions", "directory", dir, "free", fs.Free)
 	}
 }
+
+// relieveShortDisks lets a trim or a deletion take effect at once where tiered partitions take no
+// records. Such a disk may never become full, and would keep a trimmed active segment for good.
+func (s *Service) relieveShortDisks() {
+	isRelieved := map[*diskRoom]bool{}
+	for _, t := range *s.replicas.Load() {
+		if d := s.diskOf(t); d.isShort.Load() && !isRelieved[d] {
+			isRelieved[d] = true
+			s.opts.Relieve(filepath.Dir(t.Log().Dir()))
+		}
+	}
+}

@@ -58,6 +58,8 @@ type Options struct {
 	// Room describes the disk of a directory, and Freeing returns how much of a log directory's is about to be free.
 	Room    func(dir string) (space.FileSystem, error)
 	Freeing func(dir string) int64
+	// Relieve frees the deleted records of a log directory without the usual delays.
+	Relieve func(dir string)
 
 	Duties *duty.Board // may be nil
 }
@@ -104,6 +106,7 @@ func (s *Service) Run(ctx context.Context) {
 			watcher.Go(func() { s.watchRoom(ctx) })
 		}
 		begin := time.Now()
+		s.relieveShortDisks()
 		s.pass(ctx)
 		wait = max(passInterval, min(4*time.Since(begin), time.Duration(len(s.states))*time.Millisecond))
 	}

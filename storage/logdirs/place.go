@@ -117,6 +117,13 @@ func (s *Set) FreeingBytes(path string) int64 {
 	return 0
 }
 
+// Relieve calls [disk.Disk.Relieve] for a log directory, if that works.
+func (s *Set) Relieve(path string) {
+	if d := s.workingAt(path); d != nil {
+		d.Relieve()
+	}
+}
+
 // Pin notes that a client has chosen the directory of a replica. The broker forgets that when it stops.
 func (s *Set) Pin(replica wire.TopicPartition) { s.pinned.Store(replica, true) }
 

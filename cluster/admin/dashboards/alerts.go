@@ -60,12 +60,12 @@ func Alerts() []Alert {
 		{
 			"KraftgoDiskFull", `kraftgo_log_directory_free_bytes{JOB} / kraftgo_log_directory_size_bytes{JOB} < 0.05`, "1m", "critical",
 			"the disk of {{ $labels.directory }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left",
-			"Delete old records of the largest topics, which the dashboard shows: 'kraftgo topic trim TOPIC --until -7d --execute'.",
+			"Delete old records of the largest topics that are not tiered; the dashboard shows the sizes: 'kraftgo topic trim TOPIC --until -7d --execute'. Tiered topics need a working backup: 'kraftgo bucket status'.",
 		},
 		{
 			"KraftgoDiskFillsUp", `kraftgo_log_directory_free_bytes{JOB} / kraftgo_log_directory_size_bytes{JOB} < 0.15`, "10m", "warning",
 			"the disk of {{ $labels.directory }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left",
-			"Shorten the retention of the largest topics, which the dashboard shows: 'kraftgo config set topic TOPIC retention.ms=86400000'. Or move replicas to other brokers: 'kraftgo reassign'.",
+			"Shorten the retention of the largest topics that are not tiered; the dashboard shows the sizes: 'kraftgo config set topic TOPIC retention.ms=86400000'. Or move replicas to other brokers: 'kraftgo reassign'.",
 		},
 		{
 			"KraftgoBrokerFenced", `max by (job, broker) (kraftgo_broker_fenced{JOB}) > 0`, "5m", "warning",
