@@ -210,6 +210,11 @@ func (v Tiers) Surplus(r LocalRetention, atLeastOne bool) (ends []wire.Offset, _
 		return nil, err
 	}
 	segments, size := l.currentSegments(), l.Size()
+	// A trim to the end leaves the active segment. No tier can end with it, so it goes with the next one.
+	if len(segments) > 0 && segments[0].End() <= l.Start() {
+		size -= segments[0].Size()
+		segments = segments[1:]
+	}
 	for i, s := range segments {
 		isDue, err := l.mustDeleteLocked(&Options{RetentionAge: r.Age, RetentionBytes: r.Bytes}, s, size, v.localTime)
 		if err != nil || !isDue && (!atLeastOne || i > 0 || len(segments) == 1) {

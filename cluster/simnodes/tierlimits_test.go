@@ -4,6 +4,7 @@ package simnodes
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -54,6 +55,21 @@ func TestAnActiveSegmentMakesRoom(t *testing.T) {
 			b.awaitNoFiles(b.nodes[0])
 		})
 	}
+}
+
+// The segment that was active at the trim stays, although it has only deleted records.
+func TestFilesGoAfterATrimToTheEnd(t *testing.T) {
+	runTiered(t, 1, 1, "-2", func(b checkedBackup) {
+		x := b.nodes[0]
+		b.produce(0, 3, 10)
+		_, err := kadm.NewClient(b.client).DeleteRecords(context.Background(), kadm.Offsets{simTopicName: {0: {Topic: simTopicName, At: 3}}})
+		if err := errors.Join(err, b.logOn(x).Roll()); err != nil {
+			t.Fatal(err)
+		}
+		b.produce(0, 20, 900_000)
+		x.usedPercent.Store(90)
+		b.awaitNoFiles(x)
+	})
 }
 
 // These are the steps that the manual gives for a tiered topic on a full disk.
