@@ -50,9 +50,9 @@
 //     cleaned that far.
 //   - The local files of a tiered topic: a committed point that has their records, with the agreed time,
 //     the size or a full disk. The whole tier: the metadata, which says that tiering is off.
-//   - A whole replica (placement): the metadata, at least as new as the broker's registration. After the
-//     recovery of a quorum, whose metadata is from one node, unknown replicas are only renamed. So they
-//     are if the metadata lacks a placement that this node has in its raft log.
+//   - A whole replica (placement): the metadata, at least as new as the broker's registration, if it
+//     descends from the position that the log directory has stored. Without a position, its recent
+//     records must name the replica. Otherwise, and after the recovery of a quorum, it is only renamed.
 //   - One of two copies on a broker (storage/logdirs): that broker, which keeps the other copy.
 //   - A torn or damaged end at a start (storage, Open): the checksums. Only this replica is cut, and it
 //     is suspect if it may lack acknowledged records. The line in the log is "log recovered".

@@ -143,9 +143,13 @@ func (n *Node) openPartitions() error {
 	if err := n.openCoordinators(); err != nil {
 		return err
 	}
+	recentRecords := n.metadata.RecentRecords
+	if n.quorum.MayHaveForgottenReplicas() {
+		recentRecords = nil // a replica that they remove may have been assigned again since
+	}
 	p := placement.New(placement.Options{
 		Broker: n.dir.Broker, Settings: n.settings.Settings, Image: n.metadata.Image, Disk: n.partitions.storage.Set, Partitions: manager, ReportOffline: n.partitions.directories.ReportMissing,
-		KeepUnknown: n.dir.SetAside || n.quorum.MayHaveForgottenReplicas(), AfterDiscard: n.dir.ConfirmHistory, OnTopicsDeleted: n.coordinators.groups.TopicsDeleted,
+		KeepUnknown: n.dir.SetAside, RecentRecords: recentRecords, AfterDiscard: n.dir.ConfirmHistory, OnTopicsDeleted: n.coordinators.groups.TopicsDeleted,
 		OnSettings: n.applySettings, MemoryBytes: memory.Limit(),
 		Fail: n.run.fail, Log: n.log, Duties: n.duties,
 	})

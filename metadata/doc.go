@@ -22,6 +22,7 @@
 //   - history.go: begins a new history, from one node's copy of the metadata, after the quorum was
 //     lost for good. The indexes and terms of the new history are higher than all those of the lost
 //     one;
+//   - lineage.go: proves that an image descends from an earlier one;
 //   - level.go: which records and fields may be written. This depends on the finalised level of the
 //     feature kraftgo.version, which an operator raises after an upgrade;
 //   - hash.go: the hash of a state. Brokers compare their hashes to find out whether they have the

@@ -66,6 +66,9 @@ const (
 // of the next leader raises the epoch again if a log has a higher one.
 func (s *State) BeginHistory(id HistoryID, highestTerm wire.Term) wire.Term {
 	m := &s.image
+	if m.Level() >= LevelOfLineage {
+		s.beginBranch(id.ID, m.index) // before the index rises past those of the lost commands
+	}
 	m.historyID = id
 	m.index = (m.index/historyIndexStep + 1) * historyIndexStep
 	m.term = (max(highestTerm, m.term)/historyTermStep + 1) * historyTermStep

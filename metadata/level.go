@@ -202,6 +202,10 @@ const LevelOfThoroughValidation int16 = 5
 // LevelOfStreamsGroups is the level from which there are streams groups (KIP-1071), and settings for them.
 const LevelOfStreamsGroups int16 = 4
 
+// LevelOfLineage is the lowest level at which the metadata has its lineage, and log directories
+// store a [Position] in it.
+const LevelOfLineage int16 = 6
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -275,6 +279,8 @@ func (c *ConfigRecord) level() int16 {
 		return LevelOfBrokerNotes
 	case ResourceGroupNotes:
 		return LevelOfGroupNotes
+	case ResourceLineage:
+		return LevelOfLineage
 	}
 	if c.Resource.Type == ResourceBalance || c.Name == "balance" || strings.HasPrefix(c.Name, "cluster.balance.") {
 		return LevelOfBalancer

@@ -204,6 +204,8 @@ const (
 	ResourceBackup ResourceType = -10
 	// ResourceRegistry is not one of Kafka's types either. It has the ids that are reserved for schemas.
 	ResourceRegistry ResourceType = -11
+	// ResourceLineage is not one of Kafka's types either. It has the branches to which a [Position] refers.
+	ResourceLineage ResourceType = -12
 )
 
 // Resource is the topic, broker, group or subscription of client metrics to which a setting

@@ -53,6 +53,7 @@ func (s *State) Apply(index wire.Index, term wire.Term, c Command) (applied bool
 	if index <= s.image.index {
 		panic(fmt.Sprintf("metadata: index %d applied after %d", index, s.image.index))
 	}
+	defer s.extendLineage(&c, s.image.index, s.image.term, s.image.Level())
 	s.image.index, s.image.term, s.appliedRecords = index, term, nil
 	if s.pending.received > 0 && !s.pending.continues(term, &c) {
 		s.dropPending()

@@ -15,6 +15,9 @@ type Room struct {
 	SpareBytes   int64 `json:"spareBytes"` // for new records; negative if the reserve is in use
 	// OtherBytes is what the disk has beside the records of this directory. It is set with Topics.
 	OtherBytes int64 `json:"otherBytes,omitempty"`
+	// AsideCount and AsideBytes are of the replicas that were set aside, which only an operator removes.
+	AsideCount int   `json:"asideCount,omitempty"`
+	AsideBytes int64 `json:"asideBytes,omitempty"`
 	// SecondsLeft is when the disk will be full at its present growth; 0: not within a day.
 	SecondsLeft int64 `json:"secondsLeft,omitempty"`
 	// Topics are those that have grown most, or else the largest, on a disk that is or will be full.

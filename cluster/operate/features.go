@@ -179,7 +179,7 @@ var beginsAtLevel = map[int16][]string{
 		"only if you set them yourself: min.insync.replicas=2, cluster.slow.aside.enable and cluster.memory.percent, which a new cluster has by default; see 'kraftgo manual upgrading'",
 	},
 	6: {
-		"a feature level that release 0.5 does not support, so that no node can go back to it",
+		"a stored proof by which a node that was away for long frees the space of deleted topics, instead of setting their files aside",
 	},
 }
 

@@ -23,6 +23,9 @@ func (h *Health) assessRoom(byBroker map[int32][]measure.Room) {
 			if r.IsFull || r.SecondsLeft > 0 {
 				h.add(roomProblem(id, r))
 			}
+			if r.AsideCount > 0 {
+				h.add(asideNotice(id, r))
+			}
 		}
 	}
 }

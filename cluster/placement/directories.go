@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -65,14 +64,7 @@ func (p *Placement) DirectoryReturned() {
 	if p.last == nil || p.ended {
 		return
 	}
-	restoring := control.ReservedIDs(p.last) // their logs are filled before they are assigned
-	lacksIDs := control.LacksReservedIDs(p.last)
-	gone := slices.DeleteFunc(p.unassigned(p.last), func(key wire.TopicIDPartition) bool {
-		return slices.Contains(restoring, key.Topic) || lacksIDs && p.last.TopicByID(key.Topic) == nil
-	})
-	if err := p.discard(gone); err != nil {
-		p.opts.Log.Error("could not remove replicas that are not assigned to this broker any more", "error", err)
-	}
+	p.discardLeftovers(p.last)
 	p.openRemaining()
 	// If the disk was replaced by an empty one, its replicas were lost. The controller knows this
 	// already, since they were reported when they went offline. MarkMissing notes that they need

@@ -16,6 +16,6 @@
 //   - a replica is elected although it is suspect, that is, its log may lack acknowledged records:
 //     if the controller knew that the replica was suspect, the replica leads with the records that
 //     it has. Otherwise the node stops;
-//   - the metadata was recovered from a single node, which may not have known all topics: replicas
-//     that the metadata does not know are kept under another name.
+//   - the metadata was recovered from a single node, or comes from a stale snapshot of a voter, and
+//     may not have known all topics: replicas that it does not know are kept under another name.
 package placement

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/settings"
@@ -30,6 +31,8 @@ type Options struct {
 	// KeepUnknown is true if Begin must rename, and not delete, the replicas that the metadata does
 	// not assign to this broker.
 	KeepUnknown bool
+	// RecentRecords returns the last records that led to the newest image. It may be nil.
+	RecentRecords func() []metadata.Record
 	// Begin calls AfterDiscard once: after it has deleted or renamed the replicas that are not
 	// assigned to this broker, and before it opens the others. It calls AfterDiscard also if there
 	// were no such replicas.
@@ -61,6 +64,9 @@ type Placement struct {
 	retryQueued bool            // the timer of retryLater is running
 	ended       bool            // End was called
 
+	// placing is the newest image by which replicas are added. The log directories read it without mu.
+	placing atomic.Pointer[metadata.Image]
+
 	opening *duty.Worker // gets the results of openRemaining
 }
 
@@ -76,7 +82,7 @@ func (p *Placement) Elections() (all, unclean int64) {
 }
 
 // Begin opens the replicas that the newest image assigns to this broker. It deletes all others, or
-// renames them (see Options.KeepUnknown).
+// renames them (see unassigned.go).
 func (p *Placement) Begin() error {
 	// reportMissing is called before mu is locked. If it reports replicas that are missing on this
 	// broker, it returns only when newer metadata has taken effect, and Apply has to lock mu for
@@ -88,12 +94,7 @@ func (p *Placement) Begin() error {
 	defer p.mu.Unlock()
 	image := p.opts.Image()
 	p.last = image
-	// A replica that is not assigned to this broker was deleted or moved away while the broker was
-	// down. That is certain: this process has added no replicas yet. So every replica on the disks
-	// was assigned by metadata from before the broker's registration, and the broker has all of
-	// that metadata. The only exception is metadata that was recovered from a single node, or
-	// from an older copy of one, which may not have known all replicas (see Options.KeepUnknown).
-	if err := p.discard(p.unassigned(image)); err != nil {
+	if err := p.discard(image, p.unassigned(image)); err != nil {
 		return err
 	}
 	if err := p.opts.AfterDiscard(); err != nil {
@@ -101,31 +102,6 @@ func (p *Placement) Begin() error {
 	}
 	p.configureBroker(image)
 	return p.opts.Partitions.Assign(p.assignments(image), p.topicSettings(image))
-}
-
-// unassigned returns the replicas on the disks that are not assigned to this broker.
-func (p *Placement) unassigned(image *metadata.Image) (gone []wire.TopicIDPartition) {
-	for _, r := range p.opts.Disk.Replicas() {
-		if t := image.TopicByID(r.TopicID); t == nil || int(r.Partition) >= len(t.Partitions) || !slices.Contains(t.Partitions[r.Partition].Replicas, p.opts.Broker) {
-			gone = append(gone, r.Key())
-		}
-	}
-	return gone
-}
-
-// discard deletes replicas that are not assigned to this broker. If KeepUnknown is set, it renames
-// their directories instead.
-func (p *Placement) discard(gone []wire.TopicIDPartition) error {
-	if !p.opts.KeepUnknown {
-		return p.opts.Disk.Delete(gone...)
-	}
-	for _, key := range gone {
-		p.opts.Log.Warn("a replica that the metadata does not know is set aside, since the metadata may have lost changes", "topic id", key.Topic, "partition", key.Partition, "log directory", p.opts.Disk.DirOf(key))
-		if err := p.opts.Disk.SetAside(key); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // End ends the attempts to open the replicas that could not be opened. After End, the caller must
@@ -218,6 +194,10 @@ func (p *Placement) Apply(image *metadata.Image, records []metadata.Record) {
 		p.applyWhole(image)
 		return
 	}
+	p.placing.Store(image)
+	if p.last.Level() < metadata.LevelOfLineage && image.Level() >= metadata.LevelOfLineage {
+		defer p.discardLeftovers(image) // stores the first position
+	}
 	c := changes{placement: p, image: image}
 	for _, r := range records {
 		c.add(r)
@@ -293,6 +273,9 @@ func (c *changes) add(r metadata.Record) {
 // applyWhole applies an image that came as a snapshot, because this broker was too far behind. The
 // records between the last image and this one are not known.
 func (p *Placement) applyWhole(image *metadata.Image) {
+	if _, err := p.setAsideUnproven(image, p.leftovers(image)); err != nil {
+		p.opts.Log.Error("could not set aside replicas that the metadata does not know", "error", err)
+	}
 	m := p.opts.Partitions
 	deleted := map[wire.TopicID]bool{}
 	var removed []wire.TopicIDPartition

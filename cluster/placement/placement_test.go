@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/settings"
@@ -33,6 +34,7 @@ type testBroker struct {
 	deletions       int // how often topics were deleted
 	settingsApplied int // how often the settings of the broker were applied
 	failed          error
+	stop            func()
 }
 
 func newTestBroker(t *testing.T) *testBroker {
@@ -41,24 +43,30 @@ func newTestBroker(t *testing.T) *testBroker {
 	if err := files.Mkdir("/d"); err != nil {
 		t.Fatal(err)
 	}
+	return openTestBroker(t, files, metadata.NewState())
+}
+
+func openTestBroker(t *testing.T, files vfs.FS, state *metadata.State) *testBroker {
+	t.Helper()
 	s, _, err := replica.OpenStorage(disk.Options{Dir: "/d", FS: files})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &testBroker{t: t, files: files, state: metadata.NewState()}
+	b := &testBroker{t: t, files: files, state: state}
 	m := s.Manage(replica.Options{Env: *replica.NewSingleBrokerEnv(self), Log: slog.New(slog.DiscardHandler)})
 	b.Placement = New(Options{
 		Broker: self, Settings: control.Settings{Broker: self}, Image: b.state.Image, Disk: s.Set, Partitions: m,
 		AfterDiscard: func() error { return nil }, OnSettings: func(*settings.Broker) { b.settingsApplied++ }, OnTopicsDeleted: func() { b.deletions++ },
 		Fail: func(err error) { b.failed = err }, Log: slog.New(slog.DiscardHandler),
 	})
-	t.Cleanup(func() {
+	b.stop = sync.OnceFunc(func() {
 		b.End()
 		m.Close()
 		if err := s.Close(); err != nil {
 			t.Error(err)
 		}
 	})
+	t.Cleanup(b.stop)
 	return b
 }
 
@@ -98,6 +106,21 @@ func (b *testBroker) checkTopics(names ...string) {
 	}
 	if slices.Sort(held); !slices.Equal(held, names) {
 		b.t.Errorf("the log directory has replicas of %v, want %v", held, names)
+	}
+}
+
+func (b *testBroker) appendRecord(key wire.TopicIDPartition) {
+	var record batch.Builder // a replica without records has no directory
+	record.Reset(batch.Template{})
+	if err := record.Append(1, nil, []byte("kept"), nil); err != nil {
+		b.t.Fatal(err)
+	}
+	raw, err := record.Finish()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	if _, code, err := b.opts.Disk.Log(key).AppendAsLeader(storage.Append{Batches: raw}); code != wire.ErrNone || err != nil {
+		b.t.Fatal(code, err)
 	}
 }
 
@@ -178,18 +201,7 @@ func TestUnknownReplicasAreKeptAfterARecovery(t *testing.T) {
 	if err := b.opts.Disk.Add(r); err != nil {
 		t.Fatal(err)
 	}
-	var record batch.Builder // a replica without records has no directory
-	record.Reset(batch.Template{})
-	if err := record.Append(1, nil, []byte("kept"), nil); err != nil {
-		t.Fatal(err)
-	}
-	raw, err := record.Finish()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, code, err := b.opts.Disk.Log(r.Key()).AppendAsLeader(storage.Append{Batches: raw}); code != wire.ErrNone || err != nil {
-		t.Fatal(code, err)
-	}
+	b.appendRecord(r.Key())
 	if err := b.Begin(); !errors.Is(err, callbackErr) {
 		t.Errorf("Begin returns %v, want the error of AfterDiscard", err)
 	}

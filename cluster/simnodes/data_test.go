@@ -537,6 +537,7 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 		d.addFailure("%s; last error: %v", v, v.LastError)
 	}
 	d.checkReplicas()
+	d.checkNothingSetAside()
 	d.checkGroup()
 	d.checkDeleted()
 	d.checkRecreatedTopic(ctx)

@@ -35,7 +35,7 @@ func PortableRecords(m *metadata.Image) (out []metadata.Record) {
 
 func isPortable(r *metadata.ConfigRecord) bool {
 	switch r.Resource.Type {
-	case metadata.ResourceBrokerNotes, metadata.ResourceBackup, metadata.ResourceBalance:
+	case metadata.ResourceBrokerNotes, metadata.ResourceBackup, metadata.ResourceBalance, metadata.ResourceLineage:
 		return false
 	case metadata.ResourceBroker:
 		return r.Resource.Name == ""

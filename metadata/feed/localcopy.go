@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -175,6 +176,18 @@ func (r *LocalCopy) Lacks(index wire.Index, term wire.Term) bool {
 	i := recent.positionAbove(index) - 1
 	has := i >= 0 && recent.entries[i].Index == index && recent.entries[i].Term == term
 	return index > recent.droppedUpTo && !has
+}
+
+// RecentRecords returns the records of the commands that are still kept, also of those that had no effect.
+func (r *LocalCopy) RecentRecords() (records []metadata.Record) {
+	r.mu.Lock()
+	entries := slices.Clone(r.mu.recent.entries)
+	r.mu.Unlock()
+	for _, e := range entries {
+		c, _ := metadata.DecodeCommand(e.Data) // Apply has decoded it before
+		records = append(records, c.Records...)
+	}
+	return records
 }
 
 // Reply returns the response that was stored with a request. The second result reports whether the

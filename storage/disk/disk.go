@@ -66,12 +66,15 @@ type Disk struct {
 	scrubber   *scrubber
 	mender     *mender
 	duties     duties
+	aside      asideDirs
 
 	// manifestMu is locked while the manifest is changed. It is locked before mu.
 	manifestMu     sync.Mutex
 	manifest       *manifest
 	manifestWriter vfs.File // the open manifest file
 	slots          *slots   // the slots that the manifest's entries use; nil: not computed yet
+	// currentPosition is the function given to [Disk.TrackPosition].
+	currentPosition func() format.MetadataPosition
 	// pendingChanges wait for manifestMu, oldest first. The goroutine that locks manifestMu next
 	// writes them all.
 	pendingChanges struct {

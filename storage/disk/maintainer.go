@@ -246,6 +246,7 @@ func (m *maintainer) runDue() (next time.Time) {
 		// room has called OnFault itself.
 		d.duties.checkpoints.Expect(0)
 		err := m.checkpointSlowly()
+		d.refreshPosition()
 		d.duties.checkpoints.Report("", err)
 		d.duties.checkpoints.Rest()
 		if storage.IsFull(err) {

@@ -47,6 +47,8 @@ type manifest struct {
 	uuid    wire.UUID
 	entries map[wire.TopicIDPartition]*entry
 	size    int64 // of the valid lines, in bytes: the next line is written there
+
+	position format.MetadataPosition
 }
 
 const maxManifestBytes = 1 << 30
@@ -66,7 +68,7 @@ func loadManifest(fsys vfs.FS, dir string) (*manifest, error) {
 	if errors.Is(err, format.ErrManifest) {
 		return nil, fmt.Errorf("%w: %s: line %d", storage.ErrCorrupt, name, bytes.Count(b[:size], []byte("\n"))+1)
 	}
-	m := &manifest{uuid: stored.UUID, entries: make(map[wire.TopicIDPartition]*entry, len(stored.Replicas)), size: int64(size)}
+	m := &manifest{uuid: stored.UUID, entries: make(map[wire.TopicIDPartition]*entry, len(stored.Replicas)), size: int64(size), position: stored.Position}
 	for key, r := range stored.Replicas {
 		m.entries[key] = &entry{Replica{key.Topic, r.Topic, key.Partition}, r.Slot, r.HadFiles}
 	}
@@ -85,7 +87,7 @@ func (m *manifest) entriesBySlot() []*entry {
 
 // rewrite replaces the file by one that has the header, and a line for each replica in entries.
 func (m *manifest) rewrite(fsys vfs.FS, dir string) error {
-	stored := format.Manifest{UUID: m.uuid, Replicas: make(map[wire.TopicIDPartition]format.ListedReplica, len(m.entries))}
+	stored := format.Manifest{UUID: m.uuid, Position: m.position, Replicas: make(map[wire.TopicIDPartition]format.ListedReplica, len(m.entries))}
 	for key, e := range m.entries {
 		stored.Replicas[key] = e.listed()
 	}

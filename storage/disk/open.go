@@ -129,6 +129,9 @@ func (d *Disk) open() (r Report, err error) {
 	if err := d.scheduleDeletedRemovals(); err != nil {
 		return r, err
 	}
+	if err := d.findAside(); err != nil {
+		return r, err
+	}
 	if !r.Clean {
 		// A killed process may have removed the limit of a recovery point, and not synced that.
 		if err := d.offsets.sync(); err != nil {

@@ -96,8 +96,8 @@ func (d *Disk) add(replicas []Replica, suspectReason string) (err error) {
 		changes = append(changes, format.AdditionText(e.Key(), e.listed()))
 	}
 	err = d.writeNewSlots(added)
-	if err == nil {
-		err = d.writeManifestLocked(changes)
+	if err == nil && len(changes) > 0 {
+		err = d.writeWithPositionLocked(changes)
 	}
 	if err != nil {
 		for _, a := range added {
@@ -142,6 +142,7 @@ func (d *Disk) setDirAside(r Replica, why error) error {
 	if err := d.options.FS.SyncDir(d.options.Dir); err != nil {
 		return fmt.Errorf("set %s aside: %w", from, err)
 	}
+	d.recordAside(to)
 	if d.options.OnSetAside != nil {
 		d.options.OnSetAside(from, to, why)
 	}
@@ -306,9 +307,15 @@ func (d *Disk) Delete(keys ...wire.TopicIDPartition) error {
 // its records.
 func (d *Disk) SetAside(key wire.TopicIDPartition) error {
 	// Some records may be only in the write-ahead log.
-	checkpoint := func(l *storage.Log) error { _, err := l.Checkpoint(); return err }
+	checkpoint := func(l *storage.Log) error {
+		_, err := l.Checkpoint()
+		if storage.IsFull(err) && l.Err() == nil {
+			return nil // the records are synced, and the other files can be rebuilt from them
+		}
+		return err
+	}
 	name := func(r Replica) string { return d.uniqueName(r, asideSuffix) }
-	return d.remove([]wire.TopicIDPartition{key}, false, checkpoint, name, func(string, time.Duration, int64) {})
+	return d.remove([]wire.TopicIDPartition{key}, false, checkpoint, name, func(dir string, _ time.Duration, _ int64) { d.recordAside(dir) })
 }
 
 // remove takes replicas out of use, in these steps:

@@ -23,6 +23,14 @@ import (
 type Manifest struct {
 	UUID     wire.UUID
 	Replicas map[wire.TopicIDPartition]ListedReplica
+	Position MetadataPosition // zero: not known
+}
+
+// MetadataPosition identifies metadata of the cluster that includes the assignments of all replicas
+// in a manifest. Package metadata gives the fields their meaning.
+type MetadataPosition struct {
+	Branch wire.UUID
+	Index  wire.Index
 }
 
 // ListedReplica is a replica in the manifest.
@@ -95,6 +103,11 @@ func (m *Manifest) applyChange(f []string) bool {
 		return false
 	}
 	id, idErr := wire.ParseUUID(f[1])
+	if f[0] == "position" {
+		index, err := strconv.ParseInt(f[2], 10, 64)
+		m.Position = MetadataPosition{id, wire.Index(index)}
+		return idErr == nil && err == nil
+	}
 	partition, err := strconv.ParseInt(f[2], 10, 32)
 	if idErr != nil || err != nil {
 		return false
@@ -121,6 +134,9 @@ func (m *Manifest) applyChange(f []string) bool {
 // Encode returns a file with the header, and a line for each replica, in the order of the slots.
 func (m *Manifest) Encode() []byte {
 	b := ManifestLine(manifestHead + m.UUID.String())
+	if m.Position != (MetadataPosition{}) {
+		b = append(b, ManifestLine(PositionText(m.Position))...)
+	}
 	bySlot := func(x, y wire.TopicIDPartition) int { return m.Replicas[x].Slot - m.Replicas[y].Slot }
 	for _, key := range slices.SortedFunc(maps.Keys(m.Replicas), bySlot) {
 		b = append(b, ManifestLine(AdditionText(key, m.Replicas[key]))...)
@@ -151,4 +167,9 @@ func StartedText(k wire.TopicIDPartition) string {
 // RemovalText returns the text of the change that removes a replica from the manifest.
 func RemovalText(k wire.TopicIDPartition) string {
 	return fmt.Sprintf("remove %s %d", k.Topic, k.Partition)
+}
+
+// PositionText returns the text of the change that sets [Manifest.Position].
+func PositionText(p MetadataPosition) string {
+	return fmt.Sprintf("position %s %d", p.Branch, p.Index)
 }

@@ -44,6 +44,7 @@ func (r *Repair) makeManifest() ([]byte, error) {
 			return nil, errNoUUID
 		}
 	}
+	m.Position = format.MetadataPosition{} // a lost line may have had a later one
 	if err := r.addDirectories(&m); err != nil {
 		return nil, err
 	}

@@ -150,6 +150,7 @@ func (w *watchedRoom) describe(d *disk.Disk) measure.Room {
 		Dir: d.Dir(), IsFull: w.IsFull(), IsExhausted: w.IsExhausted(), LacksInodes: s.LacksFiles,
 		ReserveBytes: s.Reserve, HeldBytes: s.Held, SpareBytes: s.Spare,
 	}
+	out.AsideCount, out.AsideBytes = d.Aside()
 	// A disk that is half empty gets no forecast, since topics grow until their retention begins.
 	before := w.older.Load()
 	if before == nil || !out.IsFull && s.Spare >= s.Capacity/2 {

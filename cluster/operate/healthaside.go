@@ -1,0 +1,22 @@
+package operate
+
+import (
+	"fmt"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+// ReplicasSetAside is a note: a broker keeps files of replicas that it does not use. It is no problem,
+// since it lasts until an operator acts, and rolling restarts wait for a healthy cluster.
+const ReplicasSetAside ProblemKind = "replicas-set-aside"
+
+func asideNotice(broker int32, r measure.Room) Problem {
+	return Problem{
+		Kind: ReplicasSetAside, Severity: Note, Broker: broker,
+		Text: fmt.Sprintf("broker %d has set aside %s with %s in %s, which may be the only copy of records",
+			broker, plural.Count(r.AsideCount, "replica"), FormatBytes(r.AsideBytes), escape.Line(r.Dir)),
+		Next: "save what you need from the directories there whose names end in -aside, and remove them: see 'Replicas that are set aside' in 'kraftgo manual repair'",
+	}
+}
