@@ -53,6 +53,9 @@ func (b calledBroker) ReplicaStates(epoch wire.BrokerEpoch, list []wire.TopicIDP
 	if b.handlers.Partitions != nil && b.handlers.Controller.Image().Level() >= metadata.LevelOfLossEpochs {
 		placement.AddCommitted(states, b.handlers.Partitions, list)
 	}
+	if b.handlers.Controller.Image().Level() >= metadata.LevelOfComparedStarts {
+		placement.AddLostTiers(states, b.handlers.Disk, list)
+	}
 	return states, nil
 }
 

@@ -206,6 +206,9 @@ const LevelOfStreamsGroups int16 = 4
 // store a [Position] in it.
 const LevelOfLineage int16 = 6
 
+// LevelOfComparedStarts is the lowest level at which brokers report that a replica has lost its tier.
+const LevelOfComparedStarts int16 = 6
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.

@@ -180,6 +180,7 @@ var beginsAtLevel = map[int16][]string{
 	},
 	6: {
 		"a stored proof by which a node that was away for long frees the space of deleted topics, instead of setting their files aside",
+		"elections that keep the trimmed records of tiered topics deleted when a node returns from a stale snapshot",
 	},
 }
 

@@ -112,3 +112,12 @@ func AddCommitted(states []control.ReplicaState, partitions *replica.Manager, li
 		}
 	}
 }
+
+// AddLostTiers completes the result of [ReplicaStates] with the tiers that are lost.
+func AddLostTiers(states []control.ReplicaState, d *logdirs.Set, list []wire.TopicIDPartition) {
+	for i, id := range list {
+		if log := d.Log(id); log != nil {
+			_, states[i].HasLostTier = log.Tiers().Lost()
+		}
+	}
+}

@@ -94,7 +94,7 @@ func partitionOf(m *metadata.Image, id wire.TopicIDPartition) (*metadata.Topic, 
 type comparison struct {
 	rules     *electionRules
 	partition *metadata.PartitionInfo
-	isTiered  bool
+	order     logOrder
 	states    map[wire.BrokerID]ReplicaState
 
 	eligible []wire.BrokerID // the ISR and the ELR
@@ -105,7 +105,7 @@ type comparison struct {
 func (e *electionRules) newComparison(t *metadata.Topic, i wire.Partition, s SurveyResults) *comparison {
 	p := &t.Partitions[i]
 	c := &comparison{
-		rules: e, partition: p, isTiered: IsTiered(e.m, t.Name), states: map[wire.BrokerID]ReplicaState{},
+		rules: e, partition: p, order: e.logOrderOf(t), states: map[wire.BrokerID]ReplicaState{},
 		eligible: intersect(p.Replicas, union(p.ISR, p.ELR)),
 	}
 	if mutant.TrustRestarted.On() {
@@ -182,16 +182,20 @@ func (c *comparison) witnessesAgainst(id wire.BrokerID) []wire.BrokerID {
 }
 
 // continues reports whether a replica that is not eligible can lead in place of an eligible one,
-// since it has the same records and more.
+// since it has the same records, and has appended or trimmed since.
 func (c *comparison) continues(id, eligible wire.BrokerID) bool {
 	long, short := c.states[id], c.states[eligible]
 	switch {
+	case c.order.trimsAllOf(long, short):
+		return c.partition.LossEpoch == 0 // otherwise it may have trimmed records that were given up
 	case !c.isOfPresentHistory(long), long.LastEpoch < short.LastEpoch:
 		return false
 	case long.Start < short.Start: // deleted records would come back
 		return false
-	case long.Start > short.Start && c.isTiered: // it may have lost its tier
+	case long.Start > short.Start && c.order.trimmedTo(long) < 0: // it may have lost its tier
 		return false
+	case long.End == short.End:
+		return long.Start > short.Start && long.extends(short)
 	case long.LastEpoch.IsMirrored(): // a failover may have noted where the copy ends
 		return false
 	}
@@ -201,7 +205,7 @@ func (c *comparison) continues(id, eligible wire.BrokerID) bool {
 // mostComplete returns the most complete of some known replicas. Among equals it prefers one that
 // can lead now.
 func (c *comparison) mostComplete(list []wire.BrokerID) wire.BrokerID {
-	order := func(a, b wire.BrokerID) int { return c.states[a].compare(c.states[b]) }
+	order := func(a, b wire.BrokerID) int { return c.order.compare(c.states[a], c.states[b]) }
 	best := slices.MaxFunc(list, order)
 	equals := filter(list, func(id wire.BrokerID) bool { return order(id, best) == 0 && c.rules.live(id) })
 	if len(equals) == 0 {

@@ -1,0 +1,43 @@
+package control
+
+import (
+	"testing"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+func TestElectionsKeepTrimmedRecordsDeleted(t *testing.T) {
+	stale := logUpTo(90, 90)
+	lostTier := stale.from(50)
+	lostTier.HasLostTier = true
+	emptied := ReplicaState{LastEpoch: wire.NoLeaderEpoch, Start: 90, End: 90}
+	emptyByLoss := emptied
+	emptyByLoss.HasLostTier = true
+	tiered := topicSetting(config.RemoteStorageEnable, "true")
+	for name, c := range map[string]struct {
+		records []metadata.Record
+		second  ReplicaState
+		want    wire.BrokerID
+	}{
+		"trimmed":                 {withLevel(5), stale.from(50), 2},
+		"trimmed to its end":      {withLevel(5), emptied, 2},
+		"trimmed, but shorter":    {withLevel(5), logUpTo(80, 80).from(50), 1},
+		"a trimmed tier":          {withLevel(6, tiered), stale.from(50), 2},
+		"a lost tier":             {withLevel(6, tiered), lostTier, 1},
+		"a lost tier and no file": {withLevel(6, tiered), emptyByLoss, 1},
+		"perhaps a lost tier":     {withLevel(5, tiered), stale.from(50), 1},
+	} {
+		for _, p := range []metadata.PartitionRecord{{ELR: ids(1, 2)}, {ELR: ids(1)}, {LastKnownELR: ids(1, 2)}, {}} {
+			p.Replicas, p.Leader, p.LeaderEpoch = ids(1, 2), wire.NoBroker, 5
+			state := newStateWithTopic(t, 2, &p, c.records...)
+			survey := reports{1: stale, 2: c.second}.results()
+			state.commit(ElectEligible(state.image(), state.image(), survey)...)
+			state.commit(ElectLeaderless(state.image(), func(string) bool { return p.LastKnownELR == nil }, survey)...)
+			if got := state.partition().Leader; got != c.want {
+				t.Errorf("%s, with ELR %v and last known ELR %v: broker %d leads, want %d", name, p.ELR, p.LastKnownELR, got, c.want)
+			}
+		}
+	}
+}
