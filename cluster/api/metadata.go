@@ -50,11 +50,7 @@ func (b *Broker) describeMetadata(r *listen.Request, m *message.MetadataRequest,
 	if m.IncludeClusterAuthorizedOperations {
 		a.ClusterAuthorizedOperations = b.allowedClusterOperations(r)
 	}
-	for _, broker := range image.Unfenced() {
-		if e, ok := listenerEndpoint(broker, r.Listener()); ok {
-			a.Brokers = append(a.Brokers, message.MetadataResponseBroker{NodeID: broker.Broker, Host: e.Host, Port: int32(e.Port), Rack: broker.Rack})
-		}
-	}
+	a.Brokers = b.listBrokers(image, r.Listener())
 	d := topicDescriber{broker: b, request: r, image: image, withOperations: m.IncludeTopicAuthorizedOperations, space: space}
 	if all {
 		a.Topics = make([]message.MetadataResponseTopic, 0, image.TopicCount())
@@ -85,6 +81,28 @@ func (b *Broker) describeMetadata(r *listen.Request, m *message.MetadataRequest,
 		a.Topics = append(a.Topics, t)
 	}
 	return a
+}
+
+// listBrokers returns the unfenced brokers that have a listener. After a restart of all nodes there
+// may be none. It then returns fenced ones, since librdkafka drops the brokers that a response lacks,
+// and may never connect again. To wait or to refuse would fail the commands that repair a cluster.
+func (b *Broker) listBrokers(image *metadata.Image, listener string) (list []message.MetadataResponseBroker) {
+	add := func(broker *metadata.BrokerInfo) bool {
+		if e, ok := listenerEndpoint(broker, listener); ok {
+			list = append(list, message.MetadataResponseBroker{NodeID: broker.Broker, Host: e.Host, Port: int32(e.Port), Rack: broker.Rack})
+		}
+		return true
+	}
+	for _, broker := range image.Unfenced() {
+		add(broker)
+	}
+	if self := image.Broker(b.ID); len(list) == 0 && self != nil {
+		add(self) // the only one that is known to answer
+	}
+	if len(list) == 0 {
+		image.Brokers(add) // this broker was just removed
+	}
+	return list
 }
 
 // isRequestedByID reports whether a topic is requested by its id. Clients may do that from version
