@@ -114,7 +114,8 @@ func (l *Supervisor) findLeaders(ctx context.Context, h *repairState, now time.T
 	for _, r := range records {
 		l.logElected(r)
 	}
-	if remaining := len(leaderless) - len(records); remaining > 0 && complete && now.Sub(h.lastLogged) > time.Minute {
+	remaining := control.CountDamaged(l.opts.Quorum.Image(), leaderless, survey)
+	if remaining > 0 && complete && now.Sub(h.lastLogged) > time.Minute {
 		h.lastLogged = now
 		l.opts.Log.Error("partitions have no leader, because the replicas that were in sync last are damaged, and other replicas may lack acknowledged records; 'kraftgo topic elect --all --unclean' makes the most complete sound replica of each partition the leader, or else a damaged one with only the records before the damage. To keep those after the damage too, first stop the nodes with the damaged replicas, and run 'kraftgo storage repair' there", "partitions", remaining)
 	}

@@ -182,6 +182,24 @@ func ElectLeaderless(m *metadata.Image, unclean func(topic string) bool, s Surve
 	})
 }
 
+// CountDamaged returns how many of the listed partitions wait for an operator, since all replicas
+// that were in sync last have reported damage. A partition may also stay without a leader only because
+// its brokers have changed since the survey.
+func CountDamaged(m *metadata.Image, list []Leaderless, s SurveyResults) (count int) {
+	e := newElectionRules(m)
+	for _, q := range list {
+		_, p := partitionOf(m, q.Partition)
+		if p == nil || p.Leader != wire.NoBroker {
+			continue
+		}
+		required := e.findCandidates(p, func() bool { return false }).required
+		if _, best, unknown := e.mostComplete(q.Partition, required, s); best.Suspect && len(unknown) == 0 {
+			count++
+		}
+	}
+	return count
+}
+
 // completeEnough returns those of the listed live replicas that have all records of the most
 // complete replica in LastKnownELR. Replicas whose state is not known are included. If no replica
 // in LastKnownELR has a known state and is not suspect, all listed replicas are returned.
