@@ -119,7 +119,7 @@ func (n *Node) openQuorum(dir string, addresses *calls.Addresses) (err error) {
 	}
 	o := quorum.Options{
 		Dir: dir, ID: n.dir.ID, Address: n.sockets.InternalAddr, Bootstrap: n.config.Found, Metadata: n.metadata,
-		Streams: raftStreams{n}, Resolve: addresses.Resolve, OnLeadership: n.onLeadership, OnFollowing: n.controlPlane.onFollowing, Fatal: n.run.fail, Logger: n.log,
+		Streams: raftStreams{n}, Resolve: addresses.Resolve, OnLeadership: n.onLeadership, OnFollowing: n.controlPlane.onFollowing, Fatal: n.run.failStart, Logger: n.log,
 		MakeRoom: n.partitions.firstRoom.MakeRoom,
 	}
 	if n.testHooks.TuneQuorum != nil {

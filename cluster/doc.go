@@ -91,7 +91,7 @@
 //     of this directory, it elects itself as the controller, and registers with itself. No other
 //     node takes part in this, so none refuses it. So before such a node serves clients, it calls
 //     the nodes that it knows. Later it also calls the nodes that it finds. It stops if the cluster
-//     has gone on without it (internal/peers/calls, ForkDetector);
+//     has gone on without it (internal/peers/calls, ForkDetector), or if a later voter calls it;
 //   - the directory is a copy from the node's last run: nothing shows that, so every node that starts
 //     is treated as one. Its vote and its logs are compared with those of the nodes that can be reached;
 //   - a majority of the voters is lost for good: an operator re-creates the quorum from the

@@ -35,7 +35,7 @@ func (n *Node) joinGossip() error {
 	n.gossip.Store(g)
 	n.run.background.Go(func() {
 		if err := n.forkDetector().Watch(n.run.ctx, g, changed); err != nil {
-			n.run.fail(err)
+			n.run.failStart(err)
 		}
 	})
 	n.connections.listener.Serve(n.connections.server)

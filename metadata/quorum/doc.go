@@ -6,6 +6,7 @@
 //
 //	raft.db      the raft log, term and vote (bbolt, through raft-boltdb); each write is synced
 //	snapshots/   the newest two metadata snapshots; raft makes one when the log has grown
+//	stale        an empty file: other voters have gone on without this sole voter, and Open fails
 //
 // # Who may call what
 //
@@ -26,6 +27,8 @@
 //   - the leader is silent: an election begins after twice [Options.ElectionTimeout];
 //   - a voter starts from an older copy of its disk: until it has caught up, every node that starts
 //     supports only a candidate whose log is as good as those of all voters that it can reach;
+//   - that copy is from a time when the node was the only voter: it elects itself. At the first
+//     request of a later voter, raft is shut down, and [Options.Fatal] is called;
 //   - a command has an unknown record: the feed.LocalCopy calls its Fatal function, and the node
 //     must stop;
 //   - on the leader, a write to the log fails or hangs: raft steps down, proposals fail, and

@@ -55,7 +55,7 @@ type Options struct {
 	// OnFollowing is called by the same goroutine when another node has begun to lead. It may be
 	// nil.
 	OnFollowing func()
-	// Fatal is called when raft cannot continue and was shut down: the node must be started again.
+	// Fatal is called when raft cannot continue and was shut down: the node must stop.
 	// It may be nil.
 	Fatal  func(error)
 	Logger *slog.Logger
@@ -89,6 +89,7 @@ type Quorum struct {
 	raftEnded    chan struct{}  // closed when all of raft's goroutines have ended
 	stop         chan struct{}  // closed by Close
 	isClosing    atomic.Bool    // Close was called
+	isStale      atomic.Bool    // see stalevoter.go
 	watchEnded   chan struct{}  // closed when watchLeadership and watchLeader have ended
 
 	placementAtOpen raft.Log // see lastPlacement
@@ -113,6 +114,9 @@ func Open(opts Options) (*Quorum, error) {
 	}
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
+	}
+	if err := checkNotStale(opts.Dir); err != nil {
+		return nil, err
 	}
 	inner, store, err := openStore(&opts)
 	if err != nil {
@@ -229,6 +233,7 @@ func (q *Quorum) startRaft() error {
 	started := q.guarded.markRaftStarted()
 	q.indexAtOpen = q.LastIndex() // raft has added no entry yet: even a sole voter must win an election first
 	q.trans.firstVote.quorum.Store(q)
+	close(q.trans.started)
 	servers := q.raft.GetConfiguration()
 	if err := errors.Join(started, servers.Error()); err != nil {
 		q.shutdownRaft()

@@ -55,6 +55,7 @@ type transport struct {
 	followers  followers
 	firstVote  firstVote
 	incoming   chan raft.RPC // the requests that raft receives: from other members, and from the method campaign
+	started    chan struct{} // closed when raft runs
 	closed     chan struct{} // closed by Close
 	closeOnce  sync.Once
 	forwarding sync.WaitGroup // waits for the goroutines of the methods forward and forwardVote
@@ -76,7 +77,7 @@ func newTransport(o Options, address raft.ServerAddress, log hclog.Logger) *tran
 	if o.Resolve != nil {
 		config.ServerAddressProvider = resolver(o.Resolve)
 	}
-	t := &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(config), streams: streams, incoming: make(chan raft.RPC), closed: make(chan struct{})}
+	t := &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(config), streams: streams, incoming: make(chan raft.RPC), started: make(chan struct{}), closed: make(chan struct{})}
 	t.forwarding.Add(1)
 	go t.forward()
 	return t
@@ -88,6 +89,9 @@ func (t *transport) forward() {
 	for {
 		select {
 		case r := <-t.NetworkTransport.Consumer():
+			if !t.admits(r) {
+				continue
+			}
 			if vote, ok := r.Command.(*raft.RequestPreVoteRequest); ok && t.firstVote.applies(vote) {
 				t.forwarding.Go(func() { t.forwardVote(r, vote) })
 				continue

@@ -49,6 +49,8 @@ func (q *fakeQuorum) IndexAtOpen() wire.Index               { return 0 }
 func (q *fakeQuorum) LastIndex() wire.Index                 { return 0 }
 func (q *fakeQuorum) WaitUntilLeader(context.Context) error { return nil }
 
+func (q *fakeQuorum) ChallengeSoleVoter(context.Context, wire.UUID, string) error { return nil }
+
 // fakeController gives the id 7 to every broker that registers, and refuses heartbeats.
 type fakeController struct{}
 

@@ -28,6 +28,7 @@ type Quorum interface {
 	// leader within the given time.
 	ReceivesLog(within time.Duration) bool
 	Status() (quorum.Status, error)
+	ChallengeSoleVoter(ctx context.Context, id wire.UUID, address string) error
 }
 
 // Metadata is this node's copy of the metadata, as far as a [Client] needs it.
@@ -54,6 +55,8 @@ type ClientOptions struct {
 type Client struct {
 	opts  ClientOptions
 	local *Server // serves the calls that this broker makes to itself
+
+	trusted sync.Map // by directory id, the nonce of the last process that has passed checkAuthority
 
 	mu             sync.Mutex
 	connections    map[connectionKey]*rpc.Client
@@ -254,7 +257,7 @@ func (c *Client) callCandidate(ctx context.Context, t Target, m rpc.Method, body
 	}
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	response, err := r.Call(bounded, m, body)
+	response, err := c.callAuthority(bounded, r, t, m, body)
 	var theirs *rpc.Error
 	switch {
 	case err == nil:

@@ -40,7 +40,7 @@ func TestHeartbeatsDoNotWaitForRelayedRequests(t *testing.T) {
 	defer controller.Close()
 	controller.Serve(slow)
 	image := metadata.NewState().Image()
-	c := NewClient(ClientOptions{
+	c := NewClient(ClientOptions{Quorum: &fakeQuorum{},
 		Addresses:  &Addresses{Self: wire.UUID{1}, Image: func() *metadata.Image { return image }, Members: func() []gossip.Member { return nil }},
 		Connection: rpc.Options{Self: func() rpc.Identity { return rpc.Identity{Cluster: "c", Directory: wire.UUID{1}} }},
 	})

@@ -71,5 +71,5 @@ func (s source) call(ctx context.Context, m rpc.Method, request any) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	return c.Call(ctx, m, body)
+	return s.client.callAuthority(ctx, c, s.target, m, body)
 }

@@ -301,6 +301,16 @@ func (c *Client) Close() error {
 	return nil
 }
 
+// PeerNonce returns the [Identity.Nonce] of the process to which the client is connected; 0: none.
+func (c *Client) PeerNonce() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.stream == nil {
+		return 0
+	}
+	return c.mu.stream.conn.Peer.Nonce
+}
+
 // Call sends a call, and returns the response. If the node's handler returned an error, Call
 // returns an [*Error]. Any other error is an [ErrNotSent] or an [ErrUnknownOutcome].
 func (c *Client) Call(ctx context.Context, m Method, body []byte) ([]byte, error) {
