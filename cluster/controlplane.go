@@ -59,7 +59,7 @@ func (n *Node) openMetadata() (err error) {
 			return n.connections.client.AwaitMetadata(ctx, b, index)
 		})
 	n.controlPlane.changeLog.log = n.log
-	n.metadata = feed.NewLocalCopy(feed.Options{Fatal: n.run.fail, Listener: func(image *metadata.Image, records []metadata.Record) {
+	n.metadata = feed.NewLocalCopy(feed.Options{Fatal: n.run.failMetadata, Listener: func(image *metadata.Image, records []metadata.Record) {
 		n.coordinators.groupTopics.update(image, records)
 		absences.Follow(time.Now(), image, records)
 		deletions.Follow(image, records)

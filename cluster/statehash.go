@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -35,8 +36,16 @@ func (n *Node) reportDifference(from feed.Source, d *feed.Difference) {
 		// The agent ends its heartbeats, and stops this node.
 		agent.ReportDifference(lifecycle.StateHash{Index: d.Index, Hash: d.Ours}, lifecycle.StateHash{Index: d.Index, Hash: d.Theirs})
 	default:
-		n.run.fail(fmt.Errorf("the metadata of this node is not that of the controller: %w", d))
+		n.run.failStart(fmt.Errorf("the metadata of this node is not that of the controller: %w. %s", d, lifecycle.OlderCopyHint))
 	}
+}
+
+// failMetadata is called when no further command can be applied. A start would wait for one for ever.
+func (r *runState) failMetadata(err error) {
+	if errors.Is(err, feed.ErrMisfit) {
+		err = fmt.Errorf("%w. %s", err, lifecycle.OlderCopyHint)
+	}
+	r.failStart(err)
 }
 
 // metadataReport is the response of /debug/metadata on the admin listener.

@@ -49,7 +49,7 @@
 //     record that finalises a level comes before all records that need the level. This record names
 //     the release to install, so the node can name the release in its last error;
 //   - a record does not fit the state, for example a partition of a topic that does not exist: this
-//     is a bug, and Apply panics.
+//     is a bug or a fork of the log, and Apply panics. Package feed makes that a fatal error.
 //
 // This package uses no clock, random numbers, files or goroutines: the state depends only on the
 // log.

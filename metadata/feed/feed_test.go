@@ -104,6 +104,18 @@ func TestNothingIsAppliedAfterAnUnknownRecord(t *testing.T) {
 	}
 }
 
+func TestACommandOfAForkIsAFatalErrorAndNoPanic(t *testing.T) {
+	var fatal error
+	r := newLocalCopy(t, Options{Fatal: func(err error) { fatal = err }})
+	c := metadata.Command{Term: 1, Records: []metadata.Record{&metadata.Cluster{ID: "c"}, &metadata.BrokerState{Broker: 2}}}
+	if err := r.Apply(Entry{Index: 1, Term: 1, Data: c.AppendTo(nil)}); !errors.Is(err, ErrMisfit) || fatal == nil {
+		t.Fatalf("got error %v, and Fatal was called with %v; want ErrMisfit in both", err, fatal)
+	}
+	if _, err := r.Chunk(time.Now(), 0, 0, 100); err == nil || r.Image().ClusterID() != "" {
+		t.Error("a part of the command is in a snapshot or in the image, want it in neither")
+	}
+}
+
 // recentEntries returns the same entries as a list that keeps all of them. It returns false only
 // for indexes below droppedUpTo.
 func TestRingAgainstAList(t *testing.T) {

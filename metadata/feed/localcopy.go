@@ -115,7 +115,8 @@ func (r *LocalCopy) Image() *metadata.Image { return r.image.Load() }
 //   - [metadata.ErrStaleTerm] or another error of the command, if no record of it took effect;
 //   - a [*Difference], if the command was fetched from another broker, and the states of the two
 //     brokers differ after it;
-//   - another error if the command cannot be decoded. Then no further command is applied.
+//   - another error if the command cannot be decoded, or does not fit the state. Then no further
+//     command is applied.
 //
 // The caller must not change the entry's data afterwards.
 func (r *LocalCopy) Apply(e Entry) error {
@@ -132,7 +133,10 @@ func (r *LocalCopy) Apply(e Entry) error {
 		r.failLocked(fmt.Errorf("metadata log at index %d: %w", e.Index, err))
 		return r.mu.fatalError
 	}
-	_, err = r.mu.state.Apply(e.Index, e.Term, c)
+	err = r.applyLocked(e, c)
+	if r.mu.fatalError != nil {
+		return r.mu.fatalError
+	}
 	records := r.mu.state.AppliedRecords()
 	if records == nil {
 		records = []metadata.Record{} // for the listener, nil means that a snapshot was restored
@@ -144,6 +148,21 @@ func (r *LocalCopy) Apply(e Entry) error {
 	if !theirs.IsZero() && theirs != e.Hash {
 		return &Difference{e.Index, e.Hash, theirs}
 	}
+	return err
+}
+
+// ErrMisfit is the error of a command that was decided on other metadata than this broker has.
+var ErrMisfit = errors.New("a change does not fit the metadata of this node")
+
+// applyLocked applies a command to the state, which panics if a record does not fit. That needs no
+// bug: the command may come from a voter that has returned from a stale snapshot.
+func (r *LocalCopy) applyLocked(e Entry, c metadata.Command) error {
+	defer func() {
+		if cause := recover(); cause != nil {
+			r.failLocked(fmt.Errorf("%w, at index %d: %v", ErrMisfit, e.Index, cause))
+		}
+	}()
+	_, err := r.mu.state.Apply(e.Index, e.Term, c)
 	return err
 }
 

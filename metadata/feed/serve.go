@@ -124,6 +124,9 @@ func (r *LocalCopy) chooseSnapshot(now time.Time) (wire.Index, error) {
 		return newest, nil
 	}
 	snapshot := r.Snapshot()
+	if err := r.FatalError(); err != nil {
+		return 0, err // the state may have a part of a command
+	}
 	var b bytes.Buffer
 	if _, err := snapshot.WriteTo(&b); err != nil {
 		return 0, err

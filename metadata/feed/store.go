@@ -210,6 +210,7 @@ func (s *Store) WriteSnapshot(local *LocalCopy) (err error) {
 	}
 	snapshot := local.Snapshot()
 	_, err = snapshot.WriteTo(f)
+	err = errors.Join(err, local.FatalError()) // the state may have a part of a command
 	// A crash before the truncation does no harm: entries that the snapshot includes are skipped.
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = errors.Join(os.Rename(name+".new", name), s.log.Truncate(0))

@@ -31,7 +31,9 @@ func (f *fsm) Apply(l *raft.Log) any {
 
 // Snapshot implements raft.FSM.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	return fsmSnapshot{(*feed.LocalCopy)(f).Snapshot()}, nil
+	local := (*feed.LocalCopy)(f)
+	// After a fatal error the state lacks commands, and must not replace them in the log.
+	return fsmSnapshot{local.Snapshot()}, local.FatalError()
 }
 
 // Restore implements raft.FSM.
