@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -21,8 +22,8 @@ import (
 var supportedProperties = append([]string{"bootstrap.servers", "client.id", "client.rack"}, clientlogin.Properties...)
 
 // harmlessProperties are properties of Kafka's producers, consumers and admin clients about timing,
-// buffers and the program itself. Many files have them. They are ignored, since the result of a
-// command does not depend on them.
+// buffers and the program itself. Many files have them. They are never refused. Those on which the
+// result of a command depends are in application.go.
 var harmlessProperties = append(strings.Fields(`
 	allow.auto.create.topics auto.commit.interval.ms auto.include.jmx.reporter batch.size bootstrap.controllers
 	bootstrap.resolve.timeout.ms buffer.memory buffer.memory.allocation.strategy check.crcs client.dns.lookup
@@ -151,6 +152,12 @@ func SetFlags(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	usesFileGroup := c.Command.Name == "consume" && properties["group.id"] != "" && !c.IsSet("group") && !c.IsSet("share") && !c.IsSet("partition")
+	if usesFileGroup {
+		if err := adaptToFileGroup(c, properties); err != nil {
+			return err
+		}
+	}
 	for property, flag := range flagProperties[c.Command.Name] {
 		value := properties[property]
 		switch {
@@ -170,9 +177,10 @@ func SetFlags(c *cli.Context) error {
 			return fmt.Errorf("--command-config %s: %s=%s: %w", name, property, value, err)
 		}
 		if property == "group.id" {
-			fmt.Fprintf(c.App.ErrWriter, "kraftgo: consuming as a member of group %s, which %s names\n", value, name)
+			fmt.Fprintf(c.App.ErrWriter, "kraftgo: consuming as a member of group %s, which %s names\n", escape.Name(value), name)
 		}
 	}
+	noteIgnoredProperties(c, properties)
 	return nil
 }
 

@@ -50,6 +50,9 @@ const consumeHelp = `Example:
 
 Ctrl-C ends the command with exit code 0. With --group, it first commits its offsets, and leaves the group.
 
+group.id in --command-config stands for --group, except in a search with --key, --value, --header, --where or --last.
+With enable.auto.commit=false in that file, the command commits nothing.
+
 With --share, the members of the group work off a queue together, and each record goes to one of them. A record is accepted
 when it has been written to the output. What was fetched but not written is delivered again.
 
@@ -131,6 +134,9 @@ type consumeRun struct {
 	sink          recordSink
 	openSink      func(context.Context, *connection.Session) (recordSink, error) // opens sink when it is certain that the run can begin
 
+	commits           bool // offsets to the group
+	insistsOnProtocol bool // groupProtocol is from the flag; with a property, the client may fall back to classic
+
 	usesOwnRegistry bool // schemas is set once the run is connected to the cluster
 
 	readable   kadm.TopicsSet // partitions of the run that had a leader when it began
@@ -148,6 +154,11 @@ func consume(c *cli.Context) error {
 	if err := checkShareFlags(c); err != nil {
 		return err
 	}
+	whyNoCommits, err := props.WhyNoCommits(c)
+	if err != nil {
+		return err
+	}
+	insistsOnProtocol := c.IsSet("group-protocol")
 	if err := props.SetFlags(c); err != nil {
 		return err
 	}
@@ -162,6 +173,11 @@ func consume(c *cli.Context) error {
 	run, err := newConsumeRun(c, topics, time.Now())
 	if err != nil {
 		return err
+	}
+	run.insistsOnProtocol = insistsOnProtocol
+	if run.commits && whyNoCommits != "" {
+		run.commits = false
+		output.PrintNote(c, "kraftgo: no offsets are committed, since %s", whyNoCommits)
 	}
 	if err := run.readDecodeFlags(c); err != nil {
 		return err
@@ -416,7 +432,7 @@ func (r *consumeRun) options(c *cli.Context) []kgo.Opt {
 }
 
 // pollUntilEnd prints records until the run has reached its end, or ctx ends. It then calls stop,
-// which stops the handling of signals, and commits offsets if the run is a member of a group.
+// which stops the handling of signals, and commits offsets if the run does that.
 func (r *consumeRun) pollUntilEnd(ctx context.Context, stop func(), c *cli.Context, s *connection.Session) error {
 	client, closeClient, err := r.newConsumer(c, r.group, append(s.Options, r.options(c)...))
 	if err != nil {
@@ -439,7 +455,7 @@ func (r *consumeRun) pollUntilEnd(ctx context.Context, stop func(), c *cli.Conte
 		if err := r.sink.flush(); err != nil {
 			return err
 		}
-		if r.group != "" {
+		if r.commits {
 			client.MarkCommitRecords(committable...)
 		}
 		if !done && r.ends != nil && fetches.NumRecords() == 0 {
@@ -451,7 +467,7 @@ func (r *consumeRun) pollUntilEnd(ctx context.Context, stop func(), c *cli.Conte
 	}
 	r.interrupted = ctx.Err() != nil
 	stop() // another signal ends the process at once
-	if r.group == "" {
+	if !r.commits {
 		return nil
 	}
 	commitCtx, cancel := context.WithTimeout(context.Background(), connection.ReachTimeout)

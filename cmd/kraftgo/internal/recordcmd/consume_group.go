@@ -21,6 +21,7 @@ import (
 
 // readGroupFlags checks --group, and reads --group-protocol.
 func (r *consumeRun) readGroupFlags(c *cli.Context) error {
+	r.commits = r.group != ""
 	r.groupProtocol = operate.GroupType(c.String("group-protocol"))
 	switch {
 	case c.IsSet("group") && r.group == "":
@@ -40,7 +41,7 @@ func (r *consumeRun) checkGroupProtocol(s *connection.Session) error {
 	if r.group != "" && s.Cluster.IsShareGroup(s.Ctx, r.group) {
 		return exit.Refuse("group %s is a share group: use --share in place of --group, or another name", escape.Name(r.group))
 	}
-	if r.groupProtocol != operate.ConsumerGroup {
+	if r.groupProtocol != operate.ConsumerGroup || !r.insistsOnProtocol {
 		return nil
 	}
 	q := kmsg.NewPtrConsumerGroupHeartbeatRequest()
@@ -65,8 +66,13 @@ func (r *consumeRun) groupOptions(c *cli.Context) []kgo.Opt {
 		}
 	}
 	out := []kgo.Opt{
-		kgo.ConsumerGroup(r.group), kgo.AutoCommitMarks(), kgo.AutoCommitInterval(time.Second), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsRevoked(commit),
+		kgo.ConsumerGroup(r.group), kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { r.assigned.Store(true) }),
+	}
+	if r.commits {
+		out = append(out, kgo.AutoCommitMarks(), kgo.AutoCommitInterval(time.Second), kgo.OnPartitionsRevoked(commit))
+	} else {
+		out = append(out, kgo.DisableAutoCommit())
 	}
 	if r.groupProtocol == operate.ConsumerGroup {
 		out = append(out, kgo.ServerSideBalancer())

@@ -1,0 +1,97 @@
+package props
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+)
+
+// The file of --command-config is often that of a running application, borrowed for its login. This
+// file keeps a command from acting as that application with only a part of its properties.
+
+// isSearch reports whether 'kraftgo consume' prints only some of the records that it reads.
+func isSearch(c *cli.Context) bool {
+	return slices.ContainsFunc([]string{"key", "value", "header", "where", "last"}, c.IsSet)
+}
+
+// adaptToFileGroup is for a consumer whose group only the file names. It sets the flags that follow
+// from that, and removes group.id from properties if the run stays outside the group.
+func adaptToFileGroup(c *cli.Context, properties map[string]string) error {
+	switch {
+	case c.IsSet("group-protocol"): // the user asks for a membership
+	case isSearch(c):
+		// A member would take partitions from the application, and search only those.
+		output.PrintNote(c, "kraftgo: a search does not join group %s, which %s names, and commits nothing",
+			escape.Name(properties["group.id"]), c.String("command-config"))
+		delete(properties, "group.id")
+		if !c.IsSet("from") {
+			return c.Set("from", "start") // it finds all that a member would find
+		}
+	case strings.EqualFold(properties["group.protocol"], "consumer"):
+		return c.Set("group-protocol", "consumer")
+	}
+	return nil
+}
+
+// commitSwitches are the properties that turn automatic commits off. The last two are librdkafka's.
+var commitSwitches = []string{"enable.auto.commit", "auto.commit.enable", "enable.auto.offset.store"}
+
+// WhyNoCommits returns why 'kraftgo consume' must not commit offsets, or "" if it may. It must be
+// called before [SetFlags], after which the file's group looks like that of --group.
+func WhyNoCommits(c *cli.Context) (string, error) {
+	name := c.String("command-config")
+	properties, err := Read(c, name)
+	if err != nil {
+		return "", err
+	}
+	for _, property := range commitSwitches {
+		// A misspelt value counts as false, since a commit cannot be taken back.
+		if value := properties[property]; value != "" && !isTrue(value) {
+			return name + " has " + property + "=" + value, nil
+		}
+	}
+	if isSearch(c) && !c.IsSet("group") {
+		return "this is a search without --group", nil
+	}
+	return "", nil
+}
+
+func isTrue(value string) bool {
+	isOn, _ := strconv.ParseBool(strings.ToLower(value))
+	return isOn
+}
+
+// noteIgnoredProperties names the properties without which a command does something else than the
+// application. The two ids are ignored on purpose: a second client with one fences the application.
+func noteIgnoredProperties(c *cli.Context, properties map[string]string) {
+	note := func(property string, differs bool, instead string) {
+		if differs && properties[property] != "" {
+			output.PrintNote(c, "kraftgo: %s in %s has no effect: %s", property, c.String("command-config"), instead)
+		}
+	}
+	if c.Command.Name == "consume" {
+		isMember := c.IsSet("group")
+		isClassic := c.String("group-protocol") == "classic"
+		note("group.instance.id", isMember, "the command joins as a further, dynamic member")
+		note("group.protocol", isMember && !strings.EqualFold(properties["group.protocol"], c.String("group-protocol")), "--group-protocol decides")
+		note("partition.assignment.strategy", isMember && isClassic, "the command offers only cooperative-sticky")
+		note("group.remote.assignor", isMember && !isClassic, "the command does not ask for this assignor")
+		return
+	}
+	isTransactional := c.IsSet("transactional-id")
+	note("transactional.id", !isTransactional, "the records are sent outside a transaction")
+	note("transaction.timeout.ms", isTransactional && !c.IsSet("transaction-timeout"), "--transaction-timeout decides")
+	hasWeakAcks := c.String("acks") == "0" || c.String("acks") == "1"
+	note("enable.idempotence", hasWeakAcks && isTrue(properties["enable.idempotence"]), "without acks=all, a retry may write a record twice")
+	if !c.IsSet("partition") {
+		const byMurmur2 = "keys are hashed with murmur2, and may go to other partitions than the application's; --partition chooses one"
+		note("partitioner.class", !strings.HasSuffix(properties["partitioner.class"], ".DefaultPartitioner"), byMurmur2)
+		note("partitioner", !strings.HasPrefix(properties["partitioner"], "murmur2"), byMurmur2)
+		note("partitioner.ignore.keys", isTrue(properties["partitioner.ignore.keys"]), byMurmur2)
+	}
+}
