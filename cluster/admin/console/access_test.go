@@ -435,6 +435,7 @@ func TestWrongFormsAreRefusedBeforeTheReviewAndKept(t *testing.T) {
 		{"alter-topic?topic=t", "settings", "retention.ms", "NAME=VALUE"}, {"trim?topic=t", "until", "yesterday", "none of these"}, {"add-partitions?topic=t", "partitions", "1", "from 2"},
 		{"produce?topic=t", "partition", "4", "no partition 4"}, {"reset?group=g", "partition", "9", "partition"}, {"set-quota", "user", "alice", "no limit"},
 		{"trim?topic=t", "until", "1798000000", "probably in seconds"}, {"trim?topic=t", "until", "20261220", "write offset:20261220"}, {"add-user", "name", "User:alice", "has no User:"},
+		{"trim?topic=t", "until", "20261231100000", "no plausible time"}, {"reset?group=g", "to", "0", "write offset:0"},
 		{"reset?group=g", "to", "1798000000", "probably in seconds"}, {"resend?group=g", "until", "1798000000", "probably in seconds"},
 	} {
 		r := u.do("/change/"+c[0], values("to", "end", c[1], c[2]))

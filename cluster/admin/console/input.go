@@ -37,7 +37,7 @@ const positionHint = "start, end, offset:N, -10m or -2d for a time ago, or a tim
 const leastPlainMillis = 1e12
 
 // parsePosition reads a position like the command line, except that times are in UTC. It also returns the
-// position as the command line takes it. It refuses a small number, which may be an offset or a date, and which
+// position as the command line takes it. It refuses all small numbers, also 0 and the others that
 // the command line takes for a time.
 func parsePosition(text string) (p operate.Position, word string, err error) {
 	word = strings.TrimSpace(text)
@@ -50,9 +50,7 @@ func parsePosition(text string) (p operate.Position, word string, err error) {
 		if err != nil {
 			err = fmt.Errorf("the place %q is none of these: %s", text, positionHint)
 		}
-	case err != nil:
-		err = fmt.Errorf("%w, and if it is an offset, offset:%d", err, n)
-	case n < leastPlainMillis:
+	case err == nil && n < leastPlainMillis:
 		err = fmt.Errorf("%d could be an offset or a time: write offset:%[1]d, or a time such as 2026-12-20 10:00+01:00", n)
 	}
 	return p, word, err

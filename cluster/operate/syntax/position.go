@@ -15,7 +15,7 @@ const positionSyntax = "start, end, offset:N, or a time: 2026-12-20, 2026-12-20T
 
 // ParsePosition reads a position in the syntax that positionSyntax describes. It also accepts the
 // words of Kafka's own tools, such as earliest. A number is a time in milliseconds since 1970. It
-// is an error if the number is probably in another unit: see records.CheckMilliseconds. But any number from
+// is an error if the number is no plausible time: see checkBareNumber. But any number from
 // 0 is accepted if it has the prefix "timestamp:".
 //
 // The parameter now is the present time. If a date has no time zone, it is read in the time zone of
@@ -36,23 +36,48 @@ func ParsePosition(text string, now time.Time) (operate.Position, error) {
 	}
 	text, isMilliseconds := strings.CutPrefix(text, "timestamp:")
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
-		if err := records.CheckMilliseconds(ms); err != nil && !isMilliseconds {
-			return operate.Position{}, fmt.Errorf("%w; if these are milliseconds, write timestamp:%d", err, ms)
+		if err := checkBareNumber(ms); err != nil && !isMilliseconds {
+			return operate.Position{}, fmt.Errorf("%w; for an offset write offset:%d, and if these are milliseconds, write timestamp:%[2]d", err, ms)
 		}
 		return operate.Position{Kind: operate.AtTime, Value: ms}, nil
 	}
 	if t, err := records.ParseZonedTime(text); err == nil {
-		return operate.Position{Kind: operate.AtTime, Value: t.UnixMilli()}, nil
+		return positionAt(t), nil
 	}
 	if t, ok := ParseLocalTime(text, now.Location()); ok {
-		return operate.Position{Kind: operate.AtTime, Value: t.UnixMilli()}, nil
+		return positionAt(t), nil
 	}
 	if rest, ok := strings.CutPrefix(text, "-"); ok {
 		if back, err := parseAge(rest); err == nil {
-			return operate.Position{Kind: operate.AtTime, Value: now.Add(-back).UnixMilli()}, nil
+			return positionAt(now.Add(-back)), nil
 		}
 	}
 	return operate.Position{}, fmt.Errorf("%q: want %s", text, positionSyntax)
+}
+
+// Bare numbers in this range are milliseconds since 1970. Offsets and dates without separators lie
+// outside: 202612311000 would be in 1976, and 20261231100000 in 2612.
+const (
+	minPlausibleMillis = 315_532_800_000 // the beginning of 1980
+	maxPlausibleMillis = 9_999_999_999_999
+)
+
+// checkBareNumber returns an error unless a number is a plausible time. 0 is accepted, since it is
+// the start both as a time and as an offset.
+func checkBareNumber(n int64) error {
+	if n == 0 || n >= minPlausibleMillis && n <= maxPlausibleMillis {
+		return nil
+	}
+	if err := records.CheckMilliseconds(n); err != nil {
+		return err
+	}
+	return fmt.Errorf("%d is no plausible time: as milliseconds since 1970 it is in the year %d. Write a time as 2026-12-20T10:00:00Z", n, time.UnixMilli(n).UTC().Year())
+}
+
+// positionAt returns the position of a time. One before 1970 becomes 0, since negative timestamps
+// have other meanings in ListOffsets, such as the end of the log.
+func positionAt(t time.Time) operate.Position {
+	return operate.Position{Kind: operate.AtTime, Value: max(t.UnixMilli(), 0)}
 }
 
 // ParseLocalTime reads a date, or a date and a time, without a time zone.

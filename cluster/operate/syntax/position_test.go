@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -21,6 +22,10 @@ func TestParsePosition(t *testing.T) {
 		{"offset:0", operate.Position{Kind: operate.AtOffset, Value: 0}},
 		{"offset:12", operate.Position{Kind: operate.AtOffset, Value: 12}},
 		{"1700000000123", operate.Position{Kind: operate.AtTime, Value: 1700000000123}},
+		{"0", operate.Position{Kind: operate.AtTime}},
+		{"946684800000", operate.Position{Kind: operate.AtTime, Value: 946684800000}},
+		{"timestamp:20261231100000", operate.Position{Kind: operate.AtTime, Value: 20261231100000}},
+		{"1969-12-31T23:59:59.999Z", operate.Position{Kind: operate.AtTime}},
 		{"timestamp:5", operate.Position{Kind: operate.AtTime, Value: 5}},
 		{"2023-11-14T22:13:20Z", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_000}},
 		{"2023-11-14T23:13:20.5+01:00", operate.Position{Kind: operate.AtTime, Value: 1_700_000_000_500}},
@@ -46,6 +51,15 @@ func TestParsePosition(t *testing.T) {
 	for _, text := range []string{"", "offset:", "offset:-1", "offset:x", "-5", "10m", "--10m", "yesterday", "2023-13-14", "2023-11-14 22:13:20 IST", "2023-11-14 22:13:20+1", "2023-11-14 25:13Z", "1700000000", "1700000000000000", "1700000000000000000"} {
 		if got, err := ParsePosition(text, now); err == nil {
 			t.Errorf("%q was read as the position %+v, want an error", text, got)
+		}
+	}
+}
+
+func TestABareNumberThatIsNoPlausibleTimeIsRefused(t *testing.T) {
+	for _, text := range []string{"1", "1500", "20261231", "2026123110", "50000000000", "202612311000", "261231100000", "20261231100000", "20261231100000000"} {
+		got, err := ParsePosition(text, time.Now())
+		if err == nil || !strings.Contains(err.Error(), "offset:"+text) || !strings.Contains(err.Error(), "timestamp:"+text) {
+			t.Errorf("%s: got %+v and the error %v, want an error that names offset:N and timestamp:N", text, got, err)
 		}
 	}
 }
