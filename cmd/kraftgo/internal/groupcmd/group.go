@@ -70,10 +70,12 @@ func Command() *cli.Command {
 				Action:      groupExport,
 			},
 			{
-				Name: "delete", Usage: "delete groups and their offsets", UsageText: "kraftgo group delete GROUP... [flags]",
-				Description: cmdline.Example("  kraftgo group delete billing"),
-				Flags:       connection.Flags(),
-				Action:      groupDelete,
+				Name: "delete", Usage: "delete groups and their offsets, or only their offsets in some topics", UsageText: "kraftgo group delete GROUP... [flags]",
+				Description: cmdline.Example("  kraftgo group delete billing\n  kraftgo group delete billing --topic old --topic orders:0,1") +
+					"\n\nWith --topic, the group keeps its other offsets, as with --delete-offsets of Kafka's kafka-consumer-groups. No member may\n" +
+					"subscribe to the topic. A share group must have no members, and takes no partitions.",
+				Flags:  connection.Flags(cmdline.RepeatedFlag("topic", "delete only the offsets in `TOPIC`, or in TOPIC:PARTITION,...")),
+				Action: groupDelete,
 			},
 			groupKickCommand(), deadLettersCommand(), resendCommand(),
 		},
@@ -298,6 +300,9 @@ func groupDelete(c *cli.Context) error {
 		return err
 	}
 	connection.NoteDefaultProfile(c)
+	if c.IsSet("topic") {
+		return deleteOffsets(c, groups)
+	}
 	return connection.WithSession(c, func(s *connection.Session) error {
 		refusals, err := s.Cluster.DeleteGroups(s.Ctx, groups...)
 		if err != nil {

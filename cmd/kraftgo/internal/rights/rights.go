@@ -87,7 +87,7 @@ var Needed = map[string][]neededRight{
 	"group describe":     {{grant: "describe group GROUP"}, {grant: "describe topic TOPIC"}},
 	"group export":       {{grant: "describe group GROUP"}, {grant: "describe topic TOPIC"}},
 	"group reset":        {{grant: "read group GROUP"}, {grant: "read topic TOPIC"}},
-	"group delete":       {{grant: "delete group GROUP"}},
+	"group delete":       {{grant: "delete group GROUP"}, {"read topic TOPIC", withFlag("topic")}},
 	"group dead-letters": {{grant: "describe,describe-configs group GROUP"}, {grant: "read topic LETTERS"}, {grant: "read topic ORIGIN"}},
 	"group resend":       {{grant: "describe,describe-configs group GROUP"}, {grant: "read topic LETTERS"}, {grant: "read topic ORIGIN"}, {grant: "write topic TARGET"}},
 	"txn describe":       {{grant: "describe transactional-id ID"}},
@@ -200,8 +200,8 @@ func grantNamesOf(c *cli.Context, command string) syntax.GrantNames {
 		names["SOURCE"], names["TARGET"] = first, rest
 	case command == "group kick":
 		names["GROUP"] = first
-	case command == "group reset":
-		names["GROUP"], names["TOPIC"] = arguments, cmdline.RepeatedValues(c, "topic")
+	case command == "group reset" || command == "group delete":
+		names["GROUP"], names["TOPIC"] = arguments, topicsOf(cmdline.RepeatedValues(c, "topic"))
 	case family == "group":
 		names["GROUP"], names["TARGET"], names["LETTERS"] = arguments, flag("to-topic"), flag("dead-letter-topic")
 		if topic, _ := c.App.Metadata[DeadLetterTopic].(string); topic != "" {
@@ -217,12 +217,17 @@ func grantNamesOf(c *cli.Context, command string) syntax.GrantNames {
 			}
 		}
 	case !c.IsSet("regex") && family != "mirror" && family != "node" && family != "reassign":
-		for _, word := range arguments {
-			topic, _, _ := strings.Cut(word, ":") // a partition may follow
-			names["TOPIC"] = slices.Compact(append(names["TOPIC"], topic))
-		}
+		names["TOPIC"] = topicsOf(arguments)
 	}
 	return syntax.GrantNames{User: GrantNames(c).User, Names: names}
+}
+
+func topicsOf(words []string) (topics []string) {
+	for _, word := range words {
+		topic, _, _ := strings.Cut(word, ":") // a partition may follow
+		topics = append(topics, topic)
+	}
+	return slices.Compact(topics)
 }
 
 // IsMissing reports whether a broker has refused a request because no ACL allows it.
