@@ -71,7 +71,25 @@ func nearestCommand(list []*cli.Command, word string) string {
 			names = append(names, c.Names()...)
 		}
 	}
-	return config.NearestOf(names, word, min(2, len(word)/3))
+	return nearestName(names, word)
+}
+
+// nearestName returns the name that word probably misspells, or "". A negation is no misspelling:
+// 'group undelete' must not lead to 'group delete', nor --noprune to --prune.
+func nearestName(names []string, word string) string {
+	nearest := config.NearestOf(names, word, min(2, len(word)/3))
+	if strings.EqualFold(word, "un"+nearest) || strings.EqualFold(word, "no"+nearest) {
+		return ""
+	}
+	return nearest
+}
+
+// takesAsArgument reports whether a command's arguments can name a topic, a group or a broker, as
+// kind says. Any other command would take such a name for one more of its own objects.
+func takesAsArgument(command *cli.Command, kind string) bool {
+	usage, _, _ := strings.Cut(command.UsageText, "--")
+	isOfFamily := strings.HasPrefix(usage, "kraftgo "+kind+" ") && usage != strings.ToLower(usage)
+	return isOfFamily || strings.Contains(usage, strings.ToUpper(kind)) || strings.Contains(usage, "RESOURCE")
 }
 
 // flagsOfKafka has flags of Apache Kafka's tools, each with the flag of kraftgo that means the
@@ -122,11 +140,14 @@ func usageError(app *cli.App, command *cli.Command, err error) error {
 	// hasEquivalent is true if the command has the flag that is the first word of equivalent. If
 	// equivalent is "", this word is "-", which is the name of no flag.
 	hasEquivalent := cmdline.FindFlag(flags, strings.TrimPrefix(strings.Fields(equivalent + " -")[0], "--")) != nil
-	if meant := config.NearestOf(names, name, min(2, len(name)/3)); meant != "" {
+	if name == "all-topics" && !takesAsArgument(command, "topic") {
+		hasEquivalent = false // --all means all members or all groups there
+	}
+	if meant := nearestName(names, name); meant != "" {
 		hint = fmt.Sprintf("did you mean --%s?", meant)
 	} else if equivalent != "" && hasEquivalent {
 		hint = "use " + equivalent + " instead"
-	} else if slices.Contains([]string{"topic", "group", "broker"}, name) {
+	} else if slices.Contains([]string{"topic", "group", "broker"}, name) && takesAsArgument(command, name) {
 		hint = fmt.Sprintf("give the %s without a flag: %s", name, command.UsageText)
 	}
 	return fmt.Errorf("no flag %s; %s", dashed, hint)

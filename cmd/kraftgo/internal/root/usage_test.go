@@ -81,3 +81,20 @@ func TestNearestTopic(t *testing.T) {
 	sh.Fails(t, 2, "topic payment does not exist; did you mean payments?", "topic", "describe", "payment")
 	sh.Fails(t, 2, "topic orders does not exist; 'kraftgo topic create orders' makes it", "topic", "describe", "orders")
 }
+
+func TestNoHintWidensADestructiveCommand(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	for _, line := range []string{
+		"topic delete t --group g", "topic delete t --broker 1", "topic trim t --group g", "topic elect t --unclean --broker 1",
+		"group delete g --broker 1", "group kick g --topic t", "group kick g --all-topics", "schema delete --topic t", "mirror delete --topic t",
+		"mirror failover m --group g", "reassign cancel --broker 1", "user remove --group g",
+		"group undelete g", "schema undelete s", "node undrain 1", "apply file --noprune", "topic trim t --noexecute",
+	} {
+		sh.Ends(t, 1, "", line, " --help'")
+	}
+	for _, line := range []string{"group delete --group g", "mirror failover m --topic t", "node drain --broker 1", "config get --topic t"} {
+		sh.Ends(t, 1, "", line, "without a flag")
+	}
+	sh.Ends(t, 1, "", "topic elect --all-topics", "use --all instead")
+}
