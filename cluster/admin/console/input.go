@@ -84,3 +84,11 @@ func parsePairs(label, text string) (pairs [][2]string, _ error) {
 	}
 	return pairs, nil
 }
+
+// warningNotes turns the warnings that the commands print into notes of a review.
+func warningNotes(warnings []string) (notes []string) {
+	for _, warning := range warnings {
+		notes = append(notes, "Warning: "+warning+".")
+	}
+	return notes
+}

@@ -120,9 +120,11 @@ func planSetting(ctx context.Context, v *visit, form url.Values) (*change, error
 		now = cell{Text: *s.Value, Tone: "mono"}
 	}
 	// Another broker may keep more than this one, so no change of retention is known to be harmless.
-	if strings.Contains(s.Name, "retention.") || strings.Contains(s.Name, "cleanup.policy") || strings.Contains(s.Name, "unclean.") {
+	isRisky := strings.Contains(s.Name, "retention.") || strings.Contains(s.Name, "cleanup.policy") || strings.Contains(s.Name, "unclean.")
+	if isRisky || len(v.cluster.SettingLosses(ctx, r, wanted)) > 0 {
 		c.confirm, c.notes = s.Name, append(c.notes, "With this setting the brokers may lose or delete data, also in every topic that has no value of its own.")
 	}
+	c.notes = append(c.notes, warningNotes(v.cluster.SettingWarnings(ctx, r.Type, wanted))...)
 	c.preview.add(text(s.Name), now, after)
 	c.summary = "This setting of " + r.String() + " will change."
 	c.apply = func(ctx context.Context) error {

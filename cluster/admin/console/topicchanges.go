@@ -8,11 +8,11 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -62,7 +62,9 @@ func planCreateTopic(ctx context.Context, v *visit, form url.Values) (*change, e
 		}
 	}
 	settings, err := parseSettings(form.Get("settings"))
+	var changes []operate.SettingChange
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		changes = append(changes, operate.SettingChange{Name: key, Value: settings[key]})
 		flags = append(flags, flag("config", key+"="+*settings[key]))
 	}
 	if err == nil {
@@ -73,6 +75,7 @@ func planCreateTopic(ctx context.Context, v *visit, form url.Values) (*change, e
 	return &change{
 		summary: "Topic " + name + " will be created.", button: "Create topic", Done: "Topic " + name + " was created.",
 		Command: v.command("topic create", []string{name}, flags...), next: topicURL(name),
+		notes: warningNotes(v.cluster.SettingWarnings(ctx, kmsg.ConfigResourceTypeTopic, changes...)),
 		apply: func(ctx context.Context) error {
 			answers, err := v.cluster.CreateTopics(ctx, operate.NewTopic{Partitions: int32(numbers["partitions"]), Replicas: int16(numbers["replicas"]), Configs: settings}, name)
 			if err = cmp.Or(err, answers[name]); err == nil {
@@ -139,7 +142,7 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 		if i := slices.IndexFunc(settings, func(s operate.Setting) bool { return s.Name == key && s.Value != nil }); i >= 0 {
 			now = cell{Text: *settings[i].Value, Tone: "mono"}
 		}
-		if key == "cleanup.policy" || strings.Contains(key, "retention.") && !keepsMore(now.Text, after.Text) {
+		if key == "cleanup.policy" || operate.DeletesMore(key, now.Text, strings.ToLower(after.Text), operate.UnknownValue) {
 			c.confirm = name
 		}
 		for _, value := range []*cell{&now, &after} {
@@ -159,6 +162,7 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 	if c.confirm != "" {
 		c.notes = []string{"With these settings the brokers may delete records at once, which cannot be put back into the topic." + v.copyAdvice(ctx, name)}
 	}
+	c.notes = append(c.notes, warningNotes(v.cluster.SettingWarnings(ctx, kmsg.ConfigResourceTypeTopic, changes...))...)
 	c.Command = v.command("topic alter", []string{name}, flags...)
 	c.apply = func(ctx context.Context) error { return v.cluster.ChangeSettings(ctx, topicResource(name), changes) }
 	answers, err := v.admin.ValidateAlterTopicConfigs(ctx, checked, name)
@@ -166,13 +170,6 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 		err = cmp.Or(err, operate.WrapAnswer("change the settings", answer.Err, answer.ErrMessage))
 	}
 	return c, err
-}
-
-// keepsMore reports whether a limit of retention is raised. -1 stands for no limit.
-func keepsMore(now, after string) bool {
-	a, errA := strconv.ParseInt(now, 10, 64)
-	b, errB := strconv.ParseInt(after, 10, 64)
-	return errA == nil && errB == nil && (b == -1 || a >= 0 && b >= a)
 }
 
 func partitionsFields(ctx context.Context, v *visit) ([]field, error) {

@@ -17,43 +17,6 @@ import (
 
 const cleanupPolicy = "cleanup.policy"
 
-// lossRule says when a change of one setting deletes records.
-type lossRule struct {
-	policy  string // the setting acts only with this cleanup policy; "": with any
-	deletes func(now, next string) bool
-}
-
-var lossRules = map[string]lossRule{
-	cleanupPolicy:                    {"", addsPolicy},
-	"retention.ms":                   {"delete", isLowerLimit},
-	"retention.bytes":                {"delete", isLowerLimit},
-	"local.retention.ms":             {"delete", isLowerLimit},
-	"local.retention.bytes":          {"delete", isLowerLimit},
-	"delete.retention.ms":            {"compact", isLowerLimit},
-	"min.compaction.lag.ms":          {"compact", isLowerLimit},
-	"remote.storage.enable":          {"", func(now, next string) bool { return isTurnedOn(next, now) }},
-	"remote.log.delete.on.disable":   {"", isTurnedOn},
-	"unclean.leader.election.enable": {"", isTurnedOn},
-}
-
-// unknownValue stands for a value that the brokers do not report. The rules assume the worst of it.
-const unknownValue = "an unknown value"
-
-func addsPolicy(now, next string) bool {
-	return slices.ContainsFunc(config.SplitList(next), func(policy string) bool {
-		return policy == unknownValue || !slices.Contains(config.SplitList(now), policy)
-	})
-}
-
-// isLowerLimit compares limits, of which a negative one is none.
-func isLowerLimit(now, next string) bool {
-	before, nowErr := strconv.ParseInt(now, 10, 64)
-	after, nextErr := strconv.ParseInt(next, 10, 64)
-	return nextErr != nil || after >= 0 && (nowErr != nil || before < 0 || after < before)
-}
-
-func isTurnedOn(now, next string) bool { return now != "true" && next != "false" }
-
 // findLosses marks the planned changes that delete records, and refuses them without Force. It asks
 // each broker, since a default may come from a broker's own settings.
 func (p *planner) findLosses(ctx context.Context) error {
@@ -62,7 +25,7 @@ func (p *planner) findLosses(ctx context.Context) error {
 	for _, c := range p.plan.Changes {
 		keys := []string{cleanupPolicy}
 		for _, s := range c.settings {
-			if _, ok := lossRules[s.name]; ok {
+			if operate.CanDeleteRecords(s.name) {
 				keys = append(keys, s.name)
 			}
 		}
@@ -104,7 +67,7 @@ func lossesOf(c *Change, have map[string]reported, ofBroker func() []operate.Set
 		if s, ok := have[name]; ok && !s.isHidden {
 			return s.value
 		}
-		return unknownValue
+		return operate.UnknownValue
 	}
 	next := func(name string) string {
 		switch i := slices.IndexFunc(c.settings, func(s setting) bool { return s.name == name }); {
@@ -116,11 +79,8 @@ func lossesOf(c *Change, have map[string]reported, ofBroker func() []operate.Set
 			return c.settings[i].value
 		}
 	}
-	policies := config.SplitList(next(cleanupPolicy))
 	for _, s := range c.settings {
-		rule, ok := lossRules[s.name]
-		isActive := rule.policy == "" || slices.Contains(policies, rule.policy) || slices.Contains(policies, unknownValue)
-		if !ok || !isActive || !rule.deletes(now(s.name), next(s.name)) {
+		if !operate.CanDeleteRecords(s.name) || !operate.DeletesMore(s.name, now(s.name), next(s.name), next(cleanupPolicy)) {
 			continue
 		}
 		to := next(s.name)
@@ -151,7 +111,7 @@ func defaultOf(name string, s reported, ofBroker func() []operate.Setting) strin
 			}
 		}
 	}
-	return unknownValue
+	return operate.UnknownValue
 }
 
 // inUnitOf returns the value of a broker's setting as the default of a topic's.
@@ -159,7 +119,7 @@ func inUnitOf(key *config.Key, name, text string) string {
 	value, err := canonicalValue(config.Topic, key.Name, text)
 	i := slices.IndexFunc(key.Synonyms, func(k config.Synonym) bool { return k.Name == name })
 	if err != nil || i < 0 && name != key.Name {
-		return unknownValue
+		return operate.UnknownValue
 	}
 	if n, ok := parseWhole(value); ok && n > 0 && i >= 0 {
 		return strconv.FormatInt(n*key.Synonyms[i].Multiply, 10)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -66,7 +67,7 @@ func (p *planner) run(ctx context.Context) error {
 			return err
 		}
 	}
-	p.noteIgnoredSettings(ctx)
+	p.noteDoubtfulSettings(ctx)
 	slices.SortStableFunc(p.plan.Refusals, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line) })
 	return nil
 }
@@ -136,21 +137,24 @@ func scopeOf(c *Change) config.Scope {
 	return config.Topic
 }
 
-// noteIgnoredSettings adds a note for each setting that a cluster of kraftgo accepts, and does not honor.
-func (p *planner) noteIgnoredSettings(ctx context.Context) {
-	var notes Problems
-	isNoted := map[string]bool{}
+// noteDoubtfulSettings adds a note for each value that the brokers accept, and that is probably a
+// mistake. Many topics may share such a value, so only its first place gets the note.
+func (p *planner) noteDoubtfulSettings(ctx context.Context) {
+	isChecked := map[[2]string]bool{}
 	for _, c := range p.plan.Changes {
+		kind := kmsg.ConfigResourceTypeTopic
+		if scopeOf(c) == config.Group {
+			kind = kmsg.ConfigResourceTypeGroupConfig
+		}
 		for _, s := range c.settings {
-			if k := config.Lookup(scopeOf(c), s.name); k != nil && !s.isUnset && !isNoted[s.name] && k.Check(s.value) == nil && k.WhyNoEffect(s.value) != "" {
-				isNoted[s.name], notes = true, append(notes, problemf(s.at, "%s is not honored: %s", s.name, k.WhyNoEffect(s.value)))
+			pair := [2]string{s.name, s.value}
+			if s.isUnset || isChecked[pair] {
+				continue
+			}
+			isChecked[pair] = true
+			for _, warning := range p.cluster.SettingWarnings(ctx, kind, operate.SettingChange{Name: s.name, Value: &s.value}) {
+				p.note(s.at, "%s", warning)
 			}
 		}
-	}
-	if len(notes) == 0 {
-		return
-	}
-	if features, err := timed(ctx, p.cluster.Features); err == nil && features.Feature(operate.LevelFeature) != nil {
-		p.plan.Notes = append(p.plan.Notes, notes...)
 	}
 }

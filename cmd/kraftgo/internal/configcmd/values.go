@@ -153,14 +153,11 @@ func changeSettings(c *cli.Context, r operate.Resource, changes []operate.Settin
 				return err
 			}
 		}
-		if err := s.Cluster.ChangeSettings(s.Ctx, r, changes); err != nil {
+		if err := WithReview(c, s, r, changes, func() error { return s.Cluster.ChangeSettings(s.Ctx, r, changes) }); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.App.Writer, "changed the settings of %s\n", r)
 		for _, change := range changes {
-			if change.Value != nil {
-				WarnIfNotHonored(c, s, r.Type, change.Name, *change.Value)
-			}
 			if change.Name == "errors.deadletterqueue.topic.name" && change.Value != nil && *change.Value != "" {
 				if problem := s.Cluster.DeadLetterTopicProblem(s.Ctx, *change.Value); problem != "" {
 					output.PrintNote(c, "warning: dead letters cannot be written yet: %s", problem)

@@ -61,6 +61,13 @@ func PrintNote(c *cli.Context, format string, args ...any) {
 	fmt.Fprintln(c.App.ErrWriter, escape.Line(fmt.Sprintf(format, args...)))
 }
 
+// PrintWarnings prints a line on standard error for each warning.
+func PrintWarnings(c *cli.Context, warnings []string) {
+	for _, warning := range warnings {
+		PrintNote(c, "warning: %s", warning)
+	}
+}
+
 // Table prints rows of aligned cells. It prints an empty cell as "-", so that scripts can split
 // lines at blanks. It escapes cells that have control characters.
 type Table struct{ w *tabwriter.Writer }

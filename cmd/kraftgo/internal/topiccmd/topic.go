@@ -102,8 +102,10 @@ func topicCreate(c *cli.Context) error {
 		return fmt.Errorf("--replicas %d: want a number from 1, or -1", replicas)
 	}
 	configs := map[string]*string{}
+	var settings []operate.SettingChange
 	for _, p := range given {
 		configs[p.Key] = &p.Value
+		settings = append(settings, operate.SettingChange{Name: p.Key, Value: &p.Value})
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
 		spec := operate.NewTopic{Partitions: int32(partitions), Replicas: int16(replicas), Configs: configs}
@@ -122,9 +124,7 @@ func topicCreate(c *cli.Context) error {
 				fmt.Fprintf(c.App.Writer, "created topic %s\n", topic)
 			}
 		}
-		for _, p := range given {
-			configcmd.WarnIfNotHonored(c, s, kmsg.ConfigResourceTypeTopic, p.Key, p.Value)
-		}
+		output.PrintWarnings(c, s.Cluster.SettingWarnings(s.Ctx, kmsg.ConfigResourceTypeTopic, settings...))
 		return errors.Join(errs...)
 	})
 }
@@ -266,11 +266,13 @@ func topicAlter(c *cli.Context) error {
 				return err
 			}
 		}
-		if err := s.Cluster.AlterTopic(s.Ctx, topics[0], changes, partitions); err != nil {
-			return err
+		var settings []operate.SettingChange
+		for _, change := range changes {
+			settings = append(settings, operate.SettingChange{Name: change.Name, Value: change.Value})
 		}
-		for _, p := range set {
-			configcmd.WarnIfNotHonored(c, s, kmsg.ConfigResourceTypeTopic, p.Key, p.Value)
+		alter := func() error { return s.Cluster.AlterTopic(s.Ctx, topics[0], changes, partitions) }
+		if err := configcmd.WithReview(c, s, operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: topics[0]}, settings, alter); err != nil {
+			return err
 		}
 		if c.IsSet("replicas") {
 			if err := alterReplicas(c, s, topics[0]); err != nil && (partitions > 0 || len(changes) > 0) {

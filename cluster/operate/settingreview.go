@@ -1,0 +1,160 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/plural"
+)
+
+// This file finds the settings that brokers accept, and that a user has probably not meant.
+
+// reviewTimeout bounds the requests of a review. It only advises, and must leave time for the change.
+const reviewTimeout = 5 * time.Second
+
+var settingScopes = map[kmsg.ConfigResourceType]config.Scope{
+	kmsg.ConfigResourceTypeTopic: config.Topic, kmsg.ConfigResourceTypeBroker: config.Broker, kmsg.ConfigResourceTypeGroupConfig: config.Group,
+}
+
+// SettingWarnings returns a sentence for each value that has no effect, is probably in another unit,
+// or is replaced by a later one in changes. It leaves out what the client may not find out.
+func (c *Client) SettingWarnings(ctx context.Context, kind kmsg.ConfigResourceType, changes ...SettingChange) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+	defer cancel()
+	isKraftgo := sync.OnceValue(func() bool {
+		features, err := c.Features(ctx)
+		return err == nil && features.Feature(LevelFeature) != nil
+	})
+	scope, hasScope := settingScopes[kind]
+	for i, change := range changes {
+		k := config.Lookup(scope, change.Name)
+		if !hasScope || k == nil || change.Value == nil || k.Check(*change.Value) != nil {
+			continue
+		}
+		if slices.ContainsFunc(changes[i+1:], func(later SettingChange) bool { return later.Name == k.Name }) {
+			warnings = append(warnings, k.Name+" is given more than once, and only its last value counts")
+			continue
+		}
+		if why := k.WhyNoEffect(*change.Value); why != "" && isKraftgo() {
+			warnings = append(warnings, k.Name+" is not honored: "+why)
+		}
+		if doubt := doubtUnit(k, *change.Value); doubt != "" {
+			warnings = append(warnings, doubt)
+		}
+	}
+	return warnings
+}
+
+// doubtUnit returns a warning if a limit is so low that it was probably meant in a larger unit, or "".
+func doubtUnit(k *config.Key, value string) string {
+	const secondsPerDay, millisPerMinute = 86_400, 60_000
+	n, err := strconv.ParseInt(k.Canonical(value), 10, 64)
+	name := lossSettingOf(k)
+	switch {
+	case err != nil || n < 0 || name == "":
+	case strings.HasPrefix(name, "local."): // the bucket keeps these records
+	case n == 0 && strings.HasPrefix(name, "retention."):
+		return k.Name + "=0 lets the brokers delete all records; -1 stands for no limit"
+	case n == 0:
+	case name == "retention.bytes" && n < 1e6:
+		return fmt.Sprintf("%s=%d is only %s for each partition; a size may have a unit, as in %[2]dMB", k.Name, n, plural.Count(n, "byte"))
+	case name == "retention.bytes":
+	case n < millisPerMinute:
+		return fmt.Sprintf("%s=%d is only %s, after which records can be deleted; a time may have a unit, as in 7d", k.Name, n, plural.Count(n, "millisecond"))
+	case n%secondsPerDay == 0 && n%millisPerMinute != 0: // round in seconds, and not in milliseconds
+		return fmt.Sprintf("%s=%d is in milliseconds, and so only %s; for so many seconds write %dd", k.Name, n, config.Milliseconds(n), n/secondsPerDay)
+	}
+	return ""
+}
+
+// lossSettingOf returns the topic setting in lossRules that k is, or whose default k is in the same
+// unit. Only such defaults can change while brokers run. It returns "" if there is none.
+func lossSettingOf(k *config.Key) string {
+	for name := range lossRules {
+		isDefault := k.Scope == config.Broker && slices.Contains(config.Lookup(config.Topic, name).Synonyms, config.Synonym{Name: k.Name, Multiply: 1})
+		if isDefault || k.Scope == config.Topic && k.Name == name {
+			return name
+		}
+	}
+	return ""
+}
+
+// SettingLosses returns a sentence for each change of a topic or of brokers that can delete records.
+// It must be called before the change. It returns none if the present values cannot be read.
+func (c *Client) SettingLosses(ctx context.Context, r Resource, changes ...SettingChange) (losses []string) {
+	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+	defer cancel()
+	ofBroker := sync.OnceValue(func() map[string]*string {
+		values, _ := c.anyBrokerSettings(ctx) // without them, the defaults are unknown
+		return values
+	})
+	present := sync.OnceValue(func() map[string]*string {
+		if r.Name == "" {
+			return ofBroker()
+		}
+		settings, _ := c.Settings(ctx, r) // the change itself reports a missing resource
+		values := map[string]*string{}
+		for _, s := range settings {
+			values[s.Name] = s.Value
+		}
+		return values
+	})
+	isTopic := r.Type == kmsg.ConfigResourceTypeTopic
+	keepsPolicy := isTopic && !slices.ContainsFunc(changes, func(s SettingChange) bool { return s.Name == cleanupPolicy })
+	for _, change := range changes {
+		k := config.Lookup(settingScopes[r.Type], change.Name)
+		if k == nil || lossSettingOf(k) == "" {
+			continue
+		}
+		name := lossSettingOf(k)
+		now := topicValue(name, present())
+		next := UnknownValue
+		if change.Value != nil {
+			next = k.Canonical(*change.Value)
+		} else if isTopic {
+			next = topicValue(name, ofBroker())
+		}
+		policy := UnknownValue
+		if keepsPolicy {
+			policy = topicValue(cleanupPolicy, present())
+		}
+		if now == UnknownValue || !DeletesMore(name, now, next, policy) {
+			continue
+		}
+		if next == UnknownValue {
+			next = "its default"
+		}
+		losses = append(losses, fmt.Sprintf("the change of %s from %s to %s can delete records", k.Name, now, next))
+	}
+	return losses
+}
+
+// topicValue returns a topic setting from the settings of a topic, or its default from those of a broker.
+func topicValue(name string, values map[string]*string) string {
+	if value := values[name]; value != nil {
+		return *value
+	}
+	k := config.Lookup(config.Topic, name)
+	for _, synonym := range k.Synonyms {
+		value := values[synonym.Name]
+		if value == nil {
+			continue
+		}
+		if n, err := strconv.ParseInt(*value, 10, 64); err == nil && n > 0 {
+			return strconv.FormatInt(n*synonym.Multiply, 10)
+		}
+		return *value
+	}
+	if len(k.Synonyms) == 0 && len(values) > 0 {
+		return k.Default
+	}
+	return UnknownValue
+}
