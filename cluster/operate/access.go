@@ -59,6 +59,32 @@ func (c *Client) CheckAccess(ctx context.Context, caller auth.Caller, op auth.Op
 	return decideAccess(list, settings, caller, op, resource)
 }
 
+// ACLSettings are the settings of the brokers that keep some ACLs from having an effect.
+type ACLSettings struct {
+	IgnoresGroups bool // the brokers take no groups from tokens
+	SuperUsers    map[auth.Principal]bool
+}
+
+// ACLSettings returns these settings, as far as the brokers report them to this client.
+func (c *Client) ACLSettings(ctx context.Context) (out ACLSettings) {
+	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+	defer cancel()
+	settings, err := c.anyBrokerSettings(ctx)
+	if err != nil {
+		return out
+	}
+	out.IgnoresGroups = lacksGroupsClaim(settings)
+	if value := settings[superUsersSetting]; value != nil {
+		out.SuperUsers, _ = auth.ParseSuperUsers(*value) // a broker does not start with a malformed value
+	}
+	return out
+}
+
+func lacksGroupsClaim(settings map[string]*string) bool {
+	claim, hasSetting := settings[config.GroupsClaim]
+	return !hasSetting || claim != nil && strings.TrimSpace(*claim) == ""
+}
+
 // anyBrokerSettings returns the settings of one live broker. The settings that decide about access
 // should be the same on all brokers, so those of one are enough. If the broker does not report the
 // value of a setting, the value is nil.
@@ -110,8 +136,7 @@ func decideAccess(acls []ACL, settings map[string]*string, caller auth.Caller, o
 		return Access{}, err
 	}
 	// Brokers that take no groups from tokens know of none. A nil value says that this is not known.
-	claim, hasSetting := settings[config.GroupsClaim]
-	ignoresGroups := len(caller.Groups.Names()) > 0 && (!hasSetting || claim != nil && strings.TrimSpace(*claim) == "")
+	ignoresGroups := len(caller.Groups.Names()) > 0 && lacksGroupsClaim(settings)
 	if ignoresGroups {
 		caller.Groups = nil
 	}

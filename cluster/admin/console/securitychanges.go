@@ -193,6 +193,7 @@ func planGrant(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	if known, err := v.cluster.Users(ctx, get("who")); err == nil && len(known) == 0 && get("who") != "*" {
 		c.notes = []string{"No user of this name has a password. That is right if it logs in otherwise, or is added later."}
 	}
+	c.notes = append(c.notes, warningNotes(syntax.ACLWarnings(v.cluster.ACLSettings(ctx), list...))...)
 	if words.Deny {
 		c.confirm = get("who")
 	}
@@ -283,6 +284,7 @@ func planQuota(_ context.Context, v *visit, form url.Values) (*change, error) {
 	}
 	return &change{
 		summary: fmt.Sprintf("The limits of %s will be: %s. Its other limits stay.", entity, formatQuotas(values)), button: "Set quota", Done: "The quota was set.", next: "/security",
+		notes:   warningNotes(syntax.QuotaWarnings(entity)),
 		Command: v.command("quota set", nil, flags...), apply: func(ctx context.Context) error { return v.cluster.SetQuotas(ctx, entity, values) },
 	}, nil
 }

@@ -13,6 +13,8 @@ func TestAReviewHasTheWarningsOfTheCommands(t *testing.T) {
 		t.Helper()
 		u.wantText(u.do("/change/"+change, values(form...)), http.StatusOK, want)
 	}
+	review("grant", "can never match", "who", "ann", "what", "read", "type", "topic", "name", "*.private", "deny", "on")
+	review("set-quota", "no wildcards", "user", "app-*", "fetch", "1MB")
 	review("create-topic", "only 7 milliseconds", "name", "new", "settings", "retention.ms=7")
 	review("alter-topic?topic=t", "preallocate is not honored", "settings", "preallocate=true")
 	review("alter-topic?topic=t", "To confirm, type t", "settings", "min.compaction.lag.ms=0")

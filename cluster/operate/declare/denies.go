@@ -2,16 +2,14 @@ package declare
 
 import (
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
-// This file finds the DENYs that must not be pruned, and those that can never match.
+// This file finds the DENYs that must not be pruned.
 
 // leftovers are the users and ACLs that stay although the files lack them. Without a DENY that limits
 // them, they would have a right that neither the cluster nor the files gave.
@@ -81,26 +79,4 @@ func networkOf(host string) netip.Prefix {
 	}
 	network, _ := netip.ParsePrefix(host)
 	return network
-}
-
-var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
-
-// whyNoMatch returns why a DENY does not match what it seems to, as the end of a sentence, or "".
-func (g *guard) whyNoMatch(a operate.ACL) string {
-	const starRule = "A * is a wildcard only by itself, or at the end of a resource's name"
-	kind, name, _ := strings.Cut(a.Principal, ":")
-	isEveryResource := a.Name == "*" && !a.Prefix
-	switch {
-	case a.Type == auth.Topic && !isEveryResource && !topicName.MatchString(a.Name):
-		return "can never match, since a topic's name has only letters, digits and . _ - and at most 249 of them. " + starRule
-	case kind != "User" && kind != "Group" && (strings.EqualFold(kind, "User") || strings.EqualFold(kind, "Group")):
-		return "can never match, since the types of principals are written User and Group"
-	case !hasValidHost(a):
-		return "can never match, since brokers know no names of hosts"
-	case kind == "Group" && g.lacksGroups:
-		return "can never match, since the brokers have no " + config.GroupsClaim
-	case name != "*" && strings.Contains(name, "*"), strings.Contains(strings.TrimSuffix(a.Name, "*"), "*"):
-		return "matches only a name that has the character * in it. " + starRule
-	}
-	return ""
 }

@@ -165,24 +165,16 @@ func (p *planner) reportGuess(g *guard, principal string) {
 	p.plan.Undecided.addOnce(problemf(Place{}, "%s is kept on a guess. To keep it, list it and its ACLs in the files, as 'kraftgo export' prints them. To remove it, %s", principal, remove))
 }
 
-func hasValidHost(a operate.ACL) bool {
-	_, err := syntax.ParseHost(a.Host, true)
-	return err == nil || a.Host == operate.AnyHost
-}
-
 // checkHost refuses a new ACL whose host brokers would store, and never match.
 func (p *planner) checkHost(a acl) {
-	if !hasValidHost(a.ACL) {
+	if !syntax.HasValidHost(a.ACL) {
 		p.plan.Refusals.addOnce(problemf(a.at, "host %s: want an IP address or a network such as 10.0.0.0/8; brokers know no names of hosts", a.Host))
 	}
 }
 
 // noteNoEffect reports an ACL that brokers store, and never apply.
 func (p *planner) noteNoEffect(g *guard, a acl) {
-	if a.Operation != auth.OpAll && !slices.Contains(syntax.OperationsOn[a.Type], a.Operation) {
-		p.note(a.at, "the ACL '%s' has no effect: brokers never check %s on a %s", a.ACL, operate.CommandWord(a.Operation), operate.CommandWord(a.Type))
-	}
-	if why := g.whyNoMatch(a.ACL); a.Deny && why != "" {
-		p.plan.Notes.addOnce(problemf(a.at, "the DENY for %s on %s %s", a.Principal, a.ResourceText(), why))
+	for _, warning := range syntax.ACLWarnings(operate.ACLSettings{IgnoresGroups: g.lacksGroups, SuperUsers: g.rules.SuperUsers}, a.ACL) {
+		p.plan.Notes.addOnce(problemf(a.at, "%s", warning))
 	}
 }

@@ -59,6 +59,9 @@ func (p *planner) planQuotas(ctx context.Context) error {
 		}
 		if len(c.Details) > 0 {
 			p.add(c)
+			for _, warning := range syntax.QuotaWarnings(q.Entity) {
+				p.note(q.at, "%s", warning)
+			}
 		}
 	}
 	if !p.prunes(Quotas) {

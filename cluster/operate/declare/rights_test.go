@@ -198,6 +198,7 @@ func TestADenyIsKeptOnlyIfItLimitsWhatIsKept(t *testing.T) {
 func TestADenyThatCannotMatchIsPointedOutAtEachRun(t *testing.T) {
 	for entry, want := range map[string]int{
 		"user: a, topic: '*.private'": 1, "user: a, topic: 'a,b'": 1, "user: a, topic: a*, literal: true": 1, "user: a, group: a*b": 1, "user: app-*, topic: a": 1,
+		"user: 'user:a', topic: a": 1, "user: 'a,b', topic: a": 1, "principal: 'Users:a', topic: a": 1,
 		"principal: 'user:a', topic: a": 1, "principal: 'Group:a', topic: a": 1, "user: '*', topic: '*'": 0, "user: a, topic: a.*": 0, "user: a, group: a b": 0,
 	} {
 		deny := "\n{deny: [read, describe], " + entry + "}"

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -17,7 +15,6 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 const aclWordsHelp = `
@@ -113,23 +110,9 @@ func aclGrant(c *cli.Context) error {
 		for _, a := range list {
 			fmt.Fprintln(c.App.Writer, a)
 		}
-		warnOfGroupRule(c, s, list[0].Principal)
+		output.PrintWarnings(c, syntax.ACLWarnings(s.Cluster.ACLSettings(s.Ctx), list...))
 		return nil
 	})
-}
-
-// warnOfGroupRule says if a rule seems to be for a group of users, and applies to none of its members.
-func warnOfGroupRule(c *cli.Context, s *connection.Session, principal string) {
-	if name, ok := strings.CutPrefix(principal, auth.GroupType+":"); ok {
-		member := auth.Caller{Principal: auth.Anonymous, Groups: auth.NewGroups(name)}
-		if access, err := s.Cluster.CheckAccess(s.Ctx, member, auth.Describe, auth.ClusterResource); err == nil && access.IgnoresGroups {
-			output.PrintNote(c, "warning: the rule has no effect, since the brokers have no %s", config.GroupsClaim)
-		}
-	} else if strings.HasPrefix(strings.ToLower(principal), "user:group:") {
-		output.PrintNote(c, "warning: this is the name of a user; a group is written as Group:NAME")
-	} else if !strings.HasPrefix(principal, auth.UserType+":") {
-		output.PrintNote(c, "warning: kraftgo gives no client this type of principal; a group is written as Group:NAME")
-	}
 }
 
 func aclRevoke(c *cli.Context) error {

@@ -131,6 +131,7 @@ func quotaSet(c *cli.Context) error {
 			return err
 		}
 		fmt.Fprintf(c.App.Writer, "%s: %s\n", entity, strings.Join(limits, ", "))
+		output.PrintWarnings(c, syntax.QuotaWarnings(entity))
 		return nil
 	})
 }
