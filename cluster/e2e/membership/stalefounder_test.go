@@ -52,10 +52,14 @@ func TestAStaleFounderThatStartsFirstStopsNoVoter(t *testing.T) {
 	for i := range 40 { // its index passes that of the others
 		nodetest.SetForAll(t, a, fmt.Sprint("message.max.bytes=", 1<<20+i))
 	}
-	started := make(chan error)
+	started := make(chan error, 2) // each start waits for the other
 	go func() { started <- b.Resume() }()
-	if err := errors.Join(c.Resume(), <-started); err != nil {
-		t.Fatal(err)
+	go func() { started <- c.Resume() }()
+	for range 2 {
+		wait.Until(t, "the start of a voter ends", func() bool { return len(started) > 0 })
+		if err := <-started; err != nil {
+			t.Fatal(err)
+		}
 	}
 	wantStopAsStale(t, a, nil)
 	if got := nodetest.Partitions(t, nodetest.Client(t, b), "since"); len(got) != 1 {
