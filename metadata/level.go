@@ -107,6 +107,14 @@ const LevelOfMirrors int16 = 3
 // their sources, mark the offsets that they have copied, and can exclude topics.
 const LevelOfMirrorNotes int16 = 4
 
+// LevelOfSourceDefaults is the lowest level at which mirrors store which settings of their topics were
+// defaults of the source, and at which every controller knows [StrictCutOverKey].
+const LevelOfSourceDefaults int16 = 6
+
+// StrictCutOverKey is the key of [ResourceCluster] which says that a planned cut-over is refused while
+// a default of the brokers deletes more than the source's.
+const StrictCutOverKey = "mirror.cutover.strict"
+
 // LevelOfBrokerNotes is the lowest level at which the controller notes which brokers cannot be called,
 // and which are the successors of others. Every broker then calls another one at the controller's request.
 const LevelOfBrokerNotes int16 = 4
@@ -255,6 +263,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Name == "registry.require.alter" {
 		return LevelOfGuardedSubjects
+	}
+	if c.Name == StrictCutOverKey || c.Resource.Type == ResourceMirroredTopic && c.Name == "source.defaults" {
+		return LevelOfSourceDefaults
 	}
 	if c.Name == TwoInSyncKey {
 		return LevelOfSharedMinimum

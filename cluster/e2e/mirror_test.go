@@ -364,7 +364,7 @@ func (m *migration) checkOpenTransactions(topics ...string) {
 func (m *migration) cutOver() (operate.MirrorSwitch, error) {
 	ctx, cancel := context.WithTimeout(m.t.Context(), 2*time.Minute)
 	defer cancel()
-	return operate.NewClient(m.target).CutOver(ctx, mirrorName, operate.CutOverOptions{})
+	return operate.NewClient(m.target).CutOver(ctx, mirrorName, operate.CutOverOptions{AcceptDefaults: true}) // Kafka has a longer retention
 }
 
 // checkGroup checks that a member gets each committed record that it has not read from Kafka, once,

@@ -84,7 +84,7 @@ func TestMirrorWithEachRightMissing(t *testing.T) {
 		}
 		isCutOver := false
 		if _, isCreated := run("mirror create "+name, create...); isCreated {
-			_, isCutOver = run("mirror cutover --quiet 1s "+name, here...)
+			_, isCutOver = run("mirror cutover --accept-defaults --quiet 1s "+name, here...)
 		}
 		copied, _ := kadm.NewClient(m.target).FetchOffsets(ctx, name)
 		if offset, _ := copied.Lookup(name, 0); isCutOver == r.isNeeded || isCutOver && offset.At != 1 {

@@ -48,6 +48,7 @@
 //   - a broker of the source hangs: its fetch times out, and the partitions look for their leaders again;
 //   - the source's address leads to another cluster, perhaps this one: nothing is read from it;
 //   - the replicas here are slower than the source: a partition waits for its high watermark, like a producer;
+//   - a default here deletes more than the source's: the topic gets an override, and that is reported (defaults.go);
 //   - a topic is deleted here: it is copied again, unless it was writable;
 //   - a recovery of the quorum loses a change of range: the next election moves the epoch above those in the logs.
 //

@@ -31,7 +31,7 @@ var (
 )
 
 // Notes has the notes that this package decodes.
-var Notes = notebook.Set{notesOfCopies, notesOfAccess}
+var Notes = notebook.Set{notesOfCopies, notesOfAccess, notebook.SourceDefaults}
 
 // IsWhole is for [notebook.JSON].
 func (d *definition) IsWhole() bool { return len(d.Servers) > 0 }

@@ -62,10 +62,16 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 		denied = append(denied, p.topic)
 	}
 	lacks("DescribeConfigs on the topics", denied)
-	for _, t := range chosen.fresh {
-		_, omitted := s.settingsFor(m, d, t.name, settings[t.name], true)
-		plan.NotCarried = append(plan.NotCarried, omitted...)
+	defaults := s.newDefaultsCheck(m)
+	for i, t := range topics {
+		isFresh := i < len(chosen.fresh)
+		overrides, omitted := s.settingsFor(m, d, t.name, settings[t.name], isFresh || d.FollowDeletes)
+		defaults.addTopic(t.name, inheritedOverrides(settings[t.name], overrides), overrides)
+		if isFresh {
+			plan.NotCarried = append(plan.NotCarried, omitted...)
+		}
 	}
+	plan.RiskyDefaults = defaults.result()
 	// The rest only informs. A broker of the source that is down must not keep the mirror from being created.
 	ctx, cancel = context.WithTimeout(ctx, sourceTimeout/2)
 	defer cancel()

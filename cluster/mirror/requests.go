@@ -77,8 +77,11 @@ func (s *Service) Serve(ctx context.Context, request string, by Caller) (string,
 }
 
 func (s *Service) serve(ctx context.Context, q *operate.MirrorRequest, by Caller) (a operate.MirrorResponse, err error) {
-	if q.Action == operate.MirrorActionStatus && q.Name == "" && len(s.image().ConfigResources(metadata.ResourceMirror)) == 0 {
-		return a, nil
+	if q.Action == operate.MirrorActionStatus && q.Name == "" {
+		a.RiskyDefaults = s.allRiskyDefaults(by)
+		if len(s.image().ConfigResources(metadata.ResourceMirror)) == 0 {
+			return a, nil
+		}
 	}
 	if !s.opts.Controller.IsActive() {
 		return a, metadataError{quorum.ErrNotLeader}
@@ -353,8 +356,10 @@ func (s *Service) delete(ctx context.Context, name string, by Caller) error {
 			return nil, fmt.Errorf("mirror %s still has the %s %s. Keep them with 'kraftgo mirror cutover' or 'kraftgo mirror failover', or pause the mirror and delete them", name, plural.Noun(len(topics), "topic"), listed(namesOf(topics)))
 		}
 		for _, topic := range m.ConfigResources(metadata.ResourceMirroredTopic) {
-			if m.Config(noteResource(topic))[control.MirrorKey] == name {
-				records = append(records, replaceValues(m, noteResource(topic), nil)...)
+			owner := m.Config(noteResource(topic))[control.MirrorKey]
+			isLeftOver := owner == "" && control.MirrorNote(m, topic) == nil // both its mirror and its topic are deleted
+			if owner == name || isLeftOver {
+				records = append(records, replaceValues(m, noteResource(topic), s.lastingNote(m, topic))...)
 			}
 		}
 		for _, note := range m.ConfigResources(metadata.ResourceMirroredAccess) {

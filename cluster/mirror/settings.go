@@ -188,15 +188,8 @@ func hasPolicy(list, policy string) bool { return slices.Contains(config.SplitLi
 
 // deletesMore reports whether a topic keeps fewer records if a setting changes from now to next.
 func deletesMore(name, now, next string) bool {
-	switch name {
-	case cleanupPolicy:
-		return slices.ContainsFunc(config.SplitList(next), func(policy string) bool { return !hasPolicy(now, policy) })
-	case "retention.ms", "retention.bytes", "min.compaction.lag.ms":
-		before, _ := strconv.ParseInt(now, 10, 64) // the values are checked
-		after, _ := strconv.ParseInt(next, 10, 64)
-		return after >= 0 && (before < 0 || after < before)
-	}
-	return false
+	// Tombstones follow the source: see keepsTombstonesLess.
+	return name != "delete.retention.ms" && operate.DeletesMore(name, now, next, operate.UnknownValue)
 }
 
 // followSettings gives the mirrored topics the settings of their sources.
@@ -243,10 +236,13 @@ func (w *steward) followSettings(ctx context.Context, d *definition, src *source
 		return append(records, control.AdaptToSettings(m, records)...)
 	}
 	if len(plan(w.service.image())) == 0 {
-		return f, nil
+		return f, w.rememberDefaults(ctx, d, settings)
 	}
 	if found, err = src.topics(ctx, changed); err == nil {
 		err = w.change(ctx, d, plan)
 	}
-	return f, err
+	if err != nil {
+		return f, err
+	}
+	return f, w.rememberDefaults(ctx, d, settings)
 }

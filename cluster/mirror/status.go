@@ -121,6 +121,7 @@ func (w *steward) status(ctx context.Context, by Caller) (operate.Mirror, bool) 
 		out.TopicStates = append(out.TopicStates, state)
 	}
 	out.Problems = append(out.Problems, statuses.problems...)
+	out.RiskyDefaults = w.service.riskyDefaults(m, namesOf(topics))
 	w.schemas.describe(d, &out)
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -37,6 +37,7 @@ const (
 	accessTask
 	usersTask
 	groupsTask
+	defaultsTask // the only one that goes on when the mirror has ended
 	taskCount
 )
 
@@ -83,6 +84,7 @@ type steward struct {
 	findings   [taskCount]finding
 	troubles   [taskCount]trouble
 	ends       sourceEnds
+	inherited  map[wire.TopicID]map[string]string // see rememberDefaults
 }
 
 func startSteward(s *Service, name string) *steward {
@@ -158,7 +160,7 @@ func (w *steward) runDueTasks() time.Duration {
 		case <-w.ctx.Done():
 			return 0
 		}
-		if d := s.workingDefinition(s.image(), w.name); d != nil && !d.IsPaused && d.Ended == "" {
+		if d := s.workingDefinition(s.image(), w.name); d != nil && !d.IsPaused && (d.Ended == "" || t == defaultsTask) {
 			if !time.Now().Before(w.dueAt[t]) {
 				ctx, cancel := context.WithTimeout(w.ctx, taskTimeout)
 				w.setInterrupt(cancel)
@@ -191,7 +193,7 @@ func (w *steward) runTask(ctx context.Context, t task, d *definition) error {
 	}
 	if err == nil {
 		f, err = [taskCount]func(context.Context, *definition, *source) (finding, error){
-			w.followTopics, w.noteAudits, w.followOffsets, w.followSettings, w.followAccess, w.findMissingUsers, w.followGroups,
+			w.followTopics, w.noteAudits, w.followOffsets, w.followSettings, w.followAccess, w.findMissingUsers, w.followGroups, w.recallDefaults,
 		}[t](ctx, d, s)
 	}
 	w.mu.Lock()

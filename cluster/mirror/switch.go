@@ -37,6 +37,8 @@ type attempt struct {
 	repeated   []operate.MirrorOmitted // see findRepeatedRecords
 	inUse      int                     // how many of the refusals are from refuseInUse
 	err        error
+
+	hasRefusedDefaults bool // so they need no warning
 }
 
 // switchTopics serves a request for a cut-over or failover. The caller has the turn.
@@ -56,6 +58,7 @@ func (w *steward) switchTopics(ctx context.Context, q *operate.MirrorRequest, by
 		isDone = a.failOver()
 	}
 	m := w.service.image()
+	a.warnOfRiskyDefaults(m)
 	a.result.IsInUse = a.inUse > 0 && a.inUse == len(a.result.Refusals)
 	if isDone {
 		w.service.awaitBrokers(ctx, w.name)
@@ -146,6 +149,7 @@ func (a *attempt) cutOver() bool {
 	if a.groupNames = first.namesWithSettings(); !a.follow(groupsTask) {
 		return false
 	}
+	a.refuseRiskyDefaults() // the attempt goes on, so that a dry run also names the clients
 	sleep(a.ctx, time.Until(quietUntil), nil)
 	last, err := src.sample(a.ctx, d, a.topics, &a.offsets)
 	if !a.check(err) {

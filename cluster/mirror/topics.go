@@ -245,7 +245,10 @@ func (w *steward) createTopics(ctx context.Context, d *definition, src *source, 
 			f.problems = append(f.problems, problem{text: fmt.Sprintf("could not create topic %s: %s", r.Name, r.Refusal.Message), topic: r.Name})
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return w.rememberDefaults(ctx, d, settings)
 }
 
 // replicasFor returns the number of replicas for the copy of a topic.

@@ -15,15 +15,23 @@ const (
 	MirrorHalted      ProblemKind = "mirror-halted"  // topics are not copied until an operator acts
 	MirrorLateRecords ProblemKind = "mirror-late-records"
 	MirrorIsPaused    ProblemKind = "mirror-paused"
+	// MirrorRiskyDefault is a note with the severity Warning. It is no problem, since an operator may
+	// accept it for good, and rolling restarts wait for a healthy cluster.
+	MirrorRiskyDefault ProblemKind = "mirror-risky-default"
 )
 
 // addMirrorProblems adds what the status of the mirrors shows, if the cluster reports one.
 func (c *Client) addMirrorProblems(ctx context.Context, h *Health) error {
-	mirrors, err := untilDone(ctx, c.Mirrors)
+	response, err := untilDone(ctx, func(ctx context.Context) (MirrorResponse, error) {
+		return c.requestMirror(ctx, MirrorRequest{Action: MirrorActionStatus})
+	})
 	if errors.Is(err, ErrNoMirrors) {
 		return nil
 	}
-	for _, m := range mirrors {
+	for _, d := range response.RiskyDefaults {
+		h.Notes = append(h.Notes, d.Problem())
+	}
+	for _, m := range response.Mirrors {
 		add := func(list *[]Problem, kind ProblemKind, severity Severity, topics []string, text string) {
 			nameWord := escape.Word(m.Name)
 			*list = append(*list, Problem{Kind: kind, Severity: severity, Broker: NoBroker, Topics: topics, Text: escape.Line("mirror " + m.Name + " " + text), Next: "'kraftgo mirror status " + nameWord + "' shows more"})

@@ -91,12 +91,14 @@ type CutOverOptions struct {
 	DryRun bool                   // check once, and change nothing
 	Wait   bool                   // for the clients of the source to stop, in place of a refusal
 	OnWait func(waiting []string) // called after each attempt that has to be repeated; may be nil
+	// AcceptDefaults turns the refusal for a [MirrorDefault] into a warning.
+	AcceptDefaults bool
 }
 
 // CutOver makes topics of a mirror writable when nothing is missing, and waits for that until ctx ends. If
 // the source is still in use, the result has Refusals, and the error is nil.
 func (c *Client) CutOver(ctx context.Context, name string, o CutOverOptions) (MirrorSwitch, error) {
-	return c.switchMirror(ctx, MirrorRequest{Action: MirrorActionCutOver, Name: name, Topics: o.Topics, Quiet: o.Quiet, DryRun: o.DryRun}, o)
+	return c.switchMirror(ctx, MirrorRequest{Action: MirrorActionCutOver, Name: name, Topics: o.Topics, Quiet: o.Quiet, DryRun: o.DryRun, AcceptDefaults: o.AcceptDefaults}, o)
 }
 
 // FailOver is [Client.CutOver] for a source that is gone. The topics become writable with what they have,

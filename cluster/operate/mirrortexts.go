@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -78,4 +79,20 @@ func (o MirrorOmitted) String() string {
 		what += " " + escape.Name(o.Name)
 	}
 	return escape.Line(what + ": " + o.Reason)
+}
+
+// Problem returns the default as the cluster's health reports it.
+func (d MirrorDefault) Problem() Problem {
+	return Problem{
+		Kind: MirrorRiskyDefault, Severity: Warning, Broker: NoBroker, Topics: d.Topics,
+		Text: escape.Line(fmt.Sprintf("the default %s=%s here deletes records that the mirror's source keeps with %[1]s=%[3]s", d.Setting, d.Here, d.Source)),
+		Why:  escape.Line("only an override protects " + FormatNames(d.Topics) + ", and tools such as Strimzi, Terraform and Ansible remove overrides that they have not declared"),
+		Next: escape.Line(d.Next),
+	}
+}
+
+// String returns the default, its danger and its fix in one line.
+func (d MirrorDefault) String() string {
+	p := d.Problem()
+	return p.Text + ": " + p.Why + "; " + p.Next
 }

@@ -60,7 +60,18 @@ type Mirror struct {
 	Problems   []string        `json:"problems"`
 	NotCarried []MirrorOmitted `json:"notCarried"`
 	// MissingUsers have a password at the source, and none here.
-	MissingUsers []string `json:"missingUsers"`
+	MissingUsers  []string        `json:"missingUsers"`
+	RiskyDefaults []MirrorDefault `json:"riskyDefaults,omitempty"`
+}
+
+// MirrorDefault is a default of this cluster's brokers that deletes more than that of a mirror's source.
+// Only overrides protect the topics from it, and a tool that manages them may remove these.
+type MirrorDefault struct {
+	Setting string   `json:"setting"` // of the brokers
+	Here    string   `json:"here"`
+	Source  string   `json:"source"`
+	Topics  []string `json:"topics"`
+	Next    string   `json:"next"` // how to fix it
 }
 
 // MirrorOmitted is something that a mirror does not copy.
@@ -120,6 +131,7 @@ type MirrorPlan struct {
 	MissingRights []string        `json:"missingRights"` // of the mirror's user at the source
 	NotCarried    []MirrorOmitted `json:"notCarried"`
 	MissingUsers  []string        `json:"missingUsers"`
+	RiskyDefaults []MirrorDefault `json:"riskyDefaults,omitempty"`
 }
 
 // MirrorPlannedTopic is a topic of a [MirrorPlan].
@@ -138,6 +150,7 @@ type MirrorSwitch struct {
 	// IsInUse says that all Refusals end when the clients of the source have stopped.
 	IsInUse bool `json:"inUse,omitempty"`
 	// Warnings say where a failover may skip records, and which rights a copied change has taken away.
+	// They also have each [MirrorDefault] that is not among the Refusals.
 	Warnings []string      `json:"warnings,omitempty"`
 	Topics   []MirrorTopic `json:"topics"` // that are writable now
 	Groups   []string      `json:"groups"` // whose last offsets a cut-over has copied
@@ -183,6 +196,8 @@ type MirrorRequest struct {
 	Topics []string          `json:"topics,omitempty"` // none: all of the mirror
 	DryRun bool              `json:"dryRun,omitempty"`
 	Quiet  time.Duration     `json:"quiet,omitempty"` // see [CutOverOptions]
+
+	AcceptDefaults bool `json:"acceptDefaults,omitempty"` // see [CutOverOptions]
 }
 
 // MirrorResponse is the controller's response to a [MirrorRequest].
@@ -192,4 +207,6 @@ type MirrorResponse struct {
 	Plan        *MirrorPlan        `json:"plan,omitempty"`
 	Switch      *MirrorSwitch      `json:"switch,omitempty"`
 	Comparisons []MirrorComparison `json:"comparisons,omitempty"`
+	// RiskyDefaults comes with the status of all mirrors, and includes the topics of deleted ones.
+	RiskyDefaults []MirrorDefault `json:"riskyDefaults,omitempty"`
 }

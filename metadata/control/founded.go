@@ -46,6 +46,7 @@ func FoundedDefaults() []metadata.Record {
 	return []metadata.Record{
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: ReplicasSetting, Value: new("3")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.TwoInSyncKey, Value: new("true")},
+		&metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.StrictCutOverKey, Value: new("true")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: "cluster.balance.enable", Value: new("true")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: AsideSetting, Value: new("true")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: SecondReplicaSetting, Value: new("60000")},

@@ -163,6 +163,10 @@ var (
 	})
 	SourceEpochs        = JSON[[]wire.LeaderEpoch](&Kind{Type: mirrored, Resource: "*", Key: "source.epochs", Layout: Prefix, Effect: mirrorPauses})
 	UnawaitedPartitions = JSON[[]wire.Partition](&Kind{Type: mirrored, Resource: "*", Key: "unawaited", Layout: Prefix, Effect: mirrorPauses})
+	// SourceDefaults has the source's defaults that are overrides on the topic. It outlasts the mirror.
+	SourceDefaults = JSON[map[string]string](&Kind{
+		Type: mirrored, Resource: "*", Key: "source.defaults", Effect: "defaults that would delete the topic's records may not be reported",
+	})
 	// Aborted is a list of operate.MirrorTransaction.
 	Aborted = &Kind{Type: mirrored, Resource: "*", Key: "aborted", Layout: Prefix, Effect: mirrorPauses}
 )

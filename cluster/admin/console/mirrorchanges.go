@@ -53,7 +53,7 @@ func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, f
 	name, topics := v.param("mirror"), v.r.URL.Query()["topic"]
 	preview, err := do(ctx, name, operate.CutOverOptions{Topics: topics, DryRun: true})
 	if err != nil || len(preview.Refusals) > 0 {
-		return &change{summary: "The topics cannot be made writable now. Change this first, and load the page again.", notes: preview.Refusals}, preview, err
+		return &change{summary: "The topics cannot be made writable now. Change this first, and load the page again.", notes: slices.Concat(preview.Refusals, preview.Warnings)}, preview, err
 	}
 	c := &change{next: mirrorURL(name), topics: topics, Command: v.command(command, append([]string{name}, topics...), flags...)}
 	if len(preview.Waiting) > 0 {

@@ -95,6 +95,9 @@ func mirrorProblems(m operate.Mirror) []operate.Problem {
 	for _, text := range m.Problems {
 		critical = append(critical, operate.Problem{Severity: operate.Critical, Text: text})
 	}
+	for _, d := range m.RiskyDefaults {
+		others = append(others, d.Problem())
+	}
 	for _, t := range m.TopicStates {
 		if t.LateRecords > 0 {
 			critical = append(critical, operate.Problem{

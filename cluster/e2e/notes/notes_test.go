@@ -42,6 +42,7 @@ func TestEachUnreadableNoteIsReportedAndCanBeRepaired(t *testing.T) {
 		{metadata.ResourceBackup, "deleted/x", "note", ""},
 		{metadata.ResourceMirror, "m", "unawaited", ""},
 		{metadata.ResourceMirroredTopic, "t", "source.id", someID},
+		{metadata.ResourceMirroredTopic, "t", "source.defaults", ""},
 		{metadata.ResourceMirroredTopic, "t", "switch", "frozen"},
 		{metadata.ResourceMirroredTopic, "t", "ends ends.1 audit aborted source.epochs unawaited", "[0]"},
 		{metadata.ResourceMirroredAccess, "m/acl/{", "copied", ""},

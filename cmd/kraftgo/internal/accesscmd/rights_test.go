@@ -71,7 +71,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		"config get topic TOPIC", "config get brokers", "config diff topic TOPIC topic TOPIC",
 		"config set topic TOPIC retention.ms=100000", "config set brokers log.retention.ms=100000000", "config unset topic TOPIC retention.ms",
 		"mirror create TARGET --from FROM --topics none", "mirror list --format json", "mirror status MIRROR", "mirror alter MIRROR --rate 1MB", "mirror pause MIRROR", "mirror resume MIRROR",
-		"mirror verify MIRROR", "mirror cutover MIRROR --quiet 10ms", "mirror failover MIRROR --yes", "mirror delete MIRROR",
+		"mirror verify MIRROR", "mirror cutover MIRROR --quiet 10ms --accept-defaults", "mirror failover MIRROR --yes", "mirror delete MIRROR",
 		"topic alter TOPIC --replicas 1", "group kick GROUP --all", "txn abort ID", "metrics scrape", "cluster quorum",
 		"cluster balance status", "cluster balance pause", "cluster balance resume", "node uncordon 1",
 		"reassign plan --spread", "reassign apply PLAN --throttle 1MB", "reassign status", "reassign cancel --all", "reassign unthrottle",

@@ -286,6 +286,13 @@ func addMirrorPlan(t *output.Table, plan operate.MirrorPlan, o operate.MirrorOpt
 		t.AddLine("missing right at the source: %s", right)
 	}
 	addOmissions(t, plan.NotCarried, plan.MissingUsers)
+	addRiskyDefaults(t, plan.RiskyDefaults)
+}
+
+func addRiskyDefaults(t *output.Table, defaults []operate.MirrorDefault) {
+	for _, d := range defaults {
+		t.AddLine("warning: %s", d)
+	}
 }
 
 // addOmissions lists what a mirror leaves to the operator.
@@ -374,6 +381,9 @@ func mirrorChangeCommand(word, usage, details string, change func(*operate.Clien
 					return err
 				}
 				warnOfLateRecords(c, before)
+				for _, d := range before.RiskyDefaults {
+					output.PrintNote(c, "warning: %s", d)
+				}
 				return output.PrintResult(c, map[string]string{"name": name, "action": word}, "mirror %s %s", escape.Name(name), done)
 			})
 		},

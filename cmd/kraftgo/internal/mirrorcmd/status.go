@@ -209,6 +209,7 @@ func addMirror(t *output.Table, m operate.Mirror) {
 		addAborted(t, topic, "was")
 	}
 	addOmissions(t, m.NotCarried, m.MissingUsers)
+	addRiskyDefaults(t, m.RiskyDefaults)
 }
 
 // formatEnds returns the first offsets of a switch, each after its partition.

@@ -32,6 +32,9 @@ grows, a transaction is open or a group still commits there. It waits until noth
 copies the last offsets of the groups, and makes the topics writable. Without TOPIC it takes all topics, and the mirror
 follows no new ones. With --wait, start it before you stop the clients: it says which it still waits for.
 
+It also refuses while a default for retention or compaction deletes more here than at the source, since a tool that
+manages a topic may remove the override that protects it. A cluster that was created before release 0.6 only warns.
+
 If it is interrupted, topics may stay in the state switching: repeat it, or go back with 'kraftgo mirror resume'.`
 
 const failoverHelp = `Example:
@@ -64,6 +67,7 @@ func cutoverCommand() *cli.Command {
 			&cli.DurationFlag{Name: "quiet", Value: 2 * time.Second, Usage: "the source must not change for this `TIME`, at most " + maxQuiet.String()},
 			&cli.BoolFlag{Name: "wait", Usage: "wait for the clients of the source to stop, in place of a refusal"},
 			&cli.DurationFlag{Name: "timeout", Usage: "give up if records are still missing after this `TIME`", DefaultText: "no limit"},
+			&cli.BoolFlag{Name: "accept-defaults", Usage: "go on although a default of the brokers here deletes more than the source's"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "check once, and change nothing"},
 			output.FormatFlag()),
 		Action: exit.EndOnSignal(mirrorCutover),
@@ -172,12 +176,15 @@ func printSwitch(c *cli.Context, r switchResult, addTopics func(*output.Table, s
 		for _, text := range r.Waiting {
 			t.AddLine("not ready: %s", text)
 		}
-		if len(r.Refusals)+len(r.Waiting) > 0 {
-			return
+		isReady := len(r.Refusals)+len(r.Waiting) == 0
+		if isReady {
+			addTopics(t, r)
 		}
-		addTopics(t, r)
 		for _, text := range r.Warnings {
 			t.AddLine("warning: %s", escape.Line(text))
+		}
+		if !isReady {
+			return
 		}
 		if addOmissions(t, r.NotCarried, r.MissingUsers); !r.DryRun {
 			t.AddLine("start the producers and consumers with bootstrap.servers=%s", r.BootstrapServers)
@@ -199,7 +206,7 @@ func mirrorCutover(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	o := operate.CutOverOptions{Topics: topics, Quiet: c.Duration("quiet"), DryRun: c.Bool("dry-run"), Wait: c.Bool("wait")}
+	o := operate.CutOverOptions{Topics: topics, Quiet: c.Duration("quiet"), DryRun: c.Bool("dry-run"), Wait: c.Bool("wait"), AcceptDefaults: c.Bool("accept-defaults")}
 	if o.Wait && o.DryRun {
 		return errors.New("--dry-run checks once, and --wait repeats: give only one of them")
 	}
