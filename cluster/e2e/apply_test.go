@@ -30,6 +30,7 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS;User:root
 log.dirs=%[4]s/data
 log.retention.hours=24
+offsets.topic.replication.factor=1
 log.cleaner.dedupe.buffer.size=8000000
 `, plain, login, port.Reserve(t), dir))
 	if out, err := javaProgram(classPath, "kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", file).CombinedOutput(); err != nil {
