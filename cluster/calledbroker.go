@@ -53,8 +53,8 @@ func (b calledBroker) ReplicaStates(epoch wire.BrokerEpoch, list []wire.TopicIDP
 	if b.handlers.Partitions != nil && b.handlers.Controller.Image().Level() >= metadata.LevelOfLossEpochs {
 		placement.AddCommitted(states, b.handlers.Partitions, list)
 	}
-	if b.handlers.Controller.Image().Level() >= metadata.LevelOfComparedStarts {
-		placement.AddLostTiers(states, b.handlers.Disk, list)
+	if image := b.handlers.Controller.Image(); image.Level() >= metadata.LevelOfComparedStarts {
+		placement.AddTrims(states, b.handlers.Disk, image, list)
 	}
 	return states, nil
 }

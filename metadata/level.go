@@ -214,7 +214,7 @@ const LevelOfStreamsGroups int16 = 4
 // store a [Position] in it.
 const LevelOfLineage int16 = 6
 
-// LevelOfComparedStarts is the lowest level at which brokers report that a replica has lost its tier.
+// LevelOfComparedStarts is the lowest level at which brokers report whether the start of a replica comes from a trim.
 const LevelOfComparedStarts int16 = 6
 
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises

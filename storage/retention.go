@@ -51,6 +51,22 @@ func (d Deleter) SetLogStart(offset wire.Offset) (wire.ErrorCode, error) {
 	return wire.ErrNone, l.dropOldestLocked(n, offset)
 }
 
+// StartOrigin reports whether the start of the log is stored, and so does not come from a loss of files.
+// If it is, mayBeRetention says that [Log.Retain] may have stored it, which deletes only whole segments.
+func (d Deleter) StartOrigin() (isStored, mayBeRetention bool) {
+	l := d.Log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.tier.Load() != nil:
+		return true, false
+	case l.Tiers().isLostLocked(), l.mu.savedStart != l.Start():
+		return false, false
+	}
+	segments := l.currentSegments()
+	return true, len(segments) == 0 || segments[0].Base == l.Start()
+}
+
 // saveStartLocked makes the start of the log durable.
 func (l *Log) saveStartLocked(offset wire.Offset) error {
 	err := l.config.Keeper.Start(offset)

@@ -180,9 +180,9 @@ var beginsAtLevel = map[int16][]string{
 	},
 	6: {
 		"a stored proof by which a node that was away for long frees the space of deleted topics, instead of setting their files aside",
-		"elections that keep the trimmed records of tiered topics deleted when a node returns from a stale snapshot",
 		"the fencing of transactional producers whose partition has taken its records from the bucket",
 		"a notice in the health, also after a mirror is deleted, while only an override protects a migrated topic",
+		"elections that keep trimmed records deleted when a node returns from a stale snapshot",
 	},
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -113,11 +114,16 @@ func AddCommitted(states []control.ReplicaState, partitions *replica.Manager, li
 	}
 }
 
-// AddLostTiers completes the result of [ReplicaStates] with the tiers that are lost.
-func AddLostTiers(states []control.ReplicaState, d *logdirs.Set, list []wire.TopicIDPartition) {
+// AddTrims completes the result of [ReplicaStates] with the starts that all replicas may take over.
+func AddTrims(states []control.ReplicaState, d *logdirs.Set, image *metadata.Image, list []wire.TopicIDPartition) {
 	for i, id := range list {
-		if log := d.Log(id); log != nil {
-			_, states[i].HasLostTier = log.Tiers().Lost()
+		log, topic := d.Log(id), image.TopicByID(id.Topic)
+		if log == nil || topic == nil {
+			continue
 		}
+		isStored, mayBeRetention := storage.Deleter{Log: log}.StartOrigin()
+		// Without a retention of the topic, a wrong flag of this node may have emptied the log.
+		_, hasRetention := image.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic.Name})["retention.ms"]
+		states[i].IsTrimmed = isStored && (hasRetention || !mayBeRetention)
 	}
 }

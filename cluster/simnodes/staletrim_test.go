@@ -45,7 +45,12 @@ func (h *historyRun) trimReplicated() {
 		}
 		log := h.model[at]
 		end := h.read(at).end
+		former := log.start
 		log.start = min(end, log.start+1+h.random.Int64N((end-log.start)*3/2+1))
+		if h.newest().Topic(at.Topic).Partitions[at.Partition].LossEpoch != 0 {
+			// An empty log cannot prove that it is of the history after an unclean election.
+			log.start = max(min(log.start, end-1), former)
+		}
 		maps.DeleteFunc(log.records, func(o int64, _ string) bool { return o < log.start })
 		before.Add(kadm.Offset{Topic: at.Topic, Partition: int32(at.Partition), At: log.start})
 	}

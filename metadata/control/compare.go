@@ -94,7 +94,7 @@ func partitionOf(m *metadata.Image, id wire.TopicIDPartition) (*metadata.Topic, 
 type comparison struct {
 	rules     *electionRules
 	partition *metadata.PartitionInfo
-	order     logOrder
+	isTiered  bool
 	states    map[wire.BrokerID]ReplicaState
 
 	eligible []wire.BrokerID // the ISR and the ELR
@@ -105,7 +105,7 @@ type comparison struct {
 func (e *electionRules) newComparison(t *metadata.Topic, i wire.Partition, s SurveyResults) *comparison {
 	p := &t.Partitions[i]
 	c := &comparison{
-		rules: e, partition: p, order: e.logOrderOf(t), states: map[wire.BrokerID]ReplicaState{},
+		rules: e, partition: p, isTiered: IsTiered(e.m, t.Name), states: map[wire.BrokerID]ReplicaState{},
 		eligible: intersect(p.Replicas, union(p.ISR, p.ELR)),
 	}
 	if mutant.TrustRestarted.On() {
@@ -186,16 +186,16 @@ func (c *comparison) witnessesAgainst(id wire.BrokerID) []wire.BrokerID {
 func (c *comparison) continues(id, eligible wire.BrokerID) bool {
 	long, short := c.states[id], c.states[eligible]
 	switch {
-	case c.order.trimsAllOf(long, short):
+	case long.Start == long.End && short.undoesTrimOf(long):
 		return c.partition.LossEpoch == 0 // otherwise it may have trimmed records that were given up
 	case !c.isOfPresentHistory(long), long.LastEpoch < short.LastEpoch:
 		return false
 	case long.Start < short.Start: // deleted records would come back
 		return false
-	case long.Start > short.Start && c.order.trimmedTo(long) < 0: // it may have lost its tier
+	case long.Start > short.Start && c.isTiered && !long.IsTrimmed: // it may have lost its tier
 		return false
 	case long.End == short.End:
-		return long.Start > short.Start && long.extends(short)
+		return long.trimsMoreThan(short) && long.extends(short)
 	case long.LastEpoch.IsMirrored(): // a failover may have noted where the copy ends
 		return false
 	}
@@ -205,9 +205,13 @@ func (c *comparison) continues(id, eligible wire.BrokerID) bool {
 // mostComplete returns the most complete of some known replicas. Among equals it prefers one that
 // can lead now.
 func (c *comparison) mostComplete(list []wire.BrokerID) wire.BrokerID {
-	order := func(a, b wire.BrokerID) int { return c.order.compare(c.states[a], c.states[b]) }
+	order := func(a, b wire.BrokerID) int { return compareLogs(c.states[a], c.states[b]) }
 	best := slices.MaxFunc(list, order)
-	equals := filter(list, func(id wire.BrokerID) bool { return order(id, best) == 0 && c.rules.live(id) })
+	equals := filter(list, func(id wire.BrokerID) bool {
+		// A start that is no trim ties with all others, so a tie with best is not enough.
+		isBeaten := slices.ContainsFunc(list, func(other wire.BrokerID) bool { return c.states[id].undoesTrimOf(c.states[other]) })
+		return order(id, best) == 0 && !isBeaten && c.rules.live(id)
+	})
 	if len(equals) == 0 {
 		return best
 	}

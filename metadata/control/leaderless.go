@@ -22,9 +22,9 @@ type ReplicaState struct {
 	// CleanedTo. Brokers report both from [metadata.LevelOfLossEpochs] on.
 	Committed wire.Offset `json:"Committed,omitempty"`
 	CleanedTo wire.Offset `json:"CleanedTo,omitempty"`
-	// HasLostTier says that Start is only where the local files begin. Brokers report it from
-	// [metadata.LevelOfComparedStarts] on.
-	HasLostTier bool `json:"HasLostTier,omitempty"`
+	// IsTrimmed says that the records below Start were deleted on purpose, and not by a loss of files
+	// or a setting of one node. Brokers report it from [metadata.LevelOfComparedStarts] on.
+	IsTrimmed bool `json:"IsTrimmed,omitempty"`
 }
 
 // extends reports whether the replica with the state s has all records of the other replica, or had
@@ -225,7 +225,6 @@ func (e *electionRules) completeEnough(id wire.TopicIDPartition, p *metadata.Par
 // equally complete, it returns the first of them; if no state is known, NoBroker. The last result
 // has the replicas whose state is not known.
 func (e *electionRules) mostComplete(id wire.TopicIDPartition, list []wire.BrokerID, s SurveyResults) (best wire.BrokerID, state ReplicaState, unknown []wire.BrokerID) {
-	order := e.logOrderOf(e.m.TopicByID(id.Topic))
 	best = wire.NoBroker
 	for _, c := range list {
 		b := e.m.Broker(c)
@@ -236,7 +235,7 @@ func (e *electionRules) mostComplete(id wire.TopicIDPartition, list []wire.Broke
 		switch {
 		case !ok, reported.Unresponsive:
 			unknown = append(unknown, c)
-		case best == wire.NoBroker, order.compare(reported, state) > 0:
+		case best == wire.NoBroker, compareLogs(reported, state) > 0:
 			best, state = c, reported
 		}
 	}

@@ -10,24 +10,26 @@ import (
 
 func TestElectionsKeepTrimmedRecordsDeleted(t *testing.T) {
 	stale := logUpTo(90, 90)
-	lostTier := stale.from(50)
-	lostTier.HasLostTier = true
+	trimmed := func(s ReplicaState) ReplicaState {
+		s.IsTrimmed = true
+		return s
+	}
 	emptied := ReplicaState{LastEpoch: wire.NoLeaderEpoch, Start: 90, End: 90}
-	emptyByLoss := emptied
-	emptyByLoss.HasLostTier = true
 	tiered := topicSetting(config.RemoteStorageEnable, "true")
 	for name, c := range map[string]struct {
 		records []metadata.Record
 		second  ReplicaState
 		want    wire.BrokerID
 	}{
-		"trimmed":                 {withLevel(5), stale.from(50), 2},
-		"trimmed to its end":      {withLevel(5), emptied, 2},
-		"trimmed, but shorter":    {withLevel(5), logUpTo(80, 80).from(50), 1},
-		"a trimmed tier":          {withLevel(6, tiered), stale.from(50), 2},
-		"a lost tier":             {withLevel(6, tiered), lostTier, 1},
-		"a lost tier and no file": {withLevel(6, tiered), emptyByLoss, 1},
-		"perhaps a lost tier":     {withLevel(5, tiered), stale.from(50), 1},
+		"trimmed":                 {withLevel(6), trimmed(stale.from(50)), 2},
+		"trimmed to its end":      {withLevel(6), trimmed(emptied), 2},
+		"trimmed, but shorter":    {withLevel(6), trimmed(logUpTo(80, 80).from(50)), 1},
+		"the same start":          {withLevel(6), trimmed(stale), 1},
+		"lost files":              {withLevel(6), stale.from(50), 1},
+		"a wrong retention":       {withLevel(6), emptied, 1},
+		"a trimmed tier":          {withLevel(6, tiered), trimmed(stale.from(50)), 2},
+		"a lost tier":             {withLevel(6, tiered), stale.from(50), 1},
+		"a lost tier and no file": {withLevel(6, tiered), emptied, 1},
 	} {
 		for _, p := range []metadata.PartitionRecord{{ELR: ids(1, 2)}, {ELR: ids(1)}, {LastKnownELR: ids(1, 2)}, {}} {
 			p.Replicas, p.Leader, p.LeaderEpoch = ids(1, 2), wire.NoBroker, 5
