@@ -155,8 +155,12 @@ func (f *Faults) PartitionFault(p *replica.Partition) string {
 		return text
 	}
 	if leader, _ := p.Leader(); leader == wire.NoBroker && p.Log().Suspect() != "" {
-		return fmt.Sprintf("no leader, and the replica here is damaged: %s. If no other replica comes back, 'kraftgo topic elect %s' makes this one the leader, and removes its records after the damage. To keep these records, stop the node before the election and run 'kraftgo storage repair'",
-			p.Log().Suspect(), escape.Argument(fmt.Sprintf("%s:%d", p.Name.Topic, p.Name.Partition), "--unclean"))
+		outcome := "removes its records after the damage. To keep these records, stop the node before the election and run 'kraftgo storage repair'"
+		if _, lacksTier := p.Log().Tiers().Lost(); lacksTier && p.Log().Intact() == p.Log().End() {
+			outcome = "it takes its older records from the bucket"
+		}
+		return fmt.Sprintf("no leader, and the replica here is damaged: %s. If no other replica comes back, 'kraftgo topic elect %s' makes this one the leader, and %s",
+			p.Log().Suspect(), escape.Argument(fmt.Sprintf("%s:%d", p.Name.Topic, p.Name.Partition), "--unclean"), outcome)
 	}
 	if p.Tiering().IsShortOfRoom.Load() && p.CheckLeads(wire.NoLeaderEpoch) == wire.ErrNone {
 		return "the disk is nearly full, so tiered partitions refuse records until the bucket has their files. See 'Tiered topics' in 'kraftgo manual full-disks'"

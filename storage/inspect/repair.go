@@ -258,6 +258,12 @@ func (r *Repair) planPartition(p *Plan) {
 		p.Refusal = fmt.Sprintf("its batches cannot be read: %v", err)
 		return
 	}
+	if s.recorded.hasTier && s.lacksFirstSegments && len(s.gaps) == 1 {
+		// With the gap filled, the node would not look for these records.
+		p.Refusal = "the partition is tiered, so the bucket may have the lost records. Start the node. " +
+			"If the partition gets no leader, 'kraftgo topic elect --unclean' makes it take them back, and keeps all others"
+		return
+	}
 	p.futureLog = s
 	p.Lost, p.Cut = s.losses()
 }

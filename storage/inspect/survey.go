@@ -26,6 +26,8 @@ type futureLog struct {
 	wrongEpoch map[string][]byteRange // by file: the batches with a wrong leader epoch, ascending
 	lost       []offsetRange          // the offsets that the check has found to be lost
 
+	lacksFirstSegments bool
+
 	segments []*newSegment // ascending
 	gaps     []*gap        // ascending
 	next     wire.Offset   // offset past the last batch that was read
@@ -113,6 +115,7 @@ func (v *futureLog) readSegments(bases []wire.Offset) error {
 		}
 	}
 	if end := v.endAfter(bases, -1); v.next < end && (len(bases) == 0 || v.next < bases[0]) {
+		v.lacksFirstSegments = true
 		v.addSegments(end)
 	}
 	for i, base := range bases {

@@ -69,6 +69,27 @@ func awaitLocalStart(t *testing.T, sh *commandtest.Shell, end int64) {
 	})
 }
 
+func TestARepairLeavesALostSegmentToTheBucket(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	sh, b := commandtest.NewShell(t), commandtest.NewBackup(t)
+	n := startTiered(t, sh, b)
+	produceToBucket(t, sh, "1\n", 1)
+	sh.Must(t, "", "config", "set", "topic", "events", "local.retention.ms=1h", "segment.ms=1")
+	for _, line := range []string{"2\n", "3\n", "4\n"} {
+		sh.Must(t, line, "produce", "events")
+		awaitPoint(t, sh)
+	}
+	n.stop(t)
+	if err := os.Remove(n.segments()[0]); err != nil {
+		t.Fatal(err)
+	}
+	sh.Fails(t, 1, "cannot be repaired", "storage", "repair", n.data, "--yes")
+	startTieredNode(t, sh, b, "start", n.data)
+	sh.Must(t, "", "topic", "elect", "events:0", "--unclean")
+	wantAll(t, sh, "events", "1\n2\n3\n4\n")
+}
+
 func TestNothingTakesTheOnlyCopyAway(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
