@@ -496,9 +496,14 @@ func FuzzReplay(f *testing.F) {
 
 // When Write returns, all staged bytes are on disk, and the durable functions have returned.
 func TestStagedBytesAreDurableWhenWriteReturns(t *testing.T) {
+	synctest.Test(t, testStagedBytes)
+}
+
+func testStagedBytes(t *testing.T) {
 	fs := testFS(t)
 	l := New(testOptions(fs))
 	addFile(t, l)
+	synctest.Wait() // a writer that is still starting would take the staged bytes before Write does
 	k, other := newDurableWaiter(), newDurableWaiter()
 	a, b := mustClient(t, l, partition0, k), mustClient(t, l, partition1, other)
 	if !a.Stage(0, 0, []byte("x"), 1, 0) || !b.Stage(0, 0, []byte("y"), 1, 0) {
