@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/internal/testnodes"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/disk"
@@ -77,8 +78,12 @@ func StartNodesWithHooks(t *testing.T, all []Hooks) []*HookedNode {
 		if c.Settings == nil {
 			c.Settings = map[string]string{}
 		}
+		// A restart without settings takes the stored ports, so these are reserved. One with the
+		// node's Config takes new ones.
+		later := maps.Clone(c.Settings)
 		for _, listener := range []string{"listeners", "admin.listener", "internal.listener", "gossip.listener"} {
-			c.Settings[listener] = "127.0.0.1:0"
+			c.Settings[listener] = port.Reserve(t)
+			later[listener] = "127.0.0.1:0"
 		}
 		if i == 0 {
 			c.Found = true
@@ -90,6 +95,7 @@ func StartNodesWithHooks(t *testing.T, all []Hooks) []*HookedNode {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { StopNodeAt(t, nodes, i) })
+		node.Config.Settings = later
 		nodes[i] = node
 		node.peers = peers
 		// With these hooks a test lets the node lag on purpose, and waits for it where it needs to.
