@@ -114,6 +114,8 @@ func TestATakeOverSkipsLostPieces(t *testing.T) {
 	produceToBucket(t, sh, "6\n", 7)
 	wantAll(t, sh, "events", "0\n1\n2\n4\n6\n")
 	verify := []string{"bucket", "verify", b.Dir, "--bucket-key-file", b.Key, "--point", awaitPoint(t, sh)}
+	// A check would soon replace the damaged chains too, so only the first new point shows that none was continued.
+	sh.Must(t, "", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key, "--point", fmt.Sprint(len(points)+1))
 	sh.Must(t, "", verify...)
 
 	// The tier was not loaded and uploaded again, so the new backup needs the original's first piece.
