@@ -88,8 +88,7 @@ type Log struct {
 
 		dirMade bool // the directory exists
 		// savedStart is the start offset that Config.Keeper has stored. savedStart may be below
-		// start: retention usually does not store the new start, because the first remaining
-		// segment shows it.
+		// start in a log with a tier, and if the disk was too full to store it.
 		savedStart wire.Offset
 		trash      []trash
 		tierMark   TierMark // as Config.KeepTierMark has stored it

@@ -64,6 +64,9 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	if err == nil {
 		err = p.adoptTier()
 	}
+	if err == nil {
+		err = p.checkStartLocked()
+	}
 	l.wal.client = client
 	if err != nil {
 		l.dropFilesLocked()

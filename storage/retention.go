@@ -13,8 +13,7 @@ import (
 )
 
 // SetLogStart makes the given offset the start of the log, durably, and deletes the segments that
-// end at or below it. Retention usually raises Start without storing it. So SetLogStart stores the
-// offset even if Start is already that high. An offset above End is refused with
+// end at or below it. An offset above End is refused with
 // OFFSET_OUT_OF_RANGE. The caller makes sure that the offset is not above the high watermark.
 func (l *Log) SetLogStart(offset wire.Offset) (wire.ErrorCode, error) {
 	return Deleter{l, DeletedOnRequest}.SetLogStart(offset)
@@ -60,7 +59,7 @@ func (d Deleter) StartOrigin() (isStored, mayBeRetention bool) {
 	switch {
 	case l.tier.Load() != nil:
 		return true, false
-	case l.Tiers().isLostLocked(), l.mu.savedStart != l.Start():
+	case l.Tiers().isLostLocked(), l.Suspect() != "", l.mu.savedStart != l.Start():
 		return false, false
 	}
 	segments := l.currentSegments()
@@ -191,12 +190,11 @@ func (l *Log) retain(highWatermark, trimmedTo wire.Offset) (int, error) {
 	start := l.End()
 	if n < len(segments) {
 		start = segments[n].Base
-		// Usually the first remaining segment shows where the log starts. But if records below
-		// start are not durable, the files may end before start after a crash. So start is stored.
-		if start > l.Durable() {
-			if err := l.saveStartLocked(start); err != nil {
-				return 0, fmt.Errorf("retain %s: %w", l.config.Dir, err)
-			}
+		// The start is stored, so that Open can tell retention from a loss of files. A disk that is too
+		// full for that must still get free space, unless the files may end before start after a crash.
+		err := l.saveStartLocked(max(start, l.mu.savedStart))
+		if err != nil && (!IsFull(err) || start > l.Durable()) {
+			return 0, fmt.Errorf("retain %s: %w", l.config.Dir, err)
 		}
 	} else {
 		// All segments are deleted. So no file shows where the log continues, and the keeper must

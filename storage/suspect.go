@@ -38,7 +38,7 @@ func (m *suspectMark) markDamagedLocked(at wire.Offset, reason string) error {
 	}
 	m.damagedAt = at
 	m.damagedLate = m.damagedLate || m.opened
-	if m.log.Suspect() == "" {
+	if !m.hasGraveReason() {
 		m.suspicion.Store(&reason)
 	}
 	return m.writeSuspicionLocked()
@@ -72,7 +72,7 @@ func (m *suspectMark) forgetDamageLocked() error {
 
 // markSuspectLocked makes the replica suspect, durably. An earlier reason stays.
 func (m *suspectMark) markSuspectLocked(reason string) error {
-	if m.log.Suspect() != "" {
+	if m.hasGraveReason() {
 		return nil
 	}
 	m.suspicion.Store(&reason)

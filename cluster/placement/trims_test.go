@@ -48,5 +48,10 @@ func TestOnlyATrimIsReportedAsOne(t *testing.T) {
 		if s := states[0]; s.Start == 0 || s.IsTrimmed != (cause == "trim") {
 			t.Errorf("after a %s the state is %+v", cause, s)
 		}
+		// The loss ends the replica's eligibility, but needs no operator.
+		isLoss := cause == "lost file"
+		if s, why := states[0], b.opts.Disk.Log(key).Suspect(); (why != "") != isLoss || s.HasLostStart != isLoss || s.Suspect {
+			t.Errorf("after a %s the state is %+v, and the log is suspect for %q", cause, s, why)
+		}
 	}
 }

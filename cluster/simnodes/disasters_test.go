@@ -20,15 +20,16 @@ import (
 
 // disasters are those of a [historyRun], by name. Each begins while the bucket has all records, so no tiered one may be lost.
 var disasters = map[string]func(*historyRun){
-	"old copies":      startFromOldCopies,
-	"replace":         replaceNode,
-	"absent replica":  electAbsentReplica,
-	"recovery":        recoverQuorum,
-	"lost tier files": loseTierFiles,
-	"fresh copy":      loseFreshCopy,
-	"open commits":    refillUnderTransactions,
-	"lost segment":    loseFirstSegments,
-	"partial copy":    copyPastDamage,
+	"old copies":        startFromOldCopies,
+	"replace":           replaceNode,
+	"absent replica":    electAbsentReplica,
+	"recovery":          recoverQuorum,
+	"lost tier files":   loseTierFiles,
+	"fresh copy":        loseFreshCopy,
+	"open commits":      refillUnderTransactions,
+	"lost segment":      loseFirstSegments,
+	"lost oldest files": loseOldestFiles,
+	"partial copy":      copyPastDamage,
 }
 
 // startFromOldCopies takes all nodes back to a copy, and writes other records at the offsets of the abandoned ones.

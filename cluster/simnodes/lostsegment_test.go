@@ -48,23 +48,9 @@ func loseFirstSegments(h *historyRun) {
 	h.write(6)
 	x.stop()
 
-	files := x.disk.CurrentFiles()
-	names, err := files.List(log.Dir())
-	h.must(err)
-	var bases []wire.Offset
-	for _, name := range names {
-		if base, suffix, _ := segment.ParseName(name); suffix == segment.LogSuffix {
-			bases = append(bases, base)
-		}
-	}
-	slices.Sort(bases)
-	lost := 1 + h.random.IntN(len(bases)-1)
-	h.note("%s loses the first %d of the segments %v; the bucket ends at %d", at, lost, bases, inBucket)
-	for _, base := range bases[:lost] {
-		h.must(files.Remove(storage.SegmentFile(log.Dir(), base)))
-	}
-	h.must(files.SyncDir(log.Dir()))
-	maps.DeleteFunc(h.model[at].records, func(o int64, _ string) bool { return inBucket <= o && o < int64(bases[lost]) })
+	left := h.removeFirstSegments(x, log)
+	h.note("the bucket ends at %d", inBucket)
+	maps.DeleteFunc(h.model[at].records, func(o int64, _ string) bool { return inBucket <= o && o < int64(left) })
 	x.start(asMember)
 	if h.random.IntN(2) == 0 { // an operator tries a restart first
 		h.pause(10 * time.Second)
@@ -76,4 +62,37 @@ func loseFirstSegments(h *historyRun) {
 	h.interrupt(x)
 	h.check()
 	h.setLocalRetention(at.Topic, "1")
+}
+
+// removeFirstSegments removes some segments of a stopped node's log, and returns where the rest begins.
+func (h *historyRun) removeFirstSegments(x *simNode, log *storage.Log) wire.Offset {
+	files := x.disk.CurrentFiles()
+	names, err := files.List(log.Dir())
+	h.must(err)
+	var bases []wire.Offset
+	for _, name := range names {
+		if base, suffix, _ := segment.ParseName(name); suffix == segment.LogSuffix {
+			bases = append(bases, base)
+		}
+	}
+	slices.Sort(bases)
+	lost := 1 + h.random.IntN(len(bases)-1)
+	h.note("%s loses the first %d of the segments %v", log.Dir(), lost, bases)
+	for _, base := range bases[:lost] {
+		h.must(files.Remove(storage.SegmentFile(log.Dir(), base)))
+	}
+	h.must(files.SyncDir(log.Dir()))
+	return bases[lost]
+}
+
+// loseOldestFiles removes the oldest files of the preferred replica of a partition without a tier,
+// while all nodes are down. That costs no record.
+func loseOldestFiles(h *historyRun) {
+	h.write(6)
+	h.awaitInSync()
+	topic := h.newest().Topic(untieredTopic)
+	x := h.nodes[topic.Partitions[0].Replicas[0]-1]
+	log := x.replica(topic, 0).Log()
+	h.endAll(false, func() { h.removeFirstSegments(x, log) })
+	h.startInAnyOrder(slices.Clone(h.nodes), 100*time.Millisecond)
 }

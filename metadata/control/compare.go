@@ -192,6 +192,8 @@ func (c *comparison) continues(id, eligible wire.BrokerID) bool {
 		return false
 	case long.Start < short.Start: // deleted records would come back
 		return false
+	case long.Start > short.Start && long.HasLostStart:
+		return false
 	case long.Start > short.Start && c.isTiered && !long.IsTrimmed: // it may have lost its tier
 		return false
 	case long.End == short.End:

@@ -25,6 +25,8 @@ type ReplicaState struct {
 	// IsTrimmed says that the records below Start were deleted on purpose, and not by a loss of files
 	// or a setting of one node. Brokers report it from [metadata.LevelOfComparedStarts] on.
 	IsTrimmed bool `json:"IsTrimmed,omitempty"`
+	// HasLostStart says that files with records below Start have vanished. It is reported like IsTrimmed.
+	HasLostStart bool `json:"HasLostStart,omitempty"`
 }
 
 // extends reports whether the replica with the state s has all records of the other replica, or had

@@ -1,5 +1,7 @@
 package control
 
+import "cmp"
+
 // trimsMoreThan reports whether s has deleted records on purpose that other still has. Any other
 // start may come from a loss, which the followers of such a leader would repeat.
 func (s ReplicaState) trimsMoreThan(other ReplicaState) bool {
@@ -20,6 +22,8 @@ func compareLogs(a, b ReplicaState) int {
 		return 1
 	case a.undoesTrimOf(b):
 		return -1
+	case a.compare(b) == 0 && (a.HasLostStart || b.HasLostStart):
+		return cmp.Compare(b.Start, a.Start)
 	}
 	return a.compare(b)
 }

@@ -43,3 +43,21 @@ func TestElectionsKeepTrimmedRecordsDeleted(t *testing.T) {
 		}
 	}
 }
+
+func TestALogWithoutItsOldestFilesIsElectedLast(t *testing.T) {
+	for end, p := range map[wire.Offset]metadata.PartitionRecord{
+		95: {ELR: ids(2), LastKnownELR: ids(1)}, // its last records are not committed
+		90: {LastKnownELR: ids(1, 2)},
+	} {
+		lacking := logUpTo(end, 90).from(50)
+		lacking.HasLostStart = true
+		p.Replicas, p.Leader, p.LeaderEpoch = ids(1, 2), wire.NoBroker, 5
+		state := newStateWithTopic(t, 2, &p, withLevel(6)...)
+		survey := reports{1: lacking, 2: logUpTo(90, 90)}.results()
+		state.commit(ElectEligible(state.image(), state.image(), survey)...)
+		state.commit(ElectLeaderless(state.image(), func(string) bool { return false }, survey)...)
+		if got := state.partition().Leader; got != 2 {
+			t.Errorf("with ELR %v, broker %d leads, want 2", p.ELR, got)
+		}
+	}
+}

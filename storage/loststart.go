@@ -1,0 +1,38 @@
+package storage
+
+import (
+	"fmt"
+	"strings"
+)
+
+// lostStartReason begins the reason of a suspect replica that lacks only its oldest segments.
+const lostStartReason = "the oldest segments are missing"
+
+// checkStartLocked makes the replica suspect if its files begin above the stored start. Otherwise it
+// could lead, and its followers would delete their copies of the missing records.
+func (p *opener) checkStartLocked() error {
+	l := p.log
+	stored := l.mu.savedStart
+	switch {
+	case l.Start() <= stored:
+		return nil
+	case !l.config.Listed: // the keeper has never seen these files
+		return nil
+	case p.tier != nil, p.kept.Tier.IsSet: // the tier has its own checks
+		return nil
+	}
+	reason := fmt.Sprintf("%s: the log began at offset %d, and its files begin at %d", lostStartReason, stored, l.Start())
+	if err := l.suspect.markSuspectLocked(reason); err != nil {
+		return err
+	}
+	return l.saveStartLocked(l.Start())
+}
+
+// HasOnlyLostStart reports whether the replica is suspect only because its oldest segments are
+// missing. The rest of its log is intact.
+func (d Deleter) HasOnlyLostStart() bool { return strings.HasPrefix(d.Log.Suspect(), lostStartReason) }
+
+// hasGraveReason reports whether the replica is suspect for a reason that a later one must not replace.
+func (m *suspectMark) hasGraveReason() bool {
+	return m.log.Suspect() != "" && !Deleter{Log: m.log}.HasOnlyLostStart()
+}
