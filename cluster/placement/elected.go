@@ -127,7 +127,8 @@ func AddTrims(states []control.ReplicaState, d *logdirs.Set, image *metadata.Ima
 		states[i].HasLostStart = storage.Deleter{Log: log}.HasOnlyLostStart()
 		isStored, mayBeRetention := storage.Deleter{Log: log}.StartOrigin()
 		// Without a retention of the topic, a wrong flag of this node may have emptied the log.
-		_, hasRetention := image.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic.Name})["retention.ms"]
+		own := image.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic.Name})
+		hasRetention := own["retention.ms"] != "" && own["retention.bytes"] != ""
 		states[i].IsTrimmed = isStored && (hasRetention || !mayBeRetention)
 	}
 }

@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 func TestOnlyATrimIsReportedAsOne(t *testing.T) {
-	for _, cause := range []string{"trim", "lost file", "retention"} {
+	for _, cause := range []string{"trim", "lost file", "retention", "size limit"} {
 		b := newTestBroker(t)
 		b.change(topic("a", self)...)
 		if err := b.Begin(); err != nil {
@@ -31,6 +32,11 @@ func TestOnlyATrimIsReportedAsOne(t *testing.T) {
 			_, failure = log.SetLogStart(20)
 		case "retention":
 			options.RetentionAge = time.Millisecond
+			err = errors.Join(err, log.SetOptions(options))
+			_, failure = log.Retain(20)
+		case "size limit": // of this node alone, in a topic that has its own limit of age
+			b.change(&metadata.ConfigRecord{Resource: metadata.Resource{Type: metadata.ResourceTopic, Name: "a"}, Name: "retention.ms", Value: new("-1")})
+			options.RetentionBytes = 1
 			err = errors.Join(err, log.SetOptions(options))
 			_, failure = log.Retain(20)
 		case "lost file":

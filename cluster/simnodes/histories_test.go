@@ -151,7 +151,7 @@ func (h *historyRun) found() {
 	client := h.newClient()
 	defer client.Close()
 	for _, topic := range slices.Sorted(maps.Keys(historyTopics)) {
-		settings := map[string]*string{"retention.ms": new("-1"), "segment.ms": new("300"), "min.insync.replicas": new("1"), "balance": new("never")}
+		settings := map[string]*string{"retention.ms": new("-1"), "retention.bytes": new("-1"), "segment.ms": new("300"), "min.insync.replicas": new("1"), "balance": new("never")}
 		if topic != untieredTopic {
 			settings[config.RemoteStorageEnable] = new("true")
 			settings[config.LocalRetentionMs] = new([]string{"1", "4000", "15000"}[h.random.IntN(3)])
