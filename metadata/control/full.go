@@ -2,6 +2,7 @@ package control
 
 import (
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -18,6 +19,17 @@ const (
 	Full      Fullness = "full"      // it takes only markers and the records of coordinators
 	Exhausted Fullness = "exhausted" // it takes no records at all
 )
+
+// Condition returns the condition of a broker that is so full.
+func (f Fullness) Condition() condition.Set {
+	switch f {
+	case Roomy:
+		return 0
+	case Exhausted:
+		return condition.DiskExhausted
+	}
+	return condition.DiskFull
+}
 
 func fullnessOf(m *metadata.Image, id wire.BrokerID) Fullness {
 	return Fullness(m.Config(brokerNotes(id))[string(DiskFull)])

@@ -1,0 +1,58 @@
+package condition
+
+// Row says what one condition means.
+type Row struct {
+	Condition Set
+	Name      string // in metrics and in the manual
+	Meaning   string // for the manual, in Markdown
+	Verdicts  verdicts
+}
+
+type verdicts = [roleCount]Verdict
+
+// Table has a row for each condition, from the mildest to the worst. It must not be changed at run time.
+var Table = [...]Row{
+	{Cordoned, "cordoned", "An operator has cordoned all its log directories, usually before it is removed.", verdicts{
+		Leader: Yes, Controller: LastResort, Voter: No,
+		NewReplicas: No, InSync: Yes, FollowerFetch: Yes,
+		Balancer: Yes, Readiness: Yes, Health: LastResort,
+	}},
+	// The controller takes the restore points, and an S3 server refuses requests with a wrong time.
+	{ClockSkew, "clock-skew", "Its [clock](clocks.md) is far from the time that most nodes agree on.", verdicts{
+		Leader: LastResort, Controller: LastResort, Voter: Yes,
+		NewReplicas: Yes, InSync: Yes, FollowerFetch: Yes,
+		Balancer: No, Readiness: Yes, Health: No,
+	}},
+	{Slow, "slow", "It is far [slower](slow-nodes.md) than the other nodes.", verdicts{
+		Leader: LastResort, Controller: LastResort, Voter: Yes,
+		NewReplicas: Yes, InSync: LastResort, FollowerFetch: Yes,
+		Balancer: No, Readiness: No, Health: No,
+	}},
+	// An election writes to the disks of all voters, so a controller without free space stays.
+	{DiskFull, "disk-full", "It has only its [reserve](full-disks.md) left, and takes no records of producers.", verdicts{
+		Leader: LastResort, Controller: Yes, Voter: Yes,
+		NewReplicas: Yes, InSync: LastResort, FollowerFetch: Yes,
+		Balancer: No, Readiness: LastResort, Health: No,
+	}},
+	{DiskExhausted, "disk-exhausted", "It has used up its reserve, and takes no records of internal topics either.", verdicts{
+		Leader: LastResort, Controller: Yes, Voter: Yes,
+		NewReplicas: Yes, InSync: LastResort, FollowerFetch: Yes,
+		Balancer: No, Readiness: LastResort, Health: No,
+	}},
+	// Its own calls arrive, so it can follow.
+	{Unreachable, "unreachable", "Its heartbeats arrive, but calls to its internal address fail.", verdicts{
+		Leader: LastResort, Controller: Yes, Voter: No,
+		NewReplicas: Yes, InSync: Yes, FollowerFetch: Yes,
+		Balancer: No, Readiness: No, Health: No,
+	}},
+	{ShuttingDown, "shutting-down", "It has begun a graceful shutdown.", verdicts{
+		Leader: LastResort, Controller: Yes, Voter: No,
+		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: Yes,
+		Balancer: No, Readiness: No, Health: No,
+	}},
+	{Fenced, "fenced", "It has no session with the controller.", verdicts{
+		Leader: No, Controller: No, Voter: No,
+		NewReplicas: LastResort, InSync: No, FollowerFetch: No,
+		Balancer: No, Readiness: No, Health: No,
+	}},
+}
