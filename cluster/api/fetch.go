@@ -9,6 +9,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/metadata/condition"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -473,7 +475,10 @@ func (f *fetch) nearestReplica(p *replica.Partition, offset wire.Offset) wire.Br
 	found := wire.NoBroker
 	for _, r := range p.ReadableFollowers(offset) {
 		b := image.Broker(r.Broker)
-		if b == nil || b.Fenced || b.Rack == nil || *b.Rack != f.rack || len(nodeEndpoints(image, f.request.Listener(), []wire.BrokerID{r.Broker})) == 0 {
+		if control.ConditionsOf(image, b).For(condition.FollowerFetch) != condition.Yes {
+			continue
+		}
+		if b.Rack == nil || *b.Rack != f.rack || len(nodeEndpoints(image, f.request.Listener(), []wire.BrokerID{r.Broker})) == 0 {
 			continue
 		}
 		if found == wire.NoBroker || r.Marks.End > best.Marks.End || r.Marks.End == best.Marks.End && r.LastCaughtUp >= best.LastCaughtUp {

@@ -9,7 +9,6 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/backoff"
-	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
@@ -207,16 +206,4 @@ func (l *Supervisor) handOverUnreached(reason string) {
 			_ = l.handOver(step) // handOver logs a failure
 		}
 	}
-}
-
-// unreachedBrokers returns the brokers with a note that they cannot be called.
-func unreachedBrokers(m *metadata.Image) map[wire.BrokerID]bool {
-	out := map[wire.BrokerID]bool{}
-	m.Brokers(func(b *metadata.BrokerInfo) bool {
-		if control.IsUnreached(m, b) {
-			out[b.Broker] = true
-		}
-		return true
-	})
-	return out
 }

@@ -123,7 +123,7 @@ func (l *Supervisor) StuckFor() time.Duration {
 // alone would choose by the logs, and might take the slow one. It reports whether it has handed over.
 func (l *Supervisor) HandOverToFittest() bool {
 	view, _, leads := l.quorumView()
-	if !leads || len(view.Slow) == 0 {
+	if !leads || len(view.Conditions) == 0 {
 		return false
 	}
 	step := control.PlanHandOver(view)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/wire"
@@ -22,27 +21,14 @@ func (l *Supervisor) quorumView() (control.QuorumView, quorum.Status, bool) {
 		return control.QuorumView{}, status, false
 	}
 	image := l.opts.Quorum.Image()
-	view := control.QuorumView{Target: l.settings.In(l.opts.Settings, l.opts.Quorum.Image()).Controller.Voters, Self: l.opts.Self, LastIndex: status.LastIndex, Cordoned: map[wire.BrokerID]bool{}, Unresponsive: map[wire.UUID]bool{}}
-	view.Unreached, view.Successors = unreachedBrokers(image), control.Takeovers(image)
-	view.Slow = map[wire.BrokerID]bool{}
-	view.WrongClock = map[wire.BrokerID]bool{}
+	view := control.QuorumView{Target: l.settings.In(l.opts.Settings, l.opts.Quorum.Image()).Controller.Voters, Self: l.opts.Self, LastIndex: status.LastIndex, Unresponsive: map[wire.UUID]bool{}}
+	view.Conditions = control.AllConditions(image)
+	view.Successors = control.Takeovers(image)
 	for _, m := range status.Members {
 		view.Members = append(view.Members, control.QuorumMember{Directory: m.ID, Address: m.Address, Votes: m.Votes})
 		// A member also counts as unresponsive for some time after a handover to it has failed.
 		view.Unresponsive[m.ID] = !l.opts.Quorum.CanTakeOver(m.ID)
 	}
-	image.Brokers(func(b *metadata.BrokerInfo) bool {
-		if control.Cordoned(image, b) {
-			view.Cordoned[b.Broker] = true
-		}
-		if control.IsAside(image, b.Broker, control.FarSlower) {
-			view.Slow[b.Broker] = true
-		}
-		if control.IsAside(image, b.Broker, control.ClockFarOff) {
-			view.WrongClock[b.Broker] = true
-		}
-		return true
-	})
 	l.mu.Lock()
 	if l.sessions != nil {
 		view.Nodes = l.sessions.quorumNodes(l.opts.Now(), image)

@@ -18,14 +18,15 @@ import (
 func BalanceLeaders(m *metadata.Image, percent int, limit int) (records []metadata.Record, more bool) {
 	e := newElectionRules(m)
 	preferredCount, canReturnCount := map[wire.BrokerID]int{}, map[wire.BrokerID]int{}
-	canReturn := func(p *metadata.PartitionInfo) bool {
-		return p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) && e.live(p.Replicas[0]) && e.isFit(p.Replicas[0])
+	canReturn := func(t *metadata.Topic, i wire.Partition) bool {
+		p := &t.Partitions[i]
+		return p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) && e.live(p.Replicas[0]) && !e.priorityIn(t.ID, i).isDemoted(p.Replicas[0])
 	}
 	m.Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			preferredCount[p.Replicas[0]]++
-			if canReturn(p) {
+			if canReturn(t, wire.Partition(i)) {
 				canReturnCount[p.Replicas[0]]++
 			}
 		}
@@ -35,9 +36,9 @@ func BalanceLeaders(m *metadata.Image, percent int, limit int) (records []metada
 		return nil, false
 	}
 	planned := 0
-	records = e.planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+	records = e.planChanges(func(t *metadata.Topic, i wire.Partition, p *metadata.PartitionInfo) (target, bool) {
 		preferred := p.Replicas[0]
-		if !canReturn(p) || 100*canReturnCount[preferred] <= percent*preferredCount[preferred] {
+		if !canReturn(t, i) || 100*canReturnCount[preferred] <= percent*preferredCount[preferred] {
 			return target{}, false
 		}
 		if planned == limit {

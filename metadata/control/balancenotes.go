@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -129,8 +130,7 @@ func choosesBrokers(m *metadata.Image, p *metadata.PartitionInfo, replicas []wir
 		return len(replicas) == len(had) && replicas[0] != had[0]
 	}
 	return len(without(replicas, had)) > 0 && slices.ContainsFunc(left, func(id wire.BrokerID) bool {
-		b := m.Broker(id)
-		return b != nil && b.Live() && !Cordoned(m, b)
+		return ConditionsOf(m, m.Broker(id)).For(condition.NewReplicas) == condition.Yes
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -93,13 +94,10 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 	b.observed, b.obstacle, b.running = m.Index(), "", nil
 	isUnsteady := false
 	m.Brokers(func(x *metadata.BrokerInfo) bool {
-		brokers = fmt.Append(brokers, x.Broker, x.Epoch, Cordoned(m, x), sparing(m, x.Broker), ";")
-		if !x.Live() {
-			b.obstacle, isUnsteady = fmt.Sprintf("broker %d is down", x.Broker), true
-		} else if IsUnreached(m, x) {
-			b.obstacle, isUnsteady = fmt.Sprintf("broker %d cannot be called", x.Broker), true
-		} else if handicapOf(m, x) != noHandicap { // its load is not what it will be
-			b.obstacle, isUnsteady = fmt.Sprintf("broker %d is set aside", x.Broker), true
+		set := ConditionsOf(m, x)
+		brokers = fmt.Append(brokers, x.Broker, x.Epoch, set, sparing(m, x.Broker), ";")
+		if set.For(condition.Balancer) == condition.No { // its load is not what it will be
+			b.obstacle, isUnsteady = describeDegraded(x.Broker, set), true
 		}
 		return true
 	})
@@ -135,6 +133,16 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 			b.awaited = append(b.awaited, id)
 		}
 	}
+}
+
+func describeDegraded(id wire.BrokerID, set condition.Set) string {
+	switch {
+	case set.Has(condition.Down):
+		return fmt.Sprintf("broker %d is down", id)
+	case set.Has(condition.Unreachable):
+		return fmt.Sprintf("broker %d cannot be called", id)
+	}
+	return fmt.Sprintf("broker %d is set aside", id)
 }
 
 // Plan takes the reports of the brokers. If that begins a round of moves, it returns the reason.

@@ -94,6 +94,7 @@ func partitionOf(m *metadata.Image, id wire.TopicIDPartition) (*metadata.Topic, 
 type comparison struct {
 	rules     *electionRules
 	partition *metadata.PartitionInfo
+	priority  leaderPriority
 	isTiered  bool
 	states    map[wire.BrokerID]ReplicaState
 
@@ -106,7 +107,7 @@ func (e *electionRules) newComparison(t *metadata.Topic, i wire.Partition, s Sur
 	p := &t.Partitions[i]
 	c := &comparison{
 		rules: e, partition: p, isTiered: IsTiered(e.m, t.Name), states: map[wire.BrokerID]ReplicaState{},
-		eligible: intersect(p.Replicas, union(p.ISR, p.ELR)),
+		eligible: intersect(p.Replicas, union(p.ISR, p.ELR)), priority: e.priorityIn(t.ID, i),
 	}
 	if mutant.TrustRestarted.On() {
 		return c
@@ -146,7 +147,7 @@ func (c *comparison) choose() (leader wire.BrokerID, outdated []wire.BrokerID) {
 	switch {
 	case len(compared) == 0:
 		// The controller cannot call any eligible broker, so the metadata is all that it has.
-		return c.rules.fittest(filter(c.eligible, c.rules.live)), nil
+		return c.priority.best(filter(c.eligible, c.rules.live)), nil
 	case len(compared) == 1 && len(sound) == 1:
 		// Stored watermarks lag, so an old disk may leave no proof. A log that continues the
 		// eligible one has all its records, and is a safe choice whether that disk is old or not.
@@ -217,7 +218,7 @@ func (c *comparison) mostComplete(list []wire.BrokerID) wire.BrokerID {
 	if len(equals) == 0 {
 		return best
 	}
-	return c.rules.fittest(equals)
+	return c.priority.best(equals)
 }
 
 // lacksCommittedOf reports whether s certainly lacks a record that the witness knows to be committed.

@@ -31,25 +31,6 @@ func CordonedDirectory(m *metadata.Image, b *metadata.BrokerInfo, path string) b
 	return slices.Contains(list, "*") || slices.Contains(list, path)
 }
 
-// uncordoned returns the brokers that may get replicas of new partitions, sorted by id. These are
-// all brokers that are not cordoned, including those that are down.
-func uncordoned(m *metadata.Image) []*metadata.BrokerInfo {
-	var out []*metadata.BrokerInfo
-	m.Brokers(func(b *metadata.BrokerInfo) bool {
-		if !Cordoned(m, b) {
-			out = append(out, b)
-		}
-		return true
-	})
-	return out
-}
-
-// liveUncordoned returns the brokers that can copy a replica now, sorted by id. These are the
-// brokers that are live and not cordoned.
-func liveUncordoned(m *metadata.Image) []*metadata.BrokerInfo {
-	return slices.DeleteFunc(m.Live(), func(b *metadata.BrokerInfo) bool { return Cordoned(m, b) })
-}
-
 // CheckCordonedLogDirs returns what is wrong with a value of cordoned.log.dirs, or "" if it is
 // valid. The parameter paths has the log directories of the broker.
 func CheckCordonedLogDirs(value string, paths []string) string {

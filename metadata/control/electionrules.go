@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -25,12 +26,12 @@ type electionRules struct {
 	// only.
 	replicated bool
 
-	handicaps  map[wire.BrokerID]handicap // of the brokers that have one
-	topicNames []string                   // the topics that planChanges goes through; nil: all
+	conditions map[wire.BrokerID]condition.Set // of the brokers that have any
+	topicNames []string                        // the topics that planChanges goes through; nil: all
 }
 
 func newElectionRules(m *metadata.Image) *electionRules {
-	e := &electionRules{m: m}
+	e := &electionRules{m: m, conditions: AllConditions(m)}
 	all := metadata.Resource{Type: metadata.ResourceBroker}
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		own := ownResource(b.Broker)
@@ -44,12 +45,6 @@ func newElectionRules(m *metadata.Image) *electionRules {
 			e.brokerMinInSync = append(e.brokerMinInSync, n)
 		}
 		e.replicated = e.replicated || replicated
-		if h := handicapOf(m, b); h != noHandicap {
-			if e.handicaps == nil {
-				e.handicaps = map[wire.BrokerID]handicap{}
-			}
-			e.handicaps[b.Broker] = h
-		}
 		return true
 	})
 	return e
@@ -186,15 +181,16 @@ func (w *target) completeReassignment(p *metadata.PartitionInfo, minInSync int) 
 func (e *electionRules) electLeader(p *metadata.PartitionInfo, want target, minInSync int, c *metadata.PartitionChange) {
 	inSync := func(id wire.BrokerID) bool { return slices.Contains(c.ISR, id) }
 	mayLead := func(id wire.BrokerID) bool { return inSync(id) && e.unfenced(id) }
+	priority := e.priorityIn(c.Topic, c.Partition)
 	switch {
-	case want.electPreferred && inSync(c.Replicas[0]) && e.live(c.Replicas[0]) && e.isFit(c.Replicas[0]):
+	case want.electPreferred && inSync(c.Replicas[0]) && e.live(c.Replicas[0]) && !priority.isDemoted(c.Replicas[0]):
 		c.Leader = c.Replicas[0]
 		return
-	case mayLead(p.Leader) && (e.isFit(p.Leader) || e.handicaps[p.Leader] == e.handicaps[e.fittest(filter(c.ISR, mayLead))]):
+	case mayLead(p.Leader) && (!priority.isDemoted(p.Leader) || priority(p.Leader) == priority(priority.best(filter(c.ISR, mayLead)))):
 		c.Leader = p.Leader
 		return
 	}
-	if c.Leader = e.fittest(filter(c.Replicas, mayLead)); c.Leader != wire.NoBroker {
+	if c.Leader = priority.best(filter(c.Replicas, mayLead)); c.Leader != wire.NoBroker {
 		return
 	}
 	if want.comparedLeader != wire.NoBroker {

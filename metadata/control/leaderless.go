@@ -263,7 +263,7 @@ func ElectPreferred(m *metadata.Image, list []wire.TopicPartition) ([]metadata.R
 		want.electPreferred = true
 		c := e.planChange(t, i, want)
 		if c == nil || c.Leader != p.Replicas[0] {
-			if !e.isFit(p.Replicas[0]) {
+			if e.priorityIn(t.ID, i).isDemoted(p.Replicas[0]) {
 				return nil, refuse(wire.ErrPreferredLeaderNotAvailable, "The preferred leader was not available. It is set aside: see 'kraftgo cluster health'.")
 			}
 			return nil, refuse(wire.ErrPreferredLeaderNotAvailable, "The preferred leader was not available.")

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -55,7 +56,7 @@ func TestNotesAboutBrokersWaitForTheirLevel(t *testing.T) {
 
 // A quorum of three in which two voters cannot be called would decide nothing.
 func TestABrokerThatCannotBeCalledGetsNoVote(t *testing.T) {
-	view := QuorumView{Target: 3, Self: wire.UUID{1}, Members: []QuorumMember{{wire.UUID{1}, "1", true}}, Unreached: map[wire.BrokerID]bool{2: true, 3: true}}
+	view := QuorumView{Target: 3, Self: wire.UUID{1}, Members: []QuorumMember{{wire.UUID{1}, "1", true}}, Conditions: conditions{2: condition.Unreachable, 3: condition.Unreachable}}
 	for id := range byte(3) {
 		view.Nodes = append(view.Nodes, QuorumNode{Broker: wire.BrokerID(id + 1), Directory: wire.UUID{id + 1}, Address: string('1' + id), AliveFor: 1})
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -97,7 +98,7 @@ func limitedByBrokers(m *metadata.Image, had, gets []wire.BrokerID) bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(liveUncordoned(m), func(b *metadata.BrokerInfo) bool { return !slices.Contains(gets, b.Broker) })
+	return !slices.ContainsFunc(brokersFor(m, condition.NewReplicas, condition.Yes), func(b *metadata.BrokerInfo) bool { return !slices.Contains(gets, b.Broker) })
 }
 
 // reassign plans reassignments that a client requests, or that the controller decides on by itself.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -12,7 +13,7 @@ import (
 // partition, and there the broker with the fewest replicas. Each chosen broker counts as having the
 // new replica from then on.
 type chooser struct {
-	live         []*metadata.BrokerInfo // the live brokers that are not cordoned, sorted by id
+	live         []*metadata.BrokerInfo // the brokers that can copy a replica now, sorted by id
 	rack         map[wire.BrokerID]string
 	replicaCount map[wire.BrokerID]int // number of replicas, including those that are being added
 
@@ -22,7 +23,7 @@ type chooser struct {
 }
 
 func newChooser(m *metadata.Image) *chooser {
-	c := &chooser{live: liveUncordoned(m), rack: map[wire.BrokerID]string{}, replicaCount: map[wire.BrokerID]int{}, successor: wire.NoBroker}
+	c := &chooser{live: brokersFor(m, condition.NewReplicas, condition.Yes), rack: map[wire.BrokerID]string{}, replicaCount: map[wire.BrokerID]int{}, successor: wire.NoBroker}
 	m.Brokers(func(b *metadata.BrokerInfo) bool { c.rack[b.Broker] = rackOf(b); return true })
 	m.Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {

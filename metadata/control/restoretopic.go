@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
@@ -62,10 +63,7 @@ func (t *RestoredTopic) IsTiered() bool { return isTrue(t.Settings[config.Remote
 
 // PlaceRestoredTopic checks the name and the settings of a topic, and sets its assignment. It prefers live brokers.
 func PlaceRestoredTopic(m *metadata.Image, s Settings, t *RestoredTopic, partitions int, seed uint64) *Refusal {
-	brokers := uncordoned(m)
-	if live := slices.DeleteFunc(slices.Clone(brokers), func(b *metadata.BrokerInfo) bool { return !b.Live() }); len(live) >= int(t.Replicas) {
-		brokers = live
-	}
+	brokers := brokersFor(m, condition.NewReplicas, condition.LastResort)
 	q := NewTopic{Name: t.Name, ID: t.ID, Partitions: int32(partitions), Replicas: t.Replicas, Seed: seed, AllowFewerReplicas: true}
 	for name, value := range t.Settings {
 		q.Configs = append(q.Configs, Setting{name, &value})

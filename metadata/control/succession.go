@@ -5,56 +5,31 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// drawback orders the voters that may lead the quorum. The lowest is the best.
-type drawback int
-
-const (
-	noDrawback drawback = iota
-	cordonDrawback
-	clockDrawback
-	slowDrawback
-)
-
-func (q *quorumState) drawbackOf(s QuorumMember) drawback {
-	switch id := q.brokerOf(s); {
-	case q.Slow[id]:
-		return slowDrawback
-	case q.WrongClock[id]:
-		return clockDrawback
-	case q.Cordoned[id]:
-		return cordonDrawback
-	}
-	return noDrawback
+// priority orders the voters that may lead the quorum. The highest is the best.
+func (q *quorumState) priority(s QuorumMember) int {
+	return q.Conditions[q.brokerOf(s)].Priority(condition.Controller)
 }
 
-// handOverIfUnsuited hands over the leadership to a voter with a lesser drawback than this node has.
-// A slow leader resigns by [PlanResignation] instead.
+// watchedByController has the conditions for which a controller steps down by its own measurement, or
+// in its shutdown. It cannot wait until the metadata has them, and knows better when they are over.
+const watchedByController = condition.Slow | condition.Unreachable | condition.Down
+
+// handOverIfUnsuited steps down if another voter has a higher priority than this node.
 func (q *quorumState) handOverIfUnsuited() *QuorumStep {
 	id := q.node[q.Self].Broker
-	var own drawback
-	var why string
-	switch {
-	case q.WrongClock[id]:
-		// The controller takes the points of the backup, and an S3 server refuses its requests.
-		own, why = clockDrawback, "has a clock that is far off"
-	case q.Cordoned[id]:
-		// The broker is usually about to be drained and removed. If it stopped while it leads, no
-		// command could be committed until an election has ended. A handover takes less time.
-		own, why = cordonDrawback, "is cordoned"
-	default:
-		return nil
-	}
-	if s := q.successor(); s != nil && q.drawbackOf(*s) < own {
-		return &QuorumStep{HandOver, s.Directory, s.Address, fmt.Sprintf("broker %d, which leads the quorum, %s", id, why)}
+	own := q.Conditions[id].Against(condition.Controller) &^ watchedByController
+	if s := q.successor(); s != nil && q.priority(*s) > own.Priority(condition.Controller) {
+		return &QuorumStep{HandOver, s.Directory, s.Address, fmt.Sprintf("broker %d, which leads the quorum, has the condition %s", id, own)}
 	}
 	return nil
 }
 
 // successor returns the voter that should lead next, or nil if there is none. It must be live and
-// not in Unresponsive. Voters with the least drawback are preferred, and then the voter with the
+// not in Unresponsive. Voters with the highest priority are preferred, and then the voter with the
 // longest log, by its last report. Before the handover, this voter gets the rest of the log.
 func (q *quorumState) successor() *QuorumMember {
 	fit := slices.DeleteFunc(slices.Clone(q.voters), func(s QuorumMember) bool { return s.Directory == q.Self || q.Unresponsive[s.Directory] || !q.alive(s) })
@@ -62,7 +37,7 @@ func (q *quorumState) successor() *QuorumMember {
 		return nil
 	}
 	best := slices.MinFunc(fit, func(a, b QuorumMember) int {
-		if c := cmp.Compare(q.drawbackOf(a), q.drawbackOf(b)); c != 0 {
+		if c := cmp.Compare(q.priority(b), q.priority(a)); c != 0 {
 			return c
 		}
 		if c := cmp.Compare(q.node[b.Directory].LastIndex, q.node[a.Directory].LastIndex); c != 0 {
@@ -90,7 +65,7 @@ func PlanResignation(v QuorumView, sound []wire.BrokerID, why string) *QuorumSte
 	q := newQuorumState(v)
 	count := len(q.voters)
 	q.voters = slices.DeleteFunc(q.voters, func(s QuorumMember) bool {
-		return s.Directory == q.Self || q.Unreached[q.brokerOf(s)] || !slices.Contains(sound, q.brokerOf(s))
+		return s.Directory == q.Self || q.Conditions[q.brokerOf(s)].Has(condition.Unreachable) || !slices.Contains(sound, q.brokerOf(s))
 	})
 	if s := q.successor(); s != nil && len(q.voters) > count/2 {
 		return &QuorumStep{HandOver, s.Directory, s.Address, why}

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -80,7 +81,7 @@ func CreateTopics(m *metadata.Image, d TopicRules, topics []NewTopic) ([]metadat
 	for _, t := range topics {
 		seen[t.Name]++
 	}
-	brokers := uncordoned(m)
+	brokers := brokersFor(m, condition.NewReplicas, condition.LastResort)
 	partitionsLeft := d.MaxPartitions
 	taken := collisions{names: map[string]string{}}
 	for i, t := range topics {
@@ -169,15 +170,14 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 // newPartition returns the record of a new partition. Its live replicas are in sync, and the first
 // live replica that can be called leads.
 func newPartition(m *metadata.Image, topic wire.TopicID, p wire.Partition, replicas []wire.BrokerID) *metadata.PartitionRecord {
-	r := &metadata.PartitionRecord{Topic: topic, Partition: p, Replicas: replicas, Leader: wire.NoBroker}
+	r := &metadata.PartitionRecord{Topic: topic, Partition: p, Replicas: replicas}
 	for _, id := range replicas {
 		if b := m.Broker(id); b != nil && b.Live() {
 			r.ISR = append(r.ISR, id)
 		}
 	}
-	if len(r.ISR) > 0 {
-		r.Leader = slices.MinFunc(r.ISR, func(a, b wire.BrokerID) int { return int(handicapOf(m, m.Broker(a)) - handicapOf(m, m.Broker(b))) })
-	}
+	priority := leaderPriority(func(id wire.BrokerID) int { return ConditionsOf(m, m.Broker(id)).Priority(condition.Leader) })
+	r.Leader = priority.best(r.ISR)
 	return r
 }
 
@@ -414,7 +414,7 @@ func CreatePartitions(m *metadata.Image, d TopicRules, q NewPartitions) ([]metad
 	replicas := len(without(t.Partitions[0].Replicas, t.Partitions[0].Removing))
 	assignment := q.Assignment
 	if assignment == nil {
-		brokers := uncordoned(m)
+		brokers := brokersFor(m, condition.NewReplicas, condition.LastResort)
 		if refusal := checkBrokerCount(m, brokers, replicas); refusal != nil {
 			return nil, refusal
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -97,7 +98,7 @@ func PlanRemoveVoter(m *metadata.Image, v QuorumView, cluster *string, key Voter
 	}
 	s := q.voters[i]
 	switch {
-	case q.alive(s) && !q.Cordoned[key.Broker]:
+	case q.alive(s) && !q.Conditions[key.Broker].Has(condition.Cordoned):
 		return nil, refuse(wire.ErrInvalidRequest, "Broker %d is alive, and the cluster, which chooses its voters by itself, would give it its vote back. Cordon it first ('kraftgo node cordon %d'), or stop it.", key.Broker, key.Broker)
 	case !q.canSpare(s):
 		return nil, refuse(wire.ErrInvalidRequest, "Without broker %d there would be no majority of live voters left: %d of %d %s alive. Start the dead voters first.",

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -34,11 +35,8 @@ type QuorumView struct {
 	Self         wire.UUID  // directory of the raft leader
 	LastIndex    wire.Index // the last index in the raft leader's log
 	Members      []QuorumMember
-	Nodes        []QuorumNode // every registered broker
-	Cordoned     map[wire.BrokerID]bool
-	Unreached    map[wire.BrokerID]bool          // brokers that cannot be called, and so get no vote
-	Slow         map[wire.BrokerID]bool          // brokers that are set aside for being slow
-	WrongClock   map[wire.BrokerID]bool          // brokers whose clock is far off
+	Nodes        []QuorumNode                    // every registered broker
+	Conditions   map[wire.BrokerID]condition.Set // see [AllConditions]
 	Successors   map[wire.BrokerID]wire.BrokerID // see [Takeovers]
 	Unresponsive map[wire.UUID]bool              // directories of members that cannot take over the leadership now, since they do not respond
 }
@@ -263,8 +261,11 @@ func (q *quorumState) mayPromote(s QuorumMember) bool {
 	return q.caughtUp(s) && !q.isBarred(q.brokerOf(s))
 }
 
-// isBarred reports whether a broker is to get no vote, since it is cordoned or cannot be called.
-func (q *quorumState) isBarred(id wire.BrokerID) bool { return q.Cordoned[id] || q.Unreached[id] }
+// isBarred reports whether a broker is to get no vote. For one that is down, the callers go by how
+// long that has lasted.
+func (q *quorumState) isBarred(id wire.BrokerID) bool {
+	return (q.Conditions[id] &^ condition.Down).For(condition.Voter) == condition.No
+}
 
 // demoteDead demotes a voter that has been dead for voterDeadFor, once a staged member can replace
 // it. A voter whose successor is that member need not have been dead for long.

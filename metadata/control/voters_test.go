@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -268,7 +269,7 @@ func TestOnlyVotesOfDeadOrCordonedBrokersAreRemovedByRequest(t *testing.T) {
 	// quorumWith returns a quorum with the voters 1 to 3, led by broker 1, and with broker 4, which
 	// is no member.
 	quorumWith := func(dead, cordoned wire.BrokerID) QuorumView {
-		view := QuorumView{Target: 3, Self: wire.UUID{1}, Cordoned: map[wire.BrokerID]bool{cordoned: true}}
+		view := QuorumView{Target: 3, Self: wire.UUID{1}, Conditions: conditions{cordoned: condition.Cordoned}}
 		for i := 1; i <= 4; i++ {
 			id := wire.BrokerID(i)
 			n := QuorumNode{Broker: id, Directory: wire.UUID{byte(i)}, Address: "h:1", AliveFor: time.Hour}
@@ -370,7 +371,7 @@ func TestACordonedLeaderHandsOver(t *testing.T) {
 		"voter 2 does not respond":                    {cordoned: []wire.BrokerID{1}, lastIndexes: []wire.Index{9, 9, 9}, next: 3, unresponsive: []byte{2}},
 		"no other voter responds":                     {cordoned: []wire.BrokerID{1}, lastIndexes: []wire.Index{9, 9, 9}, unresponsive: []byte{2, 3}},
 	} {
-		view := QuorumView{Target: 3, Self: wire.UUID{1}, LastIndex: 9, Cordoned: map[wire.BrokerID]bool{}, Unresponsive: map[wire.UUID]bool{}}
+		view := QuorumView{Target: 3, Self: wire.UUID{1}, LastIndex: 9, Conditions: conditions{}, Unresponsive: map[wire.UUID]bool{}}
 		for _, directory := range c.unresponsive {
 			view.Unresponsive[wire.UUID{directory}] = true
 		}
@@ -380,7 +381,9 @@ func TestACordonedLeaderHandsOver(t *testing.T) {
 				n.AliveFor, n.DeadFor = 0, time.Second
 			}
 			view.Nodes, view.Members = append(view.Nodes, n), append(view.Members, QuorumMember{Directory: n.Directory, Address: n.Address, Votes: true})
-			view.Cordoned[n.Broker] = slices.Contains(c.cordoned, n.Broker)
+			if slices.Contains(c.cordoned, n.Broker) {
+				view.Conditions[n.Broker] = condition.Cordoned
+			}
 		}
 		step := NextQuorumStep(view)
 		switch {
@@ -394,18 +397,18 @@ func TestACordonedLeaderHandsOver(t *testing.T) {
 
 // The leadership comes to rest with one handover at most.
 func TestALeaderWithAWrongClockHandsOver(t *testing.T) {
-	type brokers = map[wire.BrokerID]bool
+	const skew, cordoned = condition.ClockSkew, condition.Cordoned
 	for name, c := range map[string]struct {
-		wrong, cordoned, slow brokers
-		want                  byte // the leader afterwards
+		conditions
+		want byte // the leader afterwards
 	}{
-		"the others are fit":                     {wrong: brokers{1: true}, want: 2},
-		"another clock is wrong too":             {wrong: brokers{1: true, 2: true}, want: 3},
-		"the others are cordoned":                {wrong: brokers{1: true}, cordoned: brokers{2: true, 3: true}, want: 2},
-		"no other voter is better":               {wrong: brokers{1: true, 2: true}, slow: brokers{3: true}, want: 1},
-		"a cordoned leader avoids a wrong clock": {wrong: brokers{2: true}, cordoned: brokers{1: true}, want: 3},
+		"the others are fit":                     {conditions{1: skew}, 2},
+		"another clock is wrong too":             {conditions{1: skew, 2: skew}, 3},
+		"the others are cordoned":                {conditions{1: skew, 2: cordoned, 3: cordoned}, 2},
+		"no other voter is better":               {conditions{1: skew, 2: skew, 3: condition.Slow}, 1},
+		"a cordoned leader avoids a wrong clock": {conditions{1: cordoned, 2: skew}, 3},
 	} {
-		view := QuorumView{Target: 3, Self: wire.UUID{1}, WrongClock: c.wrong, Cordoned: c.cordoned, Slow: c.slow}
+		view := QuorumView{Target: 3, Self: wire.UUID{1}, Conditions: c.conditions}
 		for i := byte(1); i <= 3; i++ {
 			view.Nodes = append(view.Nodes, QuorumNode{Broker: wire.BrokerID(i), Directory: wire.UUID{i}, Address: "h:1", AliveFor: time.Hour})
 			view.Members = append(view.Members, QuorumMember{Directory: wire.UUID{i}, Address: "h:1", Votes: true})
@@ -431,7 +434,7 @@ func TestACordonedBrokerGetsNoVote(t *testing.T) {
 	if step := NextQuorumStep(view); step == nil || step.Kind != PromoteVoter || step.Directory != view.Nodes[3].Directory {
 		t.Fatalf("got step %s; want broker 4 to be promoted for its rack", stepText(step))
 	}
-	view.Cordoned = map[wire.BrokerID]bool{4: true}
+	view.Conditions = conditions{4: condition.Cordoned}
 	if step := NextQuorumStep(view); step != nil && (step.Kind == PromoteVoter || step.Kind == DemoteVoter) {
 		t.Errorf("got step %s while broker 4 is cordoned; want no change of votes", stepText(step))
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -17,7 +18,7 @@ func MissingVoter(m *metadata.Image, voters []wire.UUID, maxVoters int) string {
 			return "a voter of the metadata quorum is no broker any more, and is not replaced yet"
 		}
 	}
-	candidates := filter(liveUncordoned(m), func(b *metadata.BrokerInfo) bool { return !IsUnreached(m, b) })
+	candidates := brokersFor(m, condition.Voter, condition.Yes)
 	possible := min(maxVoters, len(candidates))
 	if len(voters)%2 == 0 && len(candidates) > len(voters) || possible >= len(voters)+2 {
 		return fmt.Sprintf("the metadata quorum has %s, and is getting more", plural.Count(len(voters), "voter"))
