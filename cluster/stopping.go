@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -79,9 +80,10 @@ func (n *Node) handOver(ctx context.Context, quorumFirst bool) {
 // transferQuorum hands the leadership of the quorum over to another voter, if this node is the
 // leader.
 func (n *Node) transferQuorum() {
-	if n.controlPlane.supervisor.HandOverToFittest() {
+	if n.controlPlane.supervisor.StepDown(control.StepDown{Why: "this node stops"}) {
 		return
 	}
+	// A voter whose broker has no session yet is still better than an election timeout.
 	if status, err := n.quorum.Status(); err == nil && status.SelfLeads && len(status.Members) > 1 {
 		if err := n.quorum.Transfer(); err != nil {
 			n.log.Info("could not hand over the leadership of the quorum", "error", err)

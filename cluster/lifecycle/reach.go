@@ -156,7 +156,8 @@ func (l *Supervisor) callBrokers(ctx context.Context, m *metadata.Image, failedA
 		case b.Directory == l.opts.Self:
 			l.noteReach(ctx, b, control.Unreached{}) // a controller needs only its quorum
 			if failedBefore && 2*r.failures > voterCount {
-				l.handOverUnreached(r.Reason)
+				// No heartbeat would arrive here, and all brokers would be fenced.
+				l.StepDown(control.StepDown{Why: "most voters cannot call the leader: " + r.Reason})
 			}
 		case len(r.Callers) == 0:
 			l.noteReach(ctx, b, control.Unreached{})
@@ -195,15 +196,4 @@ func (l *Supervisor) logReach(b *metadata.BrokerInfo, u control.Unreached) {
 	}
 	l.opts.Log.Warn("broker cannot be called at its internal address; it gets no leadership that another broker can have",
 		"broker", b.Broker, "address", b.Internal, "callers", u.Callers, "error", u.Reason)
-}
-
-// handOverUnreached lets another voter be the controller, since most voters cannot call this one. No
-// heartbeat would arrive here, and all brokers would be fenced.
-func (l *Supervisor) handOverUnreached(reason string) {
-	if view, _, leads := l.quorumView(); leads {
-		if step := control.PlanHandOver(view); step != nil {
-			step.Why = "most voters cannot call the leader: " + reason
-			_ = l.handOver(step) // handOver logs a failure
-		}
-	}
 }

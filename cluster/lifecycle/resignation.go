@@ -44,17 +44,19 @@ func (r *resignations) add(now time.Time) {
 	r.pause = backoff.Double(r.pause, firstResignationPause, maxResignationPause)
 }
 
-// resign hands the office to one of the sound brokers, and reports whether it has.
-func (l *Supervisor) resign(sound []wire.BrokerID, why string) bool {
+// StepDown transfers the controller role, if this node has it, and reports whether it has done so.
+func (l *Supervisor) StepDown(wish control.StepDown) bool {
 	view, _, leads := l.quorumView()
-	if !leads || !l.resignations.isAllowed(l.opts.Now()) {
+	if !leads || wish.IsDegraded && !l.resignations.isAllowed(l.opts.Now()) {
 		return false
 	}
-	step := control.PlanResignation(view, sound, why)
+	step := control.PlanStepDown(view, wish)
 	if step == nil || l.handOver(step) != nil {
 		return false
 	}
-	l.resignations.add(l.opts.Now())
+	if wish.IsDegraded {
+		l.resignations.add(l.opts.Now())
+	}
 	return true
 }
 
@@ -70,7 +72,7 @@ func (l *Supervisor) watchProgress(ctx context.Context) {
 		l.stuckSince.CompareAndSwap(nil, &begin)
 		// The second check is for trouble that all nodes had, and that has just ended.
 		if sound := l.sounderVoters(ctx); !l.makesProgress(ctx, progressInterval) {
-			l.resign(sound, "changes of the metadata do not end on this node")
+			l.StepDown(control.StepDown{Why: "changes of the metadata do not end on this node", IsDegraded: true, Healthy: sound})
 		}
 	}
 }
@@ -117,15 +119,4 @@ func (l *Supervisor) StuckFor() time.Duration {
 		return l.opts.Now().Sub(*since)
 	}
 	return 0
-}
-
-// HandOverToFittest gives the office to the voter that suits best, if a broker is set aside. The quorum
-// alone would choose by the logs, and might take the slow one. It reports whether it has handed over.
-func (l *Supervisor) HandOverToFittest() bool {
-	view, _, leads := l.quorumView()
-	if !leads || len(view.Conditions) == 0 {
-		return false
-	}
-	step := control.PlanHandOver(view)
-	return step != nil && l.handOver(step) == nil
 }

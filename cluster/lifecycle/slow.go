@@ -49,7 +49,8 @@ func (l *Supervisor) treat(ctx context.Context, m *metadata.Image, r control.Tri
 		staysAside := control.IsAside(m, self.Broker, control.FarSlower) && !slices.Contains(r.Returns, self.Broker)
 		// The office goes first, since a commit would wait for this node. The next controller gets the
 		// same vitals, and writes the note.
-		if (isDue || staysAside) && l.resign(slices.Concat(r.Sound, r.Returns), "this node is far slower than the others") {
+		wish := control.StepDown{Why: "this node is far slower than the others", IsDegraded: true, Healthy: slices.Concat(r.Sound, r.Returns)}
+		if (isDue || staysAside) && l.StepDown(wish) {
 			return
 		}
 	}

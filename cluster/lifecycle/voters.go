@@ -24,7 +24,9 @@ func (l *Supervisor) quorumView() (control.QuorumView, quorum.Status, bool) {
 	view := control.QuorumView{Target: l.settings.In(l.opts.Settings, l.opts.Quorum.Image()).Controller.Voters, Self: l.opts.Self, LastIndex: status.LastIndex, Unresponsive: map[wire.UUID]bool{}}
 	view.Conditions = control.AllConditions(image)
 	view.Successors = control.Takeovers(image)
+	view.MatchIndex = map[wire.UUID]wire.Index{}
 	for _, m := range status.Members {
+		view.MatchIndex[m.ID] = l.opts.Quorum.MatchIndex(m.ID)
 		view.Members = append(view.Members, control.QuorumMember{Directory: m.ID, Address: m.Address, Votes: m.Votes})
 		// A member also counts as unresponsive for some time after a handover to it has failed.
 		view.Unresponsive[m.ID] = !l.opts.Quorum.CanTakeOver(m.ID)
@@ -91,13 +93,9 @@ func (l *Supervisor) handOver(step *control.QuorumStep) error {
 // controller unregisters the broker. If the handover fails, this controller has to unregister
 // itself.
 func (l *Supervisor) PrepareUnregister(id wire.BrokerID) {
-	view, _, leads := l.quorumView()
 	b := l.opts.Quorum.Image().Broker(id)
-	if !leads || b == nil || b.Directory != l.opts.Self || control.CheckUnregister(view, id) != nil {
-		return
-	}
-	if step := control.PlanHandOver(view); step != nil {
-		_ = l.handOver(step) // handOver logs a failure
+	if b != nil && b.Directory == l.opts.Self && l.CheckUnregister(id) == nil {
+		l.StepDown(control.StepDown{Why: "an operator is about to remove the leader"})
 	}
 }
 

@@ -22,53 +22,52 @@ const watchedByController = condition.Slow | condition.Unreachable | condition.D
 func (q *quorumState) handOverIfUnsuited() *QuorumStep {
 	id := q.node[q.Self].Broker
 	own := q.Conditions[id].Against(condition.Controller) &^ watchedByController
-	if s := q.successor(); s != nil && q.priority(*s) > own.Priority(condition.Controller) {
-		return &QuorumStep{HandOver, s.Directory, s.Address, fmt.Sprintf("broker %d, which leads the quorum, has the condition %s", id, own)}
-	}
-	return nil
-}
-
-// successor returns the voter that should lead next, or nil if there is none. It must be live and
-// not in Unresponsive. Voters with the highest priority are preferred, and then the voter with the
-// longest log, by its last report. Before the handover, this voter gets the rest of the log.
-func (q *quorumState) successor() *QuorumMember {
-	fit := slices.DeleteFunc(slices.Clone(q.voters), func(s QuorumMember) bool { return s.Directory == q.Self || q.Unresponsive[s.Directory] || !q.alive(s) })
-	if len(fit) == 0 {
+	if own == 0 {
 		return nil
 	}
-	best := slices.MinFunc(fit, func(a, b QuorumMember) int {
-		if c := cmp.Compare(q.priority(b), q.priority(a)); c != 0 {
-			return c
-		}
-		if c := cmp.Compare(q.node[b.Directory].LastIndex, q.node[a.Directory].LastIndex); c != 0 {
-			return c
-		}
-		return cmp.Compare(q.brokerOf(a), q.brokerOf(b))
-	})
-	return &best
+	isBetter := func(s QuorumMember) bool { return q.priority(s) > own.Priority(condition.Controller) }
+	return q.stepDown(filter(q.voters, isBetter), fmt.Sprintf("broker %d, which leads the quorum, has the condition %s", id, own))
 }
 
-// PlanHandOver returns the step that hands over the leadership before an operator stops or removes
-// the leader; nil if no voter can take over.
-func PlanHandOver(v QuorumView) *QuorumStep {
-	q := newQuorumState(v)
-	if s := q.successor(); s != nil {
-		return &QuorumStep{HandOver, s.Directory, s.Address, "an operator is about to stop or remove the leader"}
+// stepDown transfers the leadership to one of some voters, which must be live and responsive. It
+// prefers the highest priority, and then the longest log. It returns nil if none can take over.
+func (q *quorumState) stepDown(voters []QuorumMember, why string) *QuorumStep {
+	able := filter(voters, func(s QuorumMember) bool { return s.Directory != q.Self && !q.Unresponsive[s.Directory] && q.alive(s) })
+	if len(able) == 0 {
+		return nil
 	}
-	return nil
+	logEnd := func(s QuorumMember) wire.Index { return max(q.node[s.Directory].LastIndex, q.MatchIndex[s.Directory]) }
+	best := slices.MaxFunc(able, func(a, b QuorumMember) int {
+		return cmp.Or(
+			cmp.Compare(q.priority(a), q.priority(b)),
+			cmp.Compare(logEnd(a), logEnd(b)),
+			cmp.Compare(q.brokerOf(b), q.brokerOf(a)),
+		)
+	})
+	return &QuorumStep{HandOver, best.Directory, best.Address, why}
 }
 
-// PlanResignation returns the step with which a leader that is slow or stuck hands over to one of the
-// sound brokers. It returns nil unless these have a majority of the votes: an election that needs
-// the vote of a sick node may not end.
-func PlanResignation(v QuorumView, sound []wire.BrokerID, why string) *QuorumStep {
+// StepDown is a controller's wish to give up its role.
+type StepDown struct {
+	Why string
+	// IsDegraded says that the controller is slow or stuck. It then steps down only to one of Healthy,
+	// and only if these have a majority of the votes: an election that needs a degraded voter may not end.
+	IsDegraded bool
+	Healthy    []wire.BrokerID
+}
+
+// PlanStepDown returns the step that transfers the leadership, or nil if no voter can take over.
+func PlanStepDown(v QuorumView, wish StepDown) *QuorumStep {
 	q := newQuorumState(v)
-	count := len(q.voters)
-	q.voters = slices.DeleteFunc(q.voters, func(s QuorumMember) bool {
-		return s.Directory == q.Self || q.Conditions[q.brokerOf(s)].Has(condition.Unreachable) || !slices.Contains(sound, q.brokerOf(s))
-	})
-	if s := q.successor(); s != nil && len(q.voters) > count/2 {
-		return &QuorumStep{HandOver, s.Directory, s.Address, why}
+	if !wish.IsDegraded {
+		return q.stepDown(q.voters, wish.Why)
 	}
-	return nil
+	healthy := filter(q.voters, func(s QuorumMember) bool {
+		id := q.brokerOf(s)
+		return s.Directory != q.Self && slices.Contains(wish.Healthy, id) && !q.Conditions[id].Has(condition.Unreachable)
+	})
+	if len(healthy) <= len(q.voters)/2 {
+		return nil
+	}
+	return q.stepDown(healthy, wish.Why)
 }

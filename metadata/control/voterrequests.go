@@ -105,11 +105,11 @@ func PlanRemoveVoter(m *metadata.Image, v QuorumView, cluster *string, key Voter
 			key.Broker, q.liveVoters(), len(q.voters), plural.Pick(q.liveVoters(), "is", "are"))
 	}
 	if s.Directory == q.Self {
-		next := q.successor()
-		if next == nil {
+		step := q.stepDown(q.voters, fmt.Sprintf("an operator takes the vote of broker %d, which leads the quorum", key.Broker))
+		if step == nil {
 			return nil, refuse(wire.ErrInvalidRequest, "Broker %d leads the metadata quorum, and no other voter responds, so none can take over. Try again when another voter responds.", key.Broker)
 		}
-		return &QuorumStep{HandOver, next.Directory, next.Address, fmt.Sprintf("an operator takes the vote of broker %d, which leads the quorum", key.Broker)}, nil
+		return step, nil
 	}
 	return &QuorumStep{RemoveMember, s.Directory, s.Address, "an operator asked for it"}, nil
 }

@@ -37,6 +37,7 @@ type QuorumView struct {
 	Members      []QuorumMember
 	Nodes        []QuorumNode                    // every registered broker
 	Conditions   map[wire.BrokerID]condition.Set // see [AllConditions]
+	MatchIndex   map[wire.UUID]wire.Index        // how much of the log a member has confirmed, which may be newer than its report
 	Successors   map[wire.BrokerID]wire.BrokerID // see [Takeovers]
 	Unresponsive map[wire.UUID]bool              // directories of members that cannot take over the leadership now, since they do not respond
 }

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -441,5 +442,27 @@ func TestACordonedBrokerGetsNoVote(t *testing.T) {
 	view.Nodes[2].AliveFor, view.Nodes[2].DeadFor = 0, time.Hour
 	if step := NextQuorumStep(view); step != nil && (step.Kind == PromoteVoter || step.Kind == DemoteVoter) {
 		t.Errorf("got step %s while broker 3 is dead and broker 4 cordoned; want no change of votes", stepText(step))
+	}
+}
+
+func TestToWhomAControllerStepsDown(t *testing.T) {
+	for name, c := range map[string]struct {
+		conditions
+		wish StepDown
+		want byte // 0: to nobody
+	}{
+		"the longest log":     {nil, StepDown{}, 3},
+		"not a slow voter":    {conditions{3: condition.Slow}, StepDown{}, 2},
+		"a healthy majority":  {nil, StepDown{IsDegraded: true, Healthy: ids(2, 3)}, 3},
+		"no healthy majority": {nil, StepDown{IsDegraded: true, Healthy: ids(1, 2)}, 0},
+	} {
+		view := QuorumView{Self: wire.UUID{1}, Conditions: c.conditions, MatchIndex: map[wire.UUID]wire.Index{{3}: 9}}
+		for i := byte(1); i <= 3; i++ {
+			view.Nodes = append(view.Nodes, QuorumNode{Broker: wire.BrokerID(i), Directory: wire.UUID{i}, AliveFor: time.Hour})
+			view.Members = append(view.Members, QuorumMember{Directory: wire.UUID{i}, Votes: true})
+		}
+		if step := cmp.Or(PlanStepDown(view, c.wish), &QuorumStep{}); step.Directory[0] != c.want {
+			t.Errorf("%s: got broker %d, want %d", name, step.Directory[0], c.want)
+		}
 	}
 }

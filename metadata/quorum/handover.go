@@ -44,6 +44,11 @@ func (q *Quorum) CanTakeOver(id wire.UUID) bool {
 	return time.Since(f.lastAnsweredRequest) <= q.opts.ElectionTimeout && (f.lastFailedHandover.IsZero() || time.Since(f.lastFailedHandover) > handoverRetryDelay)
 }
 
+// MatchIndex returns the index up to which a member has confirmed the log of this node.
+func (q *Quorum) MatchIndex(id wire.UUID) wire.Index {
+	return wire.Index(q.trans.followers.get(raft.ServerID(id.String())).matchIndex)
+}
+
 // Transfer hands the leadership to any other voter that can take over. It tries the voter with the
 // longest log first. Like [Quorum.TransferTo], it returns nil only after this node has lost the
 // leadership.
@@ -52,9 +57,8 @@ func (q *Quorum) Transfer() error {
 	if err != nil {
 		return err
 	}
-	matchIndex := func(m Member) uint64 { return q.trans.followers.get(raft.ServerID(m.ID.String())).matchIndex }
 	members = slices.DeleteFunc(members, func(m Member) bool { return !m.Votes || m.ID == q.opts.ID || !q.CanTakeOver(m.ID) })
-	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(matchIndex(b), matchIndex(a)) })
+	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(q.MatchIndex(b.ID), q.MatchIndex(a.ID)) })
 	err = errors.New("hand over the leadership of the metadata quorum: no other voter can take over now")
 	for _, m := range members {
 		if err = q.TransferTo(m); err == nil || errors.Is(err, ErrNotLeader) {
