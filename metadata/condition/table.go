@@ -41,12 +41,12 @@ var Table = [...]Row{
 	}},
 	// Its own calls arrive, so it can follow.
 	{Unreachable, "unreachable", "Its heartbeats arrive, but calls to its internal address fail.", verdicts{
-		Leader: LastResort, Controller: Yes, Voter: No,
+		Leader: LastResort, Controller: LastResort, Voter: No,
 		NewReplicas: Yes, InSync: Yes, FollowerFetch: Yes,
 		Balancer: No, Readiness: No, Health: No,
 	}},
 	{ShuttingDown, "shutting-down", "It has begun a graceful shutdown.", verdicts{
-		Leader: LastResort, Controller: Yes, Voter: No,
+		Leader: LastResort, Controller: LastResort, Voter: No,
 		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: Yes,
 		Balancer: No, Readiness: No, Health: No,
 	}},

@@ -451,10 +451,12 @@ func TestToWhomAControllerStepsDown(t *testing.T) {
 		wish StepDown
 		want byte // 0: to nobody
 	}{
-		"the longest log":     {nil, StepDown{}, 3},
-		"not a slow voter":    {conditions{3: condition.Slow}, StepDown{}, 2},
-		"a healthy majority":  {nil, StepDown{IsDegraded: true, Healthy: ids(2, 3)}, 3},
-		"no healthy majority": {nil, StepDown{IsDegraded: true, Healthy: ids(1, 2)}, 0},
+		"the longest log":        {nil, StepDown{}, 3},
+		"not a slow voter":       {conditions{3: condition.Slow}, StepDown{}, 2},
+		"not one that stops":     {conditions{3: condition.ShuttingDown}, StepDown{}, 2},
+		"not an unreachable one": {conditions{3: condition.Unreachable}, StepDown{}, 2},
+		"a healthy majority":     {nil, StepDown{IsDegraded: true, Healthy: ids(2, 3)}, 3},
+		"no healthy majority":    {nil, StepDown{IsDegraded: true, Healthy: ids(1, 2)}, 0},
 	} {
 		view := QuorumView{Self: wire.UUID{1}, Conditions: c.conditions, MatchIndex: map[wire.UUID]wire.Index{{3}: 9}}
 		for i := byte(1); i <= 3; i++ {
