@@ -20,5 +20,5 @@ func (a *Assignment) WaitsForRoom(leader wire.BrokerID) bool {
 			roomy++
 		}
 	}
-	return roomy < max(leastWithoutSlow, a.MinInSync)
+	return roomy < max(1, a.MinInSync)
 }

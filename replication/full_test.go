@@ -14,8 +14,9 @@ func TestWhenALeaderWaitsForRoom(t *testing.T) {
 	}{
 		"two remain":                 {Assignment{InSync: ids{1, 2, 3}, Full: ids{3}}, false},
 		"three are needed":           {Assignment{InSync: ids{1, 2, 3}, Full: ids{3}, MinInSync: 3}, true},
-		"one would remain":           {Assignment{InSync: ids{1, 2}, Full: ids{2}, MinInSync: 1}, true},
-		"the full one has dropped":   {Assignment{InSync: ids{1}, Full: ids{2}, MinInSync: 1}, true},
+		"one would remain":           {Assignment{InSync: ids{1, 2}, Full: ids{2}, MinInSync: 1}, false},
+		"the full one has dropped":   {Assignment{InSync: ids{1}, Full: ids{2}, MinInSync: 1}, false},
+		"both are full":              {Assignment{InSync: ids{1, 2}, Full: ids{1, 2}, MinInSync: 1}, true},
 		"a move to a full disk":      {Assignment{InSync: ids{1}, Full: ids{2}, Adding: ids{2}}, false},
 		"another disk of the leader": {Assignment{InSync: ids{1}, Full: ids{1}}, false},
 	} {

@@ -29,6 +29,9 @@ func (l *Leader) spares(now time.Duration, id wire.BrokerID) bool {
 			sound++
 		}
 	}
+	if slices.Contains(l.assigned.Full, id) { // it would stop all writes, which a dead one does not
+		return sound >= max(1, l.assigned.MinInSync)
+	}
 	return sound >= max(leastWithoutSlow, l.assigned.MinInSync)
 }
 
