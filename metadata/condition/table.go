@@ -31,12 +31,12 @@ var Table = [...]Row{
 	// An election writes to the disks of all voters, so a controller without free space stays.
 	{DiskFull, "disk-full", "It has only its [reserve](full-disks.md) left, and takes no records of producers.", verdicts{
 		Leader: LastResort, Controller: Yes, Voter: Yes,
-		NewReplicas: Yes, InSync: LastResort, FollowerFetch: Yes,
+		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: Yes,
 		Balancer: No, Readiness: LastResort, Health: No,
 	}},
 	{DiskExhausted, "disk-exhausted", "It has used up its reserve, and takes no records of internal topics either.", verdicts{
 		Leader: LastResort, Controller: Yes, Voter: Yes,
-		NewReplicas: Yes, InSync: LastResort, FollowerFetch: Yes,
+		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: Yes,
 		Balancer: No, Readiness: LastResort, Health: No,
 	}},
 	// Its own calls arrive, so it can follow.

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 func TestWhatFollowsFromFullDisks(t *testing.T) {
@@ -28,6 +30,18 @@ func TestWhatFollowsFromFullDisks(t *testing.T) {
 		}
 		if again := NoteFullDisks(m, step.vitals); len(again) > 0 {
 			t.Fatalf("the same vitals give %v, want no change", again)
+		}
+	}
+}
+
+func TestFullBrokersGetNewPartitionsLast(t *testing.T) {
+	m := newStateWithTopic(t, 4, partitionWithISR(1, 2, 3)).image()
+	m = withConditions(withConditions(m, 1, condition.Fenced), 2, condition.DiskFull)
+	for _, want := range [][]wire.BrokerID{ids(3, 4), ids(2, 3, 4), ids(1, 2, 3, 4)} {
+		for _, got := range placeReplicas(m, brokersFor(m, condition.NewReplicas, condition.LastResort), 0, nil, 8, len(want)) {
+			if !sameMembers(got, want) || got[0] < 3 {
+				t.Errorf("got the replicas %v, want %v with a healthy broker first", got, want)
+			}
 		}
 	}
 }

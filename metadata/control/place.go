@@ -1,9 +1,12 @@
 package control
 
 import (
+	"maps"
+	"math"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -26,18 +29,23 @@ import (
 //   - At the end, followers move from brokers with the most replicas to those with the fewest, as
 //     far as the racks allow it.
 //
-// Brokers that are down get replicas only if there are fewer live brokers than replicas. They come
-// last in the lists of replicas.
-func placeReplicas(brokers []*metadata.BrokerInfo, seed uint64, existing [][]wire.BrokerID, count, replicas int) [][]wire.BrokerID {
-	if live := filter(brokers, (*metadata.BrokerInfo).Live); len(live) >= replicas {
-		brokers = live
+// Brokers that are a last resort, such as those that are down, get replicas only if there are fewer
+// better brokers than replicas. They come last in the lists of replicas.
+func placeReplicas(m *metadata.Image, brokers []*metadata.BrokerInfo, seed uint64, existing [][]wire.BrokerID, count, replicas int) [][]wire.BrokerID {
+	priority := map[wire.BrokerID]int{}
+	for _, b := range brokers {
+		priority[b.Broker] = ConditionsOf(m, b).Priority(condition.NewReplicas)
 	}
+	ascending := slices.Sorted(maps.Values(priority))
+	highest, lowestNeeded := ascending[len(brokers)-1], ascending[len(brokers)-replicas]
+	brokers = filter(brokers, func(b *metadata.BrokerInfo) bool { return priority[b.Broker] >= lowestNeeded })
 	p := placement{order: interleaveRacks(brokers), indexByID: map[wire.BrokerID]int{}}
 	n := len(p.order)
 	p.leaderCount, p.replicaCount, p.rack = make([]int, n), make([]int, n), make([]int, n)
 	racks := map[string]int{}
 	for i, b := range p.order {
 		p.indexByID[b.Broker] = i
+		p.priority = append(p.priority, priority[b.Broker])
 		if _, ok := racks[rackOf(b)]; !ok {
 			racks[rackOf(b)] = len(racks)
 		}
@@ -55,12 +63,13 @@ func placeReplicas(brokers []*metadata.BrokerInfo, seed uint64, existing [][]wir
 		}
 	}
 	chosen := make([][]int, count) // for each new partition the indexes of its brokers in p.order, the leader first
+	mayLead := func(i int) bool { return p.priority[i] == highest }
 	// All leaders are chosen first, so that p.replicaCount includes them when the followers are
 	// chosen.
 	for i := range chosen {
 		from := int((seed + uint64(len(existing)+i)) % uint64(n))
-		fewest := p.leaderCount[p.leastLoaded(from, p.leaderCount, p.live)]
-		leader := p.leastLoaded(from, p.replicaCount, func(i int) bool { return p.live(i) && p.leaderCount[i] == fewest })
+		fewest := p.leaderCount[p.leastLoaded(from, p.leaderCount, mayLead)]
+		leader := p.leastLoaded(from, p.replicaCount, func(i int) bool { return mayLead(i) && p.leaderCount[i] == fewest })
 		p.leaderCount[leader]++
 		p.replicaCount[leader]++
 		chosen[i] = []int{leader}
@@ -73,9 +82,8 @@ func placeReplicas(brokers []*metadata.BrokerInfo, seed uint64, existing [][]wir
 			chosen[i] = append(chosen[i], next)
 		}
 	}
-	// Brokers that are down are in the list only if there are fewer live ones than replicas. Then
-	// each live broker has all partitions, and there is nothing to even out.
-	if !slices.ContainsFunc(brokers, func(b *metadata.BrokerInfo) bool { return !b.Live() }) {
+	// If the priorities differ, each of the better brokers has all partitions, and must keep them.
+	if lowestNeeded == highest {
 		p.evenOut(chosen)
 	}
 	out := make([][]wire.BrokerID, count)
@@ -93,11 +101,10 @@ type placement struct {
 	order                     []*metadata.BrokerInfo
 	indexByID                 map[wire.BrokerID]int // the index of each broker
 	rack                      []int                 // the rack of each broker, as a number below rackCount
+	priority                  []int                 // of each broker, for new replicas
 	rackCount                 int
 	leaderCount, replicaCount []int // how many partitions each broker leads, and how many replicas it has
 }
-
-func (p *placement) live(i int) bool { return p.order[i].Live() }
 
 // leastLoaded returns the allowed broker with the lowest load; -1 if no broker is allowed. The
 // search begins at the broker whose index is the parameter from. If several brokers have the lowest
@@ -113,17 +120,20 @@ func (p *placement) leastLoaded(from int, load []int, allowed func(int) bool) in
 	return best
 }
 
-// chooseFollower returns the broker for the next replica of a partition. A broker that is down is
-// chosen only if all live brokers have the partition. The broker is on the rack with the fewest
+// chooseFollower returns the broker for the next replica of a partition. A last resort is
+// chosen only if all better brokers have the partition. The broker is on the rack with the fewest
 // replicas of the partition. The search begins with the first broker after the leader, or as many
 // brokers further on as the parameter shift says.
 func (p *placement) chooseFollower(chosen []int, shift int) int {
 	on := p.replicasPerRack(chosen, -1)
 	from := chosen[0] + 1 + shift
-	free := func(i int) bool { return p.live(i) && !slices.Contains(chosen, i) }
-	if p.leastLoaded(from, p.replicaCount, free) < 0 { // all live brokers have the partition
-		free = func(i int) bool { return !slices.Contains(chosen, i) }
+	highest := math.MinInt
+	for i, priority := range p.priority {
+		if !slices.Contains(chosen, i) {
+			highest = max(highest, priority)
+		}
 	}
+	free := func(i int) bool { return p.priority[i] == highest && !slices.Contains(chosen, i) }
 	if i := p.leastLoaded(from, p.replicaCount, func(i int) bool { return free(i) && on[p.rack[i]] == 0 }); i >= 0 {
 		return i
 	}

@@ -42,10 +42,10 @@ func TestPlacedReplicasAreSpread(t *testing.T) {
 		replicas := rapid.IntRange(1, min(5, n)).Draw(t, "replicas")
 		count := rapid.IntRange(1, 200).Draw(t, "partitions")
 		seed := rapid.Uint64().Draw(t, "seed")
-		placed := placeReplicas(brokers, seed, nil, count, replicas)
+		placed := placeReplicas(metadata.NewState().Image(), brokers, seed, nil, count, replicas)
 		addedCount := rapid.IntRange(0, 60).Draw(t, "more")
 		if addedCount > 0 {
-			added := placeReplicas(brokers, rapid.Uint64().Draw(t, "another seed"), placed, addedCount, replicas)
+			added := placeReplicas(metadata.NewState().Image(), brokers, rapid.Uint64().Draw(t, "another seed"), placed, addedCount, replicas)
 			placed, count = append(placed, added...), count+addedCount
 		}
 		leaderCount, replicaCount := map[wire.BrokerID]int{}, map[wire.BrokerID]int{}

@@ -109,7 +109,7 @@ func PlaceRestored(m *metadata.Image, portable []metadata.Record) (out []metadat
 				topic.TargetReplicas = max(topic.TargetReplicas, int16(wanted))
 			}
 			out = append(out, &topic)
-			for k, replicas := range placeReplicas(brokers, uint64(i), nil, len(partitions[r.ID]), min(wanted, len(brokers))) {
+			for k, replicas := range placeReplicas(m, brokers, uint64(i), nil, len(partitions[r.ID]), min(wanted, len(brokers))) {
 				out = append(out, &metadata.PartitionRecord{
 					Topic: r.ID, Partition: wire.Partition(k), Replicas: replicas, Leader: wire.NoBroker, LeaderEpoch: partitions[r.ID][k].LeaderEpoch + lostEpochsPerRange,
 				})

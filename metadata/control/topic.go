@@ -280,7 +280,7 @@ func assignmentOf(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metada
 		refusal.Message = fmt.Sprintf("Unable to replicate the partition %d time(s): %s", replicas, refusal.Message)
 		return nil, refusal
 	}
-	return placeReplicas(brokers, t.Seed, nil, partitions, replicas), nil
+	return placeReplicas(m, brokers, t.Seed, nil, partitions, replicas), nil
 }
 
 // checkBrokerCount refuses a number of replicas that is higher than the number of brokers. The
@@ -422,7 +422,7 @@ func CreatePartitions(m *metadata.Image, d TopicRules, q NewPartitions) ([]metad
 		for i := range existing {
 			existing[i] = t.Partitions[i].Replicas
 		}
-		assignment = placeReplicas(brokers, q.Seed, existing, more, replicas)
+		assignment = placeReplicas(m, brokers, q.Seed, existing, more, replicas)
 	} else {
 		if len(assignment) != more {
 			return nil, refuse(wire.ErrInvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", more, len(assignment))
