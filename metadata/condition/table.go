@@ -32,12 +32,12 @@ var Table = [...]Row{
 	{DiskFull, "disk-full", "It has only its [reserve](full-disks.md) left, and takes no records of producers.", verdicts{
 		Leader: LastResort, Controller: Yes, Voter: Yes,
 		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: Yes,
-		Balancer: No, Readiness: LastResort, Health: No,
+		Balancer: LastResort, Readiness: LastResort, Health: No,
 	}},
 	{DiskExhausted, "disk-exhausted", "It has used up its reserve, and takes no records of internal topics either.", verdicts{
 		Leader: LastResort, Controller: Yes, Voter: Yes,
 		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: Yes,
-		Balancer: No, Readiness: LastResort, Health: No,
+		Balancer: LastResort, Readiness: LastResort, Health: No,
 	}},
 	// Its own calls arrive, so it can follow.
 	{Unreachable, "unreachable", "Its heartbeats arrive, but calls to its internal address fail.", verdicts{

@@ -30,7 +30,7 @@ var roles = [roleCount]struct{ name, meaning string }{
 	NewReplicas:   {"replicas", "It gets new replicas. As a last resort, it gets only those of new partitions for which there are too few better brokers."},
 	InSync:        {"ISR", "It stays in the in-sync replicas. As a last resort, it stays where the partition needs it."},
 	FollowerFetch: {"fetch", "As an in-sync follower, it serves the consumers in its rack."},
-	Balancer:      {"balancer", "The [balancer](balancing.md) moves replicas in the cluster."},
+	Balancer:      {"balancer", "The [balancer](balancing.md) moves replicas in the cluster. As a last resort, it moves them only off disks that are too full."},
 	Readiness:     {"ready", "Its readiness probe passes after a start. As a last resort, it passes without the broker in the ISRs."},
 	Health:        {"healthy", "`kraftgo cluster health` passes. As a last resort, it passes with a notice."},
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -110,9 +111,14 @@ func (l *loads) forPlan(m *metadata.Image) (brokers []BrokerInPlan, partitions [
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		disk, isReported := l.disks[b.Broker]
 		disk.Arriving, disk.Freeing = arriving[b.Broker], disk.Freeing+leaving[b.Broker]
+		verdict := ConditionsOf(m, b).For(condition.NewReplicas)
+		if verdict == condition.LastResort {
+			// It gives replicas away, and gets none: a lack of inodes or a quota does not show in Free.
+			disk.Arriving = disk.Total
+		}
 		note := sparing(m, b.Broker)
 		brokers = append(brokers, BrokerInPlan{
-			Broker: b.Broker, Rack: rackOf(b), Usable: isReported && b.Live() && !Cordoned(m, b) && note != emptied, IsDemoted: note == demoted, Disk: disk,
+			Broker: b.Broker, Rack: rackOf(b), Usable: isReported && b.Live() && verdict != condition.No && note != emptied, IsDemoted: note == demoted, Disk: disk,
 		})
 		return true
 	})

@@ -62,6 +62,7 @@ type Balancer struct {
 	brokers     string    // their ids and epochs at the last look
 	steadySince time.Time // since when no broker has changed, and no operator has moved anything
 	obstacle    string    // why nothing may move now
+	restriction string    // why only moves that free a disk may begin
 	silent      string    // why the last survey is not complete
 	observed    wire.Index
 	running     []wire.TopicIDPartition // the balancer's moves that are under way
@@ -92,12 +93,16 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 	var brokers []byte
 	before := b.running
 	b.observed, b.obstacle, b.running = m.Index(), "", nil
+	b.restriction = ""
 	isUnsteady := false
 	m.Brokers(func(x *metadata.BrokerInfo) bool {
 		set := ConditionsOf(m, x)
 		brokers = fmt.Append(brokers, x.Broker, x.Epoch, set, sparing(m, x.Broker), ";")
-		if set.For(condition.Balancer) == condition.No { // its load is not what it will be
+		switch set.For(condition.Balancer) {
+		case condition.No: // its load is not what it will be
 			b.obstacle, isUnsteady = describeDegraded(x.Broker, set), true
+		case condition.LastResort:
+			b.restriction = describeDegraded(x.Broker, set)
 		}
 		return true
 	})
@@ -110,7 +115,8 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 			case p.Reassigning() && !isUnsteady:
 				b.obstacle, isUnsteady = fmt.Sprintf("another reassignment of %s:%d is under way", t.Name, i), true
 			}
-			if b.obstacle == "" && len(p.ISR) < len(p.Replicas) && len(without(p.Replicas, union(p.ISR, p.Adding))) > 0 {
+			// A full replica cannot catch up before others have moved off its disk.
+			if b.obstacle == "" && len(p.ISR) < len(p.Replicas) && len(without(p.Replicas, slices.Concat(p.ISR, p.Adding, FullReplicas(m, t.Name, p)))) > 0 {
 				b.obstacle = fmt.Sprintf("a replica of %s:%d is behind", t.Name, i)
 			}
 		}
@@ -160,7 +166,8 @@ func (b *Balancer) Plan(now time.Time, m *metadata.Image, s BalancerSettings, re
 		b.countArrival(m.TopicByID(id.Topic).Partitions[id.Partition].Adding, b.loads.of(id.Topic, id.Partition).bytes)
 	}
 	brokers, partitions := b.loads.forPlan(m)
-	if room := PlanMoves(brokers, partitions, MoveGoals{Room: true, Limits: s.BalanceLimits}); len(room.Moves) > 0 {
+	room := PlanMoves(brokers, partitions, MoveGoals{Room: true, Limits: s.BalanceLimits})
+	if len(room.Moves) > 0 {
 		if b.queue, b.pending.Problems = room.Moves, room.Problems; b.reason == diskReason {
 			return ""
 		}
@@ -169,6 +176,10 @@ func (b *Balancer) Plan(now time.Time, m *metadata.Image, s BalancerSettings, re
 	}
 	if len(b.running) > 0 && now.Sub(b.progressAt) >= stallLimit {
 		b.isStalled, b.queue = true, nil
+	}
+	if b.restriction != "" {
+		b.pending = BalancerStatus{Problems: room.Problems}
+		return ""
 	}
 	if len(b.queue) > 0 || len(b.running) > 0 && !b.isStalled {
 		return ""
@@ -346,6 +357,8 @@ func (b *Balancer) Status(m *metadata.Image, s BalancerSettings) BalancerStatus 
 			cmp.Or(b.reason, "it has planned so"), m.TopicByID(b.running[0].Topic).Name, b.running[0].Partition)
 	case out.Moves > 0:
 		out.State, out.Reason = BalancerMoving, cmp.Or(b.reason, "an earlier controller has begun it")
+	case b.restriction != "":
+		out.Reason = b.restriction
 	case b.surveyedAt.IsZero():
 		out.Reason = "the brokers have not reported their replicas yet"
 	case b.pending.Moves > 0:
