@@ -148,7 +148,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	n.connections.client = client
 	n.connections.server = calls.NewServer(calls.ServerOptions{
 		Client: client, Metadata: n.metadata, Controller: supervisor, ProducerIDs: controller.AllocateProducerIDs, Broker: n.calledBroker, Partitions: n.partitions.opened, Secrets: n.connections.secrets.State,
-		StartSettings: controller.NoteStartSettings, Meter: n.meter, Fullness: n.partitions.rooms.Fullness,
+		StartSettings: controller.NoteStartSettings, Meter: n.meter, Fullness: n.partitions.rooms.Fullness, FullDirectories: n.partitions.rooms.FullDirectories,
 
 		MaxVoters: n.settings.atStart.Controller.Voters,
 		Mirror:    n.serveMirrorCall,

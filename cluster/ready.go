@@ -159,7 +159,7 @@ func checkReplicasExcept(m *metadata.Image, excused wire.BrokerID) error {
 			switch p := &t.Partitions[i]; {
 			case p.Leader == wire.NoBroker:
 				leaderless++
-			case onlyWaitsForRoom(m, t.Name, p):
+			case len(p.ISR) == len(p.Replicas), onlyWaitsForRoom(m, t, wire.Partition(i)):
 			case slices.ContainsFunc(p.Replicas, func(b wire.BrokerID) bool {
 				return b != excused && !slices.Contains(p.ISR, b) && !slices.Contains(p.Adding, b)
 			}):

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
@@ -33,7 +34,7 @@ func (r *readiness) checkAside() error {
 		return err
 	}
 	slow := slowBrokersOf(c.image)
-	isFull := len(slow) == 0 && control.IsAside(c.image, r.self, control.DiskFull)
+	isFull := len(slow) == 0 && control.ConditionsOf(c.image, c.image.Broker(r.self)).Has(condition.OutOfSpace|condition.DirectoryFull)
 	if !isFull && !slices.Equal(slow, []wire.BrokerID{r.self}) {
 		return fmt.Errorf("broker %d is not the one broker that is set aside", r.self)
 	}
@@ -57,8 +58,8 @@ func (r *readiness) checkAside() error {
 
 // onlyWaitsForRoom reports whether a partition stays as it is if one more broker stops: it can be read,
 // and takes no records. Its full replicas cannot catch up, and a restart may bring the remedy.
-func onlyWaitsForRoom(m *metadata.Image, topic string, p *metadata.PartitionInfo) bool {
-	full := control.FullReplicas(m, topic, p)
+func onlyWaitsForRoom(m *metadata.Image, t *metadata.Topic, i wire.Partition) bool {
+	p, full := &t.Partitions[i], control.FullReplicas(m, t, i)
 	isFull := func(id wire.BrokerID) bool { return slices.Contains(full, id) }
 	isBehind := func(id wire.BrokerID) bool { return !isFull(id) && !slices.Contains(p.ISR, id) }
 	return len(p.ISR) == 2 && slices.ContainsFunc(p.ISR, isFull) && !slices.ContainsFunc(p.Replicas, isBehind)

@@ -210,6 +210,10 @@ const LevelOfThoroughValidation int16 = 5
 // LevelOfStreamsGroups is the level from which there are streams groups (KIP-1071), and settings for them.
 const LevelOfStreamsGroups int16 = 4
 
+// LevelOfFullDirectories is the lowest level at which brokers report which of their replicas are in
+// full log directories, and at which every leader knows the notes about that.
+const LevelOfFullDirectories int16 = 6
+
 // LevelOfLineage is the lowest level at which the metadata has its lineage, and log directories
 // store a [Position] in it.
 const LevelOfLineage int16 = 6
@@ -278,6 +282,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Resource.Type == ResourceBrokerNotes && c.Name == "settings" {
 		return LevelOfKeptSettings
+	}
+	if c.Resource.Type == ResourceBrokerNotes && strings.HasPrefix(c.Name, "full.") {
+		return LevelOfFullDirectories
 	}
 	if c.Name == "client.metrics.enable" {
 		return LevelOfClientMetrics

@@ -154,10 +154,7 @@ func (p *Placement) addAssigned(list []replica.Assignment, image *metadata.Image
 	if !slices.Contains(info.Replicas, self) {
 		return list
 	}
-	slow, full := control.SlowReplicas(image, info), control.FullReplicas(image, t.Name, info)
-	if len(full) > 0 {
-		slow = full // a slow replica takes records, so it is better than a full one
-	}
+	slow, full := control.SpareReplicas(image, t, i), control.FullReplicas(image, t, i)
 	return append(list, replica.Assignment{
 		Replica: disk.Replica{TopicID: t.ID, Topic: t.Name, Partition: i}, Leader: info.Leader,
 		Assignment: replication.Assignment{
@@ -265,7 +262,7 @@ func (c *changes) add(r metadata.Record) {
 		case metadata.ResourceBroker, metadata.ResourceCluster:
 			c.settingsChanged = true
 		case metadata.ResourceBrokerNotes:
-			c.slowChanged = c.slowChanged || r.Name == string(control.FarSlower) || r.Name == string(control.DiskFull)
+			c.slowChanged = c.slowChanged || control.ChangesReplicaConditions(r.Name)
 		}
 	}
 }
@@ -313,19 +310,22 @@ func (p *Placement) withNewRules(image *metadata.Image, topics []string) (list [
 		if t == nil || before == nil {
 			continue
 		}
-		for i := range min(len(t.Partitions), len(before.Partitions)) {
+		for i := range wire.Partition(min(len(t.Partitions), len(before.Partitions))) {
 			now, then := &t.Partitions[i], &before.Partitions[i]
+			if !slices.Contains(now.Replicas, p.opts.Broker) {
+				continue
+			}
 			// Followers need to know of full disks too.
-			if !slices.Equal(control.FullReplicas(image, name, now), control.FullReplicas(p.last, name, then)) {
-				list = p.addAssigned(list, image, t, wire.Partition(i))
+			if !slices.Equal(control.FullReplicas(image, t, i), control.FullReplicas(p.last, before, i)) {
+				list = p.addAssigned(list, image, t, i)
 				continue
 			}
 			if now.Leader != p.opts.Broker {
 				continue
 			}
 			isSameMinimum := p.opts.Settings.MinInSync(image, name, now) == p.opts.Settings.MinInSync(p.last, name, then)
-			if !isSameMinimum || !slices.Equal(control.SlowReplicas(image, now), control.SlowReplicas(p.last, then)) {
-				list = p.addAssigned(list, image, t, wire.Partition(i))
+			if !isSameMinimum || !slices.Equal(control.SpareReplicas(image, t, i), control.SpareReplicas(p.last, before, i)) {
+				list = p.addAssigned(list, image, t, i)
 			}
 		}
 	}

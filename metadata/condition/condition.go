@@ -18,8 +18,9 @@ type Set uint16
 
 // The conditions, from the mildest to the worst. Their numbers are not stored or sent.
 const (
-	Cordoned  Set = 1 << iota
-	ClockSkew     // clients do not feel it, since the broker goes by the time of the others
+	Cordoned Set = 1 << iota
+	DirectoryFull
+	ClockSkew // clients do not feel it, since the broker goes by the time of the others
 	Slow
 	DiskFull
 	DiskExhausted

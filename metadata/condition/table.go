@@ -17,6 +17,11 @@ var Table = [...]Row{
 		NewReplicas: No, InSync: Yes, FollowerFetch: Yes,
 		Balancer: Yes, Readiness: Yes, Health: LastResort,
 	}},
+	{DirectoryFull, "directory-full", "Some of its log directories are fuller than the rest. Only their replicas count as disk-full or disk-exhausted.", verdicts{
+		Leader: Yes, Controller: Yes, Voter: Yes,
+		NewReplicas: Yes, InSync: Yes, FollowerFetch: Yes,
+		Balancer: LastResort, Readiness: Yes, Health: No,
+	}},
 	// The controller takes the restore points, and an S3 server refuses requests with a wrong time.
 	{ClockSkew, "clock-skew", "Its [clock](clocks.md) is far from the time that most nodes agree on.", verdicts{
 		Leader: LastResort, Controller: LastResort, Voter: Yes,

@@ -116,7 +116,7 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 				b.obstacle, isUnsteady = fmt.Sprintf("another reassignment of %s:%d is under way", t.Name, i), true
 			}
 			// A full replica cannot catch up before others have moved off its disk.
-			if b.obstacle == "" && len(p.ISR) < len(p.Replicas) && len(without(p.Replicas, slices.Concat(p.ISR, p.Adding, FullReplicas(m, t.Name, p)))) > 0 {
+			if b.obstacle == "" && len(p.ISR) < len(p.Replicas) && len(without(p.Replicas, slices.Concat(p.ISR, p.Adding, FullReplicas(m, t, i)))) > 0 {
 				b.obstacle = fmt.Sprintf("a replica of %s:%d is behind", t.Name, i)
 			}
 		}

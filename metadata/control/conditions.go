@@ -1,8 +1,11 @@
 package control
 
 import (
+	"strings"
+
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/condition"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -30,7 +33,24 @@ func ConditionsOf(m *metadata.Image, b *metadata.BrokerInfo) (set condition.Set)
 	if _, ok := notes[string(FarSlower)]; ok {
 		set |= condition.Slow
 	}
+	if _, ok := notes[notebook.FullDirectory.Key]; ok {
+		set |= condition.DirectoryFull
+	}
 	return set | Fullness(notes[string(DiskFull)]).Condition()
+}
+
+// ReplicaConditions returns the conditions of a broker as a follower of one partition.
+func ReplicaConditions(m *metadata.Image, t *metadata.Topic, i wire.Partition, id wire.BrokerID) condition.Set {
+	set := withDirectory(m, ConditionsOf(m, m.Broker(id)), id, t.ID, i)
+	if InternalTopic(t.Name) {
+		set &^= condition.DiskFull // it may use the reserve
+	}
+	return set
+}
+
+// ChangesReplicaConditions reports whether a note about a broker may change [SpareReplicas] or [FullReplicas].
+func ChangesReplicaConditions(key string) bool {
+	return strings.HasPrefix(key, "aside.") || strings.HasPrefix(key, "full.")
 }
 
 // AllConditions returns the conditions of the registered brokers that have any.

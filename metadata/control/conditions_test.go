@@ -6,6 +6,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -19,6 +20,7 @@ func withConditions(m *metadata.Image, id wire.BrokerID, set condition.Set) *met
 	}
 	causes := map[condition.Set]metadata.Record{
 		condition.Cordoned:      &metadata.ConfigRecord{Resource: ownResource(id), Name: config.CordonedLogDirs, Value: new("*")},
+		condition.DirectoryFull: note(notebook.FullDirectory.Key, "true"),
 		condition.ClockSkew:     note(string(ClockFarOff), "true"),
 		condition.Slow:          note(string(FarSlower), "{}"),
 		condition.DiskFull:      note(string(DiskFull), string(Full)),

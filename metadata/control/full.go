@@ -1,13 +1,17 @@
 package control
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// DiskFull says that a log directory of the broker has only its reserve left.
+// DiskFull says that all log directories of the broker have only their reserve left. Below
+// [metadata.LevelOfFullDirectories], one such directory is enough.
 var DiskFull = AsideReason(notebook.AsideForRoom.Key)
 
 // Fullness is the value of that note.
@@ -31,47 +35,36 @@ func (f Fullness) Condition() condition.Set {
 	return condition.DiskFull
 }
 
-func fullnessOf(m *metadata.Image, id wire.BrokerID) Fullness {
-	return Fullness(m.Config(brokerNotes(id))[string(DiskFull)])
-}
-
 // NoteFullDisks plans the notes that follow from the vitals, and that brokers with full disks give up
 // the leaderships which others can have. A live broker without vitals stays as it is.
 func NoteFullDisks(m *metadata.Image, all AllVitals) (records []metadata.Record) {
-	areFull := map[wire.BrokerID]bool{}
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
-		was := fullnessOf(m, b.Broker)
-		is := was
-		if v, ok := all[b.Broker]; b.Fenced {
-			is = Roomy // no leader waits for a broker that is gone
-		} else if ok {
-			is = v.Fullness
-		}
-		note := &metadata.ConfigRecord{Resource: brokerNotes(b.Broker), Name: string(DiskFull)}
-		if is != Roomy {
-			areFull[b.Broker], note.Value = true, new(string(is))
-		}
-		if is != was {
-			records = append(records, note)
+		v, hasReported := all[b.Broker]
+		switch {
+		case b.Fenced: // no leader waits for a broker that is gone
+			records = append(records, noteFullness(m, b.Broker, FullDirectories{})...)
+		case v.Directories != nil && m.Level() >= metadata.LevelOfFullDirectories:
+			records = append(records, noteFullness(m, b.Broker, *v.Directories)...)
+		case hasReported:
+			records = append(records, noteFullness(m, b.Broker, FullDirectories{All: v.Fullness})...)
 		}
 		return true
 	})
-	if len(areFull) == 0 {
+	e := newElectionRules(m.With(records...))
+	isFull := func(id wire.BrokerID) bool {
+		return e.conditions[id].Has(condition.OutOfSpace | condition.DirectoryFull)
+	}
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(e.conditions)), isFull) {
 		return records
 	}
 	// An old note counts too, since another broker may have got room, or may have caught up.
-	elections := newElectionRules(m.With(records...)).planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
-		return unchanged(p), areFull[p.Leader]
+	elections := e.planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+		return unchanged(p), isFull(p.Leader)
 	})
 	return append(records, elections...)
 }
 
 // FullReplicas returns the replicas of a partition that take no new records.
-func FullReplicas(m *metadata.Image, topic string, p *metadata.PartitionInfo) (full []wire.BrokerID) {
-	for _, id := range p.Replicas {
-		if is := fullnessOf(m, id); is == Exhausted || is != Roomy && !InternalTopic(topic) {
-			full = append(full, id)
-		}
-	}
-	return full
+func FullReplicas(m *metadata.Image, t *metadata.Topic, i wire.Partition) []wire.BrokerID {
+	return filter(t.Partitions[i].Replicas, func(id wire.BrokerID) bool { return ReplicaConditions(m, t, i, id).Has(condition.OutOfSpace) })
 }

@@ -24,8 +24,10 @@ func TestWhatFollowsFromFullDisks(t *testing.T) {
 		for _, r := range NoteFullDisks(m, step.vitals) {
 			m = m.With(r)
 		}
-		p := &m.Topic("t").Partitions[0]
-		if got := fmt.Sprint(p.Leader, FullReplicas(m, "t", p), FullReplicas(m, OffsetsTopic, p)); got != step.want {
+		topic := m.Topic("t")
+		internal := *topic
+		internal.Name = OffsetsTopic
+		if got := fmt.Sprint(topic.Partitions[0].Leader, FullReplicas(m, topic, 0), FullReplicas(m, &internal, 0)); got != step.want {
 			t.Fatalf("after %v: got %s, want %s", step.vitals, got, step.want)
 		}
 		if again := NoteFullDisks(m, step.vitals); len(again) > 0 {
@@ -41,6 +43,31 @@ func TestFullBrokersGetNewPartitionsLast(t *testing.T) {
 		for _, got := range placeReplicas(m, brokersFor(m, condition.NewReplicas, condition.LastResort), 0, nil, 8, len(want)) {
 			if !sameMembers(got, want) || got[0] < 3 {
 				t.Errorf("got the replicas %v, want %v with a healthy broker first", got, want)
+			}
+		}
+	}
+}
+
+func TestFullnessBelongsToALogDirectory(t *testing.T) {
+	var report FullDirectories
+	report.Add(wire.TopicIDPartition{Topic: testTopicID, Partition: 1}, Full)
+	second := partitionWithISR(1, 2, 3)
+	second.Topic, second.Partition = testTopicID, 1
+	for level, want := range map[int16]string{metadata.LevelOfReserves: "2 [1] 2 [1]", metadata.LevelOfFullDirectories: "1 [] 2 [1]"} {
+		s := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), second, atLevel(level))
+		vitals := AllVitals{1: {Fullness: Full, Directories: &report}}
+		s.commit(NoteFullDisks(s.image(), vitals)...)
+		m, topic := s.image(), s.image().Topic("t")
+		if got := fmt.Sprint(topic.Partitions[0].Leader, FullReplicas(m, topic, 0), topic.Partitions[1].Leader, FullReplicas(m, topic, 1)); got != want {
+			t.Errorf("level %d: the leaders and full replicas are %s, want %s", level, got, want)
+		}
+		if again := NoteFullDisks(m, vitals); len(again) > 0 {
+			t.Errorf("level %d: the same report gives %s, want no change", level, recordsText(again))
+		}
+		removal, _ := Unregister(m, 1)
+		for _, end := range [][]metadata.Record{NoteFullDisks(m, AllVitals{1: {}}), removal} {
+			if left := m.With(end...).ConfigResources(metadata.ResourceBrokerNotes); len(left) > 0 {
+				t.Errorf("level %d: notes about %v stay, want none", level, left)
 			}
 		}
 	}

@@ -15,7 +15,7 @@ type leaderPriority func(wire.BrokerID) int
 // safety rules decide where such a broker may lead.
 func (e *electionRules) priorityIn(topic wire.TopicID, i wire.Partition) leaderPriority {
 	return func(id wire.BrokerID) int {
-		set := e.conditions[id]
+		set := withDirectory(e.m, e.conditions[id], id, topic, i)
 		return (set &^ condition.Down).Priority(condition.Leader)
 	}
 }

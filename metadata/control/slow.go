@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -65,14 +66,25 @@ func returnsOf(m *metadata.Image, id wire.BrokerID) int {
 	return count
 }
 
-// SlowReplicas returns the replicas of a partition that its leader may leave out of the ISR.
-func SlowReplicas(m *metadata.Image, p *metadata.PartitionInfo) (slow []wire.BrokerID) {
+// SpareReplicas returns the replicas of a partition that its leader may leave out of the ISR.
+func SpareReplicas(m *metadata.Image, t *metadata.Topic, i wire.Partition) (spare []wire.BrokerID) {
+	p := &t.Partitions[i]
+	var full []wire.BrokerID
 	for _, id := range p.Replicas {
-		if IsAside(m, id, FarSlower) && !isAwaitedByMove(p, id) {
-			slow = append(slow, id)
+		// The controller itself takes a broker that is down out of the ISRs.
+		set := ReplicaConditions(m, t, i, id) &^ condition.Down
+		switch {
+		case set.For(condition.InSync) == condition.Yes:
+		case set.Has(condition.OutOfSpace):
+			full = append(full, id)
+		case !isAwaitedByMove(p, id):
+			spare = append(spare, id)
 		}
 	}
-	return slow
+	if len(full) > 0 {
+		return full // the others take records, so they are better
+	}
+	return spare
 }
 
 // isAwaitedByMove reports whether a reassignment needs a replica in the ISR. Moves and rebuilds must

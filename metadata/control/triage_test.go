@@ -96,7 +96,7 @@ func (w *ward) run(seconds int, all AllVitals, want ...wire.BrokerID) {
 			}
 		}
 	}
-	if got := SlowReplicas(w.image(), new(w.partition())); !slices.Equal(got, want) {
+	if got := SpareReplicas(w.image(), w.image().Topic("t"), 0); !slices.Equal(got, want) {
 		w.t.Fatal("set aside:", got, "want:", want)
 	}
 }

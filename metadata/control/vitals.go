@@ -40,7 +40,9 @@ type Vitals struct {
 	WrittenBytes int64 `json:"WrittenBytes"` // to that log directory, in a second
 	CPUMs        int64 `json:"CPUMs"`        // in a second
 
-	Fullness Fullness `json:"Fullness,omitempty"`
+	Fullness Fullness `json:"Fullness,omitempty"` // of the fullest log directory
+	// Directories refines Fullness from [metadata.LevelOfFullDirectories] on. It is nil if that is Roomy.
+	Directories *FullDirectories `json:"Directories,omitempty"`
 }
 
 // SlowCause is the part of a node that is slow.

@@ -51,6 +51,11 @@ var (
 	AsideForRoom  = &Kind{Type: broker, Resource: "*", Key: "aside.full"}
 	Spared        = oneOf(&Kind{Type: broker, Resource: "*", Key: "spared", Effect: balancerWaits}, "emptied", "demoted")
 	Successor     = number[wire.BrokerID](&Kind{Type: broker, Resource: "*", Key: "successor", Effect: "no successor takes the broker's place"})
+	// FullDirectory says that the broker has notes of the kind FullReplicas.
+	FullDirectory = &Kind{Type: broker, Resource: "*", Key: "full.directory"}
+	// FullReplicas has a letter for each partition of a topic: see control.FullDirectories. The
+	// resource is named by the ids of the broker and the topic, with a slash between them.
+	FullReplicas = &Kind{Type: broker, Resource: "*", Key: "full.replicas"}
 	// AsideForSlowness is a control.SlowNote.
 	AsideForSlowness = &Kind{Type: broker, Resource: "*", Key: "aside.slow", Effect: "the broker stays set aside as a slow one"}
 	// Returns counts how often in a row the broker has returned from that. Other text counts as 0.

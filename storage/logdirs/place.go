@@ -67,6 +67,10 @@ func (s *Set) places() []*place {
 			all = append(all, &place{d, float64(freeBytes(d.Dir())), len(d.Replicas())})
 		}
 	}
+	// A full directory may have the most bytes free: its reserve may be larger, or it may lack inodes.
+	if roomy := slices.DeleteFunc(slices.Clone(all), func(p *place) bool { return p.disk.Room().IsFull() }); len(roomy) > 0 {
+		return roomy
+	}
 	if len(all) == 0 {
 		all = append(all, &place{disk: s.first})
 	}

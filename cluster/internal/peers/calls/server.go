@@ -63,10 +63,11 @@ type ServerOptions struct {
 	Partitions  func() *replica.Manager // returns nil while the partitions are not open
 	// CheckLog starts a check of the log segment that contains the given offset. If the segment is
 	// damaged, it is repaired. CheckLog does not block.
-	CheckLog func(wire.TopicIDPartition, wire.Offset)
-	Secrets  func() secrets.State
-	Meter    Meter
-	Fullness func() control.Fullness
+	CheckLog        func(wire.TopicIDPartition, wire.Offset)
+	Secrets         func() secrets.State
+	Meter           Meter
+	Fullness        func() control.Fullness
+	FullDirectories func() *control.FullDirectories
 	// MaxVoters is this broker's cluster.voters.
 	MaxVoters int
 	// Mirror serves a call of [Client.Mirror].

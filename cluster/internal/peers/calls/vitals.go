@@ -48,6 +48,9 @@ func (s *Server) serveVitals(_ context.Context, q vitalsRequest) (control.Vitals
 	}
 	v := s.opts.Meter.Vitals()
 	v.Fullness = s.opts.Fullness()
+	if v.Fullness != control.Roomy && s.opts.Metadata.Image().Level() >= metadata.LevelOfFullDirectories {
+		v.Directories = s.opts.FullDirectories()
+	}
 	return v, nil
 }
 
