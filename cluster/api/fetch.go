@@ -9,8 +9,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
-	"github.com/kraftgo/kraftgo/metadata/condition"
-	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -222,6 +220,7 @@ type fetched struct {
 	lastStable       wire.Offset
 	logStart         wire.Offset
 	preferredReplica wire.BrokerID   // replica that the consumer should fetch from, or NoBroker
+	isReferredBack   bool            // preferredReplica is the leader
 	description      []byte          // of the log, or its seed, encoded, for a follower; empty: it gets none
 	pending          context.Context // is done when the bucket has answered; nil: nothing is awaited
 	aborted          []storage.AbortedTransaction
@@ -260,6 +259,9 @@ func (f *fetch) read() {
 		if o.code == wire.ErrNone {
 			f.readTarget(o, &t.FetchTarget)
 		}
+		if f.rack != "" {
+			f.referToLeader(o)
+		}
 		if f.follower != wire.NoBroker {
 			f.noteFollower(o, &t.FetchTarget)
 			// In each leader epoch, a follower does not report what it has synced until it gets a
@@ -276,6 +278,8 @@ func (f *fetch) read() {
 		switch {
 		case f.follower == wire.NoBroker && isRefusal(o.code):
 			refused++
+		case o.isReferredBack:
+			// The fetch waits as usual, since the leader may not know better yet, and name this broker again.
 		case o.code != wire.ErrNone || o.isDiverging || o.preferredReplica != wire.NoBroker:
 			f.respondNow = true
 		}
@@ -459,33 +463,6 @@ func (f *fetch) checkServing(p *replica.Partition, epoch wire.LeaderEpoch) wire.
 		return p.CheckServesReads(epoch)
 	}
 	return p.CheckLeads(epoch)
-}
-
-// nearestReplica returns the replica that a consumer in a rack should fetch from instead of this
-// leader, or NoBroker. It chooses among the in-sync replicas in that rack whose logs have the
-// offset: the one with the highest log end, then the one that was caught up last, then the one with
-// the highest id. If the leader itself is in the rack, there is no better one (Kafka's
-// RackAwareReplicaSelector).
-func (f *fetch) nearestReplica(p *replica.Partition, offset wire.Offset) wire.BrokerID {
-	image := f.broker.Controller.Image()
-	if own := image.Broker(f.broker.ID); own != nil && own.Rack != nil && *own.Rack == f.rack {
-		return wire.NoBroker
-	}
-	var best replication.FollowerStatus
-	found := wire.NoBroker
-	for _, r := range p.ReadableFollowers(offset) {
-		b := image.Broker(r.Broker)
-		if control.ConditionsOf(image, b).For(condition.FollowerFetch) != condition.Yes {
-			continue
-		}
-		if b.Rack == nil || *b.Rack != f.rack || len(nodeEndpoints(image, f.request.Listener(), []wire.BrokerID{r.Broker})) == 0 {
-			continue
-		}
-		if found == wire.NoBroker || r.Marks.End > best.Marks.End || r.Marks.End == best.Marks.End && r.LastCaughtUp >= best.LastCaughtUp {
-			best, found = r, r.Broker
-		}
-	}
-	return found
 }
 
 // releaseRecords releases the records of all results, which will not be sent.

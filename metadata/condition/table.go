@@ -30,18 +30,18 @@ var Table = [...]Row{
 	}},
 	{Slow, "slow", "It is far [slower](slow-nodes.md) than the other nodes.", verdicts{
 		Leader: LastResort, Controller: LastResort, Voter: Yes,
-		NewReplicas: Yes, InSync: LastResort, FollowerFetch: Yes,
+		NewReplicas: Yes, InSync: LastResort, FollowerFetch: No,
 		Balancer: No, Readiness: No, Health: No,
 	}},
 	// An election writes to the disks of all voters, so a controller without free space stays.
 	{DiskFull, "disk-full", "It has only its [reserve](full-disks.md) left, and takes no records of producers.", verdicts{
 		Leader: LastResort, Controller: Yes, Voter: Yes,
-		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: Yes,
+		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: No,
 		Balancer: LastResort, Readiness: LastResort, Health: No,
 	}},
 	{DiskExhausted, "disk-exhausted", "It has used up its reserve, and takes no records of internal topics either.", verdicts{
 		Leader: LastResort, Controller: Yes, Voter: Yes,
-		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: Yes,
+		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: No,
 		Balancer: LastResort, Readiness: LastResort, Health: No,
 	}},
 	// Its own calls arrive, so it can follow.
@@ -52,7 +52,7 @@ var Table = [...]Row{
 	}},
 	{ShuttingDown, "shutting-down", "It has begun a graceful shutdown.", verdicts{
 		Leader: LastResort, Controller: LastResort, Voter: No,
-		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: Yes,
+		NewReplicas: LastResort, InSync: LastResort, FollowerFetch: No,
 		Balancer: No, Readiness: No, Health: No,
 	}},
 	{Fenced, "fenced", "It has no session with the controller.", verdicts{

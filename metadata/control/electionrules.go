@@ -137,6 +137,7 @@ func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want tar
 	c.Unsynced = want.becomesFsync || p.Unsynced && !(isrLargeEnough && want.synced)
 	e.electLeader(p, want, minInSync, c)
 	c.BumpLeaderEpoch = c.Leader != p.Leader || len(without(p.Replicas, c.Replicas)) > 0 || c.TierWait == metadata.TierWaitEnds
+	c.BumpLeaderEpoch = c.BumpLeaderEpoch || e.strandsConsumers(t.Name, p, c.ISR)
 	// With want.becomesFsync, the partition epoch must rise even if nothing else changes. The
 	// partition leader may have sent a request, before this change, which says that all records are
 	// synced. The controller must refuse this request, and does so because the request has the old

@@ -1,0 +1,29 @@
+package control
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// strandsConsumers reports whether a follower that may have the consumers of its rack leaves the ISR
+// because it is down. It cannot send them back itself, and franz-go would wait for it for 30 minutes
+// unless the leader epoch rises. The controller knows the selector only if the metadata has it.
+func (e *electionRules) strandsConsumers(topic string, p *metadata.PartitionInfo, isr []wire.BrokerID) bool {
+	// A new epoch would make a coordinator load its state again.
+	if InternalTopic(topic) || p.Leader == wire.NoBroker {
+		return false
+	}
+	isGone := func(id wire.BrokerID) bool {
+		return !slices.Contains(isr, id) && e.registered(id) && !e.live(id) && e.m.Broker(id).Rack != nil
+	}
+	if !slices.ContainsFunc(p.ISR, isGone) {
+		return false
+	}
+	const setting = "replica.selector.class"
+	all := metadata.Resource{Type: metadata.ResourceBroker}
+	return cmp.Or(e.m.Config(ownResource(p.Leader))[setting], e.m.Config(all)[setting]) == config.RackAwareSelector
+}
